@@ -12,16 +12,7 @@ EXTVERSION := $(shell sed -n "s/^default_version *= *'\(.*\)'/\1/p" stream.contr
 
 OBJS = $(patsubst %.c,%.o,$(sort $(wildcard src/*/*.c)))
 
-# The install script is the parts of src/ext in the order of their names.  Steps
-# to this version (stream--A--B.sql) end with its comments, too; older ones are
-# installed as they are.
-UPGRADES = $(wildcard src/ext/stream--*--*.sql)
-EXT_PARTS = $(filter-out $(UPGRADES),$(sort $(wildcard src/ext/*.sql)))
-EXT_SCRIPT = stream--$(EXTVERSION).sql
-LAST_STEPS = $(notdir $(filter %--$(EXTVERSION).sql,$(UPGRADES)))
-
-DATA = $(filter-out %--$(EXTVERSION).sql,$(UPGRADES))
-DATA_built = $(EXT_SCRIPT) $(LAST_STEPS)
+include src/ext/scripts.mk
 
 # `make installcheck` runs these against a server that preloads the library.
 REGRESS = $(patsubst sql/%.sql,%,$(sort $(wildcard sql/*.sql)))
@@ -69,12 +60,6 @@ exports.map: $(OBJS)
 	@{ echo '{ global: _PG_init; Pg_magic_func; strm_*_main;'; \
 		nm $(OBJS) | sed -n 's/.* T pg_finfo_\(.*\)/\1; pg_finfo_\1;/p'; \
 		echo 'local: *; };'; } > $@
-
-$(EXT_SCRIPT): $(EXT_PARTS) stream.control
-	cat $(EXT_PARTS) > $@
-
-$(LAST_STEPS): %: src/ext/% src/ext/90_comments.sql
-	cat $^ > $@
 
 # --- commands -----------------------------------------------------------
 
