@@ -73,6 +73,13 @@ kept_add(const KeptRow *row)
 
 	if (at > 0 && kept[at - 1].id == row->id && sid_cmp(kept[at - 1].from, row->from) == 0)
 		kept_drop(&kept[--at]);
+
+	/*
+	 * A row's range grows when a checkpoint deletes the rows after it.  Cached copies of those
+	 * would hide this row from kept_at.
+	 */
+	while (at < nkept && kept[at].id == row->id && sid_cmp(kept[at].from, row->upto) <= 0)
+		kept_drop(&kept[at]);
 	if (nkept == kept_cap)
 	{
 		int			cap = Max(KEPT_FIRST, 2 * kept_cap);

@@ -28,7 +28,7 @@ typedef struct KeptRow
 /* The row that has the id; NULL: it was not read.  Valid until the next change here. */
 extern KeptRow *kept_at(int64 id, uint32 as_of, StreamId at);
 
-/* Keep one, in place of an older one that begins there.  Its listpack is ours then. */
+/* Cache a row, replacing all that begin within its range.  Takes ownership of the listpack. */
 extern void kept_add(const KeptRow *row);
 
 extern void kept_drop(KeptRow *r);
