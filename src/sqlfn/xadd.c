@@ -97,7 +97,7 @@ add_entry(Db *db, KeyArg key, bool mkstream, const StreamPos *pos, const uint8 *
 		return false;
 	if (trim != NULL && !*repeated)
 		(void) strm_trim(&t, trim, false);
-	else if (t.over)
+	if (t.over)
 		strm_keep_limits(&t);
 	return true;
 }
