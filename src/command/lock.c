@@ -41,10 +41,11 @@ strm_op_lock(Target *t, Pend *p, Snapshot snap)
 			strm_unlock(p->ss);
 			strm_raise_full();
 		}
+		t->stored_id = p->ss->stored_id;
 		pend_let_go(p);
 		strm_unlock(p->ss);
 		if (broken)
-			strm_raise_broken(p->ss);
+			strm_raise_broken(t->stored_id);
 		t->late = !strm_wait_xact(xid, t->until);
 		if (t->late)
 			return false;

@@ -55,6 +55,18 @@ has_passed(void)
 		pg_atomic_read_u32(&passed.db->load) == LOAD_NONE;
 }
 
+static bool
+has_writers(const StreamRef *ref)
+{
+	bool		any;
+
+	if (!strm_lock(ref->ss, ref->id, LW_SHARED))
+		return false;
+	any = ref->ss->parts != 0;
+	strm_unlock(ref->ss);
+	return any;
+}
+
 /*
  * Nothing was ever written, and no transaction is about to write.  Then what
  * is put into the tables now is read by the next use.  The lock makes that
@@ -80,7 +92,7 @@ still_unused(Db *db)
 		int			n = strm_registry_list(db, &refs);
 
 		for (int i = 0; i < n; i++)
-			if (refs[i].ss->parts != 0)
+			if (has_writers(&refs[i]))
 				return false;
 		LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
 		unused = db->next_number - db->void_numbers == db->loaded_number;

@@ -89,7 +89,7 @@ delay_entry(Db *db, KeyArg key, bool mkstream, Datum fields, Oid fields_type, in
 	*id = (StreamId) {0, (uint64) nextval_internal(get_relname_relid("delay_id", strm_schema_oid()), false)};
 	values[0] = PointerGetDatum(id);
 	values[1] = TimestampTzGetDatum(due);
-	values[2] = Int64GetDatum(t.ss->stored_id);
+	values[2] = Int64GetDatum(t.stored_id);
 	values[3] = fields;
 	if (SPI_connect() != SPI_OK_CONNECT)
 		elog(ERROR, "SPI_connect failed");

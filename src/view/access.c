@@ -61,11 +61,11 @@ raise_denied(const char *name, uint32 len)
 }
 
 void
-strm_raise_broken(SharedStream *ss)
+strm_raise_broken(int64 stored_id)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("stream number %lld is damaged", (long long) ss->stored_id),
+			 errmsg("stream number %lld is damaged", (long long) stored_id),
 			 errdetail("What was found, when it was read from the tables, stands in the server's log."),
 			 errhint("Restart the server to have it read again, restore the tables from a backup, or use xdrop.")));
 }
@@ -114,7 +114,6 @@ find(Target *t, Snapshot snap, StreamState *state)
 	for (;;)
 	{
 		bool		named;
-		bool		broken;
 		bool		fits;
 		bool		gone = true;
 
@@ -126,13 +125,14 @@ find(Target *t, Snapshot snap, StreamState *state)
 			*state = t->ss->state;
 			named = bears_name(t);
 			fits = strm_rights_copy(t->ss, t->rights);
-			broken = t->ss->broken;
+			t->corrupt = t->ss->broken;
+			t->stored_id = t->ss->stored_id;
 			t->node_max_bytes = t->ss->stream.node_max_bytes;
 			t->node_max_entries = t->ss->stream.node_max_entries;
 			t->provisional = *state == SS_PROVISIONAL;
 			strm_unlock(t->ss);
-			if (broken && !(t->need & PRIV_DAMAGED))
-				strm_raise_broken(t->ss);
+			if (t->corrupt && !(t->need & PRIV_DAMAGED))
+				strm_raise_broken(t->stored_id);
 			if (!fits)
 			{
 				strm_rights_room(t->rights, t->rights->n);
@@ -236,7 +236,7 @@ strm_open_view(Db *db, const char *name, uint32 len, TimestampTz until, Target *
 {
 	begin_target(t, db, name, len, PRIV_DAMAGED);
 	t->look_until = until;
-	return open_existing(t, GetActiveSnapshot()) && !t->ss->broken;
+	return open_existing(t, GetActiveSnapshot()) && !t->corrupt;
 }
 
 bool

@@ -21,6 +21,8 @@ typedef struct Target
 	uint32		len;
 	SharedStream *ss;			/* NULL: there is none that this transaction sees */
 	int64		id;
+	int64		stored_id;		/* its number in stream.catalog; not set by strm_open_add */
+	bool		corrupt;		/* possible only with PRIV_DAMAGED */
 	struct Pend *pend;			/* NULL: nothing done to it yet */
 	bool		ours;			/* the name means what this transaction has made it mean */
 	bool		over;			/* the stream was beyond its limits when an entry was added */
@@ -71,7 +73,7 @@ extern bool strm_may_make(Oid role);
 
 pg_noreturn extern void strm_raise_missing(const char *name, uint32 len);
 pg_noreturn extern void strm_raise_exists(const char *name, uint32 len);
-pg_noreturn extern void strm_raise_broken(SharedStream *ss);
+pg_noreturn extern void strm_raise_broken(int64 stored_id);
 
 /* Find the group of a call.  need: a privilege.  False: no such stream. */
 extern bool strm_open_group(Db *db, const char *key, uint32 key_len, const char *grp, uint32 grp_len,
