@@ -29,7 +29,13 @@ strm_wake_init(void)
 void
 strm_wake_proc(int procno)
 {
-	if (noted == NULL || noted[procno])
+	if (noted == NULL)
+	{
+		/* No list to defer it to.  Waking under a lock is slower, but loses nothing. */
+		SetLatch(&ProcGlobal->allProcs[procno].procLatch);
+		return;
+	}
+	if (noted[procno])
 		return;
 	noted[procno] = true;
 	list[nlist++] = procno;

@@ -8,7 +8,7 @@
 #include "store/registry.h"
 
 /* latch.c: the processes to wake */
-extern void strm_wake_init(void);	/* once a backend, before it can wake any */
+extern void strm_wake_init(void);	/* lets this process defer its wake-ups */
 extern void strm_wake_proc(int procno);
 extern void strm_wake_latches(void);	/* no lock held */
 

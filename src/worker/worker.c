@@ -125,6 +125,7 @@ strm_worker_main(Datum arg)
 	if (strm_shmem_ready() && strm_worker_begin(database))
 	{
 		BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, BGWORKER_BYPASS_ALLOWCONN);
+		strm_wake_init();
 		set("synchronous_commit", "off");
 		set("lock_timeout", "1s");
 		pgstat_report_activity(STATE_IDLE, NULL);
