@@ -13,9 +13,10 @@ declare -A may=(
 	[xact]="journal store engine"
 	[view]="xact journal store engine types"
 	[command]="view xact journal store engine types"
-	[sqlfn]="command view xact fold journal store engine types"
-	[table]="sqlfn command view xact journal store engine types"
-	[worker]="fold journal store engine types"
+	[api]="command view xact journal store engine types"
+	[sqlfn]="api command view xact fold journal store engine types"
+	[table]="sqlfn api command view xact journal store engine types"
+	[worker]="api fold journal store engine types"
 )
 
 bad=0

@@ -63,6 +63,8 @@ typedef struct Db
 	TransactionId given_up;		/* gave up the need for a journal table last; the folder's */
 	pg_atomic_uint32 journal;	/* which journal table is written to */
 
+	pg_atomic_uint64 retention_due; /* ms: when maxage is enforced next; PG_UINT64_MAX: never */
+
 	/* protected by sequencer */
 	LWLock		sequencer;
 	uint64		next_number;	/* of the next change set */

@@ -69,6 +69,15 @@ names_find(const char *name, uint32 len)
 	return NULL;
 }
 
+const NameChange *
+names_of_stream(int64 id)
+{
+	for (int i = nchanges - 1; i >= 0; i--)
+		if (changes[i].id == id && names_find(changes[i].name, changes[i].len) == &changes[i])
+			return &changes[i];
+	return NULL;
+}
+
 static void
 index_change(HTAB *index, int i)
 {

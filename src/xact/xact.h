@@ -83,6 +83,9 @@ typedef struct NameChange
 /* The newest change of the name; NULL: it means what the registry says. */
 extern const NameChange *names_find(const char *name, uint32 len);
 
+/* The change that gave stream `id` its current name; NULL: there is none. */
+extern const NameChange *names_of_stream(int64 id);
+
 /* The name leads to stream `id` from here on, 0: nowhere.  May raise. */
 extern void names_change(const char *name, uint32 len, struct Pend *holder, int64 id);
 
