@@ -265,14 +265,15 @@ sub full_state
 		ROLLBACK});
 }
 
-# The pieces of code that docs/recipes.md gives in a language under a heading.
+# The code blocks in one language under a heading of the README or the manual.
 sub recipe
 {
 	my ($heading, $language) = @_;
-	my $page = slurp_file("$ENV{STREAM_TREE}/docs/recipes.md");
+	my $page = join "\n## \n", map { slurp_file($_) } glob(qq{"$ENV{STREAM_TREE}"/docs/*.md}),
+	  "$ENV{STREAM_TREE}/README.md";
 
-	$page =~ /^#+ \Q$heading\E$(.*?)(?=^##|\z)/ms or die "no heading \"$heading\" in the recipes";
-	my @code = $1 =~ /^```\Q$language\E\n(.*?)^```$/msg or die "no $language under \"$heading\" in the recipes";
+	$page =~ /^#+ \Q$heading\E$(.*?)(?=^##|\z)/ms or die "no heading \"$heading\" in the manual";
+	my @code = $1 =~ /^```\Q$language\E\n(.*?)^```$/msg or die "no $language under \"$heading\" in the manual";
 	return @code;
 }
 
