@@ -1,0 +1,53 @@
+/*
+ * execute.c
+ *	  EXECUTE checks for functions that are a new route to a released one.
+ *
+ * A new function is executable by PUBLIC, so it would bypass a REVOKE on the
+ * function that it extends.  Copying privileges in the update script is not
+ * enough: an old dump or provisioning script revokes only the functions that
+ * it knows.  The new function therefore checks the released one on each call.
+ */
+#include "postgres.h"
+
+#include "access/htup_details.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_proc.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/catcache.h"
+#include "utils/syscache.h"
+
+#include "journal/journal.h"
+#include "sqlfn/execute.h"
+
+static bool
+has_symbol(HeapTuple function, const char *symbol)
+{
+	bool		isnull;
+	Datum		source = SysCacheGetAttr(PROCOID, function, Anum_pg_proc_prosrc, &isnull);
+
+	return !isnull && strcmp(TextDatumGetCString(source), symbol) == 0;
+}
+
+void
+require_execute(const char *name, const char *symbol)
+{
+	Oid			schema = strm_schema_oid();
+	CatCList   *overloads = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
+	Oid			released = InvalidOid;
+
+	for (int i = 0; i < overloads->n_members && !OidIsValid(released); i++)
+	{
+		HeapTuple	tuple = &overloads->members[i]->tuple;
+		const FormData_pg_proc *form = (Form_pg_proc) GETSTRUCT(tuple);
+
+		if (form->pronamespace == schema && form->prolang == ClanguageId &&
+			has_symbol(tuple, symbol))
+			released = form->oid;
+	}
+	ReleaseSysCacheList(overloads);
+	if (!OidIsValid(released) ||
+		!DatumGetBool(DirectFunctionCall2(has_function_privilege_id, ObjectIdGetDatum(released),
+										  CStringGetTextDatum("EXECUTE"))))
+		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, name);
+}
