@@ -26,9 +26,12 @@ PG_CFLAGS = -std=gnu11 -MMD -MP $(WERROR)
 # Only what the server looks up by name leaves the library.  (-fvisibility=hidden
 # would hide the SQL functions too: before PostgreSQL 16 their declarations do not
 # say that they are exported.)
-SHLIB_LINK = -Wl,--version-script=exports.map
+SHLIB_EXPORTS = exports.txt
 
-EXTRA_CLEAN = build exports.map $(OBJS:.o=.d) $(wildcard src/*/*.bc)
+# PGXS names the awk of the machine that built the server, which this one may lack.
+override AWK = awk
+
+EXTRA_CLEAN = build exports.txt exports.list $(OBJS:.o=.d) $(wildcard src/*/*.bc)
 
 # Inlining into JIT code is not worth a second compilation of every file.
 override with_llvm = no
@@ -47,7 +50,7 @@ else
 all install installcheck:
 	@echo 'No pg_config and PGXS: run test/setup.sh build (Debian), or set PG_CONFIG.' >&2; exit 1
 clean:
-	rm -rf $(EXTRA_CLEAN) $(OBJS) stream.so $(DATA_built)
+	rm -rf $(EXTRA_CLEAN) $(OBJS) stream.so stream.dylib $(DATA_built)
 endif
 
 -include $(OBJS:.o=.d)
@@ -55,13 +58,18 @@ endif
 # Everything depends on the version and on the flags.
 $(OBJS): stream.control Makefile
 
-stream.so: exports.map
-exports.map: $(OBJS)
-	@{ echo '{ global: _PG_init; Pg_magic_func; strm_*_main;'; \
-		nm $(OBJS) | sed -n 's/.* T pg_finfo_\(.*\)/\1; pg_finfo_\1;/p'; \
-		echo 'local: *; };'; } > $@
+# PGXS turns this list into what the platform's linker wants.  Mach-O symbols have a leading
+# underscore, which PGXS adds back.
+exports.txt: $(OBJS)
+	@nm -gP $(OBJS) | awk 'BEGIN { print "_PG_init"; print "Pg_magic_func" } \
+		$$2 != "T" { next } { sub(/^_/, "", $$1) } \
+		$$1 ~ /^strm_.*_main$$/ { print $$1 } \
+		sub(/^pg_finfo_/, "", $$1) { print $$1; print "pg_finfo_" $$1 }' > $@
 
 # --- commands -----------------------------------------------------------
+
+# Runs the command that follows with a private copy of the server.
+PRIVATE = PG_CONFIG=$$(test/own-server.sh) &&
 
 help:
 	@sed -n 's/^## //p' Makefile
@@ -69,7 +77,7 @@ help:
 ## make demo           the main job on real data, in a private cluster that stays up
 demo:
 	@test/setup.sh build
-	@test/demo.sh start
+	@$(PRIVATE) test/demo.sh start
 
 ## make demo-stop      stops the cluster of the demo
 demo-stop:
@@ -78,17 +86,21 @@ demo-stop:
 ## make test           all tests; STAGES="regress tap" and TESTS="xact crash" choose
 test:
 	@test/setup.sh test
-	@test/run.sh $(STAGES)
+	@$(PRIVATE) test/run.sh $(STAGES)
 
-## make try            the same in a copy of the server: nothing is installed into the system's
-try:
-	@PG_CONFIG=$$(test/own-server.sh) && $(MAKE) test PG_CONFIG=$$PG_CONFIG
+## make try            another name for make test
+try: test
+
+## make lint           linters and layout of all files but test/lint-exempt, or of FILES="a.c b.pl"
+lint:
+	@test/setup.sh lint
+	@test/lint.sh $(FILES)
 
 ## make soak           tests with a new seed each round for SOAK seconds; STAGES and TESTS as above
 SOAK = 3600
 soak:
 	@test/setup.sh test
-	@test/soak.sh $(SOAK) $(STAGES)
+	@$(PRIVATE) test/soak.sh $(SOAK) $(STAGES)
 
 ## make test-upgrade   pg_upgrade from PostgreSQL 15, which is built for it once
 test-upgrade:
@@ -121,20 +133,20 @@ bench:
 ## make picture        draws docs/dashboard.svg from four minutes of load
 picture:
 	@test/setup.sh test
-	@TAP_DIR=monitoring test/run.sh tap
+	@$(PRIVATE) TAP_DIR=monitoring test/run.sh tap
 	cp build/log/picture/dashboard.svg docs/
 
 ## make sizes          what large values, transactions and numbers of streams cost
 sizes:
 	@test/setup.sh build
-	@test/bench/sizes.sh $(SIZES)
+	@$(PRIVATE) test/bench/sizes.sh $(SIZES)
 
-## make indent         lays out the C sources as PostgreSQL's are; check-indent shows what it would change
+## make indent         lays out the C sources, or FILES, with pgindent; check-indent only shows the changes
 indent:
-	@test/indent.sh
+	@test/indent.sh $(FILES)
 
 check-indent:
-	@test/indent.sh --check --diff
+	@test/indent.sh --check --diff $(FILES)
 
 ## make check-all      what needs neither server nor installation
 check-all: check-engine check-layers check-symbols check-waits check-packages
@@ -149,8 +161,8 @@ check-engine:
 check-layers:
 	@test/check-layers.sh
 
-check-symbols: stream.so
-	@test/check-symbols.sh stream.so
+check-symbols: all
+	@test/check-symbols.sh $(shlib)
 
 check-waits:
 	@test/check-waits.sh
@@ -163,5 +175,5 @@ clean: stop-private
 stop-private:
 	@test/clusters.sh wipe
 
-.PHONY: help demo demo-stop test try soak package test-package test-upgrade unit fuzz bench picture sizes indent check-indent check-all \
+.PHONY: help demo demo-stop test try lint soak package test-package test-upgrade unit fuzz bench picture sizes indent check-indent check-all \
 	check-engine check-layers check-symbols check-waits check-packages stop-private

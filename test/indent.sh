@@ -1,5 +1,7 @@
 #!/bin/bash
-# Lays out the C sources as PostgreSQL's are, with its pgindent; options go to that.
+# Lays out the C sources as PostgreSQL's are, with its pgindent.
+#
+#	test/indent.sh [PGINDENT-OPTION...] [FILE...]	files are named from the top of the checkout
 #
 # pgindent is built from Debian's source of PostgreSQL once and kept outside the checkout.
 # Besides PostgreSQL's types it must know those that the sources define.
@@ -27,7 +29,16 @@ fi
 
 cd "$BUILD"						# pgindent writes its temporary files here
 sources=(../src ../test/unit ../test/fuzz)
+options=() files=()
+for arg; do
+	case $arg in
+		-*) options+=("$arg") ;;
+		/*) files+=("$arg") ;;
+		*) files+=("../$arg") ;;
+	esac
+done
+[ ${#files[@]} -gt 0 ] || files=("${sources[@]}")
 types=$(find "${sources[@]}" -name '*.[ch]' -exec cat {} + |
 	perl -0777 -ne 'print "$1\n" while /^typedef [^;{(]*(?:\{.*?^\} |\(\*)?\b(\w+)[;)\[]/gms')
 PATH=$dir:$PATH "$dir/pgindent" --indent=../test/indent.pl --typedefs="$dir/typedefs.list" \
-	--list-of-typedefs="$types" "$@" "${sources[@]}"
+	--list-of-typedefs="$types" "${options[@]}" "${files[@]}"

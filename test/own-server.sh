@@ -1,15 +1,21 @@
 #!/bin/bash
-# Prints the pg_config of a copy of the server, made when it is missing or older.
-# What is installed there for a test does not come into the server itself.
+# Prints the pg_config of a private copy of the server, so that tests and the demo never install
+# into the original.  The copy is refreshed when the server or its extensions have changed.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 
 copy=$(run_dir server)
-if [ ! "$copy/made" -nt "$BINDIR/postgres" ]; then
+if [[ $BINDIR == "$copy"/* ]]; then
+	echo "$BINDIR/pg_config"
+	exit
+fi
+
+# Package managers preserve the times of files, but not those of the directories they change.
+if [ ! -d "$copy$BINDIR" ] || [ ! "$copy/made" -nt "$BINDIR" ] ||
+	[ ! "$copy/made" -nt "$("$PG_CONFIG" --sharedir)/extension" ]
+then
 	for part in bindir pkglibdir sharedir includedir-server; do
-		from=$("$PG_CONFIG" --$part)
-		rm -rf "${copy:?}$from"
-		tar -C / -cf - ".$from" | tar -C "$copy" -xf -
+		tar -C / -cf - ".$("$PG_CONFIG" --$part)" | tar -C "$copy" -xf -
 	done
 	touch "$copy/made"
 fi

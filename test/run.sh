@@ -1,14 +1,16 @@
 #!/bin/bash
 # Runs the tests and counts what really ran; the last line says
 #
-#	tests: N passed, N failed
+#	tests: N passed, N failed, N skipped
 #
-#	test/run.sh						all stages; assert, which makes a server first, only in CI
+#	test/run.sh						all stages; assert and pg18 (other servers) only in CI
 #	test/run.sh regress tap			some of them
 #	TESTS="xact crash" ...			in regress, isolation, pgtap and tap only those
 #									whose names have one of these parts
 #	TAP="races crash" ...			in tap only those with just these names
 #	TAP_DIR=monitoring ...			in tap the files of that folder
+#	JOBS=1 ...						in tap this many files at a time (default 2)
+#	INNER="regress tap" ...			the stages that assert and pg18 run on their servers
 #
 # The seed of the random tests is fixed; SEED=n chooses another, test/soak.sh
 # draws a new one each round.
@@ -16,21 +18,29 @@
 # Logs are in build/log, a file a stage or a test.  A stage that ran nothing
 # counts as a failure, and so does an internal error in the server's log.
 # What a test wrote is in build/log/regress.results and isolation.results, the
-# data directories of the last run in build/test.  All that is said of the stage
-# assert, a run by itself on another server, is in build/log/assert.
+# data directories of the last run in build/test.  The logs of the stages assert and
+# pg18 are in build/log/assert and build/log/pg18.  In CI a skipped stage fails.
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 
 ALL_STAGES="checks unit fuzz regress isolation pgtap tap"
+CI_STAGES="assert pg18"
 FUZZ_TIME=${FUZZ_TIME:-5}
 export SEED=${SEED:-1}
 
 passed=0
 failed=0
+skipped=0
 failures=()
 
 pass() { passed=$((passed + 1)); }
 fail() { failed=$((failed + 1)); failures+=("$1"); }
+
+skip_stage()
+{
+	echo "$1 skipped"
+	if [ -n "${CI:-}" ]; then fail "$1: skipped in CI"; else skipped=$((skipped + 1)); fi
+}
 
 # count NAME PASSED FAILED EXIT-STATUS LOG: books a run.  A program that failed
 # without naming a failed test counts as one.
@@ -44,6 +54,7 @@ count()
 		not_ok=1
 	fi
 	passed=$((passed + ok))
+	skipped=$((skipped + $(grep -ciE '^(ok .*|1\.\.0 )# *skip' "$log")))
 	for ((i = 0; i < not_ok; i++)); do fail "$name ($log)"; done
 	printf '%-34s %4d passed, %d failed  (%d s)\n' "$name" "$ok" "$not_ok" $((SECONDS - started))
 }
@@ -73,7 +84,7 @@ chosen()
 stage_checks()
 {
 	local check
-	for check in check-engine check-layers check-symbols check-waits check-packages; do
+	for check in check-engine check-layers check-symbols check-waits check-packages lint; do
 		started=$SECONDS
 		make -C "$ROOT" -s $check >"$LOG/$check.log" 2>&1
 		local status=$?
@@ -210,35 +221,71 @@ stage_pgtap()
 
 # --- TAP: a cluster of its own for each file ----------------------------
 
+# run_tap NAME: runs one file, and leaves its exit status and duration for report_tap.
+run_tap()
+{
+	local t=$1 started=$SECONDS
+
+	as_server mkdir -p "$RUN/out/$t"
+	(
+		cd "$RUN/out/$t" || exit 1
+		unset PGUSER
+		# Since 16 two folders stand in the place of TESTDIR.
+		export TESTDIR=$RUN/out/$t TESTDATADIR=$RUN/out/$t/tmp_check TESTLOGDIR=$RUN/out/$t/tmp_check/log
+		export PG_REGRESS=$PGXS_SRC/test/regress/pg_regress PG_TEST_PORT_DIR=$RUN/out/ports
+		export PATH=$BINDIR:$PATH:$RUN/prometheus NODE_PATH=$RUN/node/node_modules STREAM_TREE=$TREE
+		# The shell makes background jobs ignore these signals.
+		as_server env --default-signal=INT,QUIT \
+			perl -I "$PGXS_SRC/test/perl" -I "$TREE/test/perl" "$TREE/${TAP_DIR:-test/t}/$t.pl"
+	) >"$LOG/$t.log" 2>&1
+	echo "$? $((SECONDS - started))" >"$RUN/out/$t.status"
+}
+
+report_tap()
+{
+	local t=$1 status=1 took=0
+
+	read -r status took <"$RUN/out/$t.status"
+	started=$((SECONDS - took))
+	rm -rf "${LOG:?}/$t"
+	cp -r "$RUN/out/$t/tmp_check/log" "$LOG/$t" 2>/dev/null
+	if [ $status -ne 0 ]; then grep -vE "^ok |^# (connect output|issuing query|results query|\\{|\\}|',|'\$|  '|background_psql|Running|Postmaster|Checking port|Found port|Name|Data dir|Backup|Archive|Connection|Log file)|^###" "$LOG/$t.log" | head -n 60; fi
+	internal_errors "$t" "$LOG/$t"/*.log
+	# shellcheck disable=SC2046
+	count "$t" $(tap_count "$LOG/$t.log") "$status" "$LOG/$t.log"
+}
+
+# reap_tap N: reports finished files until at most N of stage_tap's are running.
+reap_tap()
+{
+	local pid
+
+	while [ ${#running[@]} -gt "$1" ]; do
+		sleep 0.1
+		for pid in "${!running[@]}"; do
+			if kill -0 "$pid" 2>/dev/null; then continue; fi
+			report_tap "${running[pid]}"
+			unset 'running[pid]'
+		done
+	done
+}
+
 stage_tap()
 {
-	local f t status
+	local f t running=()
+
 	for f in "$ROOT/${TAP_DIR:-test/t}"/*.pl; do
 		t=$(basename "$f" .pl)
 		{ chosen "$t" && [[ " ${TAP:-$t} " == *" $t "* ]]; } || continue
 		prepare_run
-		started=$SECONDS
-		as_server mkdir -p "$RUN/out/$t"
-		(
-			cd "$RUN/out/$t" || exit 1
-			unset PGUSER
-			# Since 16 two folders stand in the place of TESTDIR.
-			export TESTDIR=$RUN/out/$t TESTDATADIR=$RUN/out/$t/tmp_check TESTLOGDIR=$RUN/out/$t/tmp_check/log
-			export PG_REGRESS=$PGXS_SRC/test/regress/pg_regress
-			export PATH=$BINDIR:$PATH:$RUN/prometheus NODE_PATH=$RUN/node/node_modules STREAM_TREE=$TREE
-			as_server perl -I "$PGXS_SRC/test/perl" -I "$TREE/test/perl" "$TREE/${TAP_DIR:-test/t}/$t.pl"
-		) >"$LOG/$t.log" 2>&1
-		status=$?
-		rm -rf "$LOG/$t"
-		cp -r "$RUN/out/$t/tmp_check/log" "$LOG/$t" 2>/dev/null
-		if [ $status -ne 0 ]; then grep -vE "^ok |^# (connect output|issuing query|results query|\\{|\\}|',|'\$|  '|background_psql|Running|Postmaster|Checking port|Found port|Name|Data dir|Backup|Archive|Connection|Log file)|^###" "$LOG/$t.log" | head -n 60; fi
-		internal_errors "$t" "$LOG/$t"/*.log
-		# shellcheck disable=SC2046
-		count "$t" $(tap_count "$LOG/$t.log") $status "$LOG/$t.log"
+		run_tap "$t" &
+		running[$!]=$t
+		reap_tap $((${JOBS:-2} - 1))
 	done
+	reap_tap 0
 }
 
-# --- again on a server with assertions -----------------------------------
+# --- again on other servers ----------------------------------------------
 
 # In CI only these of tap run there: short ones with many locks, snapshots, errors
 # and recoveries.
@@ -246,46 +293,78 @@ ASSERT_TAP="cancel crash_points damage databases groups_away groups_exactly_once
 memory_leave races read_cursor read_join read_old_snapshot rename restart restore_dump standby \
 standby_promotion table_model wait_error wait_hung_commit wait_many"
 
-# A run by itself, in a copy of the tree with a copy of that server: what is compiled
-# for one server does not fit the other, and what is built once stays as it was.
-stage_assert()
+# other_server STAGE COMMAND...: sets server to the pg_config that the command prints.  Returns
+# false if the stage cannot run or has nothing to run.
+other_server()
 {
-	local -x TAP=${TAP:-${CI:+$ASSERT_TAP}}
-	local f part some='' server tree status sum
+	local stage=$1 f some=''
+	shift
 
-	for f in "$ROOT"/{sql/*.sql,test/specs/*.spec,test/t/*.pl}; do
+	for f in "$ROOT"/{sql/*.sql,test/specs/*.spec,test/*/*.pl}; do
 		if chosen "$(basename "${f%.*}")"; then some=yes; fi
 	done
-	[ -n "$some" ] || return 0
-	prepare_run
+	[ -n "$some" ] || return 1
 	started=$SECONDS
-	server=$("$ROOT/test/assert-server.sh")
+	server=$("$@")
 	case $? in
-		0) ;;
-		77) return ;;				# its source cannot be had, as it said
-		*) fail "assert: no server"; return ;;
+		0) return 0 ;;
+		77) skip_stage "$stage" ;;
+		*) fail "$stage: no server" ;;
 	esac
-	tree=$RUN/assert
-	mkdir "$tree"
-	cp -r "${server%/bin/pg_config}" "$tree/server"
-	tar -C "$ROOT" -cf - --exclude='*.[od]' Makefile stream.control README.md docs monitoring sql expected src test |
+	return 1
+}
+
+# run_inner STAGE PG_CONFIG INNER-STAGES: a nested run in a copy of the tree, because objects
+# compiled for one server do not fit another.  The objects are kept for the next run.
+run_inner()
+{
+	local stage=$1 server=$2 inner=${INNER:-$3} tree part status ok not_ok not_run
+
+	tree=$(run_dir "$stage")/tree
+	mkdir -p "$tree/build"
+	find "$tree" ! -type d ! -name '*.[od]' -delete
+	tar -C "$ROOT" -cf - --exclude='*.[od]' --exclude=build \
+		Makefile stream.control README.md docs monitoring sql expected src test |
 		tar -C "$tree" -xf - --no-same-owner
-	mkdir "$tree/build"
 	for part in node prometheus; do
 		[ ! -d "$BUILD/$part" ] || cp -r "$BUILD/$part" "$tree/build"
 	done
-	PG_CONFIG=$tree/server/bin/pg_config "$tree/test/run.sh" regress isolation tap 2>&1 |
-		tee "$LOG/assert.log" | sed -u '/^tests: /d; s/^/    /'
-	status=${PIPESTATUS[0]}
-	rm -rf "$LOG/assert"
-	cp -r "$tree/build/log" "$LOG/assert"
-	sum=$(sed -n 's/^tests: \([0-9]*\) passed, \([0-9]*\) failed$/\1 \2/p' "$LOG/assert.log")
 	# shellcheck disable=SC2086
-	count assert ${sum:-0 0} "$status" "$LOG/assert.log"
+	PATH=$PATH:${server%/*} PG_CONFIG=$server "$tree/test/run.sh" $inner 2>&1 |
+		sed -u 's/^/    /' | tee "$LOG/$stage.log" | sed -u '/^ *tests: /d'
+	status=${PIPESTATUS[0]}
+	rm -rf "${LOG:?}/$stage"
+	cp -r "$tree/build/log" "$LOG/$stage"
+	read -r _ ok _ not_ok _ not_run _ < <(grep '^ *tests: ' "$LOG/$stage.log")
+	skipped=$((skipped + ${not_run:-0}))
+	count "$stage" "${ok:-0}" "${not_ok:-0}" "$status" "$LOG/$stage.log"
+}
+
+stage_assert()
+{
+	local -x TAP=${TAP:-${CI:+$ASSERT_TAP}}
+	local server copy
+
+	other_server assert "$ROOT/test/assert-server.sh" || return 0
+	server=${server%/bin/pg_config}
+	if ! cmp -s "$server/made-by" "$BUILD/assert/server/made-by"; then
+		wipe_dir assert
+		cp -r "$server" "$(run_dir assert)/server"
+	fi
+	copy=$(run_dir assert)/server
+	run_inner assert "$copy/bin/pg_config" "regress isolation tap"
+}
+
+stage_pg18()
+{
+	local server
+
+	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
+	run_inner pg18 "$server" "regress isolation"
 }
 
 # internal_errors NAME SERVER-LOG...: no statement may end in XX000 (guarantee
-# 12), no assertion may fail, no process may crash by itself.  Tests that kill
+# 8), no assertion may fail, no process may crash by itself.  Tests that kill
 # processes with SIGKILL do so on purpose.
 internal_errors()
 {
@@ -315,9 +394,9 @@ trap finish EXIT
 started=$SECONDS
 build_and_install
 
-for stage in ${*:-$ALL_STAGES ${CI:+assert}}; do
-	[[ " $ALL_STAGES assert " == *" $stage "* ]] ||
-		die "no such stage: $stage (there are: $ALL_STAGES assert)"
+for stage in ${*:-$ALL_STAGES ${CI:+$CI_STAGES}}; do
+	[[ " $ALL_STAGES $CI_STAGES " == *" $stage "* ]] ||
+		die "no such stage: $stage (there are: $ALL_STAGES $CI_STAGES)"
 	echo "--- $stage"
 	"stage_$stage"
 done
@@ -334,5 +413,5 @@ fi
 [ $((passed + failed)) -gt 0 ] || fail "no test ran"
 finish
 trap - EXIT
-echo "tests: $passed passed, $failed failed"
+echo "tests: $passed passed, $failed failed, $skipped skipped"
 [ $failed -eq 0 ]

@@ -2,6 +2,7 @@
 # Installs what is missing on a machine with Debian 12 or 13.
 #
 #	test/setup.sh build		the compiler, the server and its headers
+#	test/setup.sh lint		and the linters
 #	test/setup.sh test		and what the tests need
 #	test/setup.sh bench		and what the benchmark compares with
 #	test/setup.sh package	and what builds Debian's package
@@ -62,11 +63,19 @@ have_file "$bindir/postgres" || need "postgresql-$pg"
 # libpq-dev brings pg_config and PGXS, too, but not the headers.
 { have_file "$pgxs" && have_file "$headers/postgres.h"; } || need "postgresql-server-dev-$pg"
 
+if [ "$goal" = test ] || [ "$goal" = lint ]; then
+	for linter in clang-tidy cppcheck shellcheck flake8 mypy; do
+		have_cmd $linter || need $linter
+	done
+	have_cmd perlcritic || need libperl-critic-perl
+	have_cmd bzip2 || need bzip2
+fi
+
 if [ "$goal" = test ]; then
 	have_cmd clang || need clang
 	have_file '/usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer-*.a' || need libclang-rt-dev
 	perl -MIPC::Run -e 1 2>/dev/null || need libipc-run-perl
-	have_cmd bzip2 || need bzip2
+	have_cmd git || need git
 	need_extension pgtap pgtap
 	# Debian's experimental server 19 has none yet; groups_cron skips itself.
 	[ "$pg" -ge 19 ] || need_extension pg_cron cron

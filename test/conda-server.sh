@@ -1,0 +1,36 @@
+#!/bin/bash
+# Prints the pg_config of a private PostgreSQL server from conda-forge.
+#
+#	test/conda-server.sh MAJOR-VERSION
+#
+# Packages are cached outside the checkout.  The exit status is 77 without micromamba.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+umask 022
+
+version=${1:?major version of PostgreSQL}
+command -v micromamba >/dev/null || { echo "micromamba is not installed" >&2; exit 77; }
+export MAMBA_ROOT_PREFIX=${XDG_CACHE_HOME:-$HOME/.cache}/stream-conda
+
+# The server has the absolute path of its time zone data compiled in, so it cannot be copied.
+# It is installed directly where the server's user can read it.
+prefix=$(run_dir "pg$version")/server
+
+# PGXS names conda's compiler.  The old sysroot keeps the library loadable with any glibc.
+case $(uname -m) in
+	x86_64) platform=linux-64 ;;
+	*) platform=linux-$(uname -m) ;;
+esac
+
+if [ ! -d "$prefix/lib/pgxs/src/test/perl" ]; then
+	echo "# installing PostgreSQL $version from conda-forge" >&2
+	rm -rf "$prefix"
+	micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge \
+		"postgresql=$version" "gcc_$platform" "sysroot_$platform=2.17" \
+		>"$LOG/conda-server.log" 2>&1 </dev/null ||
+		{ tail -n 30 "$LOG/conda-server.log" >&2; die "could not install PostgreSQL $version"; }
+
+	# The package lacks the TAP modules.  Those of the default server work across versions.
+	cp -r "$PGXS_SRC/test/perl" "$prefix/lib/pgxs/src/test"
+fi
+echo "$prefix/bin/pg_config"

@@ -1,0 +1,59 @@
+#!/bin/bash
+# Runs the linters.
+#
+#	test/lint.sh			on every source file that test/lint-exempt does not list
+#	test/lint.sh FILE...	on these files, named from the top of the checkout
+#
+# test/indent.sh FILE... fixes the layout of C files.
+set -uo pipefail
+source "$(dirname "$0")/lib.sh"
+cd "$ROOT" || exit
+
+if [ $# -gt 0 ]; then
+	ls -- "$@" >/dev/null || exit
+	files=("$@")
+else
+	mapfile -t files < <(find . \( -name .git -o -name build -o -path './debian/*' \) -prune -o \
+		-type f -print | sed 's|^\./||' | grep -vxFf test/lint-exempt | sort)
+fi
+status=0
+
+# lint PATTERN COMMAND...: runs the command on the files whose paths match.
+lint()
+{
+	local matching
+
+	mapfile -t matching < <(printf '%s\n' "${files[@]}" | grep -P "$1")
+	shift
+	[ ${#matching[@]} -eq 0 ] || "$@" "${matching[@]}" || { echo "lint: $1 failed"; status=1; }
+}
+
+clang_tidy()
+{
+	printf '%s\n' "$@" | xargs -P "$(nproc)" -I {} clang-tidy --quiet {} -- \
+		-Isrc -Isrc/engine -Itest/unit -isystem "$("$PG_CONFIG" --includedir-server)" \
+		-isystem /usr/include/postgresql -D_GNU_SOURCE -DENGINE_TEST -DSTREAM_VERSION='"0"' 2>&1 |
+		sed '/^[0-9]* warnings\? generated\.$/d'
+}
+
+line_length()
+{
+	perl -CSD -MText::Tabs -lne 'BEGIN { $tabstop = 4 }
+		if (length(expand($_)) > 100) { print "$ARGV:$.: longer than 100 columns"; $long = 1 }
+		close ARGV if eof;
+		END { $? = 1 if $long }' "$@"
+}
+
+lint '\.c$' clang_tidy
+lint '\.c$' cppcheck --quiet --enable=warning,portability --inline-suppr --error-exitcode=1 \
+	-Isrc -DPG_VERSION_NUM=150000
+lint '\.[ch]$' test/indent.sh --check --diff
+lint '\.sh$|^\.ci/run$' shellcheck -x -P SCRIPTDIR -s bash -S warning
+lint '\.p[lm]$' perlcritic --quiet -5
+lint '\.py$' flake8 --select=F,E9
+lint '^(?!test/).*\.py$' mypy --strict --ignore-missing-imports --no-error-summary \
+	--cache-dir="$BUILD/mypy"
+lint '\.([ch]|sh|p[lmy])$' line_length
+
+[ $status -ne 0 ] || echo "ok lint"
+exit $status
