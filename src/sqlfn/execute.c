@@ -12,11 +12,13 @@
 #include "access/htup_details.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
+#include "miscadmin.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/catcache.h"
 #include "utils/syscache.h"
 
+#include "compat.h"
 #include "journal/journal.h"
 #include "sqlfn/execute.h"
 
@@ -47,7 +49,6 @@ require_execute(const char *name, const char *symbol)
 	}
 	ReleaseSysCacheList(overloads);
 	if (!OidIsValid(released) ||
-		!DatumGetBool(DirectFunctionCall2(has_function_privilege_id, ObjectIdGetDatum(released),
-										  CStringGetTextDatum("EXECUTE"))))
+		ProcedureAclCheck(released, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, name);
 }

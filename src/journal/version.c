@@ -1,0 +1,111 @@
+/*
+ * version.c
+ *	  The version of a database's SQL objects and stored data.
+ *
+ * The library works with those of every earlier release.  It refuses later
+ * ones, because it would overlook whatever they keep in new tables or formats.
+ */
+#include "postgres.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "catalog/pg_extension.h"
+#include "commands/trigger.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+
+#include "journal/journal.h"
+#include "journal/version.h"
+
+/* NULL if the extension is not installed. */
+static char *
+sql_version(void)
+{
+	Relation	rel = table_open(ExtensionRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+	char	   *version = NULL;
+
+	ScanKeyInit(&key, Anum_pg_extension_extname, BTEqualStrategyNumber, F_NAMEEQ,
+				CStringGetDatum("stream"));
+	scan = systable_beginscan(rel, ExtensionNameIndexId, true, NULL, 1, &key);
+	tuple = systable_getnext(scan);
+	if (HeapTupleIsValid(tuple))
+	{
+		bool		isnull;
+
+		version = TextDatumGetCString(heap_getattr(tuple, Anum_pg_extension_extversion,
+												   RelationGetDescr(rel), &isnull));
+	}
+	systable_endscan(scan);
+	table_close(rel, AccessShareLock);
+	return version;
+}
+
+/* Read one component of major.minor.patch; a missing one is 0. */
+static long
+next_component(const char **version)
+{
+	char	   *end;
+	long		number = strtol(*version, &end, 10);
+
+	*version = *end == '.' ? end + 1 : end;
+	return number;
+}
+
+static bool
+is_later(const char *a, const char *b)
+{
+	for (int i = 0; i < 3; i++)
+	{
+		long		of_a = next_component(&a);
+		long		of_b = next_component(&b);
+
+		if (of_a != of_b)
+			return of_a > of_b;
+	}
+	return false;
+}
+
+void
+strm_check_sql_version(void)
+{
+	const char *version = sql_version();
+
+	if (version != NULL && is_later(version, STREAM_VERSION))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("extension \"stream\" is newer than the loaded library"),
+				 errdetail("The SQL objects are version %s, and the library is version %s.",
+						   version, STREAM_VERSION),
+				 errhint("Install version %s or later and restart the server.", version)));
+}
+
+void
+strm_check_format(const char *table, const void *data, Size size, int known)
+{
+	int			format = size > 0 ? *(const uint8 *) data : 0;
+
+	if (format > known)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("stored streams are newer than the loaded library"),
+				 errdetail("Table \"stream.%s\" has format %d, and version %s reads up to %d.",
+						   table, format, STREAM_VERSION, known),
+				 errhint("Install the version that wrote them and restart the server.")));
+}
+
+/*
+ * In 0.1.0, CREATE on the schema permitted new streams.  That holds until the
+ * update converts those grants and adds the INSERT trigger to stream.streams.
+ */
+bool
+strm_creates_by_schema(Oid role)
+{
+	return !OidIsValid(get_trigger_oid(strm_streams_view_oid(), "make", true)) &&
+		DatumGetBool(DirectFunctionCall3(has_schema_privilege_id_id, ObjectIdGetDatum(role),
+										 ObjectIdGetDatum(strm_schema_oid()),
+										 CStringGetTextDatum("CREATE")));
+}

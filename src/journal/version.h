@@ -1,0 +1,20 @@
+/*
+ * version.h
+ *	  Refusing SQL objects and stored data that are newer than this library.
+ */
+#ifndef STREAM_VERSION_H
+#define STREAM_VERSION_H
+
+/* Raise 55000 if this database has a later version of the extension. */
+extern void strm_check_sql_version(void);
+
+/*
+ * Raise 55000 if the first byte of a stored value, its format number, is above
+ * the known one.  The caller has verified the checksum.
+ */
+extern void strm_check_format(const char *table, const void *data, Size size, int known);
+
+/* Does the role have CREATE on the schema, in a database where that permits new streams? */
+extern bool strm_creates_by_schema(Oid role);
+
+#endif							/* STREAM_VERSION_H */
