@@ -7,6 +7,7 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "miscadmin.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
@@ -17,6 +18,7 @@
 
 #define ONWARD_MAX	16			/* others may take what was read ahead */
 #define MISFITS_MAX	5			/* then it is damage */
+#define REPEATS_MAX	100			/* fetches of one row before a read counts as stuck */
 
 /* Rows that are missing; if there are more, the next look tells. */
 typedef struct WantedRow
@@ -44,6 +46,17 @@ typedef struct Onward
 } Onward;
 
 static Onward onward;
+
+/* The retries since a read last succeeded: see check_progress. */
+typedef struct Retries
+{
+	TimestampTz statement;		/* an error ends a read without telling us */
+	uint64		count;
+	WantedRow	watched;
+	int			repeats;		/* of the watched request */
+} Retries;
+
+static Retries retries;
 
 bool
 away_missing(void)
@@ -141,6 +154,8 @@ fetch_rows(const WantedRow *w, int n, uint32 entries, bool back)
 	};
 
 	n = saved_at(&look, places);
+	if (strm_test_point_is("discard-rows"))
+		return;
 	for (int i = 0; i < n; i++)
 		if (places[i].damaged && i == 0)
 			damaged = w->stored_id;
@@ -159,11 +174,45 @@ pg_noreturn static void
 raise_damaged(int64 stored_id)
 {
 	damaged = 0;
+	retries.count = 0;
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
 			 errmsg("saved entries of stream number %lld are damaged", (long long) stored_id),
 			 errdetail("Rows of table \"stream.shelf\" are missing, or not what was written."),
 			 errhint("Other entries of the stream can be read.  Restore the table from a backup.")));
+}
+
+/*
+ * Raise an error if a retry loop keeps asking for the same row.  Every such loop comes through
+ * here.  The watched request changes at each power of two, which finds cycles of any length
+ * (Brent's algorithm).
+ */
+static void
+check_progress(const WantedRow *w)
+{
+	const WantedRow *watched = &retries.watched;
+
+	if (retries.statement != GetCurrentStatementStartTimestamp())
+		retries = (Retries) {.statement = GetCurrentStatementStartTimestamp()};
+	retries.count++;
+	if ((retries.count & (retries.count - 1)) == 0)
+	{
+		retries.watched = *w;
+		retries.repeats = 0;
+	}
+	else if (w->id == watched->id && w->as_of == watched->as_of &&
+			 sid_cmp(w->at, watched->at) == 0 && ++retries.repeats == REPEATS_MAX)
+	{
+		away_forget();
+		kept_clear();
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("reading evicted entries of stream number %lld makes no progress",
+						(long long) w->stored_id),
+				 errdetail("The row of \"stream.shelf\" for id %llu-%llu was fetched repeatedly.",
+						   (unsigned long long) w->at.ms, (unsigned long long) w->at.seq),
+				 errhint("Retry the statement.  If it fails again, run stream.xcheck().")));
+	}
 }
 
 /* How many rows to read for one that is missing. */
@@ -183,7 +232,12 @@ away_try_fetch(uint32 entries)
 
 	nwanted = 0;
 	if (n == 0)
+	{
+		retries.count = 0;
 		kept_shrink();
+	}
+	else
+		check_progress(&wanted[0]);
 	for (int i = 0; i < n && damaged == 0; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
@@ -193,6 +247,7 @@ away_try_fetch(uint32 entries)
 	if (damaged != 0)
 	{
 		damaged = 0;
+		retries.count = 0;
 		return AWAY_DAMAGED;
 	}
 	return n > 0 ? AWAY_FETCHED : AWAY_COMPLETE;
@@ -226,6 +281,7 @@ away_forget(void)
 {
 	nwanted = 0;
 	damaged = 0;
+	retries.count = 0;
 	kept_shrink();
 }
 
@@ -234,8 +290,13 @@ away_fetch_on(int rows, bool back)
 {
 	kept_shrink();
 	if (nwanted > 0)
+	{
+		nwanted = 0;
+		check_progress(&wanted[0]);
 		fetch_rows(&wanted[0], rows, 1, back);
-	nwanted = 0;
+	}
+	else
+		retries.count = 0;
 	if (damaged != 0)
 		raise_damaged(damaged);
 }

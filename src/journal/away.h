@@ -13,6 +13,7 @@
  *		} while (away_fetch());
  *
  * Rows are never changed, so those that were read are kept for the next look.
+ * All fetch functions raise XX001 if such a loop makes no progress.
  */
 #ifndef STREAM_AWAY_H
 #define STREAM_AWAY_H

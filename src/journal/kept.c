@@ -130,8 +130,13 @@ kept_dead(KeptRow *r)
 void
 kept_shrink(void)
 {
-	if (nkept <= KEPT_ROWS && kept_bytes <= KEPT_BYTES)
-		return;
+	if (nkept > KEPT_ROWS || kept_bytes > KEPT_BYTES)
+		kept_clear();
+}
+
+void
+kept_clear(void)
+{
 	while (nkept > 0)
 		free_bytes(&kept[--nkept]);
 }

@@ -40,4 +40,6 @@ extern void kept_dead(KeptRow *r);
 /* A look has ended: what it has read may go if it is much. */
 extern void kept_shrink(void);
 
+extern void kept_clear(void);
+
 #endif							/* STREAM_KEPT_H */

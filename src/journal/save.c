@@ -390,7 +390,8 @@ saved_at(const SavedLook *look, SavedPlace *places)
 	if (!look->back)
 		got = rows_onward(&s, tuple, look, got, entries, places);
 	row_scan_end(&s);
-	if (!look->back && places[0].has && places[0].has_next && sid_cmp(places[0].next_id, look->id) <= 0)
+	if (!look->back && sid_cmp(look->row, look->id) != 0 &&
+		places[0].has && places[0].has_next && sid_cmp(places[0].next_id, look->id) <= 0)
 	{
 		/* it begins elsewhere */
 		SavedLook	exact = *look;

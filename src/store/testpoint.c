@@ -13,6 +13,7 @@
  * round-covered, journal-emptying, journal-emptied; of a load: load-half.
  *
  * "leave" is none: after a fold all saved nodes leave memory that may.
+ * Nor is "discard-rows": rows read from the shelf are not cached, so retries fail.
  */
 #include "postgres.h"
 

@@ -39,4 +39,24 @@ for my $key (sort keys %removal)
 		"reads and trims skip cached rows whose entries were $key");
 }
 
+# If fetching a row does not help, each kind of retry loop raises an error.
+for my $sql (
+	q{SELECT fields FROM xrange('acked')},
+	q{SELECT fields FROM xrevrange('acked', '5000')},
+	q{SELECT * FROM xreadgroup('acked', 'g', 'c')},
+	q{SELECT * FROM xclaim('acked', 'g', 'c', '0', '{5000-1}', force => true)},
+	q{SELECT xdel('acked', '{5000-1}')},
+	q{SELECT xtrim('acked', 700)},
+	q{SELECT xtrim('acked', 700, refs => 'ACKED')},
+	q{SELECT xinfo_stream('acked')},
+	q{SELECT * FROM streams})
+{
+	my (undef, $out, $err) = $node->psql('postgres', qq{
+		SET stream.test_point = 'discard-rows';
+		$sql;
+		RESET stream.test_point;
+		SELECT count(fields) FROM xrange('acked')}, on_error_stop => 0);
+	like("$err\n$out", qr/makes no progress.*^1500\z/ms, "fails, and the session recovers: $sql");
+}
+
 done_testing();
