@@ -14,8 +14,6 @@
 #include "group_int.h"
 #include "state.h"
 
-#define STATE_FORMAT	1
-
 /* --- writing --- */
 
 typedef struct StateOut

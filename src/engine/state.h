@@ -14,6 +14,8 @@
 
 #include "stream.h"
 
+#define STATE_FORMAT	1		/* the highest that can be read */
+
 /* Write it as it will be once the fold has committed, whose rows count then:
  * `written`.  Returns the bytes it takes.  If there are more than `cap`, what
  * was written is of no use. */

@@ -20,6 +20,7 @@
 #include "compat.h"
 #include "journal/away.h"
 #include "journal/load.h"
+#include "journal/version.h"
 
 /* A numbered row, or a piece (num = its set), and where it is. */
 typedef struct RowRef
@@ -402,6 +403,7 @@ carry_out(JournalRows *j, const RowRef *ref)
 	ReadySet   *ready;
 	MemoryContext old = MemoryContextSwitchTo(ld->scratch);
 
+	strm_check_format(table_names[ref->table], ld->payload, len, JOURNAL_FORMAT);
 	if (!payload_get_head(&r, &nstreams) || nstreams > len)
 		unsound(ref, "the payload is malformed or of another version");
 	ready = palloc_extended(Max(1, nstreams) * sizeof(ReadySet), MCXT_ALLOC_HUGE);

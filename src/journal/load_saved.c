@@ -22,6 +22,7 @@
 #include "engine/state.h"
 #include "journal/away.h"
 #include "journal/load.h"
+#include "journal/version.h"
 
 void
 load_damaged(SharedStream *ss, const char *table, const ItemPointerData *tid, const char *what)
@@ -59,6 +60,7 @@ state_read_whole(Loader *ld, KnownStream *known, Size size, ItemPointer tid)
 	SharedStream *ss = known->ss;
 	EngStatus	st;
 
+	strm_check_format("state", ld->payload, size, STATE_FORMAT);
 	(void) strm_room_for(2 * size);
 	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
 	st = state_read(&StrmArena, &ss->stream, (const uint8 *) ld->payload, size, ARENA_SHRINK);

@@ -31,6 +31,7 @@
 #include "compat.h"
 #include "engine/bytes.h"
 #include "journal/load.h"
+#include "journal/version.h"
 
 /* --- the shelf --- */
 
@@ -559,6 +560,10 @@ saved_whole(SavedWhole *whole)
 		piece = DatumGetInt32(values[Anum_state_piece - 1]);
 		bytes = (bytea *) PG_DETOAST_DATUM_PACKED(values[Anum_state_bytes - 1]);
 		p = (const uint8 *) VARDATA_ANY(bytes);
+		if (id == STATE_WHOLE &&
+			EQ_CRC32C(journal_crc(p, VARSIZE_ANY_EXHDR(bytes)),
+					  (pg_crc32c) DatumGetInt32(values[Anum_state_crc - 1])))
+			strm_check_format("state", p, VARSIZE_ANY_EXHDR(bytes), WHOLE_FORMAT);
 		if (id == STATE_NEEDS(0) || id == STATE_NEEDS(1))
 			whole->generation[-1 - id] = piece;
 		else if (id == STATE_WHOLE && VARSIZE_ANY_EXHDR(bytes) == 17 && *p == WHOLE_FORMAT &&
