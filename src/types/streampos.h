@@ -28,7 +28,9 @@ typedef struct StreamPos
 	StreamId	id;				/* 0-0 in forms without one */
 	uint8		kind;			/* StreamPosKind */
 	bool		exclusive;		/* written (id; only with POS_ID, POS_MS and POS_TIME */
-	uint8		unused[6];		/* zero */
+	bool		may_repeat;		/* set by C callers only: adding at an id that is too low reports a
+								 * duplicate and raises no error */
+	uint8		unused[5];		/* zero */
 } StreamPos;
 
 #define DatumGetStreamPosP(d)	((StreamPos *) DatumGetPointer(d))
