@@ -43,7 +43,7 @@ Datum
 stream_role_out(PG_FUNCTION_ARGS)
 {
 	Oid			role = PG_GETARG_OID(0);
-	char	   *name = OidIsValid(role) ? GetUserNameFromId(role, true) : "public";
+	char	   *name = OidIsValid(role) ? GetUserNameFromId(role, true) : pstrdup("public");
 
 	PG_RETURN_CSTRING(name ? name : psprintf("%u", role));
 }
