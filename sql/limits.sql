@@ -58,8 +58,8 @@ SELECT xlen('l'), * FROM tell('l');
 SELECT count(*) FROM xreadgroup('l', 'slow', 'c', count => 2);
 SELECT count(add('l', n, n)) FROM generate_series(14, 30) n;
 SELECT add('l', 31, 31), add('l', 32, 32);
--- added = delivered + lag + missed
-SELECT delivered, lag, missed, delivered + lag + missed AS added, pending FROM stream.groups WHERE stream = 'l';
+-- added = acked + pending + lag + missed
+SELECT delivered, lag, missed, acked + pending + lag + missed AS added, pending FROM stream.groups WHERE stream = 'l';
 -- not past what a group needs
 SELECT xcfgset('l', refs => 'ACKED');
 SELECT add('l', n, n) > 10 AS more FROM generate_series(33, 60) n ORDER BY n DESC LIMIT 1;

@@ -190,6 +190,19 @@ raise_not_greater(const Target *t, const StreamPos *pos, StreamId limit)
 			 errhint("Use a greater id, or none (\"*\") to have one chosen.")));
 }
 
+/* Could retention have work to do, counting this transaction's entries and settings? */
+static bool
+may_exceed_limits(const Pend *p, uint64 now_ms)
+{
+	const Stream *s = &p->ss->stream;
+
+	AssertLocked(p->ss);
+	if (p->nheaders > 0)
+		return !limits_none(&p->headers[p->nheaders - 1].set.header.limits);
+	return stream_over_limits(s, now_ms) ||
+		(s->limits.maxlen > 0 && stream_length(s) + p->nentries > s->limits.maxlen);
+}
+
 bool
 strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pair,
 		 bool make, StreamId *id, bool *repeated)
@@ -226,7 +239,7 @@ strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pa
 			unregister_pair(p, pair);
 		if (pv == PAIR_REPEATED)
 			p->ss->duplicates++;
-		t->over = v == RESERVED && stream_over_limits(&p->ss->stream, id->ms);
+		t->over = v == RESERVED && may_exceed_limits(p, id->ms);
 		if (v == WAIT)
 			pend_let_go(p);
 		strm_unlock(p->ss);

@@ -31,6 +31,7 @@ typedef struct TrimSpec
 	bool		approx;
 	Refs		refs;
 	uint64		limit;			/* entries; 0: none */
+	bool		by_policy;		/* retention: never applies to a successor under the same name */
 	bool		spares;			/* it ends at what a group needs; what is parked is not */
 	bool		leftovers;		/* (of ACKED) what groups are done with: without groups, nothing */
 } TrimSpec;
@@ -48,6 +49,10 @@ extern uint64 strm_trim(Target *t, const TrimSpec *spec, bool wait);
 
 /* Bring the stream within its limits, as far as whole nodes go.  Needs no privilege. */
 extern void strm_keep_limits(Target *t);
+
+/* Enforce retention exactly, on a stream opened for writing.  Returns when the oldest
+ * remaining entry expires, as stream_entry_expires_at does. */
+extern uint64 strm_enforce_retention(Target *t);
 
 /* XSETID; negative entries_added and max_deleted NULL: leave alone.  22023;
  * 0A000 where it is lowered after a removal by the same transaction. */

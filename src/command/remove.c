@@ -19,6 +19,7 @@
 
 #include "command/command.h"
 #include "command/lock.h"
+#include "engine/expiry.h"
 #include "journal/away.h"
 #include "view/walk.h"
 
@@ -111,8 +112,14 @@ count_not_gone(Pend *p, StreamId lo, StreamId hi)
 uint64
 strm_live(Pend *p)
 {
+	StreamId	below = p->trim_to;
+	uint64		n = stream_length(&p->ss->stream);
+
 	AssertLocked(p->ss);
-	return count_not_gone(p, STREAMID_MIN, STREAMID_MAX) + pend_count(p, STREAMID_MIN, STREAMID_MAX);
+	/* Count the trimmed entries: they are usually far fewer than the rest. */
+	if (sid_prev(&below))
+		n -= merged_count(p->ss, STREAMID_MIN, below);
+	return n - count_deleted(p, p->trim_to, STREAMID_MAX) + pend_count(p, STREAMID_MIN, STREAMID_MAX);
 }
 
 /* The entry with n others below it, among those that are away and not removed by
@@ -189,31 +196,50 @@ find_bound(Pend *p, const TrimSpec *spec, uint64 excess)
 	return bound;
 }
 
-/* No group has yet to deliver what lies below, or has it pending; but for what is parked.
- * Lock held. */
+/*
+ * The lowest id that a group needs, or will need once open transactions commit:
+ * they may redrive entries, and ours may have moved a cursor back.
+ */
 static StreamId
-first_needed(const Stream *s)
+first_needed(const Pend *p)
 {
-	const PendingFilter not_parked = {
-		.owned = true, .owned_upto = PG_UINT64_MAX, .released = true, .released_upto = PENDING_NEVER - 1
-	};
-	StreamId	first = STREAMID_MAX;
+	StreamId	first = stream_first_needed(&StrmArena, &p->ss->stream);
 
-	for (const StreamGroup *g = group_after(&StrmArena, s, NULL, 0); g != NULL;
-		 g = group_after(&StrmArena, s, g->name, g->name_len))
+	AssertLocked(p->ss);
+	for (EngHandle h = p->ss->shares; h != 0; h = STRM_PTR(GroupShare, h)->next)
 	{
-		PendingWalk w;
-		PendingRecord r;
-		StreamId	lo;
-		StreamId	hi;
+		const GroupShare *g = STRM_PTR(GroupShare, h);
+		StreamId	id = STREAMID_MIN;
+		Flight		f;
 
-		if (group_owes_next(&StrmArena, g, STREAMID_MIN, &lo, &hi) && sid_cmp(lo, first) < 0)
-			first = lo;
-		pending_walk(&w, &StrmArena, &g->pending, &not_parked, STREAMID_MIN);
-		if (pending_walk_next(&w, &r) && sid_cmp(r.id, first) < 0)
-			first = r.id;
+		while (strm_flight_next(g, id, &id) && sid_cmp(id, first) < 0)
+		{
+			if (strm_flight_get(g, id, &f) && f.part != 0)
+				first = id;
+			(void) sid_next(&id);
+		}
+	}
+	for (const GroupPend *gp = p->groups; gp != NULL; gp = gp->next)
+	{
+		StreamId	id = gp->cursor_set ? gp->set_to : gp->lowered;
+
+		if (sid_next(&id) && sid_cmp(id, first) < 0)
+			first = id;
 	}
 	return first;
+}
+
+/*
+ * Is the trim certain to reach `needed`?  This spares every append a walk over the
+ * backlog of a slow group.  A small excess is cheaper to walk than to check.
+ */
+static bool
+reaches(Pend *p, const TrimSpec *spec, uint64 excess, StreamId needed)
+{
+	if (spec->by_id)
+		return sid_cmp(spec->minid, needed) >= 0;
+	return excess > BATCH &&
+		count_not_gone(p, STREAMID_MIN, needed) + pend_count(p, STREAMID_MIN, needed) <= excess;
 }
 
 /*
@@ -228,6 +254,7 @@ resolve_trim(Pend *p, const TrimSpec *spec, StreamId *bound, bool *greatest)
 	uint64		excess = PG_UINT64_MAX;
 	StreamId	horizon;
 	StreamId	top;
+	StreamId	needed = spec->spares ? first_needed(p) : STREAMID_MAX;
 
 	*greatest = false;
 	if (spec->by_len)
@@ -238,13 +265,15 @@ resolve_trim(Pend *p, const TrimSpec *spec, StreamId *bound, bool *greatest)
 			return false;
 		excess = length - spec->maxlen;
 	}
-	if (spec->by_id && !spec->approx)
+	if (spec->spares && reaches(p, spec, excess, needed))
+		*bound = needed;
+	else if (spec->by_id && !spec->approx)
 		*bound = spec->minid;
 	else
 	{
 		*bound = find_bound(p, spec, excess);
 		if (!spec->approx)
-			*greatest = !sid_next(bound);
+			*greatest = !sid_next(bound) && !spec->spares;
 	}
 	/* what is added from now on has a greater id and stays */
 	top = pend_top(p);
@@ -252,13 +281,8 @@ resolve_trim(Pend *p, const TrimSpec *spec, StreamId *bound, bool *greatest)
 		*bound = top;
 	if (strm_horizon(ss, p->part, &horizon) && sid_cmp(*bound, horizon) > 0)
 		*bound = horizon;
-	if (spec->spares)
-	{
-		StreamId	needed = first_needed(&ss->stream);
-
-		if (sid_cmp(*bound, needed) > 0)
-			*bound = needed;
-	}
+	if (sid_cmp(*bound, needed) > 0)
+		*bound = needed;
 	return *greatest || sid_cmp(*bound, p->trim_to) > 0;
 }
 
@@ -310,10 +334,12 @@ strm_trim(Target *t, const TrimSpec *spec, bool wait)
 
 		(void) pend_prepare(p, 1);
 		pend_refresh(p);
+		if (spec->spares)
+			groups_refresh(p);
 		if (!strm_op_lock(t, p, wait ? GetActiveSnapshot() : NULL))
 		{
 			/* dropped or renamed meanwhile */
-			if (!strm_open_write(t->db, t->name, t->len, t->need, t))
+			if (spec->by_policy || !strm_open_write(t->db, t->name, t->len, t->need, t))
 				return 0;
 			continue;
 		}
@@ -357,36 +383,6 @@ strm_trim(Target *t, const TrimSpec *spec, bool wait)
 		XactLockTableWait(xid, NULL, NULL, XLTW_None);
 		CHECK_FOR_INTERRUPTS();
 	}
-}
-
-void
-strm_keep_limits(Target *t)
-{
-	uint64		now = strm_now_ms();
-	StreamLimits l;
-	TrimSpec	by_len = {.by_len = true, .approx = true, .maxlen = PG_UINT64_MAX};
-	TrimSpec	by_age = {.by_id = true, .approx = true};
-
-	if (!strm_lock(t->ss, t->id, LW_SHARED))
-		return;
-	l = t->ss->stream.limits;
-	if (l.maxlen > 0)
-		by_len.maxlen = l.maxlen;
-	/* as if all were equally long; the next add corrects it */
-	if (l.maxbytes > 0 && stream_bytes(&t->ss->stream) > l.maxbytes)
-		by_len.maxlen = Min(by_len.maxlen, (uint64) ((double) stream_length(&t->ss->stream) * l.maxbytes /
-													 stream_bytes(&t->ss->stream)));
-	strm_unlock(t->ss);
-	by_len.spares = by_age.spares = (l.flags & LIMITS_ACKED) != 0;
-	/* what a group of ours needs is not known before it is merged; the next add does it */
-	if (by_len.spares && t->pend != NULL && t->pend->groups != NULL)
-		return;
-	if (by_len.maxlen != PG_UINT64_MAX)
-		(void) strm_trim(t, &by_len, false);
-	if (l.maxage == 0 || l.maxage >= now)
-		return;
-	by_age.minid.ms = now - l.maxage;
-	(void) strm_trim(t, &by_age, false);
 }
 
 /* --- deleting --- */

@@ -304,6 +304,12 @@ group_trimming(Arena *a, Stream *s, StreamGroup *g, StreamId bound, bool keep_re
 	missed = group_undelivered(a, s, g, STREAMID_MIN, last);
 	g->owed -= missed;
 	g->missed += missed;
+	while (!keep_records && pending_min(a, &g->pending, &r) && sid_cmp(r.id, bound) < 0)
+	{
+		/* an entry that is both pending and undelivered counts once */
+		g->missed += !group_owes(a, g, r.id);
+		group_remove_record(a, g, r.id);
+	}
 	while (idset_next(a, &g->gaps, STREAMID_MIN, &lo, &hi) && sid_cmp(lo, last) <= 0)
 	{
 		/* how many of them the trim takes is not known */
@@ -319,8 +325,6 @@ group_trimming(Arena *a, Stream *s, StreamGroup *g, StreamId bound, bool keep_re
 		idset_drop(a, &g->gaps, lo);
 	}
 	group_drop_empty_gap(a, s, g, last, bound);
-	while (!keep_records && pending_min(a, &g->pending, &r) && sid_cmp(r.id, bound) < 0)
-		group_remove_record(a, g, r.id);
 }
 
 void

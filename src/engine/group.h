@@ -111,15 +111,15 @@ typedef struct StreamGroup
 	uint64_t	redelivered;	/* dead letters of all time */
 	uint64_t	acked;
 	uint64_t	dead;
-	uint64_t	missed;			/* entries trimmed before they were delivered */
+	uint64_t	missed;			/* entries trimmed while undelivered or pending */
 	Pending		pending;
 	IdSet		gaps;
 	Rax			consumers;
 	Rax			reasons;		/* id of a pending record -> why it failed last (reason.c) */
 	bool		uncounted;		/* the lag is not known */
+	bool		misses;			/* uncounted only since a trim: what is missing was missed */
 	/* derived */
 	Rax			numbers;
-	bool		misses;			/* uncounted only since a trim: what is missing was missed */
 	uint64_t	owed;			/* the lag less Stream.arrived, modulo 2^64: see group_lag */
 	/* the store's: transient state of the group, 0 if none; the engine only keeps it */
 	EngHandle	share;

@@ -14,6 +14,12 @@
 #include "group_int.h"
 #include "state.h"
 
+#define STATE_FORMAT	1
+
+/* Group flag: the stored lag still includes evicted entries that a trim removed.
+ * The next count of the lag adds the difference to `missed`. */
+#define GROUP_MISSES	2
+
 /* --- writing --- */
 
 typedef struct StateOut
@@ -203,11 +209,11 @@ write_group(StateOut *o, const Arena *a, const Stream *s, const StreamGroup *g)
 	group_policy(a, g, &policy);
 	nmore = policy_write(&policy, more);
 	out_name(o, g->name, g->name_len);
-	out_num(o, g->in_order ? 1 : 0, 1);
+	out_num(o, (g->in_order ? GOP_IN_ORDER : 0) | (g->misses ? GROUP_MISSES : 0), 1);
 	write_more(o, more, nmore);
 	out_id(o, g->cursor);
 	out_num(o, (uint64_t) g->entries_read, 8);
-	out_num(o, g->uncounted ? UINT64_MAX : group_lag(s, g), 8);
+	out_num(o, g->uncounted && !g->misses ? UINT64_MAX : group_lag(s, g), 8);
 	out_num(o, g->retry, 8);
 	out_num(o, g->max_deliveries, 8);
 	out_name(o, policy.dead_letter, policy.dead_letter_len);
@@ -573,8 +579,9 @@ read_group(StateIn *in)
 	const uint8_t *more;
 	uint32_t	nmore;
 	StreamGroup *g;
+	uint8_t		flags = (uint8_t) in_num(in, 1);
 
-	create.flags = (uint8_t) in_num(in, 1);
+	create.flags = flags & ~GROUP_MISSES;
 	more = read_more(in, &nmore);
 	if (!in_check(in, more != NULL && create.flags <= GOP_IN_ORDER && policy_read(&policy, more, nmore)) ||
 		!in_had(in, gop_apply(in->a, in->s, &create, in->use)))
@@ -584,8 +591,12 @@ read_group(StateIn *in)
 	g->cursor = in_id(in);
 	g->entries_read = (int64_t) in_num(in, 8);
 	lag = in_num(in, 8);
-	group_set_lag(in->s, g, lag);
-	g->uncounted = lag == UINT64_MAX;
+	g->misses = (flags & GROUP_MISSES) != 0;
+	g->uncounted = g->misses || lag == UINT64_MAX;
+	if (g->uncounted)
+		g->owed = lag - in->s->arrived;
+	else
+		group_set_lag(in->s, g, lag);
 	g->retry = in_num(in, 8);
 	g->max_deliveries = in_num(in, 8);
 	dead = in_name(in, &dead_len);

@@ -357,8 +357,7 @@ lay_over(const Pend *p, GroupPend *gp, const Gop *op)
 		case GOP_ACK:
 			for (uint32 i = 0; i < op->nrecords; i++)
 			{
-				OwnRecord  *r = own_record(gp, gop_record(op, i).id);
-
+				r = own_record(gp, gop_record(op, i).id);
 				r->there = false;
 				/* one made again does not know why this one failed */
 				r->reason = "";

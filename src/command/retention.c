@@ -1,0 +1,83 @@
+/*
+ * retention.c
+ *	  Enforce the retention policy of a stream: maxlen, maxbytes and maxage.
+ *
+ * The policy becomes ordinary trims of the calling transaction.  An append removes
+ * whole nodes, which is cheap; maintenance trims exactly.
+ */
+#include "postgres.h"
+
+#include "command/command.h"
+#include "command/lock.h"
+#include "engine/expiry.h"
+#include "journal/away.h"
+
+/* A transaction that appends more entries than this is a bulk load. */
+#define BULK_ENTRIES	100
+
+/* The length that satisfies maxlen and maxbytes; PG_UINT64_MAX if any does. */
+static uint64
+allowed_length(const Stream *s, const StreamLimits *l)
+{
+	uint64		length = l->maxlen > 0 ? l->maxlen : PG_UINT64_MAX;
+
+	/* Assume entries of equal size; the next pass corrects the error. */
+	if (l->maxbytes > 0 && stream_bytes(s) > l->maxbytes)
+		length = Min(length, (uint64) ((double) stream_length(s) * l->maxbytes / stream_bytes(s)));
+	return length;
+}
+
+static void
+trim_to_policy(Target *t, bool approx)
+{
+	uint64		now = strm_now_ms();
+	StreamHeader h;
+	TrimSpec	by_len = {.by_len = true, .by_policy = true};
+	TrimSpec	by_age = {.by_id = true, .by_policy = true, .approx = approx};
+
+	if (!strm_lock(t->ss, t->id, LW_SHARED))
+		return;
+	pend_header(t->pend, &h);
+	by_len.maxlen = allowed_length(&t->ss->stream, &h.limits);
+	strm_unlock(t->ss);
+
+	/* An approximate trim only considers committed nodes, which is too little for a bulk load. */
+	by_len.approx = approx && t->pend->nentries <= BULK_ENTRIES;
+	by_len.spares = by_age.spares = (h.limits.flags & LIMITS_ACKED) != 0;
+	if (by_len.maxlen != PG_UINT64_MAX)
+		(void) strm_trim(t, &by_len, false);
+	if (h.limits.maxage == 0 || h.limits.maxage >= now)
+		return;
+	by_age.minid.ms = now - h.limits.maxage;
+	(void) strm_trim(t, &by_age, false);
+}
+
+void
+strm_keep_limits(Target *t)
+{
+	const Pend *p = t->pend;
+
+	/* Once per chunk is enough, since a chunk is at most one node. */
+	if (p->nchunks == 0 || p->chunks[p->nchunks - 1].entries == 1)
+		trim_to_policy(t, true);
+}
+
+uint64
+strm_enforce_retention(Target *t)
+{
+	uint64		expires;
+
+	trim_to_policy(t, false);
+	do
+	{
+		StreamId	oldest;
+
+		expires = PG_UINT64_MAX;
+		if (!strm_lock(t->ss, t->id, LW_SHARED))
+			break;
+		if (t->ss->stream.limits.maxage > 0 && merged_first_from(t->ss, t->pend->trim_to, &oldest))
+			expires = stream_entry_expires_at(&StrmArena, &t->ss->stream, oldest);
+		strm_unlock(t->ss);
+	} while (away_fetch());
+	return expires;
+}

@@ -1,0 +1,49 @@
+/*
+ * expiry.c
+ *	  Which entries retention may remove, and when.
+ */
+#include "expiry.h"
+#include "group.h"
+
+StreamId
+stream_first_needed(const Arena *a, const Stream *s)
+{
+	const PendingFilter not_parked = {
+		.owned = true, .owned_upto = UINT64_MAX,
+		.released = true, .released_upto = PENDING_NEVER - 1
+	};
+	StreamId	first = STREAMID_MAX;
+
+	for (const StreamGroup *g = group_after(a, s, NULL, 0); g != NULL;
+		 g = group_after(a, s, g->name, g->name_len))
+	{
+		PendingWalk w;
+		PendingRecord r;
+		StreamId	lo;
+		StreamId	hi;
+
+		if (group_owes_next(a, g, STREAMID_MIN, &lo, &hi) && sid_cmp(lo, first) < 0)
+			first = lo;
+		pending_walk(&w, a, &g->pending, &not_parked, STREAMID_MIN);
+		if (pending_walk_next(&w, &r) && sid_cmp(r.id, first) < 0)
+			first = r.id;
+	}
+	return first;
+}
+
+uint64_t
+stream_entry_expires_at(const Arena *a, const Stream *s, StreamId id)
+{
+	const StreamLimits *l = &s->limits;
+
+	if (l->maxage == 0 || id.ms >= UINT64_MAX - l->maxage ||
+		((l->flags & LIMITS_ACKED) != 0 && sid_cmp(stream_first_needed(a, s), id) <= 0))
+		return UINT64_MAX;
+	return id.ms + l->maxage + 1;
+}
+
+uint64_t
+stream_expires_at(const Arena *a, const Stream *s)
+{
+	return stream_length(s) > 0 ? stream_entry_expires_at(a, s, s->first_id) : UINT64_MAX;
+}

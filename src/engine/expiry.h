@@ -1,0 +1,23 @@
+/*
+ * expiry.h
+ *	  Which entries retention may remove, and when.
+ *
+ * Locking: the stream's lock, shared.
+ */
+#ifndef STREAM_EXPIRY_H
+#define STREAM_EXPIRY_H
+
+#include "stream.h"
+
+/* The lowest id that a group has yet to deliver or has pending, parked entries
+ * excepted.  STREAMID_MAX if there is none. */
+extern StreamId stream_first_needed(const Arena *a, const Stream *s);
+
+/* When this entry exceeds maxage, in Unix milliseconds.  UINT64_MAX if the stream
+ * has no maxage, or if LIMITS_ACKED currently protects the entry. */
+extern uint64_t stream_entry_expires_at(const Arena *a, const Stream *s, StreamId id);
+
+/* The same for the oldest entry.  Only a lower bound if that entry is evicted. */
+extern uint64_t stream_expires_at(const Arena *a, const Stream *s);
+
+#endif							/* STREAM_EXPIRY_H */
