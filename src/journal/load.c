@@ -37,6 +37,7 @@
 
 #include "compat.h"
 #include "journal/load.h"
+#include "journal/version.h"
 #include "store/listen.h"
 
 void
@@ -181,6 +182,7 @@ load_tables(Db *db)
 	ld.payload_cap = 16 * 1024;
 	ld.payload = palloc(ld.payload_cap);
 
+	strm_check_sql_version();
 	load_catalog(&ld);
 	load_privileges(&ld);
 	load_saved(&ld);

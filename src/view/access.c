@@ -20,6 +20,7 @@
 #include "utils/snapmgr.h"
 
 #include "journal/journal.h"
+#include "journal/version.h"
 #include "view/unseen.h"
 #include "xact/pend.h"
 
@@ -258,7 +259,8 @@ target_part(const Target *t)
 bool
 strm_may_make(Oid role)
 {
-	return pg_class_aclcheck(strm_streams_view_oid(), role, ACL_INSERT) == ACLCHECK_OK;
+	return pg_class_aclcheck(strm_streams_view_oid(), role, ACL_INSERT) == ACLCHECK_OK ||
+		strm_creates_by_schema(role);
 }
 
 /* Make a provisional stream for t, whose name led nowhere this transaction
