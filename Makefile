@@ -96,7 +96,7 @@ lint:
 	@test/setup.sh lint
 	@test/lint.sh $(FILES)
 
-## make soak           tests with a new seed each round for SOAK seconds; STAGES and TESTS as above
+## make soak           the ledger test, then the others with new seeds, for SOAK seconds each; STAGES, TESTS
 SOAK = 3600
 soak:
 	@test/setup.sh test

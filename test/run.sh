@@ -10,6 +10,7 @@
 #	TAP="races crash" ...			in tap only those with just these names
 #	TAP_DIR=monitoring ...			in tap the files of that folder
 #	JOBS=1 ...						in tap this many files at a time (default 2)
+#	LEDGER_SECONDS=20 ...			how long the load of the ledger test runs (default 120)
 #	INNER="regress tap" ...			the stages that assert and pg18 run on their servers
 #
 # The seed of the random tests is fixed; SEED=n chooses another, test/soak.sh
@@ -23,7 +24,7 @@
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 
-ALL_STAGES="checks unit fuzz regress isolation pgtap tap"
+ALL_STAGES="checks unit fuzz regress isolation pgtap tap ledger"
 CI_STAGES="assert pg18"
 FUZZ_TIME=${FUZZ_TIME:-5}
 export SEED=${SEED:-1}
@@ -285,6 +286,14 @@ stage_tap()
 	reap_tap 0
 }
 
+# A stage of its own, because its races need all cores.
+stage_ledger()
+{
+	chosen ledger || return 0
+	TAP_DIR=test/ledger TAP=ledger stage_tap
+	grep '^# ledger: ' "$LOG/ledger.log"
+}
+
 # --- again on other servers ----------------------------------------------
 
 # In CI only these of tap run there: short ones with many locks, snapshots, errors
@@ -352,7 +361,8 @@ stage_assert()
 		cp -r "$server" "$(run_dir assert)/server"
 	fi
 	copy=$(run_dir assert)/server
-	run_inner assert "$copy/bin/pg_config" "regress isolation tap"
+	LEDGER_SECONDS=${LEDGER_SECONDS:-20} \
+		run_inner assert "$copy/bin/pg_config" "regress isolation tap ledger"
 }
 
 stage_pg18()
@@ -360,7 +370,7 @@ stage_pg18()
 	local server
 
 	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
-	run_inner pg18 "$server" "regress isolation"
+	LEDGER_SECONDS=${LEDGER_SECONDS:-40} run_inner pg18 "$server" "regress isolation ledger"
 }
 
 # internal_errors NAME SERVER-LOG...: no statement may end in XX000 (guarantee

@@ -1,0 +1,180 @@
+"""The ledger test's client sessions.  They run what the tables client and action describe.
+
+Each line on stdin names a stage to stop.  The output has these lines:
+
+    started
+    covered             every action has succeeded at least once
+    stopped STAGE
+    fault TEXT          an error that the action does not allow
+    count N NAME        at the end
+"""
+
+import argparse
+import collections
+import random
+import select
+import sys
+import threading
+
+import psycopg2
+import psycopg2.extras
+
+ISOLATION_LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
+SERIALIZATION_FAILURE = "40001"
+STUCK_SECONDS = 30
+
+
+class Report:
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.counts: collections.Counter[str] = collections.Counter()
+        self.untried: set[str] = set()
+
+    def say(self, line: str) -> None:
+        with self.lock:
+            print(" ".join(line.split()), flush=True)
+
+    def count(self, name: str) -> None:
+        with self.lock:
+            self.counts[name] += 1
+
+    def committed(self, statement: str) -> None:
+        with self.lock:
+            self.count("commits")
+            if self.untried == {statement}:
+                self.say("covered")
+            self.untried.discard(statement)
+
+
+class Session(threading.Thread):
+    """One connection, kept until the server ends it."""
+
+    def __init__(self, options: argparse.Namespace, report: Report, database: str,
+                 client: dict, number: int) -> None:
+        super().__init__(name=f"{database}/{client['name']}/{number}", daemon=True)
+        self.options = options
+        self.report = report
+        self.database = database
+        self.client = client
+        self.random = random.Random(f"{options.seed} {self.name}")
+        self.stopping = threading.Event()
+        self.connection = None
+
+    def connect(self) -> None:
+        self.connection = psycopg2.connect(dbname=self.database, application_name=self.name,
+                                           options=f"-c statement_timeout={STUCK_SECONDS}s")
+        self.connection.autocommit = True
+        self.execute(f"SELECT setseed({self.random.random()})")
+
+    def execute(self, sql: str) -> None:
+        with self.connection.cursor() as cursor:
+            cursor.execute(sql)
+
+    def transaction(self, statement: str, level: str) -> bool:
+        """Returns whether it committed."""
+        if self.random.random() < 0.05:
+            statement = f"SAVEPOINT s; {statement}; ROLLBACK TO s; {statement}"
+        self.execute(f"BEGIN ISOLATION LEVEL {level}; {statement}")
+        if self.random.random() < 0.02:
+            self.stopping.wait(0.05)        # let other transactions overtake this one
+        commit = self.random.random() >= 0.05
+        self.execute("COMMIT" if commit else "ROLLBACK")
+        return commit
+
+    def await_notification(self) -> None:
+        self.connection.notifies.clear()
+        while not self.connection.notifies:
+            if not select.select([self.connection], [], [], STUCK_SECONDS)[0]:
+                self.report.say(f"fault {self.name}: no notification arrived")
+                return
+            self.connection.poll()
+
+    def act(self, action: dict) -> None:
+        statement, level = action["statement"], ISOLATION_LEVELS[0]
+        try:
+            if action["mode"] == "transaction":
+                level = self.random.choice(ISOLATION_LEVELS)
+                if not self.transaction(statement, level):
+                    self.report.count("rollbacks")
+                    return
+            else:
+                self.execute(statement)
+            if action["mode"] == "notified":
+                self.await_notification()
+            self.report.committed(statement)
+        except psycopg2.Error as error:
+            # This raises in turn if the connection is lost.
+            self.execute("SELECT" if self.is_idle() else "ROLLBACK")
+            if error.pgcode in action["allowed_errors"] or (
+                    error.pgcode == SERIALIZATION_FAILURE and level != ISOLATION_LEVELS[0]):
+                self.report.count(f"errors {error.pgcode}")
+            else:
+                self.report.say(f"fault {error.pgcode} {error} [{self.name}, {level}: {statement}]")
+
+    def is_idle(self) -> bool:
+        status = self.connection.info.transaction_status
+        return status == psycopg2.extensions.TRANSACTION_STATUS_IDLE
+
+    def run(self) -> None:
+        actions = self.client["actions"]
+        weights = [action["weight"] for action in actions]
+        while not self.stopping.wait(self.random.uniform(0, 2) * self.client["pause_ms"] / 1000):
+            try:
+                if self.connection is None:
+                    self.connect()
+                self.act(self.random.choices(actions, weights)[0])
+            except psycopg2.Error as error:
+                if not self.options.kills:
+                    self.report.say(f"fault {self.name} lost its connection: {error}")
+                self.connection = None
+                self.stopping.wait(0.2)
+        if self.connection is not None:
+            self.connection.close()
+
+
+def load_clients(database: str, stages: list[str]) -> list[dict]:
+    connection = psycopg2.connect(dbname=database, cursor_factory=psycopg2.extras.RealDictCursor)
+    with connection.cursor() as cursor:
+        cursor.execute("""
+            SELECT c.*, json_agg(a ORDER BY statement) AS actions
+            FROM client c JOIN action a ON client = name
+            WHERE stage = ANY (%s) GROUP BY name""", [stages])
+        clients = cursor.fetchall()
+    connection.close()
+    return clients
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seed", required=True)
+    parser.add_argument("--stages", default="wait,produce,consume")
+    parser.add_argument("--kills", action="store_true", help="expect to lose connections")
+    parser.add_argument("databases", nargs="+")
+    options = parser.parse_args()
+
+    report = Report()
+    sessions = [Session(options, report, database, client, number)
+                for database in options.databases
+                for client in load_clients(database, options.stages.split(","))
+                for number in range(client["sessions"])]
+    report.untried = {action["statement"] for s in sessions for action in s.client["actions"]}
+    for session in sessions:
+        session.start()
+    report.say("started")
+
+    for stage in map(str.strip, sys.stdin):
+        stopping = [session for session in sessions if session.client["stage"] == stage]
+        for session in stopping:
+            session.stopping.set()
+        for session in stopping:
+            session.join()
+        if stage == "produce":
+            for session in sessions:        # drain at full speed
+                session.client["pause_ms"] = 1
+        report.say(f"stopped {stage}")
+    for name, n in report.counts.items():
+        report.say(f"count {n} {name}")
+
+
+if __name__ == "__main__":
+    main()

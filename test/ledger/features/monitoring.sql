@@ -1,0 +1,30 @@
+-- The monitoring views, under load.
+
+-- Lateness counts from the start of the session at the earliest, as the server may have been down.
+CREATE PROCEDURE assert_nothing_overdue() LANGUAGE plpgsql AS $$
+BEGIN
+	ASSERT NOT EXISTS (
+		SELECT FROM stream.overdue, pg_stat_get_activity(pg_backend_pid())
+		WHERE entries > 0 AND least(since, now() - backend_start) > interval '10 s'),
+		'a delayed entry is more than 10 s overdue';
+END $$;
+
+CREATE PROCEDURE read_views() LANGUAGE plpgsql AS $$
+DECLARE
+	v regclass;
+BEGIN
+	FOR v IN SELECT oid FROM pg_class WHERE relnamespace = 'stream'::regnamespace AND relkind = 'v'
+	LOOP
+		EXECUTE format('SELECT count(v) FROM %s v', v);
+	END LOOP;
+	ASSERT NOT EXISTS (SELECT queue FROM subscription WHERE queue NOT IN ('renamed', 'inbox')
+		EXCEPT SELECT stream::text FROM stream.streams), 'stream.streams omits a stream';
+END $$;
+
+INSERT INTO action VALUES
+	('admin', 1, 'CALL assert_nothing_overdue()'),
+	('admin', 1, 'CALL read_views()');
+
+CREATE VIEW covered.checkpoints AS SELECT FROM stream.folds WHERE last_round IS NOT NULL;
+
+CREATE VIEW drained.checkpoints_succeed AS SELECT * FROM stream.folds WHERE error IS NOT NULL;

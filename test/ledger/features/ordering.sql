@@ -1,0 +1,16 @@
+-- Per-key FIFO order, with failures, backoff and abandoned entries.
+
+CALL subscribe('ordered', 'g');
+SELECT xgroup_set('ordered', 'g', order_key => 'key', backoff => '{5 ms,20 ms}', retry => '300 ms');
+SELECT xcfgset('ordered', maxlen => 100, refs => 'ACKED');
+
+INSERT INTO action VALUES
+	('producer', 2, $$CALL produce('ordered', 30)$$),
+	('consumer', 4, $$CALL consume('ordered', 'g', 30, failure_rate => 0.3)$$),
+	('admin', 1, $$SELECT FROM xreadgroup('ordered', 'g', 'gone', count => 2)$$);
+
+CREATE VIEW checks.jobs_of_a_key_are_done_in_order AS
+	SELECT * FROM (
+		SELECT job, entry, lag(entry) OVER (PARTITION BY key_of(job) ORDER BY seq) AS previous
+		FROM outcome WHERE queue = 'ordered') o
+	WHERE entry <= previous;
