@@ -26,19 +26,25 @@ CREATE VIEW checks.no_uncommitted_job_is_delivered AS
 
 CREATE VIEW checks.payloads_are_intact AS SELECT * FROM outcome WHERE NOT intact;
 
-CREATE VIEW checks.missed_matches_the_ledger AS
-	SELECT queue, grp, missed, coalesce(n, 0) AS ledger
-	FROM (SELECT stream::text AS queue, grp, missed FROM stream.groups) g
+CREATE VIEW group_totals AS
+	SELECT queue, grp, guarantee, acked, missed, coalesce(done, 0) AS done,
+		coalesce(undone, 0) AS undone
+	FROM (SELECT stream::text AS queue, grp, acked, missed FROM stream.groups) g
 	JOIN subscription USING (queue, grp)
-	LEFT JOIN (SELECT queue, grp, count(*) AS n FROM unsettled GROUP BY 1, 2) u USING (queue, grp)
-	WHERE missed <> coalesce(n, 0);
-
-CREATE VIEW checks.acked_matches_the_ledger AS
-	SELECT queue, grp, acked, n AS ledger
-	FROM (SELECT stream::text AS queue, grp, acked FROM stream.groups) g
-	JOIN (SELECT queue, grp, count(*) AS n FROM outcome WHERE kind = 'done' GROUP BY 1, 2) o
+	LEFT JOIN (SELECT queue, grp, count(*) AS done FROM outcome WHERE kind = 'done' GROUP BY 1, 2) d
 		USING (queue, grp)
-	WHERE acked <> n;
+	LEFT JOIN (SELECT queue, grp, count(*) AS undone FROM unsettled GROUP BY 1, 2) u
+		USING (queue, grp);
+
+CREATE VIEW checks.acknowledgements_are_counted AS
+	SELECT * FROM group_totals
+	WHERE guarantee <> 'once or missed' AND (acked <> done OR missed <> 0);
+
+-- A job that is trimmed while a consumer's open transaction holds it is still done.  The group
+-- counts it as missed rather than acknowledged.
+CREATE VIEW checks.missed_jobs_are_counted AS
+	SELECT * FROM group_totals
+	WHERE guarantee = 'once or missed' AND (acked + missed <> done + undone OR missed < undone);
 
 CREATE VIEW checks.nothing_is_corrupt AS SELECT * FROM xcheck();
 

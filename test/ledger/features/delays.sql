@@ -34,6 +34,7 @@ INSERT INTO action VALUES ('rapid', 1, 'CALL consume_rapidly()', 'autocommit');
 
 -- Delayed entries follow their stream through a rename (see renames.sql).
 INSERT INTO action VALUES
-	('producer', 1, $$CALL produce_renamed(upto(100) * interval '1 ms')$$, 'transaction', '{42704}');
+	('producer', 1, $$CALL produce_renamed(upto(100) * interval '1 ms')$$,
+		'transaction', '{42704}');
 
 CREATE VIEW covered.cancellations AS SELECT FROM outcome WHERE kind = 'cancelled';

@@ -18,7 +18,8 @@ INSERT INTO action VALUES
 	('consumer', 2, $$CALL consume('fanout', 'careless', 100)$$),
 	('admin', 2, $$SELECT FROM xreadgroup('fanout', 'careless', 'gone', count => upto(20))$$),
 	('admin', 1, $$SELECT xgroup_delconsumer('fanout', 'careless', 'gone')$$),
-	('consumer', 1, $$SELECT xack('fanout', 'careless', settle('fanout', 'careless', 'done', id, fields))
+	('consumer', 1, $$SELECT xack('fanout', 'careless',
+			settle('fanout', 'careless', 'done', id, fields))
 		FROM xautoclaim('fanout', 'careless', me(), '100 ms')$$);
 
 CREATE VIEW drained.acknowledged_entries_are_deleted AS SELECT id FROM xrange('fanout');

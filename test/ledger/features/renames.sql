@@ -31,7 +31,8 @@ INSERT INTO action VALUES
 	('admin', 1, $$SELECT xredrive(current_name(), 'g', count => 10)$$);
 INSERT INTO action VALUES
 	('producer', 1, $$CALL produce_renamed(NULL)$$, 'transaction', '{42704}'),
-	('consumer', 3, $$CALL consume('renamed', 'g', 50, 0.5, current_name())$$, 'transaction', '{42704}');
+	('consumer', 3, $$CALL consume('renamed', 'g', 50, 0.5, current_name())$$,
+		'transaction', '{42704}');
 
 INSERT INTO audit VALUES
 	($$CALL rename_queue('renamed')$$),

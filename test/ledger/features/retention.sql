@@ -19,7 +19,8 @@ INSERT INTO action
 	FROM limited;
 
 INSERT INTO action VALUES
-	('producer', 1, $$SELECT xadd('maxlen', f, maxlen => 1000) FROM new_jobs('maxlen', upto(5)) f$$),
+	('producer', 1, $$SELECT xadd('maxlen', f, maxlen => 1000)
+		FROM new_jobs('maxlen', upto(5)) f$$),
 	('admin', 1, $$SELECT xtrim('maxage', upto(200))$$);
 
 CREATE VIEW covered.each_limit_overtakes_its_group AS

@@ -15,8 +15,10 @@ SELECT xcreate('redriven:dead'), xcfgset('redriven', delete_acked => true);
 SELECT xgroup_set('redriven', 'moving', max_deliveries => 2, dead_letter => 'redriven:dead');
 
 INSERT INTO action VALUES
-	('producer', 1, $$SELECT xadd('retried', f) FROM new_jobs('retried', batch('retried', 20, 50)) f$$),
-	('producer', 1, $$SELECT xadd('redriven', f) FROM new_jobs('redriven', batch('redriven', 20, 50)) f$$),
+	('producer', 1, $$SELECT xadd('retried', f)
+		FROM new_jobs('retried', batch('retried', 20, 50)) f$$),
+	('producer', 1, $$SELECT xadd('redriven', f)
+		FROM new_jobs('redriven', batch('redriven', 20, 50)) f$$),
 	('consumer', 2, $$CALL consume('retried', 'parking', 30, failure_rate => 0.7)$$),
 	('consumer', 2, $$CALL consume('retried', 'moving', 30, failure_rate => 0.7)$$),
 	('consumer', 2, $$CALL consume('redriven', 'moving', 30, failure_rate => 0.7)$$),

@@ -23,7 +23,8 @@ BEGIN
 END $$;
 
 INSERT INTO action VALUES
-	('producer', 1, $$INSERT INTO foreign_job (job, size, payload) SELECT * FROM new_rows('foreign')$$),
+	('producer', 1, $$INSERT INTO foreign_job (job, size, payload)
+		SELECT * FROM new_rows('foreign')$$),
 	('producer', 1, $$INSERT INTO captured SELECT * FROM new_rows('captured')$$),
 	('consumer', 1, $$CALL consume('captured', 'g', 50)$$),
 	('admin', 1, $$CALL compare_captured()$$);
@@ -33,6 +34,7 @@ INSERT INTO action VALUES
 	('consumer', 1, $$WITH d AS (
 			DELETE FROM foreign_job WHERE id IN (SELECT id FROM foreign_job ORDER BY id LIMIT 20)
 			RETURNING *)
-		SELECT settle('foreign', 'delete', 'done', id, to_jsonb(d)) FROM d$$, 'transaction', '{40P01}');
+		SELECT settle('foreign', 'delete', 'done', id, to_jsonb(d)) FROM d$$,
+		'transaction', '{40P01}');
 
 CREATE VIEW drained.the_foreign_table_is_emptied AS SELECT id FROM foreign_job;
