@@ -25,7 +25,7 @@ set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 
 ALL_STAGES="checks unit fuzz regress isolation pgtap tap ledger"
-CI_STAGES="assert pg18"
+SERVER_STAGES="assert pg18"		# what CI adds, unless CI_STAGES names others
 FUZZ_TIME=${FUZZ_TIME:-5}
 export SEED=${SEED:-1}
 
@@ -404,9 +404,9 @@ trap finish EXIT
 started=$SECONDS
 build_and_install
 
-for stage in ${*:-$ALL_STAGES ${CI:+$CI_STAGES}}; do
-	[[ " $ALL_STAGES $CI_STAGES " == *" $stage "* ]] ||
-		die "no such stage: $stage (there are: $ALL_STAGES $CI_STAGES)"
+for stage in ${*:-$ALL_STAGES ${CI:+${CI_STAGES:-$SERVER_STAGES}}}; do
+	[[ " $ALL_STAGES $SERVER_STAGES " == *" $stage "* ]] ||
+		die "no such stage: $stage (there are: $ALL_STAGES $SERVER_STAGES)"
 	echo "--- $stage"
 	"stage_$stage"
 done

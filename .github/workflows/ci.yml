@@ -1,0 +1,57 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    name: PostgreSQL ${{ matrix.postgres }}
+    runs-on: ubuntu-latest
+    container:
+      image: debian:12
+      # The crash tests need an init process that reaps killed servers.
+      options: --init --shm-size=1g
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        postgres: [15, 16, 17, 18, 19]
+    env:
+      PG_MAJOR: ${{ matrix.postgres }}
+      PG_CONFIG: /usr/lib/postgresql/${{ matrix.postgres }}/bin/pg_config
+      # The matrix covers PostgreSQL 18, so the stage pg18 is left out.
+      CI_STAGES: assert
+      DEBIAN_FRONTEND: noninteractive
+    steps:
+      - name: Install PostgreSQL
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git gnupg postgresql-common
+          /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y -v "$PG_MAJOR"
+          apt-get install -y --no-install-recommends \
+            "postgresql-$PG_MAJOR" "postgresql-server-dev-$PG_MAJOR"
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade tests build the released commits.
+          fetch-depth: 0
+
+      - name: Cache pgindent and the server with assertions
+        uses: actions/cache@v4
+        with:
+          path: ~/.cache/stream-*
+          key: ${{ matrix.postgres }}-${{ hashFiles('test/assert-server.sh', 'test/indent.sh') }}
+
+      - run: .ci/run
+
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.postgres }}
+          path: build/log
