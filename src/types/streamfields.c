@@ -476,6 +476,14 @@ stream_streamfields_get(PG_FUNCTION_ARGS)
 	PG_RETURN_TEXT_P(streamfields_show(value, false));
 }
 
+/* The operator ? of 0.1.0, in databases that are not updated yet. */
+PG_FUNCTION_INFO_V1(stream_streamfields_exists);
+Datum
+stream_streamfields_exists(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_BOOL(find_arg(fcinfo) != NULL);
+}
+
 PG_FUNCTION_INFO_V1(stream_field_bytes);
 Datum
 stream_field_bytes(PG_FUNCTION_ARGS)
