@@ -11,6 +11,7 @@
 #include "postgres.h"
 
 #include "fmgr.h"
+#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -46,4 +47,23 @@ stream_role_out(PG_FUNCTION_ARGS)
 	char	   *name = OidIsValid(role) ? GetUserNameFromId(role, true) : pstrdup("public");
 
 	PG_RETURN_CSTRING(name ? name : psprintf("%u", role));
+}
+
+/* The binary form is the name too, since oids differ between servers. */
+PG_FUNCTION_INFO_V1(stream_role_recv);
+Datum
+stream_role_recv(PG_FUNCTION_ARGS)
+{
+	StringInfo	buf = (StringInfo) PG_GETARG_POINTER(0);
+	int			len;
+
+	return DirectFunctionCall1(stream_role_in,
+							   CStringGetDatum(pq_getmsgtext(buf, buf->len - buf->cursor, &len)));
+}
+
+PG_FUNCTION_INFO_V1(stream_role_send);
+Datum
+stream_role_send(PG_FUNCTION_ARGS)
+{
+	return DirectFunctionCall1(cstring_send, stream_role_out(fcinfo));
 }

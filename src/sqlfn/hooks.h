@@ -1,0 +1,12 @@
+/*
+ * hooks.h
+ *	  Hooks into statements that affect the extension without calling it.
+ */
+#ifndef STREAM_HOOKS_H
+#define STREAM_HOOKS_H
+
+extern void strm_replication_init(void);	/* replication.c */
+extern void strm_capture_init(void);	/* capture_guard.c */
+extern void strm_grant_hint_init(void); /* xgrant.c */
+
+#endif							/* STREAM_HOOKS_H */

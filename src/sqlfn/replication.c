@@ -1,0 +1,134 @@
+/*
+ * replication.c
+ *	  Coexistence with logical replication and its settings.
+ *
+ * A publication FOR ALL TABLES includes the extension's tables, which stops every subscriber that
+ * lacks them.  Tables cannot opt out, so whichever of the two is created last warns.
+ *
+ * With session_replication_role = replica the server skips INSTEAD OF triggers and still reports
+ * success, so writes to our views would be lost.  Views have no ENABLE ALWAYS TRIGGER, and setting
+ * it in pg_trigger would make pg_upgrade issue that command.  So hooks enable the triggers.
+ */
+#include "postgres.h"
+
+#include "catalog/dependency.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_publication.h"
+#include "catalog/pg_trigger.h"
+#include "commands/extension.h"
+#include "commands/trigger.h"
+#include "executor/executor.h"
+#include "tcop/utility.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+
+#include "sqlfn/hooks.h"
+
+static ExecutorStart_hook_type next_start;
+static ProcessUtility_hook_type next_utility;
+
+static void
+warn_published(const char *publication)
+{
+	ereport(WARNING,
+			(errmsg("publication \"%s\" includes the tables of extension \"stream\"", publication),
+			 errdetail("A subscriber that lacks these tables stops replicating at the first write "
+					   "to a stream. Streams themselves are not replicated."),
+			 errhint("Install the same version of the extension on each subscriber, or publish "
+					 "FOR TABLES IN SCHEMA instead of FOR ALL TABLES.")));
+}
+
+/* Called by the install and update scripts. */
+PG_FUNCTION_INFO_V1(stream_check_publications);
+Datum
+stream_check_publications(PG_FUNCTION_ARGS)
+{
+	List	   *publications = GetAllTablesPublications();
+
+	for (int i = 0; i < list_length(publications); i++)
+		warn_published(get_publication_name(list_nth_oid(publications, i), false));
+	PG_RETURN_VOID();
+}
+
+static bool
+is_our_view(Oid relid)
+{
+	Oid			extension;
+
+	if (get_rel_relkind(relid) != RELKIND_VIEW)
+		return false;
+	extension = get_extension_oid("stream", true);
+	return OidIsValid(extension) && getExtensionOfObject(RelationRelationId, relid) == extension;
+}
+
+/* ri_TrigDesc is the statement's own copy. */
+static void
+enable_view_triggers(const ResultRelInfo *result)
+{
+	const TriggerDesc *desc = result->ri_TrigDesc;
+
+	if (desc == NULL || !is_our_view(RelationGetRelid(result->ri_RelationDesc)))
+		return;
+	for (int i = 0; i < desc->numtriggers; i++)
+		if (TRIGGER_FOR_INSTEAD(desc->triggers[i].tgtype))
+			desc->triggers[i].tgenabled = TRIGGER_FIRES_ALWAYS;
+}
+
+static void
+start_executor(QueryDesc *query, int eflags)
+{
+	next_start(query, eflags);
+	if (SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA)
+	{
+		const List *results = query->estate->es_opened_result_relations;
+
+		for (int i = 0; i < list_length(results); i++)
+			enable_view_triggers(list_nth(results, i));
+	}
+}
+
+static bool
+copies_into_our_view(const Node *stmt)
+{
+	const CopyStmt *copy = (const CopyStmt *) stmt;
+
+	return IsA(stmt, CopyStmt) && copy->is_from &&
+		is_our_view(RangeVarGetRelid(copy->relation, NoLock, true));
+}
+
+static void
+run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
+			ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *env,
+			DestReceiver *dest, QueryCompletion *qc)
+{
+	const Node *stmt = pstmt->utilityStmt;
+	const char *publication = NULL;
+	int			level = 0;
+
+	/* Inspect the statement first: a procedure that ends its transaction may free it. */
+	if (IsA(stmt, CreatePublicationStmt) && ((const CreatePublicationStmt *) stmt)->for_all_tables)
+		publication = ((const CreatePublicationStmt *) stmt)->pubname;
+
+	/* COPY bypasses ExecutorStart.  The view is its only target, so the setting can change. */
+	if (SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA && copies_into_our_view(stmt))
+	{
+		level = NewGUCNestLevel();
+		(void) set_config_option("session_replication_role", "local", PGC_SUSET, PGC_S_SESSION,
+								 GUC_ACTION_SAVE, true, 0, false);
+	}
+	next_utility(pstmt, query, read_only_tree, context, params, env, dest, qc);
+	if (level != 0)
+		AtEOXact_GUC(true, level);
+	if (publication != NULL && OidIsValid(get_extension_oid("stream", true)))
+		warn_published(publication);
+}
+
+void
+strm_replication_init(void)
+{
+	next_start = ExecutorStart_hook != NULL ? ExecutorStart_hook : standard_ExecutorStart;
+	ExecutorStart_hook = start_executor;
+	next_utility = ProcessUtility_hook != NULL ? ProcessUtility_hook : standard_ProcessUtility;
+	ProcessUtility_hook = run_utility;
+}
