@@ -202,8 +202,6 @@ CREATE TABLE account(id int, owner text, balance numeric, since date);
 CREATE TRIGGER changes AFTER INSERT OR UPDATE OR DELETE ON account FOR EACH ROW EXECUTE FUNCTION stream.xcapture('account-changes');
 CREATE TRIGGER emptied AFTER TRUNCATE ON account EXECUTE FUNCTION stream.xcapture('account-changes');
 GRANT ALL ON account TO regress_analyst;
-INSERT INTO account VALUES (0);
-REVOKE TRIGGER ON account FROM regress_analyst;
 SET datestyle = 'SQL, DMY';
 SET ROLE regress_analyst;
 INSERT INTO account VALUES (1, 'Ada', 5, '31/12/2026'), (2, 'Bob', NULL, NULL);

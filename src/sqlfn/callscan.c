@@ -178,8 +178,24 @@ call_explain(CallScan *s, List *context, ExplainState *es)
 	ExplainPropertyText("Function Call", deparse_expression((Node *) call, context, es->verbose, false), es);
 }
 
-bool
-call_recheck(ScanState *ss, TupleTableSlot *slot)
+void
+call_depends_on(CallScan *s, Node *expr)
 {
-	return true;
+	(void) find_params(expr, &s->params);
+}
+
+/*
+ * EvalPlanQual takes a scan without a relation for a join, and expects its recheck method to fill
+ * the slot.  Our scans never have a row mark, so they read on as usual.
+ */
+static bool
+recheck(ScanState *ss, TupleTableSlot *slot)
+{
+	return !TTS_EMPTY(((CallScan *) ss)->next_row(ss));
+}
+
+TupleTableSlot *
+call_next(CustomScanState *node)
+{
+	return ExecScan(&node->ss, ((CallScan *) node)->next_row, recheck);
 }

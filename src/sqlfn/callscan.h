@@ -10,6 +10,7 @@
 
 #include "postgres.h"
 
+#include "executor/executor.h"
 #include "fmgr.h"
 #include "nodes/execnodes.h"
 #include "nodes/pathnodes.h"
@@ -39,6 +40,7 @@ extern CustomScan *call_plan(PlannerInfo *root, RelOptInfo *rel, const CustomPat
 typedef struct CallScan
 {
 	CustomScanState css;
+	ExecScanAccessMtd next_row; /* fills the scan slot */
 	FuncExpr   *call;
 	Bitmapset  *params;			/* that its arguments depend on, and that change while it runs */
 	List	   *exprs;			/* of ExprState: those after the call */
@@ -54,7 +56,9 @@ extern void call_evaluate(CallScan *s, FunctionCallInfo fcinfo);
 
 extern void call_explain(CallScan *s, List *context, struct ExplainState *es);
 
-/* Rows are never locked, so there is nothing to check again. */
-extern bool call_recheck(ScanState *ss, TupleTableSlot *slot);
+/* Adds the parameters of expr to s->params. */
+extern void call_depends_on(CallScan *s, Node *expr);
+
+extern TupleTableSlot *call_next(CustomScanState *node);
 
 #endif							/* STREAM_CALLSCAN_H */

@@ -192,6 +192,15 @@ table_def(Relation rel)
 	return def;
 }
 
+int
+table_column(const TableDef *def, ColumnKind kind)
+{
+	for (int i = 0; i < def->ncolumns; i++)
+		if (def->columns[i].kind == kind)
+			return i;
+	return -1;
+}
+
 TableUser
 table_enter(Oid owner)
 {

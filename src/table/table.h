@@ -7,9 +7,11 @@
  *
  * table.c		what the columns are
  * table_plan.c	planning: the range, its order, count(*)
- * table_scan.c	running that
+ * table_filter.c	conditions that are refused or reordered
+ * table_scan.c	running the plan
  * table_row.c	from an entry to a row
- * table_write.c	INSERT, DELETE, TRUNCATE
+ * table_insert.c	INSERT
+ * table_write.c	DELETE, TRUNCATE
  * table_sample.c	ANALYZE
  * table_import.c	IMPORT FOREIGN SCHEMA
  *
@@ -61,6 +63,9 @@ typedef struct TableDef
 
 extern TableDef *table_def(Relation rel);
 
+/* Index of the column that is the id, the time or all fields; -1 if there is none. */
+extern int	table_column(const TableDef *def, ColumnKind kind);
+
 /* What follows is done as the table's owner, up to table_leave.  An error ends it, too. */
 typedef struct TableUser
 {
@@ -87,13 +92,17 @@ typedef struct TablePlan
 	List	   *codes;			/* of where.h */
 	List	   *equal;			/* text columns, from 0, that must have a value */
 	List	   *wanted;			/* columns, from 0 */
-	List	   *checked;		/* those of them that the filter looks at, if others can wait for
-								 * it */
+	List	   *checked;		/* for each condition of the filter, a list of its columns */
 	List	   *range;			/* of a count, for EXPLAIN: the conditions */
 } TablePlan;
 
 extern void table_plan_read(TablePlan *p, List *fdw_private);
 extern void table_plan_routine(FdwRoutine *r);
+
+/* --- table_filter.c --- */
+
+extern void table_refuse_ctid(PlannerInfo *root, const RelOptInfo *rel, Oid table);
+extern List *table_order_filter(PlannerInfo *root, const RelOptInfo *rel, List *clauses);
 
 /* --- table_scan.c --- */
 
@@ -106,9 +115,11 @@ extern void table_show_range(ForeignScanState *node, ExplainState *es);
 
 typedef struct RowMaker RowMaker;
 
-/* wanted: columns from 0, the others are NULL.  first: which of them row_put makes; NIL:
- * all.  equal: columns for row_is.  The maker lives in the current context. */
-extern RowMaker *row_maker(const TableDef *def, const List *wanted, const List *first, const List *equal);
+/* wanted: columns from 0, the others are NULL.  stages: lists of those that row_stage converts
+ * first.  equal: columns for row_is.  The maker lives in the current context. */
+extern RowMaker *row_maker(const TableDef *def, const List *wanted, const List *stages,
+						   const List *equal);
+extern RowMaker *row_maker_all(const TableDef *def);
 
 /* Take up an entry, which the next two are about. */
 extern void row_look(RowMaker *m, const NodeEntry *e);
@@ -125,7 +136,19 @@ extern bool row_is(const RowMaker *m, const RowText *values, int n);
 /* Its columns into the empty slot.  They are good until the next entry, and as long as
  * the current context. */
 extern void row_put(RowMaker *m, const NodeEntry *e, TupleTableSlot *slot);
-extern void row_complete(RowMaker *m, TupleTableSlot *slot);	/* and those that had to wait */
+
+/* With stages, row_put leaves the fields to these two: each stage in turn, then the rest. */
+extern void row_stage(RowMaker *m, int stage, TupleTableSlot *slot);
+extern void row_complete(RowMaker *m, TupleTableSlot *slot);
+
+/* row_look and row_put for fields that are not in a node. */
+extern void row_from_fields(RowMaker *m, StreamId id, const StreamFields *f, TupleTableSlot *slot);
+
+/* --- table_insert.c --- */
+
+extern void table_begin_insert(ModifyTableState *state, ResultRelInfo *result);
+extern TupleTableSlot *table_insert_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot,
+										TupleTableSlot *plan_slot);
 
 /* --- table_write.c, table_sample.c, table_import.c --- */
 

@@ -111,6 +111,7 @@ get_rel_size(PlannerInfo *root, RelOptInfo *rel, Oid relid)
 	Where		none = {0};
 
 	(void) strm_use("SELECT from a stream", false);
+	table_refuse_ctid(root, rel, relid);
 	tr->relid = rel->relid;
 	tr->def = table_def(table);
 	table_close(table, NoLock);
@@ -393,7 +394,7 @@ get_plan(PlannerInfo *root, RelOptInfo *rel, Oid relid, ForeignPath *path, List 
 	}
 	where_divide(root, tr->relid, clauses, column_part, tr, &w);
 	taken = extract_actual_clauses(w.range, false);
-	foreach(lc, extract_actual_clauses(w.rest, false))
+	foreach(lc, extract_actual_clauses(table_order_filter(root, rel, w.rest), false))
 	{
 		Expr	   *value;
 		int			column = text_column(root, tr, lfirst(lc), &value);
@@ -401,6 +402,7 @@ get_plan(PlannerInfo *root, RelOptInfo *rel, Oid relid, ForeignPath *path, List 
 		if (column < 0)
 		{
 			quals = lappend(quals, lfirst(lc));
+			p.checked = lappend(p.checked, columns_in(tr, list_make1(lfirst(lc))));
 			continue;
 		}
 		p.equal = lappend_int(p.equal, column);
@@ -411,10 +413,6 @@ get_plan(PlannerInfo *root, RelOptInfo *rel, Oid relid, ForeignPath *path, List 
 	p.reverse = boolVal(linitial(path->fdw_private));
 	p.want = root->limit_tuples > 0 ? (int) Min(root->limit_tuples, PG_INT32_MAX) : 0;
 	p.wanted = columns_in(tr, list_concat_copy(rel->reltarget->exprs, quals));
-	if (!contain_volatile_functions((Node *) quals))
-		p.checked = columns_in(tr, quals);
-	if (list_length(p.checked) == list_length(p.wanted))
-		p.checked = NIL;		/* nothing can wait */
 	return make_foreignscan(tlist, quals, rel->relid, w.values, plan_list(&p), NIL, taken, NULL);
 }
 

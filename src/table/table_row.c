@@ -33,13 +33,15 @@ struct RowMaker
 
 	/* fields that are looked for: those of wanted columns, then others for row_is */
 	int			nlooked;
-	int			nfirst;			/* of those wanted: are made at once */
+	int			nstages;
+	int		   *stage;			/* [nstages + 1] where each begins in looked, then the rest */
 	int			nwanted;
 	int		   *looked;			/* [nlooked] columns */
 	const uint8 **found;		/* [nlooked] values in the entry at hand; NULL: it has none */
 	int		   *equal;			/* index in looked */
 	FmgrInfo   *in;				/* [nlooked] of those wanted */
 	Oid		   *ioparam;
+	bool	   *domain;
 
 	/* the shared names met last */
 	uint8	   *names;
@@ -95,13 +97,14 @@ want(RowMaker *m, const List *columns)
 				k = look_for(m, i);
 				getTypeInputInfo(m->def->columns[i].type, &in, &m->ioparam[k]);
 				fmgr_info(in, &m->in[k]);
+				m->domain[k] = get_typtype(m->def->columns[i].type) == TYPTYPE_DOMAIN;
 				break;
 		}
 	}
 }
 
 RowMaker *
-row_maker(const TableDef *def, const List *wanted, const List *first, const List *equal)
+row_maker(const TableDef *def, const List *wanted, const List *stages, const List *equal)
 {
 	RowMaker   *m = palloc0(sizeof(RowMaker));
 	int			n = Max(1, def->ncolumns);
@@ -116,15 +119,28 @@ row_maker(const TableDef *def, const List *wanted, const List *first, const List
 	m->in = palloc0(n * sizeof(FmgrInfo));
 	m->ioparam = palloc0(n * sizeof(Oid));
 	m->equal = palloc(Max(1, list_length(equal)) * sizeof(int));
-	want(m, first);
-	m->nfirst = m->nlooked;
+	m->domain = palloc0(n * sizeof(bool));
+	m->stage = palloc0((list_length(stages) + 1) * sizeof(int));
+	foreach(lc, stages)
+	{
+		want(m, lfirst(lc));
+		m->stage[++m->nstages] = m->nlooked;
+	}
 	want(m, wanted);
 	m->nwanted = m->nlooked;
-	if (first == NIL)
-		m->nfirst = m->nwanted;
 	foreach(lc, equal)
 		m->equal[foreach_current_index(lc)] = look_for(m, lfirst_int(lc));
 	return m;
+}
+
+RowMaker *
+row_maker_all(const TableDef *def)
+{
+	List	   *all = NIL;
+
+	for (int i = 0; i < def->ncolumns; i++)
+		all = lappend_int(all, i);
+	return row_maker(def, all, NIL, NIL);
 }
 
 /* --- values --- */
@@ -161,21 +177,49 @@ short_decimal(const LpValue *v, int64 *num, int *scale)
 	return digits > 0 && !(minus && *num == 0);
 }
 
-/* When an input function fails.  Who sees some rows only must not learn values of others. */
+/* When an input function fails. */
 static void
 tell_entry(void *arg)
 {
 	const RowMaker *m = arg;
 	char		id[IDTEXT_OUT_MAX];
 
-	if (!m->def->open)
-	{
-		errmsg("a value does not fit the type of its column");
-		return;
-	}
 	idtext_print(m->entry, id);
 	errcontext("field \"%s\" of entry %s of stream \"%.*s\"", m->def->columns[m->reading].name, id,
 			   (int) m->def->key.len, m->def->key.name);
+}
+
+/* elem is NULL for a missing field, which a domain may reject. */
+static Datum
+call_input(RowMaker *m, int k, const uint8 *elem)
+{
+	char	   *s = elem != NULL ? text_to_cstring(streamfields_show(elem, false)) : NULL;
+
+	return InputFunctionCall(&m->in[k], s, m->ioparam[k], m->def->columns[m->looked[k]].typmod);
+}
+
+/* A user who sees only some rows must not learn the values of others from any part of an error. */
+static Datum
+read_redacted(RowMaker *m, int k, const uint8 *elem)
+{
+	volatile Datum result = 0;
+
+	PG_TRY();
+	{
+		result = call_input(m, k, elem);
+	}
+	PG_CATCH();
+	{
+		int			code = geterrcode();
+
+		if (ERRCODE_TO_CATEGORY(code) == ERRCODE_OPERATOR_INTERVENTION)
+			PG_RE_THROW();
+		MemoryContextSwitchTo(m->context);
+		FlushErrorState();
+		ereport(ERROR, (errcode(code), errmsg("a value does not fit the type of its column")));
+	}
+	PG_END_TRY();
+	return result;
 }
 
 static Datum
@@ -184,10 +228,11 @@ read_text(RowMaker *m, int k, const uint8 *elem)
 	ErrorContextCallback context = {error_context_stack, tell_entry, m};
 	Datum		result;
 
+	if (!m->def->open)
+		return read_redacted(m, k, elem);
 	m->reading = m->looked[k];
 	error_context_stack = &context;
-	result = InputFunctionCall(&m->in[k], text_to_cstring(streamfields_show(elem, false)),
-							   m->ioparam[k], m->def->columns[m->reading].typmod);
+	result = call_input(m, k, elem);
 	error_context_stack = context.previous;
 	return result;
 }
@@ -330,6 +375,8 @@ make_fields(RowMaker *m, int from, int to, TupleTableSlot *slot)
 			slot->tts_values[m->looked[k]] = column_value(m, k, m->found[k]);
 			slot->tts_isnull[m->looked[k]] = false;
 		}
+		else if (m->domain[k])
+			(void) read_text(m, k, NULL);
 }
 
 void
@@ -355,12 +402,31 @@ row_put(RowMaker *m, const NodeEntry *e, TupleTableSlot *slot)
 		slot->tts_isnull[m->fields] = false;
 		MemoryContextSwitchTo(before);
 	}
-	make_fields(m, 0, m->nfirst, slot);
+	if (m->nstages == 0)
+		row_complete(m, slot);
 	ExecStoreVirtualTuple(slot);
+}
+
+void
+row_stage(RowMaker *m, int stage, TupleTableSlot *slot)
+{
+	make_fields(m, m->stage[stage], m->stage[stage + 1], slot);
 }
 
 void
 row_complete(RowMaker *m, TupleTableSlot *slot)
 {
-	make_fields(m, m->nfirst, m->nwanted, slot);
+	make_fields(m, m->stage[m->nstages], m->nwanted, slot);
+}
+
+void
+row_from_fields(RowMaker *m, StreamId id, const StreamFields *f, TupleTableSlot *slot)
+{
+	const uint8 *lp = streamfields_lp(f);
+	NodeEntry	e = {.id = id, .nfields = lp_count(lp) / 2, .names = lp_first(lp)};
+
+	e.values = lp_next(e.names);
+	e.fields_end = lp + streamfields_bytes(f) - 1;
+	row_look(m, &e);
+	row_put(m, &e, slot);
 }

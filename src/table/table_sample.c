@@ -12,6 +12,7 @@
 #include "common/pg_prng.h"
 #include "executor/tuptable.h"
 #include "miscadmin.h"
+#include "optimizer/plancat.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
@@ -76,7 +77,6 @@ take_sample(Relation rel, HeapTuple *rows, int target, double *total)
 {
 	Sample		s = {.rows = rows, .target = target};
 	TableDef   *def = table_def(rel);
-	List	   *all = NIL;
 	uint64		length;
 	Target		t;
 
@@ -84,9 +84,7 @@ take_sample(Relation rel, HeapTuple *rows, int target, double *total)
 		return 0;
 	length = view_count(&t, STREAMID_MIN, STREAMID_MAX);
 	*total = (double) length;
-	for (int i = 0; i < def->ncolumns; i++)
-		all = lappend_int(all, i);
-	s.maker = row_maker(def, all, NIL, NIL);
+	s.maker = row_maker_all(def);
 	s.slot = MakeSingleTupleTableSlot(RelationGetDescr(rel), &TTSOpsVirtual);
 	s.row = AllocSetContextCreate(CurrentMemoryContext, "stream sample", ALLOCSET_DEFAULT_SIZES);
 	if (length <= (uint64) target * READ_ALL)
@@ -147,11 +145,36 @@ sample(Relation rel, int elevel, HeapTuple *rows, int target, double *total, dou
 	return n;
 }
 
+typedef struct TableLength
+{
+	Relation	rel;
+	uint64		entries;
+} TableLength;
+
+static void
+measure(void *arg)
+{
+	TableLength *length = arg;
+	Target		t;
+
+	if (table_open_read(table_def(length->rel), strm_use("ANALYZE of a stream", false), &t))
+		length->entries = view_count(&t, STREAMID_MIN, STREAMID_MAX);
+}
+
+/* Partitions are sampled in proportion to their pages, so report those of an equal heap table. */
 static bool
 analyze(Relation rel, AcquireSampleRowsFunc *function, BlockNumber *pages)
 {
+	TableLength length = {rel, 0};
+	ErrorData  *error = strm_try(measure, &length);
+	double		width = MAXALIGN(SizeofHeapTupleHeader) + MAXALIGN(get_rel_data_width(rel, NULL)) +
+		sizeof(ItemIdData);
+
+	/* sample() meets any other error again, and reports it. */
+	if (error != NULL && ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
+		ReThrowError(error);
 	*function = sample;
-	*pages = 1;					/* 0 would say that it was never analyzed */
+	*pages = (BlockNumber) Min(1 + length.entries * width / BLCKSZ, PG_INT32_MAX);
 	return true;
 }
 

@@ -6,8 +6,8 @@
  * the statement itself does to the stream is not seen: INSERT ... SELECT from the same
  * table ends, and a DELETE finds what there was.
  *
- * Columns that the filter does not look at are made after it.  So a value that does not
- * fit such a column is no error in rows that are not shown.
+ * The scan evaluates the filter itself, and converts a column only when a condition or the result
+ * needs it.  So a value that does not fit its column is no error in a row rejected earlier.
  *
  * Processes that share a scan take pieces of the range, one after the other:
  *
@@ -25,6 +25,7 @@
 #include "miscadmin.h"
 #include "port/atomics.h"
 #include "nodes/makefuncs.h"
+#include "nodes/nodeFuncs.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -50,6 +51,7 @@ typedef struct TableScan
 	RowMaker   *rows;
 	List	   *bounds;			/* of ExprState */
 	List	   *equal;
+	List	   *filter;			/* an ExprState for each condition */
 	RowText    *texts;			/* [of equal] their values */
 	MemoryContext context;		/* of reading, emptied when it begins anew */
 	bool		begun;
@@ -77,6 +79,13 @@ begin_scan(ForeignScanState *node, int eflags)
 	nbounds = list_length(s->plan.codes);
 	s->bounds = ExecInitExprList(list_truncate(list_copy(plan->fdw_exprs), nbounds), &node->ss.ps);
 	s->equal = ExecInitExprList(list_copy_tail(plan->fdw_exprs, nbounds), &node->ss.ps);
+	for (int i = 0; i < list_length(plan->scan.plan.qual); i++)
+	{
+		List	   *condition = list_make1(list_nth(plan->scan.plan.qual, i));
+
+		s->filter = lappend(s->filter, ExecInitQual(condition, &node->ss.ps));
+	}
+	node->ss.ps.qual = NULL;
 	s->texts = palloc(Max(1, list_length(s->equal)) * sizeof(RowText));
 	s->context = AllocSetContextCreate(node->ss.ps.state->es_query_cxt, "stream table", ALLOCSET_DEFAULT_SIZES);
 	(void) table_open_read(s->def, strm_use("SELECT from a stream", false), &s->scan.t);
@@ -175,7 +184,24 @@ next_entry(ForeignScanState *node, NodeEntry *e)
 	return any;
 }
 
-/* The next row that passes the filter; the server checks it once more. */
+/* convert: the slot's fields have yet to be read from the current entry. */
+static bool
+passes_filter(ForeignScanState *node, TupleTableSlot *slot, bool convert)
+{
+	TableScan  *s = node->fdw_state;
+	ExprContext *econtext = node->ss.ps.ps_ExprContext;
+
+	econtext->ecxt_scantuple = slot;
+	for (int i = 0; i < list_length(s->filter); i++)
+	{
+		if (convert)
+			row_stage(s->rows, i, slot);
+		if (!ExecQual(list_nth(s->filter, i), econtext))
+			return false;
+	}
+	return true;
+}
+
 static void
 next_row(ForeignScanState *node, TupleTableSlot *slot)
 {
@@ -188,8 +214,7 @@ next_row(ForeignScanState *node, TupleTableSlot *slot)
 		row_put(s->rows, &e, slot);
 		if (s->plan.checked == NIL)
 			return;
-		econtext->ecxt_scantuple = slot;
-		if (ExecQual(node->ss.ps.qual, econtext))
+		if (passes_filter(node, slot, true))
 		{
 			row_complete(s->rows, slot);
 			return;
@@ -242,6 +267,15 @@ iterate_scan(ForeignScanState *node)
 		s->counted = true;
 	}
 	return slot;
+}
+
+/* EvalPlanQual passes a row to check.  A count has no relation, so it must produce the row. */
+static bool
+recheck_scan(ForeignScanState *node, TupleTableSlot *slot)
+{
+	TableScan  *s = node->fdw_state;
+
+	return s->plan.counts ? !TTS_EMPTY(iterate_scan(node)) : passes_filter(node, slot, false);
 }
 
 static void
@@ -299,14 +333,44 @@ end_scan(ForeignScanState *node)
 	/* all of it lies in contexts of the query */
 }
 
+/*
+ * Deparsing looks up executor parameters in the plan's ancestors, which EXPLAIN does not pass to a
+ * wrapper.  Turn them into parameters that print as $n without a lookup.
+ */
+static Node *
+plain_params(Node *node, void *context)
+{
+	Node	   *source = node;
+	Param	   *param;
+
+	if (node == NULL)
+		return NULL;
+	/* The field names of an anonymous record need the same lookup. */
+	while (IsA(source, FieldSelect) && exprType((Node *) ((FieldSelect *) source)->arg) == RECORDOID)
+		source = (Node *) ((FieldSelect *) source)->arg;
+	if (!IsA(source, Param))
+		return expression_tree_mutator(node, plain_params, context);
+	param = (Param *) copyObject(source);
+	param->paramkind = PARAM_EXTERN;
+	param->paramtype = exprType(node);
+	return (Node *) param;
+}
+
+static char *
+deparse_quals(List *quals, List *context, bool prefix)
+{
+	return deparse_expression(plain_params((Node *) make_ands_explicit(quals), NULL), context,
+							  prefix, false);
+}
+
 static void
 show_quals(ForeignScanState *node, const char *label, List *quals, ExplainState *es)
 {
 	List	   *context = set_deparse_context_plan(es->deparse_cxt, node->ss.ps.plan, NIL);
+	bool		prefix = list_length(es->rtable) > 1 || es->verbose;
 
 	if (quals != NIL)
-		ExplainPropertyText(label, deparse_expression((Node *) make_ands_explicit(quals), context,
-													  list_length(es->rtable) > 1 || es->verbose, false), es);
+		ExplainPropertyText(label, deparse_quals(quals, context, prefix), es);
 }
 
 void
@@ -328,11 +392,11 @@ explain_scan(ForeignScanState *node, ExplainState *es)
 	if (s->plan.counts)
 	{
 		char	   *name = get_rel_name(s->plan.table);
+		List	   *context = deparse_context_for(name, s->plan.table);
 
 		ExplainPropertyText("Counts", name, es);
 		if (s->plan.range != NIL)
-			ExplainPropertyText("Range", deparse_expression((Node *) make_ands_explicit(s->plan.range),
-															deparse_context_for(name, s->plan.table), false, false), es);
+			ExplainPropertyText("Range", deparse_quals(s->plan.range, context, false), es);
 	}
 	table_show_range(node, es);
 	show_quals(node, "Fields", list_copy_tail(taken, Min(list_length(s->plan.codes), list_length(taken))), es);
@@ -346,6 +410,7 @@ table_scan_routine(FdwRoutine *r)
 	r->BeginForeignScan = begin_scan;
 	r->IterateForeignScan = iterate_scan;
 	r->ReScanForeignScan = restart_scan;
+	r->RecheckForeignScan = recheck_scan;
 	r->EndForeignScan = end_scan;
 	r->ExplainForeignScan = explain_scan;
 	r->EstimateDSMForeignScan = share_size;

@@ -1,9 +1,6 @@
 /*
  * table_write.c
- *	  Foreign tables over streams: INSERT, DELETE, TRUNCATE.
- *
- * A row is added by xadd's rules; columns that are NULL are left out.  Constraints of
- * the table are checked here, since the server leaves that to foreign tables.
+ *	  Foreign tables over streams: DELETE and TRUNCATE.
  *
  * A DELETE removes what its snapshot sees.  Without other conditions than a range it
  * does not make rows: the oldest go by a trim, up to the first id that may still be
@@ -28,8 +25,6 @@ typedef struct TableWrite
 {
 	TableDef   *def;
 	Db		   *db;
-	FmgrInfo   *output;			/* [ncolumns] */
-	MemoryContext row;
 	AttrNumber	id;				/* of the rows that DELETE gets */
 	AttrNumber	old_row;		/* for RETURNING */
 } TableWrite;
@@ -41,22 +36,7 @@ begin_write(Relation rel)
 
 	w->db = strm_use("changing a stream", true);
 	w->def = table_def(rel);
-	w->output = palloc0(Max(1, w->def->ncolumns) * sizeof(FmgrInfo));
-	for (int i = 0; i < w->def->ncolumns; i++)
-		if (w->def->columns[i].kind == COLUMN_FIELD)
-			fields_find_output(&w->output[i], w->def->columns[i].type, CurrentMemoryContext);
-	w->row = AllocSetContextCreate(CurrentMemoryContext, "stream row", ALLOCSET_DEFAULT_SIZES);
 	return w;
-}
-
-/* Index of the column that is the entry's id; -1: none. */
-static int
-id_column(const TableDef *def)
-{
-	for (int i = 0; i < def->ncolumns; i++)
-		if (def->columns[i].kind == COLUMN_ID)
-			return i;
-	return -1;
 }
 
 /* Under what name the plan of a DELETE has it: partitions may have it elsewhere. */
@@ -86,19 +66,15 @@ begin_modify(ModifyTableState *state, ResultRelInfo *rel, List *fdw_private, int
 
 	if (eflags & EXEC_FLAG_EXPLAIN_ONLY)
 		return;
-	w = begin_write(rel->ri_RelationDesc);
-	if (state->operation == CMD_DELETE)
+	if (state->operation == CMD_INSERT)
 	{
-		w->id = ExecFindJunkAttributeInTlist(tlist, id_name(id_column(w->def)));
-		w->old_row = ExecFindJunkAttributeInTlist(tlist, "wholerow");
+		table_begin_insert(state, rel);
+		return;
 	}
+	w = begin_write(rel->ri_RelationDesc);
+	w->id = ExecFindJunkAttributeInTlist(tlist, id_name(table_column(w->def, COLUMN_ID)));
+	w->old_row = ExecFindJunkAttributeInTlist(tlist, "wholerow");
 	rel->ri_FdwState = w;
-}
-
-static void
-begin_insert(ModifyTableState *state, ResultRelInfo *rel)
-{
-	rel->ri_FdwState = begin_write(rel->ri_RelationDesc);
 }
 
 static void
@@ -107,134 +83,13 @@ end_write(EState *estate, ResultRelInfo *rel)
 	/* all of it lies in a context of the query */
 }
 
-/* --- INSERT --- */
-
-/* Has a column of its own that says something else than NULL? */
-static bool
-has_column(const TableDef *def, const bool *nulls, const uint8 *name)
-{
-	for (int i = 0; i < def->ncolumns; i++)
-		if (def->columns[i].kind == COLUMN_FIELD && !nulls[i] &&
-			lp_equal(name, def->columns[i].name, def->columns[i].len))
-			return true;
-	return false;
-}
-
-static void
-add_fields(FieldsBuilder *b, const TableDef *def, const bool *nulls, const StreamFields *f)
-{
-	for (const uint8 *p = lp_first(streamfields_lp(f)); !lp_at_end(p); p = lp_next(lp_next(p)))
-	{
-		LpValue		v;
-
-		if (has_column(def, nulls, p))
-			continue;
-		lp_get(p, &v);
-		fields_add(b, v.str, v.len);
-		lp_get(lp_next(p), &v);
-		fields_add(b, v.str, v.len);
-	}
-}
-
-/* The entry that a row makes, and where it is to be. */
-static StreamFields *
-row_fields(TableWrite *w, const Datum *values, const bool *nulls, StreamPos *pos)
-{
-	const TableDef *def = w->def;
-	FieldsBuilder b;
-
-	*pos = (StreamPos) {.kind = POS_AUTO};
-	fields_begin(&b);
-	for (int i = 0; i < def->ncolumns; i++)
-	{
-		if (nulls[i])
-		{
-			b.nulls = true;
-			continue;
-		}
-		switch (def->columns[i].kind)
-		{
-			case COLUMN_NONE:
-				break;
-			case COLUMN_ID:
-				*pos = (StreamPos) {.kind = POS_ID, .id = *DatumGetStreamIdP(values[i])};
-				break;
-			case COLUMN_TIME:
-				if (pos->kind != POS_ID)
-					*pos = (StreamPos) {.kind = POS_TIME, .id.ms = ms_from_timestamptz(DatumGetTimestampTz(values[i]))};
-				break;
-			case COLUMN_FIELDS:
-				add_fields(&b, def, nulls, DatumGetStreamFieldsP(values[i]));
-				break;
-			case COLUMN_FIELD:
-				fields_add(&b, def->columns[i].name, def->columns[i].len);
-				fields_add_value(&b, values[i], false, &w->output[i]);
-				break;
-		}
-	}
-	return fields_end(&b);
-}
-
-/* The row with its id and time, for whoever looks at it after us. */
-static void
-tell_id(const TableDef *def, Relation rel, TupleTableSlot *slot, StreamId *id)
-{
-	int			n = def->ncolumns;
-	Datum	   *values = palloc(n * sizeof(Datum));
-	bool	   *nulls = palloc(n * sizeof(bool));
-
-	memcpy(values, slot->tts_values, n * sizeof(Datum));
-	memcpy(nulls, slot->tts_isnull, n * sizeof(bool));
-	for (int i = 0; i < n; i++)
-		if (def->columns[i].kind == COLUMN_ID || def->columns[i].kind == COLUMN_TIME)
-		{
-			values[i] = def->columns[i].kind == COLUMN_ID ? PointerGetDatum(id)
-				: TimestampTzGetDatum(timestamptz_from_ms(id->ms));
-			nulls[i] = false;
-		}
-	ExecForceStoreHeapTuple(heap_form_tuple(RelationGetDescr(rel), values, nulls), slot, true);
-	slot->tts_tableOid = RelationGetRelid(rel);
-	pfree(values);
-	pfree(nulls);
-}
-
-static TupleTableSlot *
-insert_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot, TupleTableSlot *plan_slot)
-{
-	TableWrite *w = result->ri_FdwState;
-	Relation	rel = result->ri_RelationDesc;
-	bool		constraints = RelationGetDescr(rel)->constr != NULL;
-	MemoryContext before = MemoryContextSwitchTo(w->row);
-	StreamPos	pos;
-	StreamFields *fields;
-	StreamId	id;
-	bool		repeated;
-	TableUser	user;
-
-	slot_getallattrs(slot);
-	fields = row_fields(w, slot->tts_values, slot->tts_isnull, &pos);
-	user = table_enter(w->def->owner);
-	(void) add_entry(w->db, w->def->key, true, &pos, streamfields_lp(fields), NULL, NULL, &id, &repeated);
-	table_leave(user);
-	MemoryContextSwitchTo(before);
-	if (constraints || rel->rd_rel->relispartition || result->ri_projectReturning != NULL || result->ri_TrigDesc != NULL ||
-		result->ri_WithCheckOptions != NIL)
-		tell_id(w->def, rel, slot, &id);
-	if (constraints)
-		ExecConstraints(result, slot, estate);
-	if (rel->rd_rel->relispartition)
-		ExecPartitionCheck(result, slot, estate, true);
-	MemoryContextReset(w->row);
-	return slot;
-}
-
 /* --- DELETE row by row --- */
 
 static void
 add_delete_targets(PlannerInfo *root, Index relid, RangeTblEntry *rte, Relation rel)
 {
 	TableDef   *def = table_def(rel);
-	int			i = id_column(def);
+	int			i = table_column(def, COLUMN_ID);
 
 	if (root->parse->commandType == CMD_UPDATE)
 		return;					/* refused later, with the server's words */
@@ -411,8 +266,8 @@ table_write_routine(FdwRoutine *r)
 	r->IsForeignRelUpdatable = is_updatable;
 	r->PlanForeignModify = plan_write;
 	r->BeginForeignModify = begin_modify;
-	r->BeginForeignInsert = begin_insert;
-	r->ExecForeignInsert = insert_row;
+	r->BeginForeignInsert = table_begin_insert;
+	r->ExecForeignInsert = table_insert_row;
 	r->EndForeignModify = end_write;
 	r->EndForeignInsert = end_write;
 	r->AddForeignUpdateTargets = add_delete_targets;

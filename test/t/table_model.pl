@@ -310,11 +310,25 @@ my @steps;			# {sql => {side => SQL}, sort => has the answer no order?}
 
 sub raw { $script .= "$_;\n" for @_; return }
 
+# Every plan must survive EXPLAIN VERBOSE.
+sub explain_plan
+{
+	my ($sql) = @_;
+	my $prepared = $sql =~ s/^PREPARE \w+(.*); EXECUTE \w+/EXECUTE explained/s ? $1 : undef;
+
+	return if $sql =~ /^(FETCH|DO)\b/;
+	raw("PREPARE explained$prepared") if defined $prepared;
+	$script .= "EXPLAIN (VERBOSE) $sql \\g /dev/null\n\\echo EXPLAIN $#steps :SQLSTATE\n";
+	raw('DEALLOCATE explained') if defined $prepared;
+	return;
+}
+
 sub step_each
 {
 	my ($sort, %sql) = @_;
 
 	push @steps, { sql => \%sql, sort => $sort };
+	explain_plan($sql{$_}) for grep { $_ ne 'h' } sort keys %sql;
 	$script .= "\\echo #$#steps $_\n$sql{$_};\n\\echo . :SQLSTATE :ROW_COUNT\n" for sort keys %sql;
 	return;
 }
@@ -594,6 +608,8 @@ sub run_round
 	my ($out, $err) = run_command([ 'psql', '-XAtqf', $file, '-d', $node->connstr('postgres') ]);
 	my %answer = $out =~ /^#(\d+ \w)\n(.*?^\. \w{5} \d+)$/msg;
 
+	return "$file, EXPLAIN of step $1\n" . substr($err, 0, 1000)
+	  if $out =~ /^EXPLAIN (\d+) (?!00000)/m;
 	for my $i (0 .. $#steps)
 	{
 		my ($sql, $sort) = @{ $steps[$i] }{qw(sql sort)};

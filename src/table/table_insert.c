@@ -1,0 +1,235 @@
+/*
+ * table_insert.c
+ *	  Foreign tables over streams: INSERT and COPY FROM.
+ *
+ * A row is added by xadd's rules.  The server leaves constraints and row-level security to the
+ * wrapper.  Both are checked against the row as a scan will return it, which differs from the
+ * inserted row where columns overlap: a streamfields column can set the field of any other.
+ */
+#include "postgres.h"
+
+#include "access/htup_details.h"
+#include "executor/executor.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+#include "table/table.h"
+
+typedef struct TableInsert
+{
+	TableDef   *def;
+	Db		   *db;
+	bool		skip_conflicts; /* ON CONFLICT DO NOTHING */
+	FmgrInfo   *output;			/* [ncolumns] */
+	RowMaker   *reader;			/* NULL unless columns overlap */
+	TupleTableSlot *stored;
+	MemoryContext context;		/* reset after each row */
+} TableInsert;
+
+static bool
+columns_overlap(const TableDef *def)
+{
+	for (int i = 0; i < def->ncolumns; i++)
+	{
+		const Column *c = &def->columns[i];
+
+		if (c->kind == COLUMN_FIELDS)
+			return true;
+		for (int k = 0; c->kind == COLUMN_FIELD && k < i; k++)
+			if (def->columns[k].kind == COLUMN_FIELD && strcmp(def->columns[k].name, c->name) == 0)
+				return true;
+	}
+	return false;
+}
+
+void
+table_begin_insert(ModifyTableState *state, ResultRelInfo *result)
+{
+	const ModifyTable *plan = (ModifyTable *) state->ps.plan;	/* NULL in COPY */
+	Relation	rel = result->ri_RelationDesc;
+	TableInsert *w = palloc0(sizeof(TableInsert));
+
+	w->db = strm_use("changing a stream", true);
+	w->def = table_def(rel);
+	w->skip_conflicts = plan != NULL && plan->onConflictAction == ONCONFLICT_NOTHING;
+	w->output = palloc0(Max(1, w->def->ncolumns) * sizeof(FmgrInfo));
+	for (int i = 0; i < w->def->ncolumns; i++)
+		if (w->def->columns[i].kind == COLUMN_FIELD)
+			fields_find_output(&w->output[i], w->def->columns[i].type, CurrentMemoryContext);
+	if (columns_overlap(w->def))
+		w->reader = row_maker_all(w->def);
+	w->stored = ExecInitExtraTupleSlot(state->ps.state, RelationGetDescr(rel), &TTSOpsVirtual);
+	w->context = AllocSetContextCreate(CurrentMemoryContext, "stream row", ALLOCSET_DEFAULT_SIZES);
+	result->ri_FdwState = w;
+}
+
+/* Does a column that is not NULL set this field? */
+static bool
+has_column(const TableDef *def, const bool *nulls, const uint8 *name)
+{
+	for (int i = 0; i < def->ncolumns; i++)
+		if (def->columns[i].kind == COLUMN_FIELD && !nulls[i] &&
+			lp_equal(name, def->columns[i].name, def->columns[i].len))
+			return true;
+	return false;
+}
+
+static void
+add_fields(FieldsBuilder *b, const TableDef *def, const bool *nulls, const StreamFields *f)
+{
+	for (const uint8 *p = lp_first(streamfields_lp(f)); !lp_at_end(p); p = lp_next(lp_next(p)))
+	{
+		LpValue		v;
+
+		if (has_column(def, nulls, p))
+			continue;
+		lp_get(p, &v);
+		fields_add(b, v.str, v.len);
+		lp_get(lp_next(p), &v);
+		fields_add(b, v.str, v.len);
+	}
+}
+
+static StreamFields *
+row_fields(const TableDef *def, FmgrInfo *output, const TupleTableSlot *row)
+{
+	FieldsBuilder b;
+
+	fields_begin(&b);
+	for (int i = 0; i < def->ncolumns; i++)
+	{
+		const Column *c = &def->columns[i];
+
+		if (row->tts_isnull[i])
+			b.nulls = true;
+		else if (c->kind == COLUMN_FIELDS)
+			add_fields(&b, def, row->tts_isnull, DatumGetStreamFieldsP(row->tts_values[i]));
+		else if (c->kind == COLUMN_FIELD)
+		{
+			fields_add(&b, c->name, c->len);
+			fields_add_value(&b, row->tts_values[i], false, &output[i]);
+		}
+	}
+	return fields_end(&b);
+}
+
+static StreamPos
+row_position(const TableDef *def, const TupleTableSlot *row)
+{
+	StreamPos	pos = {.kind = POS_AUTO};
+	int			id = table_column(def, COLUMN_ID);
+	int			at = table_column(def, COLUMN_TIME);
+
+	if (id >= 0 && !row->tts_isnull[id])
+	{
+		pos.kind = POS_ID;
+		pos.id = *DatumGetStreamIdP(row->tts_values[id]);
+	}
+	else if (at >= 0 && !row->tts_isnull[at])
+	{
+		pos.kind = POS_TIME;
+		pos.id.ms = ms_from_timestamptz(DatumGetTimestampTz(row->tts_values[at]));
+	}
+	return pos;
+}
+
+/* Like a unique index, this also sees what was committed after the statement began. */
+static bool
+entry_exists(const TableInsert *w, StreamId id)
+{
+	Target		t;
+	bool		found;
+
+	PushActiveSnapshot(GetLatestSnapshot());
+	found = strm_open_read(w->db, w->def->key.name, w->def->key.len, PRIV_INSERT, &t) &&
+		view_count(&t, id, id) > 0;
+	PopActiveSnapshot();
+	return found;
+}
+
+/* Returns false if ON CONFLICT skips the row. */
+static bool
+add_row(const TableInsert *w, StreamPos pos, const uint8 *fields, StreamId *id)
+{
+	TableUser	user = table_enter(w->def->owner);
+	bool		skipped;
+
+	pos.may_repeat = w->skip_conflicts && pos.kind == POS_ID;
+	(void) add_entry(w->db, w->def->key, true, &pos, fields, NULL, NULL, id, &skipped);
+	if (skipped && !entry_exists(w, pos.id))
+	{
+		/* The id is too low but no duplicate.  Skipping would lose the row, so get the error. */
+		pos.may_repeat = false;
+		(void) add_entry(w->db, w->def->key, true, &pos, fields, NULL, NULL, id, &skipped);
+	}
+	table_leave(user);
+	return !skipped;
+}
+
+/* Replaces the slot's contents with the row as it is stored. */
+static void
+read_back(const TableInsert *w, const StreamFields *fields, StreamId id, TupleTableSlot *slot)
+{
+	TupleTableSlot *stored = ExecClearTuple(w->stored);
+
+	if (w->reader != NULL)
+		row_from_fields(w->reader, id, fields, stored);
+	else
+	{
+		for (int i = 0; i < w->def->ncolumns; i++)
+		{
+			ColumnKind	kind = w->def->columns[i].kind;
+
+			stored->tts_isnull[i] = slot->tts_isnull[i] && kind != COLUMN_ID && kind != COLUMN_TIME;
+			if (kind == COLUMN_ID)
+				stored->tts_values[i] = PointerGetDatum(&id);
+			else if (kind == COLUMN_TIME)
+				stored->tts_values[i] = TimestampTzGetDatum(timestamptz_from_ms(id.ms));
+			else
+				stored->tts_values[i] = slot->tts_values[i];
+		}
+		ExecStoreVirtualTuple(stored);
+	}
+	/* The values may point into the slot, which copying clears first. */
+	ExecMaterializeSlot(stored);
+	ExecCopySlot(slot, stored);
+}
+
+TupleTableSlot *
+table_insert_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot,
+				 TupleTableSlot *plan_slot)
+{
+	TableInsert *w = result->ri_FdwState;
+	Relation	rel = result->ri_RelationDesc;
+	bool		constraints = RelationGetDescr(rel)->constr != NULL;
+	bool		observed = constraints || rel->rd_rel->relispartition ||
+		result->ri_projectReturning != NULL || result->ri_TrigDesc != NULL ||
+		result->ri_WithCheckOptions != NIL;
+	MemoryContext before = MemoryContextSwitchTo(w->context);
+	const StreamFields *fields;
+	StreamId	id;
+	bool		added;
+
+	slot_getallattrs(slot);
+	fields = row_fields(w->def, w->output, slot);
+	added = add_row(w, row_position(w->def, slot), streamfields_lp(fields), &id);
+	if (added && observed)
+		read_back(w, fields, id, slot);
+	MemoryContextSwitchTo(before);
+	MemoryContextReset(w->context);
+	if (!added)
+		return NULL;
+	slot->tts_tableOid = RelationGetRelid(rel);
+	if (result->ri_WithCheckOptions != NIL)
+	{
+		/* An UPDATE can move a row here from another partition. */
+		ExecWithCheckOptions(WCO_RLS_INSERT_CHECK, result, slot, estate);
+		ExecWithCheckOptions(WCO_RLS_UPDATE_CHECK, result, slot, estate);
+	}
+	if (constraints)
+		ExecConstraints(result, slot, estate);
+	if (rel->rd_rel->relispartition)
+		ExecPartitionCheck(result, slot, estate, true);
+	return slot;
+}
