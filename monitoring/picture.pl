@@ -108,7 +108,7 @@ sub lines
 	for my $target (@{ $panel->{targets} })
 	{
 		my $query = $target->{expr} =~ s/\$stream\b/orders/gr =~ s/\$grp\b/billing/gr =~
-		  s/\$__rate_interval/10s/gr;
+		  s/\$(instance|datname)\b/.*/gr =~ s/\$__rate_interval/10s/gr;
 		my $answer = ask('query_range',
 			query => $query, start => $start, end => $start + $end, step => 2);
 
@@ -117,7 +117,8 @@ sub lines
 			my @known = grep { $_->[1] ne 'NaN' } @{ $line->{values} };
 
 			push @lines, {
-				name => $target->{legendFormat} =~ s/\{\{(\w+)\}\}/$line->{metric}{$1}/gr,
+				name => $target->{legendFormat} =~ s/ \(.*\)$//r =~
+				  s/\{\{(\w+)\}\}/$line->{metric}{$1}/gr,
 				points => [ map { [ $_->[0] - $start, $_->[1] ] } @known ]
 			};
 		}

@@ -1,8 +1,5 @@
-# Alerts of streams for Debian's prometheus.  They use the metrics of stream-queries.yml.
-#
-# docs/operations.md, "Alerts", lists them with their thresholds.  The annotation `see`
-# names the section of that page that says what to do.  The thresholds suit consumers
-# that work all the time; raise those of lag and age where consumers come once a day.
+# Prometheus alerts on the metrics of stream-queries.yml; see docs/monitoring.md#alerts.
+# The annotation `see` names the runbook.
 
 groups:
   - name: stream
@@ -12,26 +9,26 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "An entry of {{ $labels.stream }} has waited {{ $value | humanizeDuration }} for group {{ $labels.grp }}"
-          description: "Start more consumers. If they wait, look for a transaction that stays open. Destroy the group if nobody reads it."
-          see: "docs/operations.md#how-far-behind-is-a-group"
+          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} lags by {{ $value | humanizeDuration }}"
+          description: "Add consumers. If they are idle, look for an open producer transaction. Destroy the group if it is unused."
+          see: "docs/troubleshooting.md#lag-is-growing"
 
       - alert: StreamEntriesPending
         expr: stream_group_oldest_pending_seconds > 1800
         labels: {severity: warning}
         annotations:
-          summary: "A consumer of {{ $labels.stream }}, group {{ $labels.grp }}, has had an entry for {{ $value | humanizeDuration }}"
-          description: "It is slow or dead, or does not acknowledge. Give its entries to others: set `retry`, or call xreclaim."
-          see: "docs/operations.md#which-entries-have-been-pending-for-too-long"
+          summary: "A consumer in group {{ $labels.grp }} of {{ $labels.stream }} has held an entry for {{ $value | humanizeDuration }}"
+          description: "It is slow, dead or not acknowledging. Set a visibility timeout (`retry`) or call xreclaim."
+          see: "docs/troubleshooting.md#entries-stay-pending"
 
       - alert: StreamWorkFails
         expr: rate(stream_group_redelivered_total[15m]) > 0.1 * rate(stream_group_delivered_total[15m])
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} delivers many entries again"
-          description: "The work fails, or takes longer than `retry`. Look at the errors of the consumers."
-          see: "docs/operations.md#which-entries-fail"
+          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} has a high redelivery rate"
+          description: "Processing fails or outlasts the visibility timeout. Check the consumers' errors."
+          see: "docs/troubleshooting.md#entries-keep-failing"
 
       # They were rolled back, or given back; parked ones are released, too.
       - alert: StreamEntriesFail
@@ -39,25 +36,25 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Entries of {{ $labels.stream }} fail again and again in group {{ $labels.grp }}"
-          description: "stream.pending says which, and why. Repair the cause. Set `max_deliveries`, so that they are put aside."
-          see: "docs/operations.md#which-entries-fail"
+          summary: "Entries of {{ $labels.stream }} keep failing in group {{ $labels.grp }}"
+          description: "stream.pending shows the reasons. Set `max_deliveries` to park poison messages."
+          see: "docs/troubleshooting.md#entries-keep-failing"
 
       - alert: StreamEntriesPutAside
         expr: stream_group_parked_entries > 0 or increase(stream_group_dead_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} has put entries aside"
-          description: "They failed too often. See the reason in stream.pending or in the dead letters. Repair it, and call xredrive."
-          see: "docs/operations.md#which-entries-fail"
+          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} has parked entries or new dead letters"
+          description: "Find the reason in stream.pending or the dead-letter queue, fix it and call xredrive."
+          see: "docs/troubleshooting.md#entries-keep-failing"
 
       - alert: StreamEntriesMissed
         expr: increase(stream_group_missed_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.grp }} has missed entries of {{ $labels.stream }}"
-          description: "They were trimmed before the group delivered them. Start more consumers, or let the stream keep more."
-          see: "docs/operations.md#which-entries-did-a-group-miss"
+          description: "They were trimmed before the group processed them. Add consumers or extend retention."
+          see: "docs/troubleshooting.md#a-group-missed-entries"
 
       - alert: StreamGroupPaused
         expr: stream_group_paused > 0
@@ -65,75 +62,75 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.grp }} of {{ $labels.stream }} has been paused for an hour"
-          description: "Its consumers get nothing. If it was forgotten, end the pause with xgroup_set."
-          see: "docs/operations.md#how-far-behind-is-a-group"
+          description: "Its consumers receive nothing. Resume it with xgroup_set."
+          see: "docs/consumer-groups.md#pausing-a-group"
 
       - alert: StreamDelayedOverdue
         expr: stream_delayed_overdue_seconds > 300
         labels: {severity: warning}
         annotations:
-          summary: "Delayed entries of {{ $labels.datname }} are {{ $value | humanizeDuration }} late"
-          description: "The worker that adds them is missing, or fails. Read the server's log. CALL stream.upkeep() adds them."
-          see: "docs/operations.md#are-delayed-entries-late"
+          summary: "Delayed entries in {{ $labels.datname }} are {{ $value | humanizeDuration }} late"
+          description: "The background worker cannot start or is failing. Check the server log."
+          see: "docs/troubleshooting.md#delayed-entries-are-late"
 
       - alert: StreamTransactionOpen
         expr: stream_blocking_seconds > 300
         labels: {severity: warning}
         annotations:
-          summary: "A transaction that delays others at {{ $labels.stream }} is {{ $value | humanizeDuration }} old"
-          description: "Readers get nothing that was added after it. Find it in stream.activity. If it was forgotten, end its session."
-          see: "docs/operations.md#which-open-transactions-delay-readers"
+          summary: "A transaction that blocks {{ $labels.stream }} has been open for {{ $value | humanizeDuration }}"
+          description: "Readers cannot see later entries. Find it in stream.activity and end it."
+          see: "docs/troubleshooting.md#an-open-transaction-blocks-readers"
 
       - alert: StreamMemoryShort
         expr: max_over_time(stream_memory_available_bytes[1h]) < 0.15 * stream_memory_size_bytes
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "In an hour, never more than 15 % of stream.memory was available"
-          description: "Saving streams frees half of it, if it can. Look for pending entries, long transactions and errors. Or raise it."
-          see: "docs/operations.md#is-there-enough-memory"
+          summary: "Less than 15% of stream.memory has been available for an hour"
+          description: "Look for pending entries, long transactions and failing checkpoints, or raise stream.memory."
+          see: "docs/troubleshooting.md#out-of-memory"
 
       - alert: StreamMemoryFull
         expr: stream_memory_available_bytes < 0.05 * stream_memory_size_bytes
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanize1024 }}B of stream.memory are left"
-          description: "Adding waits, and fails soon (53200). End transactions that stay open. See whether streams are saved."
-          see: "docs/operations.md#is-there-enough-memory"
+          summary: "Only {{ $value | humanize1024 }}B of stream.memory is available"
+          description: "Producers will block and then fail (53200). Look for open transactions and failing checkpoints."
+          see: "docs/troubleshooting.md#out-of-memory"
 
       - alert: StreamSavingFails
         expr: stream_saving_info{error!=""}
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "Streams of {{ $labels.datname }} are not saved: {{ $labels.error }}"
-          description: "Read the server's log. Until it is repaired, the journal grows and memory cannot be freed."
-          see: "docs/operations.md#are-the-streams-saved"
+          summary: "Stream checkpoints fail in {{ $labels.datname }}: {{ $labels.error }}"
+          description: "The journal grows and memory cannot be freed. Check the server log."
+          see: "docs/troubleshooting.md#checkpoints-fail"
 
       - alert: StreamJournalGrows
         expr: stream_journal_bytes > 10 * (stream_journal_fold_size_bytes > 0)
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The journal of {{ $labels.datname }} has {{ $value | humanize1024 }}B"
-          description: "Ask stream.folds what holds it, often an old snapshot. Watch the disk until that has ended."
-          see: "docs/operations.md#what-keeps-the-journal"
+          summary: "The journal of {{ $labels.datname }} has grown to {{ $value | humanize1024 }}B"
+          description: "stream.folds shows what prevents truncation, often an old snapshot. Watch the disk space."
+          see: "docs/troubleshooting.md#the-journal-keeps-growing"
 
       - alert: StreamDamaged
         expr: stream_saving_info{held_by=~"damaged.*"}
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "In {{ $labels.datname }} a stream is {{ $labels.held_by }}"
-          description: "The server's log says what is wrong. Copy what can still be read before you restart the server."
-          see: "docs/operations.md#damaged-streams"
+          summary: "A stream in {{ $labels.datname }} is {{ $labels.held_by }}"
+          description: "Check the server log. Copy the readable entries before you restart the server."
+          see: "docs/backup.md#repairing-corruption"
 
       - alert: StreamNotWatched
         expr: pg_exporter_last_scrape_error > 0 or absent(stream_memory_size_bytes)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The metrics of streams are missing"
-          description: "No other alert of streams can fire. Is the server up? Read the log of the exporter."
-          see: "monitoring/README.md#if-metrics-are-missing"
+          summary: "Stream metrics are missing"
+          description: "No other stream alert can fire. Check the server and the exporter's log."
+          see: "docs/monitoring.md#missing-metrics"

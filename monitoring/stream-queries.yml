@@ -1,13 +1,9 @@
-# What Debian's prometheus-postgres-exporter asks the server about streams, for its
-# option --extend.query-path.
+# Stream metrics for postgres_exporter (--extend.query-path); see docs/monitoring.md.
+# After a change, run generate.pl to update the collector for sql_exporter.
 #
-# The name of a metric is that of its query, "_", and that of its column.  The columns
-# are those of the views in docs/operations.md, with their units.  The role of the
-# exporter needs pg_monitor and nothing else.
-#
-# A standby refuses to read streams, so nothing is asked there until it is promoted.
-# What the server does not know becomes NaN.  Consumers and single entries have no
-# metrics: their number has no bound.
+# A metric is named QUERY_COLUMN. The role needs only pg_monitor. Queries return no rows
+# on a standby, and never NULL, which the two exporters treat differently. There are no
+# metrics per consumer or entry, because their cardinality is unbounded.
 
 stream:
   query: |
@@ -19,7 +15,7 @@ stream:
     - stream: {usage: LABEL}
     - entries: {usage: GAUGE, description: "Entries of the stream"}
     - entries_added_total: {usage: COUNTER, description: "Entries ever added"}
-    - entries_memory_bytes: {usage: GAUGE, description: "Memory of the entries that are there"}
+    - entries_memory_bytes: {usage: GAUGE, description: "Size of the entries in memory"}
 
 stream_group:
   query: |
@@ -35,15 +31,15 @@ stream_group:
     - stream: {usage: LABEL}
     - grp: {usage: LABEL}
     - lag_entries: {usage: GAUGE, description: "Entries that the group has not delivered"}
-    - lag_seconds: {usage: GAUGE, description: "Age of the oldest of them; 0 if there is none"}
+    - lag_seconds: {usage: GAUGE, description: "Age of the oldest undelivered entry, or 0"}
     - pending_entries: {usage: GAUGE, description: "Entries delivered and not acknowledged"}
-    - released_entries: {usage: GAUGE, description: "Those of them that were given back"}
-    - oldest_pending_seconds: {usage: GAUGE, description: "How long a consumer has had one"}
+    - released_entries: {usage: GAUGE, description: "Pending entries without a consumer"}
+    - oldest_pending_seconds: {usage: GAUGE, description: "Longest time an entry has been held"}
     - delivered_total: {usage: COUNTER, description: "First deliveries"}
     - redelivered_total: {usage: COUNTER, description: "Deliveries after the first"}
     - acknowledged_total: {usage: COUNTER, description: "Entries acknowledged"}
     - failing_entries: {usage: GAUGE, description: "Entries rolled back and not passed since"}
-    - parked_entries: {usage: GAUGE, description: "Entries put aside in their stream"}
+    - parked_entries: {usage: GAUGE, description: "Parked entries"}
     - dead_total: {usage: COUNTER, description: "Entries moved to the dead-letter stream"}
     - missed_total: {usage: COUNTER, description: "Entries trimmed before their delivery"}
     - paused: {usage: GAUGE, description: "1: the group is paused"}
@@ -56,7 +52,7 @@ stream_delayed:
   metrics:
     - datname: {usage: LABEL}
     - overdue_entries: {usage: GAUGE, description: "Delayed entries that are due and not added"}
-    - overdue_seconds: {usage: GAUGE, description: "For how long the first of them has been due"}
+    - overdue_seconds: {usage: GAUGE, description: "Lateness of the oldest delayed entry"}
 
 # Transactions that only read entries or acknowledge them delay nobody.
 stream_blocking:
@@ -71,9 +67,9 @@ stream_blocking:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
     - transactions: {usage: GAUGE, description: "Open transactions that delay readers or writers"}
-    - seconds: {usage: GAUGE, description: "Age of the oldest of them; 0 if there is none"}
+    - seconds: {usage: GAUGE, description: "Age of the oldest blocking transaction, or 0"}
 
-# All databases share it: it is asked for once.
+# Shared by all databases, so it is queried only once.
 stream_memory:
   master: true
   query: |
@@ -85,30 +81,31 @@ stream_memory:
     - size_bytes: {usage: GAUGE, description: "Memory of all streams: stream.memory"}
     - used_bytes: {usage: GAUGE, description: "Memory in use"}
     - free_bytes: {usage: GAUGE, description: "Memory not in use, with the reserves"}
-    - reserve_bytes: {usage: GAUGE, description: "Kept for commits, and for what frees memory"}
+    - reserve_bytes: {usage: GAUGE, description: "Reserved for commits and consumers"}
     - available_bytes: {usage: GAUGE, description: "Free memory without the reserves"}
 
 stream_journal:
   query: |
     SELECT current_database() AS datname, journal_bytes AS bytes, unsaved_bytes,
       pg_size_bytes(current_setting('stream.fold_size')) AS fold_size_bytes,
-      extract(epoch FROM clock_timestamp() - last_round) AS saved_age_seconds,
-      extract(epoch FROM took) AS saving_duration_seconds
+      coalesce(extract(epoch FROM clock_timestamp() - last_round), 'NaN') AS saved_age_seconds,
+      coalesce(extract(epoch FROM took), 'NaN') AS saving_duration_seconds
     FROM stream.folds WHERE (SELECT NOT pg_is_in_recovery())
   metrics:
     - datname: {usage: LABEL}
     - bytes: {usage: GAUGE, description: "The journal on disk"}
-    - unsaved_bytes: {usage: GAUGE, description: "What of it is not saved yet"}
-    - fold_size_bytes: {usage: GAUGE, description: "stream.fold_size: its growth between savings"}
-    - saved_age_seconds: {usage: GAUGE, description: "Time since streams were last saved"}
-    - saving_duration_seconds: {usage: GAUGE, description: "How long that took"}
+    - unsaved_bytes: {usage: GAUGE, description: "Journal bytes not yet checkpointed"}
+    - fold_size_bytes: {usage: GAUGE, description: "The setting stream.fold_size"}
+    - saved_age_seconds: {usage: GAUGE, description: "Time since the last checkpoint"}
+    - saving_duration_seconds: {usage: GAUGE, description: "Duration of the last checkpoint"}
 
 stream_saving:
   query: |
-    SELECT current_database() AS datname, held_by, error, 1 AS info
+    SELECT current_database() AS datname, coalesce(held_by, '') AS held_by,
+      coalesce(error, '') AS error, 1 AS info
     FROM stream.folds WHERE (SELECT NOT pg_is_in_recovery())
   metrics:
     - datname: {usage: LABEL}
     - held_by: {usage: LABEL}
     - error: {usage: LABEL}
-    - info: {usage: GAUGE, description: "1; labels: what keeps the journal, why saving failed"}
+    - info: {usage: GAUGE, description: "Always 1; the labels give the checkpoint status"}

@@ -1,4 +1,4 @@
-# Images with PostgreSQL and stream; docs/packages.md says how to use them.
+# Images with PostgreSQL and stream; docs/install.md says how to use them.
 #
 #	docker build -f packaging/Dockerfile -t postgres-stream .
 #	docker build -f packaging/Dockerfile -t stream-extension --target extension --build-arg PG=18 .

@@ -1,4 +1,4 @@
--- The bytes of a transaction in the journal, as docs/formats.md draws them, and
+-- The bytes of a transaction in the journal, as docs/internals/formats.md draws them, and
 -- the rows of a large one.  In a database of its own, whose journal nothing saves.
 \set before :DBNAME
 CREATE DATABASE regress_journal;
@@ -48,7 +48,7 @@ SELECT encode(substr(bytes, 14, 1), 'hex') AS parts,
 	encode(substr(bytes, length(bytes) - 15, 16), 'hex') AS limits
 FROM journal_0 WHERE num IS NOT NULL ORDER BY num DESC LIMIT 1 \gx
 
--- What a removal leaves of pending records, and operations on groups (their bytes: docs/formats.md).
+-- What a removal leaves of pending records, and operations on groups (their bytes: docs/internals/formats.md).
 BEGIN;
 SELECT xgroup_create('journal', 'g', '0');
 SELECT id FROM xreadgroup('journal', 'g', 'c', count => 1);

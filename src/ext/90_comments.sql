@@ -1,5 +1,5 @@
 -- What psql shows of functions (\df+), views (\d+) and their columns: the first
--- sentences of docs/reference.md, as a test checks.  The step from the last version
+-- sentences of docs/reference, as a test checks.  The step from the last version
 -- ends with this file, too.
 
 COMMENT ON FUNCTION stream.fields("any") IS

@@ -11,9 +11,7 @@ use Test::More;
 my $node = stream_node('main', extension => 0);
 my $readme = slurp_file("$ENV{STREAM_TREE}/README.md");
 
-$node->safe_psql('postgres', 'CREATE ROLE analyst');
-
-cmp_ok(check_page($node, 'README.md', 'postgres'), '>=', 7, 'it has statements');
+is(check_page($node, 'README.md', 'postgres'), 3, 'the example, the worker and its setup ran');
 
 # The worker that it shows works, and what it takes is billed once.
 my @workers = map { background($node, "CALL make_bills('$_')", go_on => 1) } 'ada', 'bob';
@@ -24,11 +22,7 @@ $node->safe_psql('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_act
 $_->() for @workers;
 
 my @lines = split /\n/, $readme;
-cmp_ok(scalar @lines, '<', 300, 'it is read in five minutes');
+cmp_ok(scalar @lines, '<', 170, 'it is read in five minutes');
 is(join("\n", grep { length(Encode::decode('UTF-8', $_)) > 100 && !/^\|/ && !/^SELECT/ } @lines), '', 'and its lines fit the screen');
-for my $link ($readme =~ /\]\(((?!http)[^)#]+)/g)
-{
-	ok(-e "$ENV{STREAM_TREE}/$link", "there is $link");
-}
 
 done_testing();

@@ -20,7 +20,7 @@ $ENV{PGDATABASE} = 'postgres';
 
 sub query { return $node->safe_psql('postgres', @_) }
 
-# start(heading, language, command): the command, with the code of the README in
+# start(heading, language, command): the command, with the code of the manual in
 # FILE; it runs until it is killed.
 sub start
 {
@@ -43,8 +43,8 @@ sub killed
 	return slurp_file("$worker->{file}.err");
 }
 
-# The README's order, n times, each with an amount of its own.
-my ($add) = grep { /xadd/ } recipe('Recipes', 'sql');
+# The manual's order, n times, each with an amount of its own.
+my ($add) = grep { /xadd/ } recipe('Clients', 'sql');
 
 sub order
 {
@@ -63,7 +63,7 @@ sub all_done
 
 # --- a transaction for reading, writing and acknowledging -----------------
 
-query($_) for grep { !/xadd/ } recipe('Recipes', 'sql');
+query($_) for grep { !/xadd/ } recipe('Clients', 'sql');
 query((recipe('A worker in SQL', 'sql'))[0]);
 
 my %command = (
@@ -212,7 +212,7 @@ for (['', 0, ''], [', force => true', 1, "$ordered.5"])
 
 # --- jobs without order, urgent jobs, jobs only once ----------------------
 
-query((recipe('Jobs that need no order', 'sql'))[0]);
+query((recipe('Unordered delivery', 'sql'))[0]);
 query(q{SELECT stream.xgroup_create('orders', 'strict', '$'), stream.xgroup_setid('orders', 'thanks', '$')});
 my $open = background($node, qq{BEGIN; $add SELECT count(*) FROM stream.xread('go', '0', block => '3 minutes'); COMMIT});
 
@@ -227,7 +227,7 @@ is(query(sprintf $got, 'strict'), "12.5\n$ordered.5", 'then the one has both in 
 is(query(sprintf $got, 'thanks'), '12.5', 'and the other the first');
 
 query(q{SELECT stream.xadd(name, stream.fields('n', n)) FROM unnest('{normal,urgent}'::text[]) name, generate_series(1, 14) n});
-my ($mail) = recipe('Urgent jobs first', 'sql');
+my ($mail) = recipe('Priorities', 'sql');
 my $keys = sub { return join(' ', query($_[0]) =~ /^(urgent|normal)\|/mg) };
 
 is($keys->($mail), join(' ', ('urgent') x 10), 'ten urgent jobs first');
@@ -236,7 +236,7 @@ is($keys->($mail), join(' ', ('urgent') x 4, ('normal') x 6), 'the rest with nor
 query(q{SELECT stream.xadd('urgent', stream.fields('n', n)) FROM generate_series(1, 14) n});
 is($keys->($mail =~ s/(?=maxcount)/count => 8, /r), join(' ', ('urgent') x 8, ('normal') x 2), 'count leaves room for others');
 
-my @alert = map { query((recipe('A job only once', 'sql'))[0]) =~ s/\s*(t|f)\s*//r } 1, 2;
+my @alert = map { query((recipe('Deduplication', 'sql'))[0]) =~ s/\s*(t|f)\s*//r } 1, 2;
 is($alert[1], $alert[0], 'the second alert is the first');
 is(query(q{SELECT stream.xlen('alerts')}), '1', 'and adds nothing');
 query(q{SELECT stream.xadd('mails', '{"a":1}', producer => 'p', iid => n::text) FROM generate_series(1, 101) n});
@@ -245,8 +245,8 @@ is(query(q{SELECT stream.xadd('mails', '{"a":1}', producer => 'p', iid => n::tex
 
 # --- models of ORMs -------------------------------------------------------
 
-query($_) for recipe('An ORM', 'sql');
-my ($sqlalchemy, $django) = recipe('An ORM', 'python');
+query($_) for recipe('ORMs', 'sql');
+my ($sqlalchemy, $django) = recipe('ORMs', 'python');
 
 # Django finds models in the package of an application.
 mkdir "$dir/shop";

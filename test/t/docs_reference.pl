@@ -1,4 +1,4 @@
-# docs/reference.md has each function and view, with its arguments as they are.  Its examples
+# docs/reference has each function and view, with its arguments as they are.  Its examples
 # answer as shown, and its first sentences are the comments in the database.
 use strict;
 use warnings FATAL => 'all';
@@ -9,10 +9,11 @@ use StreamTest;
 use Test::More;
 
 my $node = stream_node('main');
-my $page = slurp_file("$ENV{STREAM_TREE}/docs/reference.md");
-my %section = $page =~ /^### (\S+)\n\n(.*?)(?=^##|\z)/msg;
+my $page = join '', map { slurp_file("$ENV{STREAM_TREE}/$_") }
+  qw(docs/reference/functions.md docs/reference/views.md);
+my %section = $page =~ /^###? (\S+)\n\n(.*?)(?=^#|\z)/msg;
 
-cmp_ok(check_page($node, 'docs/reference.md', 'postgres'), '>=', 50, 'the page has examples');
+cmp_ok(check_page($node, 'docs/reference/functions.md', 'postgres'), '>=', 50, 'the page has examples');
 
 sub first_sentence
 {
@@ -31,7 +32,7 @@ my $functions = $node->safe_psql('postgres', q{
 			coalesce(' → ' || pg_get_function_result(p.oid), ''), 'timestamp with time zone', 'timestamptz')
 	FROM pg_proc p
 	WHERE pronamespace = 'stream'::regnamespace AND proname !~ '_support$' AND
-		(proname ~ '^x' OR proname IN ('fields', 'fields_from', 'field_bytes', 'channel', 'fold'))
+		(proname ~ '^x' OR proname IN ('fields', 'fields_from', 'field_bytes', 'channel', 'fold', 'upkeep'))
 	ORDER BY 1, 3});
 for (split /\n/, $functions)
 {
@@ -57,5 +58,11 @@ for (split /\n/, $columns)
 is($node->safe_psql('postgres', q{
 	SELECT string_agg(p.proname, ' ') FROM pg_proc p JOIN pg_depend d ON d.objid = p.oid AND d.deptype = 'e' AND d.refobjid = (SELECT oid FROM pg_extension WHERE extname = 'stream')
 	WHERE obj_description(p.oid, 'pg_proc') IS NULL}), '', 'every function has a comment');
+
+my $configuration = slurp_file("$ENV{STREAM_TREE}/docs/configuration.md");
+for my $name (split /\n/, $node->safe_psql('postgres', q{SELECT name FROM pg_settings WHERE name LIKE 'stream.%'}))
+{
+	ok(index($configuration, "\n| `$name` |") >= 0, "the setting $name is documented");
+}
 
 done_testing();

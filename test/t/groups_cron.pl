@@ -1,7 +1,7 @@
 # With pg_cron: what was abandoned comes back, what was delivered too often goes
 # to the dead-letter stream with its history.
 #
-# The jobs are the README's.  Their schedule, each minute, is the shortest that
+# The jobs are the manual's.  Their schedule, each minute, is the shortest that
 # pg_cron 1.4 has; for them to run at once it becomes @reboot here, and the server
 # is started again.
 use strict;
@@ -34,7 +34,7 @@ $node->safe_psql('postgres', q{
 	SELECT count(*) FROM xclaim('orders', 'billing', 'gone', '0', '1-0', idle => '1 hour', retrycount => 1);
 	SELECT count(*) FROM xclaim('orders', 'billing', 'gone', '0', '2-0', idle => '1 hour', retrycount => 5);
 });
-$node->safe_psql('postgres', $_) for recipe('What fails, and what is abandoned', 'sql');
+$node->safe_psql('postgres', $_) for recipe('Retry policy', 'sql'), recipe('Reclaiming with pg_cron', 'sql pg_cron');
 $node->safe_psql('postgres', q{SELECT xgroup_set('orders', 'billing', dead_letter => 'orders-dead')});
 is($node->safe_psql('postgres', q{SELECT jobname, schedule, active FROM cron.job ORDER BY jobid}),
 	"reclaim|* * * * *|t\nreclaim letters|* * * * *|t", 'the jobs are scheduled');

@@ -77,6 +77,38 @@ for (
 	like($metrics, qr/^$name\{[^}]*\Q$label\E[^}]*\} $value$/m, $_);
 }
 
+# --- sql_exporter -------------------------------------------------------
+
+# The set of series in an exposition, without the label that postgres_exporter adds.
+sub series
+{
+	my ($text) = @_;
+
+	return [ sort map { s/,?server="[^"]*"//r =~ s/\{\}//r } $text =~ /^(stream_.*) \S+$/mg ];
+}
+
+# Debian does not package sql_exporter, so run the collector's queries directly.
+my $collector = slurp_file("$monitoring/stream.collector.yml");
+my %rows = $collector =~ /query_name: (\w+)\n.*\n((?: {6}.*\n)+)/g;
+my $collected = '';
+
+$_ = JSON::PP::decode_json(query("SET ROLE watcher; SELECT json_agg(q) FROM ($_) q")) for values %rows;
+for my $definition ($collector =~ /(metric_name: .*?query_ref: \w+)/sg)
+{
+	my %metric = $definition =~ /^ *(\w+): \[?(.*?)\]?$/mg;
+
+	for my $row (@{ $rows{ $metric{query_ref} } })
+	{
+		my $column = sub { $row->{ $_[0] } // die "$metric{metric_name}: $_[0] is NULL or missing" };
+		my $labels = join ',', map { qq{$_="} . $column->($_) . '"' } sort split /, /, $metric{key_labels};
+
+		$collected .= "$metric{metric_name}\{$labels} " . $column->($metric{values}) . "\n";
+	}
+}
+is_deeply(series($collected), series($metrics), 'the collector defines the same series');
+
+# --- a standby ----------------------------------------------------------
+
 $node->backup('copy');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
 $standby->init_from_backup($node, 'copy', has_streaming => 1);
@@ -111,19 +143,33 @@ sub has_data
 }
 
 my $dashboard = JSON::PP::decode_json(slurp_file("$monitoring/stream-dashboard.json"));
+my @names = map { $_->{name} } @{ $dashboard->{templating}{list} };
+my $variables = qr/\$(?:instance|datname|stream|grp)\b/;
+
+is("@names", 'datasource instance datname stream grp', 'the variables of the dashboard');
 for my $variable (grep { $_->{type} eq 'query' } @{ $dashboard->{templating}{list} })
 {
 	my ($series, $label) = $variable->{query}{query} =~ /^label_values\((.*), (\w+)\)$/
 	  or die 'another kind of variable';
 
 	is($label, $variable->{name}, "a variable for $label");
-	has_data("count by ($label) (" . $series =~ s/\$stream/.*/r . ')');
+	has_data("count by ($label) (" . $series =~ s/$variables/.*/gr . ')');
 }
 for my $panel (@{ $dashboard->{panels} })
 {
 	for my $target (@{ $panel->{targets} })
 	{
-		has_data($target->{expr} =~ s/\$(stream|grp)\b/.*/gr =~ s/\$__rate_interval/1m/gr);
+		my $expr = $target->{expr} =~ s/\$__rate_interval/1m/gr;
+
+		has_data($expr =~ s/\$instance/$exporter/gr =~ s/\$datname/postgres/gr =~ s/$variables/.*/gr);
+
+		# Memory belongs to the server, everything else to a database.
+		for my $name ('instance', $expr =~ /^stream_memory/ ? () : 'datname')
+		{
+			my $other = $expr =~ s/\$$name\b/other/gr =~ s/$variables/.*/gr;
+
+			is_deeply(ask('query', query => $other)->{result}, [], "and none for another $name");
+		}
 	}
 }
 
@@ -132,7 +178,7 @@ wait_for {
 	$rules = ask('rules')->{groups}[0]{rules};
 	!grep { $_->{health} eq 'unknown' } @$rules
 } 'a look at the alerts';
-my $operations = slurp_file("$ENV{STREAM_TREE}/docs/operations.md");
+my $manual = slurp_file("$ENV{STREAM_TREE}/docs/monitoring.md");
 for my $rule (@$rules)
 {
 	my ($page, $section) = split /#/, $rule->{annotations}{see};
@@ -144,7 +190,7 @@ for my $rule (@$rules)
 	is($there->{result}[0]{value}[1], 1 + ($metrics =~ tr/|//), 'its metrics are there')
 	  or diag($metrics);
 	ok(grep({ lc =~ s/[^\w\s-]//gr =~ s/\s/-/gr eq $section } @headings), 'it leads to a section');
-	like($operations, qr/^\| `$rule->{name}` \|.*#\Q$section\E\) \|$/m, 'and the page lists it');
+	like($manual, qr/^\| `$rule->{name}` \|.*#\Q$section\E\) \|$/m, 'and the page lists it');
 }
 
 $open->query_safe('ROLLBACK');

@@ -98,7 +98,7 @@ check_unused(void)
 
 /* --- the example --- */
 
-/* Of docs/formats.md. */
+/* Of docs/internals/formats.md. */
 static const uint8_t example[] = {
 	0x01,
 	0x00,

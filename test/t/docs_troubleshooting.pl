@@ -1,4 +1,4 @@
-# What docs/operations.md shows is what the server answers: each query of the page
+# What docs/troubleshooting.md shows is what the server answers: each query of the page
 # with the rows below it, in a database where there is something to see.
 use strict;
 use warnings FATAL => 'all';
@@ -8,7 +8,7 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
-my $node = stream_node('operations');
+my $node = stream_node('troubleshooting');
 
 sub query { return $node->safe_psql('postgres', @_) }
 
@@ -44,7 +44,7 @@ wait_for { query(q{SELECT count(*) FROM stream.activity WHERE state = 'waiting'}
 # What is saved now leaves a journal that the open transaction keeps.
 query('CALL stream.fold()');
 
-cmp_ok(check_page($node, 'docs/operations.md', 'postgres'), '>=', 15, 'the page has queries');
+cmp_ok(check_page($node, 'docs/troubleshooting.md', 'postgres'), '>=', 15, 'the page has queries');
 
 $open->query_safe('ROLLBACK');
 $open->quit;

@@ -1,0 +1,237 @@
+# Generated from stream-queries.yml by generate.pl. Do not edit.
+collector_name: stream
+
+metrics:
+  - metric_name: stream_entries
+    type: gauge
+    help: "Entries of the stream"
+    key_labels: [datname, stream]
+    values: [entries]
+    query_ref: stream
+  - metric_name: stream_entries_added_total
+    type: counter
+    help: "Entries ever added"
+    key_labels: [datname, stream]
+    values: [entries_added_total]
+    query_ref: stream
+  - metric_name: stream_entries_memory_bytes
+    type: gauge
+    help: "Size of the entries in memory"
+    key_labels: [datname, stream]
+    values: [entries_memory_bytes]
+    query_ref: stream
+  - metric_name: stream_group_lag_entries
+    type: gauge
+    help: "Entries that the group has not delivered"
+    key_labels: [datname, stream, grp]
+    values: [lag_entries]
+    query_ref: stream_group
+  - metric_name: stream_group_lag_seconds
+    type: gauge
+    help: "Age of the oldest undelivered entry, or 0"
+    key_labels: [datname, stream, grp]
+    values: [lag_seconds]
+    query_ref: stream_group
+  - metric_name: stream_group_pending_entries
+    type: gauge
+    help: "Entries delivered and not acknowledged"
+    key_labels: [datname, stream, grp]
+    values: [pending_entries]
+    query_ref: stream_group
+  - metric_name: stream_group_released_entries
+    type: gauge
+    help: "Pending entries without a consumer"
+    key_labels: [datname, stream, grp]
+    values: [released_entries]
+    query_ref: stream_group
+  - metric_name: stream_group_oldest_pending_seconds
+    type: gauge
+    help: "Longest time an entry has been held"
+    key_labels: [datname, stream, grp]
+    values: [oldest_pending_seconds]
+    query_ref: stream_group
+  - metric_name: stream_group_delivered_total
+    type: counter
+    help: "First deliveries"
+    key_labels: [datname, stream, grp]
+    values: [delivered_total]
+    query_ref: stream_group
+  - metric_name: stream_group_redelivered_total
+    type: counter
+    help: "Deliveries after the first"
+    key_labels: [datname, stream, grp]
+    values: [redelivered_total]
+    query_ref: stream_group
+  - metric_name: stream_group_acknowledged_total
+    type: counter
+    help: "Entries acknowledged"
+    key_labels: [datname, stream, grp]
+    values: [acknowledged_total]
+    query_ref: stream_group
+  - metric_name: stream_group_failing_entries
+    type: gauge
+    help: "Entries rolled back and not passed since"
+    key_labels: [datname, stream, grp]
+    values: [failing_entries]
+    query_ref: stream_group
+  - metric_name: stream_group_parked_entries
+    type: gauge
+    help: "Parked entries"
+    key_labels: [datname, stream, grp]
+    values: [parked_entries]
+    query_ref: stream_group
+  - metric_name: stream_group_dead_total
+    type: counter
+    help: "Entries moved to the dead-letter stream"
+    key_labels: [datname, stream, grp]
+    values: [dead_total]
+    query_ref: stream_group
+  - metric_name: stream_group_missed_total
+    type: counter
+    help: "Entries trimmed before their delivery"
+    key_labels: [datname, stream, grp]
+    values: [missed_total]
+    query_ref: stream_group
+  - metric_name: stream_group_paused
+    type: gauge
+    help: "1: the group is paused"
+    key_labels: [datname, stream, grp]
+    values: [paused]
+    query_ref: stream_group
+  - metric_name: stream_delayed_overdue_entries
+    type: gauge
+    help: "Delayed entries that are due and not added"
+    key_labels: [datname]
+    values: [overdue_entries]
+    query_ref: stream_delayed
+  - metric_name: stream_delayed_overdue_seconds
+    type: gauge
+    help: "Lateness of the oldest delayed entry"
+    key_labels: [datname]
+    values: [overdue_seconds]
+    query_ref: stream_delayed
+  - metric_name: stream_blocking_transactions
+    type: gauge
+    help: "Open transactions that delay readers or writers"
+    key_labels: [datname, stream]
+    values: [transactions]
+    query_ref: stream_blocking
+  - metric_name: stream_blocking_seconds
+    type: gauge
+    help: "Age of the oldest blocking transaction, or 0"
+    key_labels: [datname, stream]
+    values: [seconds]
+    query_ref: stream_blocking
+  - metric_name: stream_memory_size_bytes
+    type: gauge
+    help: "Memory of all streams: stream.memory"
+    key_labels: []
+    values: [size_bytes]
+    query_ref: stream_memory
+  - metric_name: stream_memory_used_bytes
+    type: gauge
+    help: "Memory in use"
+    key_labels: []
+    values: [used_bytes]
+    query_ref: stream_memory
+  - metric_name: stream_memory_free_bytes
+    type: gauge
+    help: "Memory not in use, with the reserves"
+    key_labels: []
+    values: [free_bytes]
+    query_ref: stream_memory
+  - metric_name: stream_memory_reserve_bytes
+    type: gauge
+    help: "Reserved for commits and consumers"
+    key_labels: []
+    values: [reserve_bytes]
+    query_ref: stream_memory
+  - metric_name: stream_memory_available_bytes
+    type: gauge
+    help: "Free memory without the reserves"
+    key_labels: []
+    values: [available_bytes]
+    query_ref: stream_memory
+  - metric_name: stream_journal_bytes
+    type: gauge
+    help: "The journal on disk"
+    key_labels: [datname]
+    values: [bytes]
+    query_ref: stream_journal
+  - metric_name: stream_journal_unsaved_bytes
+    type: gauge
+    help: "Journal bytes not yet checkpointed"
+    key_labels: [datname]
+    values: [unsaved_bytes]
+    query_ref: stream_journal
+  - metric_name: stream_journal_fold_size_bytes
+    type: gauge
+    help: "The setting stream.fold_size"
+    key_labels: [datname]
+    values: [fold_size_bytes]
+    query_ref: stream_journal
+  - metric_name: stream_journal_saved_age_seconds
+    type: gauge
+    help: "Time since the last checkpoint"
+    key_labels: [datname]
+    values: [saved_age_seconds]
+    query_ref: stream_journal
+  - metric_name: stream_journal_saving_duration_seconds
+    type: gauge
+    help: "Duration of the last checkpoint"
+    key_labels: [datname]
+    values: [saving_duration_seconds]
+    query_ref: stream_journal
+  - metric_name: stream_saving_info
+    type: gauge
+    help: "Always 1; the labels give the checkpoint status"
+    key_labels: [datname, held_by, error]
+    values: [info]
+    query_ref: stream_saving
+
+queries:
+  - query_name: stream
+    query: |
+      SELECT current_database() AS datname, stream, length AS entries,
+        entries_added AS entries_added_total, bytes AS entries_memory_bytes
+      FROM stream.streams WHERE (SELECT NOT pg_is_in_recovery())
+  - query_name: stream_group
+    query: |
+      SELECT current_database() AS datname, stream, grp, lag AS lag_entries, lag_seconds,
+        pending AS pending_entries, released AS released_entries,
+        coalesce(extract(epoch FROM oldest_idle), 0) AS oldest_pending_seconds,
+        delivered AS delivered_total, redelivered AS redelivered_total,
+        acked AS acknowledged_total, failing AS failing_entries, parked AS parked_entries,
+        dead AS dead_total, missed AS missed_total, paused::int AS paused
+      FROM stream.groups WHERE (SELECT NOT pg_is_in_recovery())
+  - query_name: stream_delayed
+    query: |
+      SELECT current_database() AS datname, entries AS overdue_entries,
+        coalesce(extract(epoch FROM since), 0) AS overdue_seconds
+      FROM stream.overdue WHERE (SELECT NOT pg_is_in_recovery())
+  - query_name: stream_blocking
+    query: |
+      SELECT current_database() AS datname, s.stream, count(a.pid) AS transactions,
+        coalesce(max(extract(epoch FROM a.xact_age)), 0) AS seconds
+      FROM stream.streams s LEFT JOIN stream.activity a ON a.stream = s.stream
+        AND a.state NOT IN ('waiting', 'told') AND (a.state <> 'open' OR a.reserved > 0)
+      WHERE (SELECT NOT pg_is_in_recovery())
+      GROUP BY s.stream
+  - query_name: stream_memory
+    query: |
+      SELECT size AS size_bytes, used AS used_bytes, free AS free_bytes,
+        set_aside + reserve AS reserve_bytes,
+        greatest(free - set_aside - reserve, 0) AS available_bytes
+      FROM stream.memory WHERE (SELECT NOT pg_is_in_recovery())
+  - query_name: stream_journal
+    query: |
+      SELECT current_database() AS datname, journal_bytes AS bytes, unsaved_bytes,
+        pg_size_bytes(current_setting('stream.fold_size')) AS fold_size_bytes,
+        coalesce(extract(epoch FROM clock_timestamp() - last_round), 'NaN') AS saved_age_seconds,
+        coalesce(extract(epoch FROM took), 'NaN') AS saving_duration_seconds
+      FROM stream.folds WHERE (SELECT NOT pg_is_in_recovery())
+  - query_name: stream_saving
+    query: |
+      SELECT current_database() AS datname, coalesce(held_by, '') AS held_by,
+        coalesce(error, '') AS error, 1 AS info
+      FROM stream.folds WHERE (SELECT NOT pg_is_in_recovery())

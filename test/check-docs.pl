@@ -1,0 +1,109 @@
+#!/usr/bin/perl
+# Finds broken references to and from the documentation: Markdown links and their anchors,
+# source paths quoted in a page, page names in other files (alerts, comments, hints), and
+# pages that cannot be reached from the README.  External links are not followed.
+use strict;
+use warnings FATAL => 'all';
+
+use Cwd qw(abs_path);
+use File::Basename qw(dirname);
+use File::Find qw(find);
+use FindBin;
+
+chdir "$FindBin::Bin/.." or die "chdir: $!\n";
+
+my (@problems, %links);
+
+sub slurp
+{
+	my ($path) = @_;
+
+	open(my $in, '<', $path) or die "$path: $!\n";
+	my $text = do { local $/ = undef; <$in> };
+	close($in);
+	return $text;
+}
+
+sub prose
+{
+	my ($page) = @_;
+
+	return slurp($page) =~ s/^```.*?^```$//msgr;
+}
+
+# Anchors are derived from headings as on GitHub.
+sub resolves
+{
+	my ($target) = @_;
+	my ($path, $anchor) = split /#/, $target;
+
+	return 0 unless -e $path;
+	return 1 unless defined $anchor;
+	return scalar grep { lc(s/[^\w -]//gr =~ tr/ /-/r) eq $anchor } prose($path) =~ /^#+ (.*)$/mg;
+}
+
+sub check_page
+{
+	my ($page) = @_;
+	my $text = prose($page);
+	my $layers = join '|', map { s{^src/}{}r } grep { -d } glob 'src/*';
+
+	for my $link ($text =~ /\]\((?!https?:)([^)]+)\)/g)
+	{
+		my $target = $link =~ /^#/ ? "$page$link" : dirname($page) . "/$link";
+
+		if (resolves($target))
+		{
+			push @{ $links{ abs_path($page) } }, abs_path($target =~ s/#.*//r);
+		}
+		else
+		{
+			push @problems, "$page: broken link $link";
+		}
+	}
+
+	# A path with capitals has a placeholder in it.
+	push @problems, map { "$page: no such file $_" }
+	  grep { !-e && !-e "src/$_" }
+	  $text =~ m{`((?:src|sql|test|monitoring|packaging|$layers)/[a-z\d_./-]+)[` ]}g;
+	return;
+}
+
+sub check_source
+{
+	my ($file) = @_;
+
+	push @problems, map { "$file: no such page or section $_" }
+	  grep { !resolves($_) }
+	  slurp($file) =~ m{((?:(?:docs|monitoring)/(?:\w+/)?)?\w[\w-]*\.md\b(?:#[\w-]+)?)}g;
+	return;
+}
+
+my @files = (glob('*.md'), qw(Makefile META.json));
+
+find({ no_chdir => 1, wanted => sub { push @files, $_ if -f && -T } },
+	qw(docs monitoring packaging sql src test));
+for my $file (@files)
+{
+	if ($file =~ /\.md$/)
+	{
+		check_page($file);
+	}
+	elsif ($file !~ m{^test/data/stream--})    # verbatim scripts of old releases
+	{
+		check_source($file);
+	}
+}
+
+my @queue = abs_path('README.md');
+my %reached;
+
+while (my $page = shift @queue)
+{
+	push @queue, @{ $links{$page} // [] } unless $reached{$page}++;
+}
+push @problems, map { "$_: not reachable from the README" }
+  grep { m{^docs/} && !$reached{ abs_path($_) } } @files;
+
+die join("\n", @problems), "\n" if @problems;
+print "ok documentation links\n";

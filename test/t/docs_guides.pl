@@ -1,0 +1,48 @@
+# Runs the SQL examples of each guide, from top to bottom, in a database of its own.
+use strict;
+use warnings FATAL => 'all';
+
+use File::Basename qw(basename);
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('guides');
+
+for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/*.md})
+{
+	my $name = basename($path, '.md');
+
+	# docs_troubleshooting.pl sets up the problems that its page diagnoses.
+	next if $name eq 'troubleshooting' || slurp_file($path) !~ /^```sql$/m;
+	$node->safe_psql('postgres', qq{CREATE DATABASE "$name"});
+	$node->safe_psql($name, 'CREATE EXTENSION stream');
+	ok(check_page($node, 'docs/' . basename($path), $name), "$name has examples");
+}
+
+# Effects that the pages describe but do not show.
+is( $node->safe_psql(
+		'retries', q{
+		SELECT id, deliveries, stream.xlen('orders-dead')
+		FROM stream.xreadgroup('orders', 'billing', 'worker-1')}),
+	'1-0|0|0',
+	'a redriven entry has left the dead-letter queue and has a fresh delivery count');
+
+$node->safe_psql('retries', q{
+	SELECT stream.xclaim('orders', 'billing', 'worker-1', '0', '1-0',
+		idle => '1 hour', justid => true)});
+$node->safe_psql('retries', (recipe('Visibility timeout', 'sql'))[0]);
+is( $node->safe_psql(
+		'retries', q{
+		SELECT id FROM stream.xreadgroup('orders', 'billing', 'worker-2');
+		SELECT consumer, deliveries FROM stream.pending}),
+	'worker-1|1',
+	'extending the visibility timeout keeps the owner and the delivery count');
+
+$node->safe_psql('retention', q{
+	SELECT stream.xadd('orders', '{"a": 1}'), stream.xadd('orders', '{"a": 2}', delay => '1 day')});
+$node->safe_psql('retention', (recipe('Purging a queue', 'sql'))[0]);
+is($node->safe_psql('retention', q{SELECT stream.xlen('orders'), count(*) FROM stream.delayed}),
+	'0|0', 'a purge leaves no entries');
+
+done_testing();
