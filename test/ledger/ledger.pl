@@ -140,17 +140,17 @@ sub finish_clients
 sub kill_something
 {
 	my $victims = rand() < 0.5 ? "backend_type LIKE 'stream%'" : "application_name LIKE '%/%'";
-	my $pid = query('postgres', "SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid()
-		ORDER BY $victims DESC, hashint4(pid + @{[ int rand 1000 ]}) LIMIT 1");
-	my $offset = -s $node->logfile;
 
-	# Terminating one process leaves the shared memory in use, unlike the crash that follows.
+	# Terminated processes must clean up after themselves: the shared memory stays in use.
 	query('postgres', "SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-		WHERE $victims AND pid <> $pid AND pid % 4 = @{[ int rand 4 ]}");
+		WHERE $victims AND pid % 3 = @{[ int rand 3 ]}");
 	sleep rand 2;
 
-	# A background worker may exit just before the signal, so the postmaster's reaction is not
-	# certain.  The restart is.
+	my $offset = -s $node->logfile;
+	my $pid = query('postgres', "SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid()
+		ORDER BY $victims DESC, hashint4(pid + @{[ int rand 1000 ]}) LIMIT 1");
+
+	# A background worker may exit just before the signal.  Then the whole server goes instead.
 	kill('KILL', $pid);
 	sleep 0.2;
 	if (slurp_file($node->logfile, $offset) !~ /terminating any other active server processes/)
@@ -282,6 +282,7 @@ sub run_round
 	my $log_offset = -s $node->logfile;
 
 	create_database($_) for @databases;
+	query('postgres', 'CHECKPOINT');	# recovery warns if it replays a DROP DATABASE
 	my $clients = start_clients($kills ? '--kills' : (), @databases);
 	my $end = time + $duration;
 
