@@ -149,7 +149,7 @@ check-indent:
 	@test/indent.sh --check --diff $(FILES)
 
 ## make check-all      what needs neither server nor installation
-check-all: check-engine check-layers check-symbols check-waits check-packages
+check-all: check-engine check-layers check-symbols check-waits check-packages check-docs
 
 ENGINE_CC = $(firstword $(wildcard /usr/bin/gcc) $(CC))
 check-engine:
@@ -167,6 +167,10 @@ check-symbols: all
 check-waits:
 	@test/check-waits.sh
 
+check-docs:
+	@test/check-docs.pl
+	@monitoring/generate.pl --check
+
 check-packages: all
 	@test/check-packages.pl
 
@@ -176,4 +180,4 @@ stop-private:
 	@test/clusters.sh wipe
 
 .PHONY: help demo demo-stop test try lint soak package test-package test-upgrade unit fuzz bench picture sizes indent check-indent check-all \
-	check-engine check-layers check-symbols check-waits check-packages stop-private
+	check-engine check-layers check-symbols check-waits check-packages check-docs stop-private

@@ -85,7 +85,7 @@ chosen()
 stage_checks()
 {
 	local check
-	for check in check-engine check-layers check-symbols check-waits check-packages lint; do
+	for check in check-engine check-layers check-symbols check-waits check-packages check-docs lint; do
 		started=$SECONDS
 		make -C "$ROOT" -s $check >"$LOG/$check.log" 2>&1
 		local status=$?
