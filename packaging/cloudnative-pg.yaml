@@ -1,5 +1,8 @@
 # A cluster of CloudNativePG with stream as an image volume, and the extension in its database.
-# docs/packages.md says how to build the image.
+# docs/install.md says how to build the image.
+#
+# Requires CloudNativePG 1.27, PostgreSQL 18 and Kubernetes 1.33, or later versions.
+# Kubernetes 1.33 and 1.34 need the ImageVolume feature gate.
 apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
 metadata:
@@ -9,6 +12,14 @@ spec:
   imageName: ghcr.io/cloudnative-pg/postgresql:18-minimal-trixie
   storage:
     size: 10Gi
+  bootstrap:
+    initdb:
+      database: app
+      owner: app
+      postInitApplicationSQL:
+        - CREATE EXTENSION stream
+        # Lets the application create streams.
+        - GRANT INSERT ON stream.streams TO app
   postgresql:
     extensions:
       - name: stream
