@@ -32,7 +32,7 @@ SELECT * FROM xreclaim_all() WHERE key ~ '^d-';
 SELECT * FROM xreclaim('d-b', 'g');
 SET client_min_messages = warning;
 SELECT xlen('payments') AS payments, xlen('d-later') AS later, xlen('d-z-dead') AS dead;
-SELECT stream, owner FROM streams WHERE stream ~ '^d-' ORDER BY stream;
+SELECT stream, nullif(pg_get_userbyid(owner), current_user) AS owner FROM streams WHERE stream ~ '^d-' ORDER BY stream;
 SELECT key, grp, pending FROM unnest('{d-b,d-other,d-z}'::text[]) key, LATERAL (SELECT name AS grp, pending FROM xinfo_groups(key)) g;
 -- Given by the caller it is the caller's right that counts.
 SELECT * FROM xreclaim('d-b', 'g', dead_letter => 'd-later');
