@@ -34,6 +34,17 @@ rowstore_open(RowStore *s, MemoryContext context, TupleDesc desc, TupleTableSlot
 	};
 }
 
+/* All rows go to the tuple store, which can move in both directions. */
+void
+rowstore_scroll(RowStore *s)
+{
+	MemoryContext before = MemoryContextSwitchTo(s->context);
+
+	Assert(s->n == 0 && s->more == NULL);
+	s->more = tuplestore_begin_heap(true, false, work_mem);
+	MemoryContextSwitchTo(before);
+}
+
 /* Where so many bytes go. */
 static char *
 room_for(RowStore *s, Size bytes)
@@ -119,7 +130,7 @@ rowstore_put(ReturnSetInfo *rsinfo, const Datum *values, const bool *nulls)
 }
 
 bool
-rowstore_next(RowStore *s, Datum *values, bool *nulls)
+rowstore_next(RowStore *s, bool forward, Datum *values, bool *nulls)
 {
 	int			natts = s->rsinfo.setDesc->natts;
 	Size		at = (Size) s->next * natts;
@@ -131,7 +142,7 @@ rowstore_next(RowStore *s, Datum *values, bool *nulls)
 		s->next++;
 		return true;
 	}
-	if (s->more == NULL || !tuplestore_gettupleslot(s->more, true, false, s->slot))
+	if (s->more == NULL || !tuplestore_gettupleslot(s->more, forward, false, s->slot))
 		return false;
 	slot_getallattrs(s->slot);
 	memcpy(values, s->slot->tts_values, natts * sizeof(Datum));

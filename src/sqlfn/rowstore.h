@@ -36,7 +36,10 @@ extern void rowstore_put(ReturnSetInfo *rsinfo, const Datum *values, const bool 
 
 /* desc and slot outlast the context. */
 extern void rowstore_open(RowStore *s, MemoryContext context, TupleDesc desc, TupleTableSlot *slot);
-extern bool rowstore_next(RowStore *s, Datum *values, bool *nulls);
+
+/* Allow reading backward.  Must precede the first row. */
+extern void rowstore_scroll(RowStore *s);
+extern bool rowstore_next(RowStore *s, bool forward, Datum *values, bool *nulls);
 extern void rowstore_again(RowStore *s);	/* from the first row */
 extern void rowstore_close(RowStore *s);
 
