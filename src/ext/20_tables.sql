@@ -46,7 +46,7 @@ CREATE TABLE stream.default_privilege (
 COMMENT ON TABLE stream.default_privilege IS 'grants that streams made by a role begin with; not to be written by hand';
 
 -- num and crc are NULL in the pieces of a large change set.  Two tables take
--- turns, so that one of them can be emptied (docs/architecture.md).
+-- turns, so that one of them can be emptied (docs/internals/storage.md).
 CREATE TABLE stream.journal_0 (
     num bigint,
     piece_set bigint NOT NULL,

@@ -1,6 +1,108 @@
 -- From 0.1.0 to 0.2.0: streams are saved.  What each object is for is said in the
 -- parts of the install script.
 
+-- In 0.1.0, ordinary roles could have functions in schema stream.  Keep those out of the lookup.
+SET LOCAL search_path = pg_catalog, pg_temp;
+
+-- Helpers, dropped at the end.
+CREATE FUNCTION stream.run_outside_extension(command text) RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_run_outside_extension' LANGUAGE C STRICT;
+
+CREATE FUNCTION stream.grants_in(acl aclitem[])
+    RETURNS TABLE (role oid, privilege text, grantee text, grant_option text)
+    LANGUAGE sql AS $$
+    SELECT grantee, privilege_type,
+           CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
+           CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END
+    FROM aclexplode(acl) $$;
+
+CREATE PROCEDURE stream.copy_privileges(source text, target text) LANGUAGE plpgsql AS $$
+DECLARE
+    wanted aclitem[] := coalesce(proacl, acldefault('f', proowner))
+        FROM pg_proc WHERE oid = source::regprocedure;
+    present aclitem[] := coalesce(proacl, acldefault('f', proowner))
+        FROM pg_proc WHERE oid = target::regprocedure;
+BEGIN
+    IF wanted <> present THEN
+        PERFORM stream.run_outside_extension(
+            format('REVOKE EXECUTE ON FUNCTION %s FROM %s', target, grantee))
+        FROM stream.grants_in(present);
+        PERFORM stream.run_outside_extension(
+            format('GRANT EXECUTE ON FUNCTION %s TO %s %s', target, grantee, grant_option))
+        FROM stream.grants_in(wanted);
+    END IF;
+END $$;
+
+-- Two install scripts bear the number 0.1.0.  This block brings the released one to the state of
+-- the later one.  Operators keep their OIDs, so indexes and views stay valid.
+DO $$
+DECLARE
+    operator_name text;
+    g record;
+BEGIN
+    IF to_regoperator('pg_catalog.=(stream.streamid, stream.streamid)') IS NOT NULL THEN
+        RETURN;
+    END IF;
+
+    -- This must precede the implicit cast to timestamptz, or = would compare ids as times.
+    FOREACH operator_name IN ARRAY '{=,<>,<,<=,>,>=}'::text[] LOOP
+        EXECUTE format('ALTER OPERATOR stream.%s (stream.streamid, stream.streamid)'
+                       ' SET SCHEMA pg_catalog', operator_name);
+    END LOOP;
+    ALTER OPERATOR stream.->> (stream.streamfields, text) SET SCHEMA pg_catalog;
+
+    -- These captured an application's operators on text[] and json.  No command renames them.
+    UPDATE pg_operator SET oprname = '*' || oprname
+    WHERE oprleft = 'stream.streamfields'::regtype AND oprnamespace = 'stream'::regnamespace
+        AND oid IN (SELECT objid FROM pg_depend JOIN pg_extension e ON e.oid = refobjid
+                    WHERE classid = 'pg_operator'::regclass AND deptype = 'e'
+                        AND e.extname = 'stream');
+
+    CREATE AGGREGATE pg_catalog.min(stream.streamid) (
+        SFUNC = stream.streamid_smaller, STYPE = stream.streamid,
+        COMBINEFUNC = stream.streamid_smaller, SORTOP = OPERATOR(pg_catalog.<), PARALLEL = SAFE
+    );
+    CREATE AGGREGATE pg_catalog.max(stream.streamid) (
+        SFUNC = stream.streamid_larger, STYPE = stream.streamid,
+        COMBINEFUNC = stream.streamid_larger, SORTOP = OPERATOR(pg_catalog.>), PARALLEL = SAFE
+    );
+    CALL stream.copy_privileges('stream.min(stream.streamid)', 'pg_catalog.min(stream.streamid)');
+    CALL stream.copy_privileges('stream.max(stream.streamid)', 'pg_catalog.max(stream.streamid)');
+
+    -- refs and trim_limit changed places.  Stored calls keep the old function.
+    ALTER FUNCTION stream.xadd_many(
+        stream.stream, stream.streamfields[], stream.streamid[], boolean, bigint, stream.streampos,
+        boolean, text, bigint, text, text[]) RENAME TO xadd_many_0_1;
+    CREATE FUNCTION stream.xadd_many(
+        key stream.stream, entries stream.streamfields[], ids stream.streamid[] DEFAULT NULL,
+        mkstream boolean DEFAULT true, maxlen bigint DEFAULT NULL,
+        minid stream.streampos DEFAULT NULL, approx boolean DEFAULT false,
+        trim_limit bigint DEFAULT NULL, refs text DEFAULT 'DELREF',
+        producer text DEFAULT NULL, iids text[] DEFAULT NULL)
+        RETURNS SETOF stream.streamid
+        AS 'MODULE_PATHNAME', 'stream_xadd_many' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+    CALL stream.copy_privileges('stream.xadd_many_0_1'::regproc::regprocedure::text,
+        'stream.xadd_many(stream.stream, stream.streamfields[], stream.streamid[], boolean, bigint,
+            stream.streampos, boolean, bigint, text, text, text[])');
+
+    -- INSERT on stream.streams replaces CREATE on the schema as the privilege to create streams.
+    CREATE FUNCTION stream.make_row() RETURNS trigger
+        AS 'MODULE_PATHNAME', 'stream_make_row' LANGUAGE C;
+    REVOKE EXECUTE ON FUNCTION stream.make_row() FROM PUBLIC;
+    CREATE TRIGGER make INSTEAD OF INSERT ON stream.streams
+        FOR EACH ROW EXECUTE FUNCTION stream.make_row();
+    FOR g IN SELECT a.*, a.role = nspowner AS is_owner
+        FROM pg_namespace, stream.grants_in(nspacl) a
+        WHERE nspname = 'stream' AND privilege = 'CREATE'
+    LOOP
+        PERFORM stream.run_outside_extension(
+            format('GRANT INSERT ON stream.streams TO %s %s', g.grantee, g.grant_option));
+        PERFORM stream.run_outside_extension(
+            format('REVOKE CREATE ON SCHEMA stream FROM %s CASCADE', g.grantee))
+        WHERE NOT g.is_owner;
+    END LOOP;
+END $$;
+
 CREATE TABLE stream.journal_1 (
     num bigint,
     piece_set bigint NOT NULL,
@@ -174,78 +276,50 @@ REVOKE EXECUTE ON PROCEDURE stream.upkeep() FROM PUBLIC;
 REVOKE EXECUTE ON FUNCTION stream.add_due(bigint) FROM PUBLIC;
 REVOKE EXECUTE ON FUNCTION stream.keep_limits() FROM PUBLIC;
 
--- Functions that have more arguments now, with the grants of the old ones.  What somebody
--- has built upon stays, under another name.
+-- Four functions gain optional arguments at the end.  No command does that, so their catalog rows
+-- take the arguments of a template.  They keep their OIDs, and with them their privileges and the
+-- objects built on them.  The planner adds the defaults to stored calls.  The new arguments have
+-- built-in types, which need no dependencies.
 
-DO $do$
-DECLARE
-    f record;
-    a record;
-BEGIN
-    FOR f IN SELECT ('stream.' || old)::regprocedure AS old, new, definition
-        FROM (VALUES
-            ('groups_rows()', NULL, NULL),
-            ('pending_rows()', NULL, NULL),
-            ('xadd(stream.stream,stream.streamfields,stream.streampos,boolean,bigint,stream.streampos,boolean,bigint,text,text,text)',
-             'xadd(stream.stream,stream.streamfields,stream.streampos,boolean,bigint,stream.streampos,boolean,bigint,text,text,text,interval)', $$
-                CREATE FUNCTION stream.xadd(
-                    key stream.stream, fields stream.streamfields, id stream.streampos DEFAULT '*',
-                    mkstream boolean DEFAULT true, maxlen bigint DEFAULT NULL,
-                    minid stream.streampos DEFAULT NULL, approx boolean DEFAULT false,
-                    trim_limit bigint DEFAULT NULL, refs text DEFAULT 'DELREF',
-                    producer text DEFAULT NULL, iid text DEFAULT NULL,
-                    delay interval DEFAULT NULL)
-                    RETURNS stream.streamid
-                    AS 'MODULE_PATHNAME', 'stream_xadd' LANGUAGE C VOLATILE PARALLEL UNSAFE$$),
-            ('xcfgset(stream.stream,interval,bigint,bigint,bigint)',
-             'xcfgset(stream.stream,interval,bigint,bigint,bigint,bigint,interval,bigint,text,boolean)', $$
-                CREATE FUNCTION stream.xcfgset(
-                    key stream.stream, idmp_duration interval DEFAULT NULL, idmp_maxsize bigint DEFAULT NULL,
-                    node_max_bytes bigint DEFAULT NULL, node_max_entries bigint DEFAULT NULL, maxlen bigint DEFAULT NULL,
-                    maxage interval DEFAULT NULL, maxbytes bigint DEFAULT NULL, refs text DEFAULT NULL,
-                    delete_acked boolean DEFAULT NULL)
-                    RETURNS void
-                    AS 'MODULE_PATHNAME', 'stream_xcfgset' LANGUAGE C VOLATILE PARALLEL UNSAFE$$),
-            ('xnack(stream.stream,text,text,stream.streamids,bigint,boolean,interval)',
-             'xnack(stream.stream,text,text,stream.streamids,bigint,boolean,interval,text)', $$
-                CREATE FUNCTION stream.xnack(
-                    key stream.stream, grp text, mode text, ids stream.streamids, retrycount bigint DEFAULT NULL,
-                    force boolean DEFAULT false, delay interval DEFAULT NULL, reason text DEFAULT NULL)
-                    RETURNS bigint
-                    AS 'MODULE_PATHNAME', 'stream_xnack' LANGUAGE C VOLATILE PARALLEL UNSAFE$$),
-            ('xgroup_set(stream.stream,text,interval,bigint,text,boolean)',
-             'xgroup_set(stream.stream,text,interval,bigint,text,boolean,interval[],boolean,text)', $$
-                CREATE FUNCTION stream.xgroup_set(
-                    key stream.stream, grp text, retry interval DEFAULT NULL, max_deliveries bigint DEFAULT NULL,
-                    dead_letter text DEFAULT NULL, in_order boolean DEFAULT NULL, backoff interval[] DEFAULT NULL,
-                    paused boolean DEFAULT NULL, order_key text DEFAULT NULL)
-                    RETURNS void
-                    AS 'MODULE_PATHNAME', 'stream_xgroup_set' LANGUAGE C VOLATILE PARALLEL UNSAFE$$)
-            ) v(old, new, definition)
-    LOOP
-        EXECUTE format('ALTER FUNCTION %s RENAME TO %I', f.old,
-                       (SELECT proname || '_0_1' FROM pg_catalog.pg_proc WHERE oid = f.old));
-        IF f.new IS NOT NULL THEN
-            EXECUTE f.definition;
-            FOR a IN SELECT grantee, is_grantable, proowner
-                FROM pg_catalog.pg_proc, LATERAL aclexplode(proacl) WHERE pg_proc.oid = f.old
-            LOOP
-                EXECUTE format('GRANT EXECUTE ON FUNCTION stream.%s TO %s%s', f.new,
-                               CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END,
-                               CASE WHEN a.is_grantable AND a.grantee <> a.proowner THEN ' WITH GRANT OPTION' END);
-            END LOOP;
-            IF EXISTS (SELECT FROM pg_catalog.pg_proc WHERE oid = f.old AND proacl IS NOT NULL) AND
-               NOT EXISTS (SELECT FROM pg_catalog.pg_proc, LATERAL aclexplode(proacl) WHERE pg_proc.oid = f.old AND grantee = 0) THEN
-                EXECUTE format('REVOKE EXECUTE ON FUNCTION stream.%s FROM PUBLIC', f.new);
-            END IF;
-        END IF;
-        BEGIN
-            EXECUTE format('DROP FUNCTION %s', f.old);
-        EXCEPTION WHEN dependent_objects_still_exist THEN
-            NULL;
-        END;
-    END LOOP;
-END $do$;
+CREATE FUNCTION stream.xadd_template(
+    key stream.stream, fields stream.streamfields, id stream.streampos DEFAULT '*',
+    mkstream boolean DEFAULT true, maxlen bigint DEFAULT NULL,
+    minid stream.streampos DEFAULT NULL, approx boolean DEFAULT false,
+    trim_limit bigint DEFAULT NULL, refs text DEFAULT 'DELREF',
+    producer text DEFAULT NULL, iid text DEFAULT NULL,
+    delay interval DEFAULT NULL)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+CREATE FUNCTION stream.xcfgset_template(
+    key stream.stream, idmp_duration interval DEFAULT NULL, idmp_maxsize bigint DEFAULT NULL,
+    node_max_bytes bigint DEFAULT NULL, node_max_entries bigint DEFAULT NULL, maxlen bigint DEFAULT NULL,
+    maxage interval DEFAULT NULL, maxbytes bigint DEFAULT NULL, refs text DEFAULT NULL,
+    delete_acked boolean DEFAULT NULL)
+    RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_xcfgset' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+CREATE FUNCTION stream.xnack_template(
+    key stream.stream, grp text, mode text, ids stream.streamids, retrycount bigint DEFAULT NULL,
+    force boolean DEFAULT false, delay interval DEFAULT NULL, reason text DEFAULT NULL)
+    RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_xnack' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+CREATE FUNCTION stream.xgroup_set_template(
+    key stream.stream, grp text, retry interval DEFAULT NULL, max_deliveries bigint DEFAULT NULL,
+    dead_letter text DEFAULT NULL, in_order boolean DEFAULT NULL, backoff interval[] DEFAULT NULL,
+    paused boolean DEFAULT NULL, order_key text DEFAULT NULL)
+    RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_xgroup_set' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+
+UPDATE pg_proc p
+SET pronargs = t.pronargs, proargtypes = t.proargtypes, proargnames = t.proargnames,
+    pronargdefaults = t.pronargdefaults, proargdefaults = t.proargdefaults
+FROM pg_proc t
+WHERE t.oid IN ('stream.xadd_template'::regproc, 'stream.xcfgset_template'::regproc,
+                'stream.xnack_template'::regproc, 'stream.xgroup_set_template'::regproc)
+    AND (p.pronamespace, p.prolang, p.prosrc) = (t.pronamespace, t.prolang, t.prosrc)
+    AND p.proname || '_template' = t.proname;
+
+DROP FUNCTION stream.xadd_template, stream.xcfgset_template, stream.xnack_template,
+    stream.xgroup_set_template;
 
 CREATE FUNCTION stream.fields(VARIADIC text[]) RETURNS stream.streamfields
     LANGUAGE C STABLE PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_fields';
@@ -295,3 +369,15 @@ GRANT USAGE ON FOREIGN SERVER stream TO PUBLIC;
 
 CREATE FUNCTION stream.xcapture() RETURNS trigger
     AS 'MODULE_PATHNAME', 'stream_xcapture' LANGUAGE C;
+
+-- New functions that take over calls of old ones get the same privileges.
+CALL stream.copy_privileges('stream.groups_rows()', 'stream.group_rows()');
+CALL stream.copy_privileges('stream.pending_rows()', 'stream.record_rows()');
+CALL stream.copy_privileges('stream.fields("any")', 'stream.fields(text[])');
+CALL stream.copy_privileges(
+    'stream.xadd(stream.stream, stream.streamfields, stream.streampos, boolean, bigint,
+        stream.streampos, boolean, bigint, text, text, text, interval)',
+    'stream.xadd(stream.stream, stream.exactid, stream.streamfields)');
+
+DROP ROUTINE stream.copy_privileges(text, text), stream.grants_in(aclitem[]),
+    stream.run_outside_extension(text);
