@@ -1,10 +1,11 @@
 # An update of the extension, from the install script of the version before: what works
 # while the library is new and the objects are old, what ALTER EXTENSION UPDATE makes of
 # them, and that streams are as they were.  Last, a script written by the rules of
-# docs/hacking.md, "Release", leaves grants, views and the guard as they were.
+# docs/releasing.md leaves grants, views and the guard as they were.
 use strict;
 use warnings FATAL => 'all';
 
+use ExtensionCatalog qw(catalog);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
@@ -34,21 +35,6 @@ sub crash
 	return;
 }
 
-# All objects of a database, one by one: the server's own tool tells what belongs to an
-# extension, and how, when it dumps for pg_upgrade.  Oids and transaction ids differ.
-sub catalogue
-{
-	my ($dbname) = @_;
-	my ($dump) = run_command([ 'pg_dump', '--binary-upgrade', '--schema-only', '-d', $node->connstr($dbname) ]);
-
-	$dump =~ s/^(-- For binary upgrade, must preserve.*|SELECT pg_catalog\.binary_upgrade_set_next_.*|SET relfrozenxid = .*|WHERE oid = '\d+';)\n//mg;
-	$dump =~ s/^\\(un)?restrict .*\n//mg;
-	$dump =~ s/\n{2,}/\n/g;
-	return [ sort(grep { !/; Type: EXTENSION;/ } split(/^(?=--\n-- Name: )/m, $dump)), $node->safe_psql($dbname, q{
-		SELECT extversion, extrelocatable, extowner::regrole, extnamespace::regnamespace FROM pg_extension WHERE extname = 'stream';
-		SELECT t::regclass, c FROM pg_extension, unnest(extconfig, extcondition) u(t, c) WHERE extname = 'stream' ORDER BY t::regclass::text}) ];
-}
-
 # --- old objects, new library -------------------------------------------
 
 query("CREATE EXTENSION stream VERSION '$old'");
@@ -56,7 +42,6 @@ change_streams($node);
 query(q{
 	CREATE ROLE maker LOGIN;
 	GRANT INSERT ON stream.streams TO maker;
-	GRANT SELECT ON stream.journal_0 TO maker;
 	SELECT stream.xcreate('open');
 	CREATE VIEW mine AS SELECT stream, length FROM stream.streams WHERE stream = 'mixed'});
 my $state = full_state($node);
@@ -89,6 +74,7 @@ $idle->query_safe(q{BEGIN; ALTER EXTENSION stream UPDATE; SELECT stream.xadd('op
 is($idle->query_safe(q{SELECT stream.xadd('idle', '{"a":1}') IS NOT NULL}), 't', 'rolled back, the update leaves the old objects');
 query(q{SELECT stream.xdrop('idle')});
 
+query('GRANT SELECT ON stream.journal_0 TO maker');
 query('ALTER EXTENSION stream UPDATE');
 is(query(q{SELECT extversion FROM pg_extension WHERE extname = 'stream'}), $new, 'updated');
 is(full_state($node), $state, 'the streams are as they were');
@@ -129,9 +115,9 @@ is(full_state($node, 'from_old'), $dumped, 'which are saved and read again');
 
 $node->safe_psql('updated', "CREATE EXTENSION stream VERSION '$old'; ALTER EXTENSION stream UPDATE");
 $node->safe_psql('fresh', 'CREATE EXTENSION stream');
-my $fresh = catalogue('fresh');
+my $fresh = catalog($node, 'fresh');
 cmp_ok(scalar(@$fresh), '>', 200, 'the catalogue has objects');
-is_deeply(catalogue('updated'), $fresh, 'an updated extension is the same as a new one');
+is_deeply(catalog($node, 'updated'), $fresh, 'an updated extension is the same as a new one');
 
 # --- the next version ----------------------------------------------------
 
@@ -142,6 +128,8 @@ CREATE OR REPLACE VIEW stream.streams AS SELECT *, length > 0 AS filled FROM str
 CREATE FUNCTION stream.xfilled(key text) RETURNS boolean
     LANGUAGE sql STABLE STRICT AS 'SELECT stream.xlen($1) > 0';
 });
+append_to_file("$copy$dir{sharedir}/extension/stream--$new--99.0.0.sql", "SELECT 1;\n");
+is(sqlstate($node, q{ALTER EXTENSION stream UPDATE TO '99.0.0'}), '55000', 'no update beyond the loaded library');
 $state = logical_state($node);
 query(q{ALTER EXTENSION stream UPDATE TO 'next'});
 is(logical_state($node), $state, 'next version: the streams are as they were');

@@ -1,0 +1,27 @@
+#!/bin/bash
+# Builds each release in ./list from the git history, for the server that PG_CONFIG names.
+# The library and the scripts go to build/releases/VERSION and are kept for the next run.
+set -euo pipefail
+# shellcheck source=test/lib.sh
+source "$(dirname "$0")/../lib.sh"
+unset MAKEFLAGS MAKELEVEL
+
+while read -r version commit; do
+	target=$BUILD/releases/$version
+	stamp="$commit $("$PG_CONFIG" --version --configure | cksum)"
+	[ "$(cat "$target/stamp" 2>/dev/null)" != "$stamp" ] || continue
+
+	git -C "$ROOT" cat-file -e "$commit" ||
+		die "release $version needs commit $commit: use a clone with the full history"
+	rm -rf "$target"
+	mkdir -p "$target/source"
+	git -C "$ROOT" archive "$commit" | tar -C "$target/source" -xf -
+	make -C "$target/source" -s -j"$(nproc)" install PG_CONFIG="$PG_CONFIG" COPT='-O0 -g0 -w' \
+		DESTDIR="$target/source/installed" </dev/null
+	for dir in pkglibdir sharedir; do
+		mv "$target/source/installed$("$PG_CONFIG" --$dir)" "$target/$dir"
+	done
+	rm -rf "$target/source"
+	chmod -R a+rX "$target"
+	echo "$stamp" >"$target/stamp"
+done < <(grep -v '^#' "$ROOT/test/releases/list")

@@ -1,0 +1,237 @@
+# Databases that the real build of each release has filled give the same answers under the new
+# library, after the update, and after a restore of their old and new dumps.
+#
+# build.sh builds the releases into $STREAM_RELEASES.  VERSION.sql, if present, uses the features
+# that a version added.
+use strict;
+use warnings FATAL => 'all';
+
+use ExtensionCatalog qw(catalog);
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my $here = "$ENV{STREAM_TREE}/test/releases";
+my @releases = slurp_file("$here/list") =~ /^(\d\S*)/mg;
+my $dumps = PostgreSQL::Test::Utils::tempdir();
+my $copy = PostgreSQL::Test::Utils::tempdir();
+my %dir = map { $_ => (run_command([ 'pg_config', "--$_" ]))[0] } qw(bindir pkglibdir sharedir);
+my $node;
+
+system_or_bail(
+	"tar -C / -cf - .$dir{bindir} .$dir{pkglibdir} .$dir{sharedir} | tar -C $copy -xf -");
+
+# What 0.1.0 had and now exists in another form.  sql/legacy.sql tests these calls.
+my $replaced_operator = qr/^operator stream\.([<=>]+|\?)\(stream\.stream(id|fields),/;
+my $replaced_function = join('|',
+	map { quotemeta "function stream.$_" }
+	  'xadd(stream.stream,stream.streamfields,stream.streampos,boolean,bigint,stream.streampos,'
+	  . 'boolean,bigint,text,text,text)',
+	'xadd_many(stream.stream,stream.streamfields[],stream.streamid[],boolean,bigint,'
+	  . 'stream.streampos,boolean,text,bigint,text,text[])',
+	'xcfgset(stream.stream,interval,bigint,bigint,bigint)',
+	'xgroup_set(stream.stream,text,interval,bigint,text,boolean)',
+	'xnack(stream.stream,text,text,stream.streamids,bigint,boolean,interval)');
+
+sub install
+{
+	my ($pkglibdir, $sharedir) = @_;
+
+	unlink glob "$copy$dir{pkglibdir}/stream.* $copy$dir{sharedir}/extension/stream[.-]*";
+	system_or_bail('cp', glob("$pkglibdir/stream.*"), "$copy$dir{pkglibdir}");
+	system_or_bail('cp', glob("$sharedir/extension/stream[.-]*"), "$copy$dir{sharedir}/extension");
+	return;
+}
+
+sub query
+{
+	my ($db, $sql) = @_;
+
+	return $node->safe_psql($db, "SET search_path = public, stream;\n$sql");
+}
+
+sub answers
+{
+	my ($db) = @_;
+	my $rows = query(
+		$db, q{
+		SELECT 'BEGIN', format('SELECT %L, a::text FROM answers.%1$I a ORDER BY 2', viewname),
+			'ROLLBACK'
+		FROM pg_views WHERE schemaname = 'answers' ORDER BY viewname \gexec});
+
+	return [ split /\n/, $rows ];
+}
+
+sub interface
+{
+	my ($db) = @_;
+
+	return [ split /\n/, query($db, slurp_file("$here/interface.sql")) ];
+}
+
+sub dump_database
+{
+	my ($db) = @_;
+
+	system_or_bail('pg_dump', '--no-sync', '-f', "$dumps/$db", '-d', $node->connstr($db));
+	return;
+}
+
+sub may_create
+{
+	my ($db) = @_;
+
+	return query($db,
+		q{SELECT r FROM unnest('{maker,reader}'::text[]) r WHERE permits(r, 'SELECT xcreate(''n'')')}
+	);
+}
+
+# A delivery that rolls back below a committed one leaves a gap in the group.
+sub leave_gap
+{
+	my ($db) = @_;
+	my $read = q{SELECT count(*) FROM stream.xreadgroup('mixed', 'gap', 'c', count => 5)};
+	my $session = $node->background_psql($db);
+
+	$session->query_safe("BEGIN; $read");
+	query($db, $read);
+	$session->query_safe('ROLLBACK');
+	$session->quit;
+	return;
+}
+
+# Create the extension in the first version and update it to the others, using each one's features.
+# A second database, DB_bare, goes the same way unused.
+sub fill
+{
+	my ($db, @versions) = @_;
+	my @features = @releases;
+	my $command = 'CREATE EXTENSION stream VERSION';
+
+	query('postgres', "CREATE DATABASE $_") for $db, "${db}_bare";
+	for my $version (@versions)
+	{
+		query($_, "$command '$version'") for $db, "${db}_bare";
+		$command = 'ALTER EXTENSION stream UPDATE TO';
+		while (my $release = shift @features)
+		{
+			query($db, slurp_file("$here/$release.sql")) if -f "$here/$release.sql";
+			last if $release eq $version;
+		}
+	}
+	leave_gap($db);
+	dump_database($db);
+	$node->restart;    # rolled-back attempts are counted in memory only
+	return { db => $db, answers => answers($db), interface => interface($db) };
+}
+
+sub restore
+{
+	my ($db, $target, $name) = @_;
+
+	query('postgres', "CREATE DATABASE $target");
+	my (undef, undef, $errors) = $node->psql($target, "\\i $dumps/$db", on_error_stop => 0);
+	is($errors, '', "$name: restores without an error");
+	return $target;
+}
+
+sub check_old_dump
+{
+	my ($old, $name) = @_;
+	my $db = restore($old->{db}, "$old->{db}_old", $name);
+
+	# The update script of 0.2.0 hid the privileges on four functions from pg_dump.
+	my $lost = $old->{lost_privileges} ? qr/^privileges.*x(nack|group_set|cfgset)/ : qr/(?!)/;
+	is_deeply(
+		[ grep { !/$lost/ } @{ answers($db) } ],
+		[ grep { !/$lost/ } @{ $old->{answers} } ],
+		"$name: same answers");
+	is(query($db, q{SELECT xredrive('jobs', 'g')}), 2, "$name: dead letters are redriven");
+	return;
+}
+
+sub check_in_place
+{
+	my ($old, $name) = @_;
+	my $db = $old->{db};
+
+	cmp_ok(scalar @{ $old->{answers} }, '>', 500, "$name: has answers");
+	is_deeply(answers($db), $old->{answers}, "$name: same answers before the update");
+	is(may_create($db), 'maker', "$name: the same roles create streams before the update");
+	query($db, q{SELECT xadd('written', '{"a":1}')});
+	query($db, q{SELECT xdrop('written')});
+
+	# Default privileges must not close what was open.
+	query(
+		$db, q{
+		ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
+		ALTER EXTENSION stream UPDATE});
+	is_deeply(answers($db), $old->{answers}, "$name: same answers after the update");
+	is(query($db, q{SELECT has_schema_privilege('maker', 'stream', 'CREATE')}),
+		'f', "$name: the schema is closed");
+	is($node->safe_psql($db, q{SELECT '1-1'::stream.streamid = '1-2'::stream.streamid}),
+		'f', "$name: ids are not compared as times");
+
+	query($db, 'CALL fold()');
+	$node->stop('immediate');
+	$node->start;
+	is_deeply(answers($db), $old->{answers}, "$name: same answers from a checkpoint");
+	is(query($db, 'SELECT * FROM xcheck()'), '', "$name: nothing is corrupt");
+
+	dump_database($db);
+	restore($db, "${db}_new", "$name, new dump");
+	is_deeply(answers("${db}_new"), $old->{answers}, "$name, new dump: same answers");
+	is(may_create($_), 'maker', "$name: the same roles create streams in $_") for $db, "${db}_new";
+	return;
+}
+
+sub check_objects
+{
+	my ($old, $name) = @_;
+	my %present = map { $_ => 1 } @{ interface('postgres') };
+	my @gone =
+	  grep { !$present{$_} && !/$replaced_operator|$replaced_function/ } @{ $old->{interface} };
+
+	cmp_ok(scalar @{ $old->{interface} }, '>', 400, "$name: has an interface");
+	is(join("\n", @gone), '', "$name: nothing of the interface is gone");
+	query("$old->{db}_bare", 'ALTER EXTENSION stream UPDATE');
+	is_deeply(
+		catalog($node, "$old->{db}_bare"),
+		catalog($node, 'postgres'),
+		"$name: the update gives the objects and privileges of a new installation");
+	return;
+}
+
+for my $release (@releases)
+{
+	install(map { "$ENV{STREAM_RELEASES}/$release/$_" } qw(pkglibdir sharedir));
+	$node = stream_node(
+		"release_$release",
+		install_path => "$copy$dir{bindir}" =~ s{/bin$}{}r,
+		extension => 0);
+	query('postgres', "CREATE ROLE $_") for qw(maker reader stranger);
+	my @databases = fill('installed', $release);
+
+	# 0.2.0 supported a later install script that also bears the number 0.1.0.
+	if ($release eq '0.2.0')
+	{
+		system_or_bail('cp', "$here/../data/stream--0.1.0.sql", "$copy$dir{sharedir}/extension");
+		push @databases, fill('later_script', '0.1.0'),
+		  { %{ fill('updated', '0.1.0', '0.2.0') }, lost_privileges => 1 };
+	}
+	$node->stop;
+
+	install(@dir{qw(pkglibdir sharedir)});
+	$node->start;
+	query('postgres', 'CREATE EXTENSION stream');
+	for my $old (@databases)
+	{
+		check_old_dump($old, "$release $old->{db}, old dump");
+		check_in_place($old, "$release $old->{db}");
+		check_objects($old, "$release $old->{db}");
+	}
+	$node->stop;
+}
+
+done_testing();
