@@ -46,7 +46,7 @@ ROLLBACK;
 -- A delay beyond all times is as good as for ever.
 SELECT xnack('r', 'h', 'FAIL', '1-0', delay => '300000 years');
 SELECT id, due > '3000-01-01' AS late FROM stream.pending WHERE stream = 'r' AND grp = 'h';
-SELECT xnack('r', 'h', 'FATAL', '1-0');
+SELECT xnack('r', 'h', 'FAIL', '1-0', retrycount => 9223372036854775807);
 BEGIN;
 SELECT deliveries FROM xreadgroup('r', 'h', 'c', count => 1);
 ROLLBACK;

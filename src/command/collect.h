@@ -94,6 +94,13 @@ extern bool goes_along(Collect *c, uint64 before, uint64 failures);
 extern bool put_aside(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenRecord *r,
 					  StreamId after, bool counted);
 
+/* During an outage, limit the read to entries that have been tried already. */
+extern void brake_in_outage(Collect *c);
+
+/* Must the read end before this entry?  With noack it would finish an entry that
+ * another group is redriving (store/revive.h). */
+extern bool stops_for_redrive(Collect *c, StreamId id);
+
 /* So many entries are passed over at most, since others wait for the lock. */
 #define BEHIND_MAX	100000
 

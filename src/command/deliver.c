@@ -114,6 +114,8 @@ choose_record(Collect *c, const SeenRecord *r)
 		if (!hold_lane(c, lane, r->id))
 			return false;
 	}
+	if (stops_for_redrive(c, r->id))
+		return false;
 	ch->was_ours = r->flight != 0;
 	if (!goes_along(c, r->count, c->isolates ? r->count : r->attempts) ||
 		(!ch->was_ours && !put_in_flight(c, r->id, false)))
@@ -319,6 +321,8 @@ choose_entries(Collect *c, StreamId after, StreamId hi, StreamId *taken_to)
 			prev = id;
 			continue;
 		}
+		if (stops_for_redrive(c, id))
+			return false;
 		deliver_entry(c, ch, id, &f, ours || recorded);
 		if (f.due <= c->now && ch->before < c->tries && !goes_along(c, ch->before, f.attempts))
 			return false;
@@ -464,13 +468,8 @@ collect_given(Collect *c)
 		return;
 	c->in_order = policy.in_order;
 	c->limit = c->in_order ? view_cursor_hi(&c->gt->t, c->u, top) : top;
-	/* in an outage not all entries are to fail (what is pending with a consumer does not count) */
-	if (policy.backoff.n > 0 && c->g != NULL && c->g->nwaiting >= FAILED_MAX)
-	{
-		StreamId	last = strm_flight_last(c->g);
-
-		c->limit = sid_cmp(last, c->limit) < 0 ? last : c->limit;
-	}
+	if (policy.backoff.n > 0)
+		brake_in_outage(c);
 	c->idle = c->spec->claim >= 0 ? (uint64) c->spec->claim : policy.retry > 0 ? policy.retry : PG_UINT64_MAX;
 	c->tries = policy.max_deliveries > 0 ? policy.max_deliveries : PG_UINT64_MAX;
 	c->isolates = c->spec->claim < 0 && (policy.backoff.n > 0 || policy.max_deliveries > 0);

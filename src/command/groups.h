@@ -97,6 +97,10 @@ extern int64 strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSp
  * ids (NULL: any).  Returns how many. */
 extern int64 strm_group_unpark(GroupTarget *gt, const StreamId *ids, int n, int64 count);
 
+/* Make finished entries pending again, as if never delivered.  Sets released[i] unless
+ * the entry is gone or about to be. */
+extern void strm_group_redrive(GroupTarget *gt, const StreamId *ids, int n, bool *released);
+
 typedef struct ClaimSpec
 {
 	const char *consumer;

@@ -18,6 +18,7 @@
 #include "command/groups.h"
 #include "command/lock.h"
 #include "journal/away.h"
+#include "store/revive.h"
 #include "view/walk.h"
 
 typedef enum Verdict
@@ -171,6 +172,30 @@ typedef struct Named
 	uint32		reason_len;
 } Named;
 
+/* Another transaction that must end before the operation can touch this entry. */
+static TransactionId
+conflicting_xact(const Batch *b, const Gop *op, StreamId id, bool pending)
+{
+	SharedStream *ss = b->p->ss;
+	TransactionId xid = InvalidTransactionId;
+	EngHandle	by;
+
+	if (op->kind == GOP_ACK && pending)
+		return strm_reviver(ss, id, b->p->part);
+	if (op->kind != GOP_SET || (op->flags & GOP_FORCE) == 0)
+		return InvalidTransactionId;
+
+	/* A forced entry must still exist when the operation is applied. */
+	by = strm_deleting_by(ss, id);
+	if (by != 0 && by != b->p->part)
+		return strm_part_waitfor(ss, STRM_PTR(Part, by));
+	if (pending)
+		return InvalidTransactionId;
+	if ((ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0)
+		xid = strm_flight_other(ss, id, b->p->part);
+	return TransactionIdIsValid(xid) ? xid : strm_reviver_around(ss, b->g, id, b->p->part);
+}
+
 /* The named ids from `at` on, up to one that must be waited for, or whose row is
  * missing (journal/away.h); returns where to go on. */
 static int
@@ -180,7 +205,6 @@ named_batch(Batch *b, const StreamId *ids, int at, int end, const Named *named)
 	{
 		SeenRecord	r;
 		Flight		f;
-		EngHandle	by;
 		uint64		count = 0;
 		bool		has;
 		Verdict		v;
@@ -190,16 +214,12 @@ named_batch(Batch *b, const StreamId *ids, int at, int end, const Named *named)
 			b->wait = strm_part_waitfor(b->p->ss, STRM_PTR(Part, f.part));
 			break;
 		}
-		/* what is made pending by force must be there when that is merged */
-		by = named->op->flags & GOP_FORCE ? strm_deleting_by(b->p->ss, ids[at]) : 0;
-		if (by != 0 && by != b->p->part)
-		{
-			b->wait = strm_part_waitfor(b->p->ss, STRM_PTR(Part, by));
-			break;
-		}
 		has = seen_record(b->gt, b->gp, b->base, b->g, ids[at], &r);
+		b->wait = conflicting_xact(b, named->op, ids[at], has);
+		if (TransactionIdIsValid(b->wait))
+			break;
 		v = named->decide(b, ids[at], has ? &r : NULL, &count, named->arg);
-		if (away_missing())
+		if (b->stop || away_missing())
 			break;
 		if (v == PASS_OVER)
 			continue;
@@ -302,6 +322,13 @@ strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSpec *spec)
 	};
 	Named		named = {&op, decide_nack, spec, NULL, true, spec->reason, spec->reason_len};
 
+	/* Without max_deliveries no read would ever park the entry. */
+	if (n > 0 && spec->mode == NACK_FATAL && spec->retrycount < 0)
+	{
+		(void) strm_group_policy(gt, &policy);
+		if (policy.max_deliveries == 0)
+			op.time = PENDING_NEVER;
+	}
 	/* a failure as any other */
 	if (n > 0 && spec->mode == NACK_FAIL && spec->delay < 0)
 	{
@@ -316,6 +343,81 @@ strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSpec *spec)
 	return named_all(gt, ids, n, &named);
 }
 
+/* Another transaction whose trim covers the entry. */
+static TransactionId
+trimmer_of(const Batch *b, StreamId id)
+{
+	for (EngHandle h = b->p->ss->parts; h != 0; h = STRM_PTR(Part, h)->next)
+		if (h != b->p->part && sid_cmp(id, STRM_PTR(Part, h)->trim_to) < 0)
+			return strm_part_waitfor(b->p->ss, STRM_PTR(Part, h));
+	return InvalidTransactionId;
+}
+
+/* The id range of a redrive batch. */
+typedef struct Span
+{
+	StreamId	last;
+	uint32		records;		/* upper bound, at the time the batch is applied */
+} Span;
+
+/* Extend the range to `id`; false if it could then exceed what GOP_REDRIVE allows. */
+static bool
+extend_span(const Batch *b, Span *span, StreamId id)
+{
+	static const PendingFilter all = {0, true, true, PG_UINT64_MAX, PG_UINT64_MAX};
+	StreamId	at = span->last;
+	StreamId	lo;
+	StreamId	hi;
+	PendingWalk w;
+	PendingRecord r;
+
+	if (b->base == NULL || pending_get(&StrmArena, &b->base->pending, id, &r) ||
+		(group_owes_next(&StrmArena, b->base, at, &lo, &hi) && sid_cmp(lo, id) <= 0))
+		return false;
+	pending_walk(&w, &StrmArena, &b->base->pending, &all, at);
+	while (span->records < PENDING_BATCH && pending_walk_next(&w, &r) && sid_cmp(r.id, id) < 0)
+		span->records++;
+	while (span->records < PENDING_BATCH && sid_next(&at) && strm_flight_next(b->g, at, &at) &&
+		   sid_cmp(at, id) < 0)
+		span->records++;
+	span->last = id;
+	return ++span->records <= PENDING_BATCH;
+}
+
+static Verdict
+decide_redrive(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
+{
+	Span	   *span = arg;
+	StreamHeader h;
+
+	if (!live_has(b->p->ss, b->p, id))
+		return PASS_OVER;
+	/* Our own acknowledgements are applied first, and may delete the entry. */
+	pend_header(b->p, &h);
+	if (r == NULL && (h.limits.flags & LIMITS_DELETE_ACKED) != 0 &&
+		(overlay_record(b->gp, id) != NULL || !strm_referenced(&b->gt->t, id)))
+		return PASS_OVER;
+	b->wait = trimmer_of(b, id);
+	if (TransactionIdIsValid(b->wait))
+		b->stop = true;
+	else if (batch_size(b) == 0)
+		*span = (Span) {.last = id, .records = 1};
+	else
+		b->stop = !extend_span(b, span, id);
+	return TAKE;
+}
+
+void
+strm_group_redrive(GroupTarget *gt, const StreamId *ids, int n, bool *released)
+{
+	Gop			op = {.kind = GOP_SET, .flags = GOP_FORCE | GOP_REDRIVE};
+	Span		span = {0};
+	Named		named = {&op, decide_redrive, &span, released, true};
+
+	groups_refresh(gt->t.pend);
+	(void) named_all(gt, ids, n, &named);
+}
+
 static bool
 is_parked(const SeenRecord *r)
 {
@@ -328,7 +430,7 @@ decide_unpark(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *a
 {
 	int64	   *left = arg;
 
-	if (r == NULL || !is_parked(r) || *left == 0)
+	if (r == NULL || !is_parked(r) || *left == 0 || TransactionIdIsValid(trimmer_of(b, id)))
 		return PASS_OVER;
 	--*left;
 	return TAKE;
@@ -749,6 +851,8 @@ meet_reclaim(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
 		return PASS_OVER;
 	if (!live_has(b->p->ss, b->p, r->id))
 		return PURGE;
+	if (dies && TransactionIdIsValid(strm_reviver(b->p->ss, r->id, b->p->part)))
+		return PASS_OVER;
 	if (dies)
 	{
 		died(rc, r->id, r->count, r->number, r->own);
@@ -824,7 +928,7 @@ reclaim_failed(GroupTarget *gt, Reclaim *rc)
 				more = true;
 				break;
 			}
-			if (!there)
+			if (!there || TransactionIdIsValid(strm_reviver(b.p->ss, id, b.p->part)))
 				continue;
 			if (!batch_put(&b, id, 1, TAKE, false, !pend_has(b.p, id)))
 				break;
@@ -862,7 +966,7 @@ strm_dead_names(GroupTarget *gt, DeadRecord *dead, int n)
 static Verdict
 meet_parked(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
 {
-	return is_parked(r) ? TAKE : PASS_OVER;
+	return is_parked(r) && !TransactionIdIsValid(trimmer_of(b, r->id)) ? TAKE : PASS_OVER;
 }
 
 static void

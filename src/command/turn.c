@@ -13,6 +13,7 @@
 
 #include "command/collect.h"
 #include "journal/away.h"
+#include "store/revive.h"
 #include "view/walk.h"
 
 /* --- with how many others --- */
@@ -82,6 +83,33 @@ put_aside(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenReco
 			.recorded = r != NULL, .taken = counted,
 			.number = r != NULL ? r->number : 0, .own = r != NULL ? r->own : -1
 		};
+	return true;
+}
+
+void
+brake_in_outage(Collect *c)
+{
+	StreamId	last;
+	Flight		f;
+	bool		released = c->base != NULL &&
+		group_in_outage(&StrmArena, c->base, FAILED_MAX, c->now);
+
+	if (!released && (c->g == NULL || c->g->nwaiting < FAILED_MAX))
+		return;
+	last = c->g != NULL ? strm_flight_last(c->g) : STREAMID_MIN;
+	/* Rollbacks probe as well: one new batch, once the newest entry has been retried. */
+	if (!released && strm_flight_get(c->g, last, &f) && f.attempts > 1)
+		return;
+	if (sid_cmp(last, c->limit) < 0)
+		c->limit = last;
+}
+
+bool
+stops_for_redrive(Collect *c, StreamId id)
+{
+	if (!c->spec->noack || !TransactionIdIsValid(strm_reviver(c->ss, id, c->part)))
+		return false;
+	c->want = chosen(c);
 	return true;
 }
 

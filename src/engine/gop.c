@@ -40,8 +40,8 @@ static const Shape shapes[] = {
 	[GOP_DELCONSUMER] = {.flags = GOP_RELEASE, .consumer = true},
 	[GOP_DELIVER] = {.flags = GOP_NOACK | GOP_KEEP | GOP_DEAD | GOP_ONE_COUNT | GOP_TIMES,
 	.consumer = true, .time = true, .runs = true, .records = true, .counts = true},
-	[GOP_SET] = {.flags = GOP_FORCE | GOP_ACTIVE | GOP_ONE_COUNT | GOP_TIMES, .may_consumer = true, .time = true,
-	.pos = true, .records = true, .counts = true},
+	[GOP_SET] = {.flags = GOP_FORCE | GOP_ACTIVE | GOP_REDRIVE | GOP_ONE_COUNT | GOP_TIMES,
+	.may_consumer = true, .time = true, .pos = true, .records = true, .counts = true},
 	[GOP_ACK] = {.flags = GOP_DEAD | GOP_NOACK, .records = true},
 	[GOP_REASON] = {.consumer = true, .records = true}
 };
@@ -214,6 +214,9 @@ fields_sound(const Gop *g)
 		return false;
 	if (g->kind == GOP_DELIVER && g->flags & GOP_KEEP && !(g->flags & GOP_NOACK))
 		return false;
+	if (g->kind == GOP_SET && (g->flags & GOP_REDRIVE) &&
+		(!(g->flags & GOP_FORCE) || g->has_consumer || g->nrecords > PENDING_BATCH))
+		return false;
 	/* what is released is no consumer's activity */
 	if (g->kind == GOP_SET && (g->flags & GOP_ACTIVE) && !g->has_consumer)
 		return false;
@@ -382,7 +385,9 @@ gop_charge_known(ArenaCharge *c, const Gop *g)
 			pending_charge_wide(c, wide_counts(g));
 			break;
 		case GOP_SET:
-			if (g->flags & GOP_FORCE)
+			if ((g->flags & GOP_REDRIVE) && g->nrecords > 1)
+				pending_charge(c, PENDING_BATCH);
+			else if (g->flags & GOP_FORCE)
 				pending_charge_single(c, g->nrecords);
 			pending_charge_wide(c, wide_counts(g));
 			break;
@@ -391,7 +396,8 @@ gop_charge_known(ArenaCharge *c, const Gop *g)
 				idset_charge(c, 1);
 			break;
 		case GOP_REASON:
-			reason_charge(c, g->consumer_len, g->nrecords);
+			if (g->consumer_len > 0)
+				reason_charge(c, g->consumer_len, g->nrecords);
 			break;
 		case GOP_CONSUMER:
 		case GOP_DESTROY:

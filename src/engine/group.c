@@ -57,6 +57,7 @@ group_policy(const Arena *a, const StreamGroup *g, GroupPolicy *p)
 	p->paused = g->paused;
 	p->backoff = g->backoff;
 	p->order_key = g->order_key;
+	p->origin = g->origin;
 }
 
 Consumer *

@@ -75,6 +75,25 @@ typedef struct OrderKey
 	char		name[ORDER_KEY_MAX];
 } OrderKey;
 
+/*
+ * Identifies the dead letters of a group whose stream was renamed; set by the first
+ * rename.  Earlier letters carry the original name, later ones the token.
+ */
+typedef struct GroupOrigin
+{
+	uint64_t	token;			/* 0: never renamed */
+	uint64_t	name_hash;		/* of the original name */
+	StreamId	last_letter;	/* last id of the dead-letter stream at that time */
+} GroupOrigin;
+
+/* Failures since the last success (outage.c).  Not part of a checkpoint. */
+typedef struct Outage
+{
+	uint64_t	failures;
+	StreamId	newest;			/* highest id that ever failed: retries do not trip the breaker */
+	uint64_t	until;			/* when its first backoff ends, ms */
+} Outage;
+
 typedef struct GroupPolicy
 {
 	bool		in_order;
@@ -85,6 +104,7 @@ typedef struct GroupPolicy
 	bool		paused;			/* reads return nothing */
 	Backoff		backoff;
 	OrderKey	order_key;
+	GroupOrigin origin;
 } GroupPolicy;
 
 /* All of it but the first five, as a list of what differs from its default: tag (u8),
@@ -106,6 +126,7 @@ typedef struct StreamGroup
 	bool		paused;
 	Backoff		backoff;
 	OrderKey	order_key;
+	GroupOrigin origin;
 	uint32_t	next_number;	/* of consumers */
 	uint64_t	delivered;		/* first deliveries, redeliveries, acknowledgements and */
 	uint64_t	redelivered;	/* dead letters of all time */
@@ -120,6 +141,7 @@ typedef struct StreamGroup
 	bool		misses;			/* uncounted only since a trim: what is missing was missed */
 	/* derived */
 	Rax			numbers;
+	Outage		outage;
 	uint64_t	owed;			/* the lag less Stream.arrived, modulo 2^64: see group_lag */
 	/* the store's: transient state of the group, 0 if none; the engine only keeps it */
 	EngHandle	share;
@@ -151,6 +173,9 @@ extern Consumer *group_consumer_after(const Arena *a, const StreamGroup *g, cons
 /* How many live entries the group has yet to deliver; costs nothing.  Not to be
  * asked where it is uncounted. */
 extern uint64_t group_lag(const struct Stream *s, const StreamGroup *g);
+
+/* Should the group hold back new entries, because `threshold` in a row have failed? */
+extern bool group_in_outage(const Arena *a, const StreamGroup *g, uint64_t threshold, uint64_t now);
 
 /* It was counted. */
 extern void group_set_lag(const struct Stream *s, StreamGroup *g, uint64_t lag);
@@ -200,6 +225,8 @@ typedef enum GopKind
 #define GOP_FORCE		8		/* SET: makes records that are not there, if the entry is */
 #define GOP_ACTIVE		16		/* SET: counts as activity and as redelivery (a claim) */
 #define GOP_DEAD		32		/* ACK: counts as dead letters, not as acknowledgements */
+#define GOP_REDRIVE		32		/* SET with FORCE: its id range holds at most PENDING_BATCH records,
+								 * existing ones included.  A removed entry counts as missed */
 #define GOP_ONE_COUNT	64		/* all records have the op's count: theirs is not written */
 #define GOP_TIMES		128		/* DELIVER, SET: records have their own times, none before the op's */
 

@@ -83,6 +83,7 @@ set_record(Apply *ap, const PendingRecord *old, const PendingRecord *r)
 
 	assert(st == ENG_OK);
 	(void) st;
+	outage_note_release(ap->g, old, r);
 	if (old->consumer == r->consumer)
 		return;
 	if (old->consumer != 0)
@@ -173,6 +174,7 @@ set_id(Apply *ap)
 		group_drop_empty_gap(ap->a, ap->s, ap->g, ap->op->pos, STREAMID_MIN);
 	}
 	ap->g->cursor = ap->op->pos;
+	ap->g->outage = (Outage) {0};
 	ap->g->entries_read = ap->op->entries_read;
 	recount(ap);
 }
@@ -186,6 +188,7 @@ group_set_more(StreamGroup *g, const uint8_t *more, uint32_t len)
 	g->paused = p.paused;
 	g->backoff = p.backoff;
 	g->order_key = p.order_key;
+	g->origin = p.origin;
 }
 
 static void
@@ -273,7 +276,7 @@ typedef struct Deliver
 	AliveWalk	live;
 	uint32_t	at;				/* the next record */
 	uint64_t	in_run;			/* live entries of the run under way */
-	bool		any;			/* living entries were delivered, */
+	uint64_t	alive;			/* so many living entries were delivered, */
 	uint64_t	active;			/* the last of them then */
 } Deliver;
 
@@ -390,7 +393,7 @@ deliver_records(Deliver *d, const GopRun *run)
 				set_record(ap, &old, &r);
 			else
 				batch[n++] = r;
-			d->any = true;
+			d->alive++;
 			d->active = later(d->active, r.time);
 		}
 		if (n > 0 && (i + 1 == run->n || (i + 1) % PENDING_BATCH == 0))
@@ -417,10 +420,10 @@ deliver(Apply *ap)
 		deliver_fill(&d, &run);
 		deliver_records(&d, &run);
 	}
-	if (d.any)
+	if (d.alive > 0)
 		group_set_read(s, g);
 	if (ap->op->flags & GOP_DEAD && ap->op->flags & GOP_NOACK)
-		g->dead += ap->op->nrecords;
+		g->dead += d.alive;		/* a concurrent trim has counted the others */
 	else
 		g->delivered += ap->op->nrecords;
 	if (d.c != NULL && !(ap->op->flags & GOP_NOACK))
@@ -437,6 +440,9 @@ set_records(Apply *ap)
 	Consumer   *c = op->has_consumer ? op_consumer(ap) : NULL;
 	AliveWalk	live = {.a = ap->a, .s = ap->s};
 	uint64_t	changed = 0;
+	bool		redrive = (op->flags & GOP_REDRIVE) != 0;
+	PendingRecord batch[PENDING_BATCH];
+	size_t		n = 0;
 
 	for (uint32_t i = 0; i < op->nrecords; i++)
 	{
@@ -447,12 +453,19 @@ set_records(Apply *ap)
 
 		if (pending_get(ap->a, &g->pending, rec.id, &old))
 			set_record(ap, &old, &r);
-		else if ((op->flags & GOP_FORCE) && is_alive(&live, rec.id))
-			insert_records(ap, c, &r, 1);
-		else
+		else if (!(op->flags & GOP_FORCE) || !is_alive(&live, rec.id))
+		{
+			g->missed += redrive;
 			continue;
+		}
+		else if (redrive)
+			batch[n++] = r;
+		else
+			insert_records(ap, c, &r, 1);
 		changed++;
 	}
+	if (n > 0)
+		insert_records(ap, c, batch, n);
 	if ((op->flags & GOP_ACTIVE) && changed > 0)
 	{
 		c->active = later(c->active, op->time);
@@ -478,8 +491,11 @@ acknowledge(Apply *ap)
 		n += group_remove_record(ap->a, ap->g, gop_record(ap->op, i).id);
 	if (ap->op->flags & GOP_DEAD)
 		ap->g->dead += n;
-	else if (!(ap->op->flags & GOP_NOACK))
+	else if (!(ap->op->flags & GOP_NOACK) && n > 0)
+	{
 		ap->g->acked += n;
+		ap->g->outage.failures = ap->g->outage.until = 0;
+	}
 }
 
 /*

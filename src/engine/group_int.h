@@ -29,6 +29,9 @@ extern Consumer *group_make_consumer(Arena *a, StreamGroup *g, uint32_t number, 
 /* Set the part of its policy that policy_write writes. */
 extern void group_set_more(StreamGroup *g, const uint8_t *more, uint32_t len);
 
+/* outage.c: a record changes from `old` to `r`. */
+extern void outage_note_release(StreamGroup *g, const PendingRecord *old, const PendingRecord *r);
+
 /* reason.c.  False: no memory. */
 extern bool reason_set(Arena *a, StreamGroup *g, StreamId id, const char *text, uint32_t len, ArenaUse use);
 extern void reason_remove(Arena *a, StreamGroup *g, StreamId id);

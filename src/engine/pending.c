@@ -267,7 +267,9 @@ pending_set(Arena *a, Pending *p, const PendingRecord *r, ArenaUse use)
 	p->released += r->consumer == 0;
 	p->released -= old.consumer == 0;
 	p->parked += is_parked(r);
+	p->failed += pending_is_failed(r);
 	p->parked -= is_parked(&old);
+	p->failed -= pending_is_failed(&old);
 	note_gone(p);
 	note_record(p, r);
 	return ENG_OK;
@@ -551,6 +553,7 @@ pending_insert(Arena *a, Pending *p, const PendingRecord *r, size_t n, ArenaUse 
 		p->n++;
 		p->released += r[i].consumer == 0;
 		p->parked += is_parked(&r[i]);
+		p->failed += pending_is_failed(&r[i]);
 	}
 	return ENG_OK;
 }
@@ -663,6 +666,7 @@ pending_remove(Arena *a, Pending *p, StreamId id, PendingRecord *old)
 	p->n--;
 	p->released -= old->consumer == 0;
 	p->parked -= is_parked(old);
+	p->failed -= pending_is_failed(old);
 	note_gone(p);
 	if (b->n == 0)
 	{

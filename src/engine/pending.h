@@ -27,6 +27,13 @@ typedef struct PendingRecord
 	uint64_t	count;			/* deliveries, up to 2^63-1 */
 } PendingRecord;
 
+/* Was it delivered without success, and will it be retried? */
+static inline bool
+pending_is_failed(const PendingRecord *r)
+{
+	return r->consumer == 0 && r->count > 0 && r->time != PENDING_NEVER;
+}
+
 typedef struct Pending
 {
 	Rax			blocks;
@@ -35,6 +42,7 @@ typedef struct Pending
 	uint64_t	n;				/* records */
 	uint64_t	released;		/* of them without owner, */
 	uint64_t	parked;			/* and of those due never */
+	uint64_t	failed;			/* see pending_is_failed */
 
 	/*
 	 * derived: no owned record has an older time, no released one is due earlier; may be too low

@@ -15,8 +15,11 @@ enum
 {
 	TAG_BACKOFF = 1,			/* u32 each: pauses in ms */
 	TAG_PAUSED,					/* nothing */
-	TAG_ORDER_KEY				/* name of the field */
+	TAG_ORDER_KEY,				/* name of the field */
+	TAG_ORIGIN					/* token u64, name hash u64, id */
 };
+
+#define ORIGIN_BYTES	32
 
 static uint8_t *
 put_tag(uint8_t *p, int tag, size_t len)
@@ -43,6 +46,11 @@ policy_write(const GroupPolicy *policy, uint8_t *out)
 		memcpy(p, policy->order_key.name, policy->order_key.len);
 		p += policy->order_key.len;
 	}
+	if (policy->origin.token != 0)
+	{
+		p = put_num(put_tag(p, TAG_ORIGIN, ORIGIN_BYTES), policy->origin.token, 8);
+		p = put_sid(put_num(p, policy->origin.name_hash, 8), policy->origin.last_letter);
+	}
 	return (uint32_t) (p - out);
 }
 
@@ -67,6 +75,11 @@ read_tag(GroupPolicy *policy, int tag, const uint8_t *p, uint32_t len)
 			policy->order_key.len = len;
 			memcpy(policy->order_key.name, p, len);
 			return true;
+		case TAG_ORIGIN:
+			if (len != ORIGIN_BYTES)
+				return false;
+			policy->origin = (GroupOrigin) {get_num(p, 8), get_num(p + 8, 8), get_sid(p + 16)};
+			return policy->origin.token != 0;
 		default:
 			return false;
 	}
@@ -82,6 +95,7 @@ policy_read(GroupPolicy *policy, const uint8_t *more, uint32_t len)
 	policy->paused = false;
 	policy->backoff.n = 0;
 	policy->order_key.len = 0;
+	policy->origin = (GroupOrigin) {0};
 	if (len == 0)
 		return true;			/* `more` may be NULL */
 	end = more + len;

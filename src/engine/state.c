@@ -14,8 +14,6 @@
 #include "group_int.h"
 #include "state.h"
 
-#define STATE_FORMAT	1
-
 /* Group flag: the stored lag still includes evicted entries that a trim removed.
  * The next count of the lag adds the difference to `missed`. */
 #define GROUP_MISSES	2

@@ -1,6 +1,6 @@
 /*
  * xcreate.c
- *	  xcreate, xdrop, xrename, xsetid, xcfgset.
+ *	  xcreate, xdrop, xsetid, xcfgset.
  */
 #include "postgres.h"
 
@@ -34,23 +34,6 @@ stream_xdrop(PG_FUNCTION_ARGS)
 	KeyArg		key = arg_key(fcinfo, 0);
 
 	PG_RETURN_BOOL(strm_drop(db, key.name, key.len));
-}
-
-/*
- * xrename(key, newkey): RENAMENX.  42704, 42710.
- */
-PG_FUNCTION_INFO_V1(stream_xrename);
-Datum
-stream_xrename(PG_FUNCTION_ARGS)
-{
-	Db		   *db = strm_use("xrename()", true);
-	KeyArg		key = arg_key(fcinfo, 0);
-	KeyArg		newkey;
-
-	arg_not_null(fcinfo, 1, "newkey");
-	newkey = arg_key(fcinfo, 1);
-	strm_rename(db, key.name, key.len, newkey.name, newkey.len);
-	PG_RETURN_VOID();
 }
 
 /*

@@ -157,6 +157,24 @@ arg_order_key(FunctionCallInfo fcinfo, int n)
 	return key;
 }
 
+/* Dead letters are written as the owner of `key`, which must not widen the caller's privileges. */
+static void
+check_dead_letter(Db *db, KeyArg key, KeyArg dead_letter)
+{
+	Target		t;
+
+	if (strm_open_read(db, dead_letter.name, dead_letter.len, PRIV_INSERT, &t) ||
+		strm_may_make(GetUserId()))
+		return;
+	if (strm_open_read(db, key.name, key.len, PRIV_UPDATE, &t) &&
+		!strm_allowed(GetUserId(), t.rights, PRIV_OWNER))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to create dead-letter stream \"%.*s\"",
+						(int) dead_letter.len, dead_letter.name),
+				 errhint("Name an existing stream on which you have INSERT.")));
+}
+
 /*
  * xgroup_set(key, grp, retry, max_deliveries, dead_letter, in_order, backoff,
  * paused, order_key): the group's policy.  Not in Redis.
@@ -188,7 +206,6 @@ stream_xgroup_set(PG_FUNCTION_ARGS)
 		.order_key = arg_given(fcinfo, 8) ? arg_order_key(fcinfo, 8) : NULL
 	};
 	GroupTarget gt;
-	Target		dead_letter;
 
 	if (PG_ARGISNULL(2) && PG_ARGISNULL(3) && PG_ARGISNULL(4) && PG_ARGISNULL(5) && change.backoff == NULL &&
 		!change.sets_paused && change.order_key == NULL)
@@ -205,7 +222,7 @@ stream_xgroup_set(PG_FUNCTION_ARGS)
 		memcmp(change.dead_letter.name, key.name, key.len) == 0)
 		refuse_dead_letter(key);
 	if (change.sets_dead_letter && change.dead_letter.len > 0)
-		(void) strm_open_read(db, change.dead_letter.name, change.dead_letter.len, PRIV_INSERT, &dead_letter);
+		check_dead_letter(db, key, change.dead_letter);
 	open_group(db, key, grp, PRIV_UPDATE, true, &gt);
 	strm_group_set(&gt, change_policy, &change);
 	PG_RETURN_VOID();

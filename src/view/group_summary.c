@@ -45,6 +45,7 @@ count_records(GroupView *v, SeenWalk *w)
 		{
 			v->released++;
 			v->parked += r.time == PENDING_NEVER;
+			v->failing += r.time != PENDING_NEVER && r.count > r.attempts;
 		}
 		else
 			v->oldest = Min(v->oldest, r.time);
@@ -59,11 +60,28 @@ read_counts(GroupView *v, const StreamGroup *base)
 	v->pending = base->pending.n;
 	v->released = base->pending.released;
 	v->parked = base->pending.parked;
+	v->failing = base->pending.failed;
 	v->oldest = base->pending.oldest_owned;
 	if (pending_min(&StrmArena, &base->pending, &r))
 		v->min_id = r.id;
 	if (pending_max(&StrmArena, &base->pending, &r))
 		v->max_id = r.id;
+}
+
+/* Entries with a rolled-back delivery, except those already counted by their record. */
+static uint64
+count_rolled_back(const GroupTarget *gt, const GroupPend *gp, const StreamGroup *base,
+				  const GroupShare *g)
+{
+	uint64		n = g->nfailed;
+	StreamId	id = STREAMID_MIN;
+	Flight		f;
+	SeenRecord	r;
+
+	while (n > 0 && sid_next(&id) && strm_flight_next(g, id, &id))
+		if (strm_flight_get(g, id, &f) && f.attempts > 0 && seen_record(gt, gp, base, g, id, &r))
+			n -= !r.owned && r.time != PENDING_NEVER && r.count > r.attempts;
+	return n;
 }
 
 /*
@@ -288,7 +306,8 @@ look_at_group(GroupTarget *gt, const GroupPend *gp, const Unseen *u, SeenWalk *w
 		v->dead += gp->dead;
 	}
 	v->in_flight = g != NULL ? g->nflight : 0;
-	v->failing = g != NULL ? g->nfailed : 0;
+	if (g != NULL)
+		v->failing += count_rolled_back(gt, gp, base, g);
 	overlay_policy(base, gp, &policy);
 	v->in_order = policy.in_order;
 	v->retry = policy.retry;

@@ -184,10 +184,10 @@ typedef struct GroupView
 	uint64		redelivered;
 	uint64		acked;
 	uint64		dead;
-	uint64		missed;			/* entries trimmed before they were delivered */
+	uint64		missed;			/* entries trimmed while undelivered or pending */
 	uint64		in_flight;
 	uint64		parked;			/* records that no read gives */
-	uint64		failing;		/* entries whose deliveries failed, which no record tells yet */
+	uint64		failing;		/* entries that await a retry after a failed delivery */
 	bool		paused;
 	Backoff		backoff;
 	OrderKey	order_key;

@@ -353,7 +353,8 @@ class Model(single.Model):
                 count = COUNT_MAX
             elif mode == "SILENT":
                 count = max(0, count - 1)
-            g.records[i] = (None, count, not delay)
+            parked = mode == "FATAL" and retrycount is None
+            g.records[i] = (None, count, not delay and not parked)
             self.fly((s.uid, grp, i), False)
             n += 1
         return n

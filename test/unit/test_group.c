@@ -227,6 +227,7 @@ model_deliver(Model *m, MGroup *g, const Op *op)
 
 			if (!m->live[p])
 				continue;
+			g->dead += op->g.flags & GOP_DEAD && op->g.flags & GOP_NOACK;
 			time = op->g.time + op->records[at].later;
 			if (op->g.flags & GOP_KEEP)
 				continue;
@@ -241,9 +242,7 @@ model_deliver(Model *m, MGroup *g, const Op *op)
 			prev = last;
 		g->cursor = prev;
 	}
-	if (op->g.flags & GOP_DEAD && op->g.flags & GOP_NOACK)
-		g->dead += op->g.nrecords;
-	else
+	if (!(op->g.flags & GOP_DEAD && op->g.flags & GOP_NOACK))
 		g->delivered += op->g.nrecords;
 }
 

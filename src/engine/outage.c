@@ -1,0 +1,37 @@
+/*
+ * outage.c
+ *	  Detect an outage from the failures that consumers report with xnack.
+ *
+ * This is a circuit breaker.  It trips after a run of failures without a success.  The
+ * group then starts no new entries until the newest failed one is due again, so one
+ * batch per backoff interval probes for recovery.  Any success resets it: poison
+ * messages can slow a group down, but cannot stop it.
+ *
+ * Locking: see group.h.
+ */
+#include "group_int.h"
+
+void
+outage_note_release(StreamGroup *g, const PendingRecord *old, const PendingRecord *r)
+{
+	/* SILENT lowers the delivery count. */
+	if (old->consumer == 0 || !pending_is_failed(r) || r->count < old->count || r->time == 0)
+		return;
+	g->outage.failures++;
+	if (sid_cmp(r->id, g->outage.newest) > 0)
+	{
+		g->outage.newest = r->id;
+		g->outage.until = r->time;
+	}
+}
+
+bool
+group_in_outage(const Arena *a, const StreamGroup *g, uint64_t threshold, uint64_t now)
+{
+	PendingRecord r;
+
+	/* Blocked readers wake up for the due time of that entry, so it must still be there. */
+	return g->outage.failures >= threshold && g->pending.failed >= threshold &&
+		now < g->outage.until && pending_get(a, &g->pending, g->outage.newest, &r) &&
+		r.time == g->outage.until;
+}

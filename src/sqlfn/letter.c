@@ -1,0 +1,130 @@
+/*
+ * letter.c
+ *	  Recognize the dead letters of a consumer group.
+ *
+ * A dead letter is the original fields followed by a trailer, which starts at the last
+ * dead-stream field.  In 0.1.0 the trailer was exactly five fields without a prefix.
+ */
+#include "postgres.h"
+
+#include "sqlfn/letter.h"
+#include "types/idtext.h"
+
+/* Pointers to listpack elements; NULL where the field is absent. */
+typedef struct Trailer
+{
+	const uint8 *start;			/* name of the field that holds the stream */
+	const uint8 *group;			/* values */
+	const uint8 *id;
+	const uint8 *origin;
+} Trailer;
+
+/* FNV-1a.  The result is stored, so it must not depend on the platform. */
+uint64
+letter_name_hash(const char *name, size_t len)
+{
+	uint64		hash = UINT64CONST(0xcbf29ce484222325);
+
+	for (size_t i = 0; i < len; i++)
+		hash = (hash ^ (uint8) name[i]) * UINT64CONST(0x100000001b3);
+	return hash;
+}
+
+static bool
+is_text(const uint8 *p, const char *s)
+{
+	return lp_equal(p, s, strlen(s));
+}
+
+static const uint8 *
+next_field(const uint8 *p)
+{
+	return lp_next(lp_next(p));
+}
+
+static bool
+starts_legacy_trailer(const uint8 *p)
+{
+	static const char *const names[] = {"stream", "group", "id", "deliveries", "consumer"};
+
+	for (size_t i = 0; i < lengthof(names); i++, p = next_field(p))
+		if (lp_at_end(p) || !is_text(p, names[i]))
+			return false;
+	return lp_at_end(p);
+}
+
+static bool
+find_trailer(const uint8 *lp, Trailer *t)
+{
+	*t = (Trailer) {0};
+	for (const uint8 *p = lp_first(lp); !lp_at_end(p); p = next_field(p))
+	{
+		if (starts_legacy_trailer(p))
+		{
+			*t = (Trailer) {.start = p, .group = lp_next(next_field(p))};
+			t->id = next_field(t->group);
+		}
+		else if (is_text(p, "dead-stream"))
+			*t = (Trailer) {.start = p};
+		else if (is_text(p, "dead-group"))
+			t->group = lp_next(p);
+		else if (is_text(p, "dead-id"))
+			t->id = lp_next(p);
+		else if (is_text(p, "dead-origin"))
+			t->origin = lp_next(p);
+	}
+	return t->start != NULL && t->start != lp_first(lp) && t->group != NULL && t->id != NULL;
+}
+
+/* Did the letter come from this stream, under whatever name?  See GroupOrigin. */
+static bool
+is_from(const Target *stream, const GroupOrigin *origin, const Trailer *t, StreamId letter_id)
+{
+	char		token[IDTEXT_OUT_MAX];
+	LpValue		name;
+
+	if (origin->token != 0)
+	{
+		(void) idtext_print_u64(origin->token, token);
+		if (t->origin != NULL && is_text(t->origin, token))
+			return true;
+		lp_get(lp_next(t->start), &name);
+		if (sid_cmp(letter_id, origin->last_letter) <= 0)
+			return letter_name_hash(name.str, name.len) == origin->name_hash;
+		if (t->origin != NULL)
+			return false;
+	}
+	return lp_equal(lp_next(t->start), stream->name, stream->len);
+}
+
+bool
+letter_parse(const GroupTarget *gt, const GroupOrigin *origin, const NodeEntry *e, Letter *l)
+{
+	StreamFields *all = entry_fields(e);
+	Trailer		t;
+	LpValue		value;
+	bool		has_seq;
+	bool		ours = find_trailer(streamfields_lp(all), &t) &&
+		lp_equal(t.group, gt->name, gt->len) && is_from(&gt->t, origin, &t, e->id);
+
+	if (ours)
+	{
+		lp_get(t.id, &value);
+		ours = idtext_parse(value.str, value.len, &l->id, &has_seq) && has_seq;
+	}
+	if (ours)
+	{
+		FieldsBuilder b;
+
+		fields_begin(&b);
+		for (const uint8 *p = lp_first(streamfields_lp(all)); p != t.start; p = lp_next(p))
+		{
+			lp_get(p, &value);
+			fields_add(&b, value.str, value.len);
+		}
+		l->letter_id = e->id;
+		l->fields = fields_end(&b);
+	}
+	pfree(all);
+	return ours;
+}

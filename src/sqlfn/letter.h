@@ -1,0 +1,24 @@
+/*
+ * letter.h
+ *	  Recognize the dead letters of a consumer group.
+ */
+#ifndef STREAM_LETTER_H
+#define STREAM_LETTER_H
+
+#include "sqlfn/groupfn.h"
+
+typedef struct Letter
+{
+	StreamId	letter_id;		/* in the dead-letter stream */
+	StreamId	id;				/* of the original entry */
+	StreamFields *fields;		/* of the original entry; palloc'd */
+} Letter;
+
+/* Fill in *l if the entry is a dead letter of this group, written by any release. */
+extern bool letter_parse(const GroupTarget *gt, const GroupOrigin *origin, const NodeEntry *e,
+						 Letter *l);
+
+/* The hash of a stream name, as stored in GroupOrigin. */
+extern uint64 letter_name_hash(const char *name, size_t len);
+
+#endif							/* STREAM_LETTER_H */
