@@ -2,7 +2,7 @@
  * gop.c
  *	  Operations of consumer groups: their bytes, and what they can need.
  *
- * The bytes are drawn in docs/formats.md.  What is read may come from a damaged
+ * The bytes are drawn in docs/internals/formats.md.  What is read may come from a damaged
  * journal, so gop_read checks everything that carrying out relies on.  Records
  * and runs have a fixed width and are then taken from the bytes one by one.
  *

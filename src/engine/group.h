@@ -29,7 +29,7 @@
  * Where a cursor is set or raised among them, or a trim ends above a gap there, the
  * lag is uncounted.  The next look that needs it reads the rows and counts.
  *
- * A group changes only by the operations below, whose bytes (formats.md) are
+ * A group changes only by the operations below, whose bytes (docs/internals/formats.md) are
  * the same in a change set and in the journal.  They carry ids, times, counts
  * and names; so replay is the same calls on the same state.
  */
@@ -225,8 +225,9 @@ typedef enum GopKind
 #define GOP_FORCE		8		/* SET: makes records that are not there, if the entry is */
 #define GOP_ACTIVE		16		/* SET: counts as activity and as redelivery (a claim) */
 #define GOP_DEAD		32		/* ACK: counts as dead letters, not as acknowledgements */
-#define GOP_REDRIVE		32		/* SET with FORCE: its id range holds at most PENDING_BATCH records,
-								 * existing ones included.  A removed entry counts as missed */
+#define GOP_REDRIVE		32		/* SET with FORCE: its id range holds at most PENDING_BATCH
+								 * records, existing ones included.  A removed entry counts as
+								 * missed */
 #define GOP_ONE_COUNT	64		/* all records have the op's count: theirs is not written */
 #define GOP_TIMES		128		/* DELIVER, SET: records have their own times, none before the op's */
 

@@ -3,7 +3,7 @@
  *	  What a group's policy has besides its first fields: as bytes, and pauses.
  *
  * A list of what differs from its default, so that a policy without any of it is as
- * short as it always was (docs/formats.md).  A tag that is not known makes it unsound:
+ * short as it always was (docs/internals/formats.md).  A tag that is not known makes it unsound:
  * a library that does not know it would work against the policy.
  *
  * Locking: none; nothing here looks at a stream.

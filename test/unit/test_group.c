@@ -1051,6 +1051,13 @@ test_large(void)
 	apply_large(&m, &g, NULL, records);
 	CHECK_EQ(group->pending.n, LARGE / 2 + LARGE / 10);
 	CHECK_EQ(group->pending.released, LARGE / 10);
+
+	/* the widest redrive batch fits its charge */
+	g.flags = GOP_FORCE | GOP_REDRIVE;
+	g.nrecords = PENDING_BATCH / 2;
+	apply_large(&m, &g, NULL, records + LARGE / 10);
+	CHECK_EQ(group->pending.released, LARGE / 10 + PENDING_BATCH / 2);
+	CHECK_EQ(group->missed, 0);
 	model_close(&m);
 }
 
@@ -1378,7 +1385,7 @@ test_policy(void)
 
 /* --- bytes --- */
 
-/* The example of docs/formats.md. */
+/* The example of docs/internals/formats.md. */
 static void
 test_example(void)
 {

@@ -235,7 +235,7 @@ static const struct
 	{174, 2, "a mark of two entries with one id"},
 	{186, 2, "a node that begins on the shelf"},
 	{210, 1, "a node with a wrong count"},
-	{266, 2, "an unknown flag"},
+	{266, 4, "an unknown flag"},
 	{267, 1, "a group with more"},
 	{268, 2, "a gap above the cursor"},
 	{291, 0x80, "fewer entries read than none"},
