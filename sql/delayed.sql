@@ -65,8 +65,6 @@ DROP FUNCTION evil;
 
 SELECT xadd('e', '{"n":1}', '9-0', delay => '1 min');
 SELECT xadd('e', '{"n":1}', maxlen => 10, delay => '1 min');
-SELECT xadd('e', '{"n":1}', producer => 'p', iid => 'i', delay => '1 min');
-SELECT xadd('e', '{"n":1}', delay => '-1 min');
 BEGIN;
 SELECT xadd('e', '{"n":1}', delay => '1 min') IS NOT NULL AS waits;
 PREPARE TRANSACTION 'x';

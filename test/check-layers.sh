@@ -1,5 +1,5 @@
 #!/bin/bash
-# Includes go one way (docs/architecture.md): each layer may include what its
+# Includes go one way (docs/internals/overview.md): each layer may include what its
 # line names and its own files.  Prints each include that goes elsewhere.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -16,6 +16,7 @@ declare -A may=(
 	[api]="command view xact journal store engine types"
 	[sqlfn]="api command view xact fold journal store engine types"
 	[table]="sqlfn api command view xact journal store engine types"
+	[module]="sqlfn table worker api fold journal"
 	[worker]="api fold journal store engine types"
 )
 

@@ -27,4 +27,13 @@ typedef struct KeyArg
 extern bool add_entry(Db *db, KeyArg key, bool mkstream, const StreamPos *pos, const uint8 *fields,
 					  const IdmpKey *pair, const TrimSpec *trim, StreamId *id, bool *repeated);
 
+/* stream_rows.c: the live streams for which the caller has the privileges
+ * `need` (PRIV_SELECT: or is a member of pg_monitor), by name; palloc'd.
+ * until: as in strm_look. */
+extern int	streams_allowed(Db *db, uint32 need, TimestampTz until, KeyArg **keys);
+
+/* How long a view waits for commits, in all. */
+#define VIEW_WAIT_MS	100
+extern TimestampTz view_deadline(void);
+
 #endif							/* STREAM_API_H */

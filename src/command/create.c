@@ -16,6 +16,7 @@
 
 #include "command/command.h"
 #include "command/lock.h"
+#include "journal/delay_table.h"
 
 static void
 wait_for_other(TransactionId xid)
@@ -82,5 +83,6 @@ strm_drop(Db *db, const char *name, uint32 len)
 	names_leave(t.name, t.len, t.pend);
 	p->dropped = true;
 	p->dropped_sub = GetCurrentSubTransactionId();
+	delay_purge(t.stored_id);
 	return true;
 }

@@ -31,6 +31,7 @@
 
 #include "compat.h"
 #include "journal/journal.h"
+#include "store/tasks.h"
 
 bool		strm_repair;
 bool		journal_own_write;
@@ -87,6 +88,7 @@ still_unused(Db *db)
 	if (pg_atomic_read_u32(&db->load) == LOAD_GONE)
 		return true;
 	strm_wake_init();
+	strm_restore_begin();
 	if (pg_atomic_read_u32(&db->load) == LOAD_DONE)
 	{
 		int			n = strm_registry_list(db, &refs);

@@ -36,6 +36,7 @@
 #include "utils/snapmgr.h"
 
 #include "compat.h"
+#include "journal/background.h"
 #include "journal/load.h"
 #include "journal/version.h"
 #include "store/listen.h"
@@ -289,12 +290,10 @@ journal_load(Db *db)
 		load_or_nothing(db);
 		pg_write_barrier();
 		pg_atomic_write_u32(&db->load, LOAD_DONE);
-		/* delayed entries wait; the worker finds out until when */
-		if (OidIsValid(strm_table_oid(TABLE_DELAY)) && !RecoveryInProgress() && strm_table_filled(TABLE_DELAY, false))
-			strm_worker_due(db->dboid, 1);
 		/* readers that wait for a stream that was missing */
 		strm_wake_note_db(db);
 		strm_wake_flush();
+		journal_schedule_tasks(db);
 	}
 	UnlockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
 }

@@ -11,6 +11,7 @@
 #include "utils/lsyscache.h"
 #include "utils/timestamp.h"
 
+#include "api/delay.h"
 #include "sqlfn/sqlfn.h"
 
 /* 0-0 is below every id; said before a stream is made for it. */
@@ -139,15 +140,17 @@ stream_xadd(PG_FUNCTION_ARGS)
 	}
 	if (arg_given(fcinfo, 11))
 	{
-		int64		delay = arg_duration(fcinfo, 11, "delay");
+		DelayOptions options = {
+			.due = api_delay_end(PG_GETARG_INTERVAL_P(11)),
+			.no_create = !arg_bool(fcinfo, 3, true), .pair = paired ? &pair : NULL
+		};
 
-		if (pos->kind != POS_AUTO || trims || paired)
+		if (pos->kind != POS_AUTO || trims)
 			ereport(ERROR,
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-					 errmsg("delay does not go together with id, producer, maxlen or minid"),
+					 errmsg("delay does not go together with id, maxlen or minid"),
 					 errdetail("The entry gets its id when it is added.")));
-		if (!delay_entry(db, key, arg_bool(fcinfo, 3, true), PG_GETARG_DATUM(1), get_fn_expr_argtype(fcinfo->flinfo, 1),
-						 delay, &id))
+		if (!api_delay(key, PG_GETARG_STREAMFIELDS(1), &options, &id))
 			PG_RETURN_NULL();
 		PG_RETURN_STREAMID(id);
 	}

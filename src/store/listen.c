@@ -13,15 +13,8 @@
  *	3. A background worker of that database (worker/signals.c) says what is in
  *	   the queue.  It takes a name off only when the NOTIFY has committed, so
  *	   that its successor says what it could not.
- *	4. The worker is there while a session of the database is registered, and
- *	   leaves with the last of them.  So where it is in the way of a command
- *	   that wants the database for itself, such a session is as well.  Two
- *	   commands do not mind the sessions, and have the worker held off
- *	   (strm_listen_hold).  They are DROP DATABASE with FORCE, and a session's
- *	   copy of its own database.
- *	5. It is started by a session that registers, or by a backend that has
- *	   something for the queue and sees no worker.  Should it end on account of
- *	   an error or a signal, the postmaster starts it again a second later.
+ *	4. While a session of the database is registered, an idle worker stays until
+ *	   its slot is needed (tasks.h).  That saves a process start per notification.
  *
  * Names are kept by database, not by catalog: they outlive DROP EXTENSION, as
  * LISTEN does.  Which streams are listened to is remembered in the streams,
@@ -39,7 +32,6 @@
 #include "common/cryptohash.h"
 #include "common/sha2.h"
 #include "miscadmin.h"
-#include "postmaster/bgworker.h"
 #include "storage/condition_variable.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
@@ -87,6 +79,8 @@ strm_listen_init(void *place, bool found)
 		return;
 	memset(StrmListen, 0, sizeof(ListenShared));
 	pg_atomic_init_u64(&StrmListen->generation, 1);
+	StrmListen->launcher = -1;
+	StrmListen->must_scan = true;
 	ConditionVariableInit(&StrmListen->left);
 }
 
@@ -235,7 +229,7 @@ static void
 session_leave(ListenDb *db)
 {
 	if (--db->sessions == 0)
-		worker_wake(db);
+		workers_wake(db);
 	listen_db_settle(db);
 }
 
@@ -272,7 +266,6 @@ strm_listen(const char *name, uint32 len)
 	OwnName		key;
 	bool		known;
 	bool		full = false;
-	bool		ask = false;
 
 	session_prepare();
 	own_key(&key, name, len);
@@ -301,20 +294,18 @@ strm_listen(const char *name, uint32 len)
 				listen_db_of(MyDatabaseId)->sessions++;
 		}
 	}
-	if (!full)
-		ask = worker_lacks(listen_db_of(MyDatabaseId), false);
 	LWLockRelease(strm_listen_lock());
 	if (full)
 	{
 		(void) hash_search(own, &key, HASH_REMOVE, NULL);
 		strm_raise_full();
 	}
-	if (ask && !worker_ask(MyDatabaseId))
+	if (!strm_worker_want(MyDatabaseId, WORKER_NOTIFY) && !IsBinaryUpgrade)
 		ereport(WARNING,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("there is no background worker to send notifications"),
-				 errdetail("With the next entries that are added, one is asked for again."),
-				 errhint("Raise max_worker_processes.")));
+				 errdetail("Notifications are sent once a worker can be started."),
+				 errhint("Check max_worker_processes and stream.max_workers.")));
 }
 
 void
@@ -377,11 +368,9 @@ strm_listen_note(SharedStream *ss)
 		{
 			/* if there is more in it, the worker is at work */
 			if (db->first == 0)
-				worker_wake(db);
+				task_request(db, WORKER_NOTIFY, 0);
 			queue_join(db, h);
 		}
-		if (worker_lacks(db, true))
-			worker_ask_later(dboid);
 	}
 	LWLockRelease(strm_listen_lock());
 }
@@ -411,12 +400,14 @@ strm_signals_take(Oid dboid, Signal *signals, int cap)
 void
 strm_signals_sent(Oid dboid, const Signal *signals, int n)
 {
+	ListenDb   *db;
+
 	LWLockAcquire(strm_listen_lock(), LW_EXCLUSIVE);
+	db = listen_db_of(dboid);
 	for (int i = 0; i < n; i++)
 	{
 		EngHandle	h = name_find(dboid, signals[i].name, signals[i].len);
 		Listened   *l = STRM_PTR(Listened, h);
-		ListenDb   *db = listen_db_of(dboid);
 
 		if (h == 0 || !l->queued)
 			continue;
@@ -425,5 +416,8 @@ strm_signals_sent(Oid dboid, const Signal *signals, int n)
 		if (l->mark != signals[i].mark)
 			queue_join(db, h);
 	}
+	if (db->first != 0)
+		task_request(db, WORKER_NOTIFY, 0);
 	LWLockRelease(strm_listen_lock());
+	strm_wake_latches();
 }

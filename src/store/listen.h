@@ -8,7 +8,7 @@
 #ifndef STREAM_LISTEN_H
 #define STREAM_LISTEN_H
 
-#include "store/store.h"
+#include "store/tasks.h"
 
 /* --- channels --- */
 
@@ -35,17 +35,9 @@ extern void strm_unlisten_all(void);
 
 /* There may be something new to read in ss: if a session listens, the worker
  * is to say so.  Lock held exclusive; cannot fail; to be followed by
- * strm_wake_flush, which calls strm_listen_flush.  The part whose ids become
+ * strm_wake_flush.  The part whose ids become
  * free is still there then, and still counts for strm_horizon. */
 extern void strm_listen_note(SharedStream *ss);
-extern void strm_listen_flush(void);
-
-/* --- the database for oneself --- */
-
-/* Have the database's worker leave, and wait until it has; it stays away until
- * strm_listen_unhold.  One database at a time.  Can be cancelled. */
-extern void strm_listen_hold(Oid dboid);
-extern void strm_listen_unhold(void);	/* cannot fail */
 
 /* --- the worker of a database --- */
 
@@ -57,27 +49,6 @@ typedef struct Signal
 	uint32		len;
 	char		name[STREAM_NAME_MAX];
 } Signal;
-
-/* Called first, before the worker has connected: is it wanted?  If so it is
- * known as the database's worker until it exits. */
-extern bool strm_worker_begin(Oid dboid);
-
-/* Is it still wanted, is there something to say, and which jobs are there?  *due: when
- * a delayed entry is, ms; 0: none waits. */
-extern bool strm_worker_wanted(Oid dboid, bool *something, uint32 *jobs, uint64 *due);
-
-/* Jobs, done once.  Wanting one starts the worker if need be; where none is to
- * be had, the next that wants it tries again.  The worker says which it is at;
- * what is wanted from then on is another job.  Neither raises anything. */
-#define WORKER_LOAD		1		/* read the streams from the tables */
-#define WORKER_FOLD		2		/* save those that have changed */
-extern bool strm_worker_want(Oid dboid, uint32 job);	/* false: there is none */
-#define WORKER_ADD		4		/* add delayed entries; only for strm_worker_do */
-extern void strm_worker_do(Oid dboid, uint32 jobs); /* 0: it is at none any more */
-
-/* A delayed entry is due then (ms): the worker is there until it has been added.  Adding
- * those that are due, it begins with strm_worker_do, which forgets the time. */
-extern void strm_worker_due(Oid dboid, uint64 ms);
 
 /* Copy what is to be said, at most cap of it; it is to be said until
  * strm_signals_sent is told that it was. */

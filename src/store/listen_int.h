@@ -1,7 +1,7 @@
 /*
  * listen_int.h
- *	  What listen.c and db_worker.c share.  All of it is protected by the listen
- *	  lock.
+ *	  What listen.c, tasks.c and dispatch.c share.  All of it is protected by the
+ *	  listen lock.
  */
 #ifndef STREAM_LISTEN_INT_H
 #define STREAM_LISTEN_INT_H
@@ -18,6 +18,14 @@ typedef enum WorkerState
 	WORKER_THERE				/* its process runs */
 } WorkerState;
 
+typedef struct WorkerSlot
+{
+	WorkerState state;
+	int			procno;			/* if WORKER_THERE */
+	int			pid;
+	TimestampTz asked;			/* if WORKER_ASKED */
+} WorkerSlot;
+
 /* A database in which sessions listen, or that has work for its worker. */
 typedef struct ListenDb
 {
@@ -28,12 +36,10 @@ typedef struct ListenDb
 	uint32		holds;
 	EngHandle	first;			/* queue of names to be said */
 	EngHandle	last;
-	uint32		jobs;			/* WORKER_..., to be done once */
-	uint32		doing;			/* those that the worker is at */
-	uint64		due;			/* when a delayed entry is, ms; 0: none waits */
-	WorkerState worker;
-	int			procno;			/* of the worker, if there */
-	TimestampTz asked;			/* when one was asked for last */
+	uint32		restores;		/* sessions that have restored rows of its tables */
+	bool		loaded;			/* keeps the record, so that requests need no memory */
+	TaskState	tasks[NUM_TASKS];
+	WorkerSlot	workers[NUM_CLASSES];
 } ListenDb;
 
 typedef struct ListenShared
@@ -42,6 +48,10 @@ typedef struct ListenShared
 	Rax			names;			/* (database, name) -> Listened */
 	EngHandle	dbs;			/* list of ListenDb */
 	uint64		mark;			/* the newest */
+	int			launcher;		/* its procno; -1: not running */
+	bool		must_scan;		/* see strm_launcher_must_scan */
+	TimestampTz starved_since;	/* the postmaster has had no slot for a worker; 0: it has */
+	bool		yield[NUM_CLASSES]; /* a task is waiting for a slot that such a worker has */
 	ConditionVariable left;		/* a worker has left */
 } ListenShared;
 
@@ -56,14 +66,9 @@ extern ListenDb *listen_db_get(Oid dboid);
 /* Free it if nothing needs it.  Lock held exclusive. */
 extern void listen_db_settle(ListenDb *db);
 
-/* Should the caller ask for a worker, once it has let go of the lock?  Lock
- * held exclusive.  `patient`: not right after that was in vain. */
-extern bool worker_lacks(ListenDb *db, bool patient);
-
-/* Ask for it; false: there is none to be had.  Raises nothing: the server checks
- * what is the same each time.  Or have strm_listen_flush ask. */
-extern bool worker_ask(Oid dboid);
-extern void worker_ask_later(Oid dboid);
-extern void worker_wake(const ListenDb *db);
+/* Lock held exclusive; strm_wake_latches must follow its release. */
+extern void task_request(ListenDb *db, WorkerTask task, TimestampTz due);
+extern void workers_wake(const ListenDb *db);
+extern void launcher_wake(void);
 
 #endif							/* STREAM_LISTEN_INT_H */

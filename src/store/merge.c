@@ -16,7 +16,7 @@
 
 #include "storage/proc.h"
 
-#include "store/store.h"
+#include "store/tasks.h"
 
 static void
 tx_unref(EngHandle tx)
@@ -84,6 +84,20 @@ next_gop(Gop *op, const uint8 *p, const ChangeSet *cs)
 	return p + gop_read(op, p, (const uint8 *) cs + cs->gops_offset + cs->gops_bytes - p);
 }
 
+/* New entries expire by their ids.  A new policy may have expired the old ones. */
+static void
+note_expiry(SharedStream *ss, ChangeSet *cs)
+{
+	uint64		maxage = ss->stream.limits.maxage;
+	uint64		expiry = 0;
+
+	if (maxage == 0 || cs->nheaders + cs->nchunks == 0)
+		return;
+	if (cs->nheaders == 0)
+		expiry = Min(changeset_chunks(cs)->first.ms, (uint64) PG_INT64_MAX) + maxage;
+	strm_expiry_note(STRM_PTR(Db, ss->db), maxage, expiry);
+}
+
 static void
 apply_changeset(SharedStream *ss, ChangeSet *cs, TransactionId xid)
 {
@@ -123,6 +137,7 @@ apply_changeset(SharedStream *ss, ChangeSet *cs, TransactionId xid)
 	}
 	if (strm_apply_set(ss, &set) != ENG_OK)
 		ss->broken = true;
+	note_expiry(ss, cs);
 	if (cs->drop)
 	{
 		if (ss->has_state)

@@ -101,5 +101,4 @@ void
 strm_wake_flush(void)
 {
 	strm_wake_latches();
-	strm_listen_flush();
 }

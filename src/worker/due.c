@@ -1,98 +1,95 @@
 /*
  * due.c
- *	  The worker's job for delayed entries: adding them when their time has come.
+ *	  The task that adds delayed entries when they are due.
  *
- * It calls the SQL function that does so, a thousand entries a transaction, and is told
- * when the next one is due.  An error (the memory is full, say) is tried again after
- * 1, 2, 4 ... 60 seconds.
+ * A run commits one batch, so that notifications and other databases get their turn during a
+ * backlog.  The commit is durable: an entry that a reader has seen must not come again, with
+ * another id, after a crash.
+ *
+ * A commit can fail, usually for lack of memory.  The batch is then repeated with one entry,
+ * and doubles with each success.  If one entry fails, its stream is skipped.
  */
 #include "postgres.h"
 
-#include "access/xact.h"
-#include "commands/extension.h"
-#include "executor/spi.h"
 #include "miscadmin.h"
-#include "pgstat.h"
+#include "utils/memutils.h"
 #include "utils/snapmgr.h"
-#include "utils/timestamp.h"
 
-#include "journal/journal.h"
-#include "types/streamid.h"
+#include "api/delay.h"
 #include "worker/worker.h"
 
-#define PAUSE_MOST	60			/* seconds */
+static DuePass pass;			/* context NULL: none is in progress */
+static int	batch_limit = DUE_BATCH_ENTRIES;
 
-static int	failures;			/* one after the other */
-static TimestampTz again;		/* not before */
-
-/* One transaction; returns when the next is due, ms; 0: none waits. */
-static uint64
-add_some(void)
+static void
+add_batch(void *arg)
 {
-	uint64		next = 0;
-
-	SetCurrentStatementStartTimestamp();
-	StartTransactionCommand();
+	if (!worker_has_extension() || !OidIsValid(strm_table_oid(TABLE_DELAY)))
+	{
+		pass.finished = true;
+		return;
+	}
+	worker_commit_durably();
 	PushActiveSnapshot(GetTransactionSnapshot());
-	if (OidIsValid(get_extension_oid("stream", true)) && OidIsValid(strm_table_oid(TABLE_DELAY)))
-	{
-		bool		isnull = true;
-		Datum		due = 0;
-
-		pgstat_report_activity(STATE_RUNNING, "adding delayed entries");
-		if (SPI_connect() != SPI_OK_CONNECT ||
-			SPI_execute("SELECT stream.add_due(1)", false, 0) != SPI_OK_SELECT)
-			elog(ERROR, "could not add delayed entries");
-		if (SPI_processed > 0)
-			due = SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &isnull);
-		/* (a due time before 1970 is long over) */
-		if (!isnull)
-			next = Max(1, ms_from_timestamptz(DatumGetTimestampTz(due)));
-		SPI_finish();
-	}
+	api_due_batch(&pass, batch_limit);
 	PopActiveSnapshot();
-	CommitTransactionCommand();
-	return next;
 }
 
-void
-add_due(Oid dboid)
+/* Repeat until a batch commits.  Returns an error that no entry has caused, or NULL. */
+static ErrorData *
+commit_batch(void)
 {
-	MemoryContext context = CurrentMemoryContext;
-
-	strm_worker_do(dboid, WORKER_ADD);
-	PG_TRY();
+	for (;;)
 	{
-		uint64		next = add_some();
+		DelayPosition before = pass.position;
+		long		skipped = hash_get_num_entries(pass.skipped);
+		ErrorData  *error;
 
-		failures = 0;
-		again = 0;
-		if (next != 0)
-			strm_worker_due(dboid, next);
+		pass.taken = 0;
+		error = worker_transaction(add_batch, NULL);
+		if (error == NULL)
+		{
+			batch_limit = Min(2 * batch_limit, DUE_BATCH_ENTRIES);
+			/* The next worker would start over, so skipping streams is no progress. */
+			if (pass.finished || hash_get_num_entries(pass.skipped) == skipped)
+				return NULL;
+			continue;
+		}
+		if (pass.taken == 0)
+			return error;
+		if (pass.taken == 1)
+			api_due_skip(&pass, error);
+		pass.position = before;
+		batch_limit = 1;
+		FreeErrorData(error);
 	}
-	PG_CATCH();
-	{
-		MemoryContextSwitchTo(context);
-		HOLD_INTERRUPTS();
-		EmitErrorReport();
-		AbortCurrentTransaction();
-		FlushErrorState();
-		RESUME_INTERRUPTS();
-		again = TimestampTzPlusMilliseconds(GetCurrentTimestamp(), Min(1 << Min(failures, 6), PAUSE_MOST) * 1000);
-		failures++;
-		strm_worker_due(dboid, 1);
-	}
-	PG_END_TRY();
-	strm_worker_do(dboid, 0);
-	pgstat_report_stat(true);
-	pgstat_report_activity(STATE_IDLE, NULL);
 }
 
-long
-due_pause(uint64 due)
+int
+delayed_task(void)
 {
-	TimestampTz at = timestamptz_from_ms(due);
+	bool		resumed = pass.context != NULL;
+	ErrorData  *error;
 
-	/* (the time since an older failure must not hold up the next) */
-	return TimestampDifferenceMilliseconds(GetCurrentTimestamp(), Max(at, again));
+	if (!resumed)
+	{
+		MemoryContext old = CurrentMemoryContext;
+
+		MemoryContextSwitchTo(AllocSetContextCreate(TopMemoryContext, "delayed entries pass",
+													ALLOCSET_SMALL_SIZES));
+		pass = api_due_begin();
+		MemoryContextSwitchTo(old);
+	}
+	error = commit_batch();
+	task_failed(TASK_PARTIAL, error != NULL ? error : pass.error);
+
+	/* A resumed run may have consumed the request for a row that lies behind the pass. */
+	if (error == NULL)
+		strm_task_schedule(MyDatabaseId, WORKER_ADD, pass.finished && !resumed ? pass.next : 0);
+	if (error != NULL || pass.finished)
+	{
+		MemoryContextSetParent(pass.context, CurrentMemoryContext);
+		pass.context = NULL;
+	}
+	return 0;
 }

@@ -1,131 +1,86 @@
 /*
  * saving.c
- *	  The worker's other jobs: reading the streams after a start, and saving those
- *	  that have changed.
+ *	  The tasks that load a database's streams and checkpoint them.
  *
- * The first is wanted where a session that read them was cancelled: a role with a
- * short statement_timeout would otherwise never get them.
+ * Loading is requested at startup, after a restore, and when a session was cancelled while
+ * it loaded: a role with a short statement_timeout would otherwise never finish.
  *
- * A stream that cannot be saved, for want of memory perhaps, does not keep the
- * others from it: the round is repeated without it.  What fails for all of them,
- * such as a full disk, is tried again after 1, 2, 4 ... 60 seconds.
+ * A stream that cannot be checkpointed does not block the others: the checkpoint is
+ * repeated without it.
  */
 #include "postgres.h"
 
-#include "access/xact.h"
-#include "commands/extension.h"
 #include "miscadmin.h"
-#include "pgstat.h"
-#include "utils/memutils.h"
+#include "storage/proc.h"
 #include "utils/snapmgr.h"
-#include "utils/timestamp.h"
 
 #include "fold/fold.h"
+#include "journal/background.h"
 #include "worker/worker.h"
 
-#define PAUSE_MOST	60			/* seconds */
-
-static int	failures;			/* one after the other */
-static TimestampTz again;		/* not before */
-static bool loading;
-static Db  *job_db;				/* whose streams the job is about */
-
-static void
-next_transaction(void)
+/* The streams of this database; NULL: it does not have the extension. */
+static Db  *
+find_streams(void)
 {
-	CommitTransactionCommand();
-	worker_breathe();
-	SetCurrentStatementStartTimestamp();
-	StartTransactionCommand();
+	return worker_has_extension() ? strm_db_get(MyDatabaseId, strm_catalog_oid()) : NULL;
 }
 
 static void
-do_job(uint32 jobs)
+load(void *arg)
 {
-	Db		   *db;
+	Db		   *db = *(Db **) arg = find_streams();
 
-	job_db = NULL;
-	SetCurrentStatementStartTimestamp();
-	StartTransactionCommand();
-	if (OidIsValid(get_extension_oid("stream", true)))
-	{
-		db = job_db = strm_db_get(MyDatabaseId, strm_catalog_oid());
-		if (pg_atomic_read_u32(&db->load) == LOAD_NONE)
-		{
-			pgstat_report_activity(STATE_RUNNING, "reading streams");
-			PushActiveSnapshot(GetTransactionSnapshot());
-			loading = true;
-			journal_load(db);
-			loading = false;
-			PopActiveSnapshot();
-		}
-		if ((jobs & WORKER_FOLD) && pg_atomic_read_u32(&db->load) == LOAD_DONE && strm_can_fold())
-		{
-			pgstat_report_activity(STATE_RUNNING, "saving streams");
-			(void) fold_round(db, next_transaction, false);
-		}
-	}
-	CommitTransactionCommand();
+	if (db == NULL)
+		return;
+	PushActiveSnapshot(GetTransactionSnapshot());
+	journal_load_in_background(db);
+	PopActiveSnapshot();
 }
 
-/* The jobs are to be done again, after a while. */
+int
+load_task(void)
+{
+	Db		   *db = NULL;
+	ErrorData  *error = worker_transaction(load, &db);
+
+	if (error == NULL)
+		return 0;
+	if (db != NULL)
+		strm_fold_failed(db, error->message);
+
+	/* These need an administrator, and each attempt takes memory from the other databases. */
+	if (error->sqlerrcode == ERRCODE_OUT_OF_MEMORY || error->sqlerrcode == ERRCODE_DATA_CORRUPTED)
+		task_failed(TASK_ABANDONED, error);
+	else
+		task_failed(TASK_FAILED, error);
+	return 0;
+}
+
 static void
-repeat(Oid dboid, uint32 jobs)
+checkpoint(void *arg)
 {
-	int			pause = Min(1 << Min(failures, 6), PAUSE_MOST);
+	Db		   *db = *(Db **) arg = find_streams();
 
-	failures++;
-	again = TimestampTzPlusMilliseconds(GetCurrentTimestamp(), pause * 1000);
-	(void) strm_worker_want(dboid, jobs);
+	if (db != NULL && pg_atomic_read_u32(&db->load) == LOAD_DONE && strm_can_fold())
+		(void) fold_round(db, worker_next_transaction, false);
 }
 
-void
-do_jobs(Oid dboid, uint32 jobs)
+int
+checkpoint_task(void)
 {
-	MemoryContext context = CurrentMemoryContext;
+	Db		   *db = NULL;
+	ErrorData  *error;
 
-	strm_worker_do(dboid, jobs);
-	again = 0;
-	PG_TRY();
+	while ((error = worker_transaction(checkpoint, &db)) != NULL)
 	{
-		do_job(jobs);
-		if (fold_forgive())
-			repeat(dboid, WORKER_FOLD);
-		else
-			failures = 0;
-	}
-	PG_CATCH();
-	{
-		ErrorData  *e;
+		bool		one_stream = fold_blame();
 
-		MemoryContextSwitchTo(context);
-		e = CopyErrorData();
-		HOLD_INTERRUPTS();
-		EmitErrorReport();
-		AbortCurrentTransaction();
-		FlushErrorState();
-		RESUME_INTERRUPTS();
-		if (job_db != NULL)
-			strm_fold_failed(job_db, e->message);
-		FreeErrorData(e);
-		if (loading)
-			loading = false;	/* the tables must be mended first */
-		else if (fold_blame())
-			(void) strm_worker_want(dboid, jobs);
-		else
-		{
-			(void) fold_forgive();
-			repeat(dboid, jobs);
-		}
+		if (db != NULL)
+			strm_fold_failed(db, error->message);
+		task_failed(one_stream ? TASK_PARTIAL : TASK_FAILED, error);
+		if (!one_stream)
+			break;
 	}
-	PG_END_TRY();
-	strm_worker_do(dboid, 0);
-	pgstat_report_stat(true);
-	pgstat_report_activity(STATE_IDLE, NULL);
-}
-
-long
-jobs_pause(void)
-{
-	return again == 0 ? 0 : TimestampDifferenceMilliseconds(GetCurrentTimestamp(), again);
+	(void) fold_forgive();
+	return 0;
 }

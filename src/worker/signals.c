@@ -1,13 +1,13 @@
 /*
  * signals.c
- *	  The worker's first job: sending NOTIFY for streams that sessions listen to.
+ *	  The task that sends NOTIFY for streams that sessions listen to.
  *
  * When there is something to say, the worker says it in a transaction of its
  * own.  That is a notification a stream, whose payload is the newest id.
  *
  * So transactions that add never meet the lock that NOTIFY takes on the whole
  * cluster.  The worker meets it, and gives up after a second: it may have to
- * leave.  What it could not say is said by its successor.  It commits without
+ * leave.  What it could not say is retried with backoff.  It commits without
  * waiting for the disk or for standbys.  A notification is no more than a hint
  * to look, and a restart of the server ends all sessions that could get it.
  *
@@ -15,14 +15,13 @@
  */
 #include "postgres.h"
 
-#include "access/xact.h"
 #include "commands/async.h"
 #include "miscadmin.h"
-#include "pgstat.h"
 
 #include "worker/worker.h"
 
 #define ROUND_MAX	64			/* streams a transaction */
+#define PAUSE_MS	10			/* limits a busy stream to 100 notifications a second */
 
 static Signal signals[ROUND_MAX];
 
@@ -37,23 +36,21 @@ say(const Signal *s)
 	Async_Notify(channel, id);
 }
 
-void
-say_signals(Oid dboid)
+static void
+say_all(void *count)
 {
-	int			n;
+	for (int i = 0; i < *(int *) count; i++)
+		say(&signals[i]);
+}
 
-	do
-	{
-		n = strm_signals_take(dboid, signals, ROUND_MAX);
-		SetCurrentStatementStartTimestamp();
-		pgstat_report_activity(STATE_RUNNING, "sending notifications");
-		StartTransactionCommand();
-		for (int i = 0; i < n; i++)
-			say(&signals[i]);
-		CommitTransactionCommand();
-		strm_signals_sent(dboid, signals, n);
-		CHECK_FOR_INTERRUPTS();
-	} while (n == ROUND_MAX);
-	pgstat_report_stat(true);
-	pgstat_report_activity(STATE_IDLE, NULL);
+int
+notify_task(void)
+{
+	int			n = strm_signals_take(MyDatabaseId, signals, ROUND_MAX);
+	ErrorData  *error = worker_transaction(say_all, &n);
+
+	task_failed(TASK_FAILED, error);
+	if (error == NULL)
+		strm_signals_sent(MyDatabaseId, signals, n);
+	return n == ROUND_MAX ? 0 : PAUSE_MS;
 }

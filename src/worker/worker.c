@@ -1,135 +1,169 @@
 /*
  * worker.c
- *	  The background worker of a database.
+ *	  A background worker: runs the tasks of one class in one database, then exits.
  *
- * It is there while a session of its database listens to a stream, while delayed
- * entries wait, or while a job is to be done (store/db_worker.c says how it comes and goes).  It sleeps on
- * its latch.  After it has said something it pauses, however much has been added.
- * So a stream that is added to without pause makes a hundred notifications a
- * second and not one a transaction.
- *
- * A long job lets signals out between its transactions.
+ * An error ends a task, not the worker.  It shows in stream.tasks, and is logged once
+ * for as long as it repeats.
  */
 #include "postgres.h"
 
+#include "access/xact.h"
+#include "commands/extension.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
-#include "postmaster/interrupt.h"
 #include "storage/ipc.h"
-#include "storage/latch.h"
-#include "tcop/tcopprot.h"
 #include "utils/guc.h"
-#include "utils/timestamp.h"
 
 #include "worker/worker.h"
 
-#define PAUSE_MS	10
-
 PGDLLEXPORT void strm_worker_main(Datum arg);
 
-static Oid	database;
-static TimestampTz pause_end;	/* of saying signals */
-
-/* Say what there is, unless it is too soon; returns how many ms are left then,
- * -1: there is nothing. */
-static long
-see_to_signals(bool something)
+static const struct
 {
-	long		left;
+	int			(*run) (void);
+	const char *activity;
+}			tasks[NUM_TASKS] =
+{
+	[WORKER_LOAD] = {load_task, "reading streams"},
+	[WORKER_FOLD] = {checkpoint_task, "saving streams"},
+	[WORKER_RETENTION] = {retention_task, "enforcing retention"},
+	[WORKER_ADD] = {delayed_task, "adding delayed entries"},
+	[WORKER_NOTIFY] = {notify_task, "sending notifications"},
+};
 
-	if (!something)
-		return -1;
-	left = TimestampDifferenceMilliseconds(GetCurrentTimestamp(), pause_end);
-	if (left > 0)
-		return left;
-	say_signals(database);
-	pause_end = TimestampTzPlusMilliseconds(GetCurrentTimestamp(), PAUSE_MS);
-	return 0;
+/* of the running task */
+static TaskResult task_result;
+static ErrorData *task_error;
+
+/* For this transaction; NULL: as configured. */
+static void
+set_synchronous_commit(const char *value)
+{
+	(void) set_config_option("synchronous_commit", value, PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_LOCAL, true, 0, false);
 }
 
 void
-worker_breathe(void)
+worker_commit_durably(void)
 {
-	bool		something;
-	uint32		jobs;
-	uint64		due;
+	set_synchronous_commit(NULL);
+	/* the session whose work this is may have overridden "off" */
+	if (synchronous_commit == SYNCHRONOUS_COMMIT_OFF)
+		set_synchronous_commit("local");
+}
 
+static void
+begin_transaction(void)
+{
 	CHECK_FOR_INTERRUPTS();
-	if (!strm_worker_wanted(database, &something, &jobs, &due))
+	if (strm_worker_suspended())
 		proc_exit(0);
-	(void) see_to_signals(something);
+	SetCurrentStatementStartTimestamp();
+	StartTransactionCommand();
+	set_synchronous_commit("off");
 }
 
-static void
-set(const char *name, const char *value)
+void
+worker_next_transaction(void)
 {
-	SetConfigOption(name, value, PGC_SUSET, PGC_S_OVERRIDE);
+	CommitTransactionCommand();
+	begin_transaction();
 }
 
-static long
-sooner(long a, long b)
+ErrorData *
+worker_transaction(void (*work) (void *arg), void *arg)
 {
-	return a < 0 ? b : b < 0 ? a : Min(a, b);
-}
+	MemoryContext context = CurrentMemoryContext;
+	ErrorData  *volatile error = NULL;
 
-static void
-work(void)
-{
-	uint32		wait_event = NamedWaitEvent("StreamWorker");
-	bool		something;
-	uint32		jobs;
-	uint64		due;
-
-	while (strm_worker_wanted(database, &something, &jobs, &due))
+	PG_TRY();
 	{
-		long		timeout = see_to_signals(something);
-
-		if (timeout == 0)
-			continue;
-		if (jobs != 0 && jobs_pause() <= 0)
-		{
-			do_jobs(database, jobs);
-			continue;
-		}
-		if (due != 0 && due_pause(due) <= 0)
-		{
-			add_due(database);
-			continue;
-		}
-		if (jobs != 0)
-			timeout = sooner(timeout, jobs_pause());
-		if (due != 0)
-			timeout = sooner(timeout, due_pause(due));
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout > 0 ? WL_TIMEOUT : 0),
-						 timeout, wait_event);
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
-		if (ConfigReloadPending)
-		{
-			ConfigReloadPending = false;
-			ProcessConfigFile(PGC_SIGHUP);
-		}
+		begin_transaction();
+		MemoryContextSwitchTo(context);
+		work(arg);
+		CommitTransactionCommand();
 	}
+	PG_CATCH();
+	{
+		HOLD_INTERRUPTS();
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		AbortOutOfAnyTransaction();
+		RESUME_INTERRUPTS();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	return error;
+}
+
+bool
+worker_has_extension(void)
+{
+	return OidIsValid(get_extension_oid("stream", true));
+}
+
+void
+task_failed(TaskResult result, ErrorData *error)
+{
+	if (error == NULL)
+		return;
+	task_result = result;
+	task_error = error;
+}
+
+/* Log an error that was caught earlier, at its own level. */
+static void
+log_error(ErrorData *error)
+{
+	PG_TRY();
+	{
+		ReThrowError(error);
+	}
+	PG_CATCH();
+	{
+		EmitErrorReport();
+		FlushErrorState();
+	}
+	PG_END_TRY();
+}
+
+static void
+run_task(WorkerTask task)
+{
+	TaskOutcome outcome = {0};
+
+	task_result = TASK_DONE;
+	task_error = NULL;
+	SetCurrentStatementStartTimestamp();
+	pgstat_report_activity(STATE_RUNNING, tasks[task].activity);
+	outcome.pause_ms = tasks[task].run();
+	outcome.result = task_result;
+	if (task_error != NULL)
+		strlcpy(outcome.error, task_error->message, sizeof(outcome.error));
+	/* a stream that is held for a moment is not worth a log entry */
+	if (strm_worker_task_done(task, &outcome) && task_error != NULL &&
+		(task_result != TASK_PARTIAL || task_error->sqlerrcode != ERRCODE_LOCK_NOT_AVAILABLE))
+		log_error(task_error);
+	pgstat_report_stat(true);
+	pgstat_report_activity(STATE_IDLE, NULL);
 }
 
 void
 strm_worker_main(Datum arg)
 {
-	database = DatumGetObjectId(arg);
+	Assignment	mine;
+	WorkerTask	task;
 
-	pqsignal(SIGHUP, SignalHandlerForConfigReload);
-	pqsignal(SIGTERM, die);
-	BackgroundWorkerUnblockSignals();
-
-	if (strm_shmem_ready() && strm_worker_begin(database))
+	memcpy(&mine, MyBgworkerEntry->bgw_extra, sizeof(mine));
+	if (!strm_worker_attach(&mine) || strm_worker_suspended())
+		proc_exit(0);
+	process_start(mine.dboid);
+	while (strm_worker_next_task(&task))
 	{
-		BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, BGWORKER_BYPASS_ALLOWCONN);
-		strm_wake_init();
-		set("synchronous_commit", "off");
-		set("lock_timeout", "1s");
-		pgstat_report_activity(STATE_IDLE, NULL);
-		work();
+		process_refresh();
+		run_task(task);
 	}
 	proc_exit(0);
 }

@@ -1,31 +1,42 @@
 /*
  * worker.h
- *	  The jobs of a database's worker.
+ *	  The launcher, its workers and their tasks.  store/tasks.h has the model.
  */
 #ifndef STREAM_WORKER_H
 #define STREAM_WORKER_H
 
 #include "store/listen.h"
 
-/* signals.c: say what is to be said. */
-extern void say_signals(Oid dboid);
+/* launcher.c: from _PG_init */
+extern void strm_launcher_register(void);
 
-/* saving.c: read the streams, or save those that have changed.  An error is
- * logged.  The job is then to be done again, after a pause that grows. */
-extern void do_jobs(Oid dboid, uint32 jobs);
+/* process.c: set up this process, and connect; InvalidOid: to no database. */
+extern void process_start(Oid dboid);
 
-/* ms until a job that has failed is to be tried again; -1: there is none. */
-extern long jobs_pause(void);
+/* At the top of its main loop: reset its memory context, and reload the configuration. */
+extern void process_refresh(void);
 
-/* due.c: add the delayed entries that are due.  An error is logged, and they are tried
- * again, as above. */
-extern void add_due(Oid dboid);
+/*
+ * worker.c: run work(arg) in a transaction.  Returns NULL, or the error of the work or of
+ * its commit.  The commit is asynchronous, unless the work calls worker_commit_durably.
+ */
+extern ErrorData *worker_transaction(void (*work) (void *arg), void *arg);
+extern void worker_commit_durably(void);
 
-/* ms until that time, or until a pause after a failure is over. */
-extern long due_pause(uint64 due);
+/* Within that work: commit and begin anew.  Exits if the worker must leave the database. */
+extern void worker_next_transaction(void);
 
-/* worker.c: to be called between two transactions of a long job.  Signals go out;
- * if the worker is not wanted any more, the process ends here. */
-extern void worker_breathe(void);
+/* In a transaction: does this database have the extension? */
+extern bool worker_has_extension(void);
+
+/* Set the result of the running task, unless error is NULL. */
+extern void task_failed(TaskResult result, ErrorData *error);
+
+/* The tasks.  Each returns the minimum pause before its next run, in ms. */
+extern int	load_task(void);	/* saving.c */
+extern int	checkpoint_task(void);	/* saving.c */
+extern int	retention_task(void);	/* expire.c */
+extern int	delayed_task(void); /* due.c */
+extern int	notify_task(void);	/* signals.c */
 
 #endif							/* STREAM_WORKER_H */

@@ -34,7 +34,7 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
-#include "journal/journal.h"
+#include "journal/delay_table.h"
 #include "store/listen.h"
 #include "xact/xact.h"
 
@@ -60,7 +60,8 @@ static struct
 	SubTransactionId sub;
 }			own;
 
-static uint64 first_due;		/* of entries delayed in this transaction, ms; 0: none */
+static TimestampTz first_due;	/* of entries delayed in this transaction; 0: none */
+static Oid	created;			/* a new database: its template may have had streams */
 
 void
 strm_lifecycle_loaded(Db *db)
@@ -91,13 +92,15 @@ hook(ObjectAccessType access, Oid class, Oid object, int subid, void *arg)
 {
 	if (prev_hook)
 		prev_hook(access, class, object, subid, arg);
+	if (access == OAT_POST_CREATE && class == DatabaseRelationId)
+		created = object;
 	if (access != OAT_DROP || subid != 0 || !strm_shmem_ready())
 		return;
 	strm_wake_init();			/* we shall wake the readers there */
 	if (class == DatabaseRelationId)
 	{
 		note_drop(object, InvalidOid);
-		strm_listen_hold(object);
+		strm_workers_suspend(object, true);
 	}
 	else if (class == RelationRelationId && strm_registry_has(MyDatabaseId, object))
 		note_drop(MyDatabaseId, object);
@@ -148,7 +151,9 @@ utility(PlannedStmt *pstmt, const char *query, bool read_only_tree, ProcessUtili
 		Oid			wanted = wants_database(stmt);
 
 		if (OidIsValid(wanted))
-			strm_listen_hold(wanted);
+			strm_workers_suspend(wanted, false);
+		if (IsA(stmt, LockStmt))
+			delay_check_lock((LockStmt *) stmt);
 	}
 	if (prev_utility)
 		prev_utility(pstmt, query, read_only_tree, context, params, env, dest, qc);
@@ -161,26 +166,34 @@ utility(PlannedStmt *pstmt, const char *query, bool read_only_tree, ProcessUtili
 }
 
 void
-strm_lifecycle_due(uint64 ms)
+strm_lifecycle_due(TimestampTz due)
 {
-	/* (before 1970, which is not the same as never) */
-	ms = Max(ms, 1);
-	if (first_due == 0 || ms < first_due)
-		first_due = ms;
+	due = Max(due, 1);			/* all past times are alike, but 0 means none */
+	if (first_due == 0 || due < first_due)
+		first_due = due;
 }
 
 void
 strm_lifecycle_finish(bool committed)
 {
-	strm_listen_unhold();
 	if (committed && first_due != 0)
-		strm_worker_due(MyDatabaseId, first_due);
+		strm_task_schedule(MyDatabaseId, WORKER_ADD, first_due);
+	if (committed && OidIsValid(created))
+		(void) strm_worker_want(created, WORKER_LOAD);
+	created = InvalidOid;
 	first_due = 0;
 	if (own.db != NULL && !committed)
 		forget_own();
 	own.db = NULL;
 	for (Drop *d = drops; committed && d != NULL; d = d->next)
+	{
 		strm_registry_discard(d->database, d->catalog, LOAD_GONE);
+		if (!OidIsValid(d->catalog))
+			strm_tasks_cancel(d->database);
+		else					/* clears the error of a load that had failed */
+			(void) strm_worker_want(d->database, WORKER_LOAD);
+	}
+	strm_workers_resume();
 	if (committed && drops != NULL)
 		strm_wake_flush();
 	drops = NULL;

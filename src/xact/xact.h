@@ -119,7 +119,7 @@ extern void strm_check_sealed(void);	/* 55000 after pre-commit */
 
 extern void strm_lifecycle_init(void);
 extern void strm_lifecycle_loaded(Db *db);	/* from tables that this transaction has made */
-extern void strm_lifecycle_due(uint64 ms);	/* a delayed entry is due then */
+extern void strm_lifecycle_due(TimestampTz due);	/* a delayed entry is due then */
 extern void strm_lifecycle_finish(bool committed);
 extern bool strm_lifecycle_pending(void);	/* has its end something to see to? */
 extern void strm_lifecycle_sub_commit(SubTransactionId sub, SubTransactionId parent);

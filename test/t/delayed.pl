@@ -19,7 +19,6 @@ my $worker = q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'stream wor
 # --- the worker ------------------------------------------------------------
 
 sql(q{SELECT xadd('jobs', '{"n":"late"}', delay => '1 hour')});
-wait_for { sql($worker) } 'a worker to wait with it';
 sql(q{SELECT xadd('jobs', '{"n":"soon"}', delay => '300 ms')});
 is(sql(q{SELECT fields->>'n' FROM xread('jobs', '0', block => '1 min')}), 'soon', 'an earlier one wakes the worker');
 is(sql(q{SELECT fields->>'n' FROM delayed}), 'late', 'the other waits');
@@ -39,7 +38,7 @@ for my $n (1 .. 6)
 {
 	my $pid;
 
-	wait_for { $pid = sql($worker) } 'a worker';
+	wait_for { sql(q{SELECT xadd('wake', '{"a":1}', delay => '0')}); $pid = sql("$worker LIMIT 1") } 'a worker';
 	if ($n == 3)
 	{
 		$node->stop('immediate');
@@ -64,7 +63,8 @@ sql(q{
 	SELECT xadd('jobs', '{"n":"next"}', delay => '0');
 	COMMIT});
 wait_for { sql(q{SELECT fields->>'n' FROM xrevrange('jobs', count => 1)}) eq 'next' } 'the one behind it';
-is(sql(q{SELECT fields->>'n', due > now() FROM delayed WHERE stream = 'last'}), 'never|t', 'what cannot be added is put off and keeps nobody');
+is(sql(q{SELECT fields->>'n' FROM delayed WHERE stream = 'last'}), 'never', 'what cannot be added stays and keeps nobody');
+ok($node->poll_query_until('postgres', q{SELECT error ~ '"last" has no ids left' FROM tasks WHERE task = 'delayed'}), 'stream.tasks says why');
 
 # --- dumps and subscribers -------------------------------------------------
 

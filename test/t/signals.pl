@@ -69,6 +69,17 @@ sub have_workers
 
 # --- being told ---
 
+# The launcher visits every database at startup.
+sub settled
+{
+	return wait_for { $node->safe_psql('postgres', q{
+		SELECT array_agg(backend_type) = '{stream launcher}' AND bool_and(wait_event_type = 'Extension')
+			AND NOT EXISTS (TABLE stream.tasks)
+		FROM pg_stat_activity WHERE backend_type LIKE 'stream %'}) eq 't' } 'an idle launcher';
+}
+
+settled();
+have_workers('');
 is(workers($node), '', 'no worker where nobody listens');
 add('s');
 add('other');
@@ -316,6 +327,8 @@ $node->stop('fast');
 cmp_ok(Time::HiRes::time() - $started, '<', 10, 'a fast stop is not held up');
 $client->('gone');
 $node->start;
+settled();
+have_workers('');
 is(workers($node), '', 'nothing is left after a restart');
 $client = follow('postgres', 's');
 $id = add('s');
@@ -345,19 +358,22 @@ $node->start;
 
 # --- no room for a worker ---
 
-# Two slots, one of which the server's own launcher has.
-$node->append_conf('postgresql.conf', "max_worker_processes = 2\n");
+# Three slots, of which the launchers of logical replication and of stream have two.
+$node->append_conf('postgresql.conf', "max_worker_processes = 3\n");
 $node->restart;
 my $first = follow('again', 's');
-have_workers('again');
-my (undef, undef, $warning) = $node->psql('postgres', q{SELECT stream.xlisten('s')});
-like($warning, qr/WARNING:.*\n.*\n?HINT:.*max_worker_processes/s, 'a warning with a hint where there is no worker to be had');
 $client = follow('postgres', 's');
-add('s');
-$first->('stop');
-wait_for { add('s'); workers($node) eq 'postgres' } 'a worker, once there is room';
 $id = add('s');
-ok(told($client, 'stream.s', "$id \\d+ $id"), 'served as soon as there is room');
+ok(told($client, 'stream.s', "$id \\d+ $id"), 'two databases share one slot');
+$id = add('s', 'again');
+ok(told($first, 'stream.s', "$id \\d+ $id"), 'in turn');
+$first->('stop');
 $client->('stop');
+
+$node->append_conf('postgresql.conf', "max_worker_processes = 2\n");
+$node->restart;
+my $warning;
+wait_for { $warning = ($node->psql('postgres', q{SELECT stream.xlisten('s')}))[2] } 'a warning';
+like($warning, qr/WARNING:.*\n.*\n?HINT:.*max_worker_processes/s, 'a warning with a hint where there is no worker to be had');
 
 done_testing();

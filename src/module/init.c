@@ -16,6 +16,7 @@
 #include "fold/fold.h"
 #include "sqlfn/sqlfn.h"
 #include "sqlfn/upgrade.h"
+#include "worker/worker.h"
 
 PG_MODULE_MAGIC;
 
@@ -26,7 +27,7 @@ define_settings(void)
 {
 	DefineCustomIntVariable("stream.memory",
 							"Shared memory for streams.",
-							"All streams of all databases live in it.",
+							"It is shared by all databases. Checkpointed entries are evicted when it fills.",
 							&strm_memory_mb, 256, 8, INT_MAX / 2,
 							PGC_POSTMASTER, GUC_UNIT_MB, NULL, NULL, NULL);
 	DefineCustomIntVariable("stream.node_max_bytes",
@@ -45,10 +46,15 @@ define_settings(void)
 							&strm_fold_size, 32 * 1024, 0, INT_MAX / 2,
 							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);
 	DefineCustomIntVariable("stream.fold_age",
-							"After how long changed streams are saved with the next change, however small.",
+							"After how long changed streams are saved, however small the change.",
 							"0 turns this off.",
 							&strm_fold_age, 30 * 60, 0, INT_MAX / 1000,
 							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
+	DefineCustomIntVariable("stream.max_workers",
+							"Maximum number of background workers for all databases.",
+							"They count against max_worker_processes. 0 stops all background work.",
+							&strm_max_workers, 3, 0, 1024,
+							PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomBoolVariable("stream.repair",
 							 "Lets a superuser change the tables of the extension by hand.",
 							 "Made to mend damaged rows. What is changed so is read after a restart.",
@@ -68,6 +74,7 @@ _PG_init(void)
 	{
 		define_settings();
 		strm_shmem_init();
+		strm_launcher_register();
 	}
 	else if (!strm_shmem_ready())
 	{
@@ -76,7 +83,7 @@ _PG_init(void)
 			ereport(WARNING,
 					(errmsg("stream can be created, but not be used yet"),
 					 errdetail("The server has not loaded the library at its start."),
-					 errhint("Put stream first into shared_preload_libraries and restart the server.")));
+					 errhint("Put stream first in shared_preload_libraries (after citus, if present) and restart the server.")));
 		return;
 	}
 	strm_tables_init();

@@ -1,0 +1,291 @@
+/*
+ * delay.c
+ *	  Scheduling, changing and cancelling delayed entries.
+ *
+ * These write with SQL, so that they wait and conflict as the caller's isolation level
+ * demands.  The statements run as the table's owner and name every operator with its schema.
+ */
+#include "postgres.h"
+
+#include "access/table.h"
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
+#include "miscadmin.h"
+#include "utils/builtins.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/delay.h"
+#include "types/streamid.h"
+
+#define DEDUP_KEY_MAX	512
+#define PAIR_PREFIX		"iid:"
+#define PAIR_PREFIX_LEN (sizeof(PAIR_PREFIX) - 1)
+#define PAIR_HEX_LEN	(2 * sizeof(IdmpKey))
+
+/* --- statements --- */
+
+#define RETURNING		" RETURNING id, stream_id, due"
+#define INSERT_KEYED \
+	"INSERT INTO stream.delay AS d VALUES ($1, $2, $3, $4, $5) " \
+	"ON CONFLICT (dedup_key, stream_id) WHERE dedup_key IS NOT NULL DO UPDATE SET "
+#define WHERE_ID		" WHERE id OPERATOR(pg_catalog.=) $1"
+
+typedef enum Statement
+{
+	STMT_INSERT,
+	STMT_INSERT_OR_KEEP,
+	STMT_INSERT_OR_REPLACE,
+	STMT_UPDATE,
+	STMT_DELETE,
+	NUM_STATEMENTS
+} Statement;
+
+static const char *const statement_text[NUM_STATEMENTS] = {
+	[STMT_INSERT] = "INSERT INTO stream.delay VALUES ($1, $2, $3, $4)" RETURNING,
+	/* The update locks the row: the entry is not added before this transaction ends. */
+	[STMT_INSERT_OR_KEEP] = INSERT_KEYED "due = d.due" RETURNING,
+	[STMT_INSERT_OR_REPLACE] = INSERT_KEYED "due = $2, fields = $4" RETURNING,
+	[STMT_UPDATE] =
+	"UPDATE stream.delay SET due = COALESCE($2, due), fields = COALESCE($4, fields)"
+	WHERE_ID RETURNING,
+	[STMT_DELETE] = "DELETE FROM stream.delay" WHERE_ID RETURNING,
+};
+
+/* The parameters, in the order of the columns.  id and stream_id are results too. */
+typedef struct RowChange
+{
+	Statement	statement;
+	StreamId	id;
+	const TimestampTz *due;
+	int64		stream_id;
+	const StreamFields *fields;
+	const char *dedup_key;
+	Relation	rel;
+	bool		found;
+} RowChange;
+
+static SPIPlanPtr
+statement_plan(Statement statement, Relation rel)
+{
+	static SPIPlanPtr plans[NUM_STATEMENTS];
+	static Oid	planned_for[NUM_STATEMENTS];
+	Oid			types[] = {SPI_gettypeid(RelationGetDescr(rel), 1), TIMESTAMPTZOID, INT8OID,
+	SPI_gettypeid(RelationGetDescr(rel), 4), TEXTOID};
+
+	/* the parameters have other types after DROP and CREATE EXTENSION */
+	if (planned_for[statement] != RelationGetRelid(rel))
+	{
+		SPIPlanPtr	plan = SPI_prepare(statement_text[statement], lengthof(types), types);
+
+		if (plan == NULL || SPI_keepplan(plan) != 0)
+			elog(ERROR, "could not prepare \"%s\"", statement_text[statement]);
+		if (plans[statement] != NULL)
+			(void) SPI_freeplan(plans[statement]);
+		plans[statement] = plan;
+		planned_for[statement] = RelationGetRelid(rel);
+	}
+	return plans[statement];
+}
+
+static Datum
+returned(int column)
+{
+	bool		isnull;
+
+	return SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, column, &isnull);
+}
+
+static void
+execute_change(void *arg)
+{
+	RowChange  *change = arg;
+	Datum		values[] = {
+		PointerGetDatum(&change->id),
+		TimestampTzGetDatum(change->due ? *change->due : 0),
+		Int64GetDatum(change->stream_id),
+		PointerGetDatum(change->fields),
+		CStringGetTextDatum(change->dedup_key ? change->dedup_key : "")
+	};
+	char		nulls[] = {' ', change->due ? ' ' : 'n', ' ', change->fields ? ' ' : 'n', ' '};
+	SPIPlanPtr	plan = statement_plan(change->statement, change->rel);
+
+	if (SPI_execute_plan(plan, values, nulls, false, 0) < 0)
+		elog(ERROR, "could not execute \"%s\"", statement_text[change->statement]);
+	change->found = SPI_processed > 0;
+	if (!change->found)
+		return;
+	change->id = *DatumGetStreamIdP(returned(1));
+	change->stream_id = DatumGetInt64(returned(2));
+	/* also after a cancellation, which may unblock the stream's other entries */
+	strm_lifecycle_due(DatumGetTimestampTz(returned(3)));
+}
+
+static void
+change_row(RowChange *change)
+{
+	change->rel = strm_table_open(TABLE_DELAY, RowExclusiveLock);
+	if (SPI_connect() != SPI_OK_CONNECT)
+		elog(ERROR, "SPI_connect failed");
+	journal_own_write = true;
+	PG_TRY();
+	{
+		run_as(change->rel->rd_rel->relowner, execute_change, change);
+	}
+	PG_FINALLY();
+	{
+		journal_own_write = false;
+	}
+	PG_END_TRY();
+	SPI_finish();
+	table_close(change->rel, NoLock);
+}
+
+/* --- scheduling --- */
+
+/* An idempotency key waits as a dedup_key, and applies again when the entry is added. */
+static char *
+dedup_key_of(const IdmpKey *pair)
+{
+	char		hex[PAIR_HEX_LEN + 1] = {0};
+
+	(void) hex_encode((const char *) pair, sizeof(*pair), hex);
+	return psprintf(PAIR_PREFIX "%s", hex);
+}
+
+bool
+idempotency_key_of(const char *dedup_key, IdmpKey *key)
+{
+	if (dedup_key == NULL || strlen(dedup_key) != PAIR_PREFIX_LEN + PAIR_HEX_LEN ||
+		strncmp(dedup_key, PAIR_PREFIX, PAIR_PREFIX_LEN) != 0 ||
+		strspn(dedup_key + PAIR_PREFIX_LEN, "0123456789abcdef") != PAIR_HEX_LEN)
+		return false;
+	(void) hex_decode(dedup_key + PAIR_PREFIX_LEN, PAIR_HEX_LEN, (char *) key);
+	return true;
+}
+
+static Statement
+insert_statement(const char *dedup_key, bool replace)
+{
+	if (dedup_key == NULL && replace)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("replace cannot be used without dedup_key"),
+				 errdetail("The key identifies the waiting entry to replace.")));
+	if (dedup_key == NULL)
+		return STMT_INSERT;
+	if (strlen(dedup_key) > DEDUP_KEY_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_NAME_TOO_LONG),
+				 errmsg("dedup_key is too long"),
+				 errdetail("It has %zu bytes; the maximum is %d.", strlen(dedup_key), DEDUP_KEY_MAX),
+				 errhint("Use a hash of the key.")));
+	if (!delay_has_keys())
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("delayed entries cannot be deduplicated in this version of the extension"),
+				 errhint("Use ALTER EXTENSION stream UPDATE.")));
+	return replace ? STMT_INSERT_OR_REPLACE : STMT_INSERT_OR_KEEP;
+}
+
+TimestampTz
+api_delay_end(const Interval *delay)
+{
+	/* not from the start of the transaction, which may have spent long in a blocking read */
+	return DatumGetTimestampTz(DirectFunctionCall2(timestamptz_pl_interval,
+												   TimestampTzGetDatum(GetCurrentTimestamp()),
+												   PointerGetDatum(delay)));
+}
+
+bool
+api_delay(KeyArg key, const StreamFields *fields, const DelayOptions *options, StreamId *id)
+{
+	Db		   *db = strm_use("xschedule()", true);
+	uint32		need = options->replace ? PRIV_INSERT | PRIV_DELETE : PRIV_INSERT;
+	RowChange	change = {.due = &options->due, .fields = fields};
+	Target		t;
+
+	change.dedup_key = options->pair != NULL ? dedup_key_of(options->pair) : options->dedup_key;
+	change.statement = insert_statement(change.dedup_key, options->replace);
+	while (!strm_open_read(db, key.name, key.len, need, &t))
+	{
+		if (options->no_create)
+			return false;
+		(void) strm_make(db, key.name, key.len);
+		CHECK_FOR_INTERRUPTS();
+	}
+	change.id = delay_next_id();
+	change.stream_id = t.stored_id;
+	change_row(&change);
+	*id = change.id;
+	return true;
+}
+
+/* --- changing --- */
+
+/* Only the row knows its stream, so the check comes last; its error undoes the change. */
+static bool
+change_waiting(RowChange *change, uint32 need)
+{
+	Db		   *db = strm_use("view stream.delayed", true);
+	Target		t;
+
+	change_row(change);
+	if (!change->found || !open_by_number(db, change->stream_id, &t))
+		return false;
+	if (!strm_allowed(GetUserId(), t.rights, need))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied for stream \"%.*s\"", (int) t.len, t.name)));
+	return true;
+}
+
+bool
+api_delay_change(StreamId id, const TimestampTz *due, const StreamFields *fields)
+{
+	RowChange	change = {.statement = STMT_UPDATE, .id = id, .due = due, .fields = fields};
+
+	return change_waiting(&change, fields != NULL ? PRIV_INSERT | PRIV_DELETE : PRIV_DELETE);
+}
+
+bool
+api_delay_cancel(StreamId id)
+{
+	RowChange	change = {.statement = STMT_DELETE, .id = id};
+
+	return change_waiting(&change, PRIV_DELETE);
+}
+
+/* --- the view --- */
+
+/*
+ * A locked row is not added when it is due.  So a transaction that reads FOR UPDATE or FOR
+ * SHARE, which takes ROW SHARE on the table, sees only the entries that it may reschedule.
+ */
+static bool
+is_visible(const Target *t)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_RELATION(tag, MyDatabaseId, strm_table_oid(TABLE_DELAY));
+	return strm_allowed(GetUserId(), t->rights,
+						HeldByMe(&tag, RowShareLock) ? PRIV_SELECT | PRIV_DELETE : PRIV_SELECT);
+}
+
+bool
+api_delay_visible(KeyArg key)
+{
+	Db		   *db = strm_use("view stream.delayed", false);
+	Target		t;
+
+	return strm_open_view(db, key.name, key.len, view_deadline(), &t) && is_visible(&t);
+}
+
+const char *
+api_delay_stream(int64 stream_id)
+{
+	Db		   *db = strm_use("view stream.delayed", false);
+	Target		t;
+
+	return open_by_number(db, stream_id, &t) && is_visible(&t) ? t.name : NULL;
+}

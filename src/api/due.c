@@ -1,0 +1,240 @@
+/*
+ * due.c
+ *	  Adding the delayed entries that are due.
+ *
+ * A batch is the next rows by due time.  Each of its streams gets a subtransaction that
+ * deletes the rows and adds the entries.  A stream that fails, or that another transaction
+ * holds exclusively, is skipped for the rest of the pass.  So it delays no other stream, and
+ * its own entries stay in order.
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/delay.h"
+#include "journal/background.h"
+
+#define BATCH_STREAMS	50		/* fewer than the subtransactions that a backend caches */
+#define BATCH_MEMORY	32		/* a batch takes at most this fraction of stream.memory */
+#define LOCKED_MS		1000	/* until a row that was locked is tried again */
+
+typedef struct Batch
+{
+	Db		   *db;
+	DuePass    *pass;
+	int			limit;
+	uint64		bytes;
+	int			nrows;
+	DelayRow	rows[DUE_BATCH_ENTRIES];
+	int			nstreams;
+	int64		streams[BATCH_STREAMS];
+	Target		target;			/* the stream that is being added to */
+} Batch;
+
+DuePass
+api_due_begin(void)
+{
+	HASHCTL		ctl = {.keysize = sizeof(int64), .entrysize = sizeof(int64)};
+	DuePass		pass = {.position = DELAY_START, .next = DT_NOEND};
+
+	pass.context = ctl.hcxt = CurrentMemoryContext;
+	pass.began = GetCurrentTimestamp();
+	pass.skipped = hash_create("skipped streams", 16, &ctl, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	return pass;
+}
+
+/* --- choosing a batch --- */
+
+static bool
+batch_append(Batch *batch, const DelayRow *row)
+{
+	uint64		max_bytes = (uint64) strm_memory_mb * 1024 * 1024 / BATCH_MEMORY;
+	int			i = 0;
+
+	while (i < batch->nstreams && batch->streams[i] != row->stream_id)
+		i++;
+	if (i == BATCH_STREAMS || batch->nrows == batch->limit ||
+		(batch->nrows > 0 && batch->bytes + row->bytes > max_bytes))
+		return false;
+	if (i == batch->nstreams)
+		batch->streams[batch->nstreams++] = row->stream_id;
+	batch->rows[batch->nrows++] = *row;
+	batch->bytes += row->bytes;
+	return true;
+}
+
+static bool
+collect_row(const DelayRow *row, void *arg)
+{
+	Batch	   *batch = arg;
+	DuePass    *pass = batch->pass;
+
+	if (row->position.due > pass->began)
+	{
+		pass->next = Min(pass->next, row->position.due);
+		return false;
+	}
+	if (hash_search(pass->skipped, &row->stream_id, HASH_FIND, NULL) == NULL &&
+		!batch_append(batch, row))
+	{
+		pass->finished = false;
+		return false;
+	}
+	pass->position = row->position;
+	return true;
+}
+
+/* --- adding it --- */
+
+static void
+retry_later(DuePass *pass)
+{
+	pass->next = Min(pass->next, TimestampTzPlusMilliseconds(pass->began, LOCKED_MS));
+}
+
+/* Delete row i if it belongs to the current stream, and no other transaction is changing it. */
+static bool
+take_row(Batch *batch, int i, DelayPayload *payload)
+{
+	CHECK_FOR_INTERRUPTS();
+	if (batch->rows[i].stream_id != batch->pass->stream_id)
+		return false;
+	if (delay_take(batch->rows[i].tid, payload))
+		return true;
+	retry_later(batch->pass);
+	return false;
+}
+
+static void
+add_rows(void *arg)
+{
+	static const StreamPos automatic = {.kind = POS_AUTO};
+	Batch	   *batch = arg;
+	KeyArg		key = {batch->target.name, batch->target.len};
+	Target		added_to;
+
+	for (int i = 0; i < batch->nrows; i++)
+	{
+		DelayPayload payload;
+		IdmpKey		pair;
+		StreamId	id;
+		bool		repeated;
+
+		if (take_row(batch, i, &payload) &&
+			!add_entry(batch->db, key, false, &automatic,
+					   streamfields_lp((StreamFields *) payload.fields),
+					   idempotency_key_of(payload.dedup_key, &pair) ? &pair : NULL,
+					   NULL, &id, &repeated))
+			raise_held(&batch->target);
+	}
+	/* Before the first add, but not after it, another stream could have taken the name. */
+	if (!strm_open_view(batch->db, key.name, key.len, LOOK_AT_ONCE, &added_to) ||
+		added_to.id != batch->target.id)
+		raise_held(&batch->target);
+}
+
+static void
+add_to_stream(void *arg)
+{
+	Batch	   *batch = arg;
+	DuePass    *pass = batch->pass;
+
+	if (open_by_number(batch->db, pass->stream_id, &batch->target))
+	{
+		strlcpy(pass->stream_name, batch->target.name, sizeof(pass->stream_name));
+		refuse_if_held(&batch->target);
+		/* the producer's privileges were checked when it scheduled the entries */
+		run_as(batch->target.owner, add_rows, batch);
+	}
+	else if (delay_stream_name(pass->stream_id) != NULL)
+		retry_later(pass);		/* only the catalog proves that the stream was dropped */
+	else
+	{
+		for (int i = 0; i < batch->nrows; i++)
+			(void) take_row(batch, i, NULL);
+	}
+}
+
+void
+api_due_skip(DuePass *pass, ErrorData *error)
+{
+	MemoryContext old = MemoryContextSwitchTo(pass->context);
+
+	(void) hash_search(pass->skipped, &pass->stream_id, HASH_ENTER, NULL);
+	retry_later(pass);
+	if (pass->error == NULL)
+	{
+		pass->error = palloc0(sizeof(ErrorData));
+		pass->error->elevel = ERROR;
+		pass->error->output_to_server = error->output_to_server;
+		pass->error->sqlerrcode = error->sqlerrcode;
+		pass->error->message = error->message;
+		pass->error->detail = error->detail ? pstrdup(error->detail) : NULL;
+		pass->error->hint = error->hint ? pstrdup(error->hint) : NULL;
+		error_prefix(pass->error, psprintf("could not add delayed entries to stream \"%s\"",
+										   pass->stream_name));
+	}
+	MemoryContextSwitchTo(old);
+}
+
+static void
+add_batch(Batch *batch)
+{
+	DuePass    *pass = batch->pass;
+
+	pass->finished = true;
+	delay_scan(pass->position, collect_row, batch);
+	if (batch->nrows > 0)
+		journal_require_restored(batch->db);
+	pass->taken = batch->nrows;
+	for (int i = 0; i < batch->nstreams; i++)
+	{
+		ErrorData  *error;
+
+		pass->stream_id = batch->streams[i];
+		pass->stream_name[0] = '\0';
+		error = try_briefly(add_to_stream, batch);
+		if (error != NULL)
+			api_due_skip(pass, error);
+	}
+}
+
+void
+api_due_batch(DuePass *pass, int limit)
+{
+	MemoryContext context = AllocSetContextCreate(CurTransactionContext, "delayed entries",
+												  ALLOCSET_DEFAULT_SIZES);
+	MemoryContext old = MemoryContextSwitchTo(context);
+	Batch	   *batch = palloc0(sizeof(Batch));
+
+	batch->db = strm_use("delayed entries", true);
+	batch->pass = pass;
+	batch->limit = Min(limit, DUE_BATCH_ENTRIES);
+	/* to see what this statement has done to the table so far */
+	CommandCounterIncrement();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	add_batch(batch);
+	PopActiveSnapshot();
+	MemoryContextSwitchTo(old);
+	MemoryContextDelete(context);
+}
+
+TimestampTz
+api_add_due(int64 limit)
+{
+	DuePass		pass = api_due_begin();
+
+	do
+	{
+		api_due_batch(&pass, (int) Max(0, Min(limit, DUE_BATCH_ENTRIES)));
+		limit -= pass.taken;
+	} while (limit > 0 && !pass.finished);
+	if (pass.error != NULL)
+		error_warn(pass.error);
+	return pass.finished ? pass.next : pass.began;
+}

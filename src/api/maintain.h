@@ -1,0 +1,34 @@
+/*
+ * maintain.h
+ *	  Maintenance that does not wait for a producer or consumer to trigger it.
+ */
+#ifndef STREAM_API_MAINTAIN_H
+#define STREAM_API_MAINTAIN_H
+
+#include "api/api.h"
+
+/*
+ * Enforce the retention policy of every stream on which the caller has UPDATE.  A stream that
+ * fails is skipped with a warning.
+ */
+extern void api_keep_limits(void);
+
+/* The same for one stream, by its number in stream.catalog.  55P03 if it is held. */
+extern void api_expire(int64 stored_id);
+
+typedef struct TaskInfo
+{
+	Oid			dboid;
+	const char *task;
+	const char *state;
+	int			pid;			/* 0: not running */
+	TimestampTz due;			/* 0: it is not retried */
+	uint64		late_ms;
+	int			failures;
+	const char *error;			/* NULL: none, or not for this role */
+} TaskInfo;
+
+/* The background tasks of this database; of all databases for members of pg_monitor. */
+extern int	api_tasks(TaskInfo **tasks);
+
+#endif							/* STREAM_API_MAINTAIN_H */

@@ -1,0 +1,19 @@
+/*
+ * background.h
+ *	  Loading a database for background work, and keeping that work out of restores.
+ */
+#ifndef STREAM_BACKGROUND_H
+#define STREAM_BACKGROUND_H
+
+#include "journal/journal.h"
+
+/* Load the streams, unless there can be nothing to do, and request the tasks they need. */
+extern void journal_load_in_background(Db *db);
+
+/* The streams are loaded: request the tasks they need. */
+extern void journal_schedule_tasks(Db *db);
+
+/* Raise 55000 if a restore may have more rows to write. */
+extern void journal_require_restored(Db *db);
+
+#endif							/* STREAM_BACKGROUND_H */

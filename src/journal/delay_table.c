@@ -1,0 +1,209 @@
+/*
+ * delay_table.c
+ *	  Reading and deleting the rows of stream.delay.
+ */
+#include "postgres.h"
+
+#include "access/detoast.h"
+#include "access/genam.h"
+#include "access/heapam.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "commands/sequence.h"
+#include "miscadmin.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "journal/delay_table.h"
+#include "journal/rows.h"
+
+enum
+{
+	Anum_delay_id = 1,
+	Anum_delay_due,
+	Anum_delay_stream_id,
+	Anum_delay_fields,
+	Anum_delay_dedup_key
+};
+
+static Oid
+relation_oid(const char *name)
+{
+	return get_relname_relid(name, strm_schema_oid());
+}
+
+static Oid
+required_relation_oid(const char *name)
+{
+	Oid			oid = relation_oid(name);
+
+	if (!OidIsValid(oid))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("relation \"stream.%s\" is missing", name),
+				 errhint("Use ALTER EXTENSION stream UPDATE.")));
+	return oid;
+}
+
+/* A column that is NOT NULL. */
+static Datum
+column(Relation rel, HeapTuple tuple, int attnum)
+{
+	bool		isnull;
+
+	return heap_getattr(tuple, attnum, RelationGetDescr(rel), &isnull);
+}
+
+/* False: visit has ended the scan. */
+static bool
+scan_range(Relation rel, Relation index, int nkeys, ScanKey keys,
+		   bool (*visit) (const DelayRow *row, void *arg), void *arg)
+{
+	SysScanDesc scan = systable_beginscan_ordered(rel, index, GetActiveSnapshot(), nkeys, keys);
+	HeapTuple	tuple;
+	bool		more = true;
+
+	while (more && (tuple = systable_getnext_ordered(scan, ForwardScanDirection)) != NULL)
+	{
+		DelayRow	row = {.tid = tuple->t_self};
+
+		CHECK_FOR_INTERRUPTS();
+		row.position.due = DatumGetTimestampTz(column(rel, tuple, Anum_delay_due));
+		row.position.id = *(StreamId *) DatumGetPointer(column(rel, tuple, Anum_delay_id));
+		row.stream_id = DatumGetInt64(column(rel, tuple, Anum_delay_stream_id));
+		row.bytes = toast_raw_datum_size(column(rel, tuple, Anum_delay_fields));
+		more = visit(&row, arg);
+	}
+	systable_endscan_ordered(scan);
+	return more;
+}
+
+void
+delay_scan(DelayPosition from, bool (*visit) (const DelayRow *row, void *arg), void *arg)
+{
+	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
+	Relation	index = index_open(required_relation_oid("delay_due"), AccessShareLock);
+	Oid			id_type = index->rd_opcintype[1];
+	Oid			id_greater = get_opfamily_member(index->rd_opfamily[1], id_type, id_type,
+												 BTGreaterStrategyNumber);
+	Datum		due = TimestampTzGetDatum(from.due);
+	ScanKeyData same_time[2];
+	ScanKeyData later;
+
+	ScanKeyInit(&same_time[0], Anum_delay_due, BTEqualStrategyNumber, F_TIMESTAMPTZ_EQ, due);
+	ScanKeyInit(&same_time[1], Anum_delay_id, BTGreaterStrategyNumber, get_opcode(id_greater),
+				PointerGetDatum(&from.id));
+	ScanKeyInit(&later, Anum_delay_due, BTGreaterStrategyNumber, F_TIMESTAMPTZ_GT, due);
+	if (scan_range(rel, index, 2, same_time, visit, arg))
+		(void) scan_range(rel, index, 1, &later, visit, arg);
+	index_close(index, NoLock);
+	table_close(rel, NoLock);
+}
+
+static void
+copy_payload(TupleTableSlot *slot, DelayPayload *payload)
+{
+	bool		isnull;
+	Datum		value = slot_getattr(slot, Anum_delay_fields, &isnull);
+
+	payload->fields = PG_DETOAST_DATUM_COPY(value);
+	payload->dedup_key = NULL;
+	if (slot->tts_tupleDescriptor->natts < Anum_delay_dedup_key)
+		return;
+	value = slot_getattr(slot, Anum_delay_dedup_key, &isnull);
+	if (!isnull)
+		payload->dedup_key = TextDatumGetCString(value);
+}
+
+bool
+delay_take(ItemPointerData tid, DelayPayload *payload)
+{
+	Relation	rel = strm_table_open(TABLE_DELAY, RowExclusiveLock);
+	TupleTableSlot *slot = table_slot_create(rel, NULL);
+	TM_FailureData failure;
+	bool		locked;
+
+	locked = table_tuple_lock(rel, &tid, GetActiveSnapshot(), slot, GetCurrentCommandId(true),
+							  LockTupleExclusive, LockWaitSkip, 0, &failure) == TM_Ok;
+	if (locked && payload != NULL)
+		copy_payload(slot, payload);
+	ExecDropSingleTupleTableSlot(slot);
+	if (locked)
+		simple_heap_delete(rel, &tid);
+	table_close(rel, NoLock);
+	return locked;
+}
+
+void
+delay_purge(int64 stream_id)
+{
+	Oid			index = relation_oid("delay_stream");
+	Relation	rel;
+	SysScanDesc scan;
+	ScanKeyData key;
+	HeapTuple	tuple;
+
+	if (!OidIsValid(index))
+		return;
+	CommandCounterIncrement();	/* this statement may have inserted some */
+	rel = strm_table_open(TABLE_DELAY, RowExclusiveLock);
+	ScanKeyInit(&key, Anum_delay_stream_id, BTEqualStrategyNumber, F_INT8EQ,
+				Int64GetDatum(stream_id));
+	scan = systable_beginscan(rel, index, true, SnapshotSelf, 1, &key);
+	while ((tuple = systable_getnext(scan)) != NULL)
+	{
+		CHECK_FOR_INTERRUPTS();
+		(void) delay_take(tuple->t_self, NULL);
+	}
+	systable_endscan(scan);
+	table_close(rel, NoLock);
+}
+
+char *
+delay_stream_name(int64 stream_id)
+{
+	Relation	rel = strm_table_open(TABLE_CATALOG, AccessShareLock);
+	SysScanDesc scan;
+	ScanKeyData key;
+	HeapTuple	tuple;
+	char	   *name = NULL;
+
+	/* not SnapshotSelf, which can miss both versions of a row while a rename commits */
+	ScanKeyInit(&key, Anum_catalog_id, BTEqualStrategyNumber, F_INT8EQ, Int64GetDatum(stream_id));
+	scan = systable_beginscan(rel, PrimaryKeyIndex(rel), true, GetActiveSnapshot(), 1, &key);
+	tuple = systable_getnext(scan);
+	if (tuple != NULL)
+		name = TextDatumGetCString(column(rel, tuple, Anum_catalog_name));
+	systable_endscan(scan);
+	table_close(rel, AccessShareLock);
+	return name;
+}
+
+StreamId
+delay_next_id(void)
+{
+	return (StreamId) {0, (uint64) nextval_internal(required_relation_oid("delay_id"), false)};
+}
+
+bool
+delay_sequence_used(void)
+{
+	Relation	rel = table_open(required_relation_oid("delay_id"), AccessShareLock);
+	SysScanDesc scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
+	HeapTuple	tuple = systable_getnext(scan);
+	bool		used = tuple != NULL && DatumGetBool(column(rel, tuple, SEQ_COL_CALLED));
+
+	systable_endscan(scan);
+	table_close(rel, AccessShareLock);
+	return used;
+}
+
+bool
+delay_has_keys(void)
+{
+	return OidIsValid(relation_oid("delay_dedup"));
+}

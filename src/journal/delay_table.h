@@ -1,0 +1,63 @@
+/*
+ * delay_table.h
+ *	  Reading and deleting the rows of stream.delay.
+ *
+ * These functions use the heap and its indexes directly.  A background worker therefore runs
+ * no SQL, and no setting, trigger or overloaded function changes what it does.
+ */
+#ifndef STREAM_DELAY_TABLE_H
+#define STREAM_DELAY_TABLE_H
+
+#include "nodes/parsenodes.h"
+
+#include "journal/journal.h"
+
+/* Delayed entries are enqueued in this order. */
+typedef struct DelayPosition
+{
+	TimestampTz due;
+	StreamId	id;
+} DelayPosition;
+
+#define DELAY_START ((DelayPosition) {DT_NOBEGIN, {0, 0}})
+
+typedef struct DelayRow
+{
+	DelayPosition position;
+	int64		stream_id;
+	ItemPointerData tid;
+	Size		bytes;			/* of the fields, uncompressed */
+} DelayRow;
+
+/* Visit the rows after `from` that the active snapshot sees, until visit returns false. */
+extern void delay_scan(DelayPosition from, bool (*visit) (const DelayRow *row, void *arg),
+					   void *arg);
+
+typedef struct DelayPayload
+{
+	struct varlena *fields;
+	char	   *dedup_key;		/* NULL: none */
+} DelayPayload;
+
+/*
+ * Delete a row, and copy its payload unless that is NULL.  False: another transaction has
+ * locked or changed the row.  Never waits.
+ */
+extern bool delay_take(ItemPointerData tid, DelayPayload *payload);
+
+/* Delete the rows of a dropped stream.  Those it misses are deleted when they are due. */
+extern void delay_purge(int64 stream_id);
+
+/* The name in stream.catalog as of the active snapshot; NULL: it has no such stream. */
+extern char *delay_stream_name(int64 stream_id);
+
+extern StreamId delay_next_id(void);
+extern bool delay_sequence_used(void);
+
+/* Does the table have the column dedup_key, which came with version 0.3.0? */
+extern bool delay_has_keys(void);
+
+/* lock_guard.c: 42501 if the statement would lock the table through a view. */
+extern void delay_check_lock(const LockStmt *stmt);
+
+#endif							/* STREAM_DELAY_TABLE_H */

@@ -1,0 +1,50 @@
+/*
+ * expiry.c
+ *	  When maxage must next be enforced in a database.
+ *
+ * Db.retention_due is a lower bound that the launcher polls.  Commits lower it; the
+ * retention task resets it, and lowers it again for each stream.
+ *
+ * Entries are removed up to 1 % of their maxage late, at most a minute.  Otherwise a
+ * stream with steady traffic would keep a worker busy all the time.
+ */
+#include "postgres.h"
+
+#include "engine/expiry.h"
+#include "store/tasks.h"
+
+#define MAX_GRACE_MS	60000
+
+void
+strm_expiry_note(Db *db, uint64 maxage, uint64 expiry)
+{
+	uint64		grace = Min(maxage / 100, MAX_GRACE_MS);
+	uint64		known = pg_atomic_read_u64(&db->retention_due);
+	uint64		due;
+
+	/* A group still needs the entry.  Acknowledgements do not report here, so poll. */
+	if (expiry == PG_UINT64_MAX)
+		expiry = 0;
+	if (expiry >= PG_INT64_MAX || expiry + grace >= known)
+		return;
+	due = strm_now_ms();
+	due = Max(due, expiry) + grace;
+	while (due < known && !pg_atomic_compare_exchange_u64(&db->retention_due, &known, due))
+		;
+}
+
+bool
+strm_expiry_check(SharedStream *ss)
+{
+	uint64		expiry;
+
+	AssertLocked(ss);
+	if (ss->state != SS_LIVE || ss->broken || ss->stream.limits.maxage == 0 ||
+		stream_length(&ss->stream) == 0)
+		return false;
+	expiry = stream_expires_at(&StrmArena, &ss->stream);
+	if (expiry <= strm_now_ms())
+		return true;
+	strm_expiry_note(STRM_PTR(Db, ss->db), ss->stream.limits.maxage, expiry);
+	return false;
+}

@@ -1,0 +1,209 @@
+/*
+ * launcher.c
+ *	  The launcher: starts workers for the tasks that are due (store/tasks.h).
+ *
+ * There is one per server.  It starts when recovery has finished and connects to no
+ * database.  Requests wake it; checkpoints by age and maxage are polled once a second.
+ */
+#include "postgres.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/pg_database.h"
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "storage/latch.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "journal/journal.h"
+#include "worker/worker.h"
+
+#define POLL_MS				1000
+#define SLOT_RETRY_MS		100 /* nothing tells us when another user of a slot exits */
+#define RESTART_SECONDS		1
+
+/* pg_database.datconnlimit after an interrupted DROP DATABASE */
+#define INVALID_DATABASE	(-2)
+
+PGDLLEXPORT void strm_launcher_main(Datum arg);
+
+static BackgroundWorker
+describe_process(const char *type, const char *function)
+{
+	BackgroundWorker process = {0};
+
+	process.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
+	process.bgw_start_time = BgWorkerStart_RecoveryFinished;
+	strlcpy(process.bgw_library_name, "stream", sizeof(process.bgw_library_name));
+	strlcpy(process.bgw_function_name, function, sizeof(process.bgw_function_name));
+	strlcpy(process.bgw_type, type, sizeof(process.bgw_type));
+	strlcpy(process.bgw_name, type, sizeof(process.bgw_name));
+	return process;
+}
+
+void
+strm_launcher_register(void)
+{
+	BackgroundWorker launcher = describe_process("stream launcher", "strm_launcher_main");
+
+	launcher.bgw_restart_time = RESTART_SECONDS;
+	if (!IsBinaryUpgrade)
+		RegisterBackgroundWorker(&launcher);
+}
+
+static bool
+start_worker(const Assignment *assignment)
+{
+	BackgroundWorker worker = describe_process("stream worker", "strm_worker_main");
+
+	worker.bgw_restart_time = BGW_NEVER_RESTART;
+	worker.bgw_notify_pid = MyProcPid;
+	snprintf(worker.bgw_name, sizeof(worker.bgw_name), "stream worker of database %u",
+			 assignment->dboid);
+	memcpy(worker.bgw_extra, assignment, sizeof(*assignment));
+	return RegisterDynamicBackgroundWorker(&worker, NULL);
+}
+
+/* The databases that can have streams: not template0 and its like, nor half-dropped ones. */
+static List *
+list_databases(void)
+{
+	MemoryContext context = CurrentMemoryContext;
+	List	   *oids = NIL;
+	Relation	rel;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	StartTransactionCommand();
+	(void) GetTransactionSnapshot();
+	MemoryContextSwitchTo(context);
+	rel = table_open(DatabaseRelationId, AccessShareLock);
+	scan = systable_beginscan(rel, InvalidOid, false, NULL, 0, NULL);
+	while ((tuple = systable_getnext(scan)) != NULL)
+	{
+		Form_pg_database row = (Form_pg_database) GETSTRUCT(tuple);
+
+		if (row->datconnlimit != INVALID_DATABASE && (row->datallowconn || !row->datistemplate))
+			oids = lappend_oid(oids, row->oid);
+	}
+	systable_endscan(scan);
+	table_close(rel, AccessShareLock);
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+	return oids;
+}
+
+static void
+visit_all_databases(void)
+{
+	List	   *oids = list_databases();
+
+	for (int i = 0; i < list_length(oids); i++)
+		(void) strm_worker_want(list_nth_oid(oids, i), WORKER_LOAD);
+}
+
+/* DROP DATABASE cancels its tasks, but it can be interrupted, or race with a request. */
+static void
+cancel_orphaned_tasks(void)
+{
+	TaskReport *tasks;
+	int			n = strm_tasks_report(&tasks);
+	List	   *oids = NIL;
+
+	for (int i = 0; i < n; i++)
+	{
+		if (tasks[i].state.failures == 0)
+			continue;
+		if (oids == NIL)
+			oids = list_databases();
+		if (!list_member_oid(oids, tasks[i].dboid))
+			strm_tasks_cancel(tasks[i].dboid);
+	}
+}
+
+/* A commit requests a checkpoint itself.  This is for databases that have gone quiet. */
+static bool
+checkpoint_due(Db *db, TimestampTz now)
+{
+	TimestampTz last = (TimestampTz) pg_atomic_read_u64(&db->fold_time);
+	uint64		written = pg_atomic_read_u64(&db->written);
+
+	Assert(LWLockHeldByMe(strm_registry_lock()));
+	if (strm_fold_size == 0 || written == db->report.covered)
+		return false;
+	return (strm_fold_age > 0 && now >= last + strm_fold_age * USECS_PER_SEC) ||
+		(pg_atomic_read_u64(&db->folded_at) == 0 && written >= journal_fold_size());
+}
+
+static void
+request_timed_tasks(TimestampTz now)
+{
+	uint64		now_ms = strm_now_ms();
+
+	LWLockAcquire(strm_registry_lock(), LW_SHARED);
+	for (EngHandle h = StrmRegistry->dbs; h != 0; h = STRM_PTR(Db, h)->next)
+	{
+		Db		   *db = STRM_PTR(Db, h);
+
+		/* before the first write, a restore may still be filling the tables */
+		if (pg_atomic_read_u32(&db->load) != LOAD_DONE || !pg_atomic_read_u32(&db->in_use))
+			continue;
+		if (pg_atomic_read_u64(&db->retention_due) <= now_ms)
+			(void) strm_worker_want(db->dboid, WORKER_RETENTION);
+		if (checkpoint_due(db, now))
+		{
+			journal_fold_next(db, pg_atomic_read_u64(&db->written), 0);
+			(void) strm_worker_want(db->dboid, WORKER_FOLD);
+		}
+	}
+	LWLockRelease(strm_registry_lock());
+}
+
+/* Returns when to try again, at the latest `wake`. */
+static TimestampTz
+start_workers(TimestampTz wake)
+{
+	Assignment	next;
+
+	while (strm_launcher_assign(&next, &wake))
+		if (!start_worker(&next))
+		{
+			strm_launcher_refused(&next);
+			return TimestampTzPlusMilliseconds(GetCurrentTimestamp(), SLOT_RETRY_MS);
+		}
+	return wake;
+}
+
+void
+strm_launcher_main(Datum arg)
+{
+	TimestampTz polled = 0;
+	uint32		wait_event;
+
+	process_start(InvalidOid);
+	wait_event = NamedWaitEvent("StreamLauncher");
+	strm_launcher_attach();
+	for (;;)
+	{
+		TimestampTz now = GetCurrentTimestamp();
+		TimestampTz wake;
+
+		ResetLatch(MyLatch);
+		process_refresh();
+		if (now < polled || TimestampDifferenceExceeds(polled, now, POLL_MS))
+		{
+			if (strm_launcher_must_scan())
+				visit_all_databases();
+			cancel_orphaned_tasks();
+			request_timed_tasks(now);
+			polled = now;
+		}
+		wake = start_workers(TimestampTzPlusMilliseconds(polled, POLL_MS));
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
+						 TimestampDifferenceMilliseconds(GetCurrentTimestamp(), wake), wait_event);
+	}
+}

@@ -1,0 +1,65 @@
+/*
+ * process.c
+ *	  Signals, settings and memory of the launcher and its workers.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "postmaster/interrupt.h"
+#include "tcop/tcopprot.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+
+#include "worker/worker.h"
+
+/*
+ * Settings of the server, the database or the bootstrap superuser that must not apply
+ * here.  Workers run no SQL, so the planner's settings do not matter.
+ */
+static const char *const overrides[][2] = {
+	{"role", "none"},
+	{"search_path", ""},
+	{"default_transaction_read_only", "off"},
+	{"default_transaction_isolation", "read committed"},
+	{"transaction_timeout", "0"},
+	{"lock_timeout", "1s"},
+	{"exit_on_error", "off"},
+	{"zero_damaged_pages", "off"},
+};
+
+static MemoryContext loop_context;
+
+static void
+override_settings(void)
+{
+	for (int i = 0; i < lengthof(overrides); i++)
+		if (GetConfigOption(overrides[i][0], true, false) != NULL)
+			SetConfigOption(overrides[i][0], overrides[i][1], PGC_SUSET, PGC_S_OVERRIDE);
+}
+
+void
+process_start(Oid dboid)
+{
+	pqsignal(SIGHUP, SignalHandlerForConfigReload);
+	pqsignal(SIGTERM, die);
+	BackgroundWorkerUnblockSignals();
+	strm_wake_init();
+	/* first, because connecting runs a transaction and can wait for a lock */
+	override_settings();
+	BackgroundWorkerInitializeConnectionByOid(dboid, InvalidOid, BGWORKER_BYPASS_ALLOWCONN);
+	loop_context = AllocSetContextCreate(TopMemoryContext, "stream task", ALLOCSET_DEFAULT_SIZES);
+}
+
+void
+process_refresh(void)
+{
+	MemoryContextSwitchTo(loop_context);
+	MemoryContextReset(loop_context);
+	CHECK_FOR_INTERRUPTS();
+	if (ConfigReloadPending)
+	{
+		ConfigReloadPending = false;
+		ProcessConfigFile(PGC_SIGHUP);
+	}
+}
