@@ -24,7 +24,7 @@
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 
-ALL_STAGES="checks unit fuzz regress isolation pgtap tap ledger"
+ALL_STAGES="checks unit fuzz regress isolation pgtap tap releases ledger"
 SERVER_STAGES="assert pg18"		# what CI adds, unless CI_STAGES names others
 FUZZ_TIME=${FUZZ_TIME:-5}
 export SEED=${SEED:-1}
@@ -284,6 +284,21 @@ stage_tap()
 		reap_tap $((${JOBS:-2} - 1))
 	done
 	reap_tap 0
+}
+
+# Upgrades from each release, which is built from the git history.
+stage_releases()
+{
+	chosen releases || return 0
+	if [ "$(git -C "$ROOT" rev-parse --is-shallow-repository)" != false ]; then
+		skip_stage releases
+		return
+	fi
+	"$ROOT/test/releases/build.sh" >"$LOG/releases-build.log" 2>&1 ||
+		{ tail -n 30 "$LOG/releases-build.log"; fail "releases: the build failed"; return; }
+	prepare_run
+	tar -C "$BUILD" -cf - releases | (cd "$RUN" && as_server tar -xf - --no-same-owner)
+	STREAM_RELEASES=$RUN/releases TAP_DIR=test/releases TAP=releases stage_tap
 }
 
 # A stage of its own, because its races need all cores.
