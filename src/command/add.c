@@ -212,7 +212,7 @@ strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pa
 
 	*repeated = false;
 	if (!pend_any_part())
-		(void) journal_wait_for_room(t->db, 0);
+		strm_throttle();
 	for (;;)
 	{
 		TransactionId xid = InvalidTransactionId;
@@ -245,7 +245,7 @@ strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pa
 		strm_unlock(p->ss);
 		if (pv == PAIR_NOMEM)
 			strm_raise_full();
-		if (pv == PAIR_REPEATED)
+		if (pv == PAIR_REPEATED || (v == NOT_GREATER && pos->may_repeat))
 		{
 			*repeated = true;
 			return true;

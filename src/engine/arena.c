@@ -552,6 +552,16 @@ class_pages(int class, uint64_t exact, uint64_t smaller)
 	return pages;
 }
 
+uint64_t
+arena_charge_bytes(const ArenaCharge *c)
+{
+	uint64_t	pages = 0;
+
+	for (int i = 0; i < NCLASS; i++)
+		pages += class_pages(i, c->exact[i], c->n[i]);
+	return pages * ARENA_PAGE;
+}
+
 /* Add a charge to what is promised, or take it away (sign -1); returns the
  * pages by which that needs more. */
 static int64_t

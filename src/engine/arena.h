@@ -100,6 +100,9 @@ extern size_t arena_round(size_t size);
 extern void arena_charge_note(ArenaCharge *c, size_t size, uint32_t count);
 extern void arena_charge_exact(ArenaCharge *c, size_t size, uint32_t count);
 
+/* Bytes that the charge would reserve if it were the only one. */
+extern uint64_t arena_charge_bytes(const ArenaCharge *c);
+
 /* Set memory aside for a charge, all or nothing (false: no room).
  * `use` is ARENA_NORMAL or ARENA_SHRINK. */
 extern bool arena_charge(Arena *a, const ArenaCharge *c, ArenaUse use);

@@ -38,11 +38,11 @@ static const Shape shapes[] = {
 	[GOP_POLICY] = {.flags = GOP_IN_ORDER | GOP_MORE, .may_consumer = true, .policy = true},
 	[GOP_CONSUMER] = {.flags = GOP_ACTIVE, .consumer = true, .time = true},
 	[GOP_DELCONSUMER] = {.flags = GOP_RELEASE, .consumer = true},
-	[GOP_DELIVER] = {.flags = GOP_NOACK | GOP_KEEP | GOP_DEAD | GOP_ONE_COUNT | GOP_TIMES,
+	[GOP_DELIVER] = {.flags = GOP_NOACK | GOP_KEEP | GOP_DEAD | GOP_ONE_COUNT | GOP_TIMES | GOP_NO_DELETE,
 	.consumer = true, .time = true, .runs = true, .records = true, .counts = true},
 	[GOP_SET] = {.flags = GOP_FORCE | GOP_ACTIVE | GOP_REDRIVE | GOP_ONE_COUNT | GOP_TIMES,
 	.may_consumer = true, .time = true, .pos = true, .records = true, .counts = true},
-	[GOP_ACK] = {.flags = GOP_DEAD | GOP_NOACK, .records = true},
+	[GOP_ACK] = {.flags = GOP_DEAD | GOP_NOACK | GOP_NO_DELETE, .records = true},
 	[GOP_REASON] = {.consumer = true, .records = true}
 };
 
@@ -212,7 +212,7 @@ fields_sound(const Gop *g)
 
 	if (g->flags & ~s->flags)
 		return false;
-	if (g->kind == GOP_DELIVER && g->flags & GOP_KEEP && !(g->flags & GOP_NOACK))
+	if (g->kind == GOP_DELIVER && g->flags & (GOP_KEEP | GOP_NO_DELETE) && !(g->flags & GOP_NOACK))
 		return false;
 	if (g->kind == GOP_SET && (g->flags & GOP_REDRIVE) &&
 		(!(g->flags & GOP_FORCE) || g->has_consumer || g->nrecords > PENDING_BATCH))
@@ -358,6 +358,8 @@ gop_charge(ArenaCharge *c, const Gop *g)
 void
 gop_charge_done(ArenaCharge *c, const Gop *g)
 {
+	if (g->flags & GOP_NO_DELETE)
+		return;
 	if (g->kind == GOP_ACK || (g->kind == GOP_DELIVER && g->flags & GOP_NOACK))
 		rax_charge(c, 16, g->nrecords);
 }

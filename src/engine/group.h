@@ -218,6 +218,7 @@ typedef enum GopKind
 } GopKind;
 
 #define GOP_IN_ORDER	1
+#define GOP_NO_DELETE	1		/* ACK, DELIVER with NOACK: delete_acked does not apply */
 #define GOP_NOACK		2
 #define GOP_MORE		2		/* (of POLICY) more of it follows */
 #define GOP_RELEASE		4

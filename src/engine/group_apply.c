@@ -507,6 +507,8 @@ delete_done(Apply *ap)
 {
 	Stream	   *s = ap->s;
 
+	if (ap->op->flags & GOP_NO_DELETE)
+		return;
 	for (uint32_t i = 0; s->limits.flags & LIMITS_DELETE_ACKED && i < ap->op->nrecords; i++)
 	{
 		StreamId	id = gop_record(ap->op, i).id;

@@ -276,12 +276,12 @@ is_open(const Arena *a, const Stream *s, const NodePos *pos)
 }
 
 const StreamNode *
-shelf_next(const Arena *a, const Stream *s, StreamId bound, StreamId *master)
+shelf_next(const Arena *a, const Stream *s, StreamId bound, bool tail, StreamId *master)
 {
 	NodePos		pos;
 
 	if (!node_seek(a, s, RAX_GT, shelf_upto(&s->shelf), &pos) || sid_cmp(pos.n->last, bound) >= 0 ||
-		is_open(a, s, &pos))
+		(!tail && is_open(a, s, &pos)))
 		return NULL;
 	*master = pos.master;
 	return pos.n;
@@ -422,7 +422,6 @@ shelf_leave(Arena *a, Stream *s, StreamId bound, uint32_t max)
 	Shelf	   *f = &s->shelf;
 	uint32_t	n = 0;
 	NodePos		pos = {0};
-	NodePos		next;
 
 	if (f->away_live == 0)
 	{
@@ -435,11 +434,14 @@ shelf_leave(Arena *a, Stream *s, StreamId bound, uint32_t max)
 		(void) sid_next(&bound);
 	}
 	while (n < max && node_seek(a, s, RAX_FIRST, STREAMID_MIN, &pos) &&
-		   sid_cmp(pos.master, f->saved) <= 0 && sid_cmp(pos.n->last, bound) < 0 &&
-		   node_seek(a, s, RAX_GT, pos.master, &next))
+		   sid_cmp(pos.master, f->saved) <= 0)
 	{
+		NodePos		next = {0};
+		bool		next_saved = node_seek(a, s, RAX_GT, pos.master, &next) &&
+			sid_cmp(next.master, f->saved) <= 0;
+
 		/* the away id will be below the next node, or the saved id */
-		if (sid_cmp(next.master, f->saved) <= 0 ? sid_cmp(next.master, bound) > 0 : sid_cmp(f->saved, bound) >= 0)
+		if (next_saved ? sid_cmp(next.master, bound) > 0 : sid_cmp(f->saved, bound) >= 0)
 			break;
 		f->away_live += pos.n->live;
 		s->length -= pos.n->live;

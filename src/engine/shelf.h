@@ -144,9 +144,10 @@ extern void shelf_clear(Arena *a, Shelf *f);
 /* --- a fold --- */
 
 /* The next node to be copied: the first above what is there, if it takes no
- * more entries and all of it lies below `bound`.  NULL: there is none. */
+ * more entries and all of it lies below `bound`.  NULL: there is none.  With `tail`, also
+ * the partly filled last node, which takes no more entries once it is copied. */
 extern const struct StreamNode *shelf_next(const Arena *a, const struct Stream *s, StreamId bound,
-										   StreamId *master);
+										   bool tail, StreamId *master);
 
 /* It was copied, as the next after so many entries.  From here on removals in it
  * leave marks. */
@@ -170,7 +171,7 @@ extern bool shelf_join(Arena *a, struct Stream *s, const Mark *m, const Mark *ne
 /* --- leaving memory --- */
 
 /* Free the oldest nodes, at most `max`, that are on the shelf, while the away id
- * stays below `bound`; returns how many.  The newest node stays. */
+ * stays below `bound`; returns how many. */
 extern uint32_t shelf_leave(Arena *a, struct Stream *s, StreamId bound, uint32_t max);
 
 /* Marked entries from lo to hi. */

@@ -38,6 +38,7 @@ typedef struct Fold
 	EngHandle	part;
 	Shelf		written;		/* what the shelf has, once it counts */
 	uint64		applied;		/* by the state that was written */
+	bool		tail;			/* the partly filled last node is to be saved too */
 	bool		done;			/* state and rows are complete */
 } Fold;
 
@@ -84,6 +85,17 @@ raise_trim_id(SharedStream *ss)
 	shelf_trim(&StrmArena, &s->shelf, bound);
 }
 
+/* An unchanged stream can have some: its tail, or nodes behind an id that was rolled back. */
+static bool
+has_nodes_to_save(SharedStream *ss, bool tail)
+{
+	StreamId	horizon;
+	StreamId	master;
+
+	(void) strm_horizon(ss, 0, &horizon);
+	return shelf_next(&StrmArena, &ss->stream, horizon, tail, &master) != NULL;
+}
+
 static FoldResult
 begin(const StreamRef *ref, uint64 upto, Fold *f, bool *covered)
 {
@@ -99,10 +111,10 @@ begin(const StreamRef *ref, uint64 upto, Fold *f, bool *covered)
 		result = FOLD_GONE;
 	else if (ss->broken)
 		result = FOLD_DAMAGED;
-	else if (ss->has_state && ss->folded == ss->stream.applied)
+	else if (ss->has_state && ss->folded == ss->stream.applied && !has_nodes_to_save(ss, f->tail))
 		result = FOLD_UNCHANGED;
 	else if (TransactionIdIsValid(strm_part_other(ss, 0, PART_CLOSING)))
-		result = FOLD_BUSY;
+		result = ss->has_state && ss->folded == ss->stream.applied ? FOLD_UNCHANGED : FOLD_BUSY;
 	else
 	{
 		f->part = strm_part_new(ss, xid);
@@ -147,7 +159,7 @@ copy_nodes(Fold *f, const CopyBuffer *b, StreamId target, Copy *copies, Size *ne
 	while (n < COPY_NODES)
 	{
 		StreamId	master;
-		const StreamNode *node = shelf_next(&StrmArena, s, horizon, &master);
+		const StreamNode *node = shelf_next(&StrmArena, s, horizon, f->tail, &master);
 		Size		size;
 
 		if (node == NULL || sid_cmp(master, target) > 0)
@@ -260,16 +272,19 @@ copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed
 }
 
 FoldResult
-fold_stream(const StreamRef *ref, uint64 upto, bool *covered, uint64 *nodes, uint64 *states)
+fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered, uint64 *nodes,
+			uint64 *states)
 {
 	Fold	   *f = MemoryContextAllocZero(TopTransactionContext, sizeof(Fold));
-	FoldResult	result = begin(ref, upto, f, covered);
+	FoldResult	result;
 	MemoryContext context;
 	MemoryContext old;
 	CopyBuffer	b = {0};
 	StreamId	trimmed;
 	Size		size;
 
+	f->tail = tail;
+	result = begin(ref, upto, f, covered);
 	if (result != FOLD_SAVED)
 		return result;
 	context = AllocSetContextCreate(CurrentMemoryContext, "stream fold", ALLOCSET_DEFAULT_SIZES);

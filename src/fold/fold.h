@@ -29,9 +29,10 @@ typedef enum FoldResult
 
 /* Save a stream in this transaction, which has an active snapshot.  *covered:
  * all of its change sets numbered up to `upto` are in the state; also if nothing
- * had to be written.  The bytes written are added to *nodes and *states. */
-extern FoldResult fold_stream(const StreamRef *ref, uint64 upto, bool *covered, uint64 *nodes,
-							  uint64 *states);
+ * had to be written.  The bytes written are added to *nodes and *states.
+ * tail: write the partly filled last node to the shelf too, so that it can be evicted. */
+extern FoldResult fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered,
+							  uint64 *nodes, uint64 *states);
 
 /* --- marks.c --- */
 

@@ -22,7 +22,6 @@
 
 #include "fold/fold.h"
 
-#define MANY		1000		/* fewer marks are left alone */
 #define BATCH_MARKS	10000
 
 typedef struct Tidy
@@ -148,10 +147,13 @@ void
 fold_tidy(SharedStream *ss)
 {
 	StreamId	from = STREAMID_MIN;
-	uint64		nkeys = ss->stream.shelf.removed.nkeys;
+	bool		due;
 	Tidy		t = {0};
 
-	if (nkeys < MANY || nkeys < 2 * ss->tidied)
+	LWLockAcquire(&ss->lock, LW_SHARED);
+	due = strm_tidy_due(ss);
+	strm_unlock(ss);
+	if (!due)
 		return;
 	t.marks = palloc(BATCH_MARKS * sizeof(Mark));
 	t.joined = palloc(BATCH_MARKS * sizeof(bool));
@@ -164,7 +166,9 @@ fold_tidy(SharedStream *ss)
 		meet_gap(&t, STREAMID_MAX);
 		join_marks(ss, &t);
 	}
+	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
 	ss->tidied = t.any_gone ? 0 : ss->stream.shelf.removed.nkeys;
+	strm_unlock(ss);
 	pfree(t.marks);
 	pfree(t.joined);
 }

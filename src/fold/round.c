@@ -45,10 +45,12 @@
 #include "fold/fold.h"
 
 #define TRANSACTION_STREAMS	1000	/* folds that share a transaction */
+#define SCARCE_STREAMS		50	/* the same while each draws on the memory reserve */
 #define TRANSACTION_BYTES	(8 * 1024 * 1024)
 #define WRITERS_MS			1000	/* for so long the old table's writers are waited for, */
 #define SNAPSHOTS_MS		500 /* and snapshots that may need it */
 #define NAP_MS				5
+#define IDLE_SECONDS		300 /* or stream.fold_age, if that is less */
 
 typedef struct Round
 {
@@ -335,6 +337,56 @@ is_blamed(int64 id)
 	return false;
 }
 
+/*
+ * A stream's partly filled last node, its tail, is normally saved with the state and stays in
+ * memory.  On the shelf it can be evicted, but remains a short row.  So it goes there only when
+ * the stream is idle, or when tails crowd the memory.
+ */
+static bool
+must_save_tails(Db *db)
+{
+	MemoryUsage usage;
+
+	if (pg_atomic_exchange_u32(&db->save_tails, 0) != 0 || strm_test_point_is("leave-all"))
+		return true;
+	strm_memory_usage(&usage);
+	list_free(usage.databases);
+	return usage.tails > strm_memory_size() / 4;
+}
+
+static bool
+is_idle(const Round *r, SharedStream *ss)
+{
+	int			seconds = strm_fold_age > 0 ? Min(strm_fold_age, IDLE_SECONDS) : IDLE_SECONDS;
+	TimestampTz changed_at;
+
+	SpinLockAcquire(&ss->q_mutex);
+	changed_at = ss->changed_at;
+	SpinLockRelease(&ss->q_mutex);
+	return TimestampDifferenceExceeds(changed_at, r->report.begun, seconds * 1000);
+}
+
+static void
+evict_if_idle(Round *r, const StreamRef *ref)
+{
+	if (is_idle(r, ref->ss))
+		strm_evict_stream(ref);
+	if (r->report.revisit || !strm_lock(ref->ss, ref->id, LW_SHARED))
+		return;
+	r->report.revisit = ref->ss->stream.length > 0;
+	strm_unlock(ref->ss);
+}
+
+static void
+note_stateless(Round *r, const StreamRef *ref)
+{
+	if (!strm_lock(ref->ss, ref->id, LW_SHARED))
+		return;
+	if (!ref->ss->has_state)
+		r->stateless = Min(r->stateless, ref->ss->stored_id);
+	strm_unlock(ref->ss);
+}
+
 static void
 fold_all(Round *r)
 {
@@ -344,6 +396,7 @@ fold_all(Round *r)
 	int			in_transaction = 0;
 	uint64		before = 0;
 	bool	   *later = palloc0(n + 1);
+	bool		tails = must_save_tails(r->db);
 
 	r->covered = true;
 	r->stateless = next_stored_id;
@@ -358,7 +411,9 @@ fold_all(Round *r)
 			if (pass > 0 && !later[i])
 				continue;
 			folding = refs[i].id;
-			result = is_blamed(refs[i].id) ? FOLD_DAMAGED : fold_stream(&refs[i], r->upto, &covered, &r->nodes, &r->states);
+			result = is_blamed(refs[i].id) ? FOLD_DAMAGED :
+				fold_stream(&refs[i], r->upto, tails || is_idle(r, refs[i].ss), &covered,
+							&r->nodes, &r->states);
 			folding = 0;
 			later[i] = result == FOLD_BUSY;
 			if (later[i] && pass == 0)
@@ -369,11 +424,12 @@ fold_all(Round *r)
 				held_by(r, result == FOLD_DAMAGED ? "damaged, or could not be saved" :
 						result == FOLD_BUSY ? "a transaction has it to itself" : "a commit is under way", refs[i].ss);
 			}
-			if (result != FOLD_SAVED && refs[i].ss->id == refs[i].id && !refs[i].ss->has_state)
-				r->stateless = Min(r->stateless, refs[i].ss->stored_id);
+			if (result != FOLD_SAVED)
+				note_stateless(r, &refs[i]);
 			in_transaction += result == FOLD_SAVED;
 			r->report.streams += result == FOLD_SAVED;
-			if (in_transaction == TRANSACTION_STREAMS || r->nodes + r->states - before >= TRANSACTION_BYTES)
+			if (in_transaction == TRANSACTION_STREAMS || r->nodes + r->states - before >= TRANSACTION_BYTES ||
+				(in_transaction >= SCARCE_STREAMS && strm_memory_free() == 0))
 			{
 				transaction_end(r);
 				transaction_begin(r);
@@ -383,6 +439,8 @@ fold_all(Round *r)
 		}
 	transaction_end(r);
 	r->report.bytes = r->nodes + r->states;
+	for (int i = 0; i < n; i++)
+		evict_if_idle(r, &refs[i]);
 }
 
 /* --- 4. --- */

@@ -26,7 +26,7 @@
 #include "storage/lockdefs.h"
 #include "utils/rel.h"
 
-#include "store/store.h"
+#include "store/memory.h"
 
 /* --- tables.c: the tables and their oids --- */
 
@@ -193,18 +193,12 @@ extern void journal_begin(JournalWriter *w, Db *db);
 /* Write the numbered row, which makes the set complete. */
 extern void journal_finish(JournalWriter *w, uint64 number);
 
-/* Settings: after how much of the journal (kB), or how long (s), streams are
- * saved. */
-extern int	strm_fold_size;
+/* stream.fold_age, in seconds.  For stream.fold_size see store/memory.h. */
 extern int	strm_fold_age;
 extern uint64 journal_fold_size(void);	/* in bytes, within what the memory allows */
 
 /* After a commit: have the worker save the streams if it is time.  Cannot fail. */
 extern void journal_see_to_fold(Db *db);
-
-/* room.c: before a transaction reserves its first id, and when it commits so much.  False:
- * there is not enough, and waiting does not help. */
-extern bool journal_wait_for_room(Db *db, uint64 bytes);
 
 /* Streams were saved now.  The next time is after `growth` bytes, or those of the
  * setting if that is more, counted from Db.written = from. */

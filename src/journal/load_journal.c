@@ -359,10 +359,12 @@ look_at_shelf(const ReadySet *ready, SetContents *contents)
 	return got == AWAY_COMPLETE;
 }
 
+#define TOMBSTONE_CHARGE	3072	/* about what gop_charge_done reserves for each id */
+
 /* Carry a set out.  The reserve of memory may be used: what was merged once
  * must fit again. */
 static EngStatus
-apply_set(ReadySet *ready, uint64 number)
+apply_set(ReadySet *ready, uint64 number, Size payload_bytes)
 {
 	SharedStream *ss = ready->ss;
 	const StreamSet *set = &ready->set;
@@ -374,10 +376,20 @@ apply_set(ReadySet *ready, uint64 number)
 		.add = load_chunks, .source = ready, .use = ARENA_SHRINK
 	};
 	EngStatus	st = ENG_OK;
+	bool		skip;
+	bool		evicted;
+	bool		deletes;
 
-	if (ss->stream.applied >= number || ss->broken)
+	LWLockAcquire(&ss->lock, LW_SHARED);
+	skip = ss->stream.applied >= number || ss->broken;
+	evicted = ss->stream.shelf.away_live > 0;
+	deletes = set->ngops > 0 && (ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0;
+	LWLockRelease(&ss->lock);
+	if (skip)
 		return ENG_OK;
-	if (ss->stream.shelf.away_live > 0 && !look_at_shelf(ready, &contents))
+	if (deletes)
+		strm_make_room(payload_bytes / sizeof(StreamId) * TOMBSTONE_CHARGE);
+	if (evicted && !look_at_shelf(ready, &contents))
 	{
 		load_damaged(ss, "shelf", NULL, LOAD_NO_ROWS);
 		return ENG_OK;
@@ -411,10 +423,10 @@ carry_out(JournalRows *j, const RowRef *ref)
 		ready_set(ld, &r, ref, &ready[i]);
 	if (r.p != r.end)
 		unsound(ref, "the payload is longer than its contents");
-	(void) strm_room_for(2 * len);
+	strm_make_room(2 * len);
 	for (uint32 i = 0; i < nstreams; i++)
 	{
-		EngStatus	st = ready[i].ss ? apply_set(&ready[i], (uint64) ref->num) : ENG_OK;
+		EngStatus	st = ready[i].ss ? apply_set(&ready[i], (uint64) ref->num, len) : ENG_OK;
 
 		if (st == ENG_NOMEM)
 			strm_raise_full();

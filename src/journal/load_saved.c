@@ -61,7 +61,7 @@ state_read_whole(Loader *ld, KnownStream *known, Size size, ItemPointer tid)
 	EngStatus	st;
 
 	strm_check_format("state", ld->payload, size, STATE_FORMAT);
-	(void) strm_room_for(2 * size);
+	strm_make_room(8 * size);	/* pending entries are stored compactly */
 	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
 	st = state_read(&StrmArena, &ss->stream, (const uint8 *) ld->payload, size, ARENA_SHRINK);
 	if (st == ENG_OK)
@@ -179,8 +179,15 @@ check_complete(Loader *ld)
 
 	hash_seq_init(&seq, ld->known);
 	while ((known = hash_seq_search(&seq)) != NULL)
-		if (!known->ss->broken && !known->has_state && known->id <= ld->whole.complete)
+	{
+		bool		broken;
+
+		LWLockAcquire(&known->ss->lock, LW_SHARED);
+		broken = known->ss->broken;
+		LWLockRelease(&known->ss->lock);
+		if (!broken && !known->has_state && known->id <= ld->whole.complete)
 			load_damaged(known->ss, "state", NULL, STATE_MISSING);
+	}
 }
 
 void

@@ -121,7 +121,6 @@ journal_finish(JournalWriter *w, uint64 number)
 
 /* --- when to save streams --- */
 
-int			strm_fold_size = 32 * 1024;
 int			strm_fold_age = 30 * 60;
 
 uint64

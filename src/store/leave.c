@@ -10,7 +10,7 @@
 #include "miscadmin.h"
 #include "utils/timestamp.h"
 
-#include "store/store.h"
+#include "store/memory.h"
 
 #define LEAVE_NODES		64		/* in one hold of a stream's lock */
 #define LEAVE_PART		32		/* of the memory, to be freed in one go */
@@ -43,6 +43,21 @@ pages_free(uint64 *pages)
 	return st.pages_free - Min(st.pages_free, st.pages_charged + st.pages_reserve);
 }
 
+/* Evict one batch and release the lock; returns the number of nodes. */
+static uint32
+evict_and_unlock(SharedStream *ss)
+{
+	uint32		n = 0;
+
+	AssertLockedExclusive(ss);
+	/* a loader counts on what it has brought back */
+	if (ss->state == SS_LIVE && !ss->broken &&
+		pg_atomic_read_u32(&STRM_PTR(Db, ss->db)->load) == LOAD_DONE)
+		n = shelf_leave(&StrmArena, &ss->stream, leave_bound(ss), LEAVE_NODES);
+	strm_unlock(ss);
+	return n;
+}
+
 /* Until there are so many free pages; returns whether any node has left. */
 static bool
 leave_until(uint64 wanted)
@@ -63,16 +78,35 @@ leave_until(uint64 wanted)
 		while (n == LEAVE_NODES && pages_free(&pages) < wanted)
 		{
 			LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
-			n = 0;
-			/* a loader counts on what it has brought back */
-			if (ss->state == SS_LIVE && !ss->broken &&
-				pg_atomic_read_u32(&STRM_PTR(Db, ss->db)->load) == LOAD_DONE)
-				n = shelf_leave(&StrmArena, &ss->stream, leave_bound(ss), LEAVE_NODES);
-			strm_unlock(ss);
+			n = evict_and_unlock(ss);
 			any = any || n > 0;
 		}
 	}
 	return any;
+}
+
+uint64
+strm_memory_free(void)
+{
+	uint64		pages;
+
+	return pages_free(&pages) * ARENA_PAGE;
+}
+
+bool
+strm_evict(uint64 bytes)
+{
+	uint64		pages;
+	uint64		free = pages_free(&pages);
+
+	return leave_until(free + Max(bytes / ARENA_PAGE, pages / LEAVE_PART));
+}
+
+void
+strm_evict_stream(const StreamRef *ref)
+{
+	while (strm_lock(ref->ss, ref->id, LW_EXCLUSIVE) && evict_and_unlock(ref->ss) == LEAVE_NODES)
+		CHECK_FOR_INTERRUPTS();
 }
 
 bool
@@ -96,7 +130,8 @@ void
 strm_keep_room(void)
 {
 	uint64		pages;
+	bool		all = strm_test_point_is("leave") || strm_test_point_is("leave-all");
 
 	(void) pages_free(&pages);
-	(void) leave_until(strm_test_point_is("leave") ? PG_UINT64_MAX : pages / 2);
+	(void) leave_until(all ? PG_UINT64_MAX : pages / 2);
 }

@@ -25,7 +25,7 @@
 #include "port/pg_bswap.h"
 #include "utils/timestamp.h"
 
-#include "store/store.h"
+#include "store/memory.h"
 
 #define KEY_PREFIX	8
 
@@ -95,6 +95,7 @@ strm_db_get(Oid dboid, Oid catalog)
 			pg_atomic_init_u32(&db->in_use, 0);
 			pg_atomic_init_u32(&db->orphans, 0);
 			pg_atomic_init_u32(&db->journal, 0);
+			pg_atomic_init_u32(&db->save_tails, 0);
 			pg_atomic_init_u64(&db->written, 0);
 			pg_atomic_init_u64(&db->folded_at, 0);
 			pg_atomic_init_u64(&db->fold_growth, 0);
@@ -186,6 +187,7 @@ place_fill(EngHandle h, Db *db, int64 stored_id, const char *name, uint32 len,
 	ss->has_state = false;
 	ss->folded = 0;
 	ss->tidied = 0;
+	ss->changed_at = 0;
 	stream_init(&ss->stream, node_max_bytes, node_max_entries);
 	ss->parts = 0;
 	ss->last_reserved = STREAMID_MIN;
@@ -370,10 +372,10 @@ strm_registry_all(Db *db, StreamRef **refs, int64 *next_stored_id)
 
 /* --- making --- */
 
-SharedStream *
-strm_registry_make(Db *db, const char *name, uint32 len, int64 stored_id,
-				   uint32 node_max_bytes, uint32 node_max_entries,
-				   bool enter, int64 *found_id)
+/* NULL: out of memory. */
+static SharedStream *
+try_make(Db *db, const char *name, uint32 len, int64 stored_id,
+		 uint32 node_max_bytes, uint32 node_max_entries, bool enter, int64 *found_id)
 {
 	LWLock	   *lock = strm_registry_lock();
 	uint8		key[KEY_PREFIX + STREAM_NAME_MAX];
@@ -398,8 +400,21 @@ strm_registry_make(Db *db, const char *name, uint32 len, int64 stored_id,
 	if (ss != NULL)
 		*found_id = ss->id;
 	LWLockRelease(lock);
-	if (ss == NULL)
-		strm_raise_full();
+	return ss;
+}
+
+SharedStream *
+strm_registry_make(Db *db, const char *name, uint32 len, int64 stored_id,
+				   uint32 node_max_bytes, uint32 node_max_entries,
+				   bool enter, int64 *found_id)
+{
+	Reclaim		reclaim = {0};
+	SharedStream *ss;
+
+	while ((ss = try_make(db, name, len, stored_id, node_max_bytes, node_max_entries,
+						  enter, found_id)) == NULL)
+		if (!strm_reclaim(&reclaim, 0))
+			strm_raise_full();
 	return ss;
 }
 

@@ -28,6 +28,7 @@ typedef struct FoldReport
 	uint64		bytes;			/* written */
 	uint64		seen;			/* Db.written when it began */
 	uint64		covered;		/* Db.written when it noted its last number; all before is saved */
+	bool		revisit;		/* entries remain in memory, to be evicted once they are idle */
 	char		held[160];		/* what keeps the journal; empty: nothing */
 	TimestampTz failed;			/* 0: the last round did not */
 	char		error[160];
@@ -57,6 +58,7 @@ typedef struct Db
 	pg_atomic_uint64 folded_at; /* `written` at the last round; the next is due when it */
 	pg_atomic_uint64 fold_growth;	/* has grown by this at least (journal/write.c) */
 	pg_atomic_uint64 fold_time; /* of the last round (TimestampTz) */
+	pg_atomic_uint32 save_tails;	/* memory is short: save partly filled nodes too */
 	FoldReport	report;			/* of the last round; registry lock */
 	pg_atomic_uint32 orphans;	/* counts streams that are gone and may have saved rows */
 	uint32		orphans_gone;	/* as of which they have none; the folder's */

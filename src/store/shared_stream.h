@@ -38,7 +38,7 @@ typedef struct SharedStream
 	bool		broken;			/* a merge failed, or what was read is damaged: unusable */
 	bool		has_state;		/* in stream.state */
 	uint64		folded;			/* Stream.applied as the state has it */
-	uint64		tidied;			/* keys in Shelf.removed when marks were joined last; the folder's */
+	uint64		tidied;			/* keys in Shelf.removed when marks were joined last */
 	Stream		stream;			/* committed state */
 	EngHandle	parts;			/* of running transactions */
 	uint32		lowered;		/* how often the last id was set to less */
@@ -67,6 +67,7 @@ typedef struct SharedStream
 	slock_t		q_mutex;
 	EngHandle	q_head;
 	EngHandle	q_tail;
+	TimestampTz changed_at;		/* when a change set was last queued; 0: not since startup */
 
 	pg_atomic_uint32 q_len;		/* changed under q_mutex, read without */
 	pg_atomic_uint32 regrants;	/* sets in the queue that change rights; as q_len */
@@ -76,8 +77,16 @@ typedef struct SharedStream
 } SharedStream;
 
 /* "Lock held" in comments is the stream's, and functions say so. */
-#define AssertLocked(ss)			Assert(LWLockHeldByMe(&(ss)->lock))
+#define AssertLocked(ss)			Assert(LWLockHeldByMe((LWLock *) &(ss)->lock))
 #define AssertLockedExclusive(ss)	Assert(LWLockHeldByMeInMode(&(ss)->lock, LW_EXCLUSIVE))
+
+/* Has the stream enough new tombstones for a checkpoint to merge them? */
+static inline bool
+strm_tidy_due(const SharedStream *ss)
+{
+	AssertLocked(ss);
+	return ss->stream.shelf.removed.nkeys >= Max(1000, 2 * ss->tidied);
+}
 
 /* look.c: locking a stream */
 

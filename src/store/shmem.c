@@ -141,21 +141,3 @@ strm_listen_lock(void)
 {
 	return &FixedLocks[LOCK_LISTEN].lock;
 }
-
-bool		strm_was_full;
-
-void
-strm_raise_full(void)
-{
-	ArenaStats	st;
-
-	strm_was_full = true;
-	arena_stats(&StrmArena, &st);
-	ereport(ERROR,
-			(errcode(ERRCODE_OUT_OF_MEMORY),
-			 errmsg("shared memory for streams is full"),
-			 errdetail("%llu of %llu bytes are in use, %llu are set aside for transactions that are committing.",
-					   (unsigned long long) st.used, (unsigned long long) st.size,
-					   (unsigned long long) (st.pages_charged * ARENA_PAGE)),
-			 errhint("Trim or drop streams, or raise stream.memory and restart the server.")));
-}

@@ -29,6 +29,8 @@ extern bool strm_shmem_ready(void);
 extern void strm_lwlock_init(LWLock *lock);
 extern LWLock *strm_registry_lock(void);
 extern LWLock *strm_listen_lock(void);
+
+/* usage.c: 53200.  No lightweight lock may be held. */
 pg_noreturn extern void strm_raise_full(void);
 extern bool strm_was_full;		/* it was raised; reset by the caller that wants to know */
 

@@ -13,7 +13,8 @@
  * round-covered, journal-emptying, journal-emptied; of a load: load-half.
  *
  * "leave" is none: after a fold all saved nodes leave memory that may.
- * Nor is "discard-rows": rows read from the shelf are not cached, so retries fail.
+ * "leave-all" also saves and evicts partly filled nodes.
+ * With "discard-rows", rows read from the shelf are not cached, so retries fail.
  */
 #include "postgres.h"
 

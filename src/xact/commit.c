@@ -27,6 +27,7 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
+#include "utils/timestamp.h"
 
 #include "journal/journal.h"
 #include "xact/gops.h"
@@ -141,7 +142,7 @@ is_large(const Pend *p, const Chunk *c)
 
 /*
  * Where producers have filled the memory, consumers must be able to work off
- * what there is.  Their pending records may take half of the reserve; the rest
+ * what there is.  Their pending records and tombstones may take half of the reserve; the rest
  * is for acknowledging, deleting and trimming.
  */
 static bool
@@ -153,6 +154,15 @@ may_deliver_from_reserve(void)
 	return st.pages_free > st.pages_charged + st.pages_reserve / 2;
 }
 
+/* May the operation leave tombstones?  The limits cannot change while we have a part. */
+static bool
+deletes_acked(const Pend *p, const GroupOp *op)
+{
+	return (op->kind == GOP_ACK || (op->kind == GOP_DELIVER && (op->flags & GOP_NOACK) != 0)) &&
+		(op->flags & GOP_NO_DELETE) == 0 &&
+		(p->ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0;
+}
+
 static bool
 is_removal_only(const Pend *p)
 {
@@ -161,7 +171,8 @@ is_removal_only(const Pend *p)
 			return false;
 	for (int i = 0; i < p->ngops; i++)
 		if (gop_takes_memory(&p->gops[i]) ||
-			(gop_makes_records(&p->gops[i]) && !may_deliver_from_reserve()))
+			((gop_makes_records(&p->gops[i]) || deletes_acked(p, &p->gops[i])) &&
+			 !may_deliver_from_reserve()))
 			return false;
 	return p->nchunks == 0 && !p->create && p->new_name == NULL;
 }
@@ -230,21 +241,20 @@ prepare_nodes(Pend *p, ChangeSet *cs)
 
 /* False: memory is lacking.  Then p->changeset is what there is of it, or 0. */
 static bool
-try_build_set(Pend *p, Size size, ArenaUse use)
+try_build_set(Pend *p, Size size, ArenaUse use, ArenaCharge *charge)
 {
-	ArenaCharge charge = {0};
 	EngHandle	h;
 	ChangeSet  *cs;
 	SetDel	   *dels;
 	uint32		offset;
 
-	gops_charge(&charge, p);	/* may raise: before there is a set to be lost */
+	gops_charge(charge, p);		/* may raise: before there is a set to be lost */
 	h = arena_alloc(&StrmArena, size, use);
 	if (h == 0)
 		return false;
 	cs = STRM_PTR(ChangeSet, h);
 	memset(cs, 0, sizeof(ChangeSet));
-	cs->charge = charge;
+	cs->charge = *charge;
 	cs->tx = tx_record;
 	cs->part = p->part;
 	cs->create = p->create;
@@ -284,8 +294,8 @@ try_build_set(Pend *p, Size size, ArenaUse use)
 		memcpy((char *) cs + offset, p->gop_bytes, p->gop_used);
 	fill_chunks(p, cs, offset + p->gop_used);
 
-	charge = cs->charge;
-	if (!arena_charge(&StrmArena, &charge, use))
+	*charge = cs->charge;
+	if (!arena_charge(&StrmArena, charge, use))
 	{
 		arena_free(&StrmArena, h);
 		return false;
@@ -304,15 +314,53 @@ try_build_set(Pend *p, Size size, ArenaUse use)
 	return prepare_nodes(p, cs);
 }
 
-#define LARGE_SET	(64 * 1024) /* bytes worth looking for before the first try */
+/* Build the set, reclaiming memory for as long as that helps.  On failure, *needed is
+ * `bytes` plus what applying the set would reserve. */
+static bool
+build_with_reclaim(Pend *p, Size size, uint64 bytes, uint64 *needed)
+{
+	Reclaim		reclaim = {0};
 
-/* Others may take the memory that was waited for.  So each time more is asked for. */
+	do
+	{
+		ArenaCharge charge = {0};
+
+		if (try_build_set(p, size, is_removal_only(p) ? ARENA_SHRINK : ARENA_NORMAL, &charge))
+			return true;
+		if (p->changeset != 0)
+			strm_changeset_free(p->changeset);
+		p->changeset = 0;
+		*needed = bytes + arena_charge_bytes(&charge);
+	} while (*needed < strm_memory_size() && strm_reclaim(&reclaim, *needed));
+	return false;
+}
+
+/* Keep the transaction's acknowledgements from deleting entries.  False: none would. */
+static bool
+skip_delete_acked(Pend *p)
+{
+	bool		any = false;
+
+	for (int i = 0; i < p->ngops; i++)
+	{
+		GroupOp    *op = &p->gops[i];
+
+		if (deletes_acked(p, op))
+		{
+			op->flags |= GOP_NO_DELETE;
+			p->gop_bytes[op->offset + 1] |= GOP_NO_DELETE;	/* the flags follow the kind */
+			any = true;
+		}
+	}
+	return any;
+}
+
 static void
 build_set(Pend *p)
 {
-	ArenaUse	use = is_removal_only(p) ? ARENA_SHRINK : ARENA_NORMAL;
 	Size		size;
 	uint64		bytes;
+	uint64		needed = 0;
 
 	pend_join_chunks(p);
 	gops_join(p);
@@ -322,23 +370,21 @@ build_set(Pend *p)
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("transaction does too much to one stream"),
 				 errdetail("Its change set would have %zu bytes.", size)));
-	bytes = 2 * (uint64) size;
+	bytes = size;
 	for (int i = 0; i < p->nchunks; i++)
 		if (is_large(p, &p->chunks[i]))
 			bytes += p->chunks[i].bytes;
-	for (bool first = true;; bytes *= 2, first = false)
-	{
-		bool		found = use == ARENA_NORMAL &&
-			((first && bytes < LARGE_SET) || journal_wait_for_room(STRM_PTR(Db, p->ss->db), bytes));
+	if (build_with_reclaim(p, size, bytes, &needed))
+		return;
 
-		if (try_build_set(p, size, use))
-			return;
-		if (p->changeset != 0)
-			strm_changeset_free(p->changeset);
-		p->changeset = 0;
-		if (!found)
-			strm_raise_full();
-	}
+	/* An acknowledgement must not fail for want of memory for its tombstones. */
+	if (!skip_delete_acked(p) || !build_with_reclaim(p, size, bytes, &needed))
+		strm_raise_full_for(needed);
+	ereport(WARNING,
+			(errcode(ERRCODE_OUT_OF_MEMORY),
+			 errmsg("acknowledged entries were not deleted"),
+			 errdetail("There is not enough shared memory to apply delete_acked to them."),
+			 errhint("Run CALL stream.upkeep() to delete them.")));
 }
 
 /* --- 3. and 5. the journal --- */
@@ -384,6 +430,7 @@ put_payload(PayloadSink *sink, int nsets)
 static uint64
 take_number(Db *db)
 {
+	TimestampTz now = GetCurrentTimestamp();
 	uint64		number;
 
 	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
@@ -411,6 +458,7 @@ take_number(Db *db)
 		else
 			ss->q_head = p->changeset;
 		ss->q_tail = p->changeset;
+		ss->changed_at = now;
 		SpinLockRelease(&ss->q_mutex);
 		pg_atomic_fetch_add_u32(&ss->q_len, 1);
 	}

@@ -13,6 +13,7 @@
 #include "utils/hsearch.h"
 #include "utils/memutils.h"
 
+#include "store/memory.h"
 #include "xact/gops.h"
 
 #define FEW_PENDS	16			/* up to so many, the list is searched */
@@ -153,7 +154,12 @@ pend_forget_all(void)
 TransactionId
 pend_prepare(Pend *p, int ndels)
 {
+	static uint32 calls = 0;
+
 	strm_check_sealed();
+	/* Operations allocate under the stream's lock, where they cannot evict. */
+	if (++calls % 16 == 0)
+		(void) strm_room_for(0);
 	PEND_GROW(p->chunks, p->nchunks, p->chunks_cap, 1);
 	if (ndels > 0)
 	{
@@ -170,6 +176,7 @@ pend_prepare(Pend *p, int ndels)
 void
 pend_prepare_rare(Pend *p)
 {
+	strm_make_room(0);
 	PEND_GROW(p->pairs, p->npairs, p->pairs_cap, 1);
 	PEND_GROW(p->headers, p->nheaders, p->headers_cap, 1);
 }
@@ -209,19 +216,18 @@ pend_part(Pend *p)
 static void
 check_room(Size more)
 {
-	ArenaStats	st;
-	Size		room;
+	Reclaim		reclaim = {0};
+	uint64		needed;
 
 	/* (no lock is held here) */
 	kept_bytes += more;
 	if (kept_bytes < kept_checked + 1024 * 1024)
 		return;
 	kept_checked = kept_bytes;
-	(void) strm_room_for(kept_bytes + kept_bytes / 4);
-	arena_stats(&StrmArena, &st);
-	room = (st.pages_free - Min(st.pages_free, st.pages_charged + st.pages_reserve)) * ARENA_PAGE;
-	if (kept_bytes + kept_bytes / 4 > room)
-		strm_raise_full();
+	needed = kept_bytes + kept_bytes / 4;
+	while (!strm_room_for(needed) && strm_memory_free() < needed)
+		if (needed > strm_memory_size() || !strm_reclaim(&reclaim, 0))
+			strm_raise_full_for(needed);
 }
 
 static void

@@ -114,7 +114,7 @@ make(Stream *s, unsigned kind)
 	if (kind & 1)
 	{
 		written = s->shelf;
-		while ((n = shelf_next(&arena, s, (StreamId) {3, 0}, &master)) != NULL)
+		while ((n = shelf_next(&arena, s, (StreamId) {3, 0}, false, &master)) != NULL)
 		{
 			shelf_copied(s, n, written.put);
 			written.put += n->live;

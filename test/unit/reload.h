@@ -52,7 +52,7 @@ reload(Arena *a, Stream *s)
 	StreamId	master;
 	const StreamNode *n;
 
-	while ((n = shelf_next(a, s, STREAMID_MAX, &master)) != NULL)
+	while ((n = shelf_next(a, s, STREAMID_MAX, false, &master)) != NULL)
 	{
 		shelf_copied(s, n, written.put);
 		written.put += n->live;

@@ -457,7 +457,7 @@ fold(Model *m, Disk *d, bool commits)
 	/* no higher than what a transaction may still add */
 	shelf_trim(A(m), f, m->count > 0 && !unit_one_in(3) ? m->item[0].id : STREAMID_MIN);
 	check_header(m);
-	while ((n = shelf_next(A(m), &m->s, bound, &master)) != NULL && !unit_one_in(20))
+	while ((n = shelf_next(A(m), &m->s, bound, unit_one_in(2), &master)) != NULL && !unit_one_in(20))
 	{
 		CHECK(sid_cmp(n->last, bound) < 0);
 		row_add(&new, master, written.put, n->lp);
@@ -548,6 +548,8 @@ leave(Model *m, const Disk *d)
 
 	if (shelf_leave(A(m), &m->s, bound, (uint32_t) unit_between(1, 10)) > 0)
 		CHECK(sid_cmp(m->s.shelf.away, bound) < 0);
+	else if (sid_cmp(bound, m->s.shelf.saved) > 0)
+		CHECK_EQ(stream_count(A(m), &m->s, STREAMID_MIN, m->s.shelf.saved), 0);
 	check_header(m);
 	for (size_t r = 0; r < d->nrows && sid_cmp(d->row[r].master, m->s.shelf.away) <= 0; r++)
 	{

@@ -1,0 +1,103 @@
+# Error 53200 is raised only when nothing in any database can be saved or evicted, and it names
+# the cause.  Consumers can acknowledge even then.
+use strict;
+use warnings FATAL => 'all';
+
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('reclaim',
+	extension => 0,
+	conf => "stream.memory = '16MB'\nsearch_path = 'public, stream'\nlc_messages = 'C'\n");
+
+$node->safe_psql('template1', q{
+	CREATE EXTENSION stream;
+	CREATE FUNCTION add(key text, n int, bytes int DEFAULT 1000) RETURNS bigint LANGUAGE sql AS
+		$$ SELECT count(xadd(key, fields('v', repeat('x', bytes)))) FROM generate_series(1, n) $$;
+	CREATE PROCEDURE run(times int, command text) LANGUAGE plpgsql AS
+		$$ BEGIN FOR i IN 1..times LOOP EXECUTE command USING i; COMMIT; END LOOP; END $$});
+$node->safe_psql('postgres', "CREATE DATABASE $_") for qw(main quiet1 quiet2 quiet3 users);
+
+sub query
+{
+	my ($sql, $db) = @_;
+	return $node->safe_psql($db // 'main', $sql);
+}
+
+sub error_of
+{
+	my ($sql) = @_;
+	return ($node->psql('main', $sql))[2];
+}
+
+sub restart_with
+{
+	my ($conf) = @_;
+	$node->append_conf('postgresql.conf', $conf);
+	$node->restart;
+	return;
+}
+
+# Each of these databases stays below the size that starts a checkpoint.
+query(q{CALL run(35, $$SELECT add('s', 100)$$)}, "quiet$_") for 1 .. 3;
+is(query(q{SELECT add('s', 7000)}), 7000, 'a producer gets the memory of quiet databases');
+like(error_of(q{SELECT add('s', 20000)}), qr/smaller transactions/, 'cause: a large transaction');
+
+my $holder = background($node, q{
+	BEGIN;
+	SELECT pg_backend_pid() FROM add('s', 1);
+	SELECT FROM xread('never', '0', block => '10 min')}, dbname => 'main');
+wait_for { $holder->('peek') =~ /\d\n/ } 'the open transaction';
+my ($pid) = $holder->('peek') =~ /(\d+)/;
+like(error_of(q{CALL run(200, $$SELECT add('s', 100)$$)}),
+	qr/open transaction of process $pid /, 'cause: an open transaction');
+query("CALL fold(); SELECT pg_terminate_backend($pid, 60000)");
+$holder->();
+is(query(q{SELECT add('other', 7000)}), 7000, 'its rollback frees the entries behind it');
+
+# No stream fills a node, and together they exceed the memory.
+query(q{CALL run(7000, $$SELECT add('user:' || $1, 3)$$)}, 'users');
+my $read_all = q{SELECT count(fields) FROM generate_series(1, 7000) n, xrange('user:' || n)};
+is(query($read_all, 'users'), 21000, 'small streams need not fit into memory');
+$node->restart;
+query(q{CALL run(2, $$SELECT add('s', 7000)$$)});
+is(query($read_all, 'users'), 21000, 'they load while another database occupies the memory');
+
+restart_with("stream.fold_age = '1s'");
+my $resident = q{SELECT sum((xinfo_stream(name)->>'radix-tree-keys')::int) FROM catalog};
+query(q{SELECT add('user:1', 1)}, 'users');
+wait_for { query("CALL fold(); $resident", 'users') == 0 } 'the eviction of idle streams';
+restart_with("stream.fold_age = '30min'");
+is(query($resident, 'users'), 0, 'idle streams have no entries in memory after a restart');
+is(query("$read_all; SELECT * FROM xcheck()", 'users'), 21001, 'and all of them can be read');
+
+my $rows = query('SELECT count(*) FROM shelf', 'users');
+query(q{SELECT add('user:1', 1, 10); CALL fold();} x 10, 'users');
+is(query('SELECT count(*) FROM shelf', 'users'), $rows, 'an active stream writes no short rows');
+
+restart_with('stream.fold_size = 0');
+query(qq{
+	SELECT add('$_', 12000, 10), xgroup_create('$_', 'g');
+	SELECT count(*) FROM xreadgroup('$_', 'g', 'c', count => 12000)}) for qw(plain deleting);
+query(q{SELECT xcfgset('deleting', delete_acked => true); CALL fold()});
+like(error_of(q{CALL run(2000, $$SELECT add('s', 10)$$)}),
+	qr/stream\.fold_size is 0/, 'cause: checkpoints are off');
+
+for my $key (qw(plain deleting))
+{
+	my $ack = "SELECT xack('$key', 'g', array_agg(id)) FROM xpending('$key', 'g', count => %d);";
+	my (undef, $out, $err) =
+	  $node->psql('main', join('', map { sprintf($ack, $_) } 1, 999, 5000, 6000));
+	is($out, "1\n999\n5000\n6000", "acknowledging with full memory: $key");
+	like($err, $key eq 'plain' ? qr/\A\z/ : qr/WARNING: .* not deleted/, "warnings: $key");
+}
+my $state = q{SELECT pending, xlen('deleting') FROM groups WHERE stream = 'deleting'};
+is(query($state), '0|11999', 'only the small batch was deleted');
+restart_with("stream.fold_size = '32MB'");
+is(query($state), '0|11999', 'replay gives the same result');
+is(query("CALL fold(); CALL upkeep(); $state"), '0|0', 'upkeep deletes the rest');
+
+like(error_of(q{CALL run(1000, $$SELECT xcreate($1 || ':' || n) FROM generate_series(1, 50) n$$)}),
+	qr/\d{5} streams .* cannot be evicted/, 'cause: too many streams');
+
+done_testing();
