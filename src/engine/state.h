@@ -4,7 +4,7 @@
  *
  * A fold writes it, together with the rows that it puts on the shelf.  A load
  * reads it, and goes on with the change sets numbered above `applied`.  The bytes are drawn in
- * docs/formats.md.
+ * docs/internals/formats.md.
  *
  * Locking: writing needs the stream's lock, shared is enough; reading is for a
  * stream that no other process sees.

@@ -12,7 +12,7 @@
  *
  * All are ordinary tables of the extension.  They are written with the
  * transaction that makes the change and read when the database's streams are
- * first used after a start.  docs/formats.md draws the bytes of a journal row.
+ * first used after a start.  docs/internals/formats.md draws the bytes of a journal row.
  *
  * Layer: knows the store (to load into it) and the engine; not the
  * transaction layer.  All functions may raise errors; none holds a

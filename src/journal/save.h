@@ -3,7 +3,7 @@
  *	  Rows of saved streams: the tables stream.shelf and stream.state.
  *
  * save.c writes them for a fold, load_saved.c reads them at a start.
- * docs/formats.md draws their bytes.
+ * docs/internals/formats.md draws their bytes.
  */
 #ifndef STREAM_SAVE_H
 #define STREAM_SAVE_H
