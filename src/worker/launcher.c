@@ -133,7 +133,7 @@ checkpoint_due(Db *db, TimestampTz now)
 	uint64		written = pg_atomic_read_u64(&db->written);
 
 	Assert(LWLockHeldByMe(strm_registry_lock()));
-	if (strm_fold_size == 0 || written == db->report.covered)
+	if (strm_fold_size == 0 || (written == db->report.covered && !db->report.revisit))
 		return false;
 	return (strm_fold_age > 0 && now >= last + strm_fold_age * USECS_PER_SEC) ||
 		(pg_atomic_read_u64(&db->folded_at) == 0 && written >= journal_fold_size());

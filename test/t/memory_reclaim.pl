@@ -60,13 +60,13 @@ query(q{CALL run(7000, $$SELECT add('user:' || $1, 3)$$)}, 'users');
 my $read_all = q{SELECT count(fields) FROM generate_series(1, 7000) n, xrange('user:' || n)};
 is(query($read_all, 'users'), 21000, 'small streams need not fit into memory');
 $node->restart;
-query(q{CALL run(2, $$SELECT add('s', 7000)$$)});
-is(query($read_all, 'users'), 21000, 'they load while another database occupies the memory');
+query(q{CALL run(14, $$SELECT add('s', 1000)$$)});
+is(query($read_all, 'users'), 21000, 'after a restart they leave room for another database');
 
 restart_with("stream.fold_age = '1s'");
 my $resident = q{SELECT sum((xinfo_stream(name)->>'radix-tree-keys')::int) FROM catalog};
 query(q{SELECT add('user:1', 1)}, 'users');
-wait_for { query("CALL fold(); $resident", 'users') == 0 } 'the eviction of idle streams';
+wait_for { query($resident, 'users') == 0 } 'the eviction of idle streams';
 restart_with("stream.fold_age = '30min'");
 is(query($resident, 'users'), 0, 'idle streams have no entries in memory after a restart');
 is(query("$read_all; SELECT * FROM xcheck()", 'users'), 21001, 'and all of them can be read');
