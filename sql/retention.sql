@@ -58,3 +58,9 @@ SELECT xtrim('r', 2);
 SELECT lag, pending, acked, dead, missed FROM groups WHERE stream = 'r';
 SELECT xdrop('r');
 DROP PROCEDURE fill;
+
+-- upkeep enforces maxage exactly, even within one node
+SELECT count(xadd('r', now() - n * interval '1 hour', fields('n', n))) FROM generate_series(9, 0, -1) n;
+SELECT xcfgset('r', maxage => '150 minutes');
+CALL upkeep();
+SELECT xlen('r'), xdrop('r');
