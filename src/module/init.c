@@ -14,6 +14,7 @@
 #include "utils/guc.h"
 
 #include "fold/fold.h"
+#include "sqlfn/hooks.h"
 #include "sqlfn/sqlfn.h"
 #include "sqlfn/upgrade.h"
 #include "worker/worker.h"
@@ -92,4 +93,7 @@ _PG_init(void)
 	strm_lifecycle_init();
 	strm_scan_init();
 	strm_feed_init();
+	strm_replication_init();
+	strm_capture_init();
+	strm_grant_hint_init();
 }
