@@ -1,0 +1,70 @@
+/*
+ * fuzz_json_scan.c
+ *	  The JSON scanner stays within any input, and finds any string embedded in a document.
+ *
+ * Input: the length of the path in one byte, the path, then the text.
+ */
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "json_scan.h"
+
+extern int	LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+#define MUST(cond) \
+	do { if (!(cond)) abort(); } while (0)
+
+static void
+expect(const char *doc, const char *path, const char *value)
+{
+	JsonSpan	span = {doc, strlen(doc)};
+
+	MUST(json_find_path(&span, path, strlen(path)) == (value != NULL));
+	MUST(value == NULL || (span.len == strlen(value) && memcmp(span.str, value, span.len) == 0));
+}
+
+static void
+find_embedded(const char *text, size_t len)
+{
+	char		s[256] = {0};
+	char		doc[1024];
+
+	for (size_t i = 0, n = 0; i < len && n + 2 < sizeof(s); i++)
+	{
+		if (text[i] == '"' || text[i] == '\\')
+			s[n++] = '\\';
+		s[n++] = text[i];
+	}
+	MUST(snprintf(doc, sizeof(doc),
+				  "{\"a\":0,\"_%s\":[\"%s\"], \"a\" : [null,{\"b\":\"%s\"}, -1.5 ,[]]}",
+				  s, s, s) > 0);
+	expect(doc, "a.1.b", s);
+	expect(doc, "a.2", "-1.5");
+	expect(doc, "a.3", "[]");
+	expect(doc, "a.0", NULL);
+	expect(doc, "a.1.b.0", NULL);
+	expect(doc, "a.3.0", NULL);
+	expect(doc, "a.4", NULL);
+	expect(doc, "a.b", NULL);
+	expect(doc, "b", NULL);
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	if (size > 0 && data[0] < size)
+	{
+		const char *path = (const char *) data + 1;
+		JsonSpan text = {path + data[0], size - 1 - data[0]};
+		JsonSpan	found = text;
+
+		if (json_find_path(&found, path, data[0]))
+			MUST(found.str > text.str && found.str + found.len <= text.str + text.len);
+		if (json_is_number(text.str, text.len))
+			MUST(text.str[text.len - 1] >= '0' && text.str[text.len - 1] <= '9');
+		find_embedded(text.str, text.len);
+	}
+	return 0;
+}
