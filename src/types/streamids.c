@@ -4,7 +4,8 @@
  *
  * Text is one id, or ids in braces as an array of them would be written:
  * separated by commas, spaces around them, double quotes allowed.  There is
- * nothing to escape in an id, so backslashes are not.
+ * nothing to escape in an id, so backslashes are not.  Brackets may replace the braces, which
+ * admits a JSON array.
  */
 #include "types/streamids.h"
 
@@ -77,7 +78,7 @@ parse_element(const char *p, const char *whole, StreamId *id)
 
 	if (quoted)
 		p++;
-	end = p + strcspn(p, quoted ? "\"" : ",}\" \t\n\r\f\v");
+	end = p + strcspn(p, quoted ? "\"" : ",]}\" \t\n\r\f\v");
 	if (!quoted && end - p == 4 && pg_strncasecmp(p, "null", 4) == 0)
 		null_element();
 	if (!idtext_parse(p, end - p, id, &has_seq) || (quoted && *end != '"'))
@@ -89,11 +90,12 @@ static StreamIds *
 parse_list(const char *s)
 {
 	const char *p = skip_space(s);
+	char		close = *p == '[' ? ']' : '}';
 	StreamIds  *list;
 	int64		max = 1;
 	int			n = 0;
 
-	if (*p != '{')
+	if (*p != '{' && *p != '[')
 	{
 		list = ids_make(1);
 		list->ids[0] = streamid_from_text(s, strlen(s));
@@ -105,7 +107,7 @@ parse_list(const char *s)
 	list = ids_make(max);
 
 	p = skip_space(p + 1);
-	while (*p != '}')
+	while (*p != close)
 	{
 		if (n > 0)
 		{
