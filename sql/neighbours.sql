@@ -52,6 +52,20 @@ EXECUTE list('["x","z"]');
 SELECT name ? 'a' FROM doc;
 SELECT j ? 'a' FROM doc;
 
+-- ->, #> and #>> are those of json and jsonb, also for domains and through an application's own cast
+CREATE DOMAIN payload AS jsonb;
+SELECT j -> 'a', jb -> name, jb -> 0, j #> '{a}', jb #>> tags, pg_typeof(jb::payload -> code) FROM doc;
+SELECT '{"a":1}' -> 'a';
+SELECT '[1]' -> 0;
+SELECT '{"a":1}' #> tags FROM doc;
+PREPARE member AS SELECT $1 #>> '{a}';
+SELECT name -> 'a' FROM doc;
+SELECT tags #> '{a}' FROM doc;
+BEGIN;
+CREATE CAST (varchar AS jsonb) WITH INOUT AS IMPLICIT;
+SELECT varchar '{"a":1}' -> 'a' AS member, varchar '[2]' #>> '{0}' AS element;
+ROLLBACK;
+
 -- texts that look like ids are compared as texts
 SELECT id FROM doc WHERE code < '8-0' ORDER BY code;
 SELECT '7-0' < '10-0' AS literals, varchar '7-0' < '10-0' AS half, varchar '7-0' < varchar '10-0' AS varchars;

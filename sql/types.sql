@@ -165,9 +165,12 @@ SET datestyle = 'ISO, MDY';
 SET timezone = 'UTC';
 SELECT p, sqlstate_of(format('SELECT %L::streampos', p)) AS sqlstate
 FROM unnest(ARRAY['', '(', '(-', '(+', '($', '((1-0', '(1-0)', '( 1-0', '(2026-01-01', '(1-*', '-*', '*-*', '**', '--',
-                  '++', '->', '1-', '-1', 'x', 'now', 'today', '1--0', '1-2-3-4', '2026-13-01', '2026-02-30 10:00',
+                  '++', '->', '1-', '-1', 'x', 'now', '1/x', '1--0', '1-2-3-4', '2026-13-01', '2026-02-30 10:00',
                   '12:00', ':', '18446744073709551616', '18446744073709551616-*', '5-0-*', '1-x', ' 5', '(',
                   '999999-01-01']) p;
+SELECT p, p::streampos::text::timestamptz = p::timestamptz AS same_time
+FROM unnest(ARRAY['Today', 'yesterday', 'tomorrow', '2026/12/01', '20261201T100000Z', '20261201T100000-05']) p;
+SELECT '(2026/12/01'::streampos AS exclusive, '2026-12'::streampos AS id, '20261201'::streampos AS ms;
 SELECT '2026-13-01'::streampos;
 SELECT '(-'::streampos;
 SELECT 'now'::streampos;

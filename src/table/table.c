@@ -8,6 +8,8 @@
  *		mag numeric				the field "mag"
  *		m numeric OPTIONS (field 'mag')
  *		t timestamptz OPTIONS (entry 'time')
+ *		b bytea OPTIONS (encoding 'hex')	stored as \x00ff, not as raw bytes
+ *		n numeric OPTIONS (guessed 'true')	set by IMPORT: 007 is an error, not 7
  */
 #include "postgres.h"
 
@@ -44,6 +46,26 @@ entry_option(const char *value)
 			 errhint("It is one of id, time and fields.")));
 }
 
+/* Applies an option that says how values are read; returns false for any other. */
+static bool
+value_option(DefElem *def, Column *c)
+{
+	if (strcmp(def->defname, "guessed") == 0)
+	{
+		c->guessed = defGetBoolean(def);
+		return true;
+	}
+	if (strcmp(def->defname, "encoding") != 0)
+		return false;
+	if (strcmp(defGetString(def), "hex") != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_FDW_INVALID_ATTRIBUTE_VALUE),
+				 errmsg("invalid value for option \"%s\": \"%s\"", "encoding", defGetString(def)),
+				 errhint("The only encoding is hex.")));
+	c->hex = true;
+	return true;
+}
+
 static void
 refuse_option(Oid catalog, const char *name)
 {
@@ -51,7 +73,8 @@ refuse_option(Oid catalog, const char *name)
 			(errcode(ERRCODE_FDW_INVALID_OPTION_NAME),
 			 errmsg("invalid option \"%s\"", name),
 			 catalog == ForeignTableRelationId ? errhint("A table over a stream has the option \"stream\".")
-			 : catalog == AttributeRelationId ? errhint("A column has the options \"field\" and \"entry\".")
+			 : catalog == AttributeRelationId ?
+			 errhint("A column has the options \"field\", \"entry\", \"encoding\" and \"guessed\".")
 			 : errhint("There are no options here.")));
 }
 
@@ -67,7 +90,10 @@ stream_table_validator(PG_FUNCTION_ARGS)
 	foreach(lc, options)
 	{
 		DefElem    *def = lfirst(lc);
+		Column		ignored;
 
+		if (catalog == AttributeRelationId && value_option(def, &ignored))
+			continue;
 		if (catalog == ForeignTableRelationId && strcmp(def->defname, "stream") == 0)
 			(void) key_from_text(cstring_to_text(defGetString(def)));
 		else if (catalog == AttributeRelationId && strcmp(def->defname, "entry") == 0)
@@ -154,6 +180,7 @@ column_def(Relation rel, Form_pg_attribute att, Column *c)
 	List	   *options;
 	char	   *field;
 	char	   *entry;
+	Oid			required;
 
 	if (att->attisdropped)
 		return false;
@@ -165,11 +192,14 @@ column_def(Relation rel, Form_pg_attribute att, Column *c)
 	c->name = field != NULL ? field : pstrdup(NameStr(att->attname));
 	c->len = strlen(c->name);
 	c->kind = field != NULL ? COLUMN_FIELD : entry != NULL ? entry_option(entry) : kind_by_type(c->name, c->type);
-	if (entry != NULL && c->type != kind_type(c->kind))
+	for (int i = 0; i < list_length(options); i++)
+		(void) value_option(list_nth(options, i), c);
+	required = entry != NULL ? kind_type(c->kind) : c->hex ? BYTEAOID : c->type;
+	if (c->type != required)
 		ereport(ERROR,
 				(errcode(ERRCODE_FDW_INVALID_DATA_TYPE),
 				 errmsg("column \"%s\" of foreign table \"%s\" must be of type %s", NameStr(att->attname),
-						RelationGetRelationName(rel), format_type_be(kind_type(c->kind)))));
+						RelationGetRelationName(rel), format_type_be(required))));
 	return entry != NULL;
 }
 

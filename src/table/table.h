@@ -10,10 +10,13 @@
  * table_filter.c	conditions that are refused or reordered
  * table_scan.c	running the plan
  * table_row.c	from an entry to a row
+ * table_value.c	from a field to a value
  * table_insert.c	INSERT
  * table_write.c	DELETE, TRUNCATE
  * table_sample.c	ANALYZE
  * table_import.c	IMPORT FOREIGN SCHEMA
+ * table_guess.c	the column types it chooses
+ * pack_row.c	the conversions of rows as functions
  *
  * The user needs privileges on the table, and the table's owner on the stream.
  *
@@ -50,11 +53,13 @@ typedef struct Column
 	size_t		len;
 	Oid			type;
 	int32		typmod;
+	bool		hex;			/* bytea stored in its text form */
+	bool		guessed;		/* reject values that the type would change */
 } Column;
 
 typedef struct TableDef
 {
-	KeyArg		key;			/* the stream */
+	KeyArg		key;			/* the stream; no name in pack_row.c */
 	Oid			owner;
 	bool		open;			/* the user may read all columns, not only through a view */
 	int			ncolumns;
@@ -144,7 +149,36 @@ extern void row_complete(RowMaker *m, TupleTableSlot *slot);
 /* row_look and row_put for fields that are not in a node. */
 extern void row_from_fields(RowMaker *m, StreamId id, const StreamFields *f, TupleTableSlot *slot);
 
+/* --- table_value.c --- */
+
+typedef struct ColumnInput
+{
+	const Column *column;
+	Oid			base;			/* the column's type without domains */
+	FmgrInfo	function;
+	Oid			ioparam;
+
+	/* for arrays and composite types in JSON notation */
+	const char *brackets;		/* its first and last character; NULL for other types */
+	FmgrInfo	populate;
+	Datum		wrapper;
+} ColumnInput;
+
+extern void column_input_init(ColumnInput *in, const Column *c);
+
+/* elem is a value of e, or NULL for a missing field, which a domain may reject. */
+extern Datum column_input(ColumnInput *in, const NodeEntry *e, const uint8 *elem);
+extern Datum column_to_jsonb(const Column *c, Datum value);
+
+/* --- table_guess.c --- */
+
+extern Oid	guess_type(const LpValue *v);
+
 /* --- table_insert.c --- */
+
+/* The fields for a row, given the output functions of its columns. */
+extern FmgrInfo *row_outputs(const TableDef *def);
+extern StreamFields *row_fields(const TableDef *def, FmgrInfo *output, const TupleTableSlot *row);
 
 extern void table_begin_insert(ModifyTableState *state, ResultRelInfo *result);
 extern TupleTableSlot *table_insert_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot,

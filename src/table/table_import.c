@@ -2,113 +2,121 @@
  * table_import.c
  *	  IMPORT FOREIGN SCHEMA streams: a foreign table for each stream.
  *
- * The columns are the fields of the newest entries.  A field is a number if all its
- * values are, written as numbers are: "007" stays text.  Where a field has the name of
+ * The columns are the fields of the newest entries.  A field has the type that all its
+ * values suggest (table_guess.c), or else text.  Where a field has the name of
  * another column, that gives way:
  *
  *		{"id": 7, "at": "noon"}		entry_id streamid, entry_at timestamptz OPTIONS (entry 'time'),
- *									id bigint, at text OPTIONS (field 'at')
+ *									id numeric, at text OPTIONS (field 'at')
  */
 #include "postgres.h"
 
 #include "catalog/heap.h"
+#include "catalog/pg_type.h"
 #include "foreign/foreign.h"
 #include "miscadmin.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
+#include "utils/memutils.h"
 
 #include "journal/journal.h"
 #include "table/table.h"
+#include "types/packed.h"
+#include "xact/pend.h"
 
 #define REMOTE_SCHEMA	"streams"
 #define NEWEST			1000	/* entries that are looked at */
 #define FIELDS_MAX		1000	/* columns made of fields */
 
-typedef enum Guess
-{
-	GUESS_BIGINT,
-	GUESS_NUMERIC,
-	GUESS_TEXT
-} Guess;
-
 typedef struct Field
 {
 	char	   *name;
-	Guess		guess;
+	const char *column;
+	Oid			type;
 } Field;
 
 typedef struct Fields
 {
 	Field		field[FIELDS_MAX];
 	int			n;
+	bool		packed;			/* some entries were written by pack_json */
+	bool		incomplete;		/* some fields have no column */
 } Fields;
 
-/* As numeric writes it: -?(0|[1-9][0-9]*)(\.[0-9]+)? */
-static bool
-is_number(const char *s, size_t len)
+/* packing is NULL unless the entry is packed, which tells strings from other values. */
+static void
+note_field(Fields *f, const uint8 *field, const Packing *packing)
 {
-	const char *end = s + len;
-	const char *digits;
+	LpValue		name;
+	LpValue		v;
+	Oid			type;
+	int			i = 0;
 
-	s += len > 0 && *s == '-';
-	digits = s;
-	while (s < end && *s >= '0' && *s <= '9')
-		s++;
-	if (s == digits || (*digits == '0' && s - digits > 1))
-		return false;
-	if (s < end && *s == '.')
+	lp_get(field, &name);
+	lp_get(lp_next(field), &v);
+	type = guess_type(&v);
+	if (type != TIMESTAMPTZOID && packing != NULL &&
+		packed_is_string(packing, name.str, name.len, &v))
+		type = TEXTOID;
+	while (i < f->n && !lp_equal(field, f->field[i].name, strlen(f->field[i].name)))
+		i++;
+	if (i == FIELDS_MAX || !fields_is_text(&name))
+		f->incomplete = true;
+	else if (i == f->n)
 	{
-		digits = ++s;
-		while (s < end && *s >= '0' && *s <= '9')
-			s++;
-		if (s == digits)
-			return false;
+		char	   *s = MemoryContextStrdup(GetMemoryChunkContext(f), pnstrdup(name.str, name.len));
+
+		f->field[f->n++] = (Field) {s, s, type};
 	}
-	return s == end;
+	else if (f->field[i].type != type)
+		f->field[i].type = TEXTOID;
 }
 
 static void
-note_field(Fields *f, const uint8 *name, const uint8 *value)
+note_entry(Fields *f, const StreamFields *fields)
 {
-	char	   *s = text_to_cstring(streamfields_show(name, true));
-	LpValue		v;
-	Guess		guess;
-	int			i;
+	NodeEntry	e = fields_as_entry(fields);
+	Packing		packing;
+	bool		packed = packing_read(&e, &packing);
 
-	lp_get(value, &v);
-	guess = v.is_int ? GUESS_BIGINT : is_number(v.str, v.len) ? GUESS_NUMERIC : GUESS_TEXT;
-	for (i = 0; i < f->n && strcmp(f->field[i].name, s) != 0; i++)
-		;
-	/* a name that is too long for a column is left out */
-	if (i == FIELDS_MAX || strlen(s) >= NAMEDATALEN || s[0] == '\0')
-		return;
-	if (i == f->n)
-		f->field[f->n++] = (Field) {s, guess};
-	f->field[i].guess = Max(f->field[i].guess, guess);
+	f->packed |= packed;
+	for (const uint8 *p = e.names; !lp_at_end(p); p = lp_next(lp_next(p)))
+		if (!packed || lp_next(p) != packing.marker)
+			note_field(f, p, packed ? &packing : NULL);
 }
 
 static void
 find_fields(Target *t, Fields *f)
 {
 	Reader	   *r = reader_open(t, STREAMID_MIN, STREAMID_MAX, true, NEWEST);
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream import",
+												  ALLOCSET_DEFAULT_SIZES);
 	NodeEntry	e;
 
-	f->n = 0;
+	memset(f, 0, sizeof(Fields));
 	for (int i = 0; i < NEWEST && reader_next(r, &e); i++)
 	{
-		const StreamFields *fields = entry_fields(&e);
+		MemoryContext before = MemoryContextSwitchTo(context);
 
-		for (const uint8 *p = lp_first(streamfields_lp(fields)); !lp_at_end(p); p = lp_next(lp_next(p)))
-			note_field(f, p, lp_next(p));
+		CHECK_FOR_INTERRUPTS();
+		note_entry(f, entry_fields(&e));
+		MemoryContextSwitchTo(before);
+		MemoryContextReset(context);
 	}
+	MemoryContextDelete(context);
 	reader_close(r);
+	if (f->incomplete)
+		ereport(NOTICE,
+				(errmsg("some fields of stream \"%.*s\" have no column", (int) t->len, t->name),
+				 errdetail("There are more than %d, or their names are not text.", FIELDS_MAX),
+				 errhint("Read them from the column of type streamfields.")));
 }
 
 static bool
-has_field(const Fields *f, const char *name)
+has_column(const Fields *f, const char *name)
 {
 	for (int i = 0; i < f->n; i++)
-		if (strcmp(f->field[i].name, name) == 0)
+		if (strcmp(f->field[i].column, name) == 0)
 			return true;
 	return false;
 }
@@ -117,25 +125,45 @@ has_field(const Fields *f, const char *name)
 static const char *
 free_name(const Fields *f, const char *name, const char *prefix)
 {
-	while (has_field(f, name))
+	while (has_column(f, name))
 		name = psprintf("%s_%s", prefix, name);
 	return name;
 }
 
-static void
-append_field(StringInfo sql, const Fields *all, const Field *f)
+/* Truncates a long name, with a number at the end if that is needed to keep it unique. */
+static const char *
+short_name(const Fields *f, const char *name)
 {
-	static const char *const types[] = {"pg_catalog.int8", "pg_catalog.numeric", "pg_catalog.text"};
-	bool		system = SystemAttributeByName(f->name) != NULL;
-	const char *name = system ? free_name(all, psprintf("field_%s", f->name), "field") : f->name;
+	for (int i = 1;; i++)
+	{
+		const char *suffix = i == 1 ? "" : psprintf("_%d", i);
+		int			len = pg_mbcliplen(name, strlen(name), NAMEDATALEN - 1 - strlen(suffix));
+		const char *column = psprintf("%.*s%s", len, name, suffix);
 
-	appendStringInfo(sql, ", %s %s", quote_identifier(name), types[f->guess]);
-	if (system || strcmp(f->name, "at") == 0)
-		appendStringInfo(sql, " OPTIONS (field %s)", quote_literal_cstr(f->name));
+		if (!has_column(f, column))
+			return column;
+	}
+}
+
+static void
+append_field(StringInfo sql, const Fields *all, Field *f)
+{
+	bool		guessed = f->type != TEXTOID && f->type != JSONBOID;
+
+	if (strlen(f->name) >= NAMEDATALEN)
+		f->column = short_name(all, f->name);
+	else if (f->name[0] == '\0' || SystemAttributeByName(f->name) != NULL)
+		f->column = free_name(all, f->name, "field");
+	appendStringInfo(sql, ", %s %s", quote_identifier(f->column), format_type_be_qualified(f->type));
+	if (f->column != f->name || strcmp(f->name, "at") == 0)
+		appendStringInfo(sql, " OPTIONS (field %s%s)", quote_literal_cstr(f->name),
+						 guessed ? ", guessed 'true'" : "");
+	else if (guessed)
+		appendStringInfoString(sql, " OPTIONS (guessed 'true')");
 }
 
 static char *
-make_command(const char *name, const char *server, const Fields *f)
+make_command(const char *name, const char *server, Fields *f)
 {
 	const char *schema = quote_identifier(get_namespace_name(strm_schema_oid()));
 	const char *at = free_name(f, "at", "entry");
@@ -145,12 +173,65 @@ make_command(const char *name, const char *server, const Fields *f)
 	appendStringInfo(&sql, "CREATE FOREIGN TABLE %s (%s %s.streamid, %s pg_catalog.timestamptz%s",
 					 quote_identifier(name), free_name(f, "id", "entry"), schema, at,
 					 strcmp(at, "at") == 0 ? "" : " OPTIONS (entry 'time')");
-	if (f->n == 0)
-		appendStringInfo(&sql, ", fields %s.streamfields", schema);
 	for (int i = 0; i < f->n; i++)
 		append_field(&sql, f, &f->field[i]);
+	if (f->n == 0 || f->packed || f->incomplete)
+		appendStringInfo(&sql, ", %s %s.streamfields", free_name(f, "fields", "entry"), schema);
 	appendStringInfo(&sql, ") SERVER %s OPTIONS (stream %s)", quote_identifier(server), quote_literal_cstr(name));
 	return sql.data;
+}
+
+/* Names that may lead to a stream: committed ones, and those that this transaction has taken. */
+static List *
+candidates(Db *db, const ImportForeignSchemaStmt *stmt)
+{
+	List	   *names = NIL;
+	KeyArg	   *keys;
+	int			n;
+
+	if (stmt->list_type == FDW_IMPORT_SCHEMA_LIMIT_TO)
+	{
+		ListCell   *lc;
+
+		foreach(lc, stmt->table_list)
+			names = list_append_unique(names, makeString(lfirst_node(RangeVar, lc)->relname));
+		return names;
+	}
+	n = streams_allowed(db, PRIV_SELECT, view_deadline(), &keys);
+	for (int i = 0; i < n; i++)
+		names = lappend(names, makeString(pnstrdup(keys[i].name, keys[i].len)));
+	for (Pend *p = pend_first(); p != NULL; p = p->next)
+	{
+		char	   *name = palloc0(STREAM_NAME_MAX + 1);
+
+		if (!strm_lock(p->ss, p->id, LW_SHARED))
+			continue;
+		memcpy(name, STRM_PTR(char, p->ss->name), p->ss->name_len);
+		strm_unlock(p->ss);
+		names = list_append_unique(names, makeString(name));
+	}
+	return names;
+}
+
+/* Returns false if the stream cannot be imported, and says why. */
+static bool
+open_stream(Db *db, const ImportForeignSchemaStmt *stmt, const char *name, Target *t)
+{
+	if (!strm_open_read(db, name, strlen(name), 0, t))
+	{
+		if (stmt->list_type == FDW_IMPORT_SCHEMA_LIMIT_TO)
+			ereport(NOTICE, (errmsg("stream \"%s\" was left out: it does not exist", name)));
+	}
+	else if (!strm_allowed(GetUserId(), t->rights, PRIV_SELECT))
+		ereport(NOTICE, (errmsg("stream \"%s\" was left out: permission denied", name)));
+	else if (name[0] == '\0' || strlen(name) >= NAMEDATALEN)
+		ereport(NOTICE,
+				(errmsg("stream \"%s\" was left out: its name is too %s for a table", name,
+						name[0] == '\0' ? "short" : "long"),
+				 errhint("Use CREATE FOREIGN TABLE with the option \"stream\".")));
+	else
+		return true;
+	return false;
 }
 
 static List *
@@ -159,32 +240,20 @@ import_schema(ImportForeignSchemaStmt *stmt, Oid server)
 	Db		   *db = strm_use("IMPORT FOREIGN SCHEMA", false);
 	Fields	   *fields = palloc(sizeof(Fields));
 	List	   *commands = NIL;
-	KeyArg	   *keys;
-	int			n;
+	List	   *names;
 
 	if (strcmp(stmt->remote_schema, REMOTE_SCHEMA) != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_FDW_SCHEMA_NOT_FOUND),
 				 errmsg("schema \"%s\" is not present on foreign server \"%s\"", stmt->remote_schema, stmt->server_name),
 				 errhint("Write IMPORT FOREIGN SCHEMA " REMOTE_SCHEMA ".")));
-	n = streams_allowed(db, PRIV_SELECT, view_deadline(), &keys);
-	for (int i = 0; i < n; i++)
+	names = candidates(db, stmt);
+	for (int i = 0; i < list_length(names); i++)
 	{
-		char	   *name = pnstrdup(keys[i].name, keys[i].len);
+		const char *name = strVal(list_nth(names, i));
 		Target		t;
 
-		if (!IsImportableForeignTable(name, stmt))
-			continue;
-		if (keys[i].len >= NAMEDATALEN)
-		{
-			ereport(NOTICE,
-					(errmsg("stream \"%s\" was left out: its name is too long for a table", name),
-					 errhint("Use CREATE FOREIGN TABLE with the option \"stream\".")));
-			continue;
-		}
-		/* pg_monitor sees streams that it may not read; others may have been dropped */
-		if (!strm_open_read(db, keys[i].name, keys[i].len, PRIV_ANY, &t) ||
-			!strm_allowed(GetUserId(), t.rights, PRIV_SELECT))
+		if (!IsImportableForeignTable(name, stmt) || !open_stream(db, stmt, name, &t))
 			continue;
 		find_fields(&t, fields);
 		commands = lappend(commands, make_command(name, GetForeignServer(server)->servername, fields));

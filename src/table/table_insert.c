@@ -10,11 +10,15 @@
 
 #include "access/htup_details.h"
 #include "executor/executor.h"
+#include "utils/builtins.h"
+#include "utils/datum.h"
+#include "utils/fmgroids.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 #include "table/table.h"
+#include "types/packed.h"
 
 typedef struct TableInsert
 {
@@ -43,6 +47,21 @@ columns_overlap(const TableDef *def)
 	return false;
 }
 
+FmgrInfo *
+row_outputs(const TableDef *def)
+{
+	FmgrInfo   *output = palloc0(def->ncolumns * sizeof(FmgrInfo));
+
+	for (int i = 0; i < def->ncolumns; i++)
+	{
+		if (def->columns[i].hex)
+			fmgr_info(F_BYTEAOUT, &output[i]);
+		else if (def->columns[i].kind == COLUMN_FIELD)
+			fields_find_output(&output[i], def->columns[i].type, CurrentMemoryContext);
+	}
+	return output;
+}
+
 void
 table_begin_insert(ModifyTableState *state, ResultRelInfo *result)
 {
@@ -53,10 +72,7 @@ table_begin_insert(ModifyTableState *state, ResultRelInfo *result)
 	w->db = strm_use("changing a stream", true);
 	w->def = table_def(rel);
 	w->skip_conflicts = plan != NULL && plan->onConflictAction == ONCONFLICT_NOTHING;
-	w->output = palloc0(Max(1, w->def->ncolumns) * sizeof(FmgrInfo));
-	for (int i = 0; i < w->def->ncolumns; i++)
-		if (w->def->columns[i].kind == COLUMN_FIELD)
-			fields_find_output(&w->output[i], w->def->columns[i].type, CurrentMemoryContext);
+	w->output = row_outputs(w->def);
 	if (columns_overlap(w->def))
 		w->reader = row_maker_all(w->def);
 	w->stored = ExecInitExtraTupleSlot(state->ps.state, RelationGetDescr(rel), &TTSOpsVirtual);
@@ -91,7 +107,7 @@ add_fields(FieldsBuilder *b, const TableDef *def, const bool *nulls, const Strea
 	}
 }
 
-static StreamFields *
+StreamFields *
 row_fields(const TableDef *def, FmgrInfo *output, const TupleTableSlot *row)
 {
 	FieldsBuilder b;
@@ -102,8 +118,8 @@ row_fields(const TableDef *def, FmgrInfo *output, const TupleTableSlot *row)
 		const Column *c = &def->columns[i];
 
 		if (row->tts_isnull[i])
-			b.nulls = true;
-		else if (c->kind == COLUMN_FIELDS)
+			continue;
+		if (c->kind == COLUMN_FIELDS)
 			add_fields(&b, def, row->tts_isnull, DatumGetStreamFieldsP(row->tts_values[i]));
 		else if (c->kind == COLUMN_FIELD)
 		{
@@ -111,7 +127,48 @@ row_fields(const TableDef *def, FmgrInfo *output, const TupleTableSlot *row)
 			fields_add_value(&b, row->tts_values[i], false, &output[i]);
 		}
 	}
-	return fields_end(&b);
+	return fields_end_row(&b);
+}
+
+/*
+ * If the row has a packed message, returns it with the other columns applied; otherwise NULL.  They
+ * must be added as JSON.  Those that only repeat the message, as in a copied row, leave it alone.
+ */
+static const StreamFields *
+packed_fields(const TableInsert *w, const TupleTableSlot *row)
+{
+	int			column = table_column(w->def, COLUMN_FIELDS);
+	TupleTableSlot *given = ExecClearTuple(w->stored);
+	const StreamFields *f;
+	Jsonb	   *message = NULL;
+	NodeEntry	e;
+	Packing		packing;
+
+	if (column < 0 || row->tts_isnull[column])
+		return NULL;
+	f = DatumGetStreamFieldsP(row->tts_values[column]);
+	e = fields_as_entry(f);
+	if (!packing_read(&e, &packing) || !packing.object)
+		return NULL;
+	row_from_fields(w->reader, STREAMID_MIN, f, given);
+	for (int i = 0; i < w->def->ncolumns; i++)
+	{
+		const FormData_pg_attribute *att = TupleDescAttr(row->tts_tupleDescriptor, i);
+		const Column *c = &w->def->columns[i];
+		Datum		name;
+		JsonbValue	value;
+
+		if (c->kind != COLUMN_FIELD || row->tts_isnull[i] ||
+			(!given->tts_isnull[i] &&
+			 datum_image_eq(row->tts_values[i], given->tts_values[i], att->attbyval, att->attlen)))
+			continue;
+		if (message == NULL)
+			message = fields_unpack(f, true);
+		name = CStringGetTextDatum(c->name);
+		JsonbToJsonbValue(DatumGetJsonbP(column_to_jsonb(c, row->tts_values[i])), &value);
+		message = DatumGetJsonbP(jsonb_set_element(message, &name, 1, &value));
+	}
+	return message != NULL ? fields_pack(message) : f;
 }
 
 static StreamPos
@@ -212,7 +269,9 @@ table_insert_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot,
 	bool		added;
 
 	slot_getallattrs(slot);
-	fields = row_fields(w->def, w->output, slot);
+	fields = w->reader != NULL ? packed_fields(w, slot) : NULL;
+	if (fields == NULL)
+		fields = row_fields(w->def, w->output, slot);
 	added = add_row(w, row_position(w->def, slot), streamfields_lp(fields), &id);
 	if (added && observed)
 		read_back(w, fields, id, slot);

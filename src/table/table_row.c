@@ -14,12 +14,13 @@
 #include "catalog/pg_type.h"
 #include "executor/tuptable.h"
 #include "utils/builtins.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/numeric.h"
 
+#include "engine/json_scan.h"
 #include "table/table.h"
 #include "types/idtext.h"
+#include "types/packed.h"
 
 struct RowMaker
 {
@@ -39,9 +40,7 @@ struct RowMaker
 	int		   *looked;			/* [nlooked] columns */
 	const uint8 **found;		/* [nlooked] values in the entry at hand; NULL: it has none */
 	int		   *equal;			/* index in looked */
-	FmgrInfo   *in;				/* [nlooked] of those wanted */
-	Oid		   *ioparam;
-	bool	   *domain;
+	ColumnInput *in;			/* [nlooked] of those wanted */
 
 	/* the shared names met last */
 	uint8	   *names;
@@ -53,6 +52,7 @@ struct RowMaker
 	int			values_cap;
 
 	/* the row made last */
+	const NodeEntry *source;
 	StreamId	entry;
 	FieldsBuf	buf;
 	int			reading;		/* column */
@@ -77,8 +77,6 @@ want(RowMaker *m, const List *columns)
 	foreach(lc, columns)
 	{
 		int			i = lfirst_int(lc);
-		int			k;
-		Oid			in;
 
 		switch (m->def->columns[i].kind)
 		{
@@ -94,10 +92,7 @@ want(RowMaker *m, const List *columns)
 				m->fields = i;
 				break;
 			case COLUMN_FIELD:
-				k = look_for(m, i);
-				getTypeInputInfo(m->def->columns[i].type, &in, &m->ioparam[k]);
-				fmgr_info(in, &m->in[k]);
-				m->domain[k] = get_typtype(m->def->columns[i].type) == TYPTYPE_DOMAIN;
+				column_input_init(&m->in[look_for(m, i)], &m->def->columns[i]);
 				break;
 		}
 	}
@@ -116,10 +111,8 @@ row_maker(const TableDef *def, const List *wanted, const List *stages, const Lis
 	m->looked = palloc(n * sizeof(int));
 	m->found = palloc0(n * sizeof(uint8 *));
 	m->place = palloc(n * sizeof(int));
-	m->in = palloc0(n * sizeof(FmgrInfo));
-	m->ioparam = palloc0(n * sizeof(Oid));
+	m->in = palloc0(n * sizeof(ColumnInput));
 	m->equal = palloc(Max(1, list_length(equal)) * sizeof(int));
-	m->domain = palloc0(n * sizeof(bool));
 	m->stage = palloc0((list_length(stages) + 1) * sizeof(int));
 	foreach(lc, stages)
 	{
@@ -184,18 +177,14 @@ tell_entry(void *arg)
 	const RowMaker *m = arg;
 	char		id[IDTEXT_OUT_MAX];
 
+	if (m->def->key.name == NULL)
+	{
+		errcontext("field \"%s\"", m->def->columns[m->reading].name);
+		return;
+	}
 	idtext_print(m->entry, id);
 	errcontext("field \"%s\" of entry %s of stream \"%.*s\"", m->def->columns[m->reading].name, id,
 			   (int) m->def->key.len, m->def->key.name);
-}
-
-/* elem is NULL for a missing field, which a domain may reject. */
-static Datum
-call_input(RowMaker *m, int k, const uint8 *elem)
-{
-	char	   *s = elem != NULL ? text_to_cstring(streamfields_show(elem, false)) : NULL;
-
-	return InputFunctionCall(&m->in[k], s, m->ioparam[k], m->def->columns[m->looked[k]].typmod);
 }
 
 /* A user who sees only some rows must not learn the values of others from any part of an error. */
@@ -206,7 +195,7 @@ read_redacted(RowMaker *m, int k, const uint8 *elem)
 
 	PG_TRY();
 	{
-		result = call_input(m, k, elem);
+		result = column_input(&m->in[k], m->source, elem);
 	}
 	PG_CATCH();
 	{
@@ -232,7 +221,7 @@ read_text(RowMaker *m, int k, const uint8 *elem)
 		return read_redacted(m, k, elem);
 	m->reading = m->looked[k];
 	error_context_stack = &context;
-	result = call_input(m, k, elem);
+	result = column_input(&m->in[k], m->source, elem);
 	error_context_stack = context.previous;
 	return result;
 }
@@ -244,6 +233,7 @@ column_value(RowMaker *m, int k, const uint8 *elem)
 		1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15
 	};
 	const Column *c = &m->def->columns[m->looked[k]];
+	Packing		packing;
 	LpValue		v;
 	int64		num;
 	int			scale;
@@ -268,12 +258,15 @@ column_value(RowMaker *m, int k, const uint8 *elem)
 			lp_get(elem, &v);
 			if (c->typmod < 0 && v.is_int)
 				return NumericGetDatum(int64_to_numeric(v.num));
-			if (c->typmod < 0 && short_decimal(&v, &num, &scale))
+			if (c->typmod < 0 && short_decimal(&v, &num, &scale) &&
+				(!c->guessed || json_is_number(v.str, v.len)))
 				return NumericGetDatum(int64_div_fast_to_numeric(num, scale));
 			break;
 		case TEXTOID:
 			return PointerGetDatum(streamfields_show(elem, false));
 		case BYTEAOID:
+			if (c->hex || (packing_read(m->source, &packing) && packing.object))
+				break;
 			lp_get(elem, &v);
 			return PointerGetDatum(cstring_to_text_with_len(v.str, (int) v.len));
 		default:
@@ -375,7 +368,7 @@ make_fields(RowMaker *m, int from, int to, TupleTableSlot *slot)
 			slot->tts_values[m->looked[k]] = column_value(m, k, m->found[k]);
 			slot->tts_isnull[m->looked[k]] = false;
 		}
-		else if (m->domain[k])
+		else if (m->in[k].base != m->in[k].column->type)
 			(void) read_text(m, k, NULL);
 }
 
@@ -383,6 +376,7 @@ void
 row_put(RowMaker *m, const NodeEntry *e, TupleTableSlot *slot)
 {
 	memset(slot->tts_isnull, true, m->def->ncolumns * sizeof(bool));
+	m->source = e;
 	m->entry = e->id;
 	if (m->id >= 0)
 	{
@@ -422,11 +416,9 @@ row_complete(RowMaker *m, TupleTableSlot *slot)
 void
 row_from_fields(RowMaker *m, StreamId id, const StreamFields *f, TupleTableSlot *slot)
 {
-	const uint8 *lp = streamfields_lp(f);
-	NodeEntry	e = {.id = id, .nfields = lp_count(lp) / 2, .names = lp_first(lp)};
+	NodeEntry	e = fields_as_entry(f);
 
-	e.values = lp_next(e.names);
-	e.fields_end = lp + streamfields_bytes(f) - 1;
+	e.id = id;
 	row_look(m, &e);
 	row_put(m, &e, slot);
 }

@@ -125,7 +125,7 @@ fields_end(FieldsBuilder *b)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_TEXT_REPRESENTATION),
 				 errmsg("an entry needs at least one field"),
-				 b->nulls ? errdetail("All of its values are NULL.") : 0));
+				 b->nulls ? errdetail("All of its values are NULL.") : errhint(PACK_HINT)));
 	b->buf.data[b->buf.len++] = (char) LP_EOF;
 	lp_set_header(lp, b->buf.len - VARHDRSZ, b->count);
 	SET_VARSIZE(f, b->buf.len);

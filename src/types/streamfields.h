@@ -70,7 +70,13 @@ extern StreamFields *fields_end(FieldsBuilder *b);
 extern void fields_find_output(FmgrInfo *output, Oid type, MemoryContext context);
 extern void fields_add_value(FieldsBuilder *b, Datum d, bool isnull, FmgrInfo *output);
 
+#define PACK_HINT	"Use stream.pack_json() to send any JSON value."
+
 /* streamfields_json.c */
+#define BYTEA_NAME_PREFIX	"$bytea:"
+
+extern bool fields_is_text(const LpValue *v);	/* valid in the database encoding */
+extern void fields_append_string(StringInfo out, const char *s, size_t len);	/* as JSON */
 extern StreamFields *streamfields_from_json(const char *json, size_t len);
 extern void streamfields_to_json(const StreamFields *f, StringInfo out);
 

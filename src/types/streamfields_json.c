@@ -27,7 +27,6 @@
 #include "utils/memutils.h"
 
 #define BYTEA_KEY			"$bytea"
-#define BYTEA_NAME_PREFIX	"$bytea:"
 #define BYTEA_NAME_PREFIX_LEN	(sizeof(BYTEA_NAME_PREFIX) - 1)
 
 /* --- reading --- */
@@ -54,6 +53,16 @@ malformed_json(const char *detail)
 			(errcode(ERRCODE_INVALID_TEXT_REPRESENTATION),
 			 errmsg("invalid input syntax for type %s", "streamfields"),
 			 errdetail("%s", detail)));
+}
+
+static void
+not_an_object(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_TEXT_REPRESENTATION),
+			 errmsg("invalid input syntax for type %s", "streamfields"),
+			 errdetail("Fields must be a JSON object."),
+			 errhint(PACK_HINT)));
 }
 
 static int
@@ -99,7 +108,7 @@ static JsonActionResult
 nested_start(FieldsParse *st, bool object)
 {
 	if (st->lex->lex_level == 0 && !object)
-		malformed_json("Fields must be a JSON object.");
+		not_an_object();
 	if (st->lex->lex_level == 1)
 	{
 		st->nested_object = object;
@@ -176,7 +185,7 @@ on_scalar(void *state, char *token, JsonTokenType type)
 	int			level = st->lex->lex_level;
 
 	if (level == 0)
-		malformed_json("Fields must be a JSON object.");
+		not_an_object();
 	if (level == 1 && type == JSON_TOKEN_NULL)
 		fields_add_null(&st->fields);
 	else if (level == 1)
@@ -267,8 +276,8 @@ is_ascii(const char *s, size_t len)
 
 /* A JSON string.  Every byte of a multibyte character of a server encoding
  * has its high bit set, so bytes can be looked at one by one. */
-static void
-append_string(StringInfo out, const char *s, size_t len)
+void
+fields_append_string(StringInfo out, const char *s, size_t len)
 {
 	size_t		done = 0;
 
@@ -329,8 +338,8 @@ append_hex(StringInfo out, const char *s, size_t len)
 	out->data[out->len] = '\0';
 }
 
-static bool
-is_text(const LpValue *v)
+bool
+fields_is_text(const LpValue *v)
 {
 	return v->is_int || is_ascii(v->str, v->len) ||
 		pg_verify_mbstr(GetDatabaseEncoding(), v->str, (int) v->len, true);
@@ -346,9 +355,9 @@ has_name_prefix(const LpValue *v)
 static void
 append_name(StringInfo out, const LpValue *v)
 {
-	if (is_text(v) && !has_name_prefix(v))
+	if (fields_is_text(v) && !has_name_prefix(v))
 	{
-		append_string(out, v->str, v->len);
+		fields_append_string(out, v->str, v->len);
 		return;
 	}
 	appendStringInfoString(out, "\"" BYTEA_NAME_PREFIX "\\\\x");
@@ -380,8 +389,8 @@ streamfields_to_json(const StreamFields *f, StringInfo out)
 		appendStringInfoString(out, ": ");
 		p = lp_next(p);
 		lp_get(p, &v);
-		if (is_text(&v))
-			append_string(out, v.str, v.len);
+		if (fields_is_text(&v))
+			fields_append_string(out, v.str, v.len);
 		else
 			append_stand_in(out, &v);
 		p = lp_next(p);
@@ -396,7 +405,7 @@ streamfields_show(const uint8_t *elem, bool is_name)
 	StringInfoData out;
 
 	lp_get(elem, &v);
-	if (is_text(&v))
+	if (fields_is_text(&v))
 		return cstring_to_text_with_len(v.str, (int) v.len);
 	initStringInfo(&out);
 	if (is_name)

@@ -45,6 +45,10 @@ my %samples = (
 	streamids => [ '{}', '{1-0,2-5}' ],
 	streampos => [ qw(- + $ > * 5 5-1 5-* infinity), '(5-1', '(2026-12-01 10:00:00+00' ],
 	streamfields => \@fields,
+	nestedfields => \@fields,
+	nestedfields_tie => \@fields,
+	legacy_fields => \@fields,
+	legacy_text => [ '', 'a,b' ],
 	role => [ 'public', 'analyst' ],
 );
 my @types = sort keys %samples;

@@ -1,0 +1,44 @@
+-- IMPORT FOREIGN SCHEMA: guessed types, awkward names, and streams of the same transaction
+\pset format unaligned
+\pset tuples_only on
+\set ON_ERROR_ROLLBACK on
+SET datestyle = ISO;
+SET timezone = UTC;
+CREATE ROLE regress_importer;
+GRANT INSERT ON stream.streams TO regress_importer;
+CREATE SCHEMA guesses AUTHORIZATION regress_importer;
+SET search_path = guesses, stream;
+SELECT xcreate('private');
+SET ROLE regress_importer;
+SELECT xcreate('before'), xcreate('dropped');
+
+BEGIN;
+SELECT xrename('before', 'renamed'), xdrop('dropped'), xcreate('');
+SELECT xadd('plain', '{"price": 4, "rate": 2E-7, "hash": "12e45678", "zip": "80331", "ok": true, "mixed": 1,
+    "at": "2026-12-01T10:00:00.5Z", "local": "2026-12-01 10:00:00", "leap": "2026-02-29T10:00:00Z",
+    "nanos": "2026-12-01T10:00:00.123456789Z", "doc": {"a": 1}, "log": "[info] up"}', '1-0');
+SELECT xadd('plain', '{"ok": "f", "mixed": true, "at": "2026-12-01 10:00:00+05:30", "doc": []}', '2-0');
+SELECT xadd('typed', pack_json('{"zip": "80331", "n": 1, "word": "true", "fields": [1]}'), '1-0');
+SELECT xadd('names', fields(repeat('n', 70), 'a', repeat('n', 71), 'b', '', 'c', bytea '\x00', 'd'), '1-0');
+IMPORT FOREIGN SCHEMA streams FROM SERVER stream INTO guesses;
+IMPORT FOREIGN SCHEMA streams LIMIT TO (private, missing) FROM SERVER stream INTO guesses;
+SELECT table_name, string_agg(column_name || ' ' || udt_name, ', ' ORDER BY ordinal_position)
+FROM information_schema.columns WHERE table_schema = 'guesses' GROUP BY 1 ORDER BY 1;
+SELECT to_jsonb(n) - '{id,at,fields}'::text[] FROM names n;
+
+-- Later values come back unchanged, or raise an error.
+INSERT INTO plain(id, price, rate, ok, at) VALUES ('3-0', 0.25, 'NaN', true, 'infinity');
+SELECT price, rate, ok, at, doc FROM plain;
+SELECT xadd('plain', '{"zip": "04109", "ok": "no", "at": "today"}', '4-0');
+SELECT zip FROM plain;
+\set VERBOSITY terse
+SELECT ok FROM plain;
+SELECT at FROM plain;
+ALTER FOREIGN TABLE plain ALTER zip TYPE text, ALTER ok OPTIONS (DROP guessed);
+SELECT zip, ok FROM plain WHERE id = '4-0';
+ROLLBACK;
+
+RESET ROLE;
+SELECT xdrop('before'), xdrop('dropped'), xdrop('private');
+DROP OWNED BY regress_importer;
+DROP ROLE regress_importer;

@@ -1,0 +1,149 @@
+/*
+ * nested.c
+ *	  The operators ->, #> and #>> on streamfields.
+ *
+ * In a packed entry every member has its JSON type.  In any other, a field with a valid object
+ * or array is JSON and the rest are strings.  Below the top level the json operators do the work.
+ */
+#include "types/packed.h"
+
+#include "catalog/pg_type.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+
+char *
+fields_member_json(const NodeEntry *e, const Packing *p, const char *name)
+{
+	const uint8 *value = fields_find(e, name, strlen(name));
+	StringInfoData out;
+	LpValue		v;
+
+	if (value == NULL)
+	{
+		for (int i = 0; p != NULL && i < list_length(p->nulls); i++)
+			if (strcmp(list_nth(p->nulls, i), name) == 0)
+				return pstrdup("null");
+		return NULL;
+	}
+	lp_get(value, &v);
+	if (!fields_is_text(&v))
+		return text_to_cstring(streamfields_show(value, false));
+	if (p == NULL || !packed_is_string(p, name, strlen(name), &v))
+	{
+		bool		literal = p != NULL && v.str[0] != '{' && v.str[0] != '[';
+
+		if (literal || value_is_nested(&v))
+			return pnstrdup(v.str, v.len);
+	}
+	initStringInfo(&out);
+	fields_append_string(&out, v.str, v.len);
+	return out.data;
+}
+
+/* The whole entry as JSON text. */
+static char *
+whole_json(const StreamFields *f, bool packed)
+{
+	StringInfoData out;
+
+	initStringInfo(&out);
+	if (packed)
+		return JsonbToCString(&out, &fields_unpack(f, false)->root, 0);
+	streamfields_to_json(f, &out);
+	return out.data;
+}
+
+/* Returns the result of one of json's operators, which may be NULL, as that of the caller. */
+static Datum
+delegate(FunctionCallInfo caller, PGFunction function, const char *json, Datum argument)
+{
+	LOCAL_FCINFO(fcinfo, 2);
+	Datum		result;
+
+	InitFunctionCallInfoData(*fcinfo, NULL, 2, InvalidOid, NULL, NULL);
+	fcinfo->args[0] = (NullableDatum) {CStringGetTextDatum(json), false};
+	fcinfo->args[1] = (NullableDatum) {argument, false};
+	result = function(fcinfo);
+	caller->isnull = fcinfo->isnull;
+	return result;
+}
+
+/* The marker and the stand-ins for binary names cannot be looked up as fields. */
+static bool
+is_special(const char *name, bool packed)
+{
+	return (packed && strcmp(name, PACKED_NAME) == 0) ||
+		(!packed && strncmp(name, BYTEA_NAME_PREFIX, strlen(BYTEA_NAME_PREFIX)) == 0);
+}
+
+PG_FUNCTION_INFO_V1(stream_fields_member);
+Datum
+stream_fields_member(PG_FUNCTION_ARGS)
+{
+	const StreamFields *f = PG_GETARG_STREAMFIELDS(0);
+	const char *name = TextDatumGetCString(PG_GETARG_DATUM(1));
+	NodeEntry	e = fields_as_entry(f);
+	Packing		p;
+	bool		packed = packing_read(&e, &p);
+	const char *member;
+
+	if (is_special(name, packed))
+		return delegate(fcinfo, json_object_field, whole_json(f, packed), PG_GETARG_DATUM(1));
+	member = fields_member_json(&e, packed ? &p : NULL, name);
+	if (member == NULL)
+		PG_RETURN_NULL();
+	PG_RETURN_TEXT_P(cstring_to_text(member));
+}
+
+PG_FUNCTION_INFO_V1(stream_fields_element);
+Datum
+stream_fields_element(PG_FUNCTION_ARGS)
+{
+	const StreamFields *f = PG_GETARG_STREAMFIELDS(0);
+	NodeEntry	e = fields_as_entry(f);
+	Packing		p;
+
+	if (!packing_read(&e, &p) || p.object)
+		PG_RETURN_NULL();
+	return delegate(fcinfo, json_array_element, whole_json(f, true), PG_GETARG_DATUM(1));
+}
+
+static Datum
+follow_path(FunctionCallInfo fcinfo, PGFunction function)
+{
+	const StreamFields *f = PG_GETARG_STREAMFIELDS(0);
+	ArrayType  *path = PG_GETARG_ARRAYTYPE_P(1);
+	NodeEntry	e = fields_as_entry(f);
+	Packing		p;
+	bool		packed = packing_read(&e, &p);
+	const char *name;
+	const char *member;
+	Datum	   *steps;
+	int			n;
+
+	if (array_contains_nulls(path))
+		PG_RETURN_NULL();
+	deconstruct_array(path, TEXTOID, -1, false, TYPALIGN_INT, &steps, NULL, &n);
+	name = n > 0 ? TextDatumGetCString(steps[0]) : NULL;
+	if (name == NULL || is_special(name, packed) || (packed && !p.object))
+		return delegate(fcinfo, function, whole_json(f, packed), PointerGetDatum(path));
+	member = fields_member_json(&e, packed ? &p : NULL, name);
+	if (member == NULL)
+		PG_RETURN_NULL();
+	path = construct_array(steps + 1, n - 1, TEXTOID, -1, false, TYPALIGN_INT);
+	return delegate(fcinfo, function, member, PointerGetDatum(path));
+}
+
+PG_FUNCTION_INFO_V1(stream_fields_path);
+Datum
+stream_fields_path(PG_FUNCTION_ARGS)
+{
+	return follow_path(fcinfo, json_extract_path);
+}
+
+PG_FUNCTION_INFO_V1(stream_fields_path_text);
+Datum
+stream_fields_path_text(PG_FUNCTION_ARGS)
+{
+	return follow_path(fcinfo, json_extract_path_text);
+}

@@ -1,0 +1,52 @@
+/*
+ * packed.h
+ *	  Lossless conversion between jsonb and streamfields.
+ *
+ * The members of an object become fields, as with the cast.  One more field, the marker, says that
+ * values which look like JSON are JSON, and lists the exceptions.  It does so by name, so clients
+ * may reorder the fields.  An array or scalar is stored as the marker itself.
+ *
+ *		{"n": 1, "zip": "10115", "c": null}	  n=1  zip=10115  $json={"c":"null","zip":"string"}
+ *		[1, 2]								  $json=[1, 2]
+ */
+#ifndef STREAM_PACKED_H
+#define STREAM_PACKED_H
+
+#include "types/fieldpath.h"
+
+#define PACKED_NAME		"$json"
+
+/* --- packed.c --- */
+
+/* A parsed marker. */
+typedef struct Packing
+{
+	const uint8 *marker;		/* the field's value; NULL if there is none */
+	bool		object;			/* false: the marker is the message */
+	List	   *nulls;			/* names of members that are null */
+	List	   *strings;		/* names of strings that look like JSON, sorted */
+} Packing;
+
+/* Returns false if the entry has no marker or a malformed one. */
+extern bool packing_read(const NodeEntry *e, Packing *p);
+extern bool packed_is_string(const Packing *p, const char *name, size_t len, const LpValue *v);
+
+/* Is the value a valid JSON object or array? */
+extern bool value_is_nested(const LpValue *v);
+
+extern StreamFields *fields_pack(Jsonb *json);
+
+/* Like fields_end, but a row of NULLs becomes the packed empty object. */
+extern StreamFields *fields_end_row(FieldsBuilder *b);
+
+/* --- unpack.c --- */
+
+/* dead_fields: also return the fields that a dead letter has after the message. */
+extern Jsonb *fields_unpack(const StreamFields *f, bool dead_fields);
+
+/* --- nested.c --- */
+
+/* A top-level member as JSON text, or NULL.  p is NULL if the entry is not packed. */
+extern char *fields_member_json(const NodeEntry *e, const Packing *p, const char *name);
+
+#endif							/* STREAM_PACKED_H */

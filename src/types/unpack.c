@@ -1,0 +1,203 @@
+/*
+ * unpack.c
+ *	  unpack_json: from packed fields back to jsonb.
+ *
+ * Each value is parsed on its own, straight into the result.  Joining the values into one text
+ * would let a malformed field pose as further members.
+ */
+#include "types/packed.h"
+
+#include "utils/builtins.h"
+
+#define DEAD_PREFIX		"dead-"
+
+static void
+malformed_field(const char *name)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_TEXT_REPRESENTATION),
+			 errmsg("field \"%s\" of a packed message is malformed", name),
+			 errdetail("The entry has a field \"%s\", but was not written by pack_json().",
+					   PACKED_NAME),
+			 errhint("Use fields::jsonb to read every field as a string.")));
+}
+
+static void
+push_string(JsonbInState *out, JsonbIteratorToken token, const char *s, size_t len)
+{
+	JsonbValue	v = {.type = jbvString};
+
+	v.val.string.val = unconstify(char *, s);
+	v.val.string.len = (int) len;
+	pushJsonbValue(out, token, &v);
+}
+
+static void
+push_text(JsonbInState *out, JsonbIteratorToken token, const LpValue *v)
+{
+	/* The digits of an integer are in *v, which does not outlive the caller. */
+	push_string(out, token, v->is_int ? pnstrdup(v->str, v->len) : v->str, v->len);
+}
+
+static JsonActionResult
+on_object_start(void *out)
+{
+	pushJsonbValue((JsonbInState *) out, WJB_BEGIN_OBJECT, NULL);
+	JSON_ACTION_DONE;
+}
+
+static JsonActionResult
+on_object_end(void *out)
+{
+	pushJsonbValue((JsonbInState *) out, WJB_END_OBJECT, NULL);
+	JSON_ACTION_DONE;
+}
+
+static JsonActionResult
+on_array_start(void *out)
+{
+	pushJsonbValue((JsonbInState *) out, WJB_BEGIN_ARRAY, NULL);
+	JSON_ACTION_DONE;
+}
+
+static JsonActionResult
+on_array_end(void *out)
+{
+	pushJsonbValue((JsonbInState *) out, WJB_END_ARRAY, NULL);
+	JSON_ACTION_DONE;
+}
+
+static JsonActionResult
+on_name(void *out, char *name, bool isnull)
+{
+	push_string(out, WJB_KEY, name, strlen(name));
+	JSON_ACTION_DONE;
+}
+
+/* s is a valid number, true, false or null. */
+static void
+push_literal(JsonbInState *out, JsonbIteratorToken token, const char *s)
+{
+	JsonbValue	v = {.type = jbvNull};
+
+	if (s[0] == 't' || s[0] == 'f')
+	{
+		v.type = jbvBool;
+		v.val.boolean = s[0] == 't';
+	}
+	else if (s[0] != 'n')
+	{
+		v.type = jbvNumeric;
+		v.val.numeric = DatumGetNumeric(DirectFunctionCall3(numeric_in, CStringGetDatum(s),
+															ObjectIdGetDatum(InvalidOid),
+															Int32GetDatum(-1)));
+	}
+	pushJsonbValue(out, token, &v);
+}
+
+static JsonActionResult
+on_scalar(void *state, char *s, JsonTokenType type)
+{
+	JsonbInState *out = state;
+	JsonbIteratorToken token = out->parseState->contVal.type == jbvArray ? WJB_ELEM : WJB_VALUE;
+
+	if (type == JSON_TOKEN_STRING)
+		push_string(out, token, s, strlen(s));
+	else
+		push_literal(out, token, s);
+	JSON_ACTION_DONE;
+}
+
+static bool
+push_nested(JsonbInState *out, const LpValue *v)
+{
+	JsonSemAction actions = {
+		.semstate = out,
+		.object_start = on_object_start,
+		.object_end = on_object_end,
+		.array_start = on_array_start,
+		.array_end = on_array_end,
+		.object_field_start = on_name,
+		.scalar = on_scalar,
+	};
+
+	return pg_parse_json(JsonLexer(v->str, v->len), &actions) == JSON_SUCCESS;
+}
+
+/* Returns false if the field is malformed. */
+static bool
+push_member(JsonbInState *out, const Packing *p, const LpValue *name, const uint8 *value)
+{
+	LpValue		v;
+
+	lp_get(value, &v);
+	if (!fields_is_text(name) || !fields_is_text(&v))
+		return false;
+	push_text(out, WJB_KEY, name);
+	if (packed_is_string(p, name->str, name->len, &v))
+		push_text(out, WJB_VALUE, &v);
+	else if (v.str[0] == '{' || v.str[0] == '[')
+		return push_nested(out, &v);
+	else
+		push_literal(out, WJB_VALUE, pnstrdup(v.str, v.len));
+	return true;
+}
+
+static Jsonb *
+unpack_object(const StreamFields *f, const Packing *p, bool dead_fields)
+{
+	JsonbInState out = {0};
+
+	pushJsonbValue(&out, WJB_BEGIN_OBJECT, NULL);
+	for (int i = 0; i < list_length(p->nulls); i++)
+	{
+		const char *name = list_nth(p->nulls, i);
+
+		push_string(&out, WJB_KEY, name, strlen(name));
+		push_literal(&out, WJB_VALUE, "null");
+	}
+	for (const uint8 *at = lp_first(streamfields_lp(f)); !lp_at_end(at); at = lp_next(lp_next(at)))
+	{
+		const uint8 *value = lp_next(at);
+		LpValue		name;
+
+		lp_get(at, &name);
+		if (value > p->marker && !dead_fields && name.len > strlen(DEAD_PREFIX) &&
+			memcmp(name.str, DEAD_PREFIX, strlen(DEAD_PREFIX)) == 0)
+			continue;
+		if (value != p->marker && !push_member(&out, p, &name, value))
+			malformed_field(text_to_cstring(streamfields_show(at, true)));
+	}
+	pushJsonbValue(&out, WJB_END_OBJECT, NULL);
+	return JsonbValueToJsonb(out.result);
+}
+
+static Jsonb *
+parse_jsonb(const char *json)
+{
+	return DatumGetJsonbP(DirectFunctionCall1(jsonb_in, CStringGetDatum(json)));
+}
+
+Jsonb *
+fields_unpack(const StreamFields *f, bool dead_fields)
+{
+	NodeEntry	e = fields_as_entry(f);
+	StringInfoData plain;
+	Packing		p;
+
+	if (packing_read(&e, &p))
+		return p.object ? unpack_object(f, &p, dead_fields)
+			: parse_jsonb(text_to_cstring(streamfields_show(p.marker, false)));
+	if (p.marker != NULL)
+		malformed_field(PACKED_NAME);
+	initStringInfo(&plain);
+	streamfields_to_json(f, &plain);
+	return parse_jsonb(plain.data);
+}
+
+PG_FUNCTION_INFO_V1(stream_unpack_json);
+Datum
+stream_unpack_json(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_JSONB_P(fields_unpack(PG_GETARG_STREAMFIELDS(0), false));
+}
