@@ -3,7 +3,7 @@
  *	  Enforce the retention policy of a stream: maxlen, maxbytes and maxage.
  *
  * The policy becomes ordinary trims of the calling transaction.  An append removes
- * whole nodes, which is cheap; maintenance trims exactly.
+ * whole nodes, which is cheap; maintenance trims exactly, except by maxbytes.
  */
 #include "postgres.h"
 
@@ -11,21 +11,10 @@
 #include "command/lock.h"
 #include "engine/expiry.h"
 #include "journal/away.h"
+#include "journal/size.h"
 
 /* A transaction that appends more entries than this is a bulk load. */
 #define BULK_ENTRIES	100
-
-/* The length that satisfies maxlen and maxbytes; PG_UINT64_MAX if any does. */
-static uint64
-allowed_length(const Stream *s, const StreamLimits *l)
-{
-	uint64		length = l->maxlen > 0 ? l->maxlen : PG_UINT64_MAX;
-
-	/* Assume entries of equal size; the next pass corrects the error. */
-	if (l->maxbytes > 0 && stream_bytes(s) > l->maxbytes)
-		length = Min(length, (uint64) ((double) stream_length(s) * l->maxbytes / stream_bytes(s)));
-	return length;
-}
 
 static void
 trim_to_policy(Target *t, bool approx)
@@ -33,19 +22,23 @@ trim_to_policy(Target *t, bool approx)
 	uint64		now = strm_now_ms();
 	StreamHeader h;
 	TrimSpec	by_len = {.by_len = true, .by_policy = true};
+	TrimSpec	by_size = {.by_id = true, .by_policy = true};
 	TrimSpec	by_age = {.by_id = true, .by_policy = true, .approx = approx};
 
 	if (!strm_lock(t->ss, t->id, LW_SHARED))
 		return;
 	pend_header(t->pend, &h);
-	by_len.maxlen = allowed_length(&t->ss->stream, &h.limits);
+	by_len.maxlen = h.limits.maxlen;
 	strm_unlock(t->ss);
 
 	/* An approximate trim only considers committed nodes, which is too little for a bulk load. */
 	by_len.approx = approx && t->pend->nentries <= BULK_ENTRIES;
-	by_len.spares = by_age.spares = (h.limits.flags & LIMITS_ACKED) != 0;
-	if (by_len.maxlen != PG_UINT64_MAX)
+	by_len.spares = by_size.spares = by_age.spares = (h.limits.flags & LIMITS_ACKED) != 0;
+	if (by_len.maxlen > 0)
 		(void) strm_trim(t, &by_len, false);
+	by_size.minid = maxbytes_bound(t->ss, t->id, h.limits.maxbytes);
+	if (!sid_is_zero(by_size.minid))
+		(void) strm_trim(t, &by_size, false);
 	if (h.limits.maxage == 0 || h.limits.maxage >= now)
 		return;
 	by_age.minid.ms = now - h.limits.maxage;

@@ -35,11 +35,19 @@ limits_read(StreamLimits *l, const uint8_t *p)
 }
 
 bool
+stream_may_exceed(const Stream *s, uint64_t maxbytes)
+{
+	if (maxbytes == 0 || (maxbytes == s->limits.maxbytes && s->grown < s->measure_at))
+		return false;
+	return s->bytes + (s->shelf.away_live > 0 ? s->shelf.put_bytes : 0) > maxbytes;
+}
+
+bool
 stream_over_limits(const Stream *s, uint64_t now_ms)
 {
 	const StreamLimits *l = &s->limits;
 
 	return (l->maxlen > 0 && stream_length(s) > l->maxlen) ||
-		(l->maxbytes > 0 && stream_bytes(s) > l->maxbytes) ||
+		stream_may_exceed(s, l->maxbytes) ||
 		(l->maxage > 0 && now_ms > l->maxage && stream_length(s) > 0 && s->first_id.ms < now_ms - l->maxage);
 }

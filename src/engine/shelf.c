@@ -73,9 +73,8 @@ shelf_mark_from(const Arena *a, const Shelf *f, StreamId from, StreamId upto, Ma
 	return false;
 }
 
-/* The last mark that begins at or below the id. */
-static bool
-mark_upto(const Arena *a, const Shelf *f, StreamId id, Mark *m)
+bool
+shelf_mark_upto(const Arena *a, const Shelf *f, StreamId id, Mark *m)
 {
 	RaxSeek		op = RAX_LE;
 	uint64_t	value;
@@ -103,7 +102,7 @@ shelf_mark_around(const Arena *a, const Shelf *f, StreamId id, Mark *m)
 	if (f->removed.nkeys == 0 || !removed_seek(a, f, RAX_LE, id, &key, &value) || !mark_is(value))
 		return false;
 	if (value == MARK_LAST)
-		return sid_cmp(key, id) == 0 && mark_upto(a, f, id, m);
+		return sid_cmp(key, id) == 0 && shelf_mark_upto(a, f, id, m);
 	mark_at(a, f, key, value, m);
 	return sid_cmp(id, m->last) <= 0;
 }
@@ -233,7 +232,7 @@ shelf_lowered(Arena *a, Shelf *f, StreamId last)
 		return;
 	if (sid_cmp(last, f->away) < 0)
 		f->away_marked = 0;		/* counted again below */
-	if (mark_upto(a, f, last, &m) && sid_cmp(m.last, last) > 0)
+	if (shelf_mark_upto(a, f, last, &m) && sid_cmp(m.last, last) > 0)
 	{
 		last = m.first;
 		(void) sid_prev(&last);

@@ -110,6 +110,9 @@ typedef struct Mark
  * each id there that is being deleted. */
 extern bool shelf_mark_from(const Arena *a, const Shelf *f, StreamId from, StreamId upto, Mark *m);
 
+/* The last mark that begins at or below the id. */
+extern bool shelf_mark_upto(const Arena *a, const Shelf *f, StreamId id, Mark *m);
+
 /* The mark that the id lies in. */
 extern bool shelf_mark_around(const Arena *a, const Shelf *f, StreamId id, Mark *m);
 

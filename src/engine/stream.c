@@ -233,6 +233,7 @@ stream_set_header(Arena *a, Stream *s, const StreamHeader *h)
 	s->node_max_bytes = h->node_max_bytes;
 	s->node_max_entries = h->node_max_entries;
 	s->limits = h->limits;
+	s->measure_at = 0;
 	idmp_configure(a, &s->idmp, h->idmp_duration, h->idmp_maxsize);
 }
 
@@ -678,6 +679,7 @@ EngStatus
 stream_add_chunk(Arena *a, Stream *s, StreamId first, const uint8_t *lp, EngHandle prepared, ArenaUse use)
 {
 	Add			add = {.a = a, .s = s, .use = use, .first = first, .lp = lp};
+	uint64_t	bytes = s->bytes;
 	EngStatus	st;
 
 	if (prepared != 0)
@@ -697,6 +699,7 @@ stream_add_chunk(Arena *a, Stream *s, StreamId first, const uint8_t *lp, EngHand
 	if (st != ENG_OK)
 		return st;
 	s->length += add.count;
+	s->grown += s->bytes > bytes ? s->bytes - bytes : 0;
 	s->entries_added = s->entries_added < ENTRIES_ADDED_MAX - add.count ?
 		s->entries_added + add.count : ENTRIES_ADDED_MAX;
 	if (sid_cmp(add.last, s->last_id) > 0)

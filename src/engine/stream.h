@@ -79,6 +79,8 @@ typedef struct Stream
 	Rax			nodes;			/* key: id of the node's first entry; value: StreamNode */
 	uint64_t	bytes;			/* of all node listpacks */
 	uint64_t	arrived;		/* entries added since it is in memory */
+	uint64_t	grown;			/* bytes added in that time */
+	uint64_t	measure_at;		/* maxbytes needs no check until `grown` reaches this */
 	StreamId	top_cursor;		/* no group's cursor is above it */
 	StreamLimits limits;
 } Stream;
@@ -103,12 +105,8 @@ stream_length(const Stream *s)
 	return s->length + s->shelf.away_live;
 }
 
-/* The bytes of their nodes; of those that are away, about. */
-static inline uint64_t
-stream_bytes(const Stream *s)
-{
-	return s->bytes + (s->shelf.away_live > 0 ? s->shelf.put_bytes / s->shelf.put * s->shelf.away_live : 0);
-}
+/* Could the entries take more than maxbytes?  Only the shelf knows the size of evicted ones. */
+extern bool stream_may_exceed(const Stream *s, uint64_t maxbytes);
 
 /* Is it beyond its limits at that time?  (Own entries of transactions do not count.) */
 extern bool stream_over_limits(const Stream *s, uint64_t now_ms);

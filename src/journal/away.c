@@ -135,6 +135,7 @@ keep_row(const WantedRow *w, const SavedPlace *place)
 	r.before = place->has ? place->row.before : r.behind;
 	if (place->has)
 	{
+		r.bytes_before = place->row.bytes_before;
 		r.bytes = node_bytes(place->row.lp);
 		r.lp = MemoryContextAllocHuge(TopMemoryContext, r.bytes);
 		memcpy(r.lp, place->row.lp, r.bytes);
@@ -440,8 +441,8 @@ merged_first_from(SharedStream *ss, StreamId from, StreamId *id)
 	return stream_first_from(&StrmArena, &ss->stream, from, id);
 }
 
-static StreamId
-middle(StreamId lo, StreamId hi)
+StreamId
+away_middle(StreamId lo, StreamId hi)
 {
 	StreamId	m = {lo.ms + (hi.ms - lo.ms) / 2, 0};
 
@@ -505,7 +506,7 @@ away_nth(SharedStream *ss, StreamId from, uint64 n, StreamId *row)
 			return *row = STREAMID_MIN;
 		if (sid_cmp(lo, hi) > 0)
 			return *row = hi;	/* the stream is damaged: rows are missing */
-		at = middle(lo, hi);
+		at = away_middle(lo, hi);
 	}
 }
 
@@ -520,6 +521,14 @@ away_row(SharedStream *ss, StreamId id, StreamId *from, StreamId *upto)
 	*from = r->from;
 	*upto = r->upto;
 	return r->lp;
+}
+
+uint64
+away_row_offset(SharedStream *ss, StreamId id)
+{
+	const KeptRow *r = row_at(ss, id);
+
+	return r != NULL ? r->bytes_before : 0;
 }
 
 void

@@ -70,6 +70,12 @@ extern StreamId away_nth(SharedStream *ss, StreamId from, uint64 n, StreamId *ro
  * What was removed since is still in it.  NULL: there is none, or it is missing. */
 extern const uint8 *away_row(SharedStream *ss, StreamId id, StreamId *from, StreamId *upto);
 
+/* The bytes_before of a row that away_row has returned. */
+extern uint64 away_row_offset(SharedStream *ss, StreamId id);
+
+/* An id about halfway in lo..hi, for a binary search over rows. */
+extern StreamId away_middle(StreamId lo, StreamId hi);
+
 /* No entry of the row that has this id is alive. */
 extern void away_row_dead(SharedStream *ss, StreamId id);
 

@@ -22,6 +22,7 @@ typedef struct KeptRow
 	uint64		behind;			/* and of the id after `upto` */
 	uint8	   *lp;				/* palloc'd; NULL: nothing alive is there */
 	Size		bytes;
+	uint64		bytes_before;	/* as stored; only valid with lp */
 	bool		fits;			/* with the marks */
 } KeptRow;
 

@@ -13,6 +13,7 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
+my $checkpoints = join('', map { "SET stream.test_point = '$_';\nCALL stream.fold();\n" } qw(leave leave-all));
 my $node = stream_node('main', conf => "client_min_messages = error\nstream.test_point = 'leave'\n");
 my $seconds = $ENV{MODEL_SECONDS} || 15;
 my $seed = random_seed();
@@ -23,7 +24,7 @@ my @restarts = ('--pgdata', $node->data_dir, '--bindir', $bindir, '--log', $node
 for my $script (qw(model_single model_groups model_concurrent fuzz_calls))
 {
 	my $alone = $script =~ /single|groups/;
-	my $folder = $alone ? undef : background($node, "CALL stream.fold();\n" x 100000, go_on => 1);
+	my $folder = $alone ? undef : background($node, $checkpoints x 50000, go_on => 1);
 	my ($out, $err) = run_command([ '/usr/bin/python3', "$ENV{STREAM_TREE}/test/model/$script.py",
 			'--seed', $seed % 1_000_000, '--seconds', $seconds, '--dsn', $node->connstr('postgres'),
 			$alone ? @restarts : () ]);
@@ -32,7 +33,7 @@ for my $script (qw(model_single model_groups model_concurrent fuzz_calls))
 	note($out);
 	$node->_update_pid(1);
 	next if $alone;
-	$node->safe_psql('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'CALL stream.fold%'});
+	$node->safe_psql('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ~ '^(CALL stream.fold|SET stream.test_point)'});
 	$folder->();
 }
 is($node->safe_psql('postgres', 'SELECT count(*) FROM stream.activity'), 0, 'nothing is left open');
