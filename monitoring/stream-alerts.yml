@@ -30,9 +30,8 @@ groups:
           description: "Processing fails or outlasts the visibility timeout. Check the consumers' errors."
           see: "docs/troubleshooting.md#entries-keep-failing"
 
-      # They were rolled back, or given back; parked ones are released, too.
       - alert: StreamEntriesFail
-        expr: stream_group_failing_entries + stream_group_released_entries - stream_group_parked_entries > 0
+        expr: stream_group_failing_entries > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -70,8 +69,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Delayed entries in {{ $labels.datname }} are {{ $value | humanizeDuration }} late"
-          description: "The background worker cannot start or is failing. Check the server log."
+          description: "A background worker cannot start or is failing. Check stream.tasks."
           see: "docs/troubleshooting.md#delayed-entries-are-late"
+
+      - alert: StreamTaskStuck
+        expr: stream_task_late_seconds > 300
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.task }} task of {{ $labels.datname }} is {{ $value | humanizeDuration }} late"
+          description: "stream.tasks shows whether it is waiting for a worker, blocked or failing."
+          see: "docs/troubleshooting.md#background-work-is-stuck"
 
       - alert: StreamTransactionOpen
         expr: stream_blocking_seconds > 300

@@ -38,10 +38,10 @@ stream_group:
     - delivered_total: {usage: COUNTER, description: "First deliveries"}
     - redelivered_total: {usage: COUNTER, description: "Deliveries after the first"}
     - acknowledged_total: {usage: COUNTER, description: "Entries acknowledged"}
-    - failing_entries: {usage: GAUGE, description: "Entries rolled back and not passed since"}
+    - failing_entries: {usage: GAUGE, description: "Failed entries that await a retry"}
     - parked_entries: {usage: GAUGE, description: "Parked entries"}
     - dead_total: {usage: COUNTER, description: "Entries moved to the dead-letter stream"}
-    - missed_total: {usage: COUNTER, description: "Entries trimmed before their delivery"}
+    - missed_total: {usage: COUNTER, description: "Entries trimmed while undelivered or pending"}
     - paused: {usage: GAUGE, description: "1: the group is paused"}
 
 stream_delayed:
@@ -53,6 +53,20 @@ stream_delayed:
     - datname: {usage: LABEL}
     - overdue_entries: {usage: GAUGE, description: "Delayed entries that are due and not added"}
     - overdue_seconds: {usage: GAUGE, description: "Lateness of the oldest delayed entry"}
+
+# The view omits tasks with nothing to do; they are reported as 0.
+stream_task:
+  query: |
+    SELECT current_database() AS datname, task,
+      coalesce(extract(epoch FROM max(late)), 0) AS late_seconds
+    FROM unnest('{load,checkpoint,retention,delayed,notify}'::text[]) AS kinds(task)
+      FULL JOIN (SELECT * FROM stream.tasks WHERE database = current_database()) t USING (task)
+    WHERE (SELECT NOT pg_is_in_recovery())
+    GROUP BY task
+  metrics:
+    - datname: {usage: LABEL}
+    - task: {usage: LABEL}
+    - late_seconds: {usage: GAUGE, description: "Time since a task became due or began to fail"}
 
 # Transactions that only read entries or acknowledge them delay nobody.
 stream_blocking:

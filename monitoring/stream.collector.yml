@@ -70,7 +70,7 @@ metrics:
     query_ref: stream_group
   - metric_name: stream_group_failing_entries
     type: gauge
-    help: "Entries rolled back and not passed since"
+    help: "Failed entries that await a retry"
     key_labels: [datname, stream, grp]
     values: [failing_entries]
     query_ref: stream_group
@@ -88,7 +88,7 @@ metrics:
     query_ref: stream_group
   - metric_name: stream_group_missed_total
     type: counter
-    help: "Entries trimmed before their delivery"
+    help: "Entries trimmed while undelivered or pending"
     key_labels: [datname, stream, grp]
     values: [missed_total]
     query_ref: stream_group
@@ -110,6 +110,12 @@ metrics:
     key_labels: [datname]
     values: [overdue_seconds]
     query_ref: stream_delayed
+  - metric_name: stream_task_late_seconds
+    type: gauge
+    help: "Time since a task became due or began to fail"
+    key_labels: [datname, task]
+    values: [late_seconds]
+    query_ref: stream_task
   - metric_name: stream_blocking_transactions
     type: gauge
     help: "Open transactions that delay readers or writers"
@@ -209,6 +215,14 @@ queries:
       SELECT current_database() AS datname, entries AS overdue_entries,
         coalesce(extract(epoch FROM since), 0) AS overdue_seconds
       FROM stream.overdue WHERE (SELECT NOT pg_is_in_recovery())
+  - query_name: stream_task
+    query: |
+      SELECT current_database() AS datname, task,
+        coalesce(extract(epoch FROM max(late)), 0) AS late_seconds
+      FROM unnest('{load,checkpoint,retention,delayed,notify}'::text[]) AS kinds(task)
+        FULL JOIN (SELECT * FROM stream.tasks WHERE database = current_database()) t USING (task)
+      WHERE (SELECT NOT pg_is_in_recovery())
+      GROUP BY task
   - query_name: stream_blocking
     query: |
       SELECT current_database() AS datname, s.stream, count(a.pid) AS transactions,

@@ -19,6 +19,7 @@ tests:
       - {series: 'stream_group_missed_total{grp="g"}', values: 7x180}
       - {series: 'stream_group_paused{grp="g"}', values: 1x120 0 1x58}
       - {series: 'stream_delayed_overdue_seconds', values: 300x180}
+      - {series: 'stream_task_late_seconds{task="delayed"}', values: 300x180}
       - {series: 'stream_blocking_seconds', values: 299x180}
       - {series: 'stream_memory_size_bytes', values: 100x180}
       - {series: 'stream_memory_available_bytes', values: 6x50 16 6x50 16 6x50 16 6x30}
@@ -46,10 +47,11 @@ tests:
       - {series: 'stream_group_missed_total{grp="g"}', values: 7x150 8x30}
       - {series: 'stream_group_paused{grp="g"}', values: 0x119 1x60}
       # Of another group one entry is parked, and one was given back.
-      - {series: 'stream_group_failing_entries{grp="h"}', values: 0x180}
+      - {series: 'stream_group_failing_entries{grp="h"}', values: 1x180}
       - {series: 'stream_group_released_entries{grp="h"}', values: 2x180}
       - {series: 'stream_group_parked_entries{grp="h"}', values: 1x180}
       - {series: 'stream_delayed_overdue_seconds', values: 301x180}
+      - {series: 'stream_task_late_seconds{task="delayed"}', values: 301x180}
       - {series: 'stream_blocking_seconds', values: 301x180}
       - {series: 'stream_memory_size_bytes', values: 100x180}
       - {series: 'stream_memory_available_bytes', values: 14x170 4x10}
@@ -69,6 +71,7 @@ tests:
           - {labels: '{alertname="StreamEntriesMissed"}', value: 1}
           - {labels: '{alertname="StreamGroupPaused"}', value: 1}
           - {labels: '{alertname="StreamDelayedOverdue"}', value: 1}
+          - {labels: '{alertname="StreamTaskStuck"}', value: 1}
           - {labels: '{alertname="StreamTransactionOpen"}', value: 1}
           - {labels: '{alertname="StreamMemoryShort"}', value: 1}
           - {labels: '{alertname="StreamMemoryFull"}', value: 1}

@@ -159,6 +159,9 @@ for (['A producer in Python, psycopg 3', 'python', '/usr/bin/python3', '-c', 'CO
 	query(q{TRUNCATE orders; SELECT stream.xcreate('mark', true), stream.xsetid('mark', stream.xtail('orders'))});
 	is((run_command(\@command))[1], '', "$heading takes an order");
 	is(query($taken), '1|1', 'which is in the table and in the stream');
+	is(query(q{SELECT stream.unpack_json(fields) FROM stream.xrevrange('orders', count => 1)}),
+		'{"amount": 12.5, "payment": {"paid": false, "coupon": null}, "customer": "Ada"}',
+		'with its decimal, its false and its null');
 	like((run_command(\@command))[1], qr/duplicate key/, 'the next fails at its COMMIT');
 	is(query($taken), '1|1', 'and is in neither');
 }

@@ -32,7 +32,8 @@ my $functions = $node->safe_psql('postgres', q{
 			coalesce(' → ' || pg_get_function_result(p.oid), ''), 'timestamp with time zone', 'timestamptz')
 	FROM pg_proc p
 	WHERE pronamespace = 'stream'::regnamespace AND proname !~ '_support$' AND
-		(proname ~ '^x' OR proname IN ('fields', 'fields_from', 'field_bytes', 'channel', 'fold', 'upkeep'))
+		obj_description(p.oid, 'pg_proc') IS DISTINCT FROM 'Kept for compatibility with 0.1.0.' AND
+		(proname ~ '^(x|pack_|unpack_)' OR proname IN ('fields', 'fields_from', 'field_bytes', 'channel', 'fold', 'upkeep'))
 	ORDER BY 1, 3});
 for (split /\n/, $functions)
 {

@@ -196,4 +196,10 @@ for my $rule (@$rules)
 $open->query_safe('ROLLBACK');
 $open->quit;
 
+# Without background workers, a due entry shows up as a late task.
+$node->append_conf('postgresql.conf', 'stream.max_workers = 0');
+$node->restart;
+query(q{SELECT xschedule('orders', '{"number":"late"}', now())});
+has_data('stream_task_late_seconds{task="delayed"} > 0');
+
 done_testing();
