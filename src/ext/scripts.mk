@@ -5,16 +5,21 @@
 # that a new and an updated database get the same definitions.
 
 BASE_PARTS = $(sort $(wildcard src/ext/[0-9][0-9]_*.sql))
-VERSION_PARTS = $(sort $(wildcard src/ext/$(EXTVERSION)/*.sql))
+VERSIONS := $(shell ls src/ext | grep '^[0-9.]*$$' | sort -t. -k1,1n -k2,2n -k3,3n)
+version_parts = $(sort $(wildcard src/ext/$(1)/*.sql))
+
 EXT_SCRIPT = stream--$(EXTVERSION).sql
-UPGRADES = $(wildcard src/ext/stream--*--*.sql)
-LAST_STEPS = $(notdir $(filter %--$(EXTVERSION).sql,$(UPGRADES)))
+UPDATE_SCRIPTS = $(notdir $(wildcard src/ext/stream--*--*.sql))
+DATA_built = $(EXT_SCRIPT) $(UPDATE_SCRIPTS)
 
-DATA = $(filter-out %--$(EXTVERSION).sql,$(UPGRADES))
-DATA_built = $(EXT_SCRIPT) $(LAST_STEPS)
-
-$(EXT_SCRIPT): $(BASE_PARTS) $(VERSION_PARTS)
+$(DATA_built):
 	cat $^ > $@
 
-$(LAST_STEPS): %: src/ext/% src/ext/90_comments.sql $(VERSION_PARTS)
-	cat $^ > $@
+$(EXT_SCRIPT): $(BASE_PARTS) $(foreach version,$(VERSIONS),$(call version_parts,$(version)))
+$(UPDATE_SCRIPTS): %: src/ext/%
+
+# A database that comes from 0.1.0 lacks the comments of 0.2.0.
+stream--0.2.0--0.3.0.sql: src/ext/90_comments.sql
+
+$(foreach version,$(VERSIONS), \
+	$(eval $(filter %--$(version).sql,$(UPDATE_SCRIPTS)): $(call version_parts,$(version))))
