@@ -63,8 +63,11 @@ is_replaced_by(ObjectWithArgs *function, const Successor *successor)
 		return function->args_unspecified;
 	initStringInfo(&types);
 	foreach(cell, function->objargs)
-		appendStringInfo(&types, "%s%s", types.len > 0 ? "," : "",
-						 format_type_be_qualified(LookupTypeNameOid(NULL, lfirst(cell), false)));
+	{
+		Oid			type = LookupTypeNameOid(NULL, lfirst(cell), false);
+
+		appendStringInfo(&types, "%s%s", types.len > 0 ? "," : "", format_type_be_qualified(type));
+	}
 	return strcmp(types.data, successor->old_types) == 0 && !function_exists(function);
 }
 

@@ -60,7 +60,8 @@ CREATE VIEW answers.consumers AS SELECT stream, grp, consumer, pending FROM cons
 CREATE VIEW answers.pending AS SELECT stream, grp, id, consumer, deliveries FROM pending;
 CREATE VIEW answers.grants AS
     SELECT stream, owner, grantee, privileges FROM streams LEFT JOIN grants USING (stream);
-CREATE VIEW answers.duplicate AS SELECT xadd('producers', '{"a":1}', producer => 'p1', iid => '100');
+CREATE VIEW answers.duplicate AS
+    SELECT xadd('producers', '{"a":1}', producer => 'p1', iid => '100');
 
 -- Objects that depend on ours.
 CREATE TABLE events (

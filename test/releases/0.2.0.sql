@@ -30,8 +30,9 @@ INSERT INTO info_fields
     SELECT name FROM jsonb_object_keys(xinfo_stream('limited') || xinfo_stream('queue')) name
     WHERE name ~ '^max|refs|acked' EXCEPT TABLE info_fields;
 
+-- Without failing, which in 0.2.0 wrongly left out released entries.
 CREATE VIEW answers.policies AS
-    SELECT stream, grp, failing, parked, missed, paused, backoff, order_key FROM groups;
+    SELECT stream, grp, parked, missed, paused, backoff, order_key FROM groups;
 CREATE VIEW answers.reasons AS SELECT grp, id, reason FROM pending WHERE stream = 'queue';
 CREATE VIEW answers.delayed AS TABLE delayed;
 CREATE VIEW answers.foreign_table AS
@@ -40,6 +41,9 @@ CREATE FUNCTION change_tables() RETURNS SETOF text LANGUAGE sql
 BEGIN ATOMIC
     INSERT INTO orders VALUES (2);
     INSERT INTO queue(customer) VALUES (0);
+    SELECT xadd('orders', '{"a":1}', delay => '1 day');
+    UPDATE delayed SET due = now() - interval '1 hour' WHERE stream = 'queue';
+    SELECT add_due(), keep_limits();
     DELETE FROM delayed WHERE stream = 'jobs';
     SELECT concat_ws(' ', fields ->> 'n', fields ->> 'tg_op', fields ->> 'tg_table', xlen('queue'),
                      (SELECT count(*) FROM delayed))

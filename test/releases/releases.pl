@@ -83,8 +83,8 @@ sub may_create
 	my ($db) = @_;
 
 	return query($db,
-		q{SELECT r FROM unnest('{maker,reader}'::text[]) r WHERE permits(r, 'SELECT xcreate(''n'')')}
-	);
+		q{SELECT r FROM unnest('{maker,reader}'::text[]) r
+		  WHERE permits(r, 'SELECT xcreate(''n'')')});
 }
 
 # A delivery that rolls back below a committed one leaves a gap in the group.
@@ -232,6 +232,7 @@ for my $release (@releases)
 		check_objects($old, "$release $old->{db}");
 	}
 	$node->stop;
+	is(join("\n", slurp_file($node->logfile) =~ /ERROR:.*/g), '', "$release: no error in the log");
 }
 
 done_testing();
