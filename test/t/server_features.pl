@@ -99,22 +99,34 @@ is(sql("SELECT t::text, count(*) FROM t_$_ t GROUP BY 1 ORDER BY 1", 'other'),
 
 # --- postgres_fdw deletes by ctid when it cannot send the condition
 
-my ($host, $port) = ($node->host, $node->port);
+SKIP:
+{
+	skip 'this server was built without postgres_fdw', 3
+	  unless sql(q{SELECT count(*) FROM pg_available_extensions WHERE name = 'postgres_fdw'});
+	delete_remotely();
+}
 
-sql(<<"SQL");
-	CREATE FOREIGN TABLE events(id stream.streamid, at timestamptz, n int) SERVER stream;
-	INSERT INTO events(at, n) VALUES (now() - interval '40 days', 1), (now(), 2);
-	CREATE EXTENSION postgres_fdw;
-	CREATE SERVER shard FOREIGN DATA WRAPPER postgres_fdw
-		OPTIONS (host '$host', port '$port', dbname 'postgres');
-	CREATE USER MAPPING FOR CURRENT_USER SERVER shard;
-	CREATE FOREIGN TABLE remote(at timestamptz, n int) SERVER shard OPTIONS (table_name 'events')
+sub delete_remotely
+{
+	my ($host, $port) = ($node->host, $node->port);
+
+	sql(<<"SQL");
+		CREATE FOREIGN TABLE events(id stream.streamid, at timestamptz, n int) SERVER stream;
+		INSERT INTO events(at, n) VALUES (now() - interval '40 days', 1), (now(), 2);
+		CREATE EXTENSION postgres_fdw;
+		CREATE SERVER shard FOREIGN DATA WRAPPER postgres_fdw
+			OPTIONS (host '$host', port '$port', dbname 'postgres');
+		CREATE USER MAPPING FOR CURRENT_USER SERVER shard;
+		CREATE FOREIGN TABLE remote(at timestamptz, n int) SERVER shard
+			OPTIONS (table_name 'events')
 SQL
-my $error = messages(q{DELETE FROM remote WHERE at < now() - interval '30 days'});
-my ($condition) = $error =~ /^HINT: .* such as (.*)[.]$/m;
+	my $error = messages(q{DELETE FROM remote WHERE at < now() - interval '30 days'});
+	my ($condition) = $error =~ /^HINT: .* such as (.*)[.]$/m;
 
-like($error, qr/has no ctid/, 'a remote DELETE by ctid is refused');
-is(sql("DELETE FROM remote WHERE $condition RETURNING n"), 1, 'the condition in the hint works');
-is(sql('SELECT n FROM events'), 2, 'and leaves the newer entry');
+	like($error, qr/has no ctid/, 'a remote DELETE by ctid is refused');
+	is(sql("DELETE FROM remote WHERE $condition RETURNING n"), 1, 'the hinted condition works');
+	is(sql('SELECT n FROM events'), 2, 'and leaves the newer entry');
+	return;
+}
 
 done_testing();
