@@ -16,6 +16,8 @@ while read -r version commit; do
 	rm -rf "$target"
 	mkdir -p "$target/source"
 	git -C "$ROOT" archive "$commit" | tar -C "$target/source" -xf -
+	# A private type of 0.1.0 collides with the headers of PostgreSQL 18.
+	[ "$version" != 0.1.0 ] || sed -i 's/\bList\b/JoinList/g' "$target/source/src/xact/join.c"
 	make -C "$target/source" -s -j"$(nproc)" install PG_CONFIG="$PG_CONFIG" COPT='-O0 -g0 -w' \
 		DESTDIR="$target/source/installed" </dev/null
 	for dir in pkglibdir sharedir; do
