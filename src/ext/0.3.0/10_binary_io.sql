@@ -23,3 +23,11 @@ ALTER TYPE stream.legacy_fields
 CREATE FUNCTION stream.legacy_text_send(stream.legacy_text) RETURNS bytea
     LANGUAGE internal STABLE STRICT PARALLEL SAFE AS 'textsend';
 ALTER TYPE stream.legacy_text SET (SEND = stream.legacy_text_send);
+
+COMMENT ON FUNCTION stream.role_recv IS 'I/O';
+COMMENT ON FUNCTION stream.role_send IS 'I/O';
+COMMENT ON FUNCTION stream.exactid_recv IS 'I/O';
+COMMENT ON FUNCTION stream.exactid_send IS 'I/O';
+COMMENT ON FUNCTION stream.legacy_fields_recv IS 'I/O';
+COMMENT ON FUNCTION stream.legacy_fields_send IS 'I/O';
+COMMENT ON FUNCTION stream.legacy_text_send IS 'I/O';

@@ -37,7 +37,8 @@ BEGIN
             EXECUTE pg_catalog.format($sql$
                 CREATE FUNCTION %1$s_%2$s(%3$s) RETURNS %4$s
                     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE
-                    AS 'MODULE_PATHNAME', 'stream_streamfields_%2$s'$sql$,
+                    AS 'MODULE_PATHNAME', 'stream_streamfields_%2$s';
+                COMMENT ON FUNCTION %1$s_%2$s IS 'I/O'$sql$,
                 type, f.name, f.arg, f.result);
         END LOOP;
         EXECUTE pg_catalog.format($sql$
@@ -57,6 +58,7 @@ BEGIN
                     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE
                     AS 'MODULE_PATHNAME', 'stream_fields_%2$s';
                 GRANT EXECUTE ON FUNCTION %1$s_%2$s TO PUBLIC;
+                COMMENT ON FUNCTION %1$s_%2$s IS 'implementation of %5$s operator';
                 CREATE OPERATOR pg_catalog.%5$s (
                     LEFTARG = %1$s, RIGHTARG = %3$s, FUNCTION = %1$s_%2$s)$sql$,
                 type, f.name, f.arg, f.result, f.op);
