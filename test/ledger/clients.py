@@ -172,6 +172,8 @@ def main() -> None:
             for session in sessions:        # drain at full speed
                 session.client["pause_ms"] = 1
         report.say(f"stopped {stage}")
+        if stage == "consume":      # no EOF comes if a restarted server has inherited the pipe
+            break
     for name, n in report.counts.items():
         report.say(f"count {n} {name}")
 

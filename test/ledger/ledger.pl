@@ -26,7 +26,7 @@ my $PATIENCE = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 60;
 my $EMPTY_STREAM_BYTES = 2048;
 
 # The features that each database leaves out.  Without delays, its workers never add an entry.
-my %omitted = (first => [], second => [], undelayed => ['delays']);
+my %omitted = (first => [], second => [], undelayed => [qw(delays schedules)]);
 my @databases = sort keys %omitted;
 
 my $dir = "$ENV{STREAM_TREE}/test/ledger";
@@ -104,8 +104,13 @@ sub stop_stage
 	my ($clients, $stage) = @_;
 
 	$clients->{input} .= "$stage\n";
-	clients_say($clients, "stopped $stage") or die "a session of stage $stage hangs";
-	return;
+	return if clients_say($clients, "stopped $stage");
+
+	fail("the sessions of stage $stage stop");
+	diag(slurp_file($clients->{log}), query('postgres', q{
+		SELECT application_name, now() - query_start, wait_event, query FROM pg_stat_activity
+		WHERE state = 'active' ORDER BY query_start LIMIT 10}));
+	die 'a session hangs';
 }
 
 # Passes if there are no lines.  Otherwise it shows one line of each kind.

@@ -1,14 +1,27 @@
 -- More data than stream.memory holds: a deep backlog, and many small streams.
 
+-- One slow consumer reads so little that it keeps segments cached after they have been deleted.
+CALL subscribe('archive', 'g');
+SELECT xcfgset('archive', delete_acked => true);
+SELECT count(xadd('archive', f)) FROM new_jobs('archive', 3000, 100) f;
+
+INSERT INTO client VALUES ('archivist', 'consume', 1, 30);
+INSERT INTO action VALUES
+	('producer', 1, $$SELECT count(xadd('archive', f))
+		FROM new_jobs('archive', batch('archive', 500, 3000), 100) f$$),
+	('archivist', 5, $$CALL consume('archive', 'g', 30)$$),
+	('archivist', 1, $$SELECT xinfo_stream('archive')$$);
+
 CALL subscribe('backlog', 'g');
 SELECT xcfgset('backlog', delete_acked => true);
+SELECT count(xadd('backlog', f)) FROM new_jobs('backlog', 3000, 1000) f;
 
 -- The consumers work on evicted entries, whose segments each checkpoint then deletes.
 INSERT INTO action VALUES
 	('producer', 4, $$SELECT count(xadd('backlog', f))
 		FROM new_jobs('backlog', batch('backlog', 300, 6000), 500 + upto(1000)) f$$),
 	('producer', 1, $$SELECT xadd('backlog', f) FROM new_jobs('backlog', 1, upto(50000)) f$$),
-	('consumer', 2, $$CALL consume('backlog', 'g', 150)$$),
+	('consumer', 2, $$CALL consume('backlog', 'g', 100)$$),
 	('admin', 1, $$SELECT count(fields) FROM xrange('backlog', count => upto(500))$$);
 
 CREATE VIEW covered.entries_are_evicted AS

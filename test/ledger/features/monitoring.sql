@@ -7,6 +7,10 @@ BEGIN
 		SELECT FROM stream.overdue, pg_stat_get_activity(pg_backend_pid())
 		WHERE entries > 0 AND least(since, now() - backend_start) > interval '10 s'),
 		'a delayed entry is more than 10 s overdue';
+	ASSERT NOT EXISTS (
+		SELECT FROM stream.tasks, pg_stat_get_activity(pg_backend_pid())
+		WHERE database = current_database() AND least(late, now() - backend_start) > interval '20 s'),
+		(SELECT format('a background task is stuck: %s', jsonb_agg(t)) FROM stream.tasks t);
 END $$;
 
 CREATE PROCEDURE read_views() LANGUAGE plpgsql AS $$
@@ -26,5 +30,8 @@ INSERT INTO action VALUES
 	('admin', 1, 'CALL read_views()');
 
 CREATE VIEW covered.checkpoints AS SELECT FROM stream.folds WHERE last_round IS NOT NULL;
+
+CREATE VIEW drained.background_tasks_succeed AS
+	SELECT * FROM stream.tasks WHERE database = current_database() AND state = 'failing';
 
 CREATE VIEW drained.checkpoints_succeed AS SELECT * FROM stream.folds WHERE error IS NOT NULL;

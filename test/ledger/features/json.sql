@@ -1,0 +1,28 @@
+-- JSON documents keep their types and structure, also through a dead-letter queue and back.
+
+CALL subscribe('json', 'g');
+SELECT xcreate('json:dead'), xcfgset('json', delete_acked => true);
+SELECT xgroup_set('json', 'g', max_deliveries => 5, dead_letter => 'json:dead');
+
+CREATE FUNCTION document(job bigint) RETURNS jsonb RETURN jsonb_build_object(
+	'job', job, 'size', 20, 'payload', payload(job, 20), 'text', job::text, 'none', NULL,
+	'nested', jsonb_build_array(job / 7.0, job % 2 = 0, '{}'::jsonb, 'null'));
+
+CREATE FUNCTION settle_json(kind text, id streamid, f streamfields) RETURNS streamid
+LANGUAGE plpgsql AS $$
+DECLARE
+	doc jsonb = unpack_json(f);
+BEGIN
+	ASSERT doc = document((doc->'job')::bigint), format('a document changed: %s', doc);
+	RETURN settle('json', 'g', kind, id, doc);
+END $$;
+
+INSERT INTO action VALUES
+	('producer', 1, $$SELECT xadd('json', pack_json(document((f->>'job')::bigint)))
+		FROM new_jobs('json', batch('json', 20)) f$$),
+	('consumer', 1, $$SELECT CASE WHEN random() < 0.05 THEN xnack('json', 'g', 'FATAL', id)
+			ELSE xack('json', 'g', settle_json('done', id, fields)) END
+		FROM xreadgroup('json', 'g', me())$$),
+	('admin', 1, $$SELECT xredrive('json', 'g', count => 20)$$);
+
+INSERT INTO audit VALUES ($$SELECT settle_json('dead', id, fields) FROM xrange('json:dead')$$);
