@@ -316,7 +316,13 @@ my $rounds = 2 * ceil($seconds / (2 * $MAX_ROUND_SECONDS));
 
 for my $round (1 .. $rounds)
 {
-	run_round($round, $seconds / $rounds, $round % 2 == 0);
+	my $completed = eval { run_round($round, $seconds / $rounds, $round % 2 == 0); 1 };
+
+	if (!$completed)
+	{
+		fail("round $round completes: $@");
+		last;
+	}
 	last if $round >= 2 && !Test::More->builder->is_passing;
 }
 diag("ledger: SEED=$seed, $seconds s: " . join(', ', map { "$counts{$_} $_" } sort keys %counts));
