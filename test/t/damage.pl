@@ -8,7 +8,8 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
-my $node = stream_node('main');
+# No workers: the first call is to load the tables, after they were changed.
+my $node = stream_node('main', conf => "stream.max_workers = 0\n");
 my $seed = random_seed();
 $node->safe_psql('postgres', q{
 	SELECT stream.xadd('s', stream.fields('n', n), n || '-0') FROM generate_series(1, 20) n;

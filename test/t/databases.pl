@@ -41,6 +41,7 @@ $node->restart;
 is($node->safe_psql('two', q{SELECT stream.xlen('s')}), 1, 'and stays what it is after a restart');
 
 # The first answer of a database waits for no other whose streams are still read.
+$node->safe_psql('postgres', 'ALTER SYSTEM SET stream.max_workers = 0');
 $node->restart;
 my $holder = $node->background_psql('two');
 $holder->query_safe('BEGIN; LOCK stream.catalog');
@@ -51,6 +52,7 @@ is($first->('peek'), '', 'while the first is still being read');
 $holder->query_safe('COMMIT');
 $holder->quit;
 is(($first->())[0], 1, 'which then answers too');
+$node->safe_psql('postgres', 'ALTER SYSTEM RESET stream.max_workers; SELECT pg_reload_conf()');
 
 # Creating it within a transaction, with use, and rolled back.
 $node->safe_psql('postgres', 'CREATE DATABASE three');
@@ -102,7 +104,7 @@ $node->safe_psql('filled', 'BEGIN; DROP EXTENSION stream; ROLLBACK');
 cmp_ok($used->(), '>', $before + 5_000_000, 'a drop that is rolled back leaves them');
 my $waiter = background($node, q{SELECT * FROM stream.xread('fill', '$', block => '1 hour')}, dbname => 'filled', go_on => 1);
 my $hopeful = background($node, q{SELECT * FROM stream.xread('missing', '$', block => '1 hour')}, dbname => 'filled', go_on => 1);
-wait_for { $node->safe_psql('filled', q{SELECT count(*) FROM pg_stat_activity WHERE datname = 'filled' AND state = 'active' AND wait_event_type = 'Extension'}) eq '2' } 'the waiters';
+wait_for { $node->safe_psql('filled', q{SELECT count(*) FROM pg_stat_activity WHERE datname = 'filled' AND backend_type = 'client backend' AND state = 'active' AND wait_event_type = 'Extension'}) eq '2' } 'the waiters';
 $node->safe_psql('filled', 'DROP EXTENSION stream');
 cmp_ok($used->(), '<', $before + 100_000, 'DROP EXTENSION gives it back');
 like(($waiter->())[1], qr/55000/, 'who waited there is told');

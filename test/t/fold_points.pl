@@ -12,7 +12,7 @@ use Test::More;
 my @points = qw(fold-nodes fold-rows fold-copied fold-written fold-committed
   round-changed round-covered journal-emptying journal-emptied load-half);
 my $workers = 3;
-my $node = stream_node('points', conf => "stream.memory = '256MB'\n");
+my $node = stream_node('points', conf => "stream.memory = '256MB'\nstream.max_workers = 0\n");
 my @acked;
 my $in_flight = 0;
 

@@ -8,7 +8,7 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
-my $node = stream_node('main', conf => "stream.fold_size = 0\n");
+my $node = stream_node('main', conf => "stream.fold_size = 0\nstream.max_workers = 0\n");
 $node->safe_psql('postgres', q{SELECT stream.xadd('s', stream.fields('v', repeat('v', 20000000)))});
 my $state = logical_state($node);
 $node->restart;
