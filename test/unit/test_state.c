@@ -51,7 +51,7 @@ fold(Stream *s)
 	const StreamNode *n;
 	size_t		nrows = 0;
 
-	while ((n = shelf_next(ARENA, s, STREAMID_MAX, &master)) != NULL)
+	while ((n = shelf_next(ARENA, s, STREAMID_MAX, false, &master)) != NULL)
 	{
 		shelf_copied(s, n, written.put);
 		nrows++;
