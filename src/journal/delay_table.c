@@ -54,8 +54,14 @@ static Datum
 column(Relation rel, HeapTuple tuple, int attnum)
 {
 	bool		isnull;
+	Datum		value = heap_getattr(tuple, attnum, RelationGetDescr(rel), &isnull);
 
-	return heap_getattr(tuple, attnum, RelationGetDescr(rel), &isnull);
+	if (isnull)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("unexpected null in column %d of \"%s\"",
+						attnum, RelationGetRelationName(rel))));
+	return value;
 }
 
 /* False: visit has ended the scan. */

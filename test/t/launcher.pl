@@ -79,8 +79,9 @@ $listener{$_}->query_safe(q{LISTEN "stream.s"; SELECT stream.xlisten('s');} . de
 my %heard = map { $_ => scalar $listener{$_}->query_safe(delay_sql('200 ms')) } @dbs;
 for my $db (@dbs)
 {
-	wait_for { ($heard{$db} .= $listener{$db}->query_safe('SELECT 1')) =~ /notification "stream.s"/ }
-	"a notification in $db";
+	wait_for {
+		($heard{$db} .= $listener{$db}->query_safe('SELECT 1')) =~ /notification "stream.s"/
+	} "a notification in $db";
 }
 is(join('', map { scalar $listener{$_}->query_safe(q{SELECT stream.xlen('s')}) } @dbs),
 	'1' x 50, 'each database has its entry and its notification');
