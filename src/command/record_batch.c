@@ -1,0 +1,312 @@
+/*
+ * record_batch.c
+ *	  Drivers for operations on pending records, by id or by scan.
+ *
+ * They act on the merged records and our own.  If another transaction has a
+ * named record or entry in flight, it is waited for and then looked at again.
+ * Operations that go over records pass over it.  Named ids are taken in order,
+ * a batch at a time, so that two transactions meet at the first they share.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "storage/lmgr.h"
+
+#include "command/record_batch.h"
+#include "journal/away.h"
+#include "store/revive.h"
+
+void
+batch_begin(Batch *b, GroupTarget *gt, Size names, uint32 n)
+{
+	memset(b, 0, sizeof(*b));
+	b->gt = gt;
+	b->p = gt->t.pend;
+	b->gp = group_prepare(gt, names, n, n);
+	b->now = strm_now_ms();
+	b->room = n;
+	for (int i = 0; i < 6; i++)
+		b->record[i / 2][i % 2] = palloc(Max(1, n) * sizeof(GopRecord));
+}
+
+/* Lock, with the group in use; false: there is no such group, not locked. */
+bool
+batch_lock(Batch *b)
+{
+	bool		exists;
+
+	if (!group_lock(b->gt, b->gp, false, &b->u, &b->g))
+		return false;
+	unseen_sort(&b->u);
+	exists = overlay_exists(b->gt, b->gp);
+	b->base = overlay_base(b->gt, b->gp);
+	if (!exists)
+		group_unlock_unused(b->gt, b->gp, b->g);
+	return exists;
+}
+
+uint32
+batch_size(const Batch *b)
+{
+	return b->n[0][0] + b->n[0][1] + b->n[1][0] + b->n[1][1] + b->n[2][0] + b->n[2][1];
+}
+
+static uint32
+batch_purged(const Batch *b)
+{
+	return b->n[1][0] + b->n[1][1];
+}
+
+void
+batch_unlock(Batch *b)
+{
+	if (batch_size(b) == 0)
+		group_unlock_unused(b->gt, b->gp, b->g);
+	else
+		strm_unlock(b->p->ss);
+}
+
+void
+batch_free(Batch *b)
+{
+	for (int i = 0; i < 6; i++)
+		pfree(b->record[i / 2][i % 2]);
+	if (b->u.range != NULL)
+		pfree(b->u.range);
+}
+
+/* It is noted, and no lock is held.  Rows that were missing are read for the next one. */
+void
+batch_end(Batch *b)
+{
+	if (b->full)
+		strm_raise_full();
+	away_passed();
+	(void) away_fetch();
+	batch_free(b);
+}
+
+/* Put a record in the batch and in flight; counted: in the group's
+ * lag.  False: no memory. */
+bool
+batch_put(Batch *b, StreamId id, uint64 count, Verdict v, bool ours, bool counted)
+{
+	if (!ours && !strm_flight_begin(b->g, id, b->p->part, counted))
+	{
+		b->full = true;
+		return false;
+	}
+	b->record[v - TAKE][ours][b->n[v - TAKE][ours]++] = (GopRecord) {id, count, b->later};
+	return true;
+}
+
+/* The operations for all of them; `op` says what is done with those taken. */
+void
+batch_note(Batch *b, const Gop *op)
+{
+	const Gop	ops[] = {
+		*op, {.kind = GOP_ACK, .flags = GOP_NOACK}, {.kind = GOP_ACK, .flags = GOP_DEAD}
+	};
+
+	for (int i = 0; i < 6; i++)
+	{
+		bool		ours = i % 2;
+		Gop			o = ops[i / 2];
+
+		if (b->n[i / 2][ours] == 0)
+			continue;
+		o.nrecords = b->n[i / 2][ours];
+		gpend_add(b->p, b->gp, &o, NULL, b->record[i / 2][ours], !ours);
+	}
+}
+
+/* --- named records --- */
+
+/* Another transaction that must end before the operation can touch this entry. */
+static TransactionId
+conflicting_xact(const Batch *b, const Gop *op, StreamId id, bool pending)
+{
+	SharedStream *ss = b->p->ss;
+	TransactionId xid = InvalidTransactionId;
+	EngHandle	by;
+
+	if (op->kind == GOP_ACK && pending)
+		return strm_reviver(ss, id, b->p->part);
+	if (op->kind != GOP_SET || (op->flags & GOP_FORCE) == 0)
+		return InvalidTransactionId;
+
+	/* A forced entry must still exist when the operation is applied. */
+	by = strm_deleting_by(ss, id);
+	if (by != 0 && by != b->p->part)
+		return strm_part_waitfor(ss, STRM_PTR(Part, by));
+	if (pending)
+		return InvalidTransactionId;
+	if ((ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0)
+		xid = strm_flight_other(ss, id, b->p->part);
+	return TransactionIdIsValid(xid) ? xid : strm_reviver_around(ss, b->g, id, b->p->part);
+}
+
+/* The named ids from `at` on, up to one that must be waited for, or whose row is
+ * missing (journal/away.h); returns where to go on. */
+static int
+named_batch(Batch *b, const StreamId *ids, int at, int end, const Named *named)
+{
+	for (; at < end; at++)
+	{
+		SeenRecord	r;
+		Flight		f;
+		uint64		count = 0;
+		bool		has;
+		Verdict		v;
+
+		if (strm_flight_get(b->g, ids[at], &f) && f.part != 0 && f.part != b->p->part)
+		{
+			b->wait = strm_part_waitfor(b->p->ss, STRM_PTR(Part, f.part));
+			break;
+		}
+		has = seen_record(b->gt, b->gp, b->base, b->g, ids[at], &r);
+		b->wait = conflicting_xact(b, named->op, ids[at], has);
+		if (TransactionIdIsValid(b->wait))
+			break;
+		v = named->decide(b, ids[at], has ? &r : NULL, &count, named->arg);
+		if (b->stop || away_missing())
+			break;
+		if (v == PASS_OVER)
+			continue;
+		if (!batch_put(b, ids[at], count, v, f.part != 0, false))
+			break;
+		if (named->taken != NULL && v == TAKE)
+			named->taken[at] = true;
+	}
+	return at;
+}
+
+/* Of those taken. */
+void
+note_reason(Batch *b, const char *reason, uint32 len)
+{
+	for (int ours = 0; ours <= 1; ours++)
+	{
+		Gop			op = {
+			.kind = GOP_REASON, .has_consumer = true, .consumer = reason, .consumer_len = len, .nrecords = b->n[0][ours]
+		};
+
+		if (op.nrecords > 0)
+			gpend_add(b->p, b->gp, &op, NULL, b->record[0][ours], false);
+	}
+}
+
+int64
+named_all(GroupTarget *gt, const StreamId *ids, int n, const Named *named)
+{
+	int			at = 0;
+	int64		taken = 0;
+
+	while (at < n)
+	{
+		int			end = Min(n, at + BATCH);
+		Batch		b;
+
+		batch_begin(&b, gt, named->op->consumer_len + named->reason_len, end - at);
+		if (!batch_lock(&b))
+		{
+			if (named->group_must_exist)
+				strm_raise_no_group(gt);
+			break;
+		}
+		at = named_batch(&b, ids, at, end, named);
+		batch_unlock(&b);
+		batch_note(&b, named->op);
+		if (named->reason != NULL)
+			note_reason(&b, named->reason, named->reason_len);
+		taken += b.n[0][0] + b.n[0][1];
+		if (TransactionIdIsValid(b.wait))
+			XactLockTableWait(b.wait, NULL, NULL, XLTW_None);
+		batch_end(&b);
+		CHECK_FOR_INTERRUPTS();
+	}
+	return taken;
+}
+
+/* --- going over records --- */
+
+/*
+ * Go over the records that pass the filter, from `from` on, and decide on each
+ * that no other transaction has in flight.  Up to `count` are taken (what is
+ * purged does not count), and no more than a batch is met, since others wait
+ * for the lock.  It ends at a record whose entry's row is missing.  True: that was
+ * all there is.  *next: where to go on.
+ */
+bool
+meet_batch(Batch *b, SeenWalk *w, StreamId from, int64 count, Meet meet, void *arg, StreamId *next)
+{
+	SeenRecord	r;
+
+	seen_walk_begin(w, from);
+	for (int met = 0; seen_walk_next(w, &r); met++)
+	{
+		uint64		n = 0;
+		Verdict		v;
+
+		*next = r.id;
+		if (met == BATCH || batch_size(b) == b->room || batch_size(b) - batch_purged(b) >= count)
+			return false;
+		if (r.flight != 0 && r.flight != b->p->part)
+			continue;
+		v = meet(b, &r, &n, arg);
+		if (b->stop || away_missing())
+			return false;
+		if (v == PASS_OVER)
+			continue;
+		if (!batch_put(b, r.id, n, v, r.flight != 0, false))
+			return false;
+	}
+	return true;
+}
+
+void
+tour(GroupTarget *gt, Size names, Tour *t)
+{
+	int64		left = t->count < 0 ? PG_INT64_MAX : t->count;
+	uint32		purged = 0;		/* the last time */
+	bool		done = false;
+	bool		first = true;
+	SeenWalk	w;
+
+	while (!done && left > 0)
+	{
+		uint32		want = (uint32) Min(Max(left, 2 * (int64) purged), BATCH);
+		Batch		b;
+
+		t->room(want, t->arg);
+		batch_begin(&b, gt, names, want);
+		/* once: what is changed on the way lies behind t->from */
+		if (first)
+			seen_walk_prepare(&w, gt, b.gp, &t->filter, true);
+		first = false;
+		if (!batch_lock(&b))
+			strm_raise_no_group(gt);
+		done = meet_batch(&b, &w, t->from, left, t->meet, t->arg, &t->from);
+		batch_unlock(&b);
+		t->note(&b, t->arg);
+		purged = batch_purged(&b);
+		left -= batch_size(&b) - purged;
+		batch_end(&b);
+		CHECK_FOR_INTERRUPTS();
+	}
+	if (!first && w.own != NULL)
+		pfree(w.own);
+}
+
+void
+strm_dead_names(GroupTarget *gt, DeadRecord *dead, int n)
+{
+	GroupPend  *gp = n > 0 ? gpend_find(gt->t.pend, gt->name, gt->len) : NULL;
+	NameCache	names = {0};
+
+	for (int i = 0; i < n; i++)
+	{
+		dead[i].consumer = owner_name(&names, gt, gp, dead[i].number, dead[i].own, &dead[i].consumer_len);
+		dead[i].reason = record_reason(gt, gp, dead[i].id, &dead[i].reason_len);
+	}
+}

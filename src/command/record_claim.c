@@ -1,0 +1,299 @@
+/*
+ * record_claim.c
+ *	  xclaim, xautoclaim and reads of a consumer's history.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "utils/snapmgr.h"
+
+#include "command/record_batch.h"
+#include "journal/away.h"
+#include "view/walk.h"
+
+/* --- claims --- */
+
+typedef struct Claim
+{
+	const ClaimSpec *spec;
+	GivenList  *out;
+} Claim;
+
+static uint64
+idle_of(const Batch *b, const SeenRecord *r)
+{
+	return r->owned && r->time < b->now ? b->now - r->time : 0;
+}
+
+static void
+claimed(Batch *b, StreamId id, const SeenRecord *r, GivenList *out)
+{
+	out->item[out->n++] = (Given) {
+		.id = id, .idle = r != NULL ? idle_of(b, r) : 0, .deliveries = r != NULL ? r->count : 0
+	};
+}
+
+static uint64
+claim_count(const ClaimSpec *spec, uint64 before)
+{
+	if (spec->retrycount >= 0)
+		return (uint64) spec->retrycount;
+	return spec->justid ? before : Min(before + 1, (uint64) PG_INT64_MAX);
+}
+
+static Verdict
+decide_claim(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
+{
+	Claim	   *c = arg;
+
+	if (r == NULL && !c->spec->force)
+		return PASS_OVER;
+	if (!live_has(b->p->ss, b->p, id))
+		return r != NULL && !away_missing() ? PURGE : PASS_OVER;
+	if (b->u.n > 0 && unseen_has(&b->u, id))
+		return PASS_OVER;
+	if (r != NULL && r->owned && idle_of(b, r) < c->spec->min_idle)
+		return PASS_OVER;
+	*count = claim_count(c->spec, r != NULL ? r->count : 1);
+	claimed(b, id, r, c->out);
+	return TAKE;
+}
+
+static Gop
+claim_op(const ClaimSpec *spec, uint64 now)
+{
+	return (Gop) {
+		.kind = GOP_SET, .flags = GOP_ACTIVE | (spec->force ? GOP_FORCE : 0),
+		.has_consumer = true, .consumer = spec->consumer, .consumer_len = spec->consumer_len,
+		.time = spec->time != 0 ? Min(spec->time, now) : now
+	};
+}
+
+/* The consumer asked now, and the cursor is to be at least at last_id. */
+static void
+touch(GroupTarget *gt, const ClaimSpec *spec)
+{
+	Gop			op = {
+		.kind = GOP_SET, .has_consumer = true, .consumer = spec->consumer,
+		.consumer_len = spec->consumer_len, .time = strm_now_ms(), .pos = spec->last_id
+	};
+	Batch		b;
+	bool		raises;
+
+	(void) strm_consumer_create(gt, spec->consumer, spec->consumer_len);
+	if (sid_is_zero(spec->last_id))
+		return;
+	batch_begin(&b, gt, spec->consumer_len, 0);
+	if (!batch_lock(&b))
+		strm_raise_no_group(gt);
+	raises = sid_cmp(spec->last_id, overlay_cursor(b.base, b.gp)) > 0;
+	if (raises)
+		strm_unlock(b.p->ss);
+	else
+		group_unlock_unused(gt, b.gp, b.g);
+	if (raises)
+		gpend_add(b.p, b.gp, &op, NULL, NULL, false);
+	batch_free(&b);
+}
+
+void
+strm_group_claim(GroupTarget *gt, const StreamId *ids, int n, const ClaimSpec *spec, GivenList *out)
+{
+	Gop			op = claim_op(spec, strm_now_ms());
+	Claim		claim = {spec, out};
+	Named		named = {&op, decide_claim, &claim, NULL, true};
+
+	touch(gt, spec);
+	given_room(out, n);
+	/* a consumer given something now is active, whatever time the records get */
+	if (named_all(gt, ids, n, &named) > 0 && spec->time != 0)
+	{
+		Gop			active = {
+			.kind = GOP_CONSUMER, .flags = GOP_ACTIVE, .has_consumer = true,
+			.consumer = spec->consumer, .consumer_len = spec->consumer_len, .time = strm_now_ms()
+		};
+		GroupPend  *gp = group_prepare(gt, spec->consumer_len, 0, 0);
+
+		gpend_add(gt->t.pend, gp, &active, NULL, NULL, false);
+	}
+}
+
+/* xautoclaim */
+static Verdict
+meet_autoclaim(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
+{
+	Claim	   *c = arg;
+
+	if (!live_has(b->p->ss, b->p, r->id))
+		return PURGE;
+	if (b->u.n > 0 && unseen_has(&b->u, r->id))
+		return PASS_OVER;
+	*count = claim_count(c->spec, r->count);
+	claimed(b, r->id, r, c->out);
+	return TAKE;
+}
+
+static void
+note_autoclaim(Batch *b, void *arg)
+{
+	Gop			op = claim_op(((Claim *) arg)->spec, b->now);
+
+	batch_note(b, &op);
+}
+
+static void
+room_claim(int n, void *arg)
+{
+	given_room(((Claim *) arg)->out, n);
+}
+
+void
+strm_group_autoclaim(GroupTarget *gt, StreamId start, int64 count, const ClaimSpec *spec, GivenList *out)
+{
+	Claim		claim = {spec, out};
+	uint64		now = strm_now_ms();
+	Tour		t = {
+		.filter.base = {
+			.owned = true, .released = true, .released_upto = now,
+			.owned_upto = spec->min_idle <= now ? now - spec->min_idle : 0
+		},
+		.from = start, .count = count, .meet = meet_autoclaim, .arg = &claim,
+		.note = note_autoclaim, .room = room_claim
+	};
+
+	touch(gt, spec);
+	tour(gt, spec->consumer_len, &t);
+}
+
+/* --- the history of a consumer --- */
+
+typedef struct History
+{
+	const ReadSpec *spec;
+	GivenList  *out;
+} History;
+
+static Verdict
+meet_history(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
+{
+	History    *h = arg;
+	Given	   *given = &h->out->item[h->out->n];
+
+	/* what is gone counts, too */
+	if (h->out->n == h->out->cap)
+	{
+		b->stop = true;
+		return PASS_OVER;
+	}
+	*given = (Given) {.id = r->id, .idle = idle_of(b, r), .deliveries = r->count};
+	if (live_has(b->p->ss, b->p, r->id))
+	{
+		if (b->u.n > 0 && unseen_has(&b->u, r->id))
+			return PASS_OVER;
+		h->out->n++;
+		*count = Min(r->count + 1, (uint64) PG_INT64_MAX);
+		return TAKE;
+	}
+	if (away_missing())
+		return PASS_OVER;
+	given->gone = true;
+	h->out->n++;
+	return PASS_OVER;
+}
+
+static void
+note_history(Batch *b, void *arg)
+{
+	History    *h = arg;
+	Gop			op = {
+		.kind = GOP_SET, .has_consumer = true, .consumer = h->spec->consumer,
+		.consumer_len = h->spec->consumer_len, .time = b->now
+	};
+
+	batch_note(b, &op);
+}
+
+/* Has the consumer any record after that id?  Marks it as seen; *known: it is
+ * there. */
+static bool
+history_any(GroupTarget *gt, const ReadSpec *spec, StreamId from, bool *known)
+{
+	GroupPend  *gp = gpend_find(gt->t.pend, gt->name, gt->len);
+	SeenFilter	filter = seen_of_consumer(spec->consumer, spec->consumer_len);
+	SeenWalk	w;
+	SeenRecord	r;
+	Unseen		u = {0};
+	OwnConsumer *own;
+	Consumer   *consumer;
+	StreamGroup *base;
+	bool		exists;
+	bool		any;
+
+	if (gt->t.pend != NULL)
+		pend_refresh(gt->t.pend);
+	if (gp != NULL)
+		overlay_refresh(gt->t.pend, gp);
+	seen_walk_prepare(&w, gt, gp, &filter, true);
+	if (!unseen_look(&gt->t, &u, LW_SHARED, LOOK_GROUPS, GetActiveSnapshot()))
+		strm_raise_no_group(gt);
+	exists = overlay_exists(gt, gp);
+	base = overlay_base(gt, gp);
+	seen_walk_begin(&w, from);
+	any = exists && seen_walk_next(&w, &r);
+	consumer = base != NULL ? group_consumer(&StrmArena, base, spec->consumer, spec->consumer_len) : NULL;
+	if (consumer != NULL)
+		consumer->seen = Max(consumer->seen, strm_now_ms());
+	strm_unlock(gt->t.ss);
+	if (!exists)
+		strm_raise_no_group(gt);
+	own = overlay_consumer(gp, spec->consumer, spec->consumer_len, NULL);
+	*known = own != NULL ? own->there : consumer != NULL;
+	return any;
+}
+
+void
+strm_group_history(GroupTarget *gt, const ReadSpec *spec, StreamId after, GivenList *out)
+{
+	History		h = {spec, out};
+	SeenFilter	filter = seen_of_consumer(spec->consumer, spec->consumer_len);
+	int64		left = spec->count;
+	bool		known;
+	bool		first = true;
+	SeenWalk	w;
+
+	if (!sid_next(&after))
+	{
+		/* nothing is after it, but the consumer asked */
+		(void) strm_consumer_create(gt, spec->consumer, spec->consumer_len);
+		return;
+	}
+	if (!history_any(gt, spec, after, &known))
+	{
+		if (!known)
+			(void) strm_consumer_create(gt, spec->consumer, spec->consumer_len);
+		return;
+	}
+	if (!strm_open_write(gt->t.db, gt->t.name, gt->t.len, gt->t.need, &gt->t))
+		strm_raise_no_group(gt);
+	for (bool done = false; !done && left > 0;)
+	{
+		uint32		want = (uint32) Min(left, BATCH);
+		int			before = out->n;
+		Batch		b;
+
+		given_room(out, want);
+		out->cap = out->n + want;	/* gone ones count, too */
+		batch_begin(&b, gt, spec->consumer_len, want);
+		if (first)
+			seen_walk_prepare(&w, gt, b.gp, &filter, true);
+		first = false;
+		if (!batch_lock(&b))
+			strm_raise_no_group(gt);
+		done = meet_batch(&b, &w, after, want, meet_history, &h, &after);
+		batch_unlock(&b);
+		note_history(&b, &h);
+		batch_end(&b);
+		left -= out->n - before;
+		CHECK_FOR_INTERRUPTS();
+	}
+}

@@ -1,0 +1,172 @@
+/*
+ * record_reclaim.c
+ *	  xreclaim: release idle records and collect dead letters.
+ */
+#include "postgres.h"
+
+#include "command/record_batch.h"
+#include "journal/away.h"
+#include "store/revive.h"
+#include "view/walk.h"
+
+typedef struct Reclaim
+{
+	uint64		max;			/* deliveries; 0: no limit */
+	uint64		idle_upto;		/* times of what is idle enough */
+	int64		released;
+	DeadRecord *dead;
+	int			ndead;
+	int			cap;
+} Reclaim;
+
+static void
+room_reclaim(int n, void *arg)
+{
+	Reclaim    *rc = arg;
+
+	if (rc->ndead + n <= rc->cap)
+		return;
+	rc->cap = Max(rc->ndead + n, 2 * rc->cap);
+	rc->dead = rc->dead == NULL ? palloc_extended(rc->cap * sizeof(DeadRecord), MCXT_ALLOC_HUGE)
+		: repalloc_huge(rc->dead, (Size) rc->cap * sizeof(DeadRecord));
+}
+
+static void
+died(Reclaim *rc, StreamId id, uint64 deliveries, uint32 number, int own)
+{
+	rc->dead[rc->ndead++] = (DeadRecord) {.id = id, .deliveries = deliveries, .number = number, .own = own};
+}
+
+static Verdict
+meet_reclaim(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
+{
+	Reclaim    *rc = arg;
+	bool		dies = rc->max > 0 && r->count >= rc->max;
+
+	/* released already, and nothing more to do: there may be very many */
+	if (r->owned ? r->time > rc->idle_upto : !dies)
+		return PASS_OVER;
+	/* what we may not see we cannot move */
+	if (b->u.n > 0 && unseen_has(&b->u, r->id))
+		return PASS_OVER;
+	if (!live_has(b->p->ss, b->p, r->id))
+		return PURGE;
+	if (dies && TransactionIdIsValid(strm_reviver(b->p->ss, r->id, b->p->part)))
+		return PASS_OVER;
+	if (dies)
+	{
+		died(rc, r->id, r->count, r->number, r->own);
+		return BURY;
+	}
+	*count = r->count;
+	return TAKE;
+}
+
+static void
+note_reclaim(Batch *b, void *arg)
+{
+	Reclaim    *rc = arg;
+	Gop			op = {.kind = GOP_SET};
+
+	rc->released += b->n[0][0] + b->n[0][1];
+	batch_note(b, &op);
+}
+
+/* Up to where the group may deliver now.  Lock held. */
+static StreamId
+delivery_limit(Batch *b)
+{
+	GroupPolicy policy;
+
+	overlay_policy(b->base, b->gp, &policy);
+	return policy.in_order ? view_cursor_hi(&b->gt->t, &b->u, b->p->ss->stream.last_id) : STREAMID_MAX;
+}
+
+/*
+ * Entries that have no record, since every delivery of them was rolled back:
+ * they are passed on as delivered, one run each, to no consumer.
+ */
+static void
+reclaim_failed(GroupTarget *gt, Reclaim *rc)
+{
+	StreamId	from = STREAMID_MIN;
+	bool		more = true;
+
+	while (more)
+	{
+		Gop			op = {
+			.kind = GOP_DELIVER, .flags = GOP_NOACK | GOP_DEAD, .has_consumer = true, .consumer = "",
+		};
+		Batch		b;
+		GopRun	   *runs = palloc(BATCH * sizeof(GopRun));
+		uint32		n = 0;
+		StreamId	id;
+		StreamId	limit;
+		uint32		attempts;
+
+		room_reclaim(BATCH, rc);
+		batch_begin(&b, gt, 0, BATCH);
+		if (!batch_lock(&b))
+			strm_raise_no_group(gt);
+		limit = delivery_limit(&b);
+		while (more && n < BATCH && (more = strm_flight_failed(b.g, from, rc->max, &id, &attempts)))
+		{
+			SeenRecord	r;
+			bool		there;
+
+			from = id;
+			more = sid_next(&from) && sid_cmp(id, limit) <= 0;
+			if (sid_cmp(id, limit) > 0)
+				break;
+			if (!overlay_undelivered(b.gp, b.base, id) || seen_record(gt, b.gp, b.base, b.g, id, &r) ||
+				(b.u.n > 0 && unseen_has(&b.u, id)))
+				continue;
+			there = live_has(b.p->ss, b.p, id);
+			if (away_missing())
+			{
+				from = id;
+				more = true;
+				break;
+			}
+			if (!there || TransactionIdIsValid(strm_reviver(b.p->ss, id, b.p->part)))
+				continue;
+			if (!batch_put(&b, id, 1, TAKE, false, !pend_has(b.p, id)))
+				break;
+			died(rc, id, attempts, 0, -1);
+			runs[n] = (GopRun) {.after = id, .last = id, .n = 1};
+			(void) sid_prev(&runs[n].after);
+			n++;
+		}
+		batch_unlock(&b);
+		if (n > 0)
+		{
+			op.nruns = op.nrecords = n;
+			gpend_add(b.p, b.gp, &op, runs, b.record[0][0], true);
+		}
+		batch_end(&b);
+		pfree(runs);
+	}
+}
+
+int64
+strm_group_reclaim(GroupTarget *gt, uint64 min_idle, uint64 max_deliveries, int64 count,
+				   DeadRecord **dead, int *ndead)
+{
+	uint64		now = strm_now_ms();
+	Reclaim		rc = {.max = max_deliveries, .idle_upto = min_idle <= now ? now - min_idle : 0};
+	Tour		t = {
+		.filter.base = {
+			.owned = true, .owned_upto = rc.idle_upto,
+			.released = max_deliveries > 0, .released_upto = PG_UINT64_MAX
+		},
+		.count = count, .meet = meet_reclaim, .arg = &rc, .note = note_reclaim, .room = room_reclaim
+	};
+
+	tour(gt, 0, &t);
+	if (max_deliveries > 0)
+		reclaim_failed(gt, &rc);
+	strm_dead_names(gt, rc.dead, rc.ndead);
+	*dead = rc.dead;
+	*ndead = rc.ndead;
+	return rc.released;
+}
