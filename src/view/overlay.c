@@ -19,6 +19,7 @@
 #include "utils/memutils.h"
 
 #include "view/overlay.h"
+#include "xact/name_index.h"
 
 /* A record before an operation changed it. */
 typedef struct RecordUndo
@@ -51,6 +52,8 @@ forget_contents(GroupPend *gp)
 		MemoryContextReset(gp->context);
 	gp->records = NULL;
 	gp->consumers = NULL;
+	gp->consumer_index = NULL;
+	gp->any_dropped = false;
 	gp->nconsumers = gp->consumers_cap = 0;
 	gp->policy_set = false;
 	gp->skipped = STREAMID_MIN;
@@ -102,7 +105,11 @@ give_only(GroupPend *gp, StreamId id)
 OwnConsumer *
 overlay_consumer(const GroupPend *gp, const char *name, uint32 len, int *index)
 {
-	for (int i = 0; gp != NULL && i < gp->nconsumers; i++)
+	int			from = 0;
+
+	if (gp != NULL && gp->consumer_index != NULL)
+		from = DatumGetInt32(name_index_get(gp->consumer_index, name, len, gp->nconsumers));
+	for (int i = from; gp != NULL && i < gp->nconsumers; i++)
 		if (gp->consumers[i].len == len && memcmp(gp->consumers[i].name, name, len) == 0)
 		{
 			if (index != NULL)
@@ -110,6 +117,21 @@ overlay_consumer(const GroupPend *gp, const char *name, uint32 len, int *index)
 			return &gp->consumers[i];
 		}
 	return NULL;
+}
+
+/* Consumer n is about to be counted. */
+static void
+index_consumer(GroupPend *gp, int n)
+{
+	HTAB	   *index = gp->consumer_index;
+
+	if (index == NULL && n < FEW_NAMES)
+		return;
+	if (index == NULL)
+		index = name_index_create(gp->context);
+	for (int i = gp->consumer_index != NULL ? n : 0; i <= n; i++)
+		name_index_put(index, gp->consumers[i].name, gp->consumers[i].len, Int32GetDatum(i));
+	gp->consumer_index = index;
 }
 
 static int
@@ -139,6 +161,7 @@ own_consumer(GroupPend *gp, const char *name, uint32 len)
 	c->name = MemoryContextAlloc(gp->context, Max(1, len));
 	memcpy(c->name, name, len);
 	c->len = len;
+	index_consumer(gp, gp->nconsumers);
 	return gp->nconsumers++;
 }
 
@@ -151,6 +174,7 @@ drop_consumer(GroupPend *gp, const Gop *op)
 	OwnRecord  *r;
 
 	gp->released = gp->released || release;
+	gp->any_dropped = true;
 	gp->consumers[i].there = false;
 	gp->consumers[i].dropped = release ? DROPPED_RELEASING : DROPPED_ALL;
 	if (gp->records == NULL)
@@ -413,7 +437,13 @@ take_back(GroupPend *gp, const OpUndo *u)
 			*r = old->record;
 	}
 	while (gp->nconsumers > u->nconsumers)
-		pfree(gp->consumers[--gp->nconsumers].name);
+	{
+		OwnConsumer *c = &gp->consumers[--gp->nconsumers];
+
+		if (gp->consumer_index != NULL)
+			name_index_remove(gp->consumer_index, c->name, c->len);
+		pfree(c->name);
+	}
 	if (u->consumer >= 0)
 		gp->consumers[u->consumer] = u->before;
 	memcpy((char *) gp + STATE_FROM, u->state, STATE_BYTES);
@@ -439,6 +469,8 @@ take_back_cut(GroupPend *gp)
 void
 overlay_refresh(Pend *p, GroupPend *gp)
 {
+	int			next = gp->nops;
+
 	if (gp->context == NULL)
 		gp->context = AllocSetContextCreate(pend_context(), "stream group overlay", ALLOCSET_SMALL_SIZES);
 	take_back_cut(gp);
@@ -450,17 +482,19 @@ overlay_refresh(Pend *p, GroupPend *gp)
 		gp->nundo = gp->nold = 0;
 		gp->applied = 0;
 	}
-	for (; gp->applied < p->ngops; gp->applied++)
+	while (next > 0 && gp->ops[next - 1] >= gp->applied)
+		next--;
+	for (; next < gp->nops; next++)
 	{
-		const GroupOp *o = &p->gops[gp->applied];
+		const GroupOp *o = &p->gops[gp->ops[next]];
 		Gop			op;
 
-		if (o->group != gp)
-			continue;
+		gp->applied = gp->ops[next];
 		(void) gop_read(&op, p->gop_bytes + o->offset, p->gop_used - o->offset);
 		note_undo(p, gp, &op);
 		lay_over(p, gp, &op);
 	}
+	gp->applied = p->ngops;
 }
 
 void
@@ -603,22 +637,20 @@ overlay_record(const GroupPend *gp, StreamId id)
 static bool
 after_drops(const GroupPend *gp, const StreamGroup *base, SeenRecord *r)
 {
-	for (int i = 0; gp != NULL && i < gp->nconsumers; i++)
-	{
-		const OwnConsumer *c = &gp->consumers[i];
-		const Consumer *b;
+	const Consumer *owner;
+	const OwnConsumer *c;
 
-		if (c->dropped == DROPPED_NOT || !r->owned)
-			continue;
-		b = group_consumer(&StrmArena, base, c->name, c->len);
-		if (b == NULL || b->number != r->number)
-			continue;
-		if (c->dropped == DROPPED_ALL)
-			return false;
-		r->owned = false;
-		r->number = 0;
-		r->time = 0;
-	}
+	if (gp == NULL || !gp->any_dropped || !r->owned)
+		return true;
+	owner = group_consumer_numbered(&StrmArena, base, r->number);
+	c = owner != NULL ? overlay_consumer(gp, owner->name, owner->name_len, NULL) : NULL;
+	if (c == NULL || c->dropped == DROPPED_NOT)
+		return true;
+	if (c->dropped == DROPPED_ALL)
+		return false;
+	r->owned = false;
+	r->number = 0;
+	r->time = 0;
 	return true;
 }
 
@@ -736,9 +768,8 @@ seen_walk_begin(SeenWalk *w, StreamId from)
 			filter.consumer = w->number = c->number;
 	}
 	/* what a dropped consumer had is seen as released */
-	for (int i = 0; w->gp != NULL && i < w->gp->nconsumers; i++)
-		if (w->gp->consumers[i].dropped != DROPPED_NOT)
-			filter = (PendingFilter) {0, true, true, PG_UINT64_MAX, PG_UINT64_MAX};
+	if (w->gp != NULL && w->gp->any_dropped)
+		filter = (PendingFilter) {0, true, true, PG_UINT64_MAX, PG_UINT64_MAX};
 	while (lo < hi)
 	{
 		int			mid = (lo + hi) / 2;

@@ -14,15 +14,34 @@
 #include "utils/memutils.h"
 
 #include "xact/gops.h"
+#include "xact/name_index.h"
 
 GroupPend *
 gpend_find(const Pend *p, const char *name, uint32 len)
 {
+	if (p != NULL && p->groups != NULL && p->groups->index != NULL)
+		return (GroupPend *) DatumGetPointer(name_index_get(p->groups->index, name, len, 0));
 	if (p != NULL)
 		for (GroupPend *gp = p->groups; gp != NULL; gp = gp->next)
 			if (gp->len == len && memcmp(gp->name, name, len) == 0)
 				return gp;
 	return NULL;
+}
+
+/* `head` is about to become the head of a list that is not empty. */
+static void
+index_group(GroupPend *head)
+{
+	head->older = head->next->older + 1;
+	head->index = head->next->index;
+	if (head->index != NULL)
+		name_index_put(head->index, head->name, head->len, PointerGetDatum(head));
+	else if (head->older == FEW_NAMES)
+	{
+		head->index = name_index_create(pend_context());
+		for (GroupPend *gp = head; gp != NULL; gp = gp->next)
+			name_index_put(head->index, gp->name, gp->len, PointerGetDatum(gp));
+	}
 }
 
 static GroupPend *
@@ -41,6 +60,8 @@ gpend_get(Pend *p, const char *name, uint32 len)
 	gp->cut = INT_MAX;
 	gp->lowered = STREAMID_MAX;
 	gp->next = p->groups;
+	if (gp->next != NULL)
+		index_group(gp);
 	p->groups = gp;
 	return gp;
 }
@@ -60,6 +81,7 @@ gpend_prepare(Pend *p, const char *name, uint32 len, Size names, uint32 nrecords
 	pend_refresh(p);
 	gp = gpend_get(p, name, len);
 	PEND_GROW(p->gops, p->ngops, p->gops_cap, OPS_AT_ONCE);
+	PEND_GROW(gp->ops, gp->nops, gp->ops_cap, OPS_AT_ONCE);
 	PEND_GROW(p->gop_bytes, p->gop_used, p->gop_cap, bytes);
 	return gp;
 }
@@ -87,7 +109,8 @@ gpend_add(Pend *p, GroupPend *gp, Gop *op, const GopRun *runs, const GopRecord *
 		.sub = GetCurrentSubTransactionId(), .xid = GetCurrentTransactionId()
 	};
 	p->gop_used += bytes;
-	gp->nops++;
+	Assert(gp->nops < gp->ops_cap);
+	gp->ops[gp->nops++] = p->ngops - 1;
 	gp->nadmin += is_admin(op->kind);
 }
 
@@ -236,6 +259,8 @@ gops_free(Pend *p)
 {
 	if (p->gop_bytes != NULL)
 		pfree(p->gop_bytes);
+	if (p->groups != NULL && p->groups->index != NULL)
+		hash_destroy(p->groups->index);
 	while (p->groups != NULL)
 	{
 		GroupPend  *gp = p->groups;
@@ -247,6 +272,8 @@ gops_free(Pend *p)
 			pfree(gp->undo);
 		if (gp->old != NULL)
 			pfree(gp->old);
+		if (gp->ops != NULL)
+			pfree(gp->ops);
 		pfree(gp->name);
 		pfree(gp);
 	}

@@ -36,6 +36,10 @@ typedef struct GroupPend
 	char	   *name;
 	uint32		len;
 	EngHandle	share;			/* once used */
+	int			older;			/* groups that follow on the list */
+	HTAB	   *index;			/* of the whole list by name, once it is long; use the head's */
+	int		   *ops;			/* where its operations are in Pend.gops, until gops_join */
+	int			ops_cap;
 	int			nops;
 	int			nadmin;			/* of them that change the group itself */
 
@@ -69,6 +73,8 @@ typedef struct GroupPend
 	struct OwnConsumer *consumers;
 	int			nconsumers;
 	int			consumers_cap;
+	HTAB	   *consumer_index; /* by name, once there are many */
+	bool		any_dropped;	/* is any consumer not DROPPED_NOT? */
 	MemoryContext context;		/* of these */
 
 	/* how to take it back, as far as a savepoint may ask for it */

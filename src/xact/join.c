@@ -56,12 +56,11 @@ find_joins(const Pend *p, const GroupPend *gp, int *next)
 	Head		h = {.first = -1};
 	bool		any = false;
 
-	for (int i = 0; i < p->ngops; i++)
+	for (int n = 0; n < gp->nops; n++)
 	{
+		int			i = gp->ops[n];
 		Gop			op;
 
-		if (p->gops[i].group != gp)
-			continue;
 		read_op(p, i, &op);
 		if (op.kind == GOP_DELIVER && op.nruns > 0)
 		{
