@@ -95,8 +95,7 @@ sub clients_say
 {
 	my ($clients, $line) = @_;
 
-	return eventually(
-		sub { $clients->{run}->pump_nb; slurp_file($clients->{log}) =~ /^$line$/m });
+	return eventually(sub { slurp_file($clients->{log}) =~ /^$line$/m });
 }
 
 sub stop_stage
@@ -104,6 +103,7 @@ sub stop_stage
 	my ($clients, $stage) = @_;
 
 	$clients->{input} .= "$stage\n";
+	$clients->{run}->pump_nb while length $clients->{input};
 	return if clients_say($clients, "stopped $stage");
 
 	fail("the sessions of stage $stage stop");
