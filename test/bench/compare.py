@@ -1,0 +1,64 @@
+"""Selects workloads and reports on them.  Run it through compare.sh."""
+
+import os
+import sys
+from fnmatch import fnmatch
+
+import costs
+from meters import Meter
+from servers import RESULTS, pg_config, postgres, version
+
+PEERS = ("redis", "pgq", "pgmq")
+SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
+          "storage": list(costs.storage())}
+measured: dict[Meter, float] = {}
+
+
+def measure(meter: Meter, label: str) -> float:
+    if meter not in measured:
+        measured[meter] = meter.measure(label)
+    return measured[meter]
+
+
+def report(cost: costs.Cost) -> bool:
+    """Prints a line, and returns False if a target is missed."""
+    if cost.peer in PEERS and not version(cost.peer):
+        print(f"{cost.name:22} skipped: {cost.peer} is not installed")
+        return True
+    ours, theirs = measure(cost.ours, cost.name), measure(cost.theirs, f"{cost.name}.peer")
+    ratio = round(ours / theirs, 2)
+    met = cost.target is None or ratio <= cost.target
+    verdict = f"{cost.target:7.2f} {'met' if met else 'MISSED'}" if cost.target else ""
+    print(f"{cost.name:22}{ours:11,.0f}{theirs:11,.0f} {cost.peer:9}{ratio:6.2f}{verdict}")
+    return met
+
+
+def main(patterns: list[str]) -> int:
+    def chosen(*names: str) -> bool:
+        return any(fnmatch(name, pattern) for name in names for pattern in patterns)
+
+    if patterns in ([], ["list"]):
+        for suite, members in SUITES.items():
+            print(f"{suite}:", *(cost.name for cost in members))
+        return 0
+    known = [*SUITES, *(cost.name for members in SUITES.values() for cost in members)]
+    for pattern in patterns:
+        if not any(fnmatch(name, pattern) for name in known):
+            raise SystemExit(f'no such workload: {pattern} ("list" prints their names)')
+
+    RESULTS.mkdir(exist_ok=True)
+    print(pg_config("version"), f"{os.cpu_count()} cores",
+          *(f"{name} {version(name) or 'not installed'}" for name in ("stream", *PEERS)), sep=", ")
+    missed = 0
+    for suite, members in SUITES.items():
+        if selected := [cost for cost in members if chosen(suite, cost.name)]:
+            print(f"\n{suite:22}{'stream':>11}{'peer':>11}{'ratio':>16} target")
+            missed += sum(not report(cost) for cost in selected)
+    return 1 if missed and os.environ.get("CHECK") else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(sys.argv[1:]))
+    finally:
+        postgres.stop()

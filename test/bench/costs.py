@@ -1,0 +1,255 @@
+"""Workloads whose cost per entry is compared with a peer's, or with their own at a tenth the size.
+
+A target is the highest ratio that is acceptable.
+"""
+
+from dataclasses import dataclass, replace
+from typing import Callable, Iterator
+
+import queues
+from meters import Bytes, Instructions, Meter, RedisInstructions
+from queues import DELETE_ACKED, Script, read, stream, table, table_take, take
+
+BACKLOG = 10_000
+RUNS = {1: 200, 10: 100, 100: 20, 500: 6}       # by batch size
+EVENT = "SELECT payload::text FROM sample.event LIMIT 1"
+DOCUMENTS = "sample.document"
+ADDED = "SELECT entries_added FROM stream.streams WHERE stream = 'q'"
+ROWS = "SELECT count(*) FROM q"
+SKEWED = "CASE WHEN n % 3 = 0 THEN 0 ELSE n END"
+
+
+@dataclass(frozen=True)
+class Cost:
+    name: str
+    ours: Meter
+    peer: str
+    theirs: Meter
+    target: float | None = None
+
+
+def stream_add(arguments: str, setup: Script = stream(1000), value: str = EVENT) -> Instructions:
+    return Instructions(setup, (f"SELECT xadd('q', {arguments})",), parameter=value, progress=ADDED)
+
+
+def behind_limit(entries: int) -> Instructions:
+    limit = "SELECT xcfgset('q', maxlen => 1000, refs => 'ACKED')"
+    return stream_add("$1::streamfields", (*stream(entries), limit))
+
+
+def bulk_add(fields: str, setup: Script = stream(0)) -> Instructions:
+    return Instructions(setup, (f"SELECT count(xadd('q', {fields})) FROM sample.event",),
+                        runs=2, warmup=1, progress=ADDED)
+
+
+def producing() -> Iterator[Cost]:
+    insert = Instructions(table(1000), ("INSERT INTO q(payload) VALUES ($1) RETURNING id",),
+                          parameter=EVENT, progress=ROWS)
+    heap = ("CREATE TABLE q(id bigint GENERATED ALWAYS AS IDENTITY, payload text)",)
+    bulk = Instructions(table(0), ("INSERT INTO q(payload) SELECT payload FROM sample.event",),
+                        runs=2, warmup=1, progress=ROWS)
+    document = f"SELECT payload::text FROM {DOCUMENTS} WHERE n = 1"
+    yield Cost("add_field", stream_add("'*', 'data', $1"),
+               "heap", replace(insert, setup=heap), 1.05)
+    yield Cost("add_text", stream_add("$1::streamfields"), "table", insert, 0.79)
+    yield Cost("add_jsonb", stream_add("$1::jsonb"), "table", insert, 1.0)
+    yield Cost("add_jsonb1000", bulk_add("payload"), "table", bulk, 0.85)
+    yield Cost("add_document", replace(stream_add("$1::jsonb", value=document), runs=20),
+               "table", replace(insert, parameter=document, runs=20))
+    yield Cost("add_behind_limit", behind_limit(100_000), "table", insert, 0.85)
+
+
+def stream_takes(batch: int, *setup: str) -> Instructions:
+    return Instructions((*stream(BACKLOG), *setup), take(batch), RUNS[batch])
+
+
+def table_takes(batch: int) -> Instructions:
+    return Instructions(table(BACKLOG), table_take(batch), RUNS[batch])
+
+
+def taking() -> Iterator[Cost]:
+    for batch, target in {1: 1.0, 10: 0.6, 100: 0.4, 500: None}.items():
+        yield Cost(f"take{batch}", stream_takes(batch), "table", table_takes(batch), target)
+    yield Cost("take100_delete", stream_takes(100, DELETE_ACKED), "table", table_takes(100), 0.45)
+    yield Cost("take10_evicted", replace(stream_takes(10), evicted=True),
+               "table", table_takes(10), 0.7)
+    yield Cost("take10_document", Instructions(stream(0, "payload", DOCUMENTS), take(10), 5),
+               "table", Instructions(table(0, DOCUMENTS), table_take(10), 5))
+    commit = Instructions((), ("SELECT pg_logical_emit_message(true, '', '')",),
+                          progress="SELECT txid_snapshot_xmax(txid_current_snapshot())")
+    yield Cost("take10_locked", replace(stream_takes(10), locked_only=True, per_run=True),
+               "commit", commit, 1.4)
+
+
+def consuming() -> Iterator[Cost]:
+    for batch, target in {1: 0.7, 10: 0.4, 100: None, 500: None}.items():
+        yield Cost(f"consume{batch}", replace(stream_takes(batch), script=queues.consume(batch)),
+                   "table", table_takes(batch), target)
+
+
+def acknowledging() -> Iterator[Cost]:
+    targets = {"pgmq10": 0.15, "redis10": 0.55, "pgq500": 0.85}
+    for batch, runs in RUNS.items():
+        ours = Instructions(stream(BACKLOG), queues.read_ack(batch), runs)
+        peers: dict[str, Meter] = {
+            "pgmq": Instructions(queues.pgmq(BACKLOG), queues.pgmq_read_ack(batch), min(runs, 30)),
+            "pgq": Instructions(queues.pgq(min(BACKLOG, 500 * batch), batch),
+                                queues.pgq_read_ack(), min(runs, 30)),
+            "redis": RedisInstructions(batch, runs)}
+        for peer, theirs in peers.items():
+            yield Cost(f"{peer}{batch}", ours, peer, theirs, targets.get(f"{peer}{batch}"))
+
+
+def worker(setup: Script, id_type: str, query: str, done: str, failed: str) -> Instructions:
+    """Ten rounds of the README's worker: a bill for each entry, written in a savepoint."""
+    return Instructions((
+        *setup, f"CREATE TABLE bill(id {id_type}, customer text, amount numeric, worker text)",
+        f"""CREATE PROCEDURE make_bills(me text) LANGUAGE plpgsql AS $$
+            DECLARE o record;
+            BEGIN FOR i IN 1..10 LOOP
+                FOR o IN {query} LOOP
+                    BEGIN
+                        INSERT INTO bill VALUES
+                            (o.id, o.fields->>'customer', (o.fields->>'amount')::numeric, me);
+                        {done}
+                    EXCEPTION WHEN others THEN {failed}
+                    END;
+                END LOOP;
+                COMMIT;
+            END LOOP; END $$"""),
+        ("CALL make_bills('c0')",), runs=5, warmup=1, progress="SELECT count(*) FROM bill")
+
+
+def working() -> Iterator[Cost]:
+    nack = "PERFORM xnack('q', 'g', 'FAIL', o.id, reason => sqlerrm);"
+    each = worker(table(BACKLOG), "bigint",
+                  "SELECT id, payload AS fields FROM q ORDER BY id LIMIT 10 FOR UPDATE SKIP LOCKED",
+                  "DELETE FROM q WHERE id = o.id;", "NULL;")
+    yield Cost("worker_xack", worker(stream(BACKLOG), "streamid", f"SELECT * FROM {read(10)}",
+                                     "PERFORM xack('q', 'g', o.id);", nack), "table", each)
+    ours = worker(stream(BACKLOG), "streamid", "SELECT * FROM xconsume('q', 'g', me, 10)", "", nack)
+    yield Cost("worker", ours, "table", each, 0.4)
+    yield Cost("worker_batch", ours, "table", worker(
+        table(BACKLOG), "bigint", f"{table_take(10)[0]} AS fields", "",
+        "INSERT INTO q(payload) VALUES (o.fields);"))
+
+
+def scanning() -> Iterator[Cost]:
+    yield Cost("xrange", Instructions(
+        stream(BACKLOG), ("SELECT id, fields FROM xrange('q', count => 1000)",), 3),
+        "table", Instructions(table(BACKLOG), ("SELECT * FROM q ORDER BY id LIMIT 1000",), 3), 0.33)
+    setup = (
+        """SELECT count(xadd('q', fields('mag', mag, 'place', place, 'depth', depth_km::int),
+                id => (n || '-0')::streampos))
+            FROM (SELECT row_number() OVER () n, * FROM generate_series(1, 6), sample.quake) s""",
+        """CREATE FOREIGN TABLE q(id streamid, at timestamptz, mag numeric, place text, depth int)
+            SERVER stream""",
+        "CREATE TABLE heap AS TABLE q", "CREATE INDEX ON heap(id)", "VACUUM ANALYZE heap",
+        "ANALYZE q")
+    for name, query, target in (
+            ("foreign_range", """SELECT count(at), count(mag), count(place), count(depth)
+                FROM {} WHERE id BETWEEN '5001-0' AND '6000-0'""", 1.0),
+            ("foreign_sent", "SELECT * FROM {} WHERE id BETWEEN '5001-0' AND '6000-0'", 1.0),
+            ("foreign_group", "SELECT depth, avg(mag), max(place) FROM {} GROUP BY depth", 1.2)):
+        ours, theirs = (Instructions(setup, (query.format(relation),), 3, warmup=1, per_run=True)
+                        for relation in ("q", "heap"))
+        yield Cost(name, ours, "heap", theirs, target)
+
+
+def ordered(entries: int, key: str, done: int = 0) -> Instructions:
+    """Takes of ten with order_key.  The key of entry n is an SQL expression."""
+    return Instructions((
+        *stream(entries, f"payload || jsonb_build_object('customer', 'customer-' || {key})"),
+        "SELECT xgroup_set('q', 'g', order_key => 'customer')",
+        f"""DO $$ BEGIN FOR i IN 1..{done // 10} LOOP
+            PERFORM xack('q', 'g', id) FROM {read(10)}; COMMIT; END LOOP; END $$"""), take(10), 50)
+
+
+def ordering() -> Iterator[Cost]:
+    peer = table_takes(10)
+    yield Cost("order_few", ordered(20_000, "n % 5"), "table", peer, 1)
+    yield Cost("order_hot", ordered(BACKLOG, "greatest(n, 5000)"), "table", peer, 1)
+    yield Cost("order_skewed", ordered(20_000, SKEWED, 5000), "table", peer, 3)
+
+
+def exact_json() -> Iterator[Cost]:
+    yield Cost("json_add", stream_add("pack_json($1)"), "cast", stream_add("$1::jsonb"), 1.25)
+    yield Cost("json_add1000", bulk_add("pack_json(payload)"), "cast", bulk_add("payload"), 1.25)
+    exact = Instructions(stream(2000, "pack_json(payload)"),
+                         take(10, payload="unpack_json(fields)"))
+    yield Cost("json_take10", exact,
+               "cast", Instructions(stream(2000), take(10, payload="fields::jsonb")), 1.25)
+    yield Cost("json_take10_table", exact, "table", table_takes(10))
+
+
+def instructions() -> Iterator[Cost]:
+    for part in (producing, taking, consuming, acknowledging, working, scanning, ordering,
+                 exact_json):
+        yield from part()
+
+
+def storage() -> Iterator[Cost]:
+    disk = """SELECT sum(pg_total_relation_size(oid)) FROM pg_class
+        WHERE relkind = 'r' AND relnamespace::regnamespace::text IN ('public', 'stream')"""
+    wal = "SELECT pg_current_wal_insert_lsn() - '0/0'"
+    quakes = "(SELECT to_jsonb(q) AS payload FROM generate_series(1, 5) n, sample.quake q " \
+        "ORDER BY n, time_ms) quakes"
+    for name, source, meter, target in (
+            ("disk_quake", quakes, disk, 0.3), ("wal_quake", quakes, wal, 1.15),
+            ("disk_document", DOCUMENTS, disk, 1), ("wal_document", DOCUMENTS, wal, 2)):
+        ours = Bytes(stream(0), "PERFORM xadd('q', message)", source, meter)
+        theirs = Bytes(table(0), "INSERT INTO q(payload) VALUES (message)", source, meter)
+        yield Cost(name, ours, "table", theirs, target)
+
+
+def parking(entries: int) -> Instructions:
+    """Reads, while this many entries are due to be parked."""
+    return Instructions((
+        *stream(entries), "SELECT xgroup_set('q', 'g', max_deliveries => 5)",
+        f"SELECT xnack('q', 'g', 'FATAL', array_agg(id)) FROM {read(0)}"),
+        take(100), runs=10, warmup=1, progress="SELECT parked FROM stream.groups")
+
+
+def many(call: str, view: str, size: int) -> Instructions:
+    return Instructions((*stream(1), f"SELECT {call} FROM generate_series(0, 0) n"),
+                        (f"SELECT count({call}) FROM generate_series(1, {size}) n",),
+                        runs=1, warmup=0, progress=f"SELECT count(*) FROM stream.{view}")
+
+
+def wide(columns: int, statement: str) -> Instructions:
+    """A statement on 100 rows of a foreign table, per value.  Each row has its NULL elsewhere."""
+    names = ", ".join(f"c{i} int" for i in range(columns))
+    values = ", ".join(f"nullif(n, {i}) c{i}" for i in range(columns))
+    return Instructions((
+        f"CREATE FOREIGN TABLE q({names}) SERVER stream", "CREATE SEQUENCE runs",
+        f"CREATE TABLE heap AS SELECT {values} FROM generate_series(0, 99) n",
+        "INSERT INTO q TABLE heap"), ("SELECT nextval('runs')", statement), runs=1, warmup=1,
+        progress=f"SELECT currval('runs') * {100 * columns}")
+
+
+def cliffs() -> Iterator[Cost]:
+    def few(n: int, *first: str) -> Instructions:
+        return replace(ordered(n, "n % 5"), script=(*first, *take(10)))
+
+    fail = f"SELECT xnack('q', 'g', 'FAIL', id) FROM {read(1)}"
+    peek = f"SELECT count(*) FROM {read(10)}"
+    workloads: dict[str, tuple[int, Callable[[int], Instructions]]] = {
+        "order_few": (2000, few),
+        "order_hot": (2000, lambda n: ordered(n + 1000, f"greatest(n, {n})")),
+        "order_skewed": (2000, lambda n: ordered(n, SKEWED, n // 4)),
+        "order_failures": (2000, lambda n: few(n, fail)),
+        "order_rollbacks": (2000, lambda n: few(n, "BEGIN", peek, "ROLLBACK")),
+        "order_evicted": (2000, lambda n: replace(few(n), evicted=True)),
+        "order_drain": (600, lambda n: replace(ordered(n, SKEWED), evicted=True, runs=n // 3 - 1,
+                                               warmup=1)),
+        "maxlen": (10_000, lambda n: bulk_add(
+            "fields", (*stream(n), f"SELECT xcfgset('q', maxlen => {n})"))),
+        "behind_limit": (10_000, behind_limit),
+        "parking": (3000, parking),
+        "consumers": (500, lambda n: many(
+            "xgroup_createconsumer('q', 'g', 'c' || n)", "consumers", n)),
+        "groups": (500, lambda n: many("xgroup_create('q', 'g' || n)", "groups", n)),
+        "wide_select": (100, lambda n: wide(n, "TABLE q")),
+        "wide_insert": (100, lambda n: wide(n, "INSERT INTO q TABLE heap"))}
+    for name, (size, workload) in workloads.items():
+        yield Cost(f"cliff_{name}", workload(10 * size), f"at {size}", workload(size), 1.5)
