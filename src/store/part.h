@@ -5,6 +5,7 @@
 #ifndef STREAM_PART_H
 #define STREAM_PART_H
 
+#include "engine/idmap.h"
 #include "store/shared_stream.h"
 
 /* --- transactions as others see them --- */
@@ -76,7 +77,7 @@ typedef struct GroupShare
 {
 	EngHandle	next;			/* in SharedStream.shares */
 	EngHandle	self;			/* constant */
-	Rax			flight;			/* id -> part that has it in flight, and attempts (share.c) */
+	IdMap		flight;			/* id -> part that has it in flight, and attempts (flight.c) */
 	uint64		nflight;		/* in flight */
 	uint64		ntaken;			/* of them counted in the group's lag */
 	uint64		nfailed;		/* entries with attempts, in flight or not */
@@ -195,6 +196,7 @@ extern void strm_shares_reset(SharedStream *ss);
 extern void strm_shares_settle(SharedStream *ss);
 extern void strm_shares_destroy(SharedStream *ss);
 
+/* flight.c: in-flight entries.  Locking as in share.c. */
 typedef struct Flight
 {
 	EngHandle	part;			/* that has it; 0: none */

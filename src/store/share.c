@@ -1,31 +1,22 @@
 /*
  * share.c
- *	  Transient state of groups: what is in flight, and administration.
+ *	  Transient state of groups: its lifetime, read hints and administration.
  *
  * All functions need the stream's lock, exclusive where they change
  * something.  None waits; those that can lack memory say so in part.h.
- *
- * A flight is one word in a tree by id.  It has the handle of the part that it
- * is with, which is a multiple of 16.  It also says whether the group counts
- * it as undelivered, and how often a delivery of it was rolled back.  Rolling
- * back changes the word in place, so it needs no memory.  A word with attempts
- * stays until the entry is delivered for good or is gone:
- *
- *		| attempts | free | taken | part / 16, or if free: due, ms since 2020 |
- *		|       22 |    1 |     1 |                                        40 |
  *
  * A share belongs to a name, not to a group: two transactions that make the
  * same group meet in it before there is one.
  */
 #include "postgres.h"
 
-#include "store/store.h"
+#include "store/share_int.h"
 
 /* --- hints --- */
 
 /* The entry is there to be delivered: the hints must not be above it. */
-static void
-lower_hints(GroupShare *g, StreamId id)
+void
+strm_hints_lower(GroupShare *g, StreamId id)
 {
 	StreamId	below = id;
 
@@ -37,12 +28,6 @@ lower_hints(GroupShare *g, StreamId id)
 }
 
 /* --- finding --- */
-
-static GroupShare *
-share_ptr(EngHandle h)
-{
-	return h != 0 ? STRM_PTR(GroupShare, h) : NULL;
-}
 
 GroupShare *
 strm_share(SharedStream *ss, const char *name, uint32 len, bool make)
@@ -81,7 +66,7 @@ strm_share(SharedStream *ss, const char *name, uint32 len, bool make)
 static void
 share_free(GroupShare *g)
 {
-	rax_clear(&StrmArena, &g->flight, NULL, NULL);
+	idmap_clear(&StrmArena, &g->flight);
 	rax_clear(&StrmArena, &g->lanes, NULL, NULL);
 	arena_free(&StrmArena, g->self);
 }
@@ -95,7 +80,7 @@ strm_shares_added(SharedStream *ss, StreamId first)
 	ss->hint_top = STREAMID_MIN;
 	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
 	{
-		lower_hints(g, first);
+		strm_hints_lower(g, first);
 		strm_hint_raised(ss, g->new_from);
 		strm_hint_raised(ss, g->gap_from);
 	}
@@ -146,8 +131,6 @@ strm_shares_destroy(SharedStream *ss)
 }
 
 /* --- work with a group --- */
-
-static void forget_attempts(GroupShare *g, StreamId lo, StreamId hi, const StreamGroup *group);
 
 static GroupUse *
 use_of(const Part *part, const GroupShare *g)
@@ -251,7 +234,7 @@ strm_use_set(SharedStream *ss, EngHandle part, GroupShare *g, bool works, bool a
 	 * at entries that are done.
 	 */
 	if (was_admin && !admin)
-		forget_attempts(g, STREAMID_MIN, STREAMID_MAX, group_find(&StrmArena, &ss->stream, g->name, g->name_len));
+		strm_flight_prune(g, STREAMID_MIN, STREAMID_MAX, group_find(&StrmArena, &ss->stream, g->name, g->name_len));
 }
 
 void
@@ -270,338 +253,7 @@ strm_uses_unwant(SharedStream *ss, EngHandle part)
 	}
 }
 
-/* --- flights --- */
-
-#define PART_BITS		40		/* of a handle, which ends in four zero bits */
-#define PART_MASK		((UINT64CONST(1) << PART_BITS) - 1)
-#define TAKEN_BIT		(UINT64CONST(1) << PART_BITS)
-#define FREE_BIT		(UINT64CONST(1) << (PART_BITS + 1)) /* the low bits are a time */
-#define ATTEMPTS_SHIFT	(PART_BITS + 2)
-#define ATTEMPTS_MAX	((UINT64CONST(1) << (64 - ATTEMPTS_SHIFT)) - 1)
-#define DUE_FROM		UINT64CONST(1577836800000)	/* 2020, so it is good until 2054 */
-
-static uint64
-flight_word(EngHandle part, bool taken, uint64 attempts)
-{
-	return part >> 4 | (taken ? TAKEN_BIT : 0) | Min(attempts, ATTEMPTS_MAX) << ATTEMPTS_SHIFT;
-}
-
-static uint64
-free_word(uint64 due, bool taken, uint64 attempts)
-{
-	due = due > DUE_FROM ? Min(due - DUE_FROM, PART_MASK) : 0;
-	return due | FREE_BIT | (taken ? TAKEN_BIT : 0) | Min(attempts, ATTEMPTS_MAX) << ATTEMPTS_SHIFT;
-}
-
-static Flight
-flight_of_word(uint64 word)
-{
-	uint64		low = word & PART_MASK;
-
-	return (Flight) {
-		.part = word & FREE_BIT ? 0 : low << 4,
-		.due = word & FREE_BIT && low > 0 ? low + DUE_FROM : 0,
-		.taken = (word & TAKEN_BIT) != 0,
-		.attempts = (uint32) (word >> ATTEMPTS_SHIFT)
-	};
-}
-
-/* A word with attempts goes, or its entry is in flight again. */
-static void
-forget_free(GroupShare *g, const Flight *f)
-{
-	g->nwaiting -= f->part == 0 && f->taken && f->due > 0;
-}
-
-bool
-strm_flight_get(const GroupShare *g, StreamId id, Flight *f)
-{
-	uint8		key[16];
-	uint64		word;
-
-	*f = (Flight) {0};
-	if (g->flight.nkeys == 0)
-		return false;
-	sid_to_key(id, key);
-	if (!rax_find(&StrmArena, &g->flight, key, 16, &word))
-		return false;
-	*f = flight_of_word(word);
-	return true;
-}
-
-bool
-strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool taken)
-{
-	uint8		key[16];
-	Flight		f = {0};
-	uint64		before;
-	EngStatus	st;
-
-	sid_to_key(id, key);
-	st = rax_insert(&StrmArena, &g->flight, key, 16, flight_word(part, taken, 0), &before, ARENA_SHRINK);
-	if (st != ENG_OK && st != ENG_EXISTS)
-		return false;
-	if (st == ENG_EXISTS)
-	{
-		/* attempts, or ours already; the key is there: no memory is needed */
-		f = flight_of_word(before);
-		forget_free(g, &f);
-		(void) rax_insert(&StrmArena, &g->flight, key, 16, flight_word(part, taken, f.attempts), NULL,
-						  ARENA_SHRINK);
-	}
-	g->nflight += f.part == 0;
-	if (f.part != part)
-		STRM_PTR(Part, part)->nflight++;
-	g->ntaken += taken - (f.part != 0 && f.taken);
-	return true;
-}
-
-typedef enum FlightEnd
-{
-	FLIGHT_DONE,				/* what was to happen has */
-	FLIGHT_BACK,				/* has not; it was no delivery */
-	FLIGHT_FAILED				/* a delivery was rolled back */
-} FlightEnd;
-
-/* No more in flight; does nothing if it is not in flight with this part.  due: when an
- * entry with attempts is free again. */
-static void
-flight_end(GroupShare *g, StreamId id, EngHandle part, FlightEnd how, uint64 due)
-{
-	uint8		key[16];
-	Flight		f;
-
-	if (!strm_flight_get(g, id, &f) || f.part != part)
-		return;
-	sid_to_key(id, key);
-	g->nflight--;
-	STRM_PTR(Part, part)->nflight--;
-	g->ntaken -= f.taken;
-	if (how == FLIGHT_FAILED && f.attempts++ == 0)
-		g->nfailed++;
-	if (how != FLIGHT_DONE)
-		lower_hints(g, id);
-	if (how == FLIGHT_DONE || f.attempts == 0)
-	{
-		g->nfailed -= f.attempts > 0;
-		(void) rax_remove(&StrmArena, &g->flight, key, 16, NULL);
-		return;
-	}
-	if (due > 0)
-	{
-		g->nwaiting += f.taken;
-		g->next_due = Min(g->next_due, due);
-		g->soon_released = Min(g->soon_released, due);
-	}
-	/* the key is there: no memory is needed */
-	(void) rax_insert(&StrmArena, &g->flight, key, 16, free_word(due, f.taken, f.attempts), NULL, ARENA_SHRINK);
-}
-
-/* Entries with attempts that are free: how many of them wait and count in the lag, and the
- * least time after `after` at which one is due. */
-static uint64
-look_at_free(const GroupShare *g, uint64 now, uint64 after, uint64 *next, uint64 *least)
-{
-	uint8		key[16] = {0};
-	uint64		word;
-	uint64		n = 0;
-
-	*next = *least = PG_UINT64_MAX;
-	for (RaxSeek op = RAX_GE; rax_seek(&StrmArena, &g->flight, op, key, 16, key, NULL, &word); op = RAX_GT)
-	{
-		Flight		f = flight_of_word(word);
-
-		if (f.part != 0 || f.due == 0)
-			continue;
-		*least = Min(*least, f.due);
-		if (f.due > after)
-			*next = Min(*next, f.due);
-		n += f.taken && f.due > now;
-	}
-	return n;
-}
-
-uint64
-strm_flight_waiting(GroupShare *g, uint64 now)
-{
-	uint64		next;
-
-	if (g->nwaiting == 0 || g->next_due > now)
-		return g->nwaiting;
-	return look_at_free(g, now, now, &next, &g->next_due);
-}
-
-uint64
-strm_flight_due(const GroupShare *g, uint64 after)
-{
-	uint64		next;
-	uint64		least;
-
-	if (g->nfailed == 0)
-		return PG_UINT64_MAX;
-	if (g->next_due > after)
-		return g->next_due;
-	(void) look_at_free(g, after, after, &next, &least);
-	return next;
-}
-
-/* Forget attempts at what lies in lo..hi, but for what the group (if not NULL)
- * has pending or to deliver.  What else is in flight there it does not count any more. */
-static void
-forget_attempts(GroupShare *g, StreamId lo, StreamId hi, const StreamGroup *group)
-{
-	uint8		key[16];
-	uint64		word;
-	PendingRecord r;
-
-	if (g->flight.nkeys == 0)
-		return;
-	sid_to_key(lo, key);
-	for (RaxSeek op = RAX_GE;
-		 rax_seek(&StrmArena, &g->flight, op, key, 16, key, NULL, &word) &&
-		 sid_cmp(sid_from_key(key), hi) <= 0;
-		 op = RAX_GT)
-		if (group != NULL && group_owes(&StrmArena, group, sid_from_key(key)))
-			continue;
-		else if ((word & FREE_BIT) != 0)
-		{
-			Flight		f = flight_of_word(word);
-
-			if (group == NULL || !pending_get(&StrmArena, &group->pending, sid_from_key(key), &r))
-			{
-				forget_free(g, &f);
-				g->nfailed--;
-				(void) rax_remove(&StrmArena, &g->flight, key, 16, NULL);
-			}
-			else if (f.taken)
-			{
-				forget_free(g, &f);
-				(void) rax_insert(&StrmArena, &g->flight, key, 16, word & ~TAKEN_BIT, NULL, ARENA_SHRINK);
-			}
-		}
-		else if ((word & TAKEN_BIT) != 0)
-		{
-			/* the key is there: no memory is needed */
-			(void) rax_insert(&StrmArena, &g->flight, key, 16, word & ~TAKEN_BIT, NULL, ARENA_SHRINK);
-			g->ntaken--;
-		}
-}
-
-void
-strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi)
-{
-	AssertLockedExclusive(ss);
-	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
-		forget_attempts(g, lo, hi, NULL);
-}
-
-bool
-strm_flight_failed(const GroupShare *g, StreamId from, uint64 attempts, StreamId *id, uint32 *found)
-{
-	uint8		key[16];
-	uint64		word;
-
-	sid_to_key(from, key);
-	for (RaxSeek op = RAX_GE; rax_seek(&StrmArena, &g->flight, op, key, 16, key, NULL, &word); op = RAX_GT)
-		if ((word & FREE_BIT) != 0 && word >> ATTEMPTS_SHIFT >= attempts)
-		{
-			*id = sid_from_key(key);
-			*found = (uint32) (word >> ATTEMPTS_SHIFT);
-			return true;
-		}
-	return false;
-}
-
-bool
-strm_flight_next(const GroupShare *g, StreamId from, StreamId *id)
-{
-	uint8		key[16];
-
-	sid_to_key(from, key);
-	if (!rax_seek(&StrmArena, &g->flight, RAX_GE, key, 16, key, NULL, NULL))
-		return false;
-	*id = sid_from_key(key);
-	return true;
-}
-
-StreamId
-strm_flight_last(const GroupShare *g)
-{
-	uint8		key[16] = {0};
-
-	return rax_seek(&StrmArena, &g->flight, RAX_LAST, NULL, 0, key, NULL, NULL) ? sid_from_key(key) : STREAMID_MIN;
-}
-
-TransactionId
-strm_flight_other(SharedStream *ss, StreamId id, EngHandle own)
-{
-	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
-	{
-		Flight		f;
-
-		if (strm_flight_get(g, id, &f) && f.part != 0 && f.part != own)
-			return strm_part_waitfor(ss, STRM_PTR(Part, f.part));
-	}
-	return InvalidTransactionId;
-}
-
 /* --- operations --- */
-
-/* Is the operation one that set entries aside, to be free at a time of their own? */
-static bool
-sets_aside(const Gop *op)
-{
-	return (op->kind == GOP_DELIVER && (op->flags & (GOP_DEAD | GOP_NOACK)) == GOP_DEAD) ||
-		(op->kind == GOP_SET && !op->has_consumer && (op->flags & GOP_TIMES) != 0);
-}
-
-/* Is it of an entry that another transaction has removed meanwhile? */
-static bool
-is_gone(const SharedStream *ss, const Gop *op, const StreamGroup *group, StreamId id)
-{
-	PendingRecord r;
-
-	if (sid_cmp(id, ss->stream.shelf.trimmed) < 0)
-		return true;
-	/* (what is being delivered others may trim, but not delete) */
-	return op->kind != GOP_DELIVER && group != NULL &&
-		!pending_get(&StrmArena, &group->pending, id, &r) && !group_owes(&StrmArena, group, id);
-}
-
-void
-strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 now)
-{
-	GroupShare *g;
-	StreamGroup *group;
-	FlightEnd	how = FLIGHT_BACK;
-
-	AssertLockedExclusive(ss);
-	if (op->nrecords == 0 || (g = strm_share(ss, op->group, op->group_len, false)) == NULL)
-		return;
-	if (done)
-		how = FLIGHT_DONE;
-	else if (!sets_aside(op) && (op->kind == GOP_DELIVER || (op->kind == GOP_SET && op->has_consumer)))
-		how = FLIGHT_FAILED;
-	group = group_find(&StrmArena, &ss->stream, op->group, op->group_len);
-	for (uint32 i = 0; i < op->nrecords; i++)
-	{
-		GopRecord	r = gop_record(op, i);
-
-		/* (what was parked is dead, and next in turn) */
-		uint64		due = sets_aside(op) && op->time != PENDING_NEVER ? op->time + r.later : 0;
-
-		if (how == FLIGHT_FAILED && group != NULL && group->backoff.n > 0)
-			due = (now != 0 ? now : op->time) + backoff_pause(&group->backoff, r.count);
-		flight_end(g, r.id, part, !done && is_gone(ss, op, group, r.id) ? FLIGHT_DONE : how, due);
-
-		/*
-		 * a record made by force may be of an entry that is still to be delivered: reads that met
-		 * it in flight have passed it over
-		 */
-		if (done && op->kind != GOP_DELIVER && group != NULL && group_owes(&StrmArena, group, r.id))
-			lower_hints(g, r.id);
-	}
-}
 
 EngStatus
 strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
@@ -626,13 +278,13 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 		case GOP_DESTROY:
 			ss->nloose++;
 			strm_lanes_forget(g);
-			forget_attempts(g, STREAMID_MIN, STREAMID_MAX, NULL);
+			strm_flight_prune(g, STREAMID_MIN, STREAMID_MAX, NULL);
 			g->new_from = g->gap_from = STREAMID_MIN;
 			break;
 		case GOP_SETID:
 			/* what lies below is not to be delivered any more */
 			if ((op->flags & GOP_KEEP) == 0)
-				forget_attempts(g, STREAMID_MIN, group->cursor, group);
+				strm_flight_prune(g, STREAMID_MIN, group->cursor, group);
 			g->new_from = g->gap_from = STREAMID_MIN;
 			break;
 		case GOP_POLICY:
@@ -646,7 +298,7 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 				g->soon_released = Min(g->soon_released, op->time);
 			/* what the cursor was raised over is not to be delivered any more */
 			if (sid_cmp(group->cursor, cursor) > 0 && sid_next(&cursor))
-				forget_attempts(g, cursor, group->cursor, NULL);
+				strm_flight_prune(g, cursor, group->cursor, NULL);
 			break;
 		case GOP_DELIVER:
 			if (op->flags & GOP_DEAD)

@@ -1,0 +1,324 @@
+/*
+ * flight.c
+ *	  A group's in-flight entries, and the attempts of deliveries that were rolled back.
+ *
+ * Each entry has one word in GroupShare.flight.  It holds the handle of the owning transaction's
+ * Part (a multiple of 16), whether the entry counts in the group's lag, and the attempts.  A
+ * rollback changes the word in place, so it needs no memory.  A word with attempts stays until a
+ * delivery commits or the entry is deleted.
+ *
+ *		| attempts | free | taken | part / 16, or if free: due, ms since 2020 |
+ *		|       22 |    1 |     1 |                                        40 |
+ *
+ * All functions need the stream's lock, exclusive for changes.  None waits.
+ */
+#include "postgres.h"
+
+#include "store/share_int.h"
+
+#define PART_BITS		40		/* of a handle, which ends in four zero bits */
+#define PART_MASK		((UINT64CONST(1) << PART_BITS) - 1)
+#define TAKEN_BIT		(UINT64CONST(1) << PART_BITS)
+#define FREE_BIT		(UINT64CONST(1) << (PART_BITS + 1)) /* the low bits are a time */
+#define ATTEMPTS_SHIFT	(PART_BITS + 2)
+#define ATTEMPTS_MAX	((UINT64CONST(1) << (64 - ATTEMPTS_SHIFT)) - 1)
+#define DUE_FROM		UINT64CONST(1577836800000)	/* 2020, so it is good until 2054 */
+
+static uint64
+flight_word(EngHandle part, bool taken, uint64 attempts)
+{
+	return part >> 4 | (taken ? TAKEN_BIT : 0) | Min(attempts, ATTEMPTS_MAX) << ATTEMPTS_SHIFT;
+}
+
+static uint64
+free_word(uint64 due, bool taken, uint64 attempts)
+{
+	due = due > DUE_FROM ? Min(due - DUE_FROM, PART_MASK) : 0;
+	return due | FREE_BIT | (taken ? TAKEN_BIT : 0) | Min(attempts, ATTEMPTS_MAX) << ATTEMPTS_SHIFT;
+}
+
+static Flight
+flight_of_word(uint64 word)
+{
+	uint64		low = word & PART_MASK;
+
+	return (Flight) {
+		.part = word & FREE_BIT ? 0 : low << 4,
+		.due = word & FREE_BIT && low > 0 ? low + DUE_FROM : 0,
+		.taken = (word & TAKEN_BIT) != 0,
+		.attempts = (uint32) (word >> ATTEMPTS_SHIFT)
+	};
+}
+
+/* A word with attempts goes, or its entry is in flight again. */
+static void
+forget_free(GroupShare *g, const Flight *f)
+{
+	g->nwaiting -= f->part == 0 && f->taken && f->due > 0;
+}
+
+bool
+strm_flight_get(const GroupShare *g, StreamId id, Flight *f)
+{
+	uint64		word = idmap_get(&StrmArena, &g->flight, id);
+
+	*f = flight_of_word(word);
+	return word != 0;
+}
+
+bool
+strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool taken)
+{
+	Flight		f;
+
+	/* it may have attempts, or be ours already */
+	(void) strm_flight_get(g, id, &f);
+	if (!idmap_set(&StrmArena, &g->flight, id, flight_word(part, taken, f.attempts), ARENA_SHRINK))
+		return false;
+	forget_free(g, &f);
+	g->nflight += f.part == 0;
+	if (f.part != part)
+		STRM_PTR(Part, part)->nflight++;
+	g->ntaken += taken - (f.part != 0 && f.taken);
+	return true;
+}
+
+typedef enum FlightEnd
+{
+	FLIGHT_DONE,				/* what was to happen has */
+	FLIGHT_BACK,				/* has not; it was no delivery */
+	FLIGHT_FAILED				/* a delivery was rolled back */
+} FlightEnd;
+
+/* No more in flight; does nothing if it is not in flight with this part.  due: when an
+ * entry with attempts is free again. */
+static void
+flight_end(GroupShare *g, StreamId id, EngHandle part, FlightEnd how, uint64 due)
+{
+	Flight		f;
+
+	if (!strm_flight_get(g, id, &f) || f.part != part)
+		return;
+	g->nflight--;
+	STRM_PTR(Part, part)->nflight--;
+	g->ntaken -= f.taken;
+	if (how == FLIGHT_FAILED && f.attempts++ == 0)
+		g->nfailed++;
+	if (how != FLIGHT_DONE)
+		strm_hints_lower(g, id);
+	if (how == FLIGHT_DONE || f.attempts == 0)
+	{
+		g->nfailed -= f.attempts > 0;
+		idmap_remove(&StrmArena, &g->flight, id);
+		return;
+	}
+	if (due > 0)
+	{
+		g->nwaiting += f.taken;
+		g->next_due = Min(g->next_due, due);
+		g->soon_released = Min(g->soon_released, due);
+	}
+	/* the key is there: no memory is needed */
+	(void) idmap_set(&StrmArena, &g->flight, id, free_word(due, f.taken, f.attempts), ARENA_SHRINK);
+}
+
+/* Entries with attempts that are free: how many of them wait and count in the lag, and the
+ * least time after `after` at which one is due. */
+static uint64
+look_at_free(const GroupShare *g, uint64 now, uint64 after, uint64 *next, uint64 *least)
+{
+	StreamId	from = STREAMID_MIN;
+	uint64		word;
+	uint64		n = 0;
+
+	*next = *least = PG_UINT64_MAX;
+	for (bool more = true;
+		 more && idmap_from(&StrmArena, &g->flight, &from, &word);
+		 more = sid_next(&from))
+	{
+		Flight		f = flight_of_word(word);
+
+		if (f.part != 0 || f.due == 0)
+			continue;
+		*least = Min(*least, f.due);
+		if (f.due > after)
+			*next = Min(*next, f.due);
+		n += f.taken && f.due > now;
+	}
+	return n;
+}
+
+uint64
+strm_flight_waiting(GroupShare *g, uint64 now)
+{
+	uint64		next;
+
+	if (g->nwaiting == 0 || g->next_due > now)
+		return g->nwaiting;
+	return look_at_free(g, now, now, &next, &g->next_due);
+}
+
+uint64
+strm_flight_due(const GroupShare *g, uint64 after)
+{
+	uint64		next;
+	uint64		least;
+
+	if (g->nfailed == 0)
+		return PG_UINT64_MAX;
+	if (g->next_due > after)
+		return g->next_due;
+	(void) look_at_free(g, after, after, &next, &least);
+	return next;
+}
+
+/* Forget attempts at what lies in lo..hi, but for what the group (if not NULL)
+ * has pending or to deliver.  What else is in flight there it does not count any more. */
+void
+strm_flight_prune(GroupShare *g, StreamId lo, StreamId hi, const StreamGroup *group)
+{
+	StreamId	id = lo;
+	uint64		word;
+	PendingRecord r;
+
+	if (g->flight.nkeys == 0)
+		return;
+	for (bool more = true;
+		 more && idmap_from(&StrmArena, &g->flight, &id, &word) && sid_cmp(id, hi) <= 0;
+		 more = sid_next(&id))
+		if (group != NULL && group_owes(&StrmArena, group, id))
+			continue;
+		else if ((word & FREE_BIT) != 0)
+		{
+			Flight		f = flight_of_word(word);
+
+			if (group == NULL || !pending_get(&StrmArena, &group->pending, id, &r))
+			{
+				forget_free(g, &f);
+				g->nfailed--;
+				idmap_remove(&StrmArena, &g->flight, id);
+			}
+			else if (f.taken)
+			{
+				forget_free(g, &f);
+				(void) idmap_set(&StrmArena, &g->flight, id, word & ~TAKEN_BIT, ARENA_SHRINK);
+			}
+		}
+		else if ((word & TAKEN_BIT) != 0)
+		{
+			/* the key is there: no memory is needed */
+			(void) idmap_set(&StrmArena, &g->flight, id, word & ~TAKEN_BIT, ARENA_SHRINK);
+			g->ntaken--;
+		}
+}
+
+void
+strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi)
+{
+	AssertLockedExclusive(ss);
+	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
+		strm_flight_prune(g, lo, hi, NULL);
+}
+
+bool
+strm_flight_failed(const GroupShare *g, StreamId from, uint64 attempts, StreamId *id, uint32 *found)
+{
+	uint64		word;
+
+	for (bool more = true;
+		 more && idmap_from(&StrmArena, &g->flight, &from, &word);
+		 more = sid_next(&from))
+		if ((word & FREE_BIT) != 0 && word >> ATTEMPTS_SHIFT >= attempts)
+		{
+			*id = from;
+			*found = (uint32) (word >> ATTEMPTS_SHIFT);
+			return true;
+		}
+	return false;
+}
+
+bool
+strm_flight_next(const GroupShare *g, StreamId from, StreamId *id)
+{
+	uint64		word;
+
+	*id = from;
+	return idmap_from(&StrmArena, &g->flight, id, &word);
+}
+
+StreamId
+strm_flight_last(const GroupShare *g)
+{
+	return idmap_last(&StrmArena, &g->flight);
+}
+
+TransactionId
+strm_flight_other(SharedStream *ss, StreamId id, EngHandle own)
+{
+	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
+	{
+		Flight		f;
+
+		if (strm_flight_get(g, id, &f) && f.part != 0 && f.part != own)
+			return strm_part_waitfor(ss, STRM_PTR(Part, f.part));
+	}
+	return InvalidTransactionId;
+}
+
+/* --- operations --- */
+
+/* Is the operation one that set entries aside, to be free at a time of their own? */
+static bool
+sets_aside(const Gop *op)
+{
+	return (op->kind == GOP_DELIVER && (op->flags & (GOP_DEAD | GOP_NOACK)) == GOP_DEAD) ||
+		(op->kind == GOP_SET && !op->has_consumer && (op->flags & GOP_TIMES) != 0);
+}
+
+/* Is it of an entry that another transaction has removed meanwhile? */
+static bool
+is_gone(const SharedStream *ss, const Gop *op, const StreamGroup *group, StreamId id)
+{
+	PendingRecord r;
+
+	if (sid_cmp(id, ss->stream.shelf.trimmed) < 0)
+		return true;
+	/* (what is being delivered others may trim, but not delete) */
+	return op->kind != GOP_DELIVER && group != NULL &&
+		!pending_get(&StrmArena, &group->pending, id, &r) && !group_owes(&StrmArena, group, id);
+}
+
+void
+strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 now)
+{
+	GroupShare *g;
+	StreamGroup *group;
+	FlightEnd	how = FLIGHT_BACK;
+
+	AssertLockedExclusive(ss);
+	if (op->nrecords == 0 || (g = strm_share(ss, op->group, op->group_len, false)) == NULL)
+		return;
+	if (done)
+		how = FLIGHT_DONE;
+	else if (!sets_aside(op) && (op->kind == GOP_DELIVER || (op->kind == GOP_SET && op->has_consumer)))
+		how = FLIGHT_FAILED;
+	group = group_find(&StrmArena, &ss->stream, op->group, op->group_len);
+	for (uint32 i = 0; i < op->nrecords; i++)
+	{
+		GopRecord	r = gop_record(op, i);
+
+		/* (what was parked is dead, and next in turn) */
+		uint64		due = sets_aside(op) && op->time != PENDING_NEVER ? op->time + r.later : 0;
+
+		if (how == FLIGHT_FAILED && group != NULL && group->backoff.n > 0)
+			due = (now != 0 ? now : op->time) + backoff_pause(&group->backoff, r.count);
+		flight_end(g, r.id, part, !done && is_gone(ss, op, group, r.id) ? FLIGHT_DONE : how, due);
+
+		/*
+		 * a record made by force may be of an entry that is still to be delivered: reads that met
+		 * it in flight have passed it over
+		 */
+		if (done && op->kind != GOP_DELIVER && group != NULL && group_owes(&StrmArena, group, r.id))
+			strm_hints_lower(g, r.id);
+	}
+}

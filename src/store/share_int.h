@@ -1,0 +1,19 @@
+/*
+ * share_int.h
+ *	  Internals common to share.c and flight.c.
+ */
+#ifndef STREAM_SHARE_INT_H
+#define STREAM_SHARE_INT_H
+
+#include "store/store.h"
+
+static inline GroupShare *
+share_ptr(EngHandle h)
+{
+	return h != 0 ? STRM_PTR(GroupShare, h) : NULL;
+}
+
+extern void strm_hints_lower(GroupShare *g, StreamId id);
+extern void strm_flight_prune(GroupShare *g, StreamId lo, StreamId hi, const StreamGroup *group);
+
+#endif							/* STREAM_SHARE_INT_H */
