@@ -12,6 +12,7 @@ get_num(const uint8_t *p, int bytes)
 {
 	uint64_t	v = 0;
 
+#pragma GCC unroll 8
 	while (bytes-- > 0)
 		v = v << 8 | p[bytes];
 	return v;
@@ -57,7 +58,11 @@ get_sid(const uint8_t *p)
 static inline uint8_t *
 put_sid(uint8_t *p, StreamId id)
 {
+#ifdef ENG_LITTLE_ENDIAN
+	return (uint8_t *) memcpy(p, &id, 16) + 16;
+#else
 	return put_u64(put_u64(p, id.ms), id.seq);
+#endif
 }
 
 #endif							/* STREAM_BYTES_H */

@@ -38,6 +38,10 @@ typedef struct StreamId
 	uint64_t	seq;
 } StreamId;
 
+#if defined(__GNUC__) && defined(__BYTE_ORDER__) && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+#define ENG_LITTLE_ENDIAN 1		/* and __builtin_bswap64 exists */
+#endif
+
 #define STREAMID_MIN	((StreamId) {0, 0})
 #define STREAMID_MAX	((StreamId) {UINT64_MAX, UINT64_MAX})
 
@@ -93,11 +97,17 @@ sid_prev(StreamId *a)
 static inline void
 sid_to_key(StreamId id, uint8_t key[16])
 {
+#ifdef ENG_LITTLE_ENDIAN
+	uint64_t	w[2] = {__builtin_bswap64(id.ms), __builtin_bswap64(id.seq)};
+
+	memcpy(key, w, 16);
+#else
 	for (int i = 0; i < 8; i++)
 	{
 		key[i] = (uint8_t) (id.ms >> (56 - 8 * i));
 		key[8 + i] = (uint8_t) (id.seq >> (56 - 8 * i));
 	}
+#endif
 }
 
 static inline StreamId
@@ -105,11 +115,16 @@ sid_from_key(const uint8_t key[16])
 {
 	StreamId	id = {0, 0};
 
+#ifdef ENG_LITTLE_ENDIAN
+	memcpy(&id, key, 16);
+	id = (StreamId) {__builtin_bswap64(id.ms), __builtin_bswap64(id.seq)};
+#else
 	for (int i = 0; i < 8; i++)
 	{
 		id.ms = (id.ms << 8) | key[i];
 		id.seq = (id.seq << 8) | key[8 + i];
 	}
+#endif
 	return id;
 }
 

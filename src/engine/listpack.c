@@ -314,6 +314,18 @@ lp_append(uint8_t *lp, const void *s, size_t len)
 
 /* --- reading --- */
 
+#define TIMES4(n, step)		(n), (n) + (step), (n) + 2 * (step), (n) + 3 * (step)
+#define TIMES16(n, step)	TIMES4(n, step), TIMES4((n) + 4 * (step), step), \
+	TIMES4((n) + 8 * (step), step), TIMES4((n) + 12 * (step), step)
+#define TIMES32(n, step)	TIMES16(n, step), TIMES16((n) + 16 * (step), step)
+
+const uint8_t lp_bytes_by_first[256] = {
+	TIMES32(2, 0), TIMES32(2, 0), TIMES32(2, 0), TIMES32(2, 0), /* 7-bit integers */
+	TIMES32(2, 1), TIMES32(34, 1),	/* strings of 0 to 63 bytes */
+	TIMES32(3, 0),				/* 13-bit integers */
+	[ENC_INT16] = 4, [ENC_INT24] = 5, [ENC_INT32] = 6, [ENC_INT64] = 10
+};
+
 size_t
 lp_elem_bytes_long(const uint8_t *p)
 {
@@ -410,7 +422,7 @@ get_text(const uint8_t *p, size_t *len)
 }
 
 void
-lp_get(const uint8_t *p, LpValue *v)
+lp_get_long(const uint8_t *p, LpValue *v)
 {
 	v->is_int = get_int(p, &v->num);
 	if (v->is_int)
@@ -434,7 +446,7 @@ lp_is_int(const uint8_t *p, int64_t *v)
 }
 
 bool
-lp_equal(const uint8_t *p, const void *s, size_t len)
+lp_equal_long(const uint8_t *p, const void *s, size_t len)
 {
 	int64_t		a;
 	int64_t		b;

@@ -68,15 +68,14 @@ lp_at_end(const uint8_t *p)
 {
 	return *p == LP_EOF;
 }
+extern const uint8_t lp_bytes_by_first[256];	/* 0: the first byte does not tell */
 extern size_t lp_elem_bytes_long(const uint8_t *p); /* of the longer encodings */
 static inline size_t
 lp_elem_bytes(const uint8_t *p) /* with backlen */
 {
-	if (*p < 0x80)
-		return 2;				/* 0 to 127 */
-	if (*p < 0xC0)
-		return 2 + (size_t) (*p & 0x3F);	/* string of up to 63 bytes */
-	return lp_elem_bytes_long(p);
+	size_t		n = lp_bytes_by_first[*p];
+
+	return n != 0 ? n : lp_elem_bytes_long(p);
 }
 static inline uint8_t *
 lp_next(const uint8_t *p)
@@ -85,12 +84,37 @@ lp_next(const uint8_t *p)
 }
 extern uint8_t *lp_prev(const uint8_t *lp, const uint8_t *p);
 
-extern void lp_get(const uint8_t *p, LpValue *v);
+/* The length of a short string, whose text starts at p + 1; above LP_SHORT_MAX for all else. */
+#define LP_SHORT_MAX	63
+static inline size_t
+lp_short_len(const uint8_t *p)
+{
+	return (size_t) *p - 0x80;
+}
+
+extern void lp_get_long(const uint8_t *p, LpValue *v);
+static inline void
+lp_get(const uint8_t *p, LpValue *v)
+{
+	v->is_int = false;
+	v->num = 0;
+	v->str = (const char *) p + 1;
+	v->len = lp_short_len(p);
+	if (v->len > LP_SHORT_MAX)
+		lp_get_long(p, v);
+}
 extern int64_t lp_get_int(const uint8_t *p);	/* 0 for a string */
 extern bool lp_is_int(const uint8_t *p, int64_t *v);
 
 /* Element at p equals the string? */
-extern bool lp_equal(const uint8_t *p, const void *s, size_t len);
+extern bool lp_equal_long(const uint8_t *p, const void *s, size_t len);
+static inline bool
+lp_equal(const uint8_t *p, const void *s, size_t len)
+{
+	if (lp_short_len(p) > LP_SHORT_MAX)
+		return lp_equal_long(p, s, len);
+	return lp_short_len(p) == len && (len == 0 || memcmp(p + 1, s, len) == 0);
+}
 
 /* Checking readers.  lp_check_elem: bytes of the element at p, backlen
  * included, if it is sound and ends at or before `end`, else 0 (also for the
@@ -102,6 +126,9 @@ lp_check_elem(const uint8_t *p, const uint8_t *end, bool canonical)
 {
 	if (end - p >= 2 && *p < 0x80)
 		return p[1] == 1 ? 2 : 0;	/* 0 to 127 */
+	/* A short string that cannot be a number: only its backlen can be wrong. */
+	if (end - p >= LP_SHORT_MAX + 2 && lp_short_len(p) <= LP_SHORT_MAX && p[1] > '9')
+		return p[lp_short_len(p) + 1] == lp_short_len(p) + 1 ? lp_short_len(p) + 2 : 0;
 	return lp_check_elem_long(p, end, canonical);
 }
 
