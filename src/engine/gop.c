@@ -154,18 +154,6 @@ gop_run(const Gop *g, uint32_t i)
 	return (GopRun) {get_sid(p), get_sid(p + 16), (uint32_t) get_num(p + 32, 4)};
 }
 
-GopRecord
-gop_record(const Gop *g, uint32_t i)
-{
-	size_t		bytes = gop_record_bytes(g);
-	const uint8_t *p = g->records + i * bytes;
-
-	return (GopRecord) {
-		get_sid(p), bytes >= 24 ? get_u64(p + 16) : g->count,
-		g->flags & GOP_TIMES ? (uint32_t) get_num(p + bytes - 4, 4) : 0
-	};
-}
-
 static bool
 records_sound(const Gop *g)
 {
@@ -256,7 +244,7 @@ read_head(Gop *g, const uint8_t *p, size_t avail)
 }
 
 size_t
-gop_read(Gop *g, const uint8_t *p, size_t avail)
+gop_decode(Gop *g, const uint8_t *p, size_t avail)
 {
 	const Shape *s;
 	const uint8_t *at;
@@ -318,13 +306,45 @@ gop_read(Gop *g, const uint8_t *p, size_t avail)
 		return 0;
 	g->runs = p + used;
 	used += (size_t) g->nruns * RUN_BYTES;
-	if (g->nrecords > (avail - used) / gop_record_bytes(g))
+	g->record_bytes = (uint8_t) gop_record_bytes(g);
+	if ((uint64_t) g->nrecords * g->record_bytes > avail - used)
 		return 0;
 	g->records = p + used;
-	used += g->nrecords * gop_record_bytes(g);
-	if (!fields_sound(g) || !records_sound(g) || (s->runs && !runs_sound(g)))
+	return used + (size_t) g->nrecords * g->record_bytes;
+}
+
+size_t
+gop_read(Gop *g, const uint8_t *p, size_t avail)
+{
+	size_t		used = gop_decode(g, p, avail);
+
+	if (used == 0 || !fields_sound(g) || !records_sound(g) ||
+		(shapes[g->kind].runs && !runs_sound(g)))
 		return 0;
 	return used;
+}
+
+/* --- joining acknowledgements --- */
+
+bool
+gop_acknowledges(const Gop *ack, const Gop *delivery, uint32_t from)
+{
+	if (delivery->kind != GOP_DELIVER || delivery->flags & (GOP_NOACK | GOP_DEAD) ||
+		ack->kind != GOP_ACK || ack->flags != 0 || ack->nrecords > delivery->nrecords - from ||
+		ack->group_len != delivery->group_len ||
+		memcmp(ack->group, delivery->group, ack->group_len) != 0)
+		return false;
+	for (uint32_t i = 0; i < ack->nrecords; i++)
+		if (sid_cmp(gop_record(ack, i).id, gop_record(delivery, from + i).id) != 0)
+			return false;
+	return true;
+}
+
+void
+gop_set_acked(Gop *delivery)
+{
+	delivery->flags |= GOP_NOACK;
+	delivery->acked = true;
 }
 
 /* --- charging --- */

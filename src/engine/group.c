@@ -84,17 +84,28 @@ group_consumer_after(const Arena *a, const StreamGroup *g, const char *name, siz
 	return after(a, &g->consumers, name, len);
 }
 
+uint32_t
+stream_keep_unreferenced(const Arena *a, const Stream *s, StreamId *ids, uint32_t n)
+{
+	const StreamGroup *g = NULL;
+	PendingRecord r;
+
+	while (n > 0 && (g = groups_step(a, s, g)) != NULL)
+	{
+		uint32_t	kept = 0;
+
+		for (uint32_t i = 0; i < n; i++)
+			if (!group_owes(a, g, ids[i]) && !pending_get(a, &g->pending, ids[i], &r))
+				ids[kept++] = ids[i];
+		n = kept;
+	}
+	return n;
+}
+
 bool
 stream_referenced(const Arena *a, const Stream *s, StreamId id)
 {
-	PendingRecord r;
-
-	for (StreamGroup *g = groups_step(a, s, NULL); g != NULL; g = groups_step(a, s, g))
-	{
-		if (group_owes(a, g, id) || pending_get(a, &g->pending, id, &r))
-			return true;
-	}
-	return false;
+	return stream_keep_unreferenced(a, s, &id, 1) == 0;
 }
 
 /* --- parts of a group --- */

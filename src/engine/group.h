@@ -36,6 +36,7 @@
 #ifndef STREAM_GROUP_H
 #define STREAM_GROUP_H
 
+#include "bytes.h"
 #include "idset.h"
 #include "pending.h"
 
@@ -195,6 +196,10 @@ extern uint64_t group_undelivered(const Arena *a, const struct Stream *s, const 
  * (ACKED of XDELEX, XACKDEL, XTRIM.)  No group: false. */
 extern bool stream_referenced(const Arena *a, const struct Stream *s, StreamId id);
 
+/* Drops the referenced ids from the array, and returns how many remain. */
+extern uint32_t stream_keep_unreferenced(const Arena *a, const struct Stream *s, StreamId *ids,
+										 uint32_t n);
+
 /* --- operations --- */
 
 typedef enum GopKind
@@ -261,6 +266,8 @@ typedef struct Gop
 {
 	uint8_t		kind;
 	uint8_t		flags;
+	uint8_t		record_bytes;	/* set by gop_decode */
+	bool		acked;			/* set by gop_set_acked; never stored */
 	const char *group;
 	uint32_t	group_len;
 	const char *consumer;		/* POLICY: the dead-letter stream */
@@ -282,7 +289,18 @@ typedef struct Gop
 } Gop;
 
 extern GopRun gop_run(const Gop *g, uint32_t i);
-extern GopRecord gop_record(const Gop *g, uint32_t i);
+
+static inline GopRecord
+gop_record(const Gop *g, uint32_t i)
+{
+	size_t		bytes = g->record_bytes;
+	const uint8_t *p = g->records + i * bytes;
+
+	return (GopRecord) {
+		get_sid(p), bytes >= 24 ? get_u64(p + 16) : g->count,
+		g->flags & GOP_TIMES ? (uint32_t) get_num(p + bytes - 4, 4) : 0
+	};
+}
 
 /* Bytes it takes; with runs and records given as arrays.  Arrays may be NULL
  * where there are none.  gop_write returns the same number. */
@@ -293,6 +311,18 @@ extern size_t gop_write(const Gop *g, const GopRun *runs, const GopRecord *recor
  * op.  Trusts nothing: checks the order of ids and runs, that runs' numbers add
  * up, lengths, and that the kind knows the flags. */
 extern size_t gop_read(Gop *g, const uint8_t *p, size_t avail);
+
+/* Like gop_read, for trusted bytes: checks only the framing. */
+extern size_t gop_decode(Gop *g, const uint8_t *p, size_t avail);
+
+/*
+ * A delivery that is acknowledged by the operations right after it need not enter the pending
+ * list.  gop_acknowledges tells whether `ack` covers consecutive records of the delivery, starting
+ * at number `from`.  Once all are covered, gop_set_acked gives the delivery the effect of the
+ * whole sequence, within the sequence's charge.
+ */
+extern bool gop_acknowledges(const Gop *ack, const Gop *delivery, uint32_t from);
+extern void gop_set_acked(Gop *delivery);
 
 /* Note what applying it can allocate at most.  gop_charge_known leaves out its
  * consumer, which an operation before it in the same merge sees to. */

@@ -21,6 +21,8 @@
 
 #include <assert.h>
 
+#define DELETE_BATCH	128
+
 /* An operation on its way. */
 typedef struct Apply
 {
@@ -267,6 +269,14 @@ delete_consumer(Apply *ap)
 	arena_free(a, (EngHandle) ((char *) c - a->base));
 }
 
+static void
+count_acked(StreamGroup *g, uint64_t n)
+{
+	g->acked += n;
+	if (n > 0)
+		g->outage.failures = g->outage.until = 0;
+}
+
 /* --- deliveries --- */
 
 typedef struct Deliver
@@ -370,6 +380,7 @@ deliver_records(Deliver *d, const GopRun *run)
 	PendingRecord batch[PENDING_BATCH];
 	PendingRecord old;
 	size_t		n = 0;
+	bool		any_pending = pending_any(ap->a, &g->pending, run->after, run->last);
 
 	/* one that was trimmed must not be made up for by one that is yet to be deleted */
 	bool		all_live = d->in_run == run->n && run->n > 0 &&
@@ -386,16 +397,18 @@ deliver_records(Deliver *d, const GopRun *run)
 
 			if (ap->op->flags & GOP_NOACK)
 			{
-				if (!(ap->op->flags & GOP_KEEP))
+				if (any_pending && !(ap->op->flags & GOP_KEEP))
 					(void) group_remove_record(ap->a, g, rec.id);
 			}
-			else if (pending_get(ap->a, &g->pending, rec.id, &old))
+			else if (any_pending && pending_get(ap->a, &g->pending, rec.id, &old))
 				set_record(ap, &old, &r);
 			else
 				batch[n++] = r;
 			d->alive++;
 			d->active = later(d->active, r.time);
 		}
+		else if (ap->op->acked)
+			count_acked(g, group_remove_record(ap->a, g, rec.id));
 		if (n > 0 && (i + 1 == run->n || (i + 1) % PENDING_BATCH == 0))
 		{
 			insert_records(ap, d->c, batch, n);
@@ -426,7 +439,9 @@ deliver(Apply *ap)
 		g->dead += d.alive;		/* a concurrent trim has counted the others */
 	else
 		g->delivered += ap->op->nrecords;
-	if (d.c != NULL && !(ap->op->flags & GOP_NOACK))
+	if (ap->op->acked)
+		count_acked(g, d.alive);
+	if (d.c != NULL && (ap->op->acked || !(ap->op->flags & GOP_NOACK)))
 		d.c->active = later(d.c->active, d.active);
 }
 
@@ -491,11 +506,8 @@ acknowledge(Apply *ap)
 		n += group_remove_record(ap->a, ap->g, gop_record(ap->op, i).id);
 	if (ap->op->flags & GOP_DEAD)
 		ap->g->dead += n;
-	else if (!(ap->op->flags & GOP_NOACK) && n > 0)
-	{
-		ap->g->acked += n;
-		ap->g->outage.failures = ap->g->outage.until = 0;
-	}
+	else if (!(ap->op->flags & GOP_NOACK))
+		count_acked(ap->g, n);
 }
 
 /*
@@ -505,22 +517,20 @@ acknowledge(Apply *ap)
 static void
 delete_done(Apply *ap)
 {
-	Stream	   *s = ap->s;
+	const Gop  *op = ap->op;
 
-	if (ap->op->flags & GOP_NO_DELETE)
+	if (op->flags & GOP_NO_DELETE || !(ap->s->limits.flags & LIMITS_DELETE_ACKED))
 		return;
-	for (uint32_t i = 0; s->limits.flags & LIMITS_DELETE_ACKED && i < ap->op->nrecords; i++)
+	for (uint32_t i = 0; i < op->nrecords;)
 	{
-		StreamId	id = gop_record(ap->op, i).id;
+		StreamId	ids[DELETE_BATCH];
+		uint32_t	n = 0;
 
-		if (stream_referenced(ap->a, s, id) || !stream_remains(ap->a, s, id))
-			continue;
-		/* (a transaction may be deleting it, too) */
-		if (!shelf_registered(ap->a, &s->shelf, id) &&
-			stream_del_register(ap->a, s, id, STREAM_DEL_TRIM, ARENA_CHARGED) != ENG_OK)
+		while (n < DELETE_BATCH && i < op->nrecords)
+			ids[n++] = gop_record(op, i++).id;
+		n = stream_keep_unreferenced(ap->a, ap->s, ids, n);
+		if (stream_del_unreferenced(ap->a, ap->s, ids, n) != ENG_OK)
 			ap->st = ENG_NOMEM;
-		else
-			(void) stream_del(ap->a, s, id, STREAM_DEL_TRIM);
 	}
 }
 

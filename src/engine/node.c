@@ -429,8 +429,18 @@ node_fields_write(const NodeEntry *e, uint8_t *fields)
 			size_t		nf = lp_elem_bytes(f);
 			size_t		nv = lp_elem_bytes(v);
 
-			p = put_bytes(p, f, nf);
-			p = put_bytes(p, v, nv);
+			/*
+			 * Copies of a fixed size need no call.  They stay inside both buffers: the names
+			 * precede the values in the node, and the remaining values overwrite the excess.
+			 */
+			if ((nf | nv) < 32 && e->fields_end - v >= 32)
+			{
+				memcpy(p, f, 32);
+				memcpy(p + nf, v, 32);
+				p += nf + nv;
+			}
+			else
+				p = put_bytes(put_bytes(p, f, nf), v, nv);
 			f += nf;
 			v += nv;
 		}
@@ -520,6 +530,13 @@ node_delete_range(uint8_t *node, StreamId master, StreamId first, StreamId last)
 		}
 	set_counts(node, node_live(node) - n, node_dead(node) + n);
 	return n;
+}
+
+void
+node_delete_entry(uint8_t *node, const NodeEntry *e)
+{
+	set_deleted(node, e);
+	set_counts(node, node_live(node) - 1, node_dead(node) + 1);
 }
 
 uint32_t

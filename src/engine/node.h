@@ -137,6 +137,9 @@ extern bool node_delete(uint8_t *node, StreamId master, StreamId id);
 extern uint32_t node_delete_range(uint8_t *node, StreamId master, StreamId first, StreamId last);
 extern uint32_t node_delete_below(uint8_t *node, StreamId master, StreamId bound);
 
+/* Deletes a live entry that node_next returned.  The iterator stays valid. */
+extern void node_delete_entry(uint8_t *node, const NodeEntry *e);
+
 /* Drop dead entries, in place.  Master id and names stay. */
 extern void node_compact(uint8_t *node);
 extern size_t node_compact_size(const uint8_t *node);	/* bytes it would have */

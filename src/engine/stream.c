@@ -803,6 +803,28 @@ delete_away(Arena *a, Stream *s, StreamId id, int flags)
 	return true;
 }
 
+/* Accounts for n entries deleted from the node, which may move or be freed. */
+static void
+count_deleted(Arena *a, Stream *s, NodePos *pos, uint32_t n)
+{
+	pos->n->live -= n;
+	pos->n->dead += n;
+	s->length -= n;
+	if (pos->n->live == 0)
+		stream_drop_node(a, s, pos);
+	else
+		collect(a, s, pos);
+}
+
+/* Corrects first_id after deletions, of which `lowest` had the lowest id. */
+static void
+update_first(const Arena *a, Stream *s, StreamId lowest)
+{
+	if (sid_cmp(lowest, s->first_id) == 0 ||
+		(s->shelf.away_live == 0 && sid_cmp(s->first_id, s->shelf.away) <= 0))
+		stream_find_first(a, s);
+}
+
 /* Mark it in its node. */
 static bool
 delete_in_node(Arena *a, Stream *s, StreamId id, int flags)
@@ -813,13 +835,7 @@ delete_in_node(Arena *a, Stream *s, StreamId id, int flags)
 		!node_delete(pos.n->lp, pos.master, id))
 		return false;
 	shelf_deleted(a, &s->shelf, id);
-	pos.n->live--;
-	pos.n->dead++;
-	s->length--;
-	if (pos.n->live == 0)
-		stream_drop_node(a, s, &pos);
-	else
-		collect(a, s, &pos);
+	count_deleted(a, s, &pos, 1);
 	return true;
 }
 
@@ -830,11 +846,68 @@ stream_del(Arena *a, Stream *s, StreamId id, int flags)
 
 	if (there && !(flags & STREAM_DEL_TRIM) && sid_cmp(id, s->max_deleted_id) > 0)
 		s->max_deleted_id = id;
-	if (there && (sid_cmp(id, s->first_id) == 0 ||
-				  (s->shelf.away_live == 0 && sid_cmp(s->first_id, s->shelf.away) <= 0)))
-		stream_find_first(a, s);
+	if (there)
+		update_first(a, s, id);
 	groups_deleted(a, s, id, there, (flags & STREAM_DEL_KEEPREF) != 0);
 	return there;
+}
+
+/* An open transaction may have registered the same deletion. */
+static bool
+register_once(Arena *a, Shelf *f, StreamId id)
+{
+	return shelf_registered(a, f, id) || shelf_register(a, f, id, ARENA_CHARGED) == ENG_OK;
+}
+
+/* Deletes the leading ids that are live in one node, and returns their number. */
+static uint32_t
+delete_from_node(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
+{
+	NodePos		pos;
+	NodeIter	it;
+	NodeEntry	e;
+	uint32_t	done = 0;
+
+	if (!node_seek(a, s, RAX_LE, ids[0], &pos))
+		return 0;
+	node_iter(&it, pos.n->lp, pos.master, false, false);
+	while (done < n && node_next(&it, &e))
+	{
+		int			cmp = sid_cmp(e.id, ids[done]);
+
+		if (cmp < 0)
+			continue;
+		if (cmp > 0 || !register_once(a, &s->shelf, e.id))
+			break;
+		node_delete_entry(pos.n->lp, &e);
+		shelf_deleted(a, &s->shelf, e.id);
+		done++;
+	}
+	if (done > 0)
+	{
+		count_deleted(a, s, &pos, done);
+		update_first(a, s, ids[0]);
+	}
+	return done;
+}
+
+EngStatus
+stream_del_unreferenced(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
+{
+	for (uint32_t i = 0; i < n;)
+	{
+		uint32_t	done = delete_from_node(a, s, ids + i, n - i);
+
+		/* Evicted entries have no node. */
+		if (done == 0 && stream_remains(a, s, ids[i]))
+		{
+			if (!register_once(a, &s->shelf, ids[i]))
+				return ENG_NOMEM;
+			(void) stream_del(a, s, ids[i], STREAM_DEL_TRIM);
+		}
+		i += done > 0 ? done : 1;
+	}
+	return ENG_OK;
 }
 
 uint64_t

@@ -189,6 +189,13 @@ extern EngStatus stream_add_chunk(Arena *a, Stream *s, StreamId first, const uin
 #define STREAM_DEL_RECORDS	4	/* only pending records are meant: the entry is gone */
 extern bool stream_del(Arena *a, Stream *s, StreamId id, int flags);
 
+/*
+ * Deletes entries that no group references, a node at a time.  The ids ascend; missing ones are
+ * skipped.  Registers the deletions itself, drawing on a charge.  Unlike a trim it leaves lower
+ * ids usable, as they may be reserved.
+ */
+extern EngStatus stream_del_unreferenced(Arena *a, Stream *s, const StreamId *ids, uint32_t n);
+
 /* An entry on the shelf leaves a mark, in the place where a transaction has
  * registered the id (shelf.h).  Without one, make that place first, with the
  * flags of the deletion. */

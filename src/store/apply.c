@@ -24,20 +24,56 @@ typedef struct Apply
 	Size		gop_at;			/* where the next operation on a group begins */
 } Apply;
 
-static EngStatus
-apply_gops(Apply *ap, uint32 from, uint32 to)
+/* Gets operation number i, whose bytes start at *at, and advances *at. */
+static void
+next_gop(const SetContents *set, uint32 i, Size *at, Gop *op)
 {
-	const SetContents *set = ap->set;
+	if (set->gops != NULL)
+		*op = set->gops[i];
+	else
+		*at += gop_decode(op, set->gop_bytes + *at, set->gops_size - *at);
+}
+
+/*
+ * If the operations from number `from` on acknowledge the whole delivery in order, joins them to
+ * it.  Returns how many it consumed.
+ */
+static uint32
+join_acks(Apply *ap, Gop *delivery, uint32 from, uint32 to)
+{
+	Size		at = ap->gop_at;
+	uint32		covered = 0;
 
 	for (uint32 i = from; i < to; i++)
 	{
-		Gop			read;
-		const Gop  *op = set->gops != NULL ? &set->gops[i] : &read;
+		Gop			ack;
+
+		next_gop(ap->set, i, &at, &ack);
+		if (!gop_acknowledges(&ack, delivery, covered))
+			break;
+		covered += ack.nrecords;
+		if (covered == delivery->nrecords)
+		{
+			gop_set_acked(delivery);
+			ap->gop_at = at;
+			return i + 1 - from;
+		}
+	}
+	return 0;
+}
+
+static EngStatus
+apply_gops(Apply *ap, uint32 from, uint32 to)
+{
+	for (uint32 i = from; i < to; i++)
+	{
+		Gop			op;
 		EngStatus	st;
 
-		if (set->gops == NULL)
-			ap->gop_at += gop_read(&read, set->gop_bytes + ap->gop_at, set->gops_size - ap->gop_at);
-		st = strm_gop_apply(ap->ss, op, set->use);
+		next_gop(ap->set, i, &ap->gop_at, &op);
+		if (op.kind == GOP_DELIVER)
+			i += join_acks(ap, &op, i + 1, to);
+		st = strm_gop_apply(ap->ss, &op, ap->set->use);
 		if (st != ENG_OK)
 			return st == ENG_NOMEM ? ENG_NOMEM : ENG_CORRUPT;
 	}

@@ -81,7 +81,7 @@ merge_chunks(SharedStream *ss, void *source, uint32 from, uint32 to)
 static const uint8 *
 next_gop(Gop *op, const uint8 *p, const ChangeSet *cs)
 {
-	return p + gop_read(op, p, (const uint8 *) cs + cs->gops_offset + cs->gops_bytes - p);
+	return p + gop_decode(op, p, (const uint8 *) cs + cs->gops_offset + cs->gops_bytes - p);
 }
 
 /* New entries expire by their ids.  A new policy may have expired the old ones. */

@@ -748,6 +748,42 @@ op_apply(Model *m, const Op *op, ArenaUse use)
 		delete_done(m, op);
 }
 
+/* The engine gets a delivery joined with its acknowledgement; the model gets them in turn. */
+static void
+op_apply_acked(Model *m, const Op *op)
+{
+	static Op	ack;
+	StreamGroup *g = group_find(A(m), &m->s, op->g.group, op->g.group_len);
+	uint64_t	acked = g->acked;
+	Gop			joined = op->g;
+	bool		joins = !(op->g.flags & (GOP_NOACK | GOP_DEAD));
+
+	op_start(&ack, GOP_ACK, unit_one_in(10) ? (op->group + 1) % NGROUPS : op->group, -1);
+	ack.g.flags = unit_one_in(10) ? GOP_DEAD : 0;
+	ack.g.nrecords = op->g.nrecords;
+	memcpy(ack.records, op->records, sizeof(ack.records));
+	if (ack.g.nrecords > 0 && unit_one_in(10))
+	{
+		ack.records[ack.g.nrecords - 1].id.seq++;
+		joins = false;
+	}
+	op_encode(&ack);
+	joins = joins && ack.group == op->group && ack.g.flags == 0;
+	CHECK(ack.g.nrecords == 0 || !gop_acknowledges(&ack.g, &joined, 1));
+	if (CHECK_EQ(gop_acknowledges(&ack.g, &joined, 0), joins) && joins)
+	{
+		gop_set_acked(&joined);
+		g->outage.failures = 1;
+		CHECK_EQ(gop_apply(A(m), &m->s, &joined, ARENA_NORMAL), ENG_OK);
+		CHECK_EQ(g->outage.failures, g->acked == acked);
+		model_apply(m, op);
+		model_apply(m, &ack);
+		if (m->s.limits.flags & LIMITS_DELETE_ACKED)
+			delete_done(m, &ack);
+	}
+	op_free(&ack);
+}
+
 static void
 model_open(Model *m, size_t memory)
 {
@@ -803,7 +839,10 @@ test_random(void)
 		else
 		{
 			make_op(&m, &op);
-			op_apply(&m, &op, unit_one_in(2) ? ARENA_NORMAL : ARENA_SHRINK);
+			if (op.g.kind == GOP_DELIVER && m.g[op.group].has && unit_one_in(3))
+				op_apply_acked(&m, &op);
+			else
+				op_apply(&m, &op, unit_one_in(2) ? ARENA_NORMAL : ARENA_SHRINK);
 			op_free(&op);
 		}
 		if (unit_one_in(4))
