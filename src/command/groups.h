@@ -59,6 +59,9 @@ extern void given_room(GivenList *out, int more);
  * often is parked: no read gives it any more. */
 extern void strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out);
 
+/* The same, but the entries are acknowledged at commit unless xnack releases them. */
+extern void strm_group_consume(GroupTarget *gt, const ReadSpec *spec, GivenList *out);
+
 /* For readers that wait.  Would strm_group_read give anything?  *due (may be
  * NULL): when a record that only we see comes due, in ms; UINT64_MAX: there is
  * none. */
@@ -77,6 +80,17 @@ extern void strm_group_history(GroupTarget *gt, const ReadSpec *spec, StreamId a
  * are dead letters. */
 extern int64 strm_group_ack(GroupTarget *gt, const StreamId *ids, int n, bool dead, bool *acked);
 
+/* Restricts an operation to the entries that this consumer owns. */
+typedef struct Owner
+{
+	const char *name;			/* NULL: no restriction */
+	uint32		len;
+} Owner;
+
+/* Acknowledge entries, or restart their visibility timeout.  Return how many; 42704. */
+extern int64 strm_group_ack_owned(GroupTarget *gt, const StreamId *ids, int n, Owner owner);
+extern int64 strm_group_extend(GroupTarget *gt, const StreamId *ids, int n, Owner owner);
+
 typedef struct NackSpec
 {
 	enum
@@ -89,6 +103,7 @@ typedef struct NackSpec
 	Backoff		backoff;		/* internal */
 	const char *reason;			/* NULL: none */
 	uint32		reason_len;		/* at most GROUP_NAME_MAX */
+	Owner		owner;
 } NackSpec;
 
 extern int64 strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSpec *spec);
@@ -147,5 +162,8 @@ extern bool strm_group_policy(GroupTarget *gt, GroupPolicy *p);
 
 extern bool strm_consumer_create(GroupTarget *gt, const char *consumer, uint32 len);
 extern int64 strm_consumer_delete(GroupTarget *gt, const char *consumer, uint32 len, bool release);
+
+/* Enforce consumer_ttl in all groups of a stream.  Takes effect at commit. */
+extern void strm_consumers_expire(Target *t);
 
 #endif							/* STREAM_GROUPS_H */

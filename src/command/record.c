@@ -6,6 +6,7 @@
 
 #include "command/record_batch.h"
 #include "view/walk.h"
+#include "xact/auto_ack.h"
 
 static Verdict
 decide_ack(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
@@ -22,11 +23,68 @@ strm_group_ack(GroupTarget *gt, const StreamId *ids, int n, bool dead, bool *ack
 	return named_all(gt, ids, n, &named);
 }
 
+static bool
+is_owned_by(const Batch *b, const SeenRecord *r, const Owner *owner)
+{
+	const Consumer *stored;
+	int			own;
+
+	if (r == NULL || !r->owned)
+		return false;
+	if (r->own >= 0)
+		return overlay_consumer(b->gp, owner->name, owner->len, &own) != NULL && own == r->own;
+	stored = group_consumer(&StrmArena, b->base, owner->name, owner->len);
+	return stored != NULL && stored->number == r->number;
+}
+
+static Verdict
+decide_owned(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
+{
+	if (!is_owned_by(b, r, arg))
+		return PASS_OVER;
+	*count = r->count;
+	return TAKE;
+}
+
+int64
+strm_group_ack_owned(GroupTarget *gt, const StreamId *ids, int n, Owner owner)
+{
+	Gop			op = {.kind = GOP_ACK};
+	Named		named = {&op, decide_owned, &owner, NULL, true};
+
+	return named_all(gt, ids, n, &named);
+}
+
+/* The call may have waited for another transaction, so each batch takes a new time. */
+static Verdict
+decide_extend(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
+{
+	Gop		   *op = arg;
+	Owner		owner = {op->consumer, op->consumer_len};
+
+	if (batch_size(b) == 0)
+		op->time = strm_now_ms();
+	return decide_owned(b, id, r, count, &owner);
+}
+
+int64
+strm_group_extend(GroupTarget *gt, const StreamId *ids, int n, Owner owner)
+{
+	Gop			op = {
+		.kind = GOP_SET, .has_consumer = true, .consumer = owner.name, .consumer_len = owner.len
+	};
+	Named		named = {&op, decide_extend, &op, NULL, true};
+
+	return named_all(gt, ids, n, &named);
+}
+
 static Verdict
 decide_nack(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
 {
 	const NackSpec *spec = arg;
 
+	if (spec->owner.name != NULL && !is_owned_by(b, r, &spec->owner))
+		return PASS_OVER;
 	if (r == NULL && (!spec->force || !live_has(b->p->ss, b->p, id)))
 		return PASS_OVER;
 	*count = r != NULL ? r->count : 0;
@@ -50,6 +108,8 @@ strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSpec *spec)
 		.time = spec->delay > 0 ? Min(strm_now_ms() + (uint64) spec->delay, PENDING_TIME_MAX) : 0
 	};
 	Named		named = {&op, decide_nack, spec, NULL, true, spec->reason, spec->reason_len};
+	int			first_op = gt->t.pend->ngops;
+	int64		released;
 
 	/* Without max_deliveries no read would ever park the entry. */
 	if (n > 0 && spec->mode == NACK_FATAL && spec->retrycount < 0)
@@ -69,7 +129,9 @@ strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSpec *spec)
 			op.time = strm_now_ms();
 		}
 	}
-	return named_all(gt, ids, n, &named);
+	released = named_all(gt, ids, n, &named);
+	auto_ack_mark_nack(gt->t.pend, first_op);
+	return released;
 }
 
 /* Another transaction whose trim covers the entry. */

@@ -1,9 +1,8 @@
 /*
  * expiry.c
- *	  Which entries retention may remove, and when.
+ *	  Which entries and consumers retention may remove, and when.
  */
 #include "expiry.h"
-#include "group.h"
 
 StreamId
 stream_first_needed(const Arena *a, const Stream *s)
@@ -46,4 +45,12 @@ uint64_t
 stream_expires_at(const Arena *a, const Stream *s)
 {
 	return stream_length(s) > 0 ? stream_entry_expires_at(a, s, s->first_id) : UINT64_MAX;
+}
+
+uint64_t
+consumer_expires_at(const StreamGroup *g, const Consumer *c, uint64_t now)
+{
+	if (g->consumer_ttl == 0)
+		return UINT64_MAX;
+	return (c->pending > 0 ? now : c->seen) + g->consumer_ttl;
 }

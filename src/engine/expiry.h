@@ -1,12 +1,13 @@
 /*
  * expiry.h
- *	  Which entries retention may remove, and when.
+ *	  Which entries and consumers retention may remove, and when.
  *
  * Locking: the stream's lock, shared.
  */
 #ifndef STREAM_EXPIRY_H
 #define STREAM_EXPIRY_H
 
+#include "group.h"
 #include "stream.h"
 
 /* The lowest id that a group has yet to deliver or has pending, parked entries
@@ -19,5 +20,9 @@ extern uint64_t stream_entry_expires_at(const Arena *a, const Stream *s, StreamI
 
 /* The same for the oldest entry.  Only a lower bound if that entry is evicted. */
 extern uint64_t stream_expires_at(const Arena *a, const Stream *s);
+
+/* When a consumer expires, or when to check again if it has pending entries.  UINT64_MAX if
+ * the group has no consumer_ttl. */
+extern uint64_t consumer_expires_at(const StreamGroup *g, const Consumer *c, uint64_t now);
 
 #endif							/* STREAM_EXPIRY_H */

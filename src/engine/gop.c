@@ -37,7 +37,7 @@ static const Shape shapes[] = {
 	[GOP_SETID] = {.flags = GOP_KEEP, .pos = true, .entries_read = true},
 	[GOP_POLICY] = {.flags = GOP_IN_ORDER | GOP_MORE, .may_consumer = true, .policy = true},
 	[GOP_CONSUMER] = {.flags = GOP_ACTIVE, .consumer = true, .time = true},
-	[GOP_DELCONSUMER] = {.flags = GOP_RELEASE, .consumer = true},
+	[GOP_DELCONSUMER] = {.flags = GOP_RELEASE | GOP_IF_EMPTY, .consumer = true},
 	[GOP_DELIVER] = {.flags = GOP_NOACK | GOP_KEEP | GOP_DEAD | GOP_ONE_COUNT | GOP_TIMES | GOP_NO_DELETE,
 	.consumer = true, .time = true, .runs = true, .records = true, .counts = true},
 	[GOP_SET] = {.flags = GOP_FORCE | GOP_ACTIVE | GOP_REDRIVE | GOP_ONE_COUNT | GOP_TIMES,

@@ -58,6 +58,7 @@ group_policy(const Arena *a, const StreamGroup *g, GroupPolicy *p)
 	p->backoff = g->backoff;
 	p->order_key = g->order_key;
 	p->origin = g->origin;
+	p->consumer_ttl = g->consumer_ttl;
 }
 
 Consumer *

@@ -106,6 +106,7 @@ typedef struct GroupPolicy
 	Backoff		backoff;
 	OrderKey	order_key;
 	GroupOrigin origin;
+	uint64_t	consumer_ttl;	/* ms until an idle consumer expires; 0: never */
 } GroupPolicy;
 
 /* All of it but the first five, as a list of what differs from its default: tag (u8),
@@ -128,6 +129,7 @@ typedef struct StreamGroup
 	Backoff		backoff;
 	OrderKey	order_key;
 	GroupOrigin origin;
+	uint64_t	consumer_ttl;
 	uint32_t	next_number;	/* of consumers */
 	uint64_t	delivered;		/* first deliveries, redeliveries, acknowledgements and */
 	uint64_t	redelivered;	/* dead letters of all time */
@@ -226,6 +228,7 @@ typedef enum GopKind
 #define GOP_NO_DELETE	1		/* ACK, DELIVER with NOACK: delete_acked does not apply */
 #define GOP_NOACK		2
 #define GOP_MORE		2		/* (of POLICY) more of it follows */
+#define GOP_IF_EMPTY	2		/* DELCONSUMER: only if it owns no record */
 #define GOP_RELEASE		4
 #define GOP_KEEP		4		/* (of DELIVER and SETID) */
 #define GOP_FORCE		8		/* SET: makes records that are not there, if the entry is */

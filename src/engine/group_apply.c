@@ -191,6 +191,7 @@ group_set_more(StreamGroup *g, const uint8_t *more, uint32_t len)
 	g->backoff = p.backoff;
 	g->order_key = p.order_key;
 	g->origin = p.origin;
+	g->consumer_ttl = p.consumer_ttl;
 }
 
 static void
@@ -235,7 +236,7 @@ delete_consumer(Apply *ap)
 	StreamId	from = STREAMID_MIN;
 	uint8_t		key[4];
 
-	if (c == NULL)
+	if (c == NULL || (c->pending > 0 && (ap->op->flags & GOP_IF_EMPTY) != 0))
 		return;
 	while (c->pending > 0)
 	{

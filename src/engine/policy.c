@@ -16,7 +16,8 @@ enum
 	TAG_BACKOFF = 1,			/* u32 each: pauses in ms */
 	TAG_PAUSED,					/* nothing */
 	TAG_ORDER_KEY,				/* name of the field */
-	TAG_ORIGIN					/* token u64, name hash u64, id */
+	TAG_ORIGIN,					/* token u64, name hash u64, id */
+	TAG_CONSUMER_TTL			/* u64: ms */
 };
 
 #define ORIGIN_BYTES	32
@@ -51,6 +52,8 @@ policy_write(const GroupPolicy *policy, uint8_t *out)
 		p = put_num(put_tag(p, TAG_ORIGIN, ORIGIN_BYTES), policy->origin.token, 8);
 		p = put_sid(put_num(p, policy->origin.name_hash, 8), policy->origin.last_letter);
 	}
+	if (policy->consumer_ttl != 0)
+		p = put_num(put_tag(p, TAG_CONSUMER_TTL, 8), policy->consumer_ttl, 8);
 	return (uint32_t) (p - out);
 }
 
@@ -80,6 +83,11 @@ read_tag(GroupPolicy *policy, int tag, const uint8_t *p, uint32_t len)
 				return false;
 			policy->origin = (GroupOrigin) {get_num(p, 8), get_num(p + 8, 8), get_sid(p + 16)};
 			return policy->origin.token != 0;
+		case TAG_CONSUMER_TTL:
+			if (len != 8)
+				return false;
+			policy->consumer_ttl = get_num(p, 8);
+			return policy->consumer_ttl != 0 && policy->consumer_ttl <= INT64_MAX;
 		default:
 			return false;
 	}
@@ -96,6 +104,7 @@ policy_read(GroupPolicy *policy, const uint8_t *more, uint32_t len)
 	policy->backoff.n = 0;
 	policy->order_key.len = 0;
 	policy->origin = (GroupOrigin) {0};
+	policy->consumer_ttl = 0;
 	if (len == 0)
 		return true;			/* `more` may be NULL */
 	end = more + len;

@@ -1,6 +1,6 @@
 /*
  * expiry.c
- *	  When maxage must next be enforced in a database.
+ *	  When maxage or consumer_ttl must next be enforced in a database.
  *
  * Db.retention_due is a lower bound that the launcher polls.  Commits lower it; the
  * retention task resets it, and lowers it again for each stream.
@@ -33,14 +33,50 @@ strm_expiry_note(Db *db, uint64 maxage, uint64 expiry)
 		;
 }
 
+/*
+ * Reads and acknowledgements do not report here, so a group is checked at least once per
+ * consumer_ttl.
+ */
+bool
+strm_expiry_check_consumers(SharedStream *ss)
+{
+	bool		expired = false;
+	uint64		now = strm_now_ms();
+
+	AssertLocked(ss);
+	for (const StreamGroup *g = group_after(&StrmArena, &ss->stream, NULL, 0); g != NULL;
+		 g = group_after(&StrmArena, &ss->stream, g->name, g->name_len))
+	{
+		uint64		next = now + g->consumer_ttl;
+
+		if (g->consumer_ttl == 0)
+			continue;
+		for (const Consumer *c = group_consumer_after(&StrmArena, g, NULL, 0); c != NULL;
+			 c = group_consumer_after(&StrmArena, g, c->name, c->name_len))
+		{
+			uint64		expiry = consumer_expires_at(g, c, now);
+
+			if (expiry <= now)
+				expired = true;
+			else
+				next = Min(next, expiry);
+		}
+		strm_expiry_note(STRM_PTR(Db, ss->db), g->consumer_ttl, next);
+	}
+	return expired;
+}
+
 bool
 strm_expiry_check(SharedStream *ss)
 {
 	uint64		expiry;
 
 	AssertLocked(ss);
-	if (ss->state != SS_LIVE || ss->broken || ss->stream.limits.maxage == 0 ||
-		stream_length(&ss->stream) == 0)
+	if (ss->state != SS_LIVE || ss->broken)
+		return false;
+	if (strm_expiry_check_consumers(ss))
+		return true;
+	if (ss->stream.limits.maxage == 0 || stream_length(&ss->stream) == 0)
 		return false;
 	expiry = stream_expires_at(&StrmArena, &ss->stream);
 	if (expiry <= strm_now_ms())

@@ -11,6 +11,7 @@
 #include "postgres.h"
 
 #include "store/share_int.h"
+#include "store/tasks.h"
 
 /* --- hints --- */
 
@@ -288,6 +289,8 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 			g->new_from = g->gap_from = STREAMID_MIN;
 			break;
 		case GOP_POLICY:
+			if (group->consumer_ttl != 0)
+				strm_expiry_note(STRM_PTR(Db, ss->db), 0, 0);
 			g->soon_owned = 0;	/* readers that keep time set their clocks anew */
 			strm_lanes_forget(g);
 			break;

@@ -103,7 +103,10 @@ extern int	strm_tasks_report(TaskReport **reports);
  */
 extern void strm_expiry_note(Db *db, uint64 maxage, uint64 expiry);
 
-/* Can the stream's oldest entry have expired?  If not, notes when it will.  Stream lock held. */
+/* Has a consumer expired?  Notes when the next one can.  Stream lock held. */
+extern bool strm_expiry_check_consumers(SharedStream *ss);
+
+/* Can a consumer or the oldest entry have expired?  If not, notes when.  Stream lock held. */
 extern bool strm_expiry_check(SharedStream *ss);
 
 /* --- dispatch.c: the launcher's side --- */

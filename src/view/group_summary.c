@@ -13,8 +13,7 @@
 #include "utils/snapmgr.h"
 
 #include "journal/away.h"
-#include "view/overlay.h"
-#include "view/unseen.h"
+#include "view/jobs.h"
 #include "view/walk.h"
 
 /* --- counting --- */
@@ -240,6 +239,7 @@ typedef struct GroupCopy
 	GroupView	v;
 	char		name[GROUP_NAME_MAX];
 	char		dead_letter[STREAM_NAME_MAX];
+	JobCounts  *counts;			/* NULL: not wanted */
 } GroupCopy;
 
 /* Unknown until something was delivered, as in the engine (group_set_read). */
@@ -305,6 +305,8 @@ look_at_group(GroupTarget *gt, const GroupPend *gp, const Unseen *u, SeenWalk *w
 		v->acked += gp->acked;
 		v->dead += gp->dead;
 	}
+	if (copy->counts != NULL)
+		jobs_count(w, u, v, copy->counts);
 	v->in_flight = g != NULL ? g->nflight : 0;
 	if (g != NULL)
 		v->failing += count_rolled_back(gt, gp, base, g);
@@ -312,6 +314,7 @@ look_at_group(GroupTarget *gt, const GroupPend *gp, const Unseen *u, SeenWalk *w
 	v->in_order = policy.in_order;
 	v->retry = policy.retry;
 	v->max_deliveries = policy.max_deliveries;
+	v->consumer_ttl = policy.consumer_ttl;
 	v->paused = policy.paused;
 	v->backoff = policy.backoff;
 	v->order_key = policy.order_key;
@@ -337,6 +340,12 @@ to_view(const GroupCopy *copy, GroupView *v)
 bool
 strm_group_view(GroupTarget *gt, GroupView *v)
 {
+	return strm_queue_view(gt, v, NULL);
+}
+
+bool
+strm_queue_view(GroupTarget *gt, GroupView *v, JobCounts *counts)
+{
 	GroupPend  *gp = gpend_find(gt->t.pend, gt->name, gt->len);
 	GroupCopy  *copy = palloc(sizeof(GroupCopy));
 	SeenFilter	all = {.base = {0, true, true, PG_UINT64_MAX, PG_UINT64_MAX}};
@@ -348,6 +357,7 @@ strm_group_view(GroupTarget *gt, GroupView *v)
 		pend_refresh(gt->t.pend);
 	if (gp != NULL)
 		overlay_refresh(gt->t.pend, gp);
+	copy->counts = counts;
 	seen_walk_prepare(&w, gt, gp, &all, true);
 	/* one damaged stream does not hide the others: what its rows would tell is not known */
 	do

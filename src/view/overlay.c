@@ -357,7 +357,9 @@ lay_over(const Pend *p, GroupPend *gp, const Gop *op)
 			}
 			break;
 		case GOP_DELCONSUMER:
-			drop_consumer(gp, op);
+			/* Whether a consumer expires is decided when the operation is applied. */
+			if ((op->flags & GOP_IF_EMPTY) == 0)
+				drop_consumer(gp, op);
 			break;
 		case GOP_DELIVER:
 			lay_records(gp, op);

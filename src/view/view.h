@@ -191,6 +191,7 @@ typedef struct GroupView
 	bool		paused;
 	Backoff		backoff;
 	OrderKey	order_key;
+	uint64		consumer_ttl;	/* ms; 0: none */
 } GroupView;
 
 /* All groups of a stream, in order of name: palloc'd array.  Or one: false if

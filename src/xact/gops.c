@@ -66,6 +66,14 @@ gpend_get(Pend *p, const char *name, uint32 len)
 	return gp;
 }
 
+void
+gpend_reserve(Pend *p, GroupPend *gp, int nops, Size bytes)
+{
+	PEND_GROW(p->gops, p->ngops, p->gops_cap, nops);
+	PEND_GROW(gp->ops, gp->nops, gp->ops_cap, nops);
+	PEND_GROW(p->gop_bytes, p->gop_used, p->gop_cap, bytes);
+}
+
 /* At most so many operations are noted after one gpend_prepare. */
 #define OPS_AT_ONCE	14
 
@@ -80,9 +88,7 @@ gpend_prepare(Pend *p, const char *name, uint32 len, Size names, uint32 nrecords
 	(void) pend_prepare(p, 0);
 	pend_refresh(p);
 	gp = gpend_get(p, name, len);
-	PEND_GROW(p->gops, p->ngops, p->gops_cap, OPS_AT_ONCE);
-	PEND_GROW(gp->ops, gp->nops, gp->ops_cap, OPS_AT_ONCE);
-	PEND_GROW(p->gop_bytes, p->gop_used, p->gop_cap, bytes);
+	gpend_reserve(p, gp, OPS_AT_ONCE, bytes);
 	return gp;
 }
 
@@ -91,6 +97,13 @@ is_admin(uint8 kind)
 {
 	return kind == GOP_CREATE || kind == GOP_DESTROY || kind == GOP_SETID || kind == GOP_POLICY ||
 		kind == GOP_DELCONSUMER;
+}
+
+/* Consumers can expire while other transactions use the group. */
+static bool
+needs_group_alone(uint8 kind, uint8 flags)
+{
+	return is_admin(kind) && !(kind == GOP_DELCONSUMER && (flags & GOP_IF_EMPTY) != 0);
 }
 
 void
@@ -111,7 +124,7 @@ gpend_add(Pend *p, GroupPend *gp, Gop *op, const GopRun *runs, const GopRecord *
 	p->gop_used += bytes;
 	Assert(gp->nops < gp->ops_cap);
 	gp->ops[gp->nops++] = p->ngops - 1;
-	gp->nadmin += is_admin(op->kind);
+	gp->nadmin += needs_group_alone(op->kind, op->flags);
 }
 
 bool
@@ -222,7 +235,7 @@ gops_cut(Pend *p, int from, int to)
 		GroupPend  *gp = p->gops[i].group;
 
 		gp->nops--;
-		gp->nadmin -= is_admin(p->gops[i].kind);
+		gp->nadmin -= needs_group_alone(p->gops[i].kind, p->gops[i].flags);
 	}
 	/* all overlays count the operations of all groups */
 	for (GroupPend *gp = p->groups; gp != NULL; gp = gp->next)

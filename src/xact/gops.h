@@ -26,6 +26,8 @@ typedef struct GroupOp
 	uint8		flags;
 	bool		registered;		/* put its records in flight; else they were by us before */
 	bool		raises;			/* the cursor, by LASTID */
+	bool		auto_ack;		/* its entries are acknowledged at commit (auto_ack.c) */
+	bool		nack;			/* made by xnack, which cancels that */
 	SubTransactionId sub;
 	TransactionId xid;
 } GroupOp;
@@ -96,6 +98,9 @@ extern GroupPend *gpend_find(const Pend *p, const char *name, uint32 len);
  * in all, and each a name of so many bytes besides the group's. */
 extern GroupPend *gpend_prepare(Pend *p, const char *name, uint32 len, Size names,
 								uint32 nrecords, uint32 nruns);
+
+/* Only make room, for operations of this total size. */
+extern void gpend_reserve(Pend *p, GroupPend *gp, int nops, Size bytes);
 
 /* Note the operation.  registered: its records were put in flight for it. */
 extern void gpend_add(Pend *p, GroupPend *gp, Gop *op, const GopRun *runs,

@@ -1,0 +1,63 @@
+/*
+ * consumer_expiry.c
+ *	  Delete the consumers that have been idle for their group's consumer_ttl.
+ *
+ * Unlike xgroup_delconsumer this does not lock out the group's other transactions, which would
+ * stall a busy queue.  The deletion is conditional instead.  A delivery that is applied first
+ * keeps its consumer, and one that is applied later creates it again.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+
+#include "command/record_batch.h"
+#include "engine/expiry.h"
+
+static void
+expire_consumer(GroupTarget *gt, const ConsumerView *view)
+{
+	Gop			op = {
+		.kind = GOP_DELCONSUMER, .flags = GOP_IF_EMPTY,
+		.has_consumer = true, .consumer = view->name, .consumer_len = view->len
+	};
+	Batch		b;
+
+	batch_begin(&b, gt, view->len, 0);
+	if (batch_lock(&b))
+	{
+		const Consumer *c = NULL;
+
+		if (b.base != NULL)
+			c = group_consumer(&StrmArena, b.base, view->name, view->len);
+		if (c != NULL && consumer_expires_at(b.base, c, b.now) <= b.now)
+		{
+			strm_unlock(b.p->ss);
+			gpend_add(b.p, b.gp, &op, NULL, NULL, false);
+		}
+		else
+			batch_unlock(&b);
+	}
+	batch_free(&b);
+}
+
+void
+strm_consumers_expire(Target *t)
+{
+	uint64		now = strm_now_ms();
+	GroupView  *groups;
+	int			ngroups = strm_groups_view(t, &groups);
+
+	for (const GroupView *g = groups; g < groups + ngroups; g++)
+	{
+		GroupTarget gt = {*t, g->name, g->len};
+		ConsumerView *consumers = NULL;
+		int			n = g->consumer_ttl != 0 ? strm_consumers_view(&gt, &consumers) : 0;
+
+		for (int i = 0; i < n; i++)
+		{
+			CHECK_FOR_INTERRUPTS();
+			if (consumers[i].pending == 0 && consumers[i].seen + g->consumer_ttl <= now)
+				expire_consumer(&gt, &consumers[i]);
+		}
+	}
+}

@@ -1,0 +1,209 @@
+/*
+ * jobs.c
+ *	  The unfinished entries of a consumer group, classified as a job queue would.
+ *
+ * The cursor and the pending records give each entry a stored state.  Open transactions and
+ * rollbacks override it.  Without them, a worker that reads and acknowledges in one transaction
+ * would never have an active job.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "utils/snapmgr.h"
+
+#include "journal/away.h"
+#include "view/jobs.h"
+#include "view/walk.h"
+
+typedef struct Job
+{
+	JobState	stored;
+	JobState	state;
+	bool		pending;
+	bool		elsewhere;		/* in flight in another transaction */
+	Flight		flight;
+	SeenRecord	record;			/* made up unless it is pending */
+} Job;
+
+static JobState
+record_state(const SeenRecord *r)
+{
+	if (r->owned)
+		return JOB_ACTIVE;
+	if (r->time == PENDING_NEVER)
+		return JOB_DEAD;
+	return r->count > r->attempts ? JOB_RETRYING : JOB_WAITING;
+}
+
+/* w has been started under the lock that is still held. */
+static Job
+classify(const SeenWalk *w, StreamId id)
+{
+	Job			job = {0};
+
+	AssertLocked(w->gt->t.ss);
+	if (w->g != NULL)
+		(void) strm_flight_get(w->g, id, &job.flight);
+	job.elsewhere = job.flight.part != 0 && job.flight.part != target_part(&w->gt->t);
+	job.pending = seen_record(w->gt, w->gp, w->base, w->g, id, &job.record);
+	if (job.pending)
+		job.stored = record_state(&job.record);
+	else
+	{
+		job.stored = overlay_undelivered(w->gp, w->base, id) ? JOB_WAITING : JOB_FINISHED;
+		job.record = (SeenRecord) {.id = id, .count = job.flight.attempts, .waits = job.flight.due};
+	}
+	job.state = job.stored;
+	if (job.stored == JOB_WAITING && job.record.count > 0)
+		job.state = JOB_RETRYING;
+	if (job.elsewhere && (job.state == JOB_WAITING || job.state == JOB_RETRYING))
+		job.state = JOB_ACTIVE;
+	return job;
+}
+
+/* Does the lag that this transaction sees include an undelivered entry? */
+static bool
+is_in_lag(const Target *t, const Unseen *u, const Job *job)
+{
+	return (!job->elsewhere || job->flight.taken) && !(u->n > 0 && unseen_has(u, job->record.id)) &&
+		!(t->pend != NULL && pend_is_gone(t->pend, job->record.id));
+}
+
+void
+jobs_count(const SeenWalk *records, const Unseen *u, const GroupView *v, JobCounts *counts)
+{
+	SeenWalk	w = *records;
+	SeenRecord	r;
+	StreamId	id = STREAMID_MIN;
+
+	counts->n[JOB_WAITING] = v->lag == PG_UINT64_MAX ? PG_INT64_MAX
+		: (int64) (v->lag + v->released - v->parked - v->failing);
+	counts->n[JOB_ACTIVE] = (int64) (v->pending - v->released);
+	counts->n[JOB_RETRYING] = (int64) v->failing;
+	counts->n[JOB_DEAD] = (int64) v->parked;
+	counts->oldest = v->lag > 0 && !sid_is_zero(v->next_id) ? v->next_id : STREAMID_MAX;
+
+	w.filter.base.released_upto = PENDING_NEVER - 1;
+	seen_walk_begin(&w, STREAMID_MIN);
+	if (seen_walk_next(&w, &r) && sid_cmp(r.id, counts->oldest) < 0)
+		counts->oldest = r.id;
+	while (w.g != NULL && sid_next(&id) && strm_flight_next(w.g, id, &id))
+	{
+		Job			job = classify(&w, id);
+
+		if (job.state != job.stored && counts->n[job.stored] > 0 &&
+			(job.pending || is_in_lag(&w.gt->t, u, &job)))
+		{
+			counts->n[job.stored]--;
+			counts->n[job.state]++;
+		}
+	}
+}
+
+void
+job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state)
+{
+	GroupPend  *gp = gpend_find(gt->t.pend, gt->name, gt->len);
+	SeenFilter	filter = {
+		.base = {
+			.owned = state == JOB_ACTIVE, .owned_upto = PG_UINT64_MAX,
+			.released = state != JOB_ACTIVE, .released_upto = PG_UINT64_MAX
+		}
+	};
+
+	if (gt->t.pend != NULL)
+		pend_refresh(gt->t.pend);
+	if (gp != NULL)
+		overlay_refresh(gt->t.pend, gp);
+	*scan = (JobScan) {.gt = gt, .state = state};
+	seen_walk_prepare(&scan->records, gt, gp, &filter, true);
+}
+
+/* The first entry from `from` on that may be undelivered. */
+static bool
+next_undelivered(const SeenWalk *w, StreamId from, StreamId *id)
+{
+	bool		cursor_is_ours = w->gp != NULL && w->gp->nadmin > 0;
+	StreamId	lo = from;
+	StreamId	hi;
+	LiveWalk	live;
+
+	if (!cursor_is_ours && !group_owes_next(&StrmArena, w->base, from, &lo, &hi))
+		return false;
+	live_walk(&live, w->gt->t.ss, w->gt->t.pend, lo);
+	return live_next(&live, id);
+}
+
+/* Classify the first entry from `from` on that may be in the wanted state.  Lock held. */
+static bool
+next_candidate(JobScan *scan, StreamId from, Job *job)
+{
+	SeenWalk   *w = &scan->records;
+	SeenRecord	r;
+	StreamId	id;
+	bool		found;
+
+	seen_walk_begin(w, from);
+	if (scan->state == JOB_WAITING)
+		found = next_undelivered(w, from, &id);
+	else
+		found = w->g != NULL && strm_flight_next(w->g, from, &id);
+	if (seen_walk_next(w, &r) && (!found || sid_cmp(r.id, id) < 0))
+	{
+		id = r.id;
+		found = true;
+	}
+	if (found)
+		*job = classify(w, id);
+	return found;
+}
+
+static bool
+advance(JobScan *scan, Job *job)
+{
+	StreamId	from = scan->after;
+	bool		found;
+
+	if (!sid_next(&from))
+		return false;
+	do
+	{
+		CHECK_FOR_INTERRUPTS();
+		if (!target_look(&scan->gt->t, LW_SHARED, LOOK_GROUPS, GetActiveSnapshot()))
+			return false;
+		found = overlay_exists(scan->gt, scan->records.gp) && next_candidate(scan, from, job);
+		strm_unlock(scan->gt->t.ss);
+	} while (away_fetch());
+	away_passed();
+	if (found)
+		scan->after = job->record.id;
+	return found;
+}
+
+bool
+job_scan_next(JobScan *scan, PendingView *view)
+{
+	const GroupPend *gp = scan->records.gp;
+	Job			job = {0};
+	const SeenRecord *r = &job.record;
+
+	do
+	{
+		if (!advance(scan, &job))
+			return false;
+	} while (job.state != scan->state);
+
+	scan->pending = job.pending;
+	*view = (PendingView) {.id = r->id, .time = r->time, .deliveries = r->count};
+
+	/* Another transaction may be taking the entry over, and its consumer is not known here. */
+	view->owned = r->owned && !job.elsewhere;
+	if (view->owned)
+		view->consumer = owner_name(&scan->names, scan->gt, gp, r->number, r->own,
+									&view->consumer_len);
+	if (job.state == JOB_WAITING || job.state == JOB_RETRYING)
+		view->due = Max(r->time, r->waits);
+	if (r->reason)
+		view->reason = record_reason(scan->gt, gp, r->id, &view->reason_len);
+	return true;
+}

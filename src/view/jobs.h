@@ -1,0 +1,47 @@
+/*
+ * jobs.h
+ *	  The unfinished entries of a consumer group, classified as a job queue would.
+ */
+#ifndef STREAM_VIEW_JOBS_H
+#define STREAM_VIEW_JOBS_H
+
+#include "view/overlay.h"
+#include "view/unseen.h"
+
+typedef enum JobState
+{
+	JOB_WAITING,				/* no delivery has been counted */
+	JOB_ACTIVE,					/* held by a consumer or by an open transaction */
+	JOB_RETRYING,				/* released or rolled back after a delivery */
+	JOB_DEAD,					/* parked */
+	JOB_FINISHED
+} JobState;
+
+typedef struct JobCounts
+{
+	int64		n[JOB_FINISHED];
+	StreamId	oldest;			/* of those that are not dead; STREAMID_MAX: unknown or none */
+} JobCounts;
+
+/* group_summary.c: strm_group_view, with counts taken at the same moment. */
+extern bool strm_queue_view(GroupTarget *gt, GroupView *v, JobCounts *counts);
+
+/* For that function.  The lock is held, and v->failing counts only records so far. */
+extern void jobs_count(const SeenWalk *records, const Unseen *u, const GroupView *v,
+					   JobCounts *counts);
+
+/* A scan of the jobs in one state, in id order.  No lock is held between calls. */
+typedef struct JobScan
+{
+	GroupTarget *gt;
+	JobState	state;
+	StreamId	after;
+	SeenWalk	records;
+	NameCache	names;
+	bool		pending;		/* the last job has a record; if not, its entry may be invisible */
+} JobScan;
+
+extern void job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state);
+extern bool job_scan_next(JobScan *scan, PendingView *view);
+
+#endif							/* STREAM_VIEW_JOBS_H */
