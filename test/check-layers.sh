@@ -14,11 +14,15 @@ declare -A may=(
 	[view]="xact journal store engine types"
 	[command]="view xact journal store engine types"
 	[api]="command view xact journal store engine types"
-	[sqlfn]="api command view xact fold journal store engine types"
-	[table]="sqlfn api command view xact journal store engine types"
+	[plan]="api types"
+	[sqlfn]="plan api types"
+	[table]="plan api types"
 	[module]="sqlfn table worker api fold journal"
 	[worker]="api fold journal store engine types"
 )
+
+# Includes that are allowed in spite of that, as FILE:HEADER patterns.
+excepted='^(src/sqlfn/call_fold.c:fold/fold.h|src/table/.*:engine/json_scan.h)$'
 
 bad=0
 checked=0
@@ -40,12 +44,34 @@ for dir in src/*/; do
 			esac
 			[ -d "src/$to" ] || continue		# a header of the server
 			[[ " $layer ${may[$layer]} " == *" $to "* ]] && continue
+			[[ $file:$include =~ $excepted ]] && continue
 			echo "$file:$line: $layer may not include \"$include\""
 			bad=1
 		done < <(sed -n 's/^[[:space:]]*#[[:space:]]*include[[:space:]]*"\(.*\)".*/\1/;t show;b;:show;=;p' "$file" |
 			paste -d: - -)
 	done
 done
+
+# forbid REASON PATTERN GREP_ARGUMENTS...
+forbid() {
+	if grep -rnE --include='*.[ch]' "${@:2}"; then
+		echo "$1"
+		bad=1
+	fi
+}
+
+# The headers of the API include those of lower layers, so names are checked too.
+commands=$(grep -ohE '\bstrm_\w+\(' src/command/*.h | tr -d '(' | grep -vx strm_sort_ids |
+	paste -sd'|')
+front=(src/sqlfn src/table src/plan)
+forbid "privileges and commands belong in src/api" \
+	"\\b(PRIV_|strm_open_|strm_allowed|($commands)\\()" "${front[@]}" src/worker
+forbid "locks and waiting belong in src/api" \
+	'\b(strm_lock|SharedStream|strm_use\b|strm_wait_|WaitLatch)' "${front[@]}"
+forbid "these headers are private to src/api" \
+	'"api/(common|entries|letter)\.h"' "${front[@]}" src/worker
+forbid "use run_as or try_briefly" 'SetUserIdAndSecContext|\bLockTimeout =' --exclude=common.c \
+	"${front[@]}" src/api
 
 [ "$checked" -gt 0 ] || { echo "no source found"; bad=1; }
 [ $bad -eq 0 ] && echo "ok layers - $checked files"

@@ -6,13 +6,16 @@
  * Front ends own syntax, NULLs, result formats and transactions.
  *
  * A call needs a transaction and an active snapshot.  It raises errors with
- * ereport and allocates its results in the current memory context.
+ * ereport and allocates its results in the current memory context.  Durations are in
+ * milliseconds.  Lists of ids may be unsorted and may repeat; NULL is an empty list.
  */
 #ifndef STREAM_API_H
 #define STREAM_API_H
 
-#include "command/command.h"
+#include "command/groups.h"
 #include "types/streamfields.h"
+#include "types/streamid.h"
+#include "types/streamids.h"
 
 /* The name of a stream; not zero-terminated. */
 typedef struct KeyArg
@@ -21,19 +24,86 @@ typedef struct KeyArg
 	uint32		len;
 } KeyArg;
 
-/* Add an entry, then trim if asked to (xadd.c).  False: the stream is missing
- * and not to be made.  *repeated: pair was there, nothing was added or
- * trimmed. */
-extern bool add_entry(Db *db, KeyArg key, bool mkstream, const StreamPos *pos, const uint8 *fields,
-					  const IdmpKey *pair, const TrimSpec *trim, StreamId *id, bool *repeated);
+/* The name of a group or a consumer. */
+typedef KeyArg NameArg;
 
-/* stream_rows.c: the live streams for which the caller has the privileges
- * `need` (PRIV_SELECT: or is a member of pg_monitor), by name; palloc'd.
- * until: as in strm_look. */
-extern int	streams_allowed(Db *db, uint32 need, TimestampTz until, KeyArg **keys);
+/* Front ends make names with these, which check the length (42622). */
+extern KeyArg api_key(const char *name, uint32 len);
+extern NameArg api_name(const char *name, uint32 len, const char *argument);
 
-/* How long a view waits for commits, in all. */
-#define VIEW_WAIT_MS	100
-extern TimestampTz view_deadline(void);
+static inline KeyArg
+key_from_text(text *t)
+{
+	return api_key(VARDATA_ANY(t), VARSIZE_ANY_EXHDR(t));
+}
+
+static inline bool
+key_equal(KeyArg a, KeyArg b)
+{
+	return a.len == b.len && memcmp(a.name, b.name, a.len) == 0;
+}
+
+typedef struct GroupRef
+{
+	KeyArg		key;
+	NameArg		name;
+} GroupRef;
+
+/* A number that the caller may omit; value is then 0. */
+typedef struct OptInt
+{
+	bool		given;
+	int64		value;
+} OptInt;
+
+#define COUNT_ALL	PG_INT64_MAX
+
+/*
+ * Receives the entries of a read, with no lock held.  The arguments are valid during the call.
+ * key is the index of the stream in the request.  entry is NULL if it was deleted or only ids
+ * were requested; given is NULL outside consumer groups.
+ */
+typedef struct EntrySink
+{
+	void		(*put) (struct EntrySink *sink, int key, const NodeEntry *entry,
+						const Given *given);
+} EntrySink;
+
+/* How a read waits for entries.  A NULL pointer means that it does not. */
+typedef struct Blocking
+{
+	int64		timeout;		/* -1: none */
+	void		(*commit) (void);	/* starts a new transaction, so that no snapshot is held while
+									 * asleep; the request must outlive it.  May be NULL. */
+} Blocking;
+
+/*
+ * Check that streams are usable here, and load them.  Commands do that themselves, except those
+ * that take a Db: a statement calls them for each of its rows.
+ */
+static inline Db *
+api_use(const char *command, bool write)
+{
+	return strm_use(command, write);
+}
+
+/* The extension's schema. */
+extern Oid	api_schema(void);
+
+/* 55000 if the SQL objects of this database are newer than the library. */
+extern void api_check_version(void);
+
+/* The fields of one entry after another, each in the place of the one before.
+ * All zero to begin with; grows in the current context. */
+typedef struct FieldsBuf
+{
+	char	   *buf;
+	Size		cap;
+} FieldsBuf;
+
+extern Datum fields_buf_put(FieldsBuf *b, const NodeEntry *e);
+
+/* The fields of an entry as a value of their own. */
+extern StreamFields *entry_fields(const NodeEntry *e);
 
 #endif							/* STREAM_API_H */

@@ -9,6 +9,7 @@
 
 #include "api/common.h"
 #include "journal/delay_table.h"
+#include "journal/version.h"
 #include "xact/pend.h"
 
 #define BRIEF_WAIT_MS	100
@@ -162,4 +163,79 @@ open_by_number(Db *db, int64 stored_id, Target *t)
 		name = name_in_memory(db, stored_id);
 	}
 	return false;
+}
+
+/* --- arguments --- */
+
+KeyArg
+api_key(const char *name, uint32 len)
+{
+	KeyArg		k = {name, len};
+
+	if (k.len > STREAM_NAME_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_NAME_TOO_LONG),
+				 errmsg("name of a stream is too long"),
+				 errdetail("It has %u bytes, the most are %d.", k.len, STREAM_NAME_MAX)));
+	return k;
+}
+
+NameArg
+api_name(const char *name, uint32 len, const char *argument)
+{
+	NameArg		a = {name, len};
+
+	if (a.len > GROUP_NAME_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_NAME_TOO_LONG),
+				 errmsg("name of a consumer group or consumer is too long"),
+				 errdetail("Argument \"%s\" has %u bytes, the most are %d.",
+						   argument, a.len, GROUP_NAME_MAX)));
+	return a;
+}
+
+void
+bad_option(const char *message, const char *hint)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+			 errmsg("%s", message),
+			 hint ? errhint("%s", hint) : 0));
+}
+
+int64
+not_negative(OptInt option, const char *name, int64 absent)
+{
+	if (option.given && option.value < 0)
+		bad_option(psprintf("%s must not be negative", name), NULL);
+	return option.given ? option.value : absent;
+}
+
+int64
+positive(OptInt option, const char *name, int64 absent)
+{
+	if (option.given && option.value <= 0)
+		bad_option(psprintf("%s must be positive", name), NULL);
+	return option.given ? option.value : absent;
+}
+
+void
+open_group(Db *db, KeyArg key, NameArg grp, uint32 need, bool write, GroupTarget *gt)
+{
+	if (!strm_open_group(db, key.name, key.len, grp.name, grp.len, need, write, gt))
+		strm_raise_missing(key.name, key.len);
+}
+
+/* --- the extension --- */
+
+Oid
+api_schema(void)
+{
+	return strm_schema_oid();
+}
+
+void
+api_check_version(void)
+{
+	strm_check_sql_version();
 }

@@ -5,7 +5,7 @@
 #ifndef STREAM_API_COMMON_H
 #define STREAM_API_COMMON_H
 
-#include "api/api.h"
+#include "api/entries.h"
 
 /* Run work(arg) with the privileges of a role, as a SECURITY DEFINER function does. */
 extern void run_as(Oid role, void (*work) (void *arg), void *arg);
@@ -32,5 +32,72 @@ extern bool open_by_number(Db *db, int64 stored_id, Target *t);
 
 /* delay.c: the idempotency key that a delayed entry's dedup_key stands for; false: none. */
 extern bool idempotency_key_of(const char *dedup_key, IdmpKey *key);
+
+/* 22023.  The hint may be NULL. */
+pg_noreturn extern void bad_option(const char *message, const char *hint);
+
+/* The value, or `absent` if it was not given; 22023 if it is out of range. */
+extern int64 not_negative(OptInt option, const char *name, int64 absent);
+extern int64 positive(OptInt option, const char *name, int64 absent);
+
+static inline bool
+find_group(Db *db, GroupRef group, uint32 need, bool write, GroupTarget *gt)
+{
+	return strm_open_group(db, group.key.name, group.key.len, group.name.name, group.name.len,
+						   need, write, gt);
+}
+
+/* Open a group of a stream; write: to change something.  42704 if the stream
+ * is missing, 42501.  The group is looked for by the operation. */
+extern void open_group(Db *db, KeyArg key, NameArg grp, uint32 need, bool write, GroupTarget *gt);
+
+/* 22023: a stream as its own dead-letter stream. */
+pg_noreturn extern void refuse_dead_letter(KeyArg key);
+
+/* Add an entry, then trim if asked to (produce.c).  False: the stream is missing
+ * and not to be made.  *repeated: pair was there, nothing was added or
+ * trimmed. */
+extern bool add_entry(Db *db, KeyArg key, bool mkstream, const StreamPos *pos, const uint8 *fields,
+					  const IdmpKey *pair, const TrimSpec *trim, StreamId *id, bool *repeated);
+
+/* inspect.c: the live streams for which the caller has the privileges
+ * `need` (PRIV_SELECT: or is a member of pg_monitor), by name; palloc'd.
+ * until: as in strm_look. */
+extern int	streams_allowed(Db *db, uint32 need, TimestampTz until, KeyArg **keys);
+
+/* How long a view waits for commits, in all. */
+#define VIEW_WAIT_MS	100
+extern TimestampTz view_deadline(void);
+
+/* --- deadletter.c --- */
+
+/* Add dead letters, which are acknowledged already, to the stream `to`, by the rules of
+ * xadd.  For an entry that is gone there is nothing to add.  as_owner: with the rights of
+ * the owner of the group's stream, as in a SECURITY DEFINER function.  The caller may have
+ * more, and has not chosen the policy.  Returns how many were. */
+extern int64 move_dead(Db *db, GroupTarget *gt, KeyArg to, bool as_owner, DeadRecord *dead,
+					   int ndead);
+
+/* What a read has parked goes to the group's dead-letter stream, if it has any.  Never
+ * fails for that: then it stays parked, and a WARNING says why. */
+extern void bury_dead(Db *db, GroupTarget *gt, DeadRecord *dead, int ndead);
+
+/* --- blocking.c --- */
+
+typedef struct WaitSteps
+{
+	void		(*enlist) (void *arg);	/* join the wait queues */
+	bool		(*look) (void *arg);	/* true ends the wait */
+	bool		(*sleep) (void *arg);	/* false: timed out */
+} WaitSteps;
+
+/* False if it timed out.  The caller leaves the wait queues. */
+extern bool wait_loop(const WaitSteps *steps, void *arg, const Blocking *blocking);
+
+/* 25001 where one snapshot serves all statements; 54000: too many keys. */
+extern void refuse_block(int nkeys);
+
+extern TimestampTz deadline_of(const Blocking *blocking);	/* 0: none */
+extern bool sleep_until(TimestampTz deadline, bool group);	/* false: it has come */
 
 #endif							/* STREAM_API_COMMON_H */

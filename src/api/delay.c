@@ -178,7 +178,8 @@ insert_statement(const char *dedup_key, bool replace)
 		ereport(ERROR,
 				(errcode(ERRCODE_NAME_TOO_LONG),
 				 errmsg("dedup_key is too long"),
-				 errdetail("It has %zu bytes; the maximum is %d.", strlen(dedup_key), DEDUP_KEY_MAX),
+				 errdetail("It has %zu bytes; the maximum is %d.",
+						   strlen(dedup_key), DEDUP_KEY_MAX),
 				 errhint("Use a hash of the key.")));
 	if (!delay_has_keys())
 		ereport(ERROR,

@@ -31,4 +31,10 @@ typedef struct TaskInfo
 /* The background tasks of this database; of all databases for members of pg_monitor. */
 extern int	api_tasks(TaskInfo **tasks);
 
+/* key.name is NULL if the problem concerns no single stream. */
+typedef void (*ProblemReport) (void *arg, KeyArg key, const char *place, const char *problem);
+
+/* Verify a stream, or with a NULL name all that the caller may read. */
+extern void api_check(KeyArg key, ProblemReport report, void *arg);
+
 #endif							/* STREAM_API_MAINTAIN_H */

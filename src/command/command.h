@@ -47,6 +47,9 @@ extern bool strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const
  * exact.  Returns how many entries go. */
 extern uint64 strm_trim(Target *t, const TrimSpec *spec, bool wait);
 
+/* The part of strm_trim for REFS_ACKED. */
+extern uint64 strm_trim_acked(Target *t, const TrimSpec *spec);
+
 /* Bring the stream within its limits, as far as whole nodes go.  Needs no privilege. */
 extern void strm_keep_limits(Target *t);
 

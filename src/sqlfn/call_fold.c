@@ -26,7 +26,7 @@ PG_FUNCTION_INFO_V1(stream_fold);
 Datum
 stream_fold(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("stream.fold", true);
+	Db		   *db = api_use("stream.fold", true);
 
 	if (!strm_can_fold())
 		ereport(ERROR,
@@ -53,7 +53,7 @@ PG_FUNCTION_INFO_V1(stream_folds_rows);
 Datum
 stream_folds_rows(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("view stream.folds", false);
+	Db		   *db = api_use("view stream.folds", false);
 	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	Datum		values[FOLDS_COLUMNS];
 	bool		nulls[FOLDS_COLUMNS] = {false};

@@ -202,7 +202,7 @@ stream_delayed_row(PG_FUNCTION_ARGS)
 	StreamId	id;
 
 	if (!CALLED_AS_TRIGGER(fcinfo) || !TRIGGER_FIRED_INSTEAD(data->tg_event) || TRIGGER_FIRED_BY_INSERT(data->tg_event) ||
-		RelationGetRelid(data->tg_relation) != get_relname_relid("delayed", strm_schema_oid()))
+		RelationGetRelid(data->tg_relation) != get_relname_relid("delayed", api_schema()))
 		ereport(ERROR,
 				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
 				 errmsg("delayed_row() must be called as a trigger of stream.delayed")));

@@ -19,7 +19,7 @@
 #include "utils/syscache.h"
 
 #include "compat.h"
-#include "journal/journal.h"
+#include "api/api.h"
 #include "sqlfn/execute.h"
 
 static bool
@@ -34,7 +34,7 @@ has_symbol(HeapTuple function, const char *symbol)
 void
 require_execute(const char *name, const char *symbol)
 {
-	Oid			schema = strm_schema_oid();
+	Oid			schema = api_schema();
 	CatCList   *overloads = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
 	Oid			released = InvalidOid;
 

@@ -19,6 +19,7 @@
 #include "utils/array.h"
 #include "utils/timestamp.h"
 
+#include "api/inspect.h"
 #include "sqlfn/groupfn.h"
 
 /* --- columns --- */
@@ -86,38 +87,10 @@ pending_row(const PendingView *v, uint64 now, Datum *values, bool *nulls)
 
 /* Calls emit for each group of each stream the caller may see. */
 static void
-each_group(FunctionCallInfo fcinfo, const char *what,
-		   void (*emit) (FunctionCallInfo fcinfo, GroupTarget *gt, const GroupView *v, uint64 now))
+each_group(FunctionCallInfo fcinfo, const char *what, GroupEmit emit)
 {
-	Db		   *db = strm_use(what, false);
-	uint64		now = strm_now_ms();
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream groups", ALLOCSET_DEFAULT_SIZES);
-	TimestampTz until = view_deadline();
-	KeyArg	   *keys;
-	int			nkeys = streams_allowed(db, PRIV_SELECT, until, &keys);
-
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	for (int i = 0; i < nkeys; i++)
-	{
-		MemoryContext before = MemoryContextSwitchTo(context);
-		GroupTarget gt;
-		GroupView  *views;
-		int			n = 0;
-
-		CHECK_FOR_INTERRUPTS();
-		/* asked already, and members of pg_monitor need no privilege */
-		if (strm_open_view(db, keys[i].name, keys[i].len, until, &gt.t))
-			n = strm_groups_view(&gt.t, &views);
-		for (int k = 0; k < n; k++)
-		{
-			gt.name = views[k].name;
-			gt.len = views[k].len;
-			emit(fcinfo, &gt, &views[k], now);
-		}
-		MemoryContextSwitchTo(before);
-		MemoryContextReset(context);
-	}
-	MemoryContextDelete(context);
+	api_each_group(what, emit, fcinfo);
 }
 
 static Datum
@@ -131,7 +104,7 @@ backoff_datum(const Backoff *b)
 }
 
 static void
-emit_group(FunctionCallInfo fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
+emit_group(void *fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
 {
 	Datum		values[1 + GROUP_COLUMNS + 9];
 	bool		nulls[1 + GROUP_COLUMNS + 9];
@@ -169,7 +142,7 @@ stream_groups_rows(PG_FUNCTION_ARGS)
 }
 
 static void
-emit_consumers(FunctionCallInfo fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
+emit_consumers(void *fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
 {
 	ConsumerView *views;
 	int			n = strm_consumers_view(gt, &views);
@@ -216,7 +189,7 @@ put_pending(FunctionCallInfo fcinfo, GroupTarget *gt, const PendingView *v, uint
 }
 
 static void
-emit_pending(FunctionCallInfo fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
+emit_pending(void *fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
 {
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream pending", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext before = MemoryContextSwitchTo(context);

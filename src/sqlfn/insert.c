@@ -13,7 +13,8 @@
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 
-#include "journal/journal.h"
+#include "api/admin.h"
+#include "api/produce.h"
 #include "sqlfn/sqlfn.h"
 
 enum
@@ -32,7 +33,7 @@ check_view(FunctionCallInfo fcinfo, const char *function, const char *view)
 
 	if (!CALLED_AS_TRIGGER(fcinfo) || !TRIGGER_FIRED_INSTEAD(data->tg_event) ||
 		!TRIGGER_FIRED_BY_INSERT(data->tg_event) ||
-		RelationGetRelid(data->tg_relation) != get_relname_relid(view, strm_schema_oid()))
+		RelationGetRelid(data->tg_relation) != get_relname_relid(view, api_schema()))
 		ereport(ERROR,
 				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
 				 errmsg("%s() must be called as a trigger of stream.%s", function, view)));
@@ -59,18 +60,17 @@ Datum
 stream_append_row(PG_FUNCTION_ARGS)
 {
 	TriggerData *data = check_view(fcinfo, "append_row", "append");
-	Db		   *db;
 	KeyArg		key;
 	StreamPos	pos = {.kind = POS_AUTO};
 	Datum		given;
 	Datum		fields;
 	StreamId	id;
-	bool		repeated;
+	AddOptions	options = {.id = &pos};
 	int			attnum = Anum_append_id;
 	Datum		value = PointerGetDatum(&id);
 	bool		isnull = false;
 
-	db = strm_use("INSERT into stream.append", true);
+	options.db = api_use("INSERT into stream.append", true);
 	key = key_from_text(DatumGetTextPP(column(data, Anum_append_key, "key")));
 	fields = column(data, Anum_append_fields, "fields");
 	given = column(data, Anum_append_id, NULL);
@@ -79,8 +79,7 @@ stream_append_row(PG_FUNCTION_ARGS)
 		pos.kind = POS_ID;
 		pos.id = *DatumGetStreamIdP(given);
 	}
-	(void) add_entry(db, key, true, &pos, streamfields_lp(DatumGetStreamFieldsP(fields)),
-					 NULL, NULL, &id, &repeated);
+	(void) api_add(key, DatumGetStreamFieldsP(fields), &options, &id);
 	return PointerGetDatum(heap_modify_tuple_by_cols(data->tg_trigtuple,
 													 RelationGetDescr(data->tg_relation),
 													 1, &attnum, &value, &isnull));
@@ -92,10 +91,8 @@ Datum
 stream_make_row(PG_FUNCTION_ARGS)
 {
 	TriggerData *data = check_view(fcinfo, "make_row", "streams");
-	Db		   *db = strm_use("INSERT into stream.streams", true);
 	KeyArg		key = key_from_text(DatumGetTextPP(column(data, Anum_append_key, "stream")));
 
-	if (!strm_make(db, key.name, key.len))
-		strm_raise_exists(key.name, key.len);
+	(void) api_create("INSERT into stream.streams", key, false);
 	return PointerGetDatum(data->tg_trigtuple);
 }

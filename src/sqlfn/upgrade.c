@@ -12,7 +12,7 @@
 #include "utils/acl.h"
 #include "utils/builtins.h"
 
-#include "journal/version.h"
+#include "api/api.h"
 #include "sqlfn/upgrade.h"
 
 static ProcessUtility_hook_type next_hook;
@@ -46,7 +46,7 @@ upgrade_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 	if (updates)
 	{
 		CommandCounterIncrement();
-		strm_check_sql_version();
+		api_check_version();
 	}
 }
 

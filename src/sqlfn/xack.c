@@ -4,35 +4,23 @@
  */
 #include "postgres.h"
 
-#include "mb/pg_wchar.h"
 #include "utils/builtins.h"
 
+#include "api/consume.h"
 #include "sqlfn/groupfn.h"
 
 /* Rows (id, result), an id each time it was given. */
 static void
-put_results(FunctionCallInfo fcinfo, int n, const int32 *results)
+put_results(FunctionCallInfo fcinfo, const StreamIds *list, const int32 *results)
 {
-	StreamIds  *list = n > 0 ? PG_GETARG_STREAMIDS(PG_NARGS() - 2) : NULL;
-
-	for (int i = 0; i < n; i++)
+	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
+	for (int i = 0; list != NULL && i < list->count; i++)
 	{
 		Datum		values[2] = {PointerGetDatum(&list->ids[i]), Int32GetDatum(results[i])};
 		bool		nulls[2] = {false, false};
 
 		put_row(fcinfo, values, nulls);
 	}
-}
-
-/* Results of ids of which nothing is known: -1 each. */
-static int32 *
-no_results(int n)
-{
-	int32	   *results = palloc_extended((n + (Size) 1) * sizeof(int32), MCXT_ALLOC_HUGE);
-
-	for (int i = 0; i < n; i++)
-		results[i] = -1;
-	return results;
 }
 
 /*
@@ -46,16 +34,9 @@ PG_FUNCTION_INFO_V1(stream_xack);
 Datum
 stream_xack(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xack()", true);
-	KeyArg		key = arg_key(fcinfo, 0);
-	NameArg		grp = arg_name(fcinfo, 1, "grp");
-	IdsArg		a = arg_ids(fcinfo, 2, true);
-	GroupTarget gt;
+	GroupRef	group = arg_group(fcinfo);
 
-	if (a.n == 0 ||
-		!strm_open_group(db, key.name, key.len, grp.name, grp.len, PRIV_UPDATE, true, &gt))
-		PG_RETURN_INT64(0);
-	PG_RETURN_INT64(strm_group_ack(&gt, a.ids, a.n, false, NULL));
+	PG_RETURN_INT64(api_ack(group, arg_ids(fcinfo, 2, true)));
 }
 
 /*
@@ -69,35 +50,10 @@ PG_FUNCTION_INFO_V1(stream_xackdel);
 Datum
 stream_xackdel(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xackdel()", true);
-	KeyArg		key = arg_key(fcinfo, 0);
-	NameArg		grp = arg_name(fcinfo, 1, "grp");
-	IdRounds	r = arg_id_rounds(fcinfo, 2);
-	Refs		refs = arg_refs(fcinfo, 3);
-	int32	   *results = no_results(r.ngiven);
-	GroupTarget gt;
+	GroupRef	group = arg_group(fcinfo);
+	StreamIds  *ids = arg_ids(fcinfo, 2, false);
 
-	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	/* only the first time it is given can an id be pending */
-	if (r.n > 0 &&
-		strm_open_group(db, key.name, key.len, grp.name, grp.len, PRIV_UPDATE | PRIV_DELETE, true, &gt))
-	{
-		bool	   *acked = palloc_extended(r.n * sizeof(bool), MCXT_ALLOC_HUGE | MCXT_ALLOC_ZERO);
-		StreamId   *gone = palloc_extended(r.n * sizeof(StreamId), MCXT_ALLOC_HUGE);
-		int32	   *deleted = no_results(r.n);
-		int			n = 0;
-
-		(void) strm_group_ack(&gt, r.ids, r.n, false, acked);
-		for (int i = 0; i < r.n; i++)
-			if (acked[i])
-				gone[n++] = r.ids[i];
-		(void) strm_delete(&gt.t, gone, n, refs, deleted);
-		n = 0;
-		for (int i = 0; i < r.n; i++)
-			if (acked[i])
-				results[r.place[i]] = deleted[n++] == 2 ? 2 : 1;
-	}
-	put_results(fcinfo, r.ngiven, results);
+	put_results(fcinfo, ids, api_ack_delete(group, ids, arg_refs(fcinfo, 3)));
 	return (Datum) 0;
 }
 
@@ -111,23 +67,10 @@ PG_FUNCTION_INFO_V1(stream_xdelex);
 Datum
 stream_xdelex(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xdelex()", true);
 	KeyArg		key = arg_key(fcinfo, 0);
-	IdRounds	r = arg_id_rounds(fcinfo, 1);
-	Refs		refs = arg_refs(fcinfo, 2);
-	int32	   *results = no_results(r.ngiven);
-	int32	   *deleted = no_results(r.n);
-	Target		t;
+	StreamIds  *ids = arg_ids(fcinfo, 1, false);
 
-	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	if (r.n > 0 && strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
-		do
-		{
-			(void) strm_delete(&t, r.ids, r.n, refs, deleted);
-			for (int i = 0; i < r.n; i++)
-				results[r.place[i]] = deleted[i];
-		} while (next_round(&r));
-	put_results(fcinfo, r.ngiven, results);
+	put_results(fcinfo, ids, api_delete_each(key, ids, arg_refs(fcinfo, 2)));
 	return (Datum) 0;
 }
 
@@ -151,27 +94,6 @@ arg_mode(FunctionCallInfo fcinfo, int n)
 			 errhint("It is one of SILENT, FAIL and FATAL.")));
 }
 
-/* Bytes of a reason that are kept. */
-#define REASON_MAX	500
-
-/* The end of it, since that of an error message says most: whole characters. */
-static void
-set_reason(NackSpec *spec, text *reason)
-{
-	const char *s = VARDATA_ANY(reason);
-	int			len = VARSIZE_ANY_EXHDR(reason);
-
-	while (len > REASON_MAX)
-	{
-		int			step = pg_mblen(s);
-
-		s += step;
-		len -= step;
-	}
-	spec->reason = s;
-	spec->reason_len = (uint32) len;
-}
-
 /*
  * xnack(key, grp, mode, ids, retrycount, force, delay, reason): XNACK.
  *
@@ -185,28 +107,19 @@ PG_FUNCTION_INFO_V1(stream_xnack);
 Datum
 stream_xnack(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xnack()", true);
-	KeyArg		key = arg_key(fcinfo, 0);
-	NameArg		grp = arg_name(fcinfo, 1, "grp");
-	IdRounds	r = arg_id_rounds(fcinfo, 3);
+	GroupRef	group = arg_group(fcinfo);
 	NackSpec	spec = {
 		.mode = arg_mode(fcinfo, 2),
-		.retrycount = arg_int64(fcinfo, 4, -1),
 		.force = arg_bool(fcinfo, 5, false),
 		.delay = arg_duration(fcinfo, 6, "delay")
 	};
-	int64		n = 0;
-	GroupTarget gt;
 
-	if (!PG_ARGISNULL(4) && spec.retrycount < 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("retrycount must not be negative")));
 	if (arg_given(fcinfo, 7))
-		set_reason(&spec, PG_GETARG_TEXT_PP(7));
-	open_group(db, key, grp, PRIV_UPDATE, true, &gt);
-	do
-		n += strm_group_nack(&gt, r.ids, r.n, &spec);
-	while (next_round(&r));
-	PG_RETURN_INT64(n);
+	{
+		text	   *reason = PG_GETARG_TEXT_PP(7);
+
+		spec.reason = VARDATA_ANY(reason);
+		spec.reason_len = VARSIZE_ANY_EXHDR(reason);
+	}
+	PG_RETURN_INT64(api_nack(group, arg_ids(fcinfo, 3, false), spec, arg_optional(fcinfo, 4)));
 }

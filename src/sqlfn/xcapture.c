@@ -20,12 +20,12 @@
 #include "catalog/partition.h"
 #include "catalog/pg_constraint.h"
 #include "commands/trigger.h"
-#include "miscadmin.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 
+#include "api/produce.h"
 #include "sqlfn/sqlfn.h"
 
 static TriggerData *
@@ -82,13 +82,11 @@ static const char *
 stream_name(Db *db, Relation rel, const Trigger *trigger)
 {
 	const char *own = RelationGetRelationName(rel);
-	Target		t;
 
 	if (trigger->tgnargs > 0)
 		return trigger->tgargs[0];
 	/* 0.2.0 gave each partition its own stream.  Consumers of those must keep getting changes. */
-	if (trigger->tgisclone && strm_open_read(db, own, strlen(own), 0, &t) &&
-		strm_allowed(rel->rd_rel->relowner, t.rights, PRIV_INSERT))
+	if (trigger->tgisclone && api_may_add(db, api_key(own, strlen(own)), rel->rd_rel->relowner))
 		return own;
 	return get_rel_name(trigger_table(rel, trigger));
 }
@@ -210,15 +208,11 @@ stream_xcapture(PG_FUNCTION_ARGS)
 {
 	TriggerData *data = check_trigger(fcinfo);
 	Relation	rel = data->tg_relation;
-	Db		   *db = strm_use("xcapture()", true);
-	StreamPos	pos = {.kind = POS_AUTO};
+	Db		   *db = api_use("xcapture()", true);
+	AddOptions	options = {.db = db, .role = rel->rd_rel->relowner};
 	CaptureCall *call = capture_call(fcinfo, db, data);
 	FieldsBuilder b;
-	StreamFields *fields;
 	StreamId	id;
-	bool		repeated;
-	Oid			user;
-	int			context;
 
 	fields_begin(&b);
 	if (TRIGGER_FIRED_FOR_ROW(data->tg_event))
@@ -229,11 +223,6 @@ stream_xcapture(PG_FUNCTION_ARGS)
 		add_pair(&b, "tg_schema", call->schema);
 	if (TRIGGER_FIRED_BY_UPDATE(data->tg_event) && key_changed(call, data))
 		add_old_key(&b, call, data);
-	fields = fields_end(&b);
-	GetUserIdAndSecContext(&user, &context);
-	SetUserIdAndSecContext(rel->rd_rel->relowner, context | SECURITY_LOCAL_USERID_CHANGE);
-	(void) add_entry(db, call->stream, true, &pos, streamfields_lp(fields), NULL, NULL, &id,
-					 &repeated);
-	SetUserIdAndSecContext(user, context);
+	(void) api_add(call->stream, fields_end(&b), &options, &id);
 	return PointerGetDatum(NULL);
 }

@@ -13,6 +13,7 @@
 #include "utils/jsonb.h"
 #include "utils/numeric.h"
 
+#include "api/inspect.h"
 #include "sqlfn/groupfn.h"
 
 static void
@@ -244,12 +245,11 @@ push_limits(JsonbInState *state, const StreamLimits *l)
 /* Find the stream and begin the answer with what both forms tell.  42704 if
  * it is missing. */
 static void
-info_begin(JsonbInState *state, Db *db, KeyArg key, Target *t)
+info_begin(JsonbInState *state, const char *command, KeyArg key, Target *t)
 {
 	View		v;
 
-	if (!strm_open_read(db, key.name, key.len, PRIV_SELECT, t) || !view_take(t, &v))
-		strm_raise_missing(key.name, key.len);
+	api_stream_info(command, key, t, &v);
 	pushJsonbValue(state, WJB_BEGIN_OBJECT, NULL);
 	push_number(state, "length", v.length);
 	push_number(state, "radix-tree-keys", v.nodes);
@@ -284,12 +284,11 @@ PG_FUNCTION_INFO_V1(stream_xinfo_stream);
 Datum
 stream_xinfo_stream(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xinfo_stream()", false);
 	JsonbInState state = {0};
 	Target		t;
 	GroupView  *groups;
 
-	info_begin(&state, db, arg_key(fcinfo, 0), &t);
+	info_begin(&state, "xinfo_stream()", arg_key(fcinfo, 0), &t);
 	push_number(&state, "groups", strm_groups_view(&t, &groups));
 	push_outermost(&state, "first-entry", &t, false);
 	push_outermost(&state, "last-entry", &t, true);
@@ -306,12 +305,11 @@ PG_FUNCTION_INFO_V1(stream_xinfo_stream_full);
 Datum
 stream_xinfo_stream_full(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xinfo_stream_full()", false);
 	int64		count = arg_int64(fcinfo, 1, FULL_COUNT);
 	JsonbInState state = {0};
 	Target		t;
 
-	info_begin(&state, db, arg_key(fcinfo, 0), &t);
+	info_begin(&state, "xinfo_stream_full()", arg_key(fcinfo, 0), &t);
 	if (count < 0)
 		count = FULL_COUNT;
 	push_entries(&state, &t, count);
@@ -333,16 +331,12 @@ PG_FUNCTION_INFO_V1(stream_xinfo_groups);
 Datum
 stream_xinfo_groups(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xinfo_groups()", false);
 	KeyArg		key = arg_key(fcinfo, 0);
 	GroupView  *views;
-	Target		t;
 	int			n;
 
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	if (!strm_open_read(db, key.name, key.len, PRIV_SELECT, &t))
-		strm_raise_missing(key.name, key.len);
-	n = strm_groups_view(&t, &views);
+	n = api_groups(key, &views);
 	for (int i = 0; i < n; i++)
 	{
 		Datum		values[GROUP_COLUMNS];
@@ -364,19 +358,13 @@ PG_FUNCTION_INFO_V1(stream_xinfo_consumers);
 Datum
 stream_xinfo_consumers(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xinfo_consumers()", false);
-	KeyArg		key = arg_key(fcinfo, 0);
-	NameArg		grp = arg_name(fcinfo, 1, "grp");
-	uint64		now = strm_now_ms();
+	uint64		now;
 	ConsumerView *views;
-	GroupTarget gt;
 	int			n;
 
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	open_group(db, key, grp, PRIV_SELECT, false, &gt);
-	n = strm_consumers_view(&gt, &views);
-	if (n < 0)
-		strm_raise_no_group(&gt);
+	n = api_consumers(arg_group(fcinfo), &views);
+	now = strm_now_ms();
 	for (int i = 0; i < n; i++)
 	{
 		Datum		values[CONSUMER_COLUMNS];

@@ -10,7 +10,6 @@
 #include "utils/builtins.h"
 
 #include "sqlfn/sqlfn.h"
-#include "store/listen.h"
 
 /*
  * xlisten(key): from now on, until xunlisten or the end of the session, new
@@ -21,12 +20,7 @@ PG_FUNCTION_INFO_V1(stream_xlisten);
 Datum
 stream_xlisten(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xlisten()", false);
-	KeyArg		key = arg_key(fcinfo, 0);
-	Target		t;
-
-	(void) strm_open_read(db, key.name, key.len, PRIV_SELECT, &t);
-	strm_listen(key.name, key.len);
+	api_listen(arg_key(fcinfo, 0));
 	PG_RETURN_VOID();
 }
 
@@ -37,11 +31,7 @@ PG_FUNCTION_INFO_V1(stream_xunlisten);
 Datum
 stream_xunlisten(PG_FUNCTION_ARGS)
 {
-	KeyArg		key;
-
-	(void) strm_use("xunlisten()", false);
-	key = arg_key(fcinfo, 0);
-	strm_unlisten(key.name, key.len);
+	api_unlisten(arg_key(fcinfo, 0));
 	PG_RETURN_VOID();
 }
 
@@ -52,9 +42,5 @@ PG_FUNCTION_INFO_V1(stream_channel);
 Datum
 stream_channel(PG_FUNCTION_ARGS)
 {
-	KeyArg		key = arg_key(fcinfo, 0);
-	char		channel[CHANNEL_SIZE];
-
-	strm_channel(key.name, key.len, channel);
-	PG_RETURN_TEXT_P(cstring_to_text(channel));
+	PG_RETURN_TEXT_P(cstring_to_text(api_channel(arg_key(fcinfo, 0))));
 }

@@ -11,15 +11,14 @@
 #include "utils/jsonb.h"
 #include "utils/numeric.h"
 
+#include "api/inspect.h"
 #include "sqlfn/groupfn.h"
 
 /* {"consumer": pending, ...} of the consumers that have any. */
 static Datum
-pending_by_consumer(GroupTarget *gt)
+pending_by_consumer(ConsumerView *views, int n)
 {
 	JsonbInState state = {0};
-	ConsumerView *views;
-	int			n = strm_consumers_view(gt, &views);
 
 	pushJsonbValue(&state, WJB_BEGIN_OBJECT, NULL);
 	for (int i = 0; i < n; i++)
@@ -51,25 +50,22 @@ PG_FUNCTION_INFO_V1(stream_xpending_summary);
 Datum
 stream_xpending_summary(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xpending_summary()", false);
-	KeyArg		key = arg_key(fcinfo, 0);
-	NameArg		grp = arg_name(fcinfo, 1, "grp");
-	GroupTarget gt;
+	GroupRef	group = arg_group(fcinfo);
+	ConsumerView *consumers;
+	int			n;
 	GroupView	v;
 	Datum		values[4] = {0};
 	bool		nulls[4] = {false};
 
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	open_group(db, key, grp, PRIV_SELECT, false, &gt);
-	if (!strm_group_view(&gt, &v))
-		strm_raise_no_group(&gt);
+	n = api_pending_summary(group, &v, &consumers);
 	values[0] = Int64GetDatum((int64) v.pending);
 	nulls[1] = nulls[2] = nulls[3] = v.pending == 0;
 	if (v.pending > 0)
 	{
 		values[1] = PointerGetDatum(&v.min_id);
 		values[2] = PointerGetDatum(&v.max_id);
-		values[3] = pending_by_consumer(&gt);
+		values[3] = pending_by_consumer(consumers, n);
 	}
 	put_row(fcinfo, values, nulls);
 	return (Datum) 0;
@@ -89,29 +85,20 @@ PG_FUNCTION_INFO_V1(stream_xpending);
 Datum
 stream_xpending(PG_FUNCTION_ARGS)
 {
-	Db		   *db = strm_use("xpending()", false);
-	KeyArg		key = arg_key(fcinfo, 0);
-	NameArg		grp = arg_name(fcinfo, 1, "grp");
+	GroupRef	group = arg_group(fcinfo);
 	StreamId	from = PG_ARGISNULL(2) ? STREAMID_MIN : streampos_start(PG_GETARG_STREAMPOS(2));
 	StreamId	to = PG_ARGISNULL(3) ? STREAMID_MAX : streampos_stop(PG_GETARG_STREAMPOS(3));
 	int64		count = arg_int64(fcinfo, 4, PG_INT64_MAX);
 	bool		of_consumer = !PG_ARGISNULL(5);
-	NameArg		consumer = of_consumer ? arg_name(fcinfo, 5, "consumer") : (NameArg) {"", 0};
+	NameArg		consumer = of_consumer ? arg_name(fcinfo, 5, "consumer") : (NameArg) {0};
 	uint64		min_idle = (uint64) Max(0, arg_duration(fcinfo, 6, "min_idle"));
-	uint64		now = strm_now_ms();
+	uint64		now;
 	PendingView *views = NULL;
-	GroupTarget gt;
-	GroupView	v;
-	int			n = 0;
+	int			n;
 
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	open_group(db, key, grp, PRIV_SELECT, false, &gt);
-	if (count > 0)
-		n = strm_pending_view(&gt, from, to, count, consumer.name, consumer.len, of_consumer, min_idle, &views);
-	else if (!strm_group_view(&gt, &v))
-		n = -1;
-	if (n < 0)
-		strm_raise_no_group(&gt);
+	n = api_pending(group, &(PendingRequest) {from, to, count, consumer, min_idle}, &views);
+	now = strm_now_ms();
 	for (int i = 0; i < n; i++)
 	{
 		Datum		values[PENDING_COLUMNS];

@@ -25,7 +25,6 @@
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
-#include "journal/journal.h"
 #include "table/table.h"
 
 static const struct
@@ -123,7 +122,7 @@ option(List *options, const char *name)
 static Oid
 type_oid(const char *name)
 {
-	return GetSysCacheOid2(TYPENAMENSP, Anum_pg_type_oid, CStringGetDatum(name), ObjectIdGetDatum(strm_schema_oid()));
+	return GetSysCacheOid2(TYPENAMENSP, Anum_pg_type_oid, CStringGetDatum(name), ObjectIdGetDatum(api_schema()));
 }
 
 /* One column is the id, one the time, one all fields: that which says so, else the first
@@ -231,40 +230,16 @@ table_column(const TableDef *def, ColumnKind kind)
 	return -1;
 }
 
-TableUser
-table_enter(Oid owner)
-{
-	TableUser	before;
-
-	GetUserIdAndSecContext(&before.user, &before.context);
-	SetUserIdAndSecContext(owner, before.context | SECURITY_LOCAL_USERID_CHANGE);
-	return before;
-}
-
-void
-table_leave(TableUser before)
-{
-	SetUserIdAndSecContext(before.user, before.context);
-}
-
 bool
 table_open_read(const TableDef *def, Db *db, Target *t)
 {
-	TableUser	before = table_enter(def->owner);
-	bool		found = strm_open_read(db, def->key.name, def->key.len, PRIV_SELECT, t);
-
-	table_leave(before);
-	return found;
+	return api_scan_open(db, def->key, def->owner, false, t);
 }
 
 bool
 table_open_delete(const TableDef *def, Db *db, Target *t)
 {
-	TableUser	before = table_enter(def->owner);
-	bool		found = strm_open_write(db, def->key.name, def->key.len, PRIV_DELETE, t);
-
-	table_leave(before);
-	return found;
+	return api_scan_open(db, def->key, def->owner, true, t);
 }
 
 PG_FUNCTION_INFO_V1(stream_table_handler);

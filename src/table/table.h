@@ -30,10 +30,10 @@
 
 #include "commands/explain.h"
 #include "foreign/fdwapi.h"
+#include "funcapi.h"
 #include "utils/relcache.h"
 
-#include "sqlfn/sqlfn.h"
-#include "sqlfn/where.h"
+#include "plan/where.h"
 
 /* --- table.c --- */
 
@@ -71,16 +71,7 @@ extern TableDef *table_def(Relation rel);
 /* Index of the column that is the id, the time or all fields; -1 if there is none. */
 extern int	table_column(const TableDef *def, ColumnKind kind);
 
-/* What follows is done as the table's owner, up to table_leave.  An error ends it, too. */
-typedef struct TableUser
-{
-	Oid			user;
-	int			context;
-} TableUser;
-
-extern TableUser table_enter(Oid owner);
-extern void table_leave(TableUser before);
-
+/* With the privileges of the table's owner. */
 extern bool table_open_read(const TableDef *def, Db *db, Target *t);
 extern bool table_open_delete(const TableDef *def, Db *db, Target *t);
 

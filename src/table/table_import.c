@@ -19,10 +19,9 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
-#include "journal/journal.h"
+#include "api/inspect.h"
 #include "table/table.h"
 #include "types/packed.h"
-#include "xact/pend.h"
 
 #define REMOTE_SCHEMA	"streams"
 #define NEWEST			1000	/* entries that are looked at */
@@ -165,7 +164,7 @@ append_field(StringInfo sql, const Fields *all, Field *f)
 static char *
 make_command(const char *name, const char *server, Fields *f)
 {
-	const char *schema = quote_identifier(get_namespace_name(strm_schema_oid()));
+	const char *schema = quote_identifier(get_namespace_name(api_schema()));
 	const char *at = free_name(f, "at", "entry");
 	StringInfoData sql;
 
@@ -186,8 +185,6 @@ static List *
 candidates(Db *db, const ImportForeignSchemaStmt *stmt)
 {
 	List	   *names = NIL;
-	KeyArg	   *keys;
-	int			n;
 
 	if (stmt->list_type == FDW_IMPORT_SCHEMA_LIMIT_TO)
 	{
@@ -197,32 +194,21 @@ candidates(Db *db, const ImportForeignSchemaStmt *stmt)
 			names = list_append_unique(names, makeString(lfirst_node(RangeVar, lc)->relname));
 		return names;
 	}
-	n = streams_allowed(db, PRIV_SELECT, view_deadline(), &keys);
-	for (int i = 0; i < n; i++)
-		names = lappend(names, makeString(pnstrdup(keys[i].name, keys[i].len)));
-	for (Pend *p = pend_first(); p != NULL; p = p->next)
-	{
-		char	   *name = palloc0(STREAM_NAME_MAX + 1);
-
-		if (!strm_lock(p->ss, p->id, LW_SHARED))
-			continue;
-		memcpy(name, STRM_PTR(char, p->ss->name), p->ss->name_len);
-		strm_unlock(p->ss);
-		names = list_append_unique(names, makeString(name));
-	}
-	return names;
+	return api_stream_names(db);
 }
 
 /* Returns false if the stream cannot be imported, and says why. */
 static bool
 open_stream(Db *db, const ImportForeignSchemaStmt *stmt, const char *name, Target *t)
 {
-	if (!strm_open_read(db, name, strlen(name), 0, t))
+	bool		readable;
+
+	if (!api_find(db, api_key(name, strlen(name)), t, &readable))
 	{
 		if (stmt->list_type == FDW_IMPORT_SCHEMA_LIMIT_TO)
 			ereport(NOTICE, (errmsg("stream \"%s\" was left out: it does not exist", name)));
 	}
-	else if (!strm_allowed(GetUserId(), t->rights, PRIV_SELECT))
+	else if (!readable)
 		ereport(NOTICE, (errmsg("stream \"%s\" was left out: permission denied", name)));
 	else if (name[0] == '\0' || strlen(name) >= NAMEDATALEN)
 		ereport(NOTICE,
@@ -237,7 +223,7 @@ open_stream(Db *db, const ImportForeignSchemaStmt *stmt, const char *name, Targe
 static List *
 import_schema(ImportForeignSchemaStmt *stmt, Oid server)
 {
-	Db		   *db = strm_use("IMPORT FOREIGN SCHEMA", false);
+	Db		   *db = api_use("IMPORT FOREIGN SCHEMA", false);
 	Fields	   *fields = palloc(sizeof(Fields));
 	List	   *commands = NIL;
 	List	   *names;

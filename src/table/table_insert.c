@@ -15,8 +15,8 @@
 #include "utils/fmgroids.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
-#include "utils/snapmgr.h"
 
+#include "api/produce.h"
 #include "table/table.h"
 #include "types/packed.h"
 
@@ -69,7 +69,7 @@ table_begin_insert(ModifyTableState *state, ResultRelInfo *result)
 	Relation	rel = result->ri_RelationDesc;
 	TableInsert *w = palloc0(sizeof(TableInsert));
 
-	w->db = strm_use("changing a stream", true);
+	w->db = api_use("changing a stream", true);
 	w->def = table_def(rel);
 	w->skip_conflicts = plan != NULL && plan->onConflictAction == ONCONFLICT_NOTHING;
 	w->output = row_outputs(w->def);
@@ -171,57 +171,27 @@ packed_fields(const TableInsert *w, const TupleTableSlot *row)
 	return message != NULL ? fields_pack(message) : f;
 }
 
-static StreamPos
-row_position(const TableDef *def, const TupleTableSlot *row)
-{
-	StreamPos	pos = {.kind = POS_AUTO};
-	int			id = table_column(def, COLUMN_ID);
-	int			at = table_column(def, COLUMN_TIME);
-
-	if (id >= 0 && !row->tts_isnull[id])
-	{
-		pos.kind = POS_ID;
-		pos.id = *DatumGetStreamIdP(row->tts_values[id]);
-	}
-	else if (at >= 0 && !row->tts_isnull[at])
-	{
-		pos.kind = POS_TIME;
-		pos.id.ms = ms_from_timestamptz(DatumGetTimestampTz(row->tts_values[at]));
-	}
-	return pos;
-}
-
-/* Like a unique index, this also sees what was committed after the statement began. */
-static bool
-entry_exists(const TableInsert *w, StreamId id)
-{
-	Target		t;
-	bool		found;
-
-	PushActiveSnapshot(GetLatestSnapshot());
-	found = strm_open_read(w->db, w->def->key.name, w->def->key.len, PRIV_INSERT, &t) &&
-		view_count(&t, id, id) > 0;
-	PopActiveSnapshot();
-	return found;
-}
-
 /* Returns false if ON CONFLICT skips the row. */
 static bool
-add_row(const TableInsert *w, StreamPos pos, const uint8 *fields, StreamId *id)
+add_row(const TableInsert *w, const TupleTableSlot *row, const StreamFields *fields, StreamId *id)
 {
-	TableUser	user = table_enter(w->def->owner);
-	bool		skipped;
+	AddOptions	options = {.db = w->db, .role = w->def->owner, .skip_existing = w->skip_conflicts};
+	int			id_column = table_column(w->def, COLUMN_ID);
+	int			at_column = table_column(w->def, COLUMN_TIME);
+	StreamPos	pos = {.kind = POS_ID};
+	TimestampTz at;
 
-	pos.may_repeat = w->skip_conflicts && pos.kind == POS_ID;
-	(void) add_entry(w->db, w->def->key, true, &pos, fields, NULL, NULL, id, &skipped);
-	if (skipped && !entry_exists(w, pos.id))
+	if (id_column >= 0 && !row->tts_isnull[id_column])
 	{
-		/* The id is too low but no duplicate.  Skipping would lose the row, so get the error. */
-		pos.may_repeat = false;
-		(void) add_entry(w->db, w->def->key, true, &pos, fields, NULL, NULL, id, &skipped);
+		pos.id = *DatumGetStreamIdP(row->tts_values[id_column]);
+		options.id = &pos;
 	}
-	table_leave(user);
-	return !skipped;
+	else if (at_column >= 0 && !row->tts_isnull[at_column])
+	{
+		at = DatumGetTimestampTz(row->tts_values[at_column]);
+		options.at = &at;
+	}
+	return api_add(w->def->key, fields, &options, id) == ADD_ADDED;
 }
 
 /* Replaces the slot's contents with the row as it is stored. */
@@ -272,7 +242,7 @@ table_insert_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot,
 	fields = w->reader != NULL ? packed_fields(w, slot) : NULL;
 	if (fields == NULL)
 		fields = row_fields(w->def, w->output, slot);
-	added = add_row(w, row_position(w->def, slot), streamfields_lp(fields), &id);
+	added = add_row(w, slot, fields, &id);
 	if (added && observed)
 		read_back(w, fields, id, slot);
 	MemoryContextSwitchTo(before);

@@ -2,7 +2,7 @@
  * table_plan.c
  *	  Foreign tables over streams: planning.
  *
- * Conditions on id and time become the range that is read (sqlfn/where.h), and are
+ * Conditions on id and time become the range that is read (plan/where.h), and are
  * not checked again.  The planner counts the entries of the range, where it can know
  * it.  Reading is in the order of ids, either way.  So ORDER BY id DESC LIMIT 5 reads
  * five entries, and max(id) one.
@@ -67,13 +67,10 @@ estimate_where(PlannerInfo *root, const TableRel *tr, const Where *w, double *aw
 	WhereRange	r = WHERE_ALL;
 	Estimate	e = {.entries = 1000};
 	List	   *unknown = NIL;
-	TableUser	before;
 	double		part;
 
 	where_estimate(&r, root, w, &unknown);
-	before = table_enter(tr->def->owner);
-	(void) strm_estimate(tr->def->key.name, tr->def->key.len, r.lo, r.hi, &e);
-	table_leave(before);
+	api_scan_estimate(tr->def->key, tr->def->owner, &r, &e);
 	if (r.n >= 0 && (uint64) r.n < e.entries)
 		e.entries = r.n;
 	part = clauselist_selectivity(root, unknown, 0, JOIN_INNER, NULL);
@@ -110,7 +107,7 @@ get_rel_size(PlannerInfo *root, RelOptInfo *rel, Oid relid)
 	Relation	table = table_open(relid, NoLock);
 	Where		none = {0};
 
-	(void) strm_use("SELECT from a stream", false);
+	(void) api_use("SELECT from a stream", false);
 	table_refuse_ctid(root, rel, relid);
 	tr->relid = rel->relid;
 	tr->def = table_def(table);

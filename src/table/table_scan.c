@@ -88,7 +88,7 @@ begin_scan(ForeignScanState *node, int eflags)
 	node->ss.ps.qual = NULL;
 	s->texts = palloc(Max(1, list_length(s->equal)) * sizeof(RowText));
 	s->context = AllocSetContextCreate(node->ss.ps.state->es_query_cxt, "stream table", ALLOCSET_DEFAULT_SIZES);
-	(void) table_open_read(s->def, strm_use("SELECT from a stream", false), &s->scan.t);
+	(void) table_open_read(s->def, api_use("SELECT from a stream", false), &s->scan.t);
 	own_view(&s->scan.t, &s->scan.as_of);
 	s->scan.snap = node->ss.ps.state->es_snapshot;
 	s->scan.reverse = s->plan.reverse;

@@ -34,7 +34,7 @@ begin_write(Relation rel)
 {
 	TableWrite *w = palloc0(sizeof(TableWrite));
 
-	w->db = strm_use("changing a stream", true);
+	w->db = api_use("changing a stream", true);
 	w->def = table_def(rel);
 	return w;
 }
@@ -114,7 +114,7 @@ delete_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot, TupleTab
 	Target		t;
 
 	if (isnull || !table_open_delete(w->def, w->db, &t) ||
-		strm_delete(&t, DatumGetStreamIdP(id), 1, REFS_DELETE, NULL) == 0)
+		!api_scan_delete(&t, *DatumGetStreamIdP(id)))
 		return NULL;
 	if (AttributeNumberIsValid(w->old_row))
 	{
@@ -127,48 +127,6 @@ delete_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot, TupleTab
 }
 
 /* --- DELETE of a range, TRUNCATE --- */
-
-#define DELETE_BATCH	1000
-
-/* The oldest of the range, as far as nothing that the snapshot does not see can be
- * among them. */
-static uint64
-trim_range(WhereScan *s)
-{
-	TrimSpec	spec = {.by_id = true, .refs = REFS_DELETE};
-	View		v;
-
-	if (s->range.n >= 0 || !sid_is_zero(s->range.lo) || !own_view_is_now(&s->t, &s->as_of) || !view_take(&s->t, &v))
-		return 0;
-	spec.minid = sid_cmp(s->range.hi, v.cursor_hi) < 0 ? s->range.hi : v.cursor_hi;
-	return sid_next(&spec.minid) ? strm_trim(&s->t, &spec, true) : 0;
-}
-
-/* Remove what the scan finds; returns how many entries that were. */
-static uint64
-remove_range(WhereScan *s)
-{
-	StreamId   *ids = palloc(DELETE_BATCH * sizeof(StreamId));
-	StreamId	top = s->as_of.top;
-	uint64		removed = trim_range(s);
-	Target		t = s->t;
-	NodeEntry	e;
-	int			n;
-
-	own_view(&s->t, &s->as_of);
-	s->as_of.top = top;
-	do
-	{
-		for (n = 0; n < DELETE_BATCH && where_next(s, &e); n++)
-			ids[n] = e.id;
-		if (n > 0)
-			removed += strm_delete(&t, ids, n, REFS_DELETE, NULL);
-		CHECK_FOR_INTERRUPTS();
-	} while (n == DELETE_BATCH);
-	where_again(s);
-	pfree(ids);
-	return removed;
-}
 
 typedef struct DirectDelete
 {
@@ -228,7 +186,7 @@ delete_direct(ForeignScanState *node)
 	d->scan.snap = estate->es_snapshot;
 	d->scan.range = WHERE_ALL;
 	where_evaluate(&d->scan.range, d->plan.codes, d->bounds, node->ss.ps.ps_ExprContext);
-	n = remove_range(&d->scan);
+	n = api_scan_delete_all(&d->scan);
 	if (d->tells)
 		estate->es_processed += n;
 	if (node->ss.ps.instrument)
@@ -255,7 +213,7 @@ truncate_tables(List *rels, DropBehavior behavior, bool restart)
 		if (table_open_delete(w->def, w->db, &s.t))
 		{
 			own_view(&s.t, &s.as_of);
-			(void) remove_range(&s);
+			(void) api_scan_delete_all(&s);
 		}
 	}
 }

@@ -5,7 +5,7 @@
 #ifndef STREAM_LETTER_H
 #define STREAM_LETTER_H
 
-#include "sqlfn/groupfn.h"
+#include "api/common.h"
 
 typedef struct Letter
 {

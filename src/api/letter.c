@@ -7,7 +7,7 @@
  */
 #include "postgres.h"
 
-#include "sqlfn/letter.h"
+#include "api/letter.h"
 #include "types/idtext.h"
 
 /* Pointers to listpack elements; NULL where the field is absent. */

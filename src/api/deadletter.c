@@ -1,5 +1,5 @@
 /*
- * dead.c
+ * deadletter.c
  *	  Dead letters: entries that were delivered too often go to another stream.
  *
  *		jobs		5-0 {"n": 5}
@@ -12,9 +12,9 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/proc.h"
 
-#include "sqlfn/groupfn.h"
+#include "api/common.h"
+#include "api/produce.h"
 
 static void
 add_pair(FieldsBuilder *b, const char *field, const char *value, size_t len)
@@ -42,9 +42,11 @@ dead_fields(const GroupTarget *gt, const NodeEntry *e, const DeadRecord *d, uint
 	}
 	add_pair(&b, "dead-stream", gt->t.name, gt->t.len);
 	add_pair(&b, "dead-group", gt->name, gt->len);
-	add_pair(&b, "dead-id", buf, snprintf(buf, sizeof(buf), UINT64_FORMAT "-" UINT64_FORMAT, d->id.ms, d->id.seq));
+	add_pair(&b, "dead-id", buf,
+			 snprintf(buf, sizeof(buf), UINT64_FORMAT "-" UINT64_FORMAT, d->id.ms, d->id.seq));
 	add_pair(&b, "dead-deliveries", buf, snprintf(buf, sizeof(buf), UINT64_FORMAT, d->deliveries));
-	add_pair(&b, "dead-consumer", d->consumer != NULL ? d->consumer : "", d->consumer != NULL ? d->consumer_len : 0);
+	add_pair(&b, "dead-consumer", d->consumer != NULL ? d->consumer : "",
+			 d->consumer != NULL ? d->consumer_len : 0);
 	if (d->reason != NULL)
 		add_pair(&b, "dead-reason", d->reason, d->reason_len);
 	if (origin != 0)
@@ -62,32 +64,24 @@ dead_cmp(const void *a, const void *b)
 int64
 move_dead(Db *db, GroupTarget *gt, KeyArg to, bool as_owner, DeadRecord *dead, int ndead)
 {
-	static const StreamPos automatic = {.kind = POS_AUTO};
+	AddOptions	options = {.db = db, .role = as_owner ? gt->t.owner : InvalidOid};
 	EntryFinder finder = {.t = &gt->t};
 	int64		moved = 0;
-	Oid			caller;
-	int			context;
 	GroupPolicy policy;
 
 	(void) strm_group_policy(gt, &policy);
-	GetUserIdAndSecContext(&caller, &context);
 	qsort(dead, ndead, sizeof(DeadRecord), dead_cmp);
 	for (int i = 0; i < ndead; i++)
 	{
 		const NodeEntry *e = finder_get(&finder, dead[i].id, dead[ndead - 1].id, ndead - i);
 		StreamFields *fields;
 		StreamId	id;
-		bool		repeated;
 
 		CHECK_FOR_INTERRUPTS();
 		if (e == NULL)
 			continue;
 		fields = dead_fields(gt, e, &dead[i], policy.origin.token);
-		/* an error gives the caller its rights back, as it undoes the rest */
-		if (as_owner)
-			SetUserIdAndSecContext(gt->t.owner, context | SECURITY_LOCAL_USERID_CHANGE);
-		(void) add_entry(db, to, true, &automatic, streamfields_lp(fields), NULL, NULL, &id, &repeated);
-		SetUserIdAndSecContext(caller, context);
+		(void) api_add(to, fields, &options, &id);
 		pfree(fields);
 		moved++;
 	}
@@ -110,8 +104,6 @@ bury(void *arg)
 	Burial	   *b = arg;
 	StreamId   *ids = palloc(b->ndead * sizeof(StreamId));
 
-	if (LockTimeout == 0 || LockTimeout > PATIENCE_MS)
-		LockTimeout = PATIENCE_MS;
 	for (int i = 0; i < b->ndead; i++)
 		ids[i] = b->dead[i].id;
 	(void) strm_group_ack(b->gt, ids, strm_sort_ids(ids, b->ndead), true, NULL);
@@ -119,41 +111,10 @@ bury(void *arg)
 	pfree(ids);
 }
 
-/* A warning in place of an error that is no concern of others. */
-void
-warn_instead(ErrorData *error, int usual_timeout, const char *(*what) (void *arg), void *arg)
-{
-	int			class = ERRCODE_TO_CATEGORY(error->sqlerrcode);
-
-	LockTimeout = usual_timeout;
-	if (class == ERRCODE_TO_CATEGORY(ERRCODE_OPERATOR_INTERVENTION) ||
-		class == ERRCODE_TO_CATEGORY(ERRCODE_TRANSACTION_ROLLBACK) ||
-		class == ERRCODE_TO_CATEGORY(ERRCODE_INTERNAL_ERROR))
-		ReThrowError(error);
-	ereport(WARNING,
-			(errcode(error->sqlerrcode),
-			 errmsg("%s: %s", what(arg),
-					error->sqlerrcode == ERRCODE_LOCK_NOT_AVAILABLE
-					? "another transaction is changing it" : error->message),
-			 error->detail ? errdetail_internal("%s", error->detail) : 0,
-			 error->hint ? errhint("%s", error->hint) : 0));
-	FreeErrorData(error);
-}
-
-static const char *
-not_moved(void *arg)
-{
-	const Burial *b = arg;
-
-	return psprintf("dead letters of consumer group \"%.*s\" of stream \"%.*s\" stay parked",
-					(int) b->gt->len, b->gt->name, (int) b->gt->t.len, b->gt->t.name);
-}
-
 void
 bury_dead(Db *db, GroupTarget *gt, DeadRecord *dead, int ndead)
 {
 	Burial		b = {.db = db, .gt = gt, .dead = dead, .ndead = ndead};
-	int			usual = LockTimeout;
 	GroupPolicy policy;
 	ErrorData  *error;
 
@@ -161,8 +122,20 @@ bury_dead(Db *db, GroupTarget *gt, DeadRecord *dead, int ndead)
 	if (policy.dead_letter_len == 0)
 		return;
 	b.to = (KeyArg) {policy.dead_letter, policy.dead_letter_len};
-	error = strm_try(bury, &b);
-	LockTimeout = usual;
-	if (error != NULL)
-		warn_instead(error, usual, not_moved, &b);
+	error = try_briefly(bury, &b);
+	if (error == NULL)
+		return;
+	error_prefix(error,
+				 psprintf("dead letters of consumer group \"%.*s\" of stream \"%.*s\" stay parked",
+						  (int) gt->len, gt->name, (int) gt->t.len, gt->t.name));
+	error_warn(error);
+}
+
+void
+refuse_dead_letter(KeyArg key)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+			 errmsg("stream \"%.*s\" cannot be its own dead-letter stream", (int) key.len,
+					key.name)));
 }

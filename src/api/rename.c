@@ -1,6 +1,6 @@
 /*
- * xrename.c
- *	  xrename: rename a stream and keep its dead letters connected.
+ * rename.c
+ *	  Rename a stream and keep its dead letters connected.
  *
  * A group names its dead-letter stream, and a dead letter names its source.  Renaming
  * either one updates the policies of the groups involved, in the same transaction.
@@ -10,7 +10,8 @@
 #include "common/pg_prng.h"
 #include "miscadmin.h"
 
-#include "sqlfn/letter.h"
+#include "api/admin.h"
+#include "api/letter.h"
 #include "view/overlay.h"
 
 typedef struct Rename
@@ -119,20 +120,13 @@ update_referring_groups(Rename *r)
 		pfree(refs);
 }
 
-/*
- * xrename(key, newkey): RENAMENX.  42704, 42710, 42501.
- */
-PG_FUNCTION_INFO_V1(stream_xrename);
-Datum
-stream_xrename(PG_FUNCTION_ARGS)
+void
+api_rename(KeyArg from, KeyArg to)
 {
-	Rename		r = {.db = strm_use("xrename()", true)};
+	Rename		r = {.db = strm_use("xrename()", true), .from = from, .to = to};
 	Target		t;
 	bool		differs;
 
-	r.from = arg_key(fcinfo, 0);
-	arg_not_null(fcinfo, 1, "newkey");
-	r.to = arg_key(fcinfo, 1);
 	differs = names_cmp(r.from.name, r.from.len, r.to.name, r.to.len) != 0;
 
 	/* Lock groups before their dead-letter stream, in the order that consumers do. */
@@ -141,5 +135,4 @@ stream_xrename(PG_FUNCTION_ARGS)
 	strm_rename(r.db, r.from.name, r.from.len, r.to.name, r.to.len);
 	if (differs)
 		update_groups(&r, r.to, NULL, record_origin);
-	PG_RETURN_VOID();
 }

@@ -16,7 +16,7 @@
 #include "nodes/execnodes.h"
 #include "nodes/pathnodes.h"
 
-#include "view/view.h"
+#include "api/scan.h"
 
 /* What an expression over a scan's columns is. */
 typedef enum EntryPart
@@ -53,17 +53,6 @@ extern bool where_is_point(const List *codes);
 /* What a column, or its cast to a time, is. */
 extern EntryPart where_part(Node *expr, ColumnPart part, void *arg);
 
-/* A scan's range; n >= 0: it has these ids only, in order. */
-typedef struct WhereRange
-{
-	StreamId	lo;
-	StreamId	hi;				/* less than lo: nothing */
-	StreamId   *ids;
-	int			n;				/* -1: all of lo to hi */
-} WhereRange;
-
-#define WHERE_ALL	((WhereRange) {.lo = STREAMID_MIN, .hi = STREAMID_MAX, .n = -1})
-
 /* Bound it by what the values are in this context; or, for the planner, by those that can be
  * known now, with the clauses of the others in *unknown. */
 extern void where_evaluate(WhereRange *r, const List *codes, const List *states, ExprContext *econtext);
@@ -72,22 +61,5 @@ extern void where_estimate(WhereRange *r, PlannerInfo *root, const Where *w, Lis
 /* How many of the sort keys does reading in the order of ids satisfy, forwards or
  * backwards? */
 extern int	where_ordered(List *pathkeys, Relids relids, ColumnPart part, void *arg, bool *reverse);
-
-/* Reading a range, while the transaction does other things. */
-typedef struct WhereScan
-{
-	Target		t;				/* ss NULL: there is no such stream */
-	OwnView		as_of;
-	Snapshot	snap;
-	WhereRange	range;
-	bool		reverse;
-	int64		want;			/* how many are likely to be read; 0: all */
-	Reader	   *reader;			/* NULL: not open */
-	int			next;			/* of range.ids */
-	bool		ended;
-} WhereScan;
-
-extern bool where_next(WhereScan *s, NodeEntry *e); /* valid until the next call */
-extern void where_again(WhereScan *s);	/* from the beginning */
 
 #endif							/* STREAM_WHERE_H */

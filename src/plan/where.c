@@ -23,8 +23,7 @@
 #include "utils/typcache.h"
 
 #include "compat.h"
-#include "sqlfn/sqlfn.h"
-#include "sqlfn/where.h"
+#include "plan/where.h"
 
 /* A code is a btree strategy, and what the value is. */
 #define STRATEGY(code)	((code) & 7)
@@ -418,58 +417,4 @@ where_estimate(WhereRange *r, PlannerInfo *root, const Where *w, List **unknown)
 		else
 			*unknown = lappend(*unknown, lfirst(clause));
 	}
-}
-
-/* --- reading --- */
-
-/* The next part of the range: all of it, or the next id. */
-static bool
-open_next(WhereScan *s)
-{
-	StreamId	lo = s->range.lo;
-	StreamId	hi = s->range.hi;
-
-	if (s->range.n >= 0)
-	{
-		int			i;
-
-		do
-		{
-			if (s->next >= s->range.n)
-				return false;
-			i = s->reverse ? s->range.n - 1 - s->next : s->next;
-			s->next++;
-		} while (sid_cmp(s->range.ids[i], lo) < 0 || sid_cmp(s->range.ids[i], hi) > 0);
-		lo = hi = s->range.ids[i];
-	}
-	else if (s->reader != NULL)
-		return false;
-	if (s->t.ss == NULL || sid_cmp(lo, hi) > 0)
-		return false;
-	if (s->reader != NULL)
-		reader_close(s->reader);
-	s->reader = reader_open_at(&s->t, s->snap, &s->as_of, lo, hi, s->reverse, sid_cmp(lo, hi) == 0 ? 1 : s->want);
-	return true;
-}
-
-bool
-where_next(WhereScan *s, NodeEntry *e)
-{
-	while (!s->ended)
-	{
-		if (s->reader != NULL && reader_next(s->reader, e))
-			return true;
-		s->ended = !open_next(s);
-	}
-	return false;
-}
-
-void
-where_again(WhereScan *s)
-{
-	if (s->reader != NULL)
-		reader_close(s->reader);
-	s->reader = NULL;
-	s->next = 0;
-	s->ended = false;
 }

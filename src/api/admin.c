@@ -1,0 +1,183 @@
+/*
+ * admin.c
+ *	  Creating, configuring and dropping streams, and their privileges.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "utils/acl.h"
+#include "utils/syscache.h"
+
+#include "api/admin.h"
+#include "api/common.h"
+#include "journal/journal.h"
+
+bool
+api_create(const char *command, KeyArg key, bool if_not_exists)
+{
+	Db		   *db = strm_use(command, true);
+	bool		made = strm_make(db, key.name, key.len);
+
+	if (!made && !if_not_exists)
+		strm_raise_exists(key.name, key.len);
+	return made;
+}
+
+bool
+api_drop(KeyArg key)
+{
+	Db		   *db = strm_use("xdrop()", true);
+
+	return strm_drop(db, key.name, key.len);
+}
+
+void
+api_set_id(KeyArg key, StreamId last, OptInt added, const StreamId *max_deleted)
+{
+	Db		   *db = strm_use("xsetid()", true);
+	int64		entries_added = not_negative(added, "entries_added", -1);
+
+	if (max_deleted != NULL && sid_cmp(last, *max_deleted) < 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("last_id is smaller than max_deleted_id")));
+	strm_set_id(db, key.name, key.len, last, entries_added, max_deleted);
+}
+
+static uint32
+cfg_value(const char *name, const char *unit, OptInt option, int64 min, int64 max)
+{
+	if (!option.given)
+		return 0;
+	if (option.value < min || option.value > max)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("%s must be between %lld and %lld%s",
+						name, (long long) min, (long long) max, unit)));
+	return (uint32) option.value;
+}
+
+/* A limit of the stream; -1: as it is. */
+static int64
+cfg_limit(OptInt option, const char *name)
+{
+	int64		limit = option.given ? option.value : -1;
+
+	if (option.given && limit < 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("%s must not be negative", name),
+				 errhint("0 is no limit.")));
+	return limit;
+}
+
+void
+api_configure(KeyArg key, const ConfigChange *change)
+{
+	Db		   *db = strm_use("xcfgset()", true);
+
+	/* whole seconds, so that what is set is what is shown */
+	OptInt		seconds = {change->idmp_duration >= 0, (change->idmp_duration + 999) / 1000};
+	Config		c = {.maxage = change->maxage, .delete_acked = change->delete_acked};
+
+	if (!seconds.given && !change->idmp_maxsize.given && !change->node_max_bytes.given &&
+		!change->node_max_entries.given && !change->maxlen.given && c.maxage < 0 &&
+		!change->maxbytes.given && change->refs < 0 && c.delete_acked < 0)
+		bad_option("at least one option must be given", NULL);
+	c.idmp_duration = cfg_value("idmp_duration", " seconds", seconds, 1, IDMP_DURATION_MAX);
+	c.idmp_maxsize = cfg_value("idmp_maxsize", "", change->idmp_maxsize, 1, IDMP_MAXSIZE_MAX);
+	c.node_max_bytes = cfg_value("node_max_bytes", " bytes", change->node_max_bytes,
+								 NODE_BYTES_MIN, NODE_BYTES_MAX);
+	c.node_max_entries = cfg_value("node_max_entries", "", change->node_max_entries,
+								   1, NODE_ENTRIES_MAX);
+	c.maxlen = cfg_limit(change->maxlen, "maxlen");
+	c.maxbytes = cfg_limit(change->maxbytes, "maxbytes");
+	if (change->refs == REFS_KEEP)
+		bad_option("refs of a stream is DELREF or ACKED", NULL);
+	c.acked = change->refs < 0 ? -1 : change->refs == REFS_ACKED;
+	strm_configure(db, key.name, key.len, &c);
+}
+
+/* --- privileges --- */
+
+/* A regrole may be any number; a new grant needs a role that exists. */
+static void
+check_role(Oid role)
+{
+	if (!SearchSysCacheExists1(AUTHOID, ObjectIdGetDatum(role)))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("role with OID %u does not exist", role)));
+}
+
+static uint32
+privileges_mask(const char *privileges)
+{
+	uint32		mask = strm_privileges_mask(privileges, strlen(privileges));
+
+	if (mask == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("unrecognized privileges \"%s\"", privileges),
+				 errhint("Name some of SELECT, INSERT, UPDATE and DELETE, "
+						 "separated by commas, or ALL.")));
+	return mask;
+}
+
+static void
+check_grantee(Oid role, bool give)
+{
+	/* what a dropped role has left can be taken away */
+	if (give && OidIsValid(role))
+		check_role(role);
+}
+
+void
+api_grant(KeyArg key, const char *privileges, Oid grantee, bool give)
+{
+	Db		   *db = strm_use(give ? "xgrant()" : "xrevoke()", true);
+	uint32		mask = privileges_mask(privileges);
+
+	check_grantee(grantee, give);
+	strm_regrant(db, key.name, key.len, give ? GRANT_GIVE : GRANT_TAKE, grantee, mask);
+}
+
+void
+api_grant_default(Oid owner, const char *privileges, Oid grantee, bool give)
+{
+	uint32		mask;
+
+	(void) strm_use(give ? "xgrant_default()" : "xrevoke_default()", true);
+	mask = privileges_mask(privileges);
+	check_grantee(grantee, give);
+	if (give)
+		check_role(owner);
+	if (!has_privs_of_role(GetUserId(), owner))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to change default privileges"),
+				 errdetail("They are those of another role's streams.")));
+	strm_default_change(owner, grantee, give ? mask : 0, give ? 0 : mask);
+}
+
+void
+api_set_owner(KeyArg key, Oid owner)
+{
+	Db		   *db = strm_use("xowner()", true);
+
+	if (!OidIsValid(owner))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("the owner of a stream must be a role")));
+	check_role(owner);
+	if (!superuser())
+	{
+		CheckCanSetRole(GetUserId(), owner);
+		if (!strm_may_make(owner))
+			ereport(ERROR,
+					(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+					 errmsg("permission denied to own stream \"%.*s\"", (int) key.len, key.name),
+					 errhint("The new owner needs INSERT on the view stream.streams.")));
+	}
+	strm_regrant(db, key.name, key.len, GRANT_OWNER, owner, 0);
+}

@@ -1,0 +1,38 @@
+/*
+ * admin.h
+ *	  Creating, configuring and dropping streams, and their privileges.
+ */
+#ifndef STREAM_API_ADMIN_H
+#define STREAM_API_ADMIN_H
+
+#include "api/api.h"
+
+/* What is not given, or -1, stays as it is. */
+typedef struct ConfigChange
+{
+	int64		idmp_duration;
+	OptInt		idmp_maxsize;
+	OptInt		node_max_bytes;
+	OptInt		node_max_entries;
+	OptInt		maxlen;
+	int64		maxage;
+	OptInt		maxbytes;
+	int			refs;			/* a Refs */
+	int			delete_acked;	/* a bool */
+} ConfigChange;
+
+/* False if there was nothing to do.  command is for error messages. */
+extern bool api_create(const char *command, KeyArg key, bool if_not_exists);
+extern bool api_drop(KeyArg key);
+
+/* XSETID, XCFGSET, RENAMENX */
+extern void api_set_id(KeyArg key, StreamId last, OptInt added, const StreamId *max_deleted);
+extern void api_configure(KeyArg key, const ConfigChange *change);
+extern void api_rename(KeyArg from, KeyArg to);
+
+/* Grant or revoke a comma-separated list of privileges.  InvalidOid is PUBLIC. */
+extern void api_grant(KeyArg key, const char *privileges, Oid grantee, bool give);
+extern void api_grant_default(Oid owner, const char *privileges, Oid grantee, bool give);
+extern void api_set_owner(KeyArg key, Oid owner);
+
+#endif							/* STREAM_API_ADMIN_H */

@@ -1,0 +1,117 @@
+/*
+ * blocking.c
+ *	  Waiting for entries: the loop of all blocking reads, and notifications.
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "storage/latch.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/fetch.h"
+#include "store/listen.h"
+
+#define WAIT_KEYS_MAX	1000
+
+void
+refuse_block(int nkeys)
+{
+	if (nkeys > WAIT_KEYS_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("cannot wait for entries of more than %d streams", WAIT_KEYS_MAX),
+				 errdetail("There are %d keys.", nkeys)));
+	if (IsolationUsesXactSnapshot())
+		ereport(ERROR,
+				(errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
+				 errmsg("cannot wait for entries in a transaction with isolation level %s",
+						IsolationIsSerializable() ? "serializable" : "repeatable read"),
+				 errdetail("Its snapshot would not see them."),
+				 errhint("Use READ COMMITTED, or CALL stream.xwait outside a transaction block.")));
+}
+
+/* Sleep until woken or the time has come; false if it has.  0: no deadline. */
+bool
+sleep_until(TimestampTz deadline, bool group)
+{
+	static uint32 wait_event[2];
+	long		timeout = -1;
+	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH;
+
+	if (wait_event[group] == 0)
+		wait_event[group] = NamedWaitEvent(group ? "StreamReadGroup" : "StreamRead");
+	if (deadline != 0)
+	{
+		timeout = TimestampDifferenceMilliseconds(GetCurrentTimestamp(), deadline);
+		if (timeout <= 0)
+			return false;
+		events |= WL_TIMEOUT;
+	}
+	if (!strm_wait_woken())
+		(void) WaitLatch(MyLatch, events, Min(timeout, INT_MAX), wait_event[group]);
+	ResetLatch(MyLatch);
+	CHECK_FOR_INTERRUPTS();
+	return true;
+}
+
+TimestampTz
+deadline_of(const Blocking *blocking)
+{
+	if (blocking == NULL || blocking->timeout < 0)
+		return 0;
+	return GetCurrentTimestamp() + blocking->timeout * 1000;
+}
+
+/* Enlisting precedes the snapshot of the look, so no commit falls between the look and sleep. */
+bool
+wait_loop(const WaitSteps *steps, void *arg, const Blocking *blocking)
+{
+	do
+	{
+		bool		done;
+
+		if (blocking->commit != NULL)
+			blocking->commit();
+		PushActiveSnapshot(blocking->commit ? GetTransactionSnapshot() : GetLatestSnapshot());
+		steps->enlist(arg);
+		PopActiveSnapshot();
+		PushActiveSnapshot(GetLatestSnapshot());
+		done = steps->look(arg);
+		PopActiveSnapshot();
+		if (done)
+			return true;
+		if (blocking->commit != NULL)
+			blocking->commit();
+	} while (steps->sleep(arg));
+	return false;
+}
+
+void
+api_listen(KeyArg key)
+{
+	Db		   *db = strm_use("xlisten()", false);
+	Target		t;
+
+	(void) strm_open_read(db, key.name, key.len, PRIV_SELECT, &t);
+	strm_listen(key.name, key.len);
+}
+
+void
+api_unlisten(KeyArg key)
+{
+	(void) strm_use("xunlisten()", false);
+	strm_unlisten(key.name, key.len);
+}
+
+char *
+api_channel(KeyArg key)
+{
+	char		channel[CHANNEL_SIZE];
+
+	strm_channel(key.name, key.len, channel);
+	return pstrdup(channel);
+}

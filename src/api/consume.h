@@ -1,0 +1,89 @@
+/*
+ * consume.h
+ *	  The commands of consumers.  They need UPDATE; a missing stream or group is 42704.
+ */
+#ifndef STREAM_API_CONSUME_H
+#define STREAM_API_CONSUME_H
+
+#include "api/api.h"
+
+/* One stream of a read. */
+typedef struct GroupCursor
+{
+	KeyArg		key;
+	const StreamPos *pos;		/* `>` or an id; NULL is `>` */
+
+	/* private; zero in a request */
+	bool		history;
+	StreamId	after;			/* if it is the history that is read */
+	bool		again;			/* the stream has a cursor before this: one place in line */
+} GroupCursor;
+
+typedef struct GroupReadRequest
+{
+	const char *command;		/* for error messages */
+	GroupCursor *cursors;
+	int			n;
+	NameArg		grp;
+	NameArg		consumer;
+	int64		count;			/* per stream */
+	OptInt		maxcount;		/* over all streams */
+	bool		noack;
+	int64		claim;			/* minimum idle time; -1: the group's retry */
+} GroupReadRequest;
+
+typedef struct ClaimRequest
+{
+	ClaimSpec	spec;			/* its time and retrycount come from the following */
+	int64		idle;			/* -1: not given */
+	OptInt		at;				/* a TimestampTz */
+	OptInt		retrycount;
+} ClaimRequest;
+
+/* What is not given comes from the group's policy. */
+typedef struct ReclaimRequest
+{
+	int64		min_idle;		/* -1: not given */
+	OptInt		max_deliveries;
+	KeyArg		dead_letter;	/* name NULL: not given */
+	OptInt		count;
+} ReclaimRequest;
+
+typedef struct Reclaimed
+{
+	int64		released;
+	int64		dead;
+} Reclaimed;
+
+/* XREADGROUP */
+extern void api_read_group(const GroupReadRequest *request, const Blocking *blocking,
+						   EntrySink *sink);
+
+/* Has the group something to deliver?  Takes nothing. */
+extern bool api_wait_group(GroupRef group, const Blocking *blocking);
+
+/* XACK: how many were pending; 0 if the stream or group is missing. */
+extern int64 api_ack(GroupRef group, const StreamIds *ids);
+
+/* XACKDEL, which also needs DELETE.  For each id: -1 not pending, 1 deleted, 2 kept. */
+extern int32 *api_ack_delete(GroupRef group, const StreamIds *ids, Refs refs);
+
+/* XNACK: how many were released.  Ignores spec.retrycount; truncates a long reason. */
+extern int64 api_nack(GroupRef group, const StreamIds *ids, NackSpec spec, OptInt retrycount);
+
+/* XCLAIM, XAUTOCLAIM */
+extern void api_claim(GroupRef group, const StreamIds *ids, const ClaimRequest *request,
+					  EntrySink *sink);
+extern void api_autoclaim(GroupRef group, ClaimSpec spec, StreamId start, OptInt limit,
+						  EntrySink *sink);
+
+/* Deliver parked entries and dead letters again; here NULL ids mean all.  Returns how many. */
+extern int64 api_redrive(GroupRef group, const StreamIds *ids, OptInt count);
+
+/* Release idle entries, and dead-letter those delivered too often. */
+extern Reclaimed api_reclaim(GroupRef group, const ReclaimRequest *request);
+
+/* The same for every group with a retry policy.  A failure is a warning. */
+extern void api_reclaim_all(void (*emit) (void *arg, GroupRef group, Reclaimed r), void *arg);
+
+#endif							/* STREAM_API_CONSUME_H */

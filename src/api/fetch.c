@@ -1,0 +1,347 @@
+/*
+ * fetch.c
+ *	  Reads outside consumer groups.
+ *
+ * A cursor read gives what comes after a position, up to the horizon: never
+ * past an id that may still be committed below.  With block it stands in line
+ * at its streams and looks again whenever it is woken, each time with a new
+ * snapshot.  So block is refused where the transaction has one snapshot for
+ * all.
+ */
+#include "postgres.h"
+
+#include "utils/inval.h"
+
+#include "api/common.h"
+#include "api/fetch.h"
+
+typedef struct ReadCall
+{
+	Db		   *db;
+	Cursor	   *cursors;
+	int			n;
+	int64		count;			/* per stream */
+	int64		maxcount;		/* of all */
+	EntrySink  *sink;			/* NULL: only find out whether the one stream has entries */
+	TimestampTz deadline;
+} ReadCall;
+
+static void
+check_after(const StreamPos *pos)
+{
+	switch (pos->kind)
+	{
+		case POS_ID:
+		case POS_MS:
+		case POS_TIME:
+			if (!pos->exclusive)
+				return;
+			break;
+		case POS_LAST:
+		case POS_MAX:
+			return;
+		default:
+			break;
+	}
+	streampos_refuse(pos, "the position after which to read");
+}
+
+/* The position as an id; `$` is decided once, `+` as long as there is nothing.
+ * False: nothing to read. */
+static bool
+fix_after(Cursor *c, Target *t, const View *v)
+{
+	Reader	   *r;
+	NodeEntry	e;
+
+	if (c->fixed)
+		return true;
+	switch (c->pos.kind)
+	{
+		case POS_LAST:
+			c->after = v->last;
+			c->fixed = true;
+			return true;
+		case POS_MAX:
+			/* the last entry there is: read after the id before it */
+			r = reader_open(t, STREAMID_MIN, v->cursor_hi, true, 1);
+			if (!reader_next(r, &e))
+			{
+				reader_close(r);
+				return false;
+			}
+			c->after = e.id;
+			(void) sid_prev(&c->after);
+			reader_close(r);
+			return true;
+		default:
+			c->after = c->pos.id;
+			c->fixed = true;
+			return true;
+	}
+}
+
+/* Read one stream; returns how many rows were put. */
+static int64
+read_one(ReadCall *call, Cursor *c, EntrySink *sink, int64 limit)
+{
+	Target		t;
+	View		v;
+	StreamId	from;
+	Reader	   *r;
+	NodeEntry	e;
+	int64		n = 0;
+
+	if (!strm_open_read(call->db, c->key.name, c->key.len, PRIV_SELECT, &t) || !view_take(&t, &v))
+	{
+		if (c->pos.kind == POS_LAST && !c->fixed)
+		{
+			c->after = STREAMID_MIN;
+			c->fixed = true;
+		}
+		return 0;
+	}
+	if (!fix_after(c, &t, &v))
+		return 0;
+	from = c->after;
+	if (!sid_next(&from) || sid_cmp(from, v.cursor_hi) > 0)
+		return 0;
+	if (c->pos.kind == POS_MAX)
+		limit = Min(limit, 1);
+	r = reader_open(&t, from, v.cursor_hi, false, limit == PG_INT64_MAX ? 0 : limit);
+	while (n < limit && reader_next(r, &e))
+	{
+		sink->put(sink, (int) (c - call->cursors), &e, NULL);
+		n++;
+	}
+	reader_close(r);
+	return n;
+}
+
+static int64
+read_all(ReadCall *call, EntrySink *sink)
+{
+	int64		total = 0;
+
+	for (int i = 0; i < call->n && total < call->maxcount; i++)
+		total += read_one(call, &call->cursors[i], sink,
+						  Min(call->count, call->maxcount - total));
+	return total;
+}
+
+/* After what to wait, once it has been looked at. */
+static StreamId
+waits_after(const Cursor *c)
+{
+	return c->fixed ? c->after : c->pos.kind == POS_LAST || c->pos.kind == POS_MAX ? STREAMID_MIN
+		: c->pos.id;
+}
+
+/* A stream may be named more than once: it gets one place in line. */
+static void
+find_same(Cursor *cursors, int n)
+{
+	for (int i = 0; i < n; i++)
+		for (cursors[i].same = i - 1; cursors[i].same >= 0; cursors[i].same--)
+			if (key_equal(cursors[i].key, cursors[cursors[i].same].key))
+				break;
+}
+
+/* Stand in line again, at all streams; returns the database's streams as they
+ * are now. */
+static Db *
+enlist_all(Cursor *cursors, int n)
+{
+	Db		   *db;
+
+	AcceptInvalidationMessages();	/* the extension may be gone */
+	strm_wait_leave();
+	db = strm_use("waiting for entries", false);
+	for (int i = 0; i < n; i++)
+		cursors[i].wait_from = waits_after(&cursors[i]);
+	for (int i = n - 1; i >= 0; i--)
+	{
+		Cursor	   *c = &cursors[i];
+		Target		t;
+		bool		there;
+
+		if (c->same >= 0)
+		{
+			if (sid_cmp(c->wait_from, cursors[c->same].wait_from) < 0)
+				cursors[c->same].wait_from = c->wait_from;
+			continue;
+		}
+		/* what is dropped between finding it and standing there is found again */
+		do
+			there = strm_open_read(db, c->key.name, c->key.len, PRIV_SELECT, &t);
+		while (there && !strm_wait_enlist(t.ss, t.id, t.ours ? NULL : t.name, t.len,
+										  c->wait_from, target_part(&t)));
+		if (!there)
+			strm_wait_enlist_db(db, c->key.name, c->key.len);
+	}
+	return db;
+}
+
+/* Is there something to read after the cursor? */
+static bool
+look_for_new(Db *db, Cursor *c)
+{
+	Target		t;
+	View		v;
+	StreamId	from;
+	NodeEntry	e;
+	Reader	   *r;
+	bool		found;
+
+	if (!strm_open_read(db, c->key.name, c->key.len, PRIV_SELECT, &t) || !view_take(&t, &v))
+	{
+		c->after = c->fixed ? c->after : (c->pos.kind == POS_LAST ? STREAMID_MIN : c->pos.id);
+		c->fixed = c->fixed || c->pos.kind != POS_MAX;
+		return false;
+	}
+	if (!fix_after(c, &t, &v))
+		return false;
+	from = c->after;
+	if (!sid_next(&from) || sid_cmp(from, v.cursor_hi) > 0)
+		return false;
+	r = reader_open(&t, from, v.cursor_hi, false, 1);
+	found = reader_next(r, &e);
+	reader_close(r);
+	return found;
+}
+
+static void
+read_enlist(void *arg)
+{
+	ReadCall   *call = arg;
+
+	call->db = enlist_all(call->cursors, call->n);
+}
+
+static bool
+read_look(void *arg)
+{
+	ReadCall   *call = arg;
+
+	return call->sink ? read_all(call, call->sink) > 0 : look_for_new(call->db, call->cursors);
+}
+
+static bool
+read_sleep(void *arg)
+{
+	return sleep_until(((ReadCall *) arg)->deadline, false);
+}
+
+static bool
+read_blocking(ReadCall *call, const Blocking *blocking)
+{
+	static const WaitSteps steps = {read_enlist, read_look, read_sleep};
+	bool		found = read_look(call);
+
+	if (found || blocking == NULL || call->n == 0)
+		return found;
+	find_same(call->cursors, call->n);
+	call->deadline = deadline_of(blocking);
+	found = wait_loop(&steps, call, blocking);
+	strm_wait_leave();
+	return found;
+}
+
+void
+api_read(const ReadRequest *request, const Blocking *blocking, EntrySink *sink)
+{
+	ReadCall	call = {.cursors = request->cursors, .n = request->n, .sink = sink};
+
+	call.db = strm_use(request->command, false);
+	call.count = request->count;
+	call.maxcount = positive(request->maxcount, "maxcount", COUNT_ALL);
+	if (call.count != COUNT_ALL && call.maxcount < call.count)
+		bad_option("maxcount must not be less than count", NULL);
+	for (int i = 0; i < call.n; i++)
+		check_after(&call.cursors[i].pos);
+	if (blocking != NULL)
+		refuse_block(call.n);
+	(void) read_blocking(&call, blocking);
+}
+
+bool
+api_wait(KeyArg key, StreamPos after, const Blocking *blocking, StreamId *resolved)
+{
+	Cursor		c = {.key = key, .pos = after};
+	ReadCall	call = {.db = strm_use("xwait()", false), .cursors = &c, .n = 1};
+	bool		ready;
+
+	check_after(&after);
+	ready = read_blocking(&call, blocking);
+	*resolved = c.after;
+	return ready;
+}
+
+/* --- reads that do not wait --- */
+
+bool
+api_range_open(const RangeArgs *a, Target *t)
+{
+	Db		   *db = strm_use(a->reverse ? "xrevrange()" : "xrange()", false);
+
+	return strm_open_read(db, a->key.name, a->key.len, PRIV_SELECT, t);
+}
+
+void
+api_range(const RangeArgs *a, EntrySink *sink)
+{
+	Target		t;
+	Reader	   *r;
+	NodeEntry	e;
+
+	if (!api_range_open(a, &t) || a->count <= 0)
+		return;
+	r = reader_open(&t, a->lo, a->hi, a->reverse, a->count);
+	for (int64 count = a->count; count > 0 && reader_next(r, &e); count--)
+		sink->put(sink, 0, &e, NULL);
+	reader_close(r);
+}
+
+int64
+api_count(KeyArg key, StreamId lo, StreamId hi)
+{
+	Db		   *db = strm_use("xcount()", false);
+	Target		t;
+
+	if (!strm_open_read(db, key.name, key.len, PRIV_SELECT, &t))
+		return 0;
+	return (int64) view_count(&t, lo, hi);
+}
+
+int64
+api_length(KeyArg key)
+{
+	Db		   *db = strm_use("xlen()", false);
+	Target		t;
+	View		v;
+
+	if (!strm_open_read(db, key.name, key.len, PRIV_SELECT, &t) || !view_take(&t, &v))
+		return 0;
+	return (int64) v.length;
+}
+
+bool
+api_exists(KeyArg key)
+{
+	Db		   *db = strm_use("xexists()", false);
+	Target		t;
+
+	return strm_open_read(db, key.name, key.len, PRIV_ANY, &t);
+}
+
+StreamId
+api_tail(KeyArg key)
+{
+	Db		   *db = strm_use("xtail()", false);
+	Target		t;
+	View		v;
+
+	if (!strm_open_read(db, key.name, key.len, PRIV_SELECT, &t) || !view_take(&t, &v))
+		v.last = STREAMID_MIN;
+	return v.last;
+}

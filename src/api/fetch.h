@@ -1,0 +1,63 @@
+/*
+ * fetch.h
+ *	  Reads outside consumer groups.  They need SELECT; a missing stream reads as empty.
+ */
+#ifndef STREAM_API_FETCH_H
+#define STREAM_API_FETCH_H
+
+#include "api/api.h"
+
+/* One stream of a cursor read. */
+typedef struct Cursor
+{
+	KeyArg		key;
+	StreamPos	pos;
+
+	/* private; zero in a request */
+	bool		fixed;			/* after is known */
+	StreamId	after;
+	int			same;			/* another cursor of the same stream, before it; -1: none */
+	StreamId	wait_from;		/* after what to wait, for it and those others */
+} Cursor;
+
+typedef struct ReadRequest
+{
+	const char *command;		/* for error messages */
+	Cursor	   *cursors;
+	int			n;
+	int64		count;			/* per stream */
+	OptInt		maxcount;		/* over all streams */
+} ReadRequest;
+
+/* The arguments of xrange and xrevrange. */
+typedef struct RangeArgs
+{
+	KeyArg		key;
+	StreamId	lo;
+	StreamId	hi;
+	bool		reverse;
+	int64		count;
+} RangeArgs;
+
+/* XREAD */
+extern void api_read(const ReadRequest *request, const Blocking *blocking, EntrySink *sink);
+
+/* Are there entries after the position?  *resolved is the position as an id. */
+extern bool api_wait(KeyArg key, StreamPos after, const Blocking *blocking, StreamId *resolved);
+
+/* For a scan that reads the range itself.  False: the stream is missing. */
+extern bool api_range_open(const RangeArgs *a, Target *t);
+
+/* XRANGE and XREVRANGE, xcount, XLEN, EXISTS, xtail */
+extern void api_range(const RangeArgs *a, EntrySink *sink);
+extern int64 api_count(KeyArg key, StreamId lo, StreamId hi);
+extern int64 api_length(KeyArg key);
+extern bool api_exists(KeyArg key);
+extern StreamId api_tail(KeyArg key);
+
+/* Notifications of new entries, until the session ends.  Not transactional. */
+extern void api_listen(KeyArg key);
+extern void api_unlisten(KeyArg key);
+extern char *api_channel(KeyArg key);
+
+#endif							/* STREAM_API_FETCH_H */

@@ -1,0 +1,189 @@
+/*
+ * group_admin.c
+ *	  Creating, configuring and removing groups and consumers.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+
+#include "api/common.h"
+#include "api/group_admin.h"
+
+/* entries_read: -1 means that it is not known. */
+static void
+check_entries_read(int64 entries_read)
+{
+	if (entries_read < -1)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("entries_read must not be negative"),
+				 errhint("-1 or NULL stand for an unknown number.")));
+}
+
+/* The position of a cursor: an id, a time, or `$`. */
+static void
+check_cursor(const StreamPos *pos)
+{
+	if (pos->kind != POS_LAST)
+		(void) streampos_id(pos, "the position of a group");
+}
+
+static void
+change_policy(GroupPolicy *p, void *arg)
+{
+	PolicyChange *c = arg;
+
+	if (c->retry >= 0)
+		p->retry = (uint64) c->retry;
+	if (c->max_deliveries.given)
+		p->max_deliveries = (uint64) c->max_deliveries.value;
+	if (c->sets_dead_letter)
+	{
+		p->dead_letter = c->dead_letter.name;
+		p->dead_letter_len = c->dead_letter.len;
+	}
+	if (c->sets_in_order)
+		p->in_order = c->in_order;
+	if (c->backoff != NULL)
+		p->backoff = *c->backoff;
+	if (c->sets_paused)
+		p->paused = c->paused;
+	if (c->order_key != NULL)
+		p->order_key = *c->order_key;
+}
+
+/* Dead letters are written as the owner of `key`, which must not widen the caller's privileges. */
+static void
+check_dead_letter(Db *db, KeyArg key, KeyArg dead_letter)
+{
+	Target		t;
+
+	if (strm_open_read(db, dead_letter.name, dead_letter.len, PRIV_INSERT, &t) ||
+		strm_may_make(GetUserId()))
+		return;
+	if (strm_open_read(db, key.name, key.len, PRIV_UPDATE, &t) &&
+		!strm_allowed(GetUserId(), t.rights, PRIV_OWNER))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to create dead-letter stream \"%.*s\"",
+						(int) dead_letter.len, dead_letter.name),
+				 errhint("Name an existing stream on which you have INSERT.")));
+}
+
+bool
+api_group_create(GroupRef group, const GroupOptions *options)
+{
+	static const StreamPos beginning = {.kind = POS_ID};
+	Db		   *db = strm_use("xgroup_create()", true);
+	KeyArg		key = group.key;
+	const StreamPos *pos = options->pos != NULL ? options->pos : &beginning;
+	GroupTarget gt;
+
+	check_entries_read(options->entries_read);
+	check_cursor(pos);
+	while (!find_group(db, group, PRIV_UPDATE, true, &gt))
+	{
+		if (!options->mkstream)
+			ereport(ERROR,
+					(errcode(ERRCODE_UNDEFINED_OBJECT),
+					 errmsg("stream \"%.*s\" does not exist", (int) key.len, key.name),
+					 errhint("Add mkstream => true to make it.")));
+		(void) strm_make(db, key.name, key.len);
+		CHECK_FOR_INTERRUPTS();
+	}
+	return strm_group_create(&gt, pos, options->entries_read, options->in_order,
+							 options->if_not_exists);
+}
+
+void
+api_group_set(GroupRef group, PolicyChange change)
+{
+	Db		   *db = strm_use("xgroup_set()", true);
+	GroupTarget gt;
+
+	if (change.retry < 0 && !change.max_deliveries.given && !change.sets_dead_letter &&
+		!change.sets_in_order && change.backoff == NULL && !change.sets_paused &&
+		change.order_key == NULL)
+		bad_option("at least one option must be given", NULL);
+	(void) not_negative(change.max_deliveries, "max_deliveries", 0);
+	if (change.sets_dead_letter && key_equal(change.dead_letter, group.key))
+		refuse_dead_letter(group.key);
+	if (change.sets_dead_letter && change.dead_letter.len > 0)
+		check_dead_letter(db, group.key, change.dead_letter);
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	strm_group_set(&gt, change_policy, &change);
+}
+
+void
+api_group_setid(GroupRef group, StreamPos pos, int64 entries_read)
+{
+	Db		   *db = strm_use("xgroup_setid()", true);
+	GroupTarget gt;
+
+	check_entries_read(entries_read);
+	if (pos.kind == POS_MIN || pos.kind == POS_MAX)
+		pos = (StreamPos) {.kind = POS_ID, .id = pos.kind == POS_MIN ? STREAMID_MIN : STREAMID_MAX};
+	check_cursor(&pos);
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	strm_group_setid(&gt, &pos, entries_read);
+}
+
+bool
+api_group_destroy(GroupRef group)
+{
+	Db		   *db = strm_use("xgroup_destroy()", true);
+	GroupTarget gt;
+
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	return strm_group_destroy(&gt);
+}
+
+bool
+api_consumer_create(GroupRef group, NameArg consumer)
+{
+	Db		   *db = strm_use("xgroup_createconsumer()", true);
+	GroupTarget gt;
+
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	return strm_consumer_create(&gt, consumer.name, consumer.len);
+}
+
+int64
+api_consumer_delete(GroupRef group, NameArg consumer, bool release)
+{
+	Db		   *db = strm_use("xgroup_delconsumer()", true);
+	GroupTarget gt;
+
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	return strm_consumer_delete(&gt, consumer.name, consumer.len, release);
+}
+
+Backoff *
+api_backoff(const int64 *pauses, int npauses)
+{
+	Backoff    *b = palloc0(sizeof(Backoff));
+
+	if (npauses > BACKOFF_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("backoff must not have more than %d pauses", BACKOFF_MAX),
+				 errhint("The last pause repeats.")));
+	b->n = (uint32) npauses;
+	for (int i = 0; i < npauses; i++)
+		b->ms[i] = (uint32) Min(pauses[i], PG_UINT32_MAX);
+	return b;
+}
+
+OrderKey *
+api_order_key(const char *name, uint32 len)
+{
+	OrderKey   *key = palloc0(sizeof(OrderKey));
+
+	if (len > ORDER_KEY_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_NAME_TOO_LONG),
+				 errmsg("order_key must not be longer than %d bytes", ORDER_KEY_MAX)));
+	key->len = len;
+	memcpy(key->name, name, key->len);
+	return key;
+}

@@ -1,0 +1,460 @@
+/*
+ * inspect.c
+ *	  Information about streams, groups and sessions.
+ *
+ * Each stream is locked shared for a moment to copy what its row shows; no
+ * entry is looked at.  Streams the caller may not read are left out, except
+ * for members of pg_monitor.
+ *
+ * A view has to answer also, and above all, when a commit hangs.  So it waits a
+ * moment for what has just been committed, and then shows what is merged.
+ */
+#include "postgres.h"
+
+#include "catalog/pg_authid.h"
+#include "miscadmin.h"
+#include "utils/acl.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/inspect.h"
+#include "journal/away.h"
+#include "journal/journal.h"
+#include "xact/pend.h"
+
+/* The rights of the stream each_stream is at. */
+static Rights rights;
+
+TimestampTz
+view_deadline(void)
+{
+	return GetCurrentTimestamp() + VIEW_WAIT_MS * 1000;
+}
+
+/* For each live stream for which the caller has the privileges `need`, call
+ * visit, the lock held shared, then emit.  until: as in strm_look. */
+static void
+each_stream(Db *db, uint32 need, TimestampTz until, void (*visit) (SharedStream *ss, void *arg),
+			void (*emit) (void *arg), void *arg)
+{
+	StreamRef  *refs;
+	int			n = strm_registry_list(db, &refs);
+	bool		monitor = need == PRIV_SELECT && has_privs_of_role(GetUserId(), ROLE_PG_MONITOR);
+	Snapshot	snap = GetActiveSnapshot();
+
+	for (int i = 0; i < n; i++)
+	{
+		SharedStream *ss = refs[i].ss;
+		bool		live;
+		bool		fits;
+
+		CHECK_FOR_INTERRUPTS();
+		if (!strm_look(ss, refs[i].id, LW_SHARED, LOOK_ENTRIES, snap, until))
+			continue;
+		live = ss->state == SS_LIVE;
+		fits = strm_rights_copy(ss, &rights);
+		strm_unlock(ss);
+		if (!fits)
+		{
+			strm_rights_room(&rights, rights.n);
+			i--;				/* once more */
+			continue;
+		}
+		if (!live || !(monitor || strm_allowed(GetUserId(), &rights, need)))
+			continue;
+		if (!strm_lock(ss, refs[i].id, LW_SHARED))
+			continue;
+		visit(ss, arg);
+		strm_unlock(ss);
+		emit(arg);
+	}
+}
+
+/* --- by name --- */
+
+typedef struct StreamKeys
+{
+	char		name[STREAM_NAME_MAX];
+	uint32		len;
+	KeyArg	   *keys;
+	int			n;
+	int			cap;
+} StreamKeys;
+
+static void
+keys_visit(SharedStream *ss, void *arg)
+{
+	StreamKeys *k = arg;
+
+	memcpy(k->name, STRM_PTR(char, ss->name), ss->name_len);
+	k->len = ss->name_len;
+}
+
+static void
+keys_emit(void *arg)
+{
+	StreamKeys *k = arg;
+
+	if (k->n == k->cap)
+	{
+		k->cap *= 2;
+		k->keys = repalloc_huge(k->keys, k->cap * sizeof(KeyArg));
+	}
+	k->keys[k->n++] = (KeyArg) {pnstrdup(k->name, k->len), k->len};
+}
+
+int
+streams_allowed(Db *db, uint32 need, TimestampTz until, KeyArg **keys)
+{
+	StreamKeys	k = {.cap = 16};
+
+	k.keys = palloc(k.cap * sizeof(KeyArg));
+	each_stream(db, need, until, keys_visit, keys_emit, &k);
+	*keys = k.keys;
+	return k.n;
+}
+
+/* --- streams and grants --- */
+
+typedef struct StreamRow
+{
+	StreamEmit	emit;
+	GrantEmit	emit_grant;
+	void	   *arg;
+	char		name[STREAM_NAME_MAX];
+	uint32		len;
+	int64		id;
+	Oid			owner;
+	SharedStream *ss;
+	int64		place;			/* SharedStream.id */
+	Stream		stream;
+} StreamRow;
+
+static void
+stream_visit(SharedStream *ss, void *arg)
+{
+	StreamRow  *row = arg;
+
+	memcpy(row->name, STRM_PTR(char, ss->name), ss->name_len);
+	row->len = ss->name_len;
+	row->id = ss->stored_id;
+	row->owner = ss->owner;
+	row->ss = ss;
+	row->place = ss->id;
+	row->stream = ss->stream;
+}
+
+/* Where entries have left memory, a row of the shelf tells which is the first. */
+static void
+find_first(StreamRow *row)
+{
+	AwayFetch	got = AWAY_COMPLETE;
+
+	if (row->stream.shelf.away_live == 0)
+		return;
+	do
+	{
+		if (!strm_lock(row->ss, row->place, LW_SHARED))
+			break;
+		if (!merged_first_from(row->ss, STREAMID_MIN, &row->stream.first_id))
+			row->stream.first_id = STREAMID_MIN;
+		strm_unlock(row->ss);
+		got = away_try_fetch(1);
+	} while (got == AWAY_FETCHED);
+	/* one damaged stream does not hide the others */
+	if (got == AWAY_DAMAGED)
+		row->stream.first_id = STREAMID_MIN;
+}
+
+static void
+stream_emit(void *arg)
+{
+	StreamRow  *row = arg;
+	StreamInfo	info = {{row->name, row->len}, row->id, row->owner, &row->stream};
+
+	find_first(row);
+	row->emit(row->arg, &info);
+}
+
+static void
+grants_emit(void *arg)
+{
+	StreamRow  *row = arg;
+
+	for (uint32 i = 0; i < rights.n; i++)
+		row->emit_grant(row->arg, (KeyArg) {row->name, row->len}, rights.grant[i].role,
+						strm_privileges_text(rights.grant[i].mask));
+}
+
+void
+api_each_stream(StreamEmit emit, void *arg)
+{
+	Db		   *db = strm_use("view stream.streams", false);
+	StreamRow	row = {.emit = emit, .arg = arg};
+
+	each_stream(db, PRIV_SELECT, view_deadline(), stream_visit, stream_emit, &row);
+}
+
+void
+api_each_grant(GrantEmit emit, void *arg)
+{
+	Db		   *db = strm_use("view stream.grants", false);
+	StreamRow	row = {.emit_grant = emit, .arg = arg};
+
+	each_stream(db, PRIV_SELECT, view_deadline(), stream_visit, grants_emit, &row);
+}
+
+/* --- activity --- */
+
+typedef struct ActivityRows
+{
+	ActorEmit	emit;
+	void	   *arg;
+	char		name[STREAM_NAME_MAX];
+	uint32		len;
+	Actor	   *actors;			/* room for every process twice */
+	int			cap;
+	int			n;
+	char	   *groups;			/* names of GROUP_NAME_MAX bytes, a group that has waiters each */
+	uint32	   *group_lens;
+	int			ngroups;
+} ActivityRows;
+
+static void
+activity_waiters(ActivityRows *rows, EngHandle first, int group)
+{
+	for (EngHandle h = first; h != 0 && rows->n < rows->cap; h = STRM_PTR(WaitLink, h)->next)
+		rows->actors[rows->n++] = (Actor) {
+			.waits = true, .told = STRM_PTR(WaitLink, h)->promised != 0,
+			.pid = STRM_PTR(WaitLink, h)->pid, .group = group
+		};
+}
+
+static void
+activity_visit(SharedStream *ss, void *arg)
+{
+	ActivityRows *rows = arg;
+
+	memcpy(rows->name, STRM_PTR(char, ss->name), ss->name_len);
+	rows->len = ss->name_len;
+	rows->n = rows->ngroups = 0;
+	for (EngHandle h = ss->parts; h != 0 && rows->n < rows->cap; h = STRM_PTR(Part, h)->next)
+	{
+		Part	   *p = STRM_PTR(Part, h);
+
+		rows->actors[rows->n++] = (Actor) {
+			.pid = p->pid, .group = -1, .xid = p->xid, .committing = p->numbered,
+.reserved = p->reserved,
+			.min_id = p->min_id, .deleting = p->ndeleting, .trim_to = p->trim_to,
+			.in_flight = p->nflight,
+			.dropping = p->dropping, .renaming = p->renaming, .exclusive = p->exclusive
+		};
+	}
+	activity_waiters(rows, ss->waiters, -1);
+	for (EngHandle h = ss->shares; h != 0 && rows->n < rows->cap; h = STRM_PTR(GroupShare, h)->next)
+	{
+		GroupShare *g = STRM_PTR(GroupShare, h);
+
+		if (g->nwaiters == 0)
+			continue;
+		memcpy(rows->groups + rows->ngroups * GROUP_NAME_MAX, g->name, g->name_len);
+		rows->group_lens[rows->ngroups] = g->name_len;
+		activity_waiters(rows, g->waiters, rows->ngroups++);
+	}
+}
+
+static void
+activity_emit(void *arg)
+{
+	ActivityRows *rows = arg;
+
+	for (const Actor *a = rows->actors; a < rows->actors + rows->n; a++)
+	{
+		GroupRef	where = {{rows->name, rows->len}};
+
+		if (a->group >= 0)
+			where.name = (NameArg) {
+				rows->groups + a->group * GROUP_NAME_MAX, rows->group_lens[a->group]
+			};
+		rows->emit(rows->arg, where, a);
+	}
+}
+
+/* Readers that wait for a stream that does not exist yet: for roles that may
+ * see what the reader's role does. */
+static void
+missing_emit(Db *db, ActivityRows *rows)
+{
+	bool		monitor = has_privs_of_role(GetUserId(), ROLE_PG_MONITOR);
+	MissingWait *waits;
+	int			n = strm_wait_missing(db, &waits);
+
+	for (int i = 0; i < n; i++)
+	{
+		if (!monitor && !has_privs_of_role(GetUserId(), waits[i].role))
+			continue;
+		memcpy(rows->name, waits[i].name, waits[i].len);
+		rows->len = waits[i].len;
+		rows->actors[0] = (Actor) {.waits = true, .pid = waits[i].pid, .group = -1};
+		rows->n = 1;
+		activity_emit(rows);
+	}
+}
+
+void
+api_each_actor(ActorEmit emit, void *arg)
+{
+	Db		   *db = strm_use("view stream.activity", false);
+	ActivityRows rows = {.emit = emit, .arg = arg, .cap = 2 * MaxBackends};
+
+	rows.actors = palloc(rows.cap * sizeof(Actor));
+	rows.groups = palloc(rows.cap * GROUP_NAME_MAX);
+	rows.group_lens = palloc(rows.cap * sizeof(uint32));
+	/* this is to show which transaction hangs: it never waits */
+	each_stream(db, PRIV_SELECT, LOOK_AT_ONCE, activity_visit, activity_emit, &rows);
+	missing_emit(db, &rows);
+}
+
+/* --- groups --- */
+
+void
+api_each_group(const char *what, GroupEmit emit, void *arg)
+{
+	Db		   *db = strm_use(what, false);
+	uint64		now = strm_now_ms();
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream groups",
+												  ALLOCSET_DEFAULT_SIZES);
+	TimestampTz until = view_deadline();
+	KeyArg	   *keys;
+	int			nkeys = streams_allowed(db, PRIV_SELECT, until, &keys);
+
+	for (int i = 0; i < nkeys; i++)
+	{
+		MemoryContext before = MemoryContextSwitchTo(context);
+		GroupTarget gt;
+		GroupView  *views;
+		int			n = 0;
+
+		CHECK_FOR_INTERRUPTS();
+		/* asked already, and members of pg_monitor need no privilege */
+		if (strm_open_view(db, keys[i].name, keys[i].len, until, &gt.t))
+			n = strm_groups_view(&gt.t, &views);
+		for (int k = 0; k < n; k++)
+		{
+			gt.name = views[k].name;
+			gt.len = views[k].len;
+			emit(arg, &gt, &views[k], now);
+		}
+		MemoryContextSwitchTo(before);
+		MemoryContextReset(context);
+	}
+	MemoryContextDelete(context);
+}
+
+void
+api_stream_info(const char *command, KeyArg key, Target *t, View *v)
+{
+	Db		   *db = strm_use(command, false);
+
+	if (!strm_open_read(db, key.name, key.len, PRIV_SELECT, t) || !view_take(t, v))
+		strm_raise_missing(key.name, key.len);
+}
+
+int
+api_groups(KeyArg key, GroupView **views)
+{
+	Db		   *db = strm_use("xinfo_groups()", false);
+	Target		t;
+
+	if (!strm_open_read(db, key.name, key.len, PRIV_SELECT, &t))
+		strm_raise_missing(key.name, key.len);
+	return strm_groups_view(&t, views);
+}
+
+int
+api_consumers(GroupRef group, ConsumerView **views)
+{
+	Db		   *db = strm_use("xinfo_consumers()", false);
+	GroupTarget gt;
+	int			n;
+
+	open_group(db, group.key, group.name, PRIV_SELECT, false, &gt);
+	n = strm_consumers_view(&gt, views);
+	if (n < 0)
+		strm_raise_no_group(&gt);
+	return n;
+}
+
+int
+api_pending_summary(GroupRef group, GroupView *v, ConsumerView **consumers)
+{
+	Db		   *db = strm_use("xpending_summary()", false);
+	GroupTarget gt;
+
+	open_group(db, group.key, group.name, PRIV_SELECT, false, &gt);
+	if (!strm_group_view(&gt, v))
+		strm_raise_no_group(&gt);
+	return v->pending > 0 ? strm_consumers_view(&gt, consumers) : 0;
+}
+
+int
+api_pending(GroupRef group, const PendingRequest *f, PendingView **views)
+{
+	Db		   *db = strm_use("xpending()", false);
+	GroupTarget gt;
+	GroupView	v;
+	int			n = 0;
+
+	open_group(db, group.key, group.name, PRIV_SELECT, false, &gt);
+	if (f->count > 0)
+		n = strm_pending_view(&gt, f->from, f->to, f->count, f->consumer.name, f->consumer.len,
+							  f->consumer.name != NULL, f->min_idle, views);
+	else if (!strm_group_view(&gt, &v))
+		n = -1;
+	if (n < 0)
+		strm_raise_no_group(&gt);
+	return n;
+}
+
+/* --- the database --- */
+
+List *
+api_stream_names(Db *db)
+{
+	List	   *names = NIL;
+	KeyArg	   *keys;
+	int			n;
+
+	n = streams_allowed(db, PRIV_SELECT, view_deadline(), &keys);
+	for (int i = 0; i < n; i++)
+		names = lappend(names, makeString(pnstrdup(keys[i].name, keys[i].len)));
+	for (Pend *p = pend_first(); p != NULL; p = p->next)
+	{
+		char	   *name = palloc0(STREAM_NAME_MAX + 1);
+
+		if (!strm_lock(p->ss, p->id, LW_SHARED))
+			continue;
+		memcpy(name, STRM_PTR(char, p->ss->name), p->ss->name_len);
+		strm_unlock(p->ss);
+		names = list_append_unique(names, makeString(name));
+	}
+	return names;
+}
+
+bool
+api_find(Db *db, KeyArg key, Target *t, bool *readable)
+{
+	if (!strm_open_read(db, key.name, key.len, 0, t))
+		return false;
+	*readable = strm_allowed(GetUserId(), t->rights, PRIV_SELECT);
+	return true;
+}
+
+void
+api_memory(ArenaStats *stats)
+{
+	(void) strm_use("view stream.memory", false);
+	arena_stats(&StrmArena, stats);
+}

@@ -1,0 +1,76 @@
+/*
+ * inspect.h
+ *	  Information about streams, groups and sessions.
+ */
+#ifndef STREAM_API_INSPECT_H
+#define STREAM_API_INSPECT_H
+
+#include "api/api.h"
+
+typedef struct StreamInfo
+{
+	KeyArg		key;
+	int64		id;				/* in stream.catalog */
+	Oid			owner;
+	const Stream *stream;		/* a copy of its header; do not follow the handles */
+} StreamInfo;
+
+/* A transaction that changes a stream, or a session that waits for it. */
+typedef struct Actor
+{
+	bool		waits;
+	bool		told;			/* xwaitgroup has told it of something it has not come for yet */
+	int			pid;
+	int			group;			/* index of its name in ActivityRows.groups; -1: none */
+	TransactionId xid;
+	bool		committing;
+	uint64		reserved;
+	StreamId	min_id;
+	uint64		deleting;
+	StreamId	trim_to;
+	uint64		in_flight;
+	bool		dropping;
+	bool		renaming;
+	bool		exclusive;
+} Actor;
+
+typedef struct PendingRequest
+{
+	StreamId	from;
+	StreamId	to;
+	int64		count;
+	NameArg		consumer;		/* name NULL: all */
+	uint64		min_idle;
+} PendingRequest;
+
+/* Called with no lock held; the arguments are valid during the call. */
+typedef void (*StreamEmit) (void *arg, const StreamInfo *info);
+typedef void (*GrantEmit) (void *arg, KeyArg key, Oid grantee, const char *privileges);
+typedef void (*ActorEmit) (void *arg, GroupRef where, const Actor *actor);
+typedef void (*GroupEmit) (void *arg, GroupTarget *gt, const GroupView *v, uint64 now);
+
+/* The streams that the caller may read; all for members of pg_monitor. */
+extern void api_each_stream(StreamEmit emit, void *arg);
+extern void api_each_grant(GrantEmit emit, void *arg);
+extern void api_each_actor(ActorEmit emit, void *arg);
+extern void api_each_group(const char *what, GroupEmit emit, void *arg);
+
+/* XINFO.  These need SELECT; a missing stream or group is 42704.  *t is open for view.h. */
+extern void api_stream_info(const char *command, KeyArg key, Target *t, View *v);
+extern int	api_groups(KeyArg key, GroupView **views);
+extern int	api_consumers(GroupRef group, ConsumerView **views);
+
+/* XPENDING, likewise.  Both return the length of their array. */
+extern int	api_pending_summary(GroupRef group, GroupView *v, ConsumerView **consumers);
+extern int	api_pending(GroupRef group, const PendingRequest *f, PendingView **views);
+
+/* String nodes: the visible streams, and those that this transaction has used. */
+extern List *api_stream_names(Db *db);
+
+/* Open a stream, reporting a lack of SELECT instead of raising it.  False: it is missing. */
+extern bool api_find(Db *db, KeyArg key, Target *t, bool *readable);
+
+/* Shared memory of the whole server. */
+extern void api_memory(ArenaStats *stats);
+
+#endif							/* STREAM_API_INSPECT_H */

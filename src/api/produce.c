@@ -1,0 +1,266 @@
+/*
+ * produce.c
+ *	  Adding entries.  Every way into a stream ends in add_entry.
+ */
+#include "postgres.h"
+
+#include "common/cryptohash.h"
+#include "common/sha2.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/delay.h"
+#include "api/produce.h"
+
+/* 0-0 is below every id; said before a stream is made for it. */
+static void
+check_pos(const StreamPos *pos)
+{
+	switch (pos->kind)
+	{
+		case POS_ID:
+		case POS_MS:
+			if (pos->exclusive)
+				streampos_refuse(pos, "the id of a new entry");
+			if (sid_is_zero(pos->id))
+				ereport(ERROR,
+						(errcode(MAKE_SQLSTATE('S', 'T', '0', '0', '1')),
+						 errmsg("the id of an entry must be greater than 0-0")));
+			break;
+		case POS_TIME:
+		case POS_AUTO:
+		case POS_MS_AUTO:
+			break;
+		default:
+			streampos_refuse(pos, "the id of a new entry");
+	}
+}
+
+/*
+ * The engine knows a producer or an iid, a string of any length, by half of
+ * its SHA-256.  Among the million pairs that a stream may well remember two
+ * that are not equal fall together with a probability of 2^-89.
+ */
+static void
+digest(const char *name, KeyArg value, uint8 *out)
+{
+	uint8		hash[PG_SHA256_DIGEST_LENGTH];
+	pg_cryptohash_ctx *ctx = pg_cryptohash_create(PG_SHA256);
+
+	if (value.len == 0)
+	{
+		pg_cryptohash_free(ctx);
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("%s must not be empty", name)));
+	}
+	if (pg_cryptohash_init(ctx) < 0 ||
+		pg_cryptohash_update(ctx, (const uint8 *) value.name, value.len) < 0 ||
+		pg_cryptohash_final(ctx, hash, sizeof(hash)) < 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OUT_OF_MEMORY),
+				 errmsg("could not compute the digest of %s", name)));
+	pg_cryptohash_free(ctx);
+	memcpy(out, hash, IDMP_DIGEST);
+}
+
+/* producer, and iid or iids: none or both. */
+static bool
+has_pair(KeyArg producer, bool has_iid, const char *iid)
+{
+	if ((producer.name != NULL) != has_iid)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("producer and %s must be given together", iid)));
+	return has_iid;
+}
+
+static void
+refuse_id_of_pair(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+			 errmsg("producer can be used only where ids are chosen automatically")));
+}
+
+/* Adding needs INSERT, and trimming with it DELETE too: a role that may only
+ * add must not be able to remove other entries. */
+bool
+add_entry(Db *db, KeyArg key, bool mkstream, const StreamPos *pos, const uint8 *fields,
+		  const IdmpKey *pair, const TrimSpec *trim, StreamId *id, bool *repeated)
+{
+	uint32		need = trim != NULL ? PRIV_INSERT | PRIV_DELETE : PRIV_INSERT;
+	Target		t;
+
+	check_pos(pos);
+	if (!strm_open_add(db, key.name, key.len, mkstream, need, &t) ||
+		!strm_add(&t, pos, fields, pair, mkstream, id, repeated))
+		return false;
+	if (trim != NULL && !*repeated)
+		(void) strm_trim(&t, trim, false);
+	if (t.over)
+		strm_keep_limits(&t);
+	return true;
+}
+
+/* Like a unique index, this also sees what was committed after the statement began. */
+static bool
+entry_exists(Db *db, KeyArg key, StreamId id)
+{
+	Target		t;
+	bool		found;
+
+	PushActiveSnapshot(GetLatestSnapshot());
+	found = strm_open_read(db, key.name, key.len, PRIV_INSERT, &t) &&
+		view_count(&t, id, id) > 0;
+	PopActiveSnapshot();
+	return found;
+}
+
+/* One call of api_add, with its options resolved. */
+typedef struct Add
+{
+	Db		   *db;
+	KeyArg		key;
+	const StreamFields *fields;
+	const AddOptions *options;
+	StreamPos	pos;
+	const IdmpKey *pair;
+	StreamId   *id;
+	AddResult	result;
+} Add;
+
+static inline void
+add_now(Add *add)
+{
+	bool		repeated;
+
+	if (add_entry(add->db, add->key, !add->options->no_create, &add->pos,
+				  streamfields_lp(add->fields), add->pair, add->options->trim, add->id, &repeated))
+		add->result = repeated ? ADD_DUPLICATE : ADD_ADDED;
+	else
+		add->result = ADD_NO_STREAM;
+}
+
+static void
+add_later(Add *add)
+{
+	DelayOptions options = {
+		.due = api_delay_end(add->options->delay),
+		.no_create = add->options->no_create, .pair = add->pair
+	};
+
+	if (add->pos.kind != POS_AUTO || add->options->trim != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("delay does not go together with id, maxlen or minid"),
+				 errdetail("The entry gets its id when it is added.")));
+	add->result = api_delay(add->key, add->fields, &options, add->id) ? ADD_DELAYED : ADD_NO_STREAM;
+}
+
+static inline void
+run_add(void *arg)
+{
+	Add		   *add = arg;
+
+	if (add->options->delay != NULL)
+	{
+		add_later(add);
+		return;
+	}
+	add->pos.may_repeat = add->options->skip_existing && add->pos.kind == POS_ID;
+	add_now(add);
+	if (add->pos.may_repeat && add->result == ADD_DUPLICATE &&
+		!entry_exists(add->db, add->key, add->pos.id))
+	{
+		/* The id is too low but no duplicate.  Skipping would lose the row, so get the error. */
+		add->pos.may_repeat = false;
+		add_now(add);
+	}
+}
+
+static StreamPos
+position_at(TimestampTz at, bool refuse_future)
+{
+	/* it would move the stream's clock ahead, and all later entries with it */
+	if (refuse_future && at > GetCurrentTimestamp() + USECS_PER_MINUTE)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("an entry cannot be added at a time to come"),
+				 errhint("Use delay => '5 minutes' to have it added later.")));
+	return (StreamPos) {.kind = POS_TIME, .id.ms = ms_from_timestamptz(at)};
+}
+
+AddResult
+api_add(KeyArg key, const StreamFields *fields, const AddOptions *options,
+		StreamId *id)
+{
+	Db		   *db = options->db != NULL ? options->db : strm_use("xadd()", true);
+	Add			add = {db, key, fields, options, {.kind = POS_AUTO}, NULL, id};
+	IdmpKey		pair;
+
+	if (options->id != NULL)
+		add.pos = *options->id;
+	else if (options->at != NULL)
+		add.pos = position_at(*options->at, options->refuse_future);
+	if (has_pair(options->producer, options->iid.name != NULL, "iid"))
+	{
+		digest("producer", options->producer, pair.producer);
+		digest("iid", options->iid, pair.iid);
+		if (add.pos.kind != POS_AUTO)
+			refuse_id_of_pair();
+		add.pair = &pair;
+	}
+	if (OidIsValid(options->role))
+		run_as(options->role, run_add, &add);
+	else
+		run_add(&add);
+	return add.result;
+}
+
+void
+api_batch_begin(AddBatch *batch, KeyArg producer, bool has_ids, bool has_iids)
+{
+	batch->db = strm_use("xadd_many()", true);
+	if (!has_pair(producer, has_iids, "iids"))
+		return;
+	if (has_ids)
+		refuse_id_of_pair();
+	digest("producer", producer, batch->pair.producer);
+}
+
+bool
+api_batch_add(AddBatch *batch, const StreamFields *fields, const StreamPos *pos,
+			  KeyArg iid, StreamId *id)
+{
+	bool		repeated;
+
+	if (iid.name != NULL)
+		digest("iid", iid, batch->pair.iid);
+	if (!add_entry(batch->db, batch->key, !batch->no_create, pos, streamfields_lp(fields),
+				   iid.name != NULL ? &batch->pair : NULL, NULL, id, &repeated))
+		return false;
+	batch->added = batch->added || !repeated;
+	return true;
+}
+
+void
+api_batch_end(const AddBatch *batch, const TrimSpec *trim)
+{
+	KeyArg		key = batch->key;
+	Target		t;
+
+	if (trim != NULL && batch->added &&
+		strm_open_add(batch->db, key.name, key.len, false, PRIV_INSERT | PRIV_DELETE, &t))
+		(void) strm_trim(&t, trim, false);
+}
+
+bool
+api_may_add(Db *db, KeyArg key, Oid role)
+{
+	Target		t;
+
+	return strm_open_read(db, key.name, key.len, 0, &t) &&
+		strm_allowed(role, t.rights, PRIV_INSERT);
+}

@@ -1,0 +1,58 @@
+/*
+ * produce.h
+ *	  Adding entries.
+ */
+#ifndef STREAM_API_PRODUCE_H
+#define STREAM_API_PRODUCE_H
+
+#include "api/api.h"
+
+/* All zero: the defaults. */
+typedef struct AddOptions
+{
+	Db		   *db;				/* from api_use, if the statement has called that */
+	const StreamPos *id;
+	const TimestampTz *at;		/* the time of the id, unless that is given */
+	const TrimSpec *trim;		/* from api_trim_spec */
+	const Interval *delay;
+	KeyArg		producer;		/* the idempotency key: two strings of any length */
+	KeyArg		iid;
+	Oid			role;			/* whose privileges apply instead of the caller's */
+	bool		no_create;
+	bool		skip_existing;	/* an existing id is a duplicate, not an error */
+	bool		refuse_future;	/* `at` must not be in the future */
+} AddOptions;
+
+typedef enum AddResult
+{
+	ADD_ADDED,
+	ADD_DUPLICATE,				/* the id is that of the earlier entry */
+	ADD_DELAYED,				/* the id is that in stream.delayed */
+	ADD_NO_STREAM
+} AddResult;
+
+typedef struct AddBatch
+{
+	KeyArg		key;
+	bool		no_create;
+
+	/* private; zero at first */
+	Db		   *db;
+	IdmpKey		pair;
+	bool		added;
+} AddBatch;
+
+/* XADD.  Needs INSERT, and DELETE to trim. */
+extern AddResult api_add(KeyArg key, const StreamFields *fields, const AddOptions *options,
+						 StreamId *id);
+
+/* Several adds, then one trim.  api_batch_add returns false if the stream is missing. */
+extern void api_batch_begin(AddBatch *batch, KeyArg producer, bool has_ids, bool has_iids);
+extern bool api_batch_add(AddBatch *batch, const StreamFields *fields, const StreamPos *pos,
+						  KeyArg iid, StreamId *id);
+extern void api_batch_end(const AddBatch *batch, const TrimSpec *trim);
+
+/* Does the stream exist, and may the role add to it? */
+extern bool api_may_add(Db *db, KeyArg key, Oid role);
+
+#endif							/* STREAM_API_PRODUCE_H */

@@ -1,0 +1,162 @@
+/*
+ * reclaim.c
+ *	  Releasing idle entries, and dead-lettering those delivered too often.
+ *
+ * Made to be called from time to time, by a scheduler.  What Redis leaves to
+ * its users (XAUTOCLAIM in a loop, counting deliveries, XADD elsewhere, XACK)
+ * is one operation of the transaction here.  A dead letter is in the other
+ * stream exactly if it is no longer pending in this.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+
+#include "api/common.h"
+#include "api/consume.h"
+
+/* What is asked for; NULL arguments stand for the policy of the group. */
+typedef struct ReclaimSpec
+{
+	int64		min_idle;		/* ms; -1: the policy's */
+	int64		max_deliveries; /* -1: the policy's; 0: no limit */
+	KeyArg		dead_letter;	/* name NULL: the policy's */
+	bool		as_owner;		/* it is the policy's */
+	int64		count;			/* -1: all */
+} ReclaimSpec;
+
+/* Fill in what the policy says.  22023 if that is not enough. */
+static void
+complete_spec(GroupTarget *gt, ReclaimSpec *spec)
+{
+	GroupPolicy policy;
+
+	(void) strm_group_policy(gt, &policy);
+	if (spec->min_idle < 0)
+	{
+		if (policy.retry == 0)
+			ereport(ERROR,
+					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+					 errmsg("min_idle is needed: consumer group \"%.*s\" has no policy",
+							(int) gt->len, gt->name),
+					 errhint("Give min_idle, or set retry with xgroup_set.")));
+		spec->min_idle = (int64) policy.retry;
+	}
+	if (spec->dead_letter.name == NULL && policy.dead_letter_len > 0)
+	{
+		spec->dead_letter = (KeyArg) {policy.dead_letter, policy.dead_letter_len};
+		spec->as_owner = true;
+	}
+	/* (without dead-letter stream reads park what was delivered too often) */
+	if (spec->max_deliveries < 0)
+		spec->max_deliveries = spec->dead_letter.name != NULL ? (int64) policy.max_deliveries : 0;
+	if (spec->max_deliveries > 0 && spec->dead_letter.name == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("max_deliveries needs a dead-letter stream"),
+				 errhint("Give dead_letter, or set it with xgroup_set.")));
+	if (spec->max_deliveries > 0 && spec->dead_letter.len == gt->t.len &&
+		memcmp(spec->dead_letter.name, gt->t.name, gt->t.len) == 0)
+		refuse_dead_letter(spec->dead_letter);
+}
+
+static Reclaimed
+reclaim(Db *db, GroupTarget *gt, ReclaimSpec spec)
+{
+	Reclaimed	r = {0};
+	DeadRecord *dead = NULL;
+	int			ndead = 0;
+
+	complete_spec(gt, &spec);
+	r.released = strm_group_reclaim(gt, (uint64) spec.min_idle, (uint64) spec.max_deliveries,
+									spec.count,
+									&dead, &ndead);
+	if (ndead > 0)
+		r.dead = move_dead(db, gt, spec.dead_letter, spec.as_owner, dead, ndead);
+	return r;
+}
+
+Reclaimed
+api_reclaim(GroupRef group, const ReclaimRequest *request)
+{
+	Db		   *db = strm_use("xreclaim()", true);
+	ReclaimSpec spec = {.min_idle = request->min_idle, .dead_letter = request->dead_letter};
+	GroupTarget gt;
+
+	spec.max_deliveries = not_negative(request->max_deliveries, "max_deliveries", -1);
+	spec.count = positive(request->count, "count", -1);
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	return reclaim(db, &gt, spec);
+}
+
+/* A group to be reclaimed by its policy, in a subtransaction. */
+typedef struct Apart
+{
+	Db		   *db;
+	KeyArg		key;
+	const GroupView *group;
+	GroupTarget *gt;
+	Reclaimed	r;
+	bool		done;
+} Apart;
+
+static void
+reclaim_one(void *arg)
+{
+	static const ReclaimSpec by_policy = {.min_idle = -1, .max_deliveries = -1, .count = -1};
+	Apart	   *a = arg;
+
+	if (!strm_open_group(a->db, a->key.name, a->key.len, a->group->name, a->group->len, PRIV_UPDATE,
+						 true, a->gt))
+		return;
+	a->r = reclaim(a->db, a->gt, by_policy);
+	a->done = true;
+}
+
+/*
+ * An error of one group is its own: it becomes a warning, so that one group
+ * cannot keep the others from being reclaimed.  One that another transaction is
+ * changing is passed over likewise.
+ */
+static bool
+reclaim_apart(Apart *a)
+{
+	ErrorData  *error = try_briefly(reclaim_one, a);
+
+	if (error == NULL)
+		return a->done;
+	error_prefix(error, psprintf("consumer group \"%.*s\" of stream \"%.*s\" was not reclaimed",
+								 (int) a->group->len, a->group->name, (int) a->key.len,
+								 a->key.name));
+	error_warn(error);
+	return false;
+}
+
+void
+api_reclaim_all(void (*emit) (void *arg, GroupRef group, Reclaimed r), void *arg)
+{
+	Db		   *db = strm_use("xreclaim_all()", true);
+	TimestampTz until = view_deadline();
+	KeyArg	   *keys;
+	int			nkeys = streams_allowed(db, PRIV_UPDATE, until, &keys);
+
+	for (int i = 0; i < nkeys; i++)
+	{
+		GroupTarget gt;
+		GroupView  *views;
+		int			n;
+
+		CHECK_FOR_INTERRUPTS();
+		if (!strm_open_view(db, keys[i].name, keys[i].len, until, &gt.t))
+			continue;
+		n = strm_groups_view(&gt.t, &views);
+		for (int k = 0; k < n; k++)
+		{
+			Apart		a = {.db = db, .key = keys[i], .group = &views[k], .gt = &gt};
+
+			if (views[k].retry == 0 || !reclaim_apart(&a))
+				continue;
+			emit(arg, (GroupRef) {keys[i], {gt.name, gt.len}}, a.r);
+		}
+		pfree(views);
+	}
+}

@@ -1,0 +1,234 @@
+/*
+ * redrive.c
+ *	  Delivering parked entries and dead letters again.
+ *
+ * A dead letter whose original is still in the stream is redriven in place, so other
+ * groups do not see the job twice.  Any other letter is appended as a new entry.
+ * Deleting the letter comes first and decides between concurrent calls.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "utils/memutils.h"
+
+#include "api/consume.h"
+#include "api/letter.h"
+
+#define LETTERS_AT_ONCE	1000
+
+typedef struct Redrive
+{
+	GroupTarget gt;
+	GroupPolicy policy;
+	IdsArg		ids;			/* original ids to redrive; no array: all */
+	bool		may_append;
+	int64		count;			/* the limit */
+	int64		done;
+} Redrive;
+
+static int
+id_cmp(const void *a, const void *b)
+{
+	return sid_cmp(*(const StreamId *) a, *(const StreamId *) b);
+}
+
+static int
+letter_cmp(const void *a, const void *b)
+{
+	const Letter *x = a;
+	const Letter *y = b;
+	int			cmp = sid_cmp(x->id, y->id);
+
+	return cmp != 0 ? cmp : sid_cmp(x->letter_id, y->letter_id);
+}
+
+/*
+ * Whoever can write to the dead-letter stream can forge a letter.  Appending one thus
+ * takes INSERT on the source stream, held by the caller or by all of those writers.
+ */
+static bool
+may_append(const Redrive *rd)
+{
+	const Target *source = &rd->gt.t;
+	Target		t;
+	List	   *writers;
+	ListCell   *cell;
+
+	if (!strm_open_read(source->db, rd->policy.dead_letter, rd->policy.dead_letter_len, 0, &t))
+		return false;
+	writers = list_make1_oid(t.owner);
+	for (uint32 i = 0; i < t.rights->n; i++)
+		if ((t.rights->grant[i].mask & PRIV_INSERT) != 0)
+			writers = lappend_oid(writers, t.rights->grant[i].role);
+	if (!strm_open_read(source->db, source->name, source->len, 0, &t))
+		return false;
+	if (strm_allowed(GetUserId(), t.rights, PRIV_INSERT))
+		return true;
+	foreach(cell, writers)
+	{
+		if (!OidIsValid(lfirst_oid(cell)) || !strm_allowed(lfirst_oid(cell), t.rights, PRIV_INSERT))
+			return false;
+	}
+	return true;
+}
+
+static void
+append_letter(Redrive *rd, const Letter *l)
+{
+	static const StreamPos automatic = {.kind = POS_AUTO};
+	const Target *t = &rd->gt.t;
+	StreamId	id;
+	bool		repeated;
+
+	if (!rd->may_append)
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to append dead letters to stream \"%.*s\"",
+						(int) t->len, t->name),
+				 errdetail("Roles without INSERT on it can write to its dead-letter stream."),
+				 errhint("Check the dead letters, then redrive them as a role with INSERT.")));
+	if (!add_entry(t->db, (KeyArg) {t->name, t->len}, false, &automatic,
+				   streamfields_lp(l->fields), NULL, NULL, &id, &repeated))
+		strm_raise_missing(t->name, t->len);
+}
+
+/* Delete the letters and keep those that no other transaction deleted first. */
+static int
+take_letters(const Redrive *rd, Letter *letters, int n)
+{
+	StreamId   *ids = palloc(n * sizeof(StreamId));
+	int32	   *results = palloc(n * sizeof(int32));
+	int			taken = 0;
+	Target		t;
+
+	if (!strm_open_write(rd->gt.t.db, rd->policy.dead_letter, rd->policy.dead_letter_len,
+						 PRIV_DELETE, &t))
+		return 0;
+	for (int i = 0; i < n; i++)
+		ids[i] = letters[i].letter_id;
+	(void) strm_delete(&t, ids, n, REFS_DELETE, results);
+	for (int i = 0; i < n; i++)
+		if (results[i] == 1)
+			letters[taken++] = letters[i];
+	return taken;
+}
+
+/* The id alone proves nothing: a recreated stream may have reused it for another job. */
+static bool
+is_original(const NodeEntry *e, const Letter *l)
+{
+	const uint8 *want = streamfields_lp(l->fields);
+	StreamFields *fields = entry_fields(e);
+	const uint8 *have = streamfields_lp(fields);
+	bool		same = lp_bytes(have) == lp_bytes(want) && memcmp(have, want, lp_bytes(want)) == 0;
+
+	pfree(fields);
+	return same;
+}
+
+static void
+requeue(Redrive *rd, Letter *letters, int n)
+{
+	EntryFinder finder = {.t = &rd->gt.t};
+	StreamId   *ids = palloc(n * sizeof(StreamId));
+	int		   *slot = palloc(n * sizeof(int)); /* in ids; -1: the original is gone */
+	bool	   *released = palloc0(n * sizeof(bool));
+	int			nids = 0;
+
+	qsort(letters, n, sizeof(Letter), letter_cmp);
+	for (int i = 0; i < n; i++)
+	{
+		const NodeEntry *e = finder_get(&finder, letters[i].id, letters[n - 1].id, n - i);
+
+		slot[i] = -1;
+		if (e == NULL || !is_original(e, &letters[i]))
+			continue;
+		if (nids == 0 || sid_cmp(ids[nids - 1], letters[i].id) != 0)
+			ids[nids++] = letters[i].id;
+		slot[i] = nids - 1;
+	}
+	finder_end(&finder);
+	strm_group_redrive(&rd->gt, ids, nids, released);
+	for (int i = 0; i < n; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		if (slot[i] < 0 || !released[slot[i]])
+			append_letter(rd, &letters[i]);
+	}
+}
+
+/* Read up to `want` matching letters after *after, and advance it. */
+static int
+read_letters(const Redrive *rd, StreamId *after, Letter *letters, int want)
+{
+	Target		t;
+	Reader	   *r;
+	NodeEntry	e;
+	int			n = 0;
+
+	if (!sid_next(after) ||
+		!strm_open_read(rd->gt.t.db, rd->policy.dead_letter, rd->policy.dead_letter_len,
+						PRIV_SELECT, &t))
+		return 0;
+	r = reader_open(&t, *after, STREAMID_MAX, false, 0);
+	while (n < want && reader_next(r, &e))
+	{
+		CHECK_FOR_INTERRUPTS();
+		*after = e.id;
+		if (!letter_parse(&rd->gt, &rd->policy.origin, &e, &letters[n]))
+			continue;
+		if (rd->ids.ids == NULL ||
+			bsearch(&letters[n].id, rd->ids.ids, rd->ids.n, sizeof(StreamId), id_cmp) != NULL)
+			n++;
+		else
+			pfree(letters[n].fields);
+	}
+	reader_close(r);
+	return n;
+}
+
+static void
+redrive_letters(void *arg)
+{
+	Redrive    *rd = arg;
+	MemoryContext batch = AllocSetContextCreate(CurrentMemoryContext, "stream redrive",
+												ALLOCSET_DEFAULT_SIZES);
+	MemoryContext outer = MemoryContextSwitchTo(batch);
+	StreamId	after = STREAMID_MIN;
+
+	while (rd->done < rd->count)
+	{
+		int			want = (int) Min(rd->count - rd->done, LETTERS_AT_ONCE);
+		Letter	   *letters = palloc(want * sizeof(Letter));
+		int			n = read_letters(rd, &after, letters, want);
+
+		if (n == 0)
+			break;
+		n = take_letters(rd, letters, n);
+		requeue(rd, letters, n);
+		rd->done += n;
+		MemoryContextReset(batch);
+	}
+	MemoryContextSwitchTo(outer);
+	MemoryContextDelete(batch);
+}
+
+int64
+api_redrive(GroupRef group, const StreamIds *ids, OptInt count)
+{
+	Db		   *db = strm_use("xredrive()", true);
+	Redrive		rd = {.ids = sorted_ids(ids), .count = positive(count, "count", COUNT_ALL)};
+
+	if (ids != NULL && rd.ids.n == 0)
+		return 0;
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &rd.gt);
+	rd.done = strm_group_unpark(&rd.gt, rd.ids.ids, rd.ids.n, rd.count);
+	(void) strm_group_policy(&rd.gt, &rd.policy);
+	if (rd.done == rd.count || rd.policy.dead_letter_len == 0)
+		return rd.done;
+	rd.may_append = may_append(&rd);
+
+	/* The owner wrote the letters, so act as the owner. */
+	run_as(rd.gt.t.owner, redrive_letters, &rd);
+	return rd.done;
+}

@@ -1,0 +1,29 @@
+/*
+ * retention.h
+ *	  Deleting and trimming entries.  They need DELETE; a missing stream counts as empty.
+ */
+#ifndef STREAM_API_RETENTION_H
+#define STREAM_API_RETENTION_H
+
+#include "api/api.h"
+
+typedef struct TrimOptions
+{
+	OptInt		maxlen;
+	const StreamPos *minid;		/* or NULL */
+	bool		approx;
+	OptInt		limit;
+	Refs		refs;
+} TrimOptions;
+
+/* Validate the options (22023) and fill in defaults.  False: they request no trim. */
+extern bool api_trim_spec(const TrimOptions *options, TrimSpec *spec);
+
+/* XTRIM, XDEL: how many entries were removed. */
+extern int64 api_trim(KeyArg key, const TrimSpec *trim);
+extern int64 api_delete(KeyArg key, const StreamIds *ids);
+
+/* XDELEX.  For each id: -1 not found, 1 deleted, 2 kept for a group. */
+extern int32 *api_delete_each(KeyArg key, const StreamIds *ids, Refs refs);
+
+#endif							/* STREAM_API_RETENTION_H */

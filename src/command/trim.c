@@ -1,0 +1,381 @@
+/*
+ * trim.c
+ *	  XTRIM.
+ *
+ * A trim is resolved at the call to the id it trims to, and never goes beyond
+ * the smallest id another transaction has reserved.  Trims that come with an
+ * add do not wait for each other.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "storage/lmgr.h"
+#include "utils/snapmgr.h"
+
+#include "command/command.h"
+#include "command/lock.h"
+#include "engine/expiry.h"
+#include "journal/away.h"
+#include "view/walk.h"
+
+/* One entry less to remove; true when that was the last. */
+static bool
+take(StreamId id, uint64 *excess, StreamId *bound)
+{
+	*bound = id;
+	return --*excess == 0;
+}
+
+/*
+ * The id of the `excess`th oldest entry that is in memory, merged and own
+ * together, in *last; whole nodes are skipped where nothing of ours is among
+ * them.  Lock held.
+ */
+static void
+find_excess(Pend *p, uint64 excess, StreamId *last)
+{
+	const Stream *s = &p->ss->stream;
+	StreamId	from = p->trim_to;
+	StreamId	master;
+	const StreamNode *n;
+	OwnWalk		w;
+
+	own_walk(&w, p, p->trim_to);
+	while ((n = stream_node_at(&StrmArena, s, from, false, &master)) != NULL)
+	{
+		NodeIter	it;
+		NodeEntry	e;
+
+		if (n->live <= excess && sid_cmp(master, p->trim_to) >= 0 &&
+			!(w.has && sid_cmp(w.e.id, n->last) < 0) && !pend_any_deleted(p, master, n->last))
+		{
+			if (n->live > 0)
+				*last = n->last;
+			excess -= n->live;
+			if (excess == 0)
+				return;
+		}
+		else
+		{
+			node_iter(&it, n->lp, master, false, false);
+			while (node_next(&it, &e))
+			{
+				if (pend_is_gone(p, e.id))
+					continue;
+				for (; w.has && sid_cmp(w.e.id, e.id) < 0; own_next(&w))
+					if (take(w.e.id, &excess, last))
+						return;
+				if (take(e.id, &excess, last))
+					return;
+			}
+		}
+		from = n->last;
+		if (!sid_next(&from))
+			break;
+	}
+	for (; w.has; own_next(&w))
+		if (take(w.e.id, &excess, last))
+			return;
+}
+
+/* Merged entries in lo..hi that this transaction has deleted. */
+static uint64
+count_deleted(Pend *p, StreamId lo, StreamId hi)
+{
+	uint64		n = 0;
+
+	for (int i = 0; i < p->ndels; i++)
+		n += !p->dels[i].own && !p->dels[i].again && sid_cmp(p->dels[i].id, lo) >= 0 &&
+			sid_cmp(p->dels[i].id, hi) <= 0 && strm_deleting_by(p->ss, p->dels[i].id) == p->part &&
+			merged_deleting(p->ss, p->dels[i].id);
+	return n;
+}
+
+/* Merged entries in lo..hi not removed by this transaction.  Lock held. */
+static uint64
+count_not_gone(Pend *p, StreamId lo, StreamId hi)
+{
+	if (sid_cmp(lo, p->trim_to) < 0)
+		lo = p->trim_to;
+	return sid_cmp(lo, hi) > 0 ? 0 : merged_count(p->ss, lo, hi) - count_deleted(p, lo, hi);
+}
+
+uint64
+strm_live(Pend *p)
+{
+	StreamId	below = p->trim_to;
+	uint64		n = stream_length(&p->ss->stream);
+
+	AssertLocked(p->ss);
+	/* Count the trimmed entries: they are usually far fewer than the rest. */
+	if (sid_prev(&below))
+		n -= merged_count(p->ss, STREAMID_MIN, below);
+	return n - count_deleted(p, p->trim_to, STREAMID_MAX) + pend_count(p, STREAMID_MIN,
+																	   STREAMID_MAX);
+}
+
+/* The entry with n others below it, among those that are away and not removed by
+ * this transaction. */
+static StreamId
+nth_away(Pend *p, uint64 n, StreamId *row)
+{
+	uint64		deleted = 0;
+
+	for (;;)
+	{
+		StreamId	id = away_nth(p->ss, p->trim_to, n + deleted, row);
+		uint64		below = count_deleted(p, p->trim_to, id);
+
+		if (away_missing() || below == deleted)
+			return id;
+		deleted = below;
+	}
+}
+
+/*
+ * Where a trim ends that removes `excess` entries, or all below minid; approx:
+ * whole nodes and rows only.  As stream_approx_bound, whose part is what is in
+ * memory.
+ */
+static StreamId
+find_bound(Pend *p, const TrimSpec *spec, uint64 excess)
+{
+	const Stream *s = &p->ss->stream;
+	StreamId	minid = spec->by_id ? spec->minid : STREAMID_MAX;
+	StreamId	away = s->shelf.away;
+	uint64		n = s->shelf.away_live > 0 ? count_not_gone(p, STREAMID_MIN, away) : 0;
+	uint64		limit = spec->approx && spec->limit > 0 ? spec->limit : PG_UINT64_MAX;
+	StreamId	bound = STREAMID_MIN;
+	StreamId	row;
+	StreamId	upto;
+
+	if (n > 0 && spec->approx && sid_cmp(minid, away) <= 0)
+	{
+		(void) away_row(p->ss, minid, &bound, &upto);
+		if (limit < n && sid_cmp(bound, p->trim_to) > 0)
+		{
+			(void) nth_away(p, limit, &row);
+			if (sid_cmp(row, bound) < 0)
+				bound = row;
+		}
+		return bound;
+	}
+	if (n > 0 && Min(excess, limit) < n)
+	{
+		bound = nth_away(p, spec->approx ? Min(excess, limit) : excess - 1, &row);
+		return spec->approx ? row : bound;
+	}
+	if (spec->approx && limit == n)
+	{
+		(void) sid_next(&away);
+		return away;
+	}
+	if (spec->approx)
+	{
+		stream_approx_bound(&StrmArena, s, excess - Min(excess, n), minid,
+							limit == PG_UINT64_MAX ? 0 : limit - n,
+							&bound);
+		if (sid_is_zero(bound) && n > 0 && (limit == PG_UINT64_MAX || limit > n))
+		{
+			bound = away;
+			(void) sid_next(&bound);
+		}
+		return bound;
+	}
+	if (n > 0)
+		bound = away;
+	if (excess > n)
+		find_excess(p, excess - n, &bound);
+	return bound;
+}
+
+/*
+ * The lowest id that a group needs, or will need once open transactions commit:
+ * they may redrive entries, and ours may have moved a cursor back.
+ */
+static StreamId
+first_needed(const Pend *p)
+{
+	StreamId	first = stream_first_needed(&StrmArena, &p->ss->stream);
+
+	AssertLocked(p->ss);
+	for (EngHandle h = p->ss->shares; h != 0; h = STRM_PTR(GroupShare, h)->next)
+	{
+		const GroupShare *g = STRM_PTR(GroupShare, h);
+		StreamId	id = STREAMID_MIN;
+		Flight		f;
+
+		while (strm_flight_next(g, id, &id) && sid_cmp(id, first) < 0)
+		{
+			if (strm_flight_get(g, id, &f) && f.part != 0)
+				first = id;
+			(void) sid_next(&id);
+		}
+	}
+	for (const GroupPend *gp = p->groups; gp != NULL; gp = gp->next)
+	{
+		StreamId	id = gp->cursor_set ? gp->set_to : gp->lowered;
+
+		if (sid_next(&id) && sid_cmp(id, first) < 0)
+			first = id;
+	}
+	return first;
+}
+
+/*
+ * Is the trim certain to reach `needed`?  This spares every append a walk over the
+ * backlog of a slow group.  A small excess is cheaper to walk than to check.
+ */
+static bool
+reaches(Pend *p, const TrimSpec *spec, uint64 excess, StreamId needed)
+{
+	if (spec->by_id)
+		return sid_cmp(spec->minid, needed) >= 0;
+	return excess > BATCH &&
+		count_not_gone(p, STREAMID_MIN, needed) + pend_count(p, STREAMID_MIN, needed) <= excess;
+}
+
+/*
+ * The id below which the trim removes everything; false: nothing.  Nothing is
+ * above the greatest id there is: *greatest says that it is to go too.  Lock
+ * held.
+ */
+static bool
+resolve_trim(Pend *p, const TrimSpec *spec, StreamId *bound, bool *greatest)
+{
+	SharedStream *ss = p->ss;
+	uint64		excess = PG_UINT64_MAX;
+	StreamId	horizon;
+	StreamId	top;
+	StreamId	needed = spec->spares ? first_needed(p) : STREAMID_MAX;
+
+	*greatest = false;
+	if (spec->by_len)
+	{
+		uint64		length = strm_live(p);
+
+		if (length <= spec->maxlen)
+			return false;
+		excess = length - spec->maxlen;
+	}
+	if (spec->spares && reaches(p, spec, excess, needed))
+		*bound = needed;
+	else if (spec->by_id && !spec->approx)
+		*bound = spec->minid;
+	else
+	{
+		*bound = find_bound(p, spec, excess);
+		if (!spec->approx)
+			*greatest = !sid_next(bound) && !spec->spares;
+	}
+	/* what is added from now on has a greater id and stays */
+	top = pend_top(p);
+	if (sid_next(&top) && sid_cmp(*bound, top) > 0)
+		*bound = top;
+	if (strm_horizon(ss, p->part, &horizon) && sid_cmp(*bound, horizon) > 0)
+		*bound = horizon;
+	if (sid_cmp(*bound, needed) > 0)
+		*bound = needed;
+	return *greatest || sid_cmp(*bound, p->trim_to) > 0;
+}
+
+/* Another transaction that removes entries below bound, to wait for. */
+static TransactionId
+other_remover(Pend *p, StreamId bound)
+{
+	EngHandle	by = strm_deleting_below(p->ss, p->part, bound);
+
+	for (EngHandle h = p->ss->parts; h != 0; h = STRM_PTR(Part, h)->next)
+		if (h != p->part && !sid_is_zero(STRM_PTR(Part, h)->trim_to))
+			return strm_part_waitfor(p->ss, STRM_PTR(Part, h));
+	return by != 0 ? strm_part_waitfor(p->ss, STRM_PTR(Part, by)) : InvalidTransactionId;
+}
+
+/* Delete the entry with the greatest id; returns how many that were.  Lock
+ * held; should the index of deletions find no memory, it stays. */
+static uint64
+delete_greatest(Pend *p, uint32 flags)
+{
+	if (pend_has(p, STREAMID_MAX))
+	{
+		pend_add_deletion(p, STREAMID_MAX, true, false, flags);
+		return 1;
+	}
+	if (pend_is_gone(p, STREAMID_MAX) ||
+		!merged_exists(p->ss, STREAMID_MAX) ||
+		strm_deleting_by(p->ss, STREAMID_MAX) != 0 ||
+		!strm_deleting_begin(p->ss, p->part, STREAMID_MAX))
+		return 0;
+	pend_add_deletion(p, STREAMID_MAX, false, false, flags);
+	return 1;
+}
+
+uint64
+strm_trim(Target *t, const TrimSpec *spec, bool wait)
+{
+	if (spec->refs == REFS_ACKED && (spec->leftovers || groups_any(t)))
+		return strm_trim_acked(t, spec);
+	for (;;)
+	{
+		Pend	   *p = t->pend;
+		TransactionId xid = InvalidTransactionId;
+		StreamId	bound;
+		StreamId	below;
+		uint64		place = 0;
+		uint64		n = 0;
+		uint64		extra = 0;
+		bool		greatest;
+
+		(void) pend_prepare(p, 1);
+		pend_refresh(p);
+		if (spec->spares)
+			groups_refresh(p);
+		if (!strm_op_lock(t, p, wait ? GetActiveSnapshot() : NULL))
+		{
+			/* dropped or renamed meanwhile */
+			if (spec->by_policy || !strm_open_write(t->db, t->name, t->len, t->need, t))
+				return 0;
+			continue;
+		}
+		if (resolve_trim(p, spec, &bound, &greatest) && !away_missing())
+		{
+			if (wait)
+				xid = other_remover(p, bound);
+			if (!TransactionIdIsValid(xid))
+			{
+				below = bound;
+				(void) sid_prev(&below);
+				n = count_not_gone(p, STREAMID_MIN, below) + pend_count(p, STREAMID_MIN, below);
+				place = away_trim_place(p->ss, bound);
+				if (away_missing())
+					n = 0;
+				if (n > 0)
+				{
+					Part	   *part = STRM_PTR(Part, p->part);
+
+					if (sid_cmp(bound, part->trim_to) > 0)
+						part->trim_to = bound;
+					/* what is in memory stays until this is merged: its place is not known */
+					if (sid_cmp(bound, p->ss->stream.shelf.away) > 0)
+						part_needs(part, bound);
+				}
+				if (greatest && !away_missing())
+					extra = delete_greatest(p,
+											STREAM_DEL_TRIM | (spec->refs == REFS_KEEP ? STREAM_DEL_KEEPREF : 0));
+			}
+		}
+		if (TransactionIdIsValid(xid) || away_missing())
+			pend_let_go(p);
+		strm_unlock(p->ss);
+		if (away_fetch())
+			continue;
+		if (!TransactionIdIsValid(xid))
+		{
+			if (n > 0)
+				pend_add_trim(p, bound, place, spec->refs == REFS_KEEP);
+			return n + extra;
+		}
+		XactLockTableWait(xid, NULL, NULL, XLTW_None);
+		CHECK_FOR_INTERRUPTS();
+	}
+}

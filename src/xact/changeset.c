@@ -1,0 +1,268 @@
+/*
+ * changeset.c
+ *	  Building a stream's change set from the transaction's lists: step 2 of commit.c.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+
+#include "journal/journal.h"
+#include "xact/changeset.h"
+#include "xact/gops.h"
+
+/* A chunk of more than half a node goes in as a node of its own. */
+static bool
+is_large(const Pend *p, const Chunk *c)
+{
+	return c->bytes + sizeof(StreamNode) > p->ss->stream.node_max_bytes / 2;
+}
+
+/*
+ * Where producers have filled the memory, consumers must be able to work off
+ * what there is.  Their pending records and tombstones may take half of the reserve; the rest
+ * is for acknowledging, deleting and trimming.
+ */
+static bool
+may_deliver_from_reserve(void)
+{
+	ArenaStats	st;
+
+	arena_stats(&StrmArena, &st);
+	return st.pages_free > st.pages_charged + st.pages_reserve / 2;
+}
+
+/* May the operation leave tombstones?  The limits cannot change while we have a part. */
+static bool
+deletes_acked(const Pend *p, const GroupOp *op)
+{
+	return (op->kind == GOP_ACK || (op->kind == GOP_DELIVER && (op->flags & GOP_NOACK) != 0)) &&
+		(op->flags & GOP_NO_DELETE) == 0 &&
+		(p->ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0;
+}
+
+static bool
+is_removal_only(const Pend *p)
+{
+	for (int i = 0; i < p->ngrants; i++)
+		if (p->grants[i].kind == GRANT_GIVE)
+			return false;
+	for (int i = 0; i < p->ngops; i++)
+		if (gop_takes_memory(&p->gops[i]) ||
+			((gop_makes_records(&p->gops[i]) || deletes_acked(p, &p->gops[i])) &&
+			 !may_deliver_from_reserve()))
+			return false;
+	return p->nchunks == 0 && !p->create && p->new_name == NULL;
+}
+
+static Size
+set_size(const Pend *p)
+{
+	Size		size = MAXALIGN(sizeof(ChangeSet)) + p->nchunks * sizeof(SetChunk) +
+		p->ndels * sizeof(SetDel) + p->npairs * sizeof(SetPair) + p->nheaders * sizeof(SetHeader) +
+		p->gop_used;
+
+	for (int i = 0; i < p->nchunks; i++)
+		if (!is_large(p, &p->chunks[i]))
+			size += p->chunks[i].bytes;
+	return size;
+}
+
+static void
+fill_chunks(Pend *p, ChangeSet *cs, uint32 offset)
+{
+	SetChunk   *sc = changeset_chunks(cs);
+	bool		run_charged = false;
+
+	for (int i = 0; i < p->nchunks; i++, sc++)
+	{
+		Chunk	   *c = &p->chunks[i];
+		bool		large = is_large(p, c);
+
+		sc->first = c->first;
+		sc->last = c->last;
+		sc->new_run = c->new_run;
+		sc->prepared = 0;
+		sc->offset = offset;
+		/* of the nodes of a run only the first can meet others' entries */
+		if (i == 0 || c->new_run)
+			run_charged = false;
+		if (large && run_charged)
+			stream_charge_more(&cs->charge, &p->ss->stream);
+		else
+			stream_charge(&cs->charge, &p->ss->stream, c->bytes, large);
+		run_charged = run_charged || large;
+		if (!large)
+		{
+			memcpy((char *) cs + offset, c->lp, c->bytes);
+			offset += c->bytes;
+		}
+	}
+}
+
+static bool
+prepare_nodes(Pend *p, ChangeSet *cs)
+{
+	SetChunk   *sc = changeset_chunks(cs);
+
+	for (int i = 0; i < p->nchunks; i++)
+	{
+		if (!is_large(p, &p->chunks[i]))
+			continue;
+		CHECK_FOR_INTERRUPTS();
+		sc[i].prepared = stream_prepare_node(&StrmArena, p->chunks[i].lp, p->chunks[i].first,
+											 ARENA_NORMAL);
+		if (sc[i].prepared == 0)
+			return false;
+	}
+	return true;
+}
+
+/* False: memory is lacking.  Then p->changeset is what there is of it, or 0. */
+static bool
+try_build_set(Pend *p, EngHandle tx_record, Size size, ArenaUse use, ArenaCharge *charge)
+{
+	EngHandle	h;
+	ChangeSet  *cs;
+	SetDel	   *dels;
+	uint32		offset;
+
+	gops_charge(charge, p);		/* may raise: before there is a set to be lost */
+	h = arena_alloc(&StrmArena, size, use);
+	if (h == 0)
+		return false;
+	cs = STRM_PTR(ChangeSet, h);
+	memset(cs, 0, sizeof(ChangeSet));
+	cs->charge = *charge;
+	cs->tx = tx_record;
+	cs->part = p->part;
+	cs->create = p->create;
+	cs->drop = p->dropped || p->placeholder;
+	cs->leaves = p->leaves;
+	cs->heir = p->heir != NULL ? p->heir->ss->self : 0;
+	cs->heir_id = p->heir != NULL ? p->heir->id : 0;
+	cs->regrant = p->rights != NULL;
+	cs->owner = cs->regrant ? p->rights->owner : InvalidOid;
+	cs->trim_to = p->trim_refs;
+	cs->trim_place = p->refs_place;
+	cs->keep_place = p->trim_place;
+	if (sid_cmp(p->trim_to, p->trim_refs) > 0)
+		cs->trim_keep = p->trim_to;
+	cs->chunks_offset = MAXALIGN(sizeof(ChangeSet));
+	cs->nchunks = p->nchunks;
+	cs->dels_offset = cs->chunks_offset + p->nchunks * sizeof(SetChunk);
+	cs->ndels = p->ndels;
+	dels = changeset_dels(cs);
+	for (int i = 0; i < p->ndels; i++)
+		dels[i] = (SetDel) {p->dels[i].id, p->dels[i].flags};
+	cs->pairs_offset = cs->dels_offset + p->ndels * sizeof(SetDel);
+	cs->npairs = p->npairs;
+	for (int i = 0; i < p->npairs; i++)
+		changeset_pairs(cs)[i] = p->pairs[i].pair;
+	idmp_charge(&cs->charge, p->npairs);
+	cs->headers_offset = cs->pairs_offset + p->npairs * sizeof(SetPair);
+	cs->nheaders = p->nheaders;
+	for (int i = 0; i < p->nheaders; i++)
+		changeset_headers(cs)[i] = p->headers[i].set;
+	offset = cs->headers_offset + p->nheaders * sizeof(SetHeader);
+	cs->ngops = p->ngops;
+	cs->only_groups = cs->ngops > 0 && !cs->create && !cs->drop && !cs->leaves &&
+		pend_only_groups(p);
+	cs->gops_offset = offset;
+	cs->gops_bytes = p->gop_used;
+	if (p->ngops > 0)
+		memcpy((char *) cs + offset, p->gop_bytes, p->gop_used);
+	fill_chunks(p, cs, offset + p->gop_used);
+
+	*charge = cs->charge;
+	if (!arena_charge(&StrmArena, charge, use))
+	{
+		arena_free(&StrmArena, h);
+		return false;
+	}
+	p->changeset = h;			/* from here on the abort callback takes it apart */
+	if (cs->regrant && !strm_rights_block(p->rights, use, &cs->grants))
+		return false;
+	if (p->new_name != NULL)
+	{
+		cs->new_name = arena_alloc(&StrmArena, Max(p->new_len, 1), use);
+		if (cs->new_name == 0)
+			return false;
+		memcpy(STRM_PTR(char, cs->new_name), p->new_name, p->new_len);
+		cs->new_len = p->new_len;
+	}
+	return prepare_nodes(p, cs);
+}
+
+/* Build the set, reclaiming memory for as long as that helps.  On failure, *needed is
+ * `bytes` plus what applying the set would reserve. */
+static bool
+build_with_reclaim(Pend *p, EngHandle tx_record, Size size, uint64 bytes, uint64 *needed)
+{
+	Reclaim		reclaim = {0};
+
+	do
+	{
+		ArenaCharge charge = {0};
+
+		if (try_build_set(p, tx_record, size, is_removal_only(p) ? ARENA_SHRINK : ARENA_NORMAL,
+						  &charge))
+			return true;
+		if (p->changeset != 0)
+			strm_changeset_free(p->changeset);
+		p->changeset = 0;
+		*needed = bytes + arena_charge_bytes(&charge);
+	} while (*needed < strm_memory_size() && strm_reclaim(&reclaim, *needed));
+	return false;
+}
+
+/* Keep the transaction's acknowledgements from deleting entries.  False: none would. */
+static bool
+skip_delete_acked(Pend *p)
+{
+	bool		any = false;
+
+	for (int i = 0; i < p->ngops; i++)
+	{
+		GroupOp    *op = &p->gops[i];
+
+		if (deletes_acked(p, op))
+		{
+			op->flags |= GOP_NO_DELETE;
+			p->gop_bytes[op->offset + 1] |= GOP_NO_DELETE;	/* the flags follow the kind */
+			any = true;
+		}
+	}
+	return any;
+}
+
+void
+build_set(Pend *p, EngHandle tx_record)
+{
+	Size		size;
+	uint64		bytes;
+	uint64		needed = 0;
+
+	pend_join_chunks(p);
+	gops_join(p);
+	size = set_size(p);
+	if (size > PG_UINT32_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("transaction does too much to one stream"),
+				 errdetail("Its change set would have %zu bytes.", size)));
+	bytes = size;
+	for (int i = 0; i < p->nchunks; i++)
+		if (is_large(p, &p->chunks[i]))
+			bytes += p->chunks[i].bytes;
+	if (build_with_reclaim(p, tx_record, size, bytes, &needed))
+		return;
+
+	/* An acknowledgement must not fail for want of memory for its tombstones. */
+	if (!skip_delete_acked(p) || !build_with_reclaim(p, tx_record, size, bytes, &needed))
+		strm_raise_full_for(needed);
+	ereport(WARNING,
+			(errcode(ERRCODE_OUT_OF_MEMORY),
+			 errmsg("acknowledged entries were not deleted"),
+			 errdetail("There is not enough shared memory to apply delete_acked to them."),
+			 errhint("Run CALL stream.upkeep() to delete them.")));
+}
