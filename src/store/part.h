@@ -87,6 +87,7 @@ typedef struct GroupShare
 	OrderKey	lanes_key;		/* by this key all that are out are there; length 0: not known */
 	StreamId	new_from;
 	StreamId	gap_from;
+	EngHandle	uses;			/* GroupUse list, by next_of_share */
 	uint32		nuses;			/* parts that work with the group */
 	EngHandle	waiters;		/* readers of the group waiting, in order of arrival */
 	EngHandle	waiters_last;
@@ -107,6 +108,8 @@ typedef struct GroupShare
 typedef struct GroupUse
 {
 	EngHandle	next;			/* in Part.uses */
+	EngHandle	next_of_share;
+	EngHandle	part;
 	EngHandle	share;
 	bool		works;			/* delivers, claims, acknowledges */
 	bool		wants;			/* waits to change the group itself: no other begins to work */

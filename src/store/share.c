@@ -41,7 +41,10 @@ strm_share(SharedStream *ss, const char *name, uint32 len, bool make)
 	if (g != NULL)
 		return g;
 	/* a group that is there knows its share */
-	for (g = group == NULL && ss->nloose > 0 ? share_ptr(ss->shares) : NULL; g != NULL; g = share_ptr(g->next))
+	if (group == NULL && rax_find(&StrmArena, &ss->loose, name, len, &h))
+		return share_ptr(h);
+	for (g = group == NULL && ss->nloose > ss->loose.nkeys ? share_ptr(ss->shares) : NULL;
+		 g != NULL; g = share_ptr(g->next))
 		if (g->name_len == len && memcmp(g->name, name, len) == 0)
 			return g;
 	if (!make)
@@ -60,8 +63,19 @@ strm_share(SharedStream *ss, const char *name, uint32 len, bool make)
 	if (group != NULL)
 		group->share = h;
 	else
+	{
+		/* without memory for this, the search above finds it */
+		(void) rax_insert(&StrmArena, &ss->loose, name, len, h, NULL, ARENA_NORMAL);
 		ss->nloose++;
+	}
 	return g;
+}
+
+static void
+loose_remove(SharedStream *ss, const GroupShare *g)
+{
+	(void) rax_remove(&StrmArena, &ss->loose, g->name, g->name_len, NULL);
+	ss->nloose--;
 }
 
 static void
@@ -110,8 +124,8 @@ strm_shares_settle(SharedStream *ss)
 			group_find(&StrmArena, &ss->stream, g->name, g->name_len) == NULL)
 		{
 			*link = g->next;
+			loose_remove(ss, g);
 			share_free(g);
-			ss->nloose--;
 		}
 		else
 			link = &g->next;
@@ -128,16 +142,17 @@ strm_shares_destroy(SharedStream *ss)
 		ss->shares = g->next;
 		share_free(g);
 	}
+	rax_clear(&StrmArena, &ss->loose, NULL, NULL);
 	ss->nloose = 0;
 }
 
 /* --- work with a group --- */
 
 static GroupUse *
-use_of(const Part *part, const GroupShare *g)
+use_of(EngHandle part, const GroupShare *g)
 {
-	for (EngHandle h = part->uses; h != 0; h = STRM_PTR(GroupUse, h)->next)
-		if (STRM_PTR(GroupUse, h)->share == g->self)
+	for (EngHandle h = g->uses; h != 0; h = STRM_PTR(GroupUse, h)->next_of_share)
+		if (STRM_PTR(GroupUse, h)->part == part)
 			return STRM_PTR(GroupUse, h);
 	return NULL;
 }
@@ -165,14 +180,14 @@ strm_share_other(SharedStream *ss, const GroupShare *g, EngHandle own, UseKind k
 	AssertLocked(ss);
 	if (g->nuses == 0)
 		return InvalidTransactionId;
-	ours = own != 0 ? use_of(STRM_PTR(Part, own), g) : NULL;
+	ours = use_of(own, g);
 	works = ours != NULL && ours->works;
-	for (EngHandle h = ss->parts; h != 0; h = STRM_PTR(Part, h)->next)
+	for (EngHandle h = g->uses; h != 0; h = STRM_PTR(GroupUse, h)->next_of_share)
 	{
-		GroupUse   *use = h != own ? use_of(STRM_PTR(Part, h), g) : NULL;
+		GroupUse   *use = STRM_PTR(GroupUse, h);
 
-		if (use != NULL && stands_against(use, kind, works))
-			return strm_part_waitfor(ss, STRM_PTR(Part, h));
+		if (use != ours && stands_against(use, kind, works))
+			return strm_part_waitfor(ss, STRM_PTR(Part, use->part));
 	}
 	return InvalidTransactionId;
 }
@@ -181,7 +196,7 @@ bool
 strm_use_add(SharedStream *ss, EngHandle part, GroupShare *g, UseKind kind)
 {
 	Part	   *p = STRM_PTR(Part, part);
-	GroupUse   *use = use_of(p, g);
+	GroupUse   *use = use_of(part, g);
 
 	AssertLockedExclusive(ss);
 	if (use == NULL)
@@ -191,8 +206,10 @@ strm_use_add(SharedStream *ss, EngHandle part, GroupShare *g, UseKind kind)
 		if (h == 0)
 			return false;
 		use = STRM_PTR(GroupUse, h);
-		*use = (GroupUse) {.next = p->uses, .share = g->self};
-		p->uses = h;
+		*use = (GroupUse) {
+			.next = p->uses, .next_of_share = g->uses, .part = part, .share = g->self
+		};
+		p->uses = g->uses = h;
 		g->nuses++;
 	}
 	use->works = use->works || kind == USE_WORK;
@@ -201,34 +218,39 @@ strm_use_add(SharedStream *ss, EngHandle part, GroupShare *g, UseKind kind)
 	return true;
 }
 
+static void
+use_free(GroupShare *g, const GroupUse *use)
+{
+	EngHandle  *of_part = &STRM_PTR(Part, use->part)->uses;
+	EngHandle  *of_share = &g->uses;
+	EngHandle	h;
+
+	while (STRM_PTR(GroupUse, *of_part) != use)
+		of_part = &STRM_PTR(GroupUse, *of_part)->next;
+	h = *of_part;
+	while (*of_share != h)
+		of_share = &STRM_PTR(GroupUse, *of_share)->next_of_share;
+	*of_part = use->next;
+	*of_share = use->next_of_share;
+	arena_free(&StrmArena, h);
+	g->nuses--;
+}
+
 void
 strm_use_set(SharedStream *ss, EngHandle part, GroupShare *g, bool works, bool admin)
 {
-	EngHandle  *link = &STRM_PTR(Part, part)->uses;
+	GroupUse   *use = use_of(part, g);
 	bool		was_admin;
 
 	AssertLockedExclusive(ss);
-	while (*link != 0 && STRM_PTR(GroupUse, *link)->share != g->self)
-		link = &STRM_PTR(GroupUse, *link)->next;
-	if (*link == 0)
+	if (use == NULL)
 		return;
-	was_admin = STRM_PTR(GroupUse, *link)->admin;
-	if (works || admin)
-	{
-		GroupUse   *use = STRM_PTR(GroupUse, *link);
-
-		use->works = works;
-		use->admin = admin;
-		use->wants = false;
-	}
-	else
-	{
-		EngHandle	h = *link;
-
-		*link = STRM_PTR(GroupUse, h)->next;
-		arena_free(&StrmArena, h);
-		g->nuses--;
-	}
+	was_admin = use->admin;
+	use->works = works;
+	use->admin = admin;
+	use->wants = false;
+	if (!works && !admin)
+		use_free(g, use);
 
 	/*
 	 * It may have removed records with their consumer.  Or it had set the group back, and failed
@@ -273,7 +295,7 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 		case GOP_CREATE:
 			group = group_find(&StrmArena, &ss->stream, op->group, op->group_len);
 			group->share = g->self;
-			ss->nloose--;
+			loose_remove(ss, g);
 			g->new_from = g->gap_from = STREAMID_MIN;
 			break;
 		case GOP_DESTROY:

@@ -55,6 +55,7 @@ typedef struct SharedStream
 	StreamId	hint_top;		/* none of their hints is above it */
 	EngHandle	waited;			/* those with readers in line */
 	uint32		nloose;			/* of them without a group: to be freed when not needed */
+	Rax			loose;			/* name -> share, of those whose group is yet to be created */
 	EngHandle	waiters;		/* first of the readers waiting, in order of arrival */
 	EngHandle	waiters_last;
 	uint32		nown_waiters;	/* of them have a part in it */
