@@ -3,6 +3,7 @@
 # absolute times say more about the machine than about the program.
 #
 #	test/bench/bench.sh				all works
+#	test/bench/bench.sh instructions cliffs storage timed		and other names of compare.sh
 #	test/bench/bench.sh add million range
 #	test/bench/bench.sh start
 #	test/bench/bench.sh groups async loop held depth wake pending		of consumer groups: groups.sh
@@ -14,9 +15,12 @@
 # Peers: a plain heap table without index; a table queue as people build it for
 # SKIP LOCKED (jsonb, primary key); Redis of the distribution.  Every peer does a
 # work once before the next round begins; the median of $ROUNDS rounds counts.
-# Payloads are 200 bytes.  All write to the same disk and wait for it (fsync and
+# Payloads are 200 bytes that do not compress.
+# All write to the same disk and wait for it (fsync and
 # synchronous_commit on; Redis as the work says).
 set -euo pipefail
+PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
+export PG_CONFIG
 source "$(dirname "$0")/../lib.sh"
 
 ROUNDS=${ROUNDS:-3}
@@ -24,10 +28,23 @@ SECONDS_EACH=${SECONDS_EACH:-5}
 CLIENTS=${CLIENTS:-8}
 MILLION=${MILLION:-1000000}
 START=${START:-5}				# millions of entries that are there at a start
-PAYLOAD=$(printf 'x%.0s' {1..200})
+PAYLOAD=$(for i in 1 2; do sha512sum <<<$i | cut -c 1-100; done | tr -d '\n')
 RESULTS=$BUILD/bench-results
 
-WORKS=${*:-add million range size start groups async loop held depth wake pending saved pause pauseoff wal disk table}
+DEFAULT_WORKS="add million range size start groups async loop held depth wake pending saved pause pauseoff wal disk table"
+[ $# -gt 0 ] || set -- instructions cliffs storage timed $DEFAULT_WORKS
+
+WORKS=
+compared=()
+for work in "$@"; do
+	if [[ " $DEFAULT_WORKS depth10m cold hot " == *" $work "* || $work == table_* ]]; then
+		WORKS+=" $work"
+	else
+		compared+=("$work")
+	fi
+done
+[ ${#compared[@]} -eq 0 ] || "$ROOT/test/bench/compare.sh" "${compared[@]}"
+[ -n "$WORKS" ] || exit 0
 
 if [ -z "${MEMORY:-}" ]; then
 	MEMORY=1500MB
@@ -94,6 +111,10 @@ CREATE EXTENSION stream;
 CREATE TABLE heap(id bigint GENERATED ALWAYS AS IDENTITY, payload text);
 CREATE TABLE queue(id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, payload jsonb NOT NULL,
 	enqueued_at timestamptz NOT NULL DEFAULT now(), visible_at timestamptz NOT NULL DEFAULT now(), attempts int NOT NULL DEFAULT 0);
+-- A payload that ends with its number.  It is cut from constant noise, which is cheaper than hashing.
+SELECT format($f$CREATE FUNCTION numbered(n bigint) RETURNS text LANGUAGE sql IMMUTABLE
+	AS $$ SELECT encode(substr(%L::bytea, 1 + (n %% 500)::int * 96, 96), 'hex') || lpad(n::text, 8, '0') $$$f$,
+	string_agg(sha256(int4send(i)), '')) FROM generate_series(1, 1500) i \gexec
 END
 
 # rate COMMAND...: $MILLION (or $ENTRIES) divided by the seconds the command takes.
@@ -112,6 +133,14 @@ tps()
 	"$BINDIR/pgbench" -n -h "$RUN" -c "$CLIENTS" -j 2 -T "$SECONDS_EACH" -M prepared -D payload="$PAYLOAD" \
 		-f "$RESULTS.script" postgres 2>"$RESULTS.err" | sed -n 's/^tps = \([0-9]*\).*/\1/p' ||
 		{ cat "$RESULTS.err" >&2; die "pgbench failed"; }
+}
+
+# received SCRIPT: the entries per second that $CLIENTS clients receive; see client.c.
+received()
+{
+	local client scripts=()
+	for ((client = 0; client < CLIENTS; client++)); do scripts+=("${1//:client_id/$client}"); done
+	"$BUILD/bench-client" "host=$RUN dbname=postgres" "$SECONDS_EACH" 0 "${scripts[@]}"
 }
 
 redis_rate()
@@ -133,18 +162,18 @@ add_redis()
 }
 add_clean() { sql -c "TRUNCATE heap, queue" -c "SELECT stream.xdrop('bench')" -c CHECKPOINT >/dev/null; redis del bench >/dev/null; }
 
-million_heap() { rate sql -c "INSERT INTO heap(payload) SELECT repeat('x', 192) || lpad(n::text, 8, '0') FROM generate_series(1, $MILLION) n"; }
-million_queue() { rate sql -c "INSERT INTO queue(payload) SELECT jsonb_build_object('data', repeat('x', 192) || lpad(n::text, 8, '0')) FROM generate_series(1, $MILLION) n"; }
-million_stream() { rate sql -c "SELECT count(stream.xadd('million', '*', 'data', repeat('x', 192) || lpad(n::text, 8, '0'))) FROM generate_series(1, $MILLION) n"; }
+million_heap() { rate sql -c "INSERT INTO heap(payload) SELECT numbered(n) FROM generate_series(1, $MILLION) n"; }
+million_queue() { rate sql -c "INSERT INTO queue(payload) SELECT jsonb_build_object('data', numbered(n)) FROM generate_series(1, $MILLION) n"; }
+million_stream() { rate sql -c "SELECT count(stream.xadd('million', '*', 'data', numbered(n))) FROM generate_series(1, $MILLION) n"; }
 million_redis() { redis_rate -c "$CLIENTS" -P 100 -n "$MILLION" xadd million '*' data "$PAYLOAD"; }
 # The last round's entries stay for reading.
 million_clean() { sql -c "TRUNCATE heap, queue" -c "SELECT stream.xdrop('million')" -c CHECKPOINT >/dev/null; redis del million >/dev/null; }
 
-# Reads every id and every payload; octet_length, since length would mostly count characters.
-range_heap() { rate sql -c "SELECT max(id), max(octet_length(payload)) FROM heap"; }
-range_queue() { rate sql -c "SELECT max(id), max(octet_length(payload->>'data')) FROM queue"; }
-range_stream() { rate sql -c "SET search_path = public, stream; SELECT max(id), max(octet_length(fields->>'data')) FROM xrange('million')"; }
-# Redis has no work but to send: pages of a thousand from the front, one client.
+# Every peer sends the first thousand entries to one client, over and over.
+page() { CLIENTS=1 received "$1"; }
+range_heap() { PGOPTIONS="-c synchronize_seqscans=off" page "SELECT id, payload FROM heap LIMIT 1000"; }
+range_queue() { page "SELECT id, payload FROM queue ORDER BY id LIMIT 1000"; }
+range_stream() { page "SELECT id, fields FROM stream.xrange('million', count => 1000)"; }
 range_redis() { redis_rate -c 1 -n $((MILLION / 1000)) xrange million - + count 1000 | awk '{ print $1 * 1000 }'; }
 range_clean() { :; }
 
@@ -165,7 +194,7 @@ start_fill()
 	new_extension
 	redis_start --appendonly no --rdbcompression no
 	for ((i = 0; i < START; i++)); do
-		sql -c "SELECT count(stream.xadd('start', '*', 'data', repeat('x', 192) || lpad(n::text, 8, '0'))) FROM generate_series(1, 1000000) n" >/dev/null
+		sql -c "SELECT count(stream.xadd('start', '*', 'data', numbered(n))) FROM generate_series(1, 1000000) n" >/dev/null
 		million_heap >/dev/null
 	done
 	sql -c "VACUUM heap"
@@ -215,7 +244,7 @@ verdict()
 declare -A title=(
 	[add]="xadd, one a transaction, $CLIENTS clients; Redis appendfsync always"
 	[million]="xadd, $MILLION in one statement; Redis pipelined 100 deep, appendfsync everysec"
-	[range]="xrange over $MILLION; Redis XRANGE in pages of 1000"
+	[range]="the first 1000 of $MILLION entries, sent to one client"
 	[size]="memory of an entry of 200 bytes; tables: on disk, with indexes"
 	[start]="first answer after a start with $START million entries; heap: all rows counted; Redis: from its RDB")
 

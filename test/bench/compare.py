@@ -5,12 +5,16 @@ import sys
 from fnmatch import fnmatch
 
 import costs
+import rates
+import steady
 from meters import Meter
 from servers import RESULTS, pg_config, postgres, version
 
 PEERS = ("redis", "pgq", "pgmq")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
           "storage": list(costs.storage())}
+TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
+         "clients": rates.clients, "steady": steady.steady}
 measured: dict[Meter, float] = {}
 
 
@@ -40,8 +44,10 @@ def main(patterns: list[str]) -> int:
     if patterns in ([], ["list"]):
         for suite, members in SUITES.items():
             print(f"{suite}:", *(cost.name for cost in members))
+        print("timed:", *TIMED)
         return 0
-    known = [*SUITES, *(cost.name for members in SUITES.values() for cost in members)]
+    known = ["timed", *TIMED, *SUITES,
+             *(cost.name for members in SUITES.values() for cost in members)]
     for pattern in patterns:
         if not any(fnmatch(name, pattern) for name in known):
             raise SystemExit(f'no such workload: {pattern} ("list" prints their names)')
@@ -54,6 +60,9 @@ def main(patterns: list[str]) -> int:
         if selected := [cost for cost in members if chosen(suite, cost.name)]:
             print(f"\n{suite:22}{'stream':>11}{'peer':>11}{'ratio':>16} target")
             missed += sum(not report(cost) for cost in selected)
+    for name, workload in TIMED.items():
+        if chosen("timed", name):
+            workload()
     return 1 if missed and os.environ.get("CHECK") else 0
 
 

@@ -6,7 +6,7 @@
 #	test/bench/compare.sh take10 'order_*'		single workloads, or patterns
 #
 # Redis (from PATH), PgQ and pgmq take part if they are installed.  Callgrind profiles and other
-# results are left in build/compare-results.
+# results are left in build/compare-results.  With CHECK=1, a missed target is a failure.
 set -euo pipefail
 PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
 source "$(dirname "$0")/../lib.sh"

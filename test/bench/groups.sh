@@ -14,14 +14,16 @@ group_tables()
 		[wake]="notify select stream redis" [pending]="stream redis")
 	unit+=([wake]="us" [pending]="bytes/entry")
 	declare -gA extra_peers=([groups]="pgq redis1s" [held]="held queueheld" [depth]="10k 1m" [depth10m]="10k 1m 10m" [wake]="notify select")
-	cc -std=gnu11 -O2 -I"$("$PG_CONFIG" --includedir)" -I/usr/include/postgresql "$ROOT/test/bench/peers.c" -o "$PEERS" \
-		-L"$("$PG_CONFIG" --libdir)" -lpq >"$LOG/bench-peers.log" 2>&1 || { cat "$LOG/bench-peers.log" >&2; die "peers.c does not compile"; }
+	for program in peers client; do
+		cc -std=gnu11 -O2 -pthread -I"$("$PG_CONFIG" --includedir)" -I/usr/include/postgresql "$ROOT/test/bench/$program.c" \
+			-o "$BUILD/bench-$program" -L"$("$PG_CONFIG" --libdir)" -lpq
+	done
 }
 
 group_titles()
 {
-	title+=([groups]="10 entries read and acknowledged, $CLIENTS consumers, $MILLION waiting; queue: SKIP LOCKED, deleted; pgq: one
-consumer, batches of 500; redis: appendfsync always, redis1s: everysec"
+	title+=([groups]="10 entries read and acknowledged, $CLIENTS consumers, $MILLION waiting; queue: SKIP LOCKED, deleted; pgq: each
+consumer receives all; redis: appendfsync always, redis1s: everysec"
 		[async]="the same with synchronous_commit = off"
 		[loop]="the same by workers in the server (PL/pgSQL, a commit for each ten), synchronous_commit = off: what is left without
 round trips and disk"
@@ -33,7 +35,11 @@ notify: a NOTIFY arrives, select: and the row is read"
 		[pending]="memory of a pending entry: $MILLION, delivered to ten consumers by the hundred")
 }
 
-read_ack() { echo "SELECT stream.xack('$1', 'g', array_agg(id)) FROM stream.xreadgroup('$1', 'g', 'c' || :client_id::text, count => 10);"; }
+read_ack()
+{
+	echo "WITH r AS (SELECT id, fields FROM stream.xreadgroup('$1', 'g', 'c' || :client_id::text, count => 10))
+		SELECT id, fields, (SELECT stream.xack('$1', 'g', array_agg(id)) FROM r) FROM r;"
+}
 take="DELETE FROM queue WHERE id = ANY(ARRAY(SELECT id FROM queue ORDER BY id LIMIT 10 FOR UPDATE SKIP LOCKED)) RETURNING id, payload;"
 
 # ten N: ten times a rate of transactions
@@ -50,14 +56,14 @@ fill_stream()
 	while [ $todo -gt 0 ]; do
 		n=$((todo < FILL_MAX ? todo : FILL_MAX))
 		sql -c "SELECT count(*) FROM generate_series(1, $n, 10000) c, LATERAL (SELECT count(*) FROM stream.xadd_many('$1', ARRAY(
-			SELECT stream.fields('data', repeat('x', 192) || lpad(n::text, 8, '0')) FROM generate_series(c, least(c + 9999, $n)) n))) x" >/dev/null
+			SELECT stream.fields('data', numbered(n)) FROM generate_series(c, least(c + 9999, $n)) n))) x" >/dev/null
 		todo=$((todo - n))
 	done
 }
 
 fill_queue()
 {
-	sql -c "INSERT INTO queue(payload) SELECT jsonb_build_object('data', repeat('x', 192) || lpad(n::text, 8, '0'))
+	sql -c "INSERT INTO queue(payload) SELECT jsonb_build_object('data', numbered(n))
 		FROM generate_series(1, $1 - (SELECT count(*) FROM queue)) n"
 }
 
@@ -77,8 +83,8 @@ groups_fill()
 	redis_start --appendonly yes --appendfsync everysec
 	sql -c "TRUNCATE heap, queue" -c "CREATE EXTENSION IF NOT EXISTS pgq"
 	[ "$(sql -c "SELECT count(*) FROM pgq.get_queue_info('bench')")" -gt 0 ] ||
-		sql -c "SELECT pgq.create_queue('bench'), pgq.set_queue_config('bench', 'ticker_max_count', '500'), pgq.set_queue_config('bench', 'ticker_max_lag', '0')" \
-			-c "SELECT pgq.register_consumer('bench', 'c')" -c "SELECT pgq.ticker('bench')" >/dev/null
+		sql -c "SELECT pgq.create_queue('bench'), pgq.set_queue_config('bench', 'ticker_max_count', '10'), pgq.set_queue_config('bench', 'ticker_max_lag', '0')" \
+			-c "SELECT pgq.register_consumer('bench', 'c' || n) FROM generate_series(0, $CLIENTS - 1) n" >/dev/null
 	groups_clean
 }
 
@@ -87,9 +93,9 @@ groups_clean()
 	fill_stream queue $MILLION
 	fill_queue $MILLION
 	fill_redis $MILLION
-	# A tick after every 500 events, as pgqd would make them.
-	sql -c "DO \$\$ BEGIN FOR i IN 1..$PGQ_EVENTS / 500 LOOP
-			PERFORM pgq.insert_event('bench', 'x', repeat('x', 192) || lpad(n::text, 8, '0')) FROM generate_series(1, 500) n;
+	# A tick after every 10 events, as pgqd would make them.
+	sql -c "DO \$\$ BEGIN FOR i IN 1..$PGQ_EVENTS / $CLIENTS / 10 LOOP
+			PERFORM pgq.insert_event('bench', 'x', numbered(n)) FROM generate_series(i * 10, i * 10 + 9) n;
 			COMMIT;
 			PERFORM pgq.ticker('bench');
 			COMMIT;
@@ -97,21 +103,13 @@ groups_clean()
 	sql -c "VACUUM ANALYZE queue" -c CHECKPOINT
 }
 
-groups_stream() { tps "$(read_ack queue)" | ten; }
-groups_queue() { tps "$take" | ten; }
+groups_stream() { received "$(read_ack queue)"; }
+groups_queue() { received "$take"; }
 groups_pgq()
 {
-	local from to
-	from=$(date +%s%N)
-	for ((i = 0; i < PGQ_EVENTS / 500; i++)); do
-		echo "SELECT pgq.next_batch('bench', 'c') AS batch \\gset
-BEGIN;
-SELECT count(*), max(length(ev_data)) FROM pgq.get_batch_events(:batch);
-SELECT pgq.finish_batch(:batch);
-COMMIT;"
-	done | sql >/dev/null
-	to=$(date +%s%N)
-	echo $((PGQ_EVENTS * 1000000000 / (to - from)))
+	received "SELECT batch FROM pgq.next_batch('bench', 'c:client_id') batch WHERE batch IS NOT NULL;
+		SELECT ev_id, ev_data FROM pgq.get_batch_events((\$1::bigint[])[1]);
+		SELECT pgq.finish_batch((\$1::bigint[])[1])"
 }
 groups_redis() { redis config set appendfsync always >/dev/null; "$PEERS" consume "$REDIS_SOCK" queue g "$CLIENTS" 10 1 "$SECONDS_EACH"; }
 groups_redis1s() { redis config set appendfsync everysec >/dev/null; "$PEERS" consume "$REDIS_SOCK" queue g "$CLIENTS" 10 1 "$SECONDS_EACH"; }
@@ -165,7 +163,7 @@ hold_snapshot()
 release_snapshot() { exec {held_pipe}>&-; }
 
 # five FILL SCRIPT: five short runs, each with a million waiting.
-five() { for i in 1 2 3 4 5; do $1 >/dev/null; SECONDS_EACH=3 tps "$2" | ten; done; }
+five() { for i in 1 2 3 4 5; do $1 >/dev/null; SECONDS_EACH=3 received "$2"; done; }
 
 # Without the snapshot before and after, since the machine may not be the same.
 held_stream() { five "fill_stream queue $MILLION" "$(read_ack queue)"; }

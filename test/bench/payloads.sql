@@ -15,6 +15,7 @@ FROM generate_series(1, 1000) n, jsonb_build_object(
     'status', ('{created,paid,shipped,returned}'::text[])[1 + n % 4],
     'gift', n % 11 = 0,
     'created_at', timestamptz '2026-01-01 00:00+00' + n * interval '17 s') payload;
+CREATE UNIQUE INDEX ON sample.event(n);
 
 -- The first "total" of an endless repetition of these events.
 CREATE FUNCTION sample.events(total int) RETURNS SETOF sample.event LANGUAGE sql STABLE AS $$

@@ -33,7 +33,7 @@ took()
 }
 
 # add_numbered FIRST LAST: entries whose payload ends with their number.
-add_numbered() { sql -c "SELECT count(stream.xadd('saved', '*', 'data', repeat('x', 192) || lpad(n::text, 8, '0'))) FROM generate_series($1, $2) n" >/dev/null; }
+add_numbered() { sql -c "SELECT count(stream.xadd('saved', '*', 'data', numbered(n))) FROM generate_series($1, $2) n" >/dev/null; }
 make_pending()
 {
 	sql -c "SELECT stream.xgroup_create('saved', 'g', '0')" \
@@ -49,7 +49,7 @@ saved_fill()
 	for ((i = 0; i < START; i++)); do add_numbered $((i * 1000000 + 1)) $(((i + 1) * 1000000)); done
 	make_pending
 	sql -c "CALL stream.fold()" -c "CREATE TABLE saved(id bigint PRIMARY KEY, payload text)" \
-		-c "INSERT INTO saved SELECT n, repeat('x', 192) || lpad(n::text, 8, '0') FROM generate_series(1, $last) n" -c "VACUUM saved"
+		-c "INSERT INTO saved SELECT n, numbered(n) FROM generate_series(1, $last) n" -c "VACUUM saved"
 	redis_start --appendonly no --rdbcompression no
 	awk -v last=$last -v x="${PAYLOAD:8}" 'BEGIN { for (n = 1; n <= last; n++) printf "XADD saved * data %s%08d\r\n", x, n }' |
 		redis --pipe >/dev/null
@@ -83,7 +83,7 @@ saved_redis_answers()
 {
 	redis_run --appendonly no
 	{ redis xrevrange saved + - count 10; redis xreadgroup group g c count 10 streams saved '>'; } |
-		sed -n 's/^xx*0*//p' | check_answers
+		sed -n "s/^${PAYLOAD:8}0*//p" | check_answers
 }
 saved_stream() { cluster_stop "$RUN"; took saved_stream_answers; }
 saved_heap() { cluster_stop "$RUN"; took saved_heap_answers; }
@@ -95,7 +95,7 @@ cold_fill()
 {
 	fill_stream large $((LARGE * 1000000))
 	sql -c "CREATE TABLE IF NOT EXISTS large(id bigint PRIMARY KEY, payload text)" -c "TRUNCATE large" \
-		-c "INSERT INTO large SELECT n, repeat('x', 192) || lpad(n::text, 8, '0') FROM generate_series(1, $LARGE * 1000000) n" -c "VACUUM large"
+		-c "INSERT INTO large SELECT n, numbered(n) FROM generate_series(1, $LARGE * 1000000) n" -c "VACUUM large"
 	sql -F ' ' -c "SELECT split_part(first_id::text, '-', 1), split_part(last_id::text, '-', 1)
 		FROM stream.streams WHERE stream = 'large'" >"$RESULTS.ids"
 }
@@ -204,13 +204,13 @@ wal_of()
 	from=$(sql -c "SELECT pg_current_wal_insert_lsn()")
 	PGOPTIONS="-c synchronous_commit=off" sql -c "DO \$\$ BEGIN
 		FOR i IN 1..$MILLION / $PER_COMMIT LOOP
-			$1 FROM generate_series(1, $PER_COMMIT);
+			$1 FROM generate_series(i * $PER_COMMIT + 1, (i + 1) * $PER_COMMIT) n;
 			COMMIT;
 		END LOOP; END \$\$" -c "CALL stream.fold()"
 	sql -c "SELECT ((pg_current_wal_insert_lsn() - '$from') / $MILLION)::bigint"
 }
-wal_stream() { wal_of "PERFORM stream.xadd('saved', '*', 'data', '$PAYLOAD')"; }
-wal_heap() { wal_of "INSERT INTO heap(payload) SELECT '$PAYLOAD'"; }
+wal_stream() { wal_of "PERFORM stream.xadd('saved', '*', 'data', numbered(n))"; }
+wal_heap() { wal_of "INSERT INTO heap(payload) SELECT numbered(n)"; }
 
 disk_stream()
 {

@@ -92,6 +92,7 @@ class Session(psycopg.Connection[Any]):
     def reset(self) -> None:
         """Removes what the previous workload left."""
         self.run("SELECT xdrop(stream) FROM stream.streams", "CALL fold()",
+                 "DROP EXTENSION IF EXISTS pgq, pgmq CASCADE",
                  "DROP SCHEMA IF EXISTS public, pgq, pgmq CASCADE", "CREATE SCHEMA public")
 
 
