@@ -92,6 +92,8 @@ if [ "$goal" = test ]; then
 elif [ "$goal" = bench ]; then
 	have_cmd redis-server || need redis-server
 	have_cmd redis-benchmark || need redis-tools
+	have_cmd valgrind || need valgrind
+	/usr/bin/python3 -c 'import psycopg' 2>/dev/null || need python3-psycopg
 	need_extension pgq pgq3
 	have_file /usr/include/postgresql/libpq-fe.h || need libpq-dev
 elif [ "$goal" = package ]; then

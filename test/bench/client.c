@@ -39,7 +39,7 @@ typedef struct Client
 	long		received;
 }			Client;
 
-static const char *const names[MAX_STATEMENTS] = {"first", "second", "third"};
+static const char names[MAX_STATEMENTS][2] = {"1", "2", "3"};
 static Client clients[MAX_CLIENTS];
 static double start;
 static double seconds;

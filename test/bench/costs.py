@@ -87,6 +87,15 @@ def consuming() -> Iterator[Cost]:
                    "table", table_takes(batch), target)
 
 
+def lifecycle() -> Iterator[Cost]:
+    """Includes the background work that the other counts leave out."""
+    ours = (stream(2000, "payload")[1], "CALL fold()", *queues.consume(100) * 20, "CALL fold()",
+            "VACUUM stream.shelf")
+    theirs = (table(2000)[1], *table_take(100) * 20, "VACUUM q")
+    yield Cost("lifecycle", Instructions((*stream(2000), DELETE_ACKED), ours, runs=1, warmup=2),
+               "table", Instructions(table(2000), theirs, runs=1, warmup=2))
+
+
 def acknowledging() -> Iterator[Cost]:
     targets = {"pgmq10": 0.15, "redis10": 0.55, "pgq500": 0.85}
     for batch, runs in RUNS.items():
@@ -183,8 +192,8 @@ def exact_json() -> Iterator[Cost]:
 
 
 def instructions() -> Iterator[Cost]:
-    for part in (producing, taking, consuming, acknowledging, working, scanning, ordering,
-                 exact_json):
+    for part in (producing, taking, consuming, lifecycle, acknowledging, working, scanning,
+                 ordering, exact_json):
         yield from part()
 
 

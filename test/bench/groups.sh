@@ -112,7 +112,7 @@ groups_pgq()
 		SELECT pgq.finish_batch((\$1::bigint[])[1])"
 }
 groups_redis() { redis config set appendfsync always >/dev/null; "$PEERS" consume "$REDIS_SOCK" queue g "$CLIENTS" 10 1 "$SECONDS_EACH"; }
-groups_redis1s() { redis config set appendfsync everysec >/dev/null; "$PEERS" consume "$REDIS_SOCK" queue g "$CLIENTS" 10 1 "$SECONDS_EACH"; }
+groups_redis1s() { fill_redis $MILLION; "$PEERS" consume "$REDIS_SOCK" queue g "$CLIENTS" 10 1 "$SECONDS_EACH"; }
 groups_verdict() { echo "  stream: $(verdict groups queue 5.0)"; }
 
 async_fill() { held_fill; }
