@@ -15,6 +15,7 @@
 
 #include "api/common.h"
 #include "api/produce.h"
+#include "store/memory.h"
 
 static void
 add_pair(FieldsBuilder *b, const char *field, const char *value, size_t len)
@@ -61,12 +62,26 @@ dead_cmp(const void *a, const void *b)
 	return sid_cmp(((const DeadRecord *) a)->id, ((const DeadRecord *) b)->id);
 }
 
+/*
+ * Fail now rather than at commit, where the error would roll back a consumer's whole batch.
+ * The margin is for what other transactions allocate until then.
+ */
+static void
+require_memory(uint64 bytes)
+{
+	bytes += strm_memory_size() / 64;
+	strm_make_room(bytes);
+	if (strm_memory_free() < bytes)
+		strm_raise_full_for(bytes);
+}
+
 int64
 move_dead(Db *db, GroupTarget *gt, KeyArg to, bool as_owner, DeadRecord *dead, int ndead)
 {
 	AddOptions	options = {.db = db, .role = as_owner ? gt->t.owner : InvalidOid};
 	EntryFinder finder = {.t = &gt->t};
 	int64		moved = 0;
+	uint64		bytes = 0;
 	GroupPolicy policy;
 
 	(void) strm_group_policy(gt, &policy);
@@ -81,11 +96,14 @@ move_dead(Db *db, GroupTarget *gt, KeyArg to, bool as_owner, DeadRecord *dead, i
 		if (e == NULL)
 			continue;
 		fields = dead_fields(gt, e, &dead[i], policy.origin.token);
+		bytes += VARSIZE(fields);
 		(void) api_add(to, fields, &options, &id);
 		pfree(fields);
 		moved++;
 	}
 	finder_end(&finder);
+	if (moved > 0)
+		require_memory(bytes);
 	return moved;
 }
 

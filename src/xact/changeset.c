@@ -215,6 +215,33 @@ build_with_reclaim(Pend *p, EngHandle tx_record, Size size, uint64 bytes, uint64
 	return false;
 }
 
+/* Remove the reasons that xnack gave from the list.  False: none can be removed. */
+static bool
+drop_reasons(Pend *p)
+{
+	int			total = p->ngops;
+	Size		total_bytes = p->gop_used;
+
+	/* changes of the header count the operations before them */
+	if (p->nheaders > 0)
+		return false;
+	p->ngops = 0;
+	p->gop_used = 0;
+	for (int i = 0; i < total; i++)
+	{
+		GroupOp		op = p->gops[i];
+		Size		bytes = (i + 1 < total ? p->gops[i + 1].offset : total_bytes) - op.offset;
+
+		if (op.kind == GOP_REASON)
+			continue;
+		memmove(p->gop_bytes + p->gop_used, p->gop_bytes + op.offset, bytes);
+		op.offset = p->gop_used;
+		p->gops[p->ngops++] = op;
+		p->gop_used += bytes;
+	}
+	return p->ngops < total;
+}
+
 /* Keep the transaction's acknowledgements from deleting entries.  False: none would. */
 static bool
 skip_delete_acked(Pend *p)
@@ -256,6 +283,17 @@ build_set(Pend *p, EngHandle tx_record)
 			bytes += p->chunks[i].bytes;
 	if (build_with_reclaim(p, tx_record, size, bytes, &needed))
 		return;
+
+	/* A consumer's batch must not fail for want of memory for an error message. */
+	if (drop_reasons(p))
+	{
+		ereport(WARNING,
+				(errcode(ERRCODE_OUT_OF_MEMORY),
+				 errmsg("failure reasons were not stored"),
+				 errdetail("There is not enough shared memory for them.")));
+		if (build_with_reclaim(p, tx_record, size, bytes, &needed))
+			return;
+	}
 
 	/* An acknowledgement must not fail for want of memory for its tombstones. */
 	if (!skip_delete_acked(p) || !build_with_reclaim(p, tx_record, size, bytes, &needed))

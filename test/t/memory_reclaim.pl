@@ -43,6 +43,10 @@ query(q{CALL run(35, $$SELECT add('s', 100)$$)}, "quiet$_") for 1 .. 3;
 is(query(q{SELECT add('s', 7000)}), 7000, 'a producer gets the memory of quiet databases');
 like(error_of(q{SELECT add('s', 20000)}), qr/smaller transactions/, 'cause: a large transaction');
 
+query(q{
+	SELECT xadd('jobs', fields('n', n)) FROM generate_series(1, 200) n;
+	SELECT xgroup_create('jobs', 'g'), xcreate('dead');
+	SELECT xgroup_set('jobs', 'g', max_deliveries => 2, dead_letter => 'dead')});
 my $holder = background($node, q{
 	BEGIN;
 	SELECT pg_backend_pid() FROM add('s', 1);
@@ -51,9 +55,18 @@ wait_for { $holder->('peek') =~ /\d\n/ } 'the open transaction';
 my ($pid) = $holder->('peek') =~ /(\d+)/;
 like(error_of(q{CALL run(200, $$SELECT add('s', 100)$$)}),
 	qr/open transaction of process $pid /, 'cause: an open transaction');
+like(error_of(q{CALL run(2000, $$SELECT add('s', 1)$$)}), qr/ is full/, 'the last page is taken');
+my $messages = error_of(q{
+	CALL run(100, $$
+		SELECT CASE WHEN fields->>'n' LIKE '%0' THEN xnack('jobs', 'g', 'FAIL', id, reason => 'bad')
+			ELSE xack('jobs', 'g', id) END
+		FROM xreadgroup('jobs', 'g', 'c', count => 10)$$)});
+is(query(q{SELECT acked, parked FROM groups}), '180|20', 'a consumer with failing jobs goes on');
+like($messages, qr/WARNING: .* stay parked/, 'and is warned that dead letters stay parked');
 query("CALL fold(); SELECT pg_terminate_backend($pid, 60000)");
 $holder->();
 is(query(q{SELECT add('other', 7000)}), 7000, 'its rollback frees the entries behind it');
+is(query(q{SELECT dead FROM xreclaim('jobs', 'g', '1 h')}), 20, 'xreclaim moves the dead letters');
 
 # No stream fills a node, and together they exceed the memory.
 query(q{CALL run(7000, $$SELECT add('user:' || $1, 3)$$)}, 'users');
