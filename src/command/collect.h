@@ -1,12 +1,13 @@
 /*
  * collect.h
- *	  What a read collects for a consumer: shared by deliver.c and turn.c.
+ *	  What a read collects for a consumer: shared by deliver.c, choose.c and their helpers.
  */
 #ifndef STREAM_COLLECT_H
 #define STREAM_COLLECT_H
 
 #include "command/aside.h"
 #include "command/groups.h"
+#include "engine/keyindex.h"
 
 typedef struct Chosen
 {
@@ -28,6 +29,9 @@ typedef struct Call
 	uint32		given;			/* in the batches before */
 	int64		most;			/* that it gives, with other streams, see goes_along */
 	uint32		aside;			/* so many entries may be put aside */
+	bool		again;			/* Collect.again of the last batch */
+	bool		tried_index;	/* it has created the group's index, or failed to */
+	LaneSet		busy;			/* lanes in which it has met an entry in flight */
 	bool		prepared;
 	SeenWalk	idle_walk;		/* own records as before the call: what it has done lies behind */
 	SeenWalk	free_walk;
@@ -53,6 +57,8 @@ typedef struct Collect
 	StreamId	limit;			/* of new entries */
 	StreamId	trimmed;		/* others remove everything below */
 	bool		registers;		/* else only looks whether there is anything */
+	bool		exclusive;		/* the mode of the stream's lock */
+	bool		again;			/* stopped early: unlock, and continue under the exclusive lock */
 	bool		hints;			/* may raise the hints: nothing is passed over that we alone do not
 								 * see any more */
 	StreamId	passed;			/* as GroupPend.passed, after a walk */
@@ -72,9 +78,13 @@ typedef struct Collect
 	OrderKey	order_key;
 	bool		lanes;			/* it has one, and the lanes are known */
 	uint32		behind;			/* entries whose lane is taken */
-	uint8		blocked[LANES / 8]; /* lanes of what was passed over */
+	LaneSet		blocked;		/* lanes of what was passed over */
+	StreamId	covered;		/* the index has supplied the entries up to here */
+	bool		scanned;		/* it has grown: the rows read for that are no longer needed */
+	uint32		examined;		/* for KeyStats */
+	uint32		keyless;
 	AsideList	aside;
-	bool		met_dead;		/* something is to be parked */
+	uint32		exhausted;		/* entries met that are to be parked */
 } Collect;
 
 /* How many entries of the batch are chosen. */
@@ -83,6 +93,11 @@ chosen(const Collect *c)
 {
 	return c->nclaims + c->nfresh;
 }
+
+/* --- choose.c --- */
+
+/* Choose a batch.  Lock held; raises no error. */
+extern void collect_given(Collect *c);
 
 /* --- turn.c --- */
 
@@ -101,7 +116,7 @@ extern void brake_in_outage(Collect *c);
  * another group is redriving (store/revive.h). */
 extern bool stops_for_redrive(Collect *c, StreamId id);
 
-/* So many entries are passed over at most, since others wait for the lock. */
+/* Without an index, so many entries are passed over at most, since others wait for the lock. */
 #define BEHIND_MAX	100000
 
 /* Order by key; without one all entries have their turn.  know_lanes comes first. */
@@ -110,5 +125,6 @@ extern int	lane_of(Collect *c, Pend *p, StreamId id);
 extern bool lane_taken(Collect *c, int lane, StreamId id, bool fresh);
 extern bool hold_lane(Collect *c, int lane, StreamId id);
 extern void block_lane(Collect *c, int lane);
+extern void count_key_use(const Collect *c);
 
 #endif							/* STREAM_COLLECT_H */

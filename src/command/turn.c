@@ -13,6 +13,7 @@
 
 #include "command/collect.h"
 #include "journal/away.h"
+#include "store/lanes.h"
 #include "store/revive.h"
 #include "view/walk.h"
 
@@ -74,7 +75,7 @@ put_aside(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenReco
 	/* what we have in flight is not free to be put aside */
 	if (f->part != 0)
 		return true;
-	c->met_dead = c->met_dead || dead;
+	c->exhausted += dead;
 	if (dead && c->aside.n == c->aside.cap)
 		drop_waiting(&c->aside);
 	if (c->aside.n < c->aside.cap)
@@ -119,7 +120,7 @@ void
 block_lane(Collect *c, int lane)
 {
 	if (c->lanes && lane >= 0)
-		c->blocked[lane / 8] |= (uint8) (1 << lane % 8);
+		laneset_add(&c->blocked, lane);
 }
 
 /* Must the entry wait for another of its key?  Then all behind it must, too, but for what is out
@@ -131,7 +132,7 @@ lane_taken(Collect *c, int lane, StreamId id, bool fresh)
 
 	if (!c->lanes || lane < 0)
 		return false;
-	passed = (c->blocked[lane / 8] & 1 << lane % 8) != 0;
+	passed = laneset_has(&c->blocked, lane);
 	if (!(passed && fresh) && !strm_lane_busy(c->g, c->base, (uint32) lane, id, passed))
 		return false;
 	block_lane(c, lane);
@@ -139,12 +140,36 @@ lane_taken(Collect *c, int lane, StreamId id, bool fresh)
 	return true;
 }
 
-bool
-hold_lane(Collect *c, int lane, StreamId id)
+static bool
+add_hold(Collect *c, int lane, StreamId id)
 {
 	if (c->lanes && c->registers && lane >= 0)
 		c->full = c->full || !strm_lane_hold(c->g, (uint32) lane, id);
 	return !c->full;
+}
+
+bool
+hold_lane(Collect *c, int lane, StreamId id)
+{
+	LaneLeader	leader;
+
+	/* Drop the holds of its predecessors, which every check of the lane would walk over. */
+	if (c->registers && c->base != NULL && lane >= 0)
+		(void) strm_lane_leader(c->g, c->base, (uint32) lane, &leader);
+	return add_hold(c, lane, id);
+}
+
+void
+count_key_use(const Collect *c)
+{
+	KeyStats   *stats = &c->g->key_stats;
+
+	AssertLockedExclusive(c->ss);
+	stats->examined += c->examined;
+	if (!c->registers)
+		return;
+	stats->with_key += c->nfresh - c->keyless;
+	stats->without_key += c->keyless;
 }
 
 /* The lane of an entry, as p sees it; -1: it has none, or is gone, or its row is missing. */
@@ -167,7 +192,7 @@ learn_lane(Collect *c, StreamId id)
 
 	if (lane < 0 && !away_missing())
 		lane = lane_of(c, c->p, id);
-	return !away_missing() && hold_lane(c, lane, id);
+	return !away_missing() && add_hold(c, lane, id);
 }
 
 /*

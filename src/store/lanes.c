@@ -16,7 +16,8 @@
  */
 #include "postgres.h"
 
-#include "store/store.h"
+#include "store/backlog.h"
+#include "store/lanes.h"
 
 #define KEY_BYTES	18			/* lane, most significant byte first, and id */
 
@@ -33,6 +34,8 @@ strm_lane_hold(GroupShare *g, uint32 lane, StreamId id)
 {
 	uint8		key[KEY_BYTES];
 
+	if (g->backlog != 0)
+		laneset_remove(&STRM_PTR(Backlog, g->backlog)->asleep, lane);
 	to_key(lane, id, key);
 	return rax_insert(&StrmArena, &g->lanes, key, KEY_BYTES, 1, NULL, ARENA_SHRINK) != ENG_NOMEM;
 }
@@ -90,9 +93,41 @@ strm_lane_busy(const GroupShare *g, const StreamGroup *group, uint32 lane, Strea
 	return false;
 }
 
+bool
+strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeader *leader)
+{
+	uint8		key[KEY_BYTES];
+	Standing	best = NOT_OUT;
+
+	to_key(lane, STREAMID_MIN, key);
+	while (rax_seek(&StrmArena, &g->lanes, RAX_GT, key, KEY_BYTES, key, NULL, NULL) &&
+		   (key[0] << 8 | key[1]) == (int) lane)
+	{
+		StreamId	id = sid_from_key(key + 2);
+		Standing	its = standing(g, group, id, false);
+
+		if (its == NOT_OUT)
+		{
+			(void) rax_remove(&StrmArena, &g->lanes, key, KEY_BYTES, NULL);
+			continue;
+		}
+		leader->alone = best == NOT_OUT;
+		if (best == AT_WORK)
+			break;
+		if (its < best)
+		{
+			best = its;
+			leader->id = id;
+		}
+	}
+	return best != NOT_OUT;
+}
+
 void
 strm_lanes_forget(GroupShare *g)
 {
+	backlog_drop(g);
+	g->key_stats = (KeyStats) {0};
 	rax_clear(&StrmArena, &g->lanes, NULL, NULL);
 	g->lanes_key.len = 0;
 }

@@ -60,6 +60,14 @@ part_needs(Part *p, StreamId from)
 		p->needs_from = from;
 }
 
+/* For the view stream.order_keys. */
+typedef struct KeyStats
+{
+	uint64		with_key;
+	uint64		without_key;
+	uint64		examined;
+} KeyStats;
+
 /*
  * Transient state of a group, found by its name: entries and records that
  * running transactions have in flight, the transaction that administers it,
@@ -85,6 +93,8 @@ typedef struct GroupShare
 	uint64		next_due;		/* no such entry is due before; may be too low */
 	Rax			lanes;			/* lane and id of entries that are out, or were (lanes.c) */
 	OrderKey	lanes_key;		/* by this key all that are out are there; length 0: not known */
+	EngHandle	backlog;		/* see backlog.h; 0: none */
+	KeyStats	key_stats;
 	StreamId	new_from;
 	StreamId	gap_from;
 	EngHandle	uses;			/* GroupUse list, by next_of_share */

@@ -10,6 +10,7 @@
  */
 #include "postgres.h"
 
+#include "store/backlog.h"
 #include "store/share_int.h"
 #include "store/tasks.h"
 
@@ -82,7 +83,7 @@ static void
 share_free(GroupShare *g)
 {
 	idmap_clear(&StrmArena, &g->flight);
-	rax_clear(&StrmArena, &g->lanes, NULL, NULL);
+	strm_lanes_forget(g);
 	arena_free(&StrmArena, g->self);
 }
 
@@ -98,6 +99,7 @@ strm_shares_added(SharedStream *ss, StreamId first)
 		strm_hints_lower(g, first);
 		strm_hint_raised(ss, g->new_from);
 		strm_hint_raised(ss, g->gap_from);
+		backlog_added(ss, g, first);
 	}
 }
 
@@ -105,7 +107,10 @@ void
 strm_shares_reset(SharedStream *ss)
 {
 	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
+	{
 		g->new_from = g->gap_from = STREAMID_MIN;
+		backlog_drop(g);
+	}
 }
 
 void
@@ -284,12 +289,15 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 	StreamGroup *group = group_find(&StrmArena, &ss->stream, op->group, op->group_len);
 	StreamId	cursor = group != NULL ? group->cursor : STREAMID_MIN;
 	GroupShare *g = strm_share(ss, op->group, op->group_len, false);
-	EngStatus	st = gop_apply(&StrmArena, &ss->stream, op, use);
+	EngStatus	st;
 
+	backlog_check_pending(g, group);
+	st = gop_apply(&StrmArena, &ss->stream, op, use);
 	if (st != ENG_OK)
 		return st;
 	if (g == NULL)
 		return ENG_OK;
+	backlog_applied(g, group, op);
 	switch (op->kind)
 	{
 		case GOP_CREATE:

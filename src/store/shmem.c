@@ -31,6 +31,7 @@ typedef struct StoreShared
 {
 	int			stream_tranche;
 	RegistryShared registry;
+	pg_atomic_uint64 backlog_bytes;
 } StoreShared;
 
 Arena		StrmArena;
@@ -88,6 +89,7 @@ shmem_startup(void)
 		Shared->stream_tranche = NewTranche(TRANCHE_STREAM);
 		pg_atomic_init_u64(&Shared->registry.generation, 1);
 		pg_atomic_init_u64(&Shared->registry.clock, 0);
+		pg_atomic_init_u64(&Shared->backlog_bytes, 0);
 	}
 	NameTranche(Shared->stream_tranche, TRANCHE_STREAM);
 
@@ -140,4 +142,10 @@ LWLock *
 strm_listen_lock(void)
 {
 	return &FixedLocks[LOCK_LISTEN].lock;
+}
+
+pg_atomic_uint64 *
+strm_backlog_bytes(void)
+{
+	return &Shared->backlog_bytes;
 }

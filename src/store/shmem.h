@@ -29,6 +29,7 @@ extern bool strm_shmem_ready(void);
 extern void strm_lwlock_init(LWLock *lock);
 extern LWLock *strm_registry_lock(void);
 extern LWLock *strm_listen_lock(void);
+extern pg_atomic_uint64 *strm_backlog_bytes(void);	/* of all indexes in backlog.h */
 
 /* usage.c: 53200.  No lightweight lock may be held. */
 pg_noreturn extern void strm_raise_full(void);

@@ -10,6 +10,7 @@
 #include "common/hashfn.h"
 
 #include "journal/away.h"
+#include "types/fieldpath.h"
 #include "view/walk.h"
 
 /* The next node or row of the shelf; false: there is none, or the row is missing. */
@@ -114,22 +115,10 @@ own_next(OwnWalk *w)
 int
 entry_lane(const NodeEntry *e, const OrderKey *key)
 {
-	const uint8 *name = e->names;
-	const uint8 *value = e->values;
-	const uint8 *found = NULL;
 	LpValue		v;
 
-	/* of equal names the last counts, as for `->>` */
-	for (uint32 i = 0; i < e->nfields; i++)
-	{
-		if (lp_equal(name, key->name, key->len))
-			found = value;
-		name = lp_next(e->same_fields ? name : value);
-		value = lp_next(e->same_fields ? value : name);
-	}
-	if (found == NULL)
+	if (!fields_find_path(e, key->name, key->len, &v))
 		return -1;
-	lp_get(found, &v);
 	return (int) (hash_bytes((const unsigned char *) v.str, (int) v.len) % LANES);
 }
 

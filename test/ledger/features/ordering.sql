@@ -14,3 +14,6 @@ CREATE VIEW checks.jobs_of_a_key_are_done_in_order AS
 		SELECT job, entry, lag(entry) OVER (PARTITION BY key_of(job) ORDER BY seq) AS previous
 		FROM outcome WHERE queue = 'ordered') o
 	WHERE entry <= previous;
+
+CREATE VIEW checks.ordered_jobs_have_their_key AS
+	SELECT * FROM stream.order_keys WHERE stream = 'ordered' AND without_key > 0;

@@ -1,0 +1,498 @@
+/*
+ * keywalk.c
+ *	  Finding the entries whose key is free, without walking over those that wait.
+ *
+ * Lanes are visited in the order of their oldest entries, and each yields at most one candidate.
+ * Entries without a key are merged in.  When the lanes are exhausted, more of the stream is scanned
+ * into the index.  An id leaves the index only after its delivery has been merged, so rollbacks
+ * need no handling here.
+ *
+ * Whatever the index cannot answer is left to the sequential walk in choose.c: the transaction's
+ * own entries, deletions and cursor changes, and everything if there is no memory.
+ */
+#include "postgres.h"
+
+#include "command/keywalk.h"
+#include "journal/away.h"
+#include "store/lanes.h"
+#include "view/walk.h"
+
+#define WAITING_MIN		4		/* skipping fewer entries is cheaper than indexing them */
+#define WORK_MAX		BATCH	/* entries scanned or removed before the lock is released */
+#define SEEK_WORK		10		/* the cost of finding the start of a gap, in entries */
+
+static StreamId
+lower_id(StreamId a, StreamId b)
+{
+	return sid_cmp(a, b) < 0 ? a : b;
+}
+
+static StreamId
+higher_id(StreamId a, StreamId b)
+{
+	return sid_cmp(a, b) > 0 ? a : b;
+}
+
+static StreamId
+id_before(StreamId id)
+{
+	(void) sid_prev(&id);
+	return id;
+}
+
+/* The index follows the merged cursor, which this transaction may have overridden. */
+static bool
+index_applies(const Collect *c)
+{
+	const GroupPend *gp = c->gp;
+
+	return c->lanes && c->base != NULL &&
+		(gp == NULL ||
+		 (!gp->cursor_set && sid_is_zero(gp->skipped) && sid_cmp(gp->lowered, STREAMID_MAX) == 0));
+}
+
+bool
+keywalk_takes_over(Collect *c)
+{
+	if (c->behind < WAITING_MIN || c->call->tried_index || !index_applies(c) || c->g->backlog != 0)
+		return false;
+	c->call->tried_index = c->exclusive;
+	c->again = !c->exclusive || backlog_create(c->g);
+	return c->again;
+}
+
+bool
+keywalk_begin(KeyWalk *w, Collect *c)
+{
+	OwnWalk		own;
+
+	if (!index_applies(c) || c->g->backlog == 0)
+		return false;
+	if (!c->exclusive)
+	{
+		c->again = true;
+		return false;
+	}
+	AssertLockedExclusive(c->ss);
+	backlog_check_pending(c->g, c->base);
+	memset(w, 0, offsetof(KeyWalk, deferred));
+	w->c = c;
+	w->backlog = backlog_of(c->g);
+	w->keyless.lane = KEYLESS_LANE;
+	w->bound = lower_id(higher_id(c->base->cursor, c->limit), c->ss->stream.last_id);
+	own_walk(&own, c->p, STREAMID_MIN);
+	if (own.has)
+		w->bound = lower_id(w->bound, id_before(own.e.id));
+	return true;
+}
+
+void
+keywalk_end(KeyWalk *w)
+{
+	if (w->backlog != NULL)
+		backlog_account(w->backlog);
+}
+
+/* Leave the entries above this id to the sequential walk. */
+static void
+finish_at(KeyWalk *w, StreamId id)
+{
+	w->covered = higher_id(w->covered, id);
+	w->done = true;
+}
+
+/* --- filling the index --- */
+
+typedef struct Fill
+{
+	KeyScan		scan;
+	int			lane;			/* stop when this one is full; -1: none */
+	StreamId	reached;		/* all entries up to here have been reported */
+	KeyItem		last;
+	uint32		work;
+} Fill;
+
+/* Scan the undelivered ids lo..hi.  False: stopped early. */
+static bool
+fill_range(KeyWalk *w, Fill *f, StreamId lo, StreamId hi)
+{
+	Collect    *c = w->c;
+	LiveWalk	live;
+
+	f->reached = id_before(lo);
+	live_walk(&live, c->ss, NULL, lo);
+	live.order_key = &c->order_key;
+	while (live_next(&live, &f->last.id) && sid_cmp(f->last.id, hi) <= 0)
+	{
+		int			lane = live.lane >= 0 ? live.lane : KEYLESS_LANE;
+
+		c->examined++;
+		f->last.after = f->reached;
+		if (!keyindex_add(&StrmArena, &w->backlog->index, &f->scan, lane, &f->last))
+			return false;
+		f->reached = f->last.id;
+		if (++f->work >= WORK_MAX || (lane == f->lane && laneset_has(&f->scan.full, lane)))
+			return false;
+	}
+	if (away_missing())
+		return false;
+	f->reached = hi;
+	f->work += SEEK_WORK;
+	return f->work < WORK_MAX;
+}
+
+/* Scan a limited number of the undelivered entries up to `end`. */
+static void
+fill(KeyWalk *w, Fill *f, StreamId end)
+{
+	f->reached = f->scan.start;
+	while (sid_cmp(f->reached, end) < 0)
+	{
+		StreamId	lo = f->reached;
+		StreamId	hi;
+
+		(void) sid_next(&lo);
+		if (!group_owes_next(&StrmArena, w->c->base, lo, &lo, &hi) || sid_cmp(lo, end) > 0)
+			f->reached = end;
+		else if (!fill_range(w, f, lo, lower_id(hi, end)))
+			break;
+	}
+	keyindex_end_scan(&StrmArena, &w->backlog->index, &f->scan, f->reached);
+	strm_hint_raised(w->c->ss, f->reached);
+	w->work += f->work;
+	w->position = 0;
+}
+
+/* All indexed entries have been dealt with: index more. */
+static void
+extend(KeyWalk *w)
+{
+	const KeyIndex *x = &w->backlog->index;
+	Fill		f = {.scan = backlog_begin_scan(w->backlog, x->scanned), .lane = -1};
+
+	fill(w, &f, w->bound);
+	if (sid_cmp(f.reached, f.scan.start) == 0)
+		finish_at(w, f.reached);
+	else
+		w->c->scanned = true;
+}
+
+/* Continue a partial lane.  True: *item is its next entry, for which there is no memory. */
+static bool
+refill(KeyWalk *w, uint32 lane, KeyItem *item)
+{
+	const KeyIndex *x = &w->backlog->index;
+	const KeyLane *l = keyindex_lane(&StrmArena, x, lane);
+	Fill		f = {.scan = backlog_begin_scan(w->backlog, l->resume), .lane = (int) lane};
+
+	/* Any number of keyless entries can be in flight, and they stay queued meanwhile. */
+	if (lane == KEYLESS_LANE)
+		f.scan.soft_limit = f.scan.hard_limit;
+	fill(w, &f, x->scanned);
+	*item = f.last;
+	if (sid_cmp(l->resume, f.scan.start) > 0)
+		w->c->scanned = true;
+	else if (lane != KEYLESS_LANE && laneset_has(&f.scan.full, lane) &&
+			 sid_cmp(item->id, w->bound) <= 0)
+		return true;
+	else
+		finish_at(w, f.scan.start);
+	return false;
+}
+
+/* --- candidates --- */
+
+static void
+discard(KeyWalk *w, KeyCursor *at)
+{
+	keyindex_remove(&StrmArena, &w->backlog->index, at);
+	w->work++;
+}
+
+static void
+pass_lane(KeyWalk *w, uint32 lane)
+{
+	laneset_add(&w->visited, lane);
+	laneset_add(&w->c->blocked, lane);
+}
+
+/* Is the entry in flight, other than for a claim of ours that leaves it undelivered? */
+static bool
+being_delivered(const Collect *c, StreamId id, const Flight *f)
+{
+	return f->part != 0 && (f->part != c->part || !overlay_undelivered(c->gp, c->base, id));
+}
+
+/*
+ * After the cursor was moved back, or an older entry committed late, a lane can be waiting for an
+ * entry in the middle of its queue.  Those that do not fit here are found by a later read.
+ */
+static void
+defer(KeyWalk *w, uint32 lane, StreamId id)
+{
+	uint32		at = w->ndeferred;
+
+	if (at == DEFERRED_MAX)
+		return;
+	for (; at > 0 && sid_cmp(w->deferred[at - 1].item.id, id) > 0; at--)
+		w->deferred[at] = w->deferred[at - 1];
+	w->deferred[at] = (Candidate) {{id_before(id), id}, (int) lane};
+	w->ndeferred++;
+}
+
+/* Must the lane's head wait?  If so, avoid asking again for as long as possible. */
+static bool
+head_waits(KeyWalk *w, uint32 lane, StreamId head)
+{
+	Collect    *c = w->c;
+	LaneLeader	leader;
+	Flight		f;
+	bool		tracked;
+
+	if (!strm_lane_leader(c->g, c->base, lane, &leader))
+		return false;
+	tracked = strm_flight_get(c->g, leader.id, &f);
+	if (being_delivered(c, leader.id, &f))
+		laneset_add(&c->call->busy, lane);
+	else if (!group_owes(&StrmArena, c->base, leader.id))
+	{
+		if (leader.alone && !tracked)
+			backlog_sleep(w->backlog, lane, leader.id);
+	}
+	else if (sid_cmp(leader.id, head) == 0)
+		return false;
+	else if (sid_cmp(leader.id, head) > 0 && f.due <= c->now)
+		defer(w, lane, leader.id);
+	return true;
+}
+
+/* The visit functions each take one step, and return true if that has found a candidate. */
+static bool
+visit_lane(KeyWalk *w, uint32 lane, StreamId head, Candidate *next)
+{
+	KeyCursor	at = {.lane = lane};
+	bool		queued = keyindex_peek(&StrmArena, &w->backlog->index, &at, &next->item);
+	Flight		f;
+
+	next->lane = (int) lane;
+	if (queued && strm_flight_get(w->c->g, head, &f) && being_delivered(w->c, head, &f) && f.taken)
+	{
+		laneset_add(&w->c->call->busy, lane);
+		return false;
+	}
+	if (queued && !group_owes(&StrmArena, w->c->base, head))
+	{
+		discard(w, &at);
+		return false;
+	}
+	w->c->examined++;
+	if (head_waits(w, lane, head))
+		pass_lane(w, lane);
+	else if (!queued)
+		return refill(w, lane, &next->item);
+	else if (merged_exists(w->c->ss, head))
+		return true;
+	else if (!away_missing())
+		discard(w, &at);
+	return false;
+}
+
+static bool
+visit_keyless(KeyWalk *w, Candidate *next)
+{
+	Collect    *c = w->c;
+	Flight		f;
+
+	next->lane = -1;
+	if (!keyindex_peek(&StrmArena, &w->backlog->index, &w->keyless, &next->item))
+		return refill(w, KEYLESS_LANE, &next->item);
+	(void) strm_flight_get(c->g, next->item.id, &f);
+	if (being_delivered(c, next->item.id, &f))
+		keyindex_skip(&StrmArena, &w->keyless);
+	else if (group_owes(&StrmArena, c->base, next->item.id) && merged_exists(c->ss, next->item.id))
+	{
+		c->examined++;
+		keyindex_skip(&StrmArena, &w->keyless);
+		return true;
+	}
+	else if (!away_missing())
+		discard(w, &w->keyless);
+	return false;
+}
+
+static bool
+visit_deferred(KeyWalk *w, Candidate *next)
+{
+	*next = w->deferred[0];
+	memmove(w->deferred, w->deferred + 1, --w->ndeferred * sizeof(Candidate));
+	return merged_exists(w->c->ss, next->item.id);
+}
+
+/* The next lane to visit, or -1. */
+static int
+next_lane(KeyWalk *w)
+{
+	const Backlog *b = w->backlog;
+
+	for (; w->position < b->index.norder; w->position++)
+	{
+		uint32		lane = b->index.order[w->position];
+
+		if (!laneset_has(&b->asleep, lane) && !laneset_has(&w->visited, lane) &&
+			!laneset_has(&w->c->call->busy, lane))
+			return (int) lane;
+		pass_lane(w, lane);
+	}
+	return -1;
+}
+
+/* A lower bound of the next keyless entry.  False: the index has no more. */
+static bool
+next_keyless(KeyWalk *w, StreamId *id)
+{
+	const KeyLane *l = keyindex_lane(&StrmArena, &w->backlog->index, KEYLESS_LANE);
+	KeyItem		item;
+
+	if (l == NULL)
+		return false;
+	if (keyindex_peek(&StrmArena, &w->backlog->index, &w->keyless, &item))
+	{
+		*id = item.id;
+		return true;
+	}
+	*id = l->resume;
+	return l->partial && sid_next(id);
+}
+
+/* A lower bound of all undelivered entries.  False: the index is empty. */
+static bool
+oldest_indexed(const KeyIndex *x, StreamId *id)
+{
+	const KeyLane *keyless = keyindex_lane(&StrmArena, x, KEYLESS_LANE);
+
+	*id = x->norder > 0 ? keyindex_lane(&StrmArena, x, x->order[0])->head : x->scanned;
+	if (keyless != NULL)
+		*id = lower_id(*id, keyless->head);
+	return x->norder > 0 || keyless != NULL;
+}
+
+/* Visit whichever source has the lowest id. */
+static bool
+visit_next(KeyWalk *w, Candidate *next)
+{
+	const KeyIndex *x = &w->backlog->index;
+	int			lane = next_lane(w);
+	StreamId	head = lane >= 0 ? keyindex_lane(&StrmArena, x, lane)->head : STREAMID_MAX;
+	StreamId	lowest = lower_id(head, lower_id(w->bound, x->scanned));
+	StreamId	id;
+	bool		keyless = next_keyless(w, &id) && sid_cmp(id, lowest) <= 0;
+
+	if (w->ndeferred > 0 && sid_cmp(w->deferred[0].item.id, keyless ? id : lowest) <= 0)
+		return visit_deferred(w, next);
+	if (keyless)
+		return visit_keyless(w, next);
+	if (lane >= 0 && sid_cmp(head, lowest) == 0)
+		return visit_lane(w, lane, head, next);
+	if (!w->c->call->tried_index && !sid_is_zero(x->scanned) && !oldest_indexed(x, &id))
+	{
+		backlog_drop(w->c->g);
+		w->backlog = NULL;
+		w->done = true;
+	}
+	else if (sid_cmp(x->scanned, w->bound) < 0)
+		extend(w);
+	else
+		finish_at(w, w->bound);
+	return false;
+}
+
+/* Only the entries that older ones wait for are left.  The sequential walk is skipped, too. */
+static bool
+visit_throttled(KeyWalk *w, Candidate *next)
+{
+	if (w->ndeferred > 0 && sid_cmp(w->deferred[0].item.id, w->bound) <= 0)
+		return visit_deferred(w, next);
+	finish_at(w, STREAMID_MAX);
+	return false;
+}
+
+/* Would its delivery add a gap, without being necessary for the group to make progress? */
+static bool
+adds_gap(const KeyWalk *w, const KeyItem *item)
+{
+	const Collect *c = w->c;
+	StreamId	oldest;
+	Flight		f;
+
+	(void) oldest_indexed(&w->backlog->index, &oldest);
+	(void) strm_flight_get(c->g, item->after, &f);
+	return group_owes(&StrmArena, c->base, item->after) && f.part == 0 &&
+		sid_cmp(oldest, item->after) <= 0 && !strm_flight_get(c->g, item->id, &f) &&
+		!pending_any(&StrmArena, &c->base->pending, item->id, item->id);
+}
+
+/* Check a candidate against our own deletions and the limit on gaps. */
+static bool
+admit(KeyWalk *w, Candidate *next)
+{
+	Collect    *c = w->c;
+	KeyItem    *item = &next->item;
+
+	if (c->p != NULL && pend_is_gone(c->p, item->id))
+	{
+		finish_at(w, w->throttled ? STREAMID_MAX : id_before(item->id));
+		return false;
+	}
+	if (backlog_throttled(c->base) && adds_gap(w, item))
+	{
+		w->throttled = true;
+		return false;
+	}
+	item->after = higher_id(item->after, w->covered);
+	w->covered = item->id;
+	if (next->lane >= 0)
+		laneset_add(&w->visited, next->lane);
+	return true;
+}
+
+bool
+keywalk_next(KeyWalk *w, Candidate *next)
+{
+	while (!w->done && !away_missing())
+	{
+		if (w->work >= WORK_MAX)
+			w->done = w->c->again = true;
+		else if ((w->throttled ? visit_throttled(w, next) : visit_next(w, next)) && admit(w, next))
+			return true;
+	}
+	return false;
+}
+
+bool
+keywalk_empty_gap(KeyWalk *w, StreamId *lo, StreamId *hi)
+{
+	const Stream *s = &w->c->ss->stream;
+	const IdSet *gaps = &w->c->base->gaps;
+	Backlog    *b = w->backlog;
+	StreamId	id;
+
+	if (b == NULL)
+		return false;
+	if (!idset_next(&StrmArena, gaps, b->sweep_from, lo, hi) ||
+		sid_cmp(*hi, lower_id(w->covered, w->bound)) > 0)
+	{
+		b->sweep_from = STREAMID_MIN;
+		return false;
+	}
+	b->sweep_from = *hi;
+	(void) sid_next(&b->sweep_from);
+	(void) oldest_indexed(&b->index, &id);
+	if (sid_cmp(*hi, id) < 0)
+		return true;
+
+	/* In such a group the engine drops the empty gaps that it can see in memory. */
+	if (w->c->in_order)
+		b->sweep_from = STREAMID_MIN;
+	return !w->c->in_order && !shelf_any_away(&s->shelf, *lo, *hi) &&
+		(!stream_first_from(&StrmArena, s, *lo, &id) || sid_cmp(id, *hi) > 0);
+}

@@ -1,0 +1,52 @@
+/*
+ * keywalk.h
+ *	  Finding the entries whose key is free, through the group's index (store/backlog.h).
+ */
+#ifndef STREAM_KEYWALK_H
+#define STREAM_KEYWALK_H
+
+#include "command/collect.h"
+#include "store/backlog.h"
+
+#define DEFERRED_MAX	64
+
+typedef struct Candidate
+{
+	KeyItem		item;
+	int			lane;			/* -1: it has no key */
+} Candidate;
+
+/* Valid while the stream's exclusive lock is held. */
+typedef struct KeyWalk
+{
+	Collect    *c;
+	Backlog    *backlog;
+	StreamId	bound;			/* the index is used up to here */
+	StreamId	covered;		/* no further candidate lies at or below this */
+	bool		done;
+	bool		throttled;		/* an entry was refused because the group has too many gaps */
+	uint32		work;			/* spent on scanning and cleaning up */
+	uint32		position;		/* in KeyIndex.order */
+	LaneSet		visited;
+	KeyCursor	keyless;
+	uint32		ndeferred;
+	Candidate	deferred[DEFERRED_MAX]; /* lane leaders behind their lane's head, by id */
+} KeyWalk;
+
+/* A sequential walk has skipped a waiting entry.  True: it must stop, for the index to take over. */
+extern bool keywalk_takes_over(Collect *c);
+
+/* False: there is no index that this read can use. */
+extern bool keywalk_begin(KeyWalk *w, Collect *c);
+
+/*
+ * The next live, undelivered entry that may be deliverable, in id order.  After the last one,
+ * unless the batch has to end, the caller continues sequentially above w->covered.
+ */
+extern bool keywalk_next(KeyWalk *w, Candidate *next);
+extern void keywalk_end(KeyWalk *w);
+
+/* Check one gap up to w->covered, each time another.  True: it has no entries. */
+extern bool keywalk_empty_gap(KeyWalk *w, StreamId *lo, StreamId *hi);
+
+#endif							/* STREAM_KEYWALK_H */

@@ -1,0 +1,107 @@
+/*
+ * keyindex.h
+ *	  The ids of a group's undelivered entries, queued by lane (the hash of the order key).
+ *
+ * The index is a cache that scans of the stream fill.  Every undelivered entry up to `scanned` is
+ * in its lane's queue, unless the lane is partial: it ran out of memory, and its queue only covers
+ * the ids up to `resume`.  A later scan continues from there.  Queues may also hold ids that have
+ * been delivered or deleted since; the reader removes them as it meets them.
+ *
+ * The caller provides exclusive access.
+ */
+#ifndef STREAM_KEYINDEX_H
+#define STREAM_KEYINDEX_H
+
+#include "arena.h"
+
+#define KEY_LANES		4096
+#define KEYLESS_LANE	KEY_LANES	/* entries without the key */
+#define LANES_PER_CHUNK 16
+
+typedef struct LaneSet
+{
+	uint8_t		bits[KEY_LANES / 8 + 1];
+} LaneSet;
+
+typedef struct KeyItem
+{
+	StreamId	after;			/* no entry lies between this and id */
+	StreamId	id;
+} KeyItem;
+
+typedef struct KeyLane
+{
+	StreamId	head;			/* the first id; of an empty partial lane, a lower bound */
+	StreamId	top;			/* no queued id is higher */
+	StreamId	resume;
+	EngHandle	first;			/* blocks of items */
+	EngHandle	last;
+	uint32_t	nblocks;
+	bool		partial;
+	bool		active;			/* not empty, or partial */
+} KeyLane;
+
+/* All zero bytes are an empty index. */
+typedef struct KeyIndex
+{
+	StreamId	scanned;
+	int64_t		bytes;			/* allocated for lanes and blocks */
+	uint32_t	norder;
+	uint16_t	order[KEY_LANES];	/* active lanes by head, without KEYLESS_LANE */
+	EngHandle	chunks[KEY_LANES / LANES_PER_CHUNK + 1];
+} KeyIndex;
+
+/* A position in a queue; zero but for the lane at its start.  Scans leave it valid. */
+typedef struct KeyCursor
+{
+	uint32_t	lane;
+	uint32_t	offset;
+	EngHandle	block;
+} KeyCursor;
+
+/* A pass over undelivered entries: from `scanned` on, or from a `resume` up to `scanned`. */
+typedef struct KeyScan
+{
+	StreamId	start;
+	int64_t		hard_limit;		/* of KeyIndex.bytes, for lanes and their first blocks */
+	int64_t		soft_limit;		/* for further blocks; a lane takes at most half of what is left */
+	LaneSet		full;			/* lanes that had no room for an item */
+} KeyScan;
+
+static inline bool
+laneset_has(const LaneSet *set, uint32_t lane)
+{
+	return (set->bits[lane / 8] >> lane % 8 & 1) != 0;
+}
+
+static inline void
+laneset_add(LaneSet *set, uint32_t lane)
+{
+	set->bits[lane / 8] |= (uint8_t) (1 << lane % 8);
+}
+
+static inline void
+laneset_remove(LaneSet *set, uint32_t lane)
+{
+	set->bits[lane / 8] &= (uint8_t) ~(1 << lane % 8);
+}
+
+/* NULL if the lane is not active. */
+extern const KeyLane *keyindex_lane(const Arena *a, const KeyIndex *x, uint32_t lane);
+
+/* The item at the cursor, if any.  After that, it can be skipped or removed. */
+extern bool keyindex_peek(const Arena *a, const KeyIndex *x, KeyCursor *at, KeyItem *item);
+extern void keyindex_skip(const Arena *a, KeyCursor *at);
+extern void keyindex_remove(Arena *a, KeyIndex *x, KeyCursor *at);
+
+/* Report the scan's next entry.  False: out of memory, the scan must end before this entry. */
+extern bool keyindex_add(Arena *a, KeyIndex *x, KeyScan *scan, uint32_t lane, const KeyItem *item);
+
+/* The scan has reported all entries up to `end`. */
+extern void keyindex_end_scan(const Arena *a, KeyIndex *x, const KeyScan *scan, StreamId end);
+
+/* Forget all ids above `to`. */
+extern void keyindex_rewind(Arena *a, KeyIndex *x, StreamId to);
+extern void keyindex_clear(Arena *a, KeyIndex *x);
+
+#endif							/* STREAM_KEYINDEX_H */
