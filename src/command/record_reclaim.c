@@ -16,6 +16,7 @@ typedef struct Reclaim
 	int64		released;
 	DeadRecord *dead;
 	int			ndead;
+	int			named;			/* so many have their consumer and reason */
 	int			cap;
 } Reclaim;
 
@@ -70,6 +71,10 @@ note_reclaim(Batch *b, void *arg)
 
 	rc->released += b->n[0][0] + b->n[0][1];
 	batch_note(b, &op);
+
+	/* The reasons vanish when the next batch refreshes the overlay. */
+	strm_dead_names(b->gt, rc->dead + rc->named, rc->ndead - rc->named);
+	rc->named = rc->ndead;
 }
 
 /* Up to where the group may deliver now.  Lock held. */
@@ -165,7 +170,6 @@ strm_group_reclaim(GroupTarget *gt, uint64 min_idle, uint64 max_deliveries, int6
 	tour(gt, 0, &t);
 	if (max_deliveries > 0)
 		reclaim_failed(gt, &rc);
-	strm_dead_names(gt, rc.dead, rc.ndead);
 	*dead = rc.dead;
 	*ndead = rc.ndead;
 	return rc.released;
