@@ -22,6 +22,28 @@ api_ack(GroupRef group, const StreamIds *ids)
 	return strm_group_ack(&gt, a.ids, a.n, false, NULL);
 }
 
+int64
+api_ack_owned(GroupRef group, NameArg consumer, const StreamIds *ids)
+{
+	Db		   *db = strm_use("xack_owned()", true);
+	IdsArg		a = sorted_ids(ids);
+	GroupTarget gt;
+
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	return strm_group_ack_owned(&gt, a.ids, a.n, (Owner) {consumer.name, consumer.len});
+}
+
+int64
+api_extend(GroupRef group, NameArg consumer, const StreamIds *ids)
+{
+	Db		   *db = strm_use("xextend()", true);
+	IdsArg		a = sorted_ids(ids);
+	GroupTarget gt;
+
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	return strm_group_extend(&gt, a.ids, a.n, (Owner) {consumer.name, consumer.len});
+}
+
 int32 *
 api_ack_delete(GroupRef group, const StreamIds *ids, Refs refs)
 {

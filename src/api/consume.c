@@ -24,6 +24,7 @@ typedef struct GroupCall
 	Db		   *db;
 	NameArg		grp;
 	ReadSpec	spec;			/* count: per stream */
+	bool		auto_ack;
 	GroupCursor *cursors;
 	int			n;
 	int64		maxcount;		/* of all */
@@ -106,7 +107,10 @@ read_groups(GroupCall *call)
 			strm_group_history(&gt, &spec, c->after, &list);
 		else
 		{
-			strm_group_read(&gt, &spec, &list);
+			if (call->auto_ack)
+				strm_group_consume(&gt, &spec, &list);
+			else
+				strm_group_read(&gt, &spec, &list);
 			most = Min(most, list.most);
 		}
 		total += put_given(call, c, &gt.t, &list);
@@ -231,6 +235,7 @@ api_read_group(const GroupReadRequest *request, const Blocking *blocking, EntryS
 	GroupCall	call = {
 		.db = strm_use(request->command, true),
 		.sink = sink, .grp = request->grp, .cursors = request->cursors, .n = request->n,
+		.auto_ack = request->auto_ack,
 		.spec = {
 			.consumer = request->consumer.name, .consumer_len = request->consumer.len,
 			.count = request->count, .noack = request->noack, .claim = request->claim

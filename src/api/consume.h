@@ -29,6 +29,7 @@ typedef struct GroupReadRequest
 	int64		count;			/* per stream */
 	OptInt		maxcount;		/* over all streams */
 	bool		noack;
+	bool		auto_ack;		/* acknowledge at commit; only for `>`, without noack */
 	int64		claim;			/* minimum idle time; -1: the group's retry */
 } GroupReadRequest;
 
@@ -64,6 +65,10 @@ extern bool api_wait_group(GroupRef group, const Blocking *blocking);
 
 /* XACK: how many were pending; 0 if the stream or group is missing. */
 extern int64 api_ack(GroupRef group, const StreamIds *ids);
+
+/* Acknowledge entries, or restart their visibility timeout, if the consumer owns them. */
+extern int64 api_ack_owned(GroupRef group, NameArg consumer, const StreamIds *ids);
+extern int64 api_extend(GroupRef group, NameArg consumer, const StreamIds *ids);
 
 /* XACKDEL, which also needs DELETE.  For each id: -1 not pending, 1 deleted, 2 kept. */
 extern int32 *api_ack_delete(GroupRef group, const StreamIds *ids, Refs refs);

@@ -37,6 +37,8 @@ change_policy(GroupPolicy *p, void *arg)
 		p->retry = (uint64) c->retry;
 	if (c->max_deliveries.given)
 		p->max_deliveries = (uint64) c->max_deliveries.value;
+	if (c->consumer_ttl.given)
+		p->consumer_ttl = (uint64) c->consumer_ttl.value;
 	if (c->sets_dead_letter)
 	{
 		p->dead_letter = c->dead_letter.name;
@@ -103,8 +105,11 @@ api_group_set(GroupRef group, PolicyChange change)
 
 	if (change.retry < 0 && !change.max_deliveries.given && !change.sets_dead_letter &&
 		!change.sets_in_order && change.backoff == NULL && !change.sets_paused &&
-		change.order_key == NULL)
+		change.order_key == NULL && !change.consumer_ttl.given)
 		bad_option("at least one option must be given", NULL);
+	/* A background worker checks the group at this interval. */
+	if (change.consumer_ttl.value != 0 && change.consumer_ttl.value < 1000)
+		bad_option("consumer TTL must be at least one second", "Use 0 to keep idle consumers.");
 	(void) not_negative(change.max_deliveries, "max_deliveries", 0);
 	if (change.sets_dead_letter && key_equal(change.dead_letter, group.key))
 		refuse_dead_letter(group.key);

@@ -29,6 +29,7 @@ typedef struct PolicyChange
 	bool		sets_paused;
 	bool		paused;
 	const OrderKey *order_key;	/* NULL: as it is */
+	OptInt		consumer_ttl;	/* 0: consumers do not expire */
 } PolicyChange;
 
 /* False if the group exists and if_not_exists is set. */

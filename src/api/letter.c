@@ -17,6 +17,9 @@ typedef struct Trailer
 	const uint8 *group;			/* values */
 	const uint8 *id;
 	const uint8 *origin;
+	const uint8 *deliveries;
+	const uint8 *consumer;
+	const uint8 *reason;
 } Trailer;
 
 /* FNV-1a.  The result is stored, so it must not depend on the platform. */
@@ -63,6 +66,8 @@ find_trailer(const uint8 *lp, Trailer *t)
 		{
 			*t = (Trailer) {.start = p, .group = lp_next(next_field(p))};
 			t->id = next_field(t->group);
+			t->deliveries = next_field(t->id);
+			t->consumer = next_field(t->deliveries);
 		}
 		else if (is_text(p, "dead-stream"))
 			*t = (Trailer) {.start = p};
@@ -72,6 +77,12 @@ find_trailer(const uint8 *lp, Trailer *t)
 			t->id = lp_next(p);
 		else if (is_text(p, "dead-origin"))
 			t->origin = lp_next(p);
+		else if (is_text(p, "dead-deliveries"))
+			t->deliveries = lp_next(p);
+		else if (is_text(p, "dead-consumer"))
+			t->consumer = lp_next(p);
+		else if (is_text(p, "dead-reason"))
+			t->reason = lp_next(p);
 	}
 	return t->start != NULL && t->start != lp_first(lp) && t->group != NULL && t->id != NULL;
 }
@@ -127,4 +138,33 @@ letter_parse(const GroupTarget *gt, const GroupOrigin *origin, const NodeEntry *
 	}
 	pfree(all);
 	return ours;
+}
+
+static KeyArg
+value_text(const uint8 *p)
+{
+	text	   *value;
+
+	if (p == NULL || is_text(p, ""))
+		return (KeyArg) {0};
+	value = streamfields_show(p, false);
+	return (KeyArg) {VARDATA_ANY(value), VARSIZE_ANY_EXHDR(value)};
+}
+
+LetterHistory
+letter_history(const NodeEntry *e)
+{
+	StreamFields *all = entry_fields(e);
+	LpValue		deliveries = {0};
+	LetterHistory history;
+	Trailer		t;
+
+	(void) find_trailer(streamfields_lp(all), &t);
+	if (t.deliveries != NULL)
+		lp_get(t.deliveries, &deliveries);
+	history.deliveries = deliveries.is_int ? deliveries.num : 0;
+	history.consumer = value_text(t.consumer);
+	history.reason = value_text(t.reason);
+	pfree(all);
+	return history;
 }

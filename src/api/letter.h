@@ -18,6 +18,16 @@ typedef struct Letter
 extern bool letter_parse(const GroupTarget *gt, const GroupOrigin *origin, const NodeEntry *e,
 						 Letter *l);
 
+/* How the entry died.  The texts are valid in the database encoding; name NULL: not recorded. */
+typedef struct LetterHistory
+{
+	int64		deliveries;
+	NameArg		consumer;
+	KeyArg		reason;
+} LetterHistory;
+
+extern LetterHistory letter_history(const NodeEntry *e);
+
 /* The hash of a stream name, as stored in GroupOrigin. */
 extern uint64 letter_name_hash(const char *name, size_t len);
 

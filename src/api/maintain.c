@@ -24,16 +24,22 @@ keep_up(void *arg)
 	Upkeep	   *u = arg;
 	StreamLimits l;
 	uint64		expiry;
+	bool		idle_consumers;
 	Target		t;
 
 	if (!strm_open_write(u->db, u->key.name, u->key.len, PRIV_UPDATE, &t) ||
 		!strm_lock(t.ss, t.id, LW_SHARED))
 		return;
 	l = t.ss->stream.limits;
+	idle_consumers = strm_expiry_check_consumers(t.ss);
 	strm_unlock(t.ss);
-	if (limits_none(&l))
+	if (limits_none(&l) && !idle_consumers)
 		return;
 	refuse_if_held(&t);
+	if (idle_consumers)
+		strm_consumers_expire(&t);
+	if (limits_none(&l))
+		return;
 	expiry = strm_enforce_retention(&t);
 	if (l.maxage != 0)
 		strm_expiry_note(u->db, l.maxage, expiry);

@@ -1,12 +1,14 @@
 /*
  * xack.c
  *	  xack, xackdel, xnack, xdelex: Redis' XACK, XACKDEL, XNACK, XDELEX.
+ *	  xack_owned, xnack_owned and xextend skip entries that the consumer no longer owns.
  */
 #include "postgres.h"
 
 #include "utils/builtins.h"
 
 #include "api/consume.h"
+#include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
 
 /* Rows (id, result), an id each time it was given. */
@@ -94,6 +96,18 @@ arg_mode(FunctionCallInfo fcinfo, int n)
 			 errhint("It is one of SILENT, FAIL and FATAL.")));
 }
 
+static void
+arg_reason(FunctionCallInfo fcinfo, int n, NackSpec *spec)
+{
+	if (arg_given(fcinfo, n))
+	{
+		text	   *reason = PG_GETARG_TEXT_PP(n);
+
+		spec->reason = VARDATA_ANY(reason);
+		spec->reason_len = VARSIZE_ANY_EXHDR(reason);
+	}
+}
+
 /*
  * xnack(key, grp, mode, ids, retrycount, force, delay, reason): XNACK.
  *
@@ -114,12 +128,48 @@ stream_xnack(PG_FUNCTION_ARGS)
 		.delay = arg_duration(fcinfo, 6, "delay")
 	};
 
-	if (arg_given(fcinfo, 7))
-	{
-		text	   *reason = PG_GETARG_TEXT_PP(7);
-
-		spec.reason = VARDATA_ANY(reason);
-		spec.reason_len = VARSIZE_ANY_EXHDR(reason);
-	}
+	arg_reason(fcinfo, 7, &spec);
 	PG_RETURN_INT64(api_nack(group, arg_ids(fcinfo, 3, false), spec, arg_optional(fcinfo, 4)));
+}
+
+/* xnack_owned(key, grp, consumer, mode, ids, delay, reason) */
+PG_FUNCTION_INFO_V1(stream_xnack_owned);
+Datum
+stream_xnack_owned(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+	NameArg		consumer = arg_name(fcinfo, 2, "consumer");
+	NackSpec	spec = {
+		.owner = {consumer.name, consumer.len},
+		.mode = arg_mode(fcinfo, 3),
+		.delay = arg_duration(fcinfo, 5, "delay")
+	};
+
+	require_execute("xnack", "stream_xnack");
+	arg_reason(fcinfo, 6, &spec);
+	PG_RETURN_INT64(api_nack(group, arg_ids(fcinfo, 4, false), spec, (OptInt) {0}));
+}
+
+/* xack_owned(key, grp, consumer, ids) */
+PG_FUNCTION_INFO_V1(stream_xack_owned);
+Datum
+stream_xack_owned(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+	NameArg		consumer = arg_name(fcinfo, 2, "consumer");
+
+	require_execute("xack", "stream_xack");
+	PG_RETURN_INT64(api_ack_owned(group, consumer, arg_ids(fcinfo, 3, false)));
+}
+
+/* xextend(key, grp, consumer, ids) */
+PG_FUNCTION_INFO_V1(stream_xextend);
+Datum
+stream_xextend(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+	NameArg		consumer = arg_name(fcinfo, 2, "consumer");
+
+	require_execute("xclaim", "stream_xclaim");
+	PG_RETURN_INT64(api_extend(group, consumer, arg_ids(fcinfo, 3, false)));
 }

@@ -13,6 +13,7 @@
 #include "utils/timestamp.h"
 
 #include "api/group_admin.h"
+#include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
 
 /*
@@ -164,4 +165,19 @@ stream_xgroup_delconsumer(PG_FUNCTION_ARGS)
 	NameArg		consumer = arg_name(fcinfo, 2, "consumer");
 
 	PG_RETURN_INT64(api_consumer_delete(group, consumer, arg_bool(fcinfo, 3, true)));
+}
+
+/* xgroup_set_consumer_ttl(key, grp, ttl).  22023, 22004, 42704, 42501. */
+PG_FUNCTION_INFO_V1(stream_xgroup_set_consumer_ttl);
+Datum
+stream_xgroup_set_consumer_ttl(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+	PolicyChange change = {.retry = -1, .consumer_ttl = {true, arg_duration(fcinfo, 2, "ttl")}};
+
+	arg_not_null(fcinfo, 2, "ttl");
+	require_execute("xgroup_set", "stream_xgroup_set");
+	require_execute("xgroup_delconsumer", "stream_xgroup_delconsumer");
+	api_group_set(group, change);
+	PG_RETURN_VOID();
 }

@@ -1,6 +1,6 @@
 /*
  * xreadgroup.c
- *	  xreadgroup, xreadgroup_many: Redis' XREADGROUP; and xwaitgroup.
+ *	  xreadgroup, xreadgroup_many: Redis' XREADGROUP; xconsume and xwaitgroup.
  */
 #include "postgres.h"
 
@@ -8,6 +8,7 @@
 #include "executor/spi.h"
 
 #include "api/consume.h"
+#include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
 #include "sqlfn/rowstore.h"
 
@@ -105,6 +106,32 @@ stream_xreadgroup_many(PG_FUNCTION_ARGS)
 		call.cursors[i].pos = pos == NULL || pos_nulls[i] ? NULL : DatumGetStreamPosP(pos[i]);
 	}
 	run_call(fcinfo, &call, keys);
+	return (Datum) 0;
+}
+
+/*
+ * xconsume(key, grp, consumer, count, block, claim)
+ *
+ * Like xreadgroup of `>`, but the commit acknowledges the entries unless xnack has released them.
+ */
+PG_FUNCTION_INFO_V1(stream_xconsume);
+Datum
+stream_xconsume(PG_FUNCTION_ARGS)
+{
+	GroupCursor c = {.key = arg_key(fcinfo, 0)};
+	GroupReadRequest call = {.command = "xconsume()", .cursors = &c, .n = 1, .auto_ack = true};
+	Blocking	blocking;
+	RowSink		rows;
+
+	require_execute("xreadgroup", "stream_xreadgroup");
+	require_execute("xack", "stream_xack");
+	call.grp = arg_name(fcinfo, 1, "grp");
+	call.consumer = arg_name(fcinfo, 2, "consumer");
+	call.count = arg_count(fcinfo, 3, 100);
+	call.claim = arg_duration(fcinfo, 5, "claim");
+	rows_begin(fcinfo, &rows, &PG_GETARG_DATUM(0));
+	rows.sink.put = put_delivery;
+	api_read_group(&call, arg_block(fcinfo, 4, &blocking), &rows.sink);
 	return (Datum) 0;
 }
 

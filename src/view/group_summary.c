@@ -315,6 +315,7 @@ look_at_group(GroupTarget *gt, const GroupPend *gp, const Unseen *u, SeenWalk *w
 	v->retry = policy.retry;
 	v->max_deliveries = policy.max_deliveries;
 	v->consumer_ttl = policy.consumer_ttl;
+	v->origin = policy.origin;
 	v->paused = policy.paused;
 	v->backoff = policy.backoff;
 	v->order_key = policy.order_key;

@@ -192,6 +192,7 @@ typedef struct GroupView
 	Backoff		backoff;
 	OrderKey	order_key;
 	uint64		consumer_ttl;	/* ms; 0: none */
+	GroupOrigin origin;
 } GroupView;
 
 /* All groups of a stream, in order of name: palloc'd array.  Or one: false if

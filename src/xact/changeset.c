@@ -8,7 +8,7 @@
 
 #include "journal/journal.h"
 #include "xact/changeset.h"
-#include "xact/gops.h"
+#include "xact/auto_ack.h"
 
 /* A chunk of more than half a node goes in as a node of its own. */
 static bool
@@ -270,6 +270,7 @@ build_set(Pend *p, EngHandle tx_record)
 	uint64		needed = 0;
 
 	pend_join_chunks(p);
+	auto_ack_append(p);
 	gops_join(p);
 	size = set_size(p);
 	if (size > PG_UINT32_MAX)

@@ -130,7 +130,8 @@ made(Input *in)
 {
 	static const char *const names[] = {"", "g", "other"};
 	static const uint8_t flags[] = {
-		[GOP_CREATE] = GOP_IN_ORDER, [GOP_POLICY] = GOP_IN_ORDER, [GOP_DELCONSUMER] = GOP_RELEASE,
+		[GOP_CREATE] = GOP_IN_ORDER, [GOP_POLICY] = GOP_IN_ORDER,
+		[GOP_DELCONSUMER] = GOP_RELEASE | GOP_IF_EMPTY,
 		[GOP_DELIVER] = GOP_NOACK | GOP_KEEP | GOP_DEAD | GOP_ONE_COUNT | GOP_TIMES,
 		[GOP_SET] = GOP_FORCE | GOP_ACTIVE | GOP_ONE_COUNT | GOP_TIMES,
 		[GOP_ACK] = GOP_DEAD, [GOP_SETID] = GOP_KEEP, [GOP_REASON] = 0

@@ -246,6 +246,15 @@ model_deliver(Model *m, MGroup *g, const Op *op)
 		g->delivered += op->g.nrecords;
 }
 
+static bool
+model_owns_any(const MGroup *g, int consumer)
+{
+	for (int i = 0; i < NIDS; i++)
+		if (g->r[i].has && g->r[i].consumer == consumer)
+			return true;
+	return false;
+}
+
 static void
 model_set(Model *m, MGroup *g, const Op *op)
 {
@@ -336,6 +345,8 @@ model_apply(Model *m, const Op *op)
 		case GOP_CONSUMER:
 			break;
 		case GOP_DELCONSUMER:
+			if ((op->g.flags & GOP_IF_EMPTY) && model_owns_any(g, op->consumer))
+				break;
 			for (int i = 0; i < NIDS; i++)
 			{
 				if (!g->r[i].has || g->r[i].consumer != op->consumer)
@@ -396,6 +407,7 @@ check_group(Model *m, int gi)
 		return;
 	CHECK(sid_cmp(g->cursor, id_at(mg->cursor)) == 0);
 	CHECK_EQ(g->in_order, mg->in_order);
+	CHECK_EQ(g->consumer_ttl, mg->policy.consumer_ttl);
 	CHECK_EQ(g->paused, mg->policy.paused);
 	CHECK_EQ(g->backoff.n, mg->policy.backoff.n);
 	CHECK_EQ(g->order_key.len, mg->policy.order_key.len);
@@ -664,6 +676,7 @@ make_op(Model *m, Op *op)
 
 				for (uint32_t i = 0; i < policy.backoff.n; i++)
 					policy.backoff.ms[i] = (uint32_t) unit_below(UINT32_MAX);
+				policy.consumer_ttl = unit_below(3) * 1000;
 				policy.order_key.len = (uint32_t) unit_below(ORDER_KEY_MAX + 1);
 				memset(policy.order_key.name, 'k', policy.order_key.len);
 				op->g.flags |= GOP_MORE;
@@ -677,7 +690,7 @@ make_op(Model *m, Op *op)
 			break;
 		case 4:
 			op_start(op, GOP_DELCONSUMER, group, consumer);
-			op->g.flags = unit_one_in(2) ? GOP_RELEASE : 0;
+			op->g.flags = unit_one_in(3) ? GOP_IF_EMPTY : unit_one_in(2) ? GOP_RELEASE : 0;
 			break;
 		case 5:
 		case 6:
