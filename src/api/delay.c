@@ -124,6 +124,13 @@ execute_change(void *arg)
 static void
 change_row(RowChange *change)
 {
+	/* such an entry would block the stream's other delayed entries for ever */
+	if (change->fields != NULL && VARSIZE(change->fields) > strm_memory_size())
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("delayed entry is larger than stream.memory"),
+				 errdetail("It has %zu bytes.", (size_t) VARSIZE(change->fields)),
+				 errhint("Raise stream.memory, or store the payload in a table.")));
 	change->rel = strm_table_open(TABLE_DELAY, RowExclusiveLock);
 	if (SPI_connect() != SPI_OK_CONNECT)
 		elog(ERROR, "SPI_connect failed");

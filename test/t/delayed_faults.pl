@@ -106,10 +106,12 @@ is(sql(q{SELECT count(*), count(DISTINCT fields->>'n') FROM xrange('jobs')}),
 
 # --- more than fits into memory at once ---
 
+is(sqlstate($node, q{SELECT xadd('huge', fields('v', repeat('x', 17000000)), delay => '1 day')}),
+	'54000', 'an entry larger than stream.memory is refused at once');
 sql(q{
 	DO $$ BEGIN FOR i IN 1..2000 LOOP
 		PERFORM xadd('user:' || i, '{"n":1}', delay => '1 day'); COMMIT; END LOOP; END $$;
-	SELECT xadd('huge', fields('v', repeat('x', 17000000)), delay => '1 day');
+	SELECT xadd('huge', fields('v', repeat('x', 16500000)), delay => '1 day');
 	SELECT xadd('huge', '{"n":2}', delay => '1 day');
 	SELECT xadd('large', fields('v', repeat('x', 40000)), delay => '1 day')
 	FROM generate_series(1, 600);
