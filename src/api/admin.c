@@ -4,8 +4,11 @@
  */
 #include "postgres.h"
 
+#include <math.h>
+
 #include "miscadmin.h"
 #include "utils/acl.h"
+#include "utils/datetime.h"
 #include "utils/syscache.h"
 
 #include "api/admin.h"
@@ -71,6 +74,47 @@ cfg_limit(OptInt option, const char *name)
 	return limit;
 }
 
+#define LEAP_CYCLE_MONTHS	48
+#define LEAP_CYCLE_DAYS		1461
+#define MAXAGE_MAX_MS		1e15
+
+/* The most days that so many consecutive months have; if negative, minus the fewest. */
+static int64
+longest_days(int64 months)
+{
+	int64		rest = (months % LEAP_CYCLE_MONTHS + LEAP_CYCLE_MONTHS) % LEAP_CYCLE_MONTHS;
+	int			longest = 0;
+
+	for (int first = 0; first < LEAP_CYCLE_MONTHS; first++)
+	{
+		int			days = 0;
+
+		for (int m = first; m < first + rest; m++)
+			days += day_tab[m % LEAP_CYCLE_MONTHS < MONTHS_PER_YEAR][m % MONTHS_PER_YEAR];
+		longest = Max(longest, days);
+	}
+	return (months - rest) / LEAP_CYCLE_MONTHS * LEAP_CYCLE_DAYS + longest;
+}
+
+/*
+ * maxage is stored as a fixed duration.  So that no entry is removed early, months count at their
+ * longest, plus the hour that the end of daylight saving time adds.
+ */
+static int64
+maxage_ms(const Interval *age)
+{
+	double		ms;
+
+	if (age == NULL)
+		return -1;
+	ms = age->time / 1000.0 + (longest_days(age->month) + age->day) * (SECS_PER_DAY * 1000.0);
+	if (age->month > 0)
+		ms += SECS_PER_HOUR * 1000.0;
+	if (ms < 0)
+		bad_option("maxage must not be negative", NULL);
+	return (int64) ceil(Min(ms, MAXAGE_MAX_MS));
+}
+
 void
 api_configure(KeyArg key, const ConfigChange *change)
 {
@@ -78,7 +122,7 @@ api_configure(KeyArg key, const ConfigChange *change)
 
 	/* whole seconds, so that what is set is what is shown */
 	OptInt		seconds = {change->idmp_duration >= 0, (change->idmp_duration + 999) / 1000};
-	Config		c = {.maxage = change->maxage, .delete_acked = change->delete_acked};
+	Config		c = {.maxage = maxage_ms(change->maxage), .delete_acked = change->delete_acked};
 
 	if (!seconds.given && !change->idmp_maxsize.given && !change->node_max_bytes.given &&
 		!change->node_max_entries.given && !change->maxlen.given && c.maxage < 0 &&

@@ -7,7 +7,7 @@
 
 #include "api/api.h"
 
-/* What is not given, or -1, stays as it is. */
+/* What is not given, NULL or -1 stays as it is. */
 typedef struct ConfigChange
 {
 	int64		idmp_duration;
@@ -15,7 +15,7 @@ typedef struct ConfigChange
 	OptInt		node_max_bytes;
 	OptInt		node_max_entries;
 	OptInt		maxlen;
-	int64		maxage;
+	const Interval *maxage;
 	OptInt		maxbytes;
 	int			refs;			/* a Refs */
 	int			delete_acked;	/* a bool */

@@ -4,6 +4,7 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "common/cryptohash.h"
 #include "common/sha2.h"
 #include "utils/snapmgr.h"
@@ -118,6 +119,72 @@ entry_exists(Db *db, KeyArg key, StreamId id)
 	return found;
 }
 
+/* --- entries with a time --- */
+
+/* A client's clock may be this far ahead without a warning. */
+#define CLOCK_SKEW_MS	1000
+
+void
+api_check_time(const StreamPos *pos)
+{
+	if (pos->before_epoch || pos->id.ms == PG_UINT64_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATETIME_VALUE_OUT_OF_RANGE),
+				 errmsg("the time of an entry cannot be %s",
+						pos->before_epoch ? "before 1970" : "infinite"),
+				 errdetail("An entry id holds the milliseconds since 1970."),
+				 errhint("Store such a time in a field.")));
+}
+
+static uint64
+current_ms(void)
+{
+	return ms_from_timestamptz(GetCurrentTimestamp());
+}
+
+/* Is this the value of now() or statement_timestamp(), or of a default that reads the clock? */
+static bool
+means_now(uint64 ms, bool has_default)
+{
+	uint64		began = ms_from_timestamptz(GetCurrentTransactionStartTimestamp());
+
+	return ms == began || ms == ms_from_timestamptz(GetCurrentStatementStartTimestamp()) ||
+		(has_default && ms > began && ms <= current_ms() + 1);	/* it may be rounded up */
+}
+
+static void
+prepare_time(StreamPos *pos, const AddOptions *options)
+{
+	/* it would move the stream's clock ahead, and all later entries with it */
+	if (options->refuse_future && pos->id.ms > current_ms() + USECS_PER_MINUTE / 1000)
+		bad_option("an entry cannot be added at a time to come",
+				   "Use delay => '5 minutes' to have it added later.");
+	api_check_time(pos);
+	pos->is_now = means_now(pos->id.ms, options->at_has_default);
+}
+
+/* Forecasts are legitimate, so this is no error, and a bulk load gets one warning. */
+static void
+warn_if_future(KeyArg key, const StreamPos *pos)
+{
+	static TimestampTz warned_statement;
+	TimestampTz statement = GetCurrentStatementStartTimestamp();
+
+	/* the second test spares past times a clock reading */
+	if (statement == warned_statement || pos->id.ms <= ms_from_timestamptz(statement) ||
+		pos->id.ms <= current_ms() + CLOCK_SKEW_MS)
+		return;
+	warned_statement = statement;
+	ereport(WARNING,
+			(errmsg("entry with a future time was added to stream \"%.*s\" without delay",
+					(int) key.len, key.name),
+			 errdetail("It is visible at commit, and no later entry can be dated before %s.",
+					   streampos_text(pos)),
+			 errhint("To add an entry later, use xadd() with delay, or xschedule().")));
+}
+
+/* --- commands --- */
+
 /* One call of api_add, with its options resolved. */
 typedef struct Add
 {
@@ -180,18 +247,6 @@ run_add(void *arg)
 	}
 }
 
-static StreamPos
-position_at(TimestampTz at, bool refuse_future)
-{
-	/* it would move the stream's clock ahead, and all later entries with it */
-	if (refuse_future && at > GetCurrentTimestamp() + USECS_PER_MINUTE)
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("an entry cannot be added at a time to come"),
-				 errhint("Use delay => '5 minutes' to have it added later.")));
-	return (StreamPos) {.kind = POS_TIME, .id.ms = ms_from_timestamptz(at)};
-}
-
 AddResult
 api_add(KeyArg key, const StreamFields *fields, const AddOptions *options,
 		StreamId *id)
@@ -203,7 +258,9 @@ api_add(KeyArg key, const StreamFields *fields, const AddOptions *options,
 	if (options->id != NULL)
 		add.pos = *options->id;
 	else if (options->at != NULL)
-		add.pos = position_at(*options->at, options->refuse_future);
+		add.pos = streampos_of_time(*options->at);
+	if (add.pos.kind == POS_TIME)
+		prepare_time(&add.pos, options);
 	if (has_pair(options->producer, options->iid.name != NULL, "iid"))
 	{
 		digest("producer", options->producer, pair.producer);
@@ -216,6 +273,8 @@ api_add(KeyArg key, const StreamFields *fields, const AddOptions *options,
 		run_as(options->role, run_add, &add);
 	else
 		run_add(&add);
+	if (add.pos.kind == POS_TIME && add.result == ADD_ADDED)
+		warn_if_future(key, &add.pos);
 	return add.result;
 }
 

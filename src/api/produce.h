@@ -21,6 +21,7 @@ typedef struct AddOptions
 	bool		no_create;
 	bool		skip_existing;	/* an existing id is a duplicate, not an error */
 	bool		refuse_future;	/* `at` must not be in the future */
+	bool		at_has_default; /* `at` may come from a column default such as clock_timestamp() */
 } AddOptions;
 
 typedef enum AddResult
@@ -51,6 +52,9 @@ extern void api_batch_begin(AddBatch *batch, KeyArg producer, bool has_ids, bool
 extern bool api_batch_add(AddBatch *batch, const StreamFields *fields, const StreamPos *pos,
 						  KeyArg iid, StreamId *id);
 extern void api_batch_end(const AddBatch *batch, const TrimSpec *trim);
+
+/* 22008 for a time that no id can hold: before 1970, or infinite. */
+extern void api_check_time(const StreamPos *pos);
 
 /* Does the stream exist, and may the role add to it? */
 extern bool api_may_add(Db *db, KeyArg key, Oid role);

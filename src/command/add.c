@@ -31,6 +31,16 @@ typedef enum Verdict
 	EXHAUSTED
 } Verdict;
 
+/*
+ * A writer that asks for the present may have been overtaken, and then takes the time of `top`.
+ * That must not date its entry in the future, beyond a correction of the system clock.
+ */
+static bool
+may_follow(const StreamPos *pos, StreamId top)
+{
+	return pos->is_now && top.ms <= ms_from_timestamptz(GetCurrentTimestamp() + USECS_PER_MINUTE);
+}
+
 /* The id asked for, above `top`? */
 static Verdict
 decide_id(const StreamPos *pos, uint64 now_ms, StreamId top, StreamId *id)
@@ -52,7 +62,7 @@ decide_id(const StreamPos *pos, uint64 now_ms, StreamId top, StreamId *id)
 			else
 			{
 				*id = top;
-				if (pos->id.ms < top.ms || top.seq == PG_UINT64_MAX)
+				if ((pos->id.ms < top.ms && !may_follow(pos, top)) || top.seq == PG_UINT64_MAX)
 					return NOT_GREATER;
 				id->seq++;
 			}

@@ -7,6 +7,8 @@
  */
 #include "postgres.h"
 
+#include "utils/timestamp.h"
+
 #include "command/command.h"
 #include "command/lock.h"
 #include "engine/expiry.h"
@@ -19,7 +21,8 @@
 static void
 trim_to_policy(Target *t, bool approx)
 {
-	uint64		now = strm_now_ms();
+	/* The clock of the ids.  strm_now_ms stays ahead after the system clock is set back. */
+	uint64		now = ms_from_timestamptz(GetCurrentTimestamp());
 	StreamHeader h;
 	TrimSpec	by_len = {.by_len = true, .by_policy = true};
 	TrimSpec	by_size = {.by_id = true, .by_policy = true};

@@ -361,7 +361,8 @@ strm_trim(Target *t, const TrimSpec *spec, bool wait)
 				}
 				if (greatest && !away_missing())
 					extra = delete_greatest(p,
-											STREAM_DEL_TRIM | (spec->refs == REFS_KEEP ? STREAM_DEL_KEEPREF : 0));
+											STREAM_DEL_TRIM |
+											(spec->refs == REFS_KEEP ? STREAM_DEL_KEEPREF : 0));
 			}
 		}
 		if (TransactionIdIsValid(xid) || away_missing())

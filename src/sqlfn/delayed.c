@@ -14,6 +14,7 @@
 #include "utils/timestamp.h"
 
 #include "api/delay.h"
+#include "api/produce.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
 
@@ -24,14 +25,13 @@ static DelayOptions
 schedule_options(FunctionCallInfo fcinfo)
 {
 	DelayOptions options = {0};
+	StreamPos	at;
 
 	require_execute("xadd", "stream_xadd");
 	arg_not_null(fcinfo, 2, "at");
 	options.due = PG_GETARG_TIMESTAMPTZ(2);
-	if (TIMESTAMP_NOT_FINITE(options.due))
-		ereport(ERROR,
-				(errcode(ERRCODE_DATETIME_VALUE_OUT_OF_RANGE),
-				 errmsg("an entry cannot be scheduled for an infinite time")));
+	at = streampos_of_time(options.due);
+	api_check_time(&at);
 	options.replace = arg_bool(fcinfo, 4, false);
 	options.no_create = !arg_bool(fcinfo, 5, true);
 	return options;
@@ -68,6 +68,7 @@ stream_xschedule_many(PG_FUNCTION_ARGS)
 	int			n = arg_array(fcinfo, 1, "entries", &entries, NULL);
 	int			nkeys = PG_ARGISNULL(3) ? n : arg_array(fcinfo, 3, "dedup_keys", &keys, &no_key);
 
+	require_execute("xadd_many", "stream_xadd_many");
 	if (nkeys != n)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),

@@ -6,16 +6,28 @@
 #include "postgres.h"
 
 #include "utils/builtins.h"
+#include "utils/timestamp.h"
 
 #include "api/inspect.h"
+#include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
 
 /* --- stream.streams --- */
 
+/* In days and hours: a year would otherwise read as 8785:00:00. */
+static Datum
+long_interval(uint64 ms)
+{
+	return DirectFunctionCall1(interval_justify_hours, interval_from_ms(ms));
+}
+
+/* streams_rows() declares the columns up to stream_id, stream_details() all of them. */
 static void
 stream_emit(void *fcinfo, const StreamInfo *row)
 {
 	const Stream *s = row->stream;
+	const StreamLimits *limits = &s->limits;
+	uint64		now = ms_from_timestamptz(GetCurrentTimestamp());
 	Datum		values[] = {
 		name_datum(row->key.name, row->key.len),
 		ObjectIdGetDatum(row->owner),
@@ -29,11 +41,20 @@ stream_emit(void *fcinfo, const StreamInfo *row)
 		Int32GetDatum((int32) s->node_max_bytes),
 		Int32GetDatum((int32) s->node_max_entries),
 		Int64GetDatum((int64) s->applied),
-		Int64GetDatum(row->id)
+		Int64GetDatum(row->id),
+		Int64GetDatum((int64) limits->maxlen),
+		long_interval(limits->maxage),
+		Int64GetDatum((int64) limits->maxbytes),
+		CStringGetTextDatum(limits->flags & LIMITS_ACKED ? "ACKED" : "DELREF"),
+		BoolGetDatum((limits->flags & LIMITS_DELETE_ACKED) != 0),
+		long_interval(s->last_id.ms - Min(s->last_id.ms, now))
 	};
 	bool		nulls[lengthof(values)] = {false};
 
 	nulls[3] = sid_is_zero(s->first_id);
+	nulls[13] = limits->maxlen == 0;
+	nulls[14] = limits->maxage == 0;
+	nulls[15] = limits->maxbytes == 0;
 	put_row(fcinfo, values, nulls);
 }
 
@@ -44,6 +65,14 @@ stream_streams_rows(PG_FUNCTION_ARGS)
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
 	api_each_stream(stream_emit, fcinfo);
 	return (Datum) 0;
+}
+
+PG_FUNCTION_INFO_V1(stream_stream_details);
+Datum
+stream_stream_details(PG_FUNCTION_ARGS)
+{
+	require_execute("streams_rows", "stream_streams_rows");
+	return stream_streams_rows(fcinfo);
 }
 
 /* --- stream.grants --- */

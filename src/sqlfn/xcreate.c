@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include "utils/timestamp.h"
+
 #include "api/admin.h"
 #include "sqlfn/sqlfn.h"
 
@@ -62,7 +64,7 @@ stream_xcfgset(PG_FUNCTION_ARGS)
 		.node_max_bytes = arg_optional(fcinfo, 3),
 		.node_max_entries = arg_optional(fcinfo, 4),
 		.maxlen = arg_optional(fcinfo, 5),
-		.maxage = arg_given(fcinfo, 6) ? arg_duration(fcinfo, 6, "maxage") : -1,
+		.maxage = arg_given(fcinfo, 6) ? PG_GETARG_INTERVAL_P(6) : NULL,
 		.maxbytes = arg_optional(fcinfo, 7),
 		.refs = arg_given(fcinfo, 8) ? (int) arg_refs(fcinfo, 8) : -1,
 		.delete_acked = arg_given(fcinfo, 9) ? PG_GETARG_BOOL(9) : -1

@@ -190,6 +190,8 @@ add_row(const TableInsert *w, const TupleTableSlot *row, const StreamFields *fie
 	{
 		at = DatumGetTimestampTz(row->tts_values[at_column]);
 		options.at = &at;
+		options.at_has_default =
+			TupleDescAttr(w->stored->tts_tupleDescriptor, at_column)->atthasdef;
 	}
 	return api_add(w->def->key, fields, &options, id) == ADD_ADDED;
 }

@@ -30,11 +30,16 @@ typedef struct StreamPos
 	bool		exclusive;		/* written (id; only with POS_ID, POS_MS and POS_TIME */
 	bool		may_repeat;		/* set by C callers only: adding at an id that is too low reports a
 								 * duplicate and raises no error */
-	uint8		unused[5];		/* zero */
+	bool		before_epoch;	/* a time before 1970, which id holds as 0 */
+	bool		is_now;			/* set by C callers only: the time stands for the present, so
+								 * adding may use a later one */
+	uint8		unused[3];		/* zero */
 } StreamPos;
 
 #define DatumGetStreamPosP(d)	((StreamPos *) DatumGetPointer(d))
 #define PG_GETARG_STREAMPOS(n)	DatumGetStreamPosP(PG_GETARG_DATUM(n))
+
+extern StreamPos streampos_of_time(TimestampTz t);
 
 /* As it is written, palloc'd. */
 extern char *streampos_text(const StreamPos *pos);

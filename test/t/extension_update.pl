@@ -123,7 +123,8 @@ is_deeply(catalog($node, 'updated'), $fresh, 'an updated extension is the same a
 
 append_to_file("$copy$dir{sharedir}/extension/stream--$new--next.sql", q{
 -- a column more in a view that has grants and a trigger
-CREATE OR REPLACE VIEW stream.streams AS SELECT *, length > 0 AS filled FROM stream.streams_rows();
+CREATE OR REPLACE VIEW stream.streams AS
+    SELECT *, 0::bigint AS disk_bytes, length > 0 AS filled FROM stream.stream_details();
 -- a new function
 CREATE FUNCTION stream.xfilled(key text) RETURNS boolean
     LANGUAGE sql STABLE STRICT AS 'SELECT stream.xlen($1) > 0';

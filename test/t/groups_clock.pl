@@ -38,4 +38,11 @@ is($again, '1-0', 'another is given what it had');
 is($node->safe_psql('postgres', q{SELECT id FROM stream.xclaim('s', 'g', 'third', '1 s', '2-0')}), '2-0', 'or claims it');
 is($node->safe_psql('postgres', q{SELECT count(*) FROM stream.xpending('s', 'g') WHERE idle < '0'}), 0, 'nothing is idle for less than no time');
 
+is($node->safe_psql('postgres', q{
+	SELECT FROM stream.xadd('recent', now() - interval '90 minutes', '{"n":1}');
+	SELECT FROM stream.xadd('recent', '{"n":2}');
+	SELECT FROM stream.xcfgset('recent', maxage => '1 hour');
+	CALL stream.upkeep();
+	SELECT fields->>'n' FROM stream.xrange('recent')}), 2, 'maxage follows the corrected clock');
+
 done_testing();
