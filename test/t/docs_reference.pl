@@ -53,7 +53,7 @@ for (split /\n/, $columns)
 {
 	my ($view, $column, $comment, $about) = split /\|/;
 
-	is($about, first_sentence($section{"stream.$view"} || ''), "the page has the view $view") unless $views{$view}++;
+	is($about, ($section{"stream.$view"} || '') =~ s/\n\n.*//sr, "the page has the view $view") unless $views{$view}++;
 	like(($section{"stream.$view"} || '') =~ s/`//gr, qr/^\| \Q$column\E \| \Q$comment\E \|$/m, "$view.$column");
 }
 is($node->safe_psql('postgres', q{
