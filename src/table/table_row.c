@@ -12,15 +12,28 @@
 #include "postgres.h"
 
 #include "catalog/pg_type.h"
+#include "common/hashfn.h"
 #include "executor/tuptable.h"
+#include "port/pg_bitutils.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 #include "utils/numeric.h"
 
 #include "engine/json_scan.h"
 #include "table/table.h"
+#include "types/decimal.h"
 #include "types/idtext.h"
 #include "types/packed.h"
+
+/* Up to this many fields are found faster without hashing their names. */
+#define UNHASHED_MAX	8
+
+/* Holds a short text or numeric until the next row. */
+typedef struct ShortValue
+{
+	int32		vl_len_;
+	char		data[64];
+} ShortValue;
 
 struct RowMaker
 {
@@ -41,6 +54,13 @@ struct RowMaker
 	const uint8 **found;		/* [nlooked] values in the entry at hand; NULL: it has none */
 	int		   *equal;			/* index in looked */
 	ColumnInput *in;			/* [nlooked] of those wanted */
+	ShortValue *shorts;			/* [nwanted] */
+	int		   *position;		/* [ncolumns] index in looked plus one; 0: none */
+
+	/* a hash table from field names to indexes in looked; chains end with -1 */
+	uint32		nbuckets;
+	int		   *bucket;
+	int		   *chain;			/* [nlooked] */
 
 	/* the shared names met last */
 	uint8	   *names;
@@ -61,11 +81,37 @@ struct RowMaker
 static int
 look_for(RowMaker *m, int column)
 {
-	for (int i = 0; i < m->nlooked; i++)
-		if (m->looked[i] == column)
-			return i;
-	m->looked[m->nlooked] = column;
-	return m->nlooked++;
+	if (m->position[column] == 0)
+	{
+		m->looked[m->nlooked++] = column;
+		m->position[column] = m->nlooked;
+	}
+	return m->position[column] - 1;
+}
+
+static inline int *
+bucket_of(const RowMaker *m, const char *name, size_t len)
+{
+	if (m->nbuckets == 1)
+		return m->bucket;
+	return &m->bucket[hash_bytes((const unsigned char *) name, (int) len) & (m->nbuckets - 1)];
+}
+
+static void
+hash_names(RowMaker *m)
+{
+	m->nbuckets = m->nlooked <= UNHASHED_MAX ? 1 : pg_nextpower2_32(2 * m->nlooked);
+	m->bucket = palloc(m->nbuckets * sizeof(int));
+	m->chain = palloc(m->nlooked * sizeof(int));
+	memset(m->bucket, -1, m->nbuckets * sizeof(int));
+	for (int k = 0; k < m->nlooked; k++)
+	{
+		const Column *c = &m->def->columns[m->looked[k]];
+		int		   *head = bucket_of(m, c->name, c->len);
+
+		m->chain[k] = *head;
+		*head = k;
+	}
 }
 
 /* Take up columns that are wanted. */
@@ -110,6 +156,7 @@ row_maker(const TableDef *def, const List *wanted, const List *stages, const Lis
 	m->id = m->time = m->fields = -1;
 	m->looked = palloc(n * sizeof(int));
 	m->found = palloc0(n * sizeof(uint8 *));
+	m->position = palloc0(n * sizeof(int));
 	m->place = palloc(n * sizeof(int));
 	m->in = palloc0(n * sizeof(ColumnInput));
 	m->equal = palloc(Max(1, list_length(equal)) * sizeof(int));
@@ -123,6 +170,8 @@ row_maker(const TableDef *def, const List *wanted, const List *stages, const Lis
 	m->nwanted = m->nlooked;
 	foreach(lc, equal)
 		m->equal[foreach_current_index(lc)] = look_for(m, lfirst_int(lc));
+	m->shorts = palloc(m->nwanted * sizeof(ShortValue));
+	hash_names(m);
 	return m;
 }
 
@@ -137,38 +186,6 @@ row_maker_all(const TableDef *def)
 }
 
 /* --- values --- */
-
-#define DECIMAL_DIGITS	15		/* so many fit exactly into a double */
-
-/* "-12.5" as -125 tenths: most decimals are short. */
-static bool
-short_decimal(const LpValue *v, int64 *num, int *scale)
-{
-	const char *end = v->str + v->len;
-	const char *s = v->str;
-	bool		minus = v->len > 0 && *s == '-';
-	int			digits = 0;
-	bool		point = false;
-
-	*num = 0;
-	*scale = 0;
-	for (s += minus; s < end; s++)
-	{
-		if (*s == '.' && !point && digits > 0)
-			point = true;
-		else if (*s >= '0' && *s <= '9' && ++digits <= DECIMAL_DIGITS)
-		{
-			*num = *num * 10 + (*s - '0');
-			*scale += point;
-		}
-		else
-			return false;
-	}
-	if (minus)
-		*num = -*num;
-	/* -0.0 is a double of its own */
-	return digits > 0 && !(minus && *num == 0);
-}
 
 /* When an input function fails. */
 static void
@@ -251,19 +268,28 @@ column_value(RowMaker *m, int k, const uint8 *elem)
 		case FLOAT8OID:
 			lp_get(elem, &v);
 			/* both are exact, so the quotient is the nearest double */
-			if (short_decimal(&v, &num, &scale))
+			if (decimal_parse(v.str, v.len, &num, &scale))
 				return Float8GetDatum((double) num / power[scale]);
 			break;
 		case NUMERICOID:
+			if (c->typmod < 0 && lp_is_int(elem, &num) && num != PG_INT64_MIN)
+				return NumericGetDatum(decimal_to_numeric(&m->shorts[k], num, 0));
 			lp_get(elem, &v);
-			if (c->typmod < 0 && v.is_int)
-				return NumericGetDatum(int64_to_numeric(v.num));
-			if (c->typmod < 0 && short_decimal(&v, &num, &scale) &&
+			if (c->typmod < 0 && decimal_parse(v.str, v.len, &num, &scale) &&
 				(!c->guessed || json_is_number(v.str, v.len)))
-				return NumericGetDatum(int64_div_fast_to_numeric(num, scale));
+				return NumericGetDatum(decimal_to_numeric(&m->shorts[k], num, scale));
+			break;
+		case BOOLOID:
+			if (lp_equal(elem, "true", 4) || lp_equal(elem, "false", 5))
+				return BoolGetDatum(lp_short_len(elem) == 4);
 			break;
 		case TEXTOID:
-			return PointerGetDatum(streamfields_show(elem, false));
+			lp_get(elem, &v);
+			if (v.len > sizeof(m->shorts[k].data) || !fields_is_text(&v))
+				return PointerGetDatum(streamfields_show(elem, false));
+			SET_VARSIZE(&m->shorts[k], VARHDRSZ + v.len);
+			memcpy(m->shorts[k].data, v.str, v.len);
+			return PointerGetDatum(&m->shorts[k]);
 		case BYTEAOID:
 			if (c->hex || (packing_read(m->source, &packing) && packing.object))
 				break;
@@ -276,6 +302,16 @@ column_value(RowMaker *m, int k, const uint8 *elem)
 }
 
 /* --- finding them --- */
+
+/* The start of the chain that has all fields of this name. */
+static inline int
+first_candidate(const RowMaker *m, const uint8 *name)
+{
+	LpValue		v;
+
+	lp_get(name, &v);
+	return *bucket_of(m, v.str, v.len);
+}
 
 static bool
 is_named(const RowMaker *m, int k, const uint8 *name)
@@ -302,7 +338,7 @@ find_places(RowMaker *m, const NodeEntry *e)
 	for (int k = 0; k < m->nlooked; k++)
 		m->place[k] = -1;
 	for (int i = 0; i < (int) e->nfields; i++, name = lp_next(name))
-		for (int k = 0; k < m->nlooked; k++)
+		for (int k = first_candidate(m, name); k >= 0; k = m->chain[k])
 			if (is_named(m, k, name))
 			{
 				m->place[k] = i;
@@ -338,7 +374,7 @@ row_look(RowMaker *m, const NodeEntry *e)
 	{
 		const uint8 *value = lp_next(p);
 
-		for (int k = 0; k < m->nlooked; k++)
+		for (int k = first_candidate(m, p); k >= 0; k = m->chain[k])
 			if (is_named(m, k, p))
 				m->found[k] = value;
 		p = lp_next(value);

@@ -49,16 +49,21 @@ idtext_parse(const char *s, size_t len, StreamId *id, bool *has_seq)
 size_t
 idtext_print_u64(uint64_t v, char *buf)
 {
-	char		rev[20];
+	static const char pairs[] =
+		"00010203040506070809101112131415161718192021222324252627282930313233343536373839"
+		"40414243444546474849505152535455565758596061626364656667686970717273747576777879"
+		"8081828384858687888990919293949596979899";
+	char		digits[20];
 	size_t		n = 0;
 
 	do
 	{
-		rev[n++] = (char) ('0' + v % 10);
-		v /= 10;
+		n += 2;
+		memcpy(digits + sizeof(digits) - n, pairs + 2 * (v % 100), 2);
+		v /= 100;
 	} while (v != 0);
-	for (size_t i = 0; i < n; i++)
-		buf[i] = rev[n - 1 - i];
+	n -= digits[sizeof(digits) - n] == '0';
+	memcpy(buf, digits + sizeof(digits) - n, n);
 	buf[n] = '\0';
 	return n;
 }

@@ -11,7 +11,9 @@
 static bool
 looks_like_json(const char *s, size_t len)
 {
-	return (len > 0 && (s[0] == '{' || s[0] == '[')) || json_is_number(s, len) ||
+	if (len == 0)
+		return false;
+	return s[0] == '{' || s[0] == '[' || (s[0] <= '9' && json_is_number(s, len)) ||
 		(len == 4 && memcmp(s, "true", 4) == 0) || (len == 5 && memcmp(s, "false", 5) == 0);
 }
 
@@ -23,43 +25,24 @@ add_cstring(FieldsBuilder *b, const char *s)
 	fields_add(b, s, strlen(s));
 }
 
-static void
-add_exception(StringInfo marker, const JsonbValue *name, const char *type)
+static inline void
+add_exception(StringInfo marker, const JsonbValue *name, const char *suffix)
 {
 	if (marker->len > 1)
-		appendStringInfoChar(marker, ',');
+		appendStringInfoCharMacro(marker, ',');
 	fields_append_string(marker, name->val.string.val, name->val.string.len);
-	appendStringInfo(marker, ":\"%s\"", type);
+	appendBinaryStringInfo(marker, suffix, (int) strlen(suffix));
 }
 
 static void
 add_member(FieldsBuilder *b, StringInfo marker, const JsonbValue *name, const JsonbValue *v)
 {
-	char	   *s;
-
 	fields_add(b, name->val.string.val, name->val.string.len);
-	switch (v->type)
-	{
-		case jbvNull:
-			fields_add_null(b);
-			add_exception(marker, name, "null");
-			return;
-		case jbvString:
-			fields_add(b, v->val.string.val, v->val.string.len);
-			if (looks_like_json(v->val.string.val, v->val.string.len))
-				add_exception(marker, name, "string");
-			return;
-		case jbvBool:
-			add_cstring(b, v->val.boolean ? "true" : "false");
-			return;
-		case jbvNumeric:
-			s = DatumGetCString(DirectFunctionCall1(numeric_out, NumericGetDatum(v->val.numeric)));
-			break;
-		default:
-			s = JsonbToCString(NULL, v->val.binary.data, v->val.binary.len);
-	}
-	add_cstring(b, s);
-	pfree(s);
+	fields_add_jsonb(b, v);
+	if (v->type == jbvNull)
+		add_exception(marker, name, ":\"null\"");
+	else if (v->type == jbvString && looks_like_json(v->val.string.val, v->val.string.len))
+		add_exception(marker, name, ":\"string\"");
 }
 
 StreamFields *
@@ -77,13 +60,13 @@ fields_pack(Jsonb *json)
 		JsonbValue	value;
 
 		(void) JsonbIteratorNext(&it, &value, true);
-		appendStringInfoChar(&marker, '{');
+		appendStringInfoCharMacro(&marker, '{');
 		while (JsonbIteratorNext(&it, &name, true) == WJB_KEY)
 		{
 			(void) JsonbIteratorNext(&it, &value, true);
 			add_member(&b, &marker, &name, &value);
 		}
-		appendStringInfoChar(&marker, '}');
+		appendStringInfoCharMacro(&marker, '}');
 	}
 	else
 		(void) JsonbToCString(&marker, &json->root, VARSIZE(json));

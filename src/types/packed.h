@@ -39,6 +39,11 @@ extern StreamFields *fields_pack(Jsonb *json);
 /* Like fields_end, but a row of NULLs becomes the packed empty object. */
 extern StreamFields *fields_end_row(FieldsBuilder *b);
 
+/* --- from_jsonb.c --- */
+
+/* Adds a member's value after its name.  JSON null removes the name. */
+extern void fields_add_jsonb(FieldsBuilder *b, const JsonbValue *v);
+
 /* --- unpack.c --- */
 
 /* dead_fields: also return the fields that a dead letter has after the message. */

@@ -93,12 +93,17 @@ fields_begin_dead(FieldsBuilder *b)
 void
 fields_add(FieldsBuilder *b, const char *s, size_t len)
 {
-	size_t		bytes = lp_str_size(s, len);
-	size_t		room = b->max - (b->buf.len - VARHDRSZ) - 1;
+	size_t		room = b->max - (b->buf.len - VARHDRSZ) - 1;	/* 1 for the terminator */
 
-	if (bytes > room)			/* 1 byte is for the terminator */
-		too_large();
-	enlargeStringInfo(&b->buf, (int) bytes + 1);
+	/* An element adds at most 10 bytes to its text, so its exact size rarely matters. */
+	if (len + 10 + 1 >= Min(room, (size_t) (b->buf.maxlen - b->buf.len)))
+	{
+		size_t		bytes = lp_str_size(s, len);
+
+		if (bytes > room)
+			too_large();
+		enlargeStringInfo(&b->buf, (int) bytes + 1);
+	}
 	if (b->count % 2 == 0)
 		b->name = b->buf.len;
 	b->buf.len += (int) lp_str_write((uint8_t *) b->buf.data + b->buf.len, s, len);

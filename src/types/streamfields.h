@@ -73,6 +73,7 @@ extern void fields_add_value(FieldsBuilder *b, Datum d, bool isnull, FmgrInfo *o
 #define PACK_HINT	"Use stream.pack_json() to send any JSON value."
 
 /* streamfields_json.c */
+#define BYTEA_KEY			"$bytea"
 #define BYTEA_NAME_PREFIX	"$bytea:"
 
 extern bool fields_is_text(const LpValue *v);	/* valid in the database encoding */

@@ -26,7 +26,6 @@
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 
-#define BYTEA_KEY			"$bytea"
 #define BYTEA_NAME_PREFIX_LEN	(sizeof(BYTEA_NAME_PREFIX) - 1)
 
 /* --- reading --- */
@@ -266,6 +265,8 @@ is_ascii(const char *s, size_t len)
 		if (((w & EACH(0x80)) | any_below(w, 1)) != 0)
 			return false;
 	}
+	if (len >= 8)
+		return ((load8(s + len - 8) & EACH(0x80)) | any_below(load8(s + len - 8), 1)) == 0;
 	for (; i < len; i++)
 		if (s[i] == '\0' || IS_HIGHBIT_SET(s[i]))
 			return false;
@@ -274,60 +275,73 @@ is_ascii(const char *s, size_t len)
 
 /* --- writing --- */
 
+/*
+ * The put functions write at `to` inside out->data and return the new end.  out->len lags behind
+ * until put_end.
+ */
+static inline char *
+put_reserve(StringInfo out, char *to, int bytes)
+{
+	if (likely(out->data + out->maxlen - to > bytes))
+		return to;
+	out->len = (int) (to - out->data);
+	enlargeStringInfo(out, bytes);
+	return out->data + out->len;
+}
+
+static inline void
+put_end(StringInfo out, char *to)
+{
+	*to = '\0';
+	out->len = (int) (to - out->data);
+}
+
+#define ESCAPE_MAX	6			/* \u001f */
+
+static inline char *
+put_escaped(char *to, unsigned char c)
+{
+	static const char letter[256] = {
+		['"'] = '"', ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r',
+		['\t'] = 't'
+	};
+
+	if (letter[c] != 0)
+	{
+		*to++ = '\\';
+		*to++ = letter[c];
+	}
+	else if (c >= ' ')
+		*to++ = (char) c;
+	else
+		to += snprintf(to, ESCAPE_MAX + 1, "\\u%04x", c);
+	return to;
+}
+
 /* A JSON string.  Every byte of a multibyte character of a server encoding
  * has its high bit set, so bytes can be looked at one by one. */
 void
 fields_append_string(StringInfo out, const char *s, size_t len)
 {
-	size_t		done = 0;
+	const char *end = s + len;
+	char	   *to = put_reserve(out, out->data + out->len, 2);
 
-	appendStringInfoChar(out, '"');
-	for (size_t i = 0; i < len; i++)
+	*to++ = '"';
+	while (s < end)
 	{
-		unsigned char c;
-		const char *escape;
-		char		unicode[8];
-
-		while (i + 8 <= len && is_plain(load8(s + i)))
-			i += 8;
-		if (i == len)
-			break;
-		c = s[i];
-		if (c >= ' ' && c != '"' && c != '\\')
-			continue;
-		switch (c)
+		to = put_reserve(out, to, 8 * ESCAPE_MAX + 1);
+		if (end - s >= 8 && is_plain(load8(s)))
 		{
-			case '"':
-				escape = "\\\"";
-				break;
-			case '\\':
-				escape = "\\\\";
-				break;
-			case '\b':
-				escape = "\\b";
-				break;
-			case '\f':
-				escape = "\\f";
-				break;
-			case '\n':
-				escape = "\\n";
-				break;
-			case '\r':
-				escape = "\\r";
-				break;
-			case '\t':
-				escape = "\\t";
-				break;
-			default:
-				snprintf(unicode, sizeof(unicode), "\\u%04x", c);
-				escape = unicode;
+			memcpy(to, s, 8);
+			to += 8;
+			s += 8;
 		}
-		appendBinaryStringInfo(out, s + done, i - done);
-		appendStringInfoString(out, escape);
-		done = i + 1;
+		else
+			for (const char *stop = s + Min(8, end - s); s < stop; s++)
+				to = put_escaped(to, *s);
 	}
-	appendBinaryStringInfo(out, s + done, len - done);
-	appendStringInfoChar(out, '"');
+	*to++ = '"';
+	put_end(out, to);
 }
 
 static void
@@ -373,29 +387,97 @@ append_stand_in(StringInfo out, const LpValue *v)
 	appendStringInfoString(out, "\"}");
 }
 
+/* Sets the high bit of each byte that needs an escape or is not ASCII, and perhaps of others. */
+static inline uint64
+any_special(uint64 w)
+{
+	/* XOR with 2 swaps the quote and the space, so one comparison finds quotes and controls. */
+	return (((w ^ EACH(2)) - EACH(0x21)) | ((w ^ EACH('\\')) - EACH(1)) | w) & EACH(0x80);
+}
+
+/* Returns false unless the string is plain ASCII.  Reads and writes up to len + 8 bytes. */
+static inline bool
+copy_plain(char *to, const char *s, size_t len)
+{
+	static const char mask[16] = "\xff\xff\xff\xff\xff\xff\xff\xff";
+	uint64		special = 0;
+	size_t		i = 0;
+
+	for (; i + 8 < len; i += 8)
+	{
+		special |= any_special(load8(s + i));
+		memcpy(to + i, s + i, 8);
+	}
+	special |= any_special(load8(s + i)) & load8(mask + 8 - (len - i));
+	memcpy(to + i, s + i, 8);
+	return special == 0;
+}
+
+static pg_noinline char *
+put_any_element(StringInfo out, char *to, const uint8_t *p, bool is_name)
+{
+	LpValue		v;
+
+	put_end(out, to);
+	lp_get(p, &v);
+	if (is_name)
+		append_name(out, &v);
+	else if (fields_is_text(&v))
+		fields_append_string(out, v.str, v.len);
+	else
+		append_stand_in(out, &v);
+	appendBinaryStringInfo(out, is_name ? ": " : ", ", 2);
+	return out->data + out->len;
+}
+
+/* Writes a name or value and its separator.  `end` is the end of the listpack. */
+static pg_attribute_always_inline char *
+put_element(StringInfo out, char *to, const uint8_t *p, const uint8_t *end, bool is_name)
+{
+	const char *s = (const char *) p + 1;
+	size_t		len = lp_short_len(p);
+	char		padded[LP_SHORT_MAX + 8];
+	int64_t		num;
+
+	to = put_reserve(out, to, 1 + sizeof(padded));
+	*to = '"';
+	if (likely(len <= LP_SHORT_MAX))
+	{
+		/* The listpack may end a page, so nothing after it may be read. */
+		if (unlikely((size_t) ((const char *) end - s) < len + 8))
+		{
+			memset(padded + len, 0, 8);
+			s = memcpy(padded, s, len);
+		}
+		if (unlikely(!copy_plain(to + 1, s, len) || (is_name && s[0] == '$' && s[1] == 'b')))
+			return put_any_element(out, to, p, is_name);
+	}
+	else if (lp_is_int(p, &num))
+		len = pg_lltoa(num, to + 1);
+	else
+		return put_any_element(out, to, p, is_name);
+	memcpy(to + 1 + len, is_name ? "\": " : "\", ", 4);
+	return to + 1 + len + 3;
+}
+
 void
 streamfields_to_json(const StreamFields *f, StringInfo out)
 {
 	const uint8_t *p = lp_first(streamfields_lp(f));
-	LpValue		v;
+	const uint8_t *end = streamfields_lp(f) + streamfields_bytes(f);
+	char	   *to = put_reserve(out, out->data + out->len, 1);
 
-	appendStringInfoChar(out, '{');
-	for (bool first = true; !lp_at_end(p); first = false)
+	Assert(!lp_at_end(p));
+	*to++ = '{';
+	while (!lp_at_end(p))
 	{
-		if (!first)
-			appendStringInfoString(out, ", ");
-		lp_get(p, &v);
-		append_name(out, &v);
-		appendStringInfoString(out, ": ");
+		to = put_element(out, to, p, end, true);
 		p = lp_next(p);
-		lp_get(p, &v);
-		if (fields_is_text(&v))
-			fields_append_string(out, v.str, v.len);
-		else
-			append_stand_in(out, &v);
+		to = put_element(out, to, p, end, false);
 		p = lp_next(p);
 	}
-	appendStringInfoChar(out, '}');
+	to[-2] = '}';				/* replaces the last separator */
+	put_end(out, to - 1);
 }
 
 text *

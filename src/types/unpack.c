@@ -9,6 +9,8 @@
 
 #include "utils/builtins.h"
 
+#include "types/decimal.h"
+
 #define DEAD_PREFIX		"dead-"
 
 static void
@@ -74,9 +76,21 @@ on_name(void *out, char *name, bool isnull)
 	JSON_ACTION_DONE;
 }
 
+static Numeric
+make_numeric(const char *s, size_t len)
+{
+	int64		num;
+	int			scale;
+
+	if (decimal_parse(s, len, &num, &scale))
+		return decimal_to_numeric(palloc(DECIMAL_NUMERIC_BYTES), num, scale);
+	return DatumGetNumeric(DirectFunctionCall3(numeric_in, CStringGetDatum(pnstrdup(s, len)),
+											   ObjectIdGetDatum(InvalidOid), Int32GetDatum(-1)));
+}
+
 /* s is a valid number, true, false or null. */
 static void
-push_literal(JsonbInState *out, JsonbIteratorToken token, const char *s)
+push_literal(JsonbInState *out, JsonbIteratorToken token, const char *s, size_t len)
 {
 	JsonbValue	v = {.type = jbvNull};
 
@@ -88,9 +102,7 @@ push_literal(JsonbInState *out, JsonbIteratorToken token, const char *s)
 	else if (s[0] != 'n')
 	{
 		v.type = jbvNumeric;
-		v.val.numeric = DatumGetNumeric(DirectFunctionCall3(numeric_in, CStringGetDatum(s),
-															ObjectIdGetDatum(InvalidOid),
-															Int32GetDatum(-1)));
+		v.val.numeric = make_numeric(s, len);
 	}
 	pushJsonbValue(out, token, &v);
 }
@@ -104,7 +116,7 @@ on_scalar(void *state, char *s, JsonTokenType type)
 	if (type == JSON_TOKEN_STRING)
 		push_string(out, token, s, strlen(s));
 	else
-		push_literal(out, token, s);
+		push_literal(out, token, s, strlen(s));
 	JSON_ACTION_DONE;
 }
 
@@ -139,7 +151,7 @@ push_member(JsonbInState *out, const Packing *p, const LpValue *name, const uint
 	else if (v.str[0] == '{' || v.str[0] == '[')
 		return push_nested(out, &v);
 	else
-		push_literal(out, WJB_VALUE, pnstrdup(v.str, v.len));
+		push_literal(out, WJB_VALUE, v.str, v.len);
 	return true;
 }
 
@@ -154,7 +166,7 @@ unpack_object(const StreamFields *f, const Packing *p, bool dead_fields)
 		const char *name = list_nth(p->nulls, i);
 
 		push_string(&out, WJB_KEY, name, strlen(name));
-		push_literal(&out, WJB_VALUE, "null");
+		push_literal(&out, WJB_VALUE, "null", 4);
 	}
 	for (const uint8 *at = lp_first(streamfields_lp(f)); !lp_at_end(at); at = lp_next(lp_next(at)))
 	{

@@ -16,6 +16,7 @@
  */
 #include "postgres.h"
 
+#include "common/hashfn.h"
 #include "utils/memutils.h"
 
 #include "view/overlay.h"
@@ -64,6 +65,16 @@ forget_contents(GroupPend *gp)
 	gp->delivered = gp->redelivered = gp->acked = gp->dead = gp->read_from = 0;
 }
 
+/* Every acknowledgement looks up its ids, and this is much cheaper than hashing their bytes. */
+static uint32
+hash_id(const void *key, Size size)
+{
+	const StreamId *id = key;
+	uint64		mixed = id->ms * UINT64CONST(0x9E3779B97F4A7C15) + id->seq;
+
+	return murmurhash32((uint32) (mixed ^ mixed >> 32));
+}
+
 static OwnRecord *
 own_record(GroupPend *gp, StreamId id)
 {
@@ -72,9 +83,13 @@ own_record(GroupPend *gp, StreamId id)
 
 	if (gp->records == NULL)
 	{
-		HASHCTL		ctl = {.keysize = sizeof(StreamId), .entrysize = sizeof(OwnRecord), .hcxt = gp->context};
+		HASHCTL		ctl = {
+			.keysize = sizeof(StreamId), .entrysize = sizeof(OwnRecord), .hcxt = gp->context,
+			.hash = hash_id
+		};
 
-		gp->records = hash_create("stream group records", 128, &ctl, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+		gp->records = hash_create("stream group records", 32, &ctl,
+								  HASH_ELEM | HASH_FUNCTION | HASH_CONTEXT);
 	}
 	r = hash_search(gp->records, &id, HASH_ENTER, &found);
 	if (!found)
@@ -492,7 +507,7 @@ overlay_refresh(Pend *p, GroupPend *gp)
 		Gop			op;
 
 		gp->applied = gp->ops[next];
-		(void) gop_read(&op, p->gop_bytes + o->offset, p->gop_used - o->offset);
+		(void) gop_decode(&op, p->gop_bytes + o->offset, p->gop_used - o->offset);
 		note_undo(p, gp, &op);
 		lay_over(p, gp, &op);
 	}

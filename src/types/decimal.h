@@ -1,0 +1,24 @@
+/*
+ * decimal.h
+ *	  Converting short decimal numbers without the server's input functions.
+ */
+#ifndef STREAM_DECIMAL_H
+#define STREAM_DECIMAL_H
+
+#include "postgres.h"
+
+#include "utils/numeric.h"
+
+#define DECIMAL_DIGITS			15	/* fit into a double exactly */
+#define DECIMAL_NUMERIC_BYTES	16
+
+/*
+ * Reads "-12.5" as -125 with scale 1.  Returns false for more than DECIMAL_DIGITS digits, for
+ * negative zero, and for any other notation.
+ */
+extern bool decimal_parse(const char *s, size_t len, int64 *num, int *scale);
+
+/* Builds what numeric_in would, in an int-aligned buffer of DECIMAL_NUMERIC_BYTES. */
+extern Numeric decimal_to_numeric(void *buffer, int64 num, int scale);
+
+#endif							/* STREAM_DECIMAL_H */
