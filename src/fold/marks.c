@@ -33,6 +33,7 @@ typedef struct Tidy
 	int			at;				/* the next to meet an entry */
 	int			open;			/* nothing alive was met since this one; -1: none */
 	bool		any_gone;		/* a row was deleted: more can be joined without it */
+	bool		corrupt;		/* the last row could not be read */
 } Tidy;
 
 /* The mark lies in a row that is there, or where one was. */
@@ -49,8 +50,10 @@ static void
 meet_gap(Tidy *t, StreamId bound)
 {
 	for (; t->at < t->n && sid_cmp(t->marks[t->at].last, bound) < 0; t->at++)
-		meet_mark(t, t->at);
+		if (!t->corrupt)
+			meet_mark(t, t->at);
 	t->open = -1;
+	t->corrupt = false;
 }
 
 /* Returns whether there are marks left in the batch. */
@@ -62,6 +65,12 @@ meet_row(void *arg, const SavedNode *row, bool *gone)
 	NodeEntry	e;
 
 	CHECK_FOR_INTERRUPTS();
+	if (row == NULL)
+	{
+		/* Live entries may lie between its tombstones, and it may yet be repaired. */
+		t->corrupt = true;
+		return true;
+	}
 	meet_gap(t, row->id);
 	*gone = true;
 	node_iter(&it, row->lp, row->id, false, false);

@@ -18,6 +18,7 @@
 
 #include "compat.h"
 #include "engine/state.h"
+#include "journal/compress.h"
 #include "journal/load.h"
 
 /* A stream that is dropped meanwhile loses its rows, but first its row in the
@@ -163,8 +164,14 @@ shelf_row(SavedCheck *c, HeapTuple tuple, const Datum *values, void *arg)
 		return;					/* was read before an error */
 	c->row = id;
 	c->passable = true;
-	bytes = DatumGetByteaPCopy(values[Anum_shelf_bytes - 1]);
+	bytes = decompress_value(values[Anum_shelf_bytes - 1]);
 	c->passable = false;
+	if (bytes == NULL)
+	{
+		c->shelf_sound = false;
+		tell(c, "shelf", &tuple->t_self, COMPRESSED_CORRUPT);
+		return;
+	}
 	lp = (uint8 *) VARDATA(bytes);
 	size = VARSIZE(bytes) - VARHDRSZ;
 	if (!EQ_CRC32C(journal_crc(lp, size), (pg_crc32c) DatumGetInt32(values[Anum_shelf_crc - 1])))

@@ -30,6 +30,7 @@
 #include "utils/lsyscache.h"
 
 #include "compat.h"
+#include "journal/compress.h"
 #include "journal/journal.h"
 #include "store/tasks.h"
 
@@ -194,6 +195,10 @@ stream_guard(PG_FUNCTION_ARGS)
 						RelationGetRelationName(data->tg_relation)),
 				 errdetail("The streams of this database are in use."),
 				 errhint("Restore into a database where streams have not been used since CREATE EXTENSION.")));
+	/* A dump holds the plain bytes. */
+	if (row != NULL && TRIGGER_FIRED_BY_INSERT(data->tg_event) && strm_shmem_ready() &&
+		RelationGetRelid(data->tg_relation) == strm_table_oid(TABLE_SHELF))
+		row = compress_shelf_row(row, RelationGetDescr(data->tg_relation));
 	return PointerGetDatum(row);
 }
 

@@ -190,6 +190,9 @@ typedef struct JournalWriter
  * are written at once; the rest goes with the number. */
 extern void journal_begin(JournalWriter *w, Db *db);
 
+/* Ends and compresses the current row.  Call it for the last row before taking the number. */
+extern void journal_seal(JournalWriter *w);
+
 /* Write the numbered row, which makes the set complete. */
 extern void journal_finish(JournalWriter *w, uint64 number);
 

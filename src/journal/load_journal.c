@@ -19,6 +19,7 @@
 
 #include "compat.h"
 #include "journal/away.h"
+#include "journal/compress.h"
 #include "journal/load.h"
 #include "journal/version.h"
 
@@ -188,11 +189,13 @@ payload_append(JournalRows *j, Size used, const RowRef *ref, Size *len)
 												   RelationGetDescr(rel), &isnull));
 	if (VARATT_IS_EXTERNAL(bytes))
 		unsound(ref, "its bytes are not in the row");
-	/* the library writes them plain; by way of another table they may be compressed */
-	bytes = (bytea *) PG_DETOAST_DATUM_PACKED(PointerGetDatum(bytes));
+	bytes = decompress_value(PointerGetDatum(bytes));
+	if (bytes == NULL)
+		unsound(ref, COMPRESSED_CORRUPT);
 	*len = VARSIZE_ANY_EXHDR(bytes);
 	load_reserve(ld, used + *len);
 	memcpy(ld->payload + used, VARDATA_ANY(bytes), *len);
+	pfree(bytes);
 	ReleaseBuffer(buffer);
 }
 

@@ -30,6 +30,7 @@
 
 #include "compat.h"
 #include "engine/bytes.h"
+#include "journal/compress.h"
 #include "journal/load.h"
 #include "journal/version.h"
 
@@ -83,6 +84,7 @@ save_node(ShelfWriter *w, int64 stream_id, const SavedNode *node)
 
 	SET_VARSIZE(bytes, VARHDRSZ + size);
 	memcpy(VARDATA(bytes), node->lp, size);
+	compress_value(bytes);
 	values[Anum_shelf_stream_id - 1] = Int64GetDatum(stream_id);
 	values[Anum_shelf_id - 1] = PointerGetDatum(&id);
 	values[Anum_shelf_before - 1] = Int64GetDatum((int64) node->before);
@@ -182,13 +184,25 @@ row_get(const RowScan *s, HeapTuple tuple, SavedNode *node)
 	node->lp = (uint8 *) DatumGetPointer(values[Anum_shelf_bytes - 1]);
 }
 
-/* A copy of a row's listpack, which lies compressed or out of line perhaps. */
-static uint8 *
-row_listpack(const SavedNode *node)
+/* Replaces row->lp with a plain copy, and returns whether the row is intact. */
+static bool
+row_check(const RowScan *s, HeapTuple tuple, SavedNode *row)
 {
-	bytea	   *bytes = DatumGetByteaPCopy(PointerGetDatum(node->lp));
+	bool		isnull;
+	Datum		crc = heap_getattr(tuple, Anum_shelf_crc, RelationGetDescr(s->rel), &isnull);
+	bytea	   *bytes = decompress_value(PointerGetDatum(row->lp));
+	Size		size;
 
-	return (uint8 *) VARDATA(bytes);
+	if (bytes == NULL)
+	{
+		/* Callers measure and free corrupt rows like any other. */
+		row->lp = (uint8 *) palloc0(VARHDRSZ + LP_EMPTY_SIZE) + VARHDRSZ;
+		return false;
+	}
+	row->lp = (uint8 *) VARDATA(bytes);
+	size = VARSIZE(bytes) - VARHDRSZ;
+	return EQ_CRC32C(journal_crc(row->lp, size), (pg_crc32c) DatumGetInt32(crc)) &&
+		node_validate(row->lp, size, row->id);
 }
 
 void
@@ -216,8 +230,8 @@ save_cut(int64 stream_id, StreamId saved, uint32 edition)
 	if (tuple != NULL)
 	{
 		row_get(&s, tuple, &node);
-		node.lp = row_listpack(&node);
-		if (node_delete_range(node.lp, node.id, past, STREAMID_MAX) > 0)
+		/* A corrupt row must not be rewritten with a valid checksum. */
+		if (row_check(&s, tuple, &node) && node_delete_range(node.lp, node.id, past, STREAMID_MAX) > 0)
 		{
 			CatalogTupleDelete(s.rel, &tuple->t_self);
 			if (node_live(node.lp) > 0)
@@ -233,6 +247,7 @@ save_cut(int64 stream_id, StreamId saved, uint32 edition)
 	row_scan_end(&s);
 }
 
+/* fn gets NULL for a corrupt row. */
 void
 save_walk(int64 stream_id, StreamId from, bool (*fn) (void *arg, const SavedNode *row, bool *gone), void *arg)
 {
@@ -257,27 +272,12 @@ save_walk(int64 stream_id, StreamId from, bool (*fn) (void *arg, const SavedNode
 		bool		gone = false;
 
 		row_get(&s, tuple, &row);
-		row.lp = row_listpack(&row);
-		more = fn(arg, &row, &gone);
+		more = fn(arg, row_check(&s, tuple, &row) ? &row : NULL, &gone);
 		if (gone)
 			CatalogTupleDelete(s.rel, &tuple->t_self);
 		pfree((char *) row.lp - VARHDRSZ);
 	}
 	row_scan_end(&s);
-}
-
-/* Is the row as it was written?  Then its listpack is a copy. */
-static bool
-row_check(const RowScan *s, HeapTuple tuple, SavedNode *row)
-{
-	bool		isnull;
-	pg_crc32c	crc = (pg_crc32c) DatumGetInt32(heap_getattr(tuple, Anum_shelf_crc, RelationGetDescr(s->rel), &isnull));
-	Size		size;
-
-	row->lp = row_listpack(row);
-	size = VARSIZE((char *) row->lp - VARHDRSZ) - VARHDRSZ;
-	row->before = before_entries(row->before);
-	return EQ_CRC32C(journal_crc(row->lp, size), crc) && node_validate(row->lp, size, row->id);
 }
 
 /* The row of a tuple begins where the one before it ends. */
@@ -297,6 +297,7 @@ place_row(const RowScan *s, HeapTuple tuple, SavedPlace *place)
 {
 	place->has = true;
 	row_get(s, tuple, &place->row);
+	place->row.before = before_entries(place->row.before);
 	place->damaged = !row_check(s, tuple, &place->row);
 }
 

@@ -12,8 +12,8 @@
  *	NULL	s			0, 1, 2 ...		NULL		a piece of set s
  *	n		s or 0		pieces before	of all		the rest
  *
- * Rows are never longer than a page allows and never compressed or moved out
- * of line (the column's storage is plain).
+ * Rows are never longer than a page allows and never moved out of line (the
+ * column's storage is plain).  Each is compressed on its own.
  */
 #include "postgres.h"
 
@@ -24,9 +24,17 @@
 #include "access/xact.h"
 #include "utils/timestamp.h"
 
+#include "journal/compress.h"
 #include "journal/journal.h"
 #include "journal/rows.h"
 #include "store/listen.h"
+
+void
+journal_seal(JournalWriter *w)
+{
+	SET_VARSIZE(&w->piece, VARHDRSZ + w->used);
+	compress_value((bytea *) &w->piece);
+}
 
 static void
 write_row(JournalWriter *w, bool numbered, uint64 number)
@@ -34,8 +42,6 @@ write_row(JournalWriter *w, bool numbered, uint64 number)
 	Datum		values[Natts_journal];
 	bool		nulls[Natts_journal] = {false};
 	HeapTuple	tuple;
-
-	SET_VARSIZE(&w->piece, VARHDRSZ + w->used);
 
 	values[Anum_journal_num - 1] = Int64GetDatum((int64) number);
 	nulls[Anum_journal_num - 1] = !numbered;
@@ -67,6 +73,7 @@ put(PayloadSink *sink, const void *data, Size len)
 				w->piece_set = (int64) pg_atomic_fetch_add_u64(&w->db->next_piece_set, 1);
 				w->bulk = GetBulkInsertState();
 			}
+			journal_seal(w);
 			write_row(w, false, 0);
 			w->npieces++;
 			w->used = 0;

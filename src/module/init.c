@@ -14,6 +14,7 @@
 #include "utils/guc.h"
 
 #include "fold/fold.h"
+#include "journal/compress.h"
 #include "sqlfn/hooks.h"
 #include "sqlfn/sqlfn.h"
 #include "sqlfn/upgrade.h"
@@ -64,6 +65,7 @@ define_settings(void)
 							   "Where the server is made to crash, for tests.",
 							   NULL, &strm_test_point, "",
 							   PGC_SUSET, GUC_NOT_IN_SAMPLE | GUC_NO_SHOW_ALL, NULL, NULL, NULL);
+	compress_init();
 	MarkGUCPrefixReserved("stream");
 }
 

@@ -313,6 +313,7 @@ pre_commit(void)
 		first_in = db;
 	}
 	put_payload(&writer.sink, nsets);
+	journal_seal(&writer);
 	{
 		uint64		number = take_number(db);
 
