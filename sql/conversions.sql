@@ -41,6 +41,31 @@ FROM unnest(ARRAY['', 'a', '7', '$', '$json', '$bytea', '$bytea:', '$bytea:\x00'
         '{"a": {"$bytea": "\\x00"}}', '{"$ref": [1, null]}']::jsonb[]) v,
     unnest(ARRAY[v, jsonb_build_object(k, v), jsonb_build_object('!', 1, k, v, 'the last one', 2)]) j;
 
+-- Input without escapes bypasses the server's parser.  Mutate a document at every position, and
+-- compare it with the same document under an escaped name.
+CREATE TABLE mutant AS
+SELECT DISTINCT overlay(doc PLACING c FROM at FOR drop) AS s
+FROM unnest(ARRAY['{"a": [-1.5e+3, true,{}], "":null,"b":{"c":"x y","c":[]}, "n": 10 }',
+        '{"v":{ "$byte":false},"$byte:":0}']) doc,
+    generate_series(2, length(doc) + 1) at, generate_series(0, 1) drop,
+    unnest(string_to_array(E'{}[]",: \t\n\r\f\x7f0-+.eEa', NULL) || ARRAY['']) c
+UNION SELECT format('{"deep": %s%s}', repeat('[', n), repeat(']', n)) FROM generate_series(30, 35) n;
+SELECT count(*),
+    bool_and(outcome('{"k": 1, ' || substr(s, 2)) = outcome('{"\u006b": 1, ' || substr(s, 2)))
+FROM mutant;
+
+CREATE FUNCTION parsed(s text, packed bool) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    IF packed THEN
+        RETURN unpack_json(fields('v', s, '$json', '{}')) -> 'v';
+    END IF;
+    RETURN s::jsonb;
+EXCEPTION WHEN invalid_text_representation THEN
+    RETURN 'invalid';
+END $$;
+SELECT parsed(s, false) <> 'invalid', count(*), bool_and(parsed(s, true) = parsed(s, false))
+FROM mutant GROUP BY 1 ORDER BY 1;
+
 -- Numbers of every length and scale.  *= compares stored bytes.
 CREATE TABLE number AS
 SELECT DISTINCT sign || rtrim(overlay(left(digits, len) PLACING '.' FROM at + 1 FOR 0), '.') AS s

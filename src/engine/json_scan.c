@@ -44,12 +44,6 @@ json_is_number(const char *s, size_t len)
 	return skip_digits(&s, end) && s == end;
 }
 
-static bool
-is_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\n' || c == '\r';
-}
-
 /* Reads a name or value, up to the next delimiter outside strings and nested values. */
 static JsonSpan
 read_item(const char **next, const char *end)
@@ -59,7 +53,7 @@ read_item(const char **next, const char *end)
 	size_t		depth = 0;
 	bool		quoted = false;
 
-	while (p < end && is_space(*p))
+	while (p < end && json_is_space(*p))
 		p++;
 	for (start = p; p < end; p++)
 	{
@@ -75,7 +69,7 @@ read_item(const char **next, const char *end)
 			break;
 	}
 	*next = p;
-	while (p > start && is_space(p[-1]))
+	while (p > start && json_is_space(p[-1]))
 		p--;
 	return (JsonSpan) {start, (size_t) (p - start)};
 }
@@ -152,4 +146,90 @@ json_find_path(JsonSpan *json, const char *path, size_t len)
 		return false;
 	*json = unquote(*json);
 	return true;
+}
+
+/* --- strict reading --- */
+
+/* The rest of a string, after its opening quote. */
+static inline bool
+skip_string(JsonSpan *json)
+{
+	const unsigned char *s = (const unsigned char *) json->str;
+
+	for (size_t i = 0; i < json->len; i++)
+	{
+		if (s[i] > '\\')
+			continue;
+		if (s[i] == '"')
+		{
+			*json = (JsonSpan) {json->str + i + 1, json->len - i - 1};
+			return true;
+		}
+		if (s[i] < ' ' || s[i] == '\\')
+			break;
+	}
+	return false;
+}
+
+static bool
+skip_literal(JsonSpan *json)
+{
+	const char *s = json->str;
+	size_t		n = 0;
+	JsonSpan	word;
+
+	while (n < json->len && s[n] > ' ' && s[n] != ',' && s[n] != '}' && s[n] != ']')
+		n++;
+	word = (JsonSpan) {s, n};
+	*json = (JsonSpan) {s + n, json->len - n};
+	return span_is(word, "true", 4) || span_is(word, "false", 5) || span_is(word, "null", 4) ||
+		json_is_number(s, n);
+}
+
+/* The rest of an object or array, after its opening bracket. */
+static bool
+skip_container(JsonSpan *json, char closer, int depth)
+{
+	JsonSpan	item;
+
+	if (json_accept(json, closer))
+		return true;
+	do
+	{
+		if ((closer == '}' && !json_read_name(json, &item)) || !json_read_value(json, &item, depth))
+			return false;
+	} while (json_accept(json, ','));
+	return json_accept(json, closer);
+}
+
+bool
+json_read_name(JsonSpan *json, JsonSpan *name)
+{
+	if (!json_accept(json, '"'))
+		return false;
+	name->str = json->str;
+	if (!skip_string(json))
+		return false;
+	name->len = (size_t) (json->str - name->str) - 1;
+	return json_accept(json, ':');
+}
+
+bool
+json_read_value(JsonSpan *json, JsonSpan *value, int depth)
+{
+	bool		valid;
+
+	if (json_at_end(json))
+		return false;
+	value->str = json->str;
+	if (json_accept(json, '"'))
+		valid = skip_string(json);
+	else if (json_accept(json, '{'))
+		valid = depth > 0 && skip_container(json, '}', depth - 1);
+	else if (json_accept(json, '['))
+		valid = depth > 0 && skip_container(json, ']', depth - 1);
+	else
+		valid = skip_literal(json);
+	value->len = (size_t) (json->str - value->str);
+	return valid;
 }

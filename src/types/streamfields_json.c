@@ -16,8 +16,8 @@
  * same bytes: a value that merely looks like a stand-in was written as a
  * string.
  *
- * Parsing is the server's (pg_parse_json); differences between its versions
- * are kept in compat.h.
+ * Valid input without escapes or stand-ins is read directly.  Everything else
+ * goes to the server's parser, which therefore reports all syntax errors.
  */
 #include "types/streamfields.h"
 
@@ -25,6 +25,8 @@
 #include "mb/pg_wchar.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
+
+#include "engine/json_scan.h"
 
 #define BYTEA_NAME_PREFIX_LEN	(sizeof(BYTEA_NAME_PREFIX) - 1)
 
@@ -197,6 +199,47 @@ on_scalar(void *state, char *token, JsonTokenType type)
 	JSON_ACTION_DONE;
 }
 
+#define SIMPLE_DEPTH	32
+
+static bool
+is_reserved_name(JsonSpan name)
+{
+	return name.len >= strlen(BYTEA_KEY) && memcmp(name.str, BYTEA_KEY, strlen(BYTEA_KEY)) == 0;
+}
+
+static bool
+may_be_stand_in(JsonSpan value)
+{
+	JsonSpan	name;
+
+	return json_accept(&value, '{') && json_read_name(&value, &name) && is_reserved_name(name);
+}
+
+/* Returns false if the input needs the server's parser. */
+static bool
+add_simple_object(FieldsBuilder *b, JsonSpan json)
+{
+	JsonSpan	name;
+	JsonSpan	value;
+
+	if (memchr(json.str, '\\', json.len) != NULL || !json_accept(&json, '{'))
+		return false;
+	do
+	{
+		if (!json_read_name(&json, &name) || !json_read_value(&json, &value, SIMPLE_DEPTH) ||
+			is_reserved_name(name) || may_be_stand_in(value))
+			return false;
+		fields_add(b, name.str, name.len);
+		if (value.str[0] == '"')
+			fields_add(b, value.str + 1, value.len - 2);
+		else if (value.str[0] == 'n')
+			fields_add_null(b);
+		else
+			fields_add(b, value.str, value.len);
+	} while (json_accept(&json, ','));
+	return json_accept(&json, '}') && json_at_end(&json);
+}
+
 StreamFields *
 streamfields_from_json(const char *json, size_t len)
 {
@@ -210,6 +253,11 @@ streamfields_from_json(const char *json, size_t len)
 		.scalar = on_scalar,
 	};
 	JsonParseErrorType result;
+
+	fields_begin(&st.fields);
+	if (add_simple_object(&st.fields, (JsonSpan) {json, len}))
+		return fields_end(&st.fields);
+	pfree(st.fields.buf.data);
 
 	st.lex = JsonLexer(json, len);
 	fields_begin(&st.fields);

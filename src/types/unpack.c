@@ -7,8 +7,10 @@
  */
 #include "types/packed.h"
 
+#include "miscadmin.h"
 #include "utils/builtins.h"
 
+#include "engine/json_scan.h"
 #include "types/decimal.h"
 
 #define DEAD_PREFIX		"dead-"
@@ -120,6 +122,38 @@ on_scalar(void *state, char *s, JsonTokenType type)
 	JSON_ACTION_DONE;
 }
 
+/* Parses a value without escapes.  Unlike the server's parser, this copies no strings. */
+static bool
+push_unescaped(JsonbInState *out, JsonbIteratorToken token, JsonSpan *json)
+{
+	bool		object = json_accept(json, '{');
+	JsonSpan	item;
+
+	if (!object && !json_accept(json, '['))
+	{
+		if (!json_read_value(json, &item, 0))
+			return false;
+		if (item.str[0] == '"')
+			push_string(out, token, item.str + 1, item.len - 2);
+		else
+			push_literal(out, token, item.str, item.len);
+		return true;
+	}
+	check_stack_depth();
+	pushJsonbValue(out, object ? WJB_BEGIN_OBJECT : WJB_BEGIN_ARRAY, NULL);
+	for (bool first = true; !json_accept(json, object ? '}' : ']'); first = false)
+	{
+		if ((!first && !json_accept(json, ',')) || (object && !json_read_name(json, &item)))
+			return false;
+		if (object)
+			push_string(out, WJB_KEY, item.str, item.len);
+		if (!push_unescaped(out, object ? WJB_VALUE : WJB_ELEM, json))
+			return false;
+	}
+	pushJsonbValue(out, object ? WJB_END_OBJECT : WJB_END_ARRAY, NULL);
+	return true;
+}
+
 static bool
 push_nested(JsonbInState *out, const LpValue *v)
 {
@@ -132,7 +166,10 @@ push_nested(JsonbInState *out, const LpValue *v)
 		.object_field_start = on_name,
 		.scalar = on_scalar,
 	};
+	JsonSpan	json = {v->str, v->len};
 
+	if (memchr(v->str, '\\', v->len) == NULL)
+		return push_unescaped(out, WJB_VALUE, &json) && json_at_end(&json);
 	return pg_parse_json(JsonLexer(v->str, v->len), &actions) == JSON_SUCCESS;
 }
 

@@ -51,6 +51,23 @@ find_embedded(const char *text, size_t len)
 	expect(doc, "b", NULL);
 }
 
+/* An accepted value lies within the input, and a string or container needs its last byte. */
+static void
+read_strictly(JsonSpan input)
+{
+	JsonSpan	rest = input;
+	JsonSpan	value;
+	JsonSpan	cut;
+
+	if (!json_read_value(&rest, &value, 8))
+		return;
+	MUST(value.str >= input.str && value.len > 0 && value.str + value.len == rest.str);
+	MUST(rest.str + rest.len == input.str + input.len);
+	MUST(memchr(value.str, '\\', value.len) == NULL && memchr(value.str, 0, value.len) == NULL);
+	cut = (JsonSpan) {value.str, value.len - 1};
+	MUST(json_is_number(value.str, value.len) || !json_read_value(&cut, &value, 8));
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -64,6 +81,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			MUST(found.str > text.str && found.str + found.len <= text.str + text.len);
 		if (json_is_number(text.str, text.len))
 			MUST(text.str[text.len - 1] >= '0' && text.str[text.len - 1] <= '9');
+		read_strictly(text);
 		find_embedded(text.str, text.len);
 	}
 	return 0;
