@@ -300,7 +300,8 @@ strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 
 		return;
 	if (done)
 		how = FLIGHT_DONE;
-	else if (!sets_aside(op) && (op->kind == GOP_DELIVER || (op->kind == GOP_SET && op->has_consumer)))
+	else if (!sets_aside(op) &&
+			 (op->kind == GOP_DELIVER || (op->kind == GOP_SET && op->has_consumer)))
 		how = FLIGHT_FAILED;
 	group = group_find(&StrmArena, &ss->stream, op->group, op->group_len);
 	for (uint32 i = 0; i < op->nrecords; i++)

@@ -14,7 +14,8 @@ my $seed = random_seed();
 $node->safe_psql('postgres', q{
 	SELECT stream.xadd('s', stream.fields('n', n), n || '-0') FROM generate_series(1, 20) n;
 	SELECT stream.xdel('s', '3-0'), stream.xtrim('s', 15);
-	SELECT stream.xadd('other', stream.fields('big', repeat('b', 30000)), '1-0');
+	SELECT stream.xadd('other', stream.fields('big', string_agg(md5(n::text), '')), '1-0')
+	FROM generate_series(1, 940) n;		-- incompressible, so that it is stored out of line
 	SELECT stream.xadd('other', stream.fields('a', 'b'), producer => 'p', iid => 'i');
 	SELECT stream.xsetid('s', '100-0');
 	CREATE TABLE journal AS SELECT * FROM stream.journal_0;
