@@ -252,9 +252,10 @@ api_add(KeyArg key, const StreamFields *fields, const AddOptions *options,
 		StreamId *id)
 {
 	Db		   *db = options->db != NULL ? options->db : strm_use("xadd()", true);
-	Add			add = {db, key, fields, options, {.kind = POS_AUTO}, NULL, id};
+	Add			add = {db, key, fields, options, {.kind = POS_AUTO}};
 	IdmpKey		pair;
 
+	add.id = id;
 	if (options->id != NULL)
 		add.pos = *options->id;
 	else if (options->at != NULL)
