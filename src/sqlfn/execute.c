@@ -22,6 +22,18 @@
 #include "api/api.h"
 #include "sqlfn/execute.h"
 
+#define CACHE_SIZE	16
+
+/* Only the lookup is cached, not the privilege. */
+typedef struct CachedFunction
+{
+	const char *symbol;
+	Oid			oid;
+} CachedFunction;
+
+static CachedFunction cache[CACHE_SIZE];
+static int	next_slot;
+
 static bool
 has_symbol(HeapTuple function, const char *symbol)
 {
@@ -31,8 +43,8 @@ has_symbol(HeapTuple function, const char *symbol)
 	return !isnull && strcmp(TextDatumGetCString(source), symbol) == 0;
 }
 
-void
-require_execute(const char *name, const char *symbol)
+static Oid
+find_function(const char *name, const char *symbol)
 {
 	Oid			schema = api_schema();
 	CatCList   *overloads = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
@@ -48,6 +60,30 @@ require_execute(const char *name, const char *symbol)
 			released = form->oid;
 	}
 	ReleaseSysCacheList(overloads);
+	return released;
+}
+
+static Oid
+cached_function(const char *name, const char *symbol)
+{
+	Oid			oid;
+
+	/* The extension may have been dropped and created again. */
+	for (int i = 0; i < CACHE_SIZE; i++)
+		if (cache[i].symbol == symbol &&
+			SearchSysCacheExists1(PROCOID, ObjectIdGetDatum(cache[i].oid)))
+			return cache[i].oid;
+	oid = find_function(name, symbol);
+	cache[next_slot] = (CachedFunction) {symbol, oid};
+	next_slot = (next_slot + 1) % CACHE_SIZE;
+	return oid;
+}
+
+void
+require_execute(const char *name, const char *symbol)
+{
+	Oid			released = cached_function(name, symbol);
+
 	if (!OidIsValid(released) ||
 		ProcedureAclCheck(released, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, name);

@@ -7,7 +7,7 @@
 
 /*
  * Raise 42501 unless the current user may execute the function stream.<name>
- * that is implemented by the given C symbol.
+ * that is implemented by the given C symbol.  Both must be string literals.
  */
 extern void require_execute(const char *name, const char *symbol);
 

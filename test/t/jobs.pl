@@ -67,4 +67,10 @@ is(consumers('g'), 'done', 'the policy is saved; a consumer with a pending entry
 is(consumers('forever'), 'c', 'so does a consumer of another group');
 is(sql('SELECT * FROM xcheck()'), '', 'the stream is consistent');
 
+my $consume = q{SELECT xadd('t', '{"a":1}', '1-0'), xgroup_create('t', 'g');
+	SELECT xowner('t', 'worker'); SET ROLE worker; SELECT xconsume('t', 'g', 'c'); RESET ROLE;};
+sql('CREATE ROLE worker');
+is(sqlstate($node, "$consume DROP EXTENSION stream; CREATE EXTENSION stream; $consume"),
+	'', 'a session finds the functions of a recreated extension');
+
 done_testing();
