@@ -46,15 +46,17 @@ wait_for_redrives(const Pend *p, const GivenList *list, int at)
 void
 strm_group_consume(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 {
-	const Pend *before = gt->t.pend;
-	int			first_op = before != NULL ? before->ngops : 0;
+	int64		stream_id = gt->t.id;
+	int			first_op = gt->t.pend != NULL ? gt->t.pend->ngops : 0;
 	int			first_entry = out->n;
 
 	Assert(!spec->noack);
 	strm_group_read(gt, spec, out);
 	if (out->n == first_entry)
 		return;
-	auto_ack_mark_read(gt->t.pend, gt->t.pend == before ? first_op : 0);
+
+	/* The read looks the name up again, and may have found a new stream. */
+	auto_ack_mark_read(gt->t.pend, gt->t.id == stream_id ? first_op : 0);
 
 	/* The limits cannot change while we have a part in the stream. */
 	if ((gt->t.ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0)
