@@ -64,6 +64,24 @@ groups:
           description: "Its consumers receive nothing. Resume it with xgroup_set."
           see: "docs/consumer-groups.md#pausing-a-group"
 
+      - alert: StreamOrderKeyMissing
+        expr: stream_order_without_key_total > 0 and stream_order_with_key_total == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "No entry of {{ $labels.stream }} has had the order_key of group {{ $labels.grp }}"
+          description: "Entries are processed out of order. Check the key's spelling in stream.order_keys."
+          see: "docs/consumer-groups.md#per-key-fifo"
+
+      - alert: StreamOrderThrottled
+        expr: stream_order_throttled > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A blocked key is throttling group {{ $labels.grp }} of {{ $labels.stream }}"
+          description: "Acknowledge or park the oldest pending entry, and set `max_deliveries`."
+          see: "docs/consumer-groups.md#per-key-fifo"
+
       - alert: StreamDelayedOverdue
         expr: stream_delayed_overdue_seconds > 300
         labels: {severity: warning}
@@ -79,6 +97,14 @@ groups:
           summary: "The {{ $labels.task }} task of {{ $labels.datname }} is {{ $value | humanizeDuration }} late"
           description: "stream.tasks shows whether it is waiting for a worker, blocked or failing."
           see: "docs/troubleshooting.md#background-work-is-stuck"
+
+      - alert: StreamClockAhead
+        expr: stream_clock_ahead_seconds > 60
+        labels: {severity: warning}
+        annotations:
+          summary: "The ids of {{ $labels.stream }} are {{ $value | humanizeDuration }} in the future"
+          description: "An entry had a future timestamp. Later entries are misdated, and lag time is not reported."
+          see: "docs/troubleshooting.md#entries-are-dated-in-the-future"
 
       - alert: StreamTransactionOpen
         expr: stream_blocking_seconds > 300

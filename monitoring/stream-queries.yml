@@ -8,7 +8,8 @@
 stream:
   query: |
     SELECT current_database() AS datname, stream, length AS entries,
-      entries_added AS entries_added_total, bytes AS entries_memory_bytes
+      entries_added AS entries_added_total, bytes AS entries_memory_bytes,
+      coalesce(extract(epoch FROM clock_ahead), 0) AS clock_ahead_seconds
     FROM stream.streams WHERE (SELECT NOT pg_is_in_recovery())
   metrics:
     - datname: {usage: LABEL}
@@ -16,6 +17,7 @@ stream:
     - entries: {usage: GAUGE, description: "Entries of the stream"}
     - entries_added_total: {usage: COUNTER, description: "Entries ever added"}
     - entries_memory_bytes: {usage: GAUGE, description: "Size of the entries in memory"}
+    - clock_ahead_seconds: {usage: GAUGE, description: "How far the last id is in the future"}
 
 stream_group:
   query: |
@@ -43,6 +45,19 @@ stream_group:
     - dead_total: {usage: COUNTER, description: "Entries moved to the dead-letter stream"}
     - missed_total: {usage: COUNTER, description: "Entries trimmed while undelivered or pending"}
     - paused: {usage: GAUGE, description: "1: the group is paused"}
+
+stream_order:
+  query: |
+    SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,
+      without_key AS without_key_total, throttled::int AS throttled
+    FROM stream.order_keys WHERE (SELECT NOT pg_is_in_recovery())
+  metrics:
+    - datname: {usage: LABEL}
+    - stream: {usage: LABEL}
+    - grp: {usage: LABEL}
+    - with_key_total: {usage: COUNTER, description: "First deliveries with the order_key"}
+    - without_key_total: {usage: COUNTER, description: "First deliveries without the order_key"}
+    - throttled: {usage: GAUGE, description: "1: all keys wait for overtaken entries"}
 
 stream_delayed:
   query: |

@@ -20,6 +20,12 @@ metrics:
     key_labels: [datname, stream]
     values: [entries_memory_bytes]
     query_ref: stream
+  - metric_name: stream_clock_ahead_seconds
+    type: gauge
+    help: "How far the last id is in the future"
+    key_labels: [datname, stream]
+    values: [clock_ahead_seconds]
+    query_ref: stream
   - metric_name: stream_group_lag_entries
     type: gauge
     help: "Entries that the group has not delivered"
@@ -98,6 +104,24 @@ metrics:
     key_labels: [datname, stream, grp]
     values: [paused]
     query_ref: stream_group
+  - metric_name: stream_order_with_key_total
+    type: counter
+    help: "First deliveries with the order_key"
+    key_labels: [datname, stream, grp]
+    values: [with_key_total]
+    query_ref: stream_order
+  - metric_name: stream_order_without_key_total
+    type: counter
+    help: "First deliveries without the order_key"
+    key_labels: [datname, stream, grp]
+    values: [without_key_total]
+    query_ref: stream_order
+  - metric_name: stream_order_throttled
+    type: gauge
+    help: "1: all keys wait for overtaken entries"
+    key_labels: [datname, stream, grp]
+    values: [throttled]
+    query_ref: stream_order
   - metric_name: stream_delayed_overdue_entries
     type: gauge
     help: "Delayed entries that are due and not added"
@@ -199,7 +223,8 @@ queries:
   - query_name: stream
     query: |
       SELECT current_database() AS datname, stream, length AS entries,
-        entries_added AS entries_added_total, bytes AS entries_memory_bytes
+        entries_added AS entries_added_total, bytes AS entries_memory_bytes,
+        coalesce(extract(epoch FROM clock_ahead), 0) AS clock_ahead_seconds
       FROM stream.streams WHERE (SELECT NOT pg_is_in_recovery())
   - query_name: stream_group
     query: |
@@ -210,6 +235,11 @@ queries:
         acked AS acknowledged_total, failing AS failing_entries, parked AS parked_entries,
         dead AS dead_total, missed AS missed_total, paused::int AS paused
       FROM stream.groups WHERE (SELECT NOT pg_is_in_recovery())
+  - query_name: stream_order
+    query: |
+      SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,
+        without_key AS without_key_total, throttled::int AS throttled
+      FROM stream.order_keys WHERE (SELECT NOT pg_is_in_recovery())
   - query_name: stream_delayed
     query: |
       SELECT current_database() AS datname, entries AS overdue_entries,

@@ -19,6 +19,10 @@ tests:
       - {series: 'stream_group_missed_total{grp="g"}', values: 7x180}
       - {series: 'stream_group_paused{grp="g"}', values: 1x120 0 1x58}
       - {series: 'stream_delayed_overdue_seconds', values: 300x180}
+      - {series: 'stream_clock_ahead_seconds', values: 60x180}
+      - {series: 'stream_order_with_key_total', values: 1x180}
+      - {series: 'stream_order_without_key_total', values: 9x180}
+      - {series: 'stream_order_throttled', values: 0x176 1x3}
       - {series: 'stream_task_late_seconds{task="delayed"}', values: 300x180}
       - {series: 'stream_blocking_seconds', values: 299x180}
       - {series: 'stream_memory_size_bytes', values: 100x180}
@@ -51,6 +55,10 @@ tests:
       - {series: 'stream_group_released_entries{grp="h"}', values: 2x180}
       - {series: 'stream_group_parked_entries{grp="h"}', values: 1x180}
       - {series: 'stream_delayed_overdue_seconds', values: 301x180}
+      - {series: 'stream_clock_ahead_seconds', values: 61x180}
+      - {series: 'stream_order_with_key_total', values: 0x180}
+      - {series: 'stream_order_without_key_total', values: 9x180}
+      - {series: 'stream_order_throttled', values: 0x174 1x5}
       - {series: 'stream_task_late_seconds{task="delayed"}', values: 301x180}
       - {series: 'stream_blocking_seconds', values: 301x180}
       - {series: 'stream_memory_size_bytes', values: 100x180}
@@ -71,6 +79,9 @@ tests:
           - {labels: '{alertname="StreamEntriesMissed"}', value: 1}
           - {labels: '{alertname="StreamGroupPaused"}', value: 1}
           - {labels: '{alertname="StreamDelayedOverdue"}', value: 1}
+          - {labels: '{alertname="StreamOrderKeyMissing"}', value: 1}
+          - {labels: '{alertname="StreamOrderThrottled"}', value: 1}
+          - {labels: '{alertname="StreamClockAhead"}', value: 1}
           - {labels: '{alertname="StreamTaskStuck"}', value: 1}
           - {labels: '{alertname="StreamTransactionOpen"}', value: 1}
           - {labels: '{alertname="StreamMemoryShort"}', value: 1}

@@ -41,10 +41,15 @@ query(q{SELECT xgroup_create('orders-dead', 'repair', '$')});
 my $worker = background($node, q{SET application_name = 'repair'; SELECT fields->>'number' FROM xreadgroup('orders-dead', 'repair', 'carla', block => '10 minutes')});
 wait_for { query(q{SELECT count(*) FROM stream.activity WHERE state = 'waiting'}) eq '2' } 'the readers';
 
+# One entry from the future has moved the clock of its stream.
+query(q{SELECT xadd('events', '{"n":1}', now() + interval '1 year'), xadd('events', '{"n":2}')});
+
 # What is saved now leaves a journal that the open transaction keeps.
 query('CALL stream.fold()');
 
 cmp_ok(check_page($node, 'docs/troubleshooting.md', 'postgres'), '>=', 15, 'the page has queries');
+is(query(q{SELECT length, clock_ahead FROM stream.streams WHERE stream = 'events'}),
+	'2|00:00:00', 'the repair resets the clock and keeps the entries');
 
 $open->query_safe('ROLLBACK');
 $open->quit;

@@ -42,6 +42,12 @@ query(q{SELECT count(*) FROM xreadgroup('mails', 'sender', 'eve', count => 1)});
 query(q{BEGIN; SELECT count(*) FROM xreadgroup('mails', 'sender', 'eve', count => 1); ROLLBACK});
 query(q{SELECT xgroup_set('mails', 'sender', paused => true)});
 
+# A misspelt order_key.
+query(q{
+	SELECT xadd('carts', '{"customer":1}'), xgroup_create('carts', 'ordered');
+	SELECT xgroup_set('carts', 'ordered', order_key => 'custmer');
+	SELECT count(*) FROM xconsume('carts', 'ordered', 'eve')});
+
 # It delays readers, and keeps the journal.
 my $open = $node->background_psql('postgres');
 $open->query_safe(q{BEGIN; SELECT stream.xadd('orders', '{"number":"open"}')});
@@ -69,6 +75,8 @@ for (
 	'stream_group_pending_entries grp="sender" 2',
 	'stream_group_failing_entries grp="sender" 1',
 	'stream_group_paused grp="sender" 1',
+	'stream_order_with_key_total grp="ordered" 0',
+	'stream_order_without_key_total grp="ordered" 1',
 	'stream_blocking_transactions stream="orders" 1',
 	'stream_blocking_transactions stream="orders-dead" 0')
 {
