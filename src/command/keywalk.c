@@ -159,8 +159,15 @@ fill(KeyWalk *w, Fill *f, StreamId end)
 	}
 	keyindex_end_scan(&StrmArena, &w->backlog->index, &f->scan, f->reached);
 	strm_hint_raised(w->c->ss, f->reached);
-	w->work += f->work;
 	w->position = 0;
+}
+
+/* Only work that the index retains may end a batch: the next one would repeat any other. */
+static void
+note_progress(KeyWalk *w, const Fill *f)
+{
+	w->work += f->work;
+	w->c->scanned = true;
 }
 
 /* All indexed entries have been dealt with: index more. */
@@ -174,7 +181,7 @@ extend(KeyWalk *w)
 	if (sid_cmp(f.reached, f.scan.start) == 0)
 		finish_at(w, f.reached);
 	else
-		w->c->scanned = true;
+		note_progress(w, &f);
 }
 
 /* Continue a partial lane.  True: *item is its next entry, for which there is no memory. */
@@ -191,7 +198,7 @@ refill(KeyWalk *w, uint32 lane, KeyItem *item)
 	fill(w, &f, x->scanned);
 	*item = f.last;
 	if (sid_cmp(l->resume, f.scan.start) > 0)
-		w->c->scanned = true;
+		note_progress(w, &f);
 	else if (lane != KEYLESS_LANE && laneset_has(&f.scan.full, lane) &&
 			 sid_cmp(item->id, w->bound) <= 0)
 		return true;

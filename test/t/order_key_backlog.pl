@@ -109,10 +109,12 @@ cmp_ok($done, '<', 17_000, 'to a part of the memory');
 sql(q{SELECT xack('s', 'g', '1-0'); CALL work(1000)});
 cmp_ok(sql('SELECT count(*) FROM done WHERE k IS NULL'), '>', $done, 'until the key moves again');
 
-backlog(110_001, 'n > 110000', 'hot');
+backlog(110_001, q{rpad((n > 110000)::text, 100)}, 'hot');
+is(sql('BEGIN;' . $read =~ s/'s'/'hot'/r . '; ROLLBACK'),
+	'1-0 110001-0', 'a key behind a backlog larger than stream.memory is delivered');
 sql(q{SELECT xdrop('s')});
 $node->restart;
-is(sql($read =~ s/'s'/'hot'/r), '1-0 110001-0', 'a key behind a long evicted backlog is delivered');
+is(sql($read =~ s/'s'/'hot'/r), '1-0 110001-0', 'also after a restart');
 
 # More groups use up the memory for long queues, and then most of the rest.
 for my $groups (1, 2)
