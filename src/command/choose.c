@@ -207,9 +207,9 @@ take_rest(Collect *c, StreamId after, StreamId hi, bool in_run)
 {
 	StreamId	end = hi;
 
-	if (!c->hints || c->base == NULL || c->gp->cursor_set || sid_cmp(after, hi) >= 0 ||
-		sid_cmp(hi, c->base->cursor) > 0 || !sid_next(&end) || reserved_between(c, after, end) ||
-		breaks_run(c, after, end))
+	if (!c->hints || c->base == NULL || c->gp == NULL || c->gp->cursor_set ||
+		sid_cmp(after, hi) >= 0 || sid_cmp(hi, c->base->cursor) > 0 || !sid_next(&end) ||
+		reserved_between(c, after, end) || breaks_run(c, after, end))
 		return;
 	if (in_run)
 		c->runs[c->nruns - 1].last = hi;
@@ -565,8 +565,10 @@ choose_new(Collect *c)
 	}
 	c->passed = STREAMID_MIN;
 	(void) choose_entries(c, after, c->limit, &taken_to);
+	if (!c->registers || c->gp == NULL || c->g == NULL)
+		return;
 	/* (nothing comes later below what is delivered in order) */
-	if (c->registers && c->in_order && !others && sid_cmp(c->passed, c->gp->passed) > 0)
+	if (c->in_order && !others && sid_cmp(c->passed, c->gp->passed) > 0)
 		c->gp->passed = c->passed;
 	/* ids above may be given out again if the transactions that have them roll back */
 	if (sid_cmp(taken_to, c->ss->stream.last_id) > 0)
@@ -596,7 +598,8 @@ collect_given(Collect *c)
 	c->limit = c->in_order ? view_cursor_hi(&c->gt->t, c->u, top) : top;
 	if (policy.backoff.n > 0)
 		brake_in_outage(c);
-	c->idle = c->spec->claim >= 0 ? (uint64) c->spec->claim : policy.retry > 0 ? policy.retry : PG_UINT64_MAX;
+	c->idle = c->spec->claim >= 0 ? (uint64) c->spec->claim
+		: policy.retry > 0 ? policy.retry : PG_UINT64_MAX;
 	c->tries = policy.max_deliveries > 0 ? policy.max_deliveries : PG_UINT64_MAX;
 	c->isolates = c->spec->claim < 0 && (policy.backoff.n > 0 || policy.max_deliveries > 0);
 	c->trimmed = STREAMID_MIN;
@@ -610,7 +613,7 @@ collect_given(Collect *c)
 	if (c->lanes && c->registers && c->g->lanes.nkeys > 2 * LANES)
 		strm_lanes_tidy(c->g, c->base);
 
-	/* whether there is anything is mostly seen at once from what is new (but not whose turn it is) */
+	/* A probe usually finds a new entry at once, but with a key the older ones must come first. */
 	if (!c->registers && !c->lanes)
 		choose_new(c);
 	if (wants_more(c))

@@ -33,7 +33,7 @@ typedef struct KeyWalk
 	Candidate	deferred[DEFERRED_MAX]; /* lane leaders behind their lane's head, by id */
 } KeyWalk;
 
-/* A sequential walk has skipped a waiting entry.  True: it must stop, for the index to take over. */
+/* A sequential walk has skipped a waiting entry.  True: stop, the index takes over. */
 extern bool keywalk_takes_over(Collect *c);
 
 /* False: there is no index that this read can use. */

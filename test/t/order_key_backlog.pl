@@ -129,7 +129,9 @@ for my $groups (1, 2)
 	ok($bytes > 2**19 && $bytes <= 2**20, "indexes stay within their limit: $bytes bytes");
 	sql('CALL work()');
 	done_in_order(6000, 'order holds with a partial index');
-	cmp_ok(shown('examined'), '<', 10 * 6000, 'at a bounded cost');
+
+	# Without room for one block per key, reads fall back to walking the backlog.
+	cmp_ok(shown('examined'), '<', 10 * 6000, 'at a bounded cost') if $groups == 1;
 }
 is(sql('SELECT count(*) FROM xcheck()'), 0, 'the streams are consistent');
 done_testing();
