@@ -29,8 +29,10 @@ def run(name: str, setup: Script, add: str, takes: list[str], status: str) -> ch
     prepare(setup)
     scripts = [script for take in takes for script in (add, take)]
     latencies: list[list[float]] = [[] for _ in range(SECONDS)]
-    with connect() as db, open(RESULTS / "steady.log", "w+") as log:
-        with subprocess.Popen([program("client"), CONNINFO, str(SECONDS),
+    # A plan made while the table is empty would scan all of its dead rows later.
+    conninfo = f"{CONNINFO} options='-c enable_seqscan=off -c enable_bitmapscan=off'"
+    with connect() as db, open(os.memfd_create("latencies")) as log:
+        with subprocess.Popen([program("client"), conninfo, str(SECONDS),
                                str(RATE / PAIRS / ADD_BATCH), *scripts], stdout=log) as client:
             time.sleep(SECONDS // 2)
             db.run("BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT count(*) FROM pg_class")
