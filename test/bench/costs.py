@@ -189,6 +189,17 @@ def exact_json() -> Iterator[Cost]:
     yield Cost("json_take10", exact,
                "cast", Instructions(stream(2000), take(10, payload="fields::jsonb")), 1.25)
     yield Cost("json_take10_table", exact, "table", table_takes(10))
+    for shape, rows in ("event", 500), ("document", 10):
+        setup = ("CREATE TABLE m(j jsonb, plain streamfields, packed streamfields)",
+                 *(f"ALTER TABLE m ALTER {c} SET STORAGE EXTERNAL"
+                   for c in ("j", "plain", "packed")),
+                 f"""INSERT INTO m SELECT payload, payload, pack_json(payload)
+                    FROM sample.{shape} WHERE n <= {rows}""")
+        for way, *calls in (("pack", "pack_json(j)", "j::streamfields"),
+                            ("unpack", "unpack_json(packed)", "plain::jsonb")):
+            ours, cast = (Instructions(setup, (f"SELECT 1, {call} IS NULL FROM m",), 1, warmup=1)
+                          for call in calls)
+            yield Cost(f"json_{way}_{shape}", ours, "cast", cast, 1.25)
 
 
 def instructions() -> Iterator[Cost]:
@@ -251,6 +262,9 @@ def cliffs() -> Iterator[Cost]:
         "order_evicted": (2000, lambda n: replace(few(n), evicted=True)),
         "order_drain": (600, lambda n: replace(ordered(n, SKEWED), evicted=True, runs=n // 3 - 1,
                                                warmup=1)),
+        "old_snapshot": (2000, lambda n: Instructions(
+            (*stream(0), DELETE_ACKED), (stream(10)[1], *queues.consume(100) * 2), runs=50,
+            warmup=n // 10, old_snapshot=True)),
         "maxlen": (10_000, lambda n: bulk_add(
             "fields", (*stream(n), f"SELECT xcfgset('q', maxlen => {n})"))),
         "behind_limit": (10_000, behind_limit),

@@ -2,6 +2,7 @@
 
 import re
 import shutil
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -49,6 +50,7 @@ class Instructions:
     warmup: int = 7             # the server settles on a generic plan after five runs
     parameter: str = ""         # query for $1 of the first statement
     progress: str = ""          # query for the entries processed so far, if none are sent
+    old_snapshot: bool = False
     evicted: bool = False
     locked_only: bool = False
     per_run: bool = False
@@ -65,7 +67,9 @@ class Instructions:
             db.close()
             postgres.restart()
             db = connect()
-        with db:
+        with db, ExitStack() as stack:
+            if self.old_snapshot:
+                stack.enter_context(connect()).hold_snapshot()
             entries = self.profile(db)
             total = collect(RUN / f"profile.{db.info.backend_pid}.1", label)
         if entries < self.runs:

@@ -89,6 +89,9 @@ class Session(psycopg.Connection[Any]):
     def value(self, query: str) -> Any:
         return self.execute(query).fetchall()[0][0]
 
+    def hold_snapshot(self) -> None:
+        self.run("BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT count(*) FROM pg_class")
+
     def reset(self) -> None:
         """Removes what the previous workload left."""
         self.run("SELECT xdrop(stream) FROM stream.streams", "CALL fold()",

@@ -14,7 +14,7 @@ from servers import CONNINFO, RESULTS, connect
 SECONDS = int(os.environ.get("STEADY_SECONDS", 120))
 RATE = int(os.environ.get("RATE", 10_000))
 PAIRS = 4                       # of a producer and a consumer
-ADD_BATCH = 10
+ADD_BATCH = 50
 READ_BATCH = 100
 PAYLOAD = "payload || jsonb_build_object('due', $1::text)"
 EVENTS = f"""sample.event WHERE n = ANY(ARRAY(
@@ -35,7 +35,7 @@ def run(name: str, setup: Script, add: str, takes: list[str], status: str) -> ch
         with subprocess.Popen([program("client"), conninfo, str(SECONDS),
                                str(RATE / PAIRS / ADD_BATCH), *scripts], stdout=log) as client:
             time.sleep(SECONDS // 2)
-            db.run("BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT count(*) FROM pg_class")
+            db.hold_snapshot()
         if client.returncode != 0:
             raise SystemExit("the load generator failed")
         db.run("COMMIT")
