@@ -209,6 +209,34 @@ refill(KeyWalk *w, uint32 lane, KeyItem *item)
 
 /* --- candidates --- */
 
+/* Like merged_exists, but successive candidates in one node share a pass over it. */
+static bool
+is_live(KeyWalk *w, StreamId id)
+{
+	const Stream *s = &w->c->ss->stream;
+	NodeEntry	e;
+
+	if (sid_cmp(id, s->shelf.away) <= 0)
+		return merged_exists(w->c->ss, id);
+	if (sid_cmp(id, w->node_at) <= 0 || sid_cmp(id, w->node_last) > 0)
+	{
+		StreamId	master;
+		const StreamNode *n = stream_node_at(&StrmArena, s, id, false, &master);
+
+		if (n == NULL)
+			return false;
+		node_iter(&w->node, n->lp, master, false, true);
+		w->node_last = n->last;
+	}
+	while (node_next(&w->node, &e))
+	{
+		w->node_at = e.id;
+		if (sid_cmp(e.id, id) >= 0)
+			return sid_cmp(e.id, id) == 0 && !e.deleted;
+	}
+	return false;
+}
+
 static void
 discard(KeyWalk *w, KeyCursor *at)
 {
@@ -297,7 +325,7 @@ visit_lane(KeyWalk *w, uint32 lane, StreamId head, Candidate *next)
 		pass_lane(w, lane);
 	else if (!queued)
 		return refill(w, lane, &next->item);
-	else if (merged_exists(w->c->ss, head))
+	else if (is_live(w, head))
 		return true;
 	else if (!away_missing())
 		discard(w, &at);
@@ -316,7 +344,7 @@ visit_keyless(KeyWalk *w, Candidate *next)
 	(void) strm_flight_get(c->g, next->item.id, &f);
 	if (being_delivered(c, next->item.id, &f))
 		keyindex_skip(&StrmArena, &w->keyless);
-	else if (group_owes(&StrmArena, c->base, next->item.id) && merged_exists(c->ss, next->item.id))
+	else if (group_owes(&StrmArena, c->base, next->item.id) && is_live(w, next->item.id))
 	{
 		c->examined++;
 		keyindex_skip(&StrmArena, &w->keyless);
@@ -332,7 +360,7 @@ visit_deferred(KeyWalk *w, Candidate *next)
 {
 	*next = w->deferred[0];
 	memmove(w->deferred, w->deferred + 1, --w->ndeferred * sizeof(Candidate));
-	return merged_exists(w->c->ss, next->item.id);
+	return is_live(w, next->item.id);
 }
 
 /* The next lane to visit, or -1. */

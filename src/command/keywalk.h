@@ -29,6 +29,9 @@ typedef struct KeyWalk
 	uint32		position;		/* in KeyIndex.order */
 	LaneSet		visited;
 	KeyCursor	keyless;
+	NodeIter	node;			/* in the node of the last candidate, */
+	StreamId	node_at;		/* after this entry */
+	StreamId	node_last;
 	uint32		ndeferred;
 	Candidate	deferred[DEFERRED_MAX]; /* lane leaders behind their lane's head, by id */
 } KeyWalk;
