@@ -22,7 +22,7 @@ parse_u64(const char **s, const char *end, uint64_t *v)
 
 		if (digit > 9)
 			return false;
-		if (n > (UINT64_MAX - digit) / 10)
+		if (n >= UINT64_MAX / 10 && (n > UINT64_MAX / 10 || digit > UINT64_MAX % 10))
 			return false;
 		n = n * 10 + digit;
 	}

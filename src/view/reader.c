@@ -396,6 +396,8 @@ next_merged(Reader *r)
 			{
 				StreamId	id = r->merged.id;
 
+				if (!r->reverse && sid_cmp(id, r->merged_hi) > 0)
+					break;
 				if (sid_cmp(id, r->merged_lo) < 0 || sid_cmp(id, r->merged_hi) > 0 || sid_cmp(id, r->top) > 0 ||
 					(r->unseen.n > 0 && unseen_has(&r->unseen, id)) ||
 					(r->t.pend != NULL && was_gone(r, id)))
