@@ -39,6 +39,13 @@ SELECT zip, ok FROM plain WHERE id = '4-0';
 ROLLBACK;
 
 RESET ROLE;
+-- Rows inserted into a stream of packed messages are packed too.
+BEGIN;
+SELECT xadd('paid', pack_json('{"paid": true, "amount": 1, "by": {"id": 1}}'), '1-0');
+IMPORT FOREIGN SCHEMA streams LIMIT TO (paid) FROM SERVER stream INTO public;
+INSERT INTO public.paid(paid, amount, by) VALUES (false, 12.5, '{"id": 2}');
+SELECT unpack_json(fields) FROM xrange('paid');
+ROLLBACK;
 SELECT xdrop('before'), xdrop('dropped'), xdrop('private');
 DROP OWNED BY regress_importer;
 DROP ROLE regress_importer;

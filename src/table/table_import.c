@@ -176,6 +176,9 @@ make_command(const char *name, const char *server, Fields *f)
 		append_field(&sql, f, &f->field[i]);
 	if (f->n == 0 || f->packed || f->incomplete)
 		appendStringInfo(&sql, ", %s %s.streamfields", free_name(f, "fields", "entry"), schema);
+	/* so that inserted rows keep their JSON types too */
+	if (f->packed)
+		appendStringInfo(&sql, " DEFAULT %s.pack_json('{}')", schema);
 	appendStringInfo(&sql, ") SERVER %s OPTIONS (stream %s)", quote_identifier(server), quote_literal_cstr(name));
 	return sql.data;
 }
