@@ -114,6 +114,9 @@ RESET ROLE;
 SELECT refused();
 SELECT xowner('mail', 'regress_jobs');
 SELECT refused();
+SET ROLE regress_jobs;
+SELECT count(*) FROM xjobs('mail', 'g', 'dead');
+RESET ROLE;
 SELECT xowner('mail:dead', 'regress_jobs');
 SELECT refused();
 SELECT name, refused_without(name)

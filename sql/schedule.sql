@@ -82,6 +82,11 @@ GRANT EXECUTE ON FUNCTION xschedule TO PUBLIC;
 SET ROLE regress_scheduler;
 SELECT xschedule('mail', '{"n":1}', '2901-06-01');
 ROLLBACK;
+BEGIN;
+REVOKE EXECUTE ON FUNCTION xadd_many FROM PUBLIC;
+SET ROLE regress_scheduler;
+SELECT xschedule_many('mail', ARRAY[fields('n', 1)], '2901-06-01');
+ROLLBACK;
 
 -- the rows are deleted with their stream
 SELECT xdrop('mail'), xdrop('sms'), xdrop('past');

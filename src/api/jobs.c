@@ -183,8 +183,15 @@ api_jobs(GroupRef group, uint32 states, OptInt count, JobEmit emit, void *arg)
 		if ((states & (1U << state)) == 0)
 			continue;
 		listed = list_entries(&list, state, limit);
-		if (state == JOB_DEAD && policy->dead_letter_len > 0 &&
-			strm_open_read(db, policy->dead_letter, policy->dead_letter_len, PRIV_SELECT, &dead))
+		if (state != JOB_DEAD || policy->dead_letter_len == 0 ||
+			!strm_open_read(db, policy->dead_letter, policy->dead_letter_len,
+							states == 1U << JOB_DEAD ? PRIV_SELECT : 0, &dead))
+			continue;
+		if (strm_allowed(GetUserId(), dead.rights, PRIV_SELECT))
 			(void) list_letters(&list, &dead, limit - listed);
+		else
+			ereport(NOTICE,
+					(errmsg("dead letters are not listed: permission denied for stream \"%.*s\"",
+							(int) dead.len, dead.name)));
 	}
 }
