@@ -86,6 +86,23 @@ is(query('SELECT count(*), count(DISTINCT amount), min(amount), max(amount) FROM
 	"$ordered|$ordered|1.5|$ordered.5", 'each order made one bill');
 killed($_) for values %worker;
 
+# Each worker alone: an order without an amount is released, and a long decimal stays exact.
+for my $name (sort keys %command)
+{
+	query(q{SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+		WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()});
+	my ($invalid, $exact) = map { query("SELECT stream.xadd('orders', stream.pack_json('$_'))") }
+	  '{"customer": "Ada"}', '{"customer": "Ada", "amount": 1.123456789012345678}';
+	my $worker = start(@{ $command{$name} });
+	my $amount;
+
+	wait_for { $amount = query("SELECT amount FROM bill WHERE id = '$exact'") } "a bill by $name";
+	is($amount, '1.123456789012345678', "$name does not round");
+	like(query("SELECT reason FROM stream.pending WHERE id = '$invalid'"), qr/amount/, 'and reports the invalid order');
+	killed($worker);
+	query("SELECT stream.xdel('orders', '$invalid')");
+}
+
 # --- the read committed first --------------------------------------------
 
 query($_) for recipe('Effects outside the database', 'sql');
