@@ -293,6 +293,8 @@ for my $orm (sort keys %program)
 	is($err . $out =~ s/(\.\d+)?\+00:00$//r, query(q{
 		SELECT id || to_char(id, ' YYYY-MM-DD HH24:MI:SS') FROM stream.xrevrange('orders', count => 1)
 		WHERE fields->>'customer' = 'Ada' AND (fields->>'amount')::numeric = 12.5}), "an order by $orm");
+	is(query(q{SELECT jsonb_typeof(stream.unpack_json(fields)->'amount') FROM stream.xrevrange('orders', count => 1)}),
+		'number', 'whose amount is a JSON number');
 }
 
 done_testing();
