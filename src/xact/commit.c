@@ -47,7 +47,7 @@ strm_check_sealed(void)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("streams cannot be used after the transaction has begun to commit"),
-				 errhint("Put stream first in shared_preload_libraries.")));
+				 errhint("Put stream first in shared_preload_libraries (after citus, if present).")));
 }
 
 /* --- 1. making streams --- */
