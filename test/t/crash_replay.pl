@@ -85,14 +85,23 @@ for my $name (sort keys %scripts)
 	push @files, '-f', "$dir/$name\@$weight{$name}";
 }
 
+my $groups_used = q{SELECT sum(delivered) > 0 AND sum(redelivered) > 0 AND sum(acked) > 0 AND sum(pending) > 0 FROM stream.groups};
+srand(random_seed());
 for my $round (1 .. 3)
 {
-	my ($out, $err) = run_command([ 'pgbench', '-n', '-c', 6, '-j', 2, '-t', 300, '--max-tries=20', @files, $node->connstr('postgres') ]);
+	my $err = '';
+
+	# The load also destroys groups and trims their pending entries, so it can end with none.
+	for (1 .. 10)
+	{
+		$err .= (run_command([ 'pgbench', '-n', '-c', 6, '-j', 2, '-t', 300, '--max-tries=20',
+			'--random-seed=' . int(rand(1e9)), @files, $node->connstr('postgres') ]))[1];
+		last if $node->safe_psql('postgres', $groups_used) eq 't';
+	}
 	unlike($err, qr/error|aborted/i, "round $round of load") or diag($err);
 	my $state = logical_state($node);
 	cmp_ok(length($state), '>', 200, 'there is something to compare');
-	is($node->safe_psql('postgres', q{SELECT sum(delivered) > 0 AND sum(redelivered) > 0 AND sum(acked) > 0 AND sum(pending) > 0 FROM stream.groups}),
-		't', 'of groups, too');
+	is($node->safe_psql('postgres', $groups_used), 't', 'of groups, too');
 	$node->stop($round == 2 ? 'immediate' : 'fast');
 	$node->start;
 	is(logical_state($node), $state, "round $round: replayed, it is the same");
