@@ -226,6 +226,7 @@ is_live(KeyWalk *w, StreamId id)
 		if (n == NULL)
 			return false;
 		node_iter(&w->node, n->lp, master, false, true);
+		node_skip_below(&w->node, id);
 		w->node_last = n->last;
 	}
 	while (node_next(&w->node, &e))

@@ -293,8 +293,13 @@ pages_take(ArenaHead *head, uint32_t len)
 	Page	   *map = map_of(head);
 	uint32_t	best = PAGE_NONE;
 	uint32_t	rest;
+	int			b = bin_for(len);
 
-	for (int b = bin_for(len); b < NBIN && best == PAGE_NONE; b++)
+	/* Most bins are empty, and PAGE_NONE has all bits set. */
+	while (b + 4 <= NBIN &&
+		   (head->bin[b] & head->bin[b + 1] & head->bin[b + 2] & head->bin[b + 3]) == PAGE_NONE)
+		b += 4;
+	for (; b < NBIN && best == PAGE_NONE; b++)
 	{
 		for (uint32_t p = head->bin[b]; p != PAGE_NONE; p = map[p].next)
 		{

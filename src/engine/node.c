@@ -395,6 +395,42 @@ next_reverse(NodeIter *it, NodeEntry *e)
 	return true;
 }
 
+void
+node_skip_below(NodeIter *it, StreamId id)
+{
+	const uint8_t *p = it->p;
+
+	while (!lp_at_end(p))
+	{
+		const uint8_t *body = p;
+		int64_t		flags = take_int(&body);
+		StreamId	at = it->master;
+		uint32_t	n;
+
+		at.ms += (uint64_t) take_int(&body);
+		at.seq += (uint64_t) take_int(&body);
+		if (sid_cmp(at, id) >= 0)
+			break;
+		n = (flags & NODE_SAME) != 0 ? it->nfields : 2 * (uint32_t) take_int(&body);
+
+		/* This stalls at a long element, whose size is 0 in the table, so one check is enough. */
+		p = body;
+		for (uint32_t i = n / 2; i > 0; i--)
+		{
+			p += lp_bytes_by_first[*p];
+			p += lp_bytes_by_first[*p];
+		}
+		if (lp_bytes_by_first[*p] != 0)
+			n %= 2;
+		else
+			p = body;
+		while (n-- > 0)
+			p = lp_next(p);
+		p = lp_next(p);
+	}
+	it->p = p;
+}
+
 bool
 node_next(NodeIter *it, NodeEntry *e)
 {
@@ -467,14 +503,8 @@ node_find(const uint8_t *node, StreamId master, StreamId id, NodeEntry *e)
 	NodeIter	it;
 
 	node_iter(&it, node, master, false, true);
-	while (node_next(&it, e))
-	{
-		int			cmp = sid_cmp(e->id, id);
-
-		if (cmp >= 0)
-			return cmp == 0;
-	}
-	return false;
+	node_skip_below(&it, id);
+	return node_next(&it, e) && sid_cmp(e->id, id) == 0;
 }
 
 bool

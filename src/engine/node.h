@@ -115,6 +115,9 @@ typedef struct NodeIter
 extern void node_iter(NodeIter *it, const uint8_t *node, StreamId master, bool reverse, bool with_deleted);
 extern bool node_next(NodeIter *it, NodeEntry *e);
 
+/* Advance a forward iterator past the entries below id, without decoding them. */
+extern void node_skip_below(NodeIter *it, StreamId id);
+
 /* An entry's fields as a fields list: its bytes, and writing it (raw copies
  * of the elements; fields_size is exact). */
 extern size_t node_fields_size(const NodeEntry *e);

@@ -39,11 +39,9 @@ count_in_node(const NodePos *pos, StreamId start, StreamId stop)
 	uint64_t	n = 0;
 
 	node_iter(&it, pos->n->lp, pos->master, false, false);
+	node_skip_below(&it, start);
 	while (node_next(&it, &e) && sid_cmp(e.id, stop) <= 0)
-	{
-		if (sid_cmp(e.id, start) >= 0)
-			n++;
-	}
+		n++;
 	return n;
 }
 

@@ -421,6 +421,8 @@ next_merged(Reader *r)
 			else
 				r->merged_lo = b->from;
 			node_iter(&r->it, (uint8 *) (b + 1), b->master, r->reverse, false);
+			if (!r->reverse)
+				node_skip_below(&r->it, r->merged_lo);
 			r->pos += MAXALIGN(sizeof(BatchNode) + b->bytes);
 			r->in_node = true;
 		}

@@ -43,7 +43,10 @@ next_node(LiveWalk *w)
 	w->row = master;
 	w->dead = w->saved && sid_cmp(w->first, master) <= 0;
 	if (w->in_node)
+	{
 		node_iter(&w->it, lp, master, false, false);
+		node_skip_below(&w->it, w->first);
+	}
 	w->drained = !sid_next(&w->from);
 	return true;
 }
@@ -65,7 +68,7 @@ walk_merged(LiveWalk *w)
 	{
 		while (w->in_node && node_next(&w->it, &w->e))
 		{
-			if (sid_cmp(w->e.id, w->first) < 0 || was_removed(w, w->e.id))
+			if (was_removed(w, w->e.id))
 				continue;
 			w->dead = false;
 			if (w->p == NULL || !pend_is_gone(w->p, w->e.id))
