@@ -65,11 +65,35 @@ BEGIN
 	DELETE FROM model WHERE id = ANY (ids);
 END $$;
 
-CREATE PROCEDURE model_run(keys int, in_order bool, rollbacks bool) LANGUAGE plpgsql AS $$
+-- Park all entries and redrive them.  The group learns its lanes 'before' or 'after' that.
+CREATE PROCEDURE model_redrive(learn text) LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM xgroup_set('s', 'g', order_key => '', max_deliveries => 1000);
+	PERFORM xnack('s', 'g', 'FATAL', array_agg(id)) FROM xreadgroup('s', 'g', 'c', count => 0);
+	COMMIT;
+	WHILE (SELECT parked < pending FROM stream.groups WHERE stream = 's') LOOP
+		PERFORM xreadgroup('s', 'g', 'c');
+		COMMIT;
+	END LOOP;
+	PERFORM xgroup_set('s', 'g', order_key => 'k', max_deliveries => 0);
+	COMMIT;
+	IF learn = 'before' THEN
+		CALL model_add(1, 1);
+		DELETE FROM model WHERE id = (SELECT id FROM xconsume('s', 'g', 'c'));
+		COMMIT;
+	END IF;
+	ASSERT xredrive('s', 'g') = (SELECT count(*) FROM model);
+END $$;
+
+CREATE PROCEDURE model_run(keys int, in_order bool, rollbacks bool, redrive text = NULL)
+LANGUAGE plpgsql AS $$
 BEGIN
 	PERFORM xgroup_create('s', 'g', mkstream => true, in_order => in_order),
 		xgroup_set('s', 'g', order_key => 'k');
 	CALL model_add(300, keys);
+	IF redrive IS NOT NULL THEN
+		CALL model_redrive(redrive);
+	END IF;
 	FOR i IN 1 .. 200 LOOP
 		COMMIT;
 		CALL model_step(keys, rollbacks);
@@ -91,6 +115,10 @@ CALL model_run(5, true, false);
 CALL model_run(60, true, true);
 CALL model_run(20, false, false);
 CALL model_run(5, false, true);
-DROP ROUTINE model_run, model_step, model_pick, model_read, model_add;
+CALL model_run(5, true, false, 'before');
+CALL model_run(5, true, true, 'after');
+CALL model_run(30, false, true, 'before');
+CALL model_run(30, false, false, 'after');
+DROP ROUTINE model_run, model_redrive, model_step, model_pick, model_read, model_add;
 DROP TABLE model;
 DROP SEQUENCE model_id;

@@ -28,6 +28,7 @@
 
 #include "command/keywalk.h"
 #include "journal/away.h"
+#include "store/released.h"
 #include "view/walk.h"
 
 static bool
@@ -78,12 +79,31 @@ deliver_again(const Collect *c, Chosen *ch, const SeenRecord *r)
 	ch->acked = !stays_pending(c, r);
 }
 
+/*
+ * A later batch resumes behind the released records that were blocked.  By then their lane may be
+ * free, and a redriven record has no hold to keep its place, so the call must stay out of the lane.
+ */
+static bool
+record_waits(Collect *c, int lane, const SeenRecord *r)
+{
+	bool		queues = lane >= 0 && !r->owned && r->flight == 0;
+
+	if (queues && laneset_has(&c->call->left_behind, lane))
+		return true;
+	if (!lane_taken(c, lane, r->id, false))
+		return false;
+	if (queues)
+		laneset_add(&c->call->left_behind, lane);
+	return true;
+}
+
 static bool
 choose_record(Collect *c, const SeenRecord *r)
 {
 	Chosen	   *ch = &c->claims[c->nclaims];
 	Flight		f = {0};
 
+	c->record_lane = -1;
 	/* the walk is one ahead: it may have been given as an entry of a gap */
 	if (c->g != NULL)
 		(void) strm_flight_get(c->g, r->id, &f);
@@ -101,7 +121,8 @@ choose_record(Collect *c, const SeenRecord *r)
 		c->examined++;
 		if (away_missing())
 			return false;
-		if (lane_taken(c, lane, r->id, false))
+		c->record_lane = lane;
+		if (record_waits(c, lane, r))
 			return true;
 		if (!hold_lane(c, lane, r->id))
 			return false;
@@ -404,6 +425,9 @@ typedef struct Released
 {
 	bool		has;
 	SeenRecord	r;
+	bool		skips;			/* may use the index, for which: */
+	uint32		blocked;		/* records found blocked since the last skip */
+	LaneSet		closed;			/* lanes whose further records must wait */
 } Released;
 
 static void
@@ -418,6 +442,39 @@ first_released(Collect *c, Released *next)
 	seen_walk_begin(w, c->call->released_from);
 	next->has = seen_walk_next(w, &next->r);
 	c->stale = c->stale || !next->has;
+
+	/* The index does not know about this transaction's changes. */
+	next->skips = c->lanes && released_worth_indexing(c->base) &&
+		(c->gp == NULL || (!c->gp->released && !c->gp->any_dropped && c->gp->nadmin == 0));
+	next->blocked = 0;
+	memset(&next->closed, 0, sizeof(next->closed));
+}
+
+/*
+ * The record has been chosen or is blocked, so the rest of its lane must wait.  Skip to the next
+ * record of another lane, once blocked records have cost about as much as that search.
+ */
+static void
+close_lane(Collect *c, Released *next, bool blocked)
+{
+	laneset_add(&next->closed, (uint32) c->record_lane);
+	if (!blocked)
+		return;
+	if (c->exclusive)
+		released_set_lane(c->g, next->r.id, (uint32) c->record_lane);
+	if (++next->blocked < 2 + c->g->released_steps / 2)
+		return;
+	next->blocked = 0;
+	if (!c->exclusive)
+	{
+		c->again = true;
+		return;
+	}
+	AssertLockedExclusive(c->ss);
+	next->skips = sid_cmp(next->r.id, STREAMID_MAX) < 0 && released_index(c->g, c->base);
+	if (next->skips)
+		seen_walk_begin(&c->call->free_walk,
+						released_next(c->g, c->base, &next->closed, next->r.id));
 }
 
 /* Choose among the released records up to this id.  False: the batch ends. */
@@ -426,8 +483,12 @@ choose_released(Collect *c, Released *next, StreamId upto)
 {
 	while (next->has && sid_cmp(next->r.id, upto) <= 0)
 	{
+		uint32		nclaims = c->nclaims;
+
 		if (!wants_more(c) || !choose_record(c, &next->r))
 			return false;
+		if (next->skips && c->record_lane >= 0)
+			close_lane(c, next, c->nclaims == nclaims);
 		c->call->released_from = next->r.id;
 		next->has = !parks_enough(c) && seen_walk_next(&c->call->free_walk, &next->r);
 	}
@@ -610,7 +671,9 @@ collect_given(Collect *c)
 	c->order_key = policy.order_key;
 	if (c->order_key.len > 0 && !know_lanes(c))
 		return;
-	if (c->lanes && c->registers && c->g->lanes.nkeys > 2 * LANES)
+	if (c->lanes)
+		c->blocked = c->call->left_behind;
+	if (c->lanes && c->registers && c->g->lanes.nkeys > 2 * LANES + released_count(c->base))
 		strm_lanes_tidy(c->g, c->base);
 
 	/* A probe usually finds a new entry at once, but with a key the older ones must come first. */

@@ -32,6 +32,7 @@ typedef struct Call
 	bool		again;			/* Collect.again of the last batch */
 	bool		tried_index;	/* it has created the group's index, or failed to */
 	LaneSet		busy;			/* lanes in which it has met an entry in flight */
+	LaneSet		left_behind;	/* lanes in which it has passed a blocked, released record */
 	bool		prepared;
 	SeenWalk	idle_walk;		/* own records as before the call: what it has done lies behind */
 	SeenWalk	free_walk;
@@ -78,6 +79,7 @@ typedef struct Collect
 	OrderKey	order_key;
 	bool		lanes;			/* it has one, and the lanes are known */
 	uint32		behind;			/* entries whose lane is taken */
+	int			record_lane;	/* of the last record, if it was chosen or blocked; else -1 */
 	LaneSet		blocked;		/* lanes of what was passed over */
 	StreamId	covered;		/* the index has supplied the entries up to here */
 	bool		scanned;		/* it has grown: the rows read for that are no longer needed */

@@ -131,8 +131,6 @@ probe_again(Collect *c)
 	if (c->scanned)
 		away_passed();
 	c->exclusive = c->exclusive || c->again;
-	if (c->lanes)
-		memset(&c->blocked, 0, sizeof(c->blocked));
 	return away_fetch_for(c->scanned ? BATCH : (uint32) Min(c->spec->count, BATCH)) || c->again;
 }
 

@@ -18,26 +18,17 @@
 
 #include "store/backlog.h"
 #include "store/lanes.h"
-
-#define KEY_BYTES	18			/* lane, most significant byte first, and id */
-
-static void
-to_key(uint32 lane, StreamId id, uint8 *key)
-{
-	key[0] = (uint8) (lane >> 8);
-	key[1] = (uint8) lane;
-	sid_to_key(id, key + 2);
-}
+#include "store/released.h"
 
 bool
 strm_lane_hold(GroupShare *g, uint32 lane, StreamId id)
 {
-	uint8		key[KEY_BYTES];
+	uint8		key[LANE_KEY_BYTES];
 
 	if (g->backlog != 0)
 		laneset_remove(&STRM_PTR(Backlog, g->backlog)->asleep, lane);
-	to_key(lane, id, key);
-	return rax_insert(&StrmArena, &g->lanes, key, KEY_BYTES, 1, NULL, ARENA_SHRINK) != ENG_NOMEM;
+	lane_key(lane, id, key);
+	return rax_insert(&StrmArena, &g->lanes, key, sizeof(key), 1, NULL, ARENA_SHRINK) != ENG_NOMEM;
 }
 
 /* How an entry stands; of two of a lane the one that comes first here goes first. */
@@ -64,6 +55,53 @@ standing(const GroupShare *g, const StreamGroup *group, StreamId id, bool asks)
 	return r.consumer != 0 ? AT_WORK : r.time != PENDING_NEVER || f.part != 0 ? WAITS : NOT_OUT;
 }
 
+/* After so many of a lane's holds, is first_at_work cheaper than walking over the rest? */
+static bool
+lane_is_long(const GroupShare *g, const StreamGroup *group, uint64 walked)
+{
+	return group != NULL &&
+		walked > 2 + g->nflight + g->nfailed + group->pending.n - group->pending.released;
+}
+
+static bool
+has_hold(const GroupShare *g, uint32 lane, StreamId id)
+{
+	uint8		key[LANE_KEY_BYTES];
+	uint64		value;
+
+	lane_key(lane, id, key);
+	return rax_find(&StrmArena, &g->lanes, key, sizeof(key), &value);
+}
+
+/* The lane's first AT_WORK hold from this id on.  If there is none, *first is unchanged. */
+static bool
+first_at_work(const GroupShare *g, const StreamGroup *group, uint32 lane, StreamId from,
+			  StreamId *first)
+{
+	const PendingFilter owned = {.owned = true, .owned_upto = PG_UINT64_MAX};
+	uint64		left = group->pending.n - group->pending.released;
+	bool		found = false;
+	PendingWalk w;
+	PendingRecord r;
+
+	pending_walk(&w, &StrmArena, &group->pending, &owned, STREAMID_MIN);
+	for (; !found && left > 0 && pending_walk_next(&w, &r); left--)
+		found = sid_cmp(r.id, from) >= 0 && has_hold(g, lane, r.id);
+	if (found)
+		*first = r.id;
+	for (bool more = true; more && strm_flight_next(g, from, &from); more = sid_next(&from))
+	{
+		if (found && sid_cmp(from, *first) >= 0)
+			break;
+		if (has_hold(g, lane, from) && standing(g, group, from, false) == AT_WORK)
+		{
+			*first = from;
+			return true;
+		}
+	}
+	return found;
+}
+
 /*
  * Of all that are out one is first, and that one never waits for another.  So a lane cannot come
  * to a stop, however many were out when the key was set or an entry was brought back.
@@ -71,17 +109,18 @@ standing(const GroupShare *g, const StreamGroup *group, StreamId id, bool asks)
 bool
 strm_lane_busy(const GroupShare *g, const StreamGroup *group, uint32 lane, StreamId id, bool passed)
 {
-	uint8		key[KEY_BYTES];
+	uint8		key[LANE_KEY_BYTES];
 	Standing	own;
+	uint64		walked = 0;
 
 	if (g->lanes.nkeys == 0)
 		return passed;
 	own = standing(g, group, id, true);
 	if (passed && own == NOT_OUT)
 		return true;
-	to_key(lane, STREAMID_MIN, key);
+	lane_key(lane, STREAMID_MIN, key);
 	for (RaxSeek op = RAX_GE;
-		 rax_seek(&StrmArena, &g->lanes, op, key, KEY_BYTES, key, NULL, NULL) && (key[0] << 8 | key[1]) == (int) lane;
+		 rax_seek(&StrmArena, &g->lanes, op, key, sizeof(key), key, NULL, NULL) && (key[0] << 8 | key[1]) == (int) lane;
 		 op = RAX_GT)
 	{
 		StreamId	other = sid_from_key(key + 2);
@@ -89,6 +128,8 @@ strm_lane_busy(const GroupShare *g, const StreamGroup *group, uint32 lane, Strea
 
 		if (its != NOT_OUT && (its < own || (its == own && sid_cmp(other, id) < 0)))
 			return true;
+		if (own != NOT_OUT && sid_cmp(other, id) > 0 && lane_is_long(g, group, ++walked))
+			return own == WAITS && first_at_work(g, group, lane, other, &other);
 	}
 	return false;
 }
@@ -96,11 +137,12 @@ strm_lane_busy(const GroupShare *g, const StreamGroup *group, uint32 lane, Strea
 bool
 strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeader *leader)
 {
-	uint8		key[KEY_BYTES];
+	uint8		key[LANE_KEY_BYTES];
 	Standing	best = NOT_OUT;
+	uint64		walked = 0;
 
-	to_key(lane, STREAMID_MIN, key);
-	while (rax_seek(&StrmArena, &g->lanes, RAX_GT, key, KEY_BYTES, key, NULL, NULL) &&
+	lane_key(lane, STREAMID_MIN, key);
+	while (rax_seek(&StrmArena, &g->lanes, RAX_GT, key, sizeof(key), key, NULL, NULL) &&
 		   (key[0] << 8 | key[1]) == (int) lane)
 	{
 		StreamId	id = sid_from_key(key + 2);
@@ -108,7 +150,7 @@ strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeade
 
 		if (its == NOT_OUT)
 		{
-			(void) rax_remove(&StrmArena, &g->lanes, key, KEY_BYTES, NULL);
+			(void) rax_remove(&StrmArena, &g->lanes, key, sizeof(key), NULL);
 			continue;
 		}
 		leader->alone = best == NOT_OUT;
@@ -119,6 +161,11 @@ strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeade
 			best = its;
 			leader->id = id;
 		}
+		else if (lane_is_long(g, group, ++walked))
+		{
+			(void) first_at_work(g, group, lane, id, &leader->id);
+			break;
+		}
 	}
 	return best != NOT_OUT;
 }
@@ -127,6 +174,7 @@ void
 strm_lanes_forget(GroupShare *g)
 {
 	backlog_drop(g);
+	released_drop(g);
 	g->key_stats = (KeyStats) {0};
 	rax_clear(&StrmArena, &g->lanes, NULL, NULL);
 	g->lanes_key.len = 0;
@@ -135,9 +183,9 @@ strm_lanes_forget(GroupShare *g)
 void
 strm_lanes_tidy(GroupShare *g, const StreamGroup *group)
 {
-	uint8		key[KEY_BYTES] = {0};
+	uint8		key[LANE_KEY_BYTES] = {0};
 
-	for (RaxSeek op = RAX_GE; rax_seek(&StrmArena, &g->lanes, op, key, KEY_BYTES, key, NULL, NULL); op = RAX_GT)
+	for (RaxSeek op = RAX_GE; rax_seek(&StrmArena, &g->lanes, op, key, sizeof(key), key, NULL, NULL); op = RAX_GT)
 		if (standing(g, group, sid_from_key(key + 2), false) == NOT_OUT)
-			(void) rax_remove(&StrmArena, &g->lanes, key, KEY_BYTES, NULL);
+			(void) rax_remove(&StrmArena, &g->lanes, key, sizeof(key), NULL);
 }

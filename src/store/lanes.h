@@ -7,6 +7,16 @@
 
 #include "store/store.h"
 
+#define LANE_KEY_BYTES	18		/* lane, most significant byte first, and id */
+
+static inline void
+lane_key(uint32 lane, StreamId id, uint8 *key)
+{
+	key[0] = (uint8) (lane >> 8);
+	key[1] = (uint8) lane;
+	sid_to_key(id, key + 2);
+}
+
 /* Of a lane's entries that are out, the one that all others wait for. */
 typedef struct LaneLeader
 {

@@ -94,6 +94,8 @@ typedef struct GroupShare
 	Rax			lanes;			/* lane and id of entries that are out, or were (lanes.c) */
 	OrderKey	lanes_key;		/* by this key all that are out are there; length 0: not known */
 	EngHandle	backlog;		/* see backlog.h; 0: none */
+	Rax			released;		/* see released.h; empty: none */
+	uint32		released_steps; /* the cost of the last search in it */
 	KeyStats	key_stats;
 	StreamId	new_from;
 	StreamId	gap_from;

@@ -11,6 +11,7 @@
 #include "postgres.h"
 
 #include "store/backlog.h"
+#include "store/released.h"
 #include "store/share_int.h"
 #include "store/tasks.h"
 
@@ -110,6 +111,7 @@ strm_shares_reset(SharedStream *ss)
 	{
 		g->new_from = g->gap_from = STREAMID_MIN;
 		backlog_drop(g);
+		released_drop(g);
 	}
 }
 
@@ -298,6 +300,7 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 	if (g == NULL)
 		return ENG_OK;
 	backlog_applied(g, group, op);
+	released_applied(g, group, op);
 	switch (op->kind)
 	{
 		case GOP_CREATE:

@@ -230,6 +230,17 @@ def parking(entries: int) -> Instructions:
         take(100), runs=10, warmup=1, progress="SELECT parked FROM stream.groups")
 
 
+def redriven(entries: int) -> Instructions:
+    """Takes with order_key, after this many parked entries of five keys were redriven."""
+    *load, order, _ = ordered(entries, "n % 5").setup
+    return Instructions((
+        *load, "SELECT xgroup_set('q', 'g', max_deliveries => 5)",
+        f"SELECT xnack('q', 'g', 'FATAL', array_agg(id)) FROM {read(0)}",
+        f"""DO $$ BEGIN WHILE (SELECT parked FROM stream.groups) < {entries} LOOP
+            PERFORM FROM {read(10)}; COMMIT; END LOOP; END $$""",
+        order, "SELECT xredrive('q', 'g')"), take(10), 50)
+
+
 def many(call: str, view: str, size: int) -> Instructions:
     return Instructions((*stream(1), f"SELECT {call} FROM generate_series(0, 0) n"),
                         (f"SELECT count({call}) FROM generate_series(1, {size}) n",),
@@ -260,6 +271,7 @@ def cliffs() -> Iterator[Cost]:
         "order_failures": (2000, lambda n: few(n, fail)),
         "order_rollbacks": (2000, lambda n: few(n, "BEGIN", peek, "ROLLBACK")),
         "order_evicted": (2000, lambda n: replace(few(n), evicted=True)),
+        "order_redrive": (2000, redriven),
         "order_drain": (600, lambda n: replace(ordered(n, SKEWED), evicted=True, runs=n // 3 - 1,
                                                warmup=1)),
         "old_snapshot": (2000, lambda n: Instructions(
