@@ -87,8 +87,8 @@ is(workers($node), '', 'nor where something is added');
 
 my $client = follow('postgres', 's', 'later', 'marker', '=other');
 have_workers('postgres');
-like($node->safe_psql('postgres', q{SELECT datname || ' ' || wait_event_type FROM pg_stat_activity WHERE backend_type = 'stream worker'}),
-	qr/^postgres Extension$/, 'it sleeps in the database');
+ok($node->poll_query_until('postgres', q{SELECT datname || ' ' || wait_event_type FROM pg_stat_activity WHERE backend_type = 'stream worker'},
+	'postgres Extension'), 'it sleeps in the database');
 
 my $id = add('s');
 ok(told($client, 'stream.s', "$id 2 $id"), 'told of an entry, with its id, and it can be read');
