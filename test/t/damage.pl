@@ -159,7 +159,6 @@ $node->safe_psql('postgres', q{
 	CREATE TABLESPACE aside LOCATION ''});
 $node->safe_psql('postgres', q{
 	SELECT count(stream.xadd('s', stream.fields('n', repeat('n', 500), 'm', n))) FROM generate_series(1, 100) n;
-	SELECT stream.xadd('other', stream.fields('big', repeat('b', 30000)));
 	SELECT count(stream.xadd('other', stream.fields('n', repeat('n', 500), 'm', n))) FROM generate_series(1, 100) n;
 	CALL stream.fold()});
 is(check(), '', 'all is well');

@@ -91,7 +91,7 @@ sub waiting
 	my ($n) = @_;
 	return wait_for {
 		$node->safe_psql('postgres', qq{
-			SELECT count(*) >= $n FROM pg_stat_activity WHERE wait_event_type = 'Extension' AND pid <> pg_backend_pid()}) eq 't'
+			SELECT count(*) >= $n FROM pg_stat_activity WHERE wait_event_type = 'Extension' AND backend_type = 'client backend' AND pid <> pg_backend_pid()}) eq 't'
 	} "$n waiting";
 }
 my $old_name = background($node, q{SELECT key, id FROM xread('a', '$', block => '1 h')});

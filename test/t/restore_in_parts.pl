@@ -86,7 +86,7 @@ is(seen('meanwhile'), $whole, 'which are all there');
 $node->safe_psql('postgres', 'CREATE DATABASE waited');
 $node->safe_psql('waited', 'CREATE EXTENSION stream');
 my $waits = background($node, q{SELECT id FROM stream.xread('s1', '$', block => '0')}, dbname => 'waited');
-wait_for { $node->safe_psql('postgres', q{SELECT count(*) FROM pg_stat_activity WHERE wait_event IN ('StreamRead', 'Extension')}) } 'a reader that waits';
+wait_for { $node->safe_psql('postgres', q{SELECT count(*) FROM pg_stat_activity WHERE wait_event IN ('StreamRead', 'Extension') AND backend_type = 'client backend'}) } 'a reader that waits';
 restore('waited', '--data-only');
 is(seen('waited'), $whole, 'restored beside a reader');
 like(($waits->())[0], qr/^1-0\n/, 'which is given what the restore has brought');
