@@ -68,6 +68,7 @@ if [ "$goal" = test ] || [ "$goal" = lint ]; then
 		have_cmd $linter || need $linter
 	done
 	have_cmd perlcritic || need libperl-critic-perl
+	have_file /usr/include/valgrind/callgrind.h || need valgrind	# test/bench/counter.c includes it
 	have_cmd bzip2 || need bzip2
 fi
 
