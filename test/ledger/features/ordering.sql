@@ -11,9 +11,9 @@ INSERT INTO action VALUES
 
 CREATE VIEW checks.jobs_of_a_key_are_done_in_order AS
 	SELECT * FROM (
-		SELECT job, entry, lag(entry) OVER (PARTITION BY key_of(job) ORDER BY seq) AS previous
-		FROM outcome WHERE queue = 'ordered') o
+		SELECT job, entry, lag(entry) OVER (PARTITION BY queue, key_of(job) ORDER BY seq) previous
+		FROM outcome WHERE queue IN ('ordered', 'row_jobs')) o
 	WHERE entry <= previous;
 
 CREATE VIEW checks.ordered_jobs_have_their_key AS
-	SELECT * FROM stream.order_keys WHERE stream = 'ordered' AND without_key > 0;
+	SELECT * FROM stream.order_keys WHERE stream IN ('ordered', 'row_jobs') AND without_key > 0;
