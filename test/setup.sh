@@ -62,6 +62,10 @@ have_file '/usr/include/*/gnu/libc-version.h' || have_file /usr/include/gnu/libc
 have_file "$bindir/postgres" || need "postgresql-$pg"
 # libpq-dev brings pg_config and PGXS, too, but not the headers.
 { have_file "$pgxs" && have_file "$headers/postgres.h"; } || need "postgresql-server-dev-$pg"
+# For the Redis port.  The server's libpq-be.h includes the GSSAPI headers.
+have_file /usr/include/postgresql/libpq-fe.h || need libpq-dev
+have_file /usr/include/openssl/ssl.h || need libssl-dev
+have_file /usr/include/gssapi/gssapi.h || need libkrb5-dev
 
 if [ "$goal" = test ] || [ "$goal" = lint ]; then
 	for linter in clang-tidy cppcheck shellcheck flake8 mypy; do
@@ -96,7 +100,6 @@ elif [ "$goal" = bench ]; then
 	have_cmd valgrind || need valgrind
 	/usr/bin/python3 -c 'import psycopg' 2>/dev/null || need python3-psycopg
 	need_extension pgq pgq3
-	have_file /usr/include/postgresql/libpq-fe.h || need libpq-dev
 elif [ "$goal" = package ]; then
 	for package in build-essential debhelper postgresql-server-dev-all; do
 		have_pkg $package || need $package
