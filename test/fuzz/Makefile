@@ -1,23 +1,25 @@
-# Fuzzers of the engine, with libFuzzer and the sanitizers of clang.
+# Fuzzers of the engine and the wire formats, with libFuzzer and the sanitizers of clang.
 #
 #	make run FUZZ_TIME=30			each for so many seconds, from its corpus
 #	make run FUZZ=fuzz_stream		one of them
 #	make run SEED=1					chooses as before, as far as time lets it
 #	build/fuzz_stream crash-...		repeats a failure
 #
-# Each fuzz_*.c is one program, linked with the engine.  What a run finds goes
-# into build/corpus; inputs worth keeping are put into corpus/NAME by hand.
+# Each fuzz_*.c is one program, linked with src/engine and src/wire.  What a run finds
+# goes into build/corpus; inputs worth keeping are put into corpus/NAME by hand.
 
 CC = clang
 CFLAGS = -std=c11 -Wall -Wextra -g -O1 -fsanitize=fuzzer,address,undefined -fno-sanitize-recover -DENGINE_TEST
 FUZZ_TIME = 30
 
 ENGINE = ../../src/engine
+WIRE = ../../src/wire
 BUILD = build
 FUZZ = $(patsubst %.c,%,$(sort $(wildcard fuzz_*.c)))
 SOURCES = $(wildcard $(ENGINE)/*.c)
-OBJS = $(patsubst $(ENGINE)/%.c,$(BUILD)/%.o,$(SOURCES))
-HEADERS = $(wildcard $(ENGINE)/*.h ../unit/*.h)
+OBJS = $(patsubst $(ENGINE)/%.c,$(BUILD)/%.o,$(SOURCES)) \
+	$(patsubst $(WIRE)/%.c,$(BUILD)/wire_%.o,$(wildcard $(WIRE)/*.c))
+HEADERS = $(wildcard $(ENGINE)/*.h $(WIRE)/*.h ../unit/*.h)
 
 all: $(addprefix $(BUILD)/,$(FUZZ))
 
@@ -37,8 +39,12 @@ $(BUILD)/%.o: $(ENGINE)/%.c $(HEADERS) Makefile
 	@mkdir -p $(BUILD)
 	$(CC) $(CFLAGS) -c -o $@ $<
 
+$(BUILD)/wire_%.o: $(WIRE)/%.c $(HEADERS) Makefile
+	@mkdir -p $(BUILD)
+	$(CC) $(CFLAGS) -I../../src -c -o $@ $<
+
 $(BUILD)/fuzz_%: fuzz_%.c $(OBJS) $(HEADERS)
-	$(CC) $(CFLAGS) -I$(ENGINE) -I../unit -o $@ $< $(OBJS)
+	$(CC) $(CFLAGS) -I$(ENGINE) -I../../src -I../unit -o $@ $< $(OBJS)
 
 clean:
 	rm -rf $(BUILD)

@@ -1,9 +1,9 @@
-# Unit tests of the engine: `make run` builds and runs them all.
+# Unit tests of the engine and the wire formats: `make run` builds and runs them all.
 #
 #	make run SAN=		without the sanitizers
 #	make run SEED=...	repeats a run
 #
-# Each test_*.c is one program, linked with the engine.
+# Each test_*.c is one program, linked with src/engine and src/wire.
 
 CC = gcc
 SAN = -fsanitize=address,undefined -fno-sanitize-recover
@@ -11,11 +11,13 @@ OPT = -O1
 CFLAGS = -std=c11 -Wall -Wextra -Werror -pedantic -g $(OPT) $(SAN) -DENGINE_TEST
 
 ENGINE = ../../src/engine
+WIRE = ../../src/wire
 BUILD = build
 
-ENGINE_OBJS = $(patsubst $(ENGINE)/%.c,$(BUILD)/%.o,$(wildcard $(ENGINE)/*.c))
+ENGINE_OBJS = $(patsubst $(ENGINE)/%.c,$(BUILD)/%.o,$(wildcard $(ENGINE)/*.c)) \
+	$(patsubst $(WIRE)/%.c,$(BUILD)/wire_%.o,$(wildcard $(WIRE)/*.c))
 PROGRAMS = $(patsubst %.c,$(BUILD)/%,$(wildcard test_*.c))
-HEADERS = $(wildcard $(ENGINE)/*.h) $(wildcard *.h)
+HEADERS = $(wildcard $(ENGINE)/*.h $(WIRE)/*.h) $(wildcard *.h)
 
 all: $(PROGRAMS)
 
@@ -30,8 +32,11 @@ $(BUILD)/flags: FORCE
 $(BUILD)/%.o: $(ENGINE)/%.c $(HEADERS) $(BUILD)/flags
 	$(CC) $(CFLAGS) -c -o $@ $<
 
+$(BUILD)/wire_%.o: $(WIRE)/%.c $(HEADERS) $(BUILD)/flags
+	$(CC) $(CFLAGS) -I../../src -c -o $@ $<
+
 $(BUILD)/test_%: test_%.c $(ENGINE_OBJS) $(HEADERS) $(BUILD)/flags
-	$(CC) $(CFLAGS) -I$(ENGINE) -o $@ $< $(ENGINE_OBJS)
+	$(CC) $(CFLAGS) -I$(ENGINE) -I../../src -o $@ $< $(ENGINE_OBJS)
 
 clean:
 	rm -rf $(BUILD)

@@ -1,0 +1,54 @@
+/*
+ * client.h
+ *	  The state of a Redis client that travels between the listener and a backend.
+ */
+#ifndef STREAM_WIRE_CLIENT_H
+#define STREAM_WIRE_CLIENT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CLIENT_NAME_MAX		255
+#define BLOCK_FOREVER		INT64_MAX
+
+typedef enum Unblock
+{
+	UNBLOCK_NONE,
+	UNBLOCK_TIMEOUT,
+	UNBLOCK_ERROR
+} Unblock;
+
+/* A new client has an id, protocol 2, and zero elsewhere. */
+typedef struct ClientState
+{
+	int64_t		id;
+	int32_t		protocol;		/* 2 or 3 */
+	int32_t		database;		/* index into stream.redis_database */
+
+	/*
+	 * Nonzero while the first command of the input is a blocked read: its deadline in
+	 * milliseconds of the Unix epoch, or BLOCK_FOREVER.
+	 */
+	int64_t		block_deadline;
+	Unblock		unblock;		/* set by the listener to end that read */
+
+	/*
+	 * Set by the listener when it has carried out the first command of the input, an AUTH, HELLO,
+	 * SELECT or RESET, and leaves the rest to the backend: protocol, name and the reply.
+	 */
+	bool		accepted;
+	char		name[CLIENT_NAME_MAX + 1];
+} ClientState;
+
+/* What the listener contributes to INFO and CONFIG GET. */
+typedef struct ListenerInfo
+{
+	int32_t		port;
+	int32_t		databases;
+	int32_t		connected_clients;
+	int32_t		max_clients;
+	int32_t		blocked_clients;	/* in a backend or parked */
+	int32_t		parked_clients; /* blocked without a backend */
+} ListenerInfo;
+
+#endif							/* STREAM_WIRE_CLIENT_H */
