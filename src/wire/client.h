@@ -11,13 +11,6 @@
 #define CLIENT_NAME_MAX		255
 #define BLOCK_FOREVER		INT64_MAX
 
-typedef enum Unblock
-{
-	UNBLOCK_NONE,
-	UNBLOCK_TIMEOUT,
-	UNBLOCK_ERROR
-} Unblock;
-
 /* A new client has an id, protocol 2, and zero elsewhere. */
 typedef struct ClientState
 {
@@ -30,13 +23,12 @@ typedef struct ClientState
 	 * milliseconds of the Unix epoch, or BLOCK_FOREVER.
 	 */
 	int64_t		block_deadline;
-	Unblock		unblock;		/* set by the listener to end that read */
 
 	/*
-	 * Set by the listener when it has carried out the first command of the input, an AUTH, HELLO,
-	 * SELECT or RESET, and leaves the rest to the backend: protocol, name and the reply.
+	 * The selected database does not admit the role, and the backend is connected to one that
+	 * does.  Commands that involve streams must fail with NOPERM.
 	 */
-	bool		accepted;
+	bool		database_denied;
 	char		name[CLIENT_NAME_MAX + 1];
 } ClientState;
 
@@ -49,6 +41,8 @@ typedef struct ListenerInfo
 	int32_t		max_clients;
 	int32_t		blocked_clients;	/* in a backend or parked */
 	int32_t		parked_clients; /* blocked without a backend */
+	int32_t		backends;
+	int32_t		max_backends;
 } ListenerInfo;
 
 #endif							/* STREAM_WIRE_CLIENT_H */
