@@ -204,4 +204,21 @@ typedef struct EquivalenceMemberIterator
 	create_foreign_upper_path(root, rel, target, rows, startup, total, NIL, NULL, NIL)
 #endif
 
+/* 17 gives a wait event set a resource owner instead of a memory context. */
+#if PG_VERSION_NUM >= 170000
+#define CreateUnownedWaitEventSet(n)	CreateWaitEventSet(NULL, n)
+#else
+#define CreateUnownedWaitEventSet(n)	CreateWaitEventSet(TopMemoryContext, n)
+#endif
+
+/* 16 also checks privileges on a database with object_aclcheck. */
+#if PG_VERSION_NUM >= 160000
+#include "catalog/pg_database.h"
+#define DatabaseAclCheck(db, role, mode)	object_aclcheck(DatabaseRelationId, db, role, mode)
+#define CanSetRole(member, role)			member_can_set_role(member, role)
+#else
+#define DatabaseAclCheck(db, role, mode)	pg_database_aclcheck(db, role, mode)
+#define CanSetRole(member, role)			is_member_of_role(member, role)
+#endif
+
 #endif							/* STREAM_COMPAT_H */
