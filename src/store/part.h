@@ -50,6 +50,7 @@ typedef struct Part
 	StreamId	trim_to;		/* trims all below; 0-0: does not */
 	StreamId	needs_from;		/* entries from here on stay in memory */
 	EngHandle	uses;			/* GroupUse list: the groups it works with */
+	EngHandle	prepared;		/* its ChangeSet, once the transaction is prepared; else 0 */
 } Part;
 
 /* Entries from here on stay in memory until the transaction has ended.  Lock held. */
