@@ -651,6 +651,7 @@ collect_given(Collect *c)
 		top = c->ss->stream.last_id;
 	c->again = c->scanned = false;
 	c->covered = STREAMID_MIN;
+	c->free_lane = -1;
 	c->behind = c->examined = 0;
 	overlay_policy(c->base, c->gp, &policy);
 	if (policy.paused)

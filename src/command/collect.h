@@ -80,6 +80,7 @@ typedef struct Collect
 	bool		lanes;			/* it has one, and the lanes are known */
 	uint32		behind;			/* entries whose lane is taken */
 	int			record_lane;	/* of the last record, if it was chosen or blocked; else -1 */
+	int			free_lane;		/* found free since the last hold was added; -1: none */
 	LaneSet		blocked;		/* lanes of what was passed over */
 	StreamId	covered;		/* the index has supplied the entries up to here */
 	bool		scanned;		/* it has grown: the rows read for that are no longer needed */

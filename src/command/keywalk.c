@@ -286,7 +286,10 @@ head_waits(KeyWalk *w, uint32 lane, StreamId head)
 	bool		tracked;
 
 	if (!strm_lane_leader(c->g, c->base, lane, &leader))
+	{
+		c->free_lane = (int) lane;
 		return false;
+	}
 	tracked = strm_flight_get(c->g, leader.id, &f);
 	if (being_delivered(c, leader.id, &f))
 		laneset_add(&c->call->busy, lane);

@@ -133,6 +133,8 @@ lane_taken(Collect *c, int lane, StreamId id, bool fresh)
 	if (!c->lanes || lane < 0)
 		return false;
 	passed = laneset_has(&c->blocked, lane);
+	if (!passed && lane == c->free_lane)
+		return false;
 	if (!(passed && fresh) && !strm_lane_busy(c->g, c->base, (uint32) lane, id, passed))
 		return false;
 	block_lane(c, lane);
@@ -151,12 +153,11 @@ add_hold(Collect *c, int lane, StreamId id)
 bool
 hold_lane(Collect *c, int lane, StreamId id)
 {
-	LaneLeader	leader;
-
-	/* Drop the holds of its predecessors, which every check of the lane would walk over. */
-	if (c->registers && c->base != NULL && lane >= 0)
-		(void) strm_lane_leader(c->g, c->base, (uint32) lane, &leader);
-	return add_hold(c, lane, id);
+	c->free_lane = -1;
+	if (!c->lanes || !c->registers || c->base == NULL || lane < 0)
+		return add_hold(c, lane, id);
+	c->full = c->full || !strm_lane_take(c->g, c->base, (uint32) lane, id);
+	return !c->full;
 }
 
 void

@@ -20,13 +20,19 @@
 #include "store/lanes.h"
 #include "store/released.h"
 
+static void
+wake_lane(GroupShare *g, uint32 lane)
+{
+	if (g->backlog != 0)
+		laneset_remove(&STRM_PTR(Backlog, g->backlog)->asleep, lane);
+}
+
 bool
 strm_lane_hold(GroupShare *g, uint32 lane, StreamId id)
 {
 	uint8		key[LANE_KEY_BYTES];
 
-	if (g->backlog != 0)
-		laneset_remove(&STRM_PTR(Backlog, g->backlog)->asleep, lane);
+	wake_lane(g, lane);
 	lane_key(lane, id, key);
 	return rax_insert(&StrmArena, &g->lanes, key, sizeof(key), 1, NULL, ARENA_SHRINK) != ENG_NOMEM;
 }
@@ -134,8 +140,24 @@ strm_lane_busy(const GroupShare *g, const StreamGroup *group, uint32 lane, Strea
 	return false;
 }
 
-bool
-strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeader *leader)
+/* An expired hold.  A free lane keeps one, which its next entry overwrites in place. */
+typedef struct SpareHold
+{
+	bool		found;
+	uint8		key[LANE_KEY_BYTES];
+} SpareHold;
+
+static void
+drop_spare(GroupShare *g, SpareHold *spare)
+{
+	if (spare->found)
+		(void) rax_remove(&StrmArena, &g->lanes, spare->key, LANE_KEY_BYTES, NULL);
+	spare->found = false;
+}
+
+static bool
+find_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeader *leader,
+			SpareHold *spare)
 {
 	uint8		key[LANE_KEY_BYTES];
 	Standing	best = NOT_OUT;
@@ -150,7 +172,9 @@ strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeade
 
 		if (its == NOT_OUT)
 		{
-			(void) rax_remove(&StrmArena, &g->lanes, key, sizeof(key), NULL);
+			drop_spare(g, spare);
+			memcpy(spare->key, key, sizeof(key));
+			spare->found = true;
 			continue;
 		}
 		leader->alone = best == NOT_OUT;
@@ -167,7 +191,35 @@ strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeade
 			break;
 		}
 	}
+	if (best != NOT_OUT)
+		drop_spare(g, spare);
 	return best != NOT_OUT;
+}
+
+bool
+strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane, LaneLeader *leader)
+{
+	SpareHold	spare = {0};
+
+	return find_leader(g, group, lane, leader, &spare);
+}
+
+bool
+strm_lane_take(GroupShare *g, const StreamGroup *group, uint32 lane, StreamId id)
+{
+	uint8		key[LANE_KEY_BYTES];
+	SpareHold	spare = {0};
+	LaneLeader	leader;
+
+	(void) find_leader(g, group, lane, &leader, &spare);
+	lane_key(lane, id, key);
+	if (spare.found && rax_rekey(&StrmArena, &g->lanes, spare.key, key, sizeof(key)))
+	{
+		wake_lane(g, lane);
+		return true;
+	}
+	drop_spare(g, &spare);
+	return strm_lane_hold(g, lane, id);
 }
 
 void

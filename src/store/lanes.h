@@ -24,8 +24,11 @@ typedef struct LaneLeader
 	bool		alone;			/* no other entry has a hold on the lane */
 } LaneLeader;
 
-/* False: the lane is free.  Drops the lane's expired holds. */
+/* False: the lane is free.  Drops the lane's expired holds, but for one of a free lane. */
 extern bool strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lane,
 							 LaneLeader *leader);
+
+/* Like strm_lane_hold, but replaces the expired holds, which every check would walk over. */
+extern bool strm_lane_take(GroupShare *g, const StreamGroup *group, uint32 lane, StreamId id);
 
 #endif							/* STREAM_LANES_H */
