@@ -148,21 +148,29 @@ shelf_register(Arena *a, Shelf *f, StreamId id, ArenaUse use)
 	return removed_set(a, f, id, NO_PART, use) == ENG_NOMEM ? ENG_NOMEM : ENG_OK;
 }
 
-void
-shelf_deleted(Arena *a, Shelf *f, StreamId id)
+EngStatus
+shelf_delete(Arena *a, Shelf *f, StreamId id, ArenaUse use)
 {
 	EngStatus	st;
 
 	if (sid_cmp(id, shelf_upto(f)) > 0)
-		return;
-	st = removed_set(a, f, id, MARK_ONE, ARENA_SHRINK);
-	assert(st == ENG_EXISTS);
-	(void) st;
-	if (sid_cmp(id, f->away) <= 0)
+		return ENG_EXISTS;
+	st = removed_set(a, f, id, MARK_ONE, use);
+	if (st != ENG_NOMEM && sid_cmp(id, f->away) <= 0)
 	{
 		f->away_live--;
 		f->away_marked++;
 	}
+	return st;
+}
+
+void
+shelf_deleted(Arena *a, Shelf *f, StreamId id)
+{
+	EngStatus	st = shelf_delete(a, f, id, ARENA_SHRINK);
+
+	assert(st == ENG_EXISTS);
+	(void) st;
 }
 
 /* Marks below the trim id mean nothing.  The entries of those that go. */

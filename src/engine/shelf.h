@@ -121,6 +121,9 @@ extern bool shelf_mark_around(const Arena *a, const Shelf *f, StreamId id, Mark 
 /* An entry was removed; its id was registered, so this takes no memory. */
 extern void shelf_deleted(Arena *a, Shelf *f, StreamId id);
 
+/* The same for a live entry that need not be registered.  ENG_NOMEM: nothing has changed. */
+extern EngStatus shelf_delete(Arena *a, Shelf *f, StreamId id, ArenaUse use);
+
 /* Is the id registered: an entry that is there, and is to be removed? */
 extern bool shelf_registered(const Arena *a, const Shelf *f, StreamId id);
 
