@@ -244,12 +244,11 @@ read_text(RowMaker *m, int k, const uint8 *elem)
 }
 
 static Datum
-column_value(RowMaker *m, int k, const uint8 *elem)
+column_value(RowMaker *m, int k, const Column *c, const uint8 *elem)
 {
 	static const double power[DECIMAL_DIGITS + 1] = {
 		1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15
 	};
-	const Column *c = &m->def->columns[m->looked[k]];
 	Packing		packing;
 	LpValue		v;
 	int64		num;
@@ -272,7 +271,8 @@ column_value(RowMaker *m, int k, const uint8 *elem)
 				return Float8GetDatum((double) num / power[scale]);
 			break;
 		case NUMERICOID:
-			if (c->typmod < 0 && lp_is_int(elem, &num) && num != PG_INT64_MIN)
+			if (c->typmod < 0 && lp_short_len(elem) > LP_SHORT_MAX && lp_is_int(elem, &num) &&
+				num != PG_INT64_MIN)
 				return NumericGetDatum(decimal_to_numeric(&m->shorts[k], num, 0));
 			lp_get(elem, &v);
 			if (c->typmod < 0 && decimal_parse(v.str, v.len, &num, &scale) &&
@@ -351,6 +351,21 @@ find_places(RowMaker *m, const NodeEntry *e)
 	}
 }
 
+static inline void
+find_values(RowMaker *m, const uint8 *p)
+{
+	const uint8 **values = m->values;
+	const uint8 **found = m->found;
+	const int  *place = m->place;
+	int			nplaces = m->nplaces;
+	int			nlooked = m->nlooked;
+
+	for (int i = 0; i < nplaces; i++, p = lp_next(p))
+		values[i] = p;
+	for (int k = 0; k < nlooked; k++)
+		found[k] = place[k] >= 0 ? values[place[k]] : NULL;
+}
+
 void
 row_look(RowMaker *m, const NodeEntry *e)
 {
@@ -362,10 +377,7 @@ row_look(RowMaker *m, const NodeEntry *e)
 	{
 		if (m->names_bytes != e->names_bytes || memcmp(m->names, e->names, e->names_bytes) != 0)
 			find_places(m, e);
-		for (int i = 0; i < m->nplaces; i++, p = lp_next(p))
-			m->values[i] = p;
-		for (int k = 0; k < m->nlooked; k++)
-			m->found[k] = m->place[k] >= 0 ? m->values[m->place[k]] : NULL;
+		find_values(m, p);
 		return;
 	}
 	memset(m->found, 0, m->nlooked * sizeof(uint8 *));
@@ -399,13 +411,19 @@ static void
 make_fields(RowMaker *m, int from, int to, TupleTableSlot *slot)
 {
 	for (int k = from; k < to; k++)
-		if (m->found[k] != NULL)
+	{
+		const ColumnInput *in = &m->in[k];
+		const uint8 *elem = m->found[k];
+		int			column = m->looked[k];
+
+		if (elem != NULL)
 		{
-			slot->tts_values[m->looked[k]] = column_value(m, k, m->found[k]);
-			slot->tts_isnull[m->looked[k]] = false;
+			slot->tts_isnull[column] = false;
+			slot->tts_values[column] = column_value(m, k, in->column, elem);
 		}
-		else if (m->in[k].base != m->in[k].column->type)
+		else if (in->base != in->column->type)
 			(void) read_text(m, k, NULL);
+	}
 }
 
 void

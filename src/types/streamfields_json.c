@@ -304,18 +304,17 @@ is_plain(uint64 w)
 static bool
 is_ascii(const char *s, size_t len)
 {
-	size_t		i = 0;
-
-	for (; i + 8 <= len; i += 8)
-	{
-		uint64		w = load8(s + i);
-
-		if (((w & EACH(0x80)) | any_below(w, 1)) != 0)
-			return false;
-	}
+	/* Subtracting one sets the high bit of the lowest zero byte. */
 	if (len >= 8)
-		return ((load8(s + len - 8) & EACH(0x80)) | any_below(load8(s + len - 8), 1)) == 0;
-	for (; i < len; i++)
+	{
+		const char *last = s + len - 8;
+		uint64		bits = load8(last) | (load8(last) - EACH(1));
+
+		for (; s < last; s += 8)
+			bits |= load8(s) | (load8(s) - EACH(1));
+		return (bits & EACH(0x80)) == 0;
+	}
+	for (size_t i = 0; i < len; i++)
 		if (s[i] == '\0' || IS_HIGHBIT_SET(s[i]))
 			return false;
 	return true;
