@@ -30,10 +30,10 @@ def report(cost: costs.Cost) -> bool:
         print(f"{cost.name:22} skipped: {cost.peer} is not installed")
         return True
     ours, theirs = measure(cost.ours, cost.name), measure(cost.theirs, f"{cost.name}.peer")
-    ratio = round(ours / theirs, 2)
+    ratio = ours / theirs
     met = cost.target is None or ratio <= cost.target
     verdict = f"{cost.target:7.2f} {'met' if met else 'MISSED'}" if cost.target else ""
-    print(f"{cost.name:22}{ours:11,.0f}{theirs:11,.0f} {cost.peer:9}{ratio:6.2f}{verdict}")
+    print(f"{cost.name:22}{ours:11,.0f}{theirs:11,.0f} {cost.peer:9}{ratio:6.3f}{verdict}")
     return met
 
 
