@@ -177,7 +177,7 @@ fields_buf_put(FieldsBuf *b, const NodeEntry *e)
 		if (b->buf != NULL)
 			pfree(b->buf);
 		b->buf = NULL;
-		b->cap = Max(size, 8 * 1024);
+		b->cap = Max(size, 1024);
 		b->buf = palloc_extended(b->cap, MCXT_ALLOC_HUGE);
 	}
 	SET_VARSIZE(b->buf, size);

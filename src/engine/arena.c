@@ -165,11 +165,11 @@ objs_in_page(int class)
 static int
 class_for(size_t size)
 {
-	int			lo = 0,
+	int			lo = 192 / 16,
 				hi = NCLASS - 1;
 
 	assert(size > 0 && size <= ARENA_PAGE);
-	if (size <= 128)
+	if (size <= 192)
 		return (int) ((size - 1) / 16);
 	while (lo < hi)
 	{
@@ -186,12 +186,11 @@ class_for(size_t size)
 static int
 bin_for(uint32_t len)
 {
-	int			e = 0;
+	int			e;
 
 	if (len < 4)
 		return (int) len;
-	for (uint32_t v = len; v > 1; v >>= 1)
-		e++;
+	e = 31 - __builtin_clz(len);
 	return 4 * (e - 1) + (int) ((len >> (e - 2)) & 3);
 }
 
@@ -576,7 +575,7 @@ promise(ArenaHead *head, const ArenaCharge *c, int sign)
 
 	for (int i = 0; i < NCLASS; i++)
 	{
-		if (c->exact[i] == 0 && c->n[i] == 0)
+		if ((c->exact[i] | c->n[i]) == 0)
 			continue;
 		more -= class_pages(i, head->exact[i], head->smaller[i]);
 		head->exact[i] += (uint64_t) (sign * (int64_t) c->exact[i]);

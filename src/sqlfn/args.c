@@ -120,7 +120,7 @@ interval_from_ms(uint64 ms)
 {
 	Interval   *span = palloc0(sizeof(Interval));
 
-	span->time = (int64) Min(ms, (uint64) PG_INT64_MAX / 1000) * 1000;
+	span->time = ms_to_usecs(ms);
 	return IntervalPGetDatum(span);
 }
 

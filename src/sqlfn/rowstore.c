@@ -46,7 +46,7 @@ rowstore_scroll(RowStore *s)
 }
 
 /* Where so many bytes go. */
-static char *
+static inline char *
 room_for(RowStore *s, Size bytes)
 {
 	char	   *p;
@@ -73,7 +73,12 @@ keep_value(RowStore *s, Form_pg_attribute att, Datum value)
 
 	if (att->attbyval)
 		return value;
-	size = datumGetSize(value, false, att->attlen);
+	if (att->attlen > 0)
+		size = att->attlen;
+	else if (att->attlen == -1)
+		size = VARSIZE_ANY(DatumGetPointer(value));
+	else
+		size = datumGetSize(value, false, att->attlen);
 	return PointerGetDatum(memcpy(room_for(s, size), DatumGetPointer(value), size));
 }
 

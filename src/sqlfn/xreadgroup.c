@@ -16,17 +16,17 @@ static void
 put_delivery(EntrySink *sink, int key, const NodeEntry *e, const Given *g)
 {
 	RowSink    *rows = (RowSink *) sink;
+	Interval	idle = {.time = ms_to_usecs(g->idle)};
 	Datum		values[5] = {
 		rows->keys[key],
 		PointerGetDatum(&g->id),
 		e != NULL ? fields_buf_put(&rows->fields, e) : (Datum) 0,
-		interval_from_ms(g->idle),
+		IntervalPGetDatum(&idle),
 		Int64GetDatum((int64) g->deliveries)
 	};
 	bool		nulls[5] = {false, false, e == NULL, false, false};
 
 	rowstore_put(rows->rsinfo, values, nulls);
-	pfree(DatumGetPointer(values[3]));
 }
 
 /* Decode the arguments that both forms have, and read. */

@@ -37,11 +37,13 @@ free_word(uint64 due, bool taken, uint64 attempts)
 	return due | FREE_BIT | (taken ? TAKEN_BIT : 0) | Min(attempts, ATTEMPTS_MAX) << ATTEMPTS_SHIFT;
 }
 
-static Flight
+static inline Flight
 flight_of_word(uint64 word)
 {
 	uint64		low = word & PART_MASK;
 
+	if (word == 0)
+		return (Flight) {0};
 	return (Flight) {
 		.part = word & FREE_BIT ? 0 : low << 4,
 		.due = word & FREE_BIT && low > 0 ? low + DUE_FROM : 0,
@@ -69,10 +71,9 @@ strm_flight_get(const GroupShare *g, StreamId id, Flight *f)
 bool
 strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool taken)
 {
-	Flight		f;
-
 	/* it may have attempts, or be ours already */
-	(void) strm_flight_get(g, id, &f);
+	Flight		f = flight_of_word(idmap_get(&StrmArena, &g->flight, id));
+
 	if (!idmap_set(&StrmArena, &g->flight, id, flight_word(part, taken, f.attempts), ARENA_SHRINK))
 		return false;
 	forget_free(g, &f);
@@ -95,9 +96,10 @@ typedef enum FlightEnd
 static void
 flight_end(GroupShare *g, StreamId id, EngHandle part, FlightEnd how, uint64 due)
 {
-	Flight		f;
+	uint64		word = idmap_get(&StrmArena, &g->flight, id);
+	Flight		f = flight_of_word(word);
 
-	if (!strm_flight_get(g, id, &f) || f.part != part)
+	if (word == 0 || f.part != part)
 		return;
 	g->nflight--;
 	STRM_PTR(Part, part)->nflight--;

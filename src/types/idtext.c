@@ -12,10 +12,13 @@ static bool
 parse_u64(const char **s, const char *end, uint64_t *v)
 {
 	const char *p = *s;
+	const char *safe = end - p > 19 ? p + 19 : end; /* 19 digits cannot overflow */
 	uint64_t	n = 0;
 
 	if (p == end || *p == '-')
 		return false;
+	for (; p < safe && (unsigned) (*p - '0') <= 9; p++)
+		n = n * 10 + (unsigned) (*p - '0');
 	for (; p < end && *p != '-'; p++)
 	{
 		unsigned	digit = (unsigned char) *p - '0';
@@ -56,6 +59,12 @@ idtext_print_u64(uint64_t v, char *buf)
 	char		digits[20];
 	size_t		n = 0;
 
+	if (v < 10)
+	{
+		buf[0] = (char) ('0' + v);
+		buf[1] = '\0';
+		return 1;
+	}
 	do
 	{
 		n += 2;
