@@ -249,18 +249,33 @@ write_group(StateOut *o, const Arena *a, const Stream *s, const StreamGroup *g)
 	write_reasons(o, a, g);
 }
 
+/* The limits and the deadline, each only if it is set. */
+static void
+write_settings(StateOut *o, const Stream *s)
+{
+	uint8_t		more[LIMITS_BYTES + sizeof(uint64_t)];
+	uint8_t    *p = more;
+
+	if (!limits_none(&s->limits))
+	{
+		limits_write(&s->limits, p);
+		p += LIMITS_BYTES;
+	}
+	if (s->deadline != 0)
+		p = put_u64(p, s->deadline);
+	write_more(o, more, (uint32_t) (p - more));
+}
+
 size_t
 state_write(const Arena *a, const Stream *s, const Shelf *written, uint8_t *out, size_t cap)
 {
 	StateOut	o = {.out = out, .cap = cap};
 	StreamId	saved = shelf_upto(&s->shelf);
 	StreamHeader h;
-	uint8_t		limits[LIMITS_BYTES];
 
 	stream_get_header(s, &h);
 	out_num(&o, STATE_FORMAT, 1);
-	limits_write(&h.limits, limits);
-	write_more(&o, limits, limits_none(&h.limits) ? 0 : LIMITS_BYTES);
+	write_settings(&o, s);
 	out_num(&o, s->applied, 8);
 	out_id(&o, h.last_id);
 	out_num(&o, h.entries_added, 8);
@@ -657,19 +672,34 @@ read_header(StateIn *in, const StreamLimits *limits)
 			 (in->away == 0 || sid_cmp(f->trimmed, f->saved) <= 0));
 }
 
+static void
+read_settings(StateIn *in, StreamLimits *limits)
+{
+	uint32_t	len;
+	const uint8_t *more = read_more(in, &len);
+
+	if (more == NULL)
+		return;
+	if (len >= LIMITS_BYTES)
+	{
+		in_check(in, limits_read(limits, more));
+		more += LIMITS_BYTES;
+		len -= LIMITS_BYTES;
+	}
+	in->s->deadline = len == sizeof(uint64_t) ? get_u64(more) : 0;
+	in_check(in, len == 0 || (in->s->deadline != 0 && in->s->deadline <= DEADLINE_MAX));
+}
+
 EngStatus
 state_read(Arena *a, Stream *s, const uint8_t *p, size_t size, ArenaUse use)
 {
 	StateIn		in = {.a = a, .s = s, .use = use, .p = p, .end = p + size, .st = ENG_OK};
 	uint64_t	applied;
 	uint32_t	ngroups;
-	uint32_t	nmore;
-	const uint8_t *more;
 	StreamLimits limits = {0};
 
 	in_check(&in, in_num(&in, 1) == STATE_FORMAT);
-	more = read_more(&in, &nmore);
-	in_check(&in, more != NULL && (nmore == 0 || (nmore == LIMITS_BYTES && limits_read(&limits, more))));
+	read_settings(&in, &limits);
 	applied = in_num(&in, 8);
 	read_header(&in, &limits);
 	read_marks(&in);

@@ -19,6 +19,7 @@
 #ifndef STREAM_STREAM_H
 #define STREAM_STREAM_H
 
+#include "deadline.h"
 #include "idmp.h"
 #include "node.h"
 #include "rax.h"
@@ -72,6 +73,7 @@ typedef struct Stream
 	uint64_t	applied;		/* number of the last merged change set; set by the caller */
 	uint32_t	node_max_bytes;
 	uint32_t	node_max_entries;
+	uint64_t	deadline;		/* when it expires, in Unix ms; 0: never */
 	Idmp		idmp;			/* a block of its own; see idmp.h */
 	Rax			groups;			/* key: name; value: StreamGroup; see group.h */
 	Shelf		shelf;

@@ -1,6 +1,6 @@
 /*
  * expiry.c
- *	  When maxage or consumer_ttl must next be enforced in a database.
+ *	  When maxage, consumer_ttl or a deadline must next be enforced in a database.
  *
  * Db.retention_due is a lower bound that the launcher polls.  Commits lower it; the
  * retention task resets it, and lowers it again for each stream.
@@ -11,6 +11,7 @@
 #include "postgres.h"
 
 #include "engine/expiry.h"
+#include "store/deadline.h"
 #include "store/tasks.h"
 
 #define MAX_GRACE_MS	60000
@@ -31,6 +32,24 @@ strm_expiry_note(Db *db, uint64 maxage, uint64 expiry)
 	due = Max(due, expiry) + grace;
 	while (due < known && !pg_atomic_compare_exchange_u64(&db->retention_due, &known, due))
 		;
+}
+
+void
+strm_deadline_note(SharedStream *ss)
+{
+	AssertLocked(ss);
+	if (ss->stream.deadline != 0)
+		strm_expiry_note(STRM_PTR(Db, ss->db), 0, ss->stream.deadline + 1);
+}
+
+TransactionId
+strm_kept_alive_by(SharedStream *ss)
+{
+	AssertLocked(ss);
+	for (EngHandle h = ss->parts; h != 0; h = STRM_PTR(Part, h)->next)
+		if (STRM_PTR(Part, h)->keeps_alive)
+			return strm_part_waitfor(ss, STRM_PTR(Part, h));
+	return InvalidTransactionId;
 }
 
 /*
@@ -74,6 +93,7 @@ strm_expiry_check(SharedStream *ss)
 	AssertLocked(ss);
 	if (ss->state != SS_LIVE || ss->broken)
 		return false;
+	strm_deadline_note(ss);
 	if (strm_expiry_check_consumers(ss))
 		return true;
 	if (ss->stream.limits.maxage == 0 || stream_length(&ss->stream) == 0)

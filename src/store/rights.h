@@ -16,6 +16,7 @@
 #define PRIV_OWNER		16		/* asked for only: drop, rename, grant */
 #define PRIV_ANY		32		/* asked for only, and alone: one of PRIV_ALL */
 #define PRIV_DAMAGED	64		/* no privilege: what is asked for can be done to a damaged stream */
+#define PRIV_EXPIRED	128		/* no privilege: finds only a stream that has expired */
 
 typedef struct StreamGrant
 {

@@ -23,6 +23,7 @@ typedef struct Target
 	int64		id;
 	int64		stored_id;		/* its number in stream.catalog; not set by strm_open_add */
 	bool		corrupt;		/* possible only with PRIV_DAMAGED */
+	bool		expired;		/* the name leads to a stream that has expired */
 	struct Pend *pend;			/* NULL: nothing done to it yet */
 	bool		ours;			/* the name means what this transaction has made it mean */
 	bool		over;			/* the stream was beyond its limits when an entry was added */
@@ -62,7 +63,8 @@ extern bool strm_open_view(Db *db, const char *name, uint32 len, TimestampTz unt
 /* The same for changing it; 42501 likewise. */
 extern bool strm_open_write(Db *db, const char *name, uint32 len, uint32 need, Target *t);
 
-/* For adding: makes a provisional stream if it is missing and `make`. */
+/* For adding: makes a provisional stream if it is missing and `make`.  One that has expired is
+ * then found, but cannot be locked: see strm_drop_expired. */
 extern bool strm_open_add(Db *db, const char *name, uint32 len, bool make, uint32 need, Target *t);
 
 /* What the transaction has registered in the stream; 0: nothing. */

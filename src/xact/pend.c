@@ -387,6 +387,26 @@ pend_add_grant(Pend *p, GrantKind kind, Oid role, uint32 mask)
 }
 
 void
+pend_prepare_deadline(Pend *p)
+{
+	PEND_GROW(p->deadlines, p->ndeadlines, p->deadlines_cap, 1);
+	(void) pend_prepare(p, 0);
+}
+
+void
+pend_add_deadline(Pend *p, const DeadlineChange *change)
+{
+	SubTransactionId sub = GetCurrentSubTransactionId();
+	DeadlineChange before = pend_deadline(p);
+
+	while (p->ndeadlines > 0 && p->deadlines[p->ndeadlines - 1].sub == sub)
+		p->ndeadlines--;
+	p->deadlines[p->ndeadlines++] = (DeadlineStep) {
+		deadline_combine(&before, change), sub, GetCurrentTransactionId()
+	};
+}
+
+void
 grants_cut(Pend *p, int from, int to)
 {
 	p->checked = InvalidOid;

@@ -72,6 +72,14 @@ typedef struct Trim
 	TransactionId xid;
 } Trim;
 
+/* EXPIRE or PERSIST, combined with those before it. */
+typedef struct DeadlineStep
+{
+	DeadlineChange change;
+	SubTransactionId sub;
+	TransactionId xid;
+} DeadlineStep;
+
 /* A change of a stream's rights. */
 typedef struct GrantChange
 {
@@ -119,6 +127,9 @@ typedef struct Pend
 	HeaderChange *headers;
 	int			nheaders;
 	int			headers_cap;
+	DeadlineStep *deadlines;
+	int			ndeadlines;
+	int			deadlines_cap;
 	GrantChange *grants;
 	int			ngrants;
 	int			grants_cap;
@@ -199,6 +210,16 @@ extern void pend_add_header(Pend *p, const StreamHeader *header, bool forgets);
 /* Before a change of rights, instead of pend_prepare; and the change. */
 extern TransactionId pend_prepare_grant(Pend *p);
 extern void pend_add_grant(Pend *p, GrantKind kind, Oid role, uint32 mask);
+
+/* The same for a change of the deadline; and the effect of all of them. */
+extern void pend_prepare_deadline(Pend *p);
+extern void pend_add_deadline(Pend *p, const DeadlineChange *change);
+
+static inline DeadlineChange
+pend_deadline(const Pend *p)
+{
+	return p->ndeadlines > 0 ? p->deadlines[p->ndeadlines - 1].change : (DeadlineChange) {0};
+}
 
 extern bool pend_last_id(const Pend *p, StreamId *id);	/* greatest id added */
 extern StreamId pend_top(const Pend *p);	/* the last id with our changes; lock held */
