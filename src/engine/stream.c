@@ -871,16 +871,16 @@ delete_from_node(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
 	if (!node_seek(a, s, RAX_LE, ids[0], &pos))
 		return 0;
 	node_iter(&it, pos.n->lp, pos.master, false, false);
+	node_skip_below(&it, ids[0]);
 	while (done < n && node_next(&it, &e))
 	{
 		int			cmp = sid_cmp(e.id, ids[done]);
 
 		if (cmp < 0)
 			continue;
-		if (cmp > 0 || !register_once(a, &s->shelf, e.id))
+		if (cmp > 0 || shelf_delete(a, &s->shelf, e.id, ARENA_CHARGED) == ENG_NOMEM)
 			break;
 		node_delete_entry(pos.n->lp, &e);
-		shelf_deleted(a, &s->shelf, e.id);
 		done++;
 	}
 	if (done > 0)
