@@ -9,437 +9,54 @@
  */
 #include "postgres.h"
 
-#include "access/heapam.h"
-#include "access/htup_details.h"
 #include "access/table.h"
-#include "access/tableam.h"
 #include "miscadmin.h"
-#include "storage/bufmgr.h"
-#include "utils/memutils.h"
+#include "utils/snapmgr.h"
 
-#include "compat.h"
-#include "journal/away.h"
-#include "journal/compress.h"
-#include "journal/load.h"
-#include "journal/version.h"
-
-/* A numbered row, or a piece (num = its set), and where it is. */
-typedef struct RowRef
-{
-	int64		num;
-	int64		piece_set;
-	int32		piece;			/* numbered row: how many pieces; piece: which */
-	int			table;			/* journal_0 or journal_1 */
-	pg_crc32c	crc;
-	ItemPointerData tid;
-} RowRef;
-
-typedef struct RowRefs
-{
-	RowRef	   *row;
-	Size		n;
-	Size		cap;
-} RowRefs;
-
-/* What is read of the journal. */
-typedef struct JournalRows
-{
-	Loader	   *ld;
-	Relation	table[2];		/* NULL: not needed */
-	RowRefs		numbered;
-	RowRefs		pieces;
-} JournalRows;
-
-static const char *const table_names[] = {"journal_0", "journal_1"};
-
-pg_noreturn static void unsound(const RowRef *ref, const char *what);
+#include "journal/replay.h"
 
 static void
-unsound(const RowRef *ref, const char *what)
-{
-	load_unsound(table_names[ref->table], &ref->tid, what);
-}
-
-/* --- where rows are --- */
-
-static void
-refs_add(RowRefs *refs, const RowRef *ref)
-{
-	if (refs->n == refs->cap)
-	{
-		refs->cap = refs->cap ? refs->cap * 2 : 1024;
-		refs->row = refs->row ? repalloc_huge(refs->row, refs->cap * sizeof(RowRef))
-			: palloc(refs->cap * sizeof(RowRef));
-	}
-	refs->row[refs->n++] = *ref;
-}
-
-static int
-cmp_i64(int64 a, int64 b)
-{
-	return (a > b) - (a < b);
-}
-
-static int
-refs_cmp(const void *a, const void *b)
-{
-	const RowRef *x = a;
-	const RowRef *y = b;
-	int			c = cmp_i64(x->num, y->num);
-
-	return c != 0 ? c : cmp_i64(x->piece, y->piece);
-}
-
-static void
-refs_sort(RowRefs *refs)
-{
-	for (Size i = 1; i < refs->n; i++)
-		if (refs_cmp(&refs->row[i - 1], &refs->row[i]) > 0)
-		{
-			qsort(refs->row, refs->n, sizeof(RowRef), refs_cmp);
-			return;
-		}
-}
-
-/* A restore that was repeated has left the same rows twice. */
-static void
-refs_unique(RowRefs *refs)
-{
-	Size		n = 0;
-
-	for (Size i = 0; i < refs->n; i++)
-		if (n == 0 || refs_cmp(&refs->row[n - 1], &refs->row[i]) != 0 ||
-			refs->row[n - 1].crc != refs->row[i].crc)
-			refs->row[n++] = refs->row[i];
-	refs->n = n;
-}
-
-/* Rows whose sets are in the states are passed over, and so is the marker. */
-static void
-scan_table(JournalRows *j, int table)
-{
-	Loader	   *ld = j->ld;
-	TableScanDesc scan = BeginTableScan(j->table[table], SnapshotSelf);
-	HeapTuple	tuple;
-
-	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
-	{
-		Datum		values[Natts_journal];
-		bool		nulls[Natts_journal];
-		RowRef		ref = {.table = table, .tid = tuple->t_self};
-		bool		numbered;
-
-		CHECK_FOR_INTERRUPTS();
-		load_met(ld, tuple);
-		heap_deform_tuple(tuple, RelationGetDescr(j->table[table]), values, nulls);
-		numbered = !nulls[Anum_journal_num - 1];
-		if (nulls[Anum_journal_piece_set - 1] || nulls[Anum_journal_piece - 1] ||
-			nulls[Anum_journal_bytes - 1] || nulls[Anum_journal_crc - 1] == numbered)
-			unsound(&ref, "a column is null that should not be");
-		ref.piece_set = DatumGetInt64(values[Anum_journal_piece_set - 1]);
-		ref.piece = DatumGetInt32(values[Anum_journal_piece - 1]);
-		if (!numbered && ref.piece_set == 0)
-			continue;
-		ref.num = numbered ? DatumGetInt64(values[Anum_journal_num - 1]) : ref.piece_set;
-		ref.crc = numbered ? (pg_crc32c) DatumGetInt32(values[Anum_journal_crc - 1]) : 0;
-		if (ref.num <= 0 || ref.num == PG_INT64_MAX || ref.piece < 0 || ref.piece_set < 0)
-			unsound(&ref, "a number is out of range");
-		if (numbered)
-			ld->max_number = Max(ld->max_number, (uint64) ref.num);
-		ld->max_piece_set = Max(ld->max_piece_set, (uint64) ref.piece_set);
-		if (!numbered)
-			refs_add(&j->pieces, &ref);
-		else if ((uint64) ref.num > Max(ld->whole.covered, ld->db->read_number))
-			refs_add(&j->numbered, &ref);
-	}
-	table_endscan(scan);
-}
-
-static void
-scan_journal(JournalRows *j)
-{
-	for (int i = 0; i < 2; i++)
-		if (j->table[i] != NULL)
-			scan_table(j, i);
-	refs_sort(&j->numbered);
-	refs_sort(&j->pieces);
-	refs_unique(&j->numbered);
-	refs_unique(&j->pieces);
-	for (Size i = 1; i < j->numbered.n; i++)
-		if (j->numbered.row[i].num == j->numbered.row[i - 1].num)
-			unsound(&j->numbered.row[i], "its number is there twice");
-}
-
-/* --- payloads --- */
-
-static void
-payload_append(JournalRows *j, Size used, const RowRef *ref, Size *len)
-{
-	Loader	   *ld = j->ld;
-	Relation	rel = j->table[ref->table];
-	HeapTupleData tuple;
-	Buffer		buffer;
-	bool		isnull;
-	bytea	   *bytes;
-
-	tuple.t_self = ref->tid;
-	if (!heap_fetch(rel, SnapshotAny, &tuple, &buffer, false))
-		unsound(ref, "it cannot be read");
-	bytes = (bytea *) DatumGetPointer(heap_getattr(&tuple, Anum_journal_bytes,
-												   RelationGetDescr(rel), &isnull));
-	if (VARATT_IS_EXTERNAL(bytes))
-		unsound(ref, "its bytes are not in the row");
-	bytes = decompress_value(PointerGetDatum(bytes));
-	if (bytes == NULL)
-		unsound(ref, COMPRESSED_CORRUPT);
-	*len = VARSIZE_ANY_EXHDR(bytes);
-	load_reserve(ld, used + *len);
-	memcpy(ld->payload + used, VARDATA_ANY(bytes), *len);
-	pfree(bytes);
-	ReleaseBuffer(buffer);
-}
-
-/* The first piece of a set in the sorted list, or its end. */
-static Size
-pieces_find(RowRefs *pieces, int64 set)
-{
-	Size		lo = 0;
-	Size		hi = pieces->n;
-
-	while (lo < hi)
-	{
-		Size		mid = lo + (hi - lo) / 2;
-
-		if (pieces->row[mid].num < set)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
-}
-
-/* Put the payload of a numbered row together; returns its length. */
-static Size
-payload_read(JournalRows *j, const RowRef *ref)
-{
-	Size		used = 0;
-	Size		len;
-
-	if (ref->piece > 0)
-	{
-		Size		at = pieces_find(&j->pieces, ref->piece_set);
-
-		for (int32 i = 0; i < ref->piece; i++, at++)
-		{
-			if (at >= j->pieces.n || j->pieces.row[at].num != ref->piece_set ||
-				j->pieces.row[at].piece != i)
-				unsound(ref, "a piece of it is missing");
-			payload_append(j, used, &j->pieces.row[at], &len);
-			used += len;
-		}
-	}
-	payload_append(j, used, ref, &len);
-	used += len;
-
-	if (!EQ_CRC32C(journal_crc(j->ld->payload, used), ref->crc))
-		unsound(ref, "the checksum is wrong");
-	return used;
-}
-
-/* A set read and checked. */
-typedef struct ReadySet
-{
-	SharedStream *ss;			/* NULL: dropped since */
-	StreamSet	set;
-	StreamId   *first;
-	const uint8 **lp;
-	SetDel	   *dels;
-	SetPair    *pairs;
-	SetHeader  *headers;
-	Gop		   *gops;
-} ReadySet;
-
-static void
-ready_set(Loader *ld, PayloadReader *r, const RowRef *ref, ReadySet *ready)
-{
-	KnownStream *known;
-
-	if (!payload_get_set(r, &ready->set) ||
-		ready->set.nchunks > (Size) (r->end - r->p) || ready->set.ndels > (Size) (r->end - r->p) ||
-		ready->set.npairs > (Size) (r->end - r->p) || ready->set.nheaders > (Size) (r->end - r->p) ||
-		ready->set.ngops > (Size) (r->end - r->p))
-		unsound(ref, "a change set is malformed");
-	known = hash_search(ld->known, &ready->set.stream_id, HASH_FIND, NULL);
-	ready->ss = known ? known->ss : NULL;
-	ld->max_stream_id = Max(ld->max_stream_id, ready->set.stream_id);
-	ready->first = MemoryContextAllocHuge(ld->scratch, Max(1, ready->set.nchunks) * sizeof(StreamId));
-	ready->lp = MemoryContextAllocHuge(ld->scratch, Max(1, ready->set.nchunks) * sizeof(uint8 *));
-	ready->dels = MemoryContextAllocHuge(ld->scratch, Max(1, ready->set.ndels) * sizeof(SetDel));
-	for (uint32 i = 0; i < ready->set.nchunks; i++)
-	{
-		ChunkHead	head;
-
-		if (!payload_get_chunk(r, &head, &ready->lp[i]))
-			unsound(ref, "a chunk of entries is malformed");
-		ready->first[i] = head.first;
-	}
-	for (uint32 i = 0; i < ready->set.ndels; i++)
-		if (!payload_get_del(r, &ready->dels[i]))
-			unsound(ref, "a deletion is malformed");
-	ready->pairs = MemoryContextAllocHuge(ld->scratch, Max(1, ready->set.npairs) * sizeof(SetPair));
-	for (uint32 i = 0; i < ready->set.npairs; i++)
-		if (!payload_get_pair(r, &ready->pairs[i]))
-			unsound(ref, "a pair of producer and iid is malformed");
-	ready->headers = MemoryContextAllocHuge(ld->scratch, (ready->set.nheaders + (Size) 1) * sizeof(SetHeader));
-	for (uint32 i = 0; i < ready->set.nheaders; i++)
-	{
-		SetHeader  *h = &ready->headers[i];
-
-		if (!payload_get_header(r, h) || h->chunks > ready->set.nchunks ||
-			h->dels > ready->set.ndels || h->pairs > ready->set.npairs || h->gops > ready->set.ngops ||
-			(i > 0 && (h->chunks < h[-1].chunks || h->dels < h[-1].dels || h->pairs < h[-1].pairs ||
-					   h->gops < h[-1].gops)))
-			unsound(ref, "a header is malformed");
-	}
-	ready->gops = MemoryContextAllocHuge(ld->scratch, (ready->set.ngops + (Size) 1) * sizeof(Gop));
-	for (uint32 i = 0; i < ready->set.ngops; i++)
-		if (!payload_get_gop(r, &ready->gops[i]))
-			unsound(ref, "an operation on a group is malformed");
-	/* (the time of what is released is when it is due, of what is parked the end of all time) */
-	for (uint32 i = 0; i < ready->set.ngops; i++)
-		if (ready->gops[i].has_consumer && (ready->gops[i].flags & GOP_DEAD) == 0)
-			strm_clock_passed(ready->gops[i].time);
-}
-
-/* The chunks of a set; what was added by a load that was broken off is there. */
-static EngStatus
-load_chunks(SharedStream *ss, void *source, uint32 from, uint32 to)
-{
-	const ReadySet *ready = source;
-	Stream	   *s = &ss->stream;
-
-	for (uint32 i = from; i < to; i++)
-	{
-		const uint8 *lp = ready->lp[i];
-		EngHandle	prepared = 0;
-		EngStatus	st;
-
-		/* what does not fit a page has to be a node of its own */
-		if (node_bytes(lp) + sizeof(StreamNode) > s->node_max_bytes)
-		{
-			prepared = stream_prepare_node(&StrmArena, lp, ready->first[i], ARENA_SHRINK);
-			if (prepared == 0)
-				return ENG_NOMEM;
-		}
-		st = stream_add_chunk(&StrmArena, s, ready->first[i], lp, prepared, ARENA_SHRINK);
-		if (st != ENG_OK && prepared != 0)
-			arena_free(&StrmArena, prepared);
-		if (st != ENG_OK && st != ENG_EXISTS)
-			return st;
-	}
-	return ENG_OK;
-}
-
-/* What a set needs to know of entries that are on the shelf only.  False: they are
- * damaged. */
-static bool
-look_at_shelf(const ReadySet *ready, SetContents *contents)
+apply_set(const ReadyRow *row, ReadySet *ready)
 {
 	SharedStream *ss = ready->ss;
-	AwayFetch	got;
-
-	/* as a reader did before it delivered anything */
-	if (ready->set.ngops > 0 && merged_uncounted(ss))
-		away_count_lags(ss, ss->id);
-	do
-	{
-		LWLockAcquire(&ss->lock, LW_SHARED);
-		contents->trim_place = away_trim_place(ss, ready->set.trim_to);
-		contents->keep_place = away_trim_place(ss, ready->set.trim_keep);
-		LWLockRelease(&ss->lock);
-		got = away_try_fetch(1);
-	} while (got == AWAY_FETCHED);
-	return got == AWAY_COMPLETE;
-}
-
-#define TOMBSTONE_CHARGE	3072	/* about what gop_charge_done reserves for each id */
-
-/* Carry a set out.  The reserve of memory may be used: what was merged once
- * must fit again. */
-static EngStatus
-apply_set(ReadySet *ready, uint64 number, Size payload_bytes)
-{
-	SharedStream *ss = ready->ss;
-	const StreamSet *set = &ready->set;
-	SetContents contents = {
-		.number = number, .trim_to = set->trim_to, .trim_keep = set->trim_keep,
-		.all = {.chunks = set->nchunks, .dels = set->ndels, .pairs = set->npairs, .gops = set->ngops},
-		.nheaders = set->nheaders, .headers = ready->headers,
-		.dels = ready->dels, .pairs = ready->pairs, .gops = ready->gops,
-		.add = load_chunks, .source = ready, .use = ARENA_SHRINK
-	};
-	EngStatus	st = ENG_OK;
-	bool		skip;
-	bool		evicted;
-	bool		deletes;
+	SetContents contents;
+	EngStatus	st;
+	bool		applied;
 
 	LWLockAcquire(&ss->lock, LW_SHARED);
-	skip = ss->stream.applied >= number || ss->broken;
-	evicted = ss->stream.shelf.away_live > 0;
-	deletes = set->ngops > 0 && (ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0;
+	applied = ss->stream.applied >= (uint64) row->ref->num;
 	LWLockRelease(&ss->lock);
-	if (skip)
-		return ENG_OK;
-	if (deletes)
-		strm_make_room(payload_bytes / sizeof(StreamId) * TOMBSTONE_CHARGE);
-	if (evicted && !look_at_shelf(ready, &contents))
-	{
-		load_damaged(ss, "shelf", NULL, LOAD_NO_ROWS);
-		return ENG_OK;
-	}
+	if (applied || !replay_prepare(row, ready, &contents))
+		return;
 	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
-	if (ss->stream.applied < number && !ss->broken)
-	{
-		st = strm_apply_set(ss, &contents);
-		if (st == ENG_OK)
-			ss->last_reserved = ss->stream.last_id;
-	}
+	st = strm_apply_set(ss, &contents);
+	if (st == ENG_OK)
+		ss->last_reserved = ss->stream.last_id;
 	LWLockRelease(&ss->lock);
-	return st;
+	if (st == ENG_NOMEM)
+		strm_raise_full();
+	if (st != ENG_OK)
+		replay_misfit(row, ss);
 }
 
 static void
 carry_out(JournalRows *j, const RowRef *ref)
 {
 	Loader	   *ld = j->ld;
-	Size		len = payload_read(j, ref);
-	PayloadReader r = {(const uint8 *) ld->payload, (const uint8 *) ld->payload + len};
-	uint32		nstreams;
-	ReadySet   *ready;
-	MemoryContext old = MemoryContextSwitchTo(ld->scratch);
+	ReadyRow	row;
 
-	strm_check_format(table_names[ref->table], ld->payload, len, JOURNAL_FORMAT);
-	if (!payload_get_head(&r, &nstreams) || nstreams > len)
-		unsound(ref, "the payload is malformed or of another version");
-	ready = palloc_extended(Max(1, nstreams) * sizeof(ReadySet), MCXT_ALLOC_HUGE);
-	for (uint32 i = 0; i < nstreams; i++)
-		ready_set(ld, &r, ref, &ready[i]);
-	if (r.p != r.end)
-		unsound(ref, "the payload is longer than its contents");
-	strm_make_room(2 * len);
-	for (uint32 i = 0; i < nstreams; i++)
+	replay_read(j, ref, &row);
+	for (ReadySet *ready = row.sets; ready < row.sets + row.nsets; ready++)
 	{
-		EngStatus	st = ready[i].ss ? apply_set(&ready[i], (uint64) ref->num, len) : ENG_OK;
+		KnownStream *known = hash_search(ld->known, &ready->set.stream_id, HASH_FIND, NULL);
 
-		if (st == ENG_NOMEM)
-			strm_raise_full();
-		if (st != ENG_OK)
-			load_damaged(ready[i].ss, table_names[ref->table], &ref->tid, "a change set does not fit the stream");
+		if (known == NULL)
+			continue;
+		ready->ss = known->ss;
+		apply_set(&row, ready);
 	}
 	ld->db->read_number = (uint64) ref->num;
-	ld->read_bytes += len;
-	MemoryContextSwitchTo(old);
-	MemoryContextReset(ld->scratch);
+	ld->read_bytes += row.bytes;
 }
 
 /* --- the whole --- */
@@ -454,7 +71,11 @@ load_journal(Loader *ld)
 		if (ld->whole.generation[i] > 0 || (old && i == 0))
 			j.table[i] = strm_table_open(TABLE_JOURNAL(i), AccessShareLock);
 	ld->max_number = ld->whole.covered;
-	scan_journal(&j);
+	j.after = Max(ld->whole.covered, ld->db->read_number);
+	for (int i = 0; i < 2; i++)
+		if (j.table[i] != NULL)
+			replay_add_table(&j, i, SnapshotSelf);
+	replay_sort(&j);
 	for (Size i = 0; i < j.numbered.n; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
