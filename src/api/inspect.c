@@ -22,6 +22,7 @@
 #include "api/inspect.h"
 #include "journal/away.h"
 #include "journal/journal.h"
+#include "store/deadline.h"
 #include "xact/pend.h"
 
 /* The rights of the stream each_stream is at. */
@@ -53,7 +54,7 @@ each_stream(Db *db, uint32 need, TimestampTz until, void (*visit) (SharedStream 
 		CHECK_FOR_INTERRUPTS();
 		if (!strm_look(ss, refs[i].id, LW_SHARED, LOOK_ENTRIES, snap, until))
 			continue;
-		live = ss->state == SS_LIVE;
+		live = ss->state == SS_LIVE && !strm_has_expired(ss);
 		fits = strm_rights_copy(ss, &rights);
 		strm_unlock(ss);
 		if (!fits)

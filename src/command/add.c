@@ -20,6 +20,7 @@
 #include "utils/timestamp.h"
 
 #include "command/command.h"
+#include "command/deadline.h"
 #include "command/lock.h"
 #include "journal/journal.h"
 
@@ -237,7 +238,9 @@ strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pa
 			pend_prepare_rare(p);
 		if (!strm_op_lock(t, p, snap))
 		{
-			/* dropped, or given up by the transactions that were making it */
+			/* dropped, expired, or given up by the transactions that were making it */
+			if (make)
+				(void) strm_drop_expired(t->db, t->name, t->len);
 			if (!strm_open_add(t->db, t->name, t->len, make, t->need, t))
 				return false;
 			continue;

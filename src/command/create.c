@@ -15,8 +15,10 @@
 #include "utils/snapmgr.h"
 
 #include "command/command.h"
+#include "command/deadline.h"
 #include "command/lock.h"
 #include "journal/delay_table.h"
+#include "store/deadline.h"
 
 static void
 wait_for_other(TransactionId xid)
@@ -43,6 +45,8 @@ strm_make(Db *db, const char *name, uint32 len)
 			wait_for_other(xid);
 			continue;
 		}
+		if (t.expired && strm_drop_expired(db, name, len))
+			continue;
 		/* missing, or being made by others: they decide */
 		(void) strm_open_add(db, name, len, true, PRIV_ANY, &t);
 		p = t.pend;
@@ -70,19 +74,61 @@ strm_make(Db *db, const char *name, uint32 len)
 	}
 }
 
+/* The stream is locked, and no other transaction has a part in it.  Unlocks it. */
+static void
+drop_locked(Pend *p, const char *name, uint32 len)
+{
+	int64		stored_id = p->ss->stored_id;
+
+	AssertLockedExclusive(p->ss);
+	STRM_PTR(Part, p->part)->dropping = STRM_PTR(Part, p->part)->exclusive = true;
+	strm_unlock(p->ss);
+	names_leave(name, len, p);
+	p->dropped = true;
+	p->dropped_sub = GetCurrentSubTransactionId();
+	delay_purge(stored_id);
+}
+
+static bool
+drop_by_name(Db *db, const char *name, uint32 len, uint32 need)
+{
+	Target		t;
+	Pend	   *p = strm_lock_alone(db, name, len, need, true, &t);
+
+	if (p != NULL)
+		drop_locked(p, name, len);
+	return p != NULL;
+}
+
 bool
 strm_drop(Db *db, const char *name, uint32 len)
 {
-	Target		t;
-	Pend	   *p = strm_lock_alone(db, name, len, PRIV_OWNER | PRIV_DAMAGED, true, &t);
+	return drop_by_name(db, name, len, PRIV_OWNER | PRIV_DAMAGED);
+}
 
-	if (p == NULL)
-		return false;
-	STRM_PTR(Part, p->part)->dropping = STRM_PTR(Part, p->part)->exclusive = true;
-	strm_unlock(p->ss);
-	names_leave(t.name, t.len, t.pend);
-	p->dropped = true;
-	p->dropped_sub = GetCurrentSubTransactionId();
-	delay_purge(t.stored_id);
-	return true;
+bool
+strm_drop_expired(Db *db, const char *name, uint32 len)
+{
+	return drop_by_name(db, name, len, PRIV_EXPIRED | PRIV_DAMAGED);
+}
+
+void
+strm_drop_expired_unused(const StreamRef *ref)
+{
+	SharedStream *ss = ref->ss;
+	Pend	   *p = pend_get(ss, ref->id);
+	char		name[STREAM_NAME_MAX];
+
+	(void) pend_prepare(p, 0);
+	if (!strm_lock(ss, ref->id, LW_EXCLUSIVE))
+		return;
+	if (ss->state == SS_LIVE && ss->parts == 0 && strm_deadline_passed(ss) && pend_part(p) != 0)
+	{
+		p->live = true;
+		memcpy(name, STRM_PTR(char, ss->name), ss->name_len);
+		drop_locked(p, name, ss->name_len);
+		return;
+	}
+	strm_deadline_note(ss);
+	strm_unlock(ss);
 }

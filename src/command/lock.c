@@ -12,8 +12,17 @@
 #include "utils/snapmgr.h"
 
 #include "command/lock.h"
+#include "store/deadline.h"
 
 /* --- streams --- */
+
+/* Does the caller come too late to keep the stream alive? */
+static bool
+is_past_deadline(const Target *t, const Pend *p)
+{
+	return strm_deadline_passed(p->ss) && (t->need & PRIV_EXPIRED) == 0 &&
+		(p->part == 0 || !STRM_PTR(Part, p->part)->keeps_alive);
+}
 
 bool
 strm_op_lock(Target *t, Pend *p, Snapshot snap)
@@ -22,6 +31,7 @@ strm_op_lock(Target *t, Pend *p, Snapshot snap)
 	{
 		TransactionId xid;
 		bool		broken;
+		bool		too_late;
 
 		if (!strm_look(p->ss, p->id, LW_EXCLUSIVE, LOOK_ENTRIES, snap, 0))
 			return false;
@@ -32,11 +42,16 @@ strm_op_lock(Target *t, Pend *p, Snapshot snap)
 			return false;
 		}
 		broken = p->ss->broken && !(t->need & PRIV_DAMAGED);
-		xid = strm_part_other(p->ss, p->part, p->part != 0 ? PART_EXCLUSIVE : PART_CLOSING);
-		if (!broken && xid == InvalidTransactionId)
+		too_late = is_past_deadline(t, p);
+		xid = too_late ? strm_kept_alive_by(p->ss)
+			: strm_part_other(p->ss, p->part, p->part != 0 ? PART_EXCLUSIVE : PART_CLOSING);
+		if (!broken && !too_late && xid == InvalidTransactionId)
 		{
 			if (pend_part(p) != 0)
+			{
+				STRM_PTR(Part, p->part)->keeps_alive = (t->need & PRIV_EXPIRED) == 0;
 				return true;
+			}
 			strm_part_settle(p->ss);
 			strm_unlock(p->ss);
 			strm_raise_full();
@@ -46,6 +61,8 @@ strm_op_lock(Target *t, Pend *p, Snapshot snap)
 		strm_unlock(p->ss);
 		if (broken)
 			strm_raise_broken(t->stored_id);
+		if (xid == InvalidTransactionId)
+			return false;		/* it has expired */
 		t->late = !strm_wait_xact(xid, t->until);
 		if (t->late)
 			return false;

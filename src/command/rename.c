@@ -19,6 +19,7 @@
 #include "storage/lmgr.h"
 
 #include "command/command.h"
+#include "command/deadline.h"
 #include "command/lock.h"
 
 /* Register that we hold the name of a provisional stream.  False: it has
@@ -71,6 +72,8 @@ hold_name(Db *db, const char *name, uint32 len, TransactionId *xid)
 				strm_raise_exists(name, len);
 			return NULL;
 		}
+		if (t.expired)
+			(void) strm_drop_expired(db, name, len);
 		c = names_find(name, len);
 		if (c != NULL)
 			return c->holder;

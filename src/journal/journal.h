@@ -120,6 +120,7 @@ typedef struct StreamSet
 	uint32		npairs;
 	uint32		nheaders;
 	uint32		ngops;
+	DeadlineChange deadline;
 } StreamSet;
 
 typedef struct ChunkHead

@@ -47,7 +47,8 @@ stream_emit(void *fcinfo, const StreamInfo *row)
 		Int64GetDatum((int64) limits->maxbytes),
 		CStringGetTextDatum(limits->flags & LIMITS_ACKED ? "ACKED" : "DELREF"),
 		BoolGetDatum((limits->flags & LIMITS_DELETE_ACKED) != 0),
-		long_interval(s->last_id.ms - Min(s->last_id.ms, now))
+		long_interval(s->last_id.ms - Min(s->last_id.ms, now)),
+		TimestampTzGetDatum(timestamptz_from_ms(s->deadline))
 	};
 	bool		nulls[lengthof(values)] = {false};
 
@@ -55,6 +56,7 @@ stream_emit(void *fcinfo, const StreamInfo *row)
 	nulls[13] = limits->maxlen == 0;
 	nulls[14] = limits->maxage == 0;
 	nulls[15] = limits->maxbytes == 0;
+	nulls[19] = s->deadline == 0;
 	put_row(fcinfo, values, nulls);
 }
 

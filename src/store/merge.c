@@ -16,6 +16,7 @@
 
 #include "storage/proc.h"
 
+#include "store/deadline.h"
 #include "store/tasks.h"
 
 static void
@@ -91,6 +92,8 @@ note_expiry(SharedStream *ss, ChangeSet *cs)
 	uint64		maxage = ss->stream.limits.maxage;
 	uint64		expiry = 0;
 
+	if (cs->deadline.given)
+		strm_deadline_note(ss);
 	if (maxage == 0 || cs->nheaders + cs->nchunks == 0)
 		return;
 	if (cs->nheaders == 0)
@@ -104,7 +107,7 @@ apply_changeset(SharedStream *ss, ChangeSet *cs, TransactionId xid)
 	SetSource	source = {cs, xid};
 	SetContents set = {
 		.number = cs->number, .trim_to = cs->trim_to, .trim_keep = cs->trim_keep,
-		.trim_place = cs->trim_place, .keep_place = cs->keep_place,
+		.trim_place = cs->trim_place, .keep_place = cs->keep_place, .deadline = cs->deadline,
 		.all = {.chunks = cs->nchunks, .dels = cs->ndels, .pairs = cs->npairs, .gops = cs->ngops},
 		.nheaders = cs->nheaders, .headers = changeset_headers(cs),
 		.dels = changeset_dels(cs), .pairs = changeset_pairs(cs),

@@ -129,7 +129,7 @@ put_payload(PayloadSink *sink, int nsets)
 		StreamSet	set = {
 			p->ss->stored_id, p->nchunks, p->ndels, p->trim_refs,
 			sid_cmp(p->trim_to, p->trim_refs) > 0 ? p->trim_to : STREAMID_MIN,
-			p->npairs, p->nheaders, p->ngops
+			p->npairs, p->nheaders, p->ngops, pend_deadline(p)
 		};
 
 		if (p->changeset == 0 || is_name_only(p))
