@@ -38,14 +38,12 @@ SELECT info('i');
 SELECT xdrop('i');
 
 -- what is refused
-SELECT xadd('i', '{"n":1}', producer => 'p');
 SELECT xadd('i', '{"n":1}', iid => 'a');
 SELECT xadd('i', '{"n":1}', producer => '', iid => 'a');
 SELECT xadd('i', '{"n":1}', producer => 'p', iid => '');
 SELECT xadd('i', '{"n":1}', '1-1', producer => 'p', iid => 'a');
 SELECT xadd('i', '{"n":1}', '1-*', producer => 'p', iid => 'a');
 SELECT xadd('i', '{"n":1}', '2000-01-01', producer => 'p', iid => 'a');
-SELECT xadd_many('i', array['{"n":1}']::streamfields[], producer => 'p');
 SELECT xadd_many('i', array['{"n":1}']::streamfields[], iids => '{a}');
 SELECT xadd_many('i', array['{"n":1}']::streamfields[], producer => 'p', iids => '{a,b}');
 SELECT xadd_many('i', array['{"n":1}']::streamfields[], producer => 'p', iids => array['']);

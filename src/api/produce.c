@@ -44,21 +44,11 @@ check_pos(const StreamPos *pos)
  * that are not equal fall together with a probability of 2^-89.
  */
 static void
-digest(const char *name, KeyArg value, uint8 *out)
+finish_digest(pg_cryptohash_ctx *ctx, bool ok, const char *name, uint8 *out)
 {
 	uint8		hash[PG_SHA256_DIGEST_LENGTH];
-	pg_cryptohash_ctx *ctx = pg_cryptohash_create(PG_SHA256);
 
-	if (value.len == 0)
-	{
-		pg_cryptohash_free(ctx);
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("%s must not be empty", name)));
-	}
-	if (pg_cryptohash_init(ctx) < 0 ||
-		pg_cryptohash_update(ctx, (const uint8 *) value.name, value.len) < 0 ||
-		pg_cryptohash_final(ctx, hash, sizeof(hash)) < 0)
+	if (!ok || pg_cryptohash_final(ctx, hash, sizeof(hash)) < 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OUT_OF_MEMORY),
 				 errmsg("could not compute the digest of %s", name)));
@@ -66,15 +56,76 @@ digest(const char *name, KeyArg value, uint8 *out)
 	memcpy(out, hash, IDMP_DIGEST);
 }
 
-/* producer, and iid or iids: none or both. */
+void
+idempotency_digest(const char *name, KeyArg value, uint8 *out)
+{
+	pg_cryptohash_ctx *ctx;
+
+	if (value.len == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("%s must not be empty", name)));
+	ctx = pg_cryptohash_create(PG_SHA256);
+	finish_digest(ctx, pg_cryptohash_init(ctx) == 0 &&
+				  pg_cryptohash_update(ctx, (const uint8 *) value.name, value.len) == 0, name, out);
+}
+
+static int
+span_cmp(const void *a, const void *b)
+{
+	const KeyArg *x = a;
+	const KeyArg *y = b;
+
+	return names_cmp(x->name, x->len, y->name, y->len);
+}
+
+/*
+ * IDMPAUTO: the iid of an entry is the digest of its sorted name/value pairs.  They are hashed as
+ * canonical listpack elements, which include their lengths.
+ */
+static void
+digest_fields(const StreamFields *fields, uint8 *out)
+{
+	const uint8 *element = lp_first(streamfields_lp(fields));
+	uint32		npairs = lp_count(streamfields_lp(fields)) / 2;
+	KeyArg	   *pairs = palloc_extended(npairs * sizeof(KeyArg), MCXT_ALLOC_HUGE);
+	pg_cryptohash_ctx *ctx;
+	bool		ok;
+
+	for (uint32 i = 0; i < npairs; i++)
+	{
+		const uint8 *next = lp_next(lp_next(element));
+
+		pairs[i] = (KeyArg) {(const char *) element, (uint32) (next - element)};
+		element = next;
+	}
+	qsort(pairs, npairs, sizeof(KeyArg), span_cmp);
+	ctx = pg_cryptohash_create(PG_SHA256);
+	ok = pg_cryptohash_init(ctx) == 0;
+	for (uint32 i = 0; ok && i < npairs; i++)
+		ok = pg_cryptohash_update(ctx, (const uint8 *) pairs[i].name, pairs[i].len) == 0;
+	finish_digest(ctx, ok, "the fields", out);
+	pfree(pairs);
+}
+
+static void
+digest_iid(KeyArg iid, const StreamFields *fields, uint8 *out)
+{
+	if (iid.name != NULL)
+		idempotency_digest("iid", iid, out);
+	else
+		digest_fields(fields, out);
+}
+
+/* Does the call have an idempotency key? */
 static bool
 has_pair(KeyArg producer, bool has_iid, const char *iid)
 {
-	if ((producer.name != NULL) != has_iid)
+	if (has_iid && producer.name == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("producer and %s must be given together", iid)));
-	return has_iid;
+				 errmsg("%s requires a producer", iid)));
+	return producer.name != NULL;
 }
 
 static void
@@ -264,8 +315,8 @@ api_add(KeyArg key, const StreamFields *fields, const AddOptions *options,
 		prepare_time(&add.pos, options);
 	if (has_pair(options->producer, options->iid.name != NULL, "iid"))
 	{
-		digest("producer", options->producer, pair.producer);
-		digest("iid", options->iid, pair.iid);
+		idempotency_digest("producer", options->producer, pair.producer);
+		digest_iid(options->iid, fields, pair.iid);
 		if (add.pos.kind != POS_AUTO)
 			refuse_id_of_pair();
 		add.pair = &pair;
@@ -287,7 +338,8 @@ api_batch_begin(AddBatch *batch, KeyArg producer, bool has_ids, bool has_iids)
 		return;
 	if (has_ids)
 		refuse_id_of_pair();
-	digest("producer", producer, batch->pair.producer);
+	idempotency_digest("producer", producer, batch->pair.producer);
+	batch->has_pair = true;
 }
 
 bool
@@ -296,10 +348,10 @@ api_batch_add(AddBatch *batch, const StreamFields *fields, const StreamPos *pos,
 {
 	bool		repeated;
 
-	if (iid.name != NULL)
-		digest("iid", iid, batch->pair.iid);
+	if (batch->has_pair)
+		digest_iid(iid, fields, batch->pair.iid);
 	if (!add_entry(batch->db, batch->key, !batch->no_create, pos, streamfields_lp(fields),
-				   iid.name != NULL ? &batch->pair : NULL, NULL, id, &repeated))
+				   batch->has_pair ? &batch->pair : NULL, NULL, id, &repeated))
 		return false;
 	batch->added = batch->added || !repeated;
 	return true;

@@ -16,7 +16,7 @@ typedef struct AddOptions
 	const TrimSpec *trim;		/* from api_trim_spec */
 	const Interval *delay;
 	KeyArg		producer;		/* the idempotency key: two strings of any length */
-	KeyArg		iid;
+	KeyArg		iid;			/* if only this is missing, it is derived from the fields */
 	Oid			role;			/* whose privileges apply instead of the caller's */
 	bool		no_create;
 	bool		skip_existing;	/* an existing id is a duplicate, not an error */
@@ -40,6 +40,7 @@ typedef struct AddBatch
 	/* private; zero at first */
 	Db		   *db;
 	IdmpKey		pair;
+	bool		has_pair;
 	bool		added;
 } AddBatch;
 
@@ -52,6 +53,9 @@ extern void api_batch_begin(AddBatch *batch, KeyArg producer, bool has_ids, bool
 extern bool api_batch_add(AddBatch *batch, const StreamFields *fields, const StreamPos *pos,
 						  KeyArg iid, StreamId *id);
 extern void api_batch_end(const AddBatch *batch, const TrimSpec *trim);
+
+/* The IDMP_DIGEST bytes by which the engine knows a producer or an iid.  22023 if it is empty. */
+extern void idempotency_digest(const char *name, KeyArg value, uint8 *out);
 
 /* 22008 for a time that no id can hold: before 1970, or infinite. */
 extern void api_check_time(const StreamPos *pos);
