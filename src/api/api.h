@@ -75,7 +75,25 @@ typedef struct Blocking
 	int64		timeout;		/* -1: none */
 	void		(*commit) (void);	/* starts a new transaction, so that no snapshot is held while
 									 * asleep; the request must outlive it.  May be NULL. */
+
+	/*
+	 * Replaces WaitLatch, so that a front end can watch its client; may be NULL.  It is called
+	 * after commit, may return early, and abandons the read by raising an error.
+	 */
+	void		(*sleep) (long timeout, uint32 wait_event);
+	bool		probe;			/* do not wait for entries; timeout still bounds lock waits */
 } Blocking;
+
+/*
+ * MAXSIZE: a read stops once it has returned this many bytes, so it returns at least one entry.
+ * All zero: no limit.
+ */
+typedef struct SizeLimit
+{
+	OptInt		bytes;
+	bool		loose;			/* a group read may overshoot by a batch, which is much cheaper */
+	int64		(*measure) (EntrySink *sink);	/* bytes so far; NULL: count the stored fields */
+} SizeLimit;
 
 /*
  * Check that streams are usable here, and load them.  Commands do that themselves, except those

@@ -36,7 +36,7 @@ refuse_block(int nkeys)
 
 /* Sleep until woken or the time has come; false if it has.  0: no deadline. */
 bool
-sleep_until(TimestampTz deadline, bool group)
+sleep_until(const Blocking *blocking, TimestampTz deadline, bool group)
 {
 	static uint32 wait_event[2];
 	long		timeout = -1;
@@ -51,7 +51,9 @@ sleep_until(TimestampTz deadline, bool group)
 			return false;
 		events |= WL_TIMEOUT;
 	}
-	if (!strm_wait_woken())
+	if (blocking->sleep != NULL)
+		blocking->sleep(strm_wait_woken() ? 0 : timeout, wait_event[group]);
+	else if (!strm_wait_woken())
 		(void) WaitLatch(MyLatch, events, Min(timeout, INT_MAX), wait_event[group]);
 	ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();

@@ -62,7 +62,7 @@ put_claimed(EntrySink *sink, Target *t, const GivenList *list, bool justid)
 	}
 	given_walk(&w, t, list);
 	while (given_next(&w, &g, &e))
-		if (e != NULL)			/* else deleted meanwhile */
+		if (e != NULL || g->gone)	/* else deleted meanwhile */
 			sink->put(sink, 0, e, g);
 }
 
@@ -117,4 +117,19 @@ api_autoclaim(GroupRef group, ClaimSpec spec, StreamId start, OptInt limit,
 	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
 	strm_group_autoclaim(&gt, start, count, &spec, &list);
 	put_claimed(sink, &gt.t, &list, spec.justid);
+}
+
+StreamId
+api_autoclaim_page(GroupRef group, ClaimSpec spec, StreamId start, OptInt limit, EntrySink *sink)
+{
+	Db		   *db = strm_use("xautoclaim()", true);
+	int64		count = positive(limit, "count", 100);
+	GivenList	list = {0};
+	GroupTarget gt;
+	StreamId	next;
+
+	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
+	next = strm_group_autoclaim_page(&gt, start, count, &spec, &list);
+	put_claimed(sink, &gt.t, &list, spec.justid);
+	return next;
 }

@@ -82,6 +82,40 @@ extern int64 move_dead(Db *db, GroupTarget *gt, KeyArg to, bool as_owner, DeadRe
  * fails for that: then it stays parked, and a WARNING says why. */
 extern void bury_dead(Db *db, GroupTarget *gt, DeadRecord *dead, int ndead);
 
+/* Passes entries to a sink and tracks their size against a limit. */
+typedef struct Meter
+{
+	EntrySink  *sink;
+	SizeLimit	limit;
+	int64		field_bytes;
+	int64		entries;
+} Meter;
+
+static inline Meter
+meter_begin(EntrySink *sink, SizeLimit limit)
+{
+	(void) positive(limit.bytes, "maxsize", 0);
+	return (Meter) {sink, limit};
+}
+
+static inline void
+meter_put(Meter *meter, int key, const NodeEntry *entry, const Given *given)
+{
+	meter->sink->put(meter->sink, key, entry, given);
+	meter->entries++;
+	if (meter->limit.bytes.given && meter->limit.measure == NULL && entry != NULL)
+		meter->field_bytes += (int64) node_fields_size(entry);
+}
+
+static inline bool
+meter_full(const Meter *meter)
+{
+	const SizeLimit *limit = &meter->limit;
+
+	return limit->bytes.given && meter->entries > 0 &&
+		(limit->measure ? limit->measure(meter->sink) : meter->field_bytes) >= limit->bytes.value;
+}
+
 /* --- blocking.c --- */
 
 typedef struct WaitSteps
@@ -98,6 +132,8 @@ extern bool wait_loop(const WaitSteps *steps, void *arg, const Blocking *blockin
 extern void refuse_block(int nkeys);
 
 extern TimestampTz deadline_of(const Blocking *blocking);	/* 0: none */
-extern bool sleep_until(TimestampTz deadline, bool group);	/* false: it has come */
+
+/* False if the deadline has passed. */
+extern bool sleep_until(const Blocking *blocking, TimestampTz deadline, bool group);
 
 #endif							/* STREAM_API_COMMON_H */

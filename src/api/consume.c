@@ -18,9 +18,14 @@
 #include "api/common.h"
 #include "api/consume.h"
 
+/* Entries delivered between two checks of a loose size limit. */
+#define LOOSE_STEP	128
+
 typedef struct GroupCall
 {
-	EntrySink  *sink;
+	Meter		meter;
+	const Blocking *blocking;
+	KeyArg	   *current;
 	Db		   *db;
 	NameArg		grp;
 	ReadSpec	spec;			/* count: per stream */
@@ -49,25 +54,44 @@ set_position(GroupCursor *c, const StreamPos *pos)
 	c->after = pos->id;
 }
 
-/* Rows of what was given; returns how many. */
-static int64
-put_given(GroupCall *call, GroupCursor *c, Target *t, const GivenList *list)
+/* The delivery from one stream. */
+typedef struct Delivery
 {
+	GroupCall  *call;
+	GroupCursor *cursor;
+	GroupTarget gt;
+	GivenList	list;
+	int			sent;			/* how many of the list have gone to the sink */
+} Delivery;
+
+/* Send the rest of the list to the sink.  Returns whether there is room for more. */
+static bool
+put_given(void *arg)
+{
+	Delivery   *d = arg;
+	GroupCall  *call = d->call;
 	GivenWalk	w;
 	const Given *g;
 	const NodeEntry *e;
-	int64		n = 0;
 
-	given_walk(&w, t, list);
+	given_walk(&w, &d->gt.t, &d->list);
+	w.next = d->sent;
 	while (given_next(&w, &g, &e))
 	{
 		/* the history shows entries that are gone, so that they can be acknowledged */
-		if (e == NULL && !c->history)
-			continue;
-		call->sink->put(call->sink, (int) (c - call->cursors), e, g);
-		n++;
+		if (e != NULL || d->cursor->history)
+			meter_put(&call->meter, (int) (d->cursor - call->cursors), e, g);
 	}
-	return n;
+	d->sent = d->list.n;
+	return !meter_full(&call->meter);
+}
+
+static void
+open_cursor(GroupCall *call, const GroupCursor *c, bool write, GroupTarget *gt)
+{
+	if (call->current != NULL)
+		*call->current = c->key;
+	open_group(call->db, c->key, call->grp, PRIV_UPDATE, write, gt);
 }
 
 /* What would fail must do so before anything is delivered: what a rollback
@@ -80,7 +104,7 @@ check_groups(GroupCall *call)
 		GroupTarget gt;
 		GroupPolicy policy;
 
-		open_group(call->db, call->cursors[i].key, call->grp, PRIV_UPDATE, false, &gt);
+		open_cursor(call, &call->cursors[i], false, &gt);
 		(void) strm_group_policy(&gt, &policy);
 	}
 }
@@ -90,39 +114,44 @@ check_groups(GroupCall *call)
 static int64
 read_groups(GroupCall *call)
 {
-	int64		total = 0;
+	Meter	   *meter = &call->meter;
 	int64		most = call->maxcount;
 
-	for (int i = 0; i < call->n && total < most; i++)
+	for (int i = 0; i < call->n && meter->entries < most && !meter_full(meter); i++)
 	{
-		GroupCursor *c = &call->cursors[i];
+		Delivery	d = {call, &call->cursors[i]};
 		ReadSpec	spec = call->spec;
-		GivenList	list = {0};
-		GroupTarget gt;
 
-		spec.count = Min(spec.count, most - total);
-		spec.given = total;
-		open_group(call->db, c->key, call->grp, PRIV_UPDATE, c->history, &gt);
-		if (c->history)
-			strm_group_history(&gt, &spec, c->after, &list);
+		spec.count = Min(spec.count, most - meter->entries);
+		spec.given = meter->entries;
+		if (meter->limit.bytes.given)
+		{
+			/* Sizes are known only after delivery, and what is delivered must be returned. */
+			spec.more = put_given;
+			spec.arg = &d;
+			spec.step = meter->limit.loose ? LOOSE_STEP : 1;
+		}
+		open_cursor(call, d.cursor, d.cursor->history, &d.gt);
+		if (d.cursor->history)
+			strm_group_history(&d.gt, &spec, d.cursor->after, &d.list);
 		else
 		{
 			if (call->auto_ack)
-				strm_group_consume(&gt, &spec, &list);
+				strm_group_consume(&d.gt, &spec, &d.list);
 			else
-				strm_group_read(&gt, &spec, &list);
-			most = Min(most, list.most);
+				strm_group_read(&d.gt, &spec, &d.list);
+			most = Min(most, d.list.most);
 		}
-		total += put_given(call, c, &gt.t, &list);
-		if (list.ndead > 0)
+		(void) put_given(&d);
+		if (d.list.ndead > 0)
 		{
-			bury_dead(call->db, &gt, list.dead, list.ndead);
+			bury_dead(call->db, &d.gt, d.list.dead, d.list.ndead);
 			call->buried = true;
 		}
-		if (list.item != NULL)
-			pfree(list.item);
+		if (d.list.item != NULL)
+			pfree(d.list.item);
 	}
-	return total;
+	return meter->entries;
 }
 
 /* --- waiting --- */
@@ -146,7 +175,7 @@ stand_in_line(void *arg)
 
 		if (call->cursors[i].again)
 			continue;
-		open_group(call->db, call->cursors[i].key, call->grp, PRIV_UPDATE, false, &gt);
+		open_cursor(call, &call->cursors[i], false, &gt);
 		name = gt.t.ours ? NULL : gt.t.name;
 		if (again && !strm_wait_again(place++, gt.t.ss, gt.t.id, name, gt.t.len))
 		{
@@ -175,7 +204,7 @@ next_own_due(GroupCall *call)
 		GroupTarget gt;
 		uint64		due = PG_UINT64_MAX;
 
-		open_group(call->db, call->cursors[i].key, call->grp, PRIV_UPDATE, false, &gt);
+		open_cursor(call, &call->cursors[i], false, &gt);
 		if (gt.t.pend != NULL && strm_group_ready(&gt, &call->spec, &due))
 			due = 0;
 		first = Min(first, due);
@@ -186,7 +215,7 @@ next_own_due(GroupCall *call)
 /* Sleep until there may be something; false: the time is over.  due: something
  * comes due then (ms); deadline 0: none. */
 static bool
-sleep_in_line(TimestampTz deadline, uint64 due)
+sleep_in_line(const Blocking *blocking, TimestampTz deadline, uint64 due)
 {
 	for (;;)
 	{
@@ -200,7 +229,7 @@ sleep_in_line(TimestampTz deadline, uint64 due)
 			return false;
 		if (alarm == 0)
 			return true;
-		if (!sleep_until(until == PG_INT64_MAX ? 0 : until, true))
+		if (!sleep_until(blocking, until == PG_INT64_MAX ? 0 : until, true))
 			return until != deadline;
 		if (strm_wait_woken() || GetCurrentTimestamp() >= at)
 			return true;
@@ -224,7 +253,7 @@ read_sleep(void *arg)
 	GroupCall  *call = arg;
 
 	/* the time over, a last look, which makes the consumer */
-	call->spec.waits = sleep_in_line(call->spec.until, call->due);
+	call->spec.waits = sleep_in_line(call->blocking, call->spec.until, call->due);
 	return true;
 }
 
@@ -234,14 +263,15 @@ api_read_group(const GroupReadRequest *request, const Blocking *blocking, EntryS
 	static const WaitSteps steps = {stand_in_line, read_look, read_sleep};
 	GroupCall	call = {
 		.db = strm_use(request->command, true),
-		.sink = sink, .grp = request->grp, .cursors = request->cursors, .n = request->n,
-		.auto_ack = request->auto_ack,
+		.grp = request->grp, .cursors = request->cursors, .n = request->n,
+		.auto_ack = request->auto_ack, .blocking = blocking, .current = request->current,
 		.spec = {
 			.consumer = request->consumer.name, .consumer_len = request->consumer.len,
 			.count = request->count, .noack = request->noack, .claim = request->claim
 		}
 	};
 
+	call.meter = meter_begin(sink, request->maxsize);
 	call.maxcount = positive(request->maxcount, "maxcount", COUNT_ALL);
 	if (blocking != NULL)
 		refuse_block(call.n);
@@ -252,7 +282,7 @@ api_read_group(const GroupReadRequest *request, const Blocking *blocking, EntryS
 		if (call.cursors[i].history)
 			blocking = NULL;
 	}
-	call.spec.waits = blocking != NULL && call.n > 0;
+	call.spec.waits = blocking != NULL && !blocking->probe && call.n > 0;
 	call.spec.until = deadline_of(blocking);
 	if (call.n > 1)
 		check_groups(&call);
@@ -281,7 +311,9 @@ ready_look(void *arg)
 static bool
 ready_sleep(void *arg)
 {
-	return sleep_in_line(((GroupCall *) arg)->deadline, PG_UINT64_MAX);
+	GroupCall  *call = arg;
+
+	return sleep_in_line(call->blocking, call->deadline, PG_UINT64_MAX);
 }
 
 bool
@@ -295,6 +327,7 @@ api_wait_group(GroupRef group, const Blocking *blocking)
 
 	if (strm_waiting())
 		strm_wait_leave();		/* told before, and has not come for it */
+	call.blocking = blocking;
 	call.deadline = deadline_of(blocking);
 	call.db = strm_use("xwaitgroup()", false);
 	ready = ready_look(&call) || (blocking != NULL && wait_loop(&steps, &call, blocking));

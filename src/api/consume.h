@@ -31,6 +31,8 @@ typedef struct GroupReadRequest
 	bool		noack;
 	bool		auto_ack;		/* acknowledge at commit; only for `>`, without noack */
 	int64		claim;			/* minimum idle time; -1: the group's retry */
+	SizeLimit	maxsize;
+	KeyArg	   *current;		/* if not NULL, tracks the stream that an error would concern */
 } GroupReadRequest;
 
 typedef struct ClaimRequest
@@ -81,6 +83,13 @@ extern void api_claim(GroupRef group, const StreamIds *ids, const ClaimRequest *
 					  EntrySink *sink);
 extern void api_autoclaim(GroupRef group, ClaimSpec spec, StreamId start, OptInt limit,
 						  EntrySink *sink);
+
+/*
+ * XAUTOCLAIM with a cursor.  It examines at most ten times count pending entries, and returns the
+ * id of the next, or 0-0.  Deleted ones count, and reach the sink with given->gone set.
+ */
+extern StreamId api_autoclaim_page(GroupRef group, ClaimSpec spec, StreamId start, OptInt limit,
+								   EntrySink *sink);
 
 /* Deliver parked entries and dead letters again; here NULL ids mean all.  Returns how many. */
 extern int64 api_redrive(GroupRef group, const StreamIds *ids, OptInt count);

@@ -22,7 +22,8 @@ typedef struct ReadCall
 	int			n;
 	int64		count;			/* per stream */
 	int64		maxcount;		/* of all */
-	EntrySink  *sink;			/* NULL: only find out whether the one stream has entries */
+	Meter		meter;			/* no sink: only find out whether the one stream has entries */
+	const Blocking *blocking;
 	TimestampTz deadline;
 } ReadCall;
 
@@ -83,7 +84,7 @@ fix_after(Cursor *c, Target *t, const View *v)
 
 /* Read one stream; returns how many rows were put. */
 static int64
-read_one(ReadCall *call, Cursor *c, EntrySink *sink, int64 limit)
+read_one(ReadCall *call, Cursor *c, int64 limit)
 {
 	Target		t;
 	View		v;
@@ -109,9 +110,9 @@ read_one(ReadCall *call, Cursor *c, EntrySink *sink, int64 limit)
 	if (c->pos.kind == POS_MAX)
 		limit = Min(limit, 1);
 	r = reader_open(&t, from, v.cursor_hi, false, limit == PG_INT64_MAX ? 0 : limit);
-	while (n < limit && reader_next(r, &e))
+	while (n < limit && !meter_full(&call->meter) && reader_next(r, &e))
 	{
-		sink->put(sink, (int) (c - call->cursors), &e, NULL);
+		meter_put(&call->meter, (int) (c - call->cursors), &e, NULL);
 		n++;
 	}
 	reader_close(r);
@@ -119,13 +120,12 @@ read_one(ReadCall *call, Cursor *c, EntrySink *sink, int64 limit)
 }
 
 static int64
-read_all(ReadCall *call, EntrySink *sink)
+read_all(ReadCall *call)
 {
 	int64		total = 0;
 
-	for (int i = 0; i < call->n && total < call->maxcount; i++)
-		total += read_one(call, &call->cursors[i], sink,
-						  Min(call->count, call->maxcount - total));
+	for (int i = 0; i < call->n && total < call->maxcount && !meter_full(&call->meter); i++)
+		total += read_one(call, &call->cursors[i], Min(call->count, call->maxcount - total));
 	return total;
 }
 
@@ -223,13 +223,15 @@ read_look(void *arg)
 {
 	ReadCall   *call = arg;
 
-	return call->sink ? read_all(call, call->sink) > 0 : look_for_new(call->db, call->cursors);
+	return call->meter.sink ? read_all(call) > 0 : look_for_new(call->db, call->cursors);
 }
 
 static bool
 read_sleep(void *arg)
 {
-	return sleep_until(((ReadCall *) arg)->deadline, false);
+	ReadCall   *call = arg;
+
+	return sleep_until(call->blocking, call->deadline, false);
 }
 
 static bool
@@ -238,9 +240,10 @@ read_blocking(ReadCall *call, const Blocking *blocking)
 	static const WaitSteps steps = {read_enlist, read_look, read_sleep};
 	bool		found = read_look(call);
 
-	if (found || blocking == NULL || call->n == 0)
+	if (found || blocking == NULL || blocking->probe || call->n == 0)
 		return found;
 	find_same(call->cursors, call->n);
+	call->blocking = blocking;
 	call->deadline = deadline_of(blocking);
 	found = wait_loop(&steps, call, blocking);
 	strm_wait_leave();
@@ -250,9 +253,10 @@ read_blocking(ReadCall *call, const Blocking *blocking)
 void
 api_read(const ReadRequest *request, const Blocking *blocking, EntrySink *sink)
 {
-	ReadCall	call = {.cursors = request->cursors, .n = request->n, .sink = sink};
+	ReadCall	call = {.cursors = request->cursors, .n = request->n};
 
 	call.db = strm_use(request->command, false);
+	call.meter = meter_begin(sink, request->maxsize);
 	call.count = request->count;
 	call.maxcount = positive(request->maxcount, "maxcount", COUNT_ALL);
 	if (call.count != COUNT_ALL && call.maxcount < call.count)

@@ -13,9 +13,11 @@ typedef struct Cursor
 	KeyArg		key;
 	StreamPos	pos;
 
-	/* private; zero in a request */
+	/* results; zero in a request */
 	bool		fixed;			/* after is known */
-	StreamId	after;
+	StreamId	after;			/* the position as an id */
+
+	/* private; zero in a request */
 	int			same;			/* another cursor of the same stream, before it; -1: none */
 	StreamId	wait_from;		/* after what to wait, for it and those others */
 } Cursor;
@@ -27,6 +29,7 @@ typedef struct ReadRequest
 	int			n;
 	int64		count;			/* per stream */
 	OptInt		maxcount;		/* over all streams */
+	SizeLimit	maxsize;
 } ReadRequest;
 
 /* The arguments of xrange and xrevrange. */

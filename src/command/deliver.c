@@ -467,13 +467,15 @@ strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 	call.aside = looked ? seen.aside : Min(gpend_find(gt->t.pend, gt->name, gt->len)->aside, ASIDE_MAX);
 	while (left > 0)
 	{
-		uint32		want = (uint32) Min(left, BATCH);
+		uint32		want = (uint32) Min(left, spec->more ? Min(spec->step, BATCH) : BATCH);
 		uint32		n = take_batch(gt, spec, &call, want, out);
 
 		call.given += n;
 		left = call.most - spec->given - call.given;
 		if (left > 0 && !fetch_more((uint32) Min(left, BATCH), out->n > before) && n < want &&
 			!call.again)
+			break;
+		if (left > 0 && n > 0 && spec->more != NULL && !spec->more(spec->arg))
 			break;
 		CHECK_FOR_INTERRUPTS();
 	}

@@ -50,6 +50,14 @@ typedef struct ReadSpec
 	bool		waits;			/* not the last look: the consumer is not made yet */
 	TimestampTz until;			/* until then it waits for a transaction that changes the group; 0:
 								 * as long as it takes */
+
+	/*
+	 * If not NULL, entries are delivered in batches of at most step.  After each, more is called
+	 * with no lock held; it may read the entries, and ends the read by returning false.
+	 */
+	bool		(*more) (void *arg);
+	void	   *arg;
+	uint32		step;
 } ReadSpec;
 
 extern void given_room(GivenList *out, int more);
@@ -133,6 +141,10 @@ extern void strm_group_claim(GroupTarget *gt, const StreamId *ids, int n, const 
 /* xautoclaim: from `start` on, up to count. */
 extern void strm_group_autoclaim(GroupTarget *gt, StreamId start, int64 count, const ClaimSpec *spec,
 								 GivenList *out);
+
+/* The same with a bounded scan; deleted entries are listed as gone.  Returns the next id or 0-0. */
+extern StreamId strm_group_autoclaim_page(GroupTarget *gt, StreamId start, int64 count,
+										  const ClaimSpec *spec, GivenList *out);
 
 /* xreclaim: up to count (-1: all) records idle for long enough are released;
  * returns how many.  What was delivered max_deliveries times or more (0: no

@@ -273,7 +273,7 @@ tour(GroupTarget *gt, Size names, Tour *t)
 	bool		first = true;
 	SeenWalk	w;
 
-	while (!done && left > 0)
+	while (!done && !t->ended && left > 0)
 	{
 		uint32		want = (uint32) Min(Max(left, 2 * (int64) purged), BATCH);
 		Batch		b;

@@ -65,6 +65,7 @@ typedef struct Tour
 	void	   *arg;
 	void		(*note) (Batch *b, void *arg);	/* after each batch */
 	void		(*room) (int n, void *arg); /* before each batch */
+	bool		ended;			/* set by meet, with Batch.stop: there is no further batch */
 } Tour;
 
 extern void batch_begin(Batch *b, GroupTarget *gt, Size names, uint32 n);

@@ -165,6 +165,76 @@ strm_group_autoclaim(GroupTarget *gt, StreamId start, int64 count, const ClaimSp
 	tour(gt, spec->consumer_len, &t);
 }
 
+/* A page examines this many pending entries for each one that was requested, as in Redis. */
+#define PAGE_SCAN_FACTOR	10
+
+typedef struct ClaimPage
+{
+	Claim		claim;			/* first, for note_autoclaim and room_claim */
+	Tour		tour;
+	int64		wanted;
+	int64		attempts;
+	bool		claims_fatal;	/* the group has no max_deliveries that could have parked them */
+} ClaimPage;
+
+static bool
+is_claimable(const ClaimPage *page, const Batch *b, const SeenRecord *r)
+{
+	if (b->u.n > 0 && unseen_has(&b->u, r->id))
+		return false;
+	if (r->owned)
+		return idle_of(b, r) >= page->claim.spec->min_idle;
+	return r->time <= b->now || (page->claims_fatal && r->count == PG_INT64_MAX);
+}
+
+static Verdict
+meet_page(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
+{
+	ClaimPage  *page = arg;
+	GivenList  *out = page->claim.out;
+	bool		live;
+
+	if (page->wanted == 0 || page->attempts == 0)
+	{
+		b->stop = page->tour.ended = true;
+		return PASS_OVER;
+	}
+	live = live_has(b->p->ss, b->p, r->id);
+	if (away_missing())
+		return PASS_OVER;		/* the next batch meets it again */
+	page->attempts--;
+	if (live && !is_claimable(page, b, r))
+		return PASS_OVER;
+	page->wanted--;
+	*count = live ? claim_count(page->claim.spec, r->count) : 0;
+	claimed(b, r->id, r, out);
+	out->item[out->n - 1].gone = !live;
+	return live ? TAKE : PURGE;
+}
+
+StreamId
+strm_group_autoclaim_page(GroupTarget *gt, StreamId start, int64 count, const ClaimSpec *spec,
+						  GivenList *out)
+{
+	ClaimPage	page = {{spec, out}, .wanted = Min(count, PG_INT64_MAX / PAGE_SCAN_FACTOR)};
+	GroupPolicy policy;
+
+	page.attempts = page.wanted * PAGE_SCAN_FACTOR;
+	page.tour = (Tour) {
+		.filter.base = {
+			.owned = true, .released = true,
+			.owned_upto = PG_UINT64_MAX, .released_upto = PG_UINT64_MAX
+		},
+		.from = start, .count = page.wanted + 1,	/* one more is met to find the cursor */
+		.meet = meet_page, .arg = &page, .note = note_autoclaim, .room = room_claim
+	};
+	(void) strm_group_policy(gt, &policy);
+	page.claims_fatal = policy.max_deliveries == 0;
+	touch(gt, spec);
+	tour(gt, spec->consumer_len, &page.tour);
+	return page.tour.ended ? page.tour.from : STREAMID_MIN;
+}
+
 /* --- the history of a consumer --- */
 
 typedef struct History
@@ -277,7 +347,7 @@ strm_group_history(GroupTarget *gt, const ReadSpec *spec, StreamId after, GivenL
 		strm_raise_no_group(gt);
 	for (bool done = false; !done && left > 0;)
 	{
-		uint32		want = (uint32) Min(left, BATCH);
+		uint32		want = (uint32) Min(left, spec->more ? Min(spec->step, BATCH) : BATCH);
 		int			before = out->n;
 		Batch		b;
 
@@ -294,6 +364,8 @@ strm_group_history(GroupTarget *gt, const ReadSpec *spec, StreamId after, GivenL
 		note_history(&b, &h);
 		batch_end(&b);
 		left -= out->n - before;
+		if (!done && out->n > before && spec->more != NULL)
+			done = !spec->more(spec->arg);
 		CHECK_FOR_INTERRUPTS();
 	}
 }
