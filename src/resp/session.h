@@ -25,16 +25,15 @@ typedef enum RespOutcome
 
 	/*
 	 * The first command of the input is AUTH, HELLO with AUTH, SELECT, RESET or CLIENT UNBLOCK,
-	 * outside MULTI and with valid syntax.  The listener either removes it and replies itself, or
-	 * (except for UNBLOCK) sets client.accepted and starts another turn.
+	 * outside MULTI.  The listener checks its arguments and replies.
 	 */
 	RESP_HAND_BACK,
 
 	/*
-	 * The first command of the input is a read with BLOCK that found nothing.  Its "$" and "+"
-	 * have been resolved in the input, and client.block_deadline and queue_key are set.  Either
-	 * call resp_session_wait, or end the turn and park the client.  A later resp_session_run reads
-	 * again, and answers if there are entries, the deadline has passed or client.unblock is set.
+	 * The first command of the input is a read with BLOCK that found nothing.  Each "$" has been
+	 * resolved in the input, and client.block_deadline and queue_key are set.  Either call
+	 * resp_session_wait, or end the turn and park the client.  A later resp_session_run reads
+	 * again, and answers if there are entries or the deadline has passed.
 	 */
 	RESP_BLOCKED,
 	RESP_CLOSE					/* QUIT, a protocol error, or a client lost while waiting */
@@ -47,6 +46,7 @@ typedef struct RespSession
 	StringInfoData input;		/* input.cursor is the start of the first unanswered command */
 	StringInfoData output;
 	StringInfoData queue_key;	/* equal for blocked reads of the same streams, group, positions */
+	void		(*refresh_listener) (struct RespSession *session);	/* for INFO; may be NULL */
 	bool		name_changed;	/* client.name did; for the turn loop to clear */
 	struct RespProgress *progress;	/* private */
 } RespSession;
@@ -57,7 +57,7 @@ typedef struct RespWait
 	pgsocket	client_socket;	/* if the peer closes it: RESP_CLOSE, and nothing is delivered */
 	pgsocket	control_socket; /* if it is readable: RESP_BLOCKED; may be PGINVALID_SOCKET */
 
-	/* Called in a transaction after each wake-up.  If false: RESP_BLOCKED, nothing is read. */
+	/* Called in a transaction after each wake-up, and every second.  If false: RESP_BLOCKED. */
 	bool		(*still_admitted) (void);
 } RespWait;
 

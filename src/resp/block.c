@@ -1,0 +1,129 @@
+/*
+ * block.c
+ *	  BLOCK: deadlines, and sleeping while watching the client.
+ *
+ * A read first only probes.  If it finds nothing, the turn loop sends the earlier replies and
+ * decides whether the read waits in this backend.  It then sleeps outside any transaction.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "postmaster/interrupt.h"
+#include "storage/latch.h"
+#include "utils/memutils.h"
+#include "utils/timestamp.h"
+
+#include "resp/progress.h"
+#include "resp/transaction.h"
+
+#define ADMISSION_CHECK_MS	1000
+#define WATCHED_EVENTS		4
+
+static RespSession *sleeper;
+
+static int64
+unix_ms(void)
+{
+	return (int64) ms_from_timestamptz(GetCurrentTimestamp());
+}
+
+const Blocking *
+block_begin(RespCall *call, int64 timeout, Blocking *storage)
+{
+	int64	   *deadline = &call->session->client.block_deadline;
+	int64		now;
+
+	if (call->in_exec)
+		return NULL;
+	now = unix_ms();
+	/* one more, since part of this millisecond has passed */
+	if (*deadline == 0)
+		*deadline = timeout == 0 ? BLOCK_FOREVER : now + Min(timeout, DURATION_MAX_MS) + 1;
+	*storage = call->waiting != NULL ? *call->waiting : (Blocking) {.probe = true};
+	storage->timeout = *deadline == BLOCK_FOREVER ? -1 : Max(*deadline - now, 0);
+	return storage;
+}
+
+bool
+block_continue(RespCall *call)
+{
+	if (unix_ms() >= call->session->client.block_deadline)
+		return false;
+	call->outcome = RESP_BLOCKED;
+	return true;
+}
+
+/* Returns why the wait must be abandoned, or RESP_NEED_INPUT. */
+static RespOutcome
+watch_sockets(const RespWait *wait, long timeout, uint32 wait_event)
+{
+	WaitEventSet *set = CreateUnownedWaitEventSet(WATCHED_EVENTS);
+	WaitEvent	events[WATCHED_EVENTS];
+	volatile RespOutcome outcome = RESP_NEED_INPUT;
+
+	PG_TRY();
+	{
+		int			count;
+
+		AddWaitEventToSet(set, WL_EXIT_ON_PM_DEATH, PGINVALID_SOCKET, NULL, NULL);
+		AddWaitEventToSet(set, WL_LATCH_SET, PGINVALID_SOCKET, MyLatch, NULL);
+		if (WaitEventSetCanReportClosed())
+			AddWaitEventToSet(set, WL_SOCKET_CLOSED, wait->client_socket, NULL, NULL);
+		if (wait->control_socket != PGINVALID_SOCKET)
+			AddWaitEventToSet(set, WL_SOCKET_READABLE, wait->control_socket, NULL, NULL);
+		count = WaitEventSetWait(set, timeout, events, WATCHED_EVENTS, wait_event);
+
+		/* A latch that is set hides the sockets, so ask again without it. */
+		if (count > 0 && (events[0].events & WL_LATCH_SET) != 0)
+		{
+			ModifyWaitEvent(set, events[0].pos, WL_LATCH_SET, NULL);
+			count = WaitEventSetWait(set, 0, events, WATCHED_EVENTS, wait_event);
+		}
+		for (int i = 0; i < count && outcome != RESP_CLOSE; i++)
+		{
+			if ((events[i].events & WL_SOCKET_CLOSED) != 0)
+				outcome = RESP_CLOSE;
+			else if ((events[i].events & WL_SOCKET_READABLE) != 0)
+				outcome = RESP_BLOCKED;
+		}
+	}
+	PG_FINALLY();
+	{
+		FreeWaitEventSet(set);
+	}
+	PG_END_TRY();
+	return outcome;
+}
+
+static void
+sleep_watching(long timeout, uint32 wait_event)
+{
+	RespProgress *progress = sleeper->progress;
+	RespOutcome outcome;
+
+	if (timeout < 0 || timeout > ADMISSION_CHECK_MS)
+		timeout = ADMISSION_CHECK_MS;
+	MemoryContextSwitchTo(progress->command_context);
+	transaction_commit();
+	outcome = watch_sockets(progress->wait, timeout, wait_event);
+
+	/* The abort of this transaction takes the reader out of the wait queues. */
+	transaction_begin();
+	MemoryContextSwitchTo(CurTransactionContext);
+	if (outcome == RESP_NEED_INPUT && (ConfigReloadPending || !progress->wait->still_admitted()))
+		outcome = RESP_BLOCKED;
+	if (outcome != RESP_NEED_INPUT)
+	{
+		progress->interruption = outcome;
+		fail("ERR the wait was interrupted");
+	}
+}
+
+const Blocking *
+block_waiting(RespSession *session)
+{
+	static const Blocking waiting = {.commit = transaction_chain, .sleep = sleep_watching};
+
+	sleeper = session;
+	return &waiting;
+}

@@ -1,0 +1,269 @@
+/*
+ * cmd_keys.c
+ *	  Redis' generic commands on keys, where every key is a stream.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "nodes/value.h"
+
+#include "api/admin.h"
+#include "api/errors.h"
+#include "api/fetch.h"
+#include "api/inspect.h"
+#include "resp/reply.h"
+#include "types/idtext.h"
+#include "wire/glob.h"
+
+#define SCAN_COUNT_DEFAULT	10
+#define SCAN_PAGES			16
+#define PATTERN_MAX			4096
+
+void
+cmd_del(RespCall *call)
+{
+	int64		dropped = 0;
+
+	for (int i = 1; i < call->argc; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		dropped += api_drop(call_key(call, i));
+	}
+	reply_int(call, dropped);
+}
+
+void
+cmd_exists(RespCall *call)
+{
+	int64		found = 0;
+
+	for (int i = 1; i < call->argc; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		found += api_exists(call_key(call, i));
+	}
+	reply_int(call, found);
+}
+
+void
+cmd_type(RespCall *call)
+{
+	reply_status(call, api_exists(call_key(call, 1)) ? "stream" : "none");
+}
+
+void
+cmd_object_encoding(RespCall *call)
+{
+	if (api_exists(call_key(call, 2)))
+		reply_string(call, "stream");
+	else
+		reply_null(call);
+}
+
+void
+cmd_memory_usage(RespCall *call)
+{
+	KeyArg		key = call_key(call, 2);
+	Target		stream;
+	View		view;
+
+	for (int i = 3; i < call->argc; i++)
+	{
+		if (!call_option(call, i, "SAMPLES", 1) || call_int(call, ++i, NULL) < 0)
+			fail_syntax();
+	}
+	if (!api_exists(key))
+	{
+		reply_null(call);
+		return;
+	}
+	api_stream_info("MEMORY USAGE", key, &stream, &view);
+	reply_int(call, (int64) view.bytes);
+}
+
+/* Frameworks poll keys of other types, which are always missing here. */
+void
+cmd_other_type(RespCall *call)
+{
+	if (api_exists(call_key(call, 1)))
+		fail("WRONGTYPE Operation against a key holding the wrong kind of value");
+	if (call_is(call, 0, "GET"))
+		reply_null(call);
+	else if (call_is(call, 0, "HGETALL"))
+		reply_map(call, 0);
+	else if (call_is(call, 0, "SMEMBERS"))
+		reply_set(call, 0);
+	else if (call_is(call, 0, "ZRANGEBYSCORE"))
+		reply_array(call, 0);
+	else
+		reply_int(call, 0);
+}
+
+/* --- renaming --- */
+
+static void
+rename_stream(void *arg)
+{
+	const RespCall *call = arg;
+
+	api_rename(call_key(call, 1), call_key(call, 2));
+}
+
+/* False if the new name is taken. */
+static bool
+try_rename(RespCall *call)
+{
+	ErrorData  *error = api_try(rename_stream, call);
+
+	if (error != NULL && api_error_kind(error) != API_STREAM_EXISTS)
+		ReThrowError(error);
+	return error == NULL;
+}
+
+void
+cmd_rename(RespCall *call)
+{
+	while (!try_rename(call))
+	{
+		CHECK_FOR_INTERRUPTS();
+		(void) api_drop(call_key(call, 2));
+	}
+	reply_status(call, "OK");
+}
+
+void
+cmd_renamenx(RespCall *call)
+{
+	reply_int(call, try_rename(call) && !key_equal(call_key(call, 1), call_key(call, 2)));
+}
+
+/* --- listing --- */
+
+typedef struct Listed
+{
+	RespArg		name;
+	uint64		number;			/* in stream.catalog */
+} Listed;
+
+static int
+listed_cmp(const void *a, const void *b)
+{
+	const Listed *x = a;
+	const Listed *y = b;
+
+	return (x->number > y->number) - (x->number < y->number);
+}
+
+/* The streams that the role may read, in order of creation. */
+static int
+list_streams(const char *command, Listed **streams)
+{
+	Db		   *db = api_use(command, false);
+	List	   *names = api_stream_names(db);
+	ListCell   *cell;
+	int			count = 0;
+
+	*streams = palloc(list_length(names) * sizeof(Listed));
+	foreach(cell, names)
+	{
+		const char *name = strVal(lfirst(cell));
+		uint32		len = (uint32) strlen(name);
+		Target		stream;
+		bool		readable;
+
+		CHECK_FOR_INTERRUPTS();
+		if (api_find(db, (KeyArg) {name, len}, &stream, &readable) && readable)
+			(*streams)[count++] = (Listed) {{name, len}, (uint64) stream.stored_id};
+	}
+	qsort(*streams, count, sizeof(Listed), listed_cmp);
+	return count;
+}
+
+static void
+reply_matching(RespCall *call, const Listed *streams, int count, RespArg pattern)
+{
+	int			position = reply_position(call);
+	int			matches = 0;
+
+	if (pattern.len > PATTERN_MAX)
+		fail("ERR a pattern must not be longer than %d bytes", PATTERN_MAX);
+	for (int i = 0; i < count; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		if (!glob_matches(pattern, streams[i].name))
+			continue;
+		reply_bulk(call, streams[i].name.data, streams[i].name.len);
+		matches++;
+	}
+	reply_array_at(call, position, matches);
+}
+
+void
+cmd_dbsize(RespCall *call)
+{
+	Listed	   *streams;
+
+	reply_int(call, list_streams("DBSIZE", &streams));
+}
+
+void
+cmd_keys(RespCall *call)
+{
+	Listed	   *streams;
+	int			count = list_streams("KEYS", &streams);
+
+	reply_matching(call, streams, count, call->argv[1]);
+}
+
+typedef struct ScanArgs
+{
+	uint64		cursor;			/* the number of the first stream to list */
+	RespArg		pattern;
+	int64		count;
+	bool		other_type;
+} ScanArgs;
+
+static ScanArgs
+parse_scan(const RespCall *call)
+{
+	ScanArgs	args = {.pattern = {"*", 1}, .count = SCAN_COUNT_DEFAULT};
+	StreamId	cursor;
+	bool		has_seq;
+
+	if (!idtext_parse(call->argv[1].data, call->argv[1].len, &cursor, &has_seq) || has_seq)
+		fail("ERR invalid cursor");
+	args.cursor = cursor.ms;
+	for (int i = 2; i < call->argc; i++)
+	{
+		if (call_option(call, i, "MATCH", 1))
+			args.pattern = call->argv[++i];
+		else if (call_option(call, i, "COUNT", 1))
+			args.count = call_int(call, ++i, NULL);
+		else if (call_option(call, i, "TYPE", 1))
+			args.other_type = !call_is(call, ++i, "STREAM");
+		else
+			fail_syntax();
+		if (args.count < 1)
+			fail_syntax();
+	}
+	return args;
+}
+
+void
+cmd_scan(RespCall *call)
+{
+	ScanArgs	args = parse_scan(call);
+	Listed	   *streams = NULL;
+	int			total = args.other_type ? 0 : list_streams("SCAN", &streams);
+	int			first = 0;
+	int			count;
+
+	while (first < total && streams[first].number < args.cursor)
+		first++;
+	/* Each call visits all streams, so small pages would make a full scan quadratic. */
+	count = (int) Min(Max(args.count, total / SCAN_PAGES), total - first);
+	reply_array(call, 2);
+	reply_string(call, psprintf(UINT64_FORMAT,
+								first + count < total ? streams[first + count].number : 0));
+	reply_matching(call, total > 0 ? &streams[first] : NULL, count, args.pattern);
+}

@@ -1,0 +1,378 @@
+/*
+ * cmd_read.c
+ *	  XREAD and XREADGROUP.
+ */
+#include "postgres.h"
+
+#include "api/consume.h"
+#include "api/fetch.h"
+#include "resp/reply.h"
+#include "types/idtext.h"
+
+/* A read ends here by itself, well before the limit of a reply. */
+#define REPLY_BYTES_SOFT_MAX	((int64) 512 * 1024 * 1024)
+
+typedef struct ReadArgs
+{
+	int64		count;
+	OptInt		maxcount;
+	OptInt		maxsize;
+	OptInt		block;
+	OptInt		claim;
+	bool		noack;
+	int			group;			/* position of the group's name; 0: none */
+	int			first_key;
+	int			nkeys;			/* the positions follow the keys */
+} ReadArgs;
+
+/* Builds the reply: for each stream its name and its entries. */
+typedef struct ReadReply
+{
+	EntrySink	sink;
+	RespCall   *call;
+	const ReadArgs *args;
+	int			start;			/* output position */
+	int			nstreams;
+	int			key;			/* the latest stream considered; -1: none */
+	int			entries_start;	/* output position of its entries; -1: it is not listed */
+	int64		nentries;
+} ReadReply;
+
+/* --- arguments --- */
+
+static OptInt
+positive_option(const RespCall *call, int i, const char *name)
+{
+	int64		value = call_int(call, i, NULL);
+
+	if (value <= 0)
+		fail("ERR %s must be a positive integer", name);
+	return (OptInt) {true, value};
+}
+
+static bool
+parse_group_option(const RespCall *call, int *i, bool in_group, ReadArgs *args)
+{
+	const char *name = call_option(call, *i, "GROUP", 2) ? "GROUP"
+		: call_option(call, *i, "CLAIM", 1) ? "CLAIM" : call_is(call, *i, "NOACK") ? "NOACK" : NULL;
+
+	if (name == NULL)
+		return false;
+	if (!in_group)
+		fail("ERR The %s option is only supported by XREADGROUP. You called XREAD instead.", name);
+	if (call_is(call, *i, "GROUP"))
+	{
+		args->group = *i + 1;
+		*i += 2;
+	}
+	else if (call_is(call, *i, "CLAIM"))
+	{
+		args->claim = (OptInt) {
+			true, call_int(call, ++*i, "min-idle-time is not an integer or out of range")
+		};
+		if (args->claim.value < 0)
+			fail("ERR min-idle-time must be a positive integer");
+	}
+	else
+		args->noack = true;
+	return true;
+}
+
+static void
+parse_option(const RespCall *call, int *i, bool in_group, ReadArgs *args)
+{
+	if (call_option(call, *i, "COUNT", 1))
+		args->count = call_int(call, ++*i, NULL);
+	else if (call_option(call, *i, "BLOCK", 1))
+	{
+		args->block = (OptInt) {
+			true, call_int(call, ++*i, "timeout is not an integer or out of range")
+		};
+		if (args->block.value < 0)
+			fail("ERR timeout is negative");
+	}
+	else if (call_option(call, *i, "MAXCOUNT", 1))
+		args->maxcount = positive_option(call, ++*i, "MAXCOUNT");
+	else if (call_option(call, *i, "MAXSIZE", 1))
+		args->maxsize = positive_option(call, ++*i, "MAXSIZE");
+	else if (!parse_group_option(call, i, in_group, args))
+		fail_syntax();
+}
+
+static ReadArgs
+parse_read(const RespCall *call, bool in_group)
+{
+	ReadArgs	args = {0};
+	int			i;
+
+	for (i = 1; i < call->argc && !call_option(call, i, "STREAMS", 1); i++)
+		parse_option(call, &i, in_group, &args);
+	if (i == call->argc)
+		fail_syntax();
+	args.first_key = i + 1;
+	args.nkeys = (call->argc - args.first_key) / 2;
+	if ((call->argc - args.first_key) % 2 != 0)
+		fail("ERR Unbalanced '%s' list of streams: for each stream key an ID%s must be specified.",
+			 in_group ? "xreadgroup" : "xread", in_group ? " or '>'" : ", '+', or '$'");
+	if (in_group && args.group == 0)
+		fail("ERR Missing GROUP option for XREADGROUP");
+	if (args.maxcount.given && args.maxcount.value < args.count)
+		fail("ERR MAXCOUNT must be greater than or equal to COUNT");
+	if (args.count <= 0)
+		args.count = COUNT_ALL;
+	return args;
+}
+
+static int
+position_arg(const ReadArgs *args, int key)
+{
+	return args->first_key + args->nkeys + key;
+}
+
+static bool
+reads_history(const RespCall *call, const ReadArgs *args, int key)
+{
+	return args->group != 0 && !call_is(call, position_arg(args, key), ">");
+}
+
+/* --- the reply --- */
+
+static void
+open_stream(ReadReply *reply)
+{
+	RespCall   *call = reply->call;
+	RespArg		name = call->argv[reply->args->first_key + reply->key];
+
+	if (call->session->client.protocol == 2)
+		reply_array(call, 2);
+	reply_bulk(call, name.data, name.len);
+	reply->nstreams++;
+	reply->entries_start = reply_position(call);
+	reply->nentries = 0;
+}
+
+/* Close the streams before this one.  A history is listed even if it is empty. */
+static void
+advance_to(ReadReply *reply, int key)
+{
+	while (reply->key < key)
+	{
+		if (reply->entries_start >= 0)
+			reply_array_at(reply->call, reply->entries_start, reply->nentries);
+		reply->entries_start = -1;
+		if (++reply->key < reply->args->nkeys &&
+			(reply->key == key || reads_history(reply->call, reply->args, reply->key)))
+			open_stream(reply);
+	}
+}
+
+static void
+put_read(EntrySink *sink, int key, const NodeEntry *entry, const Given *given)
+{
+	ReadReply  *reply = (ReadReply *) sink;
+	RespCall   *call = reply->call;
+	bool		with_counts = reply->args->claim.given && !reads_history(call, reply->args, key);
+
+	advance_to(reply, key);
+	reply->nentries++;
+	reply_array(call, with_counts ? 4 : 2);
+	reply_id(call, entry != NULL ? entry->id : given->id);
+	if (entry != NULL)
+		reply_fields(call, entry);
+	else
+		reply_null_array(call);
+	if (with_counts)
+	{
+		reply_int(call, (int64) given->idle);
+		reply_int(call, (int64) given->deliveries);
+	}
+}
+
+static int64
+measure_reply(EntrySink *sink)
+{
+	const ReadReply *reply = (ReadReply *) sink;
+
+	return reply_position(reply->call) - reply->start;
+}
+
+static ReadReply
+begin_reply(RespCall *call, const ReadArgs *args)
+{
+	return (ReadReply) {
+		{put_read}, call, args, reply_position(call), .key = -1, .entries_start = -1
+	};
+}
+
+/* Returns false, having appended nothing, if there is no stream to list. */
+static bool
+end_reply(ReadReply *reply)
+{
+	advance_to(reply, reply->args->nkeys);
+	if (reply->nstreams == 0)
+		return false;
+	if (reply->call->session->client.protocol == 2)
+		reply_array_at(reply->call, reply->start, reply->nstreams);
+	else
+		reply_map_at(reply->call, reply->start, reply->nstreams);
+	return true;
+}
+
+static SizeLimit
+size_limit(const ReadArgs *args)
+{
+	bool		exact = args->maxsize.given && args->maxsize.value < REPLY_BYTES_SOFT_MAX;
+
+	return (SizeLimit) {
+		{true, exact ? args->maxsize.value : REPLY_BYTES_SOFT_MAX}, !exact, measure_reply
+	};
+}
+
+/* --- blocking --- */
+
+static void
+append_arg(StringInfo out, RespArg arg)
+{
+	char		header[RESP_HEADER_MAX];
+
+	appendBinaryStringInfo(out, header, (int) resp_write_header(header, '$', arg.len));
+	appendBinaryStringInfo(out, arg.data, (int) arg.len);
+	appendBinaryStringInfo(out, "\r\n", 2);
+}
+
+/* Readers with equal keys find entries at the same times. */
+static void
+set_queue_key(RespCall *call, const ReadArgs *args)
+{
+	StringInfo	key = &call->session->queue_key;
+
+	resetStringInfo(key);
+	if (args->group != 0)
+	{
+		appendStringInfo(key, "%lld", args->claim.given ? (long long) args->claim.value : -1);
+		append_arg(key, call->argv[args->group]);
+	}
+	for (int i = args->first_key; i < call->argc; i++)
+		append_arg(key, call->argv[i]);
+}
+
+/* "$" means the end at the first attempt, so later attempts get the id. */
+static void
+pin_positions(RespCall *call, const ReadArgs *args, const Cursor *cursors)
+{
+	RespArg    *argv = unconstify(RespArg *, call->argv);
+	bool		pinned = false;
+
+	for (int i = 0; i < args->nkeys; i++)
+	{
+		char	   *id;
+
+		if (cursors[i].pos.kind != POS_LAST)
+			continue;
+		id = palloc(IDTEXT_OUT_MAX);
+		argv[position_arg(args, i)] = (RespArg) {id, (uint32) idtext_print(cursors[i].after, id)};
+		pinned = true;
+	}
+	if (!pinned)
+		return;
+	initStringInfo(&call->rewritten);
+	appendStringInfo(&call->rewritten, "*%d\r\n", call->argc);
+	for (int i = 0; i < call->argc; i++)
+		append_arg(&call->rewritten, argv[i]);
+}
+
+/* Reply, unless the read found nothing and may wait.  Returns whether it waits. */
+static bool
+finish_read(ReadReply *reply, const Blocking *blocking)
+{
+	if (end_reply(reply))
+		return false;
+	if (blocking != NULL && block_continue(reply->call))
+		return true;
+	reply_null_array(reply->call);
+	return false;
+}
+
+/* --- commands --- */
+
+static StreamPos
+parse_read_position(const RespCall *call, int i)
+{
+	if (call_is(call, i, "$"))
+		return (StreamPos) {.kind = POS_LAST};
+	if (call_is(call, i, "+"))
+		return (StreamPos) {.kind = POS_MAX};
+	if (call_is(call, i, ">"))
+		fail("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> "
+			 "<consumer> option.");
+	return (StreamPos) {.id = call_id(call, i), .kind = POS_ID};
+}
+
+void
+cmd_xread(RespCall *call)
+{
+	ReadArgs	args = parse_read(call, false);
+	ReadReply	reply = begin_reply(call, &args);
+	Cursor	   *cursors = palloc0(args.nkeys * sizeof(Cursor));
+	ReadRequest request = {"XREAD", cursors, args.nkeys, args.count, args.maxcount};
+	Blocking	storage;
+	const Blocking *blocking;
+
+	request.maxsize = size_limit(&args);
+	for (int i = 0; i < args.nkeys; i++)
+	{
+		cursors[i].key = call_key(call, args.first_key + i);
+		cursors[i].pos = parse_read_position(call, position_arg(&args, i));
+	}
+	blocking = args.block.given ? block_begin(call, args.block.value, &storage) : NULL;
+	api_read(&request, blocking, &reply.sink);
+	if (finish_read(&reply, blocking))
+	{
+		pin_positions(call, &args, cursors);
+		set_queue_key(call, &args);
+	}
+}
+
+/* NULL for ">" */
+static const StreamPos *
+parse_group_position(const RespCall *call, int i)
+{
+	StreamPos  *pos;
+
+	if (call_is(call, i, ">"))
+		return NULL;
+	if (call_is(call, i, "$") || call_is(call, i, "+"))
+		fail("ERR The %1$s ID is meaningless in the context of XREADGROUP: you want to read the "
+			 "history of this consumer by specifying a proper ID, or use the > ID to get new "
+			 "messages. The %1$s ID would just return an empty result set.", call_shown(call, i));
+	pos = palloc(sizeof(StreamPos));
+	*pos = (StreamPos) {.id = call_id(call, i), .kind = POS_ID};
+	return pos;
+}
+
+void
+cmd_xreadgroup(RespCall *call)
+{
+	ReadArgs	args = parse_read(call, true);
+	ReadReply	reply = begin_reply(call, &args);
+	GroupReadRequest request = {
+		.command = "XREADGROUP", .cursors = palloc0(args.nkeys * sizeof(GroupCursor)),
+		.n = args.nkeys, .count = args.count, .maxcount = args.maxcount, .noack = args.noack,
+		.claim = args.claim.given ? Min(args.claim.value, DURATION_MAX_MS) : -1,
+		.maxsize = size_limit(&args), .current = &call->subject.key
+	};
+	Blocking	storage;
+	const Blocking *blocking;
+
+	request.grp = call->subject.name = call_name(call, args.group, "group");
+	request.consumer = call_name(call, args.group + 1, "consumer");
+	for (int i = 0; i < args.nkeys; i++)
+	{
+		request.cursors[i].key = call_key(call, args.first_key + i);
+		request.cursors[i].pos = parse_group_position(call, position_arg(&args, i));
+	}
+	blocking = args.block.given ? block_begin(call, args.block.value, &storage) : NULL;
+	api_read_group(&request, blocking, &reply.sink);
+	if (finish_read(&reply, blocking))
+		set_queue_key(call, &args);
+}

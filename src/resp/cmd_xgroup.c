@@ -1,0 +1,77 @@
+/*
+ * cmd_xgroup.c
+ *	  The subcommands of XGROUP.
+ */
+#include "postgres.h"
+
+#include "api/group_admin.h"
+#include "resp/reply.h"
+
+static GroupOptions
+parse_group_options(const RespCall *call, bool creates)
+{
+	GroupOptions options = {.entries_read = -1};
+
+	for (int i = 5; i < call->argc; i++)
+	{
+		if (creates && call_is(call, i, "MKSTREAM"))
+			options.mkstream = true;
+		else if (call_option(call, i, "ENTRIESREAD", 1))
+			options.entries_read = call_int(call, ++i, NULL);
+		else
+			fail_subcommand_syntax(call);
+		if (options.entries_read < -1)
+			fail("ERR value for ENTRIESREAD must be positive or -1");
+	}
+	return options;
+}
+
+static StreamPos
+parse_group_cursor(const RespCall *call)
+{
+	if (call_is(call, 4, "$"))
+		return (StreamPos) {.kind = POS_LAST};
+	return (StreamPos) {.id = call_id(call, 4), .kind = POS_ID};
+}
+
+void
+cmd_xgroup_create(RespCall *call)
+{
+	GroupOptions options = parse_group_options(call, true);
+	StreamPos	pos = parse_group_cursor(call);
+
+	options.pos = &pos;
+	(void) api_group_create(call_group(call, 2), &options);
+	reply_status(call, "OK");
+}
+
+void
+cmd_xgroup_setid(RespCall *call)
+{
+	GroupOptions options = parse_group_options(call, false);
+	StreamPos	pos = call_is(call, 4, "-") ? (StreamPos) {.kind = POS_MIN}
+		: call_is(call, 4, "+") ? (StreamPos) {.kind = POS_MAX} : parse_group_cursor(call);
+
+	api_group_setid(call_group(call, 2), pos, options.entries_read);
+	reply_status(call, "OK");
+}
+
+void
+cmd_xgroup_destroy(RespCall *call)
+{
+	reply_int(call, api_group_destroy(call_group(call, 2)));
+}
+
+void
+cmd_xgroup_createconsumer(RespCall *call)
+{
+	reply_int(call, api_consumer_create(call_group(call, 2), call_name(call, 4, "consumer")));
+}
+
+void
+cmd_xgroup_delconsumer(RespCall *call)
+{
+	NameArg		consumer = call_name(call, 4, "consumer");
+
+	reply_int(call, api_consumer_delete(call_group(call, 2), consumer, false));
+}

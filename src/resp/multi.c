@@ -1,0 +1,160 @@
+/*
+ * multi.c
+ *	  MULTI and EXEC.
+ *
+ * EXEC is one transaction.  As in Redis, a command that fails leaves the others in effect, so each
+ * runs in a subtransaction.  Producers mostly queue just XADD and XACK, which are first tried
+ * without: subtransactions are slow, and many of them slow down other sessions too.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "utils/memutils.h"
+
+#include "api/errors.h"
+#include "resp/progress.h"
+#include "resp/reply.h"
+#include "resp/transaction.h"
+
+void
+multi_reset(Multi *multi)
+{
+	resetStringInfo(&multi->queue);
+	*multi = (Multi) {.queue = multi->queue};
+}
+
+void
+multi_queue(RespCall *call, const char *bytes, int len)
+{
+	Multi	   *multi = &call->session->progress->multi;
+
+	if (call_needs_listener(call))
+		fail("ERR Command not allowed inside a transaction");
+	if ((Size) multi->queue.len + len >= MaxAllocSize)
+		fail("ERR the commands of a transaction must not exceed 1 GB");
+	if (!multi->refused)
+		appendBinaryStringInfo(&multi->queue, bytes, len);
+	multi->count++;
+	multi->all_pipelined &= (call->command->flags & CMD_PIPELINED) != 0;
+	reply_status(call, "QUEUED");
+}
+
+void
+cmd_multi(RespCall *call)
+{
+	Multi	   *multi = &call->session->progress->multi;
+
+	if (multi->open)
+		fail("ERR MULTI calls can not be nested");
+	multi->open = multi->all_pipelined = true;
+	reply_status(call, "OK");
+}
+
+void
+cmd_discard(RespCall *call)
+{
+	Multi	   *multi = &call->session->progress->multi;
+
+	if (!multi->open)
+		fail("ERR DISCARD without MULTI");
+	multi_reset(multi);
+	reply_status(call, "OK");
+}
+
+void
+cmd_watch(RespCall *call)
+{
+	fail("ERR WATCH is not supported; use an SQL transaction");
+}
+
+static void
+run_statement(void *call)
+{
+	statement_begin();
+	call_run(call);
+	statement_end();
+}
+
+/* Pass on an error that concerns the whole transaction. */
+static void
+rethrow_unless_local(ErrorData *error)
+{
+	ApiError	kind = api_error_kind(error);
+
+	if (kind == API_TRANSIENT || kind == API_CANCELED)
+		ReThrowError(error);
+}
+
+static void
+run_guarded(RespCall *call)
+{
+	int			position = reply_position(call);
+	ErrorData  *error = api_try(run_statement, call);
+
+	if (error == NULL)
+		return;
+	rethrow_unless_local(error);
+	call->session->output.len = position;
+	reply_caught(call, error);
+}
+
+static void
+run_queue(RespSession *session, bool guarded)
+{
+	const StringInfoData *queue = &session->progress->multi.queue;
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "Redis queued command",
+												  ALLOCSET_DEFAULT_SIZES);
+	MemoryContext outer = MemoryContextSwitchTo(context);
+
+	for (int at = 0; at < queue->len;)
+	{
+		RespParser	parser = {0};
+		RespCall	call;
+
+		CHECK_FOR_INTERRUPTS();
+		(void) resp_scan(&parser, queue->data + at, queue->len - at, RESP_LIMITS_LOGGED_IN);
+		call_init(&call, session, &parser, queue->data + at);
+		call.in_exec = true;
+		if (guarded)
+			run_guarded(&call);
+		else
+			run_statement(&call);
+		at += (int) parser.size;
+		MemoryContextReset(context);
+	}
+	MemoryContextSwitchTo(outer);
+	MemoryContextDelete(context);
+}
+
+static void
+run_unguarded(void *session)
+{
+	run_queue(session, false);
+}
+
+/* The session resets the queue once EXEC is answered, since it may have to repeat it. */
+void
+cmd_exec(RespCall *call)
+{
+	RespSession *session = call->session;
+	const Multi *multi = &session->progress->multi;
+	int			position;
+
+	if (!multi->open)
+		fail("ERR EXEC without MULTI");
+	if (multi->refused)
+		fail("EXECABORT Transaction discarded because of previous errors.");
+	reply_array(call, multi->count);
+	position = reply_position(call);
+	statement_end();
+	if (multi->all_pipelined)
+	{
+		ErrorData  *error = api_try(run_unguarded, session);
+
+		if (error == NULL)
+			return;
+		rethrow_unless_local(error);
+		session->output.len = position;
+	}
+	run_queue(session, true);
+}

@@ -1,0 +1,48 @@
+/*
+ * progress.h
+ *	  The private state of a session, shared by session.c, multi.c and block.c.
+ */
+#ifndef STREAM_RESP_PROGRESS_H
+#define STREAM_RESP_PROGRESS_H
+
+#include "resp/command.h"
+
+typedef struct Multi
+{
+	bool		open;
+	bool		refused;		/* a command could not be queued, so EXEC fails */
+	bool		all_pipelined;	/* every queued command is CMD_PIPELINED */
+	int			count;
+	StringInfoData queue;		/* the commands as they were sent */
+} Multi;
+
+/* One attempt at the first unanswered command and those that share its transaction. */
+typedef struct Attempt
+{
+	RespCall	call;			/* the latest of them */
+	int			started;		/* how many */
+	int			end;			/* input offset after the latest */
+	int			output_start;
+} Attempt;
+
+typedef struct RespProgress
+{
+	MemoryContext session_context;
+	MemoryContext command_context;	/* reset before each attempt */
+	RespParser	parser;			/* of the first unanswered command */
+	Attempt		attempt;
+	int			unbatched;		/* this many commands are repeated singly after an error */
+	bool		retried;		/* the first command has had a transient error */
+	Multi		multi;
+	const RespWait *wait;		/* within resp_session_wait */
+	RespOutcome interruption;	/* why the wait was abandoned; RESP_NEED_INPUT: it was not */
+} RespProgress;
+
+/* multi.c: queue the command, whose bytes these are, or raise why not. */
+extern void multi_queue(RespCall *call, const char *bytes, int len);
+extern void multi_reset(Multi *multi);
+
+/* block.c: how reads sleep within resp_session_wait. */
+extern const Blocking *block_waiting(RespSession *session);
+
+#endif							/* STREAM_RESP_PROGRESS_H */
