@@ -7,7 +7,7 @@
  *	payload:	format u8 = 1 | number of streams u32 | set ...
  *	set:		stream id i64 | parts u8, a bit each of those that follow:
  *				chunks u32 | deletions u32 | trim-to id | trim-keep id | pairs u32
- *				| headers u32 | operations on groups u32
+ *				| headers u32 [change of the deadline] | operations on groups u32
  *				| chunk ... | deletion ... | pair ... | header ... | operation ...
  *	chunk:		first id | bytes u32 | new-run u8 | listpack (engine/node.h)
  *	pair:		id of the entry | producer 16 bytes | iid 16 bytes
@@ -54,20 +54,24 @@ payload_put_head(PayloadSink *sink, uint32 nstreams)
 #define SET_GOPS		64
 #define SET_PARTS		127
 
+/* In the number of headers: a change of the deadline (engine/deadline.h) comes after it. */
+#define DEADLINE_FOLLOWS	(UINT32_C(1) << 31)
+
 static uint8
 set_parts(const StreamSet *set)
 {
 	return (set->nchunks > 0 ? SET_CHUNKS : 0) | (set->ndels > 0 ? SET_DELS : 0) |
 		(sid_is_zero(set->trim_to) ? 0 : SET_TRIM_TO) |
 		(sid_is_zero(set->trim_keep) ? 0 : SET_TRIM_KEEP) |
-		(set->npairs > 0 ? SET_PAIRS : 0) | (set->nheaders > 0 ? SET_HEADERS : 0) |
+		(set->npairs > 0 ? SET_PAIRS : 0) |
+		(set->nheaders > 0 || set->deadline.given ? SET_HEADERS : 0) |
 		(set->ngops > 0 ? SET_GOPS : 0);
 }
 
 void
 payload_put_set(PayloadSink *sink, const StreamSet *set)
 {
-	uint8		b[8 + 1 + 5 * 4 + 2 * 16];	/* with all parts */
+	uint8		b[8 + 1 + 5 * 4 + 2 * 16 + DEADLINE_CHANGE_BYTES];	/* with all parts */
 	uint8	   *p = put_num(b, (uint64) set->stream_id, 8);
 	uint8		parts = set_parts(set);
 
@@ -83,7 +87,9 @@ payload_put_set(PayloadSink *sink, const StreamSet *set)
 	if (parts & SET_PAIRS)
 		p = put_num(p, set->npairs, 4);
 	if (parts & SET_HEADERS)
-		p = put_num(p, set->nheaders, 4);
+		p = put_num(p, set->nheaders | (set->deadline.given ? DEADLINE_FOLLOWS : 0), 4);
+	if (set->deadline.given)
+		p = deadline_write(&set->deadline, p);
 	if (parts & SET_GOPS)
 		p = put_num(p, set->ngops, 4);
 	Assert(p - b <= (ptrdiff_t) sizeof(b));
@@ -241,6 +247,18 @@ payload_get_head(PayloadReader *r, uint32 *nstreams)
 	return true;
 }
 
+static bool
+get_deadline(PayloadReader *r, StreamSet *set)
+{
+	if ((set->nheaders & DEADLINE_FOLLOWS) == 0)
+		return true;
+	set->nheaders &= ~DEADLINE_FOLLOWS;
+	if (r->end - r->p < DEADLINE_CHANGE_BYTES || !deadline_read(&set->deadline, r->p))
+		return false;
+	r->p += DEADLINE_CHANGE_BYTES;
+	return true;
+}
+
 bool
 payload_get_set(PayloadReader *r, StreamSet *set)
 {
@@ -256,7 +274,7 @@ payload_get_set(PayloadReader *r, StreamSet *set)
 		(!(parts & SET_TRIM_TO) || get_id(r, &set->trim_to)) &&
 		(!(parts & SET_TRIM_KEEP) || get_id(r, &set->trim_keep)) &&
 		(!(parts & SET_PAIRS) || get_u32(r, &set->npairs)) &&
-		(!(parts & SET_HEADERS) || get_u32(r, &set->nheaders)) &&
+		(!(parts & SET_HEADERS) || get_u32(r, &set->nheaders)) && get_deadline(r, set) &&
 		(!(parts & SET_GOPS) || get_u32(r, &set->ngops)) &&
 		set_parts(set) == parts;
 }

@@ -362,7 +362,7 @@ replay_prepare(const ReadyRow *row, ReadySet *ready, SetContents *contents)
 	*contents = (SetContents) {
 		.trim_to = set->trim_to, .trim_keep = set->trim_keep,
 		.all = {.chunks = set->nchunks, .dels = set->ndels, .pairs = set->npairs},
-		.nheaders = set->nheaders, .headers = ready->headers,
+		.nheaders = set->nheaders, .headers = ready->headers, .deadline = set->deadline,
 		.dels = ready->dels, .pairs = ready->pairs, .gops = ready->gops,
 		.add = load_chunks, .source = ready, .use = ARENA_SHRINK
 	};

@@ -21,6 +21,7 @@
 
 #include "journal/journal.h"
 #include "journal/version.h"
+#include "store/deadline.h"
 #include "view/unseen.h"
 #include "xact/pend.h"
 
@@ -82,6 +83,7 @@ resolve_name(Target *t)
 
 	t->ss = NULL;
 	t->pend = NULL;
+	t->expired = false;
 	t->ours = c != NULL;
 	if (c == NULL)
 	{
@@ -127,6 +129,7 @@ find(Target *t, Snapshot snap, StreamState *state)
 			named = bears_name(t);
 			fits = strm_rights_copy(t->ss, t->rights);
 			t->corrupt = t->ss->broken;
+			t->expired = strm_has_expired(t->ss);
 			t->stored_id = t->ss->stored_id;
 			t->node_max_bytes = t->ss->stream.node_max_bytes;
 			t->node_max_entries = t->ss->stream.node_max_entries;
@@ -179,7 +182,7 @@ check_rights(Target *t)
 	if (t->pend != NULL)
 		pend_rights(t->pend, t->rights);
 	t->owner = t->rights->owner;
-	if (!strm_allowed(GetUserId(), t->rights, t->need & ~PRIV_DAMAGED))
+	if (!strm_allowed(GetUserId(), t->rights, t->need & ~(PRIV_DAMAGED | PRIV_EXPIRED)))
 		raise_denied(t->name, t->len);
 }
 
@@ -189,7 +192,7 @@ open_existing(Target *t, Snapshot snap)
 {
 	StreamState state;
 
-	if (!find(t, snap, &state) ||
+	if (!find(t, snap, &state) || t->expired != ((t->need & PRIV_EXPIRED) != 0) ||
 		(state == SS_PROVISIONAL && (t->pend == NULL || pend_is_empty(t->pend))))
 	{
 		t->ss = NULL;
@@ -315,6 +318,12 @@ strm_open_add(Db *db, const char *name, uint32 len, bool make, uint32 need, Targ
 				return false;
 			make_provisional(t);
 			continue;
+		}
+		if (t->expired)
+		{
+			if (make)
+				t->pend = pend_get(t->ss, t->id);
+			return make;
 		}
 		if (state == SS_PROVISIONAL && t->pend == NULL)
 		{
