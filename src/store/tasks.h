@@ -28,6 +28,7 @@ typedef enum WorkerTask
 	WORKER_RETENTION,			/* enforce maxage */
 	/* CLASS_DELIVERY */
 	WORKER_ADD,					/* enqueue delayed entries */
+	WORKER_FINISH,				/* move committed prepared transactions to the journal */
 	WORKER_NOTIFY,				/* send notifications */
 	NUM_TASKS
 } WorkerTask;

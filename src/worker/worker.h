@@ -37,6 +37,7 @@ extern int	load_task(void);	/* saving.c */
 extern int	checkpoint_task(void);	/* saving.c */
 extern int	retention_task(void);	/* expire.c */
 extern int	delayed_task(void); /* due.c */
+extern int	prepared_task(void);	/* finishing.c */
 extern int	notify_task(void);	/* signals.c */
 
 #endif							/* STREAM_WORKER_H */
