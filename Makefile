@@ -10,7 +10,11 @@ EXTENSION = stream
 MODULE_big = stream
 EXTVERSION := $(shell sed -n "s/^default_version *= *'\(.*\)'/\1/p" stream.control)
 
-OBJS = $(patsubst %.c,%.o,$(sort $(wildcard src/*/*.c)))
+OBJS = $(patsubst %.c,%.o,$(filter-out src/listener/%,$(sort $(wildcard src/*/*.c))))
+
+# The Redis port's listener is a program beside the library.  It needs Linux.
+LISTENER = stream_listener
+LISTENER_OBJS = $(patsubst %.c,%.o,$(sort $(wildcard src/listener/*.c))) src/wire/resp.o
 
 include src/ext/scripts.mk
 
@@ -31,7 +35,8 @@ SHLIB_EXPORTS = exports.txt
 # PGXS names the awk of the machine that built the server, which this one may lack.
 override AWK = awk
 
-EXTRA_CLEAN = build exports.txt exports.list $(OBJS:.o=.d) $(wildcard src/*/*.bc)
+EXTRA_CLEAN = build exports.txt exports.list $(OBJS:.o=.d) $(wildcard src/*/*.bc) \
+	$(LISTENER) $(wildcard src/listener/*.[od])
 
 # Inlining into JIT code is not worth a second compilation of every file.
 override with_llvm = no
@@ -53,10 +58,29 @@ clean:
 	rm -rf $(EXTRA_CLEAN) $(OBJS) stream.so stream.dylib $(DATA_built)
 endif
 
--include $(OBJS:.o=.d)
+-include $(OBJS:.o=.d) $(LISTENER_OBJS:.o=.d)
 
 # Everything depends on the version and on the flags.
-$(OBJS): stream.control Makefile
+$(OBJS) $(LISTENER_OBJS): stream.control Makefile
+
+ifeq ($(PORTNAME),linux)
+all: $(LISTENER)
+install: install-listener
+uninstall: uninstall-listener
+endif
+
+# A copy of Debian's server lacks libpq's header, which all versions share.
+src/listener/%.o: override CPPFLAGS += -I$(includedir) -idirafter /usr/include/postgresql
+
+$(LISTENER): $(LISTENER_OBJS)
+	$(CC) $(CFLAGS) $^ $(LDFLAGS) $(LDFLAGS_EX) -L$(libdir) -lpq -lssl -lcrypto -o $@
+
+install-listener: $(LISTENER)
+	$(MKDIR_P) '$(DESTDIR)$(pkglibdir)'
+	$(INSTALL_PROGRAM) $(LISTENER) '$(DESTDIR)$(pkglibdir)/$(LISTENER)'
+
+uninstall-listener:
+	rm -f '$(DESTDIR)$(pkglibdir)/$(LISTENER)'
 
 # PGXS turns this list into what the platform's linker wants.  Mach-O symbols have a leading
 # underscore, which PGXS adds back.
@@ -180,4 +204,5 @@ stop-private:
 	@test/clusters.sh wipe
 
 .PHONY: help demo demo-stop test try lint soak package test-package test-upgrade unit fuzz bench picture sizes indent check-indent check-all \
-	check-engine check-layers check-symbols check-waits check-packages check-docs stop-private
+	check-engine check-layers check-symbols check-waits check-packages check-docs stop-private \
+	install-listener uninstall-listener

@@ -107,7 +107,7 @@ check(slurp('debian/control') eq $control =~ s/PGVERSION/15/gr,
 
 # The images in packaging/Dockerfile take these two folders and nothing else.
 my ($lib, $share) = map { chomp(my $dir = `"$ENV{PG_CONFIG}" --$_`); $dir } qw(pkglibdir sharedir);
-my @expected = ("$lib/stream.so",
+my @expected = ("$lib/stream.so", "$lib/stream_listener",
 	map { "$share/extension/" . basename($_) }
 		'stream.control', "stream--$version.sql", glob 'src/ext/stream--*--*.sql');
 

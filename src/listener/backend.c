@@ -1,0 +1,389 @@
+/*
+ * backend.c
+ *	  The SQL connection of a backend: logging in as the client's role, calling, closing.
+ */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <libpq-fe.h>
+
+#include "listener/listener.h"
+#include "listener/log.h"
+#include "listener/settings.h"
+
+/* A path that cannot exist, so that libpq finds no credentials of the server's OS user. */
+#define NO_FILE		"/dev/null/none"
+
+#define SESSION_OPTIONS \
+	"-c default_transaction_isolation=read\\ committed -c idle_session_timeout=0 " \
+	"-c client_min_messages=error -c exit_on_error=off"
+
+/* Without the extension, someone else could own the schema and the procedure. */
+#define PROBE_QUERY \
+	"SELECT FROM pg_catalog.pg_extension WHERE extname OPERATOR(pg_catalog.=) 'stream'"
+#define TURN_QUERY	"CALL stream.redis_serve()"
+
+#define REPLY_LOADING	"-LOADING PostgreSQL is not accepting connections\r\n"
+
+static void on_sql(Watch *watch);
+
+static void
+ignore_notice(void *argument, const char *message)
+{
+}
+
+pid_t
+backend_pid(const Backend *backend)
+{
+	return backend->connection != NULL ? PQbackendPID(backend->connection) : 0;
+}
+
+static void
+destroy(Backend *backend)
+{
+	event_close(&backend->sql);
+	pool_remove(backend);
+	role_release(backend->role);
+	event_free(backend);
+}
+
+/* The server closes a socket only when its process has given up its connection slot. */
+static void
+on_closing(Watch *watch)
+{
+	Buffer		discarded = {0};
+
+	if (buffer_read(&discarded, watch->fd) == IO_CLOSED)
+		destroy(OWNER(Backend, sql, watch));
+	buffer_clear(&discarded);
+}
+
+/* The backend must have no client. */
+void
+backend_close(Backend *backend)
+{
+	int			fd = PQsocket(backend->connection);
+
+	turn_set_blocked(backend, false);
+	event_close(&backend->channel);
+	buffer_clear(&backend->input);
+	buffer_clear(&backend->output);
+	event_watch(&backend->sql, 0);
+	backend->sql = (Watch) {.fd = fd >= 0 ? dup(fd) : -1, .handler = on_closing};
+	PQfinish(backend->connection);
+	backend->connection = NULL;
+	backend->new_login = false;
+	pool_set_phase(backend, BACKEND_CLOSING);
+	if (backend->sql.fd >= 0)
+	{
+		(void) shutdown(backend->sql.fd, SHUT_WR);
+		event_watch(&backend->sql, EPOLLIN);
+	}
+	else
+	{
+		backend->deadline = now;
+		event_wake_at(now);
+	}
+}
+
+/* Close the backend and return its client, if any. */
+static Client *
+abandon(Backend *backend)
+{
+	Client	   *client = backend->client;
+
+	backend->client = NULL;
+	if (client != NULL)
+	{
+		client->backend = NULL;
+		client->phase = CLIENT_IDLE;
+	}
+	backend_close(backend);
+	return client;
+}
+
+static void
+log_failure(const Backend *backend, const char *reason, const char *hint)
+{
+	log_message(hint, "Redis client %s could not log in as role \"%s\" to database \"%s\": %.*s",
+				backend->client->peer, backend->role->name,
+				setting_item("database", backend->database), (int) strcspn(reason, "\n"), reason);
+}
+
+/* libpq has no result for a failed login, but a verbose message has "SEVERITY:  SQLSTATE: ". */
+static const char *
+find_sqlstate(const char *message)
+{
+	const char *code = strstr(message, ":  ");
+
+	if (code == NULL || strspn(code + 3, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") != 5 ||
+		code[8] != ':')
+		return "";
+	return code + 3;
+}
+
+static bool
+has_class(const char *sqlstate, const char *prefix)
+{
+	return strncmp(sqlstate, prefix, strlen(prefix)) == 0;
+}
+
+/* All connection limits share one SQLSTATE.  The message may be translated; its location is not. */
+static QuotaKind
+exceeded_limit(const char *message)
+{
+	if (strstr(message, "InitializeSessionUserId, ") != NULL)
+		return QUOTA_ROLE;
+	return strstr(message, "CheckMyDatabase, ") != NULL ? QUOTA_DATABASE : QUOTA_SERVER;
+}
+
+static void
+connection_limit_reached(Backend *backend, const char *message)
+{
+	Quota	   *quota = quota_of(exceeded_limit(message), backend->role, backend->database);
+	Client	   *client = abandon(backend);
+
+	destroy(backend);
+	if (quota_lower(quota))
+		pool_enqueue(client, true);
+	else
+		login_unavailable(client, REPLY_TOO_MANY_CLIENTS);
+}
+
+static void
+connection_failed(Backend *backend)
+{
+	const char *message = PQerrorMessage(backend->connection);
+	const char *sqlstate = find_sqlstate(message);
+	bool		refused;
+
+	if (has_class(sqlstate, "53300"))
+	{
+		connection_limit_reached(backend, message);
+		return;
+	}
+	if (sqlstate[0] != '\0')
+		refused = !has_class(sqlstate, "57") && !has_class(sqlstate, "53");
+	else
+		refused = PQconnectionNeedsPassword(backend->connection) ||
+			strstr(message, "GSSAPI") != NULL || strstr(message, "authentication") != NULL;
+	log_failure(backend, sqlstate[0] != '\0' ? sqlstate + strlen("00000: ") : message,
+				refused ? "Check the role and its password. pg_hba.conf must admit both the "
+				"client's address and the listener's own local connection." : NULL);
+	if (refused)
+		login_refused(abandon(backend));
+	else
+		login_unavailable(abandon(backend), REPLY_LOADING);
+}
+
+/* The backend has failed, or broken the protocol.  A client that it has touched is closed. */
+void
+backend_lost(Backend *backend)
+{
+	bool		started = backend->started;
+	Client	   *client = abandon(backend);
+
+	if (client == NULL)
+		return;
+	if (started)
+		client_close(client);
+	else
+		login_stale(client);
+}
+
+void
+backend_time_out(Backend *backend)
+{
+	if (backend->phase == BACKEND_CLOSING)
+		destroy(backend);
+	else if (backend->phase == BACKEND_IDLE)
+		backend_close(backend);
+	else if (PQstatus(backend->connection) == CONNECTION_BAD)
+		connection_failed(backend);
+	else
+	{
+		log_failure(backend, "the server has not answered within authentication_timeout", NULL);
+		login_unavailable(abandon(backend), REPLY_LOADING);
+	}
+}
+
+/* A query this short fits the socket's buffer.  A failure shows as the end of the socket. */
+void
+backend_call(Backend *backend)
+{
+	(void) PQsendQuery(backend->connection, TURN_QUERY);
+}
+
+static void
+refuse(Backend *backend, const char *reason, const char *hint)
+{
+	log_failure(backend, reason, hint);
+	login_refused(abandon(backend));
+}
+
+static void
+query_failed(Backend *backend, const PGresult *result)
+{
+	const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+	const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+
+	if (!backend->new_login || sqlstate == NULL || message == NULL || !has_class(sqlstate, "42"))
+	{
+		turn_drain(backend);
+		if (backend->phase != BACKEND_CLOSING)
+			backend_lost(backend);
+	}
+	else if (strcmp(sqlstate, "42501") == 0)
+		refuse(backend, message, "GRANT EXECUTE ON PROCEDURE stream.redis_serve to the role.");
+	else
+		refuse(backend, message, "Run ALTER EXTENSION stream UPDATE in the database.");
+}
+
+static void
+query_finished(Backend *backend)
+{
+	if (backend->phase == BACKEND_PROBING)
+		turn_start(backend, backend->client);
+	else
+	{
+		backend->returned = true;
+		turn_finish(backend);
+	}
+}
+
+static void
+read_results(Backend *backend)
+{
+	bool		expected = backend->phase != BACKEND_IDLE && !backend->returned;
+
+	if (!PQconsumeInput(backend->connection))
+	{
+		/* libpq has closed the socket, which also removed it from the epoll set. */
+		if (PQsocket(backend->connection) < 0)
+			backend->sql = (Watch) {.fd = -1};
+		query_failed(backend, NULL);
+		return;
+	}
+	while (expected && !PQisBusy(backend->connection))
+	{
+		PGresult   *result = PQgetResult(backend->connection);
+		ExecStatusType status = PQresultStatus(result);
+
+		expected = false;
+		if (result == NULL)
+			query_finished(backend);
+		else if (status == PGRES_TUPLES_OK && PQntuples(result) == 0)
+			refuse(backend, "the extension is not installed",
+				   "Run CREATE EXTENSION stream there, or change stream.redis_database.");
+		else if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK)
+			query_failed(backend, result);
+		else
+			expected = true;
+		PQclear(result);
+	}
+}
+
+/* libpq may replace its socket at each step. */
+static void
+continue_connecting(Backend *backend)
+{
+	PostgresPollingStatusType status;
+
+	event_watch(&backend->sql, 0);
+	status = PQconnectPoll(backend->connection);
+	if (status == PGRES_POLLING_FAILED)
+	{
+		connection_failed(backend);
+		return;
+	}
+	backend->sql.fd = PQsocket(backend->connection);
+	event_watch(&backend->sql, status == PGRES_POLLING_WRITING ? EPOLLOUT : EPOLLIN);
+	if (status == PGRES_POLLING_OK)
+	{
+		pool_set_phase(backend, BACKEND_PROBING);
+		(void) PQsendQuery(backend->connection, PROBE_QUERY);
+	}
+}
+
+static void
+on_sql(Watch *watch)
+{
+	Backend    *backend = OWNER(Backend, sql, watch);
+
+	if (backend->phase == BACKEND_CONNECTING)
+		continue_connecting(backend);
+	else
+		read_results(backend);
+}
+
+/* The connection uses TLS if the client does, so a local client matches one line of pg_hba.conf. */
+static PGconn *
+start_connection(const Client *client)
+{
+	const Request *request = &client->request;
+	bool		tls = client->tunnel != NULL;
+	char		options[256];
+	const char *parameters[][2] = {
+		{"host", setting("host")},
+		{"port", setting("port")},
+		{"dbname", setting_item("database", request->grant.database)},
+		{"user", request->credential->role->name},
+		{"password", request->credential->password.data},
+		{"options", options},
+		{"application_name", "redis"},
+		{"sslmode", tls ? "require" : "disable"},
+		{"gssencmode", "disable"},
+		{"passfile", NO_FILE},
+		{"sslcert", NO_FILE},
+		{"sslkey", NO_FILE},
+		{"sslrootcert", NO_FILE},
+		{"sslcrl", NO_FILE},
+		{NULL, NULL}
+	};
+	const char *keywords[sizeof(parameters) / sizeof(parameters[0])];
+	const char *values[sizeof(parameters) / sizeof(parameters[0])];
+
+	(void) snprintf(options, sizeof(options), TURN_LOGIN_OPTION "%s%s " SESSION_OPTIONS,
+					tls ? TURN_LOGIN_TLS : TURN_LOGIN_PLAIN, client->address);
+	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++)
+	{
+		keywords[i] = parameters[i][0];
+		values[i] = parameters[i][1];
+	}
+
+	/* Nor may it find a Kerberos ticket. */
+	if (setenv("KRB5CCNAME", "FILE:" NO_FILE, 0) != 0 ||
+		setenv("KRB5_CLIENT_KTNAME", "FILE:" NO_FILE, 0) != 0)
+		return NULL;
+	return PQconnectStartParams(keywords, values, 0);
+}
+
+/* Open a backend with the client's credential.  The result is reported later, even a failure. */
+void
+backend_connect(Client *client)
+{
+	Backend    *backend = allocate(sizeof(Backend));
+
+	backend->connection = start_connection(client);
+	if (backend->connection == NULL)
+		log_fatal("Redis listener is out of memory");
+	(void) PQsetErrorVerbosity(backend->connection, PQERRORS_VERBOSE);
+	(void) PQsetNoticeProcessor(backend->connection, ignore_notice, NULL);
+	backend->role = role_acquire(client->request.credential->role->name);
+	backend->database = client->request.grant.database;
+	backend->generation = login_generation();
+	backend->sql = (Watch) {.fd = PQsocket(backend->connection), .handler = on_sql};
+	backend->channel.fd = -1;
+	backend->new_login = true;
+	backend->client = client;
+	client->backend = backend;
+	client->phase = CLIENT_IN_BACKEND;
+	pool_add(backend);
+	if (PQstatus(backend->connection) == CONNECTION_BAD)
+		backend->deadline = now;
+	else
+		event_watch(&backend->sql, EPOLLOUT);
+}

@@ -1,0 +1,269 @@
+/*
+ * listener.h
+ *	  The objects that the listener's modules share, and the modules' functions.
+ *
+ * The listener is single-threaded and never blocks.  Event handlers change the state of one
+ * object and put clients on lists; the main loop then works through those lists.  So no function
+ * runs commands or starts turns while another is in the middle of a list.
+ */
+#ifndef STREAM_LISTENER_H
+#define STREAM_LISTENER_H
+
+#include <sys/queue.h>
+#include <sys/socket.h>
+#include <sys/types.h>
+
+#include "listener/buffer.h"
+#include "listener/event.h"
+#include "wire/resp.h"
+#include "wire/turn.h"
+
+#define ROLE_NAME_MAX	63
+#define DIGEST_SIZE		32
+
+#define REPLY_TOO_MANY_CLIENTS	"-ERR max number of clients reached\r\n"
+
+typedef struct Client Client;
+typedef struct Backend Backend;
+typedef struct ReaderQueue ReaderQueue;
+
+TAILQ_HEAD(ClientList, Client);
+
+/* A set of backends with a limit: all of them, a database's, a role's, or a role's in a database. */
+typedef struct Quota
+{
+	int			limit;			/* configured; 0: none */
+	int			ceiling;		/* the number at which the server refused another connection */
+	int64_t		ceiling_until;
+
+	int			backends;		/* in any state */
+	int			blocked;		/* of those, the ones that sleep in a read */
+	int			closing;
+
+	/* valid during the scheduler's pass with this number */
+	uint64_t	pass;
+	int			claimed;		/* closing backends on which waiting clients count */
+	bool		hurried;
+} Quota;
+
+typedef enum QuotaKind
+{
+	QUOTA_POOL,
+	QUOTA_ROLE,
+	QUOTA_DATABASE,
+	QUOTA_SERVER,
+	QUOTA_KINDS
+} QuotaKind;
+
+/* A name that clients have given, whether or not such a role exists. */
+typedef struct Role
+{
+	TAILQ_ENTRY(Role) link;
+	int			references;
+	char		name[ROLE_NAME_MAX + 1];
+	Quota		quota;
+	Quota		pools[];		/* by database */
+} Role;
+
+typedef struct Credential
+{
+	Role	   *role;			/* NULL: none */
+	Buffer		password;		/* with its terminating zero; empty if none was given */
+} Credential;
+
+/* The result of a successful login. */
+typedef struct Grant
+{
+	uint64_t	generation;		/* of the configuration; 0: invalid */
+	int			database;		/* the selected one, or another that admits the role */
+	RoleStamp	stamp;
+} Grant;
+
+typedef enum Purpose
+{
+	PURPOSE_AUTH,				/* answer AUTH or HELLO */
+	PURPOSE_DEFAULT_USER,		/* log in a client that has sent no AUTH */
+	PURPOSE_TURN
+} Purpose;
+
+/* What a client needs a backend for. */
+typedef struct Request
+{
+	Purpose		purpose;
+	Credential *credential;		/* the client's identity or attempt */
+	bool		needs_login;	/* only a new backend will do */
+	Grant		grant;			/* if needs_login, only the database to try is set */
+	int			databases_refused;
+	int			stale_grants;
+	bool		has_digest;
+	uint8_t		digest[DIGEST_SIZE];	/* the key in the login cache */
+} Request;
+
+typedef enum ClientPhase
+{
+	CLIENT_IDLE,				/* waits for its socket */
+	CLIENT_READY,				/* on the list for client_run_ready */
+	CLIENT_WAITING,				/* on the scheduler's list */
+	CLIENT_IN_BACKEND,
+	CLIENT_PARKED,				/* on the list of a ReaderQueue */
+	CLIENT_UNBLOCKING			/* waits for the result of its CLIENT UNBLOCK */
+} ClientPhase;
+
+struct Client
+{
+	Watch		socket;			/* with TLS, one end of the tunnel's socket pair */
+	struct Tunnel *tunnel;
+	char		address[64];
+	char		peer[TURN_PEER_MAX];
+	ClientPhase phase;
+				TAILQ_ENTRY(Client) link;	/* in the list of its phase */
+				TAILQ_ENTRY(Client) member; /* in the list of anonymous or of logged-in clients */
+	int64_t		deadline;		/* of its login, or of its parked read */
+
+	ClientState state;
+	Buffer		input;
+	Buffer		output;
+	bool		has_sent;
+	bool		need_input;		/* the first command is incomplete */
+	bool		handed_back;	/* a backend left the first command to the listener */
+	bool		closing;		/* once its output is sent */
+
+	Credential	identity;
+	Credential	attempt;
+	Grant		grant;
+	Request		request;
+	Backend    *backend;
+	int			failed_logins;
+	uint64_t	default_user_refused;	/* in this generation */
+
+	bool		blocked;		/* in a backend, parked, or on the way between them */
+	ReaderQueue *queue;			/* in which it is parked, or for which it runs */
+	Client	   *unblocker;
+	bool		unblock_with_error;
+};
+
+typedef enum BackendPhase
+{
+	BACKEND_CONNECTING,
+	BACKEND_PROBING,			/* looks for the extension */
+	BACKEND_IN_TURN,
+	BACKEND_IDLE,
+	BACKEND_CLOSING				/* the process is exiting, and still counts against limits */
+} BackendPhase;
+
+struct Backend
+{
+	TAILQ_ENTRY(Backend) link;
+	TAILQ_ENTRY(Backend) idle_link;
+	BackendPhase phase;
+	int64_t		deadline;		/* of its phase */
+	int64_t		expires_at;		/* it takes no more turns after that */
+	Role	   *role;
+	int			database;
+	uint64_t	generation;		/* of the configuration when it connected */
+
+	struct pg_conn *connection;
+	Watch		sql;
+	Watch		channel;		/* the turn socket */
+	Buffer		input;
+	Buffer		output;
+
+	/* the current turn */
+	Client	   *client;
+	bool		new_login;
+	bool		serving;		/* TURN_SERVE rather than TURN_CHECK */
+	bool		socket_unsent;
+	bool		started;
+	bool		returned;		/* the CALL has */
+	bool		blocked;		/* counts in Quota.blocked */
+	bool		recalled;
+	int64_t		hurried_at;
+};
+
+/* accept.c: the listening sockets */
+extern void accept_init(void);
+extern void accept_tick(void);
+extern int	accept_max_clients(void);
+
+/* client.c: a client's life between turns */
+extern void client_create(int fd, const struct sockaddr *address, socklen_t length);
+extern int	client_count(void);
+extern bool client_drop_anonymous(void);
+extern Client *client_find(int64_t id);
+extern void client_set_identity(Client *client, Credential *credential);
+extern void client_resume(Client *client);
+extern void client_fail(Client *client, const char *reply);
+extern void client_close(Client *client);
+extern void client_end_turn(Client *client, const TurnEnd *end, const char *rest, size_t length);
+extern void client_run_ready(void);
+extern void client_tick(void);
+
+/* commands.c: the commands that the listener answers */
+extern void commands_run_first(Client *client);
+extern void commands_finish_auth(Client *client, const char *error);
+
+/* login.c: from a credential to a grant */
+extern void login_init(void);
+extern void login_forget_all(void);
+extern uint64_t login_generation(void);
+extern void credential_clear(Credential *credential);
+extern void login_authenticate(Client *client, RespArg user, RespArg password);
+extern bool login_as_default_user(Client *client);
+extern void login_request_turn(Client *client);
+extern void login_review(Client *client);
+extern void login_admitted(Client *client, const Grant *grant, bool new_login);
+extern void login_refused(Client *client);
+extern void login_stale(Client *client);
+extern void login_unavailable(Client *client, const char *reply);
+extern void login_forget(Client *client);
+
+/* quota.c: roles, and counting backends against limits */
+extern void quota_init(void);
+extern Role *role_acquire(const char *name);
+extern void role_release(Role *role);
+extern Quota *quota_of(QuotaKind kind, Role *role, int database);
+extern void quota_count(const Backend *backend, int backends, int blocked, int closing);
+extern int	quota_limit(const Quota *quota);
+extern bool quota_exceeded(const Backend *backend);
+extern bool quota_has_places(Role *role, int database, int places);
+extern bool quota_lower(Quota *quota);
+
+/* pool.c: which client gets which backend */
+extern void pool_enqueue(Client *client, bool first);
+extern void pool_dequeue(Client *client);
+extern void pool_add(Backend *backend);
+extern void pool_release(Backend *backend);
+extern void pool_set_phase(Backend *backend, BackendPhase phase);
+extern void pool_remove(Backend *backend);
+extern Backend *pool_find(pid_t pid);
+extern void pool_expire_role(const Role *role, int database);
+extern void pool_revoke_turns(void);
+extern void pool_schedule(void);
+
+/* backend.c: the SQL connection of a backend */
+extern void backend_connect(Client *client);
+extern pid_t backend_pid(const Backend *backend);
+extern void backend_call(Backend *backend);
+extern void backend_close(Backend *backend);
+extern void backend_time_out(Backend *backend);
+extern void backend_lost(Backend *backend);
+
+/* turns.c: the turn socket of a backend */
+extern void turns_init(void);
+extern void turn_start(Backend *backend, Client *client);
+extern void turn_send(Backend *backend, TurnMessage type);
+extern void turn_recall(Backend *backend);
+extern void turn_set_blocked(Backend *backend, bool blocked);
+extern void turn_finish(Backend *backend);
+extern void turn_drain(Backend *backend);
+
+/* parking.c: blocked readers without a backend */
+extern int	parking_blocked_clients(void);
+extern void parking_set_blocked(Client *client);
+extern void parking_clear_blocked(Client *client);
+extern void parking_park(Client *client, const char *key, size_t key_length);
+extern void parking_leave(Client *client);
+extern void parking_unblock(Client *client, Client *target, bool with_error);
+extern void parking_schedule(void);
+
+#endif							/* STREAM_LISTENER_H */

@@ -1,0 +1,339 @@
+/*
+ * pool.c
+ *	  Which client gets which backend.
+ *
+ * Clients wait in one queue.  Each takes an idle backend of its role and database, or else opens a
+ * new one.  If a limit prevents that, the backends under that limit are asked to end their turns,
+ * and an idle backend of another pool may be closed to make room.
+ */
+#include "listener/listener.h"
+#include "listener/settings.h"
+
+#define LOGINS_MAX		4
+#define IDLE_MS			3000	/* DROP DATABASE waits for five seconds */
+#define LIFETIME_MS		600000	/* so that ALTER ROLE ... SET takes effect */
+#define CLOSING_MS		5000
+#define HURRY_MS		1000
+
+TAILQ_HEAD(BackendList, Backend);
+
+static struct ClientList waiting = TAILQ_HEAD_INITIALIZER(waiting);
+static struct BackendList backends = TAILQ_HEAD_INITIALIZER(backends);
+static struct BackendList idle = TAILQ_HEAD_INITIALIZER(idle);	/* most recently used first */
+static uint64_t pass;
+
+/* Logins that are running, or for which room is being made in this pass. */
+static int	logins;
+
+void
+pool_enqueue(Client *client, bool first)
+{
+	event_watch(&client->socket, 0);
+	client->phase = CLIENT_WAITING;
+	if (first)
+		TAILQ_INSERT_HEAD(&waiting, client, link);
+	else
+		TAILQ_INSERT_TAIL(&waiting, client, link);
+}
+
+void
+pool_dequeue(Client *client)
+{
+	TAILQ_REMOVE(&waiting, client, link);
+	client->phase = CLIENT_IDLE;
+}
+
+void
+pool_add(Backend *backend)
+{
+	backend->phase = BACKEND_CONNECTING;
+	backend->deadline = now + (int64_t) setting_int("authentication_timeout") * 1000;
+	backend->expires_at = now + LIFETIME_MS;
+	TAILQ_INSERT_TAIL(&backends, backend, link);
+	quota_count(backend, 1, 0, 0);
+}
+
+void
+pool_set_phase(Backend *backend, BackendPhase phase)
+{
+	if (backend->phase == BACKEND_IDLE)
+		TAILQ_REMOVE(&idle, backend, idle_link);
+	backend->phase = phase;
+	if (phase == BACKEND_IDLE)
+	{
+		TAILQ_INSERT_HEAD(&idle, backend, idle_link);
+		backend->deadline = now + IDLE_MS;
+	}
+	else if (phase == BACKEND_CLOSING)
+	{
+		quota_count(backend, 0, 0, 1);
+		backend->deadline = now + CLOSING_MS;
+	}
+	else if (!backend->new_login)
+		backend->deadline = NEVER;
+}
+
+/* The backend has finished a turn. */
+void
+pool_release(Backend *backend)
+{
+	if (backend->expires_at <= now || quota_exceeded(backend))
+		backend_close(backend);
+	else
+		pool_set_phase(backend, BACKEND_IDLE);
+}
+
+/* The backend must be closing. */
+void
+pool_remove(Backend *backend)
+{
+	TAILQ_REMOVE(&backends, backend, link);
+	quota_count(backend, -1, 0, -1);
+}
+
+Backend *
+pool_find(pid_t pid)
+{
+	Backend    *backend;
+
+	TAILQ_FOREACH(backend, &backends, link)
+	{
+		if (backend_pid(backend) == pid)
+			return backend;
+	}
+	return NULL;
+}
+
+/* One backend is no longer admitted, so the others of its pool are suspect, too. */
+void
+pool_expire_role(const Role *role, int database)
+{
+	Backend    *backend;
+
+	TAILQ_FOREACH(backend, &backends, link)
+	{
+		if (backend->role == role && backend->database == database && !backend->new_login)
+			backend->expires_at = now;
+	}
+}
+
+static bool
+is_serving(const Backend *backend)
+{
+	return backend->phase == BACKEND_IN_TURN && backend->serving;
+}
+
+void
+pool_revoke_turns(void)
+{
+	Backend    *backend;
+
+	TAILQ_FOREACH(backend, &backends, link)
+	{
+		if (is_serving(backend))
+			turn_send(backend, TURN_REVOKE);
+	}
+}
+
+/* Enforce deadlines and the limit on blocked backends, and count the logins. */
+static void
+review_backends(void)
+{
+	Backend    *next;
+
+	logins = 0;
+	for (Backend *backend = TAILQ_FIRST(&backends); backend != NULL; backend = next)
+	{
+		bool		expired = backend->expires_at <= now;
+
+		next = TAILQ_NEXT(backend, link);
+		if (backend->deadline <= now || (expired && backend->phase == BACKEND_IDLE))
+			backend_time_out(backend);
+		else if (backend->blocked &&
+				 (expired || !quota_has_places(backend->role, backend->database, 0)))
+			turn_recall(backend);
+		else if (backend->new_login)
+			logins++;
+	}
+}
+
+static void
+set_alarms(void)
+{
+	Backend    *backend;
+
+	TAILQ_FOREACH(backend, &backends, link)
+	{
+		event_wake_at(backend->blocked ? backend->expires_at : backend->deadline);
+	}
+	if (!TAILQ_EMPTY(&waiting))
+		event_wake_at(now + HURRY_MS);
+}
+
+static Backend *
+find_idle(const Role *role, int database)
+{
+	Backend    *backend;
+
+	TAILQ_FOREACH(backend, &idle, idle_link)
+	{
+		if (backend->role == role && backend->database == database)
+			return backend;
+	}
+	return NULL;
+}
+
+/* The backends of a pool that will take another turn soon. */
+static int
+working_backends(Role *role, int database)
+{
+	const Quota *pool = quota_of(QUOTA_POOL, role, database);
+
+	return pool->backends - pool->blocked - pool->closing;
+}
+
+static bool
+belongs_to(const Backend *backend, QuotaKind kind, const Quota *quota)
+{
+	return quota_of(kind, backend->role, backend->database) == quota;
+}
+
+/* Pools take backends from each other only until they have about as many. */
+static Backend *
+find_victim(const Request *request, QuotaKind kind, const Quota *quota)
+{
+	int			own = working_backends(request->credential->role, request->grant.database);
+	Backend    *backend;
+
+	TAILQ_FOREACH_REVERSE(backend, &idle, BackendList, idle_link)
+	{
+		if (belongs_to(backend, kind, quota) &&
+			(request->needs_login || own == 0 ||
+			 working_backends(backend->role, backend->database) > own + 1))
+			return backend;
+	}
+	return NULL;
+}
+
+/* The request is repeated, which tells a backend with a stalled client that others still wait. */
+static void
+hurry(QuotaKind kind, Quota *quota)
+{
+	Backend    *backend;
+
+	if (quota->hurried)
+		return;
+	quota->hurried = true;
+	TAILQ_FOREACH(backend, &backends, link)
+	{
+		if (is_serving(backend) && !backend->blocked && belongs_to(backend, kind, quota) &&
+			backend->hurried_at + HURRY_MS <= now)
+		{
+			backend->hurried_at = now;
+			turn_send(backend, TURN_YIELD);
+		}
+	}
+}
+
+static Quota *
+quota_in_pass(QuotaKind kind, const Request *request)
+{
+	Quota	   *quota = quota_of(kind, request->credential->role, request->grant.database);
+
+	if (quota->pass != pass)
+	{
+		quota->pass = pass;
+		quota->claimed = 0;
+		quota->hurried = false;
+	}
+	return quota;
+}
+
+static void
+make_room(const Request *request, QuotaKind kind)
+{
+	Quota	   *quota = quota_in_pass(kind, request);
+
+	if (logins < LOGINS_MAX)
+	{
+		Backend    *victim = quota->closing > quota->claimed ? NULL :
+			find_victim(request, kind, quota);
+
+		if (victim != NULL)
+			backend_close(victim);
+		if (victim != NULL || quota->closing > quota->claimed)
+		{
+			quota->claimed++;
+			logins++;
+			if (request->needs_login)
+				return;
+		}
+	}
+	hurry(kind, quota);
+}
+
+/* The narrowest limit that prevents another backend, or QUOTA_KINDS. */
+static QuotaKind
+full_quota(const Request *request)
+{
+	QuotaKind	kind;
+
+	for (kind = 0; kind < QUOTA_KINDS; kind++)
+	{
+		const Quota *quota = quota_of(kind, request->credential->role, request->grant.database);
+
+		if (quota->backends >= quota_limit(quota))
+			break;
+	}
+	return kind;
+}
+
+static void
+dispatch(Client *client)
+{
+	const Request *request = &client->request;
+	Backend    *backend = NULL;
+	QuotaKind	full;
+
+	login_review(client);
+	if (!request->needs_login)
+		backend = find_idle(request->credential->role, request->grant.database);
+	if (backend != NULL)
+	{
+		pool_dequeue(client);
+		turn_start(backend, client);
+		return;
+	}
+
+	full = full_quota(request);
+	if (full != QUOTA_KINDS)
+		make_room(request, full);
+	else if (logins < LOGINS_MAX)
+	{
+		logins++;
+		pool_dequeue(client);
+		backend_connect(client);
+	}
+	else if (!request->needs_login)
+		hurry(QUOTA_POOL, quota_in_pass(QUOTA_POOL, request));
+}
+
+void
+pool_schedule(void)
+{
+	const Quota *server = quota_of(QUOTA_SERVER, NULL, 0);
+	Client	   *next;
+
+	pass++;
+	review_backends();
+	for (Client *client = TAILQ_FIRST(&waiting); client != NULL; client = next)
+	{
+		next = TAILQ_NEXT(client, link);
+		dispatch(client);
+
+		/* Then nothing can be done for the clients behind. */
+		if (TAILQ_EMPTY(&idle) && server->pass == pass && server->hurried)
+			break;
+	}
+	set_alarms();
+}

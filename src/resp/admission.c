@@ -1,0 +1,274 @@
+/*
+ * admission.c
+ *	  Which Redis clients a backend may serve.
+ *
+ * The server authenticates the listener's connection, which comes from a local address where
+ * pg_hba.conf often says "trust".  So the hook looks up the real client's line as well, and the
+ * first turn verifies the password unless the server has done so.  The startup option that names
+ * the client only adds checks, so nothing is gained by forging it.
+ */
+#include "postgres.h"
+
+#include "access/htup_details.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
+#include "common/cryptohash.h"
+#include "common/ip.h"
+#include "libpq/auth.h"
+#include "libpq/crypt.h"
+#include "miscadmin.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/memutils.h"
+#include "utils/syscache.h"
+#include "utils/timestamp.h"
+
+#include "compat.h"
+#include "resp/admission.h"
+
+/* What the hook found out about the client for which this session was started. */
+static struct
+{
+	char	   *address;		/* NULL in other sessions */
+	UserAuth	method;			/* of the client's line in pg_hba.conf */
+	bool		password_verified;
+	RoleStamp	stamp;
+}			login;
+
+static ClientAuthentication_hook_type previous_hook;
+
+static bool
+is_password_method(UserAuth method)
+{
+	return method == uaSCRAM || method == uaMD5 || method == uaPassword;
+}
+
+static void
+stamp_role(HeapTuple role, RoleStamp *stamp)
+{
+	Oid			oid = ((Form_pg_authid) GETSTRUCT(role))->oid;
+	bool		isnull;
+	Datum		datum = SysCacheGetAttr(AUTHOID, role, Anum_pg_authid_rolpassword, &isnull);
+	char	   *state = psprintf("%u %s", oid, isnull ? "" : TextDatumGetCString(datum));
+	pg_cryptohash_ctx *hash = pg_cryptohash_create(PG_SHA256);
+
+	if (pg_cryptohash_init(hash) < 0 ||
+		pg_cryptohash_update(hash, (uint8 *) state, strlen(state)) < 0 ||
+		pg_cryptohash_final(hash, stamp->bytes, sizeof(stamp->bytes)) < 0)
+		elog(ERROR, "could not compute a digest: %s", pg_cryptohash_error(hash));
+	pg_cryptohash_free(hash);
+	pfree(state);
+}
+
+static void
+refuse_login(int level, const char *reason, const char *hint)
+{
+	ereport(level,
+			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+			 errmsg("Redis client %s is refused as role \"%s\" in database \"%s\": %s",
+					login.address, MyProcPort->user_name, MyProcPort->database_name, reason),
+			 hint != NULL ? errhint("%s", hint) : 0,
+			 errhidestmt(true)));
+}
+
+/* The line of pg_hba.conf for the same role and database, but the client's address. */
+static HbaLine *
+client_hba_line(const Port *port, bool tls)
+{
+	struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
+	struct addrinfo *address = NULL;
+	Port		client = *port;
+
+	if (pg_getaddrinfo_all(login.address, NULL, &hints, &address) != 0 || address == NULL)
+		refuse_login(FATAL, "invalid address", NULL);
+	memcpy(&client.raddr.addr, address->ai_addr, address->ai_addrlen);
+	client.raddr.salen = address->ai_addrlen;
+	pg_freeaddrinfo_all(hints.ai_family, address);
+	client.remote_hostname = NULL;
+	client.remote_hostname_resolv = 0;
+	client.ssl_in_use = tls;
+	client.gss = NULL;
+	hba_getauthmethod(&client);
+	return client.hba;
+}
+
+static void
+check_client(const Port *port, const char *option)
+{
+	bool		tls = strncmp(option, TURN_LOGIN_TLS, strlen(TURN_LOGIN_TLS)) == 0;
+	const char *address = strchr(option, '/') != NULL ? strchr(option, '/') + 1 : option;
+	HeapTuple	role;
+	HbaLine    *line;
+	bool		is_superuser;
+
+	login.address = MemoryContextStrdup(TopMemoryContext, address);
+	login.address[strcspn(login.address, " ")] = '\0';
+
+	/* This is the cached row against which the server has just verified the password. */
+	role = SearchSysCache1(AUTHNAME, CStringGetDatum(port->user_name));
+	if (!HeapTupleIsValid(role))
+		refuse_login(FATAL, "the role does not exist", NULL);
+	stamp_role(role, &login.stamp);
+	is_superuser = ((Form_pg_authid) GETSTRUCT(role))->rolsuper;
+	ReleaseSysCache(role);
+	if (is_superuser)
+		refuse_login(FATAL, "the role is a superuser", "Use a role without SUPERUSER.");
+
+	line = client_hba_line(port, tls);
+	if (line->auth_method == uaImplicitReject)
+		refuse_login(FATAL, tls ? "no pg_hba.conf entry for it with TLS" :
+					 "no pg_hba.conf entry for it without TLS",
+					 "Add a host or hostssl line for the client's address.");
+	if (line->auth_method == uaReject)
+		refuse_login(FATAL, psprintf("line %d of pg_hba.conf rejects it", line->linenumber), NULL);
+	if ((line->auth_method != uaTrust && !is_password_method(line->auth_method)) ||
+		line->clientcert != clientCertOff)
+		refuse_login(FATAL,
+					 psprintf("line %d of pg_hba.conf has an unsupported method", line->linenumber),
+					 "Use scram-sha-256, md5, password or trust, without clientcert.");
+	login.method = line->auth_method;
+	login.password_verified = is_password_method(port->hba->auth_method);
+}
+
+static void
+authentication_hook(Port *port, int status)
+{
+	const char *options = port->cmdline_options;
+
+	if (status == STATUS_OK && options != NULL &&
+		strncmp(options, TURN_LOGIN_OPTION, strlen(TURN_LOGIN_OPTION)) == 0)
+		check_client(port, options + strlen(TURN_LOGIN_OPTION));
+	if (previous_hook != NULL)
+		previous_hook(port, status);
+}
+
+void
+admission_init(void)
+{
+	previous_hook = ClientAuthentication_hook;
+	ClientAuthentication_hook = authentication_hook;
+}
+
+bool
+admission_claimed(void)
+{
+	return login.address != NULL;
+}
+
+/* The functions below return the reason for a refusal, or NULL. */
+
+static const char *
+check_role_row(HeapTuple role)
+{
+	Form_pg_authid form = (Form_pg_authid) GETSTRUCT(role);
+	bool		isnull;
+	Datum		until = SysCacheGetAttr(AUTHOID, role, Anum_pg_authid_rolvaliduntil, &isnull);
+
+	if (strcmp(NameStr(form->rolname), MyProcPort->user_name) != 0)
+		return "the role was renamed";
+	if (!form->rolcanlogin || form->rolconnlimit == 0)
+		return "the role is not permitted to log in";
+	if (!isnull && DatumGetTimestampTz(until) < GetCurrentTimestamp())
+		return "the role is past its VALID UNTIL";
+	return NULL;
+}
+
+static const char *
+check_database(TurnEnd *end)
+{
+	HeapTuple	database = SearchSysCache1(DATABASEOID, ObjectIdGetDatum(MyDatabaseId));
+	bool		open = false;
+
+	if (HeapTupleIsValid(database))
+	{
+		Form_pg_database form = (Form_pg_database) GETSTRUCT(database);
+
+		open = form->datallowconn && form->datconnlimit != 0;
+		end->database_limit = form->datconnlimit;
+		ReleaseSysCache(database);
+	}
+	if (!open)
+		return "the database does not accept connections";
+	if (DatabaseAclCheck(MyDatabaseId, GetSessionUserId(), ACL_CONNECT) != ACLCHECK_OK)
+		return "the role lacks CONNECT on the database";
+	return NULL;
+}
+
+/* The current user differs from the session's if the role has a setting "role". */
+static const char *
+check_privileges(Oid procedure)
+{
+	Oid			session = GetSessionUserId();
+
+	if (superuser_arg(session) || superuser())
+		return "the role is a superuser, or becomes one by its setting \"role\"";
+	if (!CanSetRole(session, GetUserId()))
+		return "the role is no longer a member of the one in its setting \"role\"";
+	if (!SearchSysCacheExists1(PROCOID, ObjectIdGetDatum(procedure)) ||
+		ProcedureAclCheck(procedure, session, ACL_EXECUTE) != ACLCHECK_OK ||
+		ProcedureAclCheck(procedure, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
+		return "the role lacks EXECUTE on stream.redis_serve";
+	return NULL;
+}
+
+static const char *
+check_role(Oid procedure, TurnEnd *end)
+{
+	HeapTuple	role = SearchSysCache1(AUTHOID, ObjectIdGetDatum(GetSessionUserId()));
+	const char *reason;
+
+	if (!HeapTupleIsValid(role))
+		return "the role was dropped";
+	stamp_role(role, &end->stamp);
+	end->role_limit = ((Form_pg_authid) GETSTRUCT(role))->rolconnlimit;
+	reason = check_role_row(role);
+	ReleaseSysCache(role);
+	if (reason == NULL)
+		reason = check_database(end);
+	return reason != NULL ? reason : check_privileges(procedure);
+}
+
+static const char *
+check_password(const char *password)
+{
+	const char *detail = NULL;
+	char	   *stored;
+
+	if (password == NULL)
+		return login.method == uaTrust ? NULL : "pg_hba.conf requires a password";
+	stored = get_role_password(MyProcPort->user_name, &detail);
+	if (stored == NULL)
+		return "a password was given, but the role has none";
+	if (login.method == uaSCRAM && get_password_type(stored) != PASSWORD_TYPE_SCRAM_SHA_256)
+		return "pg_hba.conf requires SCRAM, but the role has an MD5 password";
+	if (!login.password_verified &&
+		plain_crypt_verify(MyProcPort->user_name, stored, password, &detail) != STATUS_OK)
+		return "the password does not match";
+	return NULL;
+}
+
+TurnOutcome
+admission_complete_login(Oid procedure, const char *password, TurnEnd *end)
+{
+	const char *reason = check_role(procedure, end);
+
+	if (reason == NULL && memcmp(&login.stamp, &end->stamp, sizeof(RoleStamp)) != 0)
+		return TURN_STALE;
+	if (reason == NULL)
+		reason = check_password(password);
+	if (reason == NULL)
+		return TURN_ADMITTED;
+	refuse_login(LOG_SERVER_ONLY, reason,
+				 "The Redis port admits roles with LOGIN and EXECUTE on stream.redis_serve, "
+				 "except superusers. It verifies a password even under \"trust\".");
+	return TURN_REFUSED;
+}
+
+/* A refusal is not logged here: the listener repeats the login, which logs it. */
+TurnOutcome
+admission_check(Oid procedure, const RoleStamp *stamp, TurnEnd *end)
+{
+	if (check_role(procedure, end) != NULL)
+		return TURN_REFUSED;
+	return memcmp(stamp, &end->stamp, sizeof(RoleStamp)) == 0 ? TURN_ADMITTED : TURN_STALE;
+}

@@ -1,0 +1,338 @@
+/*
+ * supervisor.c
+ *	  The background worker that runs the listener program.
+ *
+ * The crash of any process with shared memory restarts the server, so bytes from clients that
+ * have not logged in are parsed by a separate program.  It gets an empty environment and one
+ * socket, on which it receives its settings and writes its log (see listener/settings.c).
+ */
+#include "postgres.h"
+
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "libpq/libpq.h"
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "postmaster/interrupt.h"
+#include "postmaster/postmaster.h"
+#include "storage/ipc.h"
+#include "storage/latch.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+#include "utils/varlena.h"
+
+#include "compat.h"
+#include "resp/port.h"
+#include "resp/supervisor.h"
+
+#define PROGRAM_NAME	"stream_listener"
+#define RESTART_MS		1000
+#define LOG_LINE_MAX	2048
+
+PGDLLEXPORT void strm_supervisor_main(Datum arg);
+
+/* Passed on as they are, if this version of the server has them. */
+static const char *const forwarded_settings[] = {
+	"port", "stream.redis_port", "stream.redis_user", "authentication_timeout",
+	"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ciphers", "ssl_tls13_ciphers",
+	"ssl_prefer_server_ciphers", "ssl_ecdh_curve", "ssl_groups", "ssl_dh_params_file",
+	"ssl_min_protocol_version", "ssl_max_protocol_version",
+};
+
+static pid_t listener_pid;
+static pgsocket listener_socket = PGINVALID_SOCKET;
+
+/* A start that keeps failing in the same way is logged once. */
+static char last_failure[LOG_LINE_MAX];
+
+void
+supervisor_register(void)
+{
+	BackgroundWorker worker = {0};
+
+	worker.bgw_flags = BGWORKER_SHMEM_ACCESS;
+	worker.bgw_start_time = BgWorkerStart_ConsistentState;
+	worker.bgw_restart_time = RESTART_MS / 1000;
+	strlcpy(worker.bgw_library_name, "stream", sizeof(worker.bgw_library_name));
+	strlcpy(worker.bgw_function_name, "strm_supervisor_main", sizeof(worker.bgw_function_name));
+	strlcpy(worker.bgw_type, "stream redis supervisor", sizeof(worker.bgw_type));
+	strlcpy(worker.bgw_name, worker.bgw_type, sizeof(worker.bgw_name));
+	RegisterBackgroundWorker(&worker);
+}
+
+/* The loopback address at which an item of listen_addresses can be reached, or NULL. */
+static const char *
+loopback_address(const char *host)
+{
+	struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+	struct addrinfo *addresses;
+	const char *found = NULL;
+
+	if (strcmp(host, "*") == 0)
+		return "127.0.0.1";
+	if (getaddrinfo(host, NULL, &hints, &addresses) != 0)
+		return NULL;
+	for (struct addrinfo *a = addresses; a != NULL; a = a->ai_next)
+	{
+		char		ip[NI_MAXHOST];
+
+		if (getnameinfo(a->ai_addr, a->ai_addrlen, ip, sizeof(ip), NULL, 0, NI_NUMERICHOST) != 0)
+			continue;
+		if (strcmp(ip, "0.0.0.0") == 0)
+			found = "127.0.0.1";
+		else if (strncmp(ip, "127.", 4) == 0)
+			found = pstrdup(ip);
+		else if (found == NULL && (strcmp(ip, "::") == 0 || strcmp(ip, "::1") == 0))
+			found = "::1";
+	}
+	freeaddrinfo(addresses);
+	return found;
+}
+
+/* Loopback comes before the Unix socket, whose usual method "peer" admits only one role. */
+static const char *
+server_host(void)
+{
+	List	   *hosts = port_split_list(ListenAddresses);
+	List	   *directories;
+	ListCell   *cell;
+
+	foreach(cell, hosts)
+	{
+		const char *address = loopback_address(lfirst(cell));
+
+		if (address != NULL)
+			return address;
+	}
+	if (SplitDirectoriesString(pstrdup(Unix_socket_directories), ',', &directories) &&
+		directories != NIL)
+	{
+		char	   *directory = linitial(directories);
+
+		return directory[0] == '@' ? directory : make_absolute_path(directory);
+	}
+	return hosts != NIL ? linitial(hosts) : "localhost";
+}
+
+static void
+put_setting(StringInfo message, const char *name, const char *value)
+{
+	appendStringInfo(message, "%s=%s", name, value);
+	appendStringInfoChar(message, '\0');
+}
+
+static void
+put_list(StringInfo message, const char *name, const char *setting)
+{
+	ListCell   *cell;
+
+	foreach(cell, port_split_list(setting))
+		put_setting(message, name, lfirst(cell));
+}
+
+/* A command that may not run on reload usually prompts on a terminal, which workers lack. */
+static void
+put_passphrase(StringInfo message)
+{
+	char		passphrase[1024];
+
+	if (EnableSSL && ssl_passphrase_command[0] != '\0' && ssl_passphrase_command_supports_reload &&
+		run_ssl_passphrase_command("Enter PEM pass phrase:", false,
+								   passphrase, sizeof(passphrase)) > 0)
+		put_setting(message, "passphrase", passphrase);
+	explicit_bzero(passphrase, sizeof(passphrase));
+}
+
+static void
+send_settings(void)
+{
+	int			backends = strm_redis_backends > 0 ? strm_redis_backends : MaxConnections / 2;
+	StringInfoData message;
+
+	initStringInfo(&message);
+	for (int i = 0; i < lengthof(forwarded_settings); i++)
+	{
+		const char *value = GetConfigOption(forwarded_settings[i], true, false);
+
+		if (value != NULL)
+			put_setting(&message, forwarded_settings[i], value);
+	}
+	put_setting(&message, "host", server_host());
+	put_setting(&message, "backends", psprintf("%d", Max(backends, 1)));
+	put_list(&message, "address", strm_redis_address);
+	put_list(&message, "database", strm_redis_database);
+	put_passphrase(&message);
+	appendStringInfoChar(&message, '\0');
+
+	/* A listener that misses a reload would keep outdated logins, so it is restarted. */
+	if (send(listener_socket, message.data, message.len, 0) != message.len)
+		(void) shutdown(listener_socket, SHUT_WR);
+	explicit_bzero(message.data, message.len);
+	pfree(message.data);
+}
+
+/* A line is "I" or, if the listener exits, "F"; the message; and optionally a tab and a hint. */
+static void
+log_line(char *line)
+{
+	bool		fatal = line[0] == 'F';
+	char	   *hint;
+
+	if (fatal && strcmp(line, last_failure) == 0)
+		return;
+	strlcpy(last_failure, fatal ? line : "", sizeof(last_failure));
+	hint = strchr(line, '\t');
+	if (hint != NULL)
+		*hint++ = '\0';
+	ereport(LOG,
+			(errmsg_internal("%s", fatal || line[0] == 'I' ? line + 1 : line),
+			 fatal ? errdetail("The listener is restarted every second.") : 0,
+			 hint != NULL ? errhint("%s", hint) : 0));
+}
+
+/* Returns false when the listener has closed its socket. */
+static bool
+forward_log(StringInfo line)
+{
+	char		chunk[8192];
+	ssize_t		n = recv(listener_socket, chunk, sizeof(chunk), 0);
+
+	for (ssize_t i = 0; i < n; i++)
+	{
+		if (chunk[i] == '\n')
+		{
+			log_line(line->data);
+			resetStringInfo(line);
+		}
+		else if (line->len < LOG_LINE_MAX - 1)
+			appendStringInfoChar(line, chunk[i]);
+	}
+	return n > 0 || (n < 0 && (errno == EAGAIN || errno == EINTR));
+}
+
+/* The program lies beside this library, which dynamic_library_path may place outside $libdir. */
+static char *
+program_path(void)
+{
+	Dl_info		library;
+	char		directory[MAXPGPATH];
+
+	strlcpy(directory, pkglib_path, sizeof(directory));
+	if (dladdr(&listener_pid, &library) != 0)
+	{
+		strlcpy(directory, library.dli_fname, sizeof(directory));
+		get_parent_directory(directory);
+	}
+	return psprintf("%s/%s", directory, PROGRAM_NAME);
+}
+
+static bool
+start_listener(void)
+{
+	char	   *argv[] = {program_path(), NULL};
+	char	   *environment[] = {NULL};
+	posix_spawn_file_actions_t actions;
+	int			sockets[2];
+	int			error;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM, 0, sockets) != 0 || !pg_set_noblock(sockets[0]))
+		ereport(ERROR,
+				(errcode_for_socket_access(),
+				 errmsg("could not create a socket for the Redis listener: %m")));
+	posix_spawn_file_actions_init(&actions);
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		posix_spawn_file_actions_adddup2(&actions, sockets[1], fd);
+	error = posix_spawn(&listener_pid, argv[0], &actions, NULL, argv, environment);
+	posix_spawn_file_actions_destroy(&actions);
+	close(sockets[1]);
+	if (error != 0)
+	{
+		listener_pid = 0;
+		close(sockets[0]);
+		log_line(psprintf("Fcould not start the Redis listener \"%s\": %s",
+						  argv[0], strerror(error)));
+		return false;
+	}
+	listener_socket = sockets[0];
+	return true;
+}
+
+static void
+stop_listener(int code, Datum exiting)
+{
+	int			status = 0;
+
+	if (listener_pid == 0)
+		return;
+	close(listener_socket);
+	(void) kill(listener_pid, SIGKILL);
+	while (waitpid(listener_pid, &status, 0) < 0 && errno == EINTR)
+		continue;
+	if (!DatumGetBool(exiting) && !ShutdownRequestPending && WIFSIGNALED(status))
+		ereport(LOG,
+				(errmsg("Redis listener (PID %d) was terminated by signal %d",
+						(int) listener_pid, WTERMSIG(status)),
+				 errdetail("Its clients were disconnected. It is restarted in a second.")));
+	listener_pid = 0;
+}
+
+/* Returns true if the configuration was reloaded. */
+static bool
+handle_signals(void)
+{
+	ResetLatch(MyLatch);
+	CHECK_FOR_INTERRUPTS();
+	if (ShutdownRequestPending)
+		proc_exit(1);			/* restarted, unless the server is shutting down */
+	if (!ConfigReloadPending)
+		return false;
+	ConfigReloadPending = false;
+	ProcessConfigFile(PGC_SIGHUP);
+	return true;
+}
+
+static void
+supervise(uint32 wait_event)
+{
+	StringInfoData line;
+
+	initStringInfo(&line);
+	send_settings();
+	do
+	{
+		(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_EXIT_ON_PM_DEATH,
+								 listener_socket, -1, wait_event);
+		if (handle_signals())
+			send_settings();
+	} while (forward_log(&line));
+	stop_listener(0, BoolGetDatum(false));
+}
+
+void
+strm_supervisor_main(Datum arg)
+{
+	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "stream redis supervisor",
+												  ALLOCSET_DEFAULT_SIZES);
+	uint32		wait_event = NamedWaitEvent("StreamRedisSupervisor");
+
+	pqsignal(SIGHUP, SignalHandlerForConfigReload);
+	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
+	BackgroundWorkerUnblockSignals();
+	on_proc_exit(stop_listener, BoolGetDatum(true));
+	MemoryContextSwitchTo(context);
+	for (;;)
+	{
+		MemoryContextReset(context);
+		(void) handle_signals();
+		if (start_listener())
+			supervise(wait_event);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, RESTART_MS,
+						 wait_event);
+	}
+}

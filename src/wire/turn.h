@@ -1,0 +1,88 @@
+/*
+ * turn.h
+ *	  Messages between the listener and a backend, on the backend's turn socket.
+ *
+ * A turn is one CALL stream.redis_serve().  It starts with TURN_CHECK or TURN_SERVE and finishes
+ * with TURN_END.  Other messages that reach a backend between turns are stale and are skipped.
+ * Both sides come from one build and run on one machine, so structs travel as they are.
+ */
+#ifndef STREAM_WIRE_TURN_H
+#define STREAM_WIRE_TURN_H
+
+#include "wire/client.h"
+
+/* Relative to the data directory.  Base backups omit this directory's contents. */
+#define TURN_SOCKET_PATH	"pg_stat_tmp/stream_redis.sock"
+
+/* The listener's startup options begin with this, then the client's transport and address. */
+#define TURN_LOGIN_OPTION	"-c stream.redis_client="
+#define TURN_LOGIN_TLS		"tls/"
+#define TURN_LOGIN_PLAIN	"plain/"
+
+#define TURN_PAYLOAD_MAX	((uint32_t) 64 * 1024 * 1024)
+#define TURN_PEER_MAX		80
+
+typedef enum TurnMessage
+{
+	/* from the listener */
+	TURN_CHECK,					/* TurnStart, then the password: is the role admitted? */
+	TURN_SERVE,					/* TurnStart, then input; carries the client's socket */
+	TURN_YIELD,					/* other clients are waiting: end the turn soon */
+	TURN_RECALL,				/* do not sleep in a blocked read: end the turn instead */
+	TURN_REVOKE,				/* the client has to log in again: end the turn */
+	TURN_INFO,					/* ListenerInfo */
+
+	/* from the backend */
+	TURN_STARTED,				/* the client's socket is in use, so no retry is possible */
+	TURN_BLOCKED,				/* about to sleep in a read; may be answered with TURN_RECALL */
+	TURN_UNBLOCKED,				/* that read, or the one that the turn resumed, has a reply */
+	TURN_ASK_INFO,
+	TURN_END					/* TurnEnd, then the queue key, then unanswered input */
+} TurnMessage;
+
+typedef struct TurnHeader
+{
+	uint32_t	type;
+	uint32_t	length;			/* of the payload that follows */
+} TurnHeader;
+
+/* A digest of a role's OID and stored password.  A login is valid while it does not change. */
+typedef struct RoleStamp
+{
+	uint8_t		bytes[32];
+} RoleStamp;
+
+typedef struct TurnStart
+{
+	/* If set, the backend was connected for this client, and completes its login. */
+	bool		new_login;
+	RoleStamp	stamp;			/* otherwise, from an earlier login */
+	bool		recalled;		/* as if TURN_RECALL followed */
+	ClientState client;
+	ListenerInfo listener;
+	char		peer[TURN_PEER_MAX];	/* address and port */
+} TurnStart;
+
+typedef enum TurnOutcome
+{
+	TURN_ADMITTED,				/* the answer to TURN_CHECK */
+	TURN_REFUSED,				/* the backend's role or the new login is not admitted */
+	TURN_STALE,					/* the stamp has changed */
+	TURN_NEED_INPUT,			/* the input is empty or an incomplete command */
+	TURN_HAS_INPUT,
+	TURN_HAND_BACK,				/* the first command is the listener's */
+	TURN_PARK,					/* the first command is a blocked read */
+	TURN_CLOSE
+} TurnOutcome;
+
+typedef struct TurnEnd
+{
+	TurnOutcome outcome;
+	RoleStamp	stamp;
+	int32_t		role_limit;		/* CONNECTION LIMIT of the role, or -1 */
+	int32_t		database_limit;
+	uint32_t	key_length;
+	ClientState client;
+} TurnEnd;
+
+#endif							/* STREAM_WIRE_TURN_H */
