@@ -68,6 +68,7 @@ SELECT xadd('e', '{"n":1}', maxlen => 10, delay => '1 min');
 BEGIN;
 SELECT xadd('e', '{"n":1}', delay => '1 min') IS NOT NULL AS waits;
 PREPARE TRANSACTION 'x';
+ROLLBACK PREPARED 'x';
 -- long overdue is due, too: the worker comes
 SELECT xadd('old', '{"n":1}', delay => '1 hour') IS NOT NULL AS waits;
 UPDATE delayed SET due = '-infinity' WHERE stream = 'old';

@@ -87,9 +87,9 @@ BEGIN READ ONLY;
 SELECT xadd('e', '{"a":1}');
 ROLLBACK;
 
--- 0A000: a prepared transaction.
+-- 0A000: a prepared transaction that creates a stream.
 BEGIN;
-SELECT xadd('e', '{"a":1}', '6-0');
+SELECT xadd('e:new', '{"a":1}', '6-0');
 PREPARE TRANSACTION 'stream';
 -- and an id that is lowered after a trim.
 BEGIN;

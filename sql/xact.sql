@@ -126,6 +126,7 @@ COMMIT;
 BEGIN;
 SELECT xadd('o', '{"n":10}', '10-0');
 PREPARE TRANSACTION 'stream';
+ROLLBACK PREPARED 'stream';
 SELECT ids('o');
 \set VERBOSITY default
 

@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include "access/twophase.h"
 #include "catalog/pg_authid.h"
 #include "miscadmin.h"
 #include "utils/acl.h"
@@ -247,7 +248,7 @@ activity_visit(SharedStream *ss, void *arg)
 
 		rows->actors[rows->n++] = (Actor) {
 			.pid = p->pid, .group = -1, .xid = p->xid, .committing = p->numbered,
-.reserved = p->reserved,
+			.prepared = p->prepared != 0, .reserved = p->reserved,
 			.min_id = p->min_id, .deleting = p->ndeleting, .trim_to = p->trim_to,
 			.in_flight = p->nflight,
 			.dropping = p->dropping, .renaming = p->renaming, .exclusive = p->exclusive
@@ -308,7 +309,7 @@ void
 api_each_actor(ActorEmit emit, void *arg)
 {
 	Db		   *db = strm_use("view stream.activity", false);
-	ActivityRows rows = {.emit = emit, .arg = arg, .cap = 2 * MaxBackends};
+	ActivityRows rows = {.emit = emit, .arg = arg, .cap = 2 * (MaxBackends + max_prepared_xacts)};
 
 	rows.actors = palloc(rows.cap * sizeof(Actor));
 	rows.groups = palloc(rows.cap * GROUP_NAME_MAX);

@@ -24,6 +24,7 @@ typedef struct Actor
 	int			group;			/* index of its name in ActivityRows.groups; -1: none */
 	TransactionId xid;
 	bool		committing;
+	bool		prepared;
 	uint64		reserved;
 	StreamId	min_id;
 	uint64		deleting;

@@ -10,6 +10,7 @@
 #include "api/maintain.h"
 #include "journal/background.h"
 #include "store/tasks.h"
+#include "xact/prepare.h"
 
 typedef struct Upkeep
 {
@@ -88,4 +89,26 @@ api_expire(int64 stored_id)
 		error = try_keep_up(db, (KeyArg) {t.name, t.len});
 	if (error != NULL)
 		ReThrowError(error);
+}
+
+void
+api_finish_prepared(uint64 serial)
+{
+	strm_finish(serial);
+}
+
+void
+api_finish_overdue(void (*next_transaction) (void))
+{
+	uint64	   *serials;
+	int			n = strm_prepared_to_finish(0, &serials);
+
+	/* the caller may have work of its own in this transaction */
+	if (n > 0)
+		next_transaction();
+	for (int i = 0; i < n; i++)
+	{
+		strm_finish(serials[i]);
+		next_transaction();
+	}
 }

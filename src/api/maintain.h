@@ -37,4 +37,10 @@ typedef void (*ProblemReport) (void *arg, KeyArg key, const char *place, const c
 /* Verify a stream, or with a NULL name all that the caller may read. */
 extern void api_check(KeyArg key, ProblemReport report, void *arg);
 
+/* Finish a committed prepared transaction (store/prepared.h).  The caller commits at once. */
+extern void api_finish_prepared(uint64 serial);
+
+/* The same for all that are waiting for a background worker. */
+extern void api_finish_overdue(void (*next_transaction) (void));
+
 #endif							/* STREAM_API_MAINTAIN_H */

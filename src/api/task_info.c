@@ -18,6 +18,7 @@ static const char *const task_names[NUM_TASKS] = {
 	[WORKER_RETENTION] = "retention",
 	[WORKER_ADD] = "delayed",
 	[WORKER_NOTIFY] = "notify",
+	[WORKER_FINISH] = "prepared",
 };
 
 /* A message may be truncated within a character, or be in another database's encoding. */

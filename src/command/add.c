@@ -15,7 +15,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
@@ -272,7 +271,7 @@ strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pa
 				return true;
 			case WAIT:
 				if (TransactionIdIsValid(xid))
-					XactLockTableWait(xid, NULL, NULL, XLTW_None);
+					strm_wait_holder(xid);
 				CHECK_FOR_INTERRUPTS();
 				break;
 			case NOT_GREATER:

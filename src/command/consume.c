@@ -5,7 +5,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 
 #include "command/groups.h"
 #include "command/lock.h"
@@ -32,7 +31,7 @@ wait_for_redrives(const Pend *p, const GivenList *list, int at)
 		strm_unlock(p->ss);
 		if (TransactionIdIsValid(xid))
 		{
-			XactLockTableWait(xid, NULL, NULL, XLTW_None);
+			strm_wait_holder(xid);
 
 			/* Its entries remain in flight until its change set has been applied. */
 			LWLockAcquire(&p->ss->lock, LW_EXCLUSIVE);

@@ -11,7 +11,6 @@
 
 #include "access/xact.h"
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "utils/snapmgr.h"
 
 #include "command/command.h"
@@ -23,7 +22,7 @@
 static void
 wait_for_other(TransactionId xid)
 {
-	XactLockTableWait(xid, NULL, NULL, XLTW_None);
+	strm_wait_holder(xid);
 	CHECK_FOR_INTERRUPTS();
 }
 

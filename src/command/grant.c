@@ -9,7 +9,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "utils/snapmgr.h"
 
 #include "command/command.h"
@@ -41,7 +40,7 @@ strm_regrant(Db *db, const char *name, uint32 len, GrantKind kind, Oid role, uin
 			STRM_PTR(Part, p->part)->granting = true;
 		strm_unlock(p->ss);
 		if (TransactionIdIsValid(xid))
-			XactLockTableWait(xid, NULL, NULL, XLTW_None);
+			strm_wait_holder(xid);
 		else if (same)
 		{
 			pend_add_grant(p, kind, role, mask);

@@ -10,7 +10,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "utils/memutils.h"
 
 #include "command/groups.h"
@@ -282,7 +281,7 @@ strm_group_set(GroupTarget *gt, void (*change_policy) (GroupPolicy *p, void *arg
 		}
 		group_unlock_unused(gt, gp, g);
 		if (TransactionIdIsValid(xid))
-			XactLockTableWait(xid, NULL, NULL, XLTW_None);
+			strm_wait_holder(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

@@ -8,7 +8,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "utils/snapmgr.h"
 
 #include "command/lock.h"
@@ -107,7 +106,7 @@ strm_lock_alone(Db *db, const char *name, uint32 len, uint32 need, bool missing_
 		if (!TransactionIdIsValid(xid))
 			return p;
 		strm_unlock(p->ss);
-		XactLockTableWait(xid, NULL, NULL, XLTW_None);
+		strm_wait_holder(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

@@ -11,7 +11,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "utils/snapmgr.h"
 
 #include "command/command.h"
@@ -191,7 +190,7 @@ delete_all(Target *t, Removal *rm)
 			strm_raise_full();
 		(void) away_fetch();
 		if (TransactionIdIsValid(xid))
-			XactLockTableWait(xid, NULL, NULL, XLTW_None);
+			strm_wait_holder(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 	for (; rm->done < rm->n; rm->done++)

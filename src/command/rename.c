@@ -16,7 +16,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 
 #include "command/command.h"
 #include "command/deadline.h"
@@ -118,7 +117,7 @@ strm_rename(Db *db, const char *name, uint32 len, const char *to, uint32 to_len)
 			return;
 		}
 		pend_give_up(p);
-		XactLockTableWait(xid, NULL, NULL, XLTW_None);
+		strm_wait_holder(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

@@ -9,7 +9,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "utils/snapmgr.h"
 
 #include "command/command.h"
@@ -376,7 +375,7 @@ strm_trim(Target *t, const TrimSpec *spec, bool wait)
 				pend_add_trim(p, bound, place, spec->refs == REFS_KEEP);
 			return n + extra;
 		}
-		XactLockTableWait(xid, NULL, NULL, XLTW_None);
+		strm_wait_holder(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

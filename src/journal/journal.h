@@ -8,6 +8,7 @@
  *						grants that the streams of a role will be made with
  *	stream.journal_0	the change sets of committed transactions, numbered in
  *						the order in which they take effect
+ *	stream.prepared		those of prepared transactions, until they have a number
  *	stream.in_use		a row once this database has written such a set
  *
  * All are ordinary tables of the extension.  They are written with the
@@ -42,6 +43,7 @@ typedef enum OwnTable
 	TABLE_SHELF,
 	TABLE_STATE,
 	TABLE_DELAY,
+	TABLE_PREPARED,
 	TABLE_END
 } OwnTable;
 

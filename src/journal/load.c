@@ -188,6 +188,7 @@ load_tables(Db *db)
 	load_privileges(&ld);
 	load_saved(&ld);
 	load_journal(&ld);
+	load_prepared(&ld);
 
 	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
 	db->next_number = db->loaded_number = ld.max_number + 1;

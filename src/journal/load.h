@@ -51,6 +51,9 @@ extern void load_damaged(SharedStream *ss, const char *table, const ItemPointerD
 /* load_journal.c: what has happened since */
 extern void load_journal(Loader *ld);
 
+/* prepared_table.c: prepared transactions take up their reservations again; after the journal */
+extern void load_prepared(Loader *ld);
+
 /* load_saved.c: the states.  What is damaged there makes its stream unusable, and no other. */
 extern void load_saved(Loader *ld);
 

@@ -35,7 +35,8 @@ static const char *const names[] = {
 	[TABLE_JOURNAL_1] = "journal_1",
 	[TABLE_SHELF] = "shelf",
 	[TABLE_STATE] = "state",
-	[TABLE_DELAY] = "delay"
+	[TABLE_DELAY] = "delay",
+	[TABLE_PREPARED] = "prepared"
 };
 
 static struct

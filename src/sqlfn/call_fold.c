@@ -13,6 +13,7 @@
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 
+#include "api/maintain.h"
 #include "fold/fold.h"
 #include "sqlfn/sqlfn.h"
 
@@ -41,6 +42,7 @@ stream_fold(PG_FUNCTION_ARGS)
 				 errhint("Call it by itself.")));
 	if (SPI_connect_ext(SPI_OPT_NONATOMIC) != SPI_OK_CONNECT)
 		elog(ERROR, "SPI_connect failed");
+	api_finish_overdue(next_transaction);
 	(void) fold_round(db, next_transaction, true);
 	SPI_finish();
 	PG_RETURN_VOID();

@@ -104,6 +104,8 @@ stream_grants_rows(PG_FUNCTION_ARGS)
 static const char *
 actor_state(const Actor *a)
 {
+	if (a->prepared && !a->committing)
+		return "prepared";
 	return a->told ? "told" : a->waits ? "waiting" : a->committing ? "committing" : a->dropping ? "dropping" :
 		a->renaming ? "renaming" : a->exclusive ? "altering" : "open";
 }
@@ -126,6 +128,7 @@ activity_emit(void *fcinfo, GroupRef where, const Actor *a)
 	};
 	bool		nulls[lengthof(values)] = {false};
 
+	nulls[2] = a->pid == 0;
 	nulls[8] = a->group < 0;
 	nulls[3] = nulls[4] = nulls[6] = nulls[9] = a->waits;
 	nulls[5] = a->reserved == 0;

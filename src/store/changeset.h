@@ -53,6 +53,7 @@ typedef struct ChangeSet
 	bool		create;			/* makes the stream (whose catalog row it wrote) */
 	bool		drop;
 	bool		only_groups;	/* works with groups, and changes none as a whole */
+	bool		recovered;		/* of a prepared transaction, rebuilt by the loader */
 	bool		leaves;			/* the name that leads to the stream leads elsewhere: */
 	EngHandle	heir;			/* to this place, or 0: nowhere */
 	int64		heir_id;		/* the stream that it must hold for that */
@@ -115,6 +116,26 @@ changeset_headers(ChangeSet *cs)
 /* Merge what is decided from the head of the queue.  Lock held exclusive;
  * cannot fail; the caller unlocks with strm_unlock. */
 extern void strm_merge(SharedStream *ss);
+
+/* A pending TxRecord without references (53200); and dropping a reference. */
+extern EngHandle strm_tx_new(TransactionId xid);
+extern void strm_tx_release(EngHandle tx);
+
+/* Append a set to the queue.  Sequencer held. */
+extern void strm_changeset_queue(SharedStream *ss, EngHandle set, uint64 number, TimestampTz now);
+
+/* Take a prepared transaction's pending set off the queue again.  Lock held exclusive. */
+extern void strm_changeset_unqueue(SharedStream *ss, EngHandle set);
+
+typedef enum SetEnd
+{
+	SET_APPLIED,
+	SET_ROLLED_BACK,
+	SET_UNLOADED				/* neither: its deliveries do not count as failed */
+} SetEnd;
+
+/* Free a set that is not queued, with its Part.  Lock held exclusive; cannot fail. */
+extern void strm_changeset_abandon(SharedStream *ss, EngHandle set, SetEnd end);
 
 /* Is a set queued that has this number or a lower one?  Lock held. */
 extern bool strm_queued_upto(SharedStream *ss, uint64 number);

@@ -9,6 +9,8 @@
  * one whose commit is being flushed.  The wait is for the transaction at the
  * head.
  *
+ * The same holds for a prepared transaction, whose sets are queued only after its commit.
+ *
  * Readers of entries do not wait for work with groups.  Nor do readers of
  * groups, which pass over what others have in flight.  A first delivery
  * commits without waiting for any other transaction.  So it may lie for long
@@ -21,7 +23,6 @@
 
 #include "access/transam.h"
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
@@ -92,8 +93,29 @@ strm_rights_read(SharedStream *ss, Rights *r)
 	}
 }
 
-/* The transaction at the head of the queue if the queue holds something that
- * snap sees; InvalidTransactionId if not.  Lock held. */
+static bool
+concerns_look(const ChangeSet *cs, LookKind kind, Snapshot snap)
+{
+	return (kind == LOOK_GROUPS || !cs->only_groups) &&
+		strm_xid_seen(STRM_PTR(TxRecord, cs->tx)->xid, snap);
+}
+
+/* A prepared transaction that has ended for snap, and is not applied yet.  Lock held. */
+static TransactionId
+ended_prepared(SharedStream *ss, LookKind kind, Snapshot snap)
+{
+	for (EngHandle h = ss->parts; ss->nprepared > 0 && h != 0; h = STRM_PTR(Part, h)->next)
+	{
+		const Part *part = STRM_PTR(Part, h);
+
+		if (part->prepared != 0 && concerns_look(STRM_PTR(ChangeSet, part->prepared), kind, snap))
+			return part->holder;
+	}
+	return InvalidTransactionId;
+}
+
+/* The transaction to wait for if snap sees something that is not applied, which for a queued set
+ * is the one at the head; InvalidTransactionId if not.  Lock held. */
 static TransactionId
 must_wait_for(SharedStream *ss, LookKind kind, Snapshot snap)
 {
@@ -109,15 +131,14 @@ must_wait_for(SharedStream *ss, LookKind kind, Snapshot snap)
 	while (h != 0)
 	{
 		const ChangeSet *cs = STRM_PTR(ChangeSet, h);
-		TransactionId xid = STRM_PTR(TxRecord, cs->tx)->xid;
 
 		if (head == InvalidTransactionId)
-			head = xid;
-		if ((kind == LOOK_GROUPS || !cs->only_groups) && strm_xid_seen(xid, snap))
+			head = STRM_PTR(TxRecord, cs->tx)->xid;
+		if (concerns_look(cs, kind, snap))
 			return head;
 		h = h == last ? 0 : cs->next;
 	}
-	return InvalidTransactionId;
+	return ended_prepared(ss, kind, snap);
 }
 
 /*
@@ -133,7 +154,7 @@ decided_soon(SharedStream *ss)
 		bool		pending;
 
 		SpinLockAcquire(&ss->q_mutex);
-		pending = ss->q_head != 0 &&
+		pending = ss->q_head == 0 ? ss->nprepared > 0 :
 			pg_atomic_read_u32(&STRM_PTR(TxRecord, STRM_PTR(ChangeSet, ss->q_head)->tx)->status) == TX_PENDING;
 		SpinLockRelease(&ss->q_mutex);
 		if (!pending)
@@ -150,7 +171,7 @@ decided_soon(SharedStream *ss)
 bool
 strm_look(SharedStream *ss, int64 id, LWLockMode mode, LookKind kind, Snapshot snap, TimestampTz until)
 {
-	while (pg_atomic_read_u32(&ss->q_len) != 0)
+	while (pg_atomic_read_u32(&ss->q_len) != 0 || (snap != NULL && ss->nprepared > 0))
 	{
 		TransactionId xid;
 
@@ -187,7 +208,7 @@ strm_look(SharedStream *ss, int64 id, LWLockMode mode, LookKind kind, Snapshot s
 		else if (until != 0)
 			pg_usleep(PAUSE_US);
 		else
-			XactLockTableWait(xid, NULL, NULL, XLTW_None);
+			strm_wait_holder(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 	return strm_lock(ss, id, mode);

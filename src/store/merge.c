@@ -19,8 +19,23 @@
 #include "store/deadline.h"
 #include "store/tasks.h"
 
-static void
-tx_unref(EngHandle tx)
+EngHandle
+strm_tx_new(TransactionId xid)
+{
+	EngHandle	h = arena_alloc(&StrmArena, sizeof(TxRecord), ARENA_SHRINK);
+	TxRecord   *tx;
+
+	if (h == 0)
+		strm_raise_full();
+	tx = STRM_PTR(TxRecord, h);
+	pg_atomic_init_u32(&tx->status, TX_PENDING);
+	pg_atomic_init_u32(&tx->refs, 0);
+	tx->xid = xid;
+	return h;
+}
+
+void
+strm_tx_release(EngHandle tx)
 {
 	if (pg_atomic_sub_fetch_u32(&STRM_PTR(TxRecord, tx)->refs, 1) == 0)
 		arena_free(&StrmArena, tx);
@@ -150,10 +165,12 @@ apply_changeset(SharedStream *ss, ChangeSet *cs, TransactionId xid)
 	}
 }
 
-/* Take back what the set's transaction had registered in the stream. */
+/* Free the set, and what its transaction had registered.  now: as for strm_gop_end. */
 static void
-release(SharedStream *ss, ChangeSet *cs, bool merged)
+release(SharedStream *ss, EngHandle h, SetEnd end, uint64 now)
 {
+	ChangeSet  *cs = STRM_PTR(ChangeSet, h);
+	bool		rolled_back = end == SET_ROLLED_BACK;
 	Part	   *part = STRM_PTR(Part, cs->part);
 	const uint8 *gop = changeset_gops(cs);
 
@@ -162,14 +179,14 @@ release(SharedStream *ss, ChangeSet *cs, bool merged)
 		Gop			op;
 
 		gop = next_gop(&op, gop, cs);
-		strm_gop_end(ss, &op, cs->part, merged, 0);
+		strm_gop_end(ss, &op, cs->part, !rolled_back, now);
 	}
 
 	/*
 	 * entries that never were have not been delivered either, not even by what a savepoint has
 	 * taken off the list
 	 */
-	for (uint32 i = 0; !merged && i < cs->nchunks; i++)
+	for (uint32 i = 0; rolled_back && i < cs->nchunks; i++)
 		strm_flight_forget(ss, changeset_chunks(cs)[i].first, changeset_chunks(cs)[i].last);
 
 	if (part->ndeleting > 0)
@@ -191,7 +208,64 @@ release(SharedStream *ss, ChangeSet *cs, bool merged)
 	}
 	if (cs->regrant)
 		pg_atomic_fetch_sub_u32(&ss->regrants, 1);
+
+	/* After a restart, the order keys of entries that it added and delivered could not be read. */
+	for (EngHandle use = part->uses; cs->recovered && cs->nchunks > 0 && use != 0;
+		 use = STRM_PTR(GroupUse, use)->next)
+		strm_lanes_forget(STRM_PTR(GroupShare, STRM_PTR(GroupUse, use)->share));
 	strm_part_release(ss, cs->part);
+	strm_tx_release(cs->tx);
+	strm_changeset_free(h);
+}
+
+void
+strm_changeset_abandon(SharedStream *ss, EngHandle set, SetEnd end)
+{
+	AssertLockedExclusive(ss);
+	release(ss, set, end, strm_now_ms());
+	strm_wake_note(ss);
+	strm_part_settle(ss);
+}
+
+void
+strm_changeset_queue(SharedStream *ss, EngHandle set, uint64 number, TimestampTz now)
+{
+	ChangeSet  *cs = STRM_PTR(ChangeSet, set);
+
+	cs->number = number;
+	STRM_PTR(Part, cs->part)->numbered = true;
+	if (cs->regrant)
+		pg_atomic_fetch_add_u32(&ss->regrants, 1);
+	SpinLockAcquire(&ss->q_mutex);
+	if (ss->q_tail != 0)
+		STRM_PTR(ChangeSet, ss->q_tail)->next = set;
+	else
+		ss->q_head = set;
+	ss->q_tail = set;
+	ss->changed_at = now;
+	SpinLockRelease(&ss->q_mutex);
+	pg_atomic_fetch_add_u32(&ss->q_len, 1);
+}
+
+void
+strm_changeset_unqueue(SharedStream *ss, EngHandle set)
+{
+	ChangeSet  *cs = STRM_PTR(ChangeSet, set);
+	EngHandle  *link = &ss->q_head;
+	EngHandle	before = 0;
+
+	AssertLockedExclusive(ss);
+	/* Others only append, so the links up to this set are stable. */
+	for (; *link != set; link = &STRM_PTR(ChangeSet, before)->next)
+		before = *link;
+	SpinLockAcquire(&ss->q_mutex);
+	*link = cs->next;
+	if (ss->q_tail == set)
+		ss->q_tail = before;
+	SpinLockRelease(&ss->q_mutex);
+	cs->next = 0;
+	STRM_PTR(Part, cs->part)->numbered = false;
+	pg_atomic_fetch_sub_u32(&ss->q_len, 1);
 }
 
 /* The decided set at the head, taken off the queue; 0 if there is none. */
@@ -243,9 +317,7 @@ strm_merge(SharedStream *ss)
 			apply_changeset(ss, cs, tx->xid);
 		else if (cs->create && TransactionIdEquals(ss->creator, tx->xid))
 			ss->creator = InvalidTransactionId;
-		release(ss, cs, status == TX_COMMITTED);
-		tx_unref(cs->tx);
-		strm_changeset_free(h);
+		release(ss, h, status == TX_COMMITTED ? SET_APPLIED : SET_ROLLED_BACK, 0);
 		/* only now: a look that finds the queue empty may trust the state */
 		pg_write_barrier();
 		pg_atomic_fetch_sub_u32(&ss->q_len, 1);

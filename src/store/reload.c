@@ -6,7 +6,7 @@
  */
 #include "postgres.h"
 
-#include "store/store.h"
+#include "store/prepared.h"
 
 SharedStream *
 strm_registry_load(Db *db, int64 stored_id, const char *name, uint32 len, Oid owner,
@@ -65,6 +65,7 @@ strm_registry_discard(Oid dboid, Oid catalog, LoadState load)
 		}
 	LWLockRelease(strm_registry_lock());
 
+	strm_prepared_discard(dboid, catalog);
 	while ((ss = strm_registry_any(dboid, catalog, &id)) != NULL)
 	{
 		if (!strm_lock(ss, id, LW_EXCLUSIVE))

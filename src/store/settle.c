@@ -29,6 +29,7 @@ strm_part_release(SharedStream *ss, EngHandle h)
 	while (p->uses != 0)
 		strm_use_set(ss, h, STRM_PTR(GroupShare, STRM_PTR(GroupUse, p->uses)->share), false, false);
 	strm_part_note(ss, p);
+	ss->nprepared -= p->prepared != 0;
 	if (p->prev != 0)
 		STRM_PTR(Part, p->prev)->next = p->next;
 	else

@@ -41,6 +41,7 @@ typedef struct SharedStream
 	uint64		tidied;			/* keys in Shelf.removed when marks were joined last */
 	Stream		stream;			/* committed state */
 	EngHandle	parts;			/* of running transactions */
+	uint32		nprepared;		/* of them are prepared; a look also reads it without the lock */
 	uint32		lowered;		/* how often the last id was set to less */
 	uint32		joined;			/* how often marks were joined, so that copies of rows are useless */
 	StreamId	row_from;		/* a row of the shelf that groups were given entries of, and */
@@ -110,6 +111,12 @@ typedef enum LookKind
 #define LOOK_AT_ONCE	((TimestampTz) 1)
 extern bool strm_look(SharedStream *ss, int64 id, LWLockMode mode, LookKind kind, Snapshot snap,
 					  TimestampTz until);
+
+/*
+ * prepared.c: wait for a transaction that holds something in a stream, as for a row lock.  If it
+ * was prepared, also wait until it is finished or released.  40P01, 55P03.
+ */
+extern void strm_wait_holder(TransactionId xid);
 
 /* recent.c: what was added recently, by which transaction */
 typedef struct IdRange

@@ -18,13 +18,14 @@
 #include "storage/shmem.h"
 
 #include "store/listen.h"
+#include "store/prepared.h"
 
 #define TRANCHE_STREAM		"StreamEntries" /* one stream */
-#define TRANCHE_FIXED		"StreamEngine"	/* registry, listen, arena */
+#define TRANCHE_FIXED		"StreamEngine"	/* registry, listen, prepared, arena */
 
 enum
 {
-	LOCK_REGISTRY, LOCK_LISTEN, LOCK_ARENA, LOCK_COUNT
+	LOCK_REGISTRY, LOCK_LISTEN, LOCK_PREPARED, LOCK_ARENA, LOCK_COUNT
 };
 
 typedef struct StoreShared
@@ -32,6 +33,7 @@ typedef struct StoreShared
 	int			stream_tranche;
 	RegistryShared registry;
 	pg_atomic_uint64 backlog_bytes;
+	PreparedList prepared;
 } StoreShared;
 
 Arena		StrmArena;
@@ -142,6 +144,18 @@ LWLock *
 strm_listen_lock(void)
 {
 	return &FixedLocks[LOCK_LISTEN].lock;
+}
+
+LWLock *
+strm_prepared_lock(void)
+{
+	return &FixedLocks[LOCK_PREPARED].lock;
+}
+
+PreparedList *
+strm_prepared_list(void)
+{
+	return &Shared->prepared;
 }
 
 pg_atomic_uint64 *

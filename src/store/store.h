@@ -25,6 +25,7 @@
  *	  SharedStream.lock		one stream; never two at a time
  *	  registry				names and places
  *	  listen				which sessions listen to what (listen.c)
+ *	  prepared				the list of prepared transactions (prepared.c)
  *	  SharedStream.q_mutex	(spinlock) the queue's links
  *	  arena					(inside the engine's calls)
  * None is held across a wait, a table access, or anything that can raise an
@@ -38,6 +39,7 @@
  *	  changeset.h		what one transaction has done to it, and carrying it out
  *	  registry.h		the streams of each database, by name
  *	  wait.h, wake.h	readers that wait, and waking them
+ *	  prepared.h		prepared transactions; not included here
  *	  listen.h			sessions that are told with NOTIFY; not included here
  */
 #ifndef STREAM_STORE_H

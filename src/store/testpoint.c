@@ -10,7 +10,9 @@
  * Points: xact-numbered, xact-journaled, xact-committed, xact-merged,
  * store-before-merge-apply, group-taken; of folds: fold-nodes, fold-rows,
  * fold-copied, fold-written, fold-committed (no error), round-changed,
- * round-covered, journal-emptying, journal-emptied; of a load: load-half.
+ * round-covered, journal-emptying, journal-emptied; of a load: load-half, load-prepared;
+ * of two-phase commit: prepare-written, prepare-done (no error), finish-begun, finish-deleted,
+ * finish-numbered, finish-written, finish-committed (no error).
  *
  * "leave" is none: after a fold all saved nodes leave memory that may.
  * "leave-all" also saves and evicts partly filled nodes.

@@ -9,6 +9,7 @@
 #include "store/memory.h"
 
 #define TOMBSTONE_BYTES	16		/* a low estimate */
+#define PREPARED_HOLDER	(-1)	/* in place of a PID */
 
 bool		strm_was_full;
 
@@ -64,7 +65,7 @@ find_holder(const SharedStream *ss, NodeUsage *nodes)
 		if (sid_cmp(from, least) < 0)
 		{
 			least = from;
-			pid = part->pid;
+			pid = part->prepared != 0 ? PREPARED_HOLDER : part->pid;
 		}
 	}
 	return pid;
@@ -160,6 +161,11 @@ strm_raise_full_for(uint64 needed)
 				   psprintf("This transaction and those that are committing need about %llu bytes.",
 							(unsigned long long) committing),
 				   "Use smaller transactions");
+	if (most == usage.held && usage.holder == PREPARED_HOLDER)
+		raise_full(&stats,
+				   psprintf("A prepared transaction keeps %llu bytes in memory.",
+							(unsigned long long) usage.most_held),
+				   "Commit it or roll it back (see stream.activity)");
 	if (most == usage.held)
 		raise_full(&stats,
 				   psprintf("The open transaction of process %d keeps %llu bytes in memory.",

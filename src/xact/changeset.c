@@ -100,7 +100,7 @@ fill_chunks(Pend *p, ChangeSet *cs, uint32 offset)
 }
 
 static bool
-prepare_nodes(Pend *p, ChangeSet *cs)
+prepare_nodes(Pend *p, ChangeSet *cs, ArenaUse use)
 {
 	SetChunk   *sc = changeset_chunks(cs);
 
@@ -109,8 +109,7 @@ prepare_nodes(Pend *p, ChangeSet *cs)
 		if (!is_large(p, &p->chunks[i]))
 			continue;
 		CHECK_FOR_INTERRUPTS();
-		sc[i].prepared = stream_prepare_node(&StrmArena, p->chunks[i].lp, p->chunks[i].first,
-											 ARENA_NORMAL);
+		sc[i].prepared = stream_prepare_node(&StrmArena, p->chunks[i].lp, p->chunks[i].first, use);
 		if (sc[i].prepared == 0)
 			return false;
 	}
@@ -191,7 +190,7 @@ try_build_set(Pend *p, EngHandle tx_record, Size size, ArenaUse use, ArenaCharge
 		memcpy(STRM_PTR(char, cs->new_name), p->new_name, p->new_len);
 		cs->new_len = p->new_len;
 	}
-	return prepare_nodes(p, cs);
+	return prepare_nodes(p, cs, use);
 }
 
 /* Build the set, reclaiming memory for as long as that helps.  On failure, *needed is
@@ -305,4 +304,13 @@ build_set(Pend *p, EngHandle tx_record)
 			 errmsg("acknowledged entries were not deleted"),
 			 errdetail("There is not enough shared memory to apply delete_acked to them."),
 			 errhint("Run CALL stream.upkeep() to delete them.")));
+}
+
+void
+rebuild_set(Pend *p, EngHandle tx_record)
+{
+	ArenaCharge charge = {0};
+
+	if (!try_build_set(p, tx_record, set_size(p), ARENA_SHRINK, &charge))
+		strm_raise_full();
 }

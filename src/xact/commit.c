@@ -16,6 +16,9 @@
  * fail.  An abort, whenever it comes, turns the record to aborted, or takes
  * apart what was not queued.
  *
+ * PREPARE TRANSACTION does steps 1 and 2, and writes the payload to stream.prepared (prepare.c).
+ * The rest follows after COMMIT PREPARED (finish.c).
+ *
  * Once sealed, the transaction can do nothing more to streams: stream should
  * come first in shared_preload_libraries, so that its callback is the last.
  */
@@ -26,12 +29,12 @@
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
-#include "storage/lmgr.h"
 #include "utils/timestamp.h"
 
 #include "journal/journal.h"
 #include "xact/changeset.h"
 #include "xact/gops.h"
+#include "xact/prepare.h"
 
 static bool sealed;
 static EngHandle tx_record;		/* of this transaction, while there is one */
@@ -112,7 +115,7 @@ settle_stream(Pend *p)
 	}
 	while (!p->live && TransactionIdIsValid(xid = settle_creation(p)))
 	{
-		XactLockTableWait(xid, NULL, NULL, XLTW_None);
+		strm_wait_holder(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 	strm_settle_rights(p);
@@ -173,43 +176,14 @@ take_number(Db *db)
 	number = db->next_number++;
 	for (Pend *p = pend_first(); p != NULL; p = p->next)
 	{
-		SharedStream *ss = p->ss;
-		ChangeSet  *cs;
-
 		if (p->changeset == 0)
 			continue;
-		cs = STRM_PTR(ChangeSet, p->changeset);
-		cs->number = number;
-		STRM_PTR(Part, p->part)->numbered = true;
-		if (cs->regrant)
-			pg_atomic_fetch_add_u32(&ss->regrants, 1);
-		SpinLockAcquire(&ss->q_mutex);
-		if (ss->q_tail != 0)
-			STRM_PTR(ChangeSet, ss->q_tail)->next = p->changeset;
-		else
-			ss->q_head = p->changeset;
-		ss->q_tail = p->changeset;
-		ss->changed_at = now;
-		SpinLockRelease(&ss->q_mutex);
-		pg_atomic_fetch_add_u32(&ss->q_len, 1);
+		pg_atomic_fetch_add_u32(&STRM_PTR(TxRecord, tx_record)->refs, 1);
+		strm_changeset_queue(p->ss, p->changeset, number, now);
 	}
 	numbered = db;
 	LWLockRelease(&db->sequencer);
 	return number;
-}
-
-static void
-new_tx_record(void)
-{
-	TxRecord   *tx;
-
-	tx_record = arena_alloc(&StrmArena, sizeof(TxRecord), ARENA_SHRINK);
-	if (tx_record == 0)
-		strm_raise_full();
-	tx = STRM_PTR(TxRecord, tx_record);
-	pg_atomic_init_u32(&tx->status, TX_PENDING);
-	pg_atomic_init_u32(&tx->refs, 0);
-	tx->xid = GetTopTransactionId();
 }
 
 /* Streams in the order of their ids, so that two transactions that make the
@@ -266,12 +240,36 @@ hurry(void)
 	synchronous_commit = SYNCHRONOUS_COMMIT_OFF;
 }
 
+/* Steps 1 and 2.  Creates *tx if it is 0 and needed.  Returns how many sets the payload has. */
+static int
+build_sets(EngHandle *tx, Db **db)
+{
+	int			nsets = 0;
+
+	names_settle();
+	settle_streams();
+	sealed = true;
+	for (Pend *p = pend_first(); p != NULL; p = p->next)
+	{
+		if (!has_set(p))
+			continue;
+		if (*tx == 0)
+			*tx = strm_tx_new(GetTopTransactionId());
+		if (is_name_only(p))
+			p->nchunks = p->ndels = p->npairs = p->nheaders = 0;
+		build_set(p, *tx);
+		*db = STRM_PTR(Db, p->ss->db);
+		nsets += !is_name_only(p);
+	}
+	return nsets;
+}
+
 static void
 pre_commit(void)
 {
 	JournalWriter writer;
 	Db		   *db = NULL;
-	int			nsets = 0;
+	int			nsets;
 	bool		first;
 
 	if (pend_first() == NULL)
@@ -283,22 +281,7 @@ pre_commit(void)
 	first = db != NULL && !pg_atomic_read_u32(&db->in_use);
 	if (first)
 		journal_check_empty(db);
-	names_settle();
-	settle_streams();
-	sealed = true;
-	for (Pend *p = pend_first(); p != NULL; p = p->next)
-	{
-		if (!has_set(p))
-			continue;
-		if (tx_record == 0)
-			new_tx_record();
-		if (is_name_only(p))
-			p->nchunks = p->ndels = p->npairs = p->nheaders = 0;
-		build_set(p, tx_record);
-		pg_atomic_fetch_add_u32(&STRM_PTR(TxRecord, tx_record)->refs, 1);
-		db = STRM_PTR(Db, p->ss->db);
-		nsets += !is_name_only(p);
-	}
+	nsets = build_sets(&tx_record, &db);
 	if (nsets == 0)
 		return;
 	if (db->catalog != strm_catalog_oid())
@@ -321,6 +304,30 @@ pre_commit(void)
 		journal_finish(&writer, number);
 	}
 	TEST_POINT("xact-journaled");
+}
+
+static void
+pre_prepare(void)
+{
+	PreparedWriter writer;
+	Prepared   *pr = strm_prepare_begin(&writer);
+	Db		   *db;
+	int			nsets;
+
+	if (pr == NULL)
+	{
+		sealed = true;
+		return;
+	}
+	db = STRM_PTR(Db, pr->db);
+	nsets = build_sets(&pr->tx, &db);
+	put_payload(&writer.sink, nsets);
+	pr->npieces = prepared_write_end(&writer);
+	pr->journaled = nsets > 0;
+	/* A load that begins later finds the rows. */
+	if (strm_db_loaded() != db || strm_is_forgotten(db))
+		strm_raise_forgotten();
+	TEST_POINT("prepare-written");
 }
 
 /* --- the end --- */
@@ -418,19 +425,25 @@ xact_callback(XactEvent event, void *arg)
 			break;
 		case XACT_EVENT_COMMIT:
 			finish(true);
+			strm_finish_end(true);
 			strm_lifecycle_finish(true);
 			break;
 		case XACT_EVENT_ABORT:
 			if (strm_waiting())
 				strm_wait_leave();
 			finish(false);
+			strm_prepare_end(false);
+			strm_finish_end(false);
 			strm_lifecycle_finish(false);
 			break;
 		case XACT_EVENT_PRE_PREPARE:
-			if (pend_first() != NULL || strm_lifecycle_pending())
-				ereport(ERROR,
-						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-						 errmsg("cannot PREPARE a transaction that has operated on streams")));
+			pre_prepare();
+			break;
+		case XACT_EVENT_PREPARE:
+			/* what has not been handed over ends here */
+			strm_prepare_end(true);
+			finish(false);
+			strm_lifecycle_finish(false);
 			break;
 		default:
 			break;
@@ -457,6 +470,7 @@ subxact_callback(SubXactEvent event, SubTransactionId sub, SubTransactionId pare
 void
 strm_xact_init(void)
 {
+	prepared_recover = strm_recover_prepared;
 	RegisterXactCallback(xact_callback, NULL);
 	RegisterSubXactCallback(subxact_callback, NULL);
 }

@@ -18,6 +18,8 @@
  *
  * Delayed entries: their worker is told of them at the commit.
  *
+ * COMMIT PREPARED and ROLLBACK PREPARED: the transaction is finished (finish.c).
+ *
  * DISCARD ALL ends what the session listens to, as it does UNLISTEN *.
  */
 #include "postgres.h"
@@ -36,6 +38,7 @@
 
 #include "journal/delay_table.h"
 #include "store/listen.h"
+#include "xact/prepare.h"
 #include "xact/xact.h"
 
 static object_access_hook_type prev_hook;
@@ -136,6 +139,17 @@ wants_database(Node *stmt)
 	return InvalidOid;
 }
 
+/* A copy of the gid, if the command ends a prepared transaction. */
+static char *
+ends_prepared(const TransactionStmt *stmt)
+{
+	if (stmt->kind == TRANS_STMT_PREPARE)
+		strm_prepare_note_gid(stmt->gid);
+	if (stmt->kind == TRANS_STMT_COMMIT_PREPARED || stmt->kind == TRANS_STMT_ROLLBACK_PREPARED)
+		return pstrdup(stmt->gid);
+	return NULL;
+}
+
 static void
 utility(PlannedStmt *pstmt, const char *query, bool read_only_tree, ProcessUtilityContext context,
 		ParamListInfo params, QueryEnvironment *env, DestReceiver *dest, QueryCompletion *qc)
@@ -145,6 +159,7 @@ utility(PlannedStmt *pstmt, const char *query, bool read_only_tree, ProcessUtili
 	/* a ROLLBACK in a procedure may free the statement that has called it */
 	const RangeVar *altered = IsA(stmt, AlterTableStmt) ? ((AlterTableStmt *) stmt)->relation : NULL;
 	bool		discard = IsA(stmt, DiscardStmt) && ((DiscardStmt *) stmt)->target == DISCARD_ALL;
+	char	   *gid = IsA(stmt, TransactionStmt) ? ends_prepared((TransactionStmt *) stmt) : NULL;
 
 	if (strm_shmem_ready())
 	{
@@ -159,6 +174,8 @@ utility(PlannedStmt *pstmt, const char *query, bool read_only_tree, ProcessUtili
 		prev_utility(pstmt, query, read_only_tree, context, params, env, dest, qc);
 	else
 		standard_ProcessUtility(pstmt, query, read_only_tree, context, params, env, dest, qc);
+	if (strm_shmem_ready() && gid != NULL)
+		strm_finish_after(gid);
 	if (discard)
 		strm_unlisten_all();
 	if (strm_shmem_ready() && altered != NULL)
@@ -202,7 +219,13 @@ strm_lifecycle_finish(bool committed)
 bool
 strm_lifecycle_pending(void)
 {
-	return drops != NULL || own.db != NULL || first_due != 0;
+	return drops != NULL || own.db != NULL;
+}
+
+bool
+strm_lifecycle_delays(void)
+{
+	return first_due != 0;
 }
 
 void

@@ -11,7 +11,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "utils/timestamp.h"
 
@@ -29,7 +28,7 @@ wait_for(void *arg)
 	const Wait *w = arg;
 
 	LockTimeout = w->ms;
-	XactLockTableWait(w->xid, NULL, NULL, XLTW_None);
+	strm_wait_holder(w->xid);
 	/* the time may have been over just when the wait was */
 	CHECK_FOR_INTERRUPTS();
 }
@@ -60,7 +59,7 @@ strm_wait_xact(TransactionId xid, TimestampTz until)
 	if (until != 0 && left <= 0)
 		return false;
 	if (until == 0 || (LockTimeout > 0 && LockTimeout <= left))
-		XactLockTableWait(xid, NULL, NULL, XLTW_None);
+		strm_wait_holder(xid);
 	else
 		ended = wait_for_ms(xid, (int) Min(left, INT_MAX));
 	CHECK_FOR_INTERRUPTS();

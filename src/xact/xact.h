@@ -16,7 +16,7 @@
  *	   Any of that may fail, and then the transaction aborts.
  *	4. At commit one store makes the sets effective.  Merging and waking are the
  *	   last things done.  At abort the same with the opposite sign.
- *	5. PREPARE TRANSACTION is refused.
+ *	5. PREPARE TRANSACTION leaves the sets in shared memory (prepare.h).
  *
  * What the transaction sees is worked out from its lists by src/view; what a
  * command puts on them is decided by src/command.
@@ -121,7 +121,8 @@ extern void strm_lifecycle_init(void);
 extern void strm_lifecycle_loaded(Db *db);	/* from tables that this transaction has made */
 extern void strm_lifecycle_due(TimestampTz due);	/* a delayed entry is due then */
 extern void strm_lifecycle_finish(bool committed);
-extern bool strm_lifecycle_pending(void);	/* has its end something to see to? */
+extern bool strm_lifecycle_pending(void);	/* would its end unload streams? */
+extern bool strm_lifecycle_delays(void);	/* may it have changed delayed entries? */
 extern void strm_lifecycle_sub_commit(SubTransactionId sub, SubTransactionId parent);
 extern void strm_lifecycle_sub_abort(SubTransactionId sub);
 

@@ -1,0 +1,50 @@
+/*
+ * prepared_table.h
+ *	  stream.prepared: the journal payloads of prepared transactions.
+ *
+ * PREPARE TRANSACTION inserts the payload, in pieces with a checksum each.  The rows are visible
+ * from COMMIT PREPARED until the transaction that moves them to the journal commits.
+ */
+#ifndef STREAM_PREPARED_TABLE_H
+#define STREAM_PREPARED_TABLE_H
+
+#include "journal/load.h"
+#include "store/prepared.h"
+
+typedef struct PreparedWriter
+{
+	PayloadSink sink;			/* put payload bytes here */
+	Relation	rel;
+	int64		key;
+	int32		npieces;
+	Size		used;
+	struct
+	{
+		int32		vl_len;		/* a bytea */
+		char		data[JOURNAL_PIECE];
+	}			piece;
+} PreparedWriter;
+
+/* rel: the table, locked.  prepared_write_end closes it, and returns the number of rows. */
+extern void prepared_write_begin(PreparedWriter *w, Relation rel, int64 key);
+extern int32 prepared_write_end(PreparedWriter *w);
+
+/* Delete a committed transaction's rows, and put its payload into the sink, if any.  XX001. */
+extern void prepared_table_take(Relation rel, int64 key, int32 npieces, PayloadSink *sink);
+
+/* Does the snapshot see rows of this transaction?  Leaves no lock behind. */
+extern bool prepared_table_has(TransactionId xid, Snapshot snap);
+
+/* A transaction as the loader has read it; its payload is in ld->payload. */
+typedef struct StoredPrepared
+{
+	PreparedInfo info;
+	int32		npieces;
+	Size		size;
+	ItemPointerData tid;		/* of its last row */
+} StoredPrepared;
+
+/* Rebuilds its change sets.  Set by the transaction layer, which load_prepared cannot call. */
+extern void (*prepared_recover) (Loader *ld, const StoredPrepared *stored);
+
+#endif							/* STREAM_PREPARED_TABLE_H */

@@ -1,0 +1,138 @@
+/*
+ * prepare.c
+ *	  What PREPARE TRANSACTION admits, and handing the change sets over.
+ *
+ * After a restart, the loader must rebuild the transaction's shared state from its payload alone.
+ * So it may work with entries and groups, but not create, drop or alter them.
+ */
+#include "postgres.h"
+
+#include "access/table.h"
+#include "access/xact.h"
+#include "common/hashfn.h"
+
+#include "xact/gops.h"
+#include "xact/prepare.h"
+
+static uint32 next_gid_hash;	/* stays 0 in a subscription's worker */
+static Prepared *preparing;
+
+uint32
+strm_gid_hash(const char *gid)
+{
+	return hash_bytes((const unsigned char *) gid, (int) strlen(gid)) | 1;
+}
+
+void
+strm_prepare_note_gid(const char *gid)
+{
+	next_gid_hash = strm_gid_hash(gid);
+}
+
+static void
+refuse_administration(const Pend *p)
+{
+	char		name[STREAM_NAME_MAX];
+	int			len = 0;
+
+	if (strm_lock(p->ss, p->id, LW_SHARED))
+	{
+		len = (int) p->ss->name_len;
+		memcpy(name, STRM_PTR(char, p->ss->name), len);
+		strm_unlock(p->ss);
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot PREPARE a transaction that has created, dropped or altered "
+					"a stream or a consumer group"),
+			 p->live ?
+			 errdetail("It has changed stream \"%.*s\", its privileges or a group.", len, name) :
+			 errdetail("Stream \"%.*s\" did not exist before the transaction.", len, name),
+			 p->live ? errhint("Make that change in a transaction of its own.") :
+			 errhint("Create the stream beforehand with stream.xcreate().")));
+}
+
+/* Returns how many streams the transaction changes. */
+static int
+check_operations(void)
+{
+	int			n = 0;
+
+	if (strm_lifecycle_pending())
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot PREPARE a transaction that has created or dropped "
+						"extension \"stream\"")));
+	for (const Pend *p = pend_first(); p != NULL; p = p->next)
+	{
+		if (pend_is_empty(p))
+			continue;
+		if (!p->live || (pend_needs(p) & PRIV_OWNER) != 0 || !gops_only_work(p))
+			refuse_administration(p);
+		n++;
+	}
+	return n;
+}
+
+/* The lock stays with the prepared transaction, and keeps DROP EXTENSION waiting. */
+static Relation
+open_table(void)
+{
+	Relation	rel = NULL;
+
+	if (OidIsValid(strm_table_oid(TABLE_PREPARED)))
+		rel = strm_table_open(TABLE_PREPARED, RowExclusiveLock);
+	/* The loader would not see a table that this transaction has created. */
+	if (rel == NULL || rel->rd_createSubid != InvalidSubTransactionId)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot PREPARE a transaction that has operated on streams"),
+				 errdetail("The extension's objects in this database are of an earlier version."),
+				 errhint("Run ALTER EXTENSION stream UPDATE in a transaction of its own.")));
+	return rel;
+}
+
+Prepared *
+strm_prepare_begin(PreparedWriter *writer)
+{
+	int			nstreams = check_operations();
+	TransactionId xid = GetTopTransactionId();
+	PreparedInfo info = {xid, xid, next_gid_hash, strm_lifecycle_delays()};
+	Db		   *db;
+
+	next_gid_hash = 0;
+	if (nstreams == 0 && !info.delays)
+		return NULL;
+	prepared_write_begin(writer, open_table(), info.key);
+	db = strm_db_loaded();
+	if (db == NULL || db->catalog != strm_catalog_oid())
+		strm_raise_forgotten();
+	preparing = strm_prepared_create(db, &info, nstreams);
+	return preparing;
+}
+
+void
+strm_prepare_end(bool prepared)
+{
+	Prepared   *pr = preparing;
+
+	if (pr == NULL)
+		return;
+	preparing = NULL;
+	if (!prepared)
+	{
+		strm_prepared_drop(pr, SET_ROLLED_BACK);
+		return;
+	}
+	for (Pend *p = pend_first(); p != NULL; p = p->next)
+	{
+		if (p->changeset == 0)
+			continue;
+		LWLockAcquire(&p->ss->lock, LW_EXCLUSIVE);
+		strm_prepared_adopt(pr, p->ss, p->changeset);
+		strm_unlock(p->ss);
+		p->part = p->changeset = 0;
+	}
+	strm_prepared_publish(pr);
+	TEST_POINT("prepare-done");
+}

@@ -1,0 +1,36 @@
+/*
+ * prepare.h
+ *	  PREPARE TRANSACTION and COMMIT PREPARED.  store/prepared.h has the model.
+ */
+#ifndef STREAM_XACT_PREPARE_H
+#define STREAM_XACT_PREPARE_H
+
+#include "journal/prepared_table.h"
+
+/* --- prepare.c: the preparing session --- */
+
+extern uint32 strm_gid_hash(const char *gid);	/* never 0 */
+extern void strm_prepare_note_gid(const char *gid);
+
+/* Check that the transaction can be prepared (0A000).  NULL: it leaves nothing to streams. */
+extern Prepared *strm_prepare_begin(PreparedWriter *writer);
+
+/* The transaction is prepared, and hands over its change sets; or it has aborted. */
+extern void strm_prepare_end(bool prepared);
+
+/* --- finish.c: moving a committed transaction to the journal --- */
+
+/* The current transaction does so, unless another is faster.  It must commit right away. */
+extern void strm_finish(uint64 serial);
+
+/* From the commit and abort callbacks. */
+extern void strm_finish_end(bool committed);
+
+/* After COMMIT or ROLLBACK PREPARED.  Runs transactions of its own, and only warns of errors. */
+extern void strm_finish_after(const char *gid);
+
+/* --- recover.c: the loader --- */
+
+extern void strm_recover_prepared(Loader *ld, const StoredPrepared *stored);
+
+#endif							/* STREAM_XACT_PREPARE_H */
