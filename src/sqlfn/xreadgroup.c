@@ -88,6 +88,7 @@ stream_xreadgroup_many(PG_FUNCTION_ARGS)
 	Datum	   *pos = NULL;
 	bool	   *pos_nulls = NULL;
 
+	call.maxsize.bytes = arg_optional(fcinfo, 9);
 	call.n = arg_array(fcinfo, 0, "keys", &keys, NULL);
 	if (!PG_ARGISNULL(3))
 	{
@@ -107,6 +108,15 @@ stream_xreadgroup_many(PG_FUNCTION_ARGS)
 	}
 	run_call(fcinfo, &call, keys);
 	return (Datum) 0;
+}
+
+/* xreadgroup_bounded: xreadgroup_many with one more argument, maxsize. */
+PG_FUNCTION_INFO_V1(stream_xreadgroup_bounded);
+Datum
+stream_xreadgroup_bounded(PG_FUNCTION_ARGS)
+{
+	require_execute("xreadgroup_many", "stream_xreadgroup_many");
+	return stream_xreadgroup_many(fcinfo);
 }
 
 /*
