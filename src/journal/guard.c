@@ -32,6 +32,7 @@
 #include "compat.h"
 #include "journal/compress.h"
 #include "journal/journal.h"
+#include "store/prepared.h"
 #include "store/tasks.h"
 
 bool		strm_repair;
@@ -64,7 +65,7 @@ has_writers(const StreamRef *ref)
 
 	if (!strm_lock(ref->ss, ref->id, LW_SHARED))
 		return false;
-	any = ref->ss->parts != 0;
+	any = strm_has_writers(ref->ss);
 	strm_unlock(ref->ss);
 	return any;
 }
