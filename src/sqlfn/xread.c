@@ -11,6 +11,7 @@
 #include "executor/spi.h"
 #include "nodes/parsenodes.h"
 
+#include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
 
 /*
@@ -47,6 +48,7 @@ stream_xread_many(PG_FUNCTION_ARGS)
 	Datum	   *after;
 	int			nafter;
 
+	call.maxsize.bytes = arg_optional(fcinfo, 5);
 	call.n = arg_array(fcinfo, 0, "keys", &keys, NULL);
 	nafter = arg_array(fcinfo, 1, "after", &after, NULL);
 	if (nafter != call.n)
@@ -63,6 +65,15 @@ stream_xread_many(PG_FUNCTION_ARGS)
 	rows_begin(fcinfo, &rows, keys);
 	api_read(&call, arg_block(fcinfo, 3, &blocking), &rows.sink);
 	return (Datum) 0;
+}
+
+/* xread_bounded: xread_many with one more argument, maxsize. */
+PG_FUNCTION_INFO_V1(stream_xread_bounded);
+Datum
+stream_xread_bounded(PG_FUNCTION_ARGS)
+{
+	require_execute("xread_many", "stream_xread_many");
+	return stream_xread_many(fcinfo);
 }
 
 /* --- waiting without a snapshot --- */
