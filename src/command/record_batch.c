@@ -10,7 +10,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "storage/lmgr.h"
 
 #include "command/record_batch.h"
 #include "journal/away.h"
@@ -221,7 +220,7 @@ named_all(GroupTarget *gt, const StreamId *ids, int n, const Named *named)
 			note_reason(&b, named->reason, named->reason_len);
 		taken += b.n[0][0] + b.n[0][1];
 		if (TransactionIdIsValid(b.wait))
-			XactLockTableWait(b.wait, NULL, NULL, XLTW_None);
+			strm_wait_holder(b.wait);
 		batch_end(&b);
 		CHECK_FOR_INTERRUPTS();
 	}
