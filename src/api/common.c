@@ -154,6 +154,8 @@ open_by_number(Db *db, int64 stored_id, Target *t)
 		(void) strm_open_view(db, name, strlen(name), view_deadline(), t);
 		if (t->ss != NULL && t->stored_id == stored_id)
 			return true;
+		if (t->expired && t->stored_id == stored_id)
+			return false;
 		if (renames == MAX_RENAMES)
 			raise_held(t);
 		CHECK_FOR_INTERRUPTS();

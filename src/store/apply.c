@@ -8,7 +8,7 @@
  *	between two changes of the header:
  *		entries, pairs, operations on groups, deletions
  *	at the end:
- *		trims
+ *		trims, the deadline
  *
  * The caller says where the entries come from, and what memory may be taken.
  * Lock of the stream held, exclusive; nothing here waits or raises.
@@ -144,6 +144,7 @@ strm_apply_set(SharedStream *ss, const SetContents *set)
 		return st;
 	apply_trim(ss, set->trim_to, set->trim_place, false);
 	apply_trim(ss, set->trim_keep, set->keep_place, true);
+	ss->stream.deadline = deadline_apply(&set->deadline, ss->stream.deadline);
 	ss->stream.applied = set->number;
 	ss->broken = broken;
 	return ENG_OK;

@@ -1,9 +1,9 @@
 /*
  * expire.c
- *	  The task that enforces maxage on streams, whether or not entries are added to them.
+ *	  The task that enforces maxage and deadlines, whether or not the streams are used.
  *
- * Each stream gets its own transaction.  The commits are asynchronous: a trim that a crash
- * undoes is simply repeated.
+ * Each trim gets its own transaction; expired streams are dropped in batches.  The commits are
+ * asynchronous: what a crash undoes is simply repeated.
  */
 #include "postgres.h"
 
@@ -12,13 +12,18 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
+#include "api/expiry.h"
 #include "api/maintain.h"
 #include "journal/journal.h"
+#include "store/deadline.h"
 #include "worker/worker.h"
 
 /* Keeps a database with very many streams from occupying a worker. */
 #define PAUSE_FACTOR	10
 #define MAX_PAUSE_MS	60000
+
+/* Few enough to commit on the memory reserve, and soon: producers may wait for the names. */
+#define DROP_BATCH		50
 
 typedef struct Streams
 {
@@ -49,11 +54,34 @@ trim_stream(void *stored_id)
 	PopActiveSnapshot();
 }
 
+static void
+drop_batch(void *arg)
+{
+	const Streams *batch = arg;
+
+	MemoryContextSwitchTo(CurTransactionContext);
+	PushActiveSnapshot(GetTransactionSnapshot());
+	api_drop_expired(batch->refs, batch->n);
+	PopActiveSnapshot();
+}
+
+static void
+drop_streams(StreamRef *refs, int n)
+{
+	for (int i = 0; i < n; i += DROP_BATCH)
+	{
+		Streams		batch = {refs + i, Min(n - i, DROP_BATCH)};
+
+		task_failed(TASK_PARTIAL, worker_transaction(drop_batch, &batch));
+	}
+}
+
 int
 retention_task(void)
 {
 	TimestampTz began = GetCurrentTimestamp();
 	Streams		streams = {0};
+	int			nexpired = 0;
 	long		took;
 
 	task_failed(TASK_FAILED, worker_transaction(list_streams, &streams));
@@ -61,16 +89,22 @@ retention_task(void)
 	{
 		SharedStream *ss = streams.refs[i].ss;
 		int64		stored_id;
-		bool		expired;
+		bool		trim = false;
 
 		if (!strm_lock(ss, streams.refs[i].id, LW_SHARED))
 			continue;
 		stored_id = ss->stored_id;
-		expired = strm_expiry_check(ss);
+		if (strm_deadline_passed(ss))
+			streams.refs[nexpired++] = streams.refs[i];
+		else
+			trim = strm_expiry_check(ss);
 		strm_unlock(ss);
-		if (expired)
+		if (trim)
 			task_failed(TASK_PARTIAL, worker_transaction(trim_stream, &stored_id));
 	}
 	took = TimestampDifferenceMilliseconds(began, GetCurrentTimestamp());
+
+	/* Drops earn no pause: they must keep up with the creation of streams. */
+	drop_streams(streams.refs, nexpired);
 	return (int) Min(PAUSE_FACTOR * took, MAX_PAUSE_MS);
 }
