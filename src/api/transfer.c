@@ -1,0 +1,282 @@
+/*
+ * transfer.c
+ *	  DUMP, RESTORE and COPY.
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "utils/memutils.h"
+
+#include "api/common.h"
+#include "api/expiry.h"
+#include "api/image.h"
+#include "api/transfer.h"
+#include "command/deadline.h"
+#include "command/install.h"
+#include "store/memory.h"
+
+/* Decoding may allocate this many times stream.memory; what needs more could not be stored. */
+#define DECODE_FACTOR	8
+#define CHUNK_OVERHEAD	16
+
+static uint64 decode_bytes;		/* allocated for the current payload */
+
+/* Returns the caller's context. */
+static MemoryContext
+enter_scratch(void)
+{
+	return MemoryContextSwitchTo(AllocSetContextCreate(CurrentMemoryContext, "stream transfer",
+													   ALLOCSET_DEFAULT_SIZES));
+}
+
+static void
+leave_scratch(MemoryContext caller)
+{
+	MemoryContextDelete(MemoryContextSwitchTo(caller));
+}
+
+static void *
+resize(void *block, size_t size)
+{
+	CHECK_FOR_INTERRUPTS();
+	return block != NULL ? repalloc_huge(block, size) : palloc_extended(size, MCXT_ALLOC_HUGE);
+}
+
+/* --- DUMP --- */
+
+static void
+check_dump_size(const DumpWriter *w, KeyArg key)
+{
+	if (w->out.len > MaxAllocSize)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("stream \"%.*s\" is too large for a payload of 1 GB",
+						(int) key.len, key.name),
+				 errhint("Use the migration script, which copies a stream in pages.")));
+}
+
+static bytea *
+dump_stream(Target *t, KeyArg key, const DumpFormat *format, MemoryContext caller)
+{
+	Image		image;
+	DumpWriter	w;
+	StreamId	id;
+	const uint8 *fields;
+
+	if (!image_take(t, &image))
+		return NULL;
+	/* the payload stays in this context as it grows */
+	caller = MemoryContextSwitchTo(caller);
+	dump_begin(&w, format, VARHDRSZ, resize);
+	MemoryContextSwitchTo(caller);
+	while (image.entries.next(&image.entries, &id, &fields))
+	{
+		CHECK_FOR_INTERRUPTS();
+		dump_add(&w, id, fields);
+		check_dump_size(&w, key);
+	}
+	if (!image_close(t, &image))
+		return NULL;
+	dump_finish(&w, &image.info);
+	check_dump_size(&w, key);
+	SET_VARSIZE(w.out.data, w.out.len);
+	return (bytea *) w.out.data;
+}
+
+bytea *
+api_dump(KeyArg key, const char *version)
+{
+	Db		   *db = strm_use("xdump()", false);
+	const DumpFormat *format = version != NULL ? dump_format(version) : dump_latest_format();
+	MemoryContext caller;
+	Target		t;
+	bytea	   *payload;
+
+	if (format == NULL)
+		bad_option(psprintf("unrecognized Redis version \"%s\"", version),
+				   "Use a version from 5.0 on, such as 7.2, or \"valkey\" for Valkey 9.");
+	if (!strm_open_read(db, key.name, key.len, PRIV_SELECT, &t))
+		return NULL;
+	caller = enter_scratch();
+	payload = dump_stream(&t, key, format, caller);
+	leave_scratch(caller);
+	return payload;
+}
+
+/* --- RESTORE --- */
+
+typedef struct PayloadSource
+{
+	EntrySource entries;
+	DumpReader	reader;
+} PayloadSource;
+
+pg_noreturn static void raise_bad_payload(const char *detail);
+
+static void
+raise_bad_payload(const char *detail)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_BINARY_REPRESENTATION),
+			 errmsg("invalid stream payload"),
+			 errdetail_internal("%s", detail),
+			 errhint("A payload is the result of DUMP or xdump() for a stream.")));
+}
+
+/* A small payload can unpack to far more than the server has. */
+static void *
+resize_bounded(void *block, size_t size)
+{
+	decode_bytes += size + CHUNK_OVERHEAD;
+	if (decode_bytes > DECODE_FACTOR * strm_memory_size())
+		strm_raise_full_for(decode_bytes);
+	return resize(block, size);
+}
+
+static bool
+next_payload_entry(EntrySource *source, StreamId *id, const uint8 **fields)
+{
+	DumpReader *r = &((PayloadSource *) source)->reader;
+	bool		more = dump_next(r, id, fields);
+
+	if (r->error != NULL)
+		raise_bad_payload(r->error);
+	return more;
+}
+
+static void
+check_name(DumpString name)
+{
+	if (name.len > GROUP_NAME_MAX)
+		raise_bad_payload(psprintf("The name of a group or consumer is longer than %d bytes.",
+								   GROUP_NAME_MAX));
+	if (!pg_verifymbstr(name.bytes, (int) name.len, true))
+		raise_bad_payload("The name of a group or consumer is not valid text.");
+}
+
+/* In Redis, the time of a released entry does not say when it is due. */
+static void
+adopt_groups(DumpInfo *info)
+{
+	for (DumpGroup *g = info->groups; g < info->groups + info->ngroups; g++)
+	{
+		check_name(g->name);
+		for (Size i = 0; i < g->nconsumers; i++)
+			check_name(g->consumers[i].name);
+		for (Size i = 0; i < g->nrecords; i++)
+			if (g->records[i].owner == DUMP_RELEASED)
+				g->records[i].time = 0;
+	}
+}
+
+static uint32
+idmp_setting(uint64 value, uint32 absent, uint32 max)
+{
+	return value == 0 ? absent : (uint32) Min(value, max);
+}
+
+static StreamHeader
+settings_of(const DumpInfo *info, uint32 node_max_bytes, uint32 node_max_entries)
+{
+	return (StreamHeader) {
+		.node_max_bytes = node_max_bytes, .node_max_entries = node_max_entries,
+		.idmp_duration = idmp_setting(info->idmp_duration, IDMP_DURATION_DEFAULT,
+									  IDMP_DURATION_MAX),
+		.idmp_maxsize = idmp_setting(info->idmp_maxsize, IDMP_MAXSIZE_DEFAULT, IDMP_MAXSIZE_MAX)
+	};
+}
+
+void
+api_restore(KeyArg key, const char *payload, Size len, bool replace, int64 deadline)
+{
+	Db		   *db = strm_use("xrestore()", true);
+	PayloadSource source = {.entries.next = next_payload_entry};
+	DumpInfo   *info = &source.reader.info;
+	StreamHeader settings;
+	MemoryContext caller;
+	Target		t;
+
+	if (!strm_install_begin(db, key.name, key.len, replace, &t))
+		strm_raise_exists(key.name, key.len);
+	caller = enter_scratch();
+	decode_bytes = 0;
+	if (!dump_open(&source.reader, (const uint8 *) payload, len, resize_bounded))
+		raise_bad_payload(source.reader.error);
+	adopt_groups(info);
+	settings = settings_of(info, t.node_max_bytes, t.node_max_entries);
+	image_install(&t, info, &source.entries, &settings);
+	leave_scratch(caller);
+	if (deadline != 0)
+		(void) api_expire_at(key, deadline, 0);
+
+	/* MIGRATE deletes its own copy when it gets the reply. */
+	ForceSyncCommit();
+}
+
+/* --- COPY --- */
+
+static void
+copy_policy(GroupPolicy *policy, void *source)
+{
+	*policy = *(GroupPolicy *) source;
+	policy->origin = (GroupOrigin) {0};
+}
+
+static void
+copy_policies(Target *from, Target *to, const DumpInfo *info)
+{
+	KeyArg		key = {to->name, to->len};
+
+	for (const DumpGroup *g = info->groups; g < info->groups + info->ngroups; g++)
+	{
+		GroupTarget source = {*from, g->name.bytes, (uint32) g->name.len};
+		GroupTarget copy = {*to, source.name, source.len};
+		GroupPolicy policy;
+
+		(void) strm_group_policy(&source, &policy);
+		if (policy.dead_letter_len > 0 &&
+			key_equal(key, (KeyArg) {policy.dead_letter, policy.dead_letter_len}))
+			refuse_dead_letter(key);
+		strm_group_set(&copy, copy_policy, &policy);
+	}
+}
+
+static void
+copy_stream(Target *from, Target *to)
+{
+	Image		image;
+	StreamHeader settings;
+	uint64		deadline;
+
+	if (!strm_get_deadline(from, &deadline) || !image_take(from, &image))
+		strm_raise_missing(from->name, from->len);
+	settings = settings_of(&image.info, image.view.node_max_bytes, image.view.node_max_entries);
+	settings.limits = image.view.limits;
+	image_install(to, &image.info, &image.entries, &settings);
+	if (!image_close(from, &image))
+		strm_raise_missing(from->name, from->len);
+	copy_policies(from, to, &image.info);
+	if (deadline != 0)
+		(void) strm_set_deadline(to->db, to->name, to->len, deadline, 0);
+}
+
+bool
+api_copy(KeyArg from, KeyArg to, bool replace)
+{
+	Db		   *db = strm_use("xcopy()", true);
+	MemoryContext caller;
+	Target		source;
+	Target		copy;
+
+	if (key_equal(from, to))
+		bad_option("source and destination objects are the same", NULL);
+	if (!strm_open_read(db, from.name, from.len, PRIV_SELECT, &source) ||
+		!strm_install_begin(db, to.name, to.len, replace, &copy))
+		return false;
+	caller = enter_scratch();
+	copy_stream(&source, &copy);
+	leave_scratch(caller);
+	return true;
+}

@@ -1,0 +1,48 @@
+/*
+ * xdump.c
+ *	  xdump, xrestore, xcopy.
+ */
+#include "postgres.h"
+
+#include "utils/builtins.h"
+
+#include "api/transfer.h"
+#include "sqlfn/sqlfn.h"
+#include "sqlfn/xexpire.h"
+
+PG_FUNCTION_INFO_V1(stream_xdump);
+Datum
+stream_xdump(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+	bytea	   *payload = api_dump(key, PG_ARGISNULL(1) ? NULL
+								   : text_to_cstring(PG_GETARG_TEXT_PP(1)));
+
+	if (payload == NULL)
+		PG_RETURN_NULL();
+	PG_RETURN_BYTEA_P(payload);
+}
+
+PG_FUNCTION_INFO_V1(stream_xrestore);
+Datum
+stream_xrestore(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+	bytea	   *payload;
+
+	arg_not_null(fcinfo, 1, "payload");
+	payload = PG_GETARG_BYTEA_PP(1);
+	api_restore(key, VARDATA_ANY(payload), VARSIZE_ANY_EXHDR(payload), arg_bool(fcinfo, 2, false),
+				PG_ARGISNULL(3) ? 0 : arg_ttl_deadline(fcinfo, 3));
+	PG_RETURN_VOID();
+}
+
+PG_FUNCTION_INFO_V1(stream_xcopy);
+Datum
+stream_xcopy(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+
+	arg_not_null(fcinfo, 1, "newkey");
+	PG_RETURN_BOOL(api_copy(key, arg_key(fcinfo, 1), arg_bool(fcinfo, 2, false)));
+}
