@@ -15,6 +15,7 @@
 
 #include "fold/fold.h"
 #include "journal/compress.h"
+#include "resp/port.h"
 #include "sqlfn/hooks.h"
 #include "sqlfn/sqlfn.h"
 #include "sqlfn/upgrade.h"
@@ -66,6 +67,7 @@ define_settings(void)
 							   NULL, &strm_test_point, "",
 							   PGC_SUSET, GUC_NOT_IN_SAMPLE | GUC_NO_SHOW_ALL, NULL, NULL, NULL);
 	compress_init();
+	strm_port_init();
 	MarkGUCPrefixReserved("stream");
 }
 
