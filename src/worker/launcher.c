@@ -20,6 +20,7 @@
 #include "utils/timestamp.h"
 
 #include "journal/journal.h"
+#include "store/prepared.h"
 #include "worker/worker.h"
 
 #define POLL_MS				1000
@@ -202,7 +203,10 @@ strm_launcher_main(Datum arg)
 			request_timed_tasks(now);
 			polled = now;
 		}
-		wake = start_workers(TimestampTzPlusMilliseconds(polled, POLL_MS));
+		wake = TimestampTzPlusMilliseconds(polled, POLL_MS);
+		if (strm_prepared_poll())
+			wake = Min(wake, TimestampTzPlusMilliseconds(now, PREPARED_POLL_MS));
+		wake = start_workers(wake);
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
 						 TimestampDifferenceMilliseconds(GetCurrentTimestamp(), wake), wait_event);
 	}

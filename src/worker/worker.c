@@ -29,6 +29,7 @@ static const struct
 	[WORKER_FOLD] = {checkpoint_task, "saving streams"},
 	[WORKER_RETENTION] = {retention_task, "enforcing retention"},
 	[WORKER_ADD] = {delayed_task, "adding delayed entries"},
+	[WORKER_FINISH] = {prepared_task, "applying prepared transactions"},
 	[WORKER_NOTIFY] = {notify_task, "sending notifications"},
 };
 
