@@ -13,6 +13,7 @@
 
 #include "journal/background.h"
 #include "journal/delay_table.h"
+#include "journal/follower.h"
 #include "store/tasks.h"
 
 static bool
@@ -61,7 +62,7 @@ journal_load_in_background(Db *db)
 {
 	if (pg_atomic_read_u32(&db->load) == LOAD_DONE)
 		journal_schedule_tasks(db);
-	else if (journal_in_use() ||
-			 (!strm_restore_running() && strm_table_filled(TABLE_CATALOG, false)))
+	else if (journal_in_use() ? !follower_state().following :
+			 !strm_restore_running() && strm_table_filled(TABLE_CATALOG, false))
 		journal_load(db);
 }

@@ -55,6 +55,7 @@ carry_out(JournalRows *j, const RowRef *ref)
 		ready->ss = known->ss;
 		apply_set(&row, ready);
 	}
+	pg_atomic_write_u64(&ld->db->next_stream_id, (uint64) ld->max_stream_id + 1);
 	ld->db->read_number = (uint64) ref->num;
 	ld->read_bytes += row.bytes;
 }

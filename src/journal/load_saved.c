@@ -205,5 +205,6 @@ load_saved(Loader *ld)
 	load_states(ld);
 	TEST_POINT("load-half");
 	check_complete(ld);
+	pg_atomic_write_u64(&db->next_stream_id, (uint64) ld->max_stream_id + 1);
 	db->read_saved = true;
 }
