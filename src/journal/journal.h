@@ -221,6 +221,9 @@ extern void journal_fold_next(Db *db, uint64 from, uint64 growth);
  * backend that is loading them.  XX001 if the tables are not sound. */
 extern void journal_load(Db *db);
 
+/* Replay the tables without opening the streams; the next load resumes.  Needs OBJECT_LOAD. */
+extern void journal_rehearse_load(Db *db);
+
 /* Has this transaction made the extension's tables?  No other sees them. */
 extern bool journal_is_own(void);
 

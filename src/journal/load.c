@@ -37,6 +37,7 @@
 
 #include "compat.h"
 #include "journal/background.h"
+#include "journal/follower.h"
 #include "journal/load.h"
 #include "journal/version.h"
 #include "store/listen.h"
@@ -170,7 +171,30 @@ load_privileges(Loader *ld)
 /* --- the whole --- */
 
 static void
-load_tables(Db *db)
+finish_load(Loader *ld)
+{
+	Db		   *db = ld->db;
+
+	load_prepared(ld);
+
+	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
+	db->next_number = db->loaded_number = ld->max_number + 1;
+	db->void_numbers = 0;
+	db->found_empty = !ld->any_row;
+	LWLockRelease(&db->sequencer);
+	pg_atomic_write_u32(&db->in_use, journal_in_use());
+	db->loaded_xid = ld->newest;
+	if (!XactReadOnly && !IsInParallelMode())
+		journal_keep_guard(false);
+	pg_atomic_write_u32(&db->journal, ld->whole.generation[1] > ld->whole.generation[0]);
+	pg_atomic_write_u64(&db->written, ld->read_bytes);
+	journal_fold_next(db, 0, 0);
+	pg_atomic_write_u64(&db->next_piece_set, ld->max_piece_set + 1);
+	pg_atomic_write_u64(&db->next_stream_id, (uint64) ld->max_stream_id + 1);
+}
+
+static void
+load_tables(Db *db, bool finish)
 {
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream load",
 												  ALLOCSET_DEFAULT_SIZES);
@@ -184,26 +208,15 @@ load_tables(Db *db)
 	ld.payload = palloc(ld.payload_cap);
 
 	strm_check_sql_version();
+	follower_refuse();
+	/* A load that resumes skips rows, which may be the only ones to name a dropped stream. */
+	ld.max_stream_id = (int64) pg_atomic_read_u64(&db->next_stream_id) - 1;
 	load_catalog(&ld);
 	load_privileges(&ld);
 	load_saved(&ld);
 	load_journal(&ld);
-	load_prepared(&ld);
-
-	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
-	db->next_number = db->loaded_number = ld.max_number + 1;
-	db->void_numbers = 0;
-	db->found_empty = !ld.any_row;
-	LWLockRelease(&db->sequencer);
-	pg_atomic_write_u32(&db->in_use, journal_in_use());
-	db->loaded_xid = ld.newest;
-	if (!XactReadOnly && !IsInParallelMode())
-		journal_keep_guard(false);
-	pg_atomic_write_u32(&db->journal, ld.whole.generation[1] > ld.whole.generation[0]);
-	pg_atomic_write_u64(&db->written, ld.read_bytes);
-	journal_fold_next(db, 0, 0);
-	pg_atomic_write_u64(&db->next_piece_set, ld.max_piece_set + 1);
-	pg_atomic_write_u64(&db->next_stream_id, (uint64) ld.max_stream_id + 1);
+	if (finish)
+		finish_load(&ld);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
 }
@@ -244,14 +257,14 @@ refuse_own_rows(Db *db)
  * the other databases need.
  */
 static void
-load_or_nothing(Db *db)
+load_or_nothing(Db *db, bool finish)
 {
 	MemoryContext context = CurrentMemoryContext;
 
 	strm_was_full = false;
 	PG_TRY();
 	{
-		load_tables(db);
+		load_tables(db, finish);
 	}
 	PG_CATCH();
 	{
@@ -288,7 +301,7 @@ journal_load(Db *db)
 	LockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
 	if (pg_atomic_read_u32(&db->load) == LOAD_NONE)
 	{
-		load_or_nothing(db);
+		load_or_nothing(db, true);
 		pg_write_barrier();
 		pg_atomic_write_u32(&db->load, LOAD_DONE);
 		/* readers that wait for a stream that was missing */
@@ -297,6 +310,12 @@ journal_load(Db *db)
 		journal_schedule_tasks(db);
 	}
 	UnlockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
+}
+
+void
+journal_rehearse_load(Db *db)
+{
+	load_or_nothing(db, false);
 }
 
 void
