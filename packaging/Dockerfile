@@ -10,7 +10,7 @@ ARG PG=17
 
 FROM postgres:$PG-trixie AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
-	gcc libc6-dev make postgresql-server-dev-$PG_MAJOR
+	gcc libc6-dev libkrb5-dev libpq-dev libssl-dev make postgresql-server-dev-$PG_MAJOR
 COPY Makefile stream.control /stream/
 COPY src /stream/src
 RUN rm -f /stream/src/*/*.[od] && make -C /stream install DESTDIR=/out
