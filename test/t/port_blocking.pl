@@ -1,0 +1,153 @@
+# Blocked readers at the Redis port: in backends, parked, dead, and more than max_connections.
+use strict;
+use warnings FATAL => 'all';
+
+use RedisPort;
+use StreamTest;
+use Test::More;
+
+my ($node, $port) = port_node('blocking', conf => q{
+	max_connections = 12
+	superuser_reserved_connections = 2
+	max_wal_senders = 0
+	stream.redis_backends = 4});
+my $sql = sub { $node->safe_psql('postgres', $_[0]) };
+my $producer = RedisPort->login($port);
+
+sub expect_blocked
+{
+	my ($blocked, $parked) = @_;
+
+	return wait_for {
+		$producer->call('INFO') =~ /^blocked_clients:$blocked\r\nparked_clients:$parked\r$/m
+	} "$blocked blocked readers, $parked of them parked";
+}
+
+sub reader
+{
+	my ($role, @command) = @_;
+	my $client = RedisPort->login($port, $role);
+
+	($client->{id}) = $client->call(qw(CLIENT ID)) =~ /(\d+)/;
+	$client->send(@command);
+	return $client;
+}
+
+sub worker
+{
+	my ($key, $name, $role) = @_;
+
+	return reader($role // 'app', qw(XREADGROUP GROUP g), $name, qw(COUNT 1 BLOCK 0 STREAMS), $key, '>');
+}
+
+sub ids { return join(' ', sort map { /^(\d+-\d+)\r$/mg } @_); }
+
+# --- more workers than max_connections -------------------------------------
+
+$producer->call(qw(XGROUP CREATE jobs g $ MKSTREAM));
+my @workers = map { worker('jobs', "w$_") } 1 .. 60;
+ok(expect_blocked(60, 57), 'three quarters of the backends block; the other readers are parked');
+is($sql->('SELECT 1'), 1, 'psql still gets in');
+is(RedisPort->login($port)->call(qw(XADD jobs 1-1 n 1)), "\$3\r\n1-1\r\n", 'and a producer');
+$sql->(q{SELECT stream.xadd('jobs', '{"n": 1}', n || '-1') FROM generate_series(2, 60) n});
+is(ids(map { $_->reply } @workers), join(' ', sort map { "$_-1" } 1 .. 60), 'each gets one entry');
+ok(expect_blocked(0, 0), 'nobody is blocked afterwards');
+
+# --- readers that have died -------------------------------------------------
+
+my @dead = map { worker('jobs', "dead$_") } 1 .. 6;
+expect_blocked(6, 3);
+my $live = worker('jobs', 'live');
+expect_blocked(7, 4);
+$_->disconnect for @dead;
+$producer->call(qw(XADD jobs 61-1 n 1));
+is(ids($live->reply), '61-1', 'dead readers, blocked or parked, take nothing');
+ok(expect_blocked(0, 0), 'and are forgotten');
+
+# --- parked readers, while others hold all places ---------------------------
+
+my @holders = map { reader('app', qw(XREAD BLOCK 0 STREAMS quiet $)) } 1 .. 3;
+expect_blocked(3, 0);
+
+my @followers = map { reader('app', qw(XREAD BLOCK 0 STREAMS jobs $)) } 1 .. 10;
+my @singles = map { reader('app', qw(XREAD BLOCK 0 STREAMS), "single$_", '$') } 1 .. 10;
+$followers[0]->write_bytes("PING\r\n");
+expect_blocked(23, 20);
+$producer->call(qw(XADD jobs 62-1 n 1));
+is(ids(map { $_->reply } @followers), join(' ', ('62-1') x 10), 'parked readers keep their $');
+is($followers[0]->reply, "+PONG\r\n", 'a command behind the read runs after it');
+$producer->call('XADD', "single$_", "$_-1", 'n', 1) for 1 .. 10;
+is(join(' ', map { ids($_->reply) } @singles), join(' ', map { "$_-1" } 1 .. 10),
+	'readers of different streams are polled');
+is(reader('app', qw(XREAD BLOCK 250 STREAMS jobs $))->reply, "*-1\r\n", 'a parked read times out');
+
+# --- CLIENT UNBLOCK ----------------------------------------------------------
+
+port_role($node, 'limited', 'CONNECTION LIMIT 2');
+$producer->call(qw(XGROUP SETID jobs g $));
+my @parked = map { worker('jobs', "p$_") } 1, 2;
+expect_blocked(5, 2);
+is(RedisPort->login($port, 'limited')->call(qw(CLIENT UNBLOCK), $parked[0]{id}),
+	":0\r\n", 'a client of another role cannot be unblocked');
+for my $case ([ parked => @parked ], [ blocked => @holders ])
+{
+	my ($what, $first, $second) = @$case;
+
+	is($producer->call(qw(CLIENT UNBLOCK), $first->{id}) . $first->reply,
+		":1\r\n*-1\r\n", "a $what reader is unblocked as by its timeout");
+	is($producer->call(qw(CLIENT UNBLOCK), $second->{id}, 'ERROR') . $second->reply,
+		":1\r\n-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n", 'or with an error');
+	is($producer->call(qw(CLIENT UNBLOCK), $first->{id}), ":0\r\n", 'but only once');
+	is($first->call(qw(XREAD BLOCK 1 STREAMS jobs $)), "*-1\r\n", 'its next read has its own deadline');
+}
+is($producer->call(qw(CLIENT UNBLOCK 999999)), ":0\r\n", 'an unknown client is not unblocked');
+
+$node->reload;
+$producer->call(qw(XADD quiet 1-1 n 1));
+is(ids($holders[2]->reply), '1-1', 'a blocked reader survives a reload');
+
+# --- connection limits of the server ----------------------------------------
+
+$sql->(q{SELECT stream.xgrant('jobs', 'ALL', 'limited')});
+@workers = map { worker('jobs', "l$_", 'limited') } 1 .. 5;
+ok(expect_blocked(5, 4), q{three quarters of a role's connection limit block});
+my $limited = RedisPort->login($port, 'limited');
+$limited->call('XADD', 'jobs', "7$_-1", 'n', 1) for 1 .. 5;
+is(ids(map { $_->reply } @workers), '71-1 72-1 73-1 74-1 75-1', 'its producer gets in');
+
+sub occupy
+{
+	my ($count, $key) = @_;
+	my @sessions = map { background($node, "CALL stream.xwait('$key', '0')") } 1 .. $count;
+
+	wait_for {
+		$sql->("SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'CALL%$key%'") == $count
+	} "$count SQL sessions";
+	return @sessions;
+}
+
+sub wait_for_empty_pool
+{
+	return wait_for {
+		$sql->(q{SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'redis%'}) == 0
+	} 'idle backends have exited';
+}
+
+# That leaves two connections for roles other than superusers, fewer than the port may block.
+wait_for_empty_pool();
+my @sessions = occupy(8, 'go');
+@workers = map { worker('jobs', "f$_") } 1 .. 5;
+$producer->call('XADD', 'jobs', "8$_-1", 'n', 1) for 1 .. 5;
+is(ids(map { $_->reply } @workers), '81-1 82-1 83-1 84-1 85-1',
+	'readers and a producer share what a nearly full server has left');
+
+wait_for_empty_pool();
+push @sessions, occupy(2, 'end');
+is(RedisPort->connect($port)->call(qw(AUTH app secret)),
+	"-ERR max number of clients reached\r\n", 'a full server is no wrong password');
+$sql->(q{SELECT stream.xadd('go', '{"a": 1}'), stream.xadd('end', '{"a": 1}')});
+$_->() for @sessions;
+ok( (wait_for { RedisPort->connect($port)->call(qw(AUTH app secret)) eq "+OK\r\n" } 'a login'),
+	'logins work again when it has room');
+
+done_testing();

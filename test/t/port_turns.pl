@@ -1,0 +1,96 @@
+# Clients of the Redis port share backends, and nothing of one reaches another.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use RedisPort;
+use StreamTest;
+use Test::More;
+
+my $OK = "+OK\r\n";
+my $PONG = "+PONG\r\n";
+my ($node, $port) = port_node('turns', conf => q{
+	stream.redis_backends = 1
+	stream.redis_database = 'postgres, spare'
+	log_min_duration_statement = '900ms'});
+my $sql = sub { $node->safe_psql('postgres', $_[0]) };
+my $backends = sub {
+	$sql->("SELECT $_[0] FROM pg_stat_activity WHERE application_name LIKE 'redis%'");
+};
+
+port_role($node, 'other');
+$sql->('CREATE DATABASE spare');
+$node->safe_psql('spare', q{
+	CREATE EXTENSION stream;
+	GRANT EXECUTE ON PROCEDURE stream.redis_serve TO app});
+
+my ($one, $two) = map { RedisPort->login($port) } 1, 2;
+my $id = $one->call(qw(CLIENT ID));
+
+$one->call(qw(HELLO 3 SETNAME one));
+is($two->call(qw(CLIENT GETNAME)), "\$-1\r\n", 'name and protocol do not stay in the backend');
+isnt($two->call(qw(CLIENT ID)), $id, 'each client has its own id');
+is($one->call(qw(CLIENT GETNAME)) . $one->call(qw(CLIENT ID)) . $one->call(qw(GET missing)),
+	"\$3\r\none\r\n${id}_\r\n", 'they travel with the client');
+
+$one->call('MULTI');
+like($backends->('application_name'), qr/^redis 127\.0\.0\.1:\d+ one$/, 'the client is shown');
+$one->call(qw(XADD s 1-1 a 1));
+$two->send(qw(XLEN s));
+is($one->call('EXEC'), "*1\r\n\$3\r\n1-1\r\n", 'a turn does not end inside MULTI');
+is($two->reply, ":1\r\n", 'the other client waits for it');
+
+my $command = encode_command('ECHO', 'x' x 100_000);
+$one->write_bytes("PING\r\n" . substr($command, 0, 50_000));
+is($one->reply . $two->call('PING'), "$PONG$PONG", 'half a command does not hold the backend');
+$one->write_bytes(substr($command, 50_000));
+is($one->reply, "\$100000\r\n" . 'x' x 100_000 . "\r\n", 'and is completed in a later turn');
+
+# Both directions exceed the sockets' buffers.
+my $large = 'y' x 100_000;
+$one->write_bytes(encode_command('ECHO', $large) x 300 . "SELECT 0\r\nPING\r\n");
+is((grep { $one->reply eq "\$100000\r\n$large\r\n" } 1 .. 300), 300,
+	'a client may send a long pipeline before it reads');
+is($one->reply . $one->reply, "$OK$PONG", 'with a command for the listener behind it');
+
+my @clients = map { RedisPort->login($port, $_ % 4 ? 'app' : 'other') } 1 .. 12;
+for my $i (0 .. $#clients)
+{
+	$clients[$i]->write_bytes(join('', map { "XADD own$i $_-1 n $_\r\nSELECT 0\r\n" } 1 .. 5));
+}
+is( (grep {
+			my $client = $_;
+			join('', map { $client->reply } 1 .. 10) eq join('', map { "\$3\r\n$_-1\r\n$OK" } 1 .. 5)
+		} @clients),
+	12, 'two roles share one slot, and every client gets its own replies in order');
+is($sql->(q{SELECT count(*) FROM stream.streams WHERE owner = 'other'::regrole}),
+	3, 'under its own role');
+
+my $half_closed = RedisPort->connect($port);
+$half_closed->write_bytes("AUTH app secret\r\nPING\r\n");
+shutdown($half_closed->{socket}, 1);
+is(join('', map { $half_closed->reply } 1 .. 3), "$OK$PONG", 'input before its end is answered');
+
+$one->call('MULTI');
+$backends->('pg_cancel_backend(pid)');
+is($one->call('EXEC'), "*0\r\n", 'a cancel between commands does nothing');
+$one->call('MULTI');
+$one->call(qw(XADD s 2-1 a 1));
+$backends->('pg_terminate_backend(pid)');
+is($one->reply, '', 'terminating a backend closes its client');
+is($two->call(qw(XLEN s)), ":1\r\n", 'but no other');
+wait_for { $backends->('application_name') !~ /^redis ./ } 'the end of the turn';
+$backends->('pg_terminate_backend(pid)');
+is($two->call('PING'), $PONG, 'terminating an idle backend closes nobody');
+
+$one = RedisPort->login($port);
+$one->call('MULTI');
+is($two->call('PING'), $PONG, 'a client that stalls inside MULTI does not shut others out');
+is($one->reply, '', 'it is closed');
+
+is($two->call(qw(SELECT 1)) . $two->call('DBSIZE'), "$OK:0\r\n", 'a client uses another database');
+wait_for { $backends->('count(*)') == 0 } 'idle backends have exited';
+is(sqlstate($node, 'DROP DATABASE spare'), '', 'an idle client does not prevent DROP DATABASE');
+unlike(slurp_file($node->logfile), qr/duration: .*redis_serve/, 'a turn is no slow statement');
+
+done_testing();
