@@ -80,6 +80,8 @@ if [ "$goal" = test ]; then
 	have_cmd clang || need clang
 	have_file '/usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer-*.a' || need libclang-rt-dev
 	perl -MIPC::Run -e 1 2>/dev/null || need libipc-run-perl
+	perl -MIO::Socket::SSL -e 1 2>/dev/null || need libio-socket-ssl-perl
+	have_cmd openssl || need openssl
 	have_cmd git || need git
 	need_extension pgtap pgtap
 	# Debian's experimental server 19 has none yet; groups_cron skips itself.
