@@ -11,6 +11,7 @@
 #include "utils/guc.h"
 #include "utils/timestamp.h"
 
+#include "api/expiry.h"
 #include "api/inspect.h"
 #include "resp/reply.h"
 #include "wire/glob.h"
@@ -160,22 +161,38 @@ info_cluster(StringInfo out, RespSession *session)
 	appendStringInfoString(out, "cluster_enabled:0\r\n");
 }
 
-static void
-count_stream(void *count, const StreamInfo *info)
+typedef struct Keyspace
 {
-	++*(long long *) count;
+	long long	keys;
+	long long	expires;
+	double		total_ttl;
+	uint64		now;
+} Keyspace;
+
+static void
+count_stream(void *arg, const StreamInfo *info)
+{
+	Keyspace   *keyspace = arg;
+	uint64		deadline = info->stream->deadline;
+
+	keyspace->keys++;
+	if (deadline == 0)
+		return;
+	keyspace->expires++;
+	keyspace->total_ttl += (double) (deadline - Min(deadline, keyspace->now));
 }
 
 static void
 info_keyspace(StringInfo out, RespSession *session)
 {
-	long long	keys = 0;
+	Keyspace	keyspace = {.now = (uint64) api_expiry_clock()};
 
 	if (!session->client.database_denied)
-		api_each_stream(count_stream, &keys);
-	if (keys > 0)
-		appendStringInfo(out, "db%d:keys=%lld,expires=0,avg_ttl=0\r\n",
-						 session->client.database, keys);
+		api_each_stream(count_stream, &keyspace);
+	if (keyspace.keys > 0)
+		appendStringInfo(out, "db%d:keys=%lld,expires=%lld,avg_ttl=%.0f\r\n",
+						 session->client.database, keyspace.keys, keyspace.expires,
+						 keyspace.total_ttl / (double) Max(keyspace.expires, 1));
 }
 
 static bool

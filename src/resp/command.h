@@ -66,6 +66,8 @@ struct RespCall
 extern void call_init(RespCall *call, RespSession *session, const RespParser *parser,
 					  const char *input);
 
+extern char *command_name(const RespCommand *command);	/* in lower case */
+
 /* Is the command known, and the number of arguments right? */
 extern bool call_is_valid(const RespCall *call);
 pg_noreturn extern void fail_invalid(const RespCall *call);
@@ -153,6 +155,10 @@ extern RespHandler cmd_xinfo_consumers, cmd_xinfo_groups, cmd_xinfo_stream;
 /* cmd_keys.c */
 extern RespHandler cmd_dbsize, cmd_del, cmd_exists, cmd_keys, cmd_memory_usage, cmd_object_encoding,
 cmd_other_type, cmd_rename, cmd_renamenx, cmd_scan, cmd_type;
+
+/* cmd_expire.c */
+extern RespHandler cmd_expire, cmd_expireat, cmd_expiretime, cmd_persist, cmd_ttl;
+extern bool expire_is_deferred(const RespCall *call);
 
 /* cmd_connection.c */
 extern RespHandler cmd_client_getname, cmd_client_id, cmd_client_reply, cmd_client_setinfo,

@@ -66,6 +66,15 @@ static const RespCommand commands[] = {
 	{"TOUCH", cmd_exists, -2, 0, 1, -1, "Same as EXISTS."},
 	{"TYPE", cmd_type, 2, 0, 1, 1, "Returns \"stream\" or \"none\"."},
 	{"UNLINK", cmd_del, -2, W, 1, -1, "Same as DEL."},
+	{"EXPIRE", cmd_expire, -3, W | CMD_PIPELINED, 1, 1, "Drops a stream after some seconds."},
+	{"PEXPIRE", cmd_expire, -3, W | CMD_PIPELINED, 1, 1, "Like EXPIRE, in milliseconds."},
+	{"EXPIREAT", cmd_expireat, -3, W, 1, 1, "Drops a stream at a Unix time."},
+	{"PEXPIREAT", cmd_expireat, -3, W, 1, 1, "Like EXPIREAT, in milliseconds."},
+	{"EXPIRETIME", cmd_expiretime, 2, 0, 1, 1, "Returns the Unix time when a stream expires."},
+	{"PEXPIRETIME", cmd_expiretime, 2, 0, 1, 1, "Like EXPIRETIME, in milliseconds."},
+	{"TTL", cmd_ttl, 2, 0, 1, 1, "Returns the seconds until a stream expires."},
+	{"PTTL", cmd_ttl, 2, 0, 1, 1, "Like TTL, in milliseconds."},
+	{"PERSIST", cmd_persist, 2, W, 1, 1, "Cancels a stream's expiry."},
 	{"MEMORY", NULL, -2, CMD_CONTAINER, 0, 0, "Reports memory use."},
 	{"MEMORY|USAGE", cmd_memory_usage, -3, 0, 2, 2, "Returns the size of a stream in bytes."},
 	{"MEMORY|HELP", cmd_help, 2, L, 0, 0, "Lists the subcommands."},
@@ -159,8 +168,8 @@ resolve_command(const RespArg *argv, int argc)
 	return NULL;
 }
 
-static char *
-lower_name(const RespCommand *command)
+char *
+command_name(const RespCommand *command)
 {
 	char	   *name = pstrdup(command->name);
 
@@ -190,7 +199,7 @@ call_is_valid(const RespCall *call)
 void
 fail_arity(const RespCall *call)
 {
-	fail("ERR wrong number of arguments for '%s' command", lower_name(call->command));
+	fail("ERR wrong number of arguments for '%s' command", command_name(call->command));
 }
 
 void
@@ -294,7 +303,7 @@ static void
 reply_info_head(RespCall *call, const RespCommand *command)
 {
 	reply_array(call, COMMAND_INFO_FIELDS);
-	reply_string(call, lower_name(command));
+	reply_string(call, command_name(command));
 	reply_int(call, command->arity);
 	reply_flags(call, command);
 	reply_int(call, command->first_key);
@@ -320,7 +329,7 @@ reply_docs_head(RespCall *call, const RespCommand *command)
 	const char *group = command->name[0] == 'X' ? "stream"
 		: command->first_key > 0 ? "generic" : "server";
 
-	reply_string(call, lower_name(command));
+	reply_string(call, command_name(command));
 	reply_map(call, 3 + (subcommands > 0));
 	reply_named_string(call, "summary", command->summary);
 	reply_named_string(call, "since", REDIS_VERSION);

@@ -3,7 +3,7 @@
  *	  MULTI and EXEC.
  *
  * EXEC is one transaction.  As in Redis, a command that fails leaves the others in effect, so each
- * runs in a subtransaction.  Producers mostly queue just XADD and XACK, which are first tried
+ * runs in a subtransaction.  Producers mostly queue just XADD and EXPIRE, which are first tried
  * without: subtransactions are slow, and many of them slow down other sessions too.
  */
 #include "postgres.h"

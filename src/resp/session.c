@@ -3,7 +3,7 @@
  *	  Running a client's commands: transactions, pipelines and recovery from errors.
  *
  * A command is a transaction, and the caller sends its reply after the commit.  Adjacent XADD
- * with an automatic id and XACK share one, since neither waits for the other's commit and a
+ * with an automatic id, XACK and EXPIRE share one, since they take no exclusive lock and a
  * rollback of them leaves no trace.  If such a batch fails, its commands are repeated singly.
  */
 #include "postgres.h"
@@ -88,8 +88,11 @@ report_activity(const RespCall *call)
 static bool
 is_batchable(const RespCall *call)
 {
-	return call_is_valid(call) && (call->command->flags & CMD_PIPELINED) != 0 &&
-		(call->command->run != cmd_xadd || xadd_has_auto_id(call));
+	if (!call_is_valid(call) || (call->command->flags & CMD_PIPELINED) == 0)
+		return false;
+	if (call->command->run == cmd_xadd)
+		return xadd_has_auto_id(call);
+	return call->command->run != cmd_expire || expire_is_deferred(call);
 }
 
 /* Move the attempt on to the next command, if that has arrived and may join the batch. */
