@@ -47,6 +47,10 @@ api_error_kind(const ErrorData *error)
 	const char *format = error->message_id;
 	int			category = ERRCODE_TO_CATEGORY(error->sqlerrcode);
 
+	if (error->sqlerrcode == ERRCODE_INVALID_BINARY_REPRESENTATION && error->detail != NULL)
+		return strcmp(error->detail, "It is too short.") == 0 ||
+			strcmp(error->detail, "The checksum is wrong.") == 0
+			? API_BAD_CHECKSUM : API_BAD_PAYLOAD;
 	if (format == NULL || strcmp(format, "%s") == 0)
 		format = error->message != NULL ? error->message : "";
 	for (size_t i = 0; i < lengthof(patterns); i++)

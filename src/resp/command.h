@@ -160,6 +160,9 @@ cmd_other_type, cmd_rename, cmd_renamenx, cmd_scan, cmd_type;
 extern RespHandler cmd_expire, cmd_expireat, cmd_expiretime, cmd_persist, cmd_ttl;
 extern bool expire_is_deferred(const RespCall *call);
 
+/* cmd_transfer.c */
+extern RespHandler cmd_copy, cmd_dump, cmd_restore;
+
 /* cmd_connection.c */
 extern RespHandler cmd_client_getname, cmd_client_id, cmd_client_reply, cmd_client_setinfo,
 cmd_client_setname, cmd_client_switch, cmd_echo, cmd_hand_back, cmd_hello, cmd_http, cmd_ok,

@@ -94,11 +94,20 @@ error_text(const RespCall *call, const ErrorData *error, ApiError kind)
 		case API_BELOW_LENGTH:
 			return "ERR The entries_added specified in XSETID is smaller than the target stream "
 				"length";
+		case API_BAD_CHECKSUM:
+			return "ERR DUMP payload version or checksum are wrong";
+		case API_BAD_PAYLOAD:
+			return psprintf("ERR Bad data format. %s", error->detail);
 		case API_DENIED:
 			return psprintf("NOPERM %s", error->message);
 		case API_READ_ONLY:
 			return "READONLY You can't write against a read only replica.";
 		case API_OUT_OF_MEMORY:
+			/* whoever moves a large stream needs to learn how much memory that takes */
+			if (call->command != NULL &&
+				(call->command->run == cmd_restore || call->command->run == cmd_copy))
+				return psprintf("OOM %s. %s %s", error->message,
+								error->detail ? error->detail : "", error->hint ? error->hint : "");
 			return "OOM command not allowed when used memory > 'maxmemory'.";
 		case API_TRANSIENT:
 			return psprintf("TRYAGAIN %s", error->message);
