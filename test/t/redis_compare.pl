@@ -1,0 +1,26 @@
+# Random commands get the same replies from the port as from a real Redis.
+#
+#	ROUNDS=n			of 300 commands each
+#	REDIS_SERVER=path	another redis-server, such as 8.8, which is sent more commands than 7.0
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use RedisPort;
+use RedisServer;
+use StreamTest;
+use Test::More;
+
+my ($node, $port) = port_node('main');
+my $redis = RedisServer->start;
+my ($out, $err) = run_command([
+	'/usr/bin/python3', "$ENV{STREAM_TREE}/test/redis/compare.py", '--port', $port,
+	'--redis', $redis->socket_path, '--seed', random_seed(), '--rounds', $ENV{ROUNDS} || 60 ]);
+
+is($err, '', 'no reply differs');
+like($out, qr/^\d{3,} commands agree/, 'the comparison ran to its end');
+note($out);
+is($node->safe_psql('postgres', 'SELECT count(*) FROM stream.xcheck()'), 0, 'nothing is corrupt');
+
+undef $redis;
+done_testing();
