@@ -114,6 +114,16 @@ typedef void JsonActionResult;
 #define SetNewStorage(rel)		RelationSetNewRelfilenode(rel, (rel)->rd_rel->relpersistence)
 #endif
 
+/* TRUNCATE without the WAL record for logical decoding.  16 can run triggers as the owner. */
+#if PG_VERSION_NUM >= 160000
+#define TruncateUndecoded(rel) \
+	ExecuteTruncateGuts(list_make1(rel), list_make1_oid((rel)->rd_id), NIL, DROP_RESTRICT, \
+						false, false)
+#else
+#define TruncateUndecoded(rel) \
+	ExecuteTruncateGuts(list_make1(rel), list_make1_oid((rel)->rd_id), NIL, DROP_RESTRICT, false)
+#endif
+
 /* 17 lets LockHeldByMe count stronger locks too. */
 #if PG_VERSION_NUM >= 170000
 #define HeldByMe(tag, mode)	LockHeldByMe(tag, mode, false)
