@@ -6,6 +6,7 @@
 
 #include <math.h>
 
+#include "access/xlog.h"
 #include "miscadmin.h"
 #include "utils/acl.h"
 #include "utils/datetime.h"
@@ -126,7 +127,8 @@ api_configure(KeyArg key, const ConfigChange *change)
 
 	if (!seconds.given && !change->idmp_maxsize.given && !change->node_max_bytes.given &&
 		!change->node_max_entries.given && !change->maxlen.given && c.maxage < 0 &&
-		!change->maxbytes.given && change->refs < 0 && c.delete_acked < 0)
+		!change->maxbytes.given && change->refs < 0 && c.delete_acked < 0 &&
+		!change->publish.given)
 		bad_option("at least one option must be given", NULL);
 	c.idmp_duration = cfg_value("idmp_duration", " seconds", seconds, 1, IDMP_DURATION_MAX);
 	c.idmp_maxsize = cfg_value("idmp_maxsize", "", change->idmp_maxsize, 1, IDMP_MAXSIZE_MAX);
@@ -139,7 +141,13 @@ api_configure(KeyArg key, const ConfigChange *change)
 	if (change->refs == REFS_KEEP)
 		bad_option("refs of a stream is DELREF or ACKED", NULL);
 	c.acked = change->refs < 0 ? -1 : change->refs == REFS_ACKED;
+	c.publish = change->publish.given ? change->publish.value != 0 : -1;
 	strm_configure(db, key.name, key.len, &c);
+	if (c.publish > 0 && !XLogLogicalInfoActive())
+		ereport(WARNING,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("entries of stream \"%.*s\" cannot be decoded yet", (int) key.len, key.name),
+				 errhint("Set wal_level to logical and restart the server.")));
 }
 
 /* --- privileges --- */

@@ -19,6 +19,7 @@ typedef struct ConfigChange
 	OptInt		maxbytes;
 	int			refs;			/* a Refs */
 	int			delete_acked;	/* a bool */
+	OptInt		publish;		/* a bool */
 } ConfigChange;
 
 /* False if there was nothing to do.  command is for error messages. */

@@ -254,6 +254,7 @@ copy_stream(Target *from, Target *to)
 		strm_raise_missing(from->name, from->len);
 	settings = settings_of(&image.info, image.view.node_max_bytes, image.view.node_max_entries);
 	settings.limits = image.view.limits;
+	settings.limits.flags &= ~LIMITS_PUBLISH;
 	image_install(to, &image.info, &image.entries, &settings);
 	if (!image_close(from, &image))
 		strm_raise_missing(from->name, from->len);

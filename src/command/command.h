@@ -74,6 +74,7 @@ typedef struct Config
 	int64		maxbytes;
 	int			acked;			/* the limits stop at what a group needs */
 	int			delete_acked;
+	int			publish;
 } Config;
 
 extern void strm_configure(Db *db, const char *name, uint32 len, const Config *c);

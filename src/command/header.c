@@ -185,6 +185,7 @@ strm_configure(Db *db, const char *name, uint32 len, const Config *c)
 		h.limits.maxbytes = (uint64) c->maxbytes;
 	set_flag(&h.limits, LIMITS_ACKED, c->acked);
 	set_flag(&h.limits, LIMITS_DELETE_ACKED, c->delete_acked);
+	set_flag(&h.limits, LIMITS_PUBLISH, c->publish);
 	forgets = h.idmp_duration != before.idmp_duration || h.idmp_maxsize != before.idmp_maxsize;
 	changes = forgets || h.node_max_bytes != before.node_max_bytes ||
 		h.node_max_entries != before.node_max_entries || !limits_equal(&h.limits, &before.limits);

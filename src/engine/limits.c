@@ -30,8 +30,9 @@ limits_read(StreamLimits *l, const uint8_t *p)
 	*l = (StreamLimits) {
 		.flags = p[0], .maxlen = get_num(p + 1, 8), .maxage = get_num(p + 9, 8), .maxbytes = get_num(p + 17, 8)
 	};
-	return l->flags <= (LIMITS_ACKED | LIMITS_DELETE_ACKED) && l->maxlen <= INT64_MAX && l->maxage <= INT64_MAX &&
-		l->maxbytes <= INT64_MAX && !limits_none(l);
+	return l->flags <= (LIMITS_ACKED | LIMITS_DELETE_ACKED | LIMITS_PUBLISH) &&
+		l->maxlen <= INT64_MAX && l->maxage <= INT64_MAX && l->maxbytes <= INT64_MAX &&
+		!limits_none(l);
 }
 
 bool

@@ -54,6 +54,7 @@ typedef struct StreamLimits
 #define LIMITS_ACKED		1	/* they stop at what a group needs */
 #define LIMITS_DELETE_ACKED	2	/* an entry goes with the acknowledgement after which no group
 								 * needs it */
+#define LIMITS_PUBLISH		4	/* added entries also go to stream.outbox */
 
 /* As bytes: a byte each for the flags, then the limits. */
 #define LIMITS_BYTES	25

@@ -22,6 +22,7 @@
 #define TRIM		",boolean,bigint,stream.streampos,boolean"
 #define XADD		KEY ",stream.streamfields,stream.streampos" TRIM ",bigint" TEXT TEXT TEXT
 #define XCFGSET		KEY ",interval,bigint,bigint,bigint"
+#define LIMITS		",bigint,interval,bigint" TEXT ",boolean"
 #define XGROUP_SET	KEY TEXT ",interval,bigint" TEXT ",boolean"
 #define XNACK		KEY TEXT TEXT ",stream.streamids,bigint,boolean,interval"
 #define XADD_MANY(swapped) \
@@ -39,7 +40,8 @@ static const Successor successors[] = {
 	{"xadd", XADD, KEY ",stream.exactid,stream.streamfields"},
 	{"xadd_many", XADD_MANY(TEXT ",bigint"), XADD_MANY(",bigint" TEXT)},
 	{"xadd_many", NULL, XADD_MANY(",bigint" TEXT)},
-	{"xcfgset", XCFGSET, XCFGSET ",bigint,interval,bigint" TEXT ",boolean"},
+	{"xcfgset", XCFGSET, XCFGSET LIMITS},
+	{"xcfgset", NULL, XCFGSET LIMITS},
 	{"xgroup_set", XGROUP_SET, XGROUP_SET ",interval[],boolean" TEXT},
 	{"xnack", XNACK, XNACK TEXT},
 };

@@ -7,6 +7,7 @@
 #include "utils/timestamp.h"
 
 #include "api/admin.h"
+#include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
 
 /*
@@ -46,6 +47,23 @@ stream_xsetid(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
+/* The options of xcfgset, whose two signatures differ in the position of idmp_duration. */
+static ConfigChange
+config_args(FunctionCallInfo fcinfo, int idmp_duration)
+{
+	return (ConfigChange) {
+		.idmp_duration = arg_duration(fcinfo, idmp_duration, "idmp_duration"),
+		.idmp_maxsize = arg_optional(fcinfo, 2),
+		.node_max_bytes = arg_optional(fcinfo, 3),
+		.node_max_entries = arg_optional(fcinfo, 4),
+		.maxlen = arg_optional(fcinfo, 5),
+		.maxage = arg_given(fcinfo, 6) ? PG_GETARG_INTERVAL_P(6) : NULL,
+		.maxbytes = arg_optional(fcinfo, 7),
+		.refs = arg_given(fcinfo, 8) ? (int) arg_refs(fcinfo, 8) : -1,
+		.delete_acked = arg_given(fcinfo, 9) ? PG_GETARG_BOOL(9) : -1
+	};
+}
+
 /*
  * xcfgset(key, idmp_duration, idmp_maxsize, node_max_bytes, node_max_entries,
  *		maxlen, maxage, maxbytes, refs, delete_acked).
@@ -58,18 +76,22 @@ Datum
 stream_xcfgset(PG_FUNCTION_ARGS)
 {
 	KeyArg		key = arg_key(fcinfo, 0);
-	ConfigChange change = {
-		.idmp_duration = arg_duration(fcinfo, 1, "idmp_duration"),
-		.idmp_maxsize = arg_optional(fcinfo, 2),
-		.node_max_bytes = arg_optional(fcinfo, 3),
-		.node_max_entries = arg_optional(fcinfo, 4),
-		.maxlen = arg_optional(fcinfo, 5),
-		.maxage = arg_given(fcinfo, 6) ? PG_GETARG_INTERVAL_P(6) : NULL,
-		.maxbytes = arg_optional(fcinfo, 7),
-		.refs = arg_given(fcinfo, 8) ? (int) arg_refs(fcinfo, 8) : -1,
-		.delete_acked = arg_given(fcinfo, 9) ? PG_GETARG_BOOL(9) : -1
-	};
+	ConfigChange change = config_args(fcinfo, 1);
 
+	api_configure(key, &change);
+	PG_RETURN_VOID();
+}
+
+/* The same with publish in second place, and idmp_duration last. */
+PG_FUNCTION_INFO_V1(stream_xcfgset_publish);
+Datum
+stream_xcfgset_publish(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+	ConfigChange change = config_args(fcinfo, 10);
+
+	require_execute("xcfgset", "stream_xcfgset");
+	change.publish = (OptInt) {arg_given(fcinfo, 1), arg_bool(fcinfo, 1, false)};
 	api_configure(key, &change);
 	PG_RETURN_VOID();
 }

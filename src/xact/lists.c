@@ -43,6 +43,7 @@ typedef struct ListKind
 /* What comes later may build on what comes before, and is taken back first. */
 static const ListKind kinds[] = {
 	{LIST(chunks, nchunks, Chunk), PRIV_INSERT, false, chunks_cut, chunks_unregister},
+	{LIST(received, nreceived, Received), PRIV_INSERT, false, NULL, NULL},
 	{LIST(pairs, npairs, Pairing), PRIV_INSERT, false, NULL, pairs_unregister},
 	{LIST(dels, ndels, Deletion), PRIV_DELETE, false, dels_cut, dels_unregister},
 	{LIST(trims, ntrims, Trim), PRIV_DELETE, false, trims_cut, NULL},

@@ -284,6 +284,15 @@ pend_add_entry(Pend *p, StreamId id, bool new_run, const uint8 *fields)
 }
 
 void
+pend_add_received(Pend *p, StreamId id)
+{
+	PEND_GROW(p->received, p->nreceived, p->received_cap, 1);
+	p->received[p->nreceived++] = (Received) {
+		id, GetCurrentSubTransactionId(), GetCurrentTransactionId()
+	};
+}
+
+void
 chunks_cut(Pend *p, int from, int to)
 {
 	p->cuts++;

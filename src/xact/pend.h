@@ -72,6 +72,14 @@ typedef struct Trim
 	TransactionId xid;
 } Trim;
 
+/* An added entry that came from another database's outbox, and is not published again. */
+typedef struct Received
+{
+	StreamId	id;
+	SubTransactionId sub;
+	TransactionId xid;
+} Received;
+
 /* EXPIRE or PERSIST, combined with those before it. */
 typedef struct DeadlineStep
 {
@@ -127,6 +135,9 @@ typedef struct Pend
 	HeaderChange *headers;
 	int			nheaders;
 	int			headers_cap;
+	Received   *received;
+	int			nreceived;
+	int			received_cap;
 	DeadlineStep *deadlines;
 	int			ndeadlines;
 	int			deadlines_cap;
@@ -203,6 +214,7 @@ extern bool pend_any_part(void);	/* does this transaction have a part in any str
 extern EngHandle pend_part(Pend *p);	/* registers the Part; lock held; 0: no memory */
 
 extern void pend_add_entry(Pend *p, StreamId id, bool new_run, const uint8 *fields);
+extern void pend_add_received(Pend *p, StreamId id);	/* after pend_add_entry; may raise */
 extern void pend_add_trim(Pend *p, StreamId to, uint64 place, bool keep);
 extern void pend_add_pair(Pend *p, const IdmpKey *key, StreamId id, bool again);
 extern void pend_add_header(Pend *p, const StreamHeader *header, bool forgets);

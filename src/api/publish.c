@@ -1,0 +1,190 @@
+/*
+ * publish.c
+ *	  Writing the entries of published streams to the outbox, and receiving them from it.
+ *
+ * The rows are written when the transaction commits or is prepared.  So the outbox is locked only
+ * for a moment, and rolled-back savepoints leave nothing to decode.
+ */
+#include "postgres.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "storage/proc.h"
+#include "utils/builtins.h"
+#include "utils/snapmgr.h"
+
+#include "api/common.h"
+#include "api/publish.h"
+#include "journal/follower.h"
+#include "journal/outbox.h"
+#include "types/idtext.h"
+#include "xact/pend.h"
+
+#define EMPTY_WAIT_MS	50
+
+/* --- publishing --- */
+
+typedef struct Publisher
+{
+	Relation	outbox;			/* NULL until the first row */
+	FieldsBuf	fields;
+	StringInfoData json;		/* a varlena */
+} Publisher;
+
+/* Was the stream published when this chunk was begun?  That needs no lock while we have a part. */
+static bool
+is_published(const Pend *p, int chunk)
+{
+	uint32		flags = p->ss->stream.limits.flags;
+
+	for (int i = 0; i < p->nheaders && p->headers[i].set.chunks <= (uint32) chunk; i++)
+		flags = p->headers[i].set.header.limits.flags;
+	return (flags & LIMITS_PUBLISH) != 0;
+}
+
+/* The name that the stream has after this transaction, or had when it was dropped. */
+static text *
+final_name(const Pend *p)
+{
+	const NameChange *renamed = names_of_stream(p->id);
+
+	return renamed != NULL ? cstring_to_text_with_len(renamed->name, (int) renamed->len)
+		: cstring_to_text_with_len(STRM_PTR(char, p->ss->name), (int) p->ss->name_len);
+}
+
+static void
+publish_entry(Publisher *pub, const text *name, const NodeEntry *e)
+{
+	char		id[IDTEXT_OUT_MAX];
+	text	   *id_text = cstring_to_text_with_len(id, (int) idtext_print(e->id, id));
+	Datum		values[Natts_outbox];
+
+	if (pub->outbox == NULL)
+	{
+		pub->outbox = outbox_open();
+		initStringInfo(&pub->json);
+	}
+	pub->json.len = VARHDRSZ;
+	streamfields_to_json(DatumGetStreamFieldsP(fields_buf_put(&pub->fields, e)), &pub->json);
+	SET_VARSIZE(pub->json.data, pub->json.len);
+	values[Anum_outbox_stream - 1] = PointerGetDatum(name);
+	values[Anum_outbox_id - 1] = PointerGetDatum(id_text);
+	values[Anum_outbox_fields - 1] = PointerGetDatum(pub->json.data);
+	outbox_insert(pub->outbox, values);
+	pfree(id_text);
+}
+
+static void
+publish_stream(Publisher *pub, const Pend *p)
+{
+	text	   *name = NULL;
+	int			received = 0;
+
+	for (int i = 0; i < p->nchunks; i++)
+	{
+		NodeIter	it;
+		NodeEntry	e;
+
+		if (!is_published(p, i))
+			continue;
+		CHECK_FOR_INTERRUPTS();
+		if (name == NULL)
+			name = final_name(p);
+		node_iter(&it, p->chunks[i].lp, p->chunks[i].first, false, false);
+		while (node_next(&it, &e))
+		{
+			while (received < p->nreceived && sid_cmp(p->received[received].id, e.id) < 0)
+				received++;
+			if (received == p->nreceived || sid_cmp(p->received[received].id, e.id) != 0)
+				publish_entry(pub, name, &e);
+		}
+	}
+}
+
+static void
+publish_at_commit(XactEvent event, void *arg)
+{
+	Publisher	pub = {0};
+
+	if (event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE)
+		return;
+	for (const Pend *p = pend_first(); p != NULL; p = p->next)
+		publish_stream(&pub, p);
+	if (pub.outbox != NULL)
+		table_close(pub.outbox, NoLock);
+}
+
+void
+api_publish_init(void)
+{
+	RegisterXactCallback(publish_at_commit, NULL);
+}
+
+/* --- receiving --- */
+
+static text *
+column(Relation outbox, HeapTuple row, int attnum)
+{
+	bool		isnull;
+	Datum		value = heap_getattr(row, attnum, RelationGetDescr(outbox), &isnull);
+
+	if (isnull)
+		ereport(ERROR,
+				(errcode(ERRCODE_NOT_NULL_VIOLATION),
+				 errmsg("a published entry needs a stream and fields")));
+	return DatumGetTextPP(value);
+}
+
+void
+api_receive(Relation outbox, HeapTuple row)
+{
+	static const StreamPos automatic = {.kind = POS_AUTO};
+	KeyArg		key;
+	text	   *json;
+	StreamFields *fields;
+	Db		   *db;
+	Target		t;
+	StreamId	id;
+	bool		repeated;
+
+	/* An initial copy is a random remainder, and a follower gets the entries with the journal. */
+	if (outbox_in_initial_copy(outbox) || follower_state().following)
+		return;
+	outbox_check_columns(outbox);
+	key = key_from_text(column(outbox, row, Anum_outbox_stream));
+	json = column(outbox, row, Anum_outbox_fields);
+	fields = streamfields_from_json(VARDATA_ANY(json), VARSIZE_ANY_EXHDR(json));
+	db = strm_use("a subscription to stream.outbox", true);
+	if (!add_entry(db, key, false, &automatic, streamfields_lp(fields), NULL, NULL, &id, &repeated))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("stream \"%.*s\" does not exist", (int) key.len, key.name),
+				 errdetail("A subscription has received an entry for it."),
+				 errhint("Create it with xcreate(), and the subscription continues.")));
+	if (strm_open_add(db, key.name, key.len, false, PRIV_INSERT, &t))
+		pend_add_received(t.pend, id);
+}
+
+/* --- emptying --- */
+
+static void
+empty_outbox(void *arg)
+{
+	LockTimeout = Min(LockTimeout, EMPTY_WAIT_MS);	/* try_briefly restores it */
+	outbox_empty();
+}
+
+void
+api_empty_outbox(void)
+{
+	ErrorData  *error;
+
+	PushActiveSnapshot(GetTransactionSnapshot());
+	error = try_briefly(empty_outbox, NULL);
+	PopActiveSnapshot();
+	/* the next checkpoint tries again */
+	if (error != NULL && error->sqlerrcode != ERRCODE_LOCK_NOT_AVAILABLE)
+		ReThrowError(error);
+}

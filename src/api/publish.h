@@ -1,0 +1,20 @@
+/*
+ * publish.h
+ *	  Published streams: their entries pass through stream.outbox to logical decoding.
+ */
+#ifndef STREAM_API_PUBLISH_H
+#define STREAM_API_PUBLISH_H
+
+#include "access/htup.h"
+#include "utils/rel.h"
+
+/* From _PG_init, right after strm_xact_init, so that its callback runs just before that one. */
+extern void api_publish_init(void);
+
+/* In a replication worker: add the entry in a row of the outbox.  42704: no such stream. */
+extern void api_receive(Relation outbox, HeapTuple row);
+
+/* After a checkpoint: discard the outbox's rows, unless that would block producers for long. */
+extern void api_empty_outbox(void);
+
+#endif							/* STREAM_API_PUBLISH_H */
