@@ -34,6 +34,35 @@ follower_table(void)
 	return get_relname_relid("follower", strm_schema_oid());
 }
 
+/* Into a table that has one column and no index. */
+static void
+insert_value(Oid table, Datum value)
+{
+	Relation	rel = table_open(table, RowExclusiveLock);
+	bool		isnull = false;
+
+	simple_heap_insert(rel, heap_form_tuple(RelationGetDescr(rel), &value, &isnull));
+	table_close(rel, NoLock);
+}
+
+static void
+delete_rows(Oid table)
+{
+	Relation	rel = table_open(table, RowExclusiveLock);
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	CommandCounterIncrement();
+	scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
+	while ((tuple = systable_getnext(scan)) != NULL)
+	{
+		CHECK_FOR_INTERRUPTS();
+		simple_heap_delete(rel, &tuple->t_self);
+	}
+	systable_endscan(scan);
+	table_close(rel, NoLock);
+}
+
 Follower
 follower_state(void)
 {
@@ -70,4 +99,187 @@ follower_refuse(void)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("streams cannot be used while this database follows another"),
 				 errhint("Use them on the publisher, or switch over with CALL stream.promote().")));
+}
+
+/* --- transitions --- */
+
+static bool
+has_rows(void)
+{
+	for (OwnTable t = 0; t < TABLE_END; t++)
+		if (strm_table_filled(t, false))
+			return true;
+	return false;
+}
+
+void
+follower_begin(Db *db)
+{
+	if (!journal_unused(db) || has_rows())
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 follower_state().following ? errmsg("this database is already a follower") :
+				 errmsg("a database that has had streams cannot become a follower"),
+				 errhint("Start from a new database with only the schema restored.")));
+	LockRelationOid(follower_table(), AccessExclusiveLock);
+	if (follower_state().following)
+		return;					/* a concurrent call has done it */
+	journal_keep_guard(true);
+	insert_value(follower_table(), ObjectIdGetDatum(InvalidOid));
+	insert_value(strm_table_oid(TABLE_IN_USE), TimestampTzGetDatum(GetCurrentTimestamp()));
+}
+
+static void
+refuse_corrupt_streams(Db *db)
+{
+	StreamRef  *refs;
+	int			n = strm_registry_list(db, &refs);
+	int			corrupt = 0;
+
+	for (int i = 0; i < n; i++)
+	{
+		if (!strm_lock(refs[i].ss, refs[i].id, LW_SHARED))
+			continue;
+		corrupt += refs[i].ss->broken;
+		strm_unlock(refs[i].ss);
+	}
+	if (corrupt > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("the copy of %d of %d streams is corrupt or incomplete", corrupt, n),
+				 errdetail("The server log names them."),
+				 errhint("Run stream.xcheck() on the publisher, and follow it from a new "
+						 "database.")));
+}
+
+static void
+forget_streams(Db *db)
+{
+	strm_registry_discard(db->dboid, db->catalog, LOAD_NONE);
+	strm_wake_flush();
+}
+
+void
+follower_end(Db *db)
+{
+	LockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
+	if (!follower_state().following)
+		return;					/* a concurrent call has done it */
+	delete_rows(follower_table());
+
+	/* The tables may have changed since an attempt that did not commit. */
+	strm_wake_init();
+	forget_streams(db);
+	PG_TRY();
+	{
+		journal_rehearse_load(db);
+		refuse_corrupt_streams(db);
+	}
+	PG_CATCH();
+	{
+		forget_streams(db);
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+
+	/* The publisher may never have written. */
+	save_first_marker();
+}
+
+/* --- in replication workers --- */
+
+static char
+sync_state(Oid table)
+{
+	XLogRecPtr	lsn;
+
+	return GetSubscriptionRelState(MySubscription->oid, table, &lsn);
+}
+
+bool
+follower_is_source(void)
+{
+	return follower_state().following && sync_state(strm_catalog_oid()) != SUBREL_STATE_UNKNOWN;
+}
+
+/* These describe the publisher's database, not its streams. */
+static bool
+is_local_table(Relation rel)
+{
+	const char *name = RelationGetRelationName(rel);
+
+	return strcmp(name, "in_use") == 0 || strcmp(name, "follower") == 0 ||
+		strcmp(name, "outbox") == 0;
+}
+
+static void
+warn_discarded(void)
+{
+	static bool warned;
+
+	if (!warned)
+		ereport(WARNING,
+				(errmsg("subscription \"%s\" discards the streams of its publisher",
+						MySubscription->name),
+				 errhint("To copy them, use CALL stream.follow() in a new database before "
+						 "CREATE SUBSCRIPTION.")));
+	warned = true;
+}
+
+/* Every generation marker but the first is the first row of a truncated journal table. */
+static bool
+follows_truncation(Relation rel, HeapTuple row)
+{
+	Datum		values[Natts_journal];
+	bool		nulls[Natts_journal];
+
+	if (RelationGetRelid(rel) != strm_table_oid(TABLE_JOURNAL_0) &&
+		RelationGetRelid(rel) != strm_table_oid(TABLE_JOURNAL_1))
+		return false;
+	heap_deform_tuple(row, RelationGetDescr(rel), values, nulls);
+	return nulls[Anum_journal_num - 1] && DatumGetInt64(values[Anum_journal_piece_set - 1]) == 0 &&
+		DatumGetInt32(values[Anum_journal_piece - 1]) > 1;
+}
+
+/* Replication must not wait for a dump.  The next truncation reclaims the deleted rows. */
+static void
+truncate_journal(Relation rel)
+{
+	if (ConditionalLockRelation(rel, AccessExclusiveLock))
+	{
+		SetNewStorage(rel);
+		pgstat_count_truncate(rel);
+	}
+	else
+		delete_rows(RelationGetRelid(rel));
+}
+
+bool
+follower_admit(Relation rel, HeapTuple inserted)
+{
+	Follower	state;
+
+	if (is_local_table(rel))
+		return false;
+	state = follower_state();
+	if (!state.following)
+	{
+		warn_discarded();
+		return false;
+	}
+
+	/* Initial copies run concurrently, so each may add a row. */
+	if (!OidIsValid(state.subscription))
+		insert_value(follower_table(), ObjectIdGetDatum(MySubscription->oid));
+	else if (state.subscription != MySubscription->oid)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this database already has streams from another subscription"),
+				 errhint("To start over, create the database again.")));
+
+	/* Truncations are not decoded.  An initial copy can start anywhere in the table. */
+	if (inserted != NULL && follows_truncation(rel, inserted) &&
+		sync_state(RelationGetRelid(rel)) != SUBREL_STATE_DATASYNC)
+		truncate_journal(rel);
+	return true;
 }

@@ -8,8 +8,8 @@
  * streams have not been used since CREATE EXTENSION.  There pg_restore fills
  * the tables and the first use loads them.  A dashboard that looked at the
  * empty views is no use; writing is, also after a restart (stream.in_use).
- * Rows that come by logical replication are passed over: the subscriber's
- * streams are its own.
+ * Rows that come by logical replication are skipped, except on a follower
+ * (follower.c): the streams of any other subscriber are its own.
  *
  * A superuser may mend what is damaged, with stream.repair on.
  *
@@ -31,7 +31,7 @@
 
 #include "compat.h"
 #include "journal/compress.h"
-#include "journal/journal.h"
+#include "journal/follower.h"
 #include "store/prepared.h"
 #include "store/tasks.h"
 
@@ -77,8 +77,8 @@ has_writers(const StreamRef *ref)
  * read is forgotten.  A transaction that begins to write before it can know
  * fails at its commit.
  */
-static bool
-still_unused(Db *db)
+bool
+journal_unused(Db *db)
 {
 	StreamRef  *refs;
 	bool		unused;
@@ -166,7 +166,7 @@ journal_table_altered(const RangeVar *altered)
 	if (journal_in_use())
 		journal_keep_guard(true);
 	else						/* rows may come past the triggers, or have come */
-		(void) still_unused(strm_db_get(MyDatabaseId, strm_catalog_oid()));
+		(void) journal_unused(strm_db_get(MyDatabaseId, strm_catalog_oid()));
 }
 
 PG_FUNCTION_INFO_V1(stream_guard);
@@ -175,21 +175,22 @@ stream_guard(PG_FUNCTION_ARGS)
 {
 	TriggerData *data = (TriggerData *) fcinfo->context;
 	HeapTuple	row = NULL;
+	bool		replicated;
 
 	if (!CALLED_AS_TRIGGER(fcinfo))
 		ereport(ERROR,
 				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
 				 errmsg("guard() must be called as a trigger")));
 	if (TRIGGER_FIRED_FOR_ROW(data->tg_event))
-	{
-		if (IsLogicalWorker() && !journal_own_write)
-			return PointerGetDatum(NULL);
 		row = TRIGGER_FIRED_BY_UPDATE(data->tg_event) ? data->tg_newtuple : data->tg_trigtuple;
-	}
 	if (journal_own_write)
 		return PointerGetDatum(row);
-	if (strm_shmem_ready() && !strm_repair && !has_passed() &&
-		!still_unused(strm_db_get(MyDatabaseId, strm_catalog_oid())))
+	replicated = row != NULL && IsLogicalWorker();
+	if (replicated &&
+		!follower_admit(data->tg_relation, TRIGGER_FIRED_BY_INSERT(data->tg_event) ? row : NULL))
+		return PointerGetDatum(NULL);
+	if (!replicated && strm_shmem_ready() && !strm_repair && !has_passed() &&
+		!journal_unused(strm_db_get(MyDatabaseId, strm_catalog_oid())))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"stream.%s\" cannot be written to by hand",

@@ -18,12 +18,15 @@
 #include "commands/extension.h"
 #include "commands/trigger.h"
 #include "executor/executor.h"
+#include "replication/logicalworker.h"
 #include "tcop/utility.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 
+#include "api/follow.h"
 #include "sqlfn/hooks.h"
+#include "types/role.h"
 
 static ExecutorStart_hook_type next_start;
 static ProcessUtility_hook_type next_utility;
@@ -34,7 +37,8 @@ warn_published(const char *publication)
 	ereport(WARNING,
 			(errmsg("publication \"%s\" includes the tables of extension \"stream\"", publication),
 			 errdetail("A subscriber that lacks these tables stops replicating at the first write "
-					   "to a stream. Streams themselves are not replicated."),
+					   "to a stream. One that has them discards their rows, unless it has called "
+					   "stream.follow()."),
 			 errhint("Install the same version of the extension on each subscriber, or publish "
 					 "FOR TABLES IN SCHEMA instead of FOR ALL TABLES.")));
 }
@@ -124,9 +128,16 @@ run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 		warn_published(publication);
 }
 
+static bool
+replicating_to_follower(void)
+{
+	return IsLogicalWorker() && api_is_follower();
+}
+
 void
 strm_replication_init(void)
 {
+	role_must_exist_hook = replicating_to_follower;
 	next_start = ExecutorStart_hook != NULL ? ExecutorStart_hook : standard_ExecutorStart;
 	ExecutorStart_hook = start_executor;
 	next_utility = ProcessUtility_hook != NULL ? ProcessUtility_hook : standard_ProcessUtility;

@@ -17,6 +17,17 @@
 #include "utils/builtins.h"
 
 #include "compat.h"
+#include "types/role.h"
+
+bool		(*role_must_exist_hook) (void);
+
+/* A number stands for a role that was dropped at the source. */
+static bool
+must_exist(const char *name)
+{
+	return name[strspn(name, "0123456789")] != '\0' &&
+		role_must_exist_hook != NULL && role_must_exist_hook();
+}
 
 PG_FUNCTION_INFO_V1(stream_role_in);
 Datum
@@ -28,6 +39,12 @@ stream_role_in(PG_FUNCTION_ARGS)
 	if (strcmp(name, "public") == 0)
 		PG_RETURN_OID(InvalidOid);
 	role = get_role_oid(name, true);
+	if (!OidIsValid(role) && must_exist(name))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("role \"%s\" does not exist", name),
+				 errdetail("It owns streams on the publisher or has privileges on them."),
+				 errhint("Create the role. The subscription then continues.")));
 	if (!OidIsValid(role))
 	{
 		role = GetUserId();

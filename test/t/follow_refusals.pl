@@ -1,0 +1,163 @@
+# What follow() and promote() refuse: above all, an incomplete copy.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use Replication qw(replication_conf run_in subscribe wait_copied catch_up switch_over);
+use StreamTest;
+use Test::More;
+
+my $conf = replication_conf() . "search_path = 'public, stream'\n";
+my $publisher = stream_node('publisher', conf => $conf);
+my $node = stream_node('subscriber', conf => $conf);
+my $source = [ $publisher, 'postgres' ];
+
+sub database
+{
+	my ($name, $sql) = @_;
+
+	$node->safe_psql('postgres', "CREATE DATABASE $name");
+	$node->safe_psql($name, "CREATE EXTENSION stream; $sql");
+	return [ $node, $name ];
+}
+
+sub refuses
+{
+	my ($database, $sql, $error, $name) = @_;
+	my (undef, undef, $stderr) = $node->psql($database->[1], "\\set VERBOSITY verbose\n$sql");
+
+	return like($stderr, $error, $name);
+}
+
+sub stays_follower
+{
+	my ($database, $error, $name) = @_;
+
+	refuses($database, 'CALL promote()', $error, "promote() refuses $name");
+	return refuses($database, q{SELECT xlen('s')}, qr/follows another/, 'and it stays a follower');
+}
+
+sub logged
+{
+	my ($pattern, $name) = @_;
+
+	return ok($node->wait_for_log($pattern), $name);
+}
+
+sub disable { my ($db) = @_; return run_in($db, "ALTER SUBSCRIPTION $db->[1] DISABLE") }
+sub enable { my ($db) = @_; return run_in($db, "ALTER SUBSCRIPTION $db->[1] ENABLE") }
+
+run_in($source, 'CREATE PUBLICATION everything FOR ALL TABLES');
+
+my $empty = database('empty', 'SELECT count(*) FROM streams; CALL follow()');
+subscribe($source, $empty);
+switch_over($source, $empty);
+run_in($empty, q{SELECT xadd('s', '{"n": 1}'); CALL fold(); SELECT xadd('s', '{"n": 2}')});
+$node->restart;
+is(run_in($empty, q{SELECT xlen('s')}), 2, 'a publisher without streams can be followed');
+
+run_in($source, q{
+	SELECT count(xadd('s', fields('n', n))) FROM generate_series(1, 500) n;
+	CALL fold();
+	SELECT xadd('s', '{"n": 501}');
+	CREATE PUBLICATION part FOR TABLE catalog, journal_0, journal_1});
+
+# --- follow() ---
+
+refuses($empty, 'CALL follow()', qr/55000: a database that has had streams/, 'a used database');
+refuses($empty, 'CALL promote()', qr/55000.*not a follower/s, 'a second promotion');
+
+my $plain = database('plain', 'BEGIN; CALL follow(); ROLLBACK; CREATE ROLE someone');
+is(run_in($plain, 'SELECT count(*) FROM streams'), 0, 'follow() can be rolled back');
+for my $call (qw(follow promote))
+{
+	refuses($plain, "SET ROLE someone; CALL $call()", qr/42501/, "$call() needs EXECUTE");
+	refuses($plain, "GRANT EXECUTE ON PROCEDURE $call TO someone; SET ROLE someone; CALL $call()",
+		qr/42501: must be superuser/, 'and a superuser');
+}
+my $writer = $node->background_psql('plain');
+$writer->query_safe(q{BEGIN; SELECT xadd('s', '{"n": 1}')});
+refuses($plain, 'CALL follow()', qr/55000/, 'a database with an open writer');
+$writer->query_safe('ROLLBACK');
+$writer->quit;
+
+subscribe($source, $plain);
+logged(qr/WARNING: +subscription "plain" discards the streams.*\n.*stream\.follow/,
+	'an ordinary subscriber warns');
+wait_copied($plain);
+refuses($plain, 'CALL follow()', qr/55000: a subscription already/, 'a subscription made before');
+run_in($plain, 'DROP SUBSCRIPTION plain');
+
+# --- a follower ---
+
+my $copy = database('copy', 'CALL follow()');
+for my $sql (q{SELECT xadd('s', '{"n": 1}')}, q{SELECT xrange('s')}, 'TABLE streams', 'CALL fold()',
+	q{SELECT xadd('s', '{"n": 1}', delay => '1s')})
+{
+	refuses($copy, $sql, qr/55000: streams cannot be used.*HINT.*promote/s, "a follower: $sql");
+}
+refuses($copy, $_, qr/55000.*by hand/, "a follower: $_")
+  for q{INSERT INTO journal_0 VALUES (1, 0, 0, 0, '')}, 'DELETE FROM follower', 'TRUNCATE follower';
+refuses($copy, 'CALL follow()', qr/55000: this database is already/, 'a second follow()');
+refuses($copy, 'BEGIN; CALL promote()', qr/25001/, 'promote() in a transaction');
+
+# --- promote() ---
+
+stays_follower($copy, qr/55000.*No subscription/s, 'without a subscription');
+subscribe($source, $copy, publication => 'part', with => 'enabled = false, two_phase = true');
+stays_follower($copy, qr/55000.*not part of the subscription/s, 'a partial publication');
+run_in($copy, 'DROP SUBSCRIPTION copy');
+subscribe($source, $copy, with => 'enabled = false, two_phase = true, binary = true');
+stays_follower($copy, qr/55000.*initial copy .* has not finished/s, 'an unfinished copy');
+enable($copy);
+catch_up($source, $copy);
+stays_follower($copy, qr/55000.*is enabled/s, 'an enabled subscription');
+
+wait_for { run_in($copy, 'SELECT subtwophasestate FROM pg_subscription') eq 'e' } 'two_phase';
+run_in($source, q{BEGIN; SELECT xadd('s', '{"n": 502}'); PREPARE TRANSACTION 'p'});
+wait_for { run_in($copy, 'SELECT count(*) FROM pg_prepared_xacts') == 1 } 'the prepare';
+disable($copy);
+stays_follower($copy, qr/55000.*still prepared/s, 'a transaction in doubt');
+run_in($source, q{COMMIT PREPARED 'p'});
+enable($copy);
+catch_up($source, $copy);
+disable($copy);
+
+my $repair = 'SET stream.repair = on;';
+for my $case (
+	[ 'state', 'stream_id > 0', qr/XX001: the copy of 1 of 1 streams/, 'a missing state' ],
+	[ 'journal_1', 'piece_set = 0 AND num IS NULL', qr/55000.*journal is missing/s, 'a gap' ])
+{
+	my ($table, $rows, $error, $name) = @$case;
+
+	run_in($copy, "$repair CREATE TABLE removed AS SELECT * FROM $table WHERE $rows;
+		DELETE FROM $table WHERE $rows");
+	stays_follower($copy, $error, $name);
+	run_in($copy, "$repair INSERT INTO $table TABLE removed; DROP TABLE removed");
+}
+
+my $offset = -s $node->logfile;
+$node->restart;
+wait_for { run_in($empty, 'SELECT count(*) FROM stream.tasks') == 0 } 'the startup tasks';
+unlike(slurp_file($node->logfile, $offset), qr/ERROR/, 'background work leaves a follower alone');
+
+run_in($source, q{SELECT xadd('s', '{"n": 503}')});
+enable($copy);
+switch_over($source, $copy);
+is(logical_state($node, 'copy'), logical_state($publisher), 'refusals leave no trace');
+
+my $uncopied = database('uncopied', 'CALL follow()');
+subscribe($source, $uncopied, with => 'copy_data = false');
+run_in($source, q{SELECT xadd('s', '{"n": 504}'); CALL fold(); CALL fold()});
+catch_up($source, $uncopied);
+disable($uncopied);
+stays_follower($uncopied, qr/55000.*copy_data = false/s, 'a subscription without an initial copy');
+
+run_in($uncopied, 'DROP SUBSCRIPTION uncopied');
+subscribe($source, $uncopied);
+logged(qr/ERROR: +this database already has streams from another subscription/,
+	'a second subscription is refused');
+disable($uncopied);
+stays_follower($uncopied, qr/55000.*has been dropped/s, 'a replaced subscription');
+
+done_testing();
