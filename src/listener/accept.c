@@ -40,11 +40,19 @@ accept_max_clients(void)
 	return client_files < CLIENTS_MAX ? client_files : CLIENTS_MAX;
 }
 
-static bool
-is_full(void)
+static int
+free_files(void)
 {
-	return client_count() >= CLIENTS_MAX ||
-		client_count() + FILES_PER_TUNNEL * tls_tunnel_count() >= client_files;
+	return client_files - client_count() - FILES_PER_TUNNEL * tls_tunnel_count();
+}
+
+bool
+accept_make_room_for_tunnel(const Client *client)
+{
+	while (free_files() < FILES_PER_TUNNEL)
+		if (!client_drop_anonymous(client))
+			return false;
+	return true;
 }
 
 static void
@@ -78,7 +86,7 @@ on_connection(Watch *watch)
 			}
 			return;
 		}
-		if (is_full() && !client_drop_anonymous())
+		if ((client_count() >= CLIENTS_MAX || free_files() < 1) && !client_drop_anonymous(NULL))
 		{
 			(void) !write(fd, REPLY_TOO_MANY_CLIENTS, strlen(REPLY_TOO_MANY_CLIENTS));
 			close(fd);

@@ -2,7 +2,7 @@
  * backend.c
  *	  The SQL connection of a backend: logging in as the client's role, calling, closing.
  */
-#include <ctype.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -61,18 +61,29 @@ on_closing(Watch *watch)
 	buffer_clear(&discarded);
 }
 
+/* libpq closes its socket in any call that fails, so a copy is watched after the login. */
+static void
+duplicate_socket(Backend *backend)
+{
+	int			fd = PQsocket(backend->connection);
+
+	event_watch(&backend->sql, 0);
+	backend->sql.fd = fd >= 0 ? dup(fd) : -1;
+	if (fd >= 0 && backend->sql.fd < 0)
+		log_fatal("Redis listener could not duplicate a socket: %s", strerror(errno));
+}
+
 /* The backend must have no client. */
 void
 backend_close(Backend *backend)
 {
-	int			fd = PQsocket(backend->connection);
-
+	if (backend->phase == BACKEND_CONNECTING)
+		duplicate_socket(backend);
 	turn_set_blocked(backend, false);
 	event_close(&backend->channel);
 	buffer_clear(&backend->input);
 	buffer_clear(&backend->output);
-	event_watch(&backend->sql, 0);
-	backend->sql = (Watch) {.fd = fd >= 0 ? dup(fd) : -1, .handler = on_closing};
+	backend->sql.handler = on_closing;
 	PQfinish(backend->connection);
 	backend->connection = NULL;
 	backend->new_login = false;
@@ -261,9 +272,6 @@ read_results(Backend *backend)
 
 	if (!PQconsumeInput(backend->connection))
 	{
-		/* libpq has closed the socket, which also removed it from the epoll set. */
-		if (PQsocket(backend->connection) < 0)
-			backend->sql = (Watch) {.fd = -1};
 		query_failed(backend, NULL);
 		return;
 	}
@@ -300,12 +308,13 @@ continue_connecting(Backend *backend)
 		return;
 	}
 	backend->sql.fd = PQsocket(backend->connection);
-	event_watch(&backend->sql, status == PGRES_POLLING_WRITING ? EPOLLOUT : EPOLLIN);
 	if (status == PGRES_POLLING_OK)
 	{
+		duplicate_socket(backend);
 		pool_set_phase(backend, BACKEND_PROBING);
 		(void) PQsendQuery(backend->connection, PROBE_QUERY);
 	}
+	event_watch(&backend->sql, status == PGRES_POLLING_WRITING ? EPOLLOUT : EPOLLIN);
 }
 
 static void

@@ -29,7 +29,8 @@ buffer_append(Buffer *buffer, const void *data, size_t length)
 
 	if (length == 0)
 		return;
-	if (buffer->block == NULL || (size_t) (buffer->data - buffer->block) + needed > buffer->capacity)
+	if (buffer->block == NULL ||
+		(size_t) (buffer->data - buffer->block) + needed > buffer->capacity)
 	{
 		Buffer		grown = {.length = buffer->length, .capacity = needed + buffer->length + 64};
 

@@ -69,7 +69,7 @@ client_find(int64_t id)
 {
 	Client	   *client;
 
-	TAILQ_FOREACH(client, &logged_in, member)
+	for (client = TAILQ_FIRST(&logged_in); client != NULL; client = TAILQ_NEXT(client, member))
 	{
 		if (client->state.id == id)
 			return client;
@@ -100,13 +100,13 @@ client_close(Client *client)
 
 /* Close the oldest client that has not logged in, if there is one. */
 bool
-client_drop_anonymous(void)
+client_drop_anonymous(const Client *spared)
 {
 	Client	   *client;
 
-	TAILQ_FOREACH(client, &anonymous, member)
+	for (client = TAILQ_FIRST(&anonymous); client != NULL; client = TAILQ_NEXT(client, member))
 	{
-		if (client->phase != CLIENT_IN_BACKEND)
+		if (client != spared && client->phase != CLIENT_IN_BACKEND)
 		{
 			client_close(client);
 			return true;
@@ -186,6 +186,8 @@ detect_tls(Client *client)
 	client->has_sent = true;
 	if (byte != TLS_HANDSHAKE_BYTE)
 		return true;
+	if (!accept_make_room_for_tunnel(client))
+		return false;
 	event_watch(&client->socket, 0);
 	client->tunnel = tls_accept(&client->socket.fd, client->peer);
 	event_watch(&client->socket, EPOLLIN);

@@ -29,7 +29,7 @@ typedef struct ReaderQueue ReaderQueue;
 
 TAILQ_HEAD(ClientList, Client);
 
-/* A set of backends with a limit: all of them, a database's, a role's, or a role's in a database. */
+/* A set of backends: all of them, a database's, a role's, or a pool (one role in one database). */
 typedef struct Quota
 {
 	int			limit;			/* configured; 0: none */
@@ -184,11 +184,12 @@ struct Backend
 extern void accept_init(void);
 extern void accept_tick(void);
 extern int	accept_max_clients(void);
+extern bool accept_make_room_for_tunnel(const Client *client);
 
 /* client.c: a client's life between turns */
 extern void client_create(int fd, const struct sockaddr *address, socklen_t length);
 extern int	client_count(void);
-extern bool client_drop_anonymous(void);
+extern bool client_drop_anonymous(const Client *spared);
 extern Client *client_find(int64_t id);
 extern void client_set_identity(Client *client, Credential *credential);
 extern void client_resume(Client *client);

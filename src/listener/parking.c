@@ -42,7 +42,9 @@ struct ReaderQueue
 	char		key[];
 };
 
-static TAILQ_HEAD(, QueueSet) sets = TAILQ_HEAD_INITIALIZER(sets);
+TAILQ_HEAD(SetList, QueueSet);
+
+static struct SetList sets = TAILQ_HEAD_INITIALIZER(sets);
 static int	blocked_clients;
 static int64_t next_sweep = NEVER;
 
@@ -57,7 +59,7 @@ get_set(Role *role, int database)
 {
 	QueueSet   *set;
 
-	TAILQ_FOREACH(set, &sets, link)
+	for (set = TAILQ_FIRST(&sets); set != NULL; set = TAILQ_NEXT(set, link))
 	{
 		if (set->role == role && set->database == database)
 			return set;
@@ -76,7 +78,7 @@ get_queue(const Client *client, const char *key, size_t key_length)
 	QueueSet   *set = get_set(client->identity.role, client->state.database);
 	ReaderQueue *queue;
 
-	TAILQ_FOREACH(queue, &set->queues, link)
+	for (queue = TAILQ_FIRST(&set->queues); queue != NULL; queue = TAILQ_NEXT(queue, link))
 	{
 		if (queue->key_length == key_length && memcmp(queue->key, key, key_length) == 0)
 			return queue;
@@ -176,7 +178,8 @@ unblock(Client *target)
 	parking_clear_blocked(target);
 	(void) resp_scan(&parser, target->input.data, target->input.length, RESP_LIMITS_LOGGED_IN);
 	buffer_consume(&target->input, parser.size);
-	buffer_append_string(&target->output, target->unblock_with_error ? REPLY_UNBLOCKED : no_entries);
+	buffer_append_string(&target->output,
+						 target->unblock_with_error ? REPLY_UNBLOCKED : no_entries);
 	target->state.block_deadline = 0;
 	event_watch(&target->socket, 0);
 	client_resume(target);
@@ -275,7 +278,7 @@ run_heads(QueueSet *set)
 {
 	ReaderQueue *queue;
 
-	TAILQ_FOREACH(queue, &set->queues, link)
+	for (queue = TAILQ_FIRST(&set->queues); queue != NULL; queue = TAILQ_NEXT(queue, link))
 	{
 		if (set->runners >= RUNNERS_MAX)
 			return;

@@ -96,7 +96,7 @@ pool_find(pid_t pid)
 {
 	Backend    *backend;
 
-	TAILQ_FOREACH(backend, &backends, link)
+	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
 	{
 		if (backend_pid(backend) == pid)
 			return backend;
@@ -110,7 +110,7 @@ pool_expire_role(const Role *role, int database)
 {
 	Backend    *backend;
 
-	TAILQ_FOREACH(backend, &backends, link)
+	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
 	{
 		if (backend->role == role && backend->database == database && !backend->new_login)
 			backend->expires_at = now;
@@ -128,7 +128,7 @@ pool_revoke_turns(void)
 {
 	Backend    *backend;
 
-	TAILQ_FOREACH(backend, &backends, link)
+	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
 	{
 		if (is_serving(backend))
 			turn_send(backend, TURN_REVOKE);
@@ -162,7 +162,7 @@ set_alarms(void)
 {
 	Backend    *backend;
 
-	TAILQ_FOREACH(backend, &backends, link)
+	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
 	{
 		event_wake_at(backend->blocked ? backend->expires_at : backend->deadline);
 	}
@@ -175,7 +175,7 @@ find_idle(const Role *role, int database)
 {
 	Backend    *backend;
 
-	TAILQ_FOREACH(backend, &idle, idle_link)
+	for (backend = TAILQ_FIRST(&idle); backend != NULL; backend = TAILQ_NEXT(backend, idle_link))
 	{
 		if (backend->role == role && backend->database == database)
 			return backend;
@@ -205,7 +205,8 @@ find_victim(const Request *request, QuotaKind kind, const Quota *quota)
 	int			own = working_backends(request->credential->role, request->grant.database);
 	Backend    *backend;
 
-	TAILQ_FOREACH_REVERSE(backend, &idle, BackendList, idle_link)
+	for (backend = TAILQ_LAST(&idle, BackendList); backend != NULL;
+		 backend = TAILQ_PREV(backend, BackendList, idle_link))
 	{
 		if (belongs_to(backend, kind, quota) &&
 			(request->needs_login || own == 0 ||
@@ -224,7 +225,7 @@ hurry(QuotaKind kind, Quota *quota)
 	if (quota->hurried)
 		return;
 	quota->hurried = true;
-	TAILQ_FOREACH(backend, &backends, link)
+	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
 	{
 		if (is_serving(backend) && !backend->blocked && belongs_to(backend, kind, quota) &&
 			backend->hurried_at + HURRY_MS <= now)
@@ -249,16 +250,24 @@ quota_in_pass(QuotaKind kind, const Request *request)
 	return quota;
 }
 
+/* One slot is kept for clients that are logged in, so that a flood of AUTH cannot stop them. */
+static bool
+may_log_in(const Request *request)
+{
+	return logins < (request->purpose == PURPOSE_TURN ? LOGINS_MAX : LOGINS_MAX - 1);
+}
+
 static void
 make_room(const Request *request, QuotaKind kind)
 {
 	Quota	   *quota = quota_in_pass(kind, request);
 
-	if (logins < LOGINS_MAX)
+	if (may_log_in(request))
 	{
-		Backend    *victim = quota->closing > quota->claimed ? NULL :
-			find_victim(request, kind, quota);
+		Backend    *victim = NULL;
 
+		if (quota->closing <= quota->claimed)
+			victim = find_victim(request, kind, quota);
 		if (victim != NULL)
 			backend_close(victim);
 		if (victim != NULL || quota->closing > quota->claimed)
@@ -308,7 +317,7 @@ dispatch(Client *client)
 	full = full_quota(request);
 	if (full != QUOTA_KINDS)
 		make_room(request, full);
-	else if (logins < LOGINS_MAX)
+	else if (may_log_in(request))
 	{
 		logins++;
 		pool_dequeue(client);

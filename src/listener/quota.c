@@ -15,7 +15,9 @@
 
 #define CEILING_MS	5000
 
-static TAILQ_HEAD(, Role) roles = TAILQ_HEAD_INITIALIZER(roles);
+TAILQ_HEAD(RoleList, Role);
+
+static struct RoleList roles = TAILQ_HEAD_INITIALIZER(roles);
 static Quota server;
 static Quota *databases;
 
@@ -31,7 +33,7 @@ role_acquire(const char *name)
 {
 	Role	   *role;
 
-	TAILQ_FOREACH(role, &roles, link)
+	for (role = TAILQ_FIRST(&roles); role != NULL; role = TAILQ_NEXT(role, link))
 	{
 		if (strcmp(role->name, name) == 0)
 			break;

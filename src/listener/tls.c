@@ -38,8 +38,10 @@ struct Tunnel
 	char		peer[TURN_PEER_MAX];
 };
 
+TAILQ_HEAD(TunnelList, Tunnel);
+
 static SSL_CTX *context;
-static TAILQ_HEAD(, Tunnel) lingering = TAILQ_HEAD_INITIALIZER(lingering);
+static struct TunnelList lingering = TAILQ_HEAD_INITIALIZER(lingering);
 static int	tunnels;
 
 static const char *

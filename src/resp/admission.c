@@ -61,7 +61,7 @@ stamp_role(HeapTuple role, RoleStamp *stamp)
 }
 
 static void
-refuse_login(int level, const char *reason, const char *hint)
+report_refusal(int level, const char *reason, const char *hint)
 {
 	ereport(level,
 			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
@@ -69,6 +69,13 @@ refuse_login(int level, const char *reason, const char *hint)
 					login.address, MyProcPort->user_name, MyProcPort->database_name, reason),
 			 hint != NULL ? errhint("%s", hint) : 0,
 			 errhidestmt(true)));
+}
+
+pg_noreturn static void
+refuse_login(const char *reason, const char *hint)
+{
+	report_refusal(FATAL, reason, hint);
+	pg_unreachable();
 }
 
 /* The line of pg_hba.conf for the same role and database, but the client's address. */
@@ -79,8 +86,8 @@ client_hba_line(const Port *port, bool tls)
 	struct addrinfo *address = NULL;
 	Port		client = *port;
 
-	if (pg_getaddrinfo_all(login.address, NULL, &hints, &address) != 0 || address == NULL)
-		refuse_login(FATAL, "invalid address", NULL);
+	if (pg_getaddrinfo_all(login.address, NULL, &hints, &address) != 0)
+		refuse_login("invalid address", NULL);
 	memcpy(&client.raddr.addr, address->ai_addr, address->ai_addrlen);
 	client.raddr.salen = address->ai_addrlen;
 	pg_freeaddrinfo_all(hints.ai_family, address);
@@ -107,24 +114,23 @@ check_client(const Port *port, const char *option)
 	/* This is the cached row against which the server has just verified the password. */
 	role = SearchSysCache1(AUTHNAME, CStringGetDatum(port->user_name));
 	if (!HeapTupleIsValid(role))
-		refuse_login(FATAL, "the role does not exist", NULL);
+		refuse_login("the role does not exist", NULL);
 	stamp_role(role, &login.stamp);
 	is_superuser = ((Form_pg_authid) GETSTRUCT(role))->rolsuper;
 	ReleaseSysCache(role);
 	if (is_superuser)
-		refuse_login(FATAL, "the role is a superuser", "Use a role without SUPERUSER.");
+		refuse_login("the role is a superuser", "Use a role without SUPERUSER.");
 
 	line = client_hba_line(port, tls);
 	if (line->auth_method == uaImplicitReject)
-		refuse_login(FATAL, tls ? "no pg_hba.conf entry for it with TLS" :
+		refuse_login(tls ? "no pg_hba.conf entry for it with TLS" :
 					 "no pg_hba.conf entry for it without TLS",
 					 "Add a host or hostssl line for the client's address.");
 	if (line->auth_method == uaReject)
-		refuse_login(FATAL, psprintf("line %d of pg_hba.conf rejects it", line->linenumber), NULL);
+		refuse_login(psprintf("line %d of pg_hba.conf rejects it", line->linenumber), NULL);
 	if ((line->auth_method != uaTrust && !is_password_method(line->auth_method)) ||
 		line->clientcert != clientCertOff)
-		refuse_login(FATAL,
-					 psprintf("line %d of pg_hba.conf has an unsupported method", line->linenumber),
+		refuse_login(psprintf("line %d of pg_hba.conf has an unsupported method", line->linenumber),
 					 "Use scram-sha-256, md5, password or trust, without clientcert.");
 	login.method = line->auth_method;
 	login.password_verified = is_password_method(port->hba->auth_method);
@@ -258,9 +264,9 @@ admission_complete_login(Oid procedure, const char *password, TurnEnd *end)
 		reason = check_password(password);
 	if (reason == NULL)
 		return TURN_ADMITTED;
-	refuse_login(LOG_SERVER_ONLY, reason,
-				 "The Redis port admits roles with LOGIN and EXECUTE on stream.redis_serve, "
-				 "except superusers. It verifies a password even under \"trust\".");
+	report_refusal(LOG_SERVER_ONLY, reason,
+				   "The Redis port admits roles with LOGIN and EXECUTE on stream.redis_serve, "
+				   "except superusers. It verifies a password even under \"trust\".");
 	return TURN_REFUSED;
 }
 

@@ -49,9 +49,10 @@ check_name(char **value, void **extra, GucSource source)
 static bool
 check_databases(char **value, void **extra, GucSource source)
 {
+	List	   *names = port_split_list(*value);
 	ListCell   *cell;
 
-	foreach(cell, port_split_list(*value))
+	foreach(cell, names)
 	{
 		char	   *name = lfirst(cell);
 

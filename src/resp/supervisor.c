@@ -130,10 +130,13 @@ put_setting(StringInfo message, const char *name, const char *value)
 static void
 put_list(StringInfo message, const char *name, const char *setting)
 {
+	List	   *items = port_split_list(setting);
 	ListCell   *cell;
 
-	foreach(cell, port_split_list(setting))
+	foreach(cell, items)
+	{
 		put_setting(message, name, lfirst(cell));
+	}
 }
 
 /* A command that may not run on reload usually prompts on a terminal, which workers lack. */

@@ -12,7 +12,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "access/xact.h"
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
@@ -25,6 +24,7 @@
 #include "resp/admission.h"
 #include "resp/channel.h"
 #include "resp/session.h"
+#include "resp/transaction.h"
 
 #define TURN_MS			1000	/* also the time between checks of the role */
 #define STALL_MS		10000
@@ -127,22 +127,22 @@ still_admitted(void)
 	return !turn.refused;
 }
 
+static void
+check_role_if_due(void)
+{
+	if (now_ms() - turn.checked_at < TURN_MS)
+		return;
+	transaction_begin();
+	(void) still_admitted();
+	transaction_commit();
+}
+
 /* A turn that cannot end must not outlast the client's login by long. */
 static void
 enforce_login(void)
 {
-	int64		now = now_ms();
-
-	if (now - turn.checked_at >= TURN_MS)
-	{
-		MemoryContext context = CurrentMemoryContext;
-
-		StartTransactionCommand();
-		(void) still_admitted();
-		CommitTransactionCommand();
-		MemoryContextSwitchTo(context);
-	}
-	if (turn.refused || (turn.revoked_at != 0 && now - turn.revoked_at >= STALL_MS))
+	check_role_if_due();
+	if (turn.refused || (turn.revoked_at != 0 && now_ms() - turn.revoked_at >= STALL_MS))
 	{
 		ereport(LOG,
 				(errmsg("closing Redis client %s: its login could not be renewed inside "
@@ -287,6 +287,7 @@ static bool
 must_park(void)
 {
 	handle_pending_messages();
+	check_role_if_due();
 	return turn.recalled || turn.refused || turn.revoked_at != 0 || turn.abandoned;
 }
 
@@ -347,23 +348,21 @@ serve(void)
 			case RESP_BLOCKED:
 				if (must_park())
 					return TURN_PARK;
-				break;
+				continue;
 			case RESP_FLUSH:
 				if (unanswered_bytes() > 0)
 					handle_pending_messages();
-				if (now_ms() >= turn.ends_at && can_end())
-					return TURN_HAS_INPUT;
-				enforce_login();
 				break;
 			case RESP_NEED_INPUT:
 				if (!await_input())
 					return TURN_NEED_INPUT;
 				if (!turn.new_input)
 					return TURN_CLOSE;
-				if (turn.revoked_at != 0 && can_end())
-					return TURN_HAS_INPUT;
 				break;
 		}
+		if (now_ms() >= turn.ends_at && can_end())
+			return TURN_HAS_INPUT;
+		enforce_login();
 	}
 	return TURN_CLOSE;
 }
@@ -442,7 +441,9 @@ receive_start(TurnMessage *type, size_t *length)
 	*length = header.length - sizeof(TurnStart);
 	rest = palloc(*length + 1);
 	rest[*length] = '\0';
-	return channel_read(&turn.start, sizeof(TurnStart)) && channel_read(rest, *length) ? rest : NULL;
+	if (!channel_read(&turn.start, sizeof(TurnStart)) || !channel_read(rest, *length))
+		return NULL;
+	return rest;
 }
 
 /* Every turn would be logged as a slow statement. */

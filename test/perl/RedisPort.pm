@@ -119,7 +119,8 @@ sub readable
 {
 	my ($self, $seconds) = @_;
 
-	return $self->{input} ne '' || IO::Select->new($self->{socket})->can_read($seconds // 0) ? 1 : 0;
+	return 1 if $self->{input} ne '';
+	return IO::Select->new($self->{socket})->can_read($seconds // 0) ? 1 : 0;
 }
 
 sub _fill

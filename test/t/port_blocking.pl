@@ -37,7 +37,8 @@ sub worker
 {
 	my ($key, $name, $role) = @_;
 
-	return reader($role // 'app', qw(XREADGROUP GROUP g), $name, qw(COUNT 1 BLOCK 0 STREAMS), $key, '>');
+	return reader($role // 'app',
+		split ' ', "XREADGROUP GROUP g $name COUNT 1 BLOCK 0 STREAMS $key >");
 }
 
 sub ids { return join(' ', sort map { /^(\d+-\d+)\r$/mg } @_); }
@@ -98,7 +99,7 @@ for my $case ([ parked => @parked ], [ blocked => @holders ])
 	is($producer->call(qw(CLIENT UNBLOCK), $second->{id}, 'ERROR') . $second->reply,
 		":1\r\n-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n", 'or with an error');
 	is($producer->call(qw(CLIENT UNBLOCK), $first->{id}), ":0\r\n", 'but only once');
-	is($first->call(qw(XREAD BLOCK 1 STREAMS jobs $)), "*-1\r\n", 'its next read has its own deadline');
+	is($first->call(qw(XREAD BLOCK 1 STREAMS jobs $)), "*-1\r\n", 'its next read times out');
 }
 is($producer->call(qw(CLIENT UNBLOCK 999999)), ":0\r\n", 'an unknown client is not unblocked');
 

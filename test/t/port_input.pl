@@ -46,8 +46,8 @@ is(anonymous(encode_command('HELLO', 3, "a\r\n+b") . "\r\n\r\nQUIT\r\n"),
 	"-ERR Syntax error in HELLO option 'a  +b'\r\n$OK", 'an argument cannot forge a reply');
 is(anonymous("AUTH app secret\r\n" . encode_command('EXISTS', ('k' x 500) x 100) . "QUIT\r\n"),
 	"$OK:0\r\n$OK", 'the limits do not apply to what follows AUTH');
-like(
-	replies_to(RedisPort->login($port), encode_command('AUTH', 'app', 'p' x 1_000_000) . "QUIT\r\n"),
+my $oversized = encode_command('AUTH', 'app', 'p' x 1_000_000);
+like(replies_to(RedisPort->login($port), "${oversized}QUIT\r\n"),
 	qr/^-ERR [^\n]*\n\+OK\r\n\z/, 'an oversized AUTH after login is an error');
 
 my $slow = RedisPort->connect($port);

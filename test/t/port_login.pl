@@ -77,7 +77,8 @@ sub set_hba
 	$write->("host all all 127.0.0.0/8 trust\n");
 	$node->reload;
 	wait_for { auth(99, 'app', 'secret') eq $OK } 'the first reload';
-	$write->("host all all 127.0.0.99/32 reject\nhost all all 127.0.0.1/32 $listener_method\n$lines");
+	$write->("host all all 127.0.0.99/32 reject\n"
+		  . "host all all 127.0.0.1/32 $listener_method\n$lines");
 	$node->reload;
 	wait_for { auth(99, 'app', 'secret') eq $WRONGPASS } 'the second reload';
 	return;
@@ -107,7 +108,7 @@ for my $method (qw(trust scram-sha-256))
 		"the reason in the log: $reason";
 	};
 
-	is(auth($_, 'app', 'secret'), $OK, "$method: the right password from 127.0.0.$_") for 2, 3, 7, 8;
+	is(auth($_, 'app', 'secret'), $OK, "$method: admitted from 127.0.0.$_") for 2, 3, 7, 8;
 	$refused->('a wrong password', 'password', 2, 'app', 'wrong-password');
 	$refused->('a wrong password under trust', 'password', 3, 'app', 'wrong-password');
 	$refused->('a password for a role without one', 'password', 3, 'nopass', 'secret');
@@ -237,6 +238,19 @@ for my $case (@cases)
 	ok((wait_for { $case->{busy}->call('PING') eq '' } 'the end'), 'and a busy one');
 }
 is($superuser->('SELECT count(*) FROM stream.pending'), 0, 'none of them got the entry');
+
+# This client keeps its backend inside a reply, with more commands behind it.
+port_role($node, 'deaf');
+$superuser->('GRANT CONNECT ON DATABASE postgres TO deaf');
+$c = RedisPort->login($port, 'deaf', from => '127.0.0.2');
+my $witness = RedisPort->login($port, 'deaf', from => '127.0.0.2');
+$c->send('ECHO', 'x' x 30_000_000);
+$c->readable(180);
+$witness->call('MULTI');
+$superuser->('ALTER ROLE deaf NOLOGIN');
+$witness->reply;
+$c->send(qw(XADD late * a 1));
+is(length($c->reply) > 30_000_000 && $c->reply, '', 'a slow reply does not postpone the check');
 
 $c = RedisPort->login($port, 'app', from => '127.0.0.2');
 $superuser->(q{ALTER ROLE app PASSWORD 'secret'});

@@ -15,7 +15,7 @@ my $gone = sub {
 	my ($pid) = @_;
 
 	# An orphan may stay a zombie in a container.
-	return wait_for { (eval { slurp_file("/proc/$pid/stat") } // ') Z') =~ /\) Z/ } "the end of $pid";
+	return wait_for { (eval { slurp_file("/proc/$pid/stat") } // ') Z') =~ /\) Z/ } "$pid to end";
 };
 
 port_role($node, 'app');

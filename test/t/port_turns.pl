@@ -58,9 +58,10 @@ for my $i (0 .. $#clients)
 {
 	$clients[$i]->write_bytes(join('', map { "XADD own$i $_-1 n $_\r\nSELECT 0\r\n" } 1 .. 5));
 }
+my $expected = join('', map { "\$3\r\n$_-1\r\n$OK" } 1 .. 5);
 is( (grep {
 			my $client = $_;
-			join('', map { $client->reply } 1 .. 10) eq join('', map { "\$3\r\n$_-1\r\n$OK" } 1 .. 5)
+			join('', map { $client->reply } 1 .. 10) eq $expected
 		} @clients),
 	12, 'two roles share one slot, and every client gets its own replies in order');
 is($sql->(q{SELECT count(*) FROM stream.streams WHERE owner = 'other'::regrole}),
@@ -82,6 +83,15 @@ is($two->call(qw(XLEN s)), ":1\r\n", 'but no other');
 wait_for { $backends->('application_name') !~ /^redis ./ } 'the end of the turn';
 $backends->('pg_terminate_backend(pid)');
 is($two->call('PING'), $PONG, 'terminating an idle backend closes nobody');
+
+# The backend dies while the stopped listener has a command for it pending.
+my $listener = listener_pid($node);
+wait_for { $backends->('application_name') !~ /^redis ./ } 'the end of the turn';
+kill('STOP', $listener);
+$two->send('PING');
+$backends->('pg_terminate_backend(pid, 180000)');
+kill('CONT', $listener);
+is($two->reply, $PONG, 'a turn that has not begun is repeated in another backend');
 
 $one = RedisPort->login($port);
 $one->call('MULTI');
