@@ -13,10 +13,12 @@
  *		one connection waits, another adds; prints median and 99th percentile
  *		of the microseconds from sending the add to having the entry.
  *
+ * SOCKET is an absolute path, or a TCP port of 127.0.0.1.
  * The two connections of `wake` belong to one process, so that no other one has
  * to be woken for the measure.  Errors end the program.
  */
 #include <errno.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -67,10 +69,15 @@ redis_connect(const char *path)
 {
 	Redis	   *r = calloc(1, sizeof(Redis));
 	struct sockaddr_un addr = {.sun_family = AF_UNIX};
+	struct sockaddr_in tcp = {
+		.sin_family = AF_INET, .sin_port = htons(atoi(path)), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)
+	};
+	bool		local = path[0] == '/';
 
 	snprintf(addr.sun_path, sizeof(addr.sun_path), "%s", path);
-	r->fd = socket(AF_UNIX, SOCK_STREAM, 0);
-	if (connect(r->fd, (struct sockaddr *) &addr, sizeof(addr)) != 0)
+	r->fd = socket(local ? AF_UNIX : AF_INET, SOCK_STREAM, 0);
+	if (connect(r->fd, local ? (struct sockaddr *) &addr : (struct sockaddr *) &tcp,
+				local ? sizeof(addr) : sizeof(tcp)) != 0)
 		die(path, strerror(errno));
 	return r;
 }

@@ -1,0 +1,158 @@
+"""The Redis port beside a Redis that syncs every write.  Both get the same clients, over TCP."""
+
+import resource
+import selectors
+import socket
+import time
+from contextlib import ExitStack, contextmanager
+from functools import cache, partial
+from statistics import median
+from typing import Callable, ContextManager, Iterator
+
+from queues import stream
+from rates import BATCHES, CLIENTS, SECONDS, compare, program
+from servers import CONNINFO, Redis, connect, output, pg_config, postgres, redis
+
+IDLE_CLIENTS = 5000
+WORKERS = 1000
+
+Server = Callable[[int], ContextManager[int]]
+
+
+@cache
+def free_port(name: str) -> int:
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return int(probe.getsockname()[1])
+
+
+class Client(Redis):
+    def __init__(self, port: int) -> None:
+        self.socket = socket.create_connection(("127.0.0.1", port))
+        self.file = self.socket.makefile("rwb")
+
+    def send(self, line: str) -> None:
+        self.socket.sendall(f"{line}\r\n".encode())
+
+    def close(self) -> None:
+        self.file.close()
+        self.socket.close()
+
+
+@contextmanager
+def our_port(entries: int) -> Iterator[int]:
+    """Like redis(): this many events wait for group g of stream q."""
+    port = free_port("stream")
+    postgres.use("fsync=on", "min_wal_size=2GB", "max_connections=100", "stream.redis_user=bench",
+                 f"stream.redis_port={port}", "stream.redis_address=127.0.0.1")
+    with connect() as db:
+        db.reset()
+        if not db.value("SELECT to_regrole('bench') IS NOT NULL"):
+            db.run("CREATE ROLE bench LOGIN PASSWORD 'bench'",
+                   "GRANT EXECUTE ON PROCEDURE redis_serve TO bench")
+        db.run("CHECKPOINT", *stream(entries), "SELECT xowner('q', 'bench')", "CALL fold()")
+    while True:
+        try:
+            Client(port).close()
+            break
+        except ConnectionRefusedError:
+            time.sleep(0.02)
+    yield port
+
+
+@contextmanager
+def redis_port(entries: int) -> Iterator[int]:
+    with our_port(0), redis(entries) as client:
+        client.call("CONFIG", "SET", "bind", "127.0.0.1", "port", free_port("redis"))
+        yield free_port("redis")
+
+
+SERVERS: dict[str, Server] = {"redis": redis_port, "stream": our_port}
+
+
+def run_add(server: Server, pipeline: int) -> int:
+    requests = int(SECONDS * 10_000 * pipeline ** 0.75) // pipeline * pipeline
+    with connect_to(server, 0) as (port, client), connect() as db:
+        event = db.value("""SELECT ARRAY(SELECT unnest(ARRAY[key, value])
+            FROM jsonb_each_text((SELECT payload FROM sample.event LIMIT 1)))""")
+        began = time.monotonic()
+        output("redis-benchmark", "-q", "-p", port, "-c", CLIENTS, "-P", pipeline, "-n", requests,
+               "XADD", "q", "*", *event)
+        return int(int(client.call("XLEN", "q")) / (time.monotonic() - began))
+
+
+@contextmanager
+def connect_to(server: Server, entries: int) -> Iterator[tuple[int, Client]]:
+    with server(entries) as port:
+        client = Client(port)
+        yield port, client
+        client.close()
+
+
+def add() -> None:
+    for pipeline, target in (1, 0.9), (16, 0.8):
+        compare(f"Redis port: XADD, {CLIENTS} clients, pipelines of {pipeline} (target {target})",
+                {name: partial(run_add, server, pipeline) for name, server in SERVERS.items()})
+
+
+def run_consume(server: Server) -> int:
+    with server(BATCHES[100]) as port:
+        return int(output(program("peers"), "consume", port, "q", "g", CLIENTS, 10, 1, SECONDS))
+
+
+def consume() -> None:
+    compare(f"Redis port: read 10 and acknowledge, {CLIENTS} clients (target 1.3)",
+            {name: partial(run_consume, server) for name, server in SERVERS.items()})
+
+
+def milliseconds(action: Callable[[], object]) -> float:
+    began = time.monotonic()
+    action()
+    return (time.monotonic() - began) * 1000
+
+
+def run_crowd(server: Server) -> dict[str, float]:
+    with connect_to(server, 0) as (port, producer), ExitStack() as stack:
+        waiting = stack.enter_context(selectors.DefaultSelector())
+
+        def join() -> Client:
+            client = Client(port)
+            stack.callback(client.close)
+            client.call("PING")
+            return client
+
+        def block(worker: Client) -> None:
+            worker.send(f"XREADGROUP GROUP g c{worker.socket.fileno()} COUNT 1 BLOCK 0 STREAMS q >")
+
+        def deliver() -> None:
+            entry = producer.call("XADD", "q", "*", "n", 1)
+            ready = waiting.select(10)
+            if not ready or ready[0][0].data.reply()[0][1][0][0] != entry:
+                raise SystemExit("no worker has received the entry")
+            block(ready[0][0].data)
+
+        figures = {"connect and PING, mean": milliseconds(
+            lambda: [join() for _ in range(IDLE_CLIENTS)]) / IDLE_CLIENTS}
+        for _ in range(WORKERS):
+            worker = join()
+            block(worker)
+            waiting.register(worker.socket, selectors.EVENT_READ, worker)
+        while f"blocked_clients:{WORKERS}\r" not in producer.call("INFO", "clients"):
+            time.sleep(0.02)
+        figures["new client's PING"] = milliseconds(join)
+        figures["psql, SELECT 1"] = milliseconds(
+            lambda: output(f"{pg_config('bindir')}/psql", "-Xc", "SELECT 1", CONNINFO))
+        times = sorted(milliseconds(deliver) for _ in range(2 * WORKERS))
+        figures["XADD to worker, median"] = median(times)
+        figures["XADD to worker, p99"] = times[len(times) * 99 // 100]
+        return figures
+
+
+def crowd() -> None:
+    _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+    figures = {name: run_crowd(server) for name, server in SERVERS.items()}
+    print(f"\nRedis port: {IDLE_CLIENTS:,} idle clients, {WORKERS:,} blocked workers of one group, "
+          "max_connections = 100: ms")
+    print(f"  {'':24}{'redis':>10}{'stream':>10}")
+    for what in figures["stream"]:
+        print(f"  {what:24}{figures['redis'][what]:10.2f}{figures['stream'][what]:10.2f}")
