@@ -74,8 +74,10 @@ typedef void JsonActionResult;
 /* 17 moved the shared transaction counters behind TransamVariables. */
 #if PG_VERSION_NUM >= 170000
 #define SharedNextXid()	(TransamVariables->nextXid)
+#define SharedLatestCompletedXid()	(TransamVariables->latestCompletedXid)
 #else
 #define SharedNextXid()	(ShmemVariableCache->nextXid)
+#define SharedLatestCompletedXid()	(ShmemVariableCache->latestCompletedXid)
 #endif
 
 /* 17 lets extensions name their wait events; before, all are "Extension". */
@@ -122,6 +124,19 @@ typedef void JsonActionResult;
 #else
 #define TruncateUndecoded(rel) \
 	ExecuteTruncateGuts(list_make1(rel), list_make1_oid((rel)->rd_id), NIL, DROP_RESTRICT, false)
+#endif
+
+/* 16 likewise says file locator for what names a relation's file. */
+#if PG_VERSION_NUM >= 160000
+#include "storage/relfilelocator.h"
+typedef RelFileLocator TableFile;
+#define TableFileOf(rel)		((rel)->rd_locator)
+#define TableFileEquals(a, b)	RelFileLocatorEquals(a, b)
+#else
+#include "storage/relfilenode.h"
+typedef RelFileNode TableFile;
+#define TableFileOf(rel)		((rel)->rd_node)
+#define TableFileEquals(a, b)	RelFileNodeEquals(a, b)
 #endif
 
 /* 17 lets LockHeldByMe count stronger locks too. */

@@ -12,16 +12,17 @@ declare -A may=(
 	[store]="engine"
 	[journal]="store engine"
 	[fold]="journal store engine"
-	[xact]="journal store engine"
-	[view]="xact journal store engine types"
+	[standby]="journal store engine"
+	[xact]="standby journal store engine"
+	[view]="xact standby journal store engine types"
 	[command]="view xact journal store engine types"
-	[api]="command view xact journal store engine types wire"
+	[api]="command view xact standby journal store engine types wire"
 	[plan]="api types"
 	[sqlfn]="plan api types"
 	[table]="plan api types"
 	[resp]="api types wire"
 	[module]="sqlfn table resp worker api fold journal"
-	[worker]="api fold journal store engine types"
+	[worker]="api fold standby journal store engine types"
 )
 
 # Includes that are allowed in spite of that, as FILE:HEADER patterns.

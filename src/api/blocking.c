@@ -13,6 +13,7 @@
 
 #include "api/common.h"
 #include "api/fetch.h"
+#include "standby/standby.h"
 #include "store/listen.h"
 
 #define WAIT_KEYS_MAX	1000
@@ -60,6 +61,27 @@ sleep_until(const Blocking *blocking, TimestampTz deadline, bool group)
 	return true;
 }
 
+/*
+ * A reader that keeps its statement's snapshot gives way to WAL replay, as if it had timed out.
+ * Otherwise each would wait for the other until max_standby_streaming_delay.
+ */
+bool
+sleep_on_standby(Db *db, const Blocking *blocking, TimestampTz deadline)
+{
+	do
+	{
+		TimestampTz nap_end = TimestampTzPlusMilliseconds(GetCurrentTimestamp(), STANDBY_NAP_MS);
+
+		standby_note_waiter(db);
+		if (deadline != 0 && deadline <= nap_end)
+			return sleep_until(blocking, deadline, false);
+		(void) sleep_until(blocking, nap_end, false);
+		if (blocking->commit == NULL && !strm_wait_woken() && standby_replay_blocked())
+			return false;
+	} while (!strm_wait_woken() && !standby_unattended(db));
+	return true;
+}
+
 TimestampTz
 deadline_of(const Blocking *blocking)
 {
@@ -98,6 +120,7 @@ api_listen(KeyArg key)
 	Db		   *db = strm_use("xlisten()", false);
 	Target		t;
 
+	PreventCommandDuringRecovery("xlisten()");
 	(void) strm_open_read(db, key.name, key.len, PRIV_SELECT, &t);
 	strm_listen(key.name, key.len);
 }

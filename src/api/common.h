@@ -135,5 +135,6 @@ extern TimestampTz deadline_of(const Blocking *blocking);	/* 0: none */
 
 /* False if the deadline has passed. */
 extern bool sleep_until(const Blocking *blocking, TimestampTz deadline, bool group);
+extern bool sleep_on_standby(Db *db, const Blocking *blocking, TimestampTz deadline);
 
 #endif							/* STREAM_API_COMMON_H */

@@ -12,6 +12,7 @@
  */
 #include "postgres.h"
 
+#include "miscadmin.h"
 #include "utils/inval.h"
 #include "utils/timestamp.h"
 
@@ -329,6 +330,7 @@ api_wait_group(GroupRef group, const Blocking *blocking)
 		strm_wait_leave();		/* told before, and has not come for it */
 	call.blocking = blocking;
 	call.deadline = deadline_of(blocking);
+	PreventCommandDuringRecovery("xwaitgroup()");
 	call.db = strm_use("xwaitgroup()", false);
 	ready = ready_look(&call) || (blocking != NULL && wait_loop(&steps, &call, blocking));
 	if (ready)

@@ -55,7 +55,7 @@ each_stream(Db *db, uint32 need, TimestampTz until, void (*visit) (SharedStream 
 		CHECK_FOR_INTERRUPTS();
 		if (!strm_look(ss, refs[i].id, LW_SHARED, LOOK_ENTRIES, snap, until))
 			continue;
-		live = ss->state == SS_LIVE && !strm_has_expired(ss);
+		live = !ss->unloaded && ss->state == SS_LIVE && !strm_has_expired(ss);
 		fits = strm_rights_copy(ss, &rights);
 		strm_unlock(ss);
 		if (!fits)

@@ -17,6 +17,7 @@ static const char *const task_names[NUM_TASKS] = {
 	[WORKER_FOLD] = "checkpoint",
 	[WORKER_RETENTION] = "retention",
 	[WORKER_ADD] = "delayed",
+	[WORKER_REPLAY] = "replay",
 	[WORKER_NOTIFY] = "notify",
 	[WORKER_FINISH] = "prepared",
 };

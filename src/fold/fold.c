@@ -24,6 +24,7 @@
 
 #include "engine/state.h"
 #include "fold/fold.h"
+#include "journal/holders.h"
 
 #define COPY_NODES	64			/* in one hold of the lock */
 #define COPY_BYTES	(512 * 1024)
@@ -249,8 +250,9 @@ save_nodes(Fold *f, CopyBuffer *b)
 
 /* --- 4. --- */
 
+/* Returns the size of the state.  Its holders follow it in the buffer. */
 static Size
-copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed)
+copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed, Size *holders)
 {
 	SharedStream *ss = f->ss;
 
@@ -260,14 +262,15 @@ copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed
 
 		LWLockAcquire(&ss->lock, LW_SHARED);
 		size = state_write(&StrmArena, &ss->stream, &f->written, b->data, b->cap);
+		*holders = holders_of_state(ss, b->data + Min(size, b->cap), b->cap - Min(size, b->cap));
 		f->applied = ss->stream.applied;
 		*trimmed = ss->stream.shelf.trimmed;
 		*covered = !strm_queued_upto(ss, upto);
 		strm_unlock(ss);
-		if (size <= b->cap)
+		if (size + *holders <= b->cap)
 			return size;
 		CHECK_FOR_INTERRUPTS();
-		buffer_reserve(b, size + size / 8);
+		buffer_reserve(b, size + size / 8 + 2 * *holders);
 	}
 }
 
@@ -282,6 +285,7 @@ fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered, uint64 
 	CopyBuffer	b = {0};
 	StreamId	trimmed;
 	Size		size;
+	Size		holders;
 
 	f->tail = tail;
 	result = begin(ref, upto, f, covered);
@@ -292,9 +296,10 @@ fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered, uint64 
 	buffer_reserve(&b, COPY_BYTES);
 	*nodes += save_nodes(f, &b);
 	fold_tidy(f->ss);
-	size = copy_state(f, &b, upto, covered, &trimmed);
+	size = copy_state(f, &b, upto, covered, &trimmed, &holders);
 	TEST_POINT("fold-copied");
 	save_state(f->ss->stored_id, b.data, size);
+	save_holders(f->ss->stored_id, b.data + size, holders);
 	if (f->written.put > 0)
 		save_trim(f->ss->stored_id, trimmed);
 	*states += size;

@@ -17,7 +17,8 @@
  *	   the old table no more.
  *	5. It is emptied when no snapshot is left that is older than step 4: a dump
  *	   may have read states from before.  Nothing waits for that, and no lock is
- *	   waited for.  Else the next round does it.
+ *	   waited for.  Else the next round does it, as it does for a worker's round on a
+ *	   server with standbys.
  *
  * Where the other table cannot be emptied yet there is no old one.  The round
  * saves all the same, and the table that is written to grows.
@@ -27,9 +28,12 @@
 #include "access/table.h"
 #include "access/transam.h"
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "pgstat.h"
+#include "replication/walsender.h"
+#include "replication/walsender_private.h"
 #include "storage/ipc.h"
 #include "storage/bufmgr.h"
 #include "storage/latch.h"
@@ -99,11 +103,17 @@ uint64
 fold_journal_size(void)
 {
 	uint64		blocks = 0;
+	bool		standby = RecoveryInProgress();
 
 	for (int i = 0; i < (strm_can_fold() ? 2 : 1); i++)
 	{
-		Relation	rel = strm_table_open(TABLE_JOURNAL(i), AccessShareLock);
+		Relation	rel;
 
+		/* It is being truncated, which on a delayed standby lasts as long as the delay. */
+		if (standby &&
+			!ConditionalLockRelationOid(strm_table_oid(TABLE_JOURNAL(i)), AccessShareLock))
+			continue;
+		rel = strm_table_open(TABLE_JOURNAL(i), standby ? NoLock : AccessShareLock);
 		blocks += RelationGetNumberOfBlocks(rel);
 		table_close(rel, AccessShareLock);
 	}
@@ -233,6 +243,23 @@ empty_old(Round *r)
 		nap();
 	}
 	TEST_POINT("journal-emptied");
+}
+
+/* Could a standby be following this server? */
+static bool
+has_standbys(void)
+{
+	bool		any = XLogArchivingActive();
+
+	for (int i = 0; i < max_wal_senders && !any; i++)
+	{
+		WalSnd	   *sender = &WalSndCtl->walsnds[i];
+
+		SpinLockAcquire(&sender->mutex);
+		any = sender->pid != 0;
+		SpinLockRelease(&sender->mutex);
+	}
+	return any;
 }
 
 /* --- 1. and 2. --- */
@@ -535,7 +562,13 @@ fold_round(Db *db, NextTransaction next, bool wait)
 	fold_all(&r);
 	give_up(&r);
 	if (r.old >= 0 && r.left && r.covered)
-		empty_old(&r);
+	{
+		/* A standby that misses rows has to refuse its older snapshots: give it until next time. */
+		if (!wait && r.report.streams > 0 && has_standbys())
+			r.report.revisit = true;
+		else
+			empty_old(&r);
+	}
 
 	strm_keep_room();
 	forget_dropped(&r);

@@ -58,6 +58,37 @@ typedef struct Retries
 
 static Retries retries;
 
+void		(*away_after_fetch) (void);
+static bool in_after_fetch;
+
+/* Not while the caller of after_fetch has yet to use the rows that it has read. */
+static void
+shrink_cache(void)
+{
+	if (!in_after_fetch)
+		kept_shrink();
+}
+
+static void
+after_fetch(void)
+{
+	Retries		callers = retries;
+
+	if (away_after_fetch == NULL || in_after_fetch)
+		return;
+	in_after_fetch = true;
+	PG_TRY();
+	{
+		away_after_fetch();
+	}
+	PG_FINALLY();
+	{
+		in_after_fetch = false;
+	}
+	PG_END_TRY();
+	retries = callers;
+}
+
 bool
 away_missing(void)
 {
@@ -235,7 +266,7 @@ away_try_fetch(uint32 entries)
 	if (n == 0)
 	{
 		retries.count = 0;
-		kept_shrink();
+		shrink_cache();
 	}
 	else
 		check_progress(&wanted[0]);
@@ -251,7 +282,10 @@ away_try_fetch(uint32 entries)
 		retries.count = 0;
 		return AWAY_DAMAGED;
 	}
-	return n > 0 ? AWAY_FETCHED : AWAY_COMPLETE;
+	if (n == 0)
+		return AWAY_COMPLETE;
+	after_fetch();
+	return AWAY_FETCHED;
 }
 
 bool
@@ -274,7 +308,7 @@ away_fetch_for(uint32 entries)
 void
 away_passed(void)
 {
-	kept_shrink();
+	shrink_cache();
 }
 
 void
@@ -283,18 +317,20 @@ away_forget(void)
 	nwanted = 0;
 	damaged = 0;
 	retries.count = 0;
-	kept_shrink();
+	shrink_cache();
 }
 
 void
 away_fetch_on(int rows, bool back)
 {
-	kept_shrink();
+	shrink_cache();
 	if (nwanted > 0)
 	{
 		nwanted = 0;
 		check_progress(&wanted[0]);
 		fetch_rows(&wanted[0], rows, 1, back);
+		if (damaged == 0)
+			after_fetch();
 	}
 	else
 		retries.count = 0;

@@ -20,6 +20,9 @@
 
 #include "store/store.h"
 
+/* Called after rows were read, with no lock held; may be NULL.  It may use these functions. */
+extern void (*away_after_fetch) (void);
+
 /* Was a row missing since the last away_fetch? */
 extern bool away_missing(void);
 

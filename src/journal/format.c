@@ -4,10 +4,11 @@
  *
  * Little endian throughout, no padding:
  *
- *	payload:	format u8 = 1 | number of streams u32 | set ...
+ *	payload:	format u8 = 1, or 2 with holders | number of streams u32 | set ...
  *	set:		stream id i64 | parts u8, a bit each of those that follow:
  *				chunks u32 | deletions u32 | trim-to id | trim-keep id | pairs u32
  *				| headers u32 [change of the deadline] | operations on groups u32
+ *				| holders (engine/xidlist.h)
  *				| chunk ... | deletion ... | pair ... | header ... | operation ...
  *	chunk:		first id | bytes u32 | new-run u8 | listpack (engine/node.h)
  *	pair:		id of the entry | producer 16 bytes | iid 16 bytes
@@ -25,6 +26,7 @@
 #include "postgres.h"
 
 #include "engine/bytes.h"
+#include "engine/xidlist.h"
 #include "journal/journal.h"
 
 /* Bytes put together here go to the sink in one. */
@@ -37,11 +39,11 @@ payload_put_del(PayloadSink *sink, const SetDel *del)
 }
 
 void
-payload_put_head(PayloadSink *sink, uint32 nstreams)
+payload_put_head(PayloadSink *sink, uint32 nstreams, bool holders)
 {
 	uint8		b[5];
 
-	sink->put(sink, b, put_num(put_num(b, JOURNAL_FORMAT, 1), nstreams, 4) - b);
+	sink->put(sink, b, put_num(put_num(b, holders ? 2 : 1, 1), nstreams, 4) - b);
 }
 
 /* The parts of a set, in their order; only those that are there are written. */
@@ -52,7 +54,7 @@ payload_put_head(PayloadSink *sink, uint32 nstreams)
 #define SET_PAIRS		16
 #define SET_HEADERS		32
 #define SET_GOPS		64
-#define SET_PARTS		127
+#define SET_HOLDERS		128
 
 /* In the number of headers: a change of the deadline (engine/deadline.h) comes after it. */
 #define DEADLINE_FOLLOWS	(UINT32_C(1) << 31)
@@ -65,7 +67,7 @@ set_parts(const StreamSet *set)
 		(sid_is_zero(set->trim_keep) ? 0 : SET_TRIM_KEEP) |
 		(set->npairs > 0 ? SET_PAIRS : 0) |
 		(set->nheaders > 0 || set->deadline.given ? SET_HEADERS : 0) |
-		(set->ngops > 0 ? SET_GOPS : 0);
+		(set->ngops > 0 ? SET_GOPS : 0) | (set->holders_size > 0 ? SET_HOLDERS : 0);
 }
 
 void
@@ -94,6 +96,8 @@ payload_put_set(PayloadSink *sink, const StreamSet *set)
 		p = put_num(p, set->ngops, 4);
 	Assert(p - b <= (ptrdiff_t) sizeof(b));
 	sink->put(sink, b, p - b);
+	if (parts & SET_HOLDERS)
+		sink->put(sink, set->holders, set->holders_size);
 }
 
 void
@@ -241,7 +245,7 @@ payload_get_head(PayloadReader *r, uint32 *nstreams)
 	uint64		format;
 	uint64		n;
 
-	if (!get_uint(r, 1, &format) || format != JOURNAL_FORMAT || !get_uint(r, 4, &n))
+	if (!get_uint(r, 1, &format) || format < 1 || format > JOURNAL_FORMAT || !get_uint(r, 4, &n))
 		return false;
 	*nstreams = (uint32) n;
 	return true;
@@ -259,6 +263,15 @@ get_deadline(PayloadReader *r, StreamSet *set)
 	return true;
 }
 
+static bool
+get_holders(PayloadReader *r, StreamSet *set)
+{
+	set->holders = r->p;
+	set->holders_size = (uint32) xidlist_length(r->p, r->end - r->p);
+	r->p += set->holders_size;
+	return set->holders_size > 0;
+}
+
 bool
 payload_get_set(PayloadReader *r, StreamSet *set)
 {
@@ -266,7 +279,7 @@ payload_get_set(PayloadReader *r, StreamSet *set)
 	uint64		parts;
 
 	memset(set, 0, sizeof(*set));
-	if (!get_uint(r, 8, &id) || !get_uint(r, 1, &parts) || parts > SET_PARTS)
+	if (!get_uint(r, 8, &id) || !get_uint(r, 1, &parts))
 		return false;
 	set->stream_id = (int64) id;
 	return (!(parts & SET_CHUNKS) || get_u32(r, &set->nchunks)) &&
@@ -276,6 +289,7 @@ payload_get_set(PayloadReader *r, StreamSet *set)
 		(!(parts & SET_PAIRS) || get_u32(r, &set->npairs)) &&
 		(!(parts & SET_HEADERS) || get_u32(r, &set->nheaders)) && get_deadline(r, set) &&
 		(!(parts & SET_GOPS) || get_u32(r, &set->ngops)) &&
+		(!(parts & SET_HOLDERS) || get_holders(r, set)) &&
 		set_parts(set) == parts;
 }
 

@@ -53,6 +53,7 @@ typedef enum OwnTable
 extern Oid	strm_schema_oid(void);
 extern Oid	strm_table_oid(OwnTable table); /* 55000 if the extension's tables are not there */
 extern Oid	strm_catalog_oid(void);
+pg_noreturn extern void strm_raise_dropped(void);	/* 55000 */
 extern Oid	strm_streams_view_oid(void);
 extern bool strm_can_fold(void);	/* are the tables for it there? */
 extern Relation strm_table_open(OwnTable table, LOCKMODE mode); /* 55000 if it was dropped
@@ -123,6 +124,8 @@ typedef struct StreamSet
 	uint32		nheaders;
 	uint32		ngops;
 	DeadlineChange deadline;
+	uint32		holders_size;	/* 0: none */
+	const uint8 *holders;		/* an xidlist; see holders.h */
 } StreamSet;
 
 typedef struct ChunkHead
@@ -132,9 +135,9 @@ typedef struct ChunkHead
 	bool		new_run;
 } ChunkHead;
 
-#define JOURNAL_FORMAT	1
+#define JOURNAL_FORMAT	2		/* the highest that can be read; 1 has no holders */
 
-extern void payload_put_head(PayloadSink *sink, uint32 nstreams);
+extern void payload_put_head(PayloadSink *sink, uint32 nstreams, bool holders);
 extern void payload_put_set(PayloadSink *sink, const StreamSet *set);
 extern void payload_put_chunk(PayloadSink *sink, const ChunkHead *head, const uint8 *lp);
 extern void payload_put_del(PayloadSink *sink, const SetDel *del);

@@ -76,6 +76,54 @@ load_unsound(const char *table, const ItemPointerData *tid, const char *what)
 }
 
 static void
+deform_row(Relation rel, HeapTuple tuple, Datum *values, int natts)
+{
+	bool		nulls[Natts_catalog];	/* the wider of the two tables */
+
+	heap_deform_tuple(tuple, RelationGetDescr(rel), values, nulls);
+	for (int i = 0; i < natts; i++)
+		if (nulls[i])
+			load_unsound(RelationGetRelationName(rel), &tuple->t_self, "a column is null");
+}
+
+void
+load_catalog_row(Relation rel, HeapTuple tuple, CatalogRow *row)
+{
+	Datum		values[Natts_catalog];
+	text	   *name;
+
+	deform_row(rel, tuple, values, Natts_catalog);
+	name = DatumGetTextPP(values[Anum_catalog_name - 1]);
+	*row = (CatalogRow) {
+		.id = DatumGetInt64(values[Anum_catalog_id - 1]),
+		.name = VARDATA_ANY(name),
+		.len = VARSIZE_ANY_EXHDR(name),
+		.owner = DatumGetObjectId(values[Anum_catalog_owner - 1]),
+		.node_max_bytes = DatumGetInt32(values[Anum_catalog_node_max_bytes - 1]),
+		.node_max_entries = DatumGetInt32(values[Anum_catalog_node_max_entries - 1])
+	};
+	if (row->id <= 0 || row->len > STREAM_NAME_MAX)
+		load_unsound("catalog", &tuple->t_self, "the id or the name is out of range");
+}
+
+int64
+load_privilege_row(Relation rel, HeapTuple tuple, StreamGrant *grant)
+{
+	Datum		values[Natts_privilege];
+	text	   *privileges;
+	int64		id;
+
+	deform_row(rel, tuple, values, Natts_privilege);
+	id = DatumGetInt64(values[Anum_privilege_stream_id - 1]);
+	privileges = DatumGetTextPP(values[Anum_privilege_privileges - 1]);
+	grant->role = DatumGetObjectId(values[Anum_privilege_grantee - 1]);
+	grant->mask = strm_privileges_mask(VARDATA_ANY(privileges), VARSIZE_ANY_EXHDR(privileges));
+	if (id <= 0 || grant->mask == 0)
+		load_unsound("privilege", &tuple->t_self, "the stream or the privileges are out of range");
+	return id;
+}
+
+static void
 load_catalog(Loader *ld)
 {
 	Relation	rel = strm_table_open(TABLE_CATALOG, AccessShareLock);
@@ -84,31 +132,17 @@ load_catalog(Loader *ld)
 
 	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
 	{
-		Datum		values[Natts_catalog];
-		bool		nulls[Natts_catalog];
-		text	   *name;
-		int64		id;
+		CatalogRow	row;
 		KnownStream *known;
-		bool		found;
 
 		CHECK_FOR_INTERRUPTS();
-		heap_deform_tuple(tuple, RelationGetDescr(rel), values, nulls);
-		for (int i = 0; i < Natts_catalog; i++)
-			if (nulls[i])
-				load_unsound("catalog", &tuple->t_self, "a column is null");
-		id = DatumGetInt64(values[Anum_catalog_id - 1]);
-		name = DatumGetTextPP(values[Anum_catalog_name - 1]);
-		if (id <= 0 || VARSIZE_ANY_EXHDR(name) > STREAM_NAME_MAX)
-			load_unsound("catalog", &tuple->t_self, "the id or the name is out of range");
-
-		known = hash_search(ld->known, &id, HASH_ENTER, &found);
+		load_catalog_row(rel, tuple, &row);
+		known = hash_search(ld->known, &row.id, HASH_ENTER, NULL);
 		known->has_state = false;
 		ld->any_row = true;
-		ld->max_stream_id = Max(ld->max_stream_id, id);
-		known->ss = strm_registry_load(ld->db, id, VARDATA_ANY(name), VARSIZE_ANY_EXHDR(name),
-									   DatumGetObjectId(values[Anum_catalog_owner - 1]),
-									   DatumGetInt32(values[Anum_catalog_node_max_bytes - 1]),
-									   DatumGetInt32(values[Anum_catalog_node_max_entries - 1]));
+		ld->max_stream_id = Max(ld->max_stream_id, row.id);
+		known->ss = strm_registry_load(ld->db, row.id, row.name, row.len, row.owner,
+									   row.node_max_bytes, row.node_max_entries);
 		if (known->ss == NULL)
 			load_unsound("catalog", &tuple->t_self, "another stream has the same name");
 	}
@@ -141,28 +175,17 @@ load_privileges(Loader *ld)
 
 	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
 	{
-		Datum		values[Natts_privilege];
-		bool		nulls[Natts_privilege];
-		text	   *privileges;
-		uint32		mask;
+		StreamGrant grant;
 		int64		id;
 		KnownStream *known;
 
 		CHECK_FOR_INTERRUPTS();
-		heap_deform_tuple(tuple, RelationGetDescr(rel), values, nulls);
-		for (int i = 0; i < Natts_privilege; i++)
-			if (nulls[i])
-				load_unsound("privilege", &tuple->t_self, "a column is null");
-		id = DatumGetInt64(values[Anum_privilege_stream_id - 1]);
-		privileges = DatumGetTextPP(values[Anum_privilege_privileges - 1]);
-		mask = strm_privileges_mask(VARDATA_ANY(privileges), VARSIZE_ANY_EXHDR(privileges));
-		if (id <= 0 || mask == 0)
-			load_unsound("privilege", &tuple->t_self, "the stream or the privileges are out of range");
+		id = load_privilege_row(rel, tuple, &grant);
 		/* a stream made later must not come into an id that has grants */
 		ld->max_stream_id = Max(ld->max_stream_id, id);
 		known = hash_search(ld->known, &id, HASH_FIND, NULL);
 		if (known != NULL)
-			load_grant(known->ss, DatumGetObjectId(values[Anum_privilege_grantee - 1]), mask);
+			load_grant(known->ss, grant.role, grant.mask);
 	}
 	table_endscan(scan);
 	table_close(rel, AccessShareLock);
@@ -170,13 +193,31 @@ load_privileges(Loader *ld)
 
 /* --- the whole --- */
 
-static void
-finish_load(Loader *ld)
+void
+load_begin(Loader *ld, Db *db)
+{
+	*ld = (Loader) {.db = db, .payload_cap = 4096};
+	ld->scratch = AllocSetContextCreate(CurrentMemoryContext, "stream load payload",
+										ALLOCSET_DEFAULT_SIZES);
+	ld->payload = palloc(ld->payload_cap);
+}
+
+void
+load_index_streams(Loader *ld)
+{
+	HASHCTL		ctl = {
+		.keysize = sizeof(int64), .entrysize = sizeof(KnownStream), .hcxt = CurrentMemoryContext
+	};
+
+	ld->known = hash_create("stream load", 1024, &ctl, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+}
+
+void
+load_finish(Loader *ld)
 {
 	Db		   *db = ld->db;
 
 	load_prepared(ld);
-
 	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
 	db->next_number = db->loaded_number = ld->max_number + 1;
 	db->void_numbers = 0;
@@ -184,6 +225,7 @@ finish_load(Loader *ld)
 	LWLockRelease(&db->sequencer);
 	pg_atomic_write_u32(&db->in_use, journal_in_use());
 	db->loaded_xid = ld->newest;
+	db->promoted = ld->promoted;
 	if (!XactReadOnly && !IsInParallelMode())
 		journal_keep_guard(false);
 	pg_atomic_write_u32(&db->journal, ld->whole.generation[1] > ld->whole.generation[0]);
@@ -199,14 +241,10 @@ load_tables(Db *db, bool finish)
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream load",
 												  ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old = MemoryContextSwitchTo(context);
-	Loader		ld = {.db = db};
-	HASHCTL		ctl = {.keysize = sizeof(int64), .entrysize = sizeof(KnownStream), .hcxt = context};
+	Loader		ld;
 
-	ld.known = hash_create("stream load", 1024, &ctl, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
-	ld.scratch = AllocSetContextCreate(context, "stream load payload", ALLOCSET_DEFAULT_SIZES);
-	ld.payload_cap = 16 * 1024;
-	ld.payload = palloc(ld.payload_cap);
-
+	load_begin(&ld, db);
+	load_index_streams(&ld);
 	strm_check_sql_version();
 	follower_refuse();
 	/* A load that resumes skips rows, which may be the only ones to name a dropped stream. */
@@ -216,7 +254,7 @@ load_tables(Db *db, bool finish)
 	load_saved(&ld);
 	load_journal(&ld);
 	if (finish)
-		finish_load(&ld);
+		load_finish(&ld);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
 }
@@ -250,6 +288,16 @@ refuse_own_rows(Db *db)
 				 errmsg("streams cannot be used in the transaction that restores them")));
 }
 
+void
+load_raise_too_large(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_OUT_OF_MEMORY),
+			 errmsg("the streams of this database do not fit into stream.memory"),
+			 errdetail("While they are read they need the most memory they ever had."),
+			 errhint("Raise stream.memory and restart the server.")));
+}
+
 /*
  * What a load that was cancelled has done, the next goes on from; so it does
  * where the process itself lacked memory.  One that has not found room in
@@ -278,11 +326,7 @@ load_or_nothing(Db *db, bool finish)
 		}
 		FlushErrorState();
 		strm_registry_discard(db->dboid, db->catalog, LOAD_NONE);
-		ereport(ERROR,
-				(errcode(ERRCODE_OUT_OF_MEMORY),
-				 errmsg("the streams of this database do not fit into stream.memory"),
-				 errdetail("While they are read they need the most memory they ever had."),
-				 errhint("Raise stream.memory and restart the server.")));
+		load_raise_too_large();
 	}
 	PG_END_TRY();
 }
@@ -295,21 +339,39 @@ load_or_nothing(Db *db, bool finish)
  * see half of it.
  */
 void
-journal_load(Db *db)
+load_lock(Db *db)
 {
 	refuse_own_rows(db);
 	LockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
+}
+
+void
+load_unlock(Db *db)
+{
+	UnlockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
+}
+
+void
+load_publish(Db *db)
+{
+	pg_write_barrier();
+	pg_atomic_write_u32(&db->load, LOAD_DONE);
+	/* readers that wait for a stream that was missing */
+	strm_wake_note_db(db);
+	strm_wake_flush();
+	journal_schedule_tasks(db);
+}
+
+void
+journal_load(Db *db)
+{
+	load_lock(db);
 	if (pg_atomic_read_u32(&db->load) == LOAD_NONE)
 	{
 		load_or_nothing(db, true);
-		pg_write_barrier();
-		pg_atomic_write_u32(&db->load, LOAD_DONE);
-		/* readers that wait for a stream that was missing */
-		strm_wake_note_db(db);
-		strm_wake_flush();
-		journal_schedule_tasks(db);
+		load_publish(db);
 	}
-	UnlockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
+	load_unlock(db);
 }
 
 void

@@ -30,7 +30,32 @@ typedef struct Loader
 	int64		max_stream_id;
 	uint64		newest;			/* transaction that has written a row */
 	bool		any_row;		/* is there one, in any table? */
+	bool		promoted;		/* this is the end of a standby's passes */
 } Loader;
+
+/* The steps of a load, for a standby.  load_begin allocates in the current context. */
+extern void load_lock(Db *db);
+extern void load_begin(Loader *ld, Db *db);
+extern void load_index_streams(Loader *ld); /* create ld->known, empty */
+extern void load_finish(Loader *ld);	/* set the database's counters */
+extern void load_publish(Db *db);	/* the streams can be used */
+extern void load_unlock(Db *db);
+pg_noreturn extern void load_raise_too_large(void); /* 53200 */
+
+/* A row of stream.catalog. */
+typedef struct CatalogRow
+{
+	int64		id;
+	const char *name;			/* points into the tuple */
+	uint32		len;
+	Oid			owner;
+	uint32		node_max_bytes;
+	uint32		node_max_entries;
+} CatalogRow;
+
+/* Validate a row (XX001).  The second returns the number of the stream. */
+extern void load_catalog_row(Relation rel, HeapTuple tuple, CatalogRow *row);
+extern int64 load_privilege_row(Relation rel, HeapTuple tuple, StreamGrant *grant);
 
 /* A row of this transaction counts. */
 extern void load_met(Loader *ld, HeapTuple tuple);
@@ -68,6 +93,9 @@ typedef struct StatePieces
 } StatePieces;
 
 extern void load_state_piece(Loader *ld, StatePieces *s, HeapTuple tuple, const Datum *values);
+
+/* Fill an empty stream from them, or mark it as corrupt.  False: it does not fit into memory. */
+extern bool load_state(Loader *ld, SharedStream *ss, const StatePieces *s);
 
 /* What is said of a saved stream that is damaged. */
 #define STATE_PIECES_BAD	"a piece is missing or its checksum is wrong"

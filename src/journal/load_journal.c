@@ -66,10 +66,9 @@ void
 load_journal(Loader *ld)
 {
 	JournalRows j = {.ld = ld};
-	bool		old = ld->whole.generation[0] == 0 && ld->whole.generation[1] == 0;
 
 	for (int i = 0; i < 2; i++)
-		if (ld->whole.generation[i] > 0 || (old && i == 0))
+		if (journal_needed(&ld->whole, i))
 			j.table[i] = strm_table_open(TABLE_JOURNAL(i), AccessShareLock);
 	ld->max_number = ld->whole.covered;
 	j.after = Max(ld->whole.covered, ld->db->read_number);

@@ -53,17 +53,20 @@ pass_times(const Stream *s)
 			strm_clock_passed(c->seen);
 }
 
-/* A state whose pieces have all been read into ld->payload. */
-static void
-state_read_whole(Loader *ld, KnownStream *known, Size size, ItemPointer tid)
+bool
+load_state(Loader *ld, SharedStream *ss, const StatePieces *s)
 {
-	SharedStream *ss = known->ss;
 	EngStatus	st;
 
-	strm_check_format("state", ld->payload, size, STATE_FORMAT);
-	strm_make_room(8 * size);	/* pending entries are stored compactly */
+	if (s->bad)
+	{
+		load_damaged(ss, "state", &s->tid, STATE_PIECES_BAD);
+		return true;
+	}
+	strm_check_format("state", ld->payload, s->size, STATE_FORMAT);
+	strm_make_room(8 * s->size);	/* pending entries are stored compactly */
 	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
-	st = state_read(&StrmArena, &ss->stream, (const uint8 *) ld->payload, size, ARENA_SHRINK);
+	st = state_read(&StrmArena, &ss->stream, (const uint8 *) ld->payload, s->size, ARENA_SHRINK);
 	if (st == ENG_OK)
 	{
 		ss->last_reserved = ss->stream.last_id;
@@ -72,11 +75,9 @@ state_read_whole(Loader *ld, KnownStream *known, Size size, ItemPointer tid)
 		pass_times(&ss->stream);
 	}
 	LWLockRelease(&ss->lock);
-	if (st == ENG_NOMEM)
-		strm_raise_full();
-	known->has_state = true;
-	if (st != ENG_OK)
-		load_damaged(known->ss, "state", tid, STATE_MALFORMED);
+	if (st != ENG_OK && st != ENG_NOMEM)
+		load_damaged(ss, "state", &s->tid, STATE_MALFORMED);
+	return st != ENG_NOMEM;
 }
 
 void
@@ -85,6 +86,8 @@ load_state_piece(Loader *ld, StatePieces *s, HeapTuple tuple, const Datum *value
 	bytea	   *bytes = (bytea *) PG_DETOAST_DATUM_PACKED(values[Anum_state_bytes - 1]);
 	Size		len = VARSIZE_ANY_EXHDR(bytes);
 
+	if (DatumGetInt32(values[Anum_state_piece - 1]) < 0)
+		return;					/* holders, which only a standby reads */
 	load_reserve(ld, s->size + len);
 	memcpy(ld->payload + s->size, VARDATA_ANY(bytes), len);
 	if (DatumGetInt32(values[Anum_state_piece - 1]) != s->n++ ||
@@ -106,10 +109,10 @@ state_end(Loader *ld, StatePieces *s)
 	known = hash_search(ld->known, &s->stream_id, HASH_FIND, NULL);
 	if (known == NULL)
 		pg_atomic_fetch_add_u32(&ld->db->orphans, 1);
-	else if (s->bad)
-		load_damaged(known->ss, "state", &s->tid, STATE_PIECES_BAD);
+	else if (load_state(ld, known->ss, s))
+		known->has_state = true;
 	else
-		state_read_whole(ld, known, s->size, &s->tid);
+		strm_raise_full();
 }
 
 static void

@@ -3,7 +3,7 @@
  *	  Writing saved streams: nodes to the shelf, the rest as their state.
  *
  *	stream.shelf	a row a node, written once
- *	stream.state	the state of each stream, in pieces of a row
+ *	stream.state	the state of each stream, in pieces of a row; negative pieces: its holders
  *					stream_id 0: which part of the journal is in the states
  *					stream_id -1, -2: a load needs journal_0, journal_1
  *
@@ -18,6 +18,7 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_class.h"
 #include "executor/tuptable.h"
@@ -31,8 +32,17 @@
 #include "compat.h"
 #include "engine/bytes.h"
 #include "journal/compress.h"
+#include "journal/holders.h"
 #include "journal/load.h"
 #include "journal/version.h"
+
+Snapshot	saved_snapshot = NULL;
+
+static Snapshot
+read_snapshot(void)
+{
+	return saved_snapshot != NULL ? saved_snapshot : SnapshotSelf;
+}
 
 /* --- the shelf --- */
 
@@ -160,7 +170,7 @@ row_scan(RowScan *s, int64 stream_id, StrategyNumber strategy, StreamId id, LOCK
 	s->index = index_open(PrimaryKeyIndex(s->rel), AccessShareLock);
 	ScanKeyInit(&key[0], Anum_shelf_stream_id, BTEqualStrategyNumber, F_INT8EQ, Int64GetDatum(stream_id));
 	ScanKeyInit(&key[1], Anum_shelf_id, strategy, id_operator(s->index, strategy), PointerGetDatum(&s->id));
-	s->scan = systable_beginscan_ordered(s->rel, s->index, SnapshotSelf, 2, key);
+	s->scan = systable_beginscan_ordered(s->rel, s->index, read_snapshot(), 2, key);
 }
 
 static void
@@ -168,7 +178,8 @@ row_scan_end(RowScan *s)
 {
 	systable_endscan_ordered(s->scan);
 	index_close(s->index, AccessShareLock);
-	table_close(s->rel, NoLock);
+	/* On a standby, WAL replay would wait for the lock. */
+	table_close(s->rel, RecoveryInProgress() ? AccessShareLock : NoLock);
 }
 
 static void
@@ -524,6 +535,22 @@ save_state(int64 stream_id, const uint8 *state, Size size)
 	table_close(rel, NoLock);
 }
 
+void
+save_holders(int64 stream_id, const uint8 *holders, Size size)
+{
+	Relation	rel;
+	int32		piece = 0;
+
+	StaticAssertStmt(JOURNAL_PIECE % HOLDER_BYTES == 0, "a piece has whole holders");
+	if (size == 0)
+		return;
+	rel = strm_table_open(TABLE_STATE, RowExclusiveLock);
+	for (Size at = 0; at < size; at += JOURNAL_PIECE)
+		state_insert(rel, stream_id, --piece, holders + at, Min(size - at, JOURNAL_PIECE));
+	table_close(rel, NoLock);
+	holders_announce(holders, size);
+}
+
 /* --- what belongs to no stream --- */
 
 void
@@ -546,7 +573,7 @@ saved_whole(SavedWhole *whole)
 
 	memset(whole, 0, sizeof(*whole));
 	ScanKeyInit(&key, Anum_state_stream_id, BTLessEqualStrategyNumber, F_INT8LE, Int64GetDatum(STATE_WHOLE));
-	scan = systable_beginscan(rel, PrimaryKeyIndex(rel), true, SnapshotSelf, 1, &key);
+	scan = systable_beginscan(rel, PrimaryKeyIndex(rel), true, read_snapshot(), 1, &key);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
 		Datum		values[Natts_state];

@@ -27,6 +27,15 @@ typedef struct SavedWhole
 
 #define WHOLE_FORMAT	1
 
+static inline bool
+journal_needed(const SavedWhole *whole, int table)
+{
+	return whole->generation[table] > 0 || (table == 0 && whole->generation[1] == 0);
+}
+
+/* What saved_at and saved_whole read with; NULL: SnapshotSelf.  Set during a standby's pass. */
+extern Snapshot saved_snapshot;
+
 /* A node as a row of the shelf. */
 typedef struct SavedNode
 {
@@ -97,6 +106,7 @@ extern int	saved_at(const SavedLook *look, SavedPlace *places);
 extern void save_trim(int64 stream_id, StreamId trimmed);
 
 extern void save_state(int64 stream_id, const uint8 *state, Size size); /* in place of the old one */
+extern void save_holders(int64 stream_id, const uint8 *holders, Size size); /* after that */
 extern void save_forget_dropped(void);	/* rows of all streams that are not in the catalog */
 
 extern void saved_whole(SavedWhole *whole); /* XX001 */

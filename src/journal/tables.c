@@ -73,6 +73,14 @@ raise_missing(OwnTable table)
 			 : errhint("Use ALTER EXTENSION stream UPDATE.")));
 }
 
+void
+strm_raise_dropped(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("the extension was dropped meanwhile")));
+}
+
 static void
 look_up(void)
 {

@@ -41,6 +41,7 @@ typedef struct Part
 	bool		wants;			/* waits to have it to itself: no other begins a part in it */
 	bool		idle;			/* does nothing but that: no other waits for its end to be alone */
 	bool		keeps_alive;	/* began before the stream's deadline, so it delays expiry */
+	bool		on_primary;		/* a hold on a standby (standby/holds.c); it has no pid */
 	uint32		ndeleting;		/* its ids in Shelf.removed */
 	StreamId	min_deleting;	/* none of them is below this */
 	uint32		npairs;			/* its pairs in SharedStream.pairs */

@@ -91,6 +91,7 @@ strm_recent_note(SharedStream *ss, TransactionId xid, StreamId lo, StreamId hi)
 	slot->xid = xid;
 	ss->recent = pos + 1;
 	ss->recent_next_xid = slot->next_xid;
+	ss->recent_stamp = 0;
 }
 
 uint64
@@ -138,7 +139,8 @@ sees_forgotten(Snapshot snap)
 
 /*
  * The queue holds top-level transactions only, and those are always listed in
- * xip, so no subtransaction look-up (which could fail) is needed.
+ * xip, so no subtransaction look-up (which could fail) is needed.  During recovery
+ * they are listed in subxip.
  */
 bool
 strm_xid_seen(TransactionId xid, Snapshot snap)
@@ -150,7 +152,17 @@ strm_xid_seen(TransactionId xid, Snapshot snap)
 	for (uint32 i = 0; i < snap->xcnt; i++)
 		if (TransactionIdEquals(xid, snap->xip[i]))
 			return false;
+	for (int32 i = 0; snap->takenDuringRecovery && i < snap->subxcnt; i++)
+		if (TransactionIdEquals(xid, snap->subxip[i]))
+			return false;
 	return true;
+}
+
+/* While xmax stays the same, the set of running transactions can only shrink. */
+uint64
+strm_stamp(Snapshot snap)
+{
+	return snap->takenDuringRecovery ? (strm_full_xid(snap->xmax) << 24) - snap->subxcnt : 0;
 }
 
 int
@@ -160,12 +172,18 @@ strm_recent_unseen(SharedStream *ss, Snapshot snap, IdRange *ranges, int cap)
 	Slot		slot;
 
 	AssertLocked(ss);
-	if (ss->recent == 0 || beyond(snap, ss->recent_next_xid))
+	if (ss->unloaded)
+		return UNSEEN_UNLOADED;
+	if (ss->known_from != 0 && strm_full_xid(snap->xmin) <= ss->known_from &&
+		!strm_xid_seen((TransactionId) ss->known_from, snap))
+		return UNSEEN_FORGOTTEN;
+	if (ss->recent == 0 || beyond(snap, ss->recent_next_xid) ||
+		(ss->recent_stamp != 0 && strm_stamp_covers(strm_stamp(snap), ss->recent_stamp)))
 		return 0;
 	for (uint64 link = ss->recent; link != 0; link = slot.prev)
 	{
 		if (!slot_read(link - 1, &slot))
-			return sees_forgotten(snap) ? n : -1;
+			return sees_forgotten(snap) ? n : UNSEEN_FORGOTTEN;
 		if (beyond(snap, slot.next_xid))
 			return n;
 		if (strm_xid_seen(slot.xid, snap))

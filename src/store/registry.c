@@ -185,6 +185,7 @@ place_fill(EngHandle h, Db *db, int64 stored_id, const char *name, uint32 len,
 	ss->grants = 0;
 	ss->broken = false;
 	ss->has_state = false;
+	ss->unloaded = false;
 	ss->folded = 0;
 	ss->tidied = 0;
 	ss->changed_at = 0;
@@ -200,6 +201,8 @@ place_fill(EngHandle h, Db *db, int64 stored_id, const char *name, uint32 len,
 	ss->creator = InvalidTransactionId;
 	ss->recent = 0;
 	ss->recent_next_xid = 0;
+	ss->recent_stamp = 0;
+	ss->known_from = 0;
 	ss->waiters = ss->waiters_last = 0;
 	ss->nown_waiters = 0;
 	ss->ngroup_waiters = 0;
@@ -416,6 +419,69 @@ strm_registry_make(Db *db, const char *name, uint32 len, int64 stored_id,
 		if (!strm_reclaim(&reclaim, 0))
 			strm_raise_full();
 	return ss;
+}
+
+/* --- names on a standby --- */
+
+/* Take the memory for one move.  Registry lock held exclusive. */
+static bool
+move_prepare(Db *db, NameMove *move)
+{
+	uint8		key[KEY_PREFIX + STREAM_NAME_MAX];
+	size_t		len = name_key(key, db, move->name, move->len);
+	uint64		value;
+
+	move->copy = arena_alloc(&StrmArena, Max(move->len, 1), ARENA_SHRINK);
+	if (move->copy == 0)
+		return false;
+	memcpy(STRM_PTR(char, move->copy), move->name, move->len);
+	if (rax_find(&StrmArena, &StrmRegistry->names, key, len, &value))
+		return true;
+	move->entered = rax_insert(&StrmArena, &StrmRegistry->names, key, len, move->ss->self, NULL,
+							   ARENA_SHRINK) == ENG_OK;
+	return move->entered;
+}
+
+static void
+move_cancel(Db *db, const NameMove *move)
+{
+	uint8		key[KEY_PREFIX + STREAM_NAME_MAX];
+
+	if (move->entered)
+		(void) rax_remove(&StrmArena, &StrmRegistry->names, key,
+						  name_key(key, db, move->name, move->len), NULL);
+	if (move->copy != 0)
+		arena_free(&StrmArena, move->copy);
+}
+
+void
+strm_registry_assign(Db *db, NameMove *moves, Size n)
+{
+	bool		prepared = true;
+
+	LWLockAcquire(strm_registry_lock(), LW_EXCLUSIVE);
+	for (Size i = 0; i < n && prepared; i++)
+		prepared = move_prepare(db, &moves[i]);
+	for (Size i = 0; i < n; i++)
+	{
+		/* The key is there, so entering it takes no memory. */
+		if (prepared)
+			(void) name_enter(db, moves[i].name, moves[i].len, moves[i].ss);
+		else
+			move_cancel(db, &moves[i]);
+	}
+	LWLockRelease(strm_registry_lock());
+	if (!prepared)
+		strm_raise_full();
+	for (NameMove *move = moves; move < moves + n; move++)
+	{
+		LWLockAcquire(&move->ss->lock, LW_EXCLUSIVE);
+		if (!strm_bears_name(move->ss, move->name, move->len))
+			strm_registry_pass_on(move->ss, 0, 0);
+		strm_registry_rename(move->ss, move->copy, move->len);
+		strm_wake_readers_all(move->ss);
+		strm_unlock(move->ss);
+	}
 }
 
 /* --- letting go --- */

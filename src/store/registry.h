@@ -16,6 +16,7 @@ typedef enum LoadState
 {
 	LOAD_NONE,					/* not, or not wholly, read from the tables */
 	LOAD_DONE,
+	LOAD_STANDBY,				/* memory follows the tables, and is read-only (src/standby) */
 	LOAD_GONE					/* the tables were dropped */
 } LoadState;
 
@@ -48,6 +49,9 @@ typedef struct Db
 	pg_atomic_uint32 in_use;	/* stream.in_use has a row; never reset */
 
 	uint64		loaded_xid;		/* newest transaction whose rows were loaded; set by the loader */
+
+	bool		promoted;		/* the load was a standby's last pass; set by the loader */
+	EngHandle	standby;		/* StandbyDb; set under the registry lock before LOAD_STANDBY */
 
 	/* of the load, which may go on where another was cancelled; the loader's */
 	bool		read_saved;		/* states and shelf are in memory */
@@ -136,6 +140,22 @@ extern void strm_registry_pass_on(SharedStream *ss, EngHandle heir, int64 heir_i
  * registry is left alone. */
 extern void strm_registry_rename(SharedStream *ss, EngHandle name, uint32 len);
 
+/* A stream and the name that is to lead to it. */
+typedef struct NameMove
+{
+	SharedStream *ss;
+	const char *name;
+	uint32		len;
+	EngHandle	copy;			/* private */
+	bool		entered;
+} NameMove;
+
+/*
+ * For a standby: give streams their names, all or none (53200).  A name that passes from one to
+ * another is never missing in between.  Takes the locks.
+ */
+extern void strm_registry_assign(Db *db, NameMove *moves, Size n);
+
 /* Is there a Db of this catalog?  Takes the registry lock. */
 extern bool strm_registry_has(Oid dboid, Oid catalog);
 
@@ -165,6 +185,9 @@ extern SharedStream *strm_registry_any(Oid dboid, Oid catalog, int64 *id);
 /* A stream read from the catalog.  NULL: another has the name.  53200. */
 extern SharedStream *strm_registry_load(Db *db, int64 stored_id, const char *name, uint32 len, Oid owner,
 										uint32 node_max_bytes, uint32 node_max_entries);
+
+/* Free a stream's contents and name; its slot follows with the last part.  Lock held exclusive. */
+extern void strm_stream_discard(SharedStream *ss);
 
 /* All streams of a catalog, or of all catalogs of a database (InvalidOid), go
  * from memory once no transaction has a part in them.  load: what is said of

@@ -47,6 +47,17 @@ strm_registry_load(Db *db, int64 stored_id, const char *name, uint32 len, Oid ow
 }
 
 void
+strm_stream_discard(SharedStream *ss)
+{
+	AssertLockedExclusive(ss);
+	ss->state = SS_DROPPED;
+	stream_destroy(&StrmArena, &ss->stream);
+	strm_registry_pass_on(ss, 0, 0);
+	strm_wake_note(ss);
+	strm_part_settle(ss);
+}
+
+void
 strm_registry_discard(Oid dboid, Oid catalog, LoadState load)
 {
 	SharedStream *ss;
@@ -71,15 +82,9 @@ strm_registry_discard(Oid dboid, Oid catalog, LoadState load)
 		if (!strm_lock(ss, id, LW_EXCLUSIVE))
 			continue;
 		strm_merge(ss);
+		/* it loses its name here, so that the loop comes to an end */
 		if (ss->id == id)
-		{
-			/* loses its name here, so that the loop comes to an end */
-			ss->state = SS_DROPPED;
-			stream_destroy(&StrmArena, &ss->stream);
-			strm_registry_pass_on(ss, 0, 0);
-			strm_wake_note(ss);
-			strm_part_settle(ss);
-		}
+			strm_stream_discard(ss);
 		strm_unlock(ss);
 	}
 }

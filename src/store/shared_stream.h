@@ -37,6 +37,7 @@ typedef struct SharedStream
 	EngHandle	grants;			/* StreamGrants; 0: none */
 	bool		broken;			/* a merge failed, or what was read is damaged: unusable */
 	bool		has_state;		/* in stream.state */
+	bool		unloaded;		/* on a standby: it does not fit into memory, and is empty */
 	uint64		folded;			/* Stream.applied as the state has it */
 	uint64		tidied;			/* keys in Shelf.removed when marks were joined last */
 	Stream		stream;			/* committed state */
@@ -52,6 +53,8 @@ typedef struct SharedStream
 	TransactionId creator;		/* provisional: transaction that is to make it at commit */
 	uint64		recent;			/* position + 1 in the ring of the newest add; 0: none */
 	uint64		recent_next_xid;	/* next xid when it was merged */
+	uint64		recent_stamp;	/* of the pass that noted that add on a standby; else 0 */
+	uint64		known_from;		/* the ring lacks adds from before this full xid; 0: it does not */
 	EngHandle	shares;			/* GroupShare list */
 	StreamId	hint_top;		/* none of their hints is above it */
 	EngHandle	waited;			/* those with readers in line */
@@ -131,12 +134,26 @@ extern uint64 strm_full_xid(TransactionId xid);
 /* Does the snapshot see this top-level transaction?  Cannot fail. */
 extern bool strm_xid_seen(TransactionId xid, Snapshot snap);
 
+/*
+ * Stamps order the snapshots taken during recovery; any other has 0.  A snapshot sees all that
+ * one with a lower stamp sees.  Stamps wrap around.
+ */
+extern uint64 strm_stamp(Snapshot snap);
+
+static inline bool
+strm_stamp_covers(uint64 stamp, uint64 other)
+{
+	return stamp != 0 && (int64) (stamp - other) >= 0;
+}
+
 extern Size strm_recent_size(void);
 extern void strm_recent_init(void *place, bool found);
 extern void strm_recent_note(SharedStream *ss, TransactionId xid, StreamId lo, StreamId hi);
 
 /* The ranges of ids that snap does not see, newest first.  Lock held.  Returns
- * how many there are (only `cap` are stored); -1: it no longer knows. */
+ * how many there are (only `cap` are stored), or one of these. */
+#define UNSEEN_FORGOTTEN	(-1)	/* it no longer knows */
+#define UNSEEN_UNLOADED		(-2)	/* see SharedStream.unloaded */
 extern int	strm_recent_unseen(SharedStream *ss, Snapshot snap, IdRange *ranges, int cap);
 
 #endif							/* STREAM_SHARED_STREAM_H */

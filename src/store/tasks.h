@@ -11,7 +11,8 @@
  * maintenance class never takes the last slot.
  *
  * The schedule is not durable.  After a restart or promotion the launcher requests
- * WORKER_LOAD in every database, and loading requests the rest.
+ * WORKER_LOAD in every database, and loading requests the rest.  During recovery it
+ * requests WORKER_REPLAY, which then reschedules itself.
  *
  * These functions take the listen lock.  They raise no error unless they say so.
  */
@@ -29,6 +30,7 @@ typedef enum WorkerTask
 	/* CLASS_DELIVERY */
 	WORKER_ADD,					/* enqueue delayed entries */
 	WORKER_FINISH,				/* move committed prepared transactions to the journal */
+	WORKER_REPLAY,				/* on a standby: follow the tables */
 	WORKER_NOTIFY,				/* send notifications */
 	NUM_TASKS
 } WorkerTask;

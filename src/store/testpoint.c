@@ -14,6 +14,9 @@
  * of two-phase commit: prepare-written, prepare-done (no error), finish-begun, finish-deleted,
  * finish-numbered, finish-written, finish-committed (no error).
  *
+ * With "pause:" it waits for the holder of advisory lock 0.  A standby's pass has the points
+ * pass-row and pass-rebuilt, and with "no-wal" it reads all blocks.
+ *
  * "leave" is none: after a fold all saved nodes leave memory that may.
  * "leave-all" also saves and evicts partly filled nodes.
  * With "discard-rows", rows read from the shelf are not cached, so retries fail.
@@ -22,6 +25,8 @@
 
 #include <signal.h>
 #include <unistd.h>
+
+#include "utils/fmgrprotos.h"
 
 #include "store/store.h"
 
@@ -38,6 +43,11 @@ strm_test_point_hit(const char *name)
 {
 	if (strm_test_point_is(name))
 		kill(getpid(), SIGKILL);
+	if (strncmp(strm_test_point, "pause:", 6) == 0 && strcmp(strm_test_point + 6, name) == 0)
+	{
+		(void) DirectFunctionCall1(pg_advisory_lock_shared_int8, Int64GetDatum(0));
+		(void) DirectFunctionCall1(pg_advisory_unlock_shared_int8, Int64GetDatum(0));
+	}
 	if (strncmp(strm_test_point, "error:", 6) == 0 && strcmp(strm_test_point + 6, name) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_RAISE_EXCEPTION),

@@ -21,6 +21,7 @@
 
 #include "journal/journal.h"
 #include "journal/version.h"
+#include "standby/standby.h"
 #include "store/deadline.h"
 #include "view/unseen.h"
 #include "xact/pend.h"
@@ -70,6 +71,17 @@ strm_raise_broken(int64 stored_id)
 			 errmsg("stream number %lld is damaged", (long long) stored_id),
 			 errdetail("What was found, when it was read from the tables, stands in the server's log."),
 			 errhint("Restart the server to have it read again, restore the tables from a backup, or use xdrop.")));
+}
+
+void
+strm_raise_unloaded(const Target *t)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_OUT_OF_MEMORY),
+			 errmsg("stream \"%.*s\" does not fit into the memory of this standby server",
+					(int) t->len, t->name),
+			 errdetail("It is loaded again after the primary's next stream checkpoint."),
+			 errhint("Raise stream.memory here, or lower stream.fold_size on the primary.")));
 }
 
 /*
@@ -129,6 +141,7 @@ find(Target *t, Snapshot snap, StreamState *state)
 			named = bears_name(t);
 			fits = strm_rights_copy(t->ss, t->rights);
 			t->corrupt = t->ss->broken;
+			t->unloaded = t->ss->unloaded;
 			t->expired = strm_has_expired(t->ss);
 			t->stored_id = t->ss->stored_id;
 			t->node_max_bytes = t->ss->stream.node_max_bytes;
@@ -184,6 +197,8 @@ check_rights(Target *t)
 	t->owner = t->rights->owner;
 	if (!strm_allowed(GetUserId(), t->rights, t->need & ~(PRIV_DAMAGED | PRIV_EXPIRED)))
 		raise_denied(t->name, t->len);
+	if (t->unloaded && !(t->need & PRIV_DAMAGED))
+		strm_raise_unloaded(t);
 }
 
 /* Found, seen by this transaction, and allowed? */
@@ -231,6 +246,9 @@ take_pend(Target *t)
 bool
 strm_open_read(Db *db, const char *name, uint32 len, uint32 need, Target *t)
 {
+	/* A blocked reader comes here with a new snapshot each time. */
+	if (standby_active(db))
+		standby_catch_up(db, GetActiveSnapshot());
 	begin_target(t, db, name, len, need);
 	return open_existing(t, GetActiveSnapshot());
 }
@@ -240,7 +258,7 @@ strm_open_view(Db *db, const char *name, uint32 len, TimestampTz until, Target *
 {
 	begin_target(t, db, name, len, PRIV_DAMAGED);
 	t->look_until = until;
-	return open_existing(t, GetActiveSnapshot()) && !t->corrupt;
+	return open_existing(t, GetActiveSnapshot()) && !t->corrupt && !t->unloaded;
 }
 
 bool

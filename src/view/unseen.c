@@ -21,7 +21,9 @@ range_cmp(const void *a, const void *b)
 void
 unseen_room(const Target *t, Unseen *u)
 {
-	if (u->n < 0)
+	if (u->n == UNSEEN_UNLOADED)
+		strm_raise_unloaded(t);
+	if (u->n == UNSEEN_FORGOTTEN)
 		ereport(ERROR,
 				(errcode(ERRCODE_SNAPSHOT_TOO_OLD),
 				 errmsg("snapshot is too old to read stream \"%.*s\"", (int) t->len, t->name),

@@ -31,7 +31,7 @@ extern bool unseen_lock(Target *t, Unseen *u, LWLockMode mode, Snapshot snap);
 /* Fill u; false: unlock, and unseen_room.  Lock held. */
 extern bool unseen_fill(const Target *t, Unseen *u, Snapshot snap);
 
-/* u->n is -1 or more than there is room for: raises 72000, or makes room. */
+/* u->n is negative or more than there is room for: raises 72000 or 53200, or makes room. */
 extern void unseen_room(const Target *t, Unseen *u);
 
 /* The greatest id a cursor read may give, `last_id` if nothing limits it.

@@ -23,6 +23,7 @@ typedef struct Target
 	int64		id;
 	int64		stored_id;		/* its number in stream.catalog; not set by strm_open_add */
 	bool		corrupt;		/* possible only with PRIV_DAMAGED */
+	bool		unloaded;		/* likewise; see SharedStream */
 	bool		expired;		/* the name leads to a stream that has expired */
 	struct Pend *pend;			/* NULL: nothing done to it yet */
 	bool		ours;			/* the name means what this transaction has made it mean */
@@ -76,6 +77,7 @@ extern bool strm_may_make(Oid role);
 pg_noreturn extern void strm_raise_missing(const char *name, uint32 len);
 pg_noreturn extern void strm_raise_exists(const char *name, uint32 len);
 pg_noreturn extern void strm_raise_broken(int64 stored_id);
+pg_noreturn extern void strm_raise_unloaded(const Target *t);	/* 53200 */
 
 /* Find the group of a call.  need: a privilege.  False: no such stream. */
 extern bool strm_open_group(Db *db, const char *key, uint32 key_len, const char *grp, uint32 grp_len,

@@ -2,8 +2,8 @@
  * launcher.c
  *	  The launcher: starts workers for the tasks that are due (store/tasks.h).
  *
- * There is one per server.  It starts when recovery has finished and connects to no
- * database.  Requests wake it; checkpoints by age and maxage are polled once a second.
+ * There is one per server, hot standbys included, and it connects to no database.  Requests
+ * wake it; checkpoints by age, maxage and promotion are polled once a second.
  */
 #include "postgres.h"
 
@@ -11,6 +11,8 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
 #include "catalog/pg_database.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
@@ -20,12 +22,14 @@
 #include "utils/timestamp.h"
 
 #include "journal/journal.h"
+#include "standby/standby.h"
 #include "store/prepared.h"
 #include "worker/worker.h"
 
 #define POLL_MS				1000
 #define SLOT_RETRY_MS		100 /* nothing tells us when another user of a slot exits */
 #define RESTART_SECONDS		1
+#define DISCOVER_MS			60000	/* how often a standby looks for new installations */
 
 /* pg_database.datconnlimit after an interrupted DROP DATABASE */
 #define INVALID_DATABASE	(-2)
@@ -38,7 +42,7 @@ describe_process(const char *type, const char *function)
 	BackgroundWorker process = {0};
 
 	process.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
-	process.bgw_start_time = BgWorkerStart_RecoveryFinished;
+	process.bgw_start_time = BgWorkerStart_ConsistentState;
 	strlcpy(process.bgw_library_name, "stream", sizeof(process.bgw_library_name));
 	strlcpy(process.bgw_function_name, function, sizeof(process.bgw_function_name));
 	strlcpy(process.bgw_type, type, sizeof(process.bgw_type));
@@ -99,12 +103,53 @@ list_databases(void)
 }
 
 static void
-visit_all_databases(void)
+visit_all_databases(WorkerTask task)
 {
 	List	   *oids = list_databases();
 
 	for (int i = 0; i < list_length(oids); i++)
-		(void) strm_worker_want(list_nth_oid(oids, i), WORKER_LOAD);
+		(void) strm_worker_want(list_nth_oid(oids, i), task);
+}
+
+/* No hook runs when WAL replay creates the extension or drops a database. */
+static void
+visit_databases_if_due(TimestampTz now)
+{
+	static TimestampTz visited_at = 0;	/* in recovery; 0: not since it has ended */
+	static XLogRecPtr visited_lsn = InvalidXLogRecPtr;
+	bool		requested = strm_launcher_must_scan();
+	XLogRecPtr	lsn = GetXLogReplayRecPtr(NULL);
+
+	if (!RecoveryInProgress())
+	{
+		if (requested || visited_at != 0)
+			visit_all_databases(WORKER_LOAD);
+		visited_at = 0;
+	}
+	else if (requested || visited_at == 0 ||
+			 (lsn != visited_lsn && TimestampDifferenceExceeds(visited_at, now, DISCOVER_MS)))
+	{
+		visit_all_databases(WORKER_REPLAY);
+		visited_at = now;
+		visited_lsn = lsn;
+	}
+}
+
+static void
+discard_dropped_databases(void)
+{
+	List	   *followed = standby_databases();
+	List	   *oids = followed != NIL ? list_databases() : NIL;
+
+	for (int i = 0; i < list_length(followed); i++)
+	{
+		Db		   *db = list_nth(followed, i);
+
+		if (list_member_oid(oids, db->dboid))
+			continue;
+		standby_discard(db, LOAD_NONE);
+		strm_tasks_cancel(db->dboid);
+	}
 }
 
 /* DROP DATABASE cancels its tasks, but it can be interrupted, or race with a request. */
@@ -197,8 +242,8 @@ strm_launcher_main(Datum arg)
 		process_refresh();
 		if (now < polled || TimestampDifferenceExceeds(polled, now, POLL_MS))
 		{
-			if (strm_launcher_must_scan())
-				visit_all_databases();
+			visit_databases_if_due(now);
+			discard_dropped_databases();
 			cancel_orphaned_tasks();
 			request_timed_tasks(now);
 			polled = now;

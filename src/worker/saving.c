@@ -12,28 +12,45 @@
 
 #include "miscadmin.h"
 #include "storage/proc.h"
+#include "utils/inval.h"
 #include "utils/snapmgr.h"
 
 #include "fold/fold.h"
 #include "journal/background.h"
+#include "standby/standby.h"
 #include "worker/worker.h"
 
-/* The streams of this database; NULL: it does not have the extension. */
-static Db  *
-find_streams(void)
+/* No hook runs when WAL replay drops the extension, so its streams are freed here. */
+Db *
+worker_find_streams(void)
 {
-	return worker_has_extension() ? strm_db_get(MyDatabaseId, strm_catalog_oid()) : NULL;
+	List	   *followed = standby_databases();
+	Db		   *current;
+
+	AcceptInvalidationMessages();
+	current = worker_has_extension() ? strm_db_get(MyDatabaseId, strm_catalog_oid()) : NULL;
+	for (int i = 0; i < list_length(followed); i++)
+	{
+		Db		   *db = list_nth(followed, i);
+
+		if (db->dboid == MyDatabaseId && db != current)
+			standby_discard(db, LOAD_GONE);
+	}
+	return current;
 }
 
 static void
 load(void *arg)
 {
-	Db		   *db = *(Db **) arg = find_streams();
+	Db		   *db = *(Db **) arg = worker_find_streams();
 
 	if (db == NULL)
 		return;
 	PushActiveSnapshot(GetTransactionSnapshot());
-	journal_load_in_background(db);
+	if (standby_active(db))
+		standby_catch_up(db, NULL);
+	else
+		journal_load_in_background(db);
 	PopActiveSnapshot();
 }
 
@@ -59,7 +76,7 @@ load_task(void)
 static void
 checkpoint(void *arg)
 {
-	Db		   *db = *(Db **) arg = find_streams();
+	Db		   *db = *(Db **) arg = worker_find_streams();
 
 	if (db != NULL && pg_atomic_read_u32(&db->load) == LOAD_DONE && strm_can_fold())
 		(void) fold_round(db, worker_next_transaction, false);

@@ -30,6 +30,7 @@ static const struct
 	[WORKER_RETENTION] = {retention_task, "enforcing retention"},
 	[WORKER_ADD] = {delayed_task, "adding delayed entries"},
 	[WORKER_FINISH] = {prepared_task, "applying prepared transactions"},
+	[WORKER_REPLAY] = {replay_task, "following replayed streams"},
 	[WORKER_NOTIFY] = {notify_task, "sending notifications"},
 };
 

@@ -38,6 +38,10 @@ extern int	checkpoint_task(void);	/* saving.c */
 extern int	retention_task(void);	/* expire.c */
 extern int	delayed_task(void); /* due.c */
 extern int	prepared_task(void);	/* finishing.c */
+extern int	replay_task(void);	/* replaying.c */
 extern int	notify_task(void);	/* signals.c */
+
+/* saving.c: the streams of this database; NULL: it does not have the extension. */
+extern Db  *worker_find_streams(void);
 
 #endif							/* STREAM_WORKER_H */

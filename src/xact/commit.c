@@ -31,6 +31,7 @@
 #include "storage/ipc.h"
 #include "utils/timestamp.h"
 
+#include "journal/holders.h"
 #include "journal/journal.h"
 #include "xact/changeset.h"
 #include "xact/gops.h"
@@ -123,10 +124,27 @@ settle_stream(Pend *p)
 
 /* --- 3. and 5. the journal --- */
 
+/* Returns whether any set has holders. */
+static bool
+find_holders(void)
+{
+	bool		any = false;
+
+	for (Pend *p = pend_first(); p != NULL; p = p->next)
+	{
+		if (p->changeset == 0 || p->nchunks == 0)
+			continue;
+		p->holders_size = holders_of_set(p->ss, p->part, p->chunks[p->nchunks - 1].last,
+										 &p->holders);
+		any = any || p->holders_size > 0;
+	}
+	return any;
+}
+
 static void
 put_payload(PayloadSink *sink, int nsets)
 {
-	payload_put_head(sink, nsets);
+	payload_put_head(sink, nsets, find_holders());
 	for (Pend *p = pend_first(); p != NULL; p = p->next)
 	{
 		StreamSet	set = {
@@ -137,6 +155,8 @@ put_payload(PayloadSink *sink, int nsets)
 
 		if (p->changeset == 0 || is_name_only(p))
 			continue;
+		set.holders = p->holders;
+		set.holders_size = p->holders_size;
 		payload_put_set(sink, &set);
 		for (int i = 0; i < p->nchunks; i++)
 		{

@@ -183,6 +183,10 @@ typedef struct Pend
 	const char *new_name;		/* what the stream is to be called; NULL: as it is */
 	uint32		new_len;
 	Rights	   *rights;			/* what the stream's are to be; NULL: as they are */
+
+	/* set at pre-commit, for StreamSet */
+	const uint8 *holders;
+	uint32		holders_size;
 } Pend;
 
 /* --- pend.c: the lists --- */

@@ -12,6 +12,7 @@
 #include "utils/snapmgr.h"
 
 #include "journal/journal.h"
+#include "standby/standby.h"
 #include "xact/pend.h"
 
 /* The database's streams as this backend used them last. */
@@ -20,14 +21,16 @@ static Db  *used_db;
 Db *
 strm_db_loaded(void)
 {
-	return used_db != NULL && pg_atomic_read_u32(&used_db->load) == LOAD_DONE ? used_db : NULL;
+	uint32		load = used_db != NULL ? pg_atomic_read_u32(&used_db->load) : LOAD_NONE;
+
+	return load == LOAD_DONE || load == LOAD_STANDBY ? used_db : NULL;
 }
 
 /*
  * A snapshot must know of the transactions whose streams were read from the
  * tables since it was taken: their entries cannot be told from others'.  One
- * taken on a standby before its promotion does not, nor one from before a
- * restore.  After a restore a single statement may see all, but not a
+ * taken on a standby that had not loaded them before its promotion does not, nor one from
+ * before a restore.  After a restore a single statement may see all, but not a
  * transaction that keeps its snapshot.
  */
 static void
@@ -38,7 +41,7 @@ check_snapshot(const Db *db)
 
 	/* nearly always the first of these, which no others write to, tells */
 	if (snap == NULL ||
-		(!snap->takenDuringRecovery &&
+		((!snap->takenDuringRecovery || db->promoted) &&
 		 (TransactionIdPrecedes(xid, snap->xmin) || !IsolationUsesXactSnapshot() || strm_full_xid(snap->xmin) > db->loaded_xid ||
 		  strm_xid_seen(xid, snap) || TransactionIdIsCurrentTransactionId(xid))))
 		return;
@@ -74,10 +77,19 @@ load_streams(Db *db)
 	for (;;)
 	{
 		uint32		forgotten = db->forgotten;
+		uint32		load;
 
 		pg_read_barrier();
-		if (pg_atomic_read_u32(&db->load) != LOAD_NONE)
+		load = pg_atomic_read_u32(&db->load);
+		if (load == LOAD_DONE || load == LOAD_GONE)
 			return forgotten;
+		if (load == LOAD_STANDBY || RecoveryInProgress())
+		{
+			standby_catch_up(db, ActiveSnapshotSet() ? GetActiveSnapshot() : NULL);
+			if (standby_active(db))
+				return forgotten;
+			continue;
+		}
 		if (journal_is_own())
 			strm_lifecycle_loaded(db);
 		journal_load(db);
@@ -90,6 +102,7 @@ strm_use(const char *command, bool write)
 	static bool ready;
 	Db		   *db = used_db;
 	uint32		forgotten;
+	uint32		load;
 	Oid			catalog;
 
 	if (!strm_shmem_ready())
@@ -103,11 +116,6 @@ strm_use(const char *command, bool write)
 		PreventCommandIfParallelMode(command);
 		PreventCommandDuringRecovery(command);
 	}
-	if (RecoveryInProgress())
-		ereport(ERROR,
-				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("%s is not supported on a standby server", command),
-				 errhint("Streams are read and written on the primary server.")));
 	strm_check_sealed();
 	if (!ready)
 	{
@@ -134,10 +142,10 @@ strm_use(const char *command, bool write)
 		pends_forgotten = forgotten;
 	else if (forgotten != pends_forgotten)
 		strm_raise_forgotten();
-	if (pg_atomic_read_u32(&db->load) == LOAD_GONE)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("the extension was dropped meanwhile")));
-	check_snapshot(db);
+	load = pg_atomic_read_u32(&db->load);
+	if (load == LOAD_GONE)
+		strm_raise_dropped();
+	if (load != LOAD_STANDBY)
+		check_snapshot(db);
 	return db;
 }

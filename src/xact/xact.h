@@ -32,7 +32,7 @@ struct Pend;
 
 /* --- use.c --- */
 
-/* Entry of every SQL function: memory there, not in recovery, database loaded.
+/* Entry of every SQL function: memory there, database loaded.
  * `command` names the function in errors; write: refused in read-only
  * transactions.  55000, 0A000, 25006. */
 extern Db  *strm_use(const char *command, bool write);

@@ -53,7 +53,7 @@ CREATE VIEW stream.tasks AS
 GRANT SELECT ON stream.tasks TO PUBLIC;
 COMMENT ON VIEW stream.tasks IS 'Background tasks that are scheduled, waiting, running or failing.';
 COMMENT ON COLUMN stream.tasks.database IS 'members of pg_monitor see all databases';
-COMMENT ON COLUMN stream.tasks.task IS 'load, checkpoint, retention, delayed or notify';
+COMMENT ON COLUMN stream.tasks.task IS 'load, checkpoint, retention, delayed, notify, prepared or replay';
 COMMENT ON COLUMN stream.tasks.state IS 'scheduled, waiting (for a worker), running or failing';
 COMMENT ON COLUMN stream.tasks.pid IS 'the background worker that is running it';
 COMMENT ON COLUMN stream.tasks.due IS 'when it is to run; NULL if it is not retried';

@@ -31,4 +31,3 @@ CREATE OR REPLACE VIEW stream.activity AS
 COMMENT ON COLUMN stream.activity.gid IS 'identifier of a prepared transaction';
 COMMENT ON COLUMN stream.activity.state IS
     'open, committing, prepared, dropping, renaming, altering, waiting or told';
-COMMENT ON COLUMN stream.tasks.task IS 'load, checkpoint, retention, delayed, notify or prepared';

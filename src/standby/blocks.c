@@ -1,0 +1,268 @@
+/*
+ * blocks.c
+ *	  Which blocks of the extension's tables a pass must read.
+ *
+ * Rows come from the heap.  The local WAL only says which blocks replay has changed; where it
+ * cannot be read, or the tables are smaller than it, all blocks count as changed.  A commit
+ * changes no block, so a block is read again as long as it has rows of a running transaction.
+ */
+#include "postgres.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "access/heapam.h"
+#include "access/htup_details.h"
+#include "access/xlog_internal.h"
+#include "access/xlogreader.h"
+#include "access/xlogrecovery.h"
+#include "miscadmin.h"
+#include "storage/bufmgr.h"
+#include "storage/fd.h"
+#include "utils/snapmgr.h"
+
+#include "standby/pass.h"
+
+#define LITTLE_WAL	((uint64) 256 * 1024)	/* is read whatever the size of the tables */
+
+static BlockNumber
+table_blocks(Pass *pass, PassTable table)
+{
+	TablePosition *position = &pass->standby->tables[table];
+
+	if (pass->nblocks[table] == InvalidBlockNumber)
+	{
+		pass->nblocks[table] = RelationGetNumberOfBlocks(pass->table[table]);
+		position->most_blocks = Max(position->most_blocks, pass->nblocks[table]);
+	}
+	return pass->nblocks[table];
+}
+
+/* Includes the blocks that were truncated: their rows are gone, which is a change. */
+void
+blocks_all(Pass *pass, PassTable table)
+{
+	BlockNumber n;
+
+	if (pass->table[table] == NULL)
+		return;
+	n = table_blocks(pass, table);
+	if (table >= PASS_CATALOG)
+		n = pass->standby->tables[table].most_blocks;
+	pass->changed[table] = bms_add_range(pass->changed[table], 0, (int) n - 1);
+}
+
+/* --- the WAL --- */
+
+typedef struct WalSource
+{
+	const Pass *pass;
+	int			fd;
+	XLogSegNo	segment;
+} WalSource;
+
+static int
+read_wal_page(XLogReaderState *reader, XLogRecPtr page, int needed, XLogRecPtr record, char *out)
+{
+	WalSource  *source = reader->private_data;
+	XLogRecPtr	end = source->pass->lsn;
+
+	if (page + needed > end)
+		return -1;
+	if (source->fd < 0 || source->segment != page / wal_segment_size)
+	{
+		char		path[MAXPGPATH];
+
+		if (source->fd >= 0)
+			(void) CloseTransientFile(source->fd);
+		source->segment = page / wal_segment_size;
+		XLogFilePath(path, source->pass->timeline, source->segment, wal_segment_size);
+		source->fd = OpenTransientFile(path, O_RDONLY | PG_BINARY);
+	}
+	if (source->fd < 0 ||
+		pread(source->fd, out, XLOG_BLCKSZ, (off_t) (page % wal_segment_size)) != XLOG_BLCKSZ)
+		return -1;
+	return (int) Min(XLOG_BLCKSZ, end - page);
+}
+
+static void
+note_record(Pass *pass, XLogReaderState *reader)
+{
+	for (int i = 0; i <= XLogRecMaxBlockId(reader); i++)
+	{
+		TableFile	file;
+		ForkNumber	fork;
+		BlockNumber block;
+
+		if (!XLogRecGetBlockTagExtended(reader, i, &file, &fork, &block, NULL) ||
+			fork != MAIN_FORKNUM)
+			continue;
+		for (int t = 0; t < NUM_WATCHED; t++)
+			if (pass->table[t] != NULL && TableFileEquals(file, TableFileOf(pass->table[t])))
+				pass->changed[t] = bms_add_member(pass->changed[t], (int) block);
+	}
+}
+
+/* False: not all of it could be read, for example because a segment was recycled. */
+static bool
+read_wal(Pass *pass)
+{
+	WalSource	source = {.pass = pass, .fd = -1};
+	XLogReaderRoutine routine = {.page_read = read_wal_page};
+	XLogReaderState *reader;
+	char	   *error;
+	bool		complete;
+
+	if (pass->standby->lsn == pass->lsn)
+		return true;
+	reader = XLogReaderAllocate(wal_segment_size, NULL, &routine, &source);
+	if (reader == NULL)
+		return false;
+	XLogBeginRead(reader, pass->standby->lsn);
+	while (reader->EndRecPtr < pass->lsn && XLogReadRecord(reader, &error) != NULL)
+	{
+		note_record(pass, reader);
+		CHECK_FOR_INTERRUPTS();
+	}
+	complete = reader->EndRecPtr >= pass->lsn;
+	XLogReaderFree(reader);
+	if (source.fd >= 0)
+		(void) CloseTransientFile(source.fd);
+	return complete;
+}
+
+/* A byte of WAL costs about as much to read as a byte of the tables. */
+static bool
+wal_is_useful(Pass *pass)
+{
+	const StandbyDb *standby = pass->standby;
+	uint64		affordable = LITTLE_WAL;
+
+	if (standby->lsn == InvalidXLogRecPtr || standby->timeline != pass->timeline ||
+		strm_test_point_is("no-wal"))
+		return false;
+	for (int t = 0; t < NUM_WATCHED && pass->lsn - standby->lsn > affordable; t++)
+		if (pass->table[t] != NULL)
+			affordable += (uint64) table_blocks(pass, t) * BLCKSZ;
+	return pass->lsn - standby->lsn <= affordable;
+}
+
+/* The snapshot was taken first, so the WAL up to here has every row that it sees. */
+void
+blocks_find(Pass *pass)
+{
+	bool		from_wal;
+
+	pass->lsn = GetXLogReplayRecPtr(&pass->timeline);
+	for (int t = 0; t < NUM_WATCHED; t++)
+		pass->nblocks[t] = InvalidBlockNumber;
+	from_wal = wal_is_useful(pass) && read_wal(pass);
+	for (int t = 0; t < NUM_WATCHED; t++)
+	{
+		const TablePosition *position = &pass->standby->tables[t];
+		bool		same_file = pass->table[t] != NULL &&
+			TableFileEquals(position->file, TableFileOf(pass->table[t]));
+
+		if (!same_file && t <= PASS_JOURNAL_1)
+			pass->truncated = true;
+		if (!same_file || !from_wal)
+			blocks_all(pass, t);
+		for (int i = 0; same_file && i < position->nranges; i++)
+			pass->changed[t] = bms_add_range(pass->changed[t], (int) position->unfinished[i].first,
+											 (int) position->unfinished[i].last);
+	}
+}
+
+/* --- the heap --- */
+
+static bool
+is_running(TransactionId xid, Snapshot snapshot)
+{
+	return TransactionIdIsNormal(xid) && XidInMVCCSnapshot(xid, snapshot);
+}
+
+/* Can a commit change the row's visibility? */
+static bool
+is_unfinished(HeapTupleHeader row, Snapshot snapshot)
+{
+	if (is_running(HeapTupleHeaderGetXmin(row), snapshot))
+		return true;
+	if ((row->t_infomask & HEAP_XMAX_INVALID) != 0 || HEAP_XMAX_IS_LOCKED_ONLY(row->t_infomask))
+		return false;
+	return is_running(HeapTupleHeaderGetUpdateXid(row), snapshot);
+}
+
+void
+blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit, void *arg)
+{
+	HeapTupleData rows[MaxHeapTuplesPerPage];
+	int			n = 0;
+	bool		unfinished = false;
+	Buffer		buffer;
+	Page		page;
+
+	CHECK_FOR_INTERRUPTS();
+	if (block >= table_blocks(pass, table))
+		return;
+	buffer = ReadBuffer(pass->table[table], block);
+	page = BufferGetPage(buffer);
+	LockBuffer(buffer, BUFFER_LOCK_SHARE);
+	for (int offset = FirstOffsetNumber; offset <= PageGetMaxOffsetNumber(page); offset++)
+	{
+		ItemId		item = PageGetItemId(page, offset);
+		HeapTuple	row = &rows[n];
+
+		if (!ItemIdIsNormal(item))
+			continue;
+		row->t_data = (HeapTupleHeader) PageGetItem(page, item);
+		row->t_len = ItemIdGetLength(item);
+		row->t_tableOid = RelationGetRelid(pass->table[table]);
+		ItemPointerSet(&row->t_self, block, offset);
+		unfinished = unfinished || is_unfinished(row->t_data, pass->snapshot);
+		n += HeapTupleSatisfiesVisibility(row, pass->snapshot, buffer);
+	}
+	LockBuffer(buffer, BUFFER_LOCK_UNLOCK);
+	for (int i = 0; i < n; i++)
+		visit(pass, table, &rows[i], arg);
+	ReleaseBuffer(buffer);
+	if (unfinished)
+		pass->unfinished[table] = bms_add_member(pass->unfinished[table], (int) block);
+}
+
+void
+blocks_read_changed(Pass *pass, PassTable table, RowVisitor visit, void *arg)
+{
+	for (int block = -1; (block = bms_next_member(pass->changed[table], block)) >= 0;)
+		blocks_read(pass, table, block, visit, arg);
+}
+
+/* Where there are too many ranges, the last one covers the rest. */
+static void
+store_unfinished(TablePosition *position, const Bitmapset *blocks)
+{
+	int			n = 0;
+
+	for (int block = -1; (block = bms_next_member(blocks, block)) >= 0;)
+	{
+		if (n == 0 || (n < UNFINISHED_RANGES && position->unfinished[n - 1].last + 1 < block))
+			position->unfinished[n++].first = block;
+		position->unfinished[n - 1].last = block;
+	}
+	position->nranges = n;
+}
+
+void
+blocks_advance(Pass *pass)
+{
+	StandbyDb  *standby = pass->standby;
+
+	standby->lsn = pass->lsn;
+	standby->timeline = pass->timeline;
+	for (int t = 0; t < NUM_WATCHED; t++)
+	{
+		TablePosition *position = &standby->tables[t];
+
+		position->file = pass->table[t] != NULL ? TableFileOf(pass->table[t]) : (TableFile) {0};
+		store_unfinished(position, pass->unfinished[t]);
+	}
+}

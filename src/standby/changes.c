@@ -1,0 +1,204 @@
+/*
+ * changes.c
+ *	  Applying new journal rows on a standby.
+ *
+ * Commit records can pass each other, so a number can be missing now and arrive later.  Waiting
+ * for it would make reads wait for replay, which may be paused.  It is not needed either: what
+ * commits first cannot have seen the other's effects.  So a pass applies the rows that it finds,
+ * by number.  A late one is applied after all, or the stream is rebuilt if the order matters.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "storage/procarray.h"
+
+#include "engine/xidlist.h"
+#include "standby/pass.h"
+
+static StreamId
+chunk_last(const ReadySet *ready, uint32 chunk)
+{
+	return node_last(ready->lp[chunk], ready->first[chunk]);
+}
+
+/* The holders can have reserved anything above what the standby had. */
+static bool
+add_holds(SharedStream *ss, const StreamSet *set, StreamId last)
+{
+	StreamId	from = ss->stream.last_id;
+	XidListIter it;
+	uint32		xid;
+
+	if (sid_cmp(last, from) <= 0)
+		return true;
+	(void) sid_next(&from);
+	xidlist_begin(&it, set->holders, set->holders_size);
+	while (xidlist_next(&it, &xid))
+		if (!hold_add(ss, xid, from))
+			return false;
+	return true;
+}
+
+/* The memory reserve is left to the other streams, except at promotion. */
+bool
+changes_apply(Pass *pass, const ReadyRow *row, ReadySet *ready)
+{
+	SharedStream *ss = ready->ss;
+	StreamId	last = ready->set.nchunks > 0 ? chunk_last(ready, ready->set.nchunks - 1) :
+		STREAMID_MIN;
+	SetContents contents;
+	EngStatus	status;
+
+	if (!replay_prepare(row, ready, &contents))
+		return true;
+	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
+	status = add_holds(ss, &ready->set, last) ? strm_apply_set(ss, &contents) : ENG_NOMEM;
+	if (status == ENG_OK && !pass->promoting && strm_memory_free() == 0)
+		status = ENG_NOMEM;
+	if (status == ENG_NOMEM)
+		stream_unload(ss);
+	else
+		holds_update(ss, &ready->set, row->ref->xid, last);
+	ss->last_reserved = ss->stream.last_id;
+	LWLockRelease(&ss->lock);
+	if (status != ENG_OK && status != ENG_NOMEM)
+		replay_misfit(row, ss);
+	return status != ENG_NOMEM;
+}
+
+/* Does it leave the same entries, cursors and settings before and after a concurrent set? */
+static bool
+commutes(const ReadySet *ready)
+{
+	for (uint32 i = 0; i < ready->set.ngops; i++)
+	{
+		const Gop  *op = &ready->gops[i];
+		bool		consumes = op->kind == GOP_DELIVER || op->kind == GOP_ACK ||
+			op->kind == GOP_CONSUMER || op->kind == GOP_REASON ||
+			(op->kind == GOP_SET && (op->flags & GOP_FORCE) == 0 && sid_is_zero(op->pos));
+
+		if (!consumes)
+			return false;
+	}
+	return ready->set.nheaders == 0 && !ready->set.deadline.given;
+}
+
+/* A running scan expects new entries only above the last id, or where there is a hold. */
+static bool
+surprises_scans(const SharedStream *ss, const ReadySet *ready, TransactionId xid)
+{
+	for (uint32 i = 0; i < ready->set.nheaders; i++)
+		if (sid_cmp(ready->headers[i].header.last_id, ss->stream.last_id) < 0)
+			return true;
+	return ready->set.nchunks > 0 && sid_cmp(ready->first[0], ss->stream.last_id) <= 0 &&
+		hold_find(ss, xid) == NULL;
+}
+
+/* Let older snapshots leave the set's entries out.  All see the xids before `oldest`. */
+static void
+note_entries(const Pass *pass, const ReadySet *ready, TransactionId xid, TransactionId oldest)
+{
+	SharedStream *ss = ready->ss;
+	uint32		n = TransactionIdPrecedes(xid, oldest) ? 0 : ready->set.nchunks;
+	uint32		header = 0;
+
+	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
+	ss->lowered += surprises_scans(ss, ready, xid);
+	for (uint32 i = 0, run = 0; i < n; i++)
+	{
+		bool		ends_run = i + 1 == n || ready->new_run[i + 1];
+
+		for (; header < ready->set.nheaders && ready->headers[header].chunks <= i + 1; header++)
+			ends_run = ends_run || ready->headers[header].chunks == i + 1;
+		if (!ends_run)
+			continue;
+		strm_recent_note(ss, xid, ready->first[run], chunk_last(ready, i));
+		run = i + 1;
+	}
+	if (n > 0)
+		ss->recent_stamp = pass->stamp;
+	LWLockRelease(&ss->lock);
+}
+
+/* Returns whether the set can be applied to the stream as it is. */
+static bool
+note_order(Replica *replica, const ReadySet *ready, uint64 number)
+{
+	bool		late = number < replica->newest;
+	bool		in_any_order = commutes(ready);
+
+	replica->reordered = replica->reordered || late;
+	if (late && replica->retry_at == 0 && (!in_any_order || number < replica->barrier))
+		replica->stale = true;
+	replica->newest = Max(replica->newest, number);
+	if (!in_any_order)
+		replica->barrier = Max(replica->barrier, number);
+	return !replica->stale && replica->retry_at == 0;
+}
+
+/* From the moment a row counts as seen until its sets are applied, their streams are stale. */
+static void
+follow_row(Pass *pass, const ReadyRow *row, TransactionId oldest)
+{
+	StandbyDb  *standby = pass->standby;
+	uint64		number = (uint64) row->ref->num;
+	Replica   **replicas = MemoryContextAllocHuge(pass->ld.scratch, row->nsets * sizeof(Replica *));
+
+	for (uint32 i = 0; i < row->nsets; i++)
+		if ((replicas[i] = replica_find(standby, row->sets[i].set.stream_id)) != NULL)
+			replica_visit(pass, replicas[i]);
+	numbers_add(&standby->seen, number, number);
+	if (number > pass->ld.whole.covered)
+		pg_atomic_fetch_add_u64(&pass->db->written, (int64) row->bytes);
+	for (uint32 i = 0; i < row->nsets; i++)
+	{
+		if (replicas[i] == NULL)
+			continue;
+		row->sets[i].ss = replica_stream(replicas[i]);
+		note_entries(pass, &row->sets[i], row->ref->xid, oldest);
+		if (note_order(replicas[i], &row->sets[i], number))
+			replicas[i]->stale = true;
+		else
+			replicas[i] = NULL;
+	}
+	for (uint32 i = 0; i < row->nsets; i++)
+	{
+		if (replicas[i] == NULL)
+			continue;
+		if (!changes_apply(pass, row, &row->sets[i]))
+			replica_retry_later(standby, replicas[i]);
+		replicas[i]->stale = false;
+	}
+}
+
+static void
+add_row(Pass *pass, PassTable table, HeapTuple row, void *arg)
+{
+	replay_add_row(arg, table, row);
+}
+
+void
+changes_follow(Pass *pass)
+{
+	JournalRows rows = {
+		.ld = &pass->ld, .table = {pass->table[PASS_JOURNAL_0], pass->table[PASS_JOURNAL_1]},
+		.skip = &pass->standby->seen
+	};
+	TransactionId oldest;
+
+	blocks_read_changed(pass, PASS_JOURNAL_0, add_row, &rows);
+	blocks_read_changed(pass, PASS_JOURNAL_1, add_row, &rows);
+	if (rows.numbered.n == 0)
+		return;
+	replay_sort(&rows);
+	oldest = GetOldestNonRemovableTransactionId(NULL);
+	for (Size i = 0; i < rows.numbered.n; i++)
+	{
+		ReadyRow	row;
+
+		CHECK_FOR_INTERRUPTS();
+		replay_read(&rows, &rows.numbered.row[i], &row);
+		follow_row(pass, &row, oldest);
+		TEST_POINT("pass-row");
+	}
+}

@@ -1,0 +1,227 @@
+/*
+ * pass.h
+ *	  What the files of src/standby share.
+ */
+#ifndef STREAM_PASS_H
+#define STREAM_PASS_H
+
+#include "nodes/bitmapset.h"
+#include "storage/condition_variable.h"
+
+#include "journal/replay.h"
+#include "standby/standby.h"
+
+/* The tables that a pass locks.  The journals come first, under their own numbers. */
+typedef enum PassTable
+{
+	PASS_JOURNAL_0,
+	PASS_JOURNAL_1,
+	PASS_STATE,
+	PASS_CATALOG,
+	PASS_PRIVILEGE,
+	NUM_WATCHED,				/* changes of those above are tracked */
+	PASS_SHELF = NUM_WATCHED,
+	NUM_PASS_TABLES
+} PassTable;
+
+#define UNFINISHED_RANGES	16
+
+/* How far a table has been read. */
+typedef struct TablePosition
+{
+	TableFile	file;
+	BlockNumber most_blocks;	/* that it has had */
+	int			nranges;
+	struct
+	{
+		BlockNumber first;
+		BlockNumber last;
+	}			unfinished[UNFINISHED_RANGES];	/* blocks with rows of running transactions */
+} TablePosition;
+
+/* What passes know about one stream. */
+typedef struct Replica
+{
+	int64		stored_id;
+	EngHandle	slot;			/* its SharedStream, */
+	int64		slot_id;		/* and the id of that */
+	uint32		node_max_bytes; /* from the catalog */
+	uint32		node_max_entries;
+	TransactionId state_xid;	/* wrote the state that it was last built from */
+	uint32		failures;		/* consecutive attempts that did not fit into memory */
+	TimestampTz retry_at;		/* 0: it is in memory */
+	uint64		newest;			/* the highest number of a change set seen */
+	uint64		barrier;		/* the same, of those that do not commute */
+	uint64		visited_in;		/* the last pass that had it in Pass.visited */
+	bool		stale;			/* to be rebuilt by the next pass */
+	bool		reordered;		/* to be rebuilt before promotion */
+} Replica;
+
+/* One database on a standby.  Never freed, like its Db. */
+typedef struct StandbyDb
+{
+	/*
+	 * Held by the process that runs a pass.  A heavyweight lock would not keep the workers of one
+	 * parallel query apart.
+	 */
+	pg_atomic_uint32 busy;
+	ConditionVariable released;
+
+	/* read without it */
+	pg_atomic_uint64 stamp;		/* memory has all that such a snapshot sees; 0: nothing yet */
+	pg_atomic_uint64 retry_at;	/* the earliest Replica.retry_at; 0: none */
+	pg_atomic_uint64 changed_at;	/* when a pass last found a change */
+	pg_atomic_uint64 waited_at; /* when a reader was last waiting */
+	pg_atomic_uint64 polled_at; /* when the background task last ran, */
+	pg_atomic_uint64 polled_lsn;	/* and how far it has followed replay */
+	pg_atomic_uint32 has_holders;	/* the primary is known to report reservations */
+
+	/* protected by busy */
+	uint64		passes;			/* begun */
+	bool		interrupted;	/* the last one did not finish */
+	bool		missed_rows;	/* journal rows were truncated before a pass saw them */
+	bool		final;			/* the pass after promotion is done */
+	XLogRecPtr	lsn;			/* WAL up to here has been looked at */
+	TimeLineID	timeline;
+	TablePosition tables[NUM_WATCHED];
+	Rax			replicas;		/* stored id -> Replica */
+	Rax			name_rows;		/* (table, block) -> its rows; see names.c */
+	IdSet		seen;			/* journal numbers, as ids 0-number */
+	IdSet		held;			/* stored ids of the streams with holds, likewise */
+	SavedWhole	whole;
+	uint64		max_number;
+	uint64		max_piece_set;
+	int64		max_stream_id;
+} StandbyDb;
+
+typedef struct Pass
+{
+	Db		   *db;
+	StandbyDb  *standby;
+	bool		promoting;
+	bool		in_use;			/* the last pass has seen all that a restore has written */
+	Snapshot	snapshot;
+	uint64		stamp;			/* of that */
+	Loader		ld;
+	Relation	table[NUM_PASS_TABLES]; /* NULL: not in this version, or being truncated */
+
+	/* blocks.c */
+	XLogRecPtr	lsn;
+	TimeLineID	timeline;
+	Bitmapset  *changed[NUM_WATCHED];
+	Bitmapset  *unfinished[NUM_WATCHED];
+	BlockNumber nblocks[NUM_WATCHED];
+	bool		truncated;		/* a journal table, since the last pass */
+
+	List	   *visited;		/* each Replica that this pass may have changed */
+	List	   *copies;			/* the SharedStreams that rebuild.c is filling */
+} Pass;
+
+static inline StreamId
+number_key(uint64 number)
+{
+	return (StreamId) {0, number};
+}
+
+static inline StandbyDb *
+standby_of(const Db *db)
+{
+	return STRM_PTR(StandbyDb, db->standby);
+}
+
+static inline SharedStream *
+replica_stream(const Replica *replica)
+{
+	return STRM_PTR(SharedStream, replica->slot);
+}
+
+/* Has memory all that a snapshot with this stamp sees? */
+static inline bool
+standby_covers(StandbyDb *standby, uint64 needed)
+{
+	return needed != 0 && strm_stamp_covers(pg_atomic_read_u64(&standby->stamp), needed);
+}
+
+/* --- pass.c --- */
+
+/* Run a pass, unless another has reached the stamp meanwhile; 0: in any case. */
+extern void pass_run(Db *db, uint64 stamp);
+
+/* Run the last one, and make the streams writable. */
+extern void pass_promote(Db *db);
+
+extern bool pass_running(void); /* in this process */
+extern bool pass_try_lock(StandbyDb *standby);
+extern void pass_unlock(StandbyDb *standby);
+
+/* Add to a set of numbers.  53200. */
+extern void numbers_add(IdSet *set, uint64 first, uint64 last);
+
+/* --- blocks.c --- */
+
+/* Fill in Pass.changed. */
+extern void blocks_find(Pass *pass);
+extern void blocks_all(Pass *pass, PassTable table);
+
+/* Call `visit` for each row of a block that the pass's snapshot sees. */
+typedef void (*RowVisitor) (Pass *pass, PassTable table, HeapTuple row, void *arg);
+extern void blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit,
+						void *arg);
+extern void blocks_read_changed(Pass *pass, PassTable table, RowVisitor visit, void *arg);
+
+/* The pass has succeeded: the next one begins here. */
+extern void blocks_advance(Pass *pass);
+
+/* --- replicas.c --- */
+
+extern Replica *replica_find(StandbyDb *standby, int64 stored_id);	/* NULL: none */
+extern Replica *replica_after(StandbyDb *standby, const Replica *previous); /* NULL: the first */
+extern Replica *replica_create(Pass *pass, const CatalogRow *row);
+extern void replica_visit(Pass *pass, Replica *replica);
+extern void replica_drop(StandbyDb *standby, Replica *replica);
+
+/* Free the bookkeeping and leave the streams. */
+extern void replicas_forget(StandbyDb *standby);
+
+/* Free the contents of a stream that does not fit.  Lock held exclusive. */
+extern void stream_unload(SharedStream *ss);
+extern void replica_retry_later(StandbyDb *standby, Replica *replica);
+
+/* --- names.c --- */
+
+/* Create, drop, rename and regrant streams.  all: also those whose rows seem unchanged. */
+extern void names_follow(Pass *pass, bool all);
+
+/* --- changes.c --- */
+
+/* Apply the journal rows that no pass has seen. */
+extern void changes_follow(Pass *pass);
+
+/* Apply a change set to ready->ss, with its holds.  False: the stream had to be unloaded. */
+extern bool changes_apply(Pass *pass, const ReadyRow *row, ReadySet *ready);
+
+/* --- rebuild.c --- */
+
+/* Mark the streams with a new state as stale. */
+extern void rebuild_find_states(Pass *pass);
+extern void rebuild_stale(Pass *pass);
+
+/* After an error: free what Pass.copies hold. */
+extern void rebuild_abort(Pass *pass);
+
+/* --- holds.c: the primary's reservations, as Parts.  The first four need the lock. --- */
+
+extern Part *hold_find(const SharedStream *ss, TransactionId xid);
+
+/* Unless the transaction has one.  False: no memory. */
+extern bool hold_add(SharedStream *ss, TransactionId xid, StreamId from);
+
+/* A set was applied whose entries end at `last`. */
+extern void holds_update(SharedStream *ss, const StreamSet *set, TransactionId writer,
+						 StreamId last);
+extern void holds_clear(SharedStream *ss);
+
+/* End those of transactions that have ended. */
+extern void holds_end(Pass *pass);
+
+#endif							/* STREAM_PASS_H */

@@ -1,0 +1,68 @@
+/*
+ * standby.h
+ *	  Streams on a hot standby.
+ *
+ * A standby keeps its streams in shared memory, as a primary does, and all reading code is the
+ * same.  WAL replay runs nothing of ours.  Instead, memory follows the replayed tables in *passes*:
+ * a read whose snapshot is newer than memory runs one first, and a background task runs them in
+ * between.  docs/internals/standby.md has the rules and their reasons.
+ *
+ * Layer: knows the journal, the store and the engine.
+ */
+#ifndef STREAM_STANDBY_H
+#define STREAM_STANDBY_H
+
+#include "nodes/pg_list.h"
+
+#include "store/store.h"
+
+/* Does this database's memory follow the tables?  Also true until a promotion is complete. */
+static inline bool
+standby_active(Db *db)
+{
+	return pg_atomic_read_u32(&db->load) == LOAD_STANDBY;
+}
+
+/*
+ * Bring memory up to date with a snapshot; NULL: with all that was replayed.  After a promotion,
+ * make the streams writable.  Needs a transaction, and no lightweight lock may be held.
+ */
+extern void standby_catch_up(Db *db, Snapshot snapshot);
+
+/* Raise 0A000 on a standby if the primary may be too old to report its reservations. */
+extern void standby_check_cursors(Db *db, const char *command);
+
+/* How many streams do not fit into memory. */
+extern int64 standby_unloaded(Db *db);
+
+/* --- blocked readers: they call these before each nap of this length --- */
+
+#define STANDBY_NAP_MS	100
+
+/* Keep the background task at its short interval. */
+extern void standby_note_waiter(Db *db);
+
+/* Must the reader probe its streams itself, because the task is not running? */
+extern bool standby_unattended(Db *db);
+
+/* Is WAL replay waiting for a snapshot to be released? */
+extern bool standby_replay_blocked(void);
+
+/* --- the background task --- */
+
+/* Could a pass find anything?  Needs no transaction. */
+extern bool standby_pass_due(Db *db);
+
+/* Run one. */
+extern void standby_background_pass(Db *db);
+
+/* In ms. */
+extern int	standby_next_poll(Db *db);
+
+/* The databases whose memory follows their tables, as a list of Db. */
+extern List *standby_databases(void);
+
+/* Free the streams of a dropped extension or database.  Does nothing during a pass. */
+extern void standby_discard(Db *db, LoadState load);
+
+#endif							/* STREAM_STANDBY_H */
