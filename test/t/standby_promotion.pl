@@ -1,57 +1,66 @@
-# A snapshot taken on a standby does not know what the primary has committed
-# since; after the promotion streams do.  So a transaction that lasts from before
-# is refused, until it ends.
+# Readers that are connected while a standby is promoted.
 use strict;
 use warnings FATAL => 'all';
 
-use PostgreSQL::Test::Cluster;
-use PostgreSQL::Test::Utils;
+use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my $primary = stream_node('primary', streaming => 1);
-my $both = q{WITH i AS (INSERT INTO made VALUES (%d)) SELECT stream.xadd('s', stream.fields('n', %d)) IS NOT NULL};
-$primary->safe_psql('postgres', 'CREATE TABLE made(n int)');
-$primary->safe_psql('postgres', sprintf($both, 1, 1));
-$primary->backup('b');
-my $standby = PostgreSQL::Test::Cluster->new('standby');
-$standby->init_from_backup($primary, 'b', has_streaming => 1);
-$standby->start;
-$primary->wait_for_catchup($standby);
+my $primary = primary_node('primary');
+my $both = q{SELECT count(*), (SELECT count(*) FROM made) FROM xrange('s')};
 
-my @old = map { $standby->background_psql('postgres', on_error_stop => 0) } 1 .. 2;
-for my $session (@old)
-{
-	$session->query_safe('BEGIN ISOLATION LEVEL REPEATABLE READ');
-	is($session->query_safe('SELECT count(*) FROM made'), 1, 'a transaction begins on the standby');
-}
-$primary->safe_psql('postgres', sprintf($both, 2, 2));
-$primary->wait_for_catchup($standby);
+ask($primary, q{
+	CREATE TABLE made (n int);
+	CREATE PROCEDURE make(count int) LANGUAGE sql AS $$
+		WITH i AS (INSERT INTO made SELECT generate_series(1, count) RETURNING n)
+		SELECT count(xadd('s', fields('n', n, 'pad', repeat('x', 200)))) FROM i $$;
+	CALL make(3000);
+	CALL fold();
+	CALL make(2000)});
+my $standby = standby_node($primary, 'standby');
+
+# This one never loads the streams before its promotion.
+my $cold = standby_node($primary, 'cold', 'stream.max_workers = 0');
+replay($primary, $standby, $cold);
+
+my $repeatable = 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM made';
+my @old = map { session($_, $repeatable) } $standby, $cold, $cold;
+my $scan = session($standby, q{
+	BEGIN; DECLARE c CURSOR FOR SELECT 1 FROM xrange('s'); FETCH 1 FROM c});
+
+# The stream is rebuilt at the promotion, because two commits have passed each other.
+my $resume = pause_at($primary, 'xact-journaled', 'CALL make(1)');
+ask($primary, 'CALL make(1)');
+replay($primary, $standby);
+is(ask($standby, $both), '5001|5001', 'the standby reads between two commits');
+$resume->();
+ask($primary, q{SELECT xadd('gone', '{"a":1}'); SELECT xdrop('gone')});
+replay($primary, $standby, $cold);
+my @blocked = map { background($standby, $_) } q{CALL xwait('s', '$')},
+  q{SELECT fields->>'n' FROM xread('s', '$', block => '0')};
+wait_for { ask($standby, q{SELECT count(*) FROM activity WHERE state = 'waiting'}) == 2 } 'readers';
+
 $primary->stop('immediate');
-$standby->promote;
-wait_for { $standby->safe_psql('postgres', 'SELECT pg_is_in_recovery()') eq 'f' } 'promotion';
+promote($_) for $standby, $cold;
+ask($standby, 'CALL make(1)');
+is(answer($old[0], $both), '5000|5000', 'a snapshot from before the promotion stays exact');
+is(scalar(split /\n/, answer($scan, 'FETCH ALL FROM c')), 4999, 'so does a running scan');
+like(($blocked[0]->())[0], qr/^t\|/, 'xwait is woken by the first write');
+is(($blocked[1]->())[0], '1', 'so is xread');
 
-# What a session says to a statement: its rows, or the SQLSTATE.
-sub answer
-{
-	my ($session, $sql) = @_;
-	my $out = $session->query("\\set VERBOSITY sqlstate\n$sql");
-	my ($error) = ($session->{stderr} || '') =~ /ERROR:\s+(\w+)/;
+is(answer($old[1], $both), '72000', 'a snapshot from before the load sees no entry without its row');
+is(ask($cold, $both), '5002|5002', 'another sees both');
+is(answer($old[2], $both), '72000', 'nor once the streams are loaded');
+ask($cold, 'CALL make(1)');
+is(answer($_, "ROLLBACK; CALL make(0); $both"), '5003|5003', 'the next transaction can write')
+  for @old, $scan;
+$_->quit for @old, $scan;
 
-	$session->{stderr} = '';
-	return defined $error ? $error : $out;
-}
-
-# Whoever reads first has the streams loaded.
-is(answer($old[0], q{SELECT stream.xlen('s'), (SELECT count(*) FROM made)}), '72000', 'it sees no entry without its row');
-is($standby->safe_psql('postgres', q{SELECT stream.xlen('s'), (SELECT count(*) FROM made)}), '2|2', 'another sees both');
-is(answer($old[1], q{SELECT count(*), (SELECT count(*) FROM made) FROM stream.xrange('s')}), '72000', 'nor once they are loaded');
-$standby->safe_psql('postgres', sprintf($both, 3, 3));
-for my $session (@old)
-{
-	$session->query_safe('ROLLBACK');
-	is(answer($session, q{SELECT stream.xlen('s'), (SELECT count(*) FROM made)}), '3|3', 'the next transaction sees everything');
-	$session->quit;
-}
+# Numbers of journal rows, of their pieces and of streams must not be used twice.
+ask($standby, q{CALL make(2000); SELECT xadd('new', '{"a":1}')});
+my $state = logical_state($standby);
+$standby->stop('immediate');
+$standby->start;
+is(logical_state($standby), $state, 'what it writes afterwards survives a crash');
 
 done_testing();

@@ -1,0 +1,105 @@
+# What the tests of hot standbys share.
+package StandbyTest;
+
+use strict;
+use warnings FATAL => 'all';
+
+use Exporter 'import';
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use StreamTest;
+
+our @EXPORT = qw(primary_node standby_node replay ask session answer promote pause_at);
+
+# Checkpoints of streams happen only where a test asks for them.
+sub primary_node
+{
+	my ($name, %opt) = @_;
+	my $conf = "search_path = 'public, stream'\nautovacuum = off\nstream.fold_size = 0\n";
+
+	return stream_node($name, %opt, streaming => 1, conf => $conf . ($opt{conf} // ''));
+}
+
+# A started standby of the node, which can be a standby itself.
+sub standby_node
+{
+	my ($upstream, $name, $conf) = @_;
+	my $standby = PostgreSQL::Test::Cluster->new($name);
+
+	$upstream->backup($name);
+	$standby->init_from_backup($upstream, $name, has_streaming => 1);
+	$standby->append_conf('postgresql.conf', "wal_retrieve_retry_interval = 100ms\n");
+	$standby->append_conf('postgresql.conf', $conf // '');
+	$standby->start;
+	return $standby;
+}
+
+sub ask
+{
+	my ($node, $sql, $dbname) = @_;
+
+	return $node->safe_psql($dbname // 'postgres', $sql);
+}
+
+# Waits until the standbys have replayed all that the primary has done.  It commits a transaction
+# there, which flushes the WAL of rollbacks and asynchronous commits.
+sub replay
+{
+	my ($primary, @standbys) = @_;
+	my $lsn = ask($primary, q{
+		DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'test', ''); END $$;
+		SELECT pg_current_wal_flush_lsn()});
+
+	for my $standby (@standbys)
+	{
+		wait_for { ask($standby, "SELECT pg_last_wal_replay_lsn() >= '$lsn'") eq 't' } 'replay';
+	}
+	return;
+}
+
+# A session that stays open, after some first statements.
+sub session
+{
+	my ($node, $sql) = @_;
+	my $session = $node->background_psql('postgres', on_error_stop => 0);
+
+	$session->query_safe("\\set VERBOSITY sqlstate\n" . ($sql // ''));
+	return $session;
+}
+
+# What a session says to a statement: its rows, or the SQLSTATE.
+sub answer
+{
+	my ($session, $sql) = @_;
+	my $out = $session->query($sql);
+	my ($error) = ($session->{stderr} || '') =~ /ERROR:\s+(\w+)/;
+
+	$session->{stderr} = '';
+	return $error // $out;
+}
+
+sub promote
+{
+	my ($standby) = @_;
+
+	ask($standby, 'SELECT pg_promote()') eq 't' or die 'the promotion has timed out';
+	return;
+}
+
+# Runs a script until it comes to a test point.  Calling the result lets it go on, and returns its
+# output and errors.
+sub pause_at
+{
+	my ($node, $point, $script) = @_;
+	my $gate = session($node, 'SELECT pg_advisory_lock(0)');
+	my $paused = background($node, "SET stream.test_point = 'pause:$point';\n$script");
+	my $waiting = q{SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted};
+
+	wait_for { ask($node, $waiting) == 1 } "the test point $point";
+	return sub {
+		$gate->quit;
+		return $paused->();
+	};
+}
+
+1;

@@ -1,0 +1,137 @@
+# A standby follows names and privileges, restores, and drops of the extension and of databases.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use StandbyTest;
+use StreamTest;
+use Test::More;
+
+my $primary = primary_node('primary');
+ask($primary, q{CREATE ROLE analyst; SELECT xadd('a', '{"is":"a"}'), xadd('b', '{"is":"b"}')});
+my $standby = standby_node($primary, 'standby');
+
+sub agrees
+{
+	my ($what, $dbname) = @_;
+	my $names = q{SELECT stream, owner, length FROM streams; SELECT * FROM grants ORDER BY 1, 2};
+
+	replay($primary, $standby);
+	is(ask($standby, $names, $dbname), ask($primary, $names, $dbname), "$what: names");
+	is(logical_state($standby, $dbname), logical_state($primary, $dbname), "$what: contents");
+	return;
+}
+
+# --- names ---
+
+my $swap = q{SELECT xrename('a', 'temp'), xrename('b', 'a'), xrename('temp', 'b');};
+agrees('at first');
+ask($primary, $swap);
+agrees('two names exchanged');
+
+my $reader = background($standby, q{
+	DO $$ BEGIN
+		WHILE NOT xexists('stop') LOOP
+			ASSERT xexists('a') AND xexists('b'), 'a name is missing';
+			COMMIT;
+		END LOOP;
+	END $$});
+my $replace = $swap . q{SELECT xdrop('a'), xadd('a', '{"is":"new"}');};
+ask($primary, $replace x 300);
+ask($primary, q{SELECT xcreate('stop')});
+is(($reader->())[1], '', 'a name that passes to another stream is never missing');
+
+my $as_analyst = q{SET ROLE analyst; SELECT xlen('a')};
+is(sqlstate($standby, $as_analyst), '42501', 'privileges apply');
+ask($primary, q{SELECT xgrant('a', 'SELECT', 'analyst'), xowner('b', 'analyst')});
+agrees('a grant and an owner');
+is(sqlstate($standby, $as_analyst), '', 'a grant arrives');
+$reader = background($standby, q{SET ROLE analyst; CALL xwait('a', '$')});
+wait_for { ask($standby, q{SELECT count(*) FROM activity WHERE state = 'waiting'}) == 1 } 'xwait';
+ask($primary, q{SELECT xrevoke('a', 'SELECT', 'analyst')});
+like(($reader->())[1], qr/42501/, 'a revoke ends a wait');
+
+ask($primary, q{
+	SELECT count(xgrant('job:' || n, 'SELECT', 'analyst'))
+	FROM generate_series(1, 2000) n, xadd('job:' || n, '{"a":1}')});
+agrees('many streams');
+
+# Without workers, the rows are gone before a pass can read them.
+$standby->append_conf('postgresql.conf', 'stream.max_workers = 0');
+$standby->reload;
+ask($primary, q{
+	SELECT count(xdrop('job:' || n)) FROM generate_series(1, 2000, 3) n;
+	SELECT count(xrevoke('job:' || n, 'SELECT', 'analyst')) FROM generate_series(2, 2000, 3) n;
+	VACUUM stream.catalog, stream.privilege});
+agrees('rows that were vacuumed');
+ask($primary, q{
+	CALL fold();
+	SELECT count(xdrop(stream)) FROM streams WHERE stream > 'job:3' AND stream < 'k';
+	VACUUM FULL});
+agrees('VACUUM FULL');
+ask($primary, q{
+	SELECT count(xdrop(stream)) FROM streams WHERE stream LIKE 'job:%';
+	VACUUM (TRUNCATE true) stream.catalog, stream.privilege});
+agrees('truncated blocks');
+
+# A row's block is read before its transaction commits, and the commit changes no block.
+my $resume = pause_at($primary, 'xact-journaled', q{
+	SELECT xdrop('b'), count(xadd('late', fields('v', md5(n::text))))
+	FROM generate_series(1, 5000) n});
+agrees('before a commit');
+$resume->();
+agrees('after it');
+
+# --- a restore, which fills one table after the other ---
+
+my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump';
+change_streams($primary);
+ask($primary, 'CALL fold()');
+change_streams($primary);
+system_or_bail('pg_dump', '-Fc', '-f', $dump, '-d', $primary->connstr('postgres'));
+ask($primary, 'CREATE DATABASE restored');
+system_or_bail('pg_restore', '--section=pre-data', '-d', $primary->connstr('restored'), $dump);
+my ($list) = run_command([ 'pg_restore', '--list', $dump ]);
+for my $item (grep { /TABLE DATA|SEQUENCE SET/ } split /\n/, $list)
+{
+	unlink "$dump.list";
+	append_to_file("$dump.list", "$item\n");
+	system_or_bail('pg_restore', '-L', "$dump.list", '-d', $primary->connstr('restored'), $dump);
+	replay($primary, $standby);
+	$standby->psql('restored', 'SELECT * FROM streams');
+}
+is(logical_state($standby, 'restored'), logical_state($primary), 'reads in between do no harm');
+change_streams($primary, 'restored');
+agrees('the first writes after a restore', 'restored');
+
+# --- drops ---
+
+$standby->append_conf('postgresql.conf', 'stream.max_workers = 3');
+$standby->reload;
+my $fill = q{SELECT count(xadd('big', fields('v', repeat('x', 1000))))
+			 FROM generate_series(1, 10000)};
+
+sub used
+{
+	return ask($standby, 'SELECT used FROM memory');
+}
+
+for my $drop ('DROP EXTENSION stream CASCADE', 'DROP DATABASE restored')
+{
+	my $before = used();
+
+	ask($primary, "CREATE EXTENSION IF NOT EXISTS stream; $fill", 'restored');
+	replay($primary, $standby);
+	is(ask($standby, q{SELECT xlen('big')}, 'restored'), 10000, 'a database has streams');
+	cmp_ok(used(), '>', $before + 9e6, 'in memory');
+	$reader = background($standby, q{CALL xwait('big', '$')}, dbname => 'restored');
+	wait_for { ask($standby, 'SELECT count(*) FROM activity', 'restored') == 1 } 'xwait';
+	ask($primary, $drop, $drop =~ /DATABASE/ ? 'postgres' : 'restored');
+	replay($primary, $standby);
+	like(($reader->())[1], qr/55000|57P04/, "$drop ends a wait");
+	ok((wait_for { used() < $before + 1e6 } 'free memory'), 'and frees the memory');
+}
+ok((wait_for { ask($standby, 'SELECT database FROM tasks') eq 'postgres' } 'the tasks'),
+	'the dropped database has no tasks');
+
+done_testing();
