@@ -84,6 +84,8 @@ if [ "$goal" = test ]; then
 	have_cmd openssl || need openssl
 	have_cmd git || need git
 	need_extension pgtap pgtap
+	[ "$pg" -ge 19 ] || have_file "$bindir/../lib/wal2json.so" || need "postgresql-$pg-wal2json"
+	/usr/bin/python3 -c 'import redis' 2>/dev/null || need python3-redis
 	# Debian's experimental server 19 has none yet; groups_cron skips itself.
 	[ "$pg" -ge 19 ] || need_extension pg_cron cron
 	have_file '/usr/lib/*/faketime/libfaketime.so.1' || need libfaketime

@@ -13,6 +13,7 @@
 #include "miscadmin.h"
 #include "utils/guc.h"
 
+#include "api/publish.h"
 #include "fold/fold.h"
 #include "journal/compress.h"
 #include "resp/port.h"
@@ -93,6 +94,7 @@ _PG_init(void)
 	}
 	strm_tables_init();
 	strm_xact_init();
+	api_publish_init();
 	strm_fold_init();
 	strm_lifecycle_init();
 	strm_scan_init();

@@ -15,6 +15,7 @@
 #include "utils/inval.h"
 #include "utils/snapmgr.h"
 
+#include "api/publish.h"
 #include "fold/fold.h"
 #include "journal/background.h"
 #include "standby/standby.h"
@@ -78,8 +79,9 @@ checkpoint(void *arg)
 {
 	Db		   *db = *(Db **) arg = worker_find_streams();
 
-	if (db != NULL && pg_atomic_read_u32(&db->load) == LOAD_DONE && strm_can_fold())
-		(void) fold_round(db, worker_next_transaction, false);
+	if (db != NULL && pg_atomic_read_u32(&db->load) == LOAD_DONE && strm_can_fold() &&
+		fold_round(db, worker_next_transaction, false))
+		api_empty_outbox();
 }
 
 int

@@ -41,6 +41,8 @@ stream.fold_size = '64kB'
 search_path = 'public, stream'
 work_mem = '64MB'
 max_wal_size = '128MB'
+wal_level = logical
+max_replication_slots = 10
 jit = off
 });
 local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
