@@ -313,7 +313,7 @@ stage_ledger()
 
 # In CI only these of tap run there: short ones with many locks, snapshots, errors
 # and recoveries.
-ASSERT_TAP="cancel crash_points damage databases groups_away groups_exactly_once groups_reclaim_held \
+ASSERT_TAP="cancel crash_points damage databases follow groups_away groups_exactly_once groups_reclaim_held \
 memory_leave races read_cursor read_join read_old_snapshot rename restart restore_dump standby \
 standby_promotion table_model wait_error wait_hung_commit wait_many"
 
@@ -385,7 +385,9 @@ stage_pg18()
 	local server
 
 	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
-	LEDGER_SECONDS=${LEDGER_SECONDS:-40} run_inner pg18 "$server" "regress isolation ledger"
+	# The follower of 18 subscribes to the default server.
+	UPGRADE_FROM=${BINDIR%/bin} TAP=${TAP:-follow} LEDGER_SECONDS=${LEDGER_SECONDS:-40} \
+		run_inner pg18 "$server" "regress isolation tap ledger"
 }
 
 # internal_errors NAME SERVER-LOG...: no statement may end in XX000 (guarantee
