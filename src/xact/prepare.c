@@ -52,6 +52,16 @@ refuse_administration(const Pend *p)
 			 errhint("Create the stream beforehand with stream.xcreate().")));
 }
 
+/* Of all that needs ownership, only a change of the deadline has no shared state. */
+static bool
+administers(const Pend *p)
+{
+	Pend		rest = *p;
+
+	rest.ndeadlines = 0;
+	return !p->live || (pend_needs(&rest) & PRIV_OWNER) != 0 || !gops_only_work(p);
+}
+
 /* Returns how many streams the transaction changes. */
 static int
 check_operations(void)
@@ -67,7 +77,7 @@ check_operations(void)
 	{
 		if (pend_is_empty(p))
 			continue;
-		if (!p->live || (pend_needs(p) & PRIV_OWNER) != 0 || !gops_only_work(p))
+		if (administers(p))
 			refuse_administration(p);
 		n++;
 	}

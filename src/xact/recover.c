@@ -105,7 +105,7 @@ read_set(Recovery *rc, Pend *p)
 	StreamSet	set;
 	KnownStream *known;
 
-	expect(rc, payload_get_set(&rc->reader, &set) && set.nheaders == 0 && !set.deadline.given);
+	expect(rc, payload_get_set(&rc->reader, &set) && set.nheaders == 0);
 	known = hash_search(rc->ld->known, &set.stream_id, HASH_FIND, NULL);
 	rc->ld->max_stream_id = Max(rc->ld->max_stream_id, set.stream_id);
 	*p = (Pend) {
@@ -113,6 +113,9 @@ read_set(Recovery *rc, Pend *p)
 		.trim_to = sid_is_zero(set.trim_keep) ? set.trim_to : set.trim_keep
 	};
 	p->ntrims = !sid_is_zero(p->trim_to);
+	p->deadlines = palloc0(sizeof(DeadlineStep));
+	p->deadlines->change = set.deadline;
+	p->ndeadlines = set.deadline.given;
 	read_chunks(rc, p, set.nchunks);
 	p->dels = alloc_items(rc, set.ndels, sizeof(Deletion));
 	for (SetDel del; (uint32) p->ndels < set.ndels; p->ndels++)

@@ -42,6 +42,11 @@ def bulk_add(fields: str, setup: Script = stream(0)) -> Instructions:
                         runs=2, warmup=1, progress=ADDED)
 
 
+def in_two_phases(work: Instructions) -> Instructions:
+    end = ("PREPARE TRANSACTION 'p'", "COMMIT PREPARED 'p'")
+    return replace(work, script=("BEGIN", *work.script, *end))
+
+
 def producing() -> Iterator[Cost]:
     insert = Instructions(table(1000), ("INSERT INTO q(payload) VALUES ($1) RETURNING id",),
                           parameter=EVENT, progress=ROWS)
@@ -57,6 +62,10 @@ def producing() -> Iterator[Cost]:
     yield Cost("add_document", replace(stream_add("$1::jsonb", value=document), runs=20),
                "table", replace(insert, parameter=document, runs=20))
     yield Cost("add_behind_limit", behind_limit(100_000), "table", insert, 0.85)
+    yield Cost("add_prepared", in_two_phases(stream_add("$1::streamfields")),
+               "table", in_two_phases(insert), 1.6)
+    yield Cost("add_field_prepared", in_two_phases(stream_add("'*', 'data', $1")),
+               "heap", in_two_phases(replace(insert, setup=heap)), 1.6)
 
 
 def stream_takes(batch: int, *setup: str) -> Instructions:
@@ -85,6 +94,9 @@ def consuming() -> Iterator[Cost]:
     for batch, target in {1: 0.7, 10: 0.4, 100: None, 500: None}.items():
         yield Cost(f"consume{batch}", replace(stream_takes(batch), script=queues.consume(batch)),
                    "table", table_takes(batch), target)
+    yield Cost("consume10_prepared",
+               in_two_phases(replace(stream_takes(10), script=queues.consume(10))),
+               "table", in_two_phases(table_takes(10)))
 
 
 def lifecycle() -> Iterator[Cost]:

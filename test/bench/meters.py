@@ -14,7 +14,7 @@ from servers import HERE, RESULTS, RUN, Redis, Session, connect, output, pg_conf
 
 CALLGRIND = ("valgrind", "-q", "--tool=callgrind", "--vgdb=no")
 NO_BACKGROUND_WORK = ("autovacuum=off", "stream.fold_size=0", "stream.max_workers=0",
-                      "max_parallel_workers_per_gather=0")
+                      "max_parallel_workers_per_gather=0", "max_prepared_transactions=1")
 
 
 @cache
@@ -99,7 +99,7 @@ class Instructions:
             rows = checked(db.pgconn.exec_prepared(b"s%d" % i, values))
             if rows.nfields > 1:
                 received += rows.ntuples
-            if i == 0 and len(self.script) > 1:
+            if i == 0 and len(self.script) > 1 and rows.nfields > 0:
                 parameter = b"{%b}" % b",".join(rows.get_value(r, 0) for r in range(rows.ntuples))
         return received
 

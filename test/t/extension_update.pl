@@ -141,4 +141,15 @@ is(sqlstate($node, 'TRUNCATE stream.journal_0'), '55000', 'the guard stands');
 $node->restart;
 is(query(q{SELECT stream.xlen('made')}), 1, 'after a restart too');
 
+# --- two-phase commit needs a table that only the update brings ----------
+
+query('CREATE DATABASE twophase');
+$node->safe_psql('twophase', "CREATE EXTENSION stream VERSION '$old'; SELECT stream.xcreate('s')");
+my $prepare = q{SELECT stream.xadd('s', '{"n":1}', '1-0'); PREPARE TRANSACTION 'p';};
+is(sqlstate($node, "BEGIN; $prepare", dbname => 'twophase'), '0A000', 'old objects cannot prepare');
+is(sqlstate($node, "BEGIN; ALTER EXTENSION stream UPDATE; $prepare", dbname => 'twophase'),
+	'0A000', 'nor can the transaction that updates them');
+is($node->safe_psql('twophase', "ALTER EXTENSION stream UPDATE; BEGIN; $prepare
+	COMMIT PREPARED 'p'; SELECT stream.xlen('s')"), "1-0\n1", 'but the next one can');
+
 done_testing();
