@@ -17,7 +17,7 @@
 #include "store/wake.h"
 
 #define FIRST_PAUSE_US	50		/* the committing session is usually about to claim it */
-#define LAST_PAUSE_US	10000	/* from then on, a waiter asks for a worker */
+#define LAST_PAUSE_US	10000
 #define MAX_WAIT_MS		10000
 
 /* What can be known of an element after the lock is released. */
@@ -27,6 +27,7 @@ typedef struct PreparedCopy
 	Oid			dboid;
 	PreparedInfo info;
 	PreparedState state;
+	TimestampTz committed_at;
 	bool		overdue;
 	TransactionId finisher;
 } PreparedCopy;
@@ -89,7 +90,8 @@ static PreparedCopy
 copy_of(const Prepared *pr)
 {
 	return (PreparedCopy) {
-		pr->serial, db_of(pr)->dboid, pr->info, pr->state, pr->overdue, pr->finisher
+		pr->serial, db_of(pr)->dboid, pr->info, pr->state, pr->committed_at, pr->overdue,
+			pr->finisher
 	};
 }
 
@@ -297,6 +299,7 @@ resolve(const PreparedCopy *copy)
 	if (pr != NULL && committed)
 	{
 		pr->state = PREPARED_COMMITTED;
+		pr->committed_at = GetCurrentTimestamp();
 		pr->overdue = pr->info.gid_hash == 0;
 	}
 	else if (pr != NULL)
@@ -343,30 +346,36 @@ strm_prepared_defer(uint64 serial)
 		(void) strm_worker_want(dboid, WORKER_FINISH);
 }
 
+/* Has the session of COMMIT PREPARED, if there is one, had its chance? */
+static bool
+needs_worker(const PreparedCopy *copy)
+{
+	if (copy->overdue || copy->info.gid_hash == 0)
+		return true;
+	return copy->state == PREPARED_COMMITTED &&
+		TimestampDifferenceExceeds(copy->committed_at, GetCurrentTimestamp(), PREPARED_POLL_MS / 2);
+}
+
 bool
 strm_prepared_poll(void)
 {
+	static uint64 last_serial;
+	PreparedList *list = strm_prepared_list();
 	PreparedCopy *copies;
 	int			n = copy_list(&copies);
 	bool		watched;
 
-	/* A commit that is new in this poll is left to its session until the next. */
 	for (const PreparedCopy *copy = copies; copy < copies + n; copy++)
 	{
-		if (resolve(copy) && (copy->state == PREPARED_COMMITTED || copy->info.gid_hash == 0))
+		if (resolve(copy) && needs_worker(copy))
 			strm_prepared_defer(copy->serial);
 	}
 	pfree(copies);
 
+	/* Keep polling while transactions come and go, so that they need not wake us. */
 	LWLockAcquire(strm_prepared_lock(), LW_EXCLUSIVE);
-	{
-		static uint64 last_serial;
-		PreparedList *list = strm_prepared_list();
-
-		/* Keep polling while transactions come and go, so that they need not wake us. */
-		watched = list->watched = list->length > 0 || list->last_serial != last_serial;
-		last_serial = list->last_serial;
-	}
+	watched = list->watched = list->length > 0 || list->last_serial != last_serial;
+	last_serial = list->last_serial;
 	LWLockRelease(strm_prepared_lock());
 	return watched;
 }
@@ -516,7 +525,7 @@ strm_wait_holder(TransactionId xid)
 		if (since == 0)
 			since = GetCurrentTimestamp();
 		check_deadline(&copy, since);
-		if (resolve(&copy) && (copy.overdue || pause == LAST_PAUSE_US))
+		if (resolve(&copy) && needs_worker(&copy))
 			strm_prepared_defer(copy.serial);
 		pause_for(pause);
 		pause = Min(2 * pause, LAST_PAUSE_US);

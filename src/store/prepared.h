@@ -60,6 +60,7 @@ typedef struct Prepared
 	/* protected by the list's lock */
 	EngHandle	next;
 	PreparedState state;
+	TimestampTz committed_at;	/* when its commit was noticed */
 	bool		overdue;		/* the committing session has not finished it; anyone may */
 	bool		discarded;		/* the database was unloaded; its owner must free it */
 	TransactionId finisher;		/* if FINISHING */

@@ -95,8 +95,11 @@ for my $point (@points, 'finish-committed', 'store-before-merge-apply')
 }
 for my $point (@points)
 {
+	workers(0);
 	prepare('p');
 	fail_to_finish($point, 'p');
+	$node->append_conf('postgresql.conf', 'stream.max_workers = 3');
+	$node->reload;
 	consistent("a worker takes over after $point");
 }
 is(ask('SELECT count(*) FROM job'), 11, 'all that were committed are there');
