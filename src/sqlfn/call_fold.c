@@ -14,6 +14,7 @@
 #include "utils/timestamp.h"
 
 #include "api/maintain.h"
+#include "api/publish.h"
 #include "fold/fold.h"
 #include "sqlfn/sqlfn.h"
 
@@ -44,6 +45,8 @@ stream_fold(PG_FUNCTION_ARGS)
 		elog(ERROR, "SPI_connect failed");
 	api_finish_overdue(next_transaction);
 	(void) fold_round(db, next_transaction, true);
+	api_empty_outbox();
+	next_transaction();
 	SPI_finish();
 	PG_RETURN_VOID();
 }

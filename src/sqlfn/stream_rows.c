@@ -48,7 +48,8 @@ stream_emit(void *fcinfo, const StreamInfo *row)
 		CStringGetTextDatum(limits->flags & LIMITS_ACKED ? "ACKED" : "DELREF"),
 		BoolGetDatum((limits->flags & LIMITS_DELETE_ACKED) != 0),
 		long_interval(s->last_id.ms - Min(s->last_id.ms, now)),
-		TimestampTzGetDatum(timestamptz_from_ms(s->deadline))
+		TimestampTzGetDatum(timestamptz_from_ms(s->deadline)),
+		BoolGetDatum((limits->flags & LIMITS_PUBLISH) != 0)
 	};
 	bool		nulls[lengthof(values)] = {false};
 
