@@ -101,7 +101,7 @@ void
 api_finish_overdue(void (*next_transaction) (void))
 {
 	uint64	   *serials;
-	int			n = strm_prepared_to_finish(0, &serials);
+	int			n = strm_prepared_to_finish(PREPARED_ANY_GID, &serials);
 
 	/* the caller may have work of its own in this transaction */
 	if (n > 0)

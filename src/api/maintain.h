@@ -40,7 +40,7 @@ extern void api_check(KeyArg key, ProblemReport report, void *arg);
 /* Finish a committed prepared transaction (store/prepared.h).  The caller commits at once. */
 extern void api_finish_prepared(uint64 serial);
 
-/* The same for all that are waiting for a background worker. */
+/* The same for all that have committed and are not being finished. */
 extern void api_finish_overdue(void (*next_transaction) (void));
 
 #endif							/* STREAM_API_MAINTAIN_H */

@@ -320,9 +320,10 @@ strm_prepared_to_finish(uint32 gid_hash, uint64 **serials)
 	*serials = palloc(ncopies * sizeof(uint64));
 	for (const PreparedCopy *copy = copies; copy < copies + ncopies; copy++)
 	{
-		if (copy->dboid == MyDatabaseId &&
-			(copy->overdue || copy->info.gid_hash == 0 || copy->info.gid_hash == gid_hash) &&
-			resolve(copy))
+		bool		wanted = gid_hash == PREPARED_ANY_GID || gid_hash == copy->info.gid_hash ||
+			copy->overdue || copy->info.gid_hash == 0;
+
+		if (wanted && copy->dboid == MyDatabaseId && resolve(copy))
 			(*serials)[n++] = copy->serial;
 	}
 	pfree(copies);

@@ -106,8 +106,10 @@ extern bool strm_has_writers(const SharedStream *ss);
 
 /*
  * Release this database's transactions that were rolled back.  Return the serial numbers of those
- * that are to be finished: the overdue ones, and one with this gid (0: none).  palloc'd.
+ * that are to be finished: the overdue ones, and those with this gid.  palloc'd.
  */
+#define PREPARED_NO_GID		0
+#define PREPARED_ANY_GID	2	/* hashes are odd */
 extern int	strm_prepared_to_finish(uint32 gid_hash, uint64 **serials);
 
 /* Leave it to a background worker. */

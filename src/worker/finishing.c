@@ -23,7 +23,7 @@ int
 prepared_task(void)
 {
 	uint64	   *serials;
-	int			n = strm_prepared_to_finish(0, &serials);
+	int			n = strm_prepared_to_finish(PREPARED_NO_GID, &serials);
 	int			pause_ms = 0;
 
 	for (int i = 0; i < n; i++)

@@ -9,7 +9,7 @@
 
 /* --- prepare.c: the preparing session --- */
 
-extern uint32 strm_gid_hash(const char *gid);	/* never 0 */
+extern uint32 strm_gid_hash(const char *gid);	/* always odd */
 extern void strm_prepare_note_gid(const char *gid);
 
 /* Check that the transaction can be prepared (0A000).  NULL: it leaves nothing to streams. */
