@@ -4,8 +4,6 @@
  */
 #include "postgres.h"
 
-#include "access/xlog.h"
-
 #include "resp/reply.h"
 
 #define UNKNOWN_SHOWN_MAX	128
@@ -232,10 +230,6 @@ call_run(RespCall *call)
 	if (call->session->client.database_denied && (command->flags & CMD_LOCAL) == 0 &&
 		command->run != cmd_info && command->run != cmd_exec)
 		fail("NOPERM this user has no access to the selected database");
-	if ((command->flags & CMD_WRITE) != 0 && RecoveryInProgress())
-		ereport(ERROR,
-				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("cannot execute %s during recovery", command->name)));
 	command->run(call);
 }
 

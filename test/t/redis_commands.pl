@@ -1,0 +1,331 @@
+# What a comparison with Redis cannot show: transactions, blocking, privileges, and the effect of
+# policies and settings made in SQL.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use RedisPort;
+use StreamTest;
+use Test::More;
+use Text::ParseWords qw(shellwords);
+use Time::HiRes qw(time);
+
+my ($node, $port) = port_node('main',
+	conf => "search_path = 'public, stream'\nstream.memory = '16MB'\nautovacuum = off\n");
+my $client = RedisPort->login($port);
+
+sub sql
+{
+	my ($sql) = @_;
+
+	return $node->safe_psql('postgres', $sql);
+}
+
+# The next reply in one line, without the lengths of arrays and strings.
+sub flat
+{
+	my ($connection) = @_;
+
+	return $connection->reply =~ s/^[*\$]\d+\r\n//mgr =~ s/\r\n$//r =~ s/\r\n/ /gr;
+}
+
+sub post
+{
+	my ($connection, @commands) = @_;
+
+	return $connection->write_bytes(join '', map { encode_command(shellwords($_)) } @commands);
+}
+
+# Sends the commands at once, and returns their replies separated by " | ".
+sub ask
+{
+	my ($connection, @commands) = @_;
+
+	post($connection, @commands);
+	return join ' | ', map { flat($connection) } @commands;
+}
+
+sub waiters
+{
+	my ($key, $count) = @_;
+
+	return wait_for {
+		sql("SELECT count(*) FROM stream.activity WHERE stream = '$key' AND state = 'waiting'") ==
+		  $count
+	}
+	"$count readers of $key";
+}
+
+# Runs the SQL in a transaction that stays open until the result is called.
+sub hold
+{
+	my ($sql) = @_;
+	my $session = background($node, "BEGIN; $sql; SELECT pg_sleep(3600)");
+	my $sleeper = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+
+	wait_for { sql("SELECT count(*) $sleeper") } 'the open transaction';
+	return sub { sql("SELECT pg_terminate_backend(pid, 60000) $sleeper"); $session->() };
+}
+
+# How many transaction ids the code uses, including those of subtransactions.
+sub xids_used
+{
+	my ($code) = @_;
+	my $before = sql('SELECT pg_current_xact_id()');
+
+	$code->();
+	return sql('SELECT pg_current_xact_id()') - $before - 1;
+}
+
+subtest 'both front ends share the streams' => sub {
+	ask($client, 'XGROUP CREATE both g 0 MKSTREAM');
+	sql(q{BEGIN; SELECT xadd('both', '1-0', 'from', 'rolled back'); ROLLBACK;
+		SELECT xadd('both', '2-0', 'from', 'sql')});
+	is(ask($client, 'XREADGROUP GROUP g c STREAMS both >', 'XADD both 3 from redis'),
+		'both 2-0 from sql | 3-0', 'a Redis worker reads what SQL committed');
+	is(sql(q{SELECT fields->>'from', xack('both', 'g', '2-0') FROM xrange('both', '3', '+')}),
+		'redis|1', 'and SQL sees what it did');
+	is(ask($client, 'XADD both IDMPAUTO p * a 1 b 2'),
+		sql(q{SELECT xadd('both', fields('b', 2, 'a', 1), producer => 'p')}),
+		'IDMPAUTO is a producer without iid');
+};
+
+subtest 'pipelines' => sub {
+	my @triple = ('XADD pipe MAXLEN ~ 1000 * n 1', 'XACK pipe g 1', 'EXPIRE pipe 1000');
+
+	ask($client, 'XGROUP CREATE pipe g 0 MKSTREAM');
+	cmp_ok(xids_used(sub { ask($client, (@triple) x 50) }), '<', 10, 'adds share a transaction');
+	cmp_ok(xids_used(sub { ask($client, 'MULTI', (@triple) x 50, 'EXEC') }),
+		'<', 10, 'and need no subtransactions in MULTI');
+	is(ask($client, 'XLEN pipe'), ':100', 'all were added');
+	like(ask($client, 'XADD pipe * n 1', 'XACK pipe g x', 'XADD pipe * n 1', 'XLEN pipe'),
+		qr/^[\d-]+ \| -ERR Invalid stream ID .* \| [\d-]+ \| :102$/, 'an error fails one command');
+
+	my @ids = split / \| /, ask($client, ('XADD long * n 1') x 2500);
+
+	is(sql(q{SELECT string_agg(id::text, ' ') FROM xrange('long')}),
+		"@ids", 'a long pipeline gets the committed ids, in order');
+};
+
+subtest 'MULTI' => sub {
+	my $reader = RedisPort->login($port);
+
+	post($reader, 'XREAD BLOCK 0 STREAMS multi 0');
+	waiters('multi', 1);
+	is( ask($client, 'MULTI', 'XADD multi 1 n 1', 'XREAD BLOCK 0 STREAMS multi $',
+			'XADD multi 2 n 2', 'EXEC') =~ s/.*\| //r,
+		'1-0 *-1 2-0', 'BLOCK does not wait');
+	is(flat($reader), 'multi 1-0 n 1 2-0 n 2', 'others see all of it at once');
+	like(ask($client, 'MULTI', 'XADD multi 3 n 3', $_, 'EXEC', 'XLEN multi'),
+		qr/\| -ERR Command not allowed .* \| -EXECABORT .* \| :2$/, "$_ aborts it")
+	  for 'SELECT 0', 'AUTH app secret', 'HELLO 2 AUTH app secret';
+	like(ask($client, 'WATCH multi'), qr/^-ERR WATCH is not supported/, 'WATCH is refused');
+	post($reader, 'MULTI', 'XADD multi 3 n 3', 'QUIT', 'EXEC');
+	is(join(',', map { flat($reader) } 1 .. 4), '+OK,+QUEUED,+OK,', 'QUIT closes at once');
+	is(ask($client, 'XLEN multi'), ':2', 'and discards the queue');
+};
+
+subtest 'BLOCK' => sub {
+	my $reader = RedisPort->login($port);
+
+	ask($client, 'XADD wait 1 n 1', 'XGROUP CREATE wait g $');
+	post($reader, 'PING', 'XREAD BLOCK 0 STREAMS other wait $ $', 'ECHO after');
+	is(flat($reader), '+PONG', 'earlier replies are sent first');
+	waiters('wait', 1);
+	wait_for {
+		sql(q{SELECT count(*) FROM pg_stat_activity
+			WHERE query = 'XREAD' AND xact_start IS NULL AND backend_xmin IS NULL})
+	}
+	'a reader without a transaction or snapshot';
+	sql(q{SELECT xadd('wait', '2-0', 'n', '2')});
+	is(flat($reader) . ' | ' . flat($reader), 'wait 2-0 n 2 | after', '$ is the end at the call');
+
+	my $start = time;
+
+	is(ask($reader, 'XREAD BLOCK 50 STREAMS wait $'), '*-1', 'a timeout gives nil');
+	cmp_ok(time - $start, '>=', 0.05, 'and not too early');
+
+	is(ask($reader, 'XREADGROUP GROUP g a BLOCK 0 STREAMS wait >'), 'wait 2-0 n 2', 'no wait');
+	like(ask($reader, 'XREADGROUP GROUP g b BLOCK 0 CLAIM 100 STREAMS wait >'),
+		qr/^wait 2-0 n 2 :\d{3,} :1$/, 'CLAIM wakes when an entry is idle');
+
+	my $dead = RedisPort->login($port);
+
+	post($dead, 'XREADGROUP GROUP g dead BLOCK 0 STREAMS wait >');
+	waiters('wait', 1);
+	post($reader, 'XREADGROUP GROUP g alive BLOCK 0 STREAMS wait >');
+	waiters('wait', 2);
+	$dead->disconnect;
+	ask($client, 'XADD wait 3 n 3');
+	is(flat($reader), 'wait 3-0 n 3', 'a reader that has gone takes nothing');
+	is(sql(q{SELECT deliveries FROM xpending('wait', 'g', '3', '3')}), 1, 'nor counts a delivery');
+
+	post($reader, 'XREADGROUP GROUP g c BLOCK 0 STREAMS pipe wait > >');
+	flat($reader);
+	post($reader, 'XREADGROUP GROUP g c BLOCK 0 STREAMS pipe wait > >');
+	waiters('wait', 1);
+	ask($client, 'XGROUP DESTROY wait g');
+	like(flat($reader), qr/^-NOGROUP No such key 'wait' or consumer group 'g' in/,
+		'destroying the group ends the wait');
+
+	post($reader, 'XREAD BLOCK 0 STREAMS wait $');
+	waiters('wait', 1);
+	sql(q{SELECT pg_cancel_backend(pid) FROM stream.activity WHERE stream = 'wait'});
+	like(flat($reader), qr/^-ERR canceling statement due to user request/, 'so does a cancel');
+	waiters('wait', 0);
+};
+
+subtest 'settings of the role' => sub {
+	port_role($node, $_) for qw(hasty impatient reading);
+	sql(q{ALTER ROLE hasty SET statement_timeout = '1s';
+		ALTER ROLE hasty SET default_transaction_isolation = 'serializable';
+		ALTER ROLE impatient SET lock_timeout = '10ms';
+		ALTER ROLE reading SET default_transaction_read_only = on;
+		SELECT xcreate('held'), xcreate('free'), xgroup_create('held', 'g');
+		SELECT xgrant(key, 'ALL', role) FROM unnest('{held,free}'::text[]) key,
+			unnest('{app,hasty,impatient,reading}'::regrole[]) role});
+
+	my ($hasty, $impatient, $reading) =
+	  map { RedisPort->login($port, $_) } qw(hasty impatient reading);
+
+	is(ask($hasty, 'XREAD BLOCK 1200 STREAMS held $'),
+		'*-1', 'neither statement_timeout nor the isolation level prevents a wait');
+	like(ask($reading, 'XADD free * n 1'), qr/^-READONLY /, 'a read-only role cannot write');
+
+	my $release = hold(q{SELECT xsetid('held', '5-0')});
+
+	like(ask($hasty, 'XADD held * n 1'),
+		qr/^-ERR canceling statement due to statement timeout/, 'statement_timeout applies');
+	like(ask($impatient, 'XADD free * n 1', 'XADD held * n 1', 'XLEN free'),
+		qr/^[\d-]+ \| -TRYAGAIN [^|]* \| :1$/, 'lock_timeout fails one command of a pipeline');
+	like(ask($impatient, 'MULTI', 'XADD free * n 1', 'XADD held * n 1', 'EXEC', 'XLEN free'),
+		qr/QUEUED \| -TRYAGAIN [^|]* \| :1$/, 'and all of a MULTI');
+
+	post($client, 'XADD held * password hunter2');
+	wait_for { sql(q{SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'}) }
+	'the blocked add';
+	is(sql(q{SELECT query FROM pg_stat_activity WHERE wait_event_type = 'Lock'}),
+		'XADD held', 'pg_stat_activity shows no values');
+	$release->();
+	like(flat($client), qr/^\d+-0$/, 'the add proceeds afterwards');
+};
+
+subtest 'privileges' => sub {
+	port_role($node, 'guest');
+	sql(q{SELECT xcreate('secret'), xcreate('inbox'), xgrant('inbox', 'INSERT', 'guest');
+		SELECT xgrant(key, 'SELECT', 'guest') FROM unnest('{held,free}'::text[]) key;
+		REVOKE INSERT ON stream.streams FROM guest});
+
+	my $guest = RedisPort->login($port, 'guest');
+
+	like(ask($guest, $_), qr/^-NOPERM permission denied/, $_)
+	  for 'XADD new * n 1', 'XADD inbox MAXLEN 1 * n 1', 'XRANGE inbox - +', 'DEL inbox',
+	  'XREAD STREAMS inbox 0', 'XGROUP CREATE inbox g 0', 'XINFO STREAM inbox', 'DUMP inbox',
+	  'EXPIRE inbox 1', 'RENAME inbox free', 'MEMORY USAGE inbox', 'COPY secret free REPLACE';
+	like(ask($guest, 'XADD inbox * n 1'), qr/^\d+-0$/, 'what was granted works');
+	is(ask($guest, 'KEYS *', 'DBSIZE', 'SCAN 0'), 'held free | :2 | 0 held free',
+		'lists show only readable streams');
+};
+
+subtest 'policies set in SQL' => sub {
+	ask($client, 'XADD jobs 1 n 1', 'XGROUP CREATE jobs g 0');
+	sql(q{SELECT xgroup_set('jobs', 'g', retry => '50 ms', max_deliveries => 2,
+		dead_letter => 'dlq')});
+	is(ask($client, ('XREADGROUP GROUP g c BLOCK 0 STREAMS jobs >') x 2),
+		'jobs 1-0 n 1 | jobs 1-0 n 1', 'the visibility timeout redelivers');
+	post($client, 'XREADGROUP GROUP g c BLOCK 0 STREAMS jobs >');
+	wait_for { sql(q{SELECT xlen('dlq')}) } 'the dead letter';
+	sql(q{SELECT xschedule('jobs', fields('n', 2), now() + '50 ms')});
+	like(flat($client), qr/^jobs [\d-]+ n 2$/, 'a read that dead-letters waits on');
+
+	ask($client, 'XADD nack 1 n 1', 'XADD nack 2 n 2', 'XGROUP CREATE nack g 0',
+		'XREADGROUP GROUP g c STREAMS nack >', 'XNACK nack g FATAL IDS 1 1',
+		'XNACK nack g FAIL IDS 1 2');
+	is(ask($client, 'XREADGROUP GROUP g c STREAMS nack >'),
+		'nack 2-0 n 2', 'plain reads get released entries, except FATAL ones');
+	sql(q{SELECT xgroup_set('nack', 'g', max_deliveries => 5)});
+	is(ask($client, 'XAUTOCLAIM nack g d 3600000 0 JUSTID'), '0-0', 'max_deliveries parks those');
+	sql(q{SELECT xgroup_set('nack', 'g', max_deliveries => 0)});
+	is(ask($client, 'XAUTOCLAIM nack g d 3600000 0 JUSTID'), '0-0 1-0', 'or a claim gets them');
+};
+
+subtest 'limits of a read' => sub {
+	my $value = 'x' x 1000;
+	my $ids = sub { join ' ', ask($client, @_) =~ /\b(\d+)-0\b/g };
+
+	ask($client, (map { "XADD big $_ v $value" } 1 .. 300), 'XGROUP CREATE big g 0');
+	is($ids->('XREAD MAXSIZE 1 STREAMS big 0'), '1', 'MAXSIZE gives at least one entry');
+	is($ids->('XREAD MAXSIZE 2500 STREAMS big big 298 0'), '299 300 1', 'over all streams');
+	is($ids->('XREAD COUNT 2 MAXCOUNT 3 STREAMS big big 0 9'), '1 2 10', 'MAXCOUNT');
+	is($ids->('XREADGROUP GROUP g c MAXSIZE 2500 STREAMS big >'), '1 2 3', 'MAXSIZE of a group');
+	is($ids->('XREADGROUP GROUP g c STREAMS big >'), "@{[ 4 .. 300 ]}", 'no COUNT means all');
+	is($ids->('XREADGROUP GROUP g c STREAMS big 0'), "@{[ 1 .. 300 ]}", 'also in the history');
+	like(ask($client, 'XREAD MAXSIZE 0 STREAMS big 0', 'XREAD COUNT 2 MAXCOUNT 1 STREAMS big 0'),
+		qr/^-ERR MAXSIZE must be a positive .* \| -ERR MAXCOUNT must be greater/, 'bad limits');
+	like(ask($client, 'XINFO STREAM big FULL COUNT 1'),
+		qr/^(?!.*(idmp|nacked)).* entries-read :300 lag :0 /, 'XINFO omits unused newer fields');
+};
+
+subtest 'SCAN' => sub {
+	my ($cursor, $pages, %seen) = (0, 0);
+
+	ask($client, map { "XADD scan:$_ * n 1" } 1 .. 50);
+	do
+	{
+		($cursor, my @keys) = split / /, ask($client, "SCAN $cursor MATCH scan:*");
+		$seen{$_}++ for @keys;
+		ask($client, "DEL $keys[0]") if @keys;
+		$pages++;
+	} while ($cursor);
+	is_deeply(\%seen, { map { ("scan:$_" => 1) } 1 .. 50 }, 'each stream once, despite drops');
+	cmp_ok($pages, '>', 4, 'in pages');
+	is(ask($client, 'MULTI', 'XADD new:a 1 n 1', 'RENAME new:a new:b', 'KEYS new:*', 'EXEC')
+		  =~ s/.*\| //r, '1-0 +OK new:b', 'KEYS sees the changes of its MULTI');
+};
+
+subtest 'bad input' => sub {
+	my $forged = "x\r\n+OK";
+
+	for my $command ([$forged], [ 'CLIENT', $forged ], [ 'XPENDING', $forged, $forged ],
+		[ 'XCLAIM', 'big', 'g', 'c', 0, 1, $forged ], [ 'DUMP', 'big', 'VERSION', $forged ])
+	{
+		like($client->call(@$command) . $client->call('PING'),
+			qr/^-[^\r\n]*x  \+OK[^\r\n]*\r\n\+PONG\r\n\z/, 'a name cannot forge a reply');
+	}
+	like($client->call('XADD', $_, '*', 'n', 1), qr/^-ERR names? of/, 'names are text')
+	  for "a\0b", 'k' x 513;
+	like($client->call('XADD', 'huge', '*', 'v', 'x' x 20_000_000),
+		qr/^-OOM command not allowed/, 'an entry larger than the memory');
+	$client->write_bytes("\r\n\nXADD inline 1 'a b' \"\\x41\"\r\nXRANGE inline - +\n");
+	is(flat($client) . ' | ' . flat($client), '1-0 | 1-0 a b A', 'inline commands');
+
+	my $broken = RedisPort->login($port);
+
+	$broken->write_bytes(encode_command(qw(XADD inline 2 n 2)) . "*1\r\n\$x\r\nPING\r\n");
+	is(join(',', map { flat($broken) } 1 .. 3), '2-0,-ERR Protocol error: invalid bulk length,',
+		'a protocol error closes the connection after the earlier replies');
+};
+
+subtest 'every command, with random arguments' => sub {
+	my @words = ('', qw(big jobs missing g c 0 1 -1 2 1-1 * $ > + - ~ 9223372036854775807 COUNT IDS
+		  STREAMS GROUP MAXLEN FULL FORCE IDLE FAIL REPLACE MATCH IDMP CLAIM SETNAME));
+	my @names = grep { !/^(auth|hello|quit|reset|select|multi|client\|unblock)$/ }
+	  $client->call('COMMAND') =~ /^\*10\r\n\$\d+\r\n(\S+)/mg;
+
+	random_seed();
+	cmp_ok(scalar @names, '>', 80, 'COMMAND lists them');
+	for my $name (@names)
+	{
+		my @commands = map { [ split(/\|/, $name), map { $words[ rand @words ] } 1 .. rand 9 ] }
+		  1 .. 100;
+
+		$client->write_bytes(join '', map { encode_command(@$_) } @commands, [ 'ECHO', $name ]);
+		$client->reply for @commands;
+		is(flat($client), $name, "$name gives one reply each");
+	}
+};
+
+unlike(slurp_file($node->logfile), qr/Redis command .* failed|redis \S+ \w{5} (ERROR|WARNING)/,
+	'the mistakes of clients are not logged, and there were no others');
+
+done_testing();
