@@ -30,13 +30,26 @@ until_true()
 say() { printf '\n\033[1m%s\033[0m\n' "$*"; }
 [ -t 1 ] || say() { printf '\n== %s\n' "$*"; }
 
+# redis ARGUMENTS...: shows a command of redis-cli and runs it.
+redis()
+{
+	echo "\$ redis-cli ${*/#>/\'>\'}" >&2
+	redis-cli --no-auth-warning --no-raw -u "$REDIS_URL" "$@"
+}
+
+"$ROOT/test/setup.sh" demo
 echo "Building and installing the extension."
 build_and_install
 
 wipe_dir demo
 RUN=$(run_dir demo)
-echo "Starting a private cluster in $RUN (unix socket only)."
-cluster_start "$RUN" "fsync = on" "log_min_messages = warning"
+REDIS_PORT=$(perl -MIO::Socket::INET -e \
+	'print IO::Socket::INET->new(Listen => 1, LocalAddr => "127.0.0.1")->sockport')
+REDIS_PASSWORD=$(od -An -N8 -tx8 /dev/urandom | tr -d ' ')
+REDIS_URL=redis://pager:$REDIS_PASSWORD@127.0.0.1:$REDIS_PORT
+echo "Starting a private cluster in $RUN (SQL on a unix socket, the Redis port on loopback)."
+cluster_start "$RUN" "fsync = on" "log_min_messages = warning" "stream.redis_port = $REDIS_PORT" \
+	"stream.redis_address = '127.0.0.1'" "stream.redis_database = 'quakes'"
 "$BINDIR/psql" -X -q -h "$RUN" -d postgres -c "CREATE DATABASE quakes"
 
 say "1. A week of earthquakes goes into a table and, in the same transactions, into a stream"
@@ -99,6 +112,16 @@ say "8. One earthquake fails each time: it is put aside, and comes back after th
 psql_demo -e -f "$ROOT/test/demo/fails.sql" | tee "$BUILD/demo-fails"
 grep -q '^ Atlantis | 10.5$' "$BUILD/demo-fails" || die "the earthquake did not come back"
 
+say "9. redis-cli reads and acknowledges an earthquake that an SQL transaction added"
+psql_demo -e -v password="$REDIS_PASSWORD" -f "$ROOT/test/demo/redis.sql"
+redis XREADGROUP GROUP pagers cli BLOCK 1000 STREAMS quakes '>' | tee "$BUILD/demo-redis"
+grep -q '"off the coast"' "$BUILD/demo-redis" || die "redis-cli did not get the earthquake"
+pending="SELECT id, consumer FROM stream.xpending('quakes', 'pagers')"
+psql_demo -e -c "$pending"
+redis XACK quakes pagers "$(grep -om1 '[0-9]\+-[0-9]\+' "$BUILD/demo-redis")"
+psql_demo -e -c "$pending"
+[ -z "$(psql_demo -Atc "$pending")" ] || die "the earthquake is still pending"
+
 say "Try it yourself; the cluster stays up"
 cat <<END
   $BINDIR/psql -h $RUN -U postgres quakes
@@ -109,6 +132,10 @@ for instance:
   INSERT INTO quakes(place, mag) VALUES ('my desk', 0.1);
   SELECT * FROM stream.groups;
   SELECT * FROM stream.xread('quakes', '\$', block => '1 minute');    -- and an xadd in a second psql
+
+Or as a Redis client:
+
+  redis-cli -u $REDIS_URL XREVRANGE quakes + - COUNT 3
 
 Stop it and remove it with:  make demo-stop
 END
