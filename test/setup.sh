@@ -2,6 +2,7 @@
 # Installs what is missing on a machine with Debian 12 or 13.
 #
 #	test/setup.sh build		the compiler, the server and its headers
+#	test/setup.sh demo		and redis-cli
 #	test/setup.sh lint		and the linters
 #	test/setup.sh test		and what the tests need
 #	test/setup.sh bench		and what the benchmark compares with
@@ -16,7 +17,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 goal=${1:-test}
-node_pg=8.13.1					# the version of node-pg the tests run with
+# The Node.js clients that the tests run with.  Later ones need a newer Node.js than Debian 12's.
+node_clients=(pg@8.13.1 ioredis@5.9.2 redis@5.12.5)
 
 wanted=()						# packages to install
 need() { wanted+=("$1"); }
@@ -67,6 +69,11 @@ have_file /usr/include/postgresql/libpq-fe.h || need libpq-dev
 have_file /usr/include/openssl/ssl.h || need libssl-dev
 have_file /usr/include/gssapi/gssapi.h || need libkrb5-dev
 
+# It also has the server, which test/perl/RedisServer.pm starts.
+if [ "$goal" = test ] || [ "$goal" = demo ]; then
+	have_cmd redis-cli || need redis-tools
+fi
+
 if [ "$goal" = test ] || [ "$goal" = lint ]; then
 	for linter in clang-tidy cppcheck shellcheck flake8 mypy; do
 		have_cmd $linter || need $linter
@@ -97,6 +104,7 @@ if [ "$goal" = test ]; then
 	/usr/bin/python3 -c 'import psycopg2' 2>/dev/null || need python3-psycopg2
 	/usr/bin/python3 -c 'import sqlalchemy' 2>/dev/null || need python3-sqlalchemy
 	/usr/bin/python3 -c 'import django' 2>/dev/null || need python3-django
+	/usr/bin/python3 -c 'import redis' 2>/dev/null || need python3-redis
 	have_cmd node || need nodejs
 	have_cmd npm || need npm
 elif [ "$goal" = bench ]; then
@@ -132,11 +140,13 @@ if [ ${#wanted[@]} -gt 0 ]; then
 	fi
 fi
 
-# node-pg is in no Debian package; it is kept under build, outside git.
-if [ "$goal" = test ] && [ ! -d build/node/node_modules/pg ]; then
-	echo "# installing: node-pg $node_pg"
+# They are in no Debian package, and are kept under build, outside git.
+if [ "$goal" = test ] && ! (cd build/node/node_modules && ls -d "${node_clients[@]%@*}") &>/dev/null
+then
+	echo "# installing: ${node_clients[*]}"
 	mkdir -p build/node
-	npm install --prefix build/node --no-audit --no-fund --loglevel=error "pg@$node_pg" >build/npm.log 2>&1 </dev/null ||
+	npm install --prefix build/node --no-audit --no-fund --loglevel=error "${node_clients[@]}" \
+		>build/npm.log 2>&1 </dev/null ||
 		{ tail -n 30 build/npm.log >&2; exit 1; }
 fi
 

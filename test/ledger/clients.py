@@ -18,6 +18,9 @@ import threading
 
 import psycopg2
 import psycopg2.extras
+import redis
+
+from redis_clients import RedisClient
 
 ISOLATION_LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
 SERIALIZATION_FAILURE = "40001"
@@ -59,6 +62,7 @@ class Session(threading.Thread):
         self.random = random.Random(f"{options.seed} {self.name}")
         self.stopping = threading.Event()
         self.connection = None
+        self.redis_client = RedisClient(self, self.execute, STUCK_SECONDS)
 
     def connect(self) -> None:
         self.connection = psycopg2.connect(dbname=self.database, application_name=self.name,
@@ -97,11 +101,17 @@ class Session(threading.Thread):
                 if not self.transaction(statement, level):
                     self.report.count("rollbacks")
                     return
+            elif action["mode"] == "redis":
+                getattr(self.redis_client, statement)()
             else:
                 self.execute(statement)
             if action["mode"] == "notified":
                 self.await_notification()
             self.report.committed(statement)
+        except redis.RedisError as error:
+            if not (self.options.kills and isinstance(error, redis.ConnectionError)):
+                self.report.say(f"fault {error!r} [{self.name}: {statement}]")
+            self.stopping.wait(0.2)
         except psycopg2.Error as error:
             # This raises in turn if the connection is lost.
             self.execute("SELECT" if self.is_idle() else "ROLLBACK")
@@ -149,6 +159,8 @@ def main() -> None:
     parser.add_argument("--seed", required=True)
     parser.add_argument("--stages", default="wait,produce,consume")
     parser.add_argument("--kills", action="store_true", help="expect to lose connections")
+    parser.add_argument("--redis-port", type=int, required=True)
+    parser.add_argument("--redis-databases", required=True, help="as stream.redis_database")
     parser.add_argument("databases", nargs="+")
     options = parser.parse_args()
 

@@ -16,6 +16,7 @@ use warnings FATAL => 'all';
 use IPC::Run ();
 use List::Util qw(head);
 use POSIX qw(ceil);
+use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
@@ -35,7 +36,12 @@ my $seconds = $ENV{LEDGER_SECONDS} || 120;
 my $seed = random_seed();
 my %counts;
 
-my $node = stream_node('ledger', conf => q{
+my $redis_port = PostgreSQL::Test::Cluster::get_free_port();
+my $redis_databases = join(',', @databases, 'restored');
+my $node = stream_node('ledger', conf => qq{
+stream.redis_port = $redis_port
+stream.redis_address = '127.0.0.1'
+stream.redis_database = '$redis_databases'
 stream.memory = '16MB'
 stream.fold_size = '64kB'
 search_path = 'public, stream'
@@ -46,6 +52,7 @@ max_replication_slots = 10
 jit = off
 });
 local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
+$node->safe_psql('postgres', q{CREATE ROLE redis_user LOGIN PASSWORD 'secret'});
 
 sub query
 {
@@ -87,7 +94,8 @@ sub start_clients
 	my $clients = { input => '', log => "$temp/clients.log" };
 
 	$clients->{run} = IPC::Run::start(
-		[ '/usr/bin/python3', "$dir/clients.py", '--seed', int(rand(2**31)), @arguments ],
+		[ '/usr/bin/python3', '-B', "$dir/clients.py", '--seed', int(rand(2**31)),
+			'--redis-port', $redis_port, '--redis-databases', $redis_databases, @arguments ],
 		'<', \$clients->{input}, '>', $clients->{log}, '2>&1');
 	clients_say($clients, 'started') or die slurp_file($clients->{log});
 	return $clients;

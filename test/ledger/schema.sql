@@ -26,12 +26,13 @@ INSERT INTO client VALUES
 --	transaction	any isolation level, sometimes rolled back, wholly or to a savepoint
 --	autocommit	the statement alone, so that it may block or commit
 --	notified	the same, and then the session waits for a notification
+--	redis		the statement names a method of redis_clients.py
 CREATE TABLE action (
 	client text NOT NULL REFERENCES client,
 	weight int NOT NULL,
 	statement text NOT NULL,
 	mode text NOT NULL DEFAULT 'transaction'
-		CHECK (mode IN ('transaction', 'autocommit', 'notified')),
+		CHECK (mode IN ('transaction', 'autocommit', 'notified', 'redis')),
 	allowed_errors text[] NOT NULL DEFAULT '{}'		-- SQLSTATEs; any other fails the test
 );
 
