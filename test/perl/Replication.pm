@@ -8,7 +8,8 @@ use Exporter 'import';
 use PostgreSQL::Test::Utils;
 use StreamTest;
 
-our @EXPORT_OK = qw(replication_conf run_in copy_schema subscribe wait_copied catch_up switch_over);
+our @EXPORT_OK = qw(replication_conf run_in copy_schema subscribe wait_copied catch_up switch_over
+  start_follower copy_sequences);
 
 sub replication_conf
 {
@@ -86,6 +87,29 @@ sub switch_over
 	catch_up($source, $target);
 	return run_in($target, "ALTER SUBSCRIPTION $target->[1] DISABLE; CALL stream.promote();
 		DROP SUBSCRIPTION $target->[1]");
+}
+
+# Publishes a database whose tables need not have keys, and prepares a new one to subscribe to it.
+sub start_follower
+{
+	my ($source, $target) = @_;
+
+	run_in($source, q{
+		SELECT format('ALTER TABLE %s REPLICA IDENTITY FULL', oid::regclass) FROM pg_class
+		WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace AND NOT relhasindex \gexec
+		CREATE PUBLICATION everything FOR ALL TABLES});
+	copy_schema($source, $target);
+	run_in($target, 'CALL stream.follow()');
+	return;
+}
+
+sub copy_sequences
+{
+	my ($source, $target) = @_;
+
+	return run_in($target, run_in($source, q{
+		SELECT format('SELECT setval(%L, %s);', format('public.%I', sequencename), last_value)
+		FROM pg_sequences WHERE schemaname = 'public' AND last_value IS NOT NULL}));
 }
 
 1;
