@@ -5,6 +5,7 @@ import sys
 from fnmatch import fnmatch
 
 import costs
+import port
 import rates
 import steady
 from meters import Meter
@@ -14,7 +15,8 @@ PEERS = ("redis", "pgq", "pgmq")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
           "storage": list(costs.storage())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
-         "clients": rates.clients, "steady": steady.steady}
+         "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
+         "port_consume": port.consume, "port_crowd": port.crowd}
 measured: dict[Meter, float] = {}
 
 
