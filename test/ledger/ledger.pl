@@ -2,8 +2,9 @@
 #
 # Producers and consumers record every job in ordinary tables, in the same transactions as their
 # stream operations.  A round runs the load, lets the consumers drain the queues and checks that
-# ledger.  A dump taken under load is restored, drained and checked in the same way.  Every other
-# round kills server processes.  The rounds without kills find what a restart would hide.
+# ledger.  A dump taken under load is restored, drained and checked in the same way, and so is
+# a follower that was cut off under load.  Every other round kills server processes.  The rounds
+# without kills find what a restart would hide.
 #
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load
@@ -18,6 +19,7 @@ use List::Util qw(head);
 use POSIX qw(ceil);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
+use Replication qw(replication_conf run_in start_follower subscribe wait_copied copy_sequences);
 use StreamTest;
 use Test::More;
 use Time::HiRes qw(sleep time);
@@ -36,23 +38,33 @@ my $seconds = $ENV{LEDGER_SECONDS} || 120;
 my $seed = random_seed();
 my %counts;
 
-my $redis_port = PostgreSQL::Test::Cluster::get_free_port();
-my $redis_databases = join(',', @databases, 'restored');
-my $node = stream_node('ledger', conf => qq{
-stream.redis_port = $redis_port
-stream.redis_address = '127.0.0.1'
-stream.redis_database = '$redis_databases'
+my $conf = replication_conf() . q{
 stream.memory = '16MB'
 stream.fold_size = '64kB'
 search_path = 'public, stream'
 work_mem = '64MB'
 max_wal_size = '128MB'
-wal_level = logical
-max_replication_slots = 10
 jit = off
+};
+my $redis_databases = join(',', @databases, 'restored', 'followed');
+
+sub ledger_node
+{
+	my ($name, %opt) = @_;
+	my $port = PostgreSQL::Test::Cluster::get_free_port();
+	my $new = stream_node($name, %opt, conf => $conf . qq{
+stream.redis_port = $port
+stream.redis_address = '127.0.0.1'
+stream.redis_database = '$redis_databases'
 });
+
+	$new->safe_psql('postgres', q{CREATE ROLE redis_user LOGIN PASSWORD 'secret'});
+	return $new;
+}
+
+my $node = ledger_node('ledger');
+my $follower = [ ledger_node('follower', extension => 0), 'followed' ];
 local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
-$node->safe_psql('postgres', q{CREATE ROLE redis_user LOGIN PASSWORD 'secret'});
 
 sub query
 {
@@ -91,6 +103,7 @@ sub eventually
 sub start_clients
 {
 	my @arguments = @_;
+	my $redis_port = query('postgres', 'SHOW stream.redis_port');
 	my $clients = { input => '', log => "$temp/clients.log" };
 
 	$clients->{run} = IPC::Run::start(
@@ -290,24 +303,46 @@ sub check_memory
 	return;
 }
 
+# It has some prefix of the source's transactions, which must be consistent in itself.
+sub check_follower
+{
+	my ($source, $label) = @_;
+
+	run_in($follower, 'CALL stream.promote(); DROP SUBSCRIPTION followed');
+	copy_sequences($source, $follower);
+	$node = $follower->[0];
+	local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
+	drain_and_check(start_clients('--stages=consume', 'followed'), "$label, follower", 'followed');
+	query('postgres', 'DROP DATABASE followed');
+	$node = $source->[0];
+	$counts{followers}++;
+	return;
+}
+
 sub run_round
 {
 	my ($round, $duration, $kills) = @_;
 	my $label = "round $round " . ($kills ? 'with' : 'without') . ' kills';
 	my $log_offset = -s $node->logfile;
+	my $source = [ $node, $databases[0] ];
 
 	create_database($_) for @databases;
+	start_follower($source, $follower);
 	query('postgres', 'CHECKPOINT');	# recovery warns if it replays a DROP DATABASE
 	my $clients = start_clients($kills ? '--kills' : (), @databases);
 	my $end = time + $duration;
 
+	subscribe($source, $follower);
 	disturb($duration * (0.2 + rand 0.4), $kills);
 	dump_and_restore();
 	disturb($end - time, $kills);
 	check_coverage($clients, $label);
+	wait_copied($follower);
+	run_in($follower, 'ALTER SUBSCRIPTION followed DISABLE');
 
 	drain_and_check($clients, $label, @databases);
 	drain_and_check(start_clients('--stages=consume', 'restored'), "$label, dump", 'restored');
+	check_follower($source, $label);
 	for my $row (map { split /\n/, query($_, 'TABLE counts') } @databases)
 	{
 		my ($name, $n) = split /\|/, $row;
