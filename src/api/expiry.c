@@ -4,11 +4,13 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "miscadmin.h"
 
 #include "api/common.h"
 #include "api/expiry.h"
 #include "command/deadline.h"
+#include "store/deadline.h"
 
 int64
 api_expiry_clock(void)
@@ -17,8 +19,8 @@ api_expiry_clock(void)
 	return strm_shmem_ready() ? (int64) strm_now_ms() : 0;
 }
 
-bool
-api_expire_at(KeyArg key, int64 at, int conditions)
+static bool
+expire(KeyArg key, int64 at, int64 now, int conditions)
 {
 	Db		   *db = strm_use("xexpire()", true);
 	Target		t;
@@ -28,7 +30,7 @@ api_expire_at(KeyArg key, int64 at, int conditions)
 		bad_option("NX and XX, GT or LT options at the same time are not compatible", NULL);
 	if ((conditions & EXPIRE_GT) != 0 && (conditions & EXPIRE_LT) != 0)
 		bad_option("GT and LT options at the same time are not compatible", NULL);
-	if (at > api_expiry_clock())
+	if (at > now)
 		return strm_set_deadline(db, key.name, key.len, (uint64) at, conditions);
 
 	/* With a deadline in the past, this transaction would keep the stream alive. */
@@ -36,6 +38,20 @@ api_expire_at(KeyArg key, int64 at, int conditions)
 		strm_get_deadline(&t, &current) &&
 		deadline_allows(current, (uint64) Max(at, 0), conditions) &&
 		strm_drop(db, key.name, key.len);
+}
+
+bool
+api_expire_at(KeyArg key, int64 at, int conditions)
+{
+	return expire(key, at, api_expiry_clock(), conditions);
+}
+
+bool
+api_expire_in(KeyArg key, int64 ttl, int conditions)
+{
+	int64		now = api_expiry_clock();
+
+	return expire(key, now + Min(ttl, PG_INT64_MAX - now), now, conditions);
 }
 
 bool
@@ -63,6 +79,25 @@ api_ttl(KeyArg key)
 	int64		now = api_expiry_clock();
 
 	return deadline < 0 ? deadline : Max(deadline - now, 0);
+}
+
+bool
+api_past_deadline(KeyArg key)
+{
+	Db		   *db = strm_db_loaded();
+	SharedStream *ss;
+	int64		id;
+	bool		passed;
+
+	if (db == NULL || XactReadOnly || key.len > STREAM_NAME_MAX ||
+		names_find(key.name, key.len) != NULL)
+		return false;
+	ss = strm_registry_find(db, key.name, key.len, &id);
+	if (ss == NULL || !strm_lock(ss, id, LW_SHARED))
+		return false;
+	passed = strm_deadline_passed(ss);
+	strm_unlock(ss);
+	return passed;
 }
 
 bool

@@ -24,6 +24,9 @@ extern int64 api_expiry_clock(void);
  */
 extern bool api_expire_at(KeyArg key, int64 at, int conditions);
 
+/* PEXPIRE.  A positive ttl never drops the stream, so the call waits for no other producer. */
+extern bool api_expire_in(KeyArg key, int64 ttl, int conditions);
+
 /* PERSIST; needs ownership.  False: the stream is missing or has no deadline. */
 extern bool api_persist(KeyArg key);
 
@@ -32,10 +35,12 @@ extern int64 api_expire_time(KeyArg key);
 extern int64 api_ttl(KeyArg key);
 
 /*
- * Drop the stream if it has expired; needs no privilege.  A transaction that replaces an expired
- * stream holds its name until it ends.  So one that writes to several streams cannot deadlock on
- * them if this was committed for each of them before.
+ * For transactions that write to several streams.  A write to a stream that is past its deadline
+ * may wait, and replacing it holds its name, so two such transactions could deadlock.  To avoid
+ * that, test each key, and commit before that write or after api_drop_if_expired.  The test raises
+ * no error, and neither needs a privilege.
  */
+extern bool api_past_deadline(KeyArg key);
 extern bool api_drop_if_expired(KeyArg key);
 
 /* For the worker: drop the expired streams that no transaction uses, without waiting. */

@@ -37,6 +37,7 @@ typedef struct Image
 
 /* False: the stream is gone. */
 extern bool image_take(Target *t, Image *image);
+extern bool image_next(EntrySource *source, StreamId *id, const uint8 **fields);
 
 /* After its entries were read.  False: the stream was dropped meanwhile, so some may be missing. */
 extern bool image_close(Target *t, Image *image);

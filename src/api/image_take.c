@@ -262,8 +262,8 @@ take_pairs(Target *t, const View *v, DumpInfo *info)
 
 /* --- the whole --- */
 
-static bool
-next_entry(EntrySource *source, StreamId *id, const uint8 **fields)
+bool
+image_next(EntrySource *source, StreamId *id, const uint8 **fields)
 {
 	Image	   *image = (Image *) source;
 	NodeEntry	e;
@@ -281,7 +281,7 @@ image_take(Target *t, Image *image)
 	DumpInfo   *info = &image->info;
 	OwnView		own;
 
-	*image = (Image) {.entries.next = next_entry};
+	*image = (Image) {.entries.next = image_next};
 	take_groups(t, info);
 	if (!view_take(t, &image->view))
 		return false;

@@ -71,7 +71,7 @@ dump_stream(Target *t, KeyArg key, const DumpFormat *format, MemoryContext calle
 	caller = MemoryContextSwitchTo(caller);
 	dump_begin(&w, format, VARHDRSZ, resize);
 	MemoryContextSwitchTo(caller);
-	while (image.entries.next(&image.entries, &id, &fields))
+	while (image_next(&image.entries, &id, &fields))
 	{
 		CHECK_FOR_INTERRUPTS();
 		dump_add(&w, id, fields);

@@ -6,6 +6,7 @@
 
 #include "utils/builtins.h"
 
+#include "api/expiry.h"
 #include "api/transfer.h"
 #include "sqlfn/sqlfn.h"
 #include "sqlfn/xexpire.h"
@@ -33,7 +34,7 @@ stream_xrestore(PG_FUNCTION_ARGS)
 	arg_not_null(fcinfo, 1, "payload");
 	payload = PG_GETARG_BYTEA_PP(1);
 	api_restore(key, VARDATA_ANY(payload), VARSIZE_ANY_EXHDR(payload), arg_bool(fcinfo, 2, false),
-				PG_ARGISNULL(3) ? 0 : arg_ttl_deadline(fcinfo, 3));
+				PG_ARGISNULL(3) ? 0 : arg_ttl_deadline(fcinfo, 3, api_expiry_clock()));
 	PG_RETURN_VOID();
 }
 

@@ -62,10 +62,10 @@ deadline_of_time(TimestampTz at)
 }
 
 int64
-arg_ttl_deadline(FunctionCallInfo fcinfo, int n)
+arg_ttl_deadline(FunctionCallInfo fcinfo, int n, int64 now)
 {
-	Datum		now = TimestampTzGetDatum(timestamptz_from_ms(api_expiry_clock()));
-	Datum		at = DirectFunctionCall2(timestamptz_pl_interval, now, PG_GETARG_DATUM(n));
+	Datum		from = TimestampTzGetDatum(timestamptz_from_ms(now));
+	Datum		at = DirectFunctionCall2(timestamptz_pl_interval, from, PG_GETARG_DATUM(n));
 
 	return deadline_of_time(DatumGetTimestampTz(at));
 }
@@ -75,9 +75,11 @@ Datum
 stream_xexpire(PG_FUNCTION_ARGS)
 {
 	KeyArg		key = arg_key(fcinfo, 0);
+	int64		now = api_expiry_clock();
 
 	arg_not_null(fcinfo, 1, "ttl");
-	PG_RETURN_BOOL(api_expire_at(key, arg_ttl_deadline(fcinfo, 1), arg_conditions(fcinfo, 2)));
+	PG_RETURN_BOOL(api_expire_in(key, arg_ttl_deadline(fcinfo, 1, now) - now,
+								 arg_conditions(fcinfo, 2)));
 }
 
 PG_FUNCTION_INFO_V1(stream_xexpireat);

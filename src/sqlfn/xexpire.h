@@ -8,6 +8,6 @@
 #include "fmgr.h"
 
 /* When the interval in argument n ends, by the calendar, as a deadline of api/expiry.h. */
-extern int64 arg_ttl_deadline(FunctionCallInfo fcinfo, int n);
+extern int64 arg_ttl_deadline(FunctionCallInfo fcinfo, int n, int64 now);
 
 #endif							/* STREAM_SQLFN_XEXPIRE_H */
