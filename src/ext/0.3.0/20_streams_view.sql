@@ -7,7 +7,8 @@ CREATE FUNCTION stream.stream_details(
     OUT node_max_bytes integer, OUT node_max_entries integer,
     OUT journal_number bigint, OUT stream_id bigint,
     OUT maxlen bigint, OUT maxage interval, OUT maxbytes bigint, OUT refs text,
-    OUT delete_acked boolean, OUT clock_ahead interval, OUT expires_at timestamptz)
+    OUT delete_acked boolean, OUT clock_ahead interval, OUT expires_at timestamptz,
+    OUT publish boolean)
     RETURNS SETOF record ROWS 100
     AS 'MODULE_PATHNAME', 'stream_stream_details' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 GRANT EXECUTE ON FUNCTION stream.stream_details TO PUBLIC;
@@ -39,4 +40,5 @@ COMMENT ON COLUMN stream.streams.refs IS 'ACKED if retention keeps what a group 
 COMMENT ON COLUMN stream.streams.delete_acked IS 'whether fully acknowledged entries are deleted';
 COMMENT ON COLUMN stream.streams.clock_ahead IS 'how far the time of last_id is in the future';
 COMMENT ON COLUMN stream.streams.expires_at IS 'when the stream expires; NULL if it does not';
+COMMENT ON COLUMN stream.streams.publish IS 'whether added entries also go to stream.outbox';
 COMMENT ON COLUMN stream.streams.disk_bytes IS 'estimated size on disk at the last checkpoint';

@@ -1,0 +1,57 @@
+-- xcfgset with publish beside the released signature.  Publishing itself is in test/t/publish.pl.
+SET search_path = public, stream;
+SET client_min_messages = error;	-- the warning depends on wal_level
+SET intervalstyle = postgres;
+\set VERBOSITY terse
+\pset format unaligned
+\pset tuples_only on
+
+SELECT xcreate('p');
+CREATE VIEW p AS SELECT publish, maxlen, node_max_bytes, delete_acked,
+	xinfo_stream('p')->>'idmp-duration' FROM streams WHERE stream = 'p';
+
+-- '1' and '0' would also be booleans.
+SELECT xcfgset('p', '1');
+TABLE p;
+SELECT xcfgset('p', NULL, NULL, '200');
+SELECT xcfgset('p', '2 s', maxlen => 5);
+SELECT xcfgset('p', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'true');
+TABLE p;
+PREPARE untyped AS SELECT xcfgset($1, $2, $3, $4);
+SELECT parameter_types FROM pg_prepared_statements WHERE name = 'untyped';
+SELECT xcfgset('p');
+SELECT xcfgset('p', NULL);
+
+SELECT xcfgset('p', publish => true);
+TABLE p;
+SELECT xcfgset('p', maxlen => 0);
+TABLE p;
+SELECT xcfgset(publish => 'off', key => 'p', maxlen => 7, idmp_duration => '3 s');
+TABLE p;
+SELECT xcfgset('p', publish => NULL);
+SELECT xcfgset('missing', publish => true);
+
+-- It needs ownership, and EXECUTE on the released function, which GRANT finds by its name alone.
+CREATE ROLE regress_publish;
+SELECT xgrant('p', 'ALL', 'regress_publish');
+SET ROLE regress_publish;
+SELECT xcfgset('p', publish => true);
+TABLE outbox;
+RESET ROLE;
+BEGIN;
+SELECT xowner('p', 'regress_publish');
+REVOKE EXECUTE ON FUNCTION xcfgset FROM PUBLIC;
+SET ROLE regress_publish;
+SELECT xcfgset('p', publish => true);
+ROLLBACK;
+
+-- An altered outbox fails the commit instead of losing the entry.
+BEGIN;
+SELECT xcfgset('p', publish => true), xadd('p', '{"n":1}', '1-0');
+ALTER TABLE outbox ADD COLUMN extra int;
+COMMIT;
+SELECT xlen('p');
+
+DROP VIEW p;
+SELECT xdrop('p');
+DROP ROLE regress_publish;

@@ -1,0 +1,203 @@
+# Published streams: the rows of the outbox, CDC readers and subscribers, as in docs/publishing.md.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my $conf = q{
+wal_level = logical
+wal_retrieve_retry_interval = '50ms'
+search_path = 'public, stream'
+stream.fold_size = 0
+};
+my $shop = stream_node('shop', streaming => 1, conf => $conf);
+my $hub = stream_node('hub', streaming => 1, conf => $conf);
+
+sub on_shop { return $shop->safe_psql('postgres', $_[0]) }
+sub on_hub { return $hub->safe_psql('postgres', $_[0]) }
+
+sub arrives
+{
+	my ($node, $sql, $want, $name) = @_;
+
+	eval { wait_for { $node->safe_psql('postgres', $sql) eq $want } $name };
+	return is($node->safe_psql('postgres', $sql), $want, $name);
+}
+
+# The rows that a script leaves in the outbox.
+sub published
+{
+	my ($script) = @_;
+
+	on_shop("CALL fold(); $script");
+	return on_shop(q{SELECT string_agg(stream || ' ' || id, ', ') FROM outbox});
+}
+
+# --- the outbox ---
+
+on_shop(q{SELECT xcreate('a'), xcfgset('a', publish => true, maxlen => 100), xcreate('b')});
+is( published(q{
+		BEGIN;
+		SELECT xadd('a', '{"n":1}', '1-0'), xadd('b', '{"n":1}', '1-0');
+		SAVEPOINT s; SELECT xadd('a', '{"n":2}', '2-0'); ROLLBACK TO s;
+		SELECT xadd('a', '{"n":3}', '3-0', maxlen => 0);
+		COMMIT;
+		BEGIN; SELECT xadd('a', '{"n":4}', '4-0'); ROLLBACK}),
+	'a 1-0, a 3-0', 'committed entries of published streams become rows, even if trimmed');
+is( published(q{
+		SELECT xadd('b', '{"n":1}', '2-0'), xcfgset('b', publish => true),
+			xadd('b', '{"n":1}', '3-0'), xcfgset('b', publish => false),
+			xadd('b', '{"n":1}', '4-0')}),
+	'b 3-0', 'the setting applies from its place in the transaction');
+is( published(q{
+		SELECT xadd('a', '{"n":1}', '5-0'), xrename('a', 'c');
+		SELECT xcopy('c', 'a'), xadd('a', '{"n":1}', '6-0')}),
+	'c 5-0', 'a renamed stream stays published, and a copy is not');
+is( published(q{
+		BEGIN; SELECT xadd('c', '{"n":1}', '7-0'); PREPARE TRANSACTION 'yes';
+		BEGIN; SELECT xadd('c', '{"n":1}', '8-0'); PREPARE TRANSACTION 'no';
+		CALL fold();
+		COMMIT PREPARED 'yes'; ROLLBACK PREPARED 'no'}),
+	'c 7-0', 'a prepared transaction publishes once, and does not block a checkpoint');
+$shop->stop('immediate');
+$shop->start;
+like(published(q{SELECT xadd('c', '{"n":1}', producer => 'p', iid => '1') FROM generate_series(1, 2)}),
+	qr/^c [\d-]+$/, 'the setting survives a crash, and a duplicate is not published');
+
+# --- a subscriber ---
+
+on_shop(q{CREATE PUBLICATION orders FOR TABLE stream.outbox WHERE (stream = 'orders')});
+my ($subscribe) = recipe('Subscribing', 'subscriber-sql');
+my $connection = $shop->connstr('postgres') =~ s/'//gr;
+on_hub($subscribe =~ s/host=shop dbname=shop/$connection/r);
+on_shop((recipe('Publishing a stream', 'publisher-sql'))[0] =~ s/^CREATE PUBLICATION.*//r);
+
+my $contents = q{SELECT count(*), md5(string_agg(fields::text, '')) FROM xrange('orders')};
+on_shop(q{
+	SELECT xadd('c', '{"filtered":1}');
+	SELECT xadd('orders', fields('raw', '\x00ff'::bytea, 'raw', 'twice', '\xff'::bytea, '$bytea'));
+	SELECT xadd('orders', fields('large', string_agg(md5(n::text), '')))
+	FROM generate_series(1, 20000) n;
+	CALL fold();
+	SELECT xadd('orders', '{"delayed":1}', delay => '1 ms')});
+arrives($hub, q{SELECT xlen('orders')}, 3, 'entries arrive, also after a truncation');
+is(on_hub($contents), on_shop($contents), 'with the same bytes');
+is(on_hub('SELECT count(*) FROM outbox'), 0, 'the subscriber stores no rows');
+
+on_hub(q{SELECT xdrop('orders')});
+on_shop(q{SELECT xtrim('orders', 0), xadd('orders', '{"n":1}')});
+wait_for { slurp_file($hub->logfile) =~ /42704 ERROR:  stream "orders" does not exist/ } 'an error';
+on_hub(q{SELECT xcreate('orders')});
+arrives($hub, $contents, on_shop($contents), 'a missing stream only delays its entries');
+
+# --- both directions, and an initial copy ---
+
+on_hub((recipe('Publishing a stream', 'publisher-sql'))[0]);
+on_hub(q{SELECT xadd('orders', '{"from":"hub, too early"}')});
+on_shop("CREATE SUBSCRIPTION hub CONNECTION '" . $hub->connstr('postgres') =~ s/'//gr .
+	  "' PUBLICATION orders");
+$shop->poll_query_until('postgres', q{SELECT srsubstate = 'r' FROM pg_subscription_rel}) or die;
+my $senders = q{SELECT string_agg(fields->>'from', ' ' ORDER BY fields->>'from') FROM xrange('orders')};
+on_shop(q{SELECT xadd('orders', '{"from":"shop"}')});
+arrives($hub, $senders, 'hub, too early shop', 'a published stream receives entries');
+on_hub(q{SELECT xadd('orders', '{"from":"hub"}')});
+arrives($shop, $senders, 'hub shop', 'neither they nor an initial copy come back');
+on_shop('DROP SUBSCRIPTION hub');
+
+# --- history, and a user's trigger ---
+
+on_hub((recipe('Subscribing', 'trigger-sql'))[0] . q{SELECT xtrim('orders', 0)});
+on_shop((recipe('Sending existing entries', 'history-sql'))[0] . q{
+	SELECT xcfgset('orders', publish => false), xtrim('orders', 0);
+	SELECT count(xadd('orders', fields('n', n))) FROM generate_series(1, 10500) n;
+	CALL publish_with_history('orders');
+	SELECT xadd('orders', '{"n":"new"}')});
+arrives($hub, q{SELECT md5(string_agg(fields->>'source_id', ' ')) FROM xrange('orders')},
+	on_shop(q{SELECT md5(string_agg(id::text, ' ')) FROM xrange('orders')}),
+	'the history arrives in order, through the trigger');
+on_hub(q{DROP FUNCTION keep_source_id CASCADE; SELECT xtrim('orders', 0)});
+
+# --- a CDC reader ---
+
+SKIP:
+{
+	skip 'wal2json is not installed', 1
+	  unless glob(on_shop(q{SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'}) . '/wal2json*');
+	if (on_shop(q{SELECT current_setting('output_plugin_libraries', true)}) ne '')
+	{
+		$shop->append_conf('postgresql.conf', "output_plugin_libraries = 'pgoutput, wal2json'");
+		$shop->restart;
+	}
+	like(
+		on_shop((recipe('Change data capture', 'cdc-sql'))[0]),
+		qr/^([\d-]+)\n\{"action":"B"\}\n\{"action":"I".*"orders".*"\1".*customer.*Ada.*\n.*"C"\}$/m,
+		'wal2json shows the entry');
+	on_shop(q{SELECT pg_drop_replication_slot('cdc')});
+}
+
+# --- fan-in under load, with an old snapshot and a crash of each side ---
+
+my @shops = ('postgres', 'second');
+on_shop('CREATE DATABASE second');
+$shop->safe_psql('second', 'CREATE EXTENSION stream;' .
+	  (recipe('Publishing a stream', 'publisher-sql'))[0]);
+on_hub("CREATE SUBSCRIPTION second CONNECTION '$connection dbname=second' PUBLICATION orders
+	WITH (copy_data = false)");
+$shop->safe_psql($_, q{
+	CREATE TABLE sale (id uuid, entry streamid);
+	CREATE PROCEDURE sell() LANGUAGE plpgsql AS $$
+	BEGIN
+		WHILE NOT xexists('stop') LOOP
+			INSERT INTO sale SELECT id, xadd('orders', fields('sale', id))
+			FROM (SELECT gen_random_uuid() AS id FROM generate_series(1, 10)) s;
+			IF random() < 0.1 THEN ROLLBACK; ELSE COMMIT; END IF;
+			PERFORM pg_sleep(0.002);
+		END LOOP;
+	END $$}) for @shops;
+$shop->append_conf('postgresql.conf', "stream.fold_size = '64kB'");
+
+sub sell_more
+{
+	my $before = on_hub(q{SELECT xlen('orders')});
+
+	wait_for { on_hub(q{SELECT xlen('orders')}) > $before + 2000 } 'more sales';
+	return;
+}
+
+sub start_selling
+{
+	return map { background($shop, 'CALL sell()', dbname => $_) } @shops, @shops;
+}
+
+my @sellers = start_selling();
+sell_more();
+$hub->stop('immediate');
+$hub->start;
+sell_more();
+$shop->stop('immediate');
+$_->() for @sellers;
+$shop->start;
+
+my $snapshot = background($shop, q{
+	BEGIN ISOLATION LEVEL REPEATABLE READ;
+	SELECT 'held' FROM pg_class LIMIT 1;
+	SELECT FROM pg_sleep(600)});
+wait_for { $snapshot->('peek') =~ /held/ } 'a snapshot';
+@sellers = start_selling();
+my %files;
+wait_for { $files{ on_shop(q{SELECT pg_relation_filenode('outbox')}) } = 1; keys %files > 3 }
+'truncations under load';
+pass('the outbox is emptied under load and an old snapshot');
+$shop->safe_psql($_, q{SELECT xcreate('stop')}) for @shops;
+is(join('', map { ($_->())[1] } @sellers), '', 'no producer fails');
+on_shop(q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'});
+$snapshot->();
+
+my @sales = sort map { split /\n/, $shop->safe_psql($_, 'SELECT id FROM sale') } @shops;
+my $received = q{FROM xrange('orders') WHERE fields->>'sale' IS NOT NULL};
+arrives($hub, "SELECT count(*) $received", scalar @sales, 'every committed entry arrives');
+ok(join(' ', sort split /\n/, on_hub("SELECT fields->>'sale' $received")) eq "@sales", 'once');
+
+done_testing();
