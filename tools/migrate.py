@@ -1,0 +1,317 @@
+#!/usr/bin/env python3
+"""Moves streams of any size between Redis and the Redis port of PostgreSQL, in either direction.
+
+Run it while the source is in use to copy most entries. Then stop the clients and run it with
+--finish, which copies the rest, the groups and their pending entries. It never changes the
+source, and an interrupted run can simply be repeated. See docs/migrating.md.
+"""
+import argparse
+import itertools
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import redis
+
+# This group marks a target stream as unfinished, so that no other stream is ever overwritten.
+MARKER = b"migration-in-progress"
+RELEASED_OWNER = b"released"
+
+PAGE_ENTRIES = 1000
+PAGE_BYTES = 2 << 20
+PENDING_PAGE = 200
+PROGRESS_SECONDS = 0.2 if sys.stderr.isatty() else 5
+
+Argument = bytes | str | int
+Command = Sequence[Argument]
+Entry = tuple[bytes, list[bytes]]
+Info = dict[bytes, Any]
+
+
+class MigrationError(Exception):
+    pass
+
+
+def parse_id(entry_id: bytes) -> tuple[int, int]:
+    ms, seq = entry_id.split(b"-")
+    return int(ms), int(seq)
+
+
+def next_id(entry_id: bytes) -> bytes | None:
+    ms, seq = parse_id(entry_id)
+    ms, seq = divmod((ms << 64) + seq + 1, 1 << 64)
+    return b"%d-%d" % (ms, seq) if ms < 1 << 64 else None
+
+
+def as_dict(reply: list[Any]) -> Info:
+    return dict(zip(reply[::2], reply[1::2]))
+
+
+def show(name: bytes) -> str:
+    return repr(name.decode(errors="backslashreplace"))
+
+
+class Server:
+    """A connection with raw replies: redis-py's own parsing would merge repeated field names."""
+
+    def __init__(self, url: str) -> None:
+        self.client: Any = redis.Redis.from_url(url)
+        self.client.response_callbacks.clear()
+        lines = self.call("INFO", "server").decode().splitlines()
+        info = dict(line.split(":", 1) for line in lines if ":" in line)
+        self.version = tuple(int(part) for part in info["redis_version"].split(".")[:2])
+        self.is_postgresql = info.get("server_name") == "postgresql"
+
+    def call(self, *command: Argument) -> Any:
+        return self.client.execute_command(*command)
+
+    def transaction(self, commands: Sequence[Command]) -> list[Any]:
+        pipeline = self.client.pipeline(transaction=True)
+        for command in commands:
+            pipeline.execute_command(*command)
+        return list(pipeline.execute())
+
+    def streams(self, pattern: str) -> list[bytes]:
+        keys: set[bytes] = set()
+        cursor = b"0"
+        while True:
+            cursor, page = self.call("SCAN", cursor, "MATCH", pattern, "COUNT", 1000)
+            keys.update(key for key in page if self.call("TYPE", key) == b"stream")
+            if cursor == b"0":
+                return sorted(keys)
+
+    def info(self, key: bytes) -> Info:
+        return as_dict(self.call("XINFO", "STREAM", key))
+
+    def groups(self, key: bytes) -> dict[bytes, Info]:
+        groups = map(as_dict, self.call("XINFO", "GROUPS", key))
+        return {group[b"name"]: group for group in groups}
+
+    def pages(self, key: bytes, after: bytes) -> Iterator[list[Entry]]:
+        """Uses XREAD, because XRANGE could pass an entry that PostgreSQL has yet to commit."""
+        count = 1
+        while reply := self.call("XREAD", "COUNT", count, "STREAMS", key, after):
+            page = reply[0][1]
+            yield page
+            after = page[-1][0]
+            size = sum(len(item) + 8 for _, fields in page for item in fields)
+            count = max(1, min(PAGE_ENTRIES, 4 * count, PAGE_BYTES * len(page) // size))
+
+    def ids(self, key: bytes, after: bytes = b"0-0") -> Iterator[tuple[int, int]]:
+        return (parse_id(entry_id) for page in self.pages(key, after) for entry_id, _ in page)
+
+    def pending_pages(self, key: bytes, group: bytes) -> Iterator[list[Any]]:
+        start: bytes | None = b"-"
+        while start and (page := self.call("XPENDING", key, group, start, "+", PENDING_PAGE)):
+            yield page
+            start = next_id(page[-1][0])
+
+
+class Progress:
+    """One line on standard error, which a terminal overwrites."""
+
+    def __init__(self, key: bytes, what: str, done: int, total: int) -> None:
+        self.label = f"{show(key)}: {what}"
+        self.first = self.done = done
+        self.total = total
+        self.began = self.shown = time.monotonic()
+
+    def add(self, count: int) -> None:
+        self.done += count
+        if time.monotonic() >= self.shown + PROGRESS_SECONDS:
+            self.print("\r" if sys.stderr.isatty() else "\n")
+
+    def print(self, end: str = "\n") -> None:
+        self.shown = time.monotonic()
+        total = max(self.total, self.done)
+        percent = 100 * self.done // total if total else 100
+        rate = (self.done - self.first) / max(self.shown - self.began, 0.001)
+        line = f"{self.label} {self.done:,} of {total:,} ({percent}%), {rate:,.0f}/s"
+        print(line.ljust(79) if sys.stderr.isatty() else line, end=end, file=sys.stderr, flush=True)
+
+
+class Migration:
+    """One stream. All state is in the target, so any step can be repeated."""
+
+    def __init__(self, source: Server, target: Server, key: bytes) -> None:
+        self.source = source
+        self.target = target
+        self.key = key
+
+    def summary(self, server: Server) -> list[Any]:
+        info = server.info(self.key)
+        cursors = {name: group[b"last-delivered-id"]
+                   for name, group in server.groups(self.key).items() if name != MARKER}
+        return [info[b"length"], info[b"last-generated-id"], cursors]
+
+    def activity(self) -> list[Any]:
+        return [self.summary(self.source), self.source.groups(self.key)]
+
+    def begin(self) -> bool:
+        """Returns false if the stream was moved already."""
+        if self.source.call("TYPE", self.key) != b"stream":
+            raise MigrationError("the source has no such stream")
+        if MARKER in self.source.groups(self.key):
+            raise MigrationError("the source is itself the target of an unfinished migration")
+        if not self.target.call("EXISTS", self.key):
+            self.target.call("XGROUP", "CREATE", self.key, MARKER, "$", "MKSTREAM")
+        elif MARKER not in self.target.groups(self.key):
+            if self.summary(self.source) != self.summary(self.target):
+                raise MigrationError("the target has another stream of this name")
+            return False
+        return True
+
+    def copy_entries(self) -> None:
+        have = self.target.info(self.key)
+        want = self.source.info(self.key)
+        progress = Progress(self.key, "entries", have[b"length"], want[b"length"])
+        for page in self.source.pages(self.key, have[b"last-generated-id"]):
+            self.target.transaction([("XADD", self.key, at, *fields) for at, fields in page])
+            progress.add(len(page))
+            # Do not chase the producers.
+            if parse_id(page[-1][0]) >= parse_id(want[b"last-generated-id"]):
+                break
+        progress.print()
+
+    def remove_deleted(self) -> None:
+        kept = self.source.ids(self.key)
+        next_kept = next(kept, None)
+        if next_kept is None:
+            self.target.call("XTRIM", self.key, "MAXLEN", 0)
+            return
+        self.target.call("XTRIM", self.key, "MINID", "%d-%d" % next_kept)
+        length = self.target.call("XLEN", self.key)
+        surplus = length - self.source.call("XLEN", self.key)
+        if surplus <= 0:
+            return
+        progress = Progress(self.key, "deletions", 0, surplus)
+        for page in self.target.pages(self.key, b"0-0"):
+            gone = []
+            for entry_id, _ in page:
+                while next_kept is not None and next_kept < parse_id(entry_id):
+                    next_kept = next(kept, None)
+                if next_kept != parse_id(entry_id):
+                    gone.append(entry_id)
+            progress.add(self.target.call("XDEL", self.key, *gone) if gone else 0)
+            if progress.done >= surplus:
+                break
+        progress.print()
+
+    def copy_header(self) -> None:
+        info = self.source.info(self.key)
+        command = ["XSETID", self.key, info[b"last-generated-id"]]
+        if self.target.version >= (7, 0) and b"entries-added" in info:
+            command += ["ENTRIESADDED", info[b"entries-added"],
+                        "MAXDELETEDID", info[b"max-deleted-entry-id"]]
+        self.target.call(*command)
+
+    def refuse_gaps(self, group: Info) -> None:
+        """A rolled-back delivery leaves entries below the cursor that no command lists."""
+        above = sum(1 for _ in self.source.ids(self.key, group[b"last-delivered-id"]))
+        if group[b"lag"] > above:
+            raise MigrationError(
+                f"group {show(group[b'name'])} has {group[b'lag'] - above} undelivered entries "
+                "below its cursor; let a consumer read them first")
+
+    def claims(self, name: bytes, page: list[Any]) -> Iterator[Command]:
+        for (owner, idle, deliveries), records in itertools.groupby(page, lambda r: r[1:4]):
+            ids = [record[0] for record in records]
+            options = ("RETRYCOUNT", deliveries, "FORCE")
+            if idle >= 0:
+                yield ("XCLAIM", self.key, name, owner, 0, *ids, "IDLE", idle, *options, "JUSTID")
+            elif self.target.version >= (8, 8):
+                yield ("XNACK", self.key, name, "FAIL", "IDS", len(ids), *ids, *options)
+            else:
+                yield ("XCLAIM", self.key, name, RELEASED_OWNER, 0, *ids, "TIME", 1, *options,
+                       "JUSTID")
+
+    def copy_group(self, group: Info) -> None:
+        name = group[b"name"]
+        command = ["XGROUP", "CREATE", self.key, name, group[b"last-delivered-id"]]
+        if self.target.version >= (7, 0) and group.get(b"entries-read") is not None:
+            command += ["ENTRIESREAD", group[b"entries-read"]]
+        self.target.call(*command)
+        consumers = map(as_dict, self.source.call("XINFO", "CONSUMERS", self.key, name))
+        while batch := list(itertools.islice(consumers, PENDING_PAGE)):
+            self.target.transaction(
+                [("XGROUP", "CREATECONSUMER", self.key, name, c[b"name"]) for c in batch])
+        progress = Progress(self.key, f"pending in {show(name)}", 0, group[b"pending"])
+        for page in self.source.pending_pages(self.key, name):
+            self.target.transaction(list(self.claims(name, page)))
+            progress.add(len(page))
+        progress.print()
+        missing = group[b"pending"] - self.target.call("XPENDING", self.key, name)[0]
+        if missing > 0:
+            print(f"{show(self.key)}: {missing:,} pending ids of {show(name)} were left out, "
+                  "because their entries are deleted", file=sys.stderr)
+
+    def finish(self) -> None:
+        before = self.activity()
+        groups = self.source.groups(self.key).values()
+        if self.source.is_postgresql:
+            for group in groups:
+                self.refuse_gaps(group)
+        for name in self.target.groups(self.key).keys() - {MARKER}:
+            self.target.call("XGROUP", "DESTROY", self.key, name)
+        self.copy_entries()
+        self.remove_deleted()
+        self.copy_header()
+        for group in groups:
+            self.copy_group(group)
+        if self.activity() != before:
+            raise MigrationError("the source is still in use; stop its clients and repeat")
+        if self.summary(self.target) != self.summary(self.source):
+            raise MigrationError("the copy differs from the source; delete it and repeat")
+        commands: list[Command] = [("XGROUP", "DESTROY", self.key, MARKER)]
+        if (ttl := self.source.call("PTTL", self.key)) >= 0:
+            commands.append(("PEXPIRE", self.key, ttl))
+        self.target.transaction(commands)
+
+    def run(self, finish: bool) -> str:
+        if not self.begin():
+            return "already moved"
+        if finish:
+            self.finish()
+            return "moved"
+        self.copy_entries()
+        return "copied; stop the clients and repeat with --finish"
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("source", help="redis://user:password@host:port/db, or rediss:// for TLS")
+    parser.add_argument("target", help="likewise; Redis 6.2 or later, or PostgreSQL")
+    parser.add_argument("keys", nargs="*", metavar="key")
+    parser.add_argument("--match", metavar="PATTERN", help="all streams whose names match")
+    parser.add_argument("--finish", action="store_true", help="the clients are stopped")
+    args = parser.parse_intermixed_args()
+    if not args.keys and args.match is None:
+        parser.error("name some keys, or use --match")
+
+    try:
+        source, target = Server(args.source), Server(args.target)
+        keys = [key.encode(errors="surrogateescape") for key in args.keys]
+        keys += source.streams(args.match) if args.match is not None else []
+    except (redis.RedisError, ValueError) as error:
+        sys.exit(f"error: {error}")
+    if target.version < (6, 2):
+        sys.exit("error: the target must be Redis 6.2 or later")
+    if not keys:
+        sys.exit("error: no stream matches")
+
+    failed = False
+    for key in keys:
+        try:
+            print(f"{show(key)}: {Migration(source, target, key).run(args.finish)}", flush=True)
+        except (MigrationError, redis.RedisError) as error:
+            print(f"error: {show(key)}: {str(error)[-300:]}", file=sys.stderr)
+            failed = True
+    return int(failed)
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit("interrupted; repeat the command to resume")
