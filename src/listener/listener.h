@@ -158,6 +158,8 @@ struct Backend
 	BackendPhase phase;
 	int64_t		deadline;		/* of its phase */
 	int64_t		expires_at;		/* it takes no more turns after that */
+	int64_t		idle_since;
+	int64_t		protected_until;	/* from being closed to make room, while it is in use */
 	Role	   *role;
 	int			database;
 	uint64_t	generation;		/* of the configuration when it connected */

@@ -15,6 +15,10 @@
 #define CLOSING_MS		5000
 #define HURRY_MS		1000
 
+/* A login costs as much as hundreds of turns, so a new backend in use is not closed for a while. */
+#define PROTECTED_MS	100
+#define UNUSED_MS		3
+
 TAILQ_HEAD(BackendList, Backend);
 
 static struct ClientList waiting = TAILQ_HEAD_INITIALIZER(waiting);
@@ -49,6 +53,7 @@ pool_add(Backend *backend)
 	backend->phase = BACKEND_CONNECTING;
 	backend->deadline = now + (int64_t) setting_int("authentication_timeout") * 1000;
 	backend->expires_at = now + LIFETIME_MS;
+	backend->protected_until = NEVER;
 	TAILQ_INSERT_TAIL(&backends, backend, link);
 	quota_count(backend, 1, 0, 0);
 }
@@ -62,7 +67,10 @@ pool_set_phase(Backend *backend, BackendPhase phase)
 	if (phase == BACKEND_IDLE)
 	{
 		TAILQ_INSERT_HEAD(&idle, backend, idle_link);
+		backend->idle_since = now;
 		backend->deadline = now + IDLE_MS;
+		if (backend->protected_until == NEVER)
+			backend->protected_until = now + PROTECTED_MS;
 	}
 	else if (phase == BACKEND_CLOSING)
 	{
@@ -208,10 +216,13 @@ find_victim(const Request *request, QuotaKind kind, const Quota *quota)
 	for (backend = TAILQ_LAST(&idle, BackendList); backend != NULL;
 		 backend = TAILQ_PREV(backend, BackendList, idle_link))
 	{
-		if (belongs_to(backend, kind, quota) &&
-			(request->needs_login || own == 0 ||
-			 working_backends(backend->role, backend->database) > own + 1))
+		if (!belongs_to(backend, kind, quota) ||
+			(!request->needs_login && own > 0 &&
+			 working_backends(backend->role, backend->database) <= own + 1))
+			continue;
+		if (backend->protected_until <= now || backend->idle_since + UNUSED_MS <= now)
 			return backend;
+		event_wake_at(backend->idle_since + UNUSED_MS);
 	}
 	return NULL;
 }

@@ -143,7 +143,7 @@ turn_start(Backend *backend, Client *client)
 	}
 
 	memset(&start, 0, sizeof(start));
-	start.new_login = backend->new_login;
+	start.new_login = request->needs_login;
 	start.stamp = request->grant.stamp;
 	start.recalled = backend->recalled;
 	start.client = client->state;
@@ -153,7 +153,7 @@ turn_start(Backend *backend, Client *client)
 		put_message(backend, TURN_SERVE, &start, sizeof(start), &client->input);
 	else
 		put_message(backend, TURN_CHECK, &start, sizeof(start),
-					backend->new_login ? &request->credential->password : NULL);
+					request->needs_login ? &request->credential->password : NULL);
 	backend_call(backend);
 }
 

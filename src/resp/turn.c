@@ -450,6 +450,11 @@ receive_start(TurnMessage *type, size_t *length)
 static void
 silence_duration_log(void)
 {
+	static bool done;
+
+	if (done)
+		return;
+	done = true;
 	SetConfigOption("log_min_duration_statement", "-1", PGC_SUSET, PGC_S_OVERRIDE);
 	SetConfigOption("log_min_duration_sample", "-1", PGC_SUSET, PGC_S_OVERRIDE);
 }
@@ -480,12 +485,12 @@ run_turn(void)
 				 errmsg("could not receive the socket of Redis client %s", turn.start.peer),
 				 errdetail("The backend has too many open files.")));
 
+	silence_duration_log();
 	if (turn.start.new_login)
 	{
 		turn.end.outcome = admission_complete_login(turn.procedure, length > 0 ? rest : NULL,
 													&turn.end);
 		explicit_bzero(rest, length);
-		silence_duration_log();
 	}
 	else
 		turn.end.outcome = admission_check(turn.procedure, &turn.start.stamp, &turn.end);

@@ -90,12 +90,32 @@ $standby->append_conf('postgresql.conf', qq{
 $standby->start;
 wait_port($standby_port);
 $client = RedisPort->login($standby_port);
-like($client->call('ROLE'), qr/slave/, 'the port is open on a standby');
+is($client->info('role'), 'slave', 'the port is open on a standby');
 like($client->call(qw(XADD s * a 1)), qr/^-READONLY/, 'which refuses writes');
+
+my @readers = map { RedisPort->login($standby_port) } 1 .. 10;
+my $block_readers = sub {
+	$_->send(qw(XREAD BLOCK 0 STREAMS s $)) for @readers;
+	wait_for { $client->info('blocked_clients') == 10 && $client->info('parked_clients') == 3 }
+	'blocked and parked readers';
+};
+$block_readers->();
+$sql->(q{SELECT stream.xadd('s', '{"from": "primary"}')});
+is((grep { $_->reply =~ /primary/ } @readers), 10, 'its readers get what the primary adds');
+
+port_role($node, 'leaver');
+$node->wait_for_catchup($standby);
+my $leaver = RedisPort->login($standby_port, 'leaver');
+$leaver->call('MULTI');
+$sql->('ALTER ROLE leaver NOLOGIN');
+is($leaver->reply, '', 'a replicated NOLOGIN closes a client');
+
+$block_readers->();
 $standby->promote;
-like($client->call('ROLE'), qr/master/, 'after promotion');
-like($client->call(qw(XADD s * a 1)), qr/^\$\d+/, 'the same connection can write');
-is($client->call(qw(XLEN s)), ":51\r\n", 'to the replicated stream');
+is($client->info('role'), 'master', 'after promotion');
+like($client->call(qw(XADD s * from promoted)), qr/^\$\d+/, 'the same connection can write');
+is($client->call(qw(XLEN s)), ":52\r\n", 'to the replicated stream');
+is((grep { $_->reply =~ /promoted/ } @readers), 10, 'and readers that were waiting get the entry');
 
 $client->send(qw(XREAD BLOCK 0 STREAMS s $));
 $listener = listener_pid($standby);
