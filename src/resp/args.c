@@ -10,6 +10,7 @@
 #include "types/idtext.h"
 
 #define SHOWN_MAX	128
+#define PATTERN_MAX	4096		/* bounds the time that one match takes */
 
 char *
 call_shown(const RespCall *call, int i)
@@ -45,6 +46,14 @@ call_group(RespCall *call, int i)
 	call->subject.key = call_key(call, i);
 	call->subject.name = call_name(call, i + 1, "group");
 	return call->subject;
+}
+
+RespArg
+call_pattern(const RespCall *call, int i)
+{
+	if (call->argv[i].len > PATTERN_MAX)
+		fail("ERR a pattern must not be longer than %d bytes", PATTERN_MAX);
+	return call->argv[i];
 }
 
 int64

@@ -17,7 +17,6 @@
 
 #define SCAN_COUNT_DEFAULT	10
 #define SCAN_PAGES			16
-#define PATTERN_MAX			4096
 
 void
 cmd_del(RespCall *call)
@@ -185,8 +184,6 @@ reply_matching(RespCall *call, const Listed *streams, int count, RespArg pattern
 	int			position = reply_position(call);
 	int			matches = 0;
 
-	if (pattern.len > PATTERN_MAX)
-		fail("ERR a pattern must not be longer than %d bytes", PATTERN_MAX);
 	for (int i = 0; i < count; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
@@ -212,7 +209,7 @@ cmd_keys(RespCall *call)
 	Listed	   *streams;
 	int			count = list_streams("KEYS", &streams);
 
-	reply_matching(call, streams, count, call->argv[1]);
+	reply_matching(call, streams, count, call_pattern(call, 1));
 }
 
 typedef struct ScanArgs
@@ -236,7 +233,7 @@ parse_scan(const RespCall *call)
 	for (int i = 2; i < call->argc; i++)
 	{
 		if (call_option(call, i, "MATCH", 1))
-			args.pattern = call->argv[++i];
+			args.pattern = call_pattern(call, ++i);
 		else if (call_option(call, i, "COUNT", 1))
 			args.count = call_int(call, ++i, NULL);
 		else if (call_option(call, i, "TYPE", 1))

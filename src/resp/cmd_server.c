@@ -82,7 +82,7 @@ cmd_config_get(RespCall *call)
 
 		for (int i = 2; i < call->argc && !matches; i++)
 		{
-			RespArg		pattern = call->argv[i];
+			RespArg		pattern = call_pattern(call, i);
 
 			CHECK_FOR_INTERRUPTS();
 			matches = glob_matches(pattern, name) ||

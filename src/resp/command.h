@@ -97,6 +97,7 @@ extern char *call_shown(const RespCall *call, int i);
 extern KeyArg call_key(const RespCall *call, int i);
 extern NameArg call_name(const RespCall *call, int i, const char *what);
 extern GroupRef call_group(RespCall *call, int i);	/* a key and a group; sets subject */
+extern RespArg call_pattern(const RespCall *call, int i);
 
 /* A NULL message stands for "value is not an integer or out of range". */
 extern int64 call_int(const RespCall *call, int i, const char *message);

@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include "miscadmin.h"
+
 #include "resp/reply.h"
 
 #define UNKNOWN_SHOWN_MAX	128
@@ -278,6 +280,7 @@ find_described(RespArg name)
 {
 	const RespCommand *command = find_command(name);
 
+	CHECK_FOR_INTERRUPTS();
 	return command != NULL && (command->flags & CMD_HIDDEN) == 0 ? command : NULL;
 }
 

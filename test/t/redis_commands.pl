@@ -294,6 +294,8 @@ subtest 'bad input' => sub {
 	}
 	like($client->call('XADD', $_, '*', 'n', 1), qr/^-ERR names? of/, 'names are text')
 	  for "a\0b", 'k' x 513;
+	like($client->call(@$_, '*' x 5000), qr/^-ERR a pattern must not/, "a long pattern of @$_")
+	  for ['KEYS'], [qw(SCAN 0 MATCH)], [qw(CONFIG GET)];
 	like($client->call('XADD', 'huge', '*', 'v', 'x' x 20_000_000),
 		qr/^-OOM command not allowed/, 'an entry larger than the memory');
 	$client->write_bytes("\r\n\nXADD inline 1 'a b' \"\\x41\"\r\nXRANGE inline - +\n");
