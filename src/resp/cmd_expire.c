@@ -45,12 +45,14 @@ static void
 expire_from(RespCall *call, int64 base)
 {
 	int			conditions = parse_conditions(call);
+	int64		ms;
 	int64		at;
 
-	if (pg_mul_s64_overflow(call_int(call, 2, NULL), unit_ms(call), &at) ||
-		pg_add_s64_overflow(at, base, &at))
+	if (pg_mul_s64_overflow(call_int(call, 2, NULL), unit_ms(call), &ms) ||
+		pg_add_s64_overflow(ms, base, &at))
 		fail("ERR invalid expire time in '%s' command", command_name(call->command));
-	reply_int(call, api_expire_at(call_key(call, 1), at, conditions));
+	reply_int(call, base != 0 ? api_expire_in(call_key(call, 1), ms, conditions)
+			  : api_expire_at(call_key(call, 1), at, conditions));
 }
 
 void

@@ -73,6 +73,9 @@ extern bool call_is_valid(const RespCall *call);
 pg_noreturn extern void fail_invalid(const RespCall *call);
 pg_noreturn extern void fail_arity(const RespCall *call);
 
+/* Does a valid command write to a stream that is past its deadline?  Sets *key if so. */
+extern bool call_meets_deadline(const RespCall *call, KeyArg *key);
+
 /* Run a valid command, in a transaction unless it is CMD_LOCAL. */
 extern void call_run(RespCall *call);
 

@@ -6,6 +6,7 @@
 
 #include "miscadmin.h"
 
+#include "api/expiry.h"
 #include "resp/reply.h"
 
 #define UNKNOWN_SHOWN_MAX	128
@@ -221,6 +222,18 @@ fail_invalid(const RespCall *call)
 		appendStringInfo(&args, "'%.*s' ", UNKNOWN_SHOWN_MAX - args.len, call_shown(call, i));
 	fail("ERR unknown command '%s'%s%s", call_shown(call, 0),
 		 call->argc > 1 ? ", with args beginning with: " : "", args.data);
+}
+
+bool
+call_meets_deadline(const RespCall *call, KeyArg *key)
+{
+	int			position = call->command->first_key;
+
+	if ((call->command->flags & CMD_WRITE) == 0 || position <= 0 ||
+		call->session->client.database_denied)
+		return false;
+	*key = (KeyArg) {call->argv[position].data, (uint32) call->argv[position].len};
+	return api_past_deadline(*key);
 }
 
 void

@@ -12,6 +12,7 @@
 #include "utils/memutils.h"
 
 #include "api/errors.h"
+#include "api/expiry.h"
 #include "resp/progress.h"
 #include "resp/reply.h"
 #include "resp/transaction.h"
@@ -99,7 +100,7 @@ run_guarded(RespCall *call)
 }
 
 static void
-run_queue(RespSession *session, bool guarded)
+run_queue(RespSession *session, void (*run) (RespCall *call))
 {
 	const StringInfoData *queue = &session->progress->multi.queue;
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "Redis queued command",
@@ -115,10 +116,7 @@ run_queue(RespSession *session, bool guarded)
 		(void) resp_scan(&parser, queue->data + at, queue->len - at, RESP_LIMITS_LOGGED_IN);
 		call_init(&call, session, &parser, queue->data + at);
 		call.in_exec = true;
-		if (guarded)
-			run_guarded(&call);
-		else
-			run_statement(&call);
+		run(&call);
 		at += (int) parser.size;
 		MemoryContextReset(context);
 	}
@@ -127,9 +125,29 @@ run_queue(RespSession *session, bool guarded)
 }
 
 static void
+run_plain(RespCall *call)
+{
+	run_statement(call);
+}
+
+static void
 run_unguarded(void *session)
 {
-	run_queue(session, false);
+	run_queue(session, run_plain);
+}
+
+/* In a transaction of its own, since two that each replace several streams could deadlock. */
+static void
+drop_if_expired(RespCall *call)
+{
+	KeyArg		key;
+
+	if (!call_meets_deadline(call, &key))
+		return;
+	statement_begin();
+	(void) api_drop_if_expired(key);
+	transaction_commit();
+	transaction_begin();
 }
 
 /* The session resets the queue once EXEC is answered, since it may have to repeat it. */
@@ -147,6 +165,7 @@ cmd_exec(RespCall *call)
 	reply_array(call, multi->count);
 	position = reply_position(call);
 	statement_end();
+	run_queue(session, drop_if_expired);
 	if (multi->all_pipelined)
 	{
 		ErrorData  *error = api_try(run_unguarded, session);
@@ -156,5 +175,5 @@ cmd_exec(RespCall *call)
 		rethrow_unless_local(error);
 		session->output.len = position;
 	}
-	run_queue(session, true);
+	run_queue(session, run_guarded);
 }

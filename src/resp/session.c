@@ -103,6 +103,7 @@ extend_batch(RespSession *session, Attempt *attempt)
 	const char *bytes = input->data + attempt->end;
 	RespParser	parser = {0};
 	RespCall	next;
+	KeyArg		key;
 
 	if (attempt->started == BATCH_COMMANDS_MAX ||
 		resp_scan(&parser, bytes, input->len - attempt->end,
@@ -110,7 +111,8 @@ extend_batch(RespSession *session, Attempt *attempt)
 		parser.argc == 0 || attempt->end - input->cursor + parser.size > BATCH_BYTES_MAX)
 		return false;
 	call_init(&next, session, &parser, bytes);
-	if (!is_batchable(&next))
+	/* replacing an expired stream is exclusive, so it may only begin a batch */
+	if (!is_batchable(&next) || call_meets_deadline(&next, &key))
 		return false;
 	attempt->call = next;
 	attempt->started++;

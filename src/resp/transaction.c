@@ -40,7 +40,8 @@ transaction_leave_call(void)
 void
 transaction_begin(void)
 {
-	MemoryContext context = CurrentMemoryContext;
+	/* Since PostgreSQL 17 a transaction returns to the context in which it began. */
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
 
 	SetCurrentStatementStartTimestamp();
 	StartTransactionCommand();
