@@ -250,9 +250,9 @@ void
 cmd_scan(RespCall *call)
 {
 	ScanArgs	args = parse_scan(call);
-	Listed	   *streams = NULL;
-	int			total = args.other_type ? 0 : list_streams("SCAN", &streams);
-	int			first = 0;
+	Listed	   *streams;
+	int			total = list_streams("SCAN", &streams);
+	int			first = args.other_type ? total : 0;
 	int			count;
 
 	while (first < total && streams[first].number < args.cursor)
@@ -262,5 +262,5 @@ cmd_scan(RespCall *call)
 	reply_array(call, 2);
 	reply_string(call, psprintf(UINT64_FORMAT,
 								first + count < total ? streams[first + count].number : 0));
-	reply_matching(call, total > 0 ? &streams[first] : NULL, count, args.pattern);
+	reply_matching(call, streams + first, count, args.pattern);
 }

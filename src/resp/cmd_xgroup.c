@@ -49,9 +49,12 @@ void
 cmd_xgroup_setid(RespCall *call)
 {
 	GroupOptions options = parse_group_options(call, false);
-	StreamPos	pos = call_is(call, 4, "-") ? (StreamPos) {.kind = POS_MIN}
-		: call_is(call, 4, "+") ? (StreamPos) {.kind = POS_MAX} : parse_group_cursor(call);
+	StreamPos	pos = {.kind = POS_MIN};
 
+	if (call_is(call, 4, "+"))
+		pos.kind = POS_MAX;
+	else if (!call_is(call, 4, "-"))
+		pos = parse_group_cursor(call);
 	api_group_setid(call_group(call, 2), pos, options.entries_read);
 	reply_status(call, "OK");
 }

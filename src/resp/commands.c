@@ -189,7 +189,8 @@ call_init(RespCall *call, RespSession *session, const RespParser *parser, const 
 	RespArg    *argv = palloc(parser->argc * sizeof(RespArg));
 
 	resp_split(parser, input, argv, parser->is_inline ? palloc(parser->size) : NULL);
-	*call = (RespCall) {session, resolve_command(argv, (int) parser->argc), argv, (int) parser->argc};
+	*call = (RespCall) {.session = session, .argv = argv, .argc = (int) parser->argc};
+	call->command = resolve_command(argv, call->argc);
 }
 
 bool

@@ -64,8 +64,9 @@ static void
 insert_header(RespCall *call, int position, char type, int64 value)
 {
 	char		header[RESP_HEADER_MAX];
+	Size		len = resp_write_header(header, type, value);
 
-	insert_bytes(call, position, header, resp_write_header(header, type, value));
+	insert_bytes(call, position, header, len);
 }
 
 void
@@ -119,8 +120,9 @@ void
 reply_id(RespCall *call, StreamId id)
 {
 	char		buf[IDTEXT_OUT_MAX];
+	Size		len = idtext_print(id, buf);
 
-	reply_bulk(call, buf, idtext_print(id, buf));
+	reply_bulk(call, buf, len);
 }
 
 static void

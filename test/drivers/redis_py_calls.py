@@ -1,4 +1,7 @@
-"""A producer and two workers written with redis-py.  redis_py_calls.py PORT; exits with 0 if good."""
+"""A producer and two workers written with redis-py.
+
+redis_py_calls.py PORT; exits with 0 if good.
+"""
 
 import concurrent.futures
 import sys

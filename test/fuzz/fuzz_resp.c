@@ -55,7 +55,7 @@ static void
 check_arguments(const RespParser *parser, const char *input)
 {
 	RespArg    *argv = malloc(parser->argc * sizeof(RespArg));
-	char	   *scratch = malloc(parser->size);
+	char	   *scratch = calloc(parser->size, 1);
 	const char *base = parser->is_inline ? scratch : input;
 
 	MUST(argv != NULL && scratch != NULL);

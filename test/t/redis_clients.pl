@@ -32,8 +32,9 @@ sub cli
 output_of('redis-py', '', '/usr/bin/python3', "$dir/redis_py_calls.py", $port);
 output_of('ioredis and node-redis', '', 'node', "$dir/redis_node_calls.js", $port);
 
-like(cli("XGROUP CREATE s g 0 MKSTREAM\n" . join('', map { "XADD s $_ n $_\n" } 1 .. 100), '--pipe'),
-	qr/errors: 0, replies: 101/, 'a bulk load');
+my $load = join '', "XGROUP CREATE s g 0 MKSTREAM\n", map { "XADD s $_ n $_\n" } 1 .. 100;
+
+like(cli($load, '--pipe'), qr/errors: 0, replies: 101/, 'a bulk load');
 is(cli('', qw(XREADGROUP GROUP g a COUNT 1 BLOCK 0 STREAMS s >)), "s\n1-0\nn\n1\n", 'a read');
 is(cli("XCLAIM s g b 0 1-0 JUSTID\nXACK s g 1-0\n", '-3'), "1-0\n1\n", 'a script in RESP3');
 like(cli('', '--bigkeys'), qr/Biggest stream found .*s.* has 100 entries/, 'a scan');
