@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 use PostgreSQL::Test::Utils;
+use StandbyTest qw(pause_at);
 use StreamTest;
 use Test::More;
 
@@ -115,6 +116,35 @@ prepare('p');
 }
 consistent('loses nothing');
 
+# Its sets are in the middle of the queues, and a reader waits for them.
+for my $signal (qw(cancel terminate))
+{
+	prepare('p');
+	my $resume = pause_at($node, 'finish-written', q{COMMIT PREPARED 'p'});
+	ask(work() =~ s/INSERT INTO done.*//r . 'COMMIT');
+	my $reader = background($node, q{SELECT xlen('jobs') = count(*) FROM job});
+	my $waiting = q{FROM pg_locks WHERE NOT granted AND locktype};
+
+	wait_for { ask("SELECT count(*) $waiting = 'transactionid'") == 1 } 'the reader';
+	ask("SELECT pg_${signal}_backend(pid) $waiting = 'advisory'");
+	is(($reader->())[0], 't', "a reader outlasts a finish that gets a $signal");
+	$resume->();
+	consistent('and the commits behind it are applied');
+}
+
+# --- under load, a snapshot sees the entries of exactly the rows that it sees
+
+ask(q{CREATE TABLE busy (n int); SELECT xcreate('busy')});
+unlink $script;
+append_to_file($script, <<'END');
+BEGIN;
+INSERT INTO busy SELECT 1 FROM xadd('busy', '{"n":1}');
+PREPARE TRANSACTION 'p:client_id';
+COMMIT PREPARED 'p:client_id';
+SELECT 1 / (xcount('busy') = count(*))::int FROM busy;
+END
+$node->command_ok([ qw(pgbench -n -c 4 -t 300 -f), $script, 'postgres' ], 'joins are exact');
+
 # --- a request for an exclusive lock waits for transactions in doubt
 
 prepare('p');
@@ -225,6 +255,22 @@ consistent('which is finished in the restored database', 'restored');
 is(ask(q{SELECT xlen('jobs')}, 'restored'), $job_count, 'with all jobs');
 $node->restart;
 consistent('durably', 'restored');
+
+# --- a transaction in doubt lets later entries fill the memory
+
+$node->append_conf('postgresql.conf', "stream.memory = '8MB'");
+$node->restart;
+ask(q{SELECT xcreate('full')});
+ask(q{BEGIN; SELECT xadd('full', fields('v', repeat('p', 500000))); PREPARE TRANSACTION 'p'});
+my $add = q{SELECT count(xadd('full', fields('v', repeat('x', 1000)))) FROM generate_series(1, 50);};
+like(($node->psql('postgres', $add x 200))[2], qr/A prepared transaction keeps/,
+	'the error names the cause');
+my $length = ask(q{SELECT xlen('full')});
+$node->stop('immediate');
+$node->start;
+is(ask(q{SELECT xlen('full'); COMMIT PREPARED 'p'; SELECT xlen('full') - 1}), "$length\n$length",
+	'it fits again after a crash, and commits');
+is(sqlstate($node, $add x 200), '', 'then appends succeed again');
 
 # --- a subscription prepares and commits without the utility hook
 
