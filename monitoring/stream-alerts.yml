@@ -114,6 +114,14 @@ groups:
           description: "Readers cannot see later entries. Find it in stream.activity and end it."
           see: "docs/troubleshooting.md#an-open-transaction-blocks-readers"
 
+      - alert: StreamTransactionInDoubt
+        expr: stream_blocking_prepared_seconds > 60
+        labels: {severity: warning}
+        annotations:
+          summary: "A prepared transaction has blocked {{ $labels.stream }} for {{ $value | humanizeDuration }}"
+          description: "Its transaction manager has not ended it. stream.activity shows the gid."
+          see: "docs/two-phase-commit.md#transactions-in-doubt"
+
       - alert: StreamMemoryShort
         expr: max_over_time(stream_memory_available_bytes[1h]) < 0.15 * stream_memory_size_bytes
         for: 15m

@@ -86,8 +86,10 @@ stream_task:
 # Transactions that only read entries or acknowledge them delay nobody.
 stream_blocking:
   query: |
-    SELECT current_database() AS datname, s.stream, count(a.pid) AS transactions,
-      coalesce(max(extract(epoch FROM a.xact_age)), 0) AS seconds
+    SELECT current_database() AS datname, s.stream, count(a.xid) AS transactions,
+      coalesce(max(extract(epoch FROM a.xact_age)), 0) AS seconds,
+      coalesce(max(extract(epoch FROM a.xact_age)) FILTER (WHERE a.state = 'prepared'), 0)
+        AS prepared_seconds
     FROM stream.streams s LEFT JOIN stream.activity a ON a.stream = s.stream
       AND a.state NOT IN ('waiting', 'told') AND (a.state <> 'open' OR a.reserved > 0)
     WHERE (SELECT NOT pg_is_in_recovery())
@@ -97,6 +99,7 @@ stream_blocking:
     - stream: {usage: LABEL}
     - transactions: {usage: GAUGE, description: "Open transactions that delay readers or writers"}
     - seconds: {usage: GAUGE, description: "Age of the oldest blocking transaction, or 0"}
+    - prepared_seconds: {usage: GAUGE, description: "Age of the oldest transaction in doubt, or 0"}
 
 # Shared by all databases, so it is queried only once.
 stream_memory:

@@ -152,6 +152,12 @@ metrics:
     key_labels: [datname, stream]
     values: [seconds]
     query_ref: stream_blocking
+  - metric_name: stream_blocking_prepared_seconds
+    type: gauge
+    help: "Age of the oldest transaction in doubt, or 0"
+    key_labels: [datname, stream]
+    values: [prepared_seconds]
+    query_ref: stream_blocking
   - metric_name: stream_memory_size_bytes
     type: gauge
     help: "Memory of all streams: stream.memory"
@@ -255,8 +261,10 @@ queries:
       GROUP BY task
   - query_name: stream_blocking
     query: |
-      SELECT current_database() AS datname, s.stream, count(a.pid) AS transactions,
-        coalesce(max(extract(epoch FROM a.xact_age)), 0) AS seconds
+      SELECT current_database() AS datname, s.stream, count(a.xid) AS transactions,
+        coalesce(max(extract(epoch FROM a.xact_age)), 0) AS seconds,
+        coalesce(max(extract(epoch FROM a.xact_age)) FILTER (WHERE a.state = 'prepared'), 0)
+          AS prepared_seconds
       FROM stream.streams s LEFT JOIN stream.activity a ON a.stream = s.stream
         AND a.state NOT IN ('waiting', 'told') AND (a.state <> 'open' OR a.reserved > 0)
       WHERE (SELECT NOT pg_is_in_recovery())

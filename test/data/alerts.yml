@@ -25,6 +25,7 @@ tests:
       - {series: 'stream_order_throttled', values: 0x176 1x3}
       - {series: 'stream_task_late_seconds{task="delayed"}', values: 300x180}
       - {series: 'stream_blocking_seconds', values: 299x180}
+      - {series: 'stream_blocking_prepared_seconds', values: 60x180}
       - {series: 'stream_memory_size_bytes', values: 100x180}
       - {series: 'stream_memory_available_bytes', values: 6x50 16 6x50 16 6x50 16 6x30}
       - {series: 'stream_saving_info{held_by="a journal table is locked", error=""}', values: 1x180}
@@ -61,6 +62,7 @@ tests:
       - {series: 'stream_order_throttled', values: 0x174 1x5}
       - {series: 'stream_task_late_seconds{task="delayed"}', values: 301x180}
       - {series: 'stream_blocking_seconds', values: 301x180}
+      - {series: 'stream_blocking_prepared_seconds', values: 61x180}
       - {series: 'stream_memory_size_bytes', values: 100x180}
       - {series: 'stream_memory_available_bytes', values: 14x170 4x10}
       - {series: 'stream_saving_info{held_by="damaged, or could not be saved: stream number 1", error="disk full"}', values: 1x180}
@@ -84,6 +86,7 @@ tests:
           - {labels: '{alertname="StreamClockAhead"}', value: 1}
           - {labels: '{alertname="StreamTaskStuck"}', value: 1}
           - {labels: '{alertname="StreamTransactionOpen"}', value: 1}
+          - {labels: '{alertname="StreamTransactionInDoubt"}', value: 1}
           - {labels: '{alertname="StreamMemoryShort"}', value: 1}
           - {labels: '{alertname="StreamMemoryFull"}', value: 1}
           - {labels: '{alertname="StreamSavingFails"}', value: 1}

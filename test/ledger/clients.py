@@ -15,6 +15,7 @@ import random
 import select
 import sys
 import threading
+import time
 
 import psycopg2
 import psycopg2.extras
@@ -24,6 +25,7 @@ from redis_clients import RedisClient
 
 ISOLATION_LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
 SERIALIZATION_FAILURE = "40001"
+NOT_SUPPORTED = "0A000"
 STUCK_SECONDS = 30
 
 
@@ -63,16 +65,44 @@ class Session(threading.Thread):
         self.stopping = threading.Event()
         self.connection = None
         self.redis_client = RedisClient(self, self.execute, STUCK_SECONDS)
+        self.in_doubt = False       # may have left a prepared transaction
 
     def connect(self) -> None:
         self.connection = psycopg2.connect(dbname=self.database, application_name=self.name,
                                            options=f"-c statement_timeout={STUCK_SECONDS}s")
         self.connection.autocommit = True
         self.execute(f"SELECT setseed({self.random.random()})")
+        if self.in_doubt:
+            with self.connection.cursor() as cursor:
+                cursor.execute("SELECT FROM pg_prepared_xacts WHERE gid = %s", [self.name])
+                if cursor.rowcount > 0:
+                    self.end_prepared(self.random.random() < 0.5)
+                    self.report.count("recovered prepared transactions")
+            self.in_doubt = False
 
     def execute(self, sql: str) -> None:
         with self.connection.cursor() as cursor:
             cursor.execute(sql)
+
+    def end_prepared(self, commit: bool) -> None:
+        self.execute(f"{'COMMIT' if commit else 'ROLLBACK'} PREPARED '{self.name}'")
+
+    def end_in_two_phases(self, commit: bool) -> bool:
+        """Returns whether it committed.  Administration cannot be prepared, and rolls back."""
+        self.in_doubt = True
+        try:
+            self.execute(f"PREPARE TRANSACTION '{self.name}'")
+        except psycopg2.Error as error:
+            if error.pgcode != NOT_SUPPORTED:
+                raise
+            commit = False
+        else:
+            if self.random.random() < 0.2:
+                self.stopping.wait(0.05)    # stay in doubt during checkpoints and kills
+            self.end_prepared(commit)
+            self.report.count("prepared transactions")
+        self.in_doubt = False
+        return commit
 
     def transaction(self, statement: str, level: str) -> bool:
         """Returns whether it committed."""
@@ -82,6 +112,8 @@ class Session(threading.Thread):
         if self.random.random() < 0.02:
             self.stopping.wait(0.05)        # let other transactions overtake this one
         commit = self.random.random() >= 0.05
+        if self.random.random() < 0.2:
+            return self.end_in_two_phases(commit)
         self.execute("COMMIT" if commit else "ROLLBACK")
         return commit
 
@@ -128,16 +160,18 @@ class Session(threading.Thread):
     def run(self) -> None:
         actions = self.client["actions"]
         weights = [action["weight"] for action in actions]
-        while not self.stopping.wait(self.random.uniform(0, 2) * self.client["pause_ms"] / 1000):
+        while (not self.stopping.wait(self.random.uniform(0, 2) * self.client["pause_ms"] / 1000)
+               or (self.in_doubt and self.connection is None)):
             try:
                 if self.connection is None:
                     self.connect()
-                self.act(self.random.choices(actions, weights)[0])
+                if not self.stopping.is_set():
+                    self.act(self.random.choices(actions, weights)[0])
             except psycopg2.Error as error:
                 if not self.options.kills:
                     self.report.say(f"fault {self.name} lost its connection: {error}")
                 self.connection = None
-                self.stopping.wait(0.2)
+                time.sleep(0.2)
         if self.connection is not None:
             self.connection.close()
 

@@ -44,6 +44,7 @@ stream.fold_size = '64kB'
 search_path = 'public, stream'
 work_mem = '64MB'
 max_wal_size = '128MB'
+max_prepared_transactions = 150
 jit = off
 };
 my $redis_databases = join(',', @databases, 'restored', 'followed');

@@ -23,7 +23,7 @@ INSERT INTO client VALUES
 	('producer', 'produce', 2, 20), ('admin', 'produce', 1, 50), ('consumer', 'consume', 3, 10);
 
 -- Each session keeps running randomly chosen actions of its client.  The modes are:
---	transaction	any isolation level, sometimes rolled back, wholly or to a savepoint
+--	transaction	any isolation level, sometimes prepared, or rolled back wholly or to a savepoint
 --	autocommit	the statement alone, so that it may block or commit
 --	notified	the same, and then the session waits for a notification
 --	redis		the statement names a method of redis_clients.py

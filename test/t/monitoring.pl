@@ -51,6 +51,7 @@ query(q{
 # It delays readers, and keeps the journal.
 my $open = $node->background_psql('postgres');
 $open->query_safe(q{BEGIN; SELECT stream.xadd('orders', '{"number":"open"}')});
+query(q{BEGIN; SELECT xadd('carts', '{"number":"in doubt"}'); PREPARE TRANSACTION 'p'});
 query('CALL fold()');
 
 # --- the exporter -------------------------------------------------------
@@ -78,12 +79,17 @@ for (
 	'stream_order_with_key_total grp="ordered" 0',
 	'stream_order_without_key_total grp="ordered" 1',
 	'stream_blocking_transactions stream="orders" 1',
+	'stream_blocking_transactions stream="carts" 1',
+	'stream_blocking_prepared_seconds stream="orders" 0',
 	'stream_blocking_transactions stream="orders-dead" 0')
 {
 	my ($name, $label, $value) = split / /;
 
 	like($metrics, qr/^$name\{[^}]*\Q$label\E[^}]*\} $value$/m, $_);
 }
+
+like($metrics, qr/^stream_blocking_prepared_seconds\{[^}]*"carts"[^}]*\} (?!0$)/m,
+	'a transaction in doubt has an age');
 
 # --- sql_exporter -------------------------------------------------------
 
