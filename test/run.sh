@@ -128,7 +128,8 @@ prepare_run()
 	RUN=$(run_dir test)
 	TREE=$RUN/tree
 	as_server mkdir -p "$TREE" "$RUN/out"
-	tar -C "$ROOT" -cf - --exclude=test/unit --exclude=test/fuzz README.md docs monitoring sql expected test |
+	tar -C "$ROOT" -cf - --exclude=test/unit --exclude=test/fuzz README.md docs monitoring tools \
+		sql expected test |
 		(cd "$TREE" && as_server tar -xf - --no-same-owner)
 	for part in node prometheus; do
 		[ ! -d "$BUILD/$part" ] || tar -C "$BUILD" -cf - $part | (cd "$RUN" && as_server tar -xf - --no-same-owner)
@@ -348,7 +349,7 @@ run_inner()
 	mkdir -p "$tree/build"
 	find "$tree" ! -type d ! -name '*.[od]' -delete
 	tar -C "$ROOT" -cf - --exclude='*.[od]' --exclude=build \
-		Makefile stream.control README.md docs monitoring sql expected src test |
+		Makefile stream.control README.md docs monitoring tools sql expected src test |
 		tar -C "$tree" -xf - --no-same-owner
 	for part in node prometheus; do
 		[ ! -d "$BUILD/$part" ] || cp -r "$BUILD/$part" "$tree/build"
