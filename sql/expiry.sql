@@ -14,7 +14,6 @@ BEGIN
 	ASSERT xexpire(key, '5 ms');
 	COMMIT;
 	WHILE xexists(key) LOOP
-		PERFORM pg_sleep(0.001);
 	END LOOP;
 END $$;
 

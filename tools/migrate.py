@@ -5,6 +5,8 @@ Run it while the source is in use to copy most entries. Then stop the clients an
 --finish, which copies the rest, the groups and their pending entries. It never changes the
 source, and an interrupted run can simply be repeated. See docs/migrating.md.
 """
+# Older versions of redis-py have no type annotations.
+# mypy: disable-error-code="import"
 import argparse
 import itertools
 import sys
@@ -46,6 +48,11 @@ def next_id(entry_id: bytes) -> bytes | None:
 
 def as_dict(reply: list[Any]) -> Info:
     return dict(zip(reply[::2], reply[1::2]))
+
+
+def delivery_of(record: list[Any]) -> tuple[bytes, int, int]:
+    """The owner, idle time and delivery count of a row of XPENDING."""
+    return record[1], record[2], record[3]
 
 
 def show(name: bytes) -> str:
@@ -215,7 +222,7 @@ class Migration:
                 "below its cursor; let a consumer read them first")
 
     def claims(self, name: bytes, page: list[Any]) -> Iterator[Command]:
-        for (owner, idle, deliveries), records in itertools.groupby(page, lambda r: r[1:4]):
+        for (owner, idle, deliveries), records in itertools.groupby(page, delivery_of):
             ids = [record[0] for record in records]
             options = ("RETRYCOUNT", deliveries, "FORCE")
             if idle >= 0:

@@ -11,8 +11,8 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "miscadmin.h"
-#include "storage/proc.h"
 #include "utils/builtins.h"
+#include "utils/guc.h"
 #include "utils/snapmgr.h"
 
 #include "api/common.h"
@@ -22,7 +22,7 @@
 #include "types/idtext.h"
 #include "xact/pend.h"
 
-#define EMPTY_WAIT_MS	50
+#define EMPTY_LOCK_TIMEOUT	"50ms"
 
 /* --- publishing --- */
 
@@ -172,7 +172,6 @@ api_receive(Relation outbox, HeapTuple row)
 static void
 empty_outbox(void *arg)
 {
-	LockTimeout = Min(LockTimeout, EMPTY_WAIT_MS);	/* try_briefly restores it */
 	outbox_empty();
 }
 
@@ -181,6 +180,8 @@ api_empty_outbox(void)
 {
 	ErrorData  *error;
 
+	(void) set_config_option("lock_timeout", EMPTY_LOCK_TIMEOUT, PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_LOCAL, true, 0, false);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	error = try_briefly(empty_outbox, NULL);
 	PopActiveSnapshot();

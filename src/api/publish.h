@@ -14,7 +14,7 @@ extern void api_publish_init(void);
 /* In a replication worker: add the entry in a row of the outbox.  42704: no such stream. */
 extern void api_receive(Relation outbox, HeapTuple row);
 
-/* After a checkpoint: discard the outbox's rows, unless that would block producers for long. */
+/* After a checkpoint: discard the outbox's rows, unless it stays locked.  Commit right after. */
 extern void api_empty_outbox(void);
 
 #endif							/* STREAM_API_PUBLISH_H */

@@ -222,8 +222,10 @@ list_by_owner(DumpWriter *w, const DumpGroup *g, size_t released_to)
 
 	for (size_t i = g->nrecords; i-- > 0;)
 	{
-		size_t		owner = g->records[i].owner == DUMP_RELEASED ? released_to : g->records[i].owner;
+		size_t		owner = g->records[i].owner;
 
+		if (owner == DUMP_RELEASED)
+			owner = released_to;
 		lists.next[i] = lists.first[owner];
 		lists.first[owner] = i;
 		lists.count[owner]++;
@@ -249,14 +251,14 @@ put_consumers(DumpWriter *w, const DumpGroup *g)
 	};
 	bool		has_released = w->format->type >= DUMP_TYPE_RELEASED;
 	size_t		released_to = g->nconsumers;
-	size_t		n = g->nconsumers;
+	size_t		n;
 	OwnerLists	lists;
 
 	for (size_t i = 0; i < g->nconsumers && !has_released; i++)
 		if (same_string(g->consumers[i].name, stand_in.name))
 			released_to = i;
 	lists = list_by_owner(w, g, released_to);
-	n += !has_released && lists.count[g->nconsumers] > 0;
+	n = g->nconsumers + (!has_released && lists.count[g->nconsumers] > 0);
 	put_number(w, n);
 	for (size_t i = 0; i < n; i++)
 	{

@@ -62,7 +62,7 @@ sub race
 	my $seen = query(q{SELECT xlen('raced')});
 	my $late = background($node, q{SELECT xadd('raced', '{"n":3}', '3-0')});
 
-	$node->poll_query_until('postgres', 'SELECT count(*) = 1 FROM pg_locks WHERE NOT granted') or die;
+	wait_for { query('SELECT count(*) FROM pg_locks WHERE NOT granted') == 1 } 'the late append';
 	query(q{SELECT xadd('go', '{"n":1}')});
 	$_->() for $holder, $late;
 	return "$seen " . query(q{SELECT array(SELECT id FROM xrange('raced')), xttl('raced') IS NULL});
@@ -95,12 +95,11 @@ is(($reader->())[0], '1-0', 'a blocked reader gets the entries of the new stream
 my @producers = map {
 	background($node, q{
 		DO $$ DECLARE key text; id streamid; BEGIN
-			FOR i IN 1 .. 500 LOOP
-				key = 'hot:' || i % 3;
+			FOR i IN 1 .. 2000 LOOP
+				key = 'hot:' || floor(random() * 20);
 				id = xadd(key, '{"n":1}');
-				ASSERT xcount(key, id, id) = 1 AND xexpire(key, '2 ms');
+				ASSERT xcount(key, id, id) = 1 AND xexpire(key, '1 ms');
 				COMMIT;
-				PERFORM pg_sleep(random() / 500);
 			END LOOP;
 		END $$})
 } 1 .. 4;
@@ -136,8 +135,17 @@ query('CREATE DATABASE restored');
 system_or_bail('pg_restore', '-d', $node->connstr('restored'), $dump);
 is($node->safe_psql('restored', $deadlines), $want, 'and a dump');
 
-query(q{SELECT xcreate('soon'), xexpire('soon', '1 s')});
+# Without workers, nothing drops the stream before the failover.
+$node->append_conf('postgresql.conf', 'stream.max_workers = 0');
+$node->restart;
+query(q{SELECT xadd('soon', '{"n":1}'), xexpire('soon', '100 ms')});
 $node->wait_for_catchup($standby);
+is($standby->safe_psql('postgres', $deadlines), $want, 'a standby shows them');
+ok( $standby->poll_query_until(
+		'postgres', q{SELECT xlen(name) = 0 FROM stream.catalog WHERE name = 'soon'}),
+	'and hides an expired stream');
+is($standby->safe_psql('postgres', q{SELECT xdump('chat')}), query(q{SELECT xdump('chat')}),
+	'it dumps the same payload');
 $node->stop('immediate');
 $standby->promote;
 ok(wait_dropped($standby, 'soon'), 'a promoted standby drops expired streams unasked');

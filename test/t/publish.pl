@@ -63,7 +63,8 @@ is( published(q{
 	'c 7-0', 'a prepared transaction publishes once, and does not block a checkpoint');
 $shop->stop('immediate');
 $shop->start;
-like(published(q{SELECT xadd('c', '{"n":1}', producer => 'p', iid => '1') FROM generate_series(1, 2)}),
+like(
+	published(q{SELECT xadd('c', '{"n":1}', producer => 'p') FROM generate_series(1, 2)}),
 	qr/^c [\d-]+$/, 'the setting survives a crash, and a duplicate is not published');
 
 # --- a subscriber ---
@@ -99,7 +100,8 @@ on_hub(q{SELECT xadd('orders', '{"from":"hub, too early"}')});
 on_shop("CREATE SUBSCRIPTION hub CONNECTION '" . $hub->connstr('postgres') =~ s/'//gr .
 	  "' PUBLICATION orders");
 $shop->poll_query_until('postgres', q{SELECT srsubstate = 'r' FROM pg_subscription_rel}) or die;
-my $senders = q{SELECT string_agg(fields->>'from', ' ' ORDER BY fields->>'from') FROM xrange('orders')};
+my $senders = q{
+	SELECT string_agg(fields->>'from', ' ' ORDER BY fields->>'from') FROM xrange('orders')};
 on_shop(q{SELECT xadd('orders', '{"from":"shop"}')});
 arrives($hub, $senders, 'hub, too early shop', 'a published stream receives entries');
 on_hub(q{SELECT xadd('orders', '{"from":"hub"}')});
@@ -123,8 +125,9 @@ on_hub(q{DROP FUNCTION keep_source_id CASCADE; SELECT xtrim('orders', 0)});
 
 SKIP:
 {
-	skip 'wal2json is not installed', 1
-	  unless glob(on_shop(q{SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'}) . '/wal2json*');
+	my $libraries = on_shop(q{SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'});
+
+	skip 'wal2json is not installed', 1 unless -e "$libraries/wal2json.so";
 	if (on_shop(q{SELECT current_setting('output_plugin_libraries', true)}) ne '')
 	{
 		$shop->append_conf('postgresql.conf', "output_plugin_libraries = 'pgoutput, wal2json'");
@@ -153,7 +156,7 @@ $shop->safe_psql($_, q{
 			INSERT INTO sale SELECT id, xadd('orders', fields('sale', id))
 			FROM (SELECT gen_random_uuid() AS id FROM generate_series(1, 10)) s;
 			IF random() < 0.1 THEN ROLLBACK; ELSE COMMIT; END IF;
-			PERFORM pg_sleep(0.002);
+			PERFORM xread('stop', '0', block => '2 ms');
 		END LOOP;
 	END $$}) for @shops;
 $shop->append_conf('postgresql.conf', "stream.fold_size = '64kB'");
@@ -180,20 +183,23 @@ $shop->stop('immediate');
 $_->() for @sellers;
 $shop->start;
 
+my $lock = background($shop, q{
+	SELECT pg_advisory_lock(1), 'locked';
+	SELECT FROM xread('stop', '0', block => '0')});
+wait_for { $lock->('peek') =~ /locked/ } 'a lock';
 my $snapshot = background($shop, q{
 	BEGIN ISOLATION LEVEL REPEATABLE READ;
 	SELECT 'held' FROM pg_class LIMIT 1;
-	SELECT FROM pg_sleep(600)});
+	SELECT pg_advisory_lock(1)});
 wait_for { $snapshot->('peek') =~ /held/ } 'a snapshot';
 @sellers = start_selling();
 my %files;
 wait_for { $files{ on_shop(q{SELECT pg_relation_filenode('outbox')}) } = 1; keys %files > 3 }
 'truncations under load';
 pass('the outbox is emptied under load and an old snapshot');
-$shop->safe_psql($_, q{SELECT xcreate('stop')}) for @shops;
+$shop->safe_psql($_, q{SELECT xadd('stop', '{"n":1}')}) for @shops;
 is(join('', map { ($_->())[1] } @sellers), '', 'no producer fails');
-on_shop(q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'});
-$snapshot->();
+is(join('', map { ($_->())[1] } $lock, $snapshot), '', 'the snapshot was held to the end');
 
 my @sales = sort map { split /\n/, $shop->safe_psql($_, 'SELECT id FROM sale') } @shops;
 my $received = q{FROM xrange('orders') WHERE fields->>'sale' IS NOT NULL};

@@ -7,7 +7,9 @@
 
 #include <stdlib.h>
 
-static void **dump_blocks;
+#define DUMP_BLOCKS_MAX	65536
+
+static void *dump_blocks[DUMP_BLOCKS_MAX];
 static size_t dump_nblocks;
 
 static void *
@@ -16,11 +18,11 @@ dump_realloc(void *block, size_t size)
 	size_t		i = dump_nblocks;
 
 	if (block == NULL)
-		dump_blocks = realloc(dump_blocks, ++dump_nblocks * sizeof(void *));
+		dump_nblocks++;
 	else
 		while (dump_blocks[--i] != block)
 			;
-	if (dump_blocks == NULL || (dump_blocks[i] = realloc(block, size)) == NULL)
+	if (i == DUMP_BLOCKS_MAX || (dump_blocks[i] = realloc(block, size)) == NULL)
 		abort();
 	return dump_blocks[i];
 }
