@@ -4,6 +4,7 @@ import os
 import sys
 from fnmatch import fnmatch
 
+import cluster
 import costs
 import port
 import rates
@@ -16,7 +17,8 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "storage": list(costs.storage())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
-         "port_consume": port.consume, "port_crowd": port.crowd}
+         "port_consume": port.consume, "port_crowd": port.crowd,
+         "shards": cluster.shards, "follower": cluster.follower}
 measured: dict[Meter, float] = {}
 
 
