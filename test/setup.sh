@@ -113,6 +113,7 @@ elif [ "$goal" = bench ]; then
 	have_cmd valgrind || need valgrind
 	/usr/bin/python3 -c 'import psycopg' 2>/dev/null || need python3-psycopg
 	need_extension pgq pgq3
+	need_extension plproxy plproxy
 elif [ "$goal" = package ]; then
 	for package in build-essential debhelper postgresql-server-dev-all; do
 		have_pkg $package || need $package
