@@ -187,7 +187,9 @@ class Migration:
         if next_kept is None:
             self.target.call("XTRIM", self.key, "MAXLEN", 0)
             return
-        self.target.call("XTRIM", self.key, "MINID", "%d-%d" % next_kept)
+        # In Redis 6.2.6, MINID can also remove later entries.
+        if self.target.version >= (7, 0):
+            self.target.call("XTRIM", self.key, "MINID", "%d-%d" % next_kept)
         length = self.target.call("XLEN", self.key)
         surplus = length - self.source.call("XLEN", self.key)
         if surplus <= 0:
@@ -268,8 +270,9 @@ class Migration:
             self.copy_group(group)
         if self.activity() != before:
             raise MigrationError("the source is still in use; stop its clients and repeat")
-        if self.summary(self.target) != self.summary(self.source):
-            raise MigrationError("the copy differs from the source; delete it and repeat")
+        if (got := self.summary(self.target)) != (want := self.summary(self.source)):
+            raise MigrationError(f"the copy has length, last id and cursors {got} instead of "
+                                 f"{want}; delete it and repeat")
         commands: list[Command] = [("XGROUP", "DESTROY", self.key, MARKER)]
         if (ttl := self.source.call("PTTL", self.key)) >= 0:
             commands.append(("PEXPIRE", self.key, ttl))
@@ -312,7 +315,7 @@ def main() -> int:
         try:
             print(f"{show(key)}: {Migration(source, target, key).run(args.finish)}", flush=True)
         except (MigrationError, redis.RedisError) as error:
-            print(f"error: {show(key)}: {str(error)[-300:]}", file=sys.stderr)
+            print(f"error: {show(key)}: {str(error)[-1000:]}", file=sys.stderr)
             failed = True
     return int(failed)
 
