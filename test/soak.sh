@@ -4,8 +4,8 @@
 #	test/soak.sh SECONDS [STAGE...]		no new round after so many seconds
 #	TESTS="model groups_exactly_once" test/soak.sh 3600 tap
 #
-# The ledger test takes all the seconds in one run.  If no stage or test is named, it runs
-# first, and the other stages then get as long again.
+# The ledger test takes all the seconds in one run, and then 100 promotions.  If no stage or test is
+# named, it runs first, and the other stages then get as long again.
 #
 # Prints the seed before each round.  The gate (test/run.sh) has one fixed
 # seed, so that the same tree gives the same choices; this is where new ones
@@ -21,7 +21,7 @@ if [ $# -eq 0 ] && [ -z "${TESTS:-}" ]; then
 	"$0" "$seconds" ledger || exit
 	exec "$0" "$seconds" checks unit fuzz regress isolation pgtap tap
 fi
-export LEDGER_SECONDS=${LEDGER_SECONDS:-$seconds}
+export LEDGER_SECONDS=${LEDGER_SECONDS:-$seconds} FAILOVERS=${FAILOVERS:-100}
 
 for ((round = 1; SECONDS < seconds || round == 1; round++)); do
 	seed=$((RANDOM << 15 | RANDOM))

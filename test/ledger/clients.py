@@ -68,7 +68,9 @@ class Session(threading.Thread):
         self.in_doubt = False       # may have left a prepared transaction
 
     def connect(self) -> None:
+        server = "prefer-standby" if self.client["prefers_standby"] else "primary"
         self.connection = psycopg2.connect(dbname=self.database, application_name=self.name,
+                                           target_session_attrs=server,
                                            options=f"-c statement_timeout={STUCK_SECONDS}s")
         self.connection.autocommit = True
         self.execute(f"SELECT setseed({self.random.random()})")
@@ -171,6 +173,7 @@ class Session(threading.Thread):
                 if not self.options.kills:
                     self.report.say(f"fault {self.name} lost its connection: {error}")
                 self.connection = None
+                self.in_doubt = True        # a failover can also lose a COMMIT PREPARED
                 time.sleep(0.2)
         if self.connection is not None:
             self.connection.close()

@@ -4,10 +4,12 @@
 # stream operations.  A round runs the load, lets the consumers drain the queues and checks that
 # ledger.  A dump taken under load is restored, drained and checked in the same way, and so is
 # a follower that was cut off under load.  Every other round kills server processes.  The rounds
-# without kills find what a restart would hide.
+# without kills find what a restart would hide.  A last round fails over to one standby after
+# another, while dashboards read there.
 #
 #	test/run.sh ledger
-#	LEDGER_SECONDS=n	total duration of the load
+#	LEDGER_SECONDS=n	total duration of the load before the last round
+#	FAILOVERS=n			promotions in the last round
 #	SEED=n				seeds the choices of every session, though not their interleaving
 #
 # schema.sql explains how to add a feature.
@@ -20,6 +22,7 @@ use POSIX qw(ceil);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Replication qw(replication_conf run_in start_follower subscribe wait_copied copy_sequences);
+use StandbyTest qw(standby_node promote replay);
 use StreamTest;
 use Test::More;
 use Time::HiRes qw(sleep time);
@@ -32,9 +35,12 @@ my $EMPTY_STREAM_BYTES = 2048;
 my %omitted = (first => [], second => [], undelayed => [qw(delays schedules)]);
 my @databases = sort keys %omitted;
 
+# The Redis clients know only one server.
+$omitted{failover} = ['redis'];
+
 my $dir = "$ENV{STREAM_TREE}/test/ledger";
 my $temp = PostgreSQL::Test::Utils::tempdir();
-my $seconds = $ENV{LEDGER_SECONDS} || 120;
+my $seconds = $ENV{LEDGER_SECONDS} // 120;
 my $seed = random_seed();
 my %counts;
 
@@ -47,7 +53,7 @@ max_wal_size = '128MB'
 max_prepared_transactions = 150
 jit = off
 };
-my $redis_databases = join(',', @databases, 'restored', 'followed');
+my $redis_databases = join(',', @databases, 'restored', 'followed', 'failover');
 
 sub ledger_node
 {
@@ -232,12 +238,12 @@ sub read_views
 # The load goes on until it has exercised everything, however slow the machine is.
 sub check_coverage
 {
-	my ($clients, $label) = @_;
+	my ($clients, $label, @checked) = @_;
 	my %covered;
 
 	ok(clients_say($clients, 'covered'), "$label: every action has succeeded");
 	eventually(sub {
-		for my $database (@databases)
+		for my $database (@checked)
 		{
 			my %rows = read_views($database, 'covered');
 
@@ -320,6 +326,14 @@ sub check_follower
 	return;
 }
 
+# Processes without an application name are background workers, autovacuum (57014) included.
+sub background_errors
+{
+	my ($server, $offset) = @_;
+
+	return slurp_file($server->logfile, $offset) =~ /^.*\]  (?!57014)\w{5} (?:ERROR|WARNING):.*/mg;
+}
+
 sub run_round
 {
 	my ($round, $duration, $kills) = @_;
@@ -337,7 +351,7 @@ sub run_round
 	disturb($duration * (0.2 + rand 0.4), $kills);
 	dump_and_restore();
 	disturb($end - time, $kills);
-	check_coverage($clients, $label);
+	check_coverage($clients, $label, @databases);
 	wait_copied($follower);
 	run_in($follower, 'ALTER SUBSCRIPTION followed DISABLE');
 
@@ -351,10 +365,89 @@ sub run_round
 		$counts{$name} += $n;
 	}
 
-	# Processes without an application name are background workers, autovacuum (57014) included.
-	none("$label: no background work fails",
-		slurp_file($node->logfile, $log_offset) =~ /^.*\]  (?!57014)\w{5} (?:ERROR|WARNING):.*/mg);
+	none("$label: no background work fails", background_errors($node, $log_offset));
 	check_memory($label);
+	return;
+}
+
+# Returns once a dashboard's cursor has read entries there.
+sub start_standby
+{
+	my ($number, $port) = @_;
+	my $standby = standby_node($node, "member$number", '', port => $port);
+
+	eventually(sub {
+		query('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+			WHERE application_name LIKE '%/dashboard/%'});
+		return $standby->safe_psql('postgres',
+			q{SELECT count(*) > 0 FROM pg_locks WHERE locktype = 'advisory'}) eq 't';
+	}) or die 'no dashboard reads on the standby';
+	return $standby;
+}
+
+sub check_standby
+{
+	my ($standby, $name, $state) = @_;
+	my ($got, $expected);
+
+	eventually(sub {
+		$expected = $state->($node);
+		replay($node, $standby);
+		$got = $state->($standby);
+		return $got eq $expected;
+	});
+	return is($got, $expected, $name);
+}
+
+# Replication is asynchronous, so a failover can lose commits, from streams and ledger alike.
+sub run_failovers
+{
+	my ($failovers) = @_;
+	my @errors;
+
+	$_->stop for $node, $follower->[0];
+	$node = stream_node('member0', streaming => 1,
+		conf => "$conf\nhot_standby_feedback = on\nwal_keep_size = '128MB'\n");
+	local $ENV{PGPORT} = $node->port;
+	create_database('failover');
+
+	my $free_port = PostgreSQL::Test::Cluster::get_free_port();
+	my $clients = do {
+		local @ENV{qw(PGHOST PGPORT)} = (join(',', ($node->host) x 2), "$ENV{PGPORT},$free_port");
+		start_clients('--kills', 'failover');
+	};
+	my $standby = start_standby(1, $free_port);
+
+	for my $number (2 .. $failovers + 1)
+	{
+		sleep rand 1.5;
+		kill_something() if rand() < 0.2;
+		$free_port = $node->port;
+		push @errors, background_errors($node, 0);
+		$node->stop('immediate');
+		promote($standby);
+		$node->clean_node;
+		$node = $standby;
+		$counts{promotions}++;
+		$standby = start_standby($number, $free_port);
+	}
+	check_coverage($clients, 'failovers', 'failover');
+	drain_and_check($clients, 'failovers', 'failover');
+	check_standby($standby, 'the standby has the same entries and group positions', sub {
+		$_[0]->safe_psql('failover', q{
+			SELECT stream, length, last_id FROM streams;
+			SELECT stream, grp, lag, last_delivered_id FROM groups})
+	});
+	query('failover', 'CALL fold()');
+	check_standby($standby, 'and after a checkpoint the same counters', sub {
+		$_[0]->safe_psql('failover', q{
+			SELECT stream, entries_added, max_deleted_id FROM streams;
+			SELECT stream, grp, pending, delivered, redelivered, acked, dead, missed FROM groups})
+	});
+
+	# 40001: a conflict with WAL replay
+	none('failovers: no background work fails',
+		grep { !/ 40001 / } @errors, map { background_errors($_, 0) } $node, $standby);
 	return;
 }
 
@@ -370,6 +463,10 @@ for my $round (1 .. $rounds)
 		last;
 	}
 	last if $round >= 2 && !Test::More->builder->is_passing;
+}
+if (Test::More->builder->is_passing)
+{
+	eval { run_failovers($ENV{FAILOVERS} // 4); 1 } or fail("the failovers complete: $@");
 }
 diag("ledger: SEED=$seed, $seconds s: " . join(', ', map { "$counts{$_} $_" } sort keys %counts));
 done_testing();

@@ -17,7 +17,8 @@ CREATE TABLE client (
 	name text PRIMARY KEY,
 	stage text NOT NULL CHECK (stage IN ('wait', 'produce', 'consume')),
 	sessions int NOT NULL,
-	pause_ms int NOT NULL		-- mean think time
+	pause_ms int NOT NULL,		-- mean think time
+	prefers_standby boolean NOT NULL DEFAULT false
 );
 INSERT INTO client VALUES
 	('producer', 'produce', 2, 20), ('admin', 'produce', 1, 50), ('consumer', 'consume', 3, 10);

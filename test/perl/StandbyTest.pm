@@ -20,15 +20,16 @@ sub primary_node
 	return stream_node($name, %opt, streaming => 1, conf => $conf . ($opt{conf} // ''));
 }
 
-# A started standby of the node, which can be a standby itself.
+# A started standby of the node, which can be a standby itself.  Options are those of a Cluster.
 sub standby_node
 {
-	my ($upstream, $name, $conf) = @_;
-	my $standby = PostgreSQL::Test::Cluster->new($name);
+	my ($upstream, $name, $conf, %opt) = @_;
+	my $standby = PostgreSQL::Test::Cluster->new($name, %opt);
+	my $port = $standby->port;
 
-	$upstream->backup($name);
-	$standby->init_from_backup($upstream, $name, has_streaming => 1);
-	$standby->append_conf('postgresql.conf', "wal_retrieve_retry_interval = 100ms\n");
+	system_or_bail('pg_basebackup', '--no-sync', '--checkpoint=fast', '--write-recovery-conf',
+		'--pgdata', $standby->data_dir, '--host', $upstream->host, '--port', $upstream->port);
+	$standby->append_conf('postgresql.conf', "port = $port\nwal_retrieve_retry_interval = 100ms");
 	$standby->append_conf('postgresql.conf', $conf // '');
 	$standby->start;
 	return $standby;

@@ -21,7 +21,8 @@ BEGIN
 	LOOP
 		EXECUTE format('SELECT count(v) FROM %s v', v);
 	END LOOP;
-	ASSERT NOT EXISTS (SELECT queue FROM subscription WHERE queue NOT IN ('renamed', 'inbox')
+	ASSERT NOT EXISTS (SELECT queue FROM subscription
+		WHERE queue NOT IN ('renamed', 'inbox', 'moved')
 		EXCEPT SELECT stream::text FROM stream.streams), 'stream.streams omits a stream';
 END $$;
 
