@@ -131,6 +131,12 @@ test-upgrade:
 	@test/setup.sh test
 	@test/upgrade.sh
 
+## make test-patroni   a failover under Debian's Patroni
+test-patroni:
+	@test/setup.sh test
+	@test/setup.sh patroni
+	@$(PRIVATE) TAP_DIR=test/patroni test/run.sh tap
+
 ## make package        Debian's package, into the folder above; removes what was built before
 package:
 	@test/setup.sh package
@@ -203,6 +209,6 @@ clean: stop-private
 stop-private:
 	@test/clusters.sh wipe
 
-.PHONY: help demo demo-stop test try lint soak package test-package test-upgrade unit fuzz bench picture sizes indent check-indent check-all \
+.PHONY: help demo demo-stop test try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
 	check-engine check-layers check-symbols check-waits check-packages check-docs stop-private \
 	install-listener uninstall-listener

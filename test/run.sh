@@ -131,7 +131,7 @@ prepare_run()
 	tar -C "$ROOT" -cf - --exclude=test/unit --exclude=test/fuzz README.md docs monitoring tools \
 		sql expected test |
 		(cd "$TREE" && as_server tar -xf - --no-same-owner)
-	for part in node prometheus; do
+	for part in node prometheus etcd; do
 		[ ! -d "$BUILD/$part" ] || tar -C "$BUILD" -cf - $part | (cd "$RUN" && as_server tar -xf - --no-same-owner)
 	done
 }
@@ -235,7 +235,7 @@ run_tap()
 		# Since 16 two folders stand in the place of TESTDIR.
 		export TESTDIR=$RUN/out/$t TESTDATADIR=$RUN/out/$t/tmp_check TESTLOGDIR=$RUN/out/$t/tmp_check/log
 		export PG_REGRESS=$PGXS_SRC/test/regress/pg_regress PG_TEST_PORT_DIR=$RUN/out/ports
-		export PATH=$BINDIR:$PATH:$RUN/prometheus NODE_PATH=$RUN/node/node_modules STREAM_TREE=$TREE
+		export PATH=$BINDIR:$PATH:$RUN/prometheus:$RUN/etcd NODE_PATH=$RUN/node/node_modules STREAM_TREE=$TREE
 		# The shell makes background jobs ignore these signals.
 		as_server env --default-signal=INT,QUIT \
 			perl -I "$PGXS_SRC/test/perl" -I "$TREE/test/perl" "$TREE/${TAP_DIR:-test/t}/$t.pl"
@@ -290,7 +290,7 @@ stage_tap()
 # Upgrades from each release, which is built from the git history.
 stage_releases()
 {
-	chosen releases || return 0
+	chosen releases || chosen rolling || return 0
 	if [ "$(git -C "$ROOT" rev-parse --is-shallow-repository)" != false ]; then
 		skip_stage releases
 		return
@@ -299,7 +299,7 @@ stage_releases()
 		{ tail -n 30 "$LOG/releases-build.log"; fail "releases: the build failed"; return; }
 	prepare_run
 	tar -C "$BUILD" -cf - releases | (cd "$RUN" && as_server tar -xf - --no-same-owner)
-	STREAM_RELEASES=$RUN/releases TAP_DIR=test/releases TAP=releases stage_tap
+	STREAM_RELEASES=$RUN/releases TAP_DIR=test/releases TAP="releases rolling" stage_tap
 }
 
 # A stage of its own, because its races need all cores.
@@ -316,7 +316,7 @@ stage_ledger()
 # and recoveries.
 ASSERT_TAP="cancel crash_points damage databases follow groups_away groups_exactly_once groups_reclaim_held \
 memory_leave races read_cursor read_join read_old_snapshot rename restart restore_dump standby \
-standby_promotion table_model wait_error wait_hung_commit wait_many"
+standby_checkpoints standby_cursors standby_order standby_promotion table_model wait_error wait_hung_commit wait_many"
 
 # other_server STAGE COMMAND...: sets server to the pg_config that the command prints.  Returns
 # false if the stage cannot run or has nothing to run.
@@ -367,7 +367,7 @@ run_inner()
 
 stage_assert()
 {
-	local -x TAP=${TAP:-${CI:+$ASSERT_TAP}}
+	local -x TAP=${TAP:-${CI:+$ASSERT_TAP}} FAILOVERS=${FAILOVERS:-2}
 	local server copy
 
 	other_server assert "$ROOT/test/assert-server.sh" || return 0
@@ -383,11 +383,12 @@ stage_assert()
 
 stage_pg18()
 {
+	local -x FAILOVERS=${FAILOVERS:-2}
 	local server
 
 	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
 	# The follower of 18 subscribes to the default server.
-	UPGRADE_FROM=${BINDIR%/bin} TAP=${TAP:-follow} LEDGER_SECONDS=${LEDGER_SECONDS:-40} \
+	UPGRADE_FROM=${BINDIR%/bin} TAP=${TAP:-follow standby_checkpoints standby_cursors} LEDGER_SECONDS=${LEDGER_SECONDS:-40} \
 		run_inner pg18 "$server" "regress isolation tap ledger"
 }
 

@@ -6,6 +6,7 @@
 #	test/setup.sh lint		and the linters
 #	test/setup.sh test		and what the tests need
 #	test/setup.sh bench		and what the benchmark compares with
+#	test/setup.sh patroni	and Patroni and etcd
 #	test/setup.sh package	and what builds Debian's package
 #
 # As root, or as a user with sudo.  Where nothing is missing it does nothing
@@ -114,6 +115,9 @@ elif [ "$goal" = bench ]; then
 	/usr/bin/python3 -c 'import psycopg' 2>/dev/null || need python3-psycopg
 	need_extension pgq pgq3
 	need_extension plproxy plproxy
+elif [ "$goal" = patroni ]; then
+	have_cmd patroni || need patroni
+	have_pkg python3-etcd || need python3-etcd
 elif [ "$goal" = package ]; then
 	for package in build-essential debhelper postgresql-server-dev-all; do
 		have_pkg $package || need $package
@@ -171,4 +175,13 @@ then
 		{ [ -x promtool ] || unpack promtool; }) >build/prometheus.log 2>&1 </dev/null ||
 		{ tail -n 30 build/prometheus.log >&2; exit 1; }
 	mv build/unpacked build/prometheus
+fi
+
+if [ "$goal" = patroni ] && [ ! -x build/etcd/etcd ]; then
+	echo "# unpacking: etcd-server"
+	sudo=
+	[ "$(id -u)" -eq 0 ] || sudo=sudo
+	mkdir -p build/etcd
+	(cd build/etcd && unpack etcd-server) >build/etcd.log 2>&1 </dev/null ||
+		{ tail -n 30 build/etcd.log >&2; exit 1; }
 fi

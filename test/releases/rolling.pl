@@ -1,0 +1,77 @@
+# A rolling upgrade from 0.2.0: the standby first, then the primary, then the extension.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use StandbyTest;
+use StreamTest;
+use Test::More;
+
+my $old = "$ENV{STREAM_RELEASES}/0.2.0";
+my $copy = PostgreSQL::Test::Utils::tempdir();
+my %dir = map { $_ => (run_command([ 'pg_config', "--$_" ]))[0] } qw(bindir pkglibdir sharedir);
+
+# Into the primary's copy of the server.  The standby runs from the original.
+sub install
+{
+	my ($pkglibdir, $sharedir) = @_;
+
+	system_or_bail('cp', glob("$pkglibdir/stream.*"), "$copy$dir{pkglibdir}");
+	system_or_bail('cp', glob("$sharedir/extension/stream[.-]*"), "$copy$dir{sharedir}/extension");
+	return;
+}
+
+system_or_bail(
+	"tar -C / -cf - .$dir{bindir} .$dir{pkglibdir} .$dir{sharedir} | tar -C $copy -xf -");
+install("$old/pkglibdir", "$old/sharedir");
+my $primary = primary_node('primary', install_path => "$copy$dir{bindir}" =~ s{/bin$}{}r);
+my $version = q{SELECT extversion FROM pg_extension WHERE extname = 'stream'};
+my $cursor = q{SELECT string_agg(fields->>'n', ' ') FROM xread('s', '0')};
+my $contents = q{
+	SELECT stream, length, last_id, (SELECT md5(string_agg(r::text, '')) FROM xrange(stream) r)
+	FROM streams;
+	SELECT stream, grp, lag, pending, acked, last_delivered_id FROM groups};
+
+is(ask($primary, $version), '0.2.0', 'the primary is old');
+change_streams($primary);
+ask($primary, q{CALL fold(); SELECT xadd('s', '{"n":1}')});
+my $standby = standby_node($primary, 'standby');
+change_streams($primary);
+replay($primary, $standby);
+is(ask($standby, $contents), ask($primary, $contents), 'the new standby reads its streams');
+
+# The old primary does not say that an id is reserved.
+my $holder = session($primary, q{BEGIN; SELECT xadd('s', '{"n":2}')});
+ask($primary, q{SELECT count(xadd('s', fields('n', 3, 'pad', repeat('x', 100000))))
+				FROM generate_series(1, 3)});
+replay($primary, $standby);
+is(sqlstate($standby, $_), '0A000', "refused: $_")
+  for $cursor, q{SELECT xread_many('{s}', '{0}')}, q{CALL xwait('s', '0')}, q{SELECT xtail('s')};
+my $reader = session($standby, q{
+	BEGIN; DECLARE c CURSOR FOR SELECT fields->>'n' FROM xrevrange('s'); FETCH 1 FROM c});
+answer($holder, 'COMMIT');
+replay($primary, $standby);
+is(ask($standby, q{SELECT xlen('s')}), 5, 'a late commit arrives');
+is(answer($reader, 'FETCH ALL FROM c; COMMIT'), "3\n3\n1", 'but not in a scan that began earlier');
+
+$primary->stop;
+install(@dir{qw(pkglibdir sharedir)});
+$primary->start;
+$holder = session($primary, q{BEGIN; SELECT xadd('s', '{"n":4}')});
+ask($primary, q{SELECT xadd('s', '{"n":5}')});
+replay($primary, $standby);
+is(answer($reader, $cursor), '0A000', 'the new library alone does not allow cursors');
+ask($primary, 'ALTER EXTENSION stream UPDATE');
+replay($primary, $standby);
+is(answer($reader, $cursor), '1 2 3 3 3', 'the update does, and an older reservation holds them');
+answer($holder, 'COMMIT');
+replay($primary, $standby);
+is(answer($reader, $cursor), '1 2 3 3 3 4 5', 'until it commits');
+
+my $state = logical_state($primary);
+$primary->stop;
+promote($standby);
+is(logical_state($standby), $state, 'the standby takes over without a restart');
+is(ask($standby, 'CALL fold(); SELECT * FROM xcheck()'), '', 'and checkpoints the streams');
+
+done_testing();
