@@ -1,11 +1,13 @@
 # Prometheus alerts on the metrics of stream-queries.yml; see docs/monitoring.md#alerts.
-# The annotation `see` names the runbook.
+# The annotation `see` names the runbook. A standby shows the same groups as its primary, possibly
+# late, so the alerts on those leave standbys out.
 
 groups:
   - name: stream
     rules:
       - alert: StreamGroupLags
         expr: stream_group_lag_seconds > 300
+          unless on (instance) stream_standby_promotable
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -15,6 +17,7 @@ groups:
 
       - alert: StreamEntriesPending
         expr: stream_group_oldest_pending_seconds > 1800
+          unless on (instance) stream_standby_promotable
         labels: {severity: warning}
         annotations:
           summary: "A consumer in group {{ $labels.grp }} of {{ $labels.stream }} has held an entry for {{ $value | humanizeDuration }}"
@@ -23,6 +26,7 @@ groups:
 
       - alert: StreamWorkFails
         expr: rate(stream_group_redelivered_total[15m]) > 0.1 * rate(stream_group_delivered_total[15m])
+          unless on (instance) stream_standby_promotable
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -32,6 +36,7 @@ groups:
 
       - alert: StreamEntriesFail
         expr: stream_group_failing_entries > 0
+          unless on (instance) stream_standby_promotable
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -40,7 +45,8 @@ groups:
           see: "docs/troubleshooting.md#entries-keep-failing"
 
       - alert: StreamEntriesPutAside
-        expr: stream_group_parked_entries > 0 or increase(stream_group_dead_total[1h]) > 0
+        expr: (stream_group_parked_entries > 0 or increase(stream_group_dead_total[1h]) > 0)
+          unless on (instance) stream_standby_promotable
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.grp }} of {{ $labels.stream }} has parked entries or new dead letters"
@@ -49,6 +55,7 @@ groups:
 
       - alert: StreamEntriesMissed
         expr: increase(stream_group_missed_total[1h]) > 0
+          unless on (instance) stream_standby_promotable
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.grp }} has missed entries of {{ $labels.stream }}"
@@ -57,6 +64,7 @@ groups:
 
       - alert: StreamGroupPaused
         expr: stream_group_paused > 0
+          unless on (instance) stream_standby_promotable
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -84,6 +92,7 @@ groups:
 
       - alert: StreamDelayedOverdue
         expr: stream_delayed_overdue_seconds > 300
+          unless on (instance) stream_standby_promotable
         labels: {severity: warning}
         annotations:
           summary: "Delayed entries in {{ $labels.datname }} are {{ $value | humanizeDuration }} late"
@@ -100,6 +109,7 @@ groups:
 
       - alert: StreamClockAhead
         expr: stream_clock_ahead_seconds > 60
+          unless on (instance) stream_standby_promotable
         labels: {severity: warning}
         annotations:
           summary: "The ids of {{ $labels.stream }} are {{ $value | humanizeDuration }} in the future"
@@ -151,6 +161,7 @@ groups:
 
       - alert: StreamJournalGrows
         expr: stream_journal_bytes > 10 * (stream_journal_fold_size_bytes > 0)
+          unless on (instance) stream_standby_promotable
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -166,6 +177,15 @@ groups:
           summary: "A stream in {{ $labels.datname }} is {{ $labels.held_by }}"
           description: "Check the server log. Copy the readable entries before you restart the server."
           see: "docs/backup.md#repairing-corruption"
+
+      - alert: StreamStandbyNotReady
+        expr: stream_standby_promotable == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "After a failover to {{ $labels.instance }}, the streams of {{ $labels.datname }} would be unusable"
+          description: "stream.standby shows why. Usually the standby needs more stream.memory."
+          see: "docs/replication.md#memory-on-a-standby"
 
       - alert: StreamNotWatched
         expr: pg_exporter_last_scrape_error > 0 or absent(stream_memory_size_bytes)

@@ -1,8 +1,8 @@
 # Stream metrics for postgres_exporter (--extend.query-path); see docs/monitoring.md.
 # After a change, run generate.pl to update the collector for sql_exporter.
 #
-# A metric is named QUERY_COLUMN. The role needs only pg_monitor. Queries return no rows
-# on a standby, and never NULL, which the two exporters treat differently. There are no
+# A metric is named QUERY_COLUMN. The role needs only pg_monitor. Queries also run on a
+# standby. They never return NULL, which the two exporters treat differently. There are no
 # metrics per consumer or entry, because their cardinality is unbounded.
 
 stream:
@@ -10,7 +10,7 @@ stream:
     SELECT current_database() AS datname, stream, length AS entries,
       entries_added AS entries_added_total, bytes AS entries_memory_bytes,
       coalesce(extract(epoch FROM clock_ahead), 0) AS clock_ahead_seconds
-    FROM stream.streams WHERE (SELECT NOT pg_is_in_recovery())
+    FROM stream.streams
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
@@ -27,7 +27,7 @@ stream_group:
       delivered AS delivered_total, redelivered AS redelivered_total,
       acked AS acknowledged_total, failing AS failing_entries, parked AS parked_entries,
       dead AS dead_total, missed AS missed_total, paused::int AS paused
-    FROM stream.groups WHERE (SELECT NOT pg_is_in_recovery())
+    FROM stream.groups
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
@@ -50,7 +50,7 @@ stream_order:
   query: |
     SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,
       without_key AS without_key_total, throttled::int AS throttled
-    FROM stream.order_keys WHERE (SELECT NOT pg_is_in_recovery())
+    FROM stream.order_keys
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
@@ -63,7 +63,7 @@ stream_delayed:
   query: |
     SELECT current_database() AS datname, entries AS overdue_entries,
       coalesce(extract(epoch FROM since), 0) AS overdue_seconds
-    FROM stream.overdue WHERE (SELECT NOT pg_is_in_recovery())
+    FROM stream.overdue
   metrics:
     - datname: {usage: LABEL}
     - overdue_entries: {usage: GAUGE, description: "Delayed entries that are due and not added"}
@@ -76,7 +76,6 @@ stream_task:
       coalesce(extract(epoch FROM max(late)), 0) AS late_seconds
     FROM unnest('{load,checkpoint,retention,delayed,notify}'::text[]) AS kinds(task)
       FULL JOIN (SELECT * FROM stream.tasks WHERE database = current_database()) t USING (task)
-    WHERE (SELECT NOT pg_is_in_recovery())
     GROUP BY task
   metrics:
     - datname: {usage: LABEL}
@@ -92,7 +91,6 @@ stream_blocking:
         AS prepared_seconds
     FROM stream.streams s LEFT JOIN stream.activity a ON a.stream = s.stream
       AND a.state NOT IN ('waiting', 'told') AND (a.state <> 'open' OR a.reserved > 0)
-    WHERE (SELECT NOT pg_is_in_recovery())
     GROUP BY s.stream
   metrics:
     - datname: {usage: LABEL}
@@ -108,7 +106,7 @@ stream_memory:
     SELECT size AS size_bytes, used AS used_bytes, free AS free_bytes,
       set_aside + reserve AS reserve_bytes,
       greatest(free - set_aside - reserve, 0) AS available_bytes
-    FROM stream.memory WHERE (SELECT NOT pg_is_in_recovery())
+    FROM stream.memory
   metrics:
     - size_bytes: {usage: GAUGE, description: "Memory of all streams: stream.memory"}
     - used_bytes: {usage: GAUGE, description: "Memory in use"}
@@ -122,7 +120,7 @@ stream_journal:
       pg_size_bytes(current_setting('stream.fold_size')) AS fold_size_bytes,
       coalesce(extract(epoch FROM clock_timestamp() - last_round), 'NaN') AS saved_age_seconds,
       coalesce(extract(epoch FROM took), 'NaN') AS saving_duration_seconds
-    FROM stream.folds WHERE (SELECT NOT pg_is_in_recovery())
+    FROM stream.folds
   metrics:
     - datname: {usage: LABEL}
     - bytes: {usage: GAUGE, description: "The journal on disk"}
@@ -135,9 +133,19 @@ stream_saving:
   query: |
     SELECT current_database() AS datname, coalesce(held_by, '') AS held_by,
       coalesce(error, '') AS error, 1 AS info
-    FROM stream.folds WHERE (SELECT NOT pg_is_in_recovery())
+    FROM stream.folds
   metrics:
     - datname: {usage: LABEL}
     - held_by: {usage: LABEL}
     - error: {usage: LABEL}
     - info: {usage: GAUGE, description: "Always 1; the labels give the checkpoint status"}
+
+stream_standby:
+  query: |
+    SELECT current_database() AS datname, promotable::int AS promotable,
+      coalesce(unloaded_streams, 0) AS unloaded_streams
+    FROM stream.standby
+  metrics:
+    - datname: {usage: LABEL}
+    - promotable: {usage: GAUGE, description: "1 if the streams would be usable after a promotion; absent on a primary"}
+    - unloaded_streams: {usage: GAUGE, description: "Streams that do not fit into the standby's memory"}

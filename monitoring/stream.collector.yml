@@ -224,6 +224,18 @@ metrics:
     key_labels: [datname, held_by, error]
     values: [info]
     query_ref: stream_saving
+  - metric_name: stream_standby_promotable
+    type: gauge
+    help: "1 if the streams would be usable after a promotion; absent on a primary"
+    key_labels: [datname]
+    values: [promotable]
+    query_ref: stream_standby
+  - metric_name: stream_standby_unloaded_streams
+    type: gauge
+    help: "Streams that do not fit into the standby's memory"
+    key_labels: [datname]
+    values: [unloaded_streams]
+    query_ref: stream_standby
 
 queries:
   - query_name: stream
@@ -231,7 +243,7 @@ queries:
       SELECT current_database() AS datname, stream, length AS entries,
         entries_added AS entries_added_total, bytes AS entries_memory_bytes,
         coalesce(extract(epoch FROM clock_ahead), 0) AS clock_ahead_seconds
-      FROM stream.streams WHERE (SELECT NOT pg_is_in_recovery())
+      FROM stream.streams
   - query_name: stream_group
     query: |
       SELECT current_database() AS datname, stream, grp, lag AS lag_entries, lag_seconds,
@@ -240,24 +252,23 @@ queries:
         delivered AS delivered_total, redelivered AS redelivered_total,
         acked AS acknowledged_total, failing AS failing_entries, parked AS parked_entries,
         dead AS dead_total, missed AS missed_total, paused::int AS paused
-      FROM stream.groups WHERE (SELECT NOT pg_is_in_recovery())
+      FROM stream.groups
   - query_name: stream_order
     query: |
       SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,
         without_key AS without_key_total, throttled::int AS throttled
-      FROM stream.order_keys WHERE (SELECT NOT pg_is_in_recovery())
+      FROM stream.order_keys
   - query_name: stream_delayed
     query: |
       SELECT current_database() AS datname, entries AS overdue_entries,
         coalesce(extract(epoch FROM since), 0) AS overdue_seconds
-      FROM stream.overdue WHERE (SELECT NOT pg_is_in_recovery())
+      FROM stream.overdue
   - query_name: stream_task
     query: |
       SELECT current_database() AS datname, task,
         coalesce(extract(epoch FROM max(late)), 0) AS late_seconds
       FROM unnest('{load,checkpoint,retention,delayed,notify}'::text[]) AS kinds(task)
         FULL JOIN (SELECT * FROM stream.tasks WHERE database = current_database()) t USING (task)
-      WHERE (SELECT NOT pg_is_in_recovery())
       GROUP BY task
   - query_name: stream_blocking
     query: |
@@ -267,23 +278,27 @@ queries:
           AS prepared_seconds
       FROM stream.streams s LEFT JOIN stream.activity a ON a.stream = s.stream
         AND a.state NOT IN ('waiting', 'told') AND (a.state <> 'open' OR a.reserved > 0)
-      WHERE (SELECT NOT pg_is_in_recovery())
       GROUP BY s.stream
   - query_name: stream_memory
     query: |
       SELECT size AS size_bytes, used AS used_bytes, free AS free_bytes,
         set_aside + reserve AS reserve_bytes,
         greatest(free - set_aside - reserve, 0) AS available_bytes
-      FROM stream.memory WHERE (SELECT NOT pg_is_in_recovery())
+      FROM stream.memory
   - query_name: stream_journal
     query: |
       SELECT current_database() AS datname, journal_bytes AS bytes, unsaved_bytes,
         pg_size_bytes(current_setting('stream.fold_size')) AS fold_size_bytes,
         coalesce(extract(epoch FROM clock_timestamp() - last_round), 'NaN') AS saved_age_seconds,
         coalesce(extract(epoch FROM took), 'NaN') AS saving_duration_seconds
-      FROM stream.folds WHERE (SELECT NOT pg_is_in_recovery())
+      FROM stream.folds
   - query_name: stream_saving
     query: |
       SELECT current_database() AS datname, coalesce(held_by, '') AS held_by,
         coalesce(error, '') AS error, 1 AS info
-      FROM stream.folds WHERE (SELECT NOT pg_is_in_recovery())
+      FROM stream.folds
+  - query_name: stream_standby
+    query: |
+      SELECT current_database() AS datname, promotable::int AS promotable,
+        coalesce(unloaded_streams, 0) AS unloaded_streams
+      FROM stream.standby

@@ -94,6 +94,21 @@ tests:
           - {labels: '{alertname="StreamDamaged"}', value: 1}
           - {labels: '{alertname="StreamNotWatched"}', value: 1}
 
+  - name: a standby that lags, and then is too small
+    interval: 1m
+    input_series:
+      - {series: 'stream_standby_promotable{instance="b"}', values: 1x60 0x10}
+      - {series: 'stream_memory_size_bytes{instance="b"}', values: 100x70}
+      - {series: 'stream_group_lag_seconds{instance="b"}', values: 301x70}
+      - {series: 'stream_group_parked_entries{instance="b"}', values: 1x70}
+      - {series: 'stream_delayed_overdue_seconds{instance="b"}', values: 301x70}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1h, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="StreamStandbyNotReady"}', value: 1}
+
   - name: no exporter
     interval: 1m
     promql_expr_test:

@@ -63,13 +63,13 @@ sub start_exporter
 # It reads from the exporter each second.
 sub start_prometheus
 {
-	my ($exporter) = @_;
+	my $targets = join ', ', map { qq{"$_"} } @_;
 	my $dir = PostgreSQL::Test::Utils::tempdir();
 
 	append_to_file("$dir/prometheus.yml", qq{
 global: {scrape_interval: 1s, evaluation_interval: 1s}
 rule_files: ["$monitoring/stream-alerts.yml"]
-scrape_configs: [{job_name: postgres, static_configs: [{targets: ["$exporter"]}]}]
+scrape_configs: [{job_name: postgres, static_configs: [{targets: [$targets]}]}]
 });
 	$prometheus = program('prometheus',
 		"--config.file=$dir/prometheus.yml", "--storage.tsdb.path=$dir/data");

@@ -106,7 +106,7 @@ my $collector = slurp_file("$monitoring/stream.collector.yml");
 my %rows = $collector =~ /query_name: (\w+)\n.*\n((?: {6}.*\n)+)/g;
 my $collected = '';
 
-$_ = JSON::PP::decode_json(query("SET ROLE watcher; SELECT json_agg(q) FROM ($_) q")) for values %rows;
+$_ = JSON::PP::decode_json(query("SET ROLE watcher; SELECT coalesce(json_agg(q), '[]') FROM ($_) q")) for values %rows;
 for my $definition ($collector =~ /(metric_name: .*?query_ref: \w+)/sg)
 {
 	my %metric = $definition =~ /^ *(\w+): \[?(.*?)\]?$/mg;
@@ -127,9 +127,11 @@ $node->backup('copy');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
 $standby->init_from_backup($node, 'copy', has_streaming => 1);
 $standby->start;
-my $of_standby = get(start_exporter($standby) . '/metrics');
+my $standby_exporter = start_exporter($standby);
+my $of_standby = get("$standby_exporter/metrics");
 like($of_standby, qr/^pg_exporter_last_scrape_error 0$/m, 'a standby raises no error');
-unlike($of_standby, qr/^stream_/m, 'and says nothing of streams');
+like($of_standby, qr/^stream_group_lag_entries\{[^}]*"billing"[^}]*\} 6$/m, 'it reports groups');
+like($of_standby, qr/^stream_standby_promotable\{.*\} 1$/m, 'and that it can be promoted');
 
 # --- the alerts by themselves -------------------------------------------
 
@@ -141,7 +143,7 @@ command_ok([ 'promtool', 'test', 'rules', "$ENV{STREAM_TREE}/test/data/alerts.ym
 
 # --- Prometheus ---------------------------------------------------------
 
-start_prometheus($exporter);
+start_prometheus($exporter, $standby_exporter);
 
 sub has_data
 {
