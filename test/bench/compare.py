@@ -8,6 +8,7 @@ import cluster
 import costs
 import port
 import rates
+import standby
 import steady
 from meters import Meter
 from servers import RESULTS, pg_config, postgres, version
@@ -18,7 +19,9 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
          "port_consume": port.consume, "port_crowd": port.crowd,
-         "shards": cluster.shards, "follower": cluster.follower}
+         "shards": cluster.shards, "follower": cluster.follower,
+         "standby_add": standby.add, "standby_range": standby.ranges,
+         "standby_wakeup": standby.wakeup, "standby_promotion": standby.promotion}
 measured: dict[Meter, float] = {}
 
 

@@ -20,8 +20,12 @@ CONNINFO = f"host={RUN} dbname=postgres"
 REDIS_SOCKET = RUN / "redis.sock"
 
 
-def output(*command: object) -> str:
-    return subprocess.check_output([str(word) for word in command], text=True).strip()
+def output(*command: object, user: str | None = None) -> str:
+    return subprocess.check_output([str(word) for word in command], text=True, user=user).strip()
+
+
+def server_user() -> str | None:
+    return os.environ["SERVER_USER"] if os.getuid() == 0 else None
 
 
 @cache
@@ -42,9 +46,8 @@ def version(peer: str) -> str | None:
 
 
 def launch(command: Sequence[str], ready: Callable[[], bool]) -> subprocess.Popen[bytes]:
-    user = os.environ["SERVER_USER"] if os.getuid() == 0 else None
     with open(RESULTS / "server.log", "a") as log:
-        process = subprocess.Popen(command, cwd=RUN, user=user, stdout=log, stderr=log)
+        process = subprocess.Popen(command, cwd=RUN, user=server_user(), stdout=log, stderr=log)
     while not ready():
         if process.poll() is not None:
             raise SystemExit(f"{command[0]} did not start: see {log.name}")
@@ -53,14 +56,15 @@ def launch(command: Sequence[str], ready: Callable[[], bool]) -> subprocess.Pope
 
 
 class Postgres:
-    """The cluster in RUN, restarted whenever a workload needs other settings."""
+    """A cluster in RUN, restarted whenever a workload needs other settings."""
 
-    def __init__(self) -> None:
+    def __init__(self, directory: str = "data") -> None:
+        self.directory = directory
         self.process: subprocess.Popen[bytes] | None = None
         self.command: list[str] = []
 
     def use(self, *settings: str, wrapper: Sequence[str] = ()) -> None:
-        command = [*wrapper, f"{pg_config('bindir')}/postgres", "-D", "data",
+        command = [*wrapper, f"{pg_config('bindir')}/postgres", "-D", self.directory,
                    *(f"--{setting}" for setting in settings)]
         if command != self.command:
             self.command = command
@@ -68,7 +72,7 @@ class Postgres:
 
     def restart(self) -> None:
         self.stop()
-        pid = RUN / "data/postmaster.pid"
+        pid = RUN / self.directory / "postmaster.pid"
         self.process = launch(self.command, lambda: pid.exists() and "\nready" in pid.read_text())
 
     def stop(self) -> None:
