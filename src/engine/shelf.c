@@ -211,7 +211,8 @@ shelf_trimmed(Arena *a, Shelf *f, StreamId bound, uint64_t place)
 		return;
 	(void) drop_marks_below(a, f, f->trimmed);
 	f->trimmed = bound;
-	if (sid_cmp(bound, f->away) > 0)
+	/* Without live evicted entries, a trim that is replayed has no place. */
+	if (sid_cmp(bound, f->away) > 0 || f->away_live == 0)
 		f->away_live = f->away_marked = 0;
 	else
 	{
