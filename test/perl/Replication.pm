@@ -39,8 +39,10 @@ sub copy_schema
 	my $file = PostgreSQL::Test::Utils::tempdir() . '/schema.sql';
 
 	$target->[0]->safe_psql('postgres', "CREATE DATABASE $target->[1]");
-	system_or_bail('pg_dump', '--schema-only', '--no-publications', '--no-subscriptions',
-		"--file=$file", '--dbname', $source->[0]->connstr($source->[1]));
+
+	# A later major version's pg_dump can be older than the source's minor release.
+	system_or_bail($source->[0]->installed_command('pg_dump'), '--schema-only', '--no-publications',
+		'--no-subscriptions', "--file=$file", '--dbname', $source->[0]->connstr($source->[1]));
 	run_in($target, "\\i '$file'");
 	return;
 }
