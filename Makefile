@@ -103,9 +103,15 @@ demo:
 	@test/setup.sh build
 	@$(PRIVATE) test/demo.sh start
 
-## make demo-stop      stops the cluster of the demo
+## make demo-cluster   the same data through a router and two shards, which stay up
+demo-cluster:
+	@test/setup.sh build
+	@$(PRIVATE) test/demo-cluster.sh start
+
+## make demo-stop      stops the servers of the demos
 demo-stop:
 	@test/demo.sh stop
+	@test/demo-cluster.sh stop
 
 ## make test           all tests; STAGES="regress tap" and TESTS="xact crash" choose
 test:
@@ -209,6 +215,6 @@ clean: stop-private
 stop-private:
 	@test/clusters.sh wipe
 
-.PHONY: help demo demo-stop test try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
+.PHONY: help demo demo-cluster demo-stop test try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
 	check-engine check-layers check-symbols check-waits check-packages check-docs stop-private \
 	install-listener uninstall-listener
