@@ -23,7 +23,9 @@
 
 /* Without the extension, someone else could own the schema and the procedure. */
 #define PROBE_QUERY \
-	"SELECT FROM pg_catalog.pg_extension WHERE extname OPERATOR(pg_catalog.=) 'stream'"
+	"SELECT pg_catalog.has_function_privilege(" \
+	"pg_catalog.to_regprocedure('stream.redis_serve()'), 'EXECUTE') " \
+	"FROM pg_catalog.pg_extension WHERE extname OPERATOR(pg_catalog.=) 'stream'"
 #define TURN_QUERY	"CALL stream.redis_serve()"
 
 #define REPLY_LOADING	"-LOADING PostgreSQL is not accepting connections\r\n"
@@ -117,11 +119,19 @@ abandon(Backend *backend)
 }
 
 static void
-log_failure(const Backend *backend, const char *reason, const char *hint)
+fail_login(Backend *backend, const char *reason)
 {
-	log_message(hint, "Redis client %s could not log in as role \"%s\" to database \"%s\": %.*s",
-				backend->client->peer, backend->role->name,
-				setting_item("database", backend->database), (int) strcspn(reason, "\n"), reason);
+	log_message(NULL, "could not connect to database \"%s\" for Redis client %s: %.*s",
+				setting_item("database", backend->database), backend->client->peer,
+				(int) strcspn(reason, "\n"), reason);
+	login_unavailable(abandon(backend), REPLY_LOADING);
+}
+
+static void
+refuse(Backend *backend, const char *reason, const char *hint)
+{
+	login_note_refusal(backend->client, reason, hint);
+	login_refused(abandon(backend));
 }
 
 /* libpq has no result for a failed login, but a verbose message has "SEVERITY:  SQLSTATE: ". */
@@ -181,13 +191,18 @@ connection_failed(Backend *backend)
 	else
 		refused = PQconnectionNeedsPassword(backend->connection) ||
 			strstr(message, "GSSAPI") != NULL || strstr(message, "authentication") != NULL;
-	log_failure(backend, sqlstate[0] != '\0' ? sqlstate + strlen("00000: ") : message,
-				refused ? "Check the role and its password. pg_hba.conf must admit both the "
-				"client's address and the listener's own local connection." : NULL);
-	if (refused)
-		login_refused(abandon(backend));
+	if (sqlstate[0] != '\0')
+		message = sqlstate + strlen("00000: ");
+	if (!refused)
+		fail_login(backend, message);
+	else if (strncmp(message, TURN_REFUSAL_PREFIX, strlen(TURN_REFUSAL_PREFIX)) == 0 ||
+			 (sqlstate[0] == '\0' && backend->client->request.purpose == PURPOSE_DEFAULT_USER))
+		login_refused(abandon(backend));	/* logged by the backend, or a plain NOAUTH */
+	else if (has_class(sqlstate, "3D000"))
+		refuse(backend, message, "Create the database, or change stream.redis_database.");
 	else
-		login_unavailable(abandon(backend), REPLY_LOADING);
+		refuse(backend, message, "Check the role and its password. pg_hba.conf must admit both "
+			   "the client's address and the listener's own local connection.");
 }
 
 /* The backend has failed, or broken the protocol.  A client that it has touched is closed. */
@@ -215,10 +230,7 @@ backend_time_out(Backend *backend)
 	else if (PQstatus(backend->connection) == CONNECTION_BAD)
 		connection_failed(backend);
 	else
-	{
-		log_failure(backend, "the server has not answered within authentication_timeout", NULL);
-		login_unavailable(abandon(backend), REPLY_LOADING);
-	}
+		fail_login(backend, "the server has not answered within authentication_timeout");
 }
 
 /* A query this short fits the socket's buffer.  A failure shows as the end of the socket. */
@@ -229,28 +241,36 @@ backend_call(Backend *backend)
 }
 
 static void
-refuse(Backend *backend, const char *reason, const char *hint)
-{
-	log_failure(backend, reason, hint);
-	login_refused(abandon(backend));
-}
-
-static void
 query_failed(Backend *backend, const PGresult *result)
 {
 	const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
 	const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
 
-	if (!backend->new_login || sqlstate == NULL || message == NULL || !has_class(sqlstate, "42"))
+	if (backend->new_login && sqlstate != NULL && message != NULL && has_class(sqlstate, "42"))
 	{
-		turn_drain(backend);
-		if (backend->phase != BACKEND_CLOSING)
-			backend_lost(backend);
+		refuse(backend, message, NULL);
+		return;
 	}
-	else if (strcmp(sqlstate, "42501") == 0)
-		refuse(backend, message, "GRANT EXECUTE ON PROCEDURE stream.redis_serve to the role.");
+	turn_drain(backend);
+	if (backend->phase != BACKEND_CLOSING)
+		backend_lost(backend);
+}
+
+/* Returns false if the backend is refused. */
+static bool
+check_probe(Backend *backend, const PGresult *result)
+{
+	if (PQntuples(result) == 0)
+		refuse(backend, "the extension is not installed",
+			   "Run CREATE EXTENSION stream there, or change stream.redis_database.");
+	else if (PQgetisnull(result, 0, 0))
+		refuse(backend, "the extension is outdated", "Run ALTER EXTENSION stream UPDATE there.");
+	else if (strcmp(PQgetvalue(result, 0, 0), "t") != 0)
+		refuse(backend, "permission denied for procedure redis_serve",
+			   "GRANT EXECUTE ON PROCEDURE stream.redis_serve to the role.");
 	else
-		refuse(backend, message, "Run ALTER EXTENSION stream UPDATE in the database.");
+		return true;
+	return false;
 }
 
 static void
@@ -283,10 +303,9 @@ read_results(Backend *backend)
 		expected = false;
 		if (result == NULL)
 			query_finished(backend);
-		else if (status == PGRES_TUPLES_OK && PQntuples(result) == 0)
-			refuse(backend, "the extension is not installed",
-				   "Run CREATE EXTENSION stream there, or change stream.redis_database.");
-		else if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK)
+		else if (status == PGRES_TUPLES_OK)
+			expected = check_probe(backend, result);
+		else if (status != PGRES_COMMAND_OK)
 			query_failed(backend, result);
 		else
 			expected = true;

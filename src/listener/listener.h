@@ -37,7 +37,7 @@ typedef struct Quota
 	int64_t		ceiling_until;
 
 	int			backends;		/* in any state */
-	int			blocked;		/* of those, the ones that sleep in a read */
+	int			blocked;		/* of those, the ones that sleep in a read or wait for a lock */
 	int			closing;
 
 	/* valid during the scheduler's pass with this number */
@@ -95,6 +95,8 @@ typedef struct Request
 	Grant		grant;			/* if needs_login, only the database to try is set */
 	int			databases_refused;
 	int			stale_grants;
+	char		refusal[256];	/* by the first database; logged if no other admits the role */
+	const char *refusal_hint;
 	bool		has_digest;
 	uint8_t		digest[DIGEST_SIZE];	/* the key in the login cache */
 } Request;
@@ -178,6 +180,7 @@ struct Backend
 	bool		started;
 	bool		returned;		/* the CALL has */
 	bool		blocked;		/* counts in Quota.blocked */
+	bool		waits_for_lock; /* is why it is blocked */
 	bool		recalled;
 	int64_t		hurried_at;
 };
@@ -215,6 +218,7 @@ extern bool login_as_default_user(Client *client);
 extern void login_request_turn(Client *client);
 extern void login_review(Client *client);
 extern void login_admitted(Client *client, const Grant *grant, bool new_login);
+extern void login_note_refusal(Client *client, const char *reason, const char *hint);
 extern void login_refused(Client *client);
 extern void login_stale(Client *client);
 extern void login_unavailable(Client *client, const char *reply);
@@ -240,6 +244,8 @@ extern void pool_set_phase(Backend *backend, BackendPhase phase);
 extern void pool_remove(Backend *backend);
 extern Backend *pool_find(pid_t pid);
 extern void pool_expire_role(const Role *role, int database);
+extern int	pool_blocked_readers(void);
+extern void pool_evict_stalled(Backend *backend);
 extern void pool_revoke_turns(void);
 extern void pool_schedule(void);
 

@@ -259,11 +259,30 @@ login_unavailable(Client *client, const char *reply)
 		client_fail(client, reply);
 }
 
+void
+login_note_refusal(Client *client, const char *reason, const char *hint)
+{
+	Request    *request = &client->request;
+
+	if (request->databases_refused > 0)
+		return;
+	(void) snprintf(request->refusal, sizeof(request->refusal), "%.*s",
+					(int) strcspn(reason, "\n"), reason);
+	request->refusal_hint = hint;
+}
+
 static void
 give_up(Client *client)
 {
+	const Request *request = &client->request;
+
+	if (request->refusal[0] != '\0')
+		log_message(request->refusal_hint,
+					"Redis client %s is refused as role \"%s\" in database \"%s\": %s",
+					client->peer, request->credential->role->name,
+					setting_item("database", client->state.database), request->refusal);
 	credential_clear(&client->attempt);
-	switch (client->request.purpose)
+	switch (request->purpose)
 	{
 		case PURPOSE_AUTH:
 			client->failed_logins++;

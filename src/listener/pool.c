@@ -131,6 +131,29 @@ is_serving(const Backend *backend)
 	return backend->phase == BACKEND_IN_TURN && backend->serving;
 }
 
+int
+pool_blocked_readers(void)
+{
+	Backend    *backend;
+	int			readers = 0;
+
+	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
+		readers += backend->blocked && backend->client->blocked;
+	return readers;
+}
+
+/* One free backend may be enough, so stalled clients are closed one at a time. */
+void
+pool_evict_stalled(Backend *backend)
+{
+	static int64_t next_eviction;
+
+	if (TAILQ_EMPTY(&waiting) || next_eviction > now)
+		return;
+	next_eviction = now + HURRY_MS / 2;
+	turn_send(backend, TURN_EVICT);
+}
+
 void
 pool_revoke_turns(void)
 {
@@ -157,7 +180,7 @@ review_backends(void)
 		next = TAILQ_NEXT(backend, link);
 		if (backend->deadline <= now || (expired && backend->phase == BACKEND_IDLE))
 			backend_time_out(backend);
-		else if (backend->blocked &&
+		else if (backend->blocked && !backend->waits_for_lock &&
 				 (expired || !quota_has_places(backend->role, backend->database, 0)))
 			turn_recall(backend);
 		else if (backend->new_login)
@@ -172,7 +195,8 @@ set_alarms(void)
 
 	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
 	{
-		event_wake_at(backend->blocked ? backend->expires_at : backend->deadline);
+		event_wake_at(backend->blocked && !backend->waits_for_lock ? backend->expires_at :
+					  backend->deadline);
 	}
 	if (!TAILQ_EMPTY(&waiting))
 		event_wake_at(now + HURRY_MS);
@@ -227,7 +251,10 @@ find_victim(const Request *request, QuotaKind kind, const Quota *quota)
 	return NULL;
 }
 
-/* The request is repeated, which tells a backend with a stalled client that others still wait. */
+/*
+ * Ask for turns to end.  The request is repeated, which tells a backend with a stalled client that
+ * others still wait.  Lock waits beyond the limit on blocked backends are cancelled.
+ */
 static void
 hurry(QuotaKind kind, Quota *quota)
 {
@@ -238,8 +265,14 @@ hurry(QuotaKind kind, Quota *quota)
 	quota->hurried = true;
 	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
 	{
-		if (is_serving(backend) && !backend->blocked && belongs_to(backend, kind, quota) &&
-			backend->hurried_at + HURRY_MS <= now)
+		if (!is_serving(backend) || !belongs_to(backend, kind, quota))
+			continue;
+		if (backend->waits_for_lock && !quota_has_places(backend->role, backend->database, 0))
+		{
+			turn_set_blocked(backend, false);
+			turn_send(backend, TURN_CANCEL_WAIT);
+		}
+		else if (!backend->blocked && backend->hurried_at + HURRY_MS <= now)
 		{
 			backend->hurried_at = now;
 			turn_send(backend, TURN_YIELD);

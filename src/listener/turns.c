@@ -84,13 +84,15 @@ turn_set_blocked(Backend *backend, bool blocked)
 {
 	quota_count(backend, 0, blocked - backend->blocked, 0);
 	backend->blocked = blocked;
+	backend->waits_for_lock = false;
 }
 
 /* Have the backend park its client instead of sleeping. */
 void
 turn_recall(Backend *backend)
 {
-	turn_set_blocked(backend, false);
+	if (!backend->waits_for_lock)
+		turn_set_blocked(backend, false);
 	backend->recalled = true;
 	turn_send(backend, TURN_RECALL);
 }
@@ -105,7 +107,7 @@ listener_info(void)
 		.connected_clients = client_count(),
 		.max_clients = accept_max_clients(),
 		.blocked_clients = parking_blocked_clients(),
-		.parked_clients = parking_blocked_clients() - server->blocked,
+		.parked_clients = parking_blocked_clients() - pool_blocked_readers(),
 		.backends = server->backends - server->closing,
 		.max_backends = server->limit,
 	};
@@ -209,6 +211,13 @@ handle_messages(Backend *backend)
 			backend->recalled = false;
 			parking_clear_blocked(backend->client);
 		}
+		else if (header.type == TURN_LOCK_WAIT || header.type == TURN_LOCK_DONE)
+		{
+			turn_set_blocked(backend, header.type == TURN_LOCK_WAIT);
+			backend->waits_for_lock = backend->blocked;
+		}
+		else if (header.type == TURN_STALLED)
+			pool_evict_stalled(backend);
 		else if (header.type == TURN_ASK_INFO)
 			send_info(backend);
 	}

@@ -65,7 +65,7 @@ report_refusal(int level, const char *reason, const char *hint)
 {
 	ereport(level,
 			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
-			 errmsg("Redis client %s is refused as role \"%s\" in database \"%s\": %s",
+			 errmsg(TURN_REFUSAL_PREFIX "%s is refused as role \"%s\" in database \"%s\": %s",
 					login.address, MyProcPort->user_name, MyProcPort->database_name, reason),
 			 hint != NULL ? errhint("%s", hint) : 0,
 			 errhidestmt(true)));
@@ -240,8 +240,6 @@ check_password(const char *password)
 	const char *detail = NULL;
 	char	   *stored;
 
-	if (password == NULL)
-		return login.method == uaTrust ? NULL : "pg_hba.conf requires a password";
 	stored = get_role_password(MyProcPort->user_name, &detail);
 	if (stored == NULL)
 		return "a password was given, but the role has none";
@@ -260,7 +258,11 @@ admission_complete_login(Oid procedure, const char *password, TurnEnd *end)
 
 	if (reason == NULL && memcmp(&login.stamp, &end->stamp, sizeof(RoleStamp)) != 0)
 		return TURN_STALE;
-	if (reason == NULL)
+
+	/* Many clients send a command before AUTH, so that is not worth logging. */
+	if (password == NULL && login.method != uaTrust)
+		return TURN_REFUSED;
+	if (reason == NULL && password != NULL)
 		reason = check_password(password);
 	if (reason == NULL)
 		return TURN_ADMITTED;

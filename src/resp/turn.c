@@ -23,6 +23,7 @@
 #include "compat.h"
 #include "resp/admission.h"
 #include "resp/channel.h"
+#include "resp/lock_watch.h"
 #include "resp/session.h"
 #include "resp/transaction.h"
 
@@ -158,7 +159,7 @@ await_client(uint32 events, int64 timeout, uint32 wait_event)
 {
 	WaitEvent	occurred[EVENT_COUNT];
 	bool		ready = false;
-	bool		wanted = false;
+	TurnMessage message = TURN_INFO;
 	int			n;
 
 	ModifyWaitEvent(turn.events, EVENT_CLIENT, events, NULL);
@@ -168,7 +169,7 @@ await_client(uint32 events, int64 timeout, uint32 wait_event)
 		if (occurred[i].pos == EVENT_CLIENT)
 			ready = true;
 		else if (occurred[i].pos == EVENT_CHANNEL)
-			wanted = handle_message() == TURN_YIELD;
+			message = handle_message();
 		else
 			ResetLatch(MyLatch);
 	}
@@ -177,7 +178,11 @@ await_client(uint32 events, int64 timeout, uint32 wait_event)
 	QueryCancelPending = false;
 	CHECK_FOR_INTERRUPTS();
 
-	if (wanted && !ready && now_ms() - turn.progressed_at >= STALL_MS)
+	if (ready || now_ms() - turn.progressed_at < STALL_MS)
+		return ready;
+	if (message == TURN_YIELD)
+		tell_listener(TURN_STALLED);
+	else if (message == TURN_EVICT)
 	{
 		ereport(LOG,
 				(errmsg("closing Redis client %s: it has stalled inside a transaction, command or "
@@ -185,7 +190,7 @@ await_client(uint32 events, int64 timeout, uint32 wait_event)
 				 errhidestmt(true)));
 		turn.abandoned = true;
 	}
-	return ready;
+	return false;
 }
 
 static void
@@ -320,6 +325,21 @@ block(void)
 	return outcome;
 }
 
+static RespOutcome
+run_commands(void)
+{
+	RespOutcome outcome;
+
+	turn.new_input = false;
+	lock_watch_start(turn.socket);
+	outcome = resp_session_run(turn.session);
+	if (lock_watch_stop())
+		tell_listener(TURN_LOCK_DONE);
+	turn.progressed_at = now_ms();
+	deliver(outcome);
+	return outcome;
+}
+
 static TurnOutcome
 serve(void)
 {
@@ -331,11 +351,8 @@ serve(void)
 
 	while (!turn.abandoned)
 	{
-		RespOutcome outcome;
+		RespOutcome outcome = run_commands();
 
-		turn.new_input = false;
-		outcome = resp_session_run(turn.session);
-		deliver(outcome);
 		if (outcome == RESP_BLOCKED && !must_park())
 			outcome = block();
 

@@ -19,6 +19,9 @@
 #define TURN_LOGIN_TLS		"tls/"
 #define TURN_LOGIN_PLAIN	"plain/"
 
+/* The start of the error with which the login hook refuses a client. */
+#define TURN_REFUSAL_PREFIX	"Redis client "
+
 #define TURN_PAYLOAD_MAX	((uint32_t) 64 * 1024 * 1024)
 #define TURN_PEER_MAX		80
 
@@ -30,12 +33,17 @@ typedef enum TurnMessage
 	TURN_YIELD,					/* other clients are waiting: end the turn soon */
 	TURN_RECALL,				/* do not sleep in a blocked read: end the turn instead */
 	TURN_REVOKE,				/* the client has to log in again: end the turn */
+	TURN_CANCEL_WAIT,			/* other clients need the backend: cancel the lock wait */
+	TURN_EVICT,					/* close the client if it is still stalled */
 	TURN_INFO,					/* ListenerInfo */
 
 	/* from the backend */
 	TURN_STARTED,				/* the client's socket is in use, so no retry is possible */
 	TURN_BLOCKED,				/* about to sleep in a read; may be answered with TURN_RECALL */
 	TURN_UNBLOCKED,				/* that read, or the one that the turn resumed, has a reply */
+	TURN_LOCK_WAIT,				/* a command is waiting for a lock */
+	TURN_LOCK_DONE,
+	TURN_STALLED,				/* the answer to TURN_YIELD if the client prevents that */
 	TURN_ASK_INFO,
 	TURN_END					/* TurnEnd, then the queue key, then unanswered input */
 } TurnMessage;

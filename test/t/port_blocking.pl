@@ -107,6 +107,40 @@ $node->reload;
 $producer->call(qw(XADD quiet 1-1 n 1));
 is(ids($holders[2]->reply), '1-1', 'a blocked reader survives a reload');
 
+# --- commands that wait for a lock -------------------------------------------
+
+my $lock_waits = sub {
+	$sql->(q{SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'});
+};
+$producer->call(qw(XADD locked 1-1 n 1));
+my $holder = background($node, q{
+	BEGIN;
+	SELECT stream.xdrop('locked');
+	SELECT count(*) FROM stream.xread('unlock', '0', block => '3 minutes');
+	ROLLBACK});
+wait_for { $holder->('peek') =~ /^t$/m } 'the lock';
+my @writers = map { RedisPort->login($port) } 1 .. 4;
+$_->send(qw(XADD locked * n 1)) for @writers;
+wait_for { $lock_waits->() == 4 } 'all backends wait for the lock';
+is($producer->call('PING'), "+PONG\r\n", 'commands that wait for a lock do not shut others out');
+my @cancelled = grep { $_->readable } @writers;
+like(join('', map { $_->reply } @cancelled), qr/^-(TRYAGAIN|ERR cancel)[^\n]*\n\z/,
+	'one of them has failed to make room');
+my ($leaving, @staying) = grep { $_ != $cancelled[0] } @writers;
+$leaving->disconnect;
+ok((wait_for { $lock_waits->() == 2 } 'the cancellation'), 'a client that leaves stops waiting');
+$producer->call(qw(XADD unlock * n 1));
+$holder->();
+like($_->reply, qr/^\$\d+/, 'the others finish') for @staying;
+is($producer->call(qw(XLEN locked)), ":3\r\n", 'and only they have added entries');
+
+# --- clients that stall inside MULTI ------------------------------------------
+
+my @stalled = map { RedisPort->login($port) } 1 .. 4;
+$_->call('MULTI') for @stalled;
+is($producer->call('PING'), "+PONG\r\n", 'clients that stall inside MULTI do not shut others out');
+like(scalar(grep { $_->call('EXEC') eq '' } @stalled), qr/^[12]$/, 'they are closed one at a time');
+
 # --- connection limits of the server ----------------------------------------
 
 $sql->(q{SELECT stream.xgrant('jobs', 'ALL', 'limited')});

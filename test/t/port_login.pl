@@ -180,8 +180,11 @@ is((stat($node->data_dir . '/pg_stat_tmp/stream_redis.sock'))[2] & oct(777),
 
 # --- several databases -----------------------------------------------------
 
+my $offset = -s $node->logfile;
 $c = RedisPort->connect($port, from => '127.0.0.2');
+is($c->call('PING'), $NOAUTH, 'a command before AUTH');
 like($c->call(qw(HELLO 2 AUTH tenant secret)), qr/^\*14/, 'any database may admit a role');
+unlike(slurp_file($node->logfile, $offset), qr/Redis|ERROR|FATAL/, 'neither is logged');
 like($c->call(qw(XADD t 1-1 a 1)), qr/^-NOPERM/, 'the others refuse its commands');
 is($c->call(qw(SELECT 1)) . $c->call(qw(XADD t 1-1 a 1)), "$OK\$3\r\n1-1\r\n", 'SELECT');
 is($superuser->(q{SELECT name FROM stream.catalog}, 'other'), 't', 'reaches the second database');

@@ -93,11 +93,6 @@ $backends->('pg_terminate_backend(pid, 180000)');
 kill('CONT', $listener);
 is($two->reply, $PONG, 'a turn that has not begun is repeated in another backend');
 
-$one = RedisPort->login($port);
-$one->call('MULTI');
-is($two->call('PING'), $PONG, 'a client that stalls inside MULTI does not shut others out');
-is($one->reply, '', 'it is closed');
-
 is($two->call(qw(SELECT 1)) . $two->call('DBSIZE'), "$OK:0\r\n", 'a client uses another database');
 wait_for { $backends->('count(*)') == 0 } 'idle backends have exited';
 is(sqlstate($node, 'DROP DATABASE spare'), '', 'an idle client does not prevent DROP DATABASE');

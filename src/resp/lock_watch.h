@@ -1,0 +1,15 @@
+/*
+ * lock_watch.h
+ *	  Keeps Redis commands that wait for a lock from occupying the whole pool.
+ */
+#ifndef STREAM_RESP_LOCK_WATCH_H
+#define STREAM_RESP_LOCK_WATCH_H
+
+/* Call these around running commands.  Returns whether TURN_LOCK_WAIT was sent meanwhile. */
+extern void lock_watch_start(pgsocket client_socket);
+extern bool lock_watch_stop(void);
+
+/* Has the watch cancelled a command since it was started? */
+extern bool lock_watch_cancelled(void);
+
+#endif							/* STREAM_RESP_LOCK_WATCH_H */
