@@ -209,6 +209,23 @@ $node->restart;
 ask(q{COMMIT PREPARED 'p'; ROLLBACK PREPARED 'q'; CALL fold()});
 consistent('COMMIT PREPARED before the load');
 
+# --- a trim that ends among evicted entries, all of which are deleted before it commits
+
+for my $order (qw(journaled prepared))
+{
+	ask(qq{SELECT xadd('$order', fields('n', n), n || '-0') FROM generate_series(1, 10) n;
+		SET stream.test_point = 'leave-all'; CALL fold();
+		BEGIN; SELECT xdel('$order', array(SELECT id FROM xrange('$order')));
+		PREPARE TRANSACTION 'delete';
+		BEGIN; SELECT xadd('$order', '{"n":11}', '11-0', minid => '5'); PREPARE TRANSACTION 'trim';
+		COMMIT PREPARED 'delete'});
+	ask(q{COMMIT PREPARED 'trim'}) if $order eq 'journaled';
+	$node->restart;
+	ask(q{SELECT count(*) FROM streams; COMMIT PREPARED 'trim'}) if $order eq 'prepared';
+	is(ask("SELECT xlen('$order'), array(SELECT id FROM xrange('$order')); SELECT * FROM xcheck()"),
+		'1|{11-0}', "such a trim is loaded correctly when it is $order");
+}
+
 # --- drops
 
 for my $drop ([ 'DROP EXTENSION stream', 'doomed' ], [ 'DROP DATABASE doomed', 'postgres' ])
