@@ -32,9 +32,6 @@ typedef struct PreparedCopy
 	TransactionId finisher;
 } PreparedCopy;
 
-#define FOR_EACH_PREPARED(pr) \
-	for (Prepared *pr = element(strm_prepared_list()->first); pr != NULL; pr = element(pr->next))
-
 /* --- the list --- */
 
 static Prepared *
@@ -42,6 +39,12 @@ element(EngHandle h)
 {
 	Assert(LWLockHeldByMe(strm_prepared_lock()));
 	return h != 0 ? STRM_PTR(Prepared, h) : NULL;
+}
+
+static Prepared *
+oldest(void)
+{
+	return element(strm_prepared_list()->first);
 }
 
 static Db *
@@ -59,7 +62,7 @@ is_loaded(const Prepared *pr)
 static Prepared *
 find(uint64 serial, PreparedState state)
 {
-	FOR_EACH_PREPARED(pr)
+	for (Prepared *pr = oldest(); pr != NULL; pr = element(pr->next))
 	{
 		if (pr->serial == serial)
 			return pr->state == state ? pr : NULL;
@@ -107,7 +110,7 @@ copy_list(PreparedCopy **copies)
 		*copies = palloc(capacity * sizeof(PreparedCopy));
 		LWLockAcquire(strm_prepared_lock(), LW_SHARED);
 		length = strm_prepared_list()->length;
-		FOR_EACH_PREPARED(pr)
+		for (Prepared *pr = oldest(); pr != NULL; pr = element(pr->next))
 		{
 			if (length <= capacity)
 				(*copies)[n++] = copy_of(pr);
@@ -230,7 +233,7 @@ strm_prepared_drop(Prepared *pr, SetEnd end)
 static Prepared *
 discard_next(Oid dboid, Oid catalog)
 {
-	FOR_EACH_PREPARED(pr)
+	for (Prepared *pr = oldest(); pr != NULL; pr = element(pr->next))
 	{
 		if (db_of(pr)->dboid != dboid || (OidIsValid(catalog) && db_of(pr)->catalog != catalog))
 			continue;
@@ -468,7 +471,7 @@ find_by_xid(TransactionId xid, PreparedCopy *copy)
 	bool		found = false;
 
 	LWLockAcquire(strm_prepared_lock(), LW_SHARED);
-	FOR_EACH_PREPARED(pr)
+	for (Prepared *pr = oldest(); pr != NULL; pr = element(pr->next))
 	{
 		found = pr->info.xid == xid && db_of(pr)->dboid == MyDatabaseId;
 		if (found)

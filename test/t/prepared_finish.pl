@@ -279,7 +279,8 @@ $node->append_conf('postgresql.conf', "stream.memory = '8MB'");
 $node->restart;
 ask(q{SELECT xcreate('full')});
 ask(q{BEGIN; SELECT xadd('full', fields('v', repeat('p', 500000))); PREPARE TRANSACTION 'p'});
-my $add = q{SELECT count(xadd('full', fields('v', repeat('x', 1000)))) FROM generate_series(1, 50);};
+my $add = q{SELECT count(xadd('full', fields('v', repeat('x', 1000))))
+	FROM generate_series(1, 50);};
 like(($node->psql('postgres', $add x 200))[2], qr/A prepared transaction keeps/,
 	'the error names the cause');
 my $length = ask(q{SELECT xlen('full')});

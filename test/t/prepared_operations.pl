@@ -169,7 +169,8 @@ sub afterwards
 	return $server->safe_psql($db, $state . $read . $state);
 }
 
-my $others = for_all(q{SELECT xadd(K, '{"n":0}', '400-0') WHERE K NOT IN ('many', 'pair')}) . for_all('meanwhile');
+my $others = for_all(q{SELECT xadd(K, '{"n":0}', '400-0') WHERE K NOT IN ('many', 'pair')})
+  . for_all('meanwhile');
 my (%in_doubt, %after);
 
 for my $outcome (qw(COMMIT ROLLBACK))
@@ -197,7 +198,7 @@ sub same
 	return is_deeply([ split /\n/, $got ], [ split /\n/, $want ], $what);
 }
 
-# before and between: SQL around the prepared transactions.  event: returns the server to go on with.
+# before and between: SQL around the prepared transactions.  event: returns the server to use.
 sub scenario
 {
 	my ($name, %opt) = @_;
@@ -227,7 +228,7 @@ sub scenario
 	}
 	my $live = $server->safe_psql($dbs{COMMIT}, $state);
 	$server->restart;
-	same($server->safe_psql($dbs{COMMIT}, $state), $live, "$name: the journal gives the same state");
+	same($server->safe_psql($dbs{COMMIT}, $state), $live, "$name: a restart changes nothing");
 	$server->safe_psql('postgres', "DROP DATABASE $_") for values %dbs;
 	return;
 }
