@@ -62,6 +62,11 @@ def producing() -> Iterator[Cost]:
     yield Cost("add_document", replace(stream_add("$1::jsonb", value=document), runs=20),
                "table", replace(insert, parameter=document, runs=20))
     yield Cost("add_behind_limit", behind_limit(100_000), "table", insert, 0.85)
+    plain = stream_add("$1::streamfields")
+    published = (*plain.setup, "SELECT xcfgset('q', publish => true)")
+    refresh = ("SELECT xadd('q', $1::streamfields), xexpire('q', '1 hour')",)
+    yield Cost("add_published", replace(plain, setup=published), "unpublished", plain, 1.5)
+    yield Cost("add_expiring", replace(plain, script=refresh), "no TTL", plain)
     yield Cost("add_prepared", in_two_phases(stream_add("$1::streamfields")),
                "table", in_two_phases(insert), 1.6)
     yield Cost("add_field_prepared", in_two_phases(stream_add("'*', 'data', $1")),
