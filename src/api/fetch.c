@@ -355,3 +355,14 @@ api_tail(KeyArg key)
 		v.last = STREAMID_MIN;
 	return v.last;
 }
+
+StreamId
+api_first_id(Target *t)
+{
+	Reader	   *r = reader_open(t, STREAMID_MIN, STREAMID_MAX, false, 1);
+	NodeEntry	e;
+	StreamId	id = reader_next(r, &e) ? e.id : STREAMID_MIN;
+
+	reader_close(r);
+	return id;
+}

@@ -58,6 +58,9 @@ extern int64 api_length(KeyArg key);
 extern bool api_exists(KeyArg key);
 extern StreamId api_tail(KeyArg key);
 
+/* The id of the first entry of a stream that is open for reading; 0-0 if it is empty. */
+extern StreamId api_first_id(Target *t);
+
 /* Notifications of new entries, until the session ends.  Not transactional. */
 extern void api_listen(KeyArg key);
 extern void api_unlisten(KeyArg key);

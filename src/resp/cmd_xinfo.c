@@ -91,17 +91,6 @@ uses_idmp(const View *view)
 		view->idmp_maxsize != IDMP_MAXSIZE_DEFAULT;
 }
 
-static StreamId
-first_id(Target *stream)
-{
-	Reader	   *reader = reader_open(stream, STREAMID_MIN, STREAMID_MAX, false, 1);
-	NodeEntry	entry;
-	StreamId	id = reader_next(reader, &entry) ? entry.id : STREAMID_MIN;
-
-	reader_close(reader);
-	return id;
-}
-
 static void
 reply_head(RespCall *call, Target *stream, const View *view, int further_fields)
 {
@@ -112,7 +101,7 @@ reply_head(RespCall *call, Target *stream, const View *view, int further_fields)
 	reply_named_id(call, "last-generated-id", view->last_id);
 	reply_named_id(call, "max-deleted-entry-id", view->max_deleted_id);
 	reply_named_int(call, "entries-added", (int64) view->entries_added);
-	reply_named_id(call, "recorded-first-entry-id", first_id(stream));
+	reply_named_id(call, "recorded-first-entry-id", api_first_id(stream));
 	if (!uses_idmp(view))
 		return;
 	reply_named_int(call, "idmp-duration", view->idmp_duration);

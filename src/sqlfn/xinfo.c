@@ -13,6 +13,7 @@
 #include "utils/jsonb.h"
 #include "utils/numeric.h"
 
+#include "api/fetch.h"
 #include "api/inspect.h"
 #include "sqlfn/groupfn.h"
 
@@ -214,18 +215,6 @@ push_groups(JsonbInState *state, Target *t, int64 count)
 	pushJsonbValue(state, WJB_END_ARRAY, NULL);
 }
 
-/* Id of the first entry seen, 0-0 if there is none. */
-static StreamId
-first_id(Target *t)
-{
-	Reader	   *r = reader_open(t, STREAMID_MIN, STREAMID_MAX, false, 1);
-	NodeEntry	e;
-	StreamId	id = reader_next(r, &e) ? e.id : STREAMID_MIN;
-
-	reader_close(r);
-	return id;
-}
-
 static void
 push_limits(JsonbInState *state, const StreamLimits *l)
 {
@@ -257,7 +246,7 @@ info_begin(JsonbInState *state, const char *command, KeyArg key, Target *t)
 	push_id(state, "last-generated-id", v.last_id);
 	push_id(state, "max-deleted-entry-id", v.max_deleted_id);
 	push_number(state, "entries-added", v.entries_added);
-	push_id(state, "recorded-first-entry-id", first_id(t));
+	push_id(state, "recorded-first-entry-id", api_first_id(t));
 	push_number(state, "idmp-duration", v.idmp_duration);
 	push_number(state, "idmp-maxsize", v.idmp_maxsize);
 	push_number(state, "pids-tracked", v.producers);
