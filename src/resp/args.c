@@ -28,6 +28,14 @@ verified(KeyArg name)
 	return name;
 }
 
+bool
+call_can_exist(const RespCall *call, int i)
+{
+	RespArg		name = call->argv[i];
+
+	return name.len <= STREAM_NAME_MAX && pg_verifymbstr(name.data, (int) name.len, true);
+}
+
 KeyArg
 call_key(const RespCall *call, int i)
 {

@@ -31,11 +31,12 @@ const Blocking *
 block_begin(RespCall *call, int64 timeout, Blocking *storage)
 {
 	int64	   *deadline = &call->session->client.block_deadline;
-	int64		now;
+	int64		now = unix_ms();
 
+	if (timeout > PG_INT64_MAX - now)
+		fail("ERR timeout is out of range");
 	if (call->in_exec)
 		return NULL;
-	now = unix_ms();
 	/* one more, since part of this millisecond has passed */
 	if (*deadline == 0)
 		*deadline = timeout == 0 ? BLOCK_FOREVER : now + Min(timeout, DURATION_MAX_MS) + 1;

@@ -18,6 +18,13 @@
 #define SCAN_COUNT_DEFAULT	10
 #define SCAN_PAGES			16
 
+/* These commands do not concern streams alone, so an invalid name is just a missing key. */
+static bool
+key_exists(const RespCall *call, int i)
+{
+	return call_can_exist(call, i) && api_exists(call_key(call, i));
+}
+
 void
 cmd_del(RespCall *call)
 {
@@ -26,7 +33,7 @@ cmd_del(RespCall *call)
 	for (int i = 1; i < call->argc; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
-		dropped += api_drop(call_key(call, i));
+		dropped += call_can_exist(call, i) && api_drop(call_key(call, i));
 	}
 	reply_int(call, dropped);
 }
@@ -39,7 +46,7 @@ cmd_exists(RespCall *call)
 	for (int i = 1; i < call->argc; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
-		found += api_exists(call_key(call, i));
+		found += key_exists(call, i);
 	}
 	reply_int(call, found);
 }
@@ -47,13 +54,13 @@ cmd_exists(RespCall *call)
 void
 cmd_type(RespCall *call)
 {
-	reply_status(call, api_exists(call_key(call, 1)) ? "stream" : "none");
+	reply_status(call, key_exists(call, 1) ? "stream" : "none");
 }
 
 void
 cmd_object_encoding(RespCall *call)
 {
-	if (api_exists(call_key(call, 2)))
+	if (key_exists(call, 2))
 		reply_string(call, "stream");
 	else
 		reply_null(call);
@@ -62,7 +69,6 @@ cmd_object_encoding(RespCall *call)
 void
 cmd_memory_usage(RespCall *call)
 {
-	KeyArg		key = call_key(call, 2);
 	Target		stream;
 	View		view;
 
@@ -71,12 +77,12 @@ cmd_memory_usage(RespCall *call)
 		if (!call_option(call, i, "SAMPLES", 1) || call_int(call, ++i, NULL) < 0)
 			fail_syntax();
 	}
-	if (!api_exists(key))
+	if (!key_exists(call, 2))
 	{
 		reply_null(call);
 		return;
 	}
-	api_stream_info("MEMORY USAGE", key, &stream, &view);
+	api_stream_info("MEMORY USAGE", call_key(call, 2), &stream, &view);
 	reply_int(call, (int64) view.bytes);
 }
 
@@ -84,7 +90,7 @@ cmd_memory_usage(RespCall *call)
 void
 cmd_other_type(RespCall *call)
 {
-	if (api_exists(call_key(call, 1)))
+	if (key_exists(call, 1))
 		fail("WRONGTYPE Operation against a key holding the wrong kind of value");
 	if (call_is(call, 0, "GET"))
 		reply_null(call);

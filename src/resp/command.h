@@ -97,6 +97,7 @@ call_option(const RespCall *call, int i, const char *keyword, int values)
 /* An argument, shortened and zero-terminated, for an error message. */
 extern char *call_shown(const RespCall *call, int i);
 
+extern bool call_can_exist(const RespCall *call, int i);	/* is it a valid name for a stream? */
 extern KeyArg call_key(const RespCall *call, int i);
 extern NameArg call_name(const RespCall *call, int i, const char *what);
 extern GroupRef call_group(RespCall *call, int i);	/* a key and a group; sets subject */

@@ -112,7 +112,8 @@ error_text(const RespCall *call, const ErrorData *error, ApiError kind)
 		case API_TRANSIENT:
 			return psprintf("TRYAGAIN %s", error->message);
 		default:
-			return psprintf("ERR %s", error->message);
+			return error->detail != NULL ? psprintf("ERR %s. %s", error->message, error->detail)
+				: psprintf("ERR %s", error->message);
 	}
 }
 

@@ -17,10 +17,12 @@ GROUPS = ["g", "h"]
 CONSUMERS = ["x", "y", "z\n"]
 VALUES = ["", "0", "-1", "007", "9223372036854775808", "v", "\0\xff\r\n", "w" * 70, "w" * 5000]
 ROUND_COMMANDS = 300
+PATIENCE_SECONDS = 120
 
 
 class Connection:
     def __init__(self, sock):
+        sock.settimeout(PATIENCE_SECONDS)
         self.sock = sock
         self.file = sock.makefile("rb")
 
@@ -266,6 +268,7 @@ class Generator:
             ["XRANGE", "fixed", "-", "(0-0"], ["XRANGE", "fixed", "-", "+", "COUNT", junk],
             ["XRANGE", "fixed", "-", "+", junk], ["XDEL", "fixed", junk],
             ["XREAD", "BLOCK", junk, "STREAMS", "fixed", 0], ["XREAD", "STREAMS", "fixed", junk],
+            [self.pick("EXISTS", "DEL"), "a\0b", "k" * 513], ["TYPE", "a\0b"],
             ["XREAD", "NOACK", "STREAMS", "fixed", 0], ["XREAD", "STREAMS", "fixed", ">"],
             ["XREADGROUP", "COUNT", 1, "NOACK", "STREAMS", "fixed", ">"],
             ["XACK", "fixed", "g", junk], ["XCLAIM", "fixed", "g", "x", 0, 1, junk],
@@ -281,6 +284,7 @@ class Generator:
                ["XACKDEL", "fixed", "g", "IDS", 2, 1], ["XCFGSET", "fixed", "IDMP-MAXSIZE", junk],
                ["XADD", "fixed", "IDMP", "", "i", "*", "f", "v"],
                ["XREAD", "STREAMS", "fixed", "a", 0],
+               ["XREAD", "BLOCK", 2**63 - 1, "STREAMS", "fixed", 0],
                ["XREADGROUP", "GROUP", "g", "x", "CLAIM", junk, "STREAMS", "fixed", ">"]]
               * self.modern))]
 

@@ -238,6 +238,10 @@ subtest 'policies set in SQL' => sub {
 	sql(q{SELECT xschedule('jobs', fields('n', 2), now() + '50 ms')});
 	like(flat($client), qr/^jobs [\d-]+ n 2$/, 'a read that dead-letters waits on');
 
+	sql(q{SELECT xgroup_set('jobs', 'g', paused => true)});
+	like(ask($client, ('XAUTOCLAIM jobs g d 0 0') x 2, 'XREADGROUP GROUP g d STREAMS jobs 0'),
+		qr/( n 2\b.*){3}/, 'claims and the history are not subject to policies');
+
 	ask($client, 'XADD nack 1 n 1', 'XADD nack 2 n 2', 'XGROUP CREATE nack g 0',
 		'XREADGROUP GROUP g c STREAMS nack >', 'XNACK nack g FATAL IDS 1 1',
 		'XNACK nack g FAIL IDS 1 2');
@@ -292,7 +296,7 @@ subtest 'bad input' => sub {
 		like($client->call(@$command) . $client->call('PING'),
 			qr/^-[^\r\n]*x  \+OK[^\r\n]*\r\n\+PONG\r\n\z/, 'a name cannot forge a reply');
 	}
-	like($client->call('XADD', $_, '*', 'n', 1), qr/^-ERR names? of/, 'names are text')
+	like($client->call('XADD', $_, '*', 'n', 1), qr/^-ERR names? of .*(NUL|512)/, 'names are text')
 	  for "a\0b", 'k' x 513;
 	like($client->call(@$_, '*' x 5000), qr/^-ERR a pattern must not/, "a long pattern of @$_")
 	  for ['KEYS'], [qw(SCAN 0 MATCH)], [qw(CONFIG GET)];
