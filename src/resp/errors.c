@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "api/errors.h"
+#include "resp/lock_watch.h"
 #include "resp/reply.h"
 
 /* The message is the reply.  This SQLSTATE never reaches SQL. */
@@ -111,6 +112,10 @@ error_text(const RespCall *call, const ErrorData *error, ApiError kind)
 			return "OOM command not allowed when used memory > 'maxmemory'.";
 		case API_TRANSIENT:
 			return psprintf("TRYAGAIN %s", error->message);
+		case API_CANCELED:
+			if (lock_watch_cancelled())
+				return "TRYAGAIN the command was waiting for a lock, and was cancelled";
+			return psprintf("ERR %s", error->message);
 		default:
 			return error->detail != NULL ? psprintf("ERR %s. %s", error->message, error->detail)
 				: psprintf("ERR %s", error->message);
