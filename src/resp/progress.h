@@ -32,6 +32,7 @@ typedef struct RespProgress
 	RespParser	parser;			/* of the first unanswered command */
 	Attempt		attempt;
 	int			unbatched;		/* this many commands are repeated singly after an error */
+	ErrorData  *cancel;			/* fails the last of those, which it had interrupted; or NULL */
 	bool		retried;		/* the first command has had a transient error */
 	Multi		multi;
 	const RespWait *wait;		/* within resp_session_wait */

@@ -152,6 +152,13 @@ run_attempt(RespSession *session, Attempt *attempt)
 		ConfigReloadPending = false;
 		ProcessConfigFile(PGC_SIGHUP);
 	}
+	if (progress->cancel != NULL && progress->unbatched == 1)
+	{
+		ErrorData  *cancel = progress->cancel;
+
+		progress->cancel = NULL;
+		ReThrowError(cancel);
+	}
 	if (!call_is_valid(call))
 		fail_invalid(call);
 	if (progress->wait != NULL)
@@ -178,7 +185,7 @@ handle_error(RespSession *session, Attempt *attempt, const ErrorData *error)
 	call->rewritten.len = 0;
 	if (progress->interruption != RESP_NEED_INPUT)
 		return true;
-	if (attempt->started > 1 && kind != API_CANCELED)
+	if (attempt->started > 1)
 	{
 		progress->unbatched = attempt->started;
 		return false;
@@ -188,8 +195,7 @@ handle_error(RespSession *session, Attempt *attempt, const ErrorData *error)
 		progress->retried = true;
 		return false;
 	}
-	for (int i = 0; i < attempt->started; i++)
-		reply_caught(call, error);
+	reply_caught(call, error);
 	if (progress->multi.open && (call->command == NULL || call->command->run != cmd_multi))
 		progress->multi.refused = true;
 	return true;
@@ -221,8 +227,8 @@ finish_attempt(RespSession *session, const Attempt *attempt)
 		return;
 	session->input.cursor = attempt->end;
 	session->client.block_deadline = 0;
-	if (progress->unbatched > 0)
-		progress->unbatched--;
+	if (progress->unbatched > 0 && --progress->unbatched == 0)
+		progress->cancel = NULL;
 	if (call->command != NULL && call->command->run == cmd_exec && call_is_valid(call))
 		multi_reset(&progress->multi);
 }
@@ -249,6 +255,9 @@ step(RespSession *session)
 	{
 		ErrorData  *error;
 
+		MemoryContextSwitchTo(progress->session_context);
+		if (attempt->started > 1 && geterrcode() == ERRCODE_QUERY_CANCELED)
+			progress->cancel = CopyErrorData();
 		MemoryContextSwitchTo(progress->command_context);
 		error = CopyErrorData();
 		FlushErrorState();

@@ -194,12 +194,13 @@ subtest 'settings of the role' => sub {
 
 	my $release = hold(q{SELECT xsetid('held', '5-0')});
 
-	like(ask($hasty, 'XADD held * n 1'),
-		qr/^-ERR canceling statement due to statement timeout/, 'statement_timeout applies');
+	like(ask($hasty, 'XADD free * n 1', 'XADD held * n 1', 'XTRIM free MAXLEN 0'),
+		qr/^[\d-]+ \| -ERR canceling statement due to statement timeout \| :1$/,
+		'statement_timeout fails one command of a pipeline');
 	like(ask($impatient, 'XADD free * n 1', 'XADD held * n 1', 'XLEN free'),
-		qr/^[\d-]+ \| -TRYAGAIN [^|]* \| :1$/, 'lock_timeout fails one command of a pipeline');
+		qr/^[\d-]+ \| -TRYAGAIN [^|]* \| :1$/, 'so does lock_timeout');
 	like(ask($impatient, 'MULTI', 'XADD free * n 1', 'XADD held * n 1', 'EXEC', 'XLEN free'),
-		qr/QUEUED \| -TRYAGAIN [^|]* \| :1$/, 'and all of a MULTI');
+		qr/QUEUED \| -TRYAGAIN [^|]* \| :1$/, 'which fails all of a MULTI');
 
 	post($client, 'XADD held * password hunter2');
 	wait_for { sql(q{SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'}) }
