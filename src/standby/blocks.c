@@ -103,6 +103,15 @@ note_record(Pass *pass, XLogReaderState *reader)
 	}
 }
 
+/* Replay reports where a record ends.  At a page boundary, the next one follows the header. */
+static XLogRecPtr
+next_record(XLogRecPtr end)
+{
+	if (end % XLOG_BLCKSZ != 0)
+		return end;
+	return end + (end % wal_segment_size == 0 ? SizeOfXLogLongPHD : SizeOfXLogShortPHD);
+}
+
 /* False: not all of it could be read, for example because a segment was recycled. */
 static bool
 read_wal(Pass *pass)
@@ -111,20 +120,20 @@ read_wal(Pass *pass)
 	XLogReaderRoutine routine = {.page_read = read_wal_page};
 	XLogReaderState *reader;
 	char	   *error;
-	bool		complete;
+	bool		complete = false;
 
 	if (pass->standby->lsn == pass->lsn)
 		return true;
 	reader = XLogReaderAllocate(wal_segment_size, NULL, &routine, &source);
 	if (reader == NULL)
 		return false;
-	XLogBeginRead(reader, pass->standby->lsn);
-	while (reader->EndRecPtr < pass->lsn && XLogReadRecord(reader, &error) != NULL)
+	XLogBeginRead(reader, next_record(pass->standby->lsn));
+	while (!complete && XLogReadRecord(reader, &error) != NULL)
 	{
 		note_record(pass, reader);
+		complete = reader->EndRecPtr >= pass->lsn;
 		CHECK_FOR_INTERRUPTS();
 	}
-	complete = reader->EndRecPtr >= pass->lsn;
 	XLogReaderFree(reader);
 	if (source.fd >= 0)
 		(void) CloseTransientFile(source.fd);
@@ -192,12 +201,25 @@ is_unfinished(HeapTupleHeader row, Snapshot snapshot)
 	return is_running(HeapTupleHeaderGetUpdateXid(row), snapshot);
 }
 
+/* Journal rows are never updated, so those of transactions that a pass has seen end are done. */
+static TransactionId
+done_before(const Pass *pass, PassTable table)
+{
+	uint64		xmin = pass->standby->xmin;
+
+	if (table > PASS_JOURNAL_1 || xmin == 0 ||
+		strm_full_xid(pass->snapshot->xmax) - xmin > PG_INT32_MAX / 2)
+		return InvalidTransactionId;
+	return (TransactionId) xmin;
+}
+
 void
 blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit, void *arg)
 {
 	HeapTupleData rows[MaxHeapTuplesPerPage];
 	int			n = 0;
 	bool		unfinished = false;
+	TransactionId done = done_before(pass, table);
 	Buffer		buffer;
 	Page		page;
 
@@ -215,6 +237,9 @@ blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit, vo
 		if (!ItemIdIsNormal(item))
 			continue;
 		row->t_data = (HeapTupleHeader) PageGetItem(page, item);
+		if (TransactionIdIsValid(done) &&
+			TransactionIdPrecedes(HeapTupleHeaderGetRawXmin(row->t_data), done))
+			continue;
 		row->t_len = ItemIdGetLength(item);
 		row->t_tableOid = RelationGetRelid(pass->table[table]);
 		ItemPointerSet(&row->t_self, block, offset);
@@ -258,6 +283,7 @@ blocks_advance(Pass *pass)
 
 	standby->lsn = pass->lsn;
 	standby->timeline = pass->timeline;
+	standby->xmin = strm_full_xid(pass->snapshot->xmin);
 	for (int t = 0; t < NUM_WATCHED; t++)
 	{
 		TablePosition *position = &standby->tables[t];

@@ -165,6 +165,7 @@ start_over(Pass *pass)
 	standby->missed_rows = pass->ld.whole.covered > 0;
 	pg_atomic_write_u64(&pass->db->written, 0);
 	idset_clear(&StrmArena, &standby->seen);
+	standby->xmin = 0;
 	numbers_add(&standby->seen, 0, pass->ld.whole.covered);
 }
 
@@ -236,17 +237,15 @@ follow(Pass *pass)
 	StandbyDb  *standby = pass->standby;
 	TimestampTz now = GetCurrentTimestamp();
 	TimestampTz retry_at = (TimestampTz) pg_atomic_read_u64(&standby->retry_at);
-	bool		changed = has_changes(pass);
 	bool		interrupted = standby->interrupted;
-	bool		restart = !pass->in_use && (changed || !has_seen_upto(standby, 0));
+	bool		restart = !pass->in_use && (has_changes(pass) || !has_seen_upto(standby, 0));
 
 	standby->interrupted = true;
 	standby->passes++;
-	if (changed || !pass->in_use)
-	{
-		strm_check_sql_version();
+	if (!pass->in_use)
 		follower_refuse();
-	}
+	if (!pass->in_use || pass->promoting || !bms_is_empty(pass->changed[PASS_STATE]))
+		strm_check_sql_version();
 	if (restart)
 		start_over(pass);
 	if (restart || pass->ld.whole.covered != standby->whole.covered)

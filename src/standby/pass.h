@@ -83,6 +83,7 @@ typedef struct StandbyDb
 	bool		final;			/* the pass after promotion is done */
 	XLogRecPtr	lsn;			/* WAL up to here has been looked at */
 	TimeLineID	timeline;
+	uint64		xmin;			/* journal rows before this full xid were seen; 0: none */
 	TablePosition tables[NUM_WATCHED];
 	Rax			replicas;		/* stored id -> Replica */
 	Rax			name_rows;		/* (table, block) -> its rows; see names.c */
@@ -163,7 +164,7 @@ extern void numbers_add(IdSet *set, uint64 first, uint64 last);
 extern void blocks_find(Pass *pass);
 extern void blocks_all(Pass *pass, PassTable table);
 
-/* Call `visit` for each row of a block that the pass's snapshot sees. */
+/* Call `visit` for the rows that the pass's snapshot sees.  Old journal rows may be left out. */
 typedef void (*RowVisitor) (Pass *pass, PassTable table, HeapTuple row, void *arg);
 extern void blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit,
 						void *arg);
