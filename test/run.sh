@@ -316,7 +316,9 @@ stage_ledger()
 # and recoveries.
 ASSERT_TAP="cancel crash_points damage databases follow groups_away groups_exactly_once groups_reclaim_held \
 memory_leave races read_cursor read_join read_old_snapshot rename restart restore_dump standby \
-standby_checkpoints standby_cursors standby_order standby_promotion table_model wait_error wait_hung_commit wait_many"
+standby_checkpoints standby_cursors standby_order standby_promotion table_model \
+expiry expiry_port migration publish port_blocking port_input port_login port_turns \
+prepared_finish prepared_operations prepared_standby redis_commands wait_error wait_hung_commit wait_many"
 
 # other_server STAGE COMMAND...: sets server to the pg_config that the command prints.  Returns
 # false if the stage cannot run or has nothing to run.

@@ -13,7 +13,11 @@ my ($bindir) = run_command([ 'pg_config', '--bindir' ]);
 my %port = map { $_ => PostgreSQL::Test::Cluster::get_free_port() } qw(etcd peer a b a_api b_api);
 my %process;
 
-END { $_->kill_kill(grace => 30) for reverse map { $process{$_} // () } qw(etcd a b) }
+END
+{
+	local $?;
+	$_->kill_kill(grace => 30) for map { $process{$_} // () } qw(a b etcd);
+}
 
 sub start
 {

@@ -9,7 +9,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
 
-our @EXPORT = qw(primary_node standby_node replay ask session answer promote pause_at);
+our @EXPORT = qw(primary_node standby_node replay replay_flushed ask session answer promote pause_at);
 
 # Checkpoints of streams happen only where a test asks for them.
 sub primary_node
@@ -42,20 +42,26 @@ sub ask
 	return $node->safe_psql($dbname // 'postgres', $sql);
 }
 
-# Waits until the standbys have replayed all that the primary has done.  It commits a transaction
-# there, which flushes the WAL of rollbacks and asynchronous commits.
-sub replay
+sub replay_flushed
 {
 	my ($primary, @standbys) = @_;
-	my $lsn = ask($primary, q{
-		DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'test', ''); END $$;
-		SELECT pg_current_wal_flush_lsn()});
+	my $lsn = ask($primary, 'SELECT pg_current_wal_flush_lsn()');
 
 	for my $standby (@standbys)
 	{
 		wait_for { ask($standby, "SELECT pg_last_wal_replay_lsn() >= '$lsn'") eq 't' } 'replay';
 	}
 	return;
+}
+
+# Waits until the standbys have replayed all that the primary has done.  It commits a transaction
+# there, which flushes the WAL of rollbacks and asynchronous commits.
+sub replay
+{
+	my ($primary, @standbys) = @_;
+
+	ask($primary, q{SELECT pg_logical_emit_message(true, 'test', '')});
+	return replay_flushed($primary, @standbys);
 }
 
 # A session that stays open, after some first statements.

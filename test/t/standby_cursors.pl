@@ -83,7 +83,7 @@ ask($primary, add('unknown', 1));
 my $writer = session($primary, 'BEGIN; SELECT pg_current_xact_id()');
 $holder = session($primary, 'BEGIN;' . add('unknown', 2));
 answer($writer, add('unknown', 3) . 'COMMIT');
-$primary->wait_for_catchup($standby);
+replay_flushed($primary, $standby);
 is(read_now('unknown'), '1', 'a holder that is younger than the writer is known');
 answer($holder, 'COMMIT');
 is(cursor('unknown'), '1 2 3', 'and its entry arrives');
