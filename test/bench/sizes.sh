@@ -14,7 +14,7 @@
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
 
-WORKS=${*:-values fields entries transaction streams savepoints deletions connections}
+WORKS=${*:-values fields entries transaction streams expiry savepoints deletions connections}
 MEMORY=${MEMORY:-1GB}
 RESULTS=$BUILD/sizes-results
 
@@ -34,6 +34,20 @@ BEGIN
 	FOR i IN 1..n LOOP
 		PERFORM xadd(prefix || i, '*', 'k', 'v');
 		IF i % 1000 = 0 THEN COMMIT; END IF;
+	END LOOP;
+END $$;
+CREATE PROCEDURE refresh_streams(n int, ttl interval) LANGUAGE plpgsql AS $$
+BEGIN
+	FOR i IN 1..n LOOP
+		PERFORM xadd('chat' || i, '*', 'k', 'v'), xexpire('chat' || i, ttl);
+		IF i % 1000 = 0 THEN COMMIT; END IF;
+	END LOOP;
+END $$;
+CREATE PROCEDURE wait_until_dropped() LANGUAGE plpgsql AS $$
+BEGIN
+	WHILE EXISTS (SELECT FROM stream.catalog) LOOP
+		COMMIT;
+		PERFORM pg_sleep(0.05);
 	END LOOP;
 END $$;
 CREATE PROCEDURE try_adds(key text, n int) LANGUAGE plpgsql AS $$
@@ -162,6 +176,20 @@ work_streams()
 		sql -c "SELECT xlen('many1')" >/dev/null
 		to=$(date +%s%N)
 		row "first answer after a restart" $n $n $(((to - from) / 1000000)) - -
+	done
+}
+
+# The last row includes up to a second until the worker starts.
+work_expiry()
+{
+	local n
+
+	for n in 10000 100000; do
+		begin_anew
+		measure "streams made with a TTL" $n $n "CALL refresh_streams($n, '1 hour')" bare
+		measure "xadd and xexpire on each" $n $n "CALL refresh_streams($n, '1 hour')" bare
+		sql -c "SELECT count(xexpire('chat' || n, '1 ms')) FROM generate_series(1, $n) n" >/dev/null
+		measure "all dropped by the worker" $n $n "CALL wait_until_dropped()" bare
 	done
 }
 
