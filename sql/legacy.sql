@@ -90,7 +90,8 @@ RESET ROLE;
 -- An application's function with an old signature is left alone, and so are wrong signatures.
 CREATE FUNCTION public.xcfgset(stream, interval, bigint, bigint, bigint) RETURNS int RETURN 1;
 GRANT EXECUTE ON FUNCTION xcfgset(stream, interval, bigint, bigint, bigint) TO legacy_user;
-SELECT has_function_privilege('legacy_user', 'stream.xcfgset'::regproc, 'EXECUTE');
+SELECT has_function_privilege('legacy_user', 'stream.xcfgset(stream, interval, bigint, bigint,
+	bigint, bigint, interval, bigint, text, boolean)', 'EXECUTE');
 GRANT EXECUTE ON FUNCTION stream.xcfgset(stream, interval) TO legacy_user;
 ROLLBACK;
 

@@ -205,6 +205,16 @@ class Moves(unittest.TestCase):
         self.assert_script(*arguments)
         self.assertEqual(state(port, self.key), state(old, self.key))
 
+    def test_pipe_of_the_manual(self):
+        change(old, self.key, self.rng, 50)
+        subprocess.run(
+            f"""redis-cli -s {SOCKET} -D '' --raw DUMP {self.key} |
+                    redis-cli --no-auth-warning -u {PORT_URL} -x RESTORE {self.key} 0
+                redis-cli --no-auth-warning -u {PORT_URL} -D '' --raw DUMP {self.key} \\
+                    VERSION {DUMP_VERSION} | redis-cli -s {SOCKET} -n 1 -x RESTORE {self.key} 0""",
+            shell=True, check=True, stdout=subprocess.DEVNULL)
+        self.assertEqual(state(back, self.key), state(old, self.key))
+
     def test_empty_stream(self):
         change(old, self.key, self.rng, 0)
         self.assert_script(REDIS_URL, PORT_URL, self.key, "--finish")
