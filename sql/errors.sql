@@ -37,7 +37,6 @@ SELECT xrange('e', '$');
 SELECT xread('e', '>');
 SELECT xread('e', '0', block => '-1 ms');
 SELECT xtrim('e');
-SELECT xadd('e', '{"a":1}', producer => 'p');
 SELECT xadd('e', '{"a":1}', iid => 'i');
 SELECT xadd('e', '{"a":1}', producer => '', iid => 'i');
 SELECT xadd('e', '{"a":1}', producer => 'p', iid => '');
