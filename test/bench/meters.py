@@ -140,7 +140,7 @@ class Bytes:
         postgres.use(*NO_BACKGROUND_WORK)
         with connect() as db:
             db.reset()
-            db.run(*self.setup, "CALL fold()", "VACUUM stream.shelf, stream.state")
+            db.run(*self.setup, "CALL fold()", "VACUUM FULL stream.shelf, stream.state")
             before = db.value(self.meter)
             db.run(f"""DO $$ DECLARE message jsonb; BEGIN
                 FOR message IN SELECT payload FROM {self.source} LOOP {self.add}; COMMIT; END LOOP;
