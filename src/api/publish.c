@@ -44,14 +44,17 @@ is_published(const Pend *p, int chunk)
 	return (flags & LIMITS_PUBLISH) != 0;
 }
 
-/* The name that the stream has after this transaction, or had when it was dropped. */
+/* One of the stream's former names in this transaction; after the last of them, its final one. */
 static text *
-final_name(const Pend *p)
+nth_name(const Pend *p, int n)
 {
 	const NameChange *renamed = names_of_stream(p->id);
 
-	return renamed != NULL ? cstring_to_text_with_len(renamed->name, (int) renamed->len)
-		: cstring_to_text_with_len(STRM_PTR(char, p->ss->name), (int) p->ss->name_len);
+	if (n < p->nformer)
+		return cstring_to_text(p->former[n].name);
+	if (renamed != NULL)
+		return cstring_to_text_with_len(renamed->name, (int) renamed->len);
+	return cstring_to_text_with_len(STRM_PTR(char, p->ss->name), (int) p->ss->name_len);
 }
 
 static void
@@ -80,6 +83,7 @@ static void
 publish_stream(Publisher *pub, const Pend *p)
 {
 	text	   *name = NULL;
+	int			renames = 0;
 	int			received = 0;
 
 	for (int i = 0; i < p->nchunks; i++)
@@ -90,11 +94,14 @@ publish_stream(Publisher *pub, const Pend *p)
 		if (!is_published(p, i))
 			continue;
 		CHECK_FOR_INTERRUPTS();
-		if (name == NULL)
-			name = final_name(p);
 		node_iter(&it, p->chunks[i].lp, p->chunks[i].first, false, false);
 		while (node_next(&it, &e))
 		{
+			/* an entry travels under the name that it was added to */
+			for (; renames < p->nformer && sid_cmp(p->former[renames].last, e.id) < 0; renames++)
+				name = NULL;
+			if (name == NULL)
+				name = nth_name(p, renames);
 			while (received < p->nreceived && sid_cmp(p->received[received].id, e.id) < 0)
 				received++;
 			if (received == p->nreceived || sid_cmp(p->received[received].id, e.id) != 0)

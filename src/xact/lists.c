@@ -48,6 +48,7 @@ static const ListKind kinds[] = {
 	{LIST(dels, ndels, Deletion), PRIV_DELETE, false, dels_cut, dels_unregister},
 	{LIST(trims, ntrims, Trim), PRIV_DELETE, false, trims_cut, NULL},
 	{LIST(headers, nheaders, HeaderChange), PRIV_OWNER, true, NULL, NULL},
+	{LIST(former, nformer, FormerName), PRIV_OWNER, false, NULL, NULL},
 	{LIST(deadlines, ndeadlines, DeadlineStep), PRIV_OWNER, false, NULL, NULL},
 	{LIST(grants, ngrants, GrantChange), PRIV_OWNER, false, grants_cut, NULL},
 	{LIST(gops, ngops, GroupOp), PRIV_UPDATE, false, gops_cut, gops_unregister},

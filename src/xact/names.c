@@ -135,6 +135,7 @@ names_leave(const char *name, uint32 len, Pend *p)
 {
 	const NameChange *c = names_find(name, len);
 
+	pend_add_former_name(p, name, len);
 	names_change(name, len, c != NULL ? c->holder : p, 0);
 }
 

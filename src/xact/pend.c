@@ -293,6 +293,18 @@ pend_add_received(Pend *p, StreamId id)
 }
 
 void
+pend_add_former_name(Pend *p, const char *name, uint32 len)
+{
+	FormerName	former = {.sub = GetCurrentSubTransactionId(), .xid = GetCurrentTransactionId()};
+
+	if (!pend_last_id(p, &former.last))
+		return;
+	PEND_GROW(p->former, p->nformer, p->former_cap, 1);
+	former.name = memcpy(MemoryContextAllocZero(context, len + 1), name, len);
+	p->former[p->nformer++] = former;
+}
+
+void
 chunks_cut(Pend *p, int from, int to)
 {
 	p->cuts++;

@@ -80,6 +80,15 @@ typedef struct Received
 	TransactionId xid;
 } Received;
 
+/* A name that the stream has left, and the last entry that was added until then. */
+typedef struct FormerName
+{
+	StreamId	last;
+	char	   *name;
+	SubTransactionId sub;
+	TransactionId xid;
+} FormerName;
+
 /* EXPIRE or PERSIST, combined with those before it. */
 typedef struct DeadlineStep
 {
@@ -138,6 +147,9 @@ typedef struct Pend
 	Received   *received;
 	int			nreceived;
 	int			received_cap;
+	FormerName *former;
+	int			nformer;
+	int			former_cap;
 	DeadlineStep *deadlines;
 	int			ndeadlines;
 	int			deadlines_cap;
@@ -219,6 +231,7 @@ extern EngHandle pend_part(Pend *p);	/* registers the Part; lock held; 0: no mem
 
 extern void pend_add_entry(Pend *p, StreamId id, bool new_run, const uint8 *fields);
 extern void pend_add_received(Pend *p, StreamId id);	/* after pend_add_entry; may raise */
+extern void pend_add_former_name(Pend *p, const char *name, uint32 len);	/* may raise */
 extern void pend_add_trim(Pend *p, StreamId to, uint64 place, bool keep);
 extern void pend_add_pair(Pend *p, const IdmpKey *key, StreamId id, bool again);
 extern void pend_add_header(Pend *p, const StreamHeader *header, bool forgets);

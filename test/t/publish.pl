@@ -52,9 +52,18 @@ is( published(q{
 			xadd('b', '{"n":1}', '4-0')}),
 	'b 3-0', 'the setting applies from its place in the transaction');
 is( published(q{
-		SELECT xadd('a', '{"n":1}', '5-0'), xrename('a', 'c');
-		SELECT xcopy('c', 'a'), xadd('a', '{"n":1}', '6-0')}),
-	'c 5-0', 'a renamed stream stays published, and a copy is not');
+		BEGIN;
+		SELECT xadd('a', '{"n":1}', '5-0');
+		SAVEPOINT s; SELECT xrename('a', 'x'), xadd('x', '{"n":1}', '5-1'); ROLLBACK TO s;
+		SELECT xadd('a', '{"n":1}', '5-1'), xrename('a', 'y'), xrename('y', 'z'),
+			xadd('z', '{"n":1}', '5-2'), xrename('z', 'c'), xadd('c', '{"n":1}', '5-3');
+		COMMIT}),
+	'a 5-0, a 5-1, z 5-2, c 5-3', 'an entry is published under the name that it was added to');
+is( published(q{
+		SELECT xcopy('c', 'a'), xadd('a', '{"n":1}', '6-0');
+		SELECT xcfgset('a', publish => true), xrename('a', 'x'), xadd('x', '{"n":1}', '6-1'),
+			xdrop('x')}),
+	'x 6-1', 'also if its stream is dropped; a copy is not published');
 is( published(q{
 		BEGIN; SELECT xadd('c', '{"n":1}', '7-0'); PREPARE TRANSACTION 'yes';
 		BEGIN; SELECT xadd('c', '{"n":1}', '8-0'); PREPARE TRANSACTION 'no';
