@@ -314,11 +314,12 @@ stage_ledger()
 
 # In CI only these of tap run there: short ones with many locks, snapshots, errors
 # and recoveries.
-ASSERT_TAP="cancel crash_points damage databases follow groups_away groups_exactly_once groups_reclaim_held \
-memory_leave races read_cursor read_join read_old_snapshot rename restart restore_dump standby \
-standby_checkpoints standby_cursors standby_order standby_promotion table_model \
-expiry expiry_port migration publish port_blocking port_input port_login port_turns \
-prepared_finish prepared_operations prepared_standby redis_commands wait_error wait_hung_commit wait_many"
+ASSERT_TAP="cancel crash_points damage databases expiry expiry_port follow groups_away \
+groups_exactly_once groups_reclaim_held memory_leave migration port_blocking port_input port_login \
+port_turns prepared_finish prepared_operations prepared_standby publish races read_cursor read_join \
+read_old_snapshot redis_commands redis_replies redis_standby rename restart restore_dump standby \
+standby_checkpoints standby_cursors standby_order standby_promotion table_model wait_error \
+wait_hung_commit wait_many"
 
 # other_server STAGE COMMAND...: sets server to the pg_config that the command prints.  Returns
 # false if the stage cannot run or has nothing to run.
