@@ -7,7 +7,8 @@
  *	peers consume SOCKET KEY GROUP CLIENTS COUNT ACK SECONDS
  *		CLIENTS processes read COUNT entries at a time, and acknowledge them if
  *		ACK is 1, for so many seconds or until there are none; prints entries a
- *		second.  An acknowledgement and the next read go out together.
+ *		second.  An acknowledgement and the next read go out together, or with
+ *		ACK 2 one after the other's reply.
  *	peers wake stream|notify|select CONNINFO TIMES
  *	peers wake redis SOCKET TIMES
  *		one connection waits, another adds; prints median and 99th percentile
@@ -173,6 +174,13 @@ consumer(const char *path, const char *key, const char *group, int me, int count
 			for (int i = 0; i < r->nids; i++)
 				n += snprintf(command + n, sizeof(command) - n, " %s", r->ids[i]);
 			n += snprintf(command + n, sizeof(command) - n, "\r\n");
+		}
+		if (acks && ack == 2)
+		{
+			redis_send(r, command, n);
+			redis_reply(r, -10, 0);
+			acks = false;
+			n = 0;
 		}
 		n += snprintf(command + n, sizeof(command) - n, "XREADGROUP GROUP %s c%d COUNT %d STREAMS %s >\r\n", group, me, count, key);
 		redis_send(r, command, n);

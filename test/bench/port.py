@@ -94,14 +94,15 @@ def add() -> None:
                 {name: partial(run_add, server, pipeline) for name, server in SERVERS.items()})
 
 
-def run_consume(server: Server) -> int:
+def run_consume(server: Server, trips: int) -> int:
     with server(BATCHES[100]) as port:
-        return int(output(program("peers"), "consume", port, "q", "g", CLIENTS, 10, 1, SECONDS))
+        return int(output(program("peers"), "consume", port, "q", "g", CLIENTS, 10, trips, SECONDS))
 
 
 def consume() -> None:
-    compare(f"Redis port: read 10 and acknowledge, {CLIENTS} clients (target 1.3)",
-            {name: partial(run_consume, server) for name, server in SERVERS.items()})
+    for trips, how in (1, "pipelined"), (2, "in two round trips"):
+        compare(f"Redis port: read 10 and acknowledge, {how}, {CLIENTS} clients (target 1.3)",
+                {name: partial(run_consume, server, trips) for name, server in SERVERS.items()})
 
 
 def milliseconds(action: Callable[[], object]) -> float:

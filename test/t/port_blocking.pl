@@ -124,7 +124,7 @@ $_->send(qw(XADD locked * n 1)) for @writers;
 wait_for { $lock_waits->() == 4 } 'all backends wait for the lock';
 is($producer->call('PING'), "+PONG\r\n", 'commands that wait for a lock do not shut others out');
 my @cancelled = grep { $_->readable } @writers;
-like(join('', map { $_->reply } @cancelled), qr/^-(TRYAGAIN|ERR cancel)[^\n]*\n\z/,
+like(join('', map { $_->reply } @cancelled), qr/^-TRYAGAIN[^\n]*\n\z/,
 	'one of them has failed to make room');
 my ($leaving, @staying) = grep { $_ != $cancelled[0] } @writers;
 $leaving->disconnect;
