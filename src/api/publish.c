@@ -8,7 +8,6 @@
 #include "postgres.h"
 
 #include "access/htup_details.h"
-#include "access/table.h"
 #include "access/xact.h"
 #include "miscadmin.h"
 #include "utils/builtins.h"
@@ -120,7 +119,7 @@ publish_at_commit(XactEvent event, void *arg)
 	for (const Pend *p = pend_first(); p != NULL; p = p->next)
 		publish_stream(&pub, p);
 	if (pub.outbox != NULL)
-		table_close(pub.outbox, NoLock);
+		outbox_close(pub.outbox);
 }
 
 void

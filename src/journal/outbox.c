@@ -5,7 +5,6 @@
 #include "postgres.h"
 
 #include "access/heapam.h"
-#include "access/heaptoast.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/pg_subscription_rel.h"
@@ -55,7 +54,16 @@ outbox_open(void)
 				 errmsg("table \"stream.outbox\" is missing"),
 				 errhint("Use ALTER EXTENSION stream UPDATE.")));
 	outbox_check_columns(rel);
+	/* A committing transaction has none left, and a table with TOAST needs one. */
+	PushActiveSnapshot(GetTransactionSnapshot());
 	return rel;
+}
+
+void
+outbox_close(Relation rel)
+{
+	PopActiveSnapshot();
+	table_close(rel, NoLock);
 }
 
 void
@@ -63,13 +71,8 @@ outbox_insert(Relation rel, Datum *values)
 {
 	bool		nulls[Natts_outbox] = {false};
 	HeapTuple	tuple = heap_form_tuple(RelationGetDescr(rel), values, nulls);
-	bool		toasted = tuple->t_len > TOAST_TUPLE_THRESHOLD;
 
-	if (toasted)
-		PushActiveSnapshot(GetTransactionSnapshot());
 	heap_insert(rel, tuple, GetCurrentCommandId(true), 0, NULL);
-	if (toasted)
-		PopActiveSnapshot();
 	heap_freetuple(tuple);
 }
 

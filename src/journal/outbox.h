@@ -23,9 +23,10 @@ extern Oid	outbox_oid(void);
 
 /* 55000 if the table is missing or has other columns. */
 extern Relation outbox_open(void);
+extern void outbox_close(Relation rel);
 extern void outbox_check_columns(Relation rel);
 
-/* Fires no trigger, and needs no snapshot. */
+/* Fires no trigger. */
 extern void outbox_insert(Relation rel, Datum *values);
 
 /* Discard all rows, if there are any.  Waits for the transactions that are inserting. */
