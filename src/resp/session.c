@@ -5,6 +5,7 @@
  * A command is a transaction, and the caller sends its reply after the commit.  Adjacent XADD
  * with an automatic id, XACK and EXPIRE share one, since they take no exclusive lock and a
  * rollback of them leaves no trace.  If such a batch fails, its commands are repeated singly.
+ * A batch of XACK also takes the XREADGROUP behind it, as its last command.
  */
 #include "postgres.h"
 
@@ -95,9 +96,15 @@ is_batchable(const RespCall *call)
 	return call->command->run != cmd_expire || expire_is_deferred(call);
 }
 
+static bool
+is_group_read(const RespCall *call)
+{
+	return call_is_valid(call) && call->command->run == cmd_xreadgroup;
+}
+
 /* Move the attempt on to the next command, if that has arrived and may join the batch. */
 static bool
-extend_batch(RespSession *session, Attempt *attempt)
+extend_batch(RespSession *session, Attempt *attempt, bool (*may_join) (const RespCall *call))
 {
 	StringInfo	input = &session->input;
 	const char *bytes = input->data + attempt->end;
@@ -112,7 +119,7 @@ extend_batch(RespSession *session, Attempt *attempt)
 		return false;
 	call_init(&next, session, &parser, bytes);
 	/* replacing an expired stream is exclusive, so it may only begin a batch */
-	if (!is_batchable(&next) || call_meets_deadline(&next, &key))
+	if (!may_join(&next) || call_meets_deadline(&next, &key))
 		return false;
 	attempt->call = next;
 	attempt->started++;
@@ -121,20 +128,52 @@ extend_batch(RespSession *session, Attempt *attempt)
 }
 
 static void
+run_statement(RespSession *session, RespCall *call)
+{
+	statement_begin();
+	call_run(call);
+	statement_end();
+	/* a read that waited leaves its transaction's context current */
+	MemoryContextSwitchTo(session->progress->command_context);
+}
+
+/*
+ * A consumer that pipelines its acknowledgements and its next read needs only one commit.  A read
+ * that finds nothing is left for an attempt of its own, since the commit may release entries.
+ */
+static void
+join_group_read(RespSession *session, Attempt *attempt)
+{
+	Attempt		acknowledgements = *attempt;
+	int			position = session->output.len;
+	const char *reply;
+
+	if (!extend_batch(session, attempt, is_group_read))
+		return;
+	run_statement(session, &attempt->call);
+	reply = session->output.data + position;
+	if (attempt->call.outcome == RESP_BLOCKED || reply[0] == '_' || reply[1] == '-')
+	{
+		*attempt = acknowledgements;
+		session->output.len = position;
+	}
+}
+
+static void
 run_transaction(RespSession *session, Attempt *attempt)
 {
 	bool		batches = session->progress->unbatched == 0 && is_batchable(&attempt->call);
+	bool		only_acknowledges = batches;
 
 	transaction_begin();
 	report_activity(&attempt->call);
 	do
 	{
-		statement_begin();
-		call_run(&attempt->call);
-		statement_end();
-		/* a read that waited leaves its transaction's context current */
-		MemoryContextSwitchTo(session->progress->command_context);
-	} while (batches && extend_batch(session, attempt));
+		only_acknowledges &= attempt->call.command->run == cmd_xack;
+		run_statement(session, &attempt->call);
+	} while (batches && extend_batch(session, attempt, is_batchable));
+	if (only_acknowledges)
+		join_group_read(session, attempt);
 	transaction_commit();
 }
 
@@ -219,7 +258,6 @@ finish_attempt(RespSession *session, const Attempt *attempt)
 	RespProgress *progress = session->progress;
 	const RespCall *call = &attempt->call;
 
-	progress->parser = (RespParser) {0};
 	progress->retried = false;
 	if (call->outcome == RESP_BLOCKED && call->rewritten.len > 0)
 		rewrite_command(&session->input, attempt->end, &call->rewritten);
@@ -267,6 +305,7 @@ step(RespSession *session)
 	PG_END_TRY();
 	if (finished)
 		finish_attempt(session, attempt);
+	progress->parser = (RespParser) {0};
 	MemoryContextSwitchTo(progress->session_context);
 	MemoryContextReset(progress->command_context);
 	return attempt->call.outcome;
