@@ -7,6 +7,7 @@
 #include "access/xlog.h"
 
 #include "api/standby_info.h"
+#include "journal/prepared_table.h"
 #include "standby/standby.h"
 
 static void
@@ -26,7 +27,10 @@ api_standby(StandbyInfo *info)
 	*info = (StandbyInfo) {0};
 	error = strm_try(count_unloaded, info);
 	if (error == NULL)
+	{
+		info->promotable = info->unloaded == 0 && prepared_table_fits();
 		return true;
+	}
 	if (error->sqlerrcode != ERRCODE_OUT_OF_MEMORY && error->sqlerrcode != ERRCODE_DATA_CORRUPTED &&
 		error->sqlerrcode != ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE)
 		ReThrowError(error);

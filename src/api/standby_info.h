@@ -11,6 +11,7 @@ typedef struct StandbyInfo
 {
 	int64		unloaded;		/* streams that do not fit into memory */
 	const char *error;			/* why no stream can be read; NULL: they can */
+	bool		promotable;
 } StandbyInfo;
 
 /* False: this server is not a standby. */

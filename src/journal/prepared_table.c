@@ -195,6 +195,27 @@ prepared_table_has(TransactionId xid, Snapshot snap)
 	return found;
 }
 
+bool
+prepared_table_fits(void)
+{
+	Relation	rel;
+	SnapshotData dirty;
+	RowScan		s;
+	uint64		needed = 0;
+
+	if (!OidIsValid(strm_table_oid(TABLE_PREPARED)))
+		return true;
+	rel = strm_table_open(TABLE_PREPARED, AccessShareLock);
+	InitDirtySnapshot(dirty);
+	for (scan_begin(&s, rel, NULL, &dirty); scan_next(&s);)
+		needed += PREPARED_MEMORY(s.row.len);
+	scan_end(&s);
+	table_close(rel, AccessShareLock);
+	if (needed > strm_memory_free())
+		(void) strm_evict(needed);
+	return needed <= strm_memory_free();
+}
+
 /* --- loading --- */
 
 /* Its rows vanish from a dirty snapshot, perhaps in the middle of the scan. */

@@ -35,6 +35,12 @@ extern void prepared_table_take(Relation rel, int64 key, int32 npieces, PayloadS
 /* Does the snapshot see rows of this transaction?  Leaves no lock behind. */
 extern bool prepared_table_has(TransactionId xid, Snapshot snap);
 
+/* About how much shared memory a payload needs when it is loaded. */
+#define PREPARED_MEMORY(bytes)	(2 * (bytes))
+
+/* Would the transactions in the table fit into memory, if they were loaded now?  May evict. */
+extern bool prepared_table_fits(void);
+
 /* A transaction as the loader has read it; its payload is in ld->payload. */
 typedef struct StoredPrepared
 {

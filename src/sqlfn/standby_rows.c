@@ -22,7 +22,7 @@ stream_standby_rows(PG_FUNCTION_ARGS)
 	if (api_standby(&info))
 	{
 		Datum		values[] = {
-			BoolGetDatum(info.error == NULL && info.unloaded == 0), Int64GetDatum(info.unloaded),
+			BoolGetDatum(info.promotable), Int64GetDatum(info.unloaded),
 			info.error != NULL ? CStringGetTextDatum(info.error) : (Datum) 0
 		};
 		bool		nulls[] = {false, info.error != NULL, info.error == NULL};

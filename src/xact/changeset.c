@@ -306,11 +306,10 @@ build_set(Pend *p, EngHandle tx_record)
 			 errhint("Run CALL stream.upkeep() to delete them.")));
 }
 
-void
+bool
 rebuild_set(Pend *p, EngHandle tx_record)
 {
 	ArenaCharge charge = {0};
 
-	if (!try_build_set(p, tx_record, set_size(p), ARENA_SHRINK, &charge))
-		strm_raise_full();
+	return try_build_set(p, tx_record, set_size(p), ARENA_SHRINK, &charge);
 }

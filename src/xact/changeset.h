@@ -24,7 +24,10 @@ has_set(const Pend *p)
 /* Build p->changeset and reserve the memory for merging it.  53200. */
 extern void build_set(Pend *p, EngHandle tx_record);
 
-/* The same for lists that were read from a payload, and must not change.  Uses the reserve. */
-extern void rebuild_set(Pend *p, EngHandle tx_record);
+/*
+ * The same for lists that were read from a payload, and must not change.  Uses the reserve.
+ * False: memory is lacking, and p->changeset is what there is of the set, or 0.
+ */
+extern bool rebuild_set(Pend *p, EngHandle tx_record);
 
 #endif							/* STREAM_XACT_CHANGESET_H */

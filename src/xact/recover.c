@@ -235,6 +235,19 @@ register_set(Recovery *rc, Pend *p)
 
 /* --- the whole --- */
 
+static void
+raise_too_large(const StoredPrepared *stored)
+{
+	strm_was_full = true;
+	ereport(ERROR,
+			(errcode(ERRCODE_OUT_OF_MEMORY),
+			 errmsg("prepared transaction %lld does not fit into stream.memory",
+					(long long) stored->info.key),
+			 errdetail("Its changes have %zu bytes.", stored->size),
+			 errhint("Raise stream.memory and restart the server. ROLLBACK PREPARED also "
+					 "helps, if no other participant has committed.")));
+}
+
 /* Find where its trims end in the segment table.  False: the stream is corrupt. */
 static bool
 locate_trims(Pend *p)
@@ -271,13 +284,14 @@ recover_set(Recovery *rc)
 		return;
 	if (p->ngops > 0)
 		away_count_lags(p->ss, p->ss->id);
-	rebuild_set(p, rc->pr->tx);
+	if (!rebuild_set(p, rc->pr->tx))
+		raise_too_large(rc->stored);
 	LWLockAcquire(&p->ss->lock, LW_EXCLUSIVE);
 	registered = register_set(rc, p);
 	strm_part_settle(p->ss);
 	LWLockRelease(&p->ss->lock);
 	if (!registered)
-		strm_raise_full();
+		raise_too_large(rc->stored);
 	TEST_POINT("load-prepared");
 }
 
@@ -301,7 +315,7 @@ strm_recover_prepared(Loader *ld, const StoredPrepared *stored)
 
 	strm_check_format("prepared", payload, stored->size, JOURNAL_FORMAT);
 	expect(&rc, payload_get_head(&rc.reader, &nsets) && nsets <= Min(stored->size, INT_MAX));
-	strm_make_room(2 * stored->size);
+	strm_make_room(PREPARED_MEMORY(stored->size));
 	rc.pr = strm_prepared_create(ld->db, &stored->info, (int) nsets);
 	rc.pr->npieces = stored->npieces;
 	rc.pr->journaled = nsets > 0;

@@ -8,7 +8,7 @@ use StreamTest;
 use Test::More;
 
 # Without workers, a transaction whose finish has failed stays unfinished.
-my $primary = primary_node('primary', conf => "stream.max_workers = 0\n");
+my $primary = primary_node('primary', conf => "stream.max_workers = 0\nwal_keep_size = '256MB'\n");
 ask($primary, q{
 	CREATE TABLE job (id streamid, n int);
 	CREATE INDEX ON job (id);
@@ -145,6 +145,26 @@ my $added = ask($primary, q{SELECT xlen('load')});
 ask($primary, q{SELECT xadd('load', '{"end":1}')});
 like(($reader->())[1], qr/read $added$/m, 'a cursor on the standby gets every entry, with its row');
 ask($primary, 'DELETE FROM job WHERE n IS NULL');
+
+# --- a standby with too little memory for a transaction in doubt
+
+my $small = standby_node($primary, 'small', "stream.memory = '8MB'\nstream.max_workers = 3\n");
+is(ask($small, 'SELECT promotable FROM standby'), 't', 'a small standby can be promoted');
+ask($primary, q{BEGIN;
+	SELECT count(xadd('load', fields('v', repeat('x', 1000)))) FROM generate_series(1, 10000);
+	PREPARE TRANSACTION 'large'});
+replay($primary, $small, $standby);
+is(ask($small, 'SELECT promotable FROM standby'), 'f', 'but not with a large transaction in doubt');
+is(ask($standby, 'SELECT promotable FROM standby'), 't', 'unlike a standby with enough memory');
+promote($small);
+like(($small->psql('postgres', q{SELECT xlen('s')}))[2], qr/prepared transaction \d+ does not fit/,
+	'after a promotion the error names it');
+$small->append_conf('postgresql.conf', "stream.memory = '64MB'");
+$small->restart;
+is(ask($small, q{COMMIT PREPARED 'large'; SELECT xlen('load')}), $added + 10001,
+	'with more memory it commits');
+$small->stop;
+ask($primary, q{ROLLBACK PREPARED 'large'});
 
 # --- promotion, with connected readers
 
