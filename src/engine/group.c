@@ -192,16 +192,28 @@ group_drop_empty_gap(Arena *a, const Stream *s, StreamGroup *g, StreamId id, Str
 }
 
 bool
-group_remove_record(Arena *a, StreamGroup *g, StreamId id)
+group_remove_next(Arena *a, StreamGroup *g, StreamId id, Consumer **owner)
 {
 	PendingRecord old;
 
 	if (!pending_remove(a, &g->pending, id, &old))
 		return false;
 	if (old.consumer != 0)
-		group_consumer_numbered(a, g, old.consumer)->pending--;
+	{
+		if (*owner == NULL || (*owner)->number != old.consumer)
+			*owner = group_consumer_numbered(a, g, old.consumer);
+		(*owner)->pending--;
+	}
 	reason_remove(a, g, id);
 	return true;
+}
+
+bool
+group_remove_record(Arena *a, StreamGroup *g, StreamId id)
+{
+	Consumer   *owner = NULL;
+
+	return group_remove_next(a, g, id, &owner);
 }
 
 Consumer *

@@ -502,9 +502,10 @@ static void
 acknowledge(Apply *ap)
 {
 	uint64_t	n = 0;
+	Consumer   *owner = NULL;
 
 	for (uint32_t i = 0; i < ap->op->nrecords; i++)
-		n += group_remove_record(ap->a, ap->g, gop_record(ap->op, i).id);
+		n += group_remove_next(ap->a, ap->g, gop_record(ap->op, i).id, &owner);
 	if (ap->op->flags & GOP_DEAD)
 		ap->g->dead += n;
 	else if (!(ap->op->flags & GOP_NOACK))

@@ -21,6 +21,9 @@ extern void group_set_read(const Stream *s, StreamGroup *g);
 /* Remove a record, if it is there, and take it from its owner. */
 extern bool group_remove_record(Arena *a, StreamGroup *g, StreamId id);
 
+/* The same in a loop: *owner is NULL at first, and saves looking up the same consumer again. */
+extern bool group_remove_next(Arena *a, StreamGroup *g, StreamId id, Consumer **owner);
+
 /* Make a consumer that is not there, with a number that no other has; NULL: no
  * memory. */
 extern Consumer *group_make_consumer(Arena *a, StreamGroup *g, uint32_t number, const char *name, uint32_t len,

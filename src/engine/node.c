@@ -395,10 +395,11 @@ next_reverse(NodeIter *it, NodeEntry *e)
 	return true;
 }
 
-void
+uint32_t
 node_skip_below(NodeIter *it, StreamId id)
 {
 	const uint8_t *p = it->p;
+	uint32_t	live = 0;
 
 	while (!lp_at_end(p))
 	{
@@ -411,6 +412,7 @@ node_skip_below(NodeIter *it, StreamId id)
 		at.seq += (uint64_t) take_int(&body);
 		if (sid_cmp(at, id) >= 0)
 			break;
+		live += (flags & NODE_DELETED) == 0;
 		n = (flags & NODE_SAME) != 0 ? it->nfields : 2 * (uint32_t) take_int(&body);
 
 		/* This stalls at a long element, whose size is 0 in the table, so one check is enough. */
@@ -429,6 +431,7 @@ node_skip_below(NodeIter *it, StreamId id)
 		p = lp_next(p);
 	}
 	it->p = p;
+	return live;
 }
 
 bool

@@ -116,7 +116,7 @@ extern void node_iter(NodeIter *it, const uint8_t *node, StreamId master, bool r
 extern bool node_next(NodeIter *it, NodeEntry *e);
 
 /* Advance a forward iterator past the entries below id, without decoding them. */
-extern void node_skip_below(NodeIter *it, StreamId id);
+extern uint32_t node_skip_below(NodeIter *it, StreamId id); /* returns the live entries skipped */
 
 /* An entry's fields as a fields list: its bytes, and writing it (raw copies
  * of the elements; fields_size is exact). */

@@ -35,14 +35,14 @@ static uint64_t
 count_in_node(const NodePos *pos, StreamId start, StreamId stop)
 {
 	NodeIter	it;
-	NodeEntry	e;
-	uint64_t	n = 0;
+	uint32_t	below;
 
 	node_iter(&it, pos->n->lp, pos->master, false, false);
-	node_skip_below(&it, start);
-	while (node_next(&it, &e) && sid_cmp(e.id, stop) <= 0)
-		n++;
-	return n;
+	below = node_skip_below(&it, start);
+	if (sid_cmp(pos->n->last, stop) <= 0)
+		return pos->n->live - below;
+	(void) sid_next(&stop);
+	return node_skip_below(&it, stop);
 }
 
 uint64_t

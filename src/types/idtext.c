@@ -56,24 +56,30 @@ idtext_print_u64(uint64_t v, char *buf)
 		"00010203040506070809101112131415161718192021222324252627282930313233343536373839"
 		"40414243444546474849505152535455565758596061626364656667686970717273747576777879"
 		"8081828384858687888990919293949596979899";
-	char		digits[20];
-	size_t		n = 0;
+	size_t		n = 1;
+	uint64_t	rest = v;
+	char	   *p;
 
-	if (v < 10)
+	/* Times in milliseconds have 13 digits. */
+	if (v >= UINT64_C(1000000000000))
 	{
-		buf[0] = (char) ('0' + v);
-		buf[1] = '\0';
-		return 1;
+		n += 12;
+		rest /= UINT64_C(1000000000000);
 	}
-	do
+	for (; rest >= 10; rest /= 10)
+		n++;
+	p = buf + n;
+	*p = '\0';
+	for (; v >= 10000; v /= 10000)
 	{
-		n += 2;
-		memcpy(digits + sizeof(digits) - n, pairs + 2 * (v % 100), 2);
-		v /= 100;
-	} while (v != 0);
-	n -= digits[sizeof(digits) - n] == '0';
-	memcpy(buf, digits + sizeof(digits) - n, n);
-	buf[n] = '\0';
+		uint32_t	four = (uint32_t) (v % 10000);
+
+		p -= 4;
+		memcpy(p, pairs + 2 * (size_t) (four / 100), 2);
+		memcpy(p + 2, pairs + 2 * (size_t) (four % 100), 2);
+	}
+	for (; p > buf; v /= 10)
+		*--p = (char) ('0' + v % 10);
 	return n;
 }
 

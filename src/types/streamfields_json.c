@@ -460,6 +460,8 @@ copy_plain(char *to, const char *s, size_t len)
 	return special == 0;
 }
 
+#define ELEMENT_ROOM	(1 + LP_SHORT_MAX + 8)
+
 static pg_noinline char *
 put_any_element(StringInfo out, char *to, const uint8_t *p, bool is_name)
 {
@@ -474,10 +476,13 @@ put_any_element(StringInfo out, char *to, const uint8_t *p, bool is_name)
 	else
 		append_stand_in(out, &v);
 	appendBinaryStringInfo(out, is_name ? ": " : ", ", 2);
-	return out->data + out->len;
+	return put_reserve(out, out->data + out->len, is_name ? ELEMENT_ROOM : 0);
 }
 
-/* Writes a name or value and its separator.  `end` is the end of the listpack. */
+/*
+ * Writes a name or value and its separator.  `end` is the end of the listpack.  It needs
+ * ELEMENT_ROOM bytes reserved, and uses up no more.
+ */
 static pg_attribute_always_inline char *
 put_element(StringInfo out, char *to, const uint8_t *p, const uint8_t *end, bool is_name)
 {
@@ -486,7 +491,6 @@ put_element(StringInfo out, char *to, const uint8_t *p, const uint8_t *end, bool
 	char		padded[LP_SHORT_MAX + 8];
 	int64_t		num;
 
-	to = put_reserve(out, to, 1 + sizeof(padded));
 	*to = '"';
 	if (likely(len <= LP_SHORT_MAX))
 	{
@@ -518,6 +522,7 @@ streamfields_to_json(const StreamFields *f, StringInfo out)
 	*to++ = '{';
 	while (!lp_at_end(p))
 	{
+		to = put_reserve(out, to, 2 * ELEMENT_ROOM);
 		to = put_element(out, to, p, end, true);
 		p = lp_next(p);
 		to = put_element(out, to, p, end, false);
