@@ -9,6 +9,7 @@
 
 #include "access/xact.h"
 #include "catalog/pg_subscription.h"
+#include "catalog/pg_subscription_rel.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "pgstat.h"
@@ -153,6 +154,22 @@ bool
 api_is_follower(void)
 {
 	return follower_state().following;
+}
+
+/* Rollbacks leave gaps in the journal's numbers too, so promotion could not tell. */
+void
+api_check_skip(Oid subscription)
+{
+	XLogRecPtr	lsn;
+
+	if (!strm_repair && api_is_follower() &&
+		GetSubscriptionRelState(subscription, strm_catalog_oid(), &lsn) != SUBREL_STATE_UNKNOWN)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot skip a transaction of the subscription that delivers streams"),
+				 errdetail("Its changes to streams would be lost, and promotion would not notice."),
+				 errhint("Resolve the conflict in the follower's tables. If the transaction "
+						 "changed no stream, set stream.repair = on to skip it.")));
 }
 
 static void

@@ -11,4 +11,7 @@ extern void api_promote(void);
 
 extern bool api_is_follower(void);
 
+/* Raises 55000 if skipping a transaction of this subscription could lose changes of streams. */
+extern void api_check_skip(Oid subscription);
+
 #endif							/* STREAM_API_FOLLOW_H */

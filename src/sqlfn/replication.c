@@ -14,7 +14,9 @@
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_publication.h"
+#include "catalog/pg_subscription.h"
 #include "catalog/pg_trigger.h"
+#include "commands/defrem.h"
 #include "commands/extension.h"
 #include "commands/trigger.h"
 #include "executor/executor.h"
@@ -102,6 +104,14 @@ copies_into_our_view(const Node *stmt)
 }
 
 static void
+check_skip(const AlterSubscriptionStmt *stmt)
+{
+	if (stmt->kind == ALTER_SUBSCRIPTION_SKIP && OidIsValid(get_extension_oid("stream", true)) &&
+		strcmp(defGetString(linitial(stmt->options)), "none") != 0)
+		api_check_skip(get_subscription_oid(stmt->subname, true));
+}
+
+static void
 run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 			ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *env,
 			DestReceiver *dest, QueryCompletion *qc)
@@ -113,6 +123,9 @@ run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 	/* Inspect the statement first: a procedure that ends its transaction may free it. */
 	if (IsA(stmt, CreatePublicationStmt) && ((const CreatePublicationStmt *) stmt)->for_all_tables)
 		publication = ((const CreatePublicationStmt *) stmt)->pubname;
+
+	if (IsA(stmt, AlterSubscriptionStmt))
+		check_skip((const AlterSubscriptionStmt *) stmt);
 
 	/* COPY bypasses ExecutorStart.  The view is its only target, so the setting can change. */
 	if (SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA && copies_into_our_view(stmt))

@@ -113,6 +113,12 @@ enable($copy);
 catch_up($source, $copy);
 stays_follower($copy, qr/55000.*is enabled/s, 'an enabled subscription');
 
+my $skip = q{ALTER SUBSCRIPTION copy SKIP (lsn = 'FF/0')};
+refuses($copy, $skip, qr/55000: cannot skip/, 'skipping a transaction');
+is(run_in($copy, "SET stream.repair = on; $skip; SELECT subskiplsn FROM pg_subscription;
+		RESET stream.repair; ALTER SUBSCRIPTION copy SKIP (lsn = NONE)"),
+	'FF/0', 'unless the administrator insists');
+
 wait_for { run_in($copy, 'SELECT subtwophasestate FROM pg_subscription') eq 'e' } 'two_phase';
 run_in($source, q{BEGIN; SELECT xadd('s', '{"n": 502}'); PREPARE TRANSACTION 'p'});
 wait_for { run_in($copy, 'SELECT count(*) FROM pg_prepared_xacts') == 1 } 'the prepare';
