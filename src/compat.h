@@ -162,6 +162,14 @@ typedef RelFileNode TableFile;
 #define BeginTableScan(rel, snapshot)	table_beginscan(rel, snapshot, 0, NULL)
 #endif
 
+/* 19 can have a passphrase command per host, so it takes the command as an argument. */
+#if PG_VERSION_NUM >= 190000
+#define RunPassphraseCommand(prompt, buf, size) \
+	run_ssl_passphrase_command(ssl_passphrase_command, prompt, false, buf, size)
+#else
+#define RunPassphraseCommand(prompt, buf, size) run_ssl_passphrase_command(prompt, false, buf, size)
+#endif
+
 /* 19 tells softly that a time is out of range; the result is infinite, as before. */
 #if PG_VERSION_NUM >= 190000
 #include "nodes/miscnodes.h"

@@ -146,8 +146,7 @@ put_passphrase(StringInfo message)
 	char		passphrase[1024];
 
 	if (EnableSSL && ssl_passphrase_command[0] != '\0' && ssl_passphrase_command_supports_reload &&
-		run_ssl_passphrase_command("Enter PEM pass phrase:", false,
-								   passphrase, sizeof(passphrase)) > 0)
+		RunPassphraseCommand("Enter PEM pass phrase:", passphrase, sizeof(passphrase)) > 0)
 		put_setting(message, "passphrase", passphrase);
 	explicit_bzero(passphrase, sizeof(passphrase));
 }

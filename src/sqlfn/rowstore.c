@@ -10,6 +10,7 @@
 #include "utils/datum.h"
 #include "utils/memutils.h"
 
+#include "compat.h"
 #include "sqlfn/rowstore.h"
 
 #define SFRM_KEPT		0x10000 /* in ReturnSetInfo.allowedModes: it is that of a RowStore */
