@@ -314,7 +314,7 @@ stage_ledger()
 
 # In CI only these of tap run there: short ones with many locks, snapshots, errors
 # and recoveries.
-ASSERT_TAP="cancel crash_points damage databases expiry expiry_port follow groups_away \
+ASSERT_TAP="cancel crash_points damage databases expiry expiry_port follow follow_refusals groups_away \
 groups_exactly_once groups_reclaim_held memory_leave migration port_blocking port_input port_login \
 port_turns prepared_finish prepared_operations prepared_standby publish races read_cursor read_join \
 read_old_snapshot redis_commands redis_replies redis_standby rename restart restore_dump standby \
