@@ -4,14 +4,16 @@
 'use strict';
 
 const assert = require('assert');
-const { setTimeout: delay } = require('timers/promises');
 const IoRedis = require('ioredis');
 const { createClient } = require('redis');
 
 const url = `redis://app:secret@127.0.0.1:${process.argv[2]}`;
 
 async function untilBlocked(client) {
-	while (!/^blocked_clients:1/m.test(await client.info('clients'))) await delay(10);
+	const deadline = Date.now() + 180000;
+
+	while (!/^blocked_clients:1/m.test(await client.info('clients')))
+		assert(Date.now() < deadline, 'the reader does not block');
 }
 
 // ioredis 6 speaks RESP3, so a reply is compared without its nesting.

@@ -27,8 +27,9 @@ assert "NOGROUP" in error_of(lambda: r.xreadgroup("other", "a", {"py": ">"}))
 
 with concurrent.futures.ThreadPoolExecutor() as pool:
     waiting = pool.submit(r.xreadgroup, "g", "a", {"py": ">"}, count=1, block=0)
+    deadline = time.monotonic() + 180
     while r.info("clients")["blocked_clients"] == 0 and not waiting.done():
-        time.sleep(0.01)
+        assert time.monotonic() < deadline, "the reader does not block"
     first = r.xadd("py", {"n": 1}, maxlen=1000)
     assert waiting.result() == [["py", [(first, {"n": "1"})]]]
 

@@ -136,7 +136,7 @@ $reader = background($standby, q{
 				pos := entry.id;
 				n := n + 1;
 			END LOOP;
-			PERFORM pg_sleep(0.001);
+			PERFORM FROM xread('load', pos, count => 1, block => '1s');
 		END LOOP;
 	END $$});
 $primary->command_ok([ qw(pgbench -n -c 4 -t 500 --random-seed), random_seed(), '-f', $script,

@@ -60,11 +60,10 @@ sub waiters
 sub hold
 {
 	my ($sql) = @_;
-	my $session = background($node, "BEGIN; $sql; SELECT pg_sleep(3600)");
-	my $sleeper = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+	my $session = $node->background_psql('postgres');
 
-	wait_for { sql("SELECT count(*) $sleeper") } 'the open transaction';
-	return sub { sql("SELECT pg_terminate_backend(pid, 60000) $sleeper"); $session->() };
+	$session->query_safe("BEGIN; $sql");
+	return sub { $session->query_safe('ROLLBACK'); $session->quit };
 }
 
 # How many transaction ids the code uses, including those of subtransactions.
