@@ -146,7 +146,8 @@ api_configure(KeyArg key, const ConfigChange *change)
 	if (c.publish > 0 && !XLogLogicalInfoActive())
 		ereport(WARNING,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("entries of stream \"%.*s\" cannot be decoded yet", (int) key.len, key.name),
+				 errmsg("entries of stream \"%.*s\" cannot be decoded yet",
+						(int) key.len, key.name),
 				 errhint("Set wal_level to logical and restart the server.")));
 }
 

@@ -47,7 +47,7 @@ blocks_all(Pass *pass, PassTable table)
 	if (pass->table[table] == NULL)
 		return;
 	n = table_blocks(pass, table);
-	if (table >= PASS_CATALOG)
+	if (table == PASS_CATALOG || table == PASS_PRIVILEGE)
 		n = pass->standby->tables[table].most_blocks;
 	pass->changed[table] = bms_add_range(pass->changed[table], 0, (int) n - 1);
 }

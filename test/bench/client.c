@@ -37,7 +37,7 @@ typedef struct Client
 	bool		has_parameter[MAX_STATEMENTS];
 	double		phase;			/* spreads the producers over their interval */
 	long		received;
-}			Client;
+} Client;
 
 static const char names[MAX_STATEMENTS][2] = {"1", "2", "3"};
 static Client clients[MAX_CLIENTS];
@@ -62,7 +62,7 @@ elapsed(void)
 }
 
 static PGresult *
-checked(const Client * client, PGresult *result)
+checked(const Client *client, PGresult *result)
 {
 	if (PQresultStatus(result) != PGRES_COMMAND_OK && PQresultStatus(result) != PGRES_TUPLES_OK)
 		die(PQerrorMessage(client->conn));
@@ -70,7 +70,7 @@ checked(const Client * client, PGresult *result)
 }
 
 static void
-prepare(Client * client, const char *conninfo, char *script)
+prepare(Client *client, const char *conninfo, char *script)
 {
 	client->conn = PQconnectdb(conninfo);
 	if (PQstatus(client->conn) != CONNECTION_OK)
@@ -85,7 +85,7 @@ prepare(Client * client, const char *conninfo, char *script)
 }
 
 static PGresult *
-execute(Client * client, int statement, const char *parameter)
+execute(Client *client, int statement, const char *parameter)
 {
 	PGresult   *result = PQexecPrepared(client->conn, names[statement],
 										client->has_parameter[statement], &parameter,
@@ -98,7 +98,7 @@ execute(Client * client, int statement, const char *parameter)
 
 /* Runs the statements after the first, whose result has at least one row. */
 static void
-finish_script(Client * client, const PGresult *first)
+finish_script(Client *client, const PGresult *first)
 {
 	char	   *array = NULL;
 	size_t		size;

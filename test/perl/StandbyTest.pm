@@ -9,7 +9,8 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
 
-our @EXPORT = qw(primary_node standby_node replay replay_flushed ask session answer promote pause_at);
+our @EXPORT =
+  qw(primary_node standby_node replay replay_flushed ask session answer promote pause_at);
 
 # Checkpoints of streams happen only where a test asks for them.
 sub primary_node
