@@ -43,9 +43,12 @@ SELECT is(proparallel::text || provolatile::text, 'si', 'channel is marked right
 
 -- The key comes first everywhere, and is of type stream; defaults are of no stream.
 SELECT is(p.proargtypes[0], 'stream.stream'::regtype::oid, format('first argument of %s', p.proname))
-FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|many|default|all)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
+FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|many|bounded|default|all)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
 SELECT is(p.proargnames[1], 'key', format('its name in %s', p.proname))
-FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|default|all)$' AND p.proname !~ '^xread(group)?_many$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
+FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|default|all)$' AND p.proname !~ '^xread(group)?_(many|bounded)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
+-- Reads of several streams take an array instead.
+SELECT is(p.proargnames[1] || ' ' || p.proargtypes[0]::regtype, 'keys text[]', format('first argument of %s', p.proname))
+FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^xread(group)?_(many|bounded)$' ORDER BY p.oid;
 
 -- No function may be called by a user with an argument of type internal or cstring that does not have to be.
 SELECT is_empty($$
