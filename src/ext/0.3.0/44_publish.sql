@@ -37,6 +37,10 @@ CREATE TYPE stream.switch (
 );
 CREATE CAST (boolean AS stream.switch) WITHOUT FUNCTION AS IMPLICIT;
 COMMENT ON TYPE stream.switch IS 'a boolean argument of xcfgset';
+COMMENT ON FUNCTION stream.switch_in IS 'I/O';
+COMMENT ON FUNCTION stream.switch_out IS 'I/O';
+COMMENT ON FUNCTION stream.switch_recv IS 'I/O';
+COMMENT ON FUNCTION stream.switch_send IS 'I/O';
 
 -- The other options keep the positions that they have in the released signature.
 CREATE FUNCTION stream.xcfgset(
