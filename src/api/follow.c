@@ -27,10 +27,11 @@
 
 #define POLL_MS		5
 
-/* What a dump has is what a follower needs. */
+/* A follower needs what a dump has, and the publisher's encoding. */
 #define FOLLOWED_TABLES \
 	"(SELECT c.oid FROM pg_extension e JOIN pg_class c ON c.oid = ANY (e.extconfig) " \
-	"WHERE e.extname = 'stream' AND c.relkind = 'r')"
+	"WHERE e.extname = 'stream' AND c.relkind = 'r' " \
+	"UNION ALL SELECT 'stream.encoding'::regclass::oid)"
 
 #define ANY_SUBSCRIPTION \
 	"SELECT srsubid FROM pg_subscription_rel WHERE srrelid IN " FOLLOWED_TABLES " ORDER BY 1"
@@ -59,7 +60,8 @@ static const Obstacle obstacles[] = {
 	{
 		"SELECT format('The initial copy of table \"%s\" has not finished.', srrelid::regclass) "
 		"FROM pg_subscription_rel WHERE srsubid = $1 AND srsubstate <> 'r'",
-		"Keep the subscription enabled until all rows of pg_subscription_rel have state r."
+		"Keep the subscription enabled until all rows of pg_subscription_rel have state r. "
+		"If that does not happen, see the server log."
 	},
 	{
 		"SELECT format('Table \"%s\" was subscribed to with copy_data = false.', "

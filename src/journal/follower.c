@@ -14,6 +14,7 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/pg_subscription_rel.h"
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/worker_internal.h"
@@ -196,12 +197,6 @@ sync_state(Oid table)
 	return GetSubscriptionRelState(MySubscription->oid, table, &lsn);
 }
 
-bool
-follower_is_source(void)
-{
-	return follower_state().following && sync_state(strm_catalog_oid()) != SUBREL_STATE_UNKNOWN;
-}
-
 /* These describe the publisher's database, not its streams. */
 static bool
 is_local_table(Relation rel)
@@ -209,7 +204,24 @@ is_local_table(Relation rel)
 	const char *name = RelationGetRelationName(rel);
 
 	return strcmp(name, "in_use") == 0 || strcmp(name, "follower") == 0 ||
-		strcmp(name, "outbox") == 0;
+		strcmp(name, "outbox") == 0 || strcmp(name, "encoding") == 0;
+}
+
+/* The error keeps the initial copy from finishing, and so the follower from being promoted. */
+static void
+check_encoding(Relation rel, HeapTuple row)
+{
+	bool		isnull;
+	Datum		name = heap_getattr(row, 1, RelationGetDescr(rel), &isnull);
+	const char *theirs = isnull ? "unknown" : NameStr(*DatumGetName(name));
+
+	if (strcmp(theirs, GetDatabaseEncodingName()) != 0 && follower_state().following)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("a database with encoding %s cannot follow one with encoding %s",
+						GetDatabaseEncodingName(), theirs),
+				 errdetail("Entries are copied as bytes, without conversion."),
+				 errhint("Start over in a new database with the publisher's encoding.")));
 }
 
 static void
@@ -259,6 +271,8 @@ follower_admit(Relation rel, HeapTuple inserted)
 {
 	Follower	state;
 
+	if (inserted != NULL && strcmp(RelationGetRelationName(rel), "encoding") == 0)
+		check_encoding(rel, inserted);
 	if (is_local_table(rel))
 		return false;
 	state = follower_state();

@@ -28,9 +28,6 @@ extern void follower_begin(Db *db);
  */
 extern void follower_end(Db *db);
 
-/* In a replication worker: is this a follower, and our subscription the one that it follows? */
-extern bool follower_is_source(void);
-
 /* In a replication worker: may it change this table?  `inserted` is NULL for other changes. */
 extern bool follower_admit(Relation rel, HeapTuple inserted);
 

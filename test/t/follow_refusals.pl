@@ -8,8 +8,8 @@ use StreamTest;
 use Test::More;
 
 my $conf = replication_conf() . "search_path = 'public, stream'\n";
-my $publisher = stream_node('publisher', conf => $conf);
-my $node = stream_node('subscriber', conf => $conf);
+my $publisher = stream_node('publisher', conf => $conf, initdb => ['--encoding=UTF8']);
+my $node = stream_node('subscriber', conf => $conf, initdb => ['--encoding=UTF8']);
 my $source = [ $publisher, 'postgres' ];
 
 sub database
@@ -165,5 +165,31 @@ logged(qr/ERROR: +this database already has streams from another subscription/,
 	'a second subscription is refused');
 disable($uncopied);
 stays_follower($uncopied, qr/55000.*has been dropped/s, 'a replaced subscription');
+
+$node->safe_psql('postgres',
+	q{CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'});
+my $latin = [ $node, 'latin' ];
+run_in($latin, 'CREATE EXTENSION stream; CALL follow()');
+subscribe($source, $latin);
+logged(qr/ERROR: +a database with encoding LATIN1 cannot follow one with encoding UTF8/,
+	'another encoding is refused');
+my $unfinished = q{SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'};
+wait_for { run_in($latin, $unfinished) == 1 } 'the other tables';
+disable($latin);
+stays_follower($latin, qr/55000.*"stream.encoding" has not finished/s, 'another encoding');
+
+run_in($latin, 'DROP SUBSCRIPTION latin; DROP EXTENSION stream CASCADE; CREATE EXTENSION stream');
+subscribe($source, $latin);
+wait_copied($latin);
+is(run_in($latin, 'TABLE stream.encoding'), 'LATIN1', 'an ordinary subscriber may have its own');
+
+$publisher->safe_psql('postgres', 'CREATE DATABASE late');
+is( $publisher->safe_psql('late', q{
+		CREATE PUBLICATION everything FOR ALL TABLES;
+		SELECT FROM pg_create_logical_replication_slot('late', 'pgoutput');
+		CREATE EXTENSION stream;
+		SELECT count(*) FROM pg_logical_slot_get_binary_changes('late', NULL, NULL,
+			'proto_version', '1', 'publication_names', 'everything')}),
+	0, 'creating the extension sends nothing to subscribers, which may lack its tables');
 
 done_testing();

@@ -25,6 +25,19 @@ CREATE TRIGGER guard_truncate BEFORE TRUNCATE ON stream.follower
     FOR EACH STATEMENT EXECUTE FUNCTION stream.guard();
 ALTER TABLE stream.follower ENABLE ALWAYS TRIGGER guard, ENABLE ALWAYS TRIGGER guard_truncate;
 
+-- Entries are replicated as bytes, so a follower compares this with its own encoding.  The row is
+-- written unlogged: decoding it would stop the subscribers that lack the table.
+CREATE UNLOGGED TABLE stream.encoding (
+    name name NOT NULL
+) USING heap;
+INSERT INTO stream.encoding VALUES (pg_catalog.getdatabaseencoding());
+ALTER TABLE stream.encoding SET LOGGED;
+CREATE TRIGGER guard BEFORE INSERT OR UPDATE OR DELETE ON stream.encoding
+    FOR EACH ROW EXECUTE FUNCTION stream.guard();
+CREATE TRIGGER guard_truncate BEFORE TRUNCATE ON stream.encoding
+    FOR EACH STATEMENT EXECUTE FUNCTION stream.guard();
+ALTER TABLE stream.encoding ENABLE ALWAYS TRIGGER guard, ENABLE ALWAYS TRIGGER guard_truncate;
+
 CREATE PROCEDURE stream.follow() LANGUAGE C AS 'MODULE_PATHNAME', 'stream_follow';
 CREATE PROCEDURE stream.promote() LANGUAGE C AS 'MODULE_PATHNAME', 'stream_promote';
 REVOKE EXECUTE ON PROCEDURE stream.follow(), stream.promote() FROM PUBLIC;
@@ -34,6 +47,7 @@ COMMENT ON FUNCTION stream.role_hash IS 'hash';
 COMMENT ON OPERATOR stream.= (stream.role, stream.role) IS 'equal';
 COMMENT ON TABLE stream.follower IS
     'has rows while this database follows another; not to be written by hand';
+COMMENT ON TABLE stream.encoding IS 'internal: the encoding of this database, for followers';
 COMMENT ON PROCEDURE stream.follow() IS
     'Makes this database keep the streams that a subscription delivers.';
 COMMENT ON PROCEDURE stream.promote() IS
