@@ -50,6 +50,7 @@ my %samples = (
 	legacy_fields => \@fields,
 	legacy_text => [ '', 'a,b' ],
 	role => [ 'public', 'analyst' ],
+	switch => [qw(true false)],
 );
 my @types = sort keys %samples;
 
