@@ -50,7 +50,7 @@ my %samples = (
 	legacy_fields => \@fields,
 	legacy_text => [ '', 'a,b' ],
 	role => [ 'public', 'analyst' ],
-	switch => [qw(true false)],
+	switch => [qw(t f)],
 );
 my @types = sort keys %samples;
 
