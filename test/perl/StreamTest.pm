@@ -272,9 +272,13 @@ sub recipe
 	my $page = join "\n## \n", map { slurp_file($_) } glob(qq{"$ENV{STREAM_TREE}"/docs/*.md}),
 	  "$ENV{STREAM_TREE}/README.md";
 
-	$page =~ /^#+ \Q$heading\E$(.*?)(?=^##|\z)/ms or die "no heading \"$heading\" in the manual";
-	my @code = $1 =~ /^```\Q$language\E\n(.*?)^```$/msg or die "no $language under \"$heading\" in the manual";
-	return @code;
+	for my $section ($page =~ /^#+ \Q$heading\E$(.*?)(?=^##|\z)/msg)
+	{
+		my @code = $section =~ /^```\Q$language\E\n(.*?)^```$/msg;
+
+		return @code if @code;
+	}
+	die "no $language under a heading \"$heading\" in the manual";
 }
 
 # What is the same each time: times, sizes, large numbers and the owner's name are not.
