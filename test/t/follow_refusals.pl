@@ -166,6 +166,9 @@ logged(qr/ERROR: +this database already has streams from another subscription/,
 disable($uncopied);
 stays_follower($uncopied, qr/55000.*has been dropped/s, 'a replaced subscription');
 
+# Its unfinished copies hold replication origins, of which PostgreSQL 18 allows ten.
+run_in($uncopied, 'DROP SUBSCRIPTION uncopied');
+
 $node->safe_psql('postgres',
 	q{CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'});
 my $latin = [ $node, 'latin' ];
