@@ -156,7 +156,7 @@ api_receive(Relation outbox, HeapTuple row)
 	bool		repeated;
 
 	/* An initial copy is a random remainder, and a follower gets the entries with the journal. */
-	if (outbox_in_initial_copy(outbox) || follower_state().following)
+	if (outbox_in_initial_copy(outbox) || follower_gets_journal())
 		return;
 	outbox_check_columns(outbox);
 	key = key_from_text(column(outbox, row, Anum_outbox_stream));

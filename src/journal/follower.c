@@ -197,6 +197,13 @@ sync_state(Oid table)
 	return GetSubscriptionRelState(MySubscription->oid, table, &lsn);
 }
 
+bool
+follower_gets_journal(void)
+{
+	return follower_state().following &&
+		sync_state(strm_table_oid(TABLE_JOURNAL_0)) != SUBREL_STATE_UNKNOWN;
+}
+
 /* These describe the publisher's database, not its streams. */
 static bool
 is_local_table(Relation rel)

@@ -28,6 +28,9 @@ extern void follower_begin(Db *db);
  */
 extern void follower_end(Db *db);
 
+/* In a replication worker: is this a follower, and does this subscription bring the journal? */
+extern bool follower_gets_journal(void);
+
 /* In a replication worker: may it change this table?  `inserted` is NULL for other changes. */
 extern bool follower_admit(Relation rel, HeapTuple inserted);
 

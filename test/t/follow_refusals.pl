@@ -186,6 +186,23 @@ subscribe($source, $latin);
 wait_copied($latin);
 is(run_in($latin, 'TABLE stream.encoding'), 'LATIN1', 'an ordinary subscriber may have its own');
 
+$publisher->safe_psql('postgres', 'CREATE DATABASE third');
+my $third = [ $publisher, 'third' ];
+my $both = database('two_sources', 'CALL follow()');
+run_in($third, q{
+	CREATE EXTENSION stream; CREATE PUBLICATION entries FOR TABLE outbox;
+	SELECT xcreate('s'), xcfgset('s', publish => true)});
+subscribe($source, $both);
+subscribe($third, $both, name => 'entries', publication => 'entries', with => 'copy_data = false');
+wait_copied($both);
+my $log_size = -s $node->logfile;
+run_in($third, q{SELECT xadd('s', '{"n": "published"}')});
+$node->wait_for_log(qr/cannot be used while this database follows/, $log_size);
+switch_over($source, $both);
+my $arrived = q{SELECT count(*) FROM xrange('s') WHERE fields->>'n' = 'published'};
+ok((wait_for { run_in($both, $arrived) == 1 } 'the published entry'),
+	'entries of another subscription wait for the promotion');
+
 $publisher->safe_psql('postgres', 'CREATE DATABASE late');
 is( $publisher->safe_psql('late', q{
 		CREATE PUBLICATION everything FOR ALL TABLES;
