@@ -345,14 +345,16 @@ sub run_round
 	start_follower($source, $follower);
 	query('postgres', 'CHECKPOINT');	# recovery warns if it replays a DROP DATABASE
 	my $clients = start_clients($kills ? '--kills' : (), @databases);
+
+	# The server cannot resume after a crash just as a table's copy ends, so the kills come later.
+	subscribe($source, $follower);
+	wait_copied($follower);
 	my $end = time + $duration;
 
-	subscribe($source, $follower);
 	disturb($duration * (0.2 + rand 0.4), $kills);
 	dump_and_restore();
 	disturb($end - time, $kills);
 	check_coverage($clients, $label, @databases);
-	wait_copied($follower);
 	run_in($follower, 'ALTER SUBSCRIPTION followed DISABLE');
 
 	drain_and_check($clients, $label, @databases);

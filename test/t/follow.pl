@@ -61,9 +61,16 @@ on_old(q{
 copy_schema($old, $new);
 on_new('CALL follow()');
 my $load = start_load($old_node, $WORKERS, 2500);
+
+# The server cannot resume after a crash just as a table's copy ends, so one table is held back.
+my $blocker = $new_node->background_psql('copy');
+$blocker->query_safe('BEGIN; LOCK stream.default_privilege IN SHARE MODE');
 subscribe($old, $new);
 on_old('CALL fold()') for 1 .. 3;
+wait_for { on_new(q{SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'}) == 1 }
+  'the other tables';
 crash($new_node, 'pg_stat_subscription');
+$blocker->quit;
 change_streams($old_node);
 wait_copied($new);
 push @acked, stop_load($load);
