@@ -46,7 +46,7 @@ line_length()
 
 lint '\.c$' clang_tidy
 lint '\.c$' cppcheck --quiet --enable=warning,portability --inline-suppr --error-exitcode=1 \
-	-Isrc -DPG_VERSION_NUM=150000
+	-j "$(nproc)" -Isrc -DPG_VERSION_NUM=150000
 lint '\.[ch]$' test/indent.sh --check --diff
 lint '\.sh$|^\.ci/run$' shellcheck -x -P SCRIPTDIR -s bash -S warning
 lint '\.p[lm]$' perlcritic --quiet -5

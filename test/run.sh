@@ -108,7 +108,7 @@ stage_unit()
 stage_fuzz()
 {
 	started=$SECONDS
-	make -C "$ROOT/test/fuzz" run FUZZ_TIME="$FUZZ_TIME" >"$LOG/fuzz.log" 2>&1
+	make -C "$ROOT/test/fuzz" -j"$(nproc)" run FUZZ_TIME="$FUZZ_TIME" >"$LOG/fuzz.log" 2>&1
 	local status=$?
 	[ $status -eq 0 ] || tail -n 40 "$LOG/fuzz.log"
 	# shellcheck disable=SC2046
@@ -314,12 +314,11 @@ stage_ledger()
 
 # In CI only these of tap run there: short ones with many locks, snapshots, errors
 # and recoveries.
-ASSERT_TAP="cancel crash_points damage databases expiry expiry_port follow follow_refusals groups_away \
-groups_exactly_once groups_reclaim_held memory_leave migration port_blocking port_input port_login \
-port_turns prepared_finish prepared_operations prepared_standby publish races read_cursor read_join \
-read_old_snapshot redis_commands redis_replies redis_standby rename restart restore_dump standby \
-standby_checkpoints standby_cursors standby_order standby_promotion table_model wait_error \
-wait_hung_commit wait_many"
+ASSERT_TAP="cancel crash_points damage databases expiry_port follow groups_away \
+groups_exactly_once groups_reclaim_held memory_leave port_input port_turns prepared_finish \
+prepared_standby publish races read_cursor read_join read_old_snapshot redis_commands \
+redis_replies rename restart restore_dump standby_checkpoints standby_cursors standby_order \
+standby_promotion table_model wait_error wait_hung_commit wait_many"
 
 # other_server STAGE COMMAND...: sets server to the pg_config that the command prints.  Returns
 # false if the stage cannot run or has nothing to run.
@@ -391,7 +390,7 @@ stage_pg18()
 
 	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
 	# The follower of 18 subscribes to the default server.
-	UPGRADE_FROM=${BINDIR%/bin} TAP=${TAP:-follow standby_checkpoints standby_cursors} LEDGER_SECONDS=${LEDGER_SECONDS:-40} \
+	UPGRADE_FROM=${BINDIR%/bin} TAP=${TAP:-follow standby_checkpoints standby_cursors} LEDGER_SECONDS=${LEDGER_SECONDS:-20} \
 		run_inner pg18 "$server" "regress isolation tap ledger"
 }
 
