@@ -60,7 +60,7 @@ class Session(threading.Thread):
         self.options = options
         self.report = report
         self.database = database
-        self.client = client
+        self.client = {**client, "pause_ms": client["pause_ms"] + options.extra_pause}
         self.random = random.Random(f"{options.seed} {self.name}")
         self.stopping = threading.Event()
         self.connection = None
@@ -196,6 +196,7 @@ def main() -> None:
     parser.add_argument("--seed", required=True)
     parser.add_argument("--stages", default="wait,produce,consume")
     parser.add_argument("--kills", action="store_true", help="expect to lose connections")
+    parser.add_argument("--extra-pause", type=int, default=0, help="ms, added between actions")
     parser.add_argument("--redis-port", type=int, required=True)
     parser.add_argument("--redis-databases", required=True, help="as stream.redis_database")
     parser.add_argument("databases", nargs="+")

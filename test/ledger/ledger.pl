@@ -31,6 +31,10 @@ my $MAX_ROUND_SECONDS = 300;
 my $PATIENCE = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 60;
 my $EMPTY_STREAM_BYTES = 2048;
 
+# libpq prints this if the server dies during a connection attempt.  The client reports the loss.
+my $SHUTDOWN_NOTICE =
+  qr/WARNING:  terminating connection|DETAIL:  The postmaster has commanded|HINT:  In a moment/;
+
 # The features that each database leaves out.  Without delays, its workers never add an entry.
 my %omitted = (first => [], second => [], undelayed => [qw(delays schedules)]);
 my @databases = sort keys %omitted;
@@ -164,7 +168,7 @@ sub finish_clients
 	for (split /\n/, slurp_file($clients->{log}))
 	{
 		if (/^count (\d+) (.*)/) { $counts{$2} += $1 }
-		elsif (!/^(started|covered|stopped)/) { push @faults, $_ }
+		elsif (!/^(started|covered|stopped|$SHUTDOWN_NOTICE)/) { push @faults, $_ }
 	}
 	none("$label: no statement fails or is stuck", @faults);
 	return;
@@ -413,10 +417,11 @@ sub run_failovers
 	local $ENV{PGPORT} = $node->port;
 	create_database('failover');
 
+	# Each new standby copies the whole ledger, so a long series runs under a lighter load.
 	my $free_port = PostgreSQL::Test::Cluster::get_free_port();
 	my $clients = do {
 		local @ENV{qw(PGHOST PGPORT)} = (join(',', ($node->host) x 2), "$ENV{PGPORT},$free_port");
-		start_clients('--kills', 'failover');
+		start_clients('--kills', "--extra-pause=$failovers", 'failover');
 	};
 	my $standby = start_standby(1, $free_port);
 
