@@ -331,11 +331,15 @@ sub check_follower
 }
 
 # Processes without an application name are background workers, autovacuum (57014) included.
+# A parallel worker's error goes to its client, unless the test has terminated that.
 sub background_errors
 {
 	my ($server, $offset) = @_;
+	my $log = slurp_file($server->logfile, $offset);
+	my %parallel = map { ($_ => 1) } $log =~ /"parallel worker" \(PID (\d+)\) exited/g;
 
-	return slurp_file($server->logfile, $offset) =~ /^.*\]  (?!57014)\w{5} (?:ERROR|WARNING):.*/mg;
+	return grep { !(/\[(\d+)\]/ && $parallel{$1}) }
+	  $log =~ /^.*\]  (?!57014)\w{5} (?:ERROR|WARNING):.*/mg;
 }
 
 sub run_round
