@@ -191,6 +191,7 @@ api_empty_outbox(void)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	error = try_briefly(empty_outbox, NULL);
 	PopActiveSnapshot();
+	TEST_POINT("outbox-truncated");
 	/* the next checkpoint tries again */
 	if (error != NULL && error->sqlerrcode != ERRCODE_LOCK_NOT_AVAILABLE)
 		ReThrowError(error);

@@ -47,6 +47,7 @@
 
 #include "compat.h"
 #include "fold/fold.h"
+#include "journal/decoding.h"
 
 #define TRANSACTION_STREAMS	1000	/* folds that share a transaction */
 #define SCARCE_STREAMS		50	/* the same while each draws on the memory reserve */
@@ -208,6 +209,11 @@ empty_table(Round *r, int table)
 		return false;
 	}
 	table_close(rel, AccessShareLock);
+	if (!decoding_allows_truncation())
+	{
+		held_by(r, "a logical replication slot is being created", NULL);
+		return false;
+	}
 	TEST_POINT("journal-emptying");
 	if (!ConditionalLockRelationOid(oid, AccessExclusiveLock))
 	{
@@ -219,6 +225,7 @@ empty_table(Round *r, int table)
 	{
 		SetNewStorage(rel);
 		pgstat_count_truncate(rel);
+		TEST_POINT("journal-truncated");
 		done = true;
 	}
 	table_close(rel, NoLock);

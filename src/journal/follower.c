@@ -24,6 +24,7 @@
 #include "utils/timestamp.h"
 
 #include "compat.h"
+#include "journal/decoding.h"
 #include "journal/follower.h"
 #include "journal/rows.h"
 #include "journal/save.h"
@@ -260,11 +261,11 @@ follows_truncation(Relation rel, HeapTuple row)
 		DatumGetInt32(values[Anum_journal_piece - 1]) > 1;
 }
 
-/* Replication must not wait for a dump.  The next truncation reclaims the deleted rows. */
+/* Replication must not wait for a dump or a slot.  The next truncation frees the deleted rows. */
 static void
 truncate_journal(Relation rel)
 {
-	if (ConditionalLockRelation(rel, AccessExclusiveLock))
+	if (decoding_allows_truncation() && ConditionalLockRelation(rel, AccessExclusiveLock))
 	{
 		SetNewStorage(rel);
 		pgstat_count_truncate(rel);

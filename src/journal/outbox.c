@@ -16,6 +16,7 @@
 #include "utils/snapmgr.h"
 
 #include "compat.h"
+#include "journal/decoding.h"
 #include "journal/journal.h"
 #include "journal/outbox.h"
 
@@ -93,7 +94,7 @@ outbox_empty(void)
 	Oid			oid = outbox_oid();
 	Relation	rel;
 
-	if (!OidIsValid(oid) || !has_rows(oid) ||
+	if (!OidIsValid(oid) || !has_rows(oid) || !decoding_allows_truncation() ||
 		(rel = try_table_open(oid, AccessExclusiveLock)) == NULL)
 		return;
 	CheckTableNotInUse(rel, "TRUNCATE");

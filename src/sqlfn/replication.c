@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_publication.h"
@@ -20,6 +21,7 @@
 #include "commands/extension.h"
 #include "commands/trigger.h"
 #include "executor/executor.h"
+#include "miscadmin.h"
 #include "replication/logicalworker.h"
 #include "tcop/utility.h"
 #include "utils/guc.h"
@@ -147,9 +149,30 @@ replicating_to_follower(void)
 	return IsLogicalWorker() && api_is_follower();
 }
 
+/*
+ * A subscription commits asynchronously, and a restarted worker confirms to the publisher what its
+ * predecessor has applied without flushing that.  A crash just then would lose those transactions.
+ * So a worker's first transaction, which precedes its connection, flushes the WAL.
+ */
+static void
+flush_at_worker_start(XactEvent event, void *arg)
+{
+	static bool started;
+
+	if (event != XACT_EVENT_PRE_COMMIT || started || !OidIsValid(MyDatabaseId))
+		return;
+	started = true;
+	if (IsLogicalWorker() && OidIsValid(get_extension_oid("stream", true)))
+	{
+		(void) GetTopTransactionId();
+		ForceSyncCommit();
+	}
+}
+
 void
 strm_replication_init(void)
 {
+	RegisterXactCallback(flush_at_worker_start, NULL);
 	role_must_exist_hook = replicating_to_follower;
 	next_start = ExecutorStart_hook != NULL ? ExecutorStart_hook : standard_ExecutorStart;
 	ExecutorStart_hook = start_executor;

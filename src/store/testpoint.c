@@ -10,7 +10,8 @@
  * Points: xact-numbered, xact-journaled, xact-committed, xact-merged,
  * store-before-merge-apply, group-taken; of folds: fold-nodes, fold-rows,
  * fold-copied, fold-written, fold-committed (no error), round-changed,
- * round-covered, journal-emptying, journal-emptied; of a load: load-half, load-prepared;
+ * round-covered, journal-emptying, journal-truncated, journal-emptied, outbox-truncated;
+ * of a load: load-half, load-prepared;
  * of two-phase commit: prepare-written, prepare-done (no error), finish-begun, finish-deleted,
  * finish-numbered, finish-written, finish-committed (no error).
  *
@@ -27,6 +28,7 @@
 #include <unistd.h>
 
 #include "utils/fmgrprotos.h"
+#include "utils/guc.h"
 
 #include "store/store.h"
 
@@ -45,6 +47,8 @@ strm_test_point_hit(const char *name)
 		kill(getpid(), SIGKILL);
 	if (strncmp(strm_test_point, "pause:", 6) == 0 && strcmp(strm_test_point + 6, name) == 0)
 	{
+		(void) set_config_option("lock_timeout", "0", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_LOCAL,
+								 true, 0, false);
 		(void) DirectFunctionCall1(pg_advisory_lock_shared_int8, Int64GetDatum(0));
 		(void) DirectFunctionCall1(pg_advisory_unlock_shared_int8, Int64GetDatum(0));
 	}
