@@ -22,15 +22,14 @@ note('from ', $old_node->pg_version, ' to ', $new_node->pg_version);
 sub on_old { my ($sql) = @_; return run_in($old, $sql) }
 sub on_new { my ($sql) = @_; return run_in($new, $sql) }
 
+# Crashes the server once it has such a process.  The victim is one that cannot exit first.
 sub crash
 {
 	my ($node, $process) = @_;
-	my $pid;
 
-	wait_for {
-		$pid = $node->safe_psql('postgres', "SELECT min(pid) FROM $process")
-	} "a process in $process";
-	return kill_process($node, $pid);
+	wait_for { $node->safe_psql('postgres', "SELECT count(pid) FROM $process") } $process;
+	return kill_process($node, $node->safe_psql('postgres',
+			q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'}));
 }
 
 sub views
@@ -62,17 +61,20 @@ copy_schema($old, $new);
 on_new('CALL follow()');
 my $load = start_load($old_node, $WORKERS, 2500);
 
-# The server cannot resume after a crash just as a table's copy ends, so one table is held back.
+# The server cannot resume after a crash between the end of a table's copy and the next WAL flush.
+# So one table is held back, and a CHECKPOINT follows the others.
 my $blocker = $new_node->background_psql('copy');
 $blocker->query_safe('BEGIN; LOCK stream.default_privilege IN SHARE MODE');
 subscribe($old, $new);
 on_old('CALL fold()') for 1 .. 3;
 wait_for { on_new(q{SELECT count(*) FROM pg_subscription_rel WHERE srsubstate <> 'r'}) == 1 }
   'the other tables';
+on_new('CHECKPOINT');
 crash($new_node, 'pg_stat_subscription');
 $blocker->quit;
 change_streams($old_node);
 wait_copied($new);
+on_new('CHECKPOINT');
 push @acked, stop_load($load);
 
 $load = start_load($old_node, $WORKERS, 1500);
@@ -144,7 +146,7 @@ is(sqlstate($new_node, 'DELETE FROM journal_0; DELETE FROM journal_1', dbname =>
 
 change_streams($new_node, 'copy');
 my $state = logical_state($new_node, 'copy');
-crash($new_node, q{pg_stat_activity WHERE backend_type = 'checkpointer'});
+crash($new_node, 'pg_stat_activity');
 is(logical_state($new_node, 'copy'), $state, 'what was written after the promotion is durable');
 is(on_new('CALL fold(); SELECT count(*) FROM xcheck()'), 0, 'and consistent');
 
