@@ -61,7 +61,8 @@ sub check_slot_during_checkpoint
 
 	my (undef, $inserts, $error) = $node->psql('postgres', q{
 		SELECT count(*) FROM pg_logical_slot_get_binary_changes('neighbour', NULL, NULL,
-			'proto_version', '1', 'publication_names', 'orders') WHERE chr(get_byte(data, 0)) = 'I'});
+			'proto_version', '1', 'publication_names', 'orders')
+		WHERE chr(get_byte(data, 0)) = 'I'});
 	is("$inserts$error", 1, "a slot created while the $table is due for truncation decodes");
 	query(q{SELECT pg_drop_replication_slot('neighbour')});
 	return;
