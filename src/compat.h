@@ -104,9 +104,10 @@ typedef void JsonActionResult;
 
 /* 16 follows triggers into partitions, of which our tables have none. */
 #if PG_VERSION_NUM >= 160000
-#define SetTriggers(rel, when, mode)	EnableDisableTrigger(rel, NULL, InvalidOid, when, true, false, mode)
+#define SetTriggers(rel, name, when, mode) \
+	EnableDisableTrigger(rel, name, InvalidOid, when, true, false, mode)
 #else
-#define SetTriggers(rel, when, mode)	EnableDisableTrigger(rel, NULL, when, true, mode)
+#define SetTriggers(rel, name, when, mode)	EnableDisableTrigger(rel, name, when, true, mode)
 #endif
 
 /* 16 says file number where it said file node. */

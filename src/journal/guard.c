@@ -144,9 +144,43 @@ journal_keep_guard(bool wait)
 			continue;
 		rel = table_open(table, NoLock);
 		if (!fires_always(rel))
-			SetTriggers(rel, TRIGGER_FIRES_ALWAYS, ShareUpdateExclusiveLock);
+			SetTriggers(rel, NULL, TRIGGER_FIRES_ALWAYS, ShareUpdateExclusiveLock);
 		table_close(rel, NoLock);
 		CommandCounterIncrement();	/* the commit looks at them again */
+	}
+}
+
+/*
+ * No restore fills these tables, so their triggers are set right at once.  Without zz_receive, a
+ * subscription would store its entries in the outbox, and the next checkpoint would discard them.
+ */
+static void
+keep_undumped_triggers(Oid table)
+{
+	static const struct
+	{
+		const char *table;
+		const char *trigger;
+		char		when;
+	}			wanted[] = {
+		{"outbox", "zz_receive", TRIGGER_FIRES_ON_REPLICA},
+		{"follower", "guard", TRIGGER_FIRES_ALWAYS},
+		{"follower", "guard_truncate", TRIGGER_FIRES_ALWAYS},
+		{"encoding", "guard", TRIGGER_FIRES_ALWAYS},
+		{"encoding", "guard_truncate", TRIGGER_FIRES_ALWAYS}
+	};
+
+	for (Size i = 0; i < lengthof(wanted); i++)
+	{
+		Relation	rel;
+
+		if (get_relname_relid(wanted[i].table, get_rel_namespace(table)) != table ||
+			!OidIsValid(get_trigger_oid(table, wanted[i].trigger, true)))
+			continue;
+		rel = table_open(table, ShareUpdateExclusiveLock);
+		SetTriggers(rel, wanted[i].trigger, wanted[i].when, ShareUpdateExclusiveLock);
+		table_close(rel, NoLock);
+		CommandCounterIncrement();
 	}
 }
 
@@ -163,6 +197,7 @@ journal_table_altered(const RangeVar *altered)
 		get_rel_namespace(table) != get_namespace_oid("stream", true))
 		return;
 	CommandCounterIncrement();
+	keep_undumped_triggers(table);
 	if (journal_in_use())
 		journal_keep_guard(true);
 	else						/* rows may come past the triggers, or have come */

@@ -172,7 +172,11 @@ run_in($uncopied, 'DROP SUBSCRIPTION uncopied');
 $node->safe_psql('postgres',
 	q{CREATE DATABASE latin TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'});
 my $latin = [ $node, 'latin' ];
-run_in($latin, 'CREATE EXTENSION stream; CALL follow()');
+run_in($latin, q{
+	CREATE EXTENSION stream;
+	ALTER TABLE stream.encoding DISABLE TRIGGER ALL; ALTER TABLE follower DISABLE TRIGGER ALL;
+	CALL follow()});
+refuses($latin, 'DELETE FROM follower', qr/55000.*by hand/, 'the guard cannot be disabled');
 subscribe($source, $latin);
 logged(qr/ERROR: +a database with encoding LATIN1 cannot follow one with encoding UTF8/,
 	'another encoding is refused');

@@ -96,6 +96,14 @@ arrives($hub, q{SELECT xlen('orders')}, 3, 'entries arrive, also after a truncat
 is(on_hub($contents), on_shop($contents), 'with the same bytes');
 is(on_hub('SELECT count(*) FROM outbox'), 0, 'the subscriber stores no rows');
 
+# Scripts for bulk loads do this to every table.
+for my $action (qw(DISABLE ENABLE))
+{
+	on_hub("ALTER TABLE outbox $action TRIGGER ALL");
+	on_shop(q{SELECT xadd('orders', '{"n":1}')});
+	arrives($hub, $contents, on_shop($contents), "$action TRIGGER ALL loses no entry");
+}
+
 on_hub(q{SELECT xdrop('orders')});
 on_shop(q{SELECT xtrim('orders', 0), xadd('orders', '{"n":1}')});
 wait_for { slurp_file($hub->logfile) =~ /42704 ERROR:  stream "orders" does not exist/ } 'an error';
