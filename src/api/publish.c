@@ -188,6 +188,9 @@ api_empty_outbox(void)
 
 	(void) set_config_option("lock_timeout", EMPTY_LOCK_TIMEOUT, PGC_USERSET, PGC_S_SESSION,
 							 GUC_ACTION_LOCAL, true, 0, false);
+	/* Producers wait until the commit has ended, so it must not wait for a standby. */
+	(void) set_config_option("synchronous_commit", "off", PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_LOCAL, true, 0, false);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	error = try_briefly(empty_outbox, NULL);
 	PopActiveSnapshot();

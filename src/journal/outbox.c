@@ -31,7 +31,7 @@ outbox_check_columns(Relation rel)
 {
 	static const Oid types[Natts_outbox] = {TEXTOID, TEXTOID, JSONOID};
 	TupleDesc	desc = RelationGetDescr(rel);
-	bool		good = desc->natts == Natts_outbox && RelationNeedsWAL(rel);
+	bool		good = desc->natts == Natts_outbox && RelationIsPermanent(rel);
 
 	for (int i = 0; i < Natts_outbox && good; i++)
 		good = TupleDescAttr(desc, i)->atttypid == types[i];

@@ -164,6 +164,9 @@ flush_at_worker_start(XactEvent event, void *arg)
 	started = true;
 	if (IsLogicalWorker() && OidIsValid(get_extension_oid("stream", true)))
 	{
+		/* The subscription's own setting is not in effect yet. */
+		(void) set_config_option("synchronous_commit", "local", PGC_USERSET, PGC_S_SESSION,
+								 GUC_ACTION_LOCAL, true, 0, false);
 		(void) GetTopTransactionId();
 		ForceSyncCommit();
 	}

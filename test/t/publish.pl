@@ -223,4 +223,35 @@ my $received = q{FROM xrange('orders') WHERE fields->>'sale' IS NOT NULL};
 arrives($hub, "SELECT count(*) $received", scalar @sales, 'every committed entry arrives');
 ok(join(' ', sort split /\n/, on_hub("SELECT fields->>'sale' $received")) eq "@sales", 'once');
 
+# --- a synchronous standby that is away ---
+
+my $local = 'SET synchronous_commit = local;';
+on_hub('ALTER SUBSCRIPTION shop DISABLE; ALTER SUBSCRIPTION second DISABLE');
+$hub->append_conf('postgresql.conf', "synchronous_standby_names = 'away'\nwal_log_hints = on");
+$hub->restart;
+my (undef, $rows, $warning) = $hub->psql('postgres', qq{
+	$local SELECT FROM xadd('orders', '{"n":1}');
+	RESET synchronous_commit; SET statement_timeout = '1 min';
+	CALL fold(); SELECT count(*) FROM outbox});
+is("$rows$warning" =~ s/\n//r, 0, 'a checkpoint does not wait for it with the outbox locked');
+
+# The worker is the first to read the new catalog row, so its first transaction logs a hint bit.
+my $walsenders = 'SELECT count(*) FROM pg_stat_replication';
+wait_for { on_shop($walsenders) == 0 } 'the subscriptions to stop';
+on_hub(qq{$local ALTER ROLE postgres SET work_mem = '5MB'; CHECKPOINT;
+	ALTER SUBSCRIPTION shop ENABLE});
+arrives($shop, $walsenders, 1, 'nor does a subscription that starts');
+
+# --- wal_level = minimal, under which new tables skip the WAL ---
+
+$hub->append_conf('postgresql.conf',
+	"synchronous_standby_names = ''\nwal_level = minimal\nmax_wal_senders = 0");
+$hub->restart;
+on_hub('CREATE DATABASE fresh');
+is( sqlstate($hub, q{
+		BEGIN; CREATE EXTENSION stream;
+		SELECT xcreate('s'), xcfgset('s', publish => true), xadd('s', '{"n":1}');
+		COMMIT}, dbname => 'fresh'),
+	'', 'the transaction that creates the extension can add to a published stream');
+
 done_testing();
