@@ -44,7 +44,8 @@ stream_role_in(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
 				 errmsg("role \"%s\" does not exist", name),
 				 errdetail("It owns streams on the publisher or has privileges on them."),
-				 errhint("Create the role. The subscription then continues.")));
+				 errhint("Create the role, or rename it as on the publisher. "
+						 "The subscription then continues.")));
 	if (!OidIsValid(role))
 	{
 		role = GetUserId();
