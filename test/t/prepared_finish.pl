@@ -90,8 +90,11 @@ consistent('a kill after the prepare record');
 my @points = qw(finish-begun finish-deleted finish-numbered finish-written);
 for my $point (@points, 'finish-committed', 'store-before-merge-apply')
 {
+	workers(0);					# or one could finish the transaction before the session does
 	prepare('p');
 	killed_at($point, q{COMMIT PREPARED 'p'});
+	$node->append_conf('postgresql.conf', 'stream.max_workers = 3');
+	$node->reload;
 	consistent("a kill at $point");
 }
 for my $point (@points)
