@@ -393,7 +393,7 @@ stage_pg18()
 	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
 	# The follower of 18 subscribes to the default server.
 	UPGRADE_FROM=${BINDIR%/bin} LEDGER_SECONDS=${LEDGER_SECONDS:-20} \
-		TAP=${TAP:-decoding_slots follow standby_checkpoints standby_cursors} \
+		TAP=${TAP:-decoding_slots follow follow_refusals standby_checkpoints standby_cursors} \
 		run_inner pg18 "$server" "regress isolation tap ledger"
 }
 

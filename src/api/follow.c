@@ -70,6 +70,13 @@ static const Obstacle obstacles[] = {
 		START_OVER
 	},
 	{
+		/* The column is new in PostgreSQL 16. */
+		"SELECT format('Subscription \"%s\" has origin = none.', subname) "
+		"FROM pg_subscription s WHERE oid = $1 AND to_jsonb(s) ->> 'suborigin' = 'none'",
+		"It skips what the publisher receives from its own subscriptions. If there are none, set "
+		"origin = any. Otherwise start over in a new database."
+	},
+	{
 		"SELECT format('Subscription \"%s\" is enabled.', subname) "
 		"FROM pg_subscription WHERE oid = $1 AND subenabled",
 		"Stop the publisher's clients, let it catch up, and use ALTER SUBSCRIPTION ... DISABLE."

@@ -148,6 +148,12 @@ wait_for { run_in($empty, 'SELECT count(*) FROM stream.tasks') == 0 } 'the start
 unlike(slurp_file($node->logfile, $offset), qr/ERROR/, 'background work leaves a follower alone');
 
 run_in($source, q{SELECT xadd('s', '{"n": 503}')});
+if ($node->pg_version >= 16)
+{
+	run_in($copy, 'ALTER SUBSCRIPTION copy SET (origin = none)');
+	stays_follower($copy, qr/55000.*origin = none/s, 'a subscription that filters by origin');
+	run_in($copy, 'ALTER SUBSCRIPTION copy SET (origin = any)');
+}
 enable($copy);
 switch_over($source, $copy);
 is(logical_state($node, 'copy'), logical_state($publisher), 'refusals leave no trace');
