@@ -27,6 +27,7 @@
 #include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
 #include "journal/journal.h"
@@ -126,20 +127,26 @@ says(Relation rel, HeapTuple tuple, const StreamGrant *g)
 	return strm_privileges_mask(VARDATA_ANY(t), VARSIZE_ANY_EXHDR(t)) == g->mask;
 }
 
+/* By name, because a failed REINDEX CONCURRENTLY leaves an invalid index on the table. */
+Oid
+strm_privilege_index(void)
+{
+	return get_relname_relid("privilege_stream", strm_schema_oid());
+}
+
 void
 strm_privilege_write(int64 id, const Rights *r)
 {
 	Relation	rel = strm_table_open(TABLE_PRIVILEGE, RowExclusiveLock);
 	uint32		n = r != NULL ? r->n : 0;
 	bool	   *there = palloc0(Max(n, 1) * sizeof(bool));
-	List	   *indexes = RelationGetIndexList(rel);
+	Oid			index = strm_privilege_index();
 	SysScanDesc scan;
 	ScanKeyData key;
 	HeapTuple	tuple;
 
 	ScanKeyInit(&key, Anum_privilege_stream_id, BTEqualStrategyNumber, F_INT8EQ, Int64GetDatum(id));
-	scan = systable_beginscan(rel, indexes != NIL ? linitial_oid(indexes) : InvalidOid,
-							  indexes != NIL, SnapshotSelf, 1, &key);
+	scan = systable_beginscan(rel, index, OidIsValid(index), SnapshotSelf, 1, &key);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
 		uint32		i = 0;

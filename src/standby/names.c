@@ -123,11 +123,10 @@ remember_block(StandbyDb *standby, const BlockRows *rows)
 static SysScanDesc
 scan_stream(Pass *pass, PassTable table, int64 stored_id)
 {
-	List	   *indexes = RelationGetIndexList(pass->table[table]);
-	Oid			index = indexes != NIL ? linitial_oid(indexes) : InvalidOid;
+	Oid			index = table == PASS_CATALOG ? PrimaryKeyIndex(pass->table[table]) :
+		strm_privilege_index();
 	ScanKeyData key;
 
-	list_free(indexes);
 	ScanKeyInit(&key, 1, BTEqualStrategyNumber, F_INT8EQ, Int64GetDatum(stored_id));
 	return systable_beginscan(pass->table[table], index, OidIsValid(index), pass->snapshot, 1,
 							  &key);

@@ -74,6 +74,20 @@ ask($primary, q{
 	VACUUM (TRUNCATE true) stream.catalog, stream.privilege});
 agrees('truncated blocks');
 
+# A failed REINDEX CONCURRENTLY leaves an invalid index, which is older than that of the retry.
+my $writer = session($primary, 'BEGIN; LOCK stream.catalog, privilege IN ROW EXCLUSIVE MODE');
+is(sqlstate($primary, "SET lock_timeout = '50ms'; REINDEX TABLE CONCURRENTLY $_"),
+	'55P03', "reindexing $_ fails")
+  for qw(stream.catalog privilege);
+$writer->quit;
+ask($primary, q{
+	REINDEX TABLE CONCURRENTLY stream.catalog;
+	REINDEX TABLE CONCURRENTLY privilege;
+	SELECT xadd('reindexed', '{"a":1}'), xgrant('a', 'SELECT', 'analyst')});
+agrees('invalid indexes');
+ask($primary, q{SELECT xrevoke('a', 'SELECT', 'analyst')});
+agrees('a revoke beside an invalid index');
+
 # A row's block is read before its transaction commits, and the commit changes no block.
 my $resume = pause_at($primary, 'xact-journaled', q{
 	SELECT xdrop('b'), count(xadd('late', fields('v', md5(n::text))))
