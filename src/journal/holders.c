@@ -58,6 +58,16 @@ announce(TransactionId xid)
 	CurrentResourceOwner = owner;
 }
 
+/*
+ * Any number of change sets can be queued behind a commit that hangs.  Those of transactions that
+ * have ended precede ours both in the WAL and by number, so a standby has applied them before.
+ */
+static inline bool
+has_ended(const Part *part)
+{
+	return part->tx != 0 && pg_atomic_read_u32(&STRM_PTR(TxRecord, part->tx)->status) != TX_PENDING;
+}
+
 /* Returns how many there are, and stores those that fit.  Parts are newest first: backwards. */
 static uint32
 collect(SharedStream *ss, EngHandle own, StreamId upto, TransactionId *xids, uint32 capacity)
@@ -69,7 +79,7 @@ collect(SharedStream *ss, EngHandle own, StreamId upto, TransactionId *xids, uin
 	{
 		const Part *part = STRM_PTR(Part, h);
 
-		if (h != own && holds_upto(part, upto) && ++n <= capacity)
+		if (h != own && holds_upto(part, upto) && !has_ended(part) && ++n <= capacity)
 			xids[capacity - n] = part->xid;
 		h = part->next;
 	}

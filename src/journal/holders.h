@@ -3,7 +3,7 @@
  *	  Telling standbys which transactions have reserved ids.
  *
  * A cursor must not pass an id that can still be committed, and a standby does not know the
- * primary's reservations.  So each change set with entries names the other transactions that
+ * primary's reservations.  So each change set with entries names the running transactions that
  * hold ids below its last one, and each saved state names those below the stream's last id.
  */
 #ifndef STREAM_HOLDERS_H

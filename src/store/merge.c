@@ -234,6 +234,7 @@ strm_changeset_queue(SharedStream *ss, EngHandle set, uint64 number, TimestampTz
 
 	cs->number = number;
 	STRM_PTR(Part, cs->part)->numbered = true;
+	STRM_PTR(Part, cs->part)->tx = cs->tx;
 	if (cs->regrant)
 		pg_atomic_fetch_add_u32(&ss->regrants, 1);
 	SpinLockAcquire(&ss->q_mutex);

@@ -53,6 +53,7 @@ typedef struct Part
 	StreamId	needs_from;		/* entries from here on stay in memory */
 	EngHandle	uses;			/* GroupUse list: the groups it works with */
 	EngHandle	prepared;		/* its ChangeSet, once the transaction is prepared; else 0 */
+	EngHandle	tx;				/* TxRecord, once queued; set under the sequencer, a hint */
 } Part;
 
 /* Entries from here on stay in memory until the transaction has ended.  Lock held. */

@@ -102,6 +102,19 @@ $gate->quit;
 $_->() for @many;
 is(cursor('many'), join(' ', 0, (1) x 70, 2), 'and all arrive');
 
+# Commits that queue behind a hung one still have their reservations, but need not be named.
+ask($primary, add('queued', 0));
+my $resume = pause_at($primary, 'xact-journaled', add('queued', 1));
+ask($primary, add('queued', 2) x 200);
+is(ask($primary, q{
+	SELECT max(size) - min(size) < 10 FROM (
+		SELECT num, length(bytes) AS size FROM journal_0 UNION ALL
+		SELECT num, length(bytes) FROM journal_1 ORDER BY num DESC NULLS LAST LIMIT 200) j}),
+	't', 'journal rows do not grow behind a hung commit');
+is(cursor('queued'), '0', 'it holds the cursor');
+$resume->();
+is(cursor('queued'), join(' ', 0, 1, (2) x 200), 'and then all arrive');
+
 # --- blocked readers ---
 
 sub blocked
