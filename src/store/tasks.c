@@ -178,6 +178,9 @@ strm_tasks_cancel(Oid dboid)
 	{
 		db->loaded = false;
 		memset(db->tasks, 0, sizeof(db->tasks));
+		for (int i = 0; i < NUM_CLASSES; i++)
+			if (db->workers[i].state == WORKER_ASKED)
+				db->workers[i].state = WORKER_NONE;
 	}
 	unlock_record(db);
 }

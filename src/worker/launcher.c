@@ -216,11 +216,16 @@ start_workers(TimestampTz wake)
 	Assignment	next;
 
 	while (strm_launcher_assign(&next, &wake))
-		if (!start_worker(&next))
+	{
+		/* A replayed DROP DATABASE terminates its worker, and leaves its tasks. */
+		if (RecoveryInProgress() && !list_member_oid(list_databases(), next.dboid))
+			strm_tasks_cancel(next.dboid);
+		else if (!start_worker(&next))
 		{
 			strm_launcher_refused(&next);
 			return TimestampTzPlusMilliseconds(GetCurrentTimestamp(), SLOT_RETRY_MS);
 		}
+	}
 	return wake;
 }
 

@@ -130,6 +130,9 @@ sub used
 	return ask($standby, 'SELECT used FROM memory');
 }
 
+my $workers = q{SELECT count(*) FROM pg_stat_activity
+				WHERE backend_type = 'stream worker' AND datname = 'restored'};
+my $logged;
 for my $drop ('DROP EXTENSION stream CASCADE', 'DROP DATABASE restored')
 {
 	my $before = used();
@@ -140,6 +143,8 @@ for my $drop ('DROP EXTENSION stream CASCADE', 'DROP DATABASE restored')
 	cmp_ok(used(), '>', $before + 9e6, 'in memory');
 	$reader = background($standby, q{CALL xwait('big', '$')}, dbname => 'restored');
 	wait_for { ask($standby, 'SELECT count(*) FROM activity', 'restored') == 1 } 'xwait';
+	wait_for { ask($standby, $workers) == 1 } 'the worker';
+	$logged = -s $standby->logfile;
 	ask($primary, $drop, $drop =~ /DATABASE/ ? 'postgres' : 'restored');
 	replay($primary, $standby);
 	like(($reader->())[1], qr/55000|57P04/, "$drop ends a wait");
@@ -147,5 +152,7 @@ for my $drop ('DROP EXTENSION stream CASCADE', 'DROP DATABASE restored')
 }
 ok((wait_for { ask($standby, 'SELECT database FROM tasks') eq 'postgres' } 'the tasks'),
 	'the dropped database has no tasks');
+unlike(slurp_file($standby->logfile, $logged), qr/FATAL: .*database .* does not exist/,
+	'and no worker is started for it');
 
 done_testing();
