@@ -1,5 +1,5 @@
 # Dumps made on a standby while the primary writes, saves streams and empties its journal.
-# Each is whole, or it fails and says why.  With hot_standby_feedback all are whole.
+# Each is whole, or it fails and says why.  With hot_standby_feedback only a lock can fail it.
 use strict;
 use warnings FATAL => 'all';
 
@@ -71,18 +71,22 @@ for my $feedback (qw(off on))
 	$standby->reload;
 	wait_for { $primary->safe_psql('postgres', 'SELECT count(backend_xmin) FROM pg_stat_replication') eq ($feedback eq 'on' ? 1 : 0) } "feedback $feedback";
 
-	my $failed = 0;
+	my @errors;
 	for (1 .. $rounds)
 	{
 		$load = start_load($primary, 2, 300);
 		my $folder = background($primary, "CALL stream.fold();\n" x (1 + int(rand(20))));
 		$primary->wait_for_catchup($standby);
-		$failed++ if dump_and_restore("feedback $feedback") ne '';
+		push @errors, dump_and_restore("feedback $feedback") || ();
 		$folder->();
 		stop_load($load);
 	}
-	note("feedback $feedback: $failed of $rounds dumps failed");
-	is($failed, 0, 'with feedback all are whole') if $feedback eq 'on';
+	note("feedback $feedback: " . @errors . " of $rounds dumps failed");
+
+	# A journal table that was given up before the dump's snapshot is truncated despite feedback.
+	is_deeply([ grep { !/holding a relation lock|could not obtain lock/ } @errors ],
+		[], 'with feedback, no dump loses its journal')
+	  if $feedback eq 'on';
 }
 
 done_testing();
