@@ -261,7 +261,8 @@ follow(Pass *pass)
 		mark_for_promotion(pass);
 	rebuild_stale(pass);
 	holds_end(pass);
-	numbers_add(&standby->seen, 0, pass->ld.whole.covered);
+	if (pass->ld.whole.covered != standby->whole.covered)
+		numbers_add(&standby->seen, 0, pass->ld.whole.covered);
 
 	blocks_advance(pass);
 	standby->whole = pass->ld.whole;
