@@ -134,7 +134,7 @@ scan_stream(Pass *pass, PassTable table, int64 stored_id)
 
 /* False: the stream is dropped. */
 static bool
-read_catalog_row(Pass *pass, int64 stored_id, CatalogRow *row)
+read_catalog_row(Pass *pass, int64 stored_id, CatalogRow *row, TransactionId *xmin)
 {
 	SysScanDesc scan = scan_stream(pass, PASS_CATALOG, stored_id);
 	HeapTuple	tuple = systable_getnext(scan);
@@ -143,6 +143,7 @@ read_catalog_row(Pass *pass, int64 stored_id, CatalogRow *row)
 	{
 		load_catalog_row(pass->table[PASS_CATALOG], tuple, row);
 		row->name = pnstrdup(row->name, row->len);
+		*xmin = HeapTupleHeaderGetRawXmin(tuple->t_data);
 	}
 	systable_endscan(scan);
 	return tuple != NULL;
@@ -173,6 +174,21 @@ set_privileges(Pass *pass, SharedStream *ss, const CatalogRow *row)
 	strm_unlock(ss);
 }
 
+/*
+ * A restarted primary can reuse the number of a stream whose drop a checkpoint has covered.  If no
+ * pass ran in between, that looks like a rename.
+ */
+static void
+check_reuse(Pass *pass, Replica *replica, const CatalogRow *row)
+{
+	if (pass->ld.whole.covered == pass->standby->whole.covered)
+		return;
+	replica->node_max_bytes = row->node_max_bytes;
+	replica->node_max_entries = row->node_max_entries;
+	replica->stale = true;
+	replica_visit(pass, replica);
+}
+
 /* --- all of them --- */
 
 static int
@@ -193,10 +209,11 @@ apply_changes(Pass *pass, const int64 *ids, Size n)
 	{
 		Replica    *replica = replica_find(pass->standby, ids[i]);
 		CatalogRow	row;
+		TransactionId xmin = InvalidTransactionId;
 
 		CHECK_FOR_INTERRUPTS();
 		pass->ld.max_stream_id = Max(pass->ld.max_stream_id, ids[i]);
-		if (!read_catalog_row(pass, ids[i], &row))
+		if (!read_catalog_row(pass, ids[i], &row, &xmin))
 		{
 			if (replica != NULL)
 				dropped = lappend(dropped, replica);
@@ -209,6 +226,9 @@ apply_changes(Pass *pass, const int64 *ids, Size n)
 			replica->stale = row.id <= pass->ld.whole.complete;
 			replica_visit(pass, replica);
 		}
+		else if (xmin != replica->catalog_xid)
+			check_reuse(pass, replica, &row);
+		replica->catalog_xid = xmin;
 		set_privileges(pass, replica_stream(replica), &row);
 		moves[nmoves++] = (NameMove) {replica_stream(replica), row.name, row.len};
 	}

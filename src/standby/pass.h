@@ -47,6 +47,7 @@ typedef struct Replica
 	int64		slot_id;		/* and the id of that */
 	uint32		node_max_bytes; /* from the catalog */
 	uint32		node_max_entries;
+	TransactionId catalog_xid;	/* wrote its row there */
 	TransactionId state_xid;	/* wrote the state that it was last built from */
 	uint32		failures;		/* consecutive attempts that did not fit into memory */
 	TimestampTz retry_at;		/* 0: it is in memory */

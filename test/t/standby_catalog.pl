@@ -88,6 +88,18 @@ agrees('invalid indexes');
 ask($primary, q{SELECT xrevoke('a', 'SELECT', 'analyst')});
 agrees('a revoke beside an invalid index');
 
+# After a restart, a new stream can get the number of one that the standby still has.
+my $creator = session($primary, q{BEGIN; SELECT xcreate('never')});
+ask($primary, q{SELECT xadd('old', '{"is":"old"}')});
+my $number = ask($primary, q{SELECT id FROM stream.catalog WHERE name = 'old'});
+agrees('before a drop');
+ask($primary, q{SELECT xdrop('old'); CALL fold()});
+$creator->quit;
+$primary->restart;
+ask($primary, qq{SELECT xadd('new$_', '{"is":"new"}')}) for 1, 2;
+is(ask($primary, "SELECT name FROM stream.catalog WHERE id = $number"), 'new2', 'it is reused');
+agrees('a reused number');
+
 # A row's block is read before its transaction commits, and the commit changes no block.
 my $resume = pause_at($primary, 'xact-journaled', q{
 	SELECT xdrop('b'), count(xadd('late', fields('v', md5(n::text))))
