@@ -16,6 +16,7 @@
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
 #include "storage/latch.h"
+#include "tcop/tcopprot.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
@@ -219,6 +220,12 @@ write_output(void)
 {
 	StringInfo	output = &turn.session->output;
 
+	/*
+	 * If the backend is terminated while a commit waits for a synchronous standby, the commit
+	 * returns as usual.  The server only shuts off its output, so that nothing is acknowledged.
+	 */
+	if (whereToSendOutput != DestRemote)
+		turn.abandoned = true;
 	for (int done = 0; done < output->len && !turn.abandoned;)
 	{
 		ssize_t		n = send(turn.socket, output->data + done, output->len - done, 0);
