@@ -12,11 +12,15 @@
 #include "api/fetch.h"
 #include "api/inspect.h"
 #include "resp/reply.h"
+#include "resp/transaction.h"
 #include "types/idtext.h"
 #include "wire/glob.h"
 
 #define SCAN_COUNT_DEFAULT	10
 #define SCAN_PAGES			16
+
+/* Few enough drops to commit on the memory reserve. */
+#define DEL_STEP			50
 
 /* These commands do not concern streams alone, so an invalid name is just a missing key. */
 static bool
@@ -34,6 +38,12 @@ cmd_del(RespCall *call)
 	{
 		CHECK_FOR_INTERRUPTS();
 		dropped += call_can_exist(call, i) && api_drop(call_key(call, i));
+		if (call->in_steps && i % DEL_STEP == 0)
+		{
+			transaction_commit();
+			transaction_begin();
+			statement_begin();
+		}
 	}
 	reply_int(call, dropped);
 }

@@ -54,6 +54,7 @@ struct RespCall
 	const RespArg *argv;
 	int			argc;
 	bool		in_exec;
+	bool		in_steps;		/* a DEL that has run out of memory, and now commits as it goes */
 	const Blocking *waiting;	/* how to sleep, within resp_session_wait */
 	GroupRef	subject;		/* the stream and group that an error would concern */
 	RespOutcome outcome;		/* RESP_NEED_INPUT unless the handler sets another */

@@ -34,6 +34,7 @@ typedef struct RespProgress
 	int			unbatched;		/* this many commands are repeated singly after an error */
 	ErrorData  *cancel;			/* fails the last of those, which it had interrupted; or NULL */
 	bool		retried;		/* the first command has had a transient error */
+	bool		in_steps;		/* it is repeated with RespCall.in_steps */
 	Multi		multi;
 	const RespWait *wait;		/* within resp_session_wait */
 	RespOutcome interruption;	/* why the wait was abandoned; RESP_NEED_INPUT: it was not */

@@ -202,6 +202,7 @@ run_attempt(RespSession *session, Attempt *attempt)
 		fail_invalid(call);
 	if (progress->wait != NULL)
 		call->waiting = block_waiting(session);
+	call->in_steps = progress->in_steps;
 
 	if (progress->multi.open && (call->command->flags & CMD_UNQUEUED) == 0)
 		multi_queue(call, bytes, (int) progress->parser.size);
@@ -234,6 +235,14 @@ handle_error(RespSession *session, Attempt *attempt, const ErrorData *error)
 		progress->retried = true;
 		return false;
 	}
+
+	/* Drops hold memory until they commit.  Steps get no retry, since some may have committed. */
+	if (kind == API_OUT_OF_MEMORY && call->command != NULL && call->command->run == cmd_del &&
+		!progress->in_steps)
+	{
+		progress->in_steps = progress->retried = true;
+		return false;
+	}
 	reply_caught(call, error);
 	if (progress->multi.open && (call->command == NULL || call->command->run != cmd_multi))
 		progress->multi.refused = true;
@@ -258,7 +267,7 @@ finish_attempt(RespSession *session, const Attempt *attempt)
 	RespProgress *progress = session->progress;
 	const RespCall *call = &attempt->call;
 
-	progress->retried = false;
+	progress->retried = progress->in_steps = false;
 	if (call->outcome == RESP_BLOCKED && call->rewritten.len > 0)
 		rewrite_command(&session->input, attempt->end, &call->rewritten);
 	if (call->outcome == RESP_BLOCKED || call->outcome == RESP_HAND_BACK)

@@ -1,4 +1,4 @@
-# A reply of the Redis port promises what a commit promises, synchronous replication included.
+# Commits of the Redis port on a bad day: without the synchronous standby, and with full memory.
 use strict;
 use warnings FATAL => 'all';
 
@@ -6,22 +6,26 @@ use RedisPort;
 use StreamTest;
 use Test::More;
 
-# The standby never connects.
 my ($node, $port) = port_node('commit', streaming => 1, conf => q{
+	stream.memory = '8MB'
 	synchronous_standby_names = 'absent'
 	synchronous_commit = local});
 my $sql = sub { $node->safe_psql('postgres', $_[0]) };
+
+# --- the standby never connects ---
+
 my $unconfirmed = q{FROM pg_stat_activity WHERE wait_event = 'SyncRep'};
 
-$sql->('ALTER ROLE app SET synchronous_commit = on');
+port_role($node, 'careful');
+$sql->('ALTER ROLE careful SET synchronous_commit = on');
 
 sub waiting_producer
 {
-	my $client = RedisPort->login($port);
+	my $producer = RedisPort->login($port, 'careful');
 
-	$client->send(qw(XADD s * a 1));
+	$producer->send(qw(XADD s * a 1));
 	$node->poll_query_until('postgres', "SELECT count(*) = 1 $unconfirmed") or die;
-	return $client;
+	return $producer;
 }
 
 my $client = waiting_producer();
@@ -31,5 +35,29 @@ is($client->reply, '', 'a terminated backend does not acknowledge what the stand
 $client = waiting_producer();
 $node->stop('fast');
 is($client->reply, '', 'nor does a server that shuts down');
+$node->start;
+wait_port($port);
+
+# --- streams fill the memory ---
+
+is( sqlstate($node, q{
+		SET ROLE app;
+		DO $$ BEGIN
+			FOR n IN 1 .. 20000 LOOP
+				PERFORM stream.xcreate('key:' || n);
+				IF n % 50 = 0 THEN COMMIT; END IF;
+			END LOOP;
+		END $$}),
+	'53200', 'the memory is full');
+
+my @keys = map { "key:$_" } 1 .. 20_000;
+$client = RedisPort->login($port);
+my $streams = $client->call('DBSIZE');
+
+$client->call(@$_) for ['MULTI'], [ 'DEL', @keys ];
+like($client->call('EXEC'), qr/^-OOM/m, 'one transaction cannot drop so many streams');
+is($client->call('DBSIZE'), $streams, 'and drops none');
+is($client->call('DEL', @keys), $streams, 'DEL outside MULTI drops and counts them all');
+is($client->call('DBSIZE'), ":0\r\n", 'none is left');
 
 done_testing();
