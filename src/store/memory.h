@@ -22,6 +22,7 @@ typedef struct MemoryUsage
 	uint64		most_held;		/* in one stream, */
 	int			holder;			/* by the process with this PID */
 	uint64		streams;		/* counts from here on */
+	uint64		free_slots;		/* of dropped streams; only new streams can use them */
 	uint64		pending;
 	uint64		tombstones;
 	uint64		idempotency_keys;

@@ -121,6 +121,7 @@ strm_memory_usage(MemoryUsage *usage)
 		if (ss->state == SS_LIVE && count_stream(ss, usage))
 			db = STRM_PTR(Db, ss->db);
 		usage->streams += ss->state == SS_PROVISIONAL;
+		usage->free_slots += ss->state == SS_FREE;
 		strm_unlock(ss);
 		if (db != NULL)
 			usage->databases = list_append_unique_ptr(usage->databases, db);
@@ -181,6 +182,11 @@ strm_raise_full_for(uint64 needed)
 				   psprintf("%llu bytes are waiting for a stream checkpoint.",
 							(unsigned long long) unsaved),
 				   "Check stream.folds in each database and max_worker_processes");
+	if (usage.free_slots * sizeof(SharedStream) > most / 2)
+		raise_full(&stats,
+				   psprintf("The slots of %llu dropped streams are kept for new streams.",
+							(unsigned long long) usage.free_slots),
+				   "Restart the server to release them");
 	raise_full(&stats,
 			   psprintf("%llu streams with their groups, %llu pending entries, %llu tombstones "
 						"and %llu idempotency keys cannot be evicted.",
