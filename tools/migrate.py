@@ -169,12 +169,23 @@ class Migration:
             return False
         return True
 
+    def copy_page(self, page: list[Entry]) -> None:
+        try:
+            self.target.transaction([("XADD", self.key, at, *fields) for at, fields in page])
+        except redis.ResponseError as error:
+            # MULTI goes on after an error, and an entry cannot be added below the last id.
+            copied = self.target.call("XRANGE", self.key, page[0][0], page[-1][0])
+            if all(got[0] == want[0] for got, want in zip(copied, page)):
+                raise
+            self.target.call("DEL", self.key)
+            raise MigrationError(f"{error}; the copy lacked an entry and was deleted") from error
+
     def copy_entries(self) -> None:
         have = self.target.info(self.key)
         want = self.source.info(self.key)
         progress = Progress(self.key, "entries", have[b"length"], want[b"length"])
         for page in self.source.pages(self.key, have[b"last-generated-id"]):
-            self.target.transaction([("XADD", self.key, at, *fields) for at, fields in page])
+            self.copy_page(page)
             progress.add(len(page))
             # Do not chase the producers.
             if parse_id(page[-1][0]) >= parse_id(want[b"last-generated-id"]):

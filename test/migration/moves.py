@@ -205,6 +205,17 @@ class Moves(unittest.TestCase):
         self.assert_script(*arguments)
         self.assertEqual(state(port, self.key), state(old, self.key))
 
+    def test_script_skips_no_refused_entry(self):
+        """The port refuses one entry of a page.  A deletion then hides that one is missing."""
+        for n in range(1, 6):
+            old("XADD", self.key, f"{n}-0", "data", b"x" * (20_000_000 if n == 4 else 1))
+        self.assert_script(REDIS_URL, PORT_URL, self.key, status=1, says="OOM")
+        old("XDEL", self.key, "2-0")
+        self.assert_script(REDIS_URL, PORT_URL, self.key, "--finish", status=1, says="OOM")
+        old("XDEL", self.key, "4-0")
+        self.assert_script(REDIS_URL, PORT_URL, self.key, "--finish")
+        self.assertEqual(state(port, self.key), state(old, self.key))
+
     def test_pipe_of_the_manual(self):
         change(old, self.key, self.rng, 50)
         subprocess.run(
