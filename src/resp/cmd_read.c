@@ -12,6 +12,12 @@
 /* A read ends here by itself, well before the limit of a reply. */
 #define REPLY_BYTES_SOFT_MAX	((int64) 512 * 1024 * 1024)
 
+/*
+ * Deliveries need shared memory to commit, so a read of a whole backlog could fail every time.
+ * Without COUNT, a group gets one entry for this many bytes of stream.memory.
+ */
+#define MEMORY_PER_DELIVERY		1024
+
 typedef struct ReadArgs
 {
 	int64		count;
@@ -119,7 +125,7 @@ parse_read(const RespCall *call, bool in_group)
 	if (args.maxcount.given && args.maxcount.value < args.count)
 		fail("ERR MAXCOUNT must be greater than or equal to COUNT");
 	if (args.count <= 0)
-		args.count = COUNT_ALL;
+		args.count = in_group ? memory_limit() / MEMORY_PER_DELIVERY : COUNT_ALL;
 	return args;
 }
 

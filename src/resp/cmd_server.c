@@ -54,7 +54,7 @@ cmd_role(RespCall *call)
 	reply_int(call, 0);
 }
 
-static long long
+long long
 memory_limit(void)
 {
 	return strtoll(GetConfigOption("stream.memory", false, false), NULL, 10) * 1024 * 1024;

@@ -38,6 +38,15 @@ is($client->reply, '', 'nor does a server that shuts down');
 $node->start;
 wait_port($port);
 
+# --- a backlog that is too large for one commit ---
+
+$client = RedisPort->login($port);
+$client->call(qw(XGROUP CREATE backlog g 0 MKSTREAM));
+$sql->(q{SELECT count(stream.xadd('backlog', '{"a": 1}')) FROM generate_series(1, 20000);} x 4);
+like($client->call(qw(XREADGROUP GROUP g c STREAMS backlog >)),
+	qr/^\*1\r\n\*2\r\n\$7\r\nbacklog\r\n\*8192\r\n/, 'a read without COUNT takes a part of it');
+$client->call(qw(DEL backlog));
+
 # --- streams fill the memory ---
 
 is( sqlstate($node, q{
@@ -51,7 +60,6 @@ is( sqlstate($node, q{
 	'53200', 'the memory is full');
 
 my @keys = map { "key:$_" } 1 .. 20_000;
-$client = RedisPort->login($port);
 my $streams = $client->call('DBSIZE');
 
 $client->call(@$_) for ['MULTI'], [ 'DEL', @keys ];
