@@ -15,8 +15,7 @@
 int64
 api_expiry_clock(void)
 {
-	/* Without shared memory, the command that follows fails. */
-	return strm_shmem_ready() ? (int64) strm_now_ms() : 0;
+	return (int64) strm_server_ms();
 }
 
 static bool

@@ -32,8 +32,8 @@ count_ms(void)
 	return (uint64) t.tv_sec * 1000 + (uint64) t.tv_nsec / 1000000;
 }
 
-static uint64
-server_ms(void)
+uint64
+strm_server_ms(void)
 {
 	return (uint64) (GetCurrentTimestamp() +
 					 (POSTGRES_EPOCH_JDATE - UNIX_EPOCH_JDATE) * USECS_PER_DAY) / 1000;
@@ -58,7 +58,7 @@ read_clocks(uint64 *count, uint64 *server)
 	do
 	{
 		*count = count_ms();
-		*server = server_ms();
+		*server = strm_server_ms();
 	} while (count_ms() != *count);
 }
 
@@ -85,7 +85,7 @@ uint64
 strm_clock_ahead(void)
 {
 	uint64		now = strm_now_ms();
-	uint64		server = server_ms();
+	uint64		server = strm_server_ms();
 
 	return now >= server + AHEAD_MIN ? now - server : 0;
 }

@@ -6,6 +6,8 @@
  * because it may yet commit a later deadline.  Other writers wait for it.  So once a stream has
  * expired it stays expired, although it is only dropped later.
  *
+ * Deadlines are times of the server's clock: strm_now_ms stays ahead after that is set back.
+ *
  * These functions need the stream's lock.
  */
 #ifndef STREAM_STORE_DEADLINE_H
@@ -18,7 +20,7 @@ static inline bool
 strm_deadline_passed(const SharedStream *ss)
 {
 	AssertLocked(ss);
-	return ss->stream.deadline != 0 && !ss->broken && ss->stream.deadline < strm_now_ms();
+	return ss->stream.deadline != 0 && !ss->broken && ss->stream.deadline < strm_server_ms();
 }
 
 /* A transaction that keeps the stream alive, to wait for; InvalidTransactionId: none. */

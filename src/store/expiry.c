@@ -39,7 +39,7 @@ strm_deadline_note(SharedStream *ss)
 {
 	AssertLocked(ss);
 	if (ss->stream.deadline != 0)
-		strm_expiry_note(STRM_PTR(Db, ss->db), 0, ss->stream.deadline + 1);
+		strm_expiry_note(STRM_PTR(Db, ss->db), 0, ss->stream.deadline + 1 + strm_clock_ahead());
 }
 
 TransactionId

@@ -45,4 +45,14 @@ is($node->safe_psql('postgres', q{
 	CALL stream.upkeep();
 	SELECT fields->>'n' FROM stream.xrange('recent')}), 2, 'maxage follows the corrected clock');
 
+$node->safe_psql('postgres', q{
+	SELECT stream.xcreate(key) FROM unnest('{at,in,over}'::text[]) key;
+	SELECT stream.xexpireat('at', now() + '1 hour'), stream.xexpire('in', '1 hour'), stream.xexpire('over', '1 ms')});
+is($node->safe_psql('postgres', q{
+	SELECT count(*) FROM stream.streams
+	WHERE expires_at - now() BETWEEN '50 min' AND '61 min' AND stream.xttl(stream) BETWEEN '50 min' AND '61 min'}),
+	2, 'and so do deadlines');
+ok($node->poll_query_until('postgres', q{SELECT count(*) = 0 FROM stream.catalog WHERE name = 'over'}),
+	'at which the worker drops a stream');
+
 done_testing();
