@@ -53,11 +53,18 @@ sub wait_port
 	'the Redis port';
 }
 
+# The listener may answer before the supervisor has logged its PID.
 sub listener_pid
 {
 	my ($node) = @_;
+	my $pid;
 
-	return (slurp_file($node->logfile) =~ /listener PID (\d+)/g)[-1];
+	wait_for {
+		$pid = (slurp_file($node->logfile) =~ /listener PID (\d+)/g)[-1];
+		$pid && (eval { slurp_file("/proc/$pid/stat") } // '') =~ /\) [^ZX]/
+	}
+	'the PID of a running listener';
+	return $pid;
 }
 
 sub encode_command

@@ -7,8 +7,8 @@ use StreamTest;
 use Test::More;
 
 my ($node, $port) = port_node('blocking', conf => q{
-	max_connections = 12
-	superuser_reserved_connections = 2
+	max_connections = 16
+	superuser_reserved_connections = 6
 	max_wal_senders = 0
 	stream.redis_backends = 4});
 my $sql = sub { $node->safe_psql('postgres', $_[0]) };

@@ -109,6 +109,8 @@ $node->reload;
 my $silent;
 wait_for { ($silent = RedisPort->connect($port))->readable(3) } 'the timeout';
 is($silent->reply, '', 'a client that does not log in is closed');
-is($bystander->call('PING'), "+PONG\r\n", 'a silent one that has logged in is not');
+
+# SELECT needs no backend, whose login could itself take more than that second.
+is($bystander->call(qw(SELECT 0)), $OK, 'a silent one that has logged in is not');
 
 done_testing();
