@@ -13,6 +13,7 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
+#include "resp/lock_watch.h"
 #include "resp/progress.h"
 #include "resp/transaction.h"
 
@@ -106,7 +107,10 @@ sleep_watching(long timeout, uint32 wait_event)
 		timeout = ADMISSION_CHECK_MS;
 	MemoryContextSwitchTo(progress->command_context);
 	transaction_commit();
-	outcome = watch_sockets(progress->wait, timeout, wait_event);
+
+	/* After a wait for a lock, the listener has to be told again that the read sleeps. */
+	outcome = lock_watch_pause() ? RESP_BLOCKED
+		: watch_sockets(progress->wait, timeout, wait_event);
 
 	/* The abort of this transaction takes the reader out of the wait queues. */
 	transaction_begin();
@@ -120,10 +124,22 @@ sleep_watching(long timeout, uint32 wait_event)
 	}
 }
 
+/*
+ * Precedes each look, in which a group read may wait for a lock.  XREAD does not, and since it
+ * looks after any wake-up, the timer's leftover signal would make it poll.
+ */
+static void
+commit_and_watch(void)
+{
+	transaction_chain();
+	if (sleeper->progress->attempt.call.command->run == cmd_xreadgroup)
+		lock_watch_resume();
+}
+
 const Blocking *
 block_waiting(RespSession *session)
 {
-	static const Blocking waiting = {.commit = transaction_chain, .sleep = sleep_watching};
+	static const Blocking waiting = {.commit = commit_and_watch, .sleep = sleep_watching};
 
 	sleeper = session;
 	return &waiting;

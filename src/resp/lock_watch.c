@@ -84,14 +84,27 @@ lock_watch_start(pgsocket client_socket)
 		timer = RegisterTimeout(USER_TIMEOUT, on_tick);
 	client = client_socket;
 	ticks = reported = cancelled = 0;
+	lock_watch_resume();
+}
+
+void
+lock_watch_resume(void)
+{
 	enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), TICK_MS),
 						 TICK_MS);
 }
 
 bool
-lock_watch_stop(void)
+lock_watch_pause(void)
 {
 	disable_timeout(timer, false);
+	return reported;
+}
+
+bool
+lock_watch_stop(void)
+{
+	(void) lock_watch_pause();
 	cancelled = false;
 	return reported;
 }

@@ -9,6 +9,10 @@
 extern void lock_watch_start(pgsocket client_socket);
 extern bool lock_watch_stop(void);
 
+/* A read that sleeps must not be woken by the timer.  Pausing returns as lock_watch_stop does. */
+extern bool lock_watch_pause(void);
+extern void lock_watch_resume(void);
+
 /* Has the watch cancelled a command since it was started? */
 extern bool lock_watch_cancelled(void);
 

@@ -326,7 +326,10 @@ block(void)
 
 	tell_listener(TURN_BLOCKED);
 	turn.blocked = true;
+	lock_watch_start(turn.socket);
 	outcome = resp_session_wait(turn.session, &wait);
+	if (lock_watch_stop())
+		tell_listener(TURN_LOCK_DONE);
 	turn.progressed_at = now_ms();
 	deliver(outcome);
 	return outcome;

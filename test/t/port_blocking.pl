@@ -134,6 +134,36 @@ $holder->();
 like($_->reply, qr/^\$\d+/, 'the others finish') for @staying;
 is($producer->call(qw(XLEN locked)), ":3\r\n", 'and only they have added entries');
 
+# The readers wake up for an entry, but another transaction has meanwhile queued for the stream.
+$producer->call(qw(XGROUP CREATE woken), $_, qw($ MKSTREAM)) for 1 .. 3;
+my @woken = map { reader('app', qw(XREADGROUP GROUP), $_, qw(c BLOCK 0 STREAMS woken >)) } 1 .. 3;
+wait_for {
+	$sql->(q{SELECT count(*) = 3 FROM stream.activity
+		WHERE stream = 'woken' AND state = 'waiting'}) eq 't'
+} 'three sleeping readers';
+my $adder = background($node, q{
+	BEGIN;
+	SELECT stream.xadd('woken', '{"n": 1}', '1-1');
+	SELECT count(*) FROM stream.xread('commit', '0', block => '3 minutes');
+	COMMIT});
+wait_for { $adder->('peek') =~ /^1-1$/m } 'the entry';
+$holder = background($node, q{
+	BEGIN;
+	SELECT stream.xcfgset('woken', maxlen => 10);
+	SELECT count(*) FROM stream.xread('release', '0', block => '0');
+	ROLLBACK});
+wait_for { $lock_waits->() == 1 } 'the wait for the stream';
+$sql->(q{SELECT stream.xadd('commit', '{"n": 1}')});
+$adder->();
+wait_for { $holder->('peek') ne '' && $lock_waits->() == 3 } 'the readers wait for the lock';
+$producer->send(qw(XADD woken * n 2));
+wait_for { $lock_waits->() == 4 } 'and a producer';
+is($staying[0]->call('PING'), "+PONG\r\n", 'readers that wake up to a lock do not shut others out');
+$sql->(q{SELECT stream.xadd('release', '{"n": 1}')});
+$holder->();
+is((grep { $_->reply =~ /^(-TRYAGAIN|1-1\r)/m } @woken), 3, 'each gets its entry or may try again');
+$producer->reply;
+
 # --- clients that stall inside MULTI ------------------------------------------
 
 my @stalled = map { RedisPort->login($port) } 1 .. 4;

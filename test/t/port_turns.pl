@@ -96,6 +96,7 @@ is($two->reply, $PONG, 'a turn that has not begun is repeated in another backend
 is($two->call(qw(SELECT 1)) . $two->call('DBSIZE'), "$OK:0\r\n", 'a client uses another database');
 wait_for { $backends->('count(*)') == 0 } 'idle backends have exited';
 is(sqlstate($node, 'DROP DATABASE spare'), '', 'an idle client does not prevent DROP DATABASE');
-unlike(slurp_file($node->logfile), qr/duration: .*CALL stream\.redis_serve/, 'a turn is no slow statement');
+unlike(slurp_file($node->logfile), qr/duration: .*CALL stream\.redis_serve/,
+	'a turn is no slow statement');
 
 done_testing();
