@@ -416,8 +416,13 @@ sub run_failovers
 	my @errors;
 
 	$_->stop for $node, $follower->[0];
-	$node = stream_node('member0', streaming => 1,
-		conf => "$conf\nhot_standby_feedback = on\nwal_keep_size = '128MB'\n");
+
+	# One database does not always fill the memory, so here every checkpoint evicts.
+	$node = stream_node('member0', streaming => 1, conf => $conf . q{
+hot_standby_feedback = on
+wal_keep_size = '128MB'
+stream.test_point = 'leave'
+});
 	local $ENV{PGPORT} = $node->port;
 	create_database('failover');
 
