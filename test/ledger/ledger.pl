@@ -31,9 +31,9 @@ my $MAX_ROUND_SECONDS = 300;
 my $PATIENCE = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 60;
 my $EMPTY_STREAM_BYTES = 2048;
 
-# libpq prints this if the server dies during a connection attempt.  The client reports the loss.
+# libpq prints this if the backend is ended during a connection attempt.  The client reports that.
 my $SHUTDOWN_NOTICE =
-  qr/WARNING:  terminating connection|DETAIL:  The postmaster has commanded|HINT:  In a moment/;
+  qr/(?:WARNING|FATAL):  terminating connection|DETAIL:  The postmaster has|HINT:  In a moment/;
 
 # The features that each database leaves out.  Without delays, its workers never add an entry.
 my %omitted = (first => [], second => [], undelayed => [qw(delays schedules)]);
