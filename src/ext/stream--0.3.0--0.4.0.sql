@@ -1,0 +1,1 @@
+\echo Use "ALTER EXTENSION stream UPDATE" to load this file. \quit
