@@ -10,19 +10,23 @@ declare -A may=(
 	[wire]="engine"
 	[listener]="wire"
 	[store]="engine"
-	[journal]="store engine"
-	[fold]="journal store engine"
-	[standby]="journal store engine"
-	[xact]="standby journal store engine"
-	[view]="xact standby journal store engine types"
-	[command]="view xact journal store engine types"
-	[api]="command view xact standby journal store engine types wire"
+	[heap]="store engine"
+	[journal]="heap store engine"
+	[shelf]="journal heap store engine"
+	[load]="shelf journal heap store engine"
+	[fold]="load shelf journal heap store engine"
+	[standby]="load shelf journal heap store engine"
+	[xact]="standby load shelf journal heap store engine"
+	[view]="xact standby shelf journal heap store engine types"
+	[command]="view xact shelf journal heap store engine types"
+	[api]="command view xact standby load shelf journal heap store engine types wire"
 	[plan]="api types"
-	[sqlfn]="plan api types"
+	[sqlfn]="api types"
+	[scan]="sqlfn plan api types"
 	[table]="plan api types"
 	[resp]="api types wire"
-	[module]="sqlfn table resp worker api fold journal"
-	[worker]="api fold standby journal store engine types"
+	[module]="scan sqlfn table resp worker api fold load heap types"
+	[worker]="api fold standby load shelf journal heap store engine types"
 )
 
 # Includes that are allowed in spite of that, as FILE:HEADER patterns.
@@ -67,11 +71,12 @@ forbid() {
 # The headers of the API include those of lower layers, so names are checked too.
 commands=$(grep -ohE '\bstrm_\w+\(' src/command/*.h | tr -d '(' | grep -vx strm_sort_ids |
 	paste -sd'|')
-front=(src/sqlfn src/table src/plan)
+front=(src/sqlfn src/scan src/table src/plan src/resp)
 forbid "privileges and commands belong in src/api" \
 	"\\b(PRIV_|strm_open_|strm_allowed|($commands)\\()" "${front[@]}" src/worker
 forbid "locks and waiting belong in src/api" \
-	'\b(strm_lock|SharedStream|strm_use\b|strm_wait_|WaitLatch)' "${front[@]}"
+	'\b(strm_lock|SharedStream|strm_use\b|strm_wait_)' "${front[@]}"
+forbid "only src/resp waits for its client" '\bWaitLatch' --exclude-dir=resp "${front[@]}"
 forbid "these headers are private to src/api" \
 	'"api/(common|entries|letter)\.h"' "${front[@]}" src/worker
 forbid "use run_as or try_briefly" 'SetUserIdAndSecContext|\bLockTimeout =' --exclude=common.c \

@@ -16,8 +16,9 @@
 
 #include "api/common.h"
 #include "api/maintain.h"
-#include "journal/away.h"
-#include "journal/save.h"
+#include "load/load.h"
+#include "shelf/away.h"
+#include "shelf/save.h"
 
 typedef struct Check
 {

@@ -8,8 +8,8 @@
 #include "storage/proc.h"
 
 #include "api/common.h"
-#include "journal/delay_table.h"
-#include "journal/version.h"
+#include "heap/delay_table.h"
+#include "heap/version.h"
 #include "xact/pend.h"
 
 #define BRIEF_WAIT_MS	100

@@ -16,6 +16,7 @@
 
 #include "api/common.h"
 #include "api/delay.h"
+#include "load/load.h"
 #include "types/streamid.h"
 
 #define DEDUP_KEY_MAX	512

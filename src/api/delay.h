@@ -12,7 +12,7 @@
 #include "utils/hsearch.h"
 
 #include "api/api.h"
-#include "journal/delay_table.h"
+#include "heap/delay_table.h"
 
 /* --- delay.c: scheduling and changing --- */
 

@@ -17,7 +17,7 @@
 
 #include "api/common.h"
 #include "api/delay.h"
-#include "journal/background.h"
+#include "load/background.h"
 
 #define BATCH_STREAMS	50		/* fewer than the subtransactions that a backend caches */
 #define BATCH_MEMORY	32		/* a batch takes at most this fraction of stream.memory */

@@ -2,7 +2,7 @@
  * follow.c
  *	  Following another database by logical replication, and switching over.
  *
- * These are the checks of the subscription; journal/follower.c handles the tables.  They use SQL,
+ * These are the checks of the subscription; load/follower.c handles the tables.  They use SQL,
  * which is more stable across server versions than the replication internals.
  */
 #include "postgres.h"
@@ -22,7 +22,7 @@
 #include "utils/snapmgr.h"
 
 #include "api/follow.h"
-#include "journal/follower.h"
+#include "load/follower.h"
 #include "store/tasks.h"
 
 #define POLL_MS		5

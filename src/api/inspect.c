@@ -21,8 +21,8 @@
 
 #include "api/common.h"
 #include "api/inspect.h"
-#include "journal/away.h"
 #include "journal/journal.h"
+#include "shelf/away.h"
 #include "store/deadline.h"
 #include "xact/pend.h"
 

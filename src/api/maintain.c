@@ -8,7 +8,7 @@
 
 #include "api/common.h"
 #include "api/maintain.h"
-#include "journal/background.h"
+#include "load/background.h"
 #include "store/tasks.h"
 #include "xact/prepare.h"
 

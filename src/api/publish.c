@@ -16,8 +16,8 @@
 
 #include "api/common.h"
 #include "api/publish.h"
-#include "journal/follower.h"
-#include "journal/outbox.h"
+#include "heap/outbox.h"
+#include "load/follower.h"
 #include "types/idtext.h"
 #include "xact/pend.h"
 

@@ -15,7 +15,7 @@
  * Runs (engine/group.h) come from the walk: an entry passed over ends one, and
  * so does an id that another transaction has reserved.
  *
- * Entries that have left memory are read from their rows (journal/away.h).  What is
+ * Entries that have left memory are read from their rows (shelf/away.h).  What is
  * chosen ends where a row is missing, and goes on from there when it was fetched.
  *
  * An entry may be new to the group and still have a record: the cursor was set
@@ -27,7 +27,7 @@
 #include "postgres.h"
 
 #include "command/keywalk.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "store/released.h"
 #include "view/walk.h"
 

@@ -16,7 +16,7 @@
 #include "command/command.h"
 #include "command/deadline.h"
 #include "command/lock.h"
-#include "journal/delay_table.h"
+#include "heap/delay_table.h"
 #include "store/deadline.h"
 
 static void

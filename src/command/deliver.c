@@ -14,7 +14,7 @@
 #include "utils/snapmgr.h"
 
 #include "command/collect.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 
 static void
 collect_init(Collect *c, GroupTarget *gt, GroupPend *gp, const ReadSpec *spec, Call *call, Unseen *u,

@@ -23,7 +23,7 @@
 
 #include "command/groups.h"
 #include "command/lock.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 
 /* The greatest id of a live entry, 0-0 if there is none.  Lock held. */
 static StreamId

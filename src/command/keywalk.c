@@ -13,7 +13,7 @@
 #include "postgres.h"
 
 #include "command/keywalk.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "store/lanes.h"
 #include "view/walk.h"
 

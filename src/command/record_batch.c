@@ -12,7 +12,7 @@
 #include "miscadmin.h"
 
 #include "command/record_batch.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "store/revive.h"
 
 void
@@ -146,7 +146,7 @@ conflicting_xact(const Batch *b, const Gop *op, StreamId id, bool pending)
 }
 
 /* The named ids from `at` on, up to one that must be waited for, or whose row is
- * missing (journal/away.h); returns where to go on. */
+ * missing (shelf/away.h); returns where to go on. */
 static int
 named_batch(Batch *b, const StreamId *ids, int at, int end, const Named *named)
 {

@@ -8,7 +8,7 @@
 #include "utils/snapmgr.h"
 
 #include "command/record_batch.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "view/walk.h"
 
 /* --- claims --- */

@@ -5,7 +5,7 @@
 #include "postgres.h"
 
 #include "command/record_batch.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "store/revive.h"
 #include "view/walk.h"
 

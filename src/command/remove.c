@@ -15,7 +15,7 @@
 
 #include "command/command.h"
 #include "command/lock.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "view/walk.h"
 
 /* Another transaction that removes this id, to wait for.  Lock held. */

@@ -12,8 +12,8 @@
 #include "command/command.h"
 #include "command/lock.h"
 #include "engine/expiry.h"
-#include "journal/away.h"
-#include "journal/size.h"
+#include "shelf/away.h"
+#include "shelf/size.h"
 
 /* A transaction that appends more entries than this is a bulk load. */
 #define BULK_ENTRIES	100

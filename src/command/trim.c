@@ -14,7 +14,7 @@
 #include "command/command.h"
 #include "command/lock.h"
 #include "engine/expiry.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "view/walk.h"
 
 /* One entry less to remove; true when that was the last. */

@@ -12,7 +12,7 @@
 #include "postgres.h"
 
 #include "command/collect.h"
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "store/lanes.h"
 #include "store/revive.h"
 #include "view/walk.h"

@@ -14,7 +14,7 @@
 #ifndef STREAM_FOLD_H
 #define STREAM_FOLD_H
 
-#include "journal/save.h"
+#include "shelf/save.h"
 
 /* --- fold.c: one stream --- */
 

@@ -47,7 +47,8 @@
 
 #include "compat.h"
 #include "fold/fold.h"
-#include "journal/decoding.h"
+#include "heap/decoding.h"
+#include "load/load.h"
 
 #define TRANSACTION_STREAMS	1000	/* folds that share a transaction */
 #define SCARCE_STREAMS		50	/* the same while each draws on the memory reserve */

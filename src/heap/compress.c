@@ -17,8 +17,8 @@
 #include "utils/memutils.h"
 
 #include "compat.h"
-#include "journal/compress.h"
-#include "journal/rows.h"
+#include "heap/compress.h"
+#include "heap/rows.h"
 
 #define COMPRESS_FROM	1024	/* bytes */
 #define RATIO_MAX		256		/* neither lz4 nor pglz can reach it */

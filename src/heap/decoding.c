@@ -13,7 +13,7 @@
 #include "miscadmin.h"
 #include "replication/slot.h"
 
-#include "journal/decoding.h"
+#include "heap/decoding.h"
 
 static bool
 is_being_created(ReplicationSlot *slot)

@@ -18,8 +18,8 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
-#include "journal/delay_table.h"
-#include "journal/rows.h"
+#include "heap/delay_table.h"
+#include "heap/rows.h"
 
 enum
 {

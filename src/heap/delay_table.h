@@ -10,7 +10,7 @@
 
 #include "nodes/parsenodes.h"
 
-#include "journal/journal.h"
+#include "heap/heap.h"
 
 /* Delayed entries are enqueued in this order. */
 typedef struct DelayPosition

@@ -18,7 +18,7 @@
 #include "utils/acl.h"
 #include "utils/lsyscache.h"
 
-#include "journal/delay_table.h"
+#include "heap/delay_table.h"
 
 /* Add the relations that a query names to *relations. */
 static bool

@@ -16,9 +16,9 @@
 #include "utils/snapmgr.h"
 
 #include "compat.h"
-#include "journal/decoding.h"
-#include "journal/journal.h"
-#include "journal/outbox.h"
+#include "heap/decoding.h"
+#include "heap/heap.h"
+#include "heap/outbox.h"
 
 Oid
 outbox_oid(void)

@@ -30,8 +30,8 @@
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
-#include "journal/journal.h"
-#include "journal/rows.h"
+#include "heap/heap.h"
+#include "heap/rows.h"
 
 /* --- privileges as text --- */
 

@@ -22,9 +22,9 @@
 #include "utils/lsyscache.h"
 #include "utils/relcache.h"
 #include "utils/snapmgr.h"
-#include "utils/timestamp.h"
 
-#include "journal/save.h"
+#include "heap/heap.h"
+#include "heap/rows.h"
 
 static const char *const names[] = {
 	[TABLE_CATALOG] = "catalog",
@@ -189,20 +189,15 @@ journal_in_use(void)
 }
 
 void
-journal_mark_in_use(void)
+load_unsound(const char *table, const ItemPointerData *tid, const char *what)
 {
-	Relation	rel;
-	Datum		values[1] = {TimestampTzGetDatum(GetCurrentTimestamp())};
-	bool		nulls[1] = {false};
-	HeapTuple	tuple;
-
-	journal_keep_guard(true);
-	rel = strm_table_open(TABLE_IN_USE, RowExclusiveLock);
-	tuple = heap_form_tuple(RelationGetDescr(rel), values, nulls);
-	heap_insert(rel, tuple, GetCurrentCommandId(true), 0, NULL);
-	heap_freetuple(tuple);
-	table_close(rel, NoLock);
-	save_first_marker();
+	ereport(ERROR,
+			(errcode(ERRCODE_DATA_CORRUPTED),
+			 errmsg("stored streams are damaged"),
+			 errdetail("Row (%u,%u) of table \"stream.%s\": %s.",
+					   ItemPointerGetBlockNumberNoCheck(tid), ItemPointerGetOffsetNumberNoCheck(tid),
+					   table, what),
+			 errhint("Restore the table from a backup.")));
 }
 
 void

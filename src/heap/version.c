@@ -15,8 +15,8 @@
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 
-#include "journal/journal.h"
-#include "journal/version.h"
+#include "heap/heap.h"
+#include "heap/version.h"
 
 /* NULL if the extension is not installed. */
 static char *

@@ -1,13 +1,12 @@
 /*
  * prepared_table.c
- *	  Writing, consuming and loading the rows of stream.prepared.
+ *	  Writing, reading and consuming the rows of stream.prepared.
  *
  * Nothing here takes a snapshot: the callers run during commit, or in transactions that may be
  * serializable.
  */
 #include "postgres.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
@@ -27,27 +26,7 @@ enum
 	Natts_prepared = Anum_prepared_bytes
 };
 
-typedef struct PreparedRow
-{
-	int64		key;
-	int32		piece;
-	pg_crc32c	crc;
-	const char *data;
-	Size		len;
-} PreparedRow;
-
-typedef struct RowScan
-{
-	Relation	rel;
-	Relation	index;
-	SysScanDesc scan;
-	HeapTuple	tuple;
-	PreparedRow row;
-} RowScan;
-
 #define PIECES_BAD	"a piece is missing or its checksum is wrong"
-
-void		(*prepared_recover) (Loader *ld, const StoredPrepared *stored);
 
 /* --- writing --- */
 
@@ -104,9 +83,8 @@ prepared_write_end(PreparedWriter *w)
 
 /* --- reading --- */
 
-/* In key order; key NULL: all rows. */
-static void
-scan_begin(RowScan *s, Relation rel, const int64 *key, Snapshot snap)
+void
+prepared_scan_begin(PreparedScan *s, Relation rel, const int64 *key, Snapshot snap)
 {
 	ScanKeyData condition;
 
@@ -117,8 +95,8 @@ scan_begin(RowScan *s, Relation rel, const int64 *key, Snapshot snap)
 	s->scan = systable_beginscan_ordered(rel, s->index, snap, key != NULL, &condition);
 }
 
-static bool
-scan_next(RowScan *s)
+bool
+prepared_scan_next(PreparedScan *s)
 {
 	Datum		values[Natts_prepared];
 	bool		nulls[Natts_prepared];
@@ -142,15 +120,15 @@ scan_next(RowScan *s)
 	return true;
 }
 
-static void
-scan_end(RowScan *s)
+void
+prepared_scan_end(PreparedScan *s)
 {
 	systable_endscan_ordered(s->scan);
 	index_close(s->index, AccessShareLock);
 }
 
-static void
-check_piece(const RowScan *s, int32 expected)
+void
+prepared_check_piece(const PreparedScan *s, int32 expected)
 {
 	if (s->row.piece != expected || !EQ_CRC32C(journal_crc(s->row.data, s->row.len), s->row.crc))
 		load_unsound("prepared", &s->tuple->t_self, PIECES_BAD);
@@ -159,17 +137,17 @@ check_piece(const RowScan *s, int32 expected)
 void
 prepared_table_take(Relation rel, int64 key, int32 npieces, PayloadSink *sink)
 {
-	RowScan		s;
+	PreparedScan		s;
 	int32		n = 0;
 
-	for (scan_begin(&s, rel, &key, SnapshotSelf); scan_next(&s); n++)
+	for (prepared_scan_begin(&s, rel, &key, SnapshotSelf); prepared_scan_next(&s); n++)
 	{
-		check_piece(&s, n);
+		prepared_check_piece(&s, n);
 		if (sink != NULL)
 			sink->put(sink, s.row.data, s.row.len);
 		CatalogTupleDelete(rel, &s.tuple->t_self);
 	}
-	scan_end(&s);
+	prepared_scan_end(&s);
 	if (n != npieces)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
@@ -181,16 +159,16 @@ bool
 prepared_table_has(TransactionId xid, Snapshot snap)
 {
 	Relation	rel;
-	RowScan		s;
+	PreparedScan		s;
 	int64		key = xid;
 	bool		found;
 
 	if (!OidIsValid(strm_table_oid(TABLE_PREPARED)))
 		return false;
 	rel = strm_table_open(TABLE_PREPARED, AccessShareLock);
-	scan_begin(&s, rel, &key, snap);
-	found = scan_next(&s);
-	scan_end(&s);
+	prepared_scan_begin(&s, rel, &key, snap);
+	found = prepared_scan_next(&s);
+	prepared_scan_end(&s);
 	table_close(rel, AccessShareLock);
 	return found;
 }
@@ -200,76 +178,18 @@ prepared_table_fits(void)
 {
 	Relation	rel;
 	SnapshotData dirty;
-	RowScan		s;
+	PreparedScan		s;
 	uint64		needed = 0;
 
 	if (!OidIsValid(strm_table_oid(TABLE_PREPARED)))
 		return true;
 	rel = strm_table_open(TABLE_PREPARED, AccessShareLock);
 	InitDirtySnapshot(dirty);
-	for (scan_begin(&s, rel, NULL, &dirty); scan_next(&s);)
+	for (prepared_scan_begin(&s, rel, NULL, &dirty); prepared_scan_next(&s);)
 		needed += PREPARED_MEMORY(s.row.len);
-	scan_end(&s);
+	prepared_scan_end(&s);
 	table_close(rel, AccessShareLock);
 	if (needed > strm_memory_free())
 		(void) strm_evict(needed);
 	return needed <= strm_memory_free();
-}
-
-/* --- loading --- */
-
-/* Its rows vanish from a dirty snapshot, perhaps in the middle of the scan. */
-static bool
-was_rolled_back(const StoredPrepared *stored)
-{
-	return TransactionIdDidAbort(stored->info.xid);
-}
-
-static void
-recover(Loader *ld, const StoredPrepared *stored)
-{
-	if (stored->npieces > 0 && !was_rolled_back(stored))
-		prepared_recover(ld, stored);
-}
-
-void
-load_prepared(Loader *ld)
-{
-	Relation	rel;
-	SnapshotData dirty;
-	RowScan		s;
-	StoredPrepared stored = {0};
-
-	/* what an interrupted load has left */
-	strm_prepared_discard(ld->db->dboid, ld->db->catalog);
-	if (!OidIsValid(strm_table_oid(TABLE_PREPARED)))
-		return;
-	rel = strm_table_open(TABLE_PREPARED, AccessShareLock);
-	InitDirtySnapshot(dirty);
-	for (scan_begin(&s, rel, NULL, &dirty); scan_next(&s);)
-	{
-		TransactionId xmin = HeapTupleHeaderGetXmin(s.tuple->t_data);
-		bool		restored = xmin != s.row.key;
-
-		/* A restore that bypasses the triggers is still writing it. */
-		if (restored && TransactionIdIsValid(dirty.xmin))
-			continue;
-		if (restored)
-			load_met(ld, s.tuple);
-		if (stored.npieces == 0 || s.row.key != stored.info.key)
-		{
-			recover(ld, &stored);
-			stored = (StoredPrepared) {
-				.info = {.key = s.row.key, .xid = restored ? RESTORED_XID : xmin, .delays = true}
-			};
-		}
-		check_piece(&s, stored.npieces++);
-		load_reserve(ld, stored.size + s.row.len);
-		memcpy(ld->payload + stored.size, s.row.data, s.row.len);
-		stored.size += s.row.len;
-		stored.tid = s.tuple->t_self;
-	}
-	recover(ld, &stored);
-	scan_end(&s);
-	table_close(rel, AccessShareLock);
 }

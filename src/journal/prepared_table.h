@@ -8,7 +8,9 @@
 #ifndef STREAM_PREPARED_TABLE_H
 #define STREAM_PREPARED_TABLE_H
 
-#include "journal/load.h"
+#include "access/genam.h"
+
+#include "journal/journal.h"
 #include "store/prepared.h"
 
 typedef struct PreparedWriter
@@ -41,16 +43,30 @@ extern bool prepared_table_has(TransactionId xid, Snapshot snap);
 /* Would the transactions in the table fit into memory, if they were loaded now?  May evict. */
 extern bool prepared_table_fits(void);
 
-/* A transaction as the loader has read it; its payload is in ld->payload. */
-typedef struct StoredPrepared
+typedef struct PreparedRow
 {
-	PreparedInfo info;
-	int32		npieces;
-	Size		size;
-	ItemPointerData tid;		/* of its last row */
-} StoredPrepared;
+	int64		key;
+	int32		piece;
+	pg_crc32c	crc;
+	const char *data;
+	Size		len;
+} PreparedRow;
 
-/* Rebuilds its change sets.  Set by the transaction layer, which load_prepared cannot call. */
-extern void (*prepared_recover) (Loader *ld, const StoredPrepared *stored);
+typedef struct PreparedScan
+{
+	Relation	rel;
+	Relation	index;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+	PreparedRow row;
+} PreparedScan;
+
+/* Scan the rows in key order; key NULL: all rows. */
+extern void prepared_scan_begin(PreparedScan *s, Relation rel, const int64 *key, Snapshot snap);
+extern bool prepared_scan_next(PreparedScan *s);
+extern void prepared_scan_end(PreparedScan *s);
+
+/* XX001 unless the current row is this piece and its checksum is right. */
+extern void prepared_check_piece(const PreparedScan *s, int32 expected);
 
 #endif							/* STREAM_PREPARED_TABLE_H */

@@ -24,9 +24,9 @@
 #include "access/xact.h"
 #include "utils/timestamp.h"
 
-#include "journal/compress.h"
+#include "heap/compress.h"
+#include "heap/rows.h"
 #include "journal/journal.h"
-#include "journal/rows.h"
 #include "store/listen.h"
 
 void

@@ -11,9 +11,9 @@
 
 #include "miscadmin.h"
 
-#include "journal/background.h"
-#include "journal/delay_table.h"
-#include "journal/follower.h"
+#include "heap/delay_table.h"
+#include "load/background.h"
+#include "load/follower.h"
 #include "store/tasks.h"
 
 static bool

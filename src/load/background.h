@@ -5,7 +5,7 @@
 #ifndef STREAM_BACKGROUND_H
 #define STREAM_BACKGROUND_H
 
-#include "journal/journal.h"
+#include "load/load.h"
 
 /* Load the streams, unless there can be nothing to do, and request the tasks they need. */
 extern void journal_load_in_background(Db *db);

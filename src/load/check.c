@@ -18,8 +18,8 @@
 
 #include "compat.h"
 #include "engine/state.h"
-#include "journal/compress.h"
-#include "journal/load.h"
+#include "heap/compress.h"
+#include "load/load.h"
 
 /* A stream that is dropped meanwhile loses its rows, but first its row in the
  * catalog. */

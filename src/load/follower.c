@@ -24,10 +24,10 @@
 #include "utils/timestamp.h"
 
 #include "compat.h"
-#include "journal/decoding.h"
-#include "journal/follower.h"
-#include "journal/rows.h"
-#include "journal/save.h"
+#include "heap/decoding.h"
+#include "heap/rows.h"
+#include "load/follower.h"
+#include "shelf/save.h"
 
 /* InvalidOid before ALTER EXTENSION UPDATE. */
 static Oid

@@ -5,7 +5,7 @@
 #ifndef STREAM_FOLLOWER_H
 #define STREAM_FOLLOWER_H
 
-#include "journal/journal.h"
+#include "load/load.h"
 
 typedef struct Follower
 {

@@ -19,6 +19,7 @@
  */
 #include "postgres.h"
 
+#include "access/heapam.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/namespace.h"
@@ -28,10 +29,11 @@
 #include "replication/logicalworker.h"
 #include "storage/lmgr.h"
 #include "utils/lsyscache.h"
+#include "utils/timestamp.h"
 
 #include "compat.h"
-#include "journal/compress.h"
-#include "journal/follower.h"
+#include "heap/compress.h"
+#include "load/follower.h"
 #include "store/prepared.h"
 #include "store/tasks.h"
 
@@ -251,4 +253,21 @@ stream_whole(PG_FUNCTION_ARGS)
 				 errdetail("The dump would lack entries."),
 				 errhint("Repeat it. On a standby, hot_standby_feedback = on avoids this.")));
 	PG_RETURN_BOOL(true);
+}
+
+void
+journal_mark_in_use(void)
+{
+	Relation	rel;
+	Datum		values[1] = {TimestampTzGetDatum(GetCurrentTimestamp())};
+	bool		nulls[1] = {false};
+	HeapTuple	tuple;
+
+	journal_keep_guard(true);
+	rel = strm_table_open(TABLE_IN_USE, RowExclusiveLock);
+	tuple = heap_form_tuple(RelationGetDescr(rel), values, nulls);
+	heap_insert(rel, tuple, GetCurrentCommandId(true), 0, NULL);
+	heap_freetuple(tuple);
+	table_close(rel, NoLock);
+	save_first_marker();
 }

@@ -36,44 +36,14 @@
 #include "utils/snapmgr.h"
 
 #include "compat.h"
-#include "journal/background.h"
-#include "journal/follower.h"
-#include "journal/load.h"
-#include "journal/version.h"
+#include "heap/version.h"
+#include "load/background.h"
+#include "load/follower.h"
+#include "load/load.h"
+#include "load/load_prepared.h"
 #include "store/listen.h"
 
-void
-load_met(Loader *ld, HeapTuple tuple)
-{
-	TransactionId xmin = HeapTupleHeaderGetXmin(tuple->t_data);
-
-	ld->any_row = true;
-	if (TransactionIdIsNormal(xmin))
-		ld->newest = Max(ld->newest, strm_full_xid(xmin));
-}
-
-void
-load_reserve(Loader *ld, Size bytes)
-{
-	if (bytes <= ld->payload_cap)
-		return;
-	ld->payload_cap = Max(2 * ld->payload_cap, bytes);
-	ld->payload = repalloc_huge(ld->payload, ld->payload_cap);
-}
-
 /* --- the catalog --- */
-
-void
-load_unsound(const char *table, const ItemPointerData *tid, const char *what)
-{
-	ereport(ERROR,
-			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("stored streams are damaged"),
-			 errdetail("Row (%u,%u) of table \"stream.%s\": %s.",
-					   ItemPointerGetBlockNumberNoCheck(tid), ItemPointerGetOffsetNumberNoCheck(tid),
-					   table, what),
-			 errhint("Restore the table from a backup.")));
-}
 
 static void
 deform_row(Relation rel, HeapTuple tuple, Datum *values, int natts)

@@ -1,13 +1,14 @@
 /*
  * load.h
- *	  What the files load*.c share.
+ *	  Opening a database: loading its streams, and guarding and checking its tables.
  */
 #ifndef STREAM_LOAD_H
 #define STREAM_LOAD_H
 
+#include "nodes/primnodes.h"
 #include "utils/hsearch.h"
 
-#include "journal/save.h"
+#include "shelf/save.h"
 
 typedef struct KnownStream
 {
@@ -63,9 +64,6 @@ extern void load_met(Loader *ld, HeapTuple tuple);
 /* Room for so many bytes in ld->payload. */
 extern void load_reserve(Loader *ld, Size bytes);
 
-/* A row that is not as it should be: XX001. */
-pg_noreturn extern void load_unsound(const char *table, const ItemPointerData *tid, const char *what);
-
 /* What is wrong with the shelf. */
 #define LOAD_NO_ROWS	"rows are missing, or not what was written"
 
@@ -75,9 +73,6 @@ extern void load_damaged(SharedStream *ss, const char *table, const ItemPointerD
 
 /* load_journal.c: what has happened since */
 extern void load_journal(Loader *ld);
-
-/* prepared_table.c: prepared transactions take up their reservations again; after the journal */
-extern void load_prepared(Loader *ld);
 
 /* load_saved.c: the states.  What is damaged there makes its stream unusable, and no other. */
 extern void load_saved(Loader *ld);
@@ -104,5 +99,70 @@ extern bool load_state(Loader *ld, SharedStream *ss, const StatePieces *s);
 #define NODE_CHECKSUM		"the checksum is wrong"
 #define NODE_MALFORMED		"the node is malformed"
 #define SHELF_INCOMPLETE	"rows of the stream are missing"
+
+/* --- guard.c: other hands off the tables --- */
+
+extern bool strm_repair;		/* setting: a superuser's hands are let on */
+extern bool journal_own_write;	/* the library itself writes with SQL */
+
+/* Have the triggers of our tables fire always; wait: even if another
+ * transaction holds a table up. */
+extern void journal_keep_guard(bool wait);
+
+/* After an ALTER TABLE of any table: the same if it is ours and in use; else
+ * what was read of ours is forgotten. */
+extern void journal_table_altered(const RangeVar *altered);
+
+/* Write the row that journal_in_use reads. */
+extern void journal_mark_in_use(void);
+
+/* --- load.c --- */
+
+/* See to it that the database's streams are in memory; waits for another
+ * backend that is loading them.  XX001 if the tables are not sound. */
+extern void journal_load(Db *db);
+
+/* Replay the tables without opening the streams; the next load resumes.  Needs OBJECT_LOAD. */
+extern void journal_rehearse_load(Db *db);
+
+/* Has this transaction made the extension's tables?  No other sees them. */
+extern bool journal_is_own(void);
+
+/* Until the transaction ends no backend loads; waits for one that does. */
+extern void journal_hold_load(Db *db);
+extern bool journal_holds_load(const Db *db);
+
+/* The first change set of a database that was found empty is about to be
+ * written.  55000 if the tables were filled since, past the guard. */
+extern void journal_check_empty(Db *db);
+
+/* --- check.c --- */
+
+/* Reading everything that was saved of a stream, to see whether it is sound.  Zero
+ * but for the first members. */
+typedef struct SavedCheck
+{
+	int64		stream_id;
+	bool		has_state;		/* one was committed before the snapshot was taken */
+	void		(*tell) (void *arg, const char *place, const char *problem);
+	void	   *arg;
+	bool		begun;
+	bool		passable;		/* an error now concerns the state, or one row: call it again */
+
+	Arena		arena;			/* memory of this process, with the state alone */
+	Stream		stream;
+	bool		state_sound;
+	uint64		met;			/* living entries that the shelf has */
+	bool		shelf_sound;	/* so far */
+	StreamId	row;			/* the last that was read */
+	StreamId	last;			/* id in a sound row, */
+	uint64		put;			/* and what was put there up to it */
+	uint64		put_bytes;
+	uint32		edition;
+} SavedCheck;
+
+/* Under the active snapshot; no lock is held.  Called again after an error that is
+ * passable, it goes on behind what could not be read. */
+extern void saved_check(SavedCheck *c);
 
 #endif							/* STREAM_LOAD_H */

@@ -13,7 +13,7 @@
 #include "miscadmin.h"
 #include "utils/snapmgr.h"
 
-#include "journal/replay.h"
+#include "load/replay.h"
 
 static void
 apply_set(const ReadyRow *row, ReadySet *ready)

@@ -20,9 +20,9 @@
 
 #include "compat.h"
 #include "engine/state.h"
-#include "journal/away.h"
-#include "journal/load.h"
-#include "journal/version.h"
+#include "heap/version.h"
+#include "load/load.h"
+#include "shelf/away.h"
 
 void
 load_damaged(SharedStream *ss, const char *table, const ItemPointerData *tid, const char *what)

@@ -12,10 +12,10 @@
 #include "utils/memutils.h"
 
 #include "compat.h"
-#include "journal/away.h"
-#include "journal/compress.h"
-#include "journal/replay.h"
-#include "journal/version.h"
+#include "heap/compress.h"
+#include "heap/version.h"
+#include "load/replay.h"
+#include "shelf/away.h"
 
 #define TOMBSTONE_CHARGE	3072	/* about what gop_charge_done reserves for each id */
 

@@ -10,7 +10,7 @@
 #define STREAM_REPLAY_H
 
 #include "engine/idset.h"
-#include "journal/load.h"
+#include "load/load.h"
 
 /* A numbered row, or a piece (num = its set), and where it is. */
 typedef struct RowRef

@@ -22,7 +22,7 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-#include "sqlfn/hooks.h"
+#include "module/hooks.h"
 
 static object_access_hook_type next_hook;
 

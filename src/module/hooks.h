@@ -7,6 +7,6 @@
 
 extern void strm_replication_init(void);	/* replication.c */
 extern void strm_capture_init(void);	/* capture_guard.c */
-extern void strm_grant_hint_init(void); /* xgrant.c */
+extern void strm_grant_hint_init(void); /* grant_hint.c */
 
 #endif							/* STREAM_HOOKS_H */

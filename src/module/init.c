@@ -13,13 +13,15 @@
 #include "miscadmin.h"
 #include "utils/guc.h"
 
+#include "api/api.h"
 #include "api/publish.h"
 #include "fold/fold.h"
-#include "journal/compress.h"
+#include "heap/compress.h"
+#include "load/load.h"
+#include "module/hooks.h"
+#include "module/upgrade.h"
 #include "resp/port.h"
-#include "sqlfn/hooks.h"
-#include "sqlfn/sqlfn.h"
-#include "sqlfn/upgrade.h"
+#include "scan/scan.h"
 #include "worker/worker.h"
 
 PG_MODULE_MAGIC;
@@ -93,8 +95,14 @@ _PG_init(void)
 		return;
 	}
 	strm_tables_init();
+
+	/*
+	 * Transaction callbacks run in reverse order of registration.  Publishing writes the outbox
+	 * before the commit takes its number, so api_publish_init must follow strm_xact_init.
+	 */
 	strm_xact_init();
 	api_publish_init();
+
 	strm_fold_init();
 	strm_lifecycle_init();
 	strm_scan_init();

@@ -15,7 +15,7 @@
 #include "parser/parser.h"
 #include "utils/builtins.h"
 
-#include "sqlfn/upgrade.h"
+#include "module/upgrade.h"
 
 #define KEY			"stream.stream"
 #define TEXT		",pg_catalog.text"

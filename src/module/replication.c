@@ -29,7 +29,7 @@
 #include "utils/rel.h"
 
 #include "api/follow.h"
-#include "sqlfn/hooks.h"
+#include "module/hooks.h"
 #include "types/role.h"
 
 static ExecutorStart_hook_type next_start;

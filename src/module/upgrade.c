@@ -13,7 +13,7 @@
 #include "utils/builtins.h"
 
 #include "api/api.h"
-#include "sqlfn/upgrade.h"
+#include "module/upgrade.h"
 
 static ProcessUtility_hook_type next_hook;
 

@@ -26,7 +26,7 @@
 #include "utils/ruleutils.h"
 
 #include "compat.h"
-#include "sqlfn/callscan.h"
+#include "scan/callscan.h"
 
 /* --- planning --- */
 

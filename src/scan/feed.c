@@ -25,7 +25,8 @@
 #include "optimizer/restrictinfo.h"
 #include "utils/ruleutils.h"
 
-#include "sqlfn/callscan.h"
+#include "scan/callscan.h"
+#include "scan/scan.h"
 #include "sqlfn/rowstore.h"
 #include "sqlfn/sqlfn.h"
 

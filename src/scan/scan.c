@@ -31,9 +31,10 @@
 #include "utils/memutils.h"
 #include "utils/ruleutils.h"
 
-#include "sqlfn/callscan.h"
-#include "sqlfn/sqlfn.h"
 #include "plan/where.h"
+#include "scan/callscan.h"
+#include "scan/scan.h"
+#include "sqlfn/sqlfn.h"
 
 #define SCAN_ID			1		/* columns */
 #define SCAN_FIELDS		2

@@ -12,9 +12,9 @@
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
-#include "journal/away.h"
-#include "journal/kept.h"
-#include "journal/save.h"
+#include "shelf/away.h"
+#include "shelf/kept.h"
+#include "shelf/save.h"
 
 #define ONWARD_MAX	16			/* others may take what was read ahead */
 #define MISFITS_MAX	5			/* then it is damage */

@@ -9,7 +9,7 @@
 
 #include "utils/memutils.h"
 
-#include "journal/kept.h"
+#include "shelf/kept.h"
 
 #define KEPT_FIRST	64
 #define KEPT_ROWS	256			/* more than these, or so many bytes, do not outlast a look */

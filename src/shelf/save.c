@@ -31,10 +31,10 @@
 
 #include "compat.h"
 #include "engine/bytes.h"
-#include "journal/compress.h"
+#include "heap/compress.h"
+#include "heap/version.h"
 #include "journal/holders.h"
-#include "journal/load.h"
-#include "journal/version.h"
+#include "shelf/save.h"
 
 Snapshot	saved_snapshot = NULL;
 

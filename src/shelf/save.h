@@ -8,8 +8,8 @@
 #ifndef STREAM_SAVE_H
 #define STREAM_SAVE_H
 
+#include "heap/rows.h"
 #include "journal/journal.h"
-#include "journal/rows.h"
 
 /* Rows of stream.state that belong to no stream. */
 #define STATE_WHOLE			0	/* SavedWhole */
@@ -119,34 +119,5 @@ extern void save_not_needed(int table);
 
 /* The same for journal_0 in a database where nothing was said yet. */
 extern void save_first_marker(void);
-
-/* --- check.c --- */
-
-/* Reading everything that was saved of a stream, to see whether it is sound.  Zero
- * but for the first members. */
-typedef struct SavedCheck
-{
-	int64		stream_id;
-	bool		has_state;		/* one was committed before the snapshot was taken */
-	void		(*tell) (void *arg, const char *place, const char *problem);
-	void	   *arg;
-	bool		begun;
-	bool		passable;		/* an error now concerns the state, or one row: call it again */
-
-	Arena		arena;			/* memory of this process, with the state alone */
-	Stream		stream;
-	bool		state_sound;
-	uint64		met;			/* living entries that the shelf has */
-	bool		shelf_sound;	/* so far */
-	StreamId	row;			/* the last that was read */
-	StreamId	last;			/* id in a sound row, */
-	uint64		put;			/* and what was put there up to it */
-	uint64		put_bytes;
-	uint32		edition;
-} SavedCheck;
-
-/* Under the active snapshot; no lock is held.  Called again after an error that is
- * passable, it goes on behind what could not be read. */
-extern void saved_check(SavedCheck *c);
 
 #endif							/* STREAM_SAVE_H */

@@ -11,8 +11,8 @@
 
 #include "miscadmin.h"
 
-#include "journal/away.h"
-#include "journal/size.h"
+#include "shelf/away.h"
+#include "shelf/size.h"
 
 /* A long scan is not repeated until the stream has grown in proportion to it. */
 #define SHORT_SCAN_ROWS		8

@@ -7,38 +7,10 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 
 #include "api/admin.h"
-#include "sqlfn/hooks.h"
 #include "sqlfn/sqlfn.h"
-
-static emit_log_hook_type next_log_hook;
-
-/*
- * The parser rejects 'public' as a regrole before any of these functions runs, and an overload for
- * text would capture existing calls.  So add a hint to the server's error as it is reported.
- */
-static void
-hint_at_public(ErrorData *e)
-{
-	const char *query = debug_query_string;
-
-	if (e->sqlerrcode == ERRCODE_UNDEFINED_OBJECT && e->hint == NULL && e->message_id != NULL &&
-		strcmp(e->message_id, "role \"%s\" does not exist") == 0 && strstr(e->message, "public") &&
-		query != NULL && (strstr(query, "xgrant") || strstr(query, "xrevoke")))
-		e->hint = pstrdup("In xgrant() and xrevoke(), PUBLIC is written as '-'.");
-	if (next_log_hook != NULL)
-		next_log_hook(e);
-}
-
-void
-strm_grant_hint_init(void)
-{
-	next_log_hook = emit_log_hook;
-	emit_log_hook = hint_at_public;
-}
 
 static Datum
 change_grant(FunctionCallInfo fcinfo, bool give)

@@ -24,8 +24,8 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
-#include "journal/follower.h"
-#include "journal/version.h"
+#include "heap/version.h"
+#include "load/follower.h"
 #include "standby/pass.h"
 
 static const OwnTable own_tables[NUM_PASS_TABLES] = {

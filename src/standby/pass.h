@@ -8,7 +8,7 @@
 #include "nodes/bitmapset.h"
 #include "storage/condition_variable.h"
 
-#include "journal/replay.h"
+#include "load/replay.h"
 #include "standby/standby.h"
 
 /* The tables that a pass locks.  The journals come first, under their own numbers. */

@@ -11,7 +11,7 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "standby/pass.h"
 #include "store/tasks.h"
 

@@ -15,7 +15,7 @@
  * Every backend remembers where a few names led; the memory is void when the
  * registry's generation has moved.
  *
- * Locking: see store.h.  Left out: nothing here is durable (journal/tables.c
+ * Locking: see store.h.  Left out: nothing here is durable (heap/tables.c
  * keeps the rows), and nothing here knows about privileges.
  */
 #include "postgres.h"

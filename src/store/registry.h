@@ -42,7 +42,7 @@ typedef struct Db
 	Oid			dboid;
 	Oid			catalog;		/* oid of stream.catalog: another after DROP, CREATE EXTENSION */
 
-	pg_atomic_uint32 load;		/* a LoadState; the loader holds a lock (journal/load.c) */
+	pg_atomic_uint32 load;		/* a LoadState; the loader holds a lock (load/load.c) */
 
 	uint32		forgotten;		/* how often a load was given up; sequencer, read without */
 

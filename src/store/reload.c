@@ -2,7 +2,7 @@
  * reload.c
  *	  Streams that come from the tables, and all of them going from memory.
  *
- * Reading the tables: journal/load.c.
+ * Reading the tables: load/load.c.
  */
 #include "postgres.h"
 

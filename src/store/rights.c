@@ -9,7 +9,7 @@
  * reads the server's catalogs and can raise an error.
  *
  * Left out: what the privileges mean (xact/permission.c), and their durable
- * form (journal/privilege.c).
+ * form (heap/privilege.c).
  */
 #include "postgres.h"
 

@@ -19,8 +19,8 @@
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
+#include "heap/version.h"
 #include "journal/journal.h"
-#include "journal/version.h"
 #include "standby/standby.h"
 #include "store/deadline.h"
 #include "view/unseen.h"

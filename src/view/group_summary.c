@@ -12,7 +12,7 @@
 #include "miscadmin.h"
 #include "utils/snapmgr.h"
 
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "view/jobs.h"
 #include "view/walk.h"
 

@@ -27,7 +27,7 @@
 #include "miscadmin.h"
 #include "utils/snapmgr.h"
 
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "view/unseen.h"
 #include "xact/pend.h"
 

@@ -11,7 +11,7 @@
 #include "miscadmin.h"
 #include "utils/snapmgr.h"
 
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "view/unseen.h"
 #include "xact/pend.h"
 
@@ -25,7 +25,7 @@ unseen_scan(const Unseen *u, StreamId id)
 }
 
 /* Merged entries in lo..hi that are seen and not gone; lock held.  Rows of the shelf
- * may be missing for it (journal/away.h). */
+ * may be missing for it (shelf/away.h). */
 static uint64
 count_merged(Target *t, const Unseen *u, StreamId lo, StreamId hi)
 {

@@ -9,7 +9,7 @@
 
 #include "common/hashfn.h"
 
-#include "journal/away.h"
+#include "shelf/away.h"
 #include "types/fieldpath.h"
 #include "view/walk.h"
 

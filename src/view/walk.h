@@ -23,7 +23,7 @@ extern void own_walk(OwnWalk *w, const Pend *p, StreamId from);
 extern void own_next(OwnWalk *w);
 
 /* Entries that are there for this transaction, merged and own, in order.  The walk
- * ends early where a row of the shelf is missing (journal/away.h). */
+ * ends early where a row of the shelf is missing (shelf/away.h). */
 typedef struct LiveWalk
 {
 	Pend	   *p;

@@ -11,7 +11,7 @@
 #include "miscadmin.h"
 #include "utils/timestamp.h"
 
-#include "journal/follower.h"
+#include "load/follower.h"
 #include "standby/standby.h"
 #include "worker/worker.h"
 

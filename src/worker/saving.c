@@ -17,7 +17,7 @@
 
 #include "api/publish.h"
 #include "fold/fold.h"
-#include "journal/background.h"
+#include "load/background.h"
 #include "standby/standby.h"
 #include "worker/worker.h"
 

@@ -33,6 +33,7 @@
 
 #include "journal/holders.h"
 #include "journal/journal.h"
+#include "load/load.h"
 #include "xact/changeset.h"
 #include "xact/gops.h"
 #include "xact/prepare.h"

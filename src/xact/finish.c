@@ -16,7 +16,7 @@
 #include "miscadmin.h"
 #include "storage/lmgr.h"
 
-#include "journal/background.h"
+#include "load/background.h"
 #include "store/tasks.h"
 #include "xact/prepare.h"
 

@@ -36,7 +36,8 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
-#include "journal/delay_table.h"
+#include "heap/delay_table.h"
+#include "load/load.h"
 #include "store/listen.h"
 #include "xact/prepare.h"
 #include "xact/xact.h"

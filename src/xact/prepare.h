@@ -5,7 +5,7 @@
 #ifndef STREAM_XACT_PREPARE_H
 #define STREAM_XACT_PREPARE_H
 
-#include "journal/prepared_table.h"
+#include "load/load_prepared.h"
 
 /* --- prepare.c: the preparing session --- */
 

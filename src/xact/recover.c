@@ -11,8 +11,9 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 
-#include "journal/away.h"
-#include "journal/version.h"
+#include "heap/version.h"
+#include "load/load_prepared.h"
+#include "shelf/away.h"
 #include "xact/changeset.h"
 #include "xact/gops.h"
 #include "xact/prepare.h"

@@ -12,6 +12,7 @@
 #include "utils/snapmgr.h"
 
 #include "journal/journal.h"
+#include "load/load.h"
 #include "standby/standby.h"
 #include "xact/pend.h"
 

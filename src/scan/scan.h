@@ -1,0 +1,11 @@
+/*
+ * scan.h
+ *	  Planner hooks for calls of our functions in FROM.
+ */
+#ifndef STREAM_SCAN_H
+#define STREAM_SCAN_H
+
+extern void strm_scan_init(void);	/* scan.c */
+extern void strm_feed_init(void);	/* feed.c */
+
+#endif							/* STREAM_SCAN_H */
