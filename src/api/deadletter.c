@@ -95,7 +95,7 @@ move_dead(Db *db, GroupTarget *gt, KeyArg to, bool as_owner, DeadRecord *dead, i
 		CHECK_FOR_INTERRUPTS();
 		if (e == NULL)
 			continue;
-		fields = dead_fields(gt, e, &dead[i], policy.origin.token);
+		fields = dead_fields(gt, e, &dead[i], policy.options.origin.token);
 		bytes += VARSIZE(fields);
 		(void) api_add(to, fields, &options, &id);
 		pfree(fields);

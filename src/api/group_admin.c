@@ -38,7 +38,7 @@ change_policy(GroupPolicy *p, void *arg)
 	if (c->max_deliveries.given)
 		p->max_deliveries = (uint64) c->max_deliveries.value;
 	if (c->consumer_ttl.given)
-		p->consumer_ttl = (uint64) c->consumer_ttl.value;
+		p->options.consumer_ttl = (uint64) c->consumer_ttl.value;
 	if (c->sets_dead_letter)
 	{
 		p->dead_letter = c->dead_letter.name;
@@ -47,11 +47,11 @@ change_policy(GroupPolicy *p, void *arg)
 	if (c->sets_in_order)
 		p->in_order = c->in_order;
 	if (c->backoff != NULL)
-		p->backoff = *c->backoff;
+		p->options.backoff = *c->backoff;
 	if (c->sets_paused)
-		p->paused = c->paused;
+		p->options.paused = c->paused;
 	if (c->order_key != NULL)
-		p->order_key = *c->order_key;
+		p->options.order_key = *c->order_key;
 }
 
 /* Dead letters are written as the owner of `key`, which must not widen the caller's privileges. */

@@ -37,7 +37,7 @@ emit_queue(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 		return;
 	queue.stream_id = gt->t.stored_id;
 	queue.waiting_known = v.lag != PG_UINT64_MAX;
-	queue.paused = v.paused;
+	queue.paused = v.options.paused;
 	now = strm_clock_shown(now);
 	if (sid_cmp(queue.counts.oldest, STREAMID_MAX) != 0)
 		queue.oldest = (int64) (now - Min(queue.counts.oldest.ms, now));
@@ -71,7 +71,7 @@ api_consumer_ttl(GroupRef group)
 	GroupTarget gt;
 	GroupView	v;
 
-	return open_for_view(group, &gt, &v) ? (int64) v.consumer_ttl : -1;
+	return open_for_view(group, &gt, &v) ? (int64) v.options.consumer_ttl : -1;
 }
 
 static void
@@ -99,7 +99,7 @@ list_letters(const JobList *list, Target *dead, int64 count)
 		Letter		letter;
 
 		CHECK_FOR_INTERRUPTS();
-		if (!letter_parse(&list->gt, &list->policy.origin, &e, &letter))
+		if (!letter_parse(&list->gt, &list->policy.options.origin, &e, &letter))
 			continue;
 		if (list->emit != NULL)
 			emit_letter(list, &e, &letter);
@@ -123,7 +123,7 @@ api_dead_letter_count(GroupRef group)
 		return 0;
 	if (!strm_open_view(list.gt.t.db, v.dead_letter, v.dead_letter_len, LOOK_AT_ONCE, &dead))
 		return dead.corrupt ? -1 : 0;
-	list.policy.origin = v.origin;
+	list.policy.options.origin = v.options.origin;
 	return list_letters(&list, &dead, COUNT_ALL);
 }
 

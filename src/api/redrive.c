@@ -175,7 +175,7 @@ read_letters(const Redrive *rd, StreamId *after, Letter *letters, int want)
 	{
 		CHECK_FOR_INTERRUPTS();
 		*after = e.id;
-		if (!letter_parse(&rd->gt, &rd->policy.origin, &e, &letters[n]))
+		if (!letter_parse(&rd->gt, &rd->policy.options.origin, &e, &letters[n]))
 			continue;
 		if (rd->ids.ids == NULL ||
 			bsearch(&letters[n].id, rd->ids.ids, rd->ids.n, sizeof(StreamId), id_cmp) != NULL)

@@ -48,7 +48,7 @@ record_origin(GroupPolicy *p, void *arg)
 	StreamId	last;
 	Target		t;
 
-	if (p->origin.token != 0 || p->dead_letter_len == 0 ||
+	if (p->options.origin.token != 0 || p->dead_letter_len == 0 ||
 		!strm_open_view(r->db, p->dead_letter, p->dead_letter_len, LOOK_AT_ONCE, &t) ||
 		!strm_lock(t.ss, t.id, LW_SHARED))
 		return;
@@ -56,9 +56,9 @@ record_origin(GroupPolicy *p, void *arg)
 	if (sid_cmp(t.ss->last_reserved, last) > 0)
 		last = t.ss->last_reserved;
 	strm_unlock(t.ss);
-	p->origin.token = pg_prng_uint64_range(&pg_global_prng_state, 1, PG_INT64_MAX);
-	p->origin.name_hash = letter_name_hash(r->from.name, r->from.len);
-	p->origin.last_letter = last;
+	p->options.origin.token = pg_prng_uint64_range(&pg_global_prng_state, 1, PG_INT64_MAX);
+	p->options.origin.name_hash = letter_name_hash(r->from.name, r->from.len);
+	p->options.origin.last_letter = last;
 }
 
 /* Update the groups of a stream that dead-letter to `only`, or anywhere if that is NULL. */

@@ -221,7 +221,7 @@ static void
 copy_policy(GroupPolicy *policy, void *source)
 {
 	*policy = *(GroupPolicy *) source;
-	policy->origin = (GroupOrigin) {0};
+	policy->options.origin = (GroupOrigin) {0};
 }
 
 static void

@@ -654,22 +654,22 @@ collect_given(Collect *c)
 	c->free_lane = -1;
 	c->behind = c->examined = 0;
 	overlay_policy(c->base, c->gp, &policy);
-	if (policy.paused)
+	if (policy.options.paused)
 		return;
 	c->in_order = policy.in_order;
 	c->limit = c->in_order ? view_cursor_hi(&c->gt->t, c->u, top) : top;
-	if (policy.backoff.n > 0)
+	if (policy.options.backoff.n > 0)
 		brake_in_outage(c);
 	c->idle = c->spec->claim >= 0 ? (uint64) c->spec->claim
 		: policy.retry > 0 ? policy.retry : PG_UINT64_MAX;
 	c->tries = policy.max_deliveries > 0 ? policy.max_deliveries : PG_UINT64_MAX;
-	c->isolates = c->spec->claim < 0 && (policy.backoff.n > 0 || policy.max_deliveries > 0);
+	c->isolates = c->spec->claim < 0 && (policy.options.backoff.n > 0 || policy.max_deliveries > 0);
 	c->trimmed = STREAMID_MIN;
 	for (EngHandle h = c->ss->parts; h != 0; h = STRM_PTR(Part, h)->next)
 		if (h != c->part && sid_cmp(STRM_PTR(Part, h)->trim_to, c->trimmed) > 0)
 			c->trimmed = STRM_PTR(Part, h)->trim_to;
 	unseen_sort(c->u);
-	c->order_key = policy.order_key;
+	c->order_key = policy.options.order_key;
 	if (c->order_key.len > 0 && !know_lanes(c))
 		return;
 	if (c->lanes)

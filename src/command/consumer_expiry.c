@@ -51,12 +51,12 @@ strm_consumers_expire(Target *t)
 	{
 		GroupTarget gt = {*t, g->name, g->len};
 		ConsumerView *consumers = NULL;
-		int			n = g->consumer_ttl != 0 ? strm_consumers_view(&gt, &consumers) : 0;
+		int			n = g->options.consumer_ttl != 0 ? strm_consumers_view(&gt, &consumers) : 0;
 
 		for (int i = 0; i < n; i++)
 		{
 			CHECK_FOR_INTERRUPTS();
-			if (consumers[i].pending == 0 && consumers[i].seen + g->consumer_ttl <= now)
+			if (consumers[i].pending == 0 && consumers[i].seen + g->options.consumer_ttl <= now)
 				expire_consumer(&gt, &consumers[i]);
 		}
 	}

@@ -203,10 +203,10 @@ same_policy(const GroupPolicy *a, const GroupPolicy *b)
 {
 	uint8		more_a[POLICY_MORE_MAX];
 	uint8		more_b[POLICY_MORE_MAX];
-	uint32		len = policy_write(a, more_a);
+	uint32		len = policy_write(&a->options, more_a);
 
 	return a->in_order == b->in_order && a->retry == b->retry && a->max_deliveries == b->max_deliveries &&
-		len == policy_write(b, more_b) && memcmp(more_a, more_b, len) == 0 &&
+		len == policy_write(&b->options, more_b) && memcmp(more_a, more_b, len) == 0 &&
 		a->dead_letter_len == b->dead_letter_len &&
 		memcmp(a->dead_letter, b->dead_letter, a->dead_letter_len) == 0;
 }
@@ -268,7 +268,7 @@ strm_group_set(GroupTarget *gt, void (*change_policy) (GroupPolicy *p, void *arg
 		if (same && !TransactionIdIsValid(xid))
 		{
 			uint8		more[POLICY_MORE_MAX];
-			uint32		len = policy_write(&p, more);
+			uint32		len = policy_write(&p.options, more);
 			Gop			op = {
 				.kind = GOP_POLICY, .flags = (p.in_order ? GOP_IN_ORDER : 0) | (len > 0 ? GOP_MORE : 0),
 				.retry = p.retry, .max_deliveries = p.max_deliveries,

@@ -122,8 +122,8 @@ strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSpec *spec)
 	if (n > 0 && spec->mode == NACK_FAIL && spec->delay < 0)
 	{
 		(void) strm_group_policy(gt, &policy);
-		spec->backoff = policy.backoff;
-		if (policy.backoff.n > 0)
+		spec->backoff = policy.options.backoff;
+		if (policy.options.backoff.n > 0)
 		{
 			op.flags |= GOP_TIMES;
 			op.time = strm_now_ms();

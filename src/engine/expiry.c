@@ -50,7 +50,7 @@ stream_expires_at(const Arena *a, const Stream *s)
 uint64_t
 consumer_expires_at(const StreamGroup *g, const Consumer *c, uint64_t now)
 {
-	if (g->consumer_ttl == 0)
+	if (g->options.consumer_ttl == 0)
 		return UINT64_MAX;
-	return (c->pending > 0 ? now : c->seen) + g->consumer_ttl;
+	return (c->pending > 0 ? now : c->seen) + g->options.consumer_ttl;
 }

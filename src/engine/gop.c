@@ -286,7 +286,7 @@ gop_decode(Gop *g, const uint8_t *p, size_t avail)
 
 		g->more = at + 2;
 		g->more_len = (uint32_t) get_num(at, 2);
-		if (g->more_len > avail - used || !policy_read(&policy, g->more, g->more_len))
+		if (g->more_len > avail - used || !policy_read(&policy.options, g->more, g->more_len))
 			return 0;
 		used += g->more_len;
 	}

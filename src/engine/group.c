@@ -54,11 +54,7 @@ group_policy(const Arena *a, const StreamGroup *g, GroupPolicy *p)
 	p->max_deliveries = g->max_deliveries;
 	p->dead_letter = g->dead_letter != 0 ? arena_ptr(a, g->dead_letter) : NULL;
 	p->dead_letter_len = g->dead_letter_len;
-	p->paused = g->paused;
-	p->backoff = g->backoff;
-	p->order_key = g->order_key;
-	p->origin = g->origin;
-	p->consumer_ttl = g->consumer_ttl;
+	p->options = g->options;
 }
 
 Consumer *

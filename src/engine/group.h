@@ -95,6 +95,16 @@ typedef struct Outage
 	uint64_t	until;			/* when its first backoff ends, ms */
 } Outage;
 
+/* The options that policy.c stores as a list of tags.  All zero: the defaults. */
+typedef struct PolicyOptions
+{
+	bool		paused;			/* reads return nothing */
+	Backoff		backoff;
+	OrderKey	order_key;
+	GroupOrigin origin;
+	uint64_t	consumer_ttl;	/* ms until an idle consumer expires; 0: never */
+} PolicyOptions;
+
 typedef struct GroupPolicy
 {
 	bool		in_order;
@@ -102,18 +112,17 @@ typedef struct GroupPolicy
 	uint64_t	max_deliveries; /* 0: no limit */
 	const char *dead_letter;	/* name of a stream; not ended by a zero */
 	uint32_t	dead_letter_len;	/* 0: none */
-	bool		paused;			/* reads return nothing */
-	Backoff		backoff;
-	OrderKey	order_key;
-	GroupOrigin origin;
-	uint64_t	consumer_ttl;	/* ms until an idle consumer expires; 0: never */
+	PolicyOptions options;
 } GroupPolicy;
 
-/* All of it but the first five, as a list of what differs from its default: tag (u8),
- * length (u16), bytes.  policy_read: false if they are not sound. */
-#define POLICY_MORE_MAX	256
-extern uint32_t policy_write(const GroupPolicy *p, uint8_t *out);
-extern bool policy_read(GroupPolicy *p, const uint8_t *more, uint32_t len);
+/*
+ * The options as a list of what differs from its default: tag (u8), length (u16), bytes.  No
+ * option takes more bytes there than in the struct.  policy_read: false if they are not sound.
+ */
+#define POLICY_TAGS		5
+#define POLICY_MORE_MAX	(3 * POLICY_TAGS + sizeof(PolicyOptions))
+extern uint32_t policy_write(const PolicyOptions *options, uint8_t *out);
+extern bool policy_read(PolicyOptions *options, const uint8_t *more, uint32_t len);
 
 typedef struct StreamGroup
 {
@@ -125,11 +134,7 @@ typedef struct StreamGroup
 	uint64_t	max_deliveries;
 	EngHandle	dead_letter;	/* bytes; 0: none */
 	uint32_t	dead_letter_len;
-	bool		paused;
-	Backoff		backoff;
-	OrderKey	order_key;
-	GroupOrigin origin;
-	uint64_t	consumer_ttl;
+	PolicyOptions options;
 	uint32_t	next_number;	/* of consumers */
 	uint64_t	delivered;		/* first deliveries, redeliveries, acknowledgements and */
 	uint64_t	redelivered;	/* dead letters of all time */

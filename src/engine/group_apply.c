@@ -184,14 +184,7 @@ set_id(Apply *ap)
 void
 group_set_more(StreamGroup *g, const uint8_t *more, uint32_t len)
 {
-	GroupPolicy p = {0};
-
-	(void) policy_read(&p, more, len);
-	g->paused = p.paused;
-	g->backoff = p.backoff;
-	g->order_key = p.order_key;
-	g->origin = p.origin;
-	g->consumer_ttl = p.consumer_ttl;
+	(void) policy_read(&g->options, more, len);
 }
 
 static void

@@ -17,10 +17,14 @@ enum
 	TAG_PAUSED,					/* nothing */
 	TAG_ORDER_KEY,				/* name of the field */
 	TAG_ORIGIN,					/* token u64, name hash u64, id */
-	TAG_CONSUMER_TTL			/* u64: ms */
+	TAG_CONSUMER_TTL,			/* u64: ms */
+	TAG_END
 };
 
 #define ORIGIN_BYTES	32
+
+_Static_assert(TAG_END - 1 == POLICY_TAGS, "POLICY_MORE_MAX counts every tag");
+_Static_assert(ORIGIN_BYTES <= sizeof(GroupOrigin), "POLICY_MORE_MAX holds the origin");
 
 static uint8_t *
 put_tag(uint8_t *p, int tag, size_t len)
@@ -29,65 +33,65 @@ put_tag(uint8_t *p, int tag, size_t len)
 }
 
 uint32_t
-policy_write(const GroupPolicy *policy, uint8_t *out)
+policy_write(const PolicyOptions *options, uint8_t *out)
 {
 	uint8_t    *p = out;
 
-	if (policy->backoff.n > 0)
+	if (options->backoff.n > 0)
 	{
-		p = put_tag(p, TAG_BACKOFF, 4 * policy->backoff.n);
-		for (uint32_t i = 0; i < policy->backoff.n; i++)
-			p = put_num(p, policy->backoff.ms[i], 4);
+		p = put_tag(p, TAG_BACKOFF, 4 * options->backoff.n);
+		for (uint32_t i = 0; i < options->backoff.n; i++)
+			p = put_num(p, options->backoff.ms[i], 4);
 	}
-	if (policy->paused)
+	if (options->paused)
 		p = put_tag(p, TAG_PAUSED, 0);
-	if (policy->order_key.len > 0)
+	if (options->order_key.len > 0)
 	{
-		p = put_tag(p, TAG_ORDER_KEY, policy->order_key.len);
-		memcpy(p, policy->order_key.name, policy->order_key.len);
-		p += policy->order_key.len;
+		p = put_tag(p, TAG_ORDER_KEY, options->order_key.len);
+		memcpy(p, options->order_key.name, options->order_key.len);
+		p += options->order_key.len;
 	}
-	if (policy->origin.token != 0)
+	if (options->origin.token != 0)
 	{
-		p = put_num(put_tag(p, TAG_ORIGIN, ORIGIN_BYTES), policy->origin.token, 8);
-		p = put_sid(put_num(p, policy->origin.name_hash, 8), policy->origin.last_letter);
+		p = put_num(put_tag(p, TAG_ORIGIN, ORIGIN_BYTES), options->origin.token, 8);
+		p = put_sid(put_num(p, options->origin.name_hash, 8), options->origin.last_letter);
 	}
-	if (policy->consumer_ttl != 0)
-		p = put_num(put_tag(p, TAG_CONSUMER_TTL, 8), policy->consumer_ttl, 8);
+	if (options->consumer_ttl != 0)
+		p = put_num(put_tag(p, TAG_CONSUMER_TTL, 8), options->consumer_ttl, 8);
 	return (uint32_t) (p - out);
 }
 
 static bool
-read_tag(GroupPolicy *policy, int tag, const uint8_t *p, uint32_t len)
+read_tag(PolicyOptions *options, int tag, const uint8_t *p, uint32_t len)
 {
 	switch (tag)
 	{
 		case TAG_BACKOFF:
 			if (len == 0 || len % 4 != 0 || len / 4 > BACKOFF_MAX)
 				return false;
-			policy->backoff.n = len / 4;
+			options->backoff.n = len / 4;
 			for (uint32_t i = 0; i < len / 4; i++)
-				policy->backoff.ms[i] = (uint32_t) get_num(p + 4 * i, 4);
+				options->backoff.ms[i] = (uint32_t) get_num(p + 4 * i, 4);
 			return true;
 		case TAG_PAUSED:
-			policy->paused = true;
+			options->paused = true;
 			return len == 0;
 		case TAG_ORDER_KEY:
 			if (len == 0 || len > ORDER_KEY_MAX)
 				return false;
-			policy->order_key.len = len;
-			memcpy(policy->order_key.name, p, len);
+			options->order_key.len = len;
+			memcpy(options->order_key.name, p, len);
 			return true;
 		case TAG_ORIGIN:
 			if (len != ORIGIN_BYTES)
 				return false;
-			policy->origin = (GroupOrigin) {get_num(p, 8), get_num(p + 8, 8), get_sid(p + 16)};
-			return policy->origin.token != 0;
+			options->origin = (GroupOrigin) {get_num(p, 8), get_num(p + 8, 8), get_sid(p + 16)};
+			return options->origin.token != 0;
 		case TAG_CONSUMER_TTL:
 			if (len != 8)
 				return false;
-			policy->consumer_ttl = get_num(p, 8);
-			return policy->consumer_ttl != 0 && policy->consumer_ttl <= INT64_MAX;
+			options->consumer_ttl = get_num(p, 8);
+			return options->consumer_ttl != 0 && options->consumer_ttl <= INT64_MAX;
 		default:
 			return false;
 	}
@@ -95,16 +99,12 @@ read_tag(GroupPolicy *policy, int tag, const uint8_t *p, uint32_t len)
 
 /* Tags rise, so that each is there once. */
 bool
-policy_read(GroupPolicy *policy, const uint8_t *more, uint32_t len)
+policy_read(PolicyOptions *options, const uint8_t *more, uint32_t len)
 {
 	const uint8_t *end;
 	int			before = 0;
 
-	policy->paused = false;
-	policy->backoff.n = 0;
-	policy->order_key.len = 0;
-	policy->origin = (GroupOrigin) {0};
-	policy->consumer_ttl = 0;
+	*options = (PolicyOptions) {0};
 	if (len == 0)
 		return true;			/* `more` may be NULL */
 	end = more + len;
@@ -115,7 +115,7 @@ policy_read(GroupPolicy *policy, const uint8_t *more, uint32_t len)
 		if (end - more < 3)
 			return false;
 		bytes = (uint32_t) get_num(more + 1, 2);
-		if (more[0] <= before || (size_t) (end - more - 3) < bytes || !read_tag(policy, more[0], more + 3, bytes))
+		if (more[0] <= before || (size_t) (end - more - 3) < bytes || !read_tag(options, more[0], more + 3, bytes))
 			return false;
 		before = more[0];
 		more += 3 + bytes;

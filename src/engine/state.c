@@ -205,7 +205,7 @@ write_group(StateOut *o, const Arena *a, const Stream *s, const StreamGroup *g)
 	uint32_t	nmore;
 
 	group_policy(a, g, &policy);
-	nmore = policy_write(&policy, more);
+	nmore = policy_write(&policy.options, more);
 	out_name(o, g->name, g->name_len);
 	out_num(o, (g->in_order ? GOP_IN_ORDER : 0) | (g->misses ? GROUP_MISSES : 0), 1);
 	write_more(o, more, nmore);
@@ -596,7 +596,7 @@ read_group(StateIn *in)
 
 	create.flags = flags & ~GROUP_MISSES;
 	more = read_more(in, &nmore);
-	if (!in_check(in, more != NULL && create.flags <= GOP_IN_ORDER && policy_read(&policy, more, nmore)) ||
+	if (!in_check(in, more != NULL && create.flags <= GOP_IN_ORDER && policy_read(&policy.options, more, nmore)) ||
 		!in_had(in, gop_apply(in->a, in->s, &create, in->use)))
 		return;
 	g = group_find(in->a, in->s, name, len);

@@ -123,13 +123,13 @@ emit_group(void *fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
 	nulls[n] = nulls[n + 1] = nulls[n + 2] = false;
 	values[n++] = Int64GetDatum((int64) v->failing);
 	values[n++] = Int64GetDatum((int64) v->parked);
-	values[n++] = BoolGetDatum(v->paused);
-	nulls[n] = v->backoff.n == 0;
-	values[n++] = backoff_datum(&v->backoff);
+	values[n++] = BoolGetDatum(v->options.paused);
+	nulls[n] = v->options.backoff.n == 0;
+	values[n++] = backoff_datum(&v->options.backoff);
 	nulls[n] = false;
 	values[n++] = Int64GetDatum((int64) v->missed);
-	nulls[n] = v->order_key.len == 0;
-	values[n++] = name_datum(v->order_key.name, v->order_key.len);
+	nulls[n] = v->options.order_key.len == 0;
+	values[n++] = name_datum(v->options.order_key.name, v->options.order_key.len);
 	put_row(fcinfo, values, nulls);
 }
 

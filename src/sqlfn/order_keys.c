@@ -16,12 +16,12 @@ emit_order_key(void *fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
 	bool		nulls[8] = {false};
 	KeySummary	summary;
 
-	if (v->order_key.len == 0)
+	if (v->options.order_key.len == 0)
 		return;
-	summary = api_key_summary(gt, &v->order_key);
+	summary = api_key_summary(gt, &v->options.order_key);
 	values[0] = name_datum(gt->t.name, gt->t.len);
 	values[1] = name_datum(gt->name, gt->len);
-	values[2] = name_datum(v->order_key.name, v->order_key.len);
+	values[2] = name_datum(v->options.order_key.name, v->options.order_key.len);
 	values[3] = Int64GetDatum((int64) summary.stats.with_key);
 	values[4] = Int64GetDatum((int64) summary.stats.without_key);
 	values[5] = Int64GetDatum((int64) summary.stats.examined);

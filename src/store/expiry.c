@@ -66,9 +66,9 @@ strm_expiry_check_consumers(SharedStream *ss)
 	for (const StreamGroup *g = group_after(&StrmArena, &ss->stream, NULL, 0); g != NULL;
 		 g = group_after(&StrmArena, &ss->stream, g->name, g->name_len))
 	{
-		uint64		next = now + g->consumer_ttl;
+		uint64		next = now + g->options.consumer_ttl;
 
-		if (g->consumer_ttl == 0)
+		if (g->options.consumer_ttl == 0)
 			continue;
 		for (const Consumer *c = group_consumer_after(&StrmArena, g, NULL, 0); c != NULL;
 			 c = group_consumer_after(&StrmArena, g, c->name, c->name_len))
@@ -80,7 +80,7 @@ strm_expiry_check_consumers(SharedStream *ss)
 			else
 				next = Min(next, expiry);
 		}
-		strm_expiry_note(STRM_PTR(Db, ss->db), g->consumer_ttl, next);
+		strm_expiry_note(STRM_PTR(Db, ss->db), g->options.consumer_ttl, next);
 	}
 	return expired;
 }

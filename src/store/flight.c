@@ -313,8 +313,8 @@ strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 
 		/* (what was parked is dead, and next in turn) */
 		uint64		due = sets_aside(op) && op->time != PENDING_NEVER ? op->time + r.later : 0;
 
-		if (how == FLIGHT_FAILED && group != NULL && group->backoff.n > 0)
-			due = (now != 0 ? now : op->time) + backoff_pause(&group->backoff, r.count);
+		if (how == FLIGHT_FAILED && group != NULL && group->options.backoff.n > 0)
+			due = (now != 0 ? now : op->time) + backoff_pause(&group->options.backoff, r.count);
 		flight_end(g, r.id, part, !done && is_gone(ss, op, group, r.id) ? FLIGHT_DONE : how, due);
 
 		/*

@@ -123,7 +123,7 @@ available(SharedStream *ss, GroupShare *g, StreamGroup *group)
 
 	if (group == NULL)
 		return g->nwaiters;		/* it is gone, or made by a waiting reader */
-	if (group->paused)
+	if (group->options.paused)
 		return 0;
 	n = free_entries(ss, g, group);
 	if (n >= g->nwaiters)

@@ -322,7 +322,7 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 			g->new_from = g->gap_from = STREAMID_MIN;
 			break;
 		case GOP_POLICY:
-			if (group->consumer_ttl != 0)
+			if (group->options.consumer_ttl != 0)
 				strm_expiry_note(STRM_PTR(Db, ss->db), 0, 0);
 			g->soon_owned = 0;	/* readers that keep time set their clocks anew */
 			strm_lanes_forget(g);

@@ -314,11 +314,7 @@ look_at_group(GroupTarget *gt, const GroupPend *gp, const Unseen *u, SeenWalk *w
 	v->in_order = policy.in_order;
 	v->retry = policy.retry;
 	v->max_deliveries = policy.max_deliveries;
-	v->consumer_ttl = policy.consumer_ttl;
-	v->origin = policy.origin;
-	v->paused = policy.paused;
-	v->backoff = policy.backoff;
-	v->order_key = policy.order_key;
+	v->options = policy.options;
 	v->dead_letter_len = policy.dead_letter_len;
 	if (policy.dead_letter_len > 0)
 		memcpy(copy->dead_letter, policy.dead_letter, policy.dead_letter_len);

@@ -295,7 +295,7 @@ static void
 lay_policy(GroupPend *gp, const Gop *op)
 {
 	gp->policy_set = true;
-	(void) policy_read(&gp->policy, op->more, op->more_len);
+	(void) policy_read(&gp->policy.options, op->more, op->more_len);
 	gp->policy.in_order = (op->flags & GOP_IN_ORDER) != 0;
 	gp->policy.retry = op->retry;
 	gp->policy.max_deliveries = op->max_deliveries;

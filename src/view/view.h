@@ -192,11 +192,7 @@ typedef struct GroupView
 	uint64		in_flight;
 	uint64		parked;			/* records that no read gives */
 	uint64		failing;		/* entries that await a retry after a failed delivery */
-	bool		paused;
-	Backoff		backoff;
-	OrderKey	order_key;
-	uint64		consumer_ttl;	/* ms; 0: none */
-	GroupOrigin origin;
+	PolicyOptions options;
 } GroupView;
 
 /* All groups of a stream, in order of name: palloc'd array.  Or one: false if

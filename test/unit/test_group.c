@@ -339,7 +339,7 @@ model_apply(Model *m, const Op *op)
 		case GOP_POLICY:
 			g->in_order = (op->g.flags & GOP_IN_ORDER) != 0;
 			memset(&g->policy, 0, sizeof(g->policy));
-			CHECK(policy_read(&g->policy, op->g.more, op->g.more_len));
+			CHECK(policy_read(&g->policy.options, op->g.more, op->g.more_len));
 			drop_empty_gaps(m, g);
 			break;
 		case GOP_CONSUMER:
@@ -407,11 +407,11 @@ check_group(Model *m, int gi)
 		return;
 	CHECK(sid_cmp(g->cursor, id_at(mg->cursor)) == 0);
 	CHECK_EQ(g->in_order, mg->in_order);
-	CHECK_EQ(g->consumer_ttl, mg->policy.consumer_ttl);
-	CHECK_EQ(g->paused, mg->policy.paused);
-	CHECK_EQ(g->backoff.n, mg->policy.backoff.n);
-	CHECK_EQ(g->order_key.len, mg->policy.order_key.len);
-	CHECK_EQ(memcmp(g->backoff.ms, mg->policy.backoff.ms, 4 * g->backoff.n), 0);
+	CHECK_EQ(g->options.consumer_ttl, mg->policy.options.consumer_ttl);
+	CHECK_EQ(g->options.paused, mg->policy.options.paused);
+	CHECK_EQ(g->options.backoff.n, mg->policy.options.backoff.n);
+	CHECK_EQ(g->options.order_key.len, mg->policy.options.order_key.len);
+	CHECK_EQ(memcmp(g->options.backoff.ms, mg->policy.options.backoff.ms, 4 * g->options.backoff.n), 0);
 	CHECK_EQ(g->delivered, mg->delivered);
 	CHECK_EQ(g->redelivered, mg->redelivered);
 	CHECK_EQ(g->acked, mg->acked);
@@ -672,16 +672,16 @@ make_op(Model *m, Op *op)
 			op->g.retry = unit_below(1000);
 			if (unit_one_in(2))
 			{
-				GroupPolicy policy = {.paused = unit_one_in(2), .backoff.n = (uint32_t) unit_below(BACKOFF_MAX + 1)};
+				GroupPolicy policy = {.options.paused = unit_one_in(2), .options.backoff.n = (uint32_t) unit_below(BACKOFF_MAX + 1)};
 
-				for (uint32_t i = 0; i < policy.backoff.n; i++)
-					policy.backoff.ms[i] = (uint32_t) unit_below(UINT32_MAX);
-				policy.consumer_ttl = unit_below(3) * 1000;
-				policy.order_key.len = (uint32_t) unit_below(ORDER_KEY_MAX + 1);
-				memset(policy.order_key.name, 'k', policy.order_key.len);
+				for (uint32_t i = 0; i < policy.options.backoff.n; i++)
+					policy.options.backoff.ms[i] = (uint32_t) unit_below(UINT32_MAX);
+				policy.options.consumer_ttl = unit_below(3) * 1000;
+				policy.options.order_key.len = (uint32_t) unit_below(ORDER_KEY_MAX + 1);
+				memset(policy.options.order_key.name, 'k', policy.options.order_key.len);
 				op->g.flags |= GOP_MORE;
 				op->g.more = op->more;
-				op->g.more_len = policy_write(&policy, op->more);
+				op->g.more_len = policy_write(&policy.options, op->more);
 			}
 			break;
 		case 3:
