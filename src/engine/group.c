@@ -99,12 +99,6 @@ stream_keep_unreferenced(const Arena *a, const Stream *s, StreamId *ids, uint32_
 	return n;
 }
 
-bool
-stream_referenced(const Arena *a, const Stream *s, StreamId id)
-{
-	return stream_keep_unreferenced(a, s, &id, 1) == 0;
-}
-
 /* --- parts of a group --- */
 
 uint64_t

@@ -199,10 +199,6 @@ extern bool group_owes_next(const Arena *a, const StreamGroup *g, StreamId from,
 extern uint64_t group_undelivered(const Arena *a, const struct Stream *s, const StreamGroup *g,
 								  StreamId lo, StreamId hi);
 
-/* Does any group still have to deliver the entry `id`, or has it pending?
- * (ACKED of XDELEX, XACKDEL, XTRIM.)  No group: false. */
-extern bool stream_referenced(const Arena *a, const struct Stream *s, StreamId id);
-
 /* Drops the referenced ids from the array, and returns how many remain. */
 extern uint32_t stream_keep_unreferenced(const Arena *a, const struct Stream *s, StreamId *ids,
 										 uint32_t n);

@@ -220,9 +220,6 @@ extern bool stream_remains(const Arena *a, const Stream *s, StreamId id);
 /* Live entries with start <= id <= stop; costs nodes, not entries. */
 extern uint64_t stream_count(const Arena *a, const Stream *s, StreamId start, StreamId stop);
 
-/* The live entry that has exactly n live entries below it. */
-extern bool stream_nth(const Arena *a, const Stream *s, uint64_t n, StreamId *id);
-
 /* First live entry >= id; last live entry <= id. */
 extern bool stream_first_from(const Arena *a, const Stream *s, StreamId id, StreamId *found);
 extern bool stream_last_upto(const Arena *a, const Stream *s, StreamId id, StreamId *found);

@@ -68,32 +68,6 @@ stream_count(const Arena *a, const Stream *s, StreamId start, StreamId stop)
 	return n;
 }
 
-bool
-stream_nth(const Arena *a, const Stream *s, uint64_t n, StreamId *id)
-{
-	NodePos		pos;
-	NodeIter	it;
-	NodeEntry	e;
-	bool		more;
-
-	if (n >= s->length)
-		return false;
-	for (more = node_seek(a, s, RAX_FIRST, STREAMID_MIN, &pos);
-		 more && n >= pos.n->live;
-		 more = node_seek(a, s, RAX_GT, pos.master, &pos))
-		n -= pos.n->live;
-	if (!more)
-		return false;
-	node_iter(&it, pos.n->lp, pos.master, false, false);
-	do
-	{
-		if (!node_next(&it, &e))
-			return false;
-	} while (n-- > 0);
-	*id = e.id;
-	return true;
-}
-
 /* The first live entry of a node that is not below id, or reverse the last
  * not above it. */
 static bool

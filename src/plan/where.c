@@ -220,17 +220,6 @@ where_divide(PlannerInfo *root, Index relid, List *clauses, ColumnPart part, voi
 }
 
 bool
-where_ends(const List *codes)
-{
-	ListCell   *lc;
-
-	foreach(lc, codes)
-		if (lfirst_int(lc) == VALUE_IDS || STRATEGY(lfirst_int(lc)) > BTLessEqualStrategyNumber)
-		return false;
-	return true;
-}
-
-bool
 where_is_point(const List *codes)
 {
 	return list_member_int(codes, VALUE_ID + BTEqualStrategyNumber);

@@ -44,9 +44,6 @@ extern void where_divide(PlannerInfo *root, Index relid, List *clauses, ColumnPa
 /* Does the clause bound them? */
 extern bool where_bounds(PlannerInfo *root, Index relid, RestrictInfo *clause, ColumnPart part, void *arg);
 
-/* Does every code only say where the range ends? */
-extern bool where_ends(const List *codes);
-
 /* Is there one id only? */
 extern bool where_is_point(const List *codes);
 

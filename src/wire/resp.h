@@ -22,7 +22,6 @@ typedef struct RespLimits
 	uint32_t	bytes;			/* of the whole command as sent */
 } RespLimits;
 
-#define RESP_LIMITS_ANONYMOUS	((RespLimits) {10, 16 * 1024})
 #define RESP_LIMITS_LOGGED_IN	((RespLimits) {16 * 1024 * 1024, 1023 * 1024 * 1024})
 
 /* Not zero-terminated. */

@@ -206,7 +206,7 @@ look(Input *in)
 			pending_get(&arena, &g->pending, id, &r);
 		pending_tighten(&arena, &g->pending);
 	}
-	MUST(stream_referenced(&arena, &s, id) == referenced);
+	MUST((stream_keep_unreferenced(&arena, &s, &id, 1) == 0) == referenced);
 }
 
 static void

@@ -400,7 +400,6 @@ check_reads(const Model *m)
 	size_t		first = model_memory(m);
 	size_t		at = model_at(m, id);
 	size_t		to;
-	uint64_t	n = unit_below(m->count - first + 2);
 
 	CHECK_EQ(stream_exists(A(m), s, id), at >= first && model_has(m, id));
 
@@ -408,9 +407,6 @@ check_reads(const Model *m)
 	to = to > first ? to : first;
 	at = at > first ? at : first;
 	CHECK_EQ(stream_count(A(m), s, id, stop), to > at ? to - at : 0);
-
-	if (CHECK_EQ(stream_nth(A(m), s, n, &found), n < m->count - first) && n < m->count - first)
-		CHECK(sid_cmp(found, m->item[first + n].id) == 0);
 
 	if (CHECK_EQ(stream_first_from(A(m), s, id, &found), at < m->count) && at < m->count)
 		CHECK(sid_cmp(found, m->item[at].id) == 0);

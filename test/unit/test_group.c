@@ -459,13 +459,14 @@ check(Model *m)
 	CHECK_SOUND(stream_check(A(m), &m->s));
 	for (int i = 0; i < NIDS; i++)
 	{
+		StreamId	id = id_at(i);
 		bool		referenced = false;
 
 		CHECK_EQ(stream_exists(A(m), &m->s, id_at(i)), m->live[i]);
 		for (int k = 0; k < NGROUPS; k++)
 			referenced = referenced || (m->g[k].has &&
 										(i > m->g[k].cursor || m->g[k].gap[i] || m->g[k].r[i].has));
-		CHECK_EQ(stream_referenced(A(m), &m->s, id_at(i)), referenced);
+		CHECK_EQ(stream_keep_unreferenced(A(m), &m->s, &id, 1) == 0, referenced);
 	}
 	for (int k = 0; k < NGROUPS; k++)
 		check_group(m, k);

@@ -72,7 +72,7 @@ test_examples(void)
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-		CHECK_STR(parse(cases[i][0], RESP_LIMITS_ANONYMOUS), cases[i][1]);
+		CHECK_STR(parse(cases[i][0], (RespLimits) {10, 16 * 1024}), cases[i][1]);
 	CHECK_STR(parse("1234567\n", (RespLimits) {1, 8}), "1234567|");
 	CHECK_STR(parse("12345678", (RespLimits) {1, 8}), "too big inline request");
 }
