@@ -101,22 +101,28 @@ help:
 ## make demo           the main job on real data, in a private cluster that stays up
 demo:
 	@test/setup.sh build
-	@$(PRIVATE) test/demo.sh start
+	@$(PRIVATE) test/demo/demo.sh start
 
 ## make demo-cluster   the same data through a router and two shards, which stay up
 demo-cluster:
 	@test/setup.sh build
-	@$(PRIVATE) test/demo-cluster.sh start
+	@$(PRIVATE) test/demo/demo-cluster.sh start
 
 ## make demo-stop      stops the servers of the demos
 demo-stop:
-	@test/demo.sh stop
-	@test/demo-cluster.sh stop
+	@test/demo/demo.sh stop
+	@test/demo/demo-cluster.sh stop
 
 ## make test           all tests; STAGES="regress tap" and TESTS="xact crash" choose
 test:
 	@test/setup.sh test
 	@$(PRIVATE) test/run.sh $(STAGES)
+
+## make test-quick     the layer and docs checks, regress and isolation, in about a minute
+test-quick:
+	@test/setup.sh build
+	@$(MAKE) -s check-layers check-docs
+	@$(PRIVATE) test/run.sh regress isolation
 
 ## make try            another name for make test
 try: test
@@ -124,7 +130,7 @@ try: test
 ## make lint           linters and layout of all files but test/lint-exempt, or of FILES="a.c b.pl"
 lint:
 	@test/setup.sh lint
-	@test/lint.sh $(FILES)
+	@test/checks/lint.sh $(FILES)
 
 ## make soak           the ledger test, then the others with new seeds, for SOAK seconds each; STAGES, TESTS
 SOAK = 3600
@@ -135,7 +141,7 @@ soak:
 ## make test-upgrade   pg_upgrade from PostgreSQL 15, which is built for it once
 test-upgrade:
 	@test/setup.sh test
-	@test/upgrade.sh
+	@test/releases/upgrade.sh
 
 ## make test-patroni   a failover under Debian's Patroni
 test-patroni:
@@ -150,7 +156,7 @@ package:
 
 ## make test-package   and installs it into the system, and runs the SQL tests on it
 test-package: package
-	@test/packages.sh
+	@test/releases/packages.sh
 
 ## make unit           tests of the engine, no server; SEED=n repeats a run
 unit:
@@ -179,10 +185,10 @@ sizes:
 
 ## make indent         lays out the C sources, or FILES, with pgindent; check-indent only shows the changes
 indent:
-	@test/indent.sh $(FILES)
+	@test/checks/indent.sh $(FILES)
 
 check-indent:
-	@test/indent.sh --check --diff $(FILES)
+	@test/checks/indent.sh --check --diff $(FILES)
 
 ## make check-all      what needs neither server nor installation
 check-all: check-engine check-layers check-symbols check-waits check-packages check-docs
@@ -195,26 +201,26 @@ check-engine:
 	@echo "ok engine compiles alone"
 
 check-layers:
-	@test/check-layers.sh
+	@test/checks/check-layers.sh
 
 check-symbols: all
-	@test/check-symbols.sh $(shlib)
+	@test/checks/check-symbols.sh $(shlib)
 
 check-waits:
-	@test/check-waits.sh
+	@test/checks/check-waits.sh
 
 check-docs:
-	@test/check-docs.pl
+	@test/checks/check-docs.pl
 	@monitoring/generate.pl --check
 
 check-packages: all
-	@test/check-packages.pl
+	@test/checks/check-packages.pl
 
 # Private servers are stopped before their folders go.
 clean: stop-private
 stop-private:
 	@test/clusters.sh wipe
 
-.PHONY: help demo demo-cluster demo-stop test try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
+.PHONY: help demo demo-cluster demo-stop test test-quick try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
 	check-engine check-layers check-symbols check-waits check-packages check-docs stop-private \
 	install-listener uninstall-listener

@@ -46,7 +46,7 @@ jobs:
         uses: actions/cache@v4
         with:
           path: ~/.cache/stream-*
-          key: ${{ matrix.postgres }}-${{ hashFiles('test/assert-server.sh', 'test/indent.sh') }}
+          key: ${{ matrix.postgres }}-${{ hashFiles('test/assert-server.sh', 'test/checks/indent.sh') }}
 
       - run: .ci/run
 

@@ -10,7 +10,7 @@ use File::Basename qw(dirname);
 use File::Find qw(find);
 use FindBin;
 
-chdir "$FindBin::Bin/.." or die "chdir: $!\n";
+chdir "$FindBin::Bin/../.." or die "chdir: $!\n";
 
 my (@problems, %links);
 

@@ -2,7 +2,7 @@
 # Includes go one way (docs/internals/overview.md): each layer may include what its
 # line names and its own files.  Prints each include that goes elsewhere.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 declare -A may=(
 	[engine]=""

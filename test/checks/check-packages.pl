@@ -2,7 +2,7 @@
 # What packages say of the extension agrees with its sources: META.json by the rules of
 # PGXN (https://pgxn.org/spec), debian/, and the files that `make install` installs.
 #
-# It builds no package; test/packages.sh does.  `make check-packages` runs it.
+# It builds no package; test/releases/packages.sh does.  `make check-packages` runs it.
 use strict;
 use warnings;
 
@@ -11,7 +11,7 @@ use File::Find;
 use File::Temp;
 use JSON::PP;
 
-chdir dirname(__FILE__) . '/..' or die "$!";
+chdir dirname(__FILE__) . '/../..' or die "$!";
 
 my $bad = 0;
 sub check

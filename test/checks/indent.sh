@@ -1,12 +1,12 @@
 #!/bin/bash
 # Lays out the C sources as PostgreSQL's are, with its pgindent.
 #
-#	test/indent.sh [PGINDENT-OPTION...] [FILE...]	files are named from the top of the checkout
+#	test/checks/indent.sh [PGINDENT-OPTION...] [FILE...]	files are named from the top of the checkout
 #
 # pgindent is built from Debian's source of PostgreSQL once and kept outside the checkout.
 # Besides PostgreSQL's types it must know those that the sources define.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/stream-pgindent
 
@@ -40,5 +40,5 @@ done
 [ ${#files[@]} -gt 0 ] || files=("${sources[@]}")
 types=$(find "${sources[@]}" -name '*.[ch]' -exec cat {} + |
 	perl -0777 -ne 'print "$1\n" while /^typedef [^;{(]*(?:\{.*?^\} |\(\*)?\b(\w+)[;)\[]/gms')
-PATH=$dir:$PATH "$dir/pgindent" --indent=../test/indent.pl --typedefs="$dir/typedefs.list" \
+PATH=$dir:$PATH "$dir/pgindent" --indent=../test/checks/indent.pl --typedefs="$dir/typedefs.list" \
 	--list-of-typedefs="$types" "${options[@]}" "${files[@]}"

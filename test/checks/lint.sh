@@ -1,12 +1,12 @@
 #!/bin/bash
 # Runs the linters.
 #
-#	test/lint.sh			on every source file that test/lint-exempt does not list
-#	test/lint.sh FILE...	on these files, named from the top of the checkout
+#	test/checks/lint.sh			on every source file that test/lint-exempt does not list
+#	test/checks/lint.sh FILE...	on these files, named from the top of the checkout
 #
-# test/indent.sh FILE... fixes the layout of C files.
+# test/checks/indent.sh FILE... fixes the layout of C files.
 set -uo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 cd "$ROOT" || exit
 
 if [ $# -gt 0 ]; then
@@ -47,7 +47,7 @@ line_length()
 lint '\.c$' clang_tidy
 lint '\.c$' cppcheck --quiet --enable=warning,portability --inline-suppr --error-exitcode=1 \
 	-j "$(nproc)" -Isrc -DPG_VERSION_NUM=150000
-lint '\.[ch]$' test/indent.sh --check --diff
+lint '\.[ch]$' test/checks/indent.sh --check --diff
 lint '\.sh$|^\.ci/run$' shellcheck -x -P SCRIPTDIR -s bash -S warning
 lint '\.p[lm]$' perlcritic --quiet -5
 lint '\.py$' flake8 --select=F,E9

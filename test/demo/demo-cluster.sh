@@ -1,10 +1,10 @@
 #!/bin/bash
 # A router and two shards on this machine work off a week of earthquakes.
 #
-#	test/demo-cluster.sh start		builds, installs, runs the demo; the servers stay up
-#	test/demo-cluster.sh stop
+#	test/demo/demo-cluster.sh start		builds, installs, runs the demo; the servers stay up
+#	test/demo/demo-cluster.sh stop
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 
 SQL=$ROOT/test/demo/cluster
 LAG='SELECT shard, stream, grp, lag, pending, acked FROM all_groups'

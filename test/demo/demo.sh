@@ -1,10 +1,10 @@
 #!/bin/bash
 # The main job on real data: a week of earthquakes goes into a table and a stream.
 #
-#	test/demo.sh start		builds, installs, runs the demo; the cluster stays up
-#	test/demo.sh stop
+#	test/demo/demo.sh start		builds, installs, runs the demo; the cluster stays up
+#	test/demo/demo.sh stop
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 
 if [ "${1:-start}" = stop ]; then
 	wipe_dir demo

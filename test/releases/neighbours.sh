@@ -3,13 +3,13 @@
 # tests must give the same results with the extension, its schema in the search
 # path, as without it.
 #
-#	test/neighbours.sh SOURCE		an unpacked source of PostgreSQL, same major version
+#	test/releases/neighbours.sh SOURCE		an unpacked source of PostgreSQL, same major version
 #
 # On Debian with deb-src: apt-get source postgresql-15.  Takes about three minutes.
 # Whether a result is the expected one is not asked, only whether both runs agree.
 # The differences are in build/log/neighbours.diffs.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 
 # What lists the catalogue of the database differs by nature; it is shown, not counted.
 LISTS="opr_sanity type_sanity foreign_data"

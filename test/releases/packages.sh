@@ -4,9 +4,9 @@
 #
 # It installs into the system, so let it run on new machines with Debian 12 and 13:
 #
-#	COMMANDS=test-package test/roots.sh 15 17
+#	COMMANDS=test-package test/releases/roots.sh 15 17
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 version=$(dpkg-parsechangelog --show-field Version)
 packages=(../postgresql-*-stream_"${version}"_*.deb)

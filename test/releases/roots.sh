@@ -2,7 +2,7 @@
 # Runs the README's two commands, `make demo` and `make test`, on new machines:
 # small roots of Debian that are made for it and removed afterwards.
 #
-#	test/roots.sh [STATE...]		states: bare libpq 15 17 18 19; the first two if none is named
+#	test/releases/roots.sh [STATE...]		states: bare libpq 15 17 18 19; the first two if none is named
 #	SUITE=trixie ...				another release of Debian than bookworm for these two
 #	COMMANDS=demo ...				one of the commands, or another target of the Makefile
 #	LOGIN=root ...					as root, not as a user with sudo
@@ -15,7 +15,7 @@
 # What is committed is tried.  STAGES and TESTS choose tests as for `make test`.
 # It needs root, but no server on this machine.  Logs are in build/log.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 export SUITE=${SUITE:-bookworm} COMMANDS=${COMMANDS:-demo test} LOGIN=${LOGIN:-user}
 [ $# -gt 0 ] || set -- bare libpq
@@ -35,7 +35,7 @@ if [ -z "${ROOTS:-}" ]; then
 		if [ -n "${KEEP:-}" ]; then echo "kept: $ROOTS"; exit; fi
 		rm -rf --one-file-system "$ROOTS"' EXIT
 	set -m						# a process group, to be stopped as a whole
-	unshare --pid --fork --kill-child --mount-proc test/roots.sh "$@" </dev/null &
+	unshare --pid --fork --kill-child --mount-proc test/releases/roots.sh "$@" </dev/null &
 	wait $!
 	exit
 fi

@@ -2,9 +2,9 @@
 # Upgrades streams by pg_upgrade from PostgreSQL 15 to the server that PG_CONFIG names.
 #
 # The old server is built from Debian's source once and kept outside the checkout.  In
-# new machines: COMMANDS=test-upgrade test/roots.sh 17 18
+# new machines: COMMANDS=test-upgrade test/releases/roots.sh 17 18
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 
 old=${XDG_CACHE_HOME:-$HOME/.cache}/stream-upgrade-15
 
