@@ -16,7 +16,8 @@ OBJS = $(patsubst %.c,%.o,$(filter-out src/listener/%,$(sort $(wildcard src/*/*.
 LISTENER = stream_listener
 LISTENER_OBJS = $(patsubst %.c,%.o,$(sort $(wildcard src/listener/*.c))) src/wire/resp.o
 
-include src/ext/scripts.mk
+DATA_built = stream--$(EXTVERSION).sql
+DATA = $(wildcard src/ext/updates/*.sql)
 
 # `make installcheck` runs these against a server that preloads the library.
 REGRESS = $(patsubst sql/%.sql,%,$(sort $(wildcard sql/*.sql)))
@@ -59,6 +60,9 @@ clean:
 endif
 
 -include $(OBJS:.o=.d) $(LISTENER_OBJS:.o=.d)
+
+$(DATA_built): $(sort $(wildcard src/ext/install/*.sql))
+	cat $^ > $@
 
 # Everything depends on the version and on the flags.
 $(OBJS) $(LISTENER_OBJS): stream.control Makefile

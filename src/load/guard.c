@@ -241,7 +241,7 @@ stream_guard(PG_FUNCTION_ARGS)
 	return PointerGetDatum(row);
 }
 
-/* In the condition under which the journal is dumped (ext/20_tables.sql). */
+/* In the condition under which the journal is dumped (ext/install/20_tables.sql). */
 PG_FUNCTION_INFO_V1(stream_whole);
 Datum
 stream_whole(PG_FUNCTION_ARGS)

@@ -109,7 +109,7 @@ check(slurp('debian/control') eq $control =~ s/PGVERSION/15/gr,
 my ($lib, $share) = map { chomp(my $dir = `"$ENV{PG_CONFIG}" --$_`); $dir } qw(pkglibdir sharedir);
 my @expected = ("$lib/stream.so", "$lib/stream_listener",
 	map { "$share/extension/" . basename($_) }
-		'stream.control', "stream--$version.sql", glob 'src/ext/stream--*--*.sql');
+		'stream.control', "stream--$version.sql", glob 'src/ext/updates/stream--*--*.sql');
 
 my $root = File::Temp->newdir;
 my @installed;

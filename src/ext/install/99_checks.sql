@@ -1,4 +1,3 @@
-
 -- Settings of the database that affect the extension.  This part follows all that create relations.
 
 CREATE FUNCTION stream.check_publications() RETURNS void
@@ -39,22 +38,4 @@ BEGIN
         RAISE WARNING 'grants on relations of extension "stream" bypass the privileges of streams'
             USING HINT = 'Unless they are intended, run: ' || remaining;
     END IF;
-END $$;
-
--- 0.2.0 let any role with the TRIGGER privilege create an xcapture trigger, and refused to run it.
-DO $$
-DECLARE
-    t record;
-BEGIN
-    FOR t IN
-        SELECT DISTINCT g.tgname, g.tgrelid::regclass AS rel
-        FROM pg_catalog.pg_trigger g JOIN pg_catalog.pg_class c ON c.oid = g.tgrelid,
-            pg_catalog.aclexplode(c.relacl) a
-        WHERE g.tgfoid = 'stream.xcapture()'::regprocedure
-            AND a.privilege_type = 'TRIGGER' AND a.grantee <> c.relowner
-    LOOP
-        RAISE WARNING 'xcapture trigger "%" on % may not have been created by the table''s owner',
-            t.tgname, t.rel
-            USING HINT = 'It adds entries with the owner''s privileges. Check the stream it names.';
-    END LOOP;
 END $$;

@@ -2,7 +2,9 @@
 
 CREATE PROCEDURE stream.redis_serve()
     AS 'MODULE_PATHNAME', 'stream_redis_serve' LANGUAGE C;
-REVOKE EXECUTE ON PROCEDURE stream.redis_serve() FROM PUBLIC;
+COMMENT ON PROCEDURE stream.redis_serve IS
+    'Serves a client of the Redis port. EXECUTE on it lets a role log in there.';
+REVOKE EXECUTE ON PROCEDURE stream.redis_serve FROM PUBLIC;
 
 -- ALTER DEFAULT PRIVILEGES must not admit anyone either.
 DO $$
@@ -17,6 +19,3 @@ BEGIN
         EXECUTE pg_catalog.format('REVOKE ALL ON PROCEDURE stream.redis_serve() FROM %s', grantee);
     END LOOP;
 END $$;
-
-COMMENT ON PROCEDURE stream.redis_serve IS
-    'Serves a client of the Redis port. EXECUTE on it lets a role log in there.';

@@ -1,12 +1,11 @@
--- Types: their I/O functions, casts, operators, operator classes and
--- aggregates, and the functions that build and read streamfields.
+-- Types: their I/O functions, casts, operators, operator classes and aggregates.
 --
 -- What a query can only name without a schema (comparisons of ids, ->>, min
 -- and max) lies in pg_catalog.  So no query needs stream in its search path.
 -- There every query of the database considers it, and the implicit casts make
 -- it fit text, varchar, json, jsonb, text[] and every literal.  So a name is
 -- only taken if the application's queries keep their meaning;
--- test/neighbours.sh compares.
+-- test/releases/neighbours.sh compares.
 
 -- ---------------------------------------------------------------------------
 -- stream: the name of a stream.  It is text in everything but its name: the
@@ -16,12 +15,16 @@ CREATE TYPE stream.stream;
 
 CREATE FUNCTION stream.stream_in(cstring) RETURNS stream.stream
     LANGUAGE internal IMMUTABLE STRICT PARALLEL SAFE AS 'textin';
+COMMENT ON FUNCTION stream.stream_in IS 'I/O';
 CREATE FUNCTION stream.stream_out(stream.stream) RETURNS cstring
     LANGUAGE internal IMMUTABLE STRICT PARALLEL SAFE AS 'textout';
+COMMENT ON FUNCTION stream.stream_out IS 'I/O';
 CREATE FUNCTION stream.stream_recv(internal) RETURNS stream.stream
     LANGUAGE internal STABLE STRICT PARALLEL SAFE AS 'textrecv';
+COMMENT ON FUNCTION stream.stream_recv IS 'I/O';
 CREATE FUNCTION stream.stream_send(stream.stream) RETURNS bytea
     LANGUAGE internal STABLE STRICT PARALLEL SAFE AS 'textsend';
+COMMENT ON FUNCTION stream.stream_send IS 'I/O';
 
 CREATE TYPE stream.stream (
     INPUT = stream.stream_in,
@@ -46,12 +49,16 @@ CREATE TYPE stream.streamid;
 
 CREATE FUNCTION stream.streamid_in(cstring) RETURNS stream.streamid
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_in';
+COMMENT ON FUNCTION stream.streamid_in IS 'I/O';
 CREATE FUNCTION stream.streamid_out(stream.streamid) RETURNS cstring
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_out';
+COMMENT ON FUNCTION stream.streamid_out IS 'I/O';
 CREATE FUNCTION stream.streamid_recv(internal) RETURNS stream.streamid
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_recv';
+COMMENT ON FUNCTION stream.streamid_recv IS 'I/O';
 CREATE FUNCTION stream.streamid_send(stream.streamid) RETURNS bytea
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_send';
+COMMENT ON FUNCTION stream.streamid_send IS 'I/O';
 
 CREATE TYPE stream.streamid (
     INPUT = stream.streamid_in,
@@ -66,28 +73,40 @@ COMMENT ON TYPE stream.streamid IS 'id of a stream entry, ms-seq';
 -- Leakproof, so that conditions on ids go through security_barrier views.
 CREATE FUNCTION stream.streamid_eq(stream.streamid, stream.streamid) RETURNS boolean
     LANGUAGE C IMMUTABLE STRICT LEAKPROOF PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_eq';
+COMMENT ON FUNCTION stream.streamid_eq IS 'implementation of = operator';
 CREATE FUNCTION stream.streamid_ne(stream.streamid, stream.streamid) RETURNS boolean
     LANGUAGE C IMMUTABLE STRICT LEAKPROOF PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_ne';
+COMMENT ON FUNCTION stream.streamid_ne IS 'implementation of <> operator';
 CREATE FUNCTION stream.streamid_lt(stream.streamid, stream.streamid) RETURNS boolean
     LANGUAGE C IMMUTABLE STRICT LEAKPROOF PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_lt';
+COMMENT ON FUNCTION stream.streamid_lt IS 'implementation of < operator';
 CREATE FUNCTION stream.streamid_le(stream.streamid, stream.streamid) RETURNS boolean
     LANGUAGE C IMMUTABLE STRICT LEAKPROOF PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_le';
+COMMENT ON FUNCTION stream.streamid_le IS 'implementation of <= operator';
 CREATE FUNCTION stream.streamid_gt(stream.streamid, stream.streamid) RETURNS boolean
     LANGUAGE C IMMUTABLE STRICT LEAKPROOF PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_gt';
+COMMENT ON FUNCTION stream.streamid_gt IS 'implementation of > operator';
 CREATE FUNCTION stream.streamid_ge(stream.streamid, stream.streamid) RETURNS boolean
     LANGUAGE C IMMUTABLE STRICT LEAKPROOF PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_ge';
+COMMENT ON FUNCTION stream.streamid_ge IS 'implementation of >= operator';
 CREATE FUNCTION stream.streamid_cmp(stream.streamid, stream.streamid) RETURNS integer
     LANGUAGE C IMMUTABLE STRICT LEAKPROOF PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_cmp';
+COMMENT ON FUNCTION stream.streamid_cmp IS 'less-equal-greater';
 CREATE FUNCTION stream.streamid_sortsupport(internal) RETURNS void
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_sortsupport';
+COMMENT ON FUNCTION stream.streamid_sortsupport IS 'sort support';
 CREATE FUNCTION stream.streamid_hash(stream.streamid) RETURNS integer
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_hash';
+COMMENT ON FUNCTION stream.streamid_hash IS 'hash';
 CREATE FUNCTION stream.streamid_hash_extended(stream.streamid, bigint) RETURNS bigint
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_hash_extended';
+COMMENT ON FUNCTION stream.streamid_hash_extended IS 'hash';
 CREATE FUNCTION stream.streamid_smaller(stream.streamid, stream.streamid) RETURNS stream.streamid
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_smaller';
+COMMENT ON FUNCTION stream.streamid_smaller IS 'smaller of two';
 CREATE FUNCTION stream.streamid_larger(stream.streamid, stream.streamid) RETURNS stream.streamid
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_larger';
+COMMENT ON FUNCTION stream.streamid_larger IS 'larger of two';
 
 -- For text and varchar the server prefers the operators of text.
 CREATE OPERATOR pg_catalog.= (
@@ -151,17 +170,23 @@ CREATE AGGREGATE pg_catalog.min(stream.streamid) (
     SFUNC = stream.streamid_smaller, STYPE = stream.streamid,
     COMBINEFUNC = stream.streamid_smaller, SORTOP = OPERATOR(pg_catalog.<), PARALLEL = SAFE
 );
+COMMENT ON AGGREGATE pg_catalog.min(stream.streamid) IS 'the least id';
+
 CREATE AGGREGATE pg_catalog.max(stream.streamid) (
     SFUNC = stream.streamid_larger, STYPE = stream.streamid,
     COMBINEFUNC = stream.streamid_larger, SORTOP = OPERATOR(pg_catalog.>), PARALLEL = SAFE
 );
+COMMENT ON AGGREGATE pg_catalog.max(stream.streamid) IS 'the greatest id';
 
 CREATE FUNCTION stream.streamid(timestamptz) RETURNS stream.streamid
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_from_timestamptz';
+COMMENT ON FUNCTION stream.streamid IS 'the least id of a time';
 CREATE FUNCTION stream.streamid_to_timestamptz(stream.streamid) RETURNS timestamptz
     LANGUAGE C IMMUTABLE STRICT LEAKPROOF PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_to_timestamptz';
+COMMENT ON FUNCTION stream.streamid_to_timestamptz IS 'the time of an id';
 CREATE FUNCTION stream.streamid_to_date(stream.streamid) RETURNS date
     LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_to_date';
+COMMENT ON FUNCTION stream.streamid_to_date IS 'the day of an id';
 
 CREATE CAST (pg_catalog.text AS stream.streamid) WITH INOUT AS IMPLICIT;
 CREATE CAST (pg_catalog.varchar AS stream.streamid) WITH INOUT AS IMPLICIT;
@@ -175,19 +200,32 @@ CREATE CAST (stream.streamid AS date) WITH FUNCTION stream.streamid_to_date(stre
 -- exactid: an id that stays one.  For xadd(key, id, fields): an id would become a time
 -- there and lose its number, and text must not fit that form as well.
 CREATE TYPE stream.exactid;
+
 CREATE FUNCTION stream.exactid_in(cstring) RETURNS stream.exactid
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_in';
+COMMENT ON FUNCTION stream.exactid_in IS 'I/O';
 CREATE FUNCTION stream.exactid_out(stream.exactid) RETURNS cstring
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_out';
+COMMENT ON FUNCTION stream.exactid_out IS 'I/O';
+CREATE FUNCTION stream.exactid_recv(internal) RETURNS stream.exactid
+    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_recv';
+COMMENT ON FUNCTION stream.exactid_recv IS 'I/O';
+CREATE FUNCTION stream.exactid_send(stream.exactid) RETURNS bytea
+    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamid_send';
+COMMENT ON FUNCTION stream.exactid_send IS 'I/O';
+
 CREATE TYPE stream.exactid (
     INPUT = stream.exactid_in,
     OUTPUT = stream.exactid_out,
+    RECEIVE = stream.exactid_recv,
+    SEND = stream.exactid_send,
     LIKE = stream.streamid,
     CATEGORY = 'U',
     PREFERRED = true
 );
-CREATE CAST (stream.streamid AS stream.exactid) WITHOUT FUNCTION AS IMPLICIT;
 COMMENT ON TYPE stream.exactid IS 'id of a stream entry that does not become a time';
+
+CREATE CAST (stream.streamid AS stream.exactid) WITHOUT FUNCTION AS IMPLICIT;
 
 -- ---------------------------------------------------------------------------
 -- streampos: a position as a caller gives it.  Reading one is only stable,
@@ -200,12 +238,16 @@ CREATE TYPE stream.streampos;
 
 CREATE FUNCTION stream.streampos_in(cstring) RETURNS stream.streampos
     LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streampos_in';
+COMMENT ON FUNCTION stream.streampos_in IS 'I/O';
 CREATE FUNCTION stream.streampos_out(stream.streampos) RETURNS cstring
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streampos_out';
+COMMENT ON FUNCTION stream.streampos_out IS 'I/O';
 CREATE FUNCTION stream.streampos_recv(internal) RETURNS stream.streampos
     LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streampos_recv';
+COMMENT ON FUNCTION stream.streampos_recv IS 'I/O';
 CREATE FUNCTION stream.streampos_send(stream.streampos) RETURNS bytea
     LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streampos_send';
+COMMENT ON FUNCTION stream.streampos_send IS 'I/O';
 
 CREATE TYPE stream.streampos (
     INPUT = stream.streampos_in,
@@ -217,16 +259,23 @@ CREATE TYPE stream.streampos (
     CATEGORY = 'S',
     PREFERRED = false
 );
-COMMENT ON TYPE stream.streampos IS 'position in a stream: an id, a time, or one of ms, (id, -, +, $, >, *, ms-*';
+COMMENT ON TYPE stream.streampos IS
+    'position in a stream: an id, a time, or one of ms, (id, -, +, $, >, *, ms-*';
 
 CREATE FUNCTION stream.streampos(stream.streamid) RETURNS stream.streampos
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streampos_from_streamid';
+COMMENT ON FUNCTION stream.streampos(stream.streamid) IS 'a position from a value of another type';
 CREATE FUNCTION stream.streampos(timestamptz) RETURNS stream.streampos
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streampos_from_timestamptz';
+COMMENT ON FUNCTION stream.streampos(timestamp with time zone) IS
+    'a position from a value of another type';
 CREATE FUNCTION stream.streampos(timestamp) RETURNS stream.streampos
     LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streampos_from_timestamp';
+COMMENT ON FUNCTION stream.streampos(timestamp without time zone) IS
+    'a position from a value of another type';
 CREATE FUNCTION stream.streampos(date) RETURNS stream.streampos
     LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streampos_from_date';
+COMMENT ON FUNCTION stream.streampos(date) IS 'a position from a value of another type';
 
 CREATE CAST (pg_catalog.text AS stream.streampos) WITH INOUT AS IMPLICIT;
 CREATE CAST (pg_catalog.varchar AS stream.streampos) WITH INOUT AS IMPLICIT;
@@ -242,12 +291,16 @@ CREATE TYPE stream.streamids;
 
 CREATE FUNCTION stream.streamids_in(cstring) RETURNS stream.streamids
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamids_in';
+COMMENT ON FUNCTION stream.streamids_in IS 'I/O';
 CREATE FUNCTION stream.streamids_out(stream.streamids) RETURNS cstring
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamids_out';
+COMMENT ON FUNCTION stream.streamids_out IS 'I/O';
 CREATE FUNCTION stream.streamids_recv(internal) RETURNS stream.streamids
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamids_recv';
+COMMENT ON FUNCTION stream.streamids_recv IS 'I/O';
 CREATE FUNCTION stream.streamids_send(stream.streamids) RETURNS bytea
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamids_send';
+COMMENT ON FUNCTION stream.streamids_send IS 'I/O';
 
 CREATE TYPE stream.streamids (
     INPUT = stream.streamids_in,
@@ -262,12 +315,16 @@ COMMENT ON TYPE stream.streamids IS 'one id of a stream entry, or a list of them
 
 CREATE FUNCTION stream.streamids(stream.streamid) RETURNS stream.streamids
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamids_from_streamid';
+COMMENT ON FUNCTION stream.streamids(stream.streamid) IS 'ids from a value of another type';
 CREATE FUNCTION stream.streamids(stream.streamid[]) RETURNS stream.streamids
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamids_from_streamid_array';
+COMMENT ON FUNCTION stream.streamids(stream.streamid[]) IS 'ids from a value of another type';
 CREATE FUNCTION stream.streamids(text[]) RETURNS stream.streamids
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamids_from_text_array';
+COMMENT ON FUNCTION stream.streamids(text[]) IS 'ids from a value of another type';
 CREATE FUNCTION stream.streamids(varchar[]) RETURNS stream.streamids
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamids_from_text_array';
+COMMENT ON FUNCTION stream.streamids(character varying[]) IS 'ids from a value of another type';
 
 CREATE CAST (pg_catalog.text AS stream.streamids) WITH INOUT AS IMPLICIT;
 CREATE CAST (pg_catalog.varchar AS stream.streamids) WITH INOUT AS IMPLICIT;
@@ -277,130 +334,74 @@ CREATE CAST (text[] AS stream.streamids) WITH FUNCTION stream.streamids(text[]) 
 CREATE CAST (varchar[] AS stream.streamids) WITH FUNCTION stream.streamids(varchar[]) AS IMPLICIT;
 
 -- ---------------------------------------------------------------------------
--- streamfields: the field/value list of an entry.  Its category: see streampos.
+-- role: a role in the tables of the extension
 
-CREATE TYPE stream.streamfields;
+CREATE TYPE stream.role;
 
-CREATE FUNCTION stream.streamfields_in(cstring) RETURNS stream.streamfields
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_in';
-CREATE FUNCTION stream.streamfields_out(stream.streamfields) RETURNS cstring
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_out';
-CREATE FUNCTION stream.streamfields_recv(internal) RETURNS stream.streamfields
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_recv';
-CREATE FUNCTION stream.streamfields_send(stream.streamfields) RETURNS bytea
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_send';
+CREATE FUNCTION stream.role_in(cstring) RETURNS stream.role
+    AS 'MODULE_PATHNAME', 'stream_role_in' LANGUAGE C STABLE STRICT PARALLEL SAFE;
+COMMENT ON FUNCTION stream.role_in IS 'I/O';
+CREATE FUNCTION stream.role_out(stream.role) RETURNS cstring
+    AS 'MODULE_PATHNAME', 'stream_role_out' LANGUAGE C STABLE STRICT PARALLEL SAFE;
+COMMENT ON FUNCTION stream.role_out IS 'I/O';
+CREATE FUNCTION stream.role_recv(internal) RETURNS stream.role
+    LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_role_recv';
+COMMENT ON FUNCTION stream.role_recv IS 'I/O';
+CREATE FUNCTION stream.role_send(stream.role) RETURNS bytea
+    LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_role_send';
+COMMENT ON FUNCTION stream.role_send IS 'I/O';
 
-CREATE TYPE stream.streamfields (
-    INPUT = stream.streamfields_in,
-    OUTPUT = stream.streamfields_out,
-    RECEIVE = stream.streamfields_recv,
-    SEND = stream.streamfields_send,
-    INTERNALLENGTH = VARIABLE,
-    ALIGNMENT = int4,
-    STORAGE = extended,
-    CATEGORY = 'S',
-    PREFERRED = false
+CREATE TYPE stream.role (
+    INPUT = stream.role_in, OUTPUT = stream.role_out,
+    RECEIVE = stream.role_recv, SEND = stream.role_send,
+    INTERNALLENGTH = 4, PASSEDBYVALUE, ALIGNMENT = int4
 );
-COMMENT ON TYPE stream.streamfields IS 'fields of a stream entry: names and values in order, as a JSON object';
+COMMENT ON TYPE stream.role IS
+    'a role in the tables of the extension: its oid inside, its name outside';
 
-CREATE FUNCTION stream.streamfields(text[]) RETURNS stream.streamfields
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_from_text_array';
-CREATE FUNCTION stream.streamfields_to_json(stream.streamfields) RETURNS json
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_to_json';
-CREATE FUNCTION stream.streamfields_to_text_array(stream.streamfields) RETURNS text[]
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_to_text_array';
+-- A revoke deletes a row.  To apply that, a subscriber needs its old values and equality on them.
+CREATE FUNCTION stream.role_eq(stream.role, stream.role) RETURNS boolean
+    LANGUAGE internal IMMUTABLE STRICT PARALLEL SAFE AS 'oideq';
+COMMENT ON FUNCTION stream.role_eq IS 'implementation of = operator';
+CREATE FUNCTION stream.role_hash(stream.role) RETURNS integer
+    LANGUAGE internal IMMUTABLE STRICT PARALLEL SAFE AS 'hashoid';
+COMMENT ON FUNCTION stream.role_hash IS 'hash';
 
-CREATE CAST (pg_catalog.text AS stream.streamfields) WITH INOUT AS IMPLICIT;
-CREATE CAST (pg_catalog.varchar AS stream.streamfields) WITH INOUT AS IMPLICIT;
-CREATE CAST (json AS stream.streamfields) WITH INOUT AS IMPLICIT;
-CREATE CAST (jsonb AS stream.streamfields) WITH INOUT AS IMPLICIT;
-CREATE CAST (text[] AS stream.streamfields) WITH FUNCTION stream.streamfields(text[]) AS IMPLICIT;
-CREATE CAST (stream.streamfields AS json) WITH FUNCTION stream.streamfields_to_json(stream.streamfields) AS IMPLICIT;
-CREATE CAST (stream.streamfields AS jsonb) WITH INOUT;
-CREATE CAST (stream.streamfields AS text[]) WITH FUNCTION stream.streamfields_to_text_array(stream.streamfields);
-
-CREATE FUNCTION stream.fields(VARIADIC "any") RETURNS stream.streamfields
-    LANGUAGE C STABLE PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_fields';
--- The same for values that are all text or of no known type, such as a driver's parameters.
-CREATE FUNCTION stream.fields(VARIADIC text[]) RETURNS stream.streamfields
-    LANGUAGE C STABLE PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_fields';
-CREATE FUNCTION stream.fields_from(names text[], vals bytea[]) RETURNS stream.streamfields
-    LANGUAGE C IMMUTABLE PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_fields_from';
-CREATE FUNCTION stream.field_bytes(fields stream.streamfields, name text) RETURNS bytea
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_field_bytes';
-
-CREATE FUNCTION stream.streamfields_get(stream.streamfields, text) RETURNS text
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_get';
-
--- Not ?: it would take '["a","b"]' ? name from jsonb.  No value is NULL, so
--- fields ->> 'name' IS NOT NULL asks the same.
-CREATE OPERATOR pg_catalog.->> (
-    LEFTARG = stream.streamfields, RIGHTARG = text, FUNCTION = stream.streamfields_get
+CREATE OPERATOR stream.= (
+    LEFTARG = stream.role, RIGHTARG = stream.role, FUNCTION = stream.role_eq,
+    COMMUTATOR = OPERATOR(stream.=), RESTRICT = eqsel, JOIN = eqjoinsel, HASHES
 );
+COMMENT ON OPERATOR stream.= (stream.role, stream.role) IS 'equal';
 
-CREATE FUNCTION stream.streamfields_eq(stream.streamfields, stream.streamfields) RETURNS boolean
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_eq';
-CREATE FUNCTION stream.streamfields_ne(stream.streamfields, stream.streamfields) RETURNS boolean
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_ne';
-CREATE FUNCTION stream.streamfields_lt(stream.streamfields, stream.streamfields) RETURNS boolean
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_lt';
-CREATE FUNCTION stream.streamfields_le(stream.streamfields, stream.streamfields) RETURNS boolean
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_le';
-CREATE FUNCTION stream.streamfields_gt(stream.streamfields, stream.streamfields) RETURNS boolean
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_gt';
-CREATE FUNCTION stream.streamfields_ge(stream.streamfields, stream.streamfields) RETURNS boolean
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_ge';
-CREATE FUNCTION stream.streamfields_cmp(stream.streamfields, stream.streamfields) RETURNS integer
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_cmp';
-CREATE FUNCTION stream.streamfields_hash(stream.streamfields) RETURNS integer
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_hash';
-CREATE FUNCTION stream.streamfields_hash_extended(stream.streamfields, bigint) RETURNS bigint
-    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_streamfields_hash_extended';
+CREATE OPERATOR CLASS stream.role_ops DEFAULT FOR TYPE stream.role USING hash AS
+    OPERATOR 1 stream.=,
+    FUNCTION 1 stream.role_hash(stream.role);
 
--- Named as the operators that compare the bytes of records: = would take
--- tags = '{a,b}' from text[] and give json an equality.  DISTINCT, GROUP BY and
--- ORDER BY find them through the operator classes.
-CREATE OPERATOR stream.*= (
-    LEFTARG = stream.streamfields, RIGHTARG = stream.streamfields, FUNCTION = stream.streamfields_eq,
-    COMMUTATOR = OPERATOR(stream.*=), NEGATOR = OPERATOR(stream.*<>),
-    RESTRICT = eqsel, JOIN = eqjoinsel, HASHES, MERGES
-);
-CREATE OPERATOR stream.*<> (
-    LEFTARG = stream.streamfields, RIGHTARG = stream.streamfields, FUNCTION = stream.streamfields_ne,
-    COMMUTATOR = OPERATOR(stream.*<>), NEGATOR = OPERATOR(stream.*=),
-    RESTRICT = neqsel, JOIN = neqjoinsel
-);
-CREATE OPERATOR stream.*< (
-    LEFTARG = stream.streamfields, RIGHTARG = stream.streamfields, FUNCTION = stream.streamfields_lt,
-    COMMUTATOR = OPERATOR(stream.*>), NEGATOR = OPERATOR(stream.*>=),
-    RESTRICT = scalarltsel, JOIN = scalarltjoinsel
-);
-CREATE OPERATOR stream.*<= (
-    LEFTARG = stream.streamfields, RIGHTARG = stream.streamfields, FUNCTION = stream.streamfields_le,
-    COMMUTATOR = OPERATOR(stream.*>=), NEGATOR = OPERATOR(stream.*>),
-    RESTRICT = scalarlesel, JOIN = scalarlejoinsel
-);
-CREATE OPERATOR stream.*> (
-    LEFTARG = stream.streamfields, RIGHTARG = stream.streamfields, FUNCTION = stream.streamfields_gt,
-    COMMUTATOR = OPERATOR(stream.*<), NEGATOR = OPERATOR(stream.*<=),
-    RESTRICT = scalargtsel, JOIN = scalargtjoinsel
-);
-CREATE OPERATOR stream.*>= (
-    LEFTARG = stream.streamfields, RIGHTARG = stream.streamfields, FUNCTION = stream.streamfields_ge,
-    COMMUTATOR = OPERATOR(stream.*<=), NEGATOR = OPERATOR(stream.*<),
-    RESTRICT = scalargesel, JOIN = scalargejoinsel
-);
+-- ---------------------------------------------------------------------------
+-- switch: with a boolean as its second argument, the overload of xcfgset would make
+-- xcfgset(key, '1 hour') ambiguous.  This boolean is in the category of interval, where interval
+-- is the preferred type.
 
-CREATE OPERATOR CLASS stream.streamfields_ops DEFAULT FOR TYPE stream.streamfields USING btree AS
-    OPERATOR 1 stream.*<,
-    OPERATOR 2 stream.*<=,
-    OPERATOR 3 stream.*=,
-    OPERATOR 4 stream.*>=,
-    OPERATOR 5 stream.*>,
-    FUNCTION 1 stream.streamfields_cmp(stream.streamfields, stream.streamfields),
-    FUNCTION 4 pg_catalog.btequalimage(oid);
+CREATE TYPE stream.switch;
 
-CREATE OPERATOR CLASS stream.streamfields_hash_ops DEFAULT FOR TYPE stream.streamfields USING hash AS
-    OPERATOR 1 stream.*=,
-    FUNCTION 1 stream.streamfields_hash(stream.streamfields),
-    FUNCTION 2 stream.streamfields_hash_extended(stream.streamfields, bigint);
+CREATE FUNCTION stream.switch_in(cstring) RETURNS stream.switch
+    AS 'boolin' LANGUAGE internal IMMUTABLE STRICT PARALLEL SAFE;
+COMMENT ON FUNCTION stream.switch_in IS 'I/O';
+CREATE FUNCTION stream.switch_out(stream.switch) RETURNS cstring
+    AS 'boolout' LANGUAGE internal IMMUTABLE STRICT PARALLEL SAFE;
+COMMENT ON FUNCTION stream.switch_out IS 'I/O';
+CREATE FUNCTION stream.switch_recv(internal) RETURNS stream.switch
+    AS 'boolrecv' LANGUAGE internal IMMUTABLE STRICT PARALLEL SAFE;
+COMMENT ON FUNCTION stream.switch_recv IS 'I/O';
+CREATE FUNCTION stream.switch_send(stream.switch) RETURNS bytea
+    AS 'boolsend' LANGUAGE internal IMMUTABLE STRICT PARALLEL SAFE;
+COMMENT ON FUNCTION stream.switch_send IS 'I/O';
+
+CREATE TYPE stream.switch (
+    INPUT = stream.switch_in, OUTPUT = stream.switch_out,
+    RECEIVE = stream.switch_recv, SEND = stream.switch_send,
+    LIKE = boolean, CATEGORY = 'T'
+);
+COMMENT ON TYPE stream.switch IS 'a boolean argument of xcfgset';
+
+CREATE CAST (boolean AS stream.switch) WITHOUT FUNCTION AS IMPLICIT;

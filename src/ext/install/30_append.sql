@@ -1,0 +1,77 @@
+-- Appending.
+
+CREATE FUNCTION stream.xadd(
+    key stream.stream, fields stream.streamfields, id stream.streampos DEFAULT '*',
+    mkstream boolean DEFAULT true, maxlen bigint DEFAULT NULL,
+    minid stream.streampos DEFAULT NULL, approx boolean DEFAULT false,
+    trim_limit bigint DEFAULT NULL, refs text DEFAULT 'DELREF',
+    producer text DEFAULT NULL, iid text DEFAULT NULL,
+    delay interval DEFAULT NULL)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd(stream.stream, stream.streamfields, stream.streampos, boolean,
+        bigint, stream.streampos, boolean, bigint, text, text, text, interval) IS
+    'Appends an entry to a stream and returns its id.';
+
+CREATE FUNCTION stream.xadd(
+    key stream.stream, id stream.streampos, field text, value text,
+    VARIADIC more text[] DEFAULT '{}')
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd_pairs' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd(stream.stream, stream.streampos, text, text, text[]) IS
+    'Appends an entry to a stream and returns its id.';
+
+CREATE FUNCTION stream.xadd(
+    key stream.stream, at timestamptz, fields stream.streamfields)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd_at' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd(stream.stream, timestamp with time zone, stream.streamfields) IS
+    'Appends an entry to a stream and returns its id.';
+
+-- To copy entries with their ids.
+CREATE FUNCTION stream.xadd(
+    key stream.stream, id stream.exactid, fields stream.streamfields)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd_id' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd(stream.stream, stream.exactid, stream.streamfields) IS
+    'Appends an entry to a stream and returns its id.';
+
+CREATE FUNCTION stream.xadd_many(
+    key stream.stream, entries stream.streamfields[], ids stream.streamid[] DEFAULT NULL,
+    mkstream boolean DEFAULT true, maxlen bigint DEFAULT NULL,
+    minid stream.streampos DEFAULT NULL, approx boolean DEFAULT false,
+    trim_limit bigint DEFAULT NULL, refs text DEFAULT 'DELREF',
+    producer text DEFAULT NULL, iids text[] DEFAULT NULL)
+    RETURNS SETOF stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd_many' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd_many(stream.stream, stream.streamfields[], stream.streamid[],
+        boolean, bigint, stream.streampos, boolean, bigint, text, text, text[]) IS
+    'Appends several entries and returns their ids in input order.';
+
+CREATE FUNCTION stream.xschedule(
+    key stream.stream, fields stream.streamfields, at timestamptz,
+    dedup_key text DEFAULT NULL, replace boolean DEFAULT false, mkstream boolean DEFAULT true)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xschedule' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xschedule IS 'Schedules an entry for a time.';
+
+CREATE FUNCTION stream.xschedule_many(
+    key stream.stream, entries stream.streamfields[], at timestamptz,
+    dedup_keys text[] DEFAULT NULL, replace boolean DEFAULT false, mkstream boolean DEFAULT true)
+    RETURNS SETOF stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xschedule_many' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xschedule_many IS 'Schedules a batch of entries for a time.';
+
+-- Adding with INSERT and COPY; nothing is ever in the view.
+CREATE FUNCTION stream.append_row() RETURNS trigger
+    AS 'MODULE_PATHNAME', 'stream_append_row' LANGUAGE C;
+COMMENT ON FUNCTION stream.append_row IS 'adds what is inserted into stream.append';
+REVOKE EXECUTE ON FUNCTION stream.append_row FROM PUBLIC;
+
+CREATE VIEW stream.append AS
+    SELECT NULL::stream.stream AS key, NULL::stream.streamfields AS fields, NULL::stream.streamid AS id
+    WHERE false;
+COMMENT ON VIEW stream.append IS 'Accepts INSERT and COPY to append entries.';
+GRANT SELECT, INSERT ON stream.append TO PUBLIC;
+CREATE TRIGGER append INSTEAD OF INSERT ON stream.append
+    FOR EACH ROW EXECUTE FUNCTION stream.append_row();
