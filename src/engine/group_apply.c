@@ -85,7 +85,9 @@ set_record(Apply *ap, const PendingRecord *old, const PendingRecord *r)
 
 	assert(st == ENG_OK);
 	(void) st;
-	outage_note_release(ap->g, old, r);
+	/* Only a backoff comes with TIMES.  A delay that the consumer chose is no sign of an outage. */
+	if (ap->op->flags & GOP_TIMES)
+		outage_note_release(ap->g, old, r);
 	if (old->consumer == r->consumer)
 		return;
 	if (old->consumer != 0)

@@ -1,6 +1,6 @@
 /*
  * outage.c
- *	  Detect an outage from the failures that consumers report with xnack.
+ *	  Detect an outage from the failures that xnack leaves to the group's backoff.
  *
  * This is a circuit breaker.  It trips after a run of failures without a success.  The
  * group then starts no new entries until the newest failed one is due again, so one
