@@ -171,11 +171,19 @@ api_backoff(const int64 *pauses, int npauses)
 	if (npauses > BACKOFF_MAX)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("backoff must not have more than %d pauses", BACKOFF_MAX),
-				 errhint("The last pause repeats.")));
+				 errmsg("backoff must not have more than %d intervals", BACKOFF_MAX),
+				 errhint("The last interval repeats.")));
 	b->n = (uint32) npauses;
 	for (int i = 0; i < npauses; i++)
-		b->ms[i] = (uint32) Min(pauses[i], PG_UINT32_MAX);
+	{
+		if (pauses[i] > PG_UINT32_MAX)
+			ereport(ERROR,
+					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+					 errmsg("backoff interval is too long"),
+					 errdetail("The maximum is 49 days 17:02:47.295."),
+					 errhint("To postpone an entry for longer, pass a delay to xnack.")));
+		b->ms[i] = (uint32) pauses[i];
+	}
 	return b;
 }
 
