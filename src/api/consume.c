@@ -268,7 +268,8 @@ api_read_group(const GroupReadRequest *request, const Blocking *blocking, EntryS
 		.auto_ack = request->auto_ack, .blocking = blocking, .current = request->current,
 		.spec = {
 			.consumer = request->consumer.name, .consumer_len = request->consumer.len,
-			.count = request->count, .noack = request->noack, .claim = request->claim
+			.count = request->count, .noack = request->noack, .claim = request->claim,
+			.claims_fatal = request->claim >= 0 && !request->auto_ack
 		}
 	};
 

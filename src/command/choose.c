@@ -88,6 +88,9 @@ record_waits(Collect *c, int lane, const SeenRecord *r)
 {
 	bool		queues = lane >= 0 && !r->owned && r->flight == 0;
 
+	/* A parked entry has no place in its lane, so it must not block those behind it. */
+	if (record_is_parked(r))
+		return lane >= 0 && strm_lane_busy(c->g, c->base, (uint32) lane, r->id, false);
 	if (queues && laneset_has(&c->call->left_behind, lane))
 		return true;
 	if (!lane_taken(c, lane, r->id, false))
@@ -112,7 +115,9 @@ choose_record(Collect *c, const SeenRecord *r)
 		return true;
 	if (!live_has(c->ss, c->p, r->id))
 		return !away_missing();
-	if (put_aside(c, r->id, &f, r->count, r, STREAMID_MIN, false))
+	/* Recording the backoff of a claim that was rolled back would unpark the entry. */
+	if (record_is_parked(r) ? f.due > c->now
+		: put_aside(c, r->id, &f, r->count, r, STREAMID_MIN, false))
 		return true;
 	if (c->lanes)
 	{
@@ -121,7 +126,8 @@ choose_record(Collect *c, const SeenRecord *r)
 		c->examined++;
 		if (away_missing())
 			return false;
-		c->record_lane = lane;
+		if (!record_is_parked(r))
+			c->record_lane = lane;
 		if (record_waits(c, lane, r))
 			return true;
 		if (!hold_lane(c, lane, r->id))
@@ -436,7 +442,9 @@ first_released(Collect *c, Released *next)
 	SeenWalk   *w = &c->call->free_walk;
 
 	next->has = false;
-	if (!any_record(c, w, c->base ? c->base->pending.oldest_released : 0, c->now))
+	w->filter.fatal = c->spec->claims_fatal && c->tries == PG_UINT64_MAX;
+	if (!any_record(c, w, c->base ? c->base->pending.oldest_released : 0, c->now) &&
+		!(w->filter.fatal && c->base != NULL && c->base->pending.parked > 0))
 		return;
 	w->filter.base = (PendingFilter) {.released = true, .released_upto = c->now};
 	seen_walk_begin(w, c->call->released_from);

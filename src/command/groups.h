@@ -47,6 +47,7 @@ typedef struct ReadSpec
 	int64		given;			/* from other streams by the same call */
 	bool		noack;
 	int64		claim;			/* ms idle; -1: what the group's policy says */
+	bool		claims_fatal;	/* also takes what was given up with FATAL; see record_is_fatal */
 	bool		waits;			/* not the last look: the consumer is not made yet */
 	TimestampTz until;			/* until then it waits for a transaction that changes the group; 0:
 								 * as long as it takes */

@@ -118,6 +118,16 @@ strm_group_claim(GroupTarget *gt, const StreamId *ids, int n, const ClaimSpec *s
 	}
 }
 
+/* With max_deliveries, parked entries wait for a redrive or for the dead-letter queue. */
+static bool
+claims_fatal(GroupTarget *gt)
+{
+	GroupPolicy policy;
+
+	(void) strm_group_policy(gt, &policy);
+	return policy.max_deliveries == 0;
+}
+
 /* xautoclaim */
 static Verdict
 meet_autoclaim(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
@@ -157,6 +167,7 @@ strm_group_autoclaim(GroupTarget *gt, StreamId start, int64 count, const ClaimSp
 			.owned = true, .released = true, .released_upto = now,
 			.owned_upto = spec->min_idle <= now ? now - spec->min_idle : 0
 		},
+		.filter.fatal = claims_fatal(gt),
 		.from = start, .count = count, .meet = meet_autoclaim, .arg = &claim,
 		.note = note_autoclaim, .room = room_claim
 	};
@@ -174,7 +185,7 @@ typedef struct ClaimPage
 	Tour		tour;
 	int64		wanted;
 	int64		attempts;
-	bool		claims_fatal;	/* the group has no max_deliveries that could have parked them */
+	bool		claims_fatal;
 } ClaimPage;
 
 static bool
@@ -184,7 +195,7 @@ is_claimable(const ClaimPage *page, const Batch *b, const SeenRecord *r)
 		return false;
 	if (r->owned)
 		return idle_of(b, r) >= page->claim.spec->min_idle;
-	return r->time <= b->now || (page->claims_fatal && r->count == PG_INT64_MAX);
+	return r->time <= b->now || (page->claims_fatal && record_is_fatal(r));
 }
 
 static Verdict
@@ -217,7 +228,6 @@ strm_group_autoclaim_page(GroupTarget *gt, StreamId start, int64 count, const Cl
 						  GivenList *out)
 {
 	ClaimPage	page = {{spec, out}, .wanted = Min(count, PG_INT64_MAX / PAGE_SCAN_FACTOR)};
-	GroupPolicy policy;
 
 	page.attempts = page.wanted * PAGE_SCAN_FACTOR;
 	page.tour = (Tour) {
@@ -228,8 +238,7 @@ strm_group_autoclaim_page(GroupTarget *gt, StreamId start, int64 count, const Cl
 		.from = start, .count = page.wanted + 1,	/* one more is met to find the cursor */
 		.meet = meet_page, .arg = &page, .note = note_autoclaim, .room = room_claim
 	};
-	(void) strm_group_policy(gt, &policy);
-	page.claims_fatal = policy.max_deliveries == 0;
+	page.claims_fatal = claims_fatal(gt);
 	touch(gt, spec);
 	tour(gt, spec->consumer_len, &page.tour);
 	return page.tour.ended ? page.tour.from : STREAMID_MIN;

@@ -125,6 +125,9 @@ available(SharedStream *ss, GroupShare *g, StreamGroup *group)
 		return g->nwaiters;		/* it is gone, or made by a waiting reader */
 	if (group->options.paused)
 		return 0;
+	/* a reader that claims may take what was given up with FATAL */
+	if (g->claim != UINT64_MAX && group->max_deliveries == 0 && group->pending.parked > 0)
+		return g->nwaiters;
 	n = free_entries(ss, g, group);
 	if (n >= g->nwaiters)
 		return n;

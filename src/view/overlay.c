@@ -784,6 +784,8 @@ seen_walk_begin(SeenWalk *w, StreamId from)
 		else
 			filter.consumer = w->number = c->number;
 	}
+	if (w->filter.fatal && w->base != NULL && w->base->pending.parked > 0)
+		filter.released_upto = PENDING_NEVER;
 	/* what a dropped consumer had is seen as released */
 	if (w->gp != NULL && w->gp->any_dropped)
 		filter = (PendingFilter) {0, true, true, PG_UINT64_MAX, PG_UINT64_MAX};
@@ -810,7 +812,8 @@ wanted(const SeenWalk *w, const SeenRecord *r)
 	const PendingFilter *f = &w->filter.base;
 
 	if (!r->owned)
-		return f->released && !w->filter.of_consumer && r->time <= f->released_upto;
+		return f->released && !w->filter.of_consumer &&
+			(r->time <= f->released_upto || (w->filter.fatal && record_is_fatal(r)));
 	if (!f->owned || r->time > f->owned_upto)
 		return false;
 	if (w->filter.of_consumer && r->own < 0)

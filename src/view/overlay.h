@@ -87,10 +87,27 @@ typedef struct SeenRecord
 	bool		reason;			/* there may be one */
 } SeenRecord;
 
+static inline bool
+record_is_parked(const SeenRecord *r)
+{
+	return !r->owned && r->time == PENDING_NEVER;
+}
+
+/*
+ * Was it given up with FATAL?  In a group without max_deliveries, that hands an entry to whoever
+ * claims explicitly, as in Redis.
+ */
+static inline bool
+record_is_fatal(const SeenRecord *r)
+{
+	return record_is_parked(r) && r->count == PG_INT64_MAX;
+}
+
 /* Which records are wanted. */
 typedef struct SeenFilter
 {
 	PendingFilter base;			/* consumer: number, if the consumer is a merged one */
+	bool		fatal;			/* released ones include those given up with FATAL */
 	bool		of_consumer;
 	const char *consumer;
 	uint32		consumer_len;

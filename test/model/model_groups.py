@@ -40,7 +40,7 @@ class Group:
         self.cursor = pos
         self.anew = False       # set back by the open transaction
         self.in_order = in_order
-        self.records = {}       # id: (consumer or None, deliveries, due)
+        self.records = {}       # id: (consumer or None, deliveries, due); due None: parked by FATAL
         self.consumers = set()
         self.dangling = frozenset()     # records whose entries are gone (KEEPREF)
         self.delivered = self.redelivered = self.acked = 0
@@ -282,7 +282,7 @@ class Model(single.Model):
         b = next((x for x in self.committed.values() if x.uid == s.uid), None)
         b = b.groups.get(grp) if b else None
         below = b.cursor if b is not None and b.uid == g.uid and not g.anew else (-1, 0)
-        free = [i for i in pending if g.records[i][0] is None and g.records[i][2]]
+        free = [i for i in pending if g.records[i][0] is None and (g.records[i][2] or claim and g.records[i][2] is None)]
         back = sorted(free + [i for i in live if g.to_deliver(i) and i <= below])
         above = [i for i in live if g.to_deliver(i) and i > below]
         chosen = self.goes_along(s, grp, idle + back + above, count)
@@ -354,7 +354,7 @@ class Model(single.Model):
             elif mode == "SILENT":
                 count = max(0, count - 1)
             parked = mode == "FATAL" and retrycount is None
-            g.records[i] = (None, count, not delay and not parked)
+            g.records[i] = (None, count, None if parked else not delay)
             self.fly((s.uid, grp, i), False)
             n += 1
         return n
@@ -386,7 +386,7 @@ class Model(single.Model):
         g.consumers.add(consumer)
         rows = []
         for i in sorted(g.records):
-            if i >= tuple(start) and (g.records[i][0] is not None or g.records[i][2]) and count > 0:
+            if i >= tuple(start) and (g.records[i][0] is not None or g.records[i][2] is not False) and count > 0:
                 if i in g.dangling:
                     self.drop(s, grp, g, i, False)
                     continue
