@@ -109,13 +109,12 @@ typedef struct NackSpec
 	int64		retrycount;		/* -1: not given */
 	bool		force;
 	int64		delay;			/* ms; 0: none; -1: what the group's policy says */
-	Backoff		backoff;		/* internal */
 	const char *reason;			/* NULL: none */
 	uint32		reason_len;		/* at most GROUP_NAME_MAX */
 	Owner		owner;
 } NackSpec;
 
-extern int64 strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSpec *spec);
+extern int64 strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, const NackSpec *spec);
 
 /* Parked records are free again, as if never delivered: up to count (-1: all), of these
  * ids (NULL: any).  Returns how many. */

@@ -78,10 +78,25 @@ strm_group_extend(GroupTarget *gt, const StreamId *ids, int n, Owner owner)
 	return named_all(gt, ids, n, &named);
 }
 
+/* One xnack. */
+typedef struct Nack
+{
+	const NackSpec *spec;
+	GroupPolicy policy;
+	Gop			release;		/* for entries with attempts left */
+	Gop			op;				/* of the current batch */
+} Nack;
+
+/*
+ * An entry without attempts left is due at once, so that the next read parks it.  An operation has
+ * one due time, so such entries do not share a batch with those that wait.
+ */
 static Verdict
 decide_nack(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
 {
-	const NackSpec *spec = arg;
+	Nack	   *nack = arg;
+	const NackSpec *spec = nack->spec;
+	Gop			op = nack->release;
 
 	if (spec->owner.name != NULL && !is_owned_by(b, r, &spec->owner))
 		return PASS_OVER;
@@ -94,41 +109,41 @@ decide_nack(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg
 		*count = PG_INT64_MAX;
 	else if (spec->mode == NACK_SILENT && *count > 0)
 		--*count;
-	if (spec->backoff.n > 0)
-		b->later = (uint32) backoff_pause(&spec->backoff, *count);
+	if (nack->policy.max_deliveries > 0 && *count >= nack->policy.max_deliveries)
+	{
+		op.flags &= ~GOP_TIMES;
+		op.time = 0;
+	}
+	if (batch_size(b) == 0)
+		nack->op = op;
+	b->stop = op.time != nack->op.time;
+	if ((op.flags & GOP_TIMES) != 0)
+		b->later = (uint32) backoff_pause(&nack->policy.options.backoff, *count);
 	return TAKE;
 }
 
 int64
-strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, NackSpec *spec)
+strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, const NackSpec *spec)
 {
-	GroupPolicy policy;
-	Gop			op = {
-		.kind = GOP_SET, .flags = spec->force ? GOP_FORCE : 0,
-		.time = spec->delay > 0 ? Min(strm_now_ms() + (uint64) spec->delay, PENDING_TIME_MAX) : 0
-	};
-	Named		named = {&op, decide_nack, spec, NULL, true, spec->reason, spec->reason_len};
+	Nack		nack = {spec, .release = {.kind = GOP_SET, .flags = spec->force ? GOP_FORCE : 0}};
+	Named		named = {&nack.op, decide_nack, &nack, NULL, true, spec->reason, spec->reason_len};
 	int			first_op = gt->t.pend->ngops;
 	int64		released;
 
+	if (n == 0)
+		return 0;
+	(void) strm_group_policy(gt, &nack.policy);
 	/* Without max_deliveries no read would ever park the entry. */
-	if (n > 0 && spec->mode == NACK_FATAL && spec->retrycount < 0)
+	if (spec->mode == NACK_FATAL && spec->retrycount < 0 && nack.policy.max_deliveries == 0)
+		nack.release.time = PENDING_NEVER;
+	else if (spec->delay > 0)
+		nack.release.time = Min(strm_now_ms() + (uint64) spec->delay, PENDING_TIME_MAX);
+	else if (spec->mode == NACK_FAIL && spec->delay < 0 && nack.policy.options.backoff.n > 0)
 	{
-		(void) strm_group_policy(gt, &policy);
-		if (policy.max_deliveries == 0)
-			op.time = PENDING_NEVER;
+		nack.release.flags |= GOP_TIMES;
+		nack.release.time = strm_now_ms();
 	}
-	/* a failure as any other */
-	if (n > 0 && spec->mode == NACK_FAIL && spec->delay < 0)
-	{
-		(void) strm_group_policy(gt, &policy);
-		spec->backoff = policy.options.backoff;
-		if (policy.options.backoff.n > 0)
-		{
-			op.flags |= GOP_TIMES;
-			op.time = strm_now_ms();
-		}
-	}
+	nack.op = nack.release;
 	released = named_all(gt, ids, n, &named);
 	auto_ack_mark_nack(gt->t.pend, first_op);
 	return released;
@@ -209,19 +224,13 @@ strm_group_redrive(GroupTarget *gt, const StreamId *ids, int n, bool *released)
 	(void) named_all(gt, ids, n, &named);
 }
 
-static bool
-is_parked(const SeenRecord *r)
-{
-	return !r->owned && r->time == PENDING_NEVER;
-}
-
 /* arg: so many more (-1: all). */
 static Verdict
 decide_unpark(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
 {
 	int64	   *left = arg;
 
-	if (r == NULL || !is_parked(r) || *left == 0 || TransactionIdIsValid(trimmer_of(b, id)))
+	if (r == NULL || !record_is_parked(r) || *left == 0 || TransactionIdIsValid(trimmer_of(b, id)))
 		return PASS_OVER;
 	--*left;
 	return TAKE;
@@ -232,7 +241,7 @@ decide_unpark(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *a
 static Verdict
 meet_parked(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
 {
-	return is_parked(r) && !TransactionIdIsValid(trimmer_of(b, r->id)) ? TAKE : PASS_OVER;
+	return record_is_parked(r) && !TransactionIdIsValid(trimmer_of(b, r->id)) ? TAKE : PASS_OVER;
 }
 
 static void
