@@ -88,7 +88,7 @@ SELECT xgroup_setid('s', 'g', '0'), given('s') <> 'nothing' AS given;
 BEGIN;
 SELECT count(*) > 0 AS again FROM xreadgroup('s', 'g', 'c', '0');
 ROLLBACK;
-SELECT failing > 0 AS failing FROM stream.groups WHERE stream = 's';
+SELECT failing, (SELECT max(deliveries) FROM xpending('s', 'g')) AS deliveries FROM stream.groups WHERE stream = 's';
 SELECT xgroup_delconsumer('s', 'g', 'c', release => false) > 0 AS had, waits('s');
 SELECT * FROM tell('s');
 

@@ -67,22 +67,6 @@ read_counts(GroupView *v, const StreamGroup *base)
 		v->max_id = r.id;
 }
 
-/* Entries with a rolled-back delivery, except those already counted by their record. */
-static uint64
-count_rolled_back(const GroupTarget *gt, const GroupPend *gp, const StreamGroup *base,
-				  const GroupShare *g)
-{
-	uint64		n = g->nfailed;
-	StreamId	id = STREAMID_MIN;
-	Flight		f;
-	SeenRecord	r;
-
-	while (n > 0 && sid_next(&id) && strm_flight_next(g, id, &id))
-		if (strm_flight_get(g, id, &f) && f.attempts > 0 && seen_record(gt, gp, base, g, id, &r))
-			n -= !r.owned && r.time != PENDING_NEVER && r.count > r.attempts;
-	return n;
-}
-
 /*
  * Which merged entries count: those that we have not trimmed, and above the
  * cursor only those that we have not passed over (xclaim's last_id).
@@ -307,9 +291,8 @@ look_at_group(GroupTarget *gt, const GroupPend *gp, const Unseen *u, SeenWalk *w
 	}
 	if (copy->counts != NULL)
 		jobs_count(w, u, v, copy->counts);
+	v->failing = copy->counts != NULL ? (uint64) copy->counts->n[JOB_RETRYING] : jobs_retrying(w, u, v);
 	v->in_flight = g != NULL ? g->nflight : 0;
-	if (g != NULL)
-		v->failing += count_rolled_back(gt, gp, base, g);
 	overlay_policy(base, gp, &policy);
 	v->in_order = policy.in_order;
 	v->retry = policy.retry;

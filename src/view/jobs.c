@@ -30,7 +30,7 @@ record_state(const SeenRecord *r)
 {
 	if (r->owned)
 		return JOB_ACTIVE;
-	if (r->time == PENDING_NEVER)
+	if (record_is_parked(r))
 		return JOB_DEAD;
 	return r->count > r->attempts ? JOB_RETRYING : JOB_WAITING;
 }
@@ -61,12 +61,73 @@ classify(const SeenWalk *w, StreamId id)
 	return job;
 }
 
-/* Does the lag that this transaction sees include an undelivered entry? */
+/*
+ * Does this transaction see the entry?  stored: it is known to be in the stream.  No row is read,
+ * so an evicted entry without a tombstone is assumed to be there.
+ */
 static bool
-is_in_lag(const Target *t, const Unseen *u, const Job *job)
+is_visible(const Target *t, const Unseen *u, StreamId id, bool stored)
 {
-	return (!job->elsewhere || job->flight.taken) && !(u->n > 0 && unseen_has(u, job->record.id)) &&
-		!(t->pend != NULL && pend_is_gone(t->pend, job->record.id));
+	if (t->pend != NULL && pend_is_gone(t->pend, id))
+		return false;
+	if (t->pend != NULL && pend_has(t->pend, id))
+		return true;
+	return !(u->n > 0 && unseen_has(u, id)) &&
+		(stored || stream_remains(&StrmArena, &t->ss->stream, id));
+}
+
+/* The first id from `from` on that may be undelivered, whether or not it has an entry. */
+static bool
+next_owed(const SeenWalk *w, StreamId from, StreamId *id)
+{
+	StreamId	hi;
+
+	*id = from;
+	return (w->gp != NULL && w->gp->nadmin > 0) ||
+		group_owes_next(&StrmArena, w->base, from, id, &hi);
+}
+
+/*
+ * Count the pending entries that are also in the lag, because the cursor was moved back or their
+ * records were forced.
+ */
+static int64
+count_pending_in_lag(SeenWalk *w, const Unseen *u)
+{
+	StreamId	from = STREAMID_MIN;
+	SeenRecord	r;
+	int64		n = 0;
+
+	while (next_owed(w, from, &from))
+	{
+		seen_walk_begin(w, from);
+		if (!seen_walk_next(w, &r))
+			break;
+		n += overlay_undelivered(w->gp, w->base, r.id) && is_visible(&w->gt->t, u, r.id, false);
+		from = r.id;
+		if (!sid_next(&from))
+			break;
+	}
+	return n;
+}
+
+/* Move the jobs that open transactions and rollbacks have affected to their actual states. */
+static void
+count_flights(const SeenWalk *w, const Unseen *u, JobCounts *counts)
+{
+	StreamId	id = STREAMID_MIN;
+
+	while (w->g != NULL && sid_next(&id) && strm_flight_next(w->g, id, &id))
+	{
+		Job			job = classify(w, id);
+
+		if (job.state != job.stored &&
+			(job.pending || is_visible(&w->gt->t, u, id, job.flight.taken)))
+		{
+			counts->n[job.stored]--;
+			counts->n[job.state]++;
+		}
+	}
 }
 
 void
@@ -74,30 +135,34 @@ jobs_count(const SeenWalk *records, const Unseen *u, const GroupView *v, JobCoun
 {
 	SeenWalk	w = *records;
 	SeenRecord	r;
-	StreamId	id = STREAMID_MIN;
 
-	counts->n[JOB_WAITING] = v->lag == PG_UINT64_MAX ? PG_INT64_MAX
-		: (int64) (v->lag + v->released - v->parked - v->failing);
+	counts->n[JOB_WAITING] = (int64) (v->released - v->parked - v->failing);
 	counts->n[JOB_ACTIVE] = (int64) (v->pending - v->released);
 	counts->n[JOB_RETRYING] = (int64) v->failing;
 	counts->n[JOB_DEAD] = (int64) v->parked;
 	counts->oldest = v->lag > 0 && !sid_is_zero(v->next_id) ? v->next_id : STREAMID_MAX;
 
+	seen_walk_begin(&w, STREAMID_MIN);
+	if (v->lag != PG_UINT64_MAX)
+		counts->n[JOB_WAITING] += (int64) v->lag - count_pending_in_lag(&w, u);
+	count_flights(&w, u, counts);
+
 	w.filter.base.released_upto = PENDING_NEVER - 1;
 	seen_walk_begin(&w, STREAMID_MIN);
 	if (seen_walk_next(&w, &r) && sid_cmp(r.id, counts->oldest) < 0)
 		counts->oldest = r.id;
-	while (w.g != NULL && sid_next(&id) && strm_flight_next(w.g, id, &id))
-	{
-		Job			job = classify(&w, id);
+}
 
-		if (job.state != job.stored && counts->n[job.stored] > 0 &&
-			(job.pending || is_in_lag(&w.gt->t, u, &job)))
-		{
-			counts->n[job.stored]--;
-			counts->n[job.state]++;
-		}
-	}
+uint64
+jobs_retrying(const SeenWalk *records, const Unseen *u, const GroupView *v)
+{
+	SeenWalk	w = *records;
+	JobCounts	counts = {.n[JOB_RETRYING] = (int64) v->failing};
+
+	seen_walk_begin(&w, STREAMID_MIN);
+	if (w.g != NULL && (v->failing > 0 || w.g->nfailed > 0))
+		count_flights(&w, u, &counts);
+	return (uint64) counts.n[JOB_RETRYING];
 }
 
 void
@@ -123,14 +188,11 @@ job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state)
 static bool
 next_undelivered(const SeenWalk *w, StreamId from, StreamId *id)
 {
-	bool		cursor_is_ours = w->gp != NULL && w->gp->nadmin > 0;
-	StreamId	lo = from;
-	StreamId	hi;
 	LiveWalk	live;
 
-	if (!cursor_is_ours && !group_owes_next(&StrmArena, w->base, from, &lo, &hi))
+	if (!next_owed(w, from, &from))
 		return false;
-	live_walk(&live, w->gt->t.ss, w->gt->t.pend, lo);
+	live_walk(&live, w->gt->t.ss, w->gt->t.pend, from);
 	return live_next(&live, id);
 }
 

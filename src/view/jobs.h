@@ -30,6 +30,9 @@ extern bool strm_queue_view(GroupTarget *gt, GroupView *v, JobCounts *counts);
 extern void jobs_count(const SeenWalk *records, const Unseen *u, const GroupView *v,
 					   JobCounts *counts);
 
+/* Likewise, but counts only the jobs that are retrying. */
+extern uint64 jobs_retrying(const SeenWalk *records, const Unseen *u, const GroupView *v);
+
 /* A scan of the jobs in one state, in id order.  No lock is held between calls. */
 typedef struct JobScan
 {

@@ -28,7 +28,7 @@ step delete2 { SELECT stream.xdel('g', '1-0'); }
 step add2 { SELECT stream.xadd('g', stream.fields('a', 3), '3-0'); }
 step trim2 { SELECT stream.xtrim('g', 0); }
 step c2 { COMMIT; }
-step see2 { SELECT pending, failing FROM stream.groups; }
+step see2 { SELECT pending, failing, (SELECT sum(deliveries) FROM stream.pending) FROM stream.groups; }
 
 permutation b2 delete2 b1 history1 c2 r1 see2
 permutation add2 b1 read1 trim2 r1 see2
