@@ -14,6 +14,17 @@
 #include "command/command.h"
 #include "command/lock.h"
 
+/* A stream that is being created gets its default grants only at commit. */
+static bool
+changes_nothing(const Target *t, GrantKind kind, Oid role, uint32 mask)
+{
+	if (t->provisional)
+		return false;
+	if (kind == GRANT_OWNER)
+		return t->rights->owner == role;
+	return (strm_rights_of(t->rights, role) & mask) == (kind == GRANT_GIVE ? mask : 0);
+}
+
 void
 strm_regrant(Db *db, const char *name, uint32 len, GrantKind kind, Oid role, uint32 mask)
 {
@@ -27,6 +38,8 @@ strm_regrant(Db *db, const char *name, uint32 len, GrantKind kind, Oid role, uin
 
 		if (!strm_open_write(db, name, len, PRIV_OWNER, &t))
 			strm_raise_missing(name, len);
+		if (changes_nothing(&t, kind, role, mask))
+			return;
 		p = t.pend;
 		(void) pend_prepare_grant(p);
 		if (!strm_op_lock(&t, p, GetActiveSnapshot()))

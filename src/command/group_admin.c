@@ -44,38 +44,53 @@ resolve_read(GroupTarget *gt, int64 entries_read)
 		: entries_read;
 }
 
+/* Is the group missing for us, or is another transaction destroying it?  Lock held. */
+static bool
+may_be_missing(void *arg)
+{
+	GroupTarget *gt = arg;
+	GroupShare *g = strm_share(gt->t.ss, gt->name, gt->len, false);
+
+	return !overlay_exists(gt, gpend_find(gt->t.pend, gt->name, gt->len)) ||
+		(g != NULL && TransactionIdIsValid(strm_share_other(gt->t.ss, g, target_part(&gt->t), USE_LOOK)));
+}
+
 /* Does the group exist for us, with no other transaction changing that now? */
 static bool
 exists_for_good(GroupTarget *gt)
 {
 	GroupPend  *gp = gpend_find(gt->t.pend, gt->name, gt->len);
-	GroupShare *g;
 	bool		exists;
 
 	if (gp != NULL)
 		overlay_refresh(gt->t.pend, gp);
 	if (!strm_lock(gt->t.ss, gt->t.id, LW_SHARED))
 		return false;
-	exists = overlay_exists(gt, gp);
-	g = strm_share(gt->t.ss, gt->name, gt->len, false);
-	if (g != NULL && TransactionIdIsValid(strm_share_other(gt->t.ss, g, target_part(&gt->t), USE_LOOK)))
-		exists = false;
+	exists = !may_be_missing(gt);
 	strm_unlock(gt->t.ss);
 	return exists;
+}
+
+/* group_lock_if, with room for an operation; false: the stream is gone. */
+static bool
+lock_if(GroupTarget *gt, GroupPend **gp, GroupShare **g, Size names, UseKind kind, StillNeeded needed,
+		void *arg)
+{
+	Unseen		u = {0};
+	bool		ok;
+
+	*gp = group_prepare(gt, names, 0, 0);
+	ok = group_lock_if(gt, *gp, kind, &u, g, needed, arg);
+	if (u.range != NULL)
+		pfree(u.range);
+	return ok;
 }
 
 /* The group locked, alone with us; false: the stream is gone. */
 static bool
 lock_alone(GroupTarget *gt, GroupPend **gp, GroupShare **g, Size names)
 {
-	Unseen		u = {0};
-	bool		ok;
-
-	*gp = group_prepare(gt, names, 0, 0);
-	ok = group_lock(gt, *gp, true, &u, g);
-	if (u.range != NULL)
-		pfree(u.range);
-	return ok;
+	return lock_if(gt, gp, g, names, USE_ADMIN, NULL, NULL);
 }
 
 static void
@@ -100,7 +115,7 @@ strm_group_create(GroupTarget *gt, const StreamPos *pos, int64 entries_read, boo
 	{
 		op.pos = resolve_pos(gt, pos);
 		op.entries_read = resolve_read(gt, entries_read);
-		if (!lock_alone(gt, &gp, &g, 0))
+		if (!lock_if(gt, &gp, &g, 0, USE_ADMIN, may_be_missing, gt))
 			strm_raise_missing(gt->t.name, gt->t.len);
 		exists = overlay_exists(gt, gp);
 		if (exists)
@@ -230,6 +245,28 @@ read_policy(GroupTarget *gt, PolicyCopy *copy)
 		strm_raise_no_group(gt);
 }
 
+/* The policy from which a change was worked out. */
+typedef struct PolicyBasis
+{
+	GroupTarget *gt;
+	PolicyCopy	before;
+} PolicyBasis;
+
+/* Lock held. */
+static bool
+basis_holds(void *arg)
+{
+	PolicyBasis *basis = arg;
+	GroupTarget *gt = basis->gt;
+	GroupPend  *gp = gpend_find(gt->t.pend, gt->name, gt->len);
+	PolicyCopy	now;
+
+	if (!overlay_exists(gt, gp))
+		return false;
+	copy_policy(gt, gp, &now);
+	return same_policy(&now.policy, &basis->before.policy);
+}
+
 /*
  * The change is worked out before the group is ours, since it may raise.  If
  * the policy is another one by then, it is worked out again.
@@ -242,28 +279,23 @@ strm_group_set(GroupTarget *gt, void (*change_policy) (GroupPolicy *p, void *arg
 {
 	for (;;)
 	{
-		PolicyCopy	before;
-		PolicyCopy	now;
+		PolicyBasis basis = {gt};
+		const GroupPolicy *before = &basis.before.policy;
 		GroupPolicy p;
 		GroupPend  *gp;
 		GroupShare *g;
 		TransactionId xid = InvalidTransactionId;
 		bool		same;
 
-		read_policy(gt, &before);
-		p = before.policy;
+		read_policy(gt, &basis.before);
+		p = *before;
 		change_policy(&p, arg);
-		if (same_policy(&p, &before.policy))
+		if (same_policy(&p, before))
 			return;
-		if (!lock_alone(gt, &gp, &g, p.dead_letter_len + POLICY_MORE_MAX))
+		if (!lock_if(gt, &gp, &g, p.dead_letter_len + POLICY_MORE_MAX, USE_ADMIN, basis_holds, &basis))
 			strm_raise_no_group(gt);
-		same = overlay_exists(gt, gp);
-		if (same)
-		{
-			copy_policy(gt, gp, &now);
-			same = same_policy(&now.policy, &before.policy);
-		}
-		if (same && p.in_order && !before.policy.in_order)
+		same = basis_holds(&basis);
+		if (same && p.in_order && !before->in_order)
 			xid = strm_reserved_upto(gt->t.ss, gt->t.pend->part, overlay_cursor(overlay_base(gt, gp), gp));
 		if (same && !TransactionIdIsValid(xid))
 		{

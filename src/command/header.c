@@ -157,43 +157,73 @@ limits_equal(const StreamLimits *a, const StreamLimits *b)
 	return a->maxlen == b->maxlen && a->maxage == b->maxage && a->maxbytes == b->maxbytes && a->flags == b->flags;
 }
 
+/* A call of xcfgset, and what it comes to. */
+typedef struct Configuring
+{
+	const Config *config;
+	Target		t;
+	StreamHeader header;
+	bool		forgets;		/* the idempotency keys */
+} Configuring;
+
+/* Work out the new header.  False: it is the current one. */
+static bool
+changes_header(void *arg)
+{
+	Configuring *call = arg;
+	const Config *c = call->config;
+	StreamHeader *h = &call->header;
+	StreamHeader before;
+
+	AssertLocked(call->t.ss);
+	pend_header(call->t.pend, &before);
+	*h = before;
+	if (c->idmp_duration != 0)
+		h->idmp_duration = c->idmp_duration;
+	if (c->idmp_maxsize != 0)
+		h->idmp_maxsize = c->idmp_maxsize;
+	if (c->node_max_bytes != 0)
+		h->node_max_bytes = c->node_max_bytes;
+	if (c->node_max_entries != 0)
+		h->node_max_entries = c->node_max_entries;
+	if (c->maxlen >= 0)
+		h->limits.maxlen = (uint64) c->maxlen;
+	if (c->maxage >= 0)
+		h->limits.maxage = (uint64) c->maxage;
+	if (c->maxbytes >= 0)
+		h->limits.maxbytes = (uint64) c->maxbytes;
+	set_flag(&h->limits, LIMITS_ACKED, c->acked);
+	set_flag(&h->limits, LIMITS_DELETE_ACKED, c->delete_acked);
+	set_flag(&h->limits, LIMITS_PUBLISH, c->publish);
+	call->forgets = h->idmp_duration != before.idmp_duration ||
+		h->idmp_maxsize != before.idmp_maxsize;
+	return call->forgets || h->node_max_bytes != before.node_max_bytes ||
+		h->node_max_entries != before.node_max_entries || !limits_equal(&h->limits, &before.limits);
+}
+
+/* Services repeat their settings at every start, so that must not wait for anybody. */
 void
 strm_configure(Db *db, const char *name, uint32 len, const Config *c)
 {
-	Target		t;
-	Pend	   *p = strm_lock_alone(db, name, len, PRIV_OWNER, false, &t);
-	StreamHeader before;
-	StreamHeader h;
-	bool		forgets;
-	bool		changes;
+	Configuring call = {.config = c};
+	Pend	   *p;
+	bool		changes = true;
 
-	pend_header(p, &before);
-	h = before;
-	if (c->idmp_duration != 0)
-		h.idmp_duration = c->idmp_duration;
-	if (c->idmp_maxsize != 0)
-		h.idmp_maxsize = c->idmp_maxsize;
-	if (c->node_max_bytes != 0)
-		h.node_max_bytes = c->node_max_bytes;
-	if (c->node_max_entries != 0)
-		h.node_max_entries = c->node_max_entries;
-	if (c->maxlen >= 0)
-		h.limits.maxlen = (uint64) c->maxlen;
-	if (c->maxage >= 0)
-		h.limits.maxage = (uint64) c->maxage;
-	if (c->maxbytes >= 0)
-		h.limits.maxbytes = (uint64) c->maxbytes;
-	set_flag(&h.limits, LIMITS_ACKED, c->acked);
-	set_flag(&h.limits, LIMITS_DELETE_ACKED, c->delete_acked);
-	set_flag(&h.limits, LIMITS_PUBLISH, c->publish);
-	forgets = h.idmp_duration != before.idmp_duration || h.idmp_maxsize != before.idmp_maxsize;
-	changes = forgets || h.node_max_bytes != before.node_max_bytes ||
-		h.node_max_entries != before.node_max_entries || !limits_equal(&h.limits, &before.limits);
+	if (strm_open_write(db, name, len, PRIV_OWNER, &call.t) &&
+		strm_lock(call.t.ss, call.t.id, LW_SHARED))
+	{
+		changes = changes_header(&call);
+		strm_unlock(call.t.ss);
+	}
+	if (!changes)
+		return;
+	p = strm_lock_alone_if(db, name, len, PRIV_OWNER, false, &call.t, changes_header, &call);
+	changes = changes_header(&call);
 	if (changes)
 		STRM_PTR(Part, p->part)->exclusive = true;
 	else
 		pend_let_go(p);
 	strm_unlock(p->ss);
 	if (changes)
-		pend_add_header(p, &h, forgets);
+		pend_add_header(p, &call.header, call.forgets);
 }

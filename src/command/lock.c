@@ -74,7 +74,8 @@ strm_op_lock(Target *t, Pend *p, Snapshot snap)
  * always another.  Two that wait so do not wait for each other.
  */
 Pend *
-strm_lock_alone(Db *db, const char *name, uint32 len, uint32 need, bool missing_ok, Target *t)
+strm_lock_alone_if(Db *db, const char *name, uint32 len, uint32 need, bool missing_ok, Target *t,
+				   StillNeeded needed, void *arg)
 {
 	Pend	   *wanted = NULL;
 
@@ -100,7 +101,8 @@ strm_lock_alone(Db *db, const char *name, uint32 len, uint32 need, bool missing_
 		wanted = p;
 		if (!strm_op_lock(t, p, GetActiveSnapshot()))
 			continue;
-		xid = strm_part_other(p->ss, p->part, PART_ANY);
+		xid = needed == NULL || needed(arg) ? strm_part_other(p->ss, p->part, PART_ANY)
+			: InvalidTransactionId;
 		STRM_PTR(Part, p->part)->wants = TransactionIdIsValid(xid);
 		STRM_PTR(Part, p->part)->idle = TransactionIdIsValid(xid) && pend_is_empty(p);
 		if (!TransactionIdIsValid(xid))
@@ -109,6 +111,12 @@ strm_lock_alone(Db *db, const char *name, uint32 len, uint32 need, bool missing_
 		strm_wait_holder(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
+}
+
+Pend *
+strm_lock_alone(Db *db, const char *name, uint32 len, uint32 need, bool missing_ok, Target *t)
+{
+	return strm_lock_alone_if(db, name, len, need, missing_ok, t, NULL, NULL);
 }
 
 TransactionId
@@ -136,10 +144,10 @@ group_prepare(GroupTarget *gt, Size names, uint32 nrecords, uint32 nruns)
 }
 
 bool
-group_lock(GroupTarget *gt, GroupPend *gp, bool admin, Unseen *u, GroupShare **g)
+group_lock_if(GroupTarget *gt, GroupPend *gp, UseKind kind, Unseen *u, GroupShare **g,
+			  StillNeeded needed, void *arg)
 {
 	Pend	   *p = gt->t.pend;
-	UseKind		kind = admin ? USE_ADMIN : USE_WORK;
 
 	for (;;)
 	{
@@ -157,6 +165,8 @@ group_lock(GroupTarget *gt, GroupPend *gp, bool admin, Unseen *u, GroupShare **g
 		}
 		*g = strm_share(p->ss, gp->name, gp->len, true);
 		full = *g == NULL;
+		if (!full && needed != NULL && !needed(arg))
+			return true;
 		xid = full ? InvalidTransactionId : strm_share_other(p->ss, *g, p->part, kind);
 		if (!full && !TransactionIdIsValid(xid))
 		{
@@ -172,7 +182,7 @@ group_lock(GroupTarget *gt, GroupPend *gp, bool admin, Unseen *u, GroupShare **g
 		 * a transaction that wants to change the group says so, else others would begin to work
 		 * with it one after the other
 		 */
-		if (full || !admin || !strm_use_add(p->ss, p->part, *g, USE_WANT))
+		if (full || kind != USE_ADMIN || !strm_use_add(p->ss, p->part, *g, USE_WANT))
 			pend_let_go(p);
 		strm_shares_settle(p->ss);
 		strm_unlock(p->ss);
@@ -182,6 +192,12 @@ group_lock(GroupTarget *gt, GroupPend *gp, bool admin, Unseen *u, GroupShare **g
 		if (gt->t.late)
 			return false;
 	}
+}
+
+bool
+group_lock(GroupTarget *gt, GroupPend *gp, bool admin, Unseen *u, GroupShare **g)
+{
+	return group_lock_if(gt, gp, admin ? USE_ADMIN : USE_WORK, u, g, NULL, NULL);
 }
 
 void

@@ -29,6 +29,16 @@ extern bool strm_op_lock(Target *t, Pend *p, Snapshot snap);
  * it only if they wait to be alone, too.  NULL, or 42704: it is missing. */
 extern Pend *strm_lock_alone(Db *db, const char *name, uint32 len, uint32 need, bool missing_ok, Target *t);
 
+/*
+ * Asked under the lock before each wait: does the caller still have something to change?  Many
+ * instances of a service make the same change at once, and all but the first must stop nobody.
+ */
+typedef bool (*StillNeeded) (void *arg);
+
+/* As strm_lock_alone; but once `needed` says no, the stream is locked with others in it. */
+extern Pend *strm_lock_alone_if(Db *db, const char *name, uint32 len, uint32 need, bool missing_ok,
+								Target *t, StillNeeded needed, void *arg);
+
 /* The transaction that drops or renames the stream found, to wait for. */
 extern TransactionId strm_being_left(Target *t);
 
@@ -44,6 +54,10 @@ extern GroupPend *group_prepare(GroupTarget *gt, Size names, uint32 nrecords, ui
  * not see.  False: the stream is gone, find it again; or gt->t.late.  53200.
  */
 extern bool group_lock(GroupTarget *gt, GroupPend *gp, bool admin, Unseen *u, GroupShare **g);
+
+/* The same for any kind of use; but once `needed` says no, just the stream is locked. */
+extern bool group_lock_if(GroupTarget *gt, GroupPend *gp, UseKind kind, Unseen *u, GroupShare **g,
+						  StillNeeded needed, void *arg);
 
 /* Give up what was registered for nothing, and unlock. */
 extern void group_unlock_unused(GroupTarget *gt, GroupPend *gp, GroupShare *g);

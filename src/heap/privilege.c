@@ -204,14 +204,29 @@ strm_defaults_read(Oid owner, Rights *r)
 	table_close(rel, NoLock);
 }
 
+static bool
+defaults_differ(Oid owner, Oid grantee, uint32 give, uint32 take)
+{
+	static Rights r;			/* its array is reused */
+	uint32		mask;
+
+	r.n = 0;
+	strm_defaults_read(owner, &r);
+	mask = strm_rights_of(&r, grantee);
+	return ((mask | give) & ~take) != mask;
+}
+
 void
 strm_default_change(Oid owner, Oid grantee, uint32 give, uint32 take)
 {
-	Relation	rel = strm_table_open(TABLE_DEFAULT_PRIVILEGE, RowExclusiveLock);
+	Relation	rel;
 	SysScanDesc scan;
 	HeapTuple	tuple;
 	uint32		mask = 0;
 
+	if (!defaults_differ(owner, grantee, give, take))
+		return;
+	rel = strm_table_open(TABLE_DEFAULT_PRIVILEGE, RowExclusiveLock);
 	LockDatabaseObject(AuthIdRelationId, owner, 0, ExclusiveLock);
 	scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))

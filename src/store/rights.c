@@ -47,6 +47,15 @@ strm_rights_room(Rights *r, uint32 n)
 	r->cap = cap;
 }
 
+uint32
+strm_rights_of(const Rights *r, Oid role)
+{
+	for (uint32 i = 0; i < r->n; i++)
+		if (r->grant[i].role == role)
+			return r->grant[i].mask;
+	return 0;
+}
+
 void
 strm_rights_give(Rights *r, Oid role, uint32 mask)
 {

@@ -49,6 +49,9 @@ typedef struct Rights
 extern bool strm_rights_copy(SharedStream *ss, Rights *r);
 extern void strm_rights_room(Rights *r, uint32 n);	/* may raise; keeps what is there */
 
+/* What is granted to this very role, or with InvalidOid to PUBLIC. */
+extern uint32 strm_rights_of(const Rights *r, Oid role);
+
 /* Give or take in a copy.  May raise. */
 extern void strm_rights_give(Rights *r, Oid role, uint32 mask);
 extern void strm_rights_take(Rights *r, Oid role, uint32 mask);
