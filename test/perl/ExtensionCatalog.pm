@@ -10,7 +10,7 @@ use PostgreSQL::Test::Utils;
 our @EXPORT_OK = qw(catalog);
 
 # A dump for pg_upgrade has each member of an extension with its comment, privileges and initial
-# privileges.  OIDs and transaction ids are removed.
+# privileges.  OIDs and transaction ids are removed.  The rows of the tables come last.
 sub catalog
 {
 	my ($node, $dbname) = @_;
@@ -26,7 +26,9 @@ sub catalog
 		SELECT extversion, extrelocatable, extowner::regrole, extnamespace::regnamespace
 		FROM pg_extension WHERE extname = 'stream';
 		SELECT t::regclass, c FROM pg_extension, unnest(extconfig, extcondition) u(t, c)
-		WHERE extname = 'stream' ORDER BY t::regclass::text});
+		WHERE extname = 'stream' ORDER BY t::regclass::text;
+		SELECT format('SELECT %L, t::text FROM %1$s t ORDER BY 2', oid::regclass) FROM pg_class
+		WHERE relnamespace = 'stream'::regnamespace AND relkind = 'r' ORDER BY relname \gexec});
 
 	return [ sort(grep { !/; Type: EXTENSION;/ } split(/^(?=--\n-- Name: )/m, $dump)), $extension ];
 }

@@ -70,6 +70,18 @@ sub interface
 	return [ split /\n/, query($db, slurp_file("$here/interface.sql")) ];
 }
 
+sub view_columns
+{
+	my ($db) = @_;
+	my $rows = query(
+		$db, q{
+		SELECT relname, string_agg(attname || ' ' || atttypid::regtype, ', ' ORDER BY attnum)
+		FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0
+		WHERE relnamespace = 'stream'::regnamespace AND relkind = 'v' GROUP BY 1});
+
+	return { split /[|\n]/, $rows };
+}
+
 sub dump_database
 {
 	my ($db) = @_;
@@ -123,7 +135,12 @@ sub fill
 	leave_gap($db);
 	dump_database($db);
 	$node->restart;    # rolled-back attempts are counted in memory only
-	return { db => $db, answers => answers($db), interface => interface($db) };
+	return {
+		db => $db,
+		answers => answers($db),
+		interface => interface($db),
+		views => $versions[-1] =~ /^0\.[12]\./ ? undef : view_columns($db),    # 0.3.0 added columns
+	};
 }
 
 sub restore
@@ -195,12 +212,55 @@ sub check_objects
 
 	cmp_ok(scalar @{ $old->{interface} }, '>', 400, "$name: has an interface");
 	is(join("\n", @gone), '', "$name: nothing of the interface is gone");
+	is_deeply(
+		{ %{ view_columns('postgres') }{ keys %{ $old->{views} } } },
+		$old->{views}, "$name: views keep their columns") if $old->{views};
 	query("$old->{db}_bare", 'ALTER EXTENSION stream UPDATE');
 	is_deeply(
 		catalog($node, "$old->{db}_bare"),
 		catalog($node, 'postgres'),
 		"$name: the update gives the objects and privileges of a new installation");
 	return;
+}
+
+# Grants that ALTER DEFAULT PRIVILEGES puts on new tables would bypass the privileges of streams.
+sub check_default_privileges
+{
+	my ($release) = @_;
+
+	is( query(
+			'open_tables', q{
+			ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO stranger;
+			ALTER DEFAULT PRIVILEGES GRANT ALL ON SEQUENCES TO stranger;
+			ALTER EXTENSION stream UPDATE;
+			SELECT relname, privilege_type FROM pg_class, aclexplode(relacl)
+			WHERE relnamespace = 'stream'::regnamespace AND grantee = 'stranger'::regrole
+				AND (relkind <> 'v' OR privilege_type = 'TRIGGER')}),
+		'',
+		"$release: default privileges open no new table");
+	return;
+}
+
+# A transaction that the release has prepared commits under the new library.
+sub check_prepared
+{
+	my ($release) = @_;
+
+	is( query(
+			'prepared', q{
+			COMMIT PREPARED 'across';
+			SELECT string_agg(id::text, ' ') FROM xrange('s');
+			SELECT acked FROM groups}),
+		"1-0 2-0\n1",
+		"$release: a prepared transaction survives the upgrade");
+	return;
+}
+
+for my $script (glob "$ENV{STREAM_RELEASES}/$releases[-1]/sharedir/extension/stream--*--*.sql")
+{
+	my $name = $script =~ s{.*/}{}r;
+
+	ok(slurp_file("$dir{sharedir}/extension/$name") eq slurp_file($script), "$name is as released");
 }
 
 for my $release (@releases)
@@ -220,11 +280,22 @@ for my $release (@releases)
 		push @databases, fill('later_script', '0.1.0'),
 		  { %{ fill('updated', '0.1.0', '0.2.0') }, lost_privileges => 1 };
 	}
+	query('postgres', "CREATE DATABASE $_") for qw(open_tables prepared);
+	query($_, 'CREATE EXTENSION stream') for qw(open_tables prepared);
+	my $prepares = $release !~ /^0\.[12]\./;
+	query(
+		'prepared', q{
+		SELECT xadd('s', '{"n":1}', '1-0'), xgroup_create('s', 'g');
+		BEGIN;
+		SELECT xadd('s', '{"n":2}', '2-0') FROM xconsume('s', 'g', 'c');
+		PREPARE TRANSACTION 'across'}) if $prepares;
 	$node->stop;
 
 	install(@dir{qw(pkglibdir sharedir)});
 	$node->start;
 	query('postgres', 'CREATE EXTENSION stream');
+	check_prepared($release) if $prepares;
+	check_default_privileges($release);
 	for my $old (@databases)
 	{
 		check_old_dump($old, "$release $old->{db}, old dump");
