@@ -4,7 +4,8 @@
 #	make test		installs what is missing, builds, runs every test
 #	make			builds; the rest of the targets is told by `make help`
 #
-# The version stands in stream.control and nowhere else.
+# The version comes from stream.control.  `make check-packages` compares it with META.json and
+# debian/changelog.
 
 EXTENSION = stream
 MODULE_big = stream

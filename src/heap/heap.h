@@ -74,7 +74,8 @@ extern void strm_catalog_change(int64 id, const char *name, uint32 len, Oid owne
 extern bool journal_in_use(void);
 
 /* A row that is not as it should be: XX001. */
-pg_noreturn extern void load_unsound(const char *table, const ItemPointerData *tid, const char *what);
+pg_noreturn extern void load_unsound(const char *table, const ItemPointerData *tid,
+									 const char *what);
 
 /* --- privilege.c: the rows of grants --- */
 

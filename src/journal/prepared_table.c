@@ -137,7 +137,7 @@ prepared_check_piece(const PreparedScan *s, int32 expected)
 void
 prepared_table_take(Relation rel, int64 key, int32 npieces, PayloadSink *sink)
 {
-	PreparedScan		s;
+	PreparedScan s;
 	int32		n = 0;
 
 	for (prepared_scan_begin(&s, rel, &key, SnapshotSelf); prepared_scan_next(&s); n++)
@@ -159,7 +159,7 @@ bool
 prepared_table_has(TransactionId xid, Snapshot snap)
 {
 	Relation	rel;
-	PreparedScan		s;
+	PreparedScan s;
 	int64		key = xid;
 	bool		found;
 
@@ -178,7 +178,7 @@ prepared_table_fits(void)
 {
 	Relation	rel;
 	SnapshotData dirty;
-	PreparedScan		s;
+	PreparedScan s;
 	uint64		needed = 0;
 
 	if (!OidIsValid(strm_table_oid(TABLE_PREPARED)))

@@ -32,7 +32,7 @@ load_prepared(Loader *ld)
 {
 	Relation	rel;
 	SnapshotData dirty;
-	PreparedScan		s;
+	PreparedScan s;
 	StoredPrepared stored = {0};
 
 	/* what an interrupted load has left */
