@@ -12,13 +12,14 @@ import itertools
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 import redis
 
 # This group marks a target stream as unfinished, so that no other stream is ever overwritten.
 MARKER = b"migration-in-progress"
 RELEASED_OWNER = b"released"
+IN_USE = "the source is still in use; stop its clients and repeat"
 
 PAGE_ENTRIES = 1000
 PAGE_BYTES = 2 << 20
@@ -29,6 +30,7 @@ Argument = bytes | str | int
 Command = Sequence[Argument]
 Entry = tuple[bytes, list[bytes]]
 Info = dict[bytes, Any]
+Item = TypeVar("Item")
 
 
 class MigrationError(Exception):
@@ -59,11 +61,33 @@ def show(name: bytes) -> str:
     return repr(name.decode(errors="backslashreplace"))
 
 
+def batches(items: Iterator[Item], size: int) -> Iterator[list[Item]]:
+    while batch := list(itertools.islice(items, size)):
+        yield batch
+
+
+def paired(left: Iterator[Any], right: Iterator[Any]) -> Iterator[tuple[Any, Any]]:
+    """A full outer join of two lists of rows that are sorted by the id in their first column."""
+    a, b = next(left, None), next(right, None)
+    while a or b:
+        if a and b and a[0] == b[0]:
+            yield a, b
+            a, b = next(left, None), next(right, None)
+        elif not b or (a and parse_id(a[0]) < parse_id(b[0])):
+            yield a, None
+            a = next(left, None)
+        else:
+            yield None, b
+            b = next(right, None)
+
+
 class Server:
     """A connection with raw replies: redis-py's own parsing would merge repeated field names."""
 
     def __init__(self, url: str) -> None:
-        self.client: Any = redis.Redis.from_url(url)
+        # Since version 8, redis-py defaults to RESP3. Before 5 it has no such option.
+        resp2: dict[str, Any] = {"protocol": 2} if redis.VERSION >= (5,) else {}
+        self.client: Any = redis.Redis.from_url(url, **resp2)
         self.client.response_callbacks.clear()
         lines = self.call("INFO", "server").decode().splitlines()
         info = dict(line.split(":", 1) for line in lines if ":" in line)
@@ -105,8 +129,8 @@ class Server:
             size = sum(len(item) + 8 for _, fields in page for item in fields)
             count = max(1, min(PAGE_ENTRIES, 4 * count, PAGE_BYTES * len(page) // size))
 
-    def ids(self, key: bytes, after: bytes = b"0-0") -> Iterator[tuple[int, int]]:
-        return (parse_id(entry_id) for page in self.pages(key, after) for entry_id, _ in page)
+    def entries(self, key: bytes, after: bytes = b"0-0") -> Iterator[Entry]:
+        return itertools.chain.from_iterable(self.pages(key, after))
 
     def pending_pages(self, key: bytes, group: bytes) -> Iterator[list[Any]]:
         start: bytes | None = b"-"
@@ -139,12 +163,17 @@ class Progress:
 
 
 class Migration:
-    """One stream. All state is in the target, so any step can be repeated."""
+    """One stream. All state is in the target, so any step can be repeated.
+
+    Copying resumes after the target's last id, so that id never passes an entry that is yet to be
+    copied. Only a rejected entry can break this rule; the comparison in --finish finds it.
+    """
 
     def __init__(self, source: Server, target: Server, key: bytes) -> None:
         self.source = source
         self.target = target
         self.key = key
+        self.create_marked: Command = ("XGROUP", "CREATE", key, MARKER, "$", "MKSTREAM")
 
     def summary(self, server: Server) -> list[Any]:
         info = server.info(self.key)
@@ -155,6 +184,30 @@ class Migration:
     def activity(self) -> list[Any]:
         return [self.summary(self.source), self.source.groups(self.key)]
 
+    def entry_pairs(self) -> Iterator[tuple[Any, Any]]:
+        progress = Progress(self.key, "compared", 0, self.source.call("XLEN", self.key))
+        for want, got in paired(self.source.entries(self.key), self.target.entries(self.key)):
+            progress.add(want is not None)
+            yield want, got
+        progress.print()
+
+    def same_pending(self, group: bytes) -> bool:
+        source, target = (itertools.chain.from_iterable(server.pending_pages(self.key, group))
+                          for server in (self.source, self.target))
+        for page in batches(paired(source, target), PENDING_PAGE):
+            for want, got in page:
+                # An older Redis gives released entries an owner.
+                if not want or got and (got[3] != want[3] or want[2] >= 0 and got[1] != want[1]):
+                    return False
+            left_out = [("XRANGE", self.key, want[0], want[0]) for want, got in page if not got]
+            if left_out and any(self.target.transaction(left_out)):
+                return False
+        return True
+
+    def same_groups(self) -> bool:
+        return (self.summary(self.source) == self.summary(self.target)
+                and all(map(self.same_pending, self.source.groups(self.key))))
+
     def begin(self) -> bool:
         """Returns false if the stream was moved already."""
         if self.source.call("TYPE", self.key) != b"stream":
@@ -162,9 +215,9 @@ class Migration:
         if MARKER in self.source.groups(self.key):
             raise MigrationError("the source is itself the target of an unfinished migration")
         if not self.target.call("EXISTS", self.key):
-            self.target.call("XGROUP", "CREATE", self.key, MARKER, "$", "MKSTREAM")
+            self.target.call(*self.create_marked)
         elif MARKER not in self.target.groups(self.key):
-            if self.summary(self.source) != self.summary(self.target):
+            if not self.same_groups() or any(want != got for want, got in self.entry_pairs()):
                 raise MigrationError("the target has another stream of this name")
             return False
         return True
@@ -192,34 +245,37 @@ class Migration:
                 break
         progress.print()
 
-    def remove_deleted(self) -> None:
-        kept = self.source.ids(self.key)
-        next_kept = next(kept, None)
-        if next_kept is None:
+    def remove_deleted(self) -> bool:
+        """Compares all entries. Returns false if the copy lacks one that it cannot get any more."""
+        first = self.source.call("XRANGE", self.key, "-", "+", "COUNT", 1)
+        if not first:
             self.target.call("XTRIM", self.key, "MAXLEN", 0)
-            return
-        # In Redis 6.2.6, MINID can also remove later entries.
-        if self.target.version >= (7, 0):
-            self.target.call("XTRIM", self.key, "MINID", "%d-%d" % next_kept)
-        length = self.target.call("XLEN", self.key)
-        surplus = length - self.source.call("XLEN", self.key)
-        if surplus <= 0:
-            return
-        progress = Progress(self.key, "deletions", 0, surplus)
-        for page in self.target.pages(self.key, b"0-0"):
-            gone = []
-            for entry_id, _ in page:
-                while next_kept is not None and next_kept < parse_id(entry_id):
-                    next_kept = next(kept, None)
-                if next_kept != parse_id(entry_id):
-                    gone.append(entry_id)
-            progress.add(self.target.call("XDEL", self.key, *gone) if gone else 0)
-            if progress.done >= surplus:
-                break
-        progress.print()
+        elif self.target.version >= (7, 0):  # in Redis 6.2.6, MINID can also remove later entries
+            self.target.call("XTRIM", self.key, "MINID", first[0][0])
+        last = parse_id(self.target.info(self.key)[b"last-generated-id"])
+        differing = ((want, got) for want, got in self.entry_pairs() if want != got)
+        # Only ids are kept, because entries can be large.
+        for page in batches((((want or got)[0], want is None) for want, got in differing),
+                            PAGE_ENTRIES):
+            if surplus := [entry_id for entry_id, is_surplus in page if is_surplus]:
+                self.target.call("XDEL", self.key, *surplus)
+            if lacking := [entry_id for entry_id, is_surplus in page if not is_surplus]:
+                if parse_id(lacking[0]) > last:
+                    raise MigrationError(IN_USE)
+                return False
+        return True
 
-    def copy_header(self) -> None:
-        info = self.source.info(self.key)
+    def copy_all_entries(self) -> None:
+        self.copy_entries()
+        if self.remove_deleted():
+            return
+        print(f"{show(self.key)}: the copy differs from the source; starting over", file=sys.stderr)
+        self.target.transaction([("DEL", self.key), self.create_marked])
+        self.copy_entries()
+        if not self.remove_deleted():
+            raise MigrationError(IN_USE)
+
+    def copy_header(self, info: Info) -> None:
         command = ["XSETID", self.key, info[b"last-generated-id"]]
         if self.target.version >= (7, 0) and b"entries-added" in info:
             command += ["ENTRIESADDED", info[b"entries-added"],
@@ -228,7 +284,7 @@ class Migration:
 
     def refuse_gaps(self, group: Info) -> None:
         """A rolled-back delivery leaves entries below the cursor that no command lists."""
-        above = sum(1 for _ in self.source.ids(self.key, group[b"last-delivered-id"]))
+        above = sum(1 for _ in self.source.entries(self.key, group[b"last-delivered-id"]))
         if group[b"lag"] > above:
             raise MigrationError(
                 f"group {show(group[b'name'])} has {group[b'lag'] - above} undelivered entries "
@@ -253,7 +309,7 @@ class Migration:
             command += ["ENTRIESREAD", group[b"entries-read"]]
         self.target.call(*command)
         consumers = map(as_dict, self.source.call("XINFO", "CONSUMERS", self.key, name))
-        while batch := list(itertools.islice(consumers, PENDING_PAGE)):
+        for batch in batches(consumers, PENDING_PAGE):
             self.target.transaction(
                 [("XGROUP", "CREATECONSUMER", self.key, name, c[b"name"]) for c in batch])
         progress = Progress(self.key, f"pending in {show(name)}", 0, group[b"pending"])
@@ -268,22 +324,22 @@ class Migration:
 
     def finish(self) -> None:
         before = self.activity()
+        info = self.source.info(self.key)
         groups = self.source.groups(self.key).values()
         if self.source.is_postgresql:
             for group in groups:
                 self.refuse_gaps(group)
         for name in self.target.groups(self.key).keys() - {MARKER}:
             self.target.call("XGROUP", "DESTROY", self.key, name)
-        self.copy_entries()
-        self.remove_deleted()
-        self.copy_header()
+        self.copy_all_entries()
+        # On PostgreSQL, an open transaction can hide entries from XREAD.
+        if self.activity() != before or self.target.call("XLEN", self.key) != info[b"length"]:
+            raise MigrationError(IN_USE)
+        self.copy_header(info)
         for group in groups:
             self.copy_group(group)
-        if self.activity() != before:
-            raise MigrationError("the source is still in use; stop its clients and repeat")
-        if (got := self.summary(self.target)) != (want := self.summary(self.source)):
-            raise MigrationError(f"the copy has length, last id and cursors {got} instead of "
-                                 f"{want}; delete it and repeat")
+        if not self.same_groups() or self.activity() != before:
+            raise MigrationError(IN_USE)
         commands: list[Command] = [("XGROUP", "DESTROY", self.key, MARKER)]
         if (ttl := self.source.call("PTTL", self.key)) >= 0:
             commands.append(("PEXPIRE", self.key, ttl))

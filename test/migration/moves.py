@@ -2,6 +2,10 @@
 
 Arguments: the socket of Redis, the Redis port, a libpq connection string, a seed.
 """
+import contextlib
+import importlib.util
+import io
+import itertools
 import os
 import random
 import subprocess
@@ -105,6 +109,37 @@ def migrate(*keys, options=("COPY",)):
 
 def script(*arguments):
     return subprocess.run([sys.executable, SCRIPT, *arguments], capture_output=True, text=True)
+
+
+class Killed(BaseException):
+    pass
+
+
+def finish_with(source_url, target_url, key, step, event):
+    """Runs --finish here, with an event before its nth request.  False: it made fewer."""
+    spec = importlib.util.spec_from_file_location("tool", SCRIPT)
+    tool = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(tool)
+    servers, steps = [tool.Server(source_url), tool.Server(target_url)], itertools.count()
+
+    def counted(method):
+        def request(*arguments):
+            if next(steps) == step:
+                event()
+            return method(*arguments)
+        return request
+
+    for server in servers:
+        server.call, server.transaction = counted(server.call), counted(server.transaction)
+    with contextlib.redirect_stderr(io.StringIO()), contextlib.suppress(Killed):
+        try:
+            tool.Migration(*servers, key.encode()).run(True)
+        except tool.MigrationError as error:
+            if step is None or "still in use" not in str(error):
+                raise
+    for server in servers:
+        server.client.close()
+    return step is not None and next(steps) > step
 
 
 class Moves(unittest.TestCase):
@@ -215,6 +250,45 @@ class Moves(unittest.TestCase):
         old("XDEL", self.key, "4-0")
         self.assert_script(REDIS_URL, PORT_URL, self.key, "--finish")
         self.assertEqual(state(port, self.key), state(old, self.key))
+
+    def finish_twice(self, event):
+        """The event happens at each request of --finish in turn, and the command is repeated."""
+        for step in itertools.count():
+            key = f"{self.key}:{step}"
+            change(old, key, random.Random(SEED), 40)
+            if not finish_with(REDIS_URL, PORT_URL, key, step, lambda: event(key)):
+                break
+            # What a producer adds after the last check is beyond any tool.
+            if port("EXISTS", key) and b"migration-in-progress" not in state(port, key):
+                continue
+            # The length stays the same.
+            old("XADD", key, "*", "late", 1)
+            old("XDEL", key, old("XRANGE", key, "-", "+", "COUNT", 2)[1][0])
+            finish_with(REDIS_URL, PORT_URL, key, None, None)
+            self.assertEqual(state(port, key), state(old, key, False), f"at request {step}")
+        self.assertGreater(step, 30)
+
+    def test_script_beside_a_producer(self):
+        self.finish_twice(lambda key: old("XADD", key, "*", "meanwhile", 1))
+
+    def test_script_killed_anywhere(self):
+        def kill(_key):
+            raise Killed
+        self.finish_twice(kill)
+
+    def test_script_compares_contents(self):
+        """The lengths and last ids agree, but an entry or a value does not."""
+        for name, entries in [("id", [("1-0", 1), ("3-0", 2), ("4-0", 4)]),
+                              ("value", [("1-0", 1), ("2-0", 0), ("4-0", 4)])]:
+            key = f"{self.key}:{name}"
+            for n in 1, 2, 4:
+                old("XADD", key, f"{n}-0", "n", n)
+            for at, n in entries:
+                port("XADD", key, at, "n", n)
+            self.assert_script(REDIS_URL, PORT_URL, key, "--finish", status=1, says="another")
+            port("XGROUP", "CREATE", key, "migration-in-progress", "$")
+            self.assert_script(REDIS_URL, PORT_URL, key, "--finish", says="starting over")
+            self.assertEqual(state(port, key), state(old, key))
 
     def test_pipe_of_the_manual(self):
         change(old, self.key, self.rng, 50)
