@@ -1,11 +1,14 @@
 /*
  * old_signatures.c
- *	  GRANT and REVOKE on the signatures that 0.2.0 replaced.
+ *	  Statements that name a function as an earlier release did.
  *
  * Dumps and provisioning scripts of 0.1.0 name them.  They cannot exist as
  * functions beside their successors, because calls would be ambiguous.  So the
  * statement is redirected to the successors, which also keeps a REVOKE
  * effective.  The list is closed: a released signature no longer changes.
+ *
+ * The names xadd_many and xcfgset were unique until 0.3.0 overloaded them.  Without an argument
+ * list they still mean the function of 0.2.0, also in ALTER and COMMENT.
  */
 #include "postgres.h"
 
@@ -86,26 +89,76 @@ with_types(const ObjectWithArgs *function, const char *types)
 	return result;
 }
 
-void
-replace_old_signatures(GrantStmt *stmt)
+static List *
+successors_of(ObjectWithArgs *function)
 {
-	List	   *objects = NIL;
-	ListCell   *cell;
+	List	   *replacements = NIL;
 
-	foreach(cell, stmt->objects)
+	for (size_t i = 0; i < lengthof(successors); i++)
+		if (is_replaced_by(function, &successors[i]))
+		{
+			ObjectWithArgs *replacement = with_types(function, successors[i].new_types);
+
+			if (function_exists(replacement))
+				replacements = lappend(replacements, replacement);
+		}
+	return replacements != NIL ? replacements : list_make1(function);
+}
+
+static bool
+is_function(ObjectType type)
+{
+	return type == OBJECT_FUNCTION || type == OBJECT_ROUTINE;
+}
+
+/* Where a statement other than GRANT names a function; NULL if it does not. */
+static Node **
+named_function(Node *stmt)
+{
+	if (IsA(stmt, AlterFunctionStmt) && is_function(((AlterFunctionStmt *) stmt)->objtype))
+		return (Node **) &((AlterFunctionStmt *) stmt)->func;
+	if (IsA(stmt, AlterOwnerStmt) && is_function(((AlterOwnerStmt *) stmt)->objectType))
+		return &((AlterOwnerStmt *) stmt)->object;
+	if (IsA(stmt, CommentStmt) && is_function(((CommentStmt *) stmt)->objtype))
+		return &((CommentStmt *) stmt)->object;
+	if (IsA(stmt, SecLabelStmt) && is_function(((SecLabelStmt *) stmt)->objtype))
+		return &((SecLabelStmt *) stmt)->object;
+	return NULL;
+}
+
+static bool
+grants_on_functions(const Node *node)
+{
+	const GrantStmt *stmt = (const GrantStmt *) node;
+
+	return IsA(node, GrantStmt) && stmt->targtype == ACL_TARGET_OBJECT &&
+		is_function(stmt->objtype);
+}
+
+PlannedStmt *
+replace_old_signatures(PlannedStmt *pstmt)
+{
+	if (grants_on_functions(pstmt->utilityStmt))
 	{
-		ObjectWithArgs *function = lfirst(cell);
-		List	   *replacements = NIL;
+		GrantStmt  *grant;
+		List	   *objects = NIL;
+		ListCell   *cell;
 
-		for (size_t i = 0; i < lengthof(successors); i++)
-			if (is_replaced_by(function, &successors[i]))
-			{
-				ObjectWithArgs *replacement = with_types(function, successors[i].new_types);
-
-				if (function_exists(replacement))
-					replacements = lappend(replacements, replacement);
-			}
-		objects = list_concat(objects, replacements != NIL ? replacements : list_make1(function));
+		pstmt = copyObject(pstmt);
+		grant = (GrantStmt *) pstmt->utilityStmt;
+		foreach(cell, grant->objects)
+		{
+			objects = list_concat(objects, successors_of(lfirst(cell)));
+		}
+		grant->objects = objects;
 	}
-	stmt->objects = objects;
+	else if (named_function(pstmt->utilityStmt) != NULL)
+	{
+		Node	  **function;
+
+		pstmt = copyObject(pstmt);
+		function = named_function(pstmt->utilityStmt);
+		*function = linitial(successors_of((ObjectWithArgs *) *function));
+	}
+	return pstmt;
 }

@@ -17,15 +17,6 @@
 
 static ProcessUtility_hook_type next_hook;
 
-static bool
-grants_on_functions(const Node *node)
-{
-	const GrantStmt *stmt = (const GrantStmt *) node;
-
-	return IsA(node, GrantStmt) && stmt->targtype == ACL_TARGET_OBJECT &&
-		(stmt->objtype == OBJECT_FUNCTION || stmt->objtype == OBJECT_ROUTINE);
-}
-
 static void
 upgrade_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 				ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *env,
@@ -35,11 +26,7 @@ upgrade_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 	bool		updates = IsA(stmt, AlterExtensionStmt) &&
 		strcmp(((const AlterExtensionStmt *) stmt)->extname, "stream") == 0;
 
-	if (grants_on_functions(stmt))
-	{
-		pstmt = copyObject(pstmt);
-		replace_old_signatures((GrantStmt *) pstmt->utilityStmt);
-	}
+	pstmt = replace_old_signatures(pstmt);
 	next_hook(pstmt, query, read_only_tree, context, params, env, dest, qc);
 
 	/* New scripts may have been installed without a restart. */

@@ -256,6 +256,19 @@ sub check_prepared
 	return;
 }
 
+# Where 0.3.0 contradicts 0.2.0, the update's hints repair the objects.
+sub check_repairs
+{
+	my (undef, undef, $warnings) = $node->psql('repairs', 'ALTER EXTENSION stream UPDATE');
+
+	is( join(' ', $warnings =~ /WARNING:  \w+ public\.(\w+)/g),
+		'by_cast by_member by_path activity_log delayed_log group_log stream_log',
+		'the update names the affected objects');
+	query('repairs', $_) for $warnings =~ /HINT: .*?run: (.*)/g;
+	is(query('repairs', 'SELECT use_objects()'), 3, 'and its hints repair them');
+	return;
+}
+
 for my $script (glob "$ENV{STREAM_RELEASES}/$releases[-1]/sharedir/extension/stream--*--*.sql")
 {
 	my $name = $script =~ s{.*/}{}r;
@@ -277,6 +290,8 @@ for my $release (@releases)
 	if ($release eq '0.2.0')
 	{
 		system_or_bail('cp', "$here/../data/stream--0.1.0.sql", "$copy$dir{sharedir}/extension");
+		query('postgres', 'CREATE DATABASE repairs');
+		query('repairs', slurp_file("$here/repairs.sql"));
 		push @databases, fill('later_script', '0.1.0'),
 		  { %{ fill('updated', '0.1.0', '0.2.0') }, lost_privileges => 1 };
 	}
@@ -295,6 +310,7 @@ for my $release (@releases)
 	$node->start;
 	query('postgres', 'CREATE EXTENSION stream');
 	check_prepared($release) if $prepares;
+	check_repairs() if $release eq '0.2.0';
 	check_default_privileges($release);
 	for my $old (@databases)
 	{
