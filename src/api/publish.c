@@ -7,15 +7,25 @@
  */
 #include "postgres.h"
 
+#include <signal.h>
+
 #include "access/htup_details.h"
 #include "access/xact.h"
+#include "catalog/pg_publication_rel.h"
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
 #include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "nodes/nodeFuncs.h"
+#include "optimizer/optimizer.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 #include "api/common.h"
 #include "api/publish.h"
+#include "api/query.h"
 #include "heap/outbox.h"
 #include "load/follower.h"
 #include "types/idtext.h"
@@ -155,7 +165,10 @@ api_receive(Relation outbox, HeapTuple row)
 	StreamId	id;
 	bool		repeated;
 
-	/* An initial copy is a random remainder, and a follower gets the entries with the journal. */
+	/*
+	 * A subscription created by 0.3.0 can still make an initial copy, which is a random remainder.
+	 * A follower gets the entries with the journal.
+	 */
 	if (outbox_in_initial_copy(outbox) || follower_gets_journal())
 		return;
 	outbox_check_columns(outbox);
@@ -171,6 +184,74 @@ api_receive(Relation outbox, HeapTuple row)
 				 errhint("Create it with xcreate(), and the subscription continues.")));
 	if (strm_open_add(db, key.name, key.len, false, PRIV_INSERT, &t))
 		pend_add_received(t.pend, id);
+}
+
+/*
+ * A running apply worker notices a new publication only after it has confirmed some more WAL, and
+ * no initial copy makes up for that.  Its successor waits for our lock on the subscription.
+ */
+static void
+restart_apply_worker(Oid subscription)
+{
+	const char *pid;
+
+	if (SPI_connect() != SPI_OK_CONNECT)
+		elog(ERROR, "SPI_connect failed");
+	/* leader_pid, new in PostgreSQL 16, marks its parallel workers. */
+	pid = query_value("SELECT pid FROM pg_stat_subscription s WHERE subid = $1 AND relid IS NULL "
+					  "AND to_jsonb(s) ->> 'leader_pid' IS NULL", subscription);
+	if (pid != NULL)
+		(void) kill(pg_strtoint32(pid), SIGTERM);
+	SPI_finish();
+}
+
+void
+api_start_receiving(Oid subscription, bool new_publications)
+{
+	if (outbox_skip_initial_copy(subscription) && new_publications)
+		restart_apply_worker(subscription);
+}
+
+/* --- monitoring --- */
+
+/* Replaces the column `stream` by a constant. */
+static Node *
+bind_stream(Node *node, void *name)
+{
+	const Var  *var = (const Var *) node;
+
+	if (node != NULL && IsA(node, Var) && var->varattno == Anum_outbox_stream)
+		return (Node *) makeConst(TEXTOID, -1, var->varcollid, -1, PointerGetDatum(name), false,
+								  false);
+	return expression_tree_mutator(node, bind_stream, name);
+}
+
+static void
+simplify(void *filter)
+{
+	*(Node **) filter = eval_const_expressions(NULL, *(Node **) filter);
+}
+
+bool
+api_filter_admits(Oid publication, text *name)
+{
+	HeapTuple	tuple = SearchSysCacheCopy2(PUBLICATIONRELMAP, ObjectIdGetDatum(outbox_oid()),
+											ObjectIdGetDatum(publication));
+	bool		isnull = true;
+	Datum		source = 0;
+	Node	   *filter;
+
+	if (tuple != NULL)
+		source = SysCacheGetAttr(PUBLICATIONRELMAP, tuple, Anum_pg_publication_rel_prqual, &isnull);
+	if (isnull)
+		return true;
+
+	/* Row filters are immutable.  One that fails for this name also fails when it is decoded. */
+	filter = bind_stream(stringToNode(TextDatumGetCString(source)), name);
+	if (try_briefly(simplify, &filter) != NULL)
+		return false;
+	return !IsA(filter, Const) ||
+		(!((Const *) filter)->constisnull && DatumGetBool(((Const *) filter)->constvalue));
 }
 
 /* --- emptying --- */

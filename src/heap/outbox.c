@@ -7,13 +7,16 @@
 #include "access/heapam.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/indexing.h"
 #include "catalog/pg_subscription_rel.h"
 #include "catalog/pg_type.h"
 #include "commands/tablecmds.h"
 #include "replication/worker_internal.h"
 #include "storage/bufmgr.h"
 #include "utils/lsyscache.h"
+#include "utils/resowner.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 #include "compat.h"
 #include "heap/decoding.h"
@@ -47,8 +50,11 @@ Relation
 outbox_open(void)
 {
 	Oid			oid = outbox_oid();
-	Relation	rel = OidIsValid(oid) ? try_table_open(oid, RowExclusiveLock) : NULL;
+	Relation	rel;
 
+	/* It collects the locks, including those on the TOAST table and its index. */
+	CurrentResourceOwner = ResourceOwnerCreate(CurrentResourceOwner, "stream outbox");
+	rel = OidIsValid(oid) ? try_table_open(oid, RowExclusiveLock) : NULL;
 	if (rel == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -63,8 +69,16 @@ outbox_open(void)
 void
 outbox_close(Relation rel)
 {
+	ResourceOwner owner = CurrentResourceOwner;
+
 	PopActiveSnapshot();
 	table_close(rel, NoLock);
+	CurrentResourceOwner = ResourceOwnerGetParent(owner);
+	ResourceOwnerRelease(owner, RESOURCE_RELEASE_BEFORE_LOCKS, true, false);
+	/* As in an abort: a commit would pass the locks on to the parent. */
+	ResourceOwnerRelease(owner, RESOURCE_RELEASE_LOCKS, false, false);
+	ResourceOwnerRelease(owner, RESOURCE_RELEASE_AFTER_LOCKS, true, false);
+	ResourceOwnerDelete(owner);
 }
 
 void
@@ -100,6 +114,29 @@ outbox_empty(void)
 	CheckTableNotInUse(rel, "TRUNCATE");
 	TruncateUndecoded(rel);
 	table_close(rel, NoLock);
+}
+
+/*
+ * The apply worker skips a table's changes until its copy is done, and the copy lacks whatever a
+ * checkpoint has discarded.  So the outbox is subscribed to as with copy_data = false.
+ */
+bool
+outbox_skip_initial_copy(Oid subscription)
+{
+	Relation	catalog = table_open(SubscriptionRelRelationId, RowExclusiveLock);
+	HeapTuple	tuple = SearchSysCacheCopy2(SUBSCRIPTIONRELMAP, ObjectIdGetDatum(outbox_oid()),
+											ObjectIdGetDatum(subscription));
+	Form_pg_subscription_rel row = tuple ? (Form_pg_subscription_rel) GETSTRUCT(tuple) : NULL;
+
+	/* A sync worker may have picked up the row of an earlier transaction. */
+	if (row != NULL && row->srsubstate == SUBREL_STATE_INIT &&
+		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data)))
+	{
+		row->srsubstate = SUBREL_STATE_READY;
+		CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	}
+	table_close(catalog, RowExclusiveLock);
+	return row != NULL;
 }
 
 bool

@@ -4,6 +4,10 @@
  *
  * Its rows matter only as WAL records.  They are never deleted; the table gets new storage
  * instead, which is not decoded and waits for no snapshot.
+ *
+ * Nor does it wait for a writer to commit, which can take long with two-phase commit or a
+ * synchronous standby.  A writer unlocks the table after its last row.  Decoding still finds those
+ * rows, because it reads the catalogs as they were when each row was written.
  */
 #ifndef STREAM_JOURNAL_OUTBOX_H
 #define STREAM_JOURNAL_OUTBOX_H
@@ -23,7 +27,10 @@ extern Oid	outbox_oid(void);
 
 /* 55000 if the table is missing or has other columns. */
 extern Relation outbox_open(void);
+
+/* Also releases every lock taken since outbox_open. */
 extern void outbox_close(Relation rel);
+
 extern void outbox_check_columns(Relation rel);
 
 /* Fires no trigger. */
@@ -31,6 +38,9 @@ extern void outbox_insert(Relation rel, Datum *values);
 
 /* Discard all rows, if there are any.  Waits for the transactions that are inserting. */
 extern void outbox_empty(void);
+
+/* Cancel a subscription's initial copy of the table.  False: it does not have the table. */
+extern bool outbox_skip_initial_copy(Oid subscription);
 
 /* In a replication worker: is it making the initial copy of the table? */
 extern bool outbox_in_initial_copy(Relation rel);

@@ -29,6 +29,7 @@
 #include "utils/rel.h"
 
 #include "api/follow.h"
+#include "api/publish.h"
 #include "module/hooks.h"
 #include "types/role.h"
 
@@ -114,11 +115,27 @@ check_skip(const AlterSubscriptionStmt *stmt)
 }
 
 static void
+subscription_changed(const Node *stmt)
+{
+	const AlterSubscriptionStmt *alter = (const AlterSubscriptionStmt *) stmt;
+
+	CommandCounterIncrement();
+	if (IsA(stmt, AlterSubscriptionStmt))
+		api_start_receiving(get_subscription_oid(alter->subname, false),
+							alter->kind == ALTER_SUBSCRIPTION_SET_PUBLICATION ||
+							alter->kind == ALTER_SUBSCRIPTION_ADD_PUBLICATION);
+	else
+		api_start_receiving(get_subscription_oid(((const CreateSubscriptionStmt *) stmt)->subname,
+												 false), false);
+}
+
+static void
 run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 			ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *env,
 			DestReceiver *dest, QueryCompletion *qc)
 {
 	const Node *stmt = pstmt->utilityStmt;
+	bool		subscribes = IsA(stmt, CreateSubscriptionStmt) || IsA(stmt, AlterSubscriptionStmt);
 	const char *publication = NULL;
 	int			level = 0;
 
@@ -141,6 +158,8 @@ run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 		AtEOXact_GUC(true, level);
 	if (publication != NULL && OidIsValid(get_extension_oid("stream", true)))
 		warn_published(publication);
+	if (subscribes && OidIsValid(get_extension_oid("stream", true)))
+		subscription_changed(stmt);
 }
 
 static bool

@@ -67,9 +67,8 @@ is( published(q{
 is( published(q{
 		BEGIN; SELECT xadd('c', '{"n":1}', '7-0'); PREPARE TRANSACTION 'yes';
 		BEGIN; SELECT xadd('c', '{"n":1}', '8-0'); PREPARE TRANSACTION 'no';
-		CALL fold();
 		COMMIT PREPARED 'yes'; ROLLBACK PREPARED 'no'}),
-	'c 7-0', 'a prepared transaction publishes once, and does not block a checkpoint');
+	'c 7-0', 'a prepared transaction publishes once');
 $shop->stop('immediate');
 $shop->start;
 like(
@@ -104,6 +103,19 @@ for my $action (qw(DISABLE ENABLE))
 	arrives($hub, $contents, on_shop($contents), "$action TRIGGER ALL loses no entry");
 }
 
+# Each is decoded after the truncations, and after a later transaction that used the new storage.
+my $large = q{(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 2000) n)};
+on_shop("BEGIN; SELECT xadd('orders', fields('$_', $large)); PREPARE TRANSACTION '$_'; CALL fold()")
+  for qw(first undone second);
+is(on_shop(q{SELECT pg_relation_size('outbox')}), 0, 'prepared transactions do not keep the outbox');
+on_shop(q{SELECT xadd('orders', '{"third":1}')});
+arrives($hub, q{SELECT count(fields->>'third') FROM xrange('orders')}, 1, 'a later one overtakes');
+$shop->restart;
+on_shop(q{COMMIT PREPARED 'second'; ROLLBACK PREPARED 'undone'; COMMIT PREPARED 'first'});
+my $sorted = q{SELECT count(*), md5(string_agg(fields::text, '' ORDER BY fields::text))
+	FROM xrange('orders')};
+arrives($hub, $sorted, on_shop($sorted), 'their entries arrive all the same');
+
 on_hub(q{SELECT xdrop('orders')});
 on_shop(q{SELECT xtrim('orders', 0), xadd('orders', '{"n":1}')});
 wait_for { slurp_file($hub->logfile) =~ /42704 ERROR:  stream "orders" does not exist/ } 'an error';
@@ -124,6 +136,36 @@ arrives($hub, $senders, 'hub, too early shop', 'a published stream receives entr
 on_hub(q{SELECT xadd('orders', '{"from":"hub"}')});
 arrives($shop, $senders, 'hub shop', 'neither they nor an initial copy come back');
 on_shop('DROP SUBSCRIPTION hub');
+
+# --- while other tables wait for their initial copy ---
+
+on_shop(q{
+	CREATE TABLE customer (n int); CREATE PUBLICATION customers FOR TABLE customer;
+	CREATE PUBLICATION early FOR TABLE outbox WHERE (stream = 'early');
+	SELECT xcreate('early'), xcfgset('early', publish => true)});
+on_hub(q{
+	CREATE TABLE customer (n int); SELECT xcreate('early');
+	ALTER SYSTEM SET max_sync_workers_per_subscription = 0; SELECT pg_reload_conf()});
+my $create = "CREATE SUBSCRIPTION early CONNECTION '$connection' PUBLICATION customers";
+my $sent = 0;
+for my $case (
+	[ 'CREATE SUBSCRIPTION', "$create, early" ],
+	[ 'ADD PUBLICATION', $create, '', 'ALTER SUBSCRIPTION early ADD PUBLICATION early' ],
+	[ 'REFRESH PUBLICATION', $create,
+		q{ALTER PUBLICATION customers ADD TABLE outbox WHERE (stream = 'early')},
+		'ALTER SUBSCRIPTION early REFRESH PUBLICATION' ])
+{
+	my ($name, $first, $on_publisher, $then) = @$case;
+
+	on_hub($first);
+	on_shop($on_publisher) if $on_publisher;
+	on_hub($then) if $then;
+	on_shop(q{SELECT xadd('early', '{"n":1}'); CALL fold()});
+	arrives($hub, q{SELECT xlen('early')}, ++$sent, "entries arrive right after $name");
+	on_hub('DROP SUBSCRIPTION early');
+}
+on_shop(q{DROP PUBLICATION customers, early; SELECT xdrop('early')});
+on_hub('ALTER SYSTEM RESET max_sync_workers_per_subscription; SELECT pg_reload_conf()');
 
 # --- history, and a user's trigger ---
 

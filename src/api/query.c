@@ -1,0 +1,34 @@
+/*
+ * query.c
+ *	  Catalog queries about a subscription.
+ */
+#include "postgres.h"
+
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
+#include "utils/guc.h"
+#include "utils/snapmgr.h"
+
+#include "api/query.h"
+
+char *
+query_value(const char *query, Oid subscription)
+{
+	Oid			type = OIDOID;
+	Datum		value = ObjectIdGetDatum(subscription);
+	int			level = NewGUCNestLevel();
+	SPIPlanPtr	plan;
+
+	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_SAVE, true, 0, false);
+	plan = SPI_prepare(query, 1, &type);
+	if (plan == NULL ||
+		SPI_execute_snapshot(plan, &value, NULL, GetLatestSnapshot(), InvalidSnapshot, false, false,
+							 1) != SPI_OK_SELECT)
+		elog(ERROR, "could not run query: %s", query);
+	SPI_freeplan(plan);
+	AtEOXact_GUC(true, level);
+	if (SPI_processed == 0)
+		return NULL;
+	return SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1);
+}
