@@ -16,6 +16,7 @@
 
 #include "api/common.h"
 #include "api/delay.h"
+#include "api/inspect.h"
 #include "load/load.h"
 #include "types/streamid.h"
 
@@ -284,17 +285,18 @@ is_visible(const Target *t)
 bool
 api_delay_visible(KeyArg key)
 {
-	Db		   *db = strm_use("view stream.delayed", false);
+	Db		   *db = api_use_for_view("view stream.delayed");
 	Target		t;
 
-	return strm_open_view(db, key.name, key.len, view_deadline(), &t) && is_visible(&t);
+	return db != NULL && strm_open_view(db, key.name, key.len, view_deadline(), &t) &&
+		is_visible(&t);
 }
 
 const char *
 api_delay_stream(int64 stream_id)
 {
-	Db		   *db = strm_use("view stream.delayed", false);
+	Db		   *db = api_use_for_view("view stream.delayed");
 	Target		t;
 
-	return open_by_number(db, stream_id, &t) && is_visible(&t) ? t.name : NULL;
+	return db != NULL && open_by_number(db, stream_id, &t) && is_visible(&t) ? t.name : NULL;
 }

@@ -20,6 +20,7 @@
 #include "utils/timestamp.h"
 
 #include "api/common.h"
+#include "api/follow.h"
 #include "api/inspect.h"
 #include "journal/journal.h"
 #include "shelf/away.h"
@@ -28,6 +29,18 @@
 
 /* The rights of the stream each_stream is at. */
 static Rights rights;
+
+Db *
+api_use_for_view(const char *what)
+{
+	Db		   *db = strm_db_loaded();
+
+	/* A standby may have loaded the database before it became a follower. */
+	if ((db == NULL || pg_atomic_read_u32(&db->load) == LOAD_STANDBY) && strm_shmem_ready() &&
+		api_is_follower())
+		return NULL;
+	return strm_use(what, false);
+}
 
 TimestampTz
 view_deadline(void)
@@ -193,19 +206,21 @@ grants_emit(void *arg)
 void
 api_each_stream(StreamEmit emit, void *arg)
 {
-	Db		   *db = strm_use("view stream.streams", false);
+	Db		   *db = api_use_for_view("view stream.streams");
 	StreamRow	row = {.emit = emit, .arg = arg};
 
-	each_stream(db, PRIV_SELECT, view_deadline(), stream_visit, stream_emit, &row);
+	if (db != NULL)
+		each_stream(db, PRIV_SELECT, view_deadline(), stream_visit, stream_emit, &row);
 }
 
 void
 api_each_grant(GrantEmit emit, void *arg)
 {
-	Db		   *db = strm_use("view stream.grants", false);
+	Db		   *db = api_use_for_view("view stream.grants");
 	StreamRow	row = {.emit_grant = emit, .arg = arg};
 
-	each_stream(db, PRIV_SELECT, view_deadline(), stream_visit, grants_emit, &row);
+	if (db != NULL)
+		each_stream(db, PRIV_SELECT, view_deadline(), stream_visit, grants_emit, &row);
 }
 
 /* --- activity --- */
@@ -308,9 +323,11 @@ missing_emit(Db *db, ActivityRows *rows)
 void
 api_each_actor(ActorEmit emit, void *arg)
 {
-	Db		   *db = strm_use("view stream.activity", false);
+	Db		   *db = api_use_for_view("view stream.activity");
 	ActivityRows rows = {.emit = emit, .arg = arg, .cap = 2 * (MaxBackends + max_prepared_xacts)};
 
+	if (db == NULL)
+		return;
 	rows.actors = palloc(rows.cap * sizeof(Actor));
 	rows.groups = palloc(rows.cap * GROUP_NAME_MAX);
 	rows.group_lens = palloc(rows.cap * sizeof(uint32));
@@ -324,13 +341,13 @@ api_each_actor(ActorEmit emit, void *arg)
 void
 api_each_group(const char *what, GroupEmit emit, void *arg)
 {
-	Db		   *db = strm_use(what, false);
+	Db		   *db = api_use_for_view(what);
 	uint64		now = strm_now_ms();
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream groups",
 												  ALLOCSET_DEFAULT_SIZES);
 	TimestampTz until = view_deadline();
 	KeyArg	   *keys;
-	int			nkeys = streams_allowed(db, PRIV_SELECT, until, &keys);
+	int			nkeys = db != NULL ? streams_allowed(db, PRIV_SELECT, until, &keys) : 0;
 
 	for (int i = 0; i < nkeys; i++)
 	{
@@ -457,6 +474,6 @@ api_find(Db *db, KeyArg key, Target *t, bool *readable)
 void
 api_memory(ArenaStats *stats)
 {
-	(void) strm_use("view stream.memory", false);
+	(void) api_use_for_view("view stream.memory");
 	arena_stats(&StrmArena, stats);
 }

@@ -74,4 +74,7 @@ extern bool api_find(Db *db, KeyArg key, Target *t, bool *readable);
 /* Shared memory of the whole server. */
 extern void api_memory(ArenaStats *stats);
 
+/* As api_use, for a view.  NULL on a follower, whose views have no rows. */
+extern Db  *api_use_for_view(const char *what);
+
 #endif							/* STREAM_API_INSPECT_H */

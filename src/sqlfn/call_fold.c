@@ -13,6 +13,7 @@
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 
+#include "api/inspect.h"
 #include "api/maintain.h"
 #include "api/publish.h"
 #include "fold/fold.h"
@@ -58,13 +59,17 @@ PG_FUNCTION_INFO_V1(stream_folds_rows);
 Datum
 stream_folds_rows(PG_FUNCTION_ARGS)
 {
-	Db		   *db = api_use("view stream.folds", false);
+	Db		   *db = api_use_for_view("view stream.folds");
 	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 	Datum		values[FOLDS_COLUMNS];
 	bool		nulls[FOLDS_COLUMNS] = {false};
-	uint64		written = pg_atomic_read_u64(&db->written);
+	uint64		written;
 	FoldReport	r;
 
+	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
+	if (db == NULL)
+		return (Datum) 0;
+	written = pg_atomic_read_u64(&db->written);
 	LWLockAcquire(strm_registry_lock(), LW_SHARED);
 	r = db->report;
 	LWLockRelease(strm_registry_lock());
@@ -81,7 +86,6 @@ stream_folds_rows(PG_FUNCTION_ARGS)
 	values[7] = TimestampTzGetDatum(r.failed);
 	values[8] = CStringGetTextDatum(r.error);
 	nulls[7] = nulls[8] = r.failed == 0;
-	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
 	tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, values, nulls);
 	return (Datum) 0;
 }

@@ -18,6 +18,7 @@
 #include "api/publish.h"
 #include "fold/fold.h"
 #include "load/background.h"
+#include "load/follower.h"
 #include "standby/standby.h"
 #include "worker/worker.h"
 
@@ -48,7 +49,9 @@ load(void *arg)
 	if (db == NULL)
 		return;
 	PushActiveSnapshot(GetTransactionSnapshot());
-	if (standby_active(db))
+	if (standby_active(db) && follower_state().following)
+		standby_discard(db, LOAD_NONE);
+	else if (standby_active(db))
 		standby_catch_up(db, NULL);
 	else
 		journal_load_in_background(db);

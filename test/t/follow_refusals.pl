@@ -4,6 +4,7 @@ use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Utils;
 use Replication qw(replication_conf run_in subscribe wait_copied catch_up switch_over);
+use StandbyTest qw(standby_node);
 use StreamTest;
 use Test::More;
 
@@ -91,7 +92,7 @@ run_in($plain, 'DROP SUBSCRIPTION plain');
 # --- a follower ---
 
 my $copy = database('copy', 'CALL follow()');
-for my $sql (q{SELECT xadd('s', '{"n": 1}')}, q{SELECT xrange('s')}, 'TABLE streams', 'CALL fold()',
+for my $sql (q{SELECT xadd('s', '{"n": 1}')}, q{SELECT xrange('s')}, 'CALL fold()',
 	q{SELECT xadd('s', '{"n": 1}', delay => '1s')})
 {
 	refuses($copy, $sql, qr/55000: streams cannot be used.*HINT.*promote/s, "a follower: $sql");
@@ -112,6 +113,23 @@ stays_follower($copy, qr/55000.*initial copy .* has not finished/s, 'an unfinish
 enable($copy);
 catch_up($source, $copy);
 stays_follower($copy, qr/55000.*is enabled/s, 'an enabled subscription');
+
+run_in($source, q{SELECT xadd('s', '{"n": 0}', delay => '1 day')});
+catch_up($source, $copy);
+my $views_with_rows = q{
+	SELECT format('SELECT %L FROM stream.%1$I v WHERE v::text IS NOT NULL', viewname) FROM pg_views
+	WHERE schemaname = 'stream' AND viewname NOT IN ('append', 'tasks', 'standby', 'following')
+	ORDER BY viewname \gexec};
+is(run_in($copy, $views_with_rows), "memory\noverdue", 'the views of a follower show no streams');
+
+my $standby = standby_node($node, 'standby', 'max_logical_replication_workers = 0');
+is(run_in([ $standby, 'copy' ], $views_with_rows), "memory\noverdue", 'nor on its standby');
+is(run_in([ $standby, 'copy' ], 'SELECT promotable FROM standby'), 'f', 'which is not promotable');
+$standby->promote;
+my $loads = q{SELECT count(*) FROM tasks WHERE task IN ('load', 'replay')};
+ok((wait_for { run_in([ $standby, 'copy' ], $loads) == 0 } 'the load tasks'),
+	'after a failover no load keeps failing there');
+$standby->stop('immediate');
 
 my $skip = q{ALTER SUBSCRIPTION copy SKIP (lsn = 'FF/0')};
 refuses($copy, $skip, qr/55000: cannot skip/, 'skipping a transaction');
