@@ -2,9 +2,9 @@
  * json_index.c
  *	  Matching `fields #>> '{key}'` with an index on `fields::json #>> '{key}'`.
  *
- * Before 0.3.0 the first meant the second, so that is what older indexes and dumps contain.  The two
- * agree for a path of one member name.  For a table that has such an index, the planner gets the
- * index's spelling, in conditions and in ON CONFLICT alike.
+ * Before 0.3.0 the first meant the second, so that is what older indexes and dumps contain.  The
+ * two agree for a path of one member name.  For a table that has such an index, the planner gets
+ * the index's spelling, in conditions and in ON CONFLICT alike.
  */
 #include "postgres.h"
 
