@@ -1,6 +1,6 @@
 /*
  * packed.c
- *	  pack_json, and reading the marker that it writes.
+ *	  pack_json and pack_text, and reading the marker that they write.
  */
 #include "types/packed.h"
 
@@ -26,23 +26,49 @@ add_cstring(FieldsBuilder *b, const char *s)
 }
 
 static inline void
-add_exception(StringInfo marker, const JsonbValue *name, const char *suffix)
+add_exception(StringInfo marker, JsonSpan name, const char *suffix)
 {
 	if (marker->len > 1)
 		appendStringInfoCharMacro(marker, ',');
-	fields_append_string(marker, name->val.string.val, name->val.string.len);
+	fields_append_string(marker, name.str, name.len);
 	appendBinaryStringInfo(marker, suffix, (int) strlen(suffix));
 }
 
-static void
-add_member(FieldsBuilder *b, StringInfo marker, const JsonbValue *name, const JsonbValue *v)
+static inline void
+add_null(FieldsBuilder *b, StringInfo marker, JsonSpan name)
 {
-	fields_add(b, name->val.string.val, name->val.string.len);
-	fields_add_jsonb(b, v);
-	if (v->type == jbvNull)
-		add_exception(marker, name, ":\"null\"");
-	else if (v->type == jbvString && looks_like_json(v->val.string.val, v->val.string.len))
+	fields_add_null(b);
+	add_exception(marker, name, ":\"null\"");
+}
+
+static inline void
+add_string(FieldsBuilder *b, StringInfo marker, JsonSpan name, JsonSpan value)
+{
+	fields_add(b, value.str, value.len);
+	if (looks_like_json(value.str, value.len))
 		add_exception(marker, name, ":\"string\"");
+}
+
+static void
+add_member(FieldsBuilder *b, StringInfo marker, const JsonbValue *key, const JsonbValue *v)
+{
+	JsonSpan	name = {key->val.string.val, key->val.string.len};
+
+	fields_add(b, name.str, name.len);
+	if (v->type == jbvNull)
+		add_null(b, marker, name);
+	else if (v->type == jbvString)
+		add_string(b, marker, name, (JsonSpan) {v->val.string.val, v->val.string.len});
+	else
+		fields_add_jsonb(b, v);
+}
+
+static StreamFields *
+end_with_marker(FieldsBuilder *b, const StringInfoData *marker)
+{
+	add_cstring(b, PACKED_NAME);
+	fields_add(b, marker->data, marker->len);
+	return fields_end(b);
 }
 
 StreamFields *
@@ -70,9 +96,7 @@ fields_pack(Jsonb *json)
 	}
 	else
 		(void) JsonbToCString(&marker, &json->root, VARSIZE(json));
-	add_cstring(&b, PACKED_NAME);
-	fields_add(&b, marker.data, marker.len);
-	return fields_end(&b);
+	return end_with_marker(&b, &marker);
 }
 
 StreamFields *
@@ -93,6 +117,87 @@ stream_pack_json(PG_FUNCTION_ARGS)
 	PG_RETURN_POINTER(fields_pack(PG_GETARG_JSONB_P(0)));
 }
 
+#define SIMPLE_MEMBERS	64
+#define SIMPLE_DIGITS	1000
+
+/* Does valid JSON without escapes have a number that may not fit into a numeric? */
+static bool
+has_extreme_number(JsonSpan json)
+{
+	bool		in_string = false;
+	int			digits = 0;
+
+	for (size_t i = 0; i < json.len; i++)
+	{
+		char		c = json.str[i];
+
+		in_string ^= c == '"';
+		if (digits > SIMPLE_DIGITS || (digits > 0 && (c == 'e' || c == 'E')))
+			return true;
+		digits = !in_string && c >= '0' && c <= '9' ? digits + 1 : 0;
+	}
+	return false;
+}
+
+static bool
+is_among(JsonSpan name, const JsonSpan *names, int n)
+{
+	for (int i = 0; i < n; i++)
+		if (names[i].len == name.len && memcmp(names[i].str, name.str, name.len) == 0)
+			return true;
+	return false;
+}
+
+/*
+ * Packs an object straight from its text.  Returns NULL for what needs a jsonb, to be decoded or
+ * checked: any other value, escapes, a repeated name, an extreme number.
+ */
+static StreamFields *
+pack_simple_object(JsonSpan json)
+{
+	JsonSpan	names[SIMPLE_MEMBERS];
+	int			n = 0;
+	FieldsBuilder b;
+	StringInfoData marker;
+
+	if (memchr(json.str, '\\', json.len) != NULL || !json_accept(&json, '{'))
+		return NULL;
+	fields_begin(&b);
+	initStringInfo(&marker);
+	appendStringInfoCharMacro(&marker, '{');
+	do
+	{
+		JsonSpan	name;
+		JsonSpan	value;
+
+		if (n == SIMPLE_MEMBERS || !json_read_name(&json, &name) || is_among(name, names, n) ||
+			!json_read_value(&json, &value, SIMPLE_DEPTH))
+			return NULL;
+		names[n++] = name;
+		fields_add(&b, name.str, name.len);
+		if (value.str[0] == '"')
+			add_string(&b, &marker, name, (JsonSpan) {value.str + 1, value.len - 2});
+		else if (value.str[0] == 'n')
+			add_null(&b, &marker, name);
+		else if (has_extreme_number(value))
+			return NULL;
+		else
+			fields_add(&b, value.str, value.len);
+	} while (json_accept(&json, ','));
+	appendStringInfoCharMacro(&marker, '}');
+	return json_accept(&json, '}') && json_at_end(&json) ? end_with_marker(&b, &marker) : NULL;
+}
+
+PG_FUNCTION_INFO_V1(stream_pack_text);
+Datum
+stream_pack_text(PG_FUNCTION_ARGS)
+{
+	const text *json = PG_GETARG_TEXT_PP(0);
+	StreamFields *f = pack_simple_object((JsonSpan) {VARDATA_ANY(json), VARSIZE_ANY_EXHDR(json)});
+
+	PG_RETURN_POINTER(f != NULL ? f : fields_pack(parse_jsonb(text_to_cstring(json))));
+}
+
 /* --- reading --- */
 
 static bool
@@ -105,8 +210,14 @@ bool
 value_is_nested(const LpValue *v)
 {
 	JsonSemAction none = {0};
+	JsonSpan	json = {v->str, v->len};
+	JsonSpan	value;
 
-	return v->len > 0 && (v->str[0] == '{' || v->str[0] == '[') && parses(v, &none);
+	if (v->len == 0 || (v->str[0] != '{' && v->str[0] != '['))
+		return false;
+	if (json_read_value(&json, &value, SIMPLE_DEPTH) && json_at_end(&json))
+		return fields_is_text(v);
+	return parses(v, &none);
 }
 
 typedef struct MarkerParse

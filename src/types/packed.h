@@ -16,7 +16,17 @@
 
 #define PACKED_NAME		"$json"
 
+/* JSON nested deeper than this is left to the server's parser. */
+#define SIMPLE_DEPTH	32
+
 /* --- packed.c --- */
+
+/* A quick test that most strings fail. */
+static inline bool
+may_begin_json(char c)
+{
+	return (c >= '-' && c <= '9') || c == '{' || c == '[' || c == 't' || c == 'f';
+}
 
 /* A parsed marker. */
 typedef struct Packing
@@ -35,6 +45,7 @@ extern bool packed_is_string(const Packing *p, const char *name, size_t len, con
 extern bool value_is_nested(const LpValue *v);
 
 extern StreamFields *fields_pack(Jsonb *json);
+extern Jsonb *parse_jsonb(const char *json);
 
 /* Like fields_end, but a row of NULLs becomes the packed empty object. */
 extern StreamFields *fields_end_row(FieldsBuilder *b);
@@ -43,6 +54,14 @@ extern StreamFields *fields_end_row(FieldsBuilder *b);
 
 /* Adds a member's value after its name.  JSON null removes the name. */
 extern void fields_add_jsonb(FieldsBuilder *b, const JsonbValue *v);
+
+/* --- streamfields_json.c --- */
+
+/*
+ * Prints a packed object.  Returns false, with junk in *out, for what needs fields_unpack: an array
+ * or scalar, fields after the marker, or a malformed member.
+ */
+extern bool packed_to_json(const StreamFields *f, const Packing *packing, StringInfo out);
 
 /* --- unpack.c --- */
 

@@ -27,6 +27,7 @@
 #include "utils/memutils.h"
 
 #include "engine/json_scan.h"
+#include "types/packed.h"
 
 #define BYTEA_NAME_PREFIX_LEN	(sizeof(BYTEA_NAME_PREFIX) - 1)
 
@@ -198,8 +199,6 @@ on_scalar(void *state, char *token, JsonTokenType type)
 		pfree(token);
 	JSON_ACTION_DONE;
 }
-
-#define SIMPLE_DEPTH	32
 
 static bool
 is_reserved_name(JsonSpan name)
@@ -530,6 +529,77 @@ streamfields_to_json(const StreamFields *f, StringInfo out)
 	}
 	to[-2] = '}';				/* replaces the last separator */
 	put_end(out, to - 1);
+}
+
+/* Like put_element, but never a stand-in: NULL if it is not text.  Eight more bytes must follow. */
+static pg_attribute_always_inline char *
+put_text(StringInfo out, char *to, const uint8_t *p, bool is_name)
+{
+	size_t		len = lp_short_len(p);
+	LpValue		v;
+
+	to = put_reserve(out, to, ELEMENT_ROOM);
+	*to = '"';
+	if (likely(len <= LP_SHORT_MAX && copy_plain(to + 1, (const char *) p + 1, len)))
+	{
+		memcpy(to + 1 + len, is_name ? "\": " : "\", ", 4);
+		return to + 1 + len + 3;
+	}
+	lp_get(p, &v);
+	if (!fields_is_text(&v))
+		return NULL;
+	put_end(out, to);
+	fields_append_string(out, v.str, v.len);
+	appendBinaryStringInfo(out, is_name ? ": " : ", ", 2);
+	return out->data + out->len;
+}
+
+/* Writes a member's value with its JSON type.  NULL: it is malformed. */
+static inline char *
+put_typed(StringInfo out, char *to, const Packing *packing, const uint8_t *name,
+		  const uint8_t *value)
+{
+	LpValue		n;
+	LpValue		v;
+
+	if (lp_short_len(value) <= LP_SHORT_MAX && !may_begin_json((char) value[1]))
+		return put_text(out, to, value, false);
+	lp_get(name, &n);
+	lp_get(value, &v);
+	if (packed_is_string(packing, n.str, n.len, &v))
+		return put_text(out, to, value, false);
+	if ((v.str[0] == '{' || v.str[0] == '[') && !value_is_nested(&v))
+		return NULL;
+	to = put_reserve(out, to, (int) v.len + 2);
+	memcpy(to, v.str, v.len);
+	memcpy(to + v.len, ", ", 2);
+	return to + v.len + 2;
+}
+
+bool
+packed_to_json(const StreamFields *f, const Packing *packing, StringInfo out)
+{
+	const uint8_t *p = lp_first(streamfields_lp(f));
+	char	   *to;
+
+	if (!packing->object || !lp_at_end(lp_next(packing->marker)))
+		return false;
+	appendStringInfoCharMacro(out, '{');
+	for (int i = 0; i < list_length(packing->nulls); i++)
+	{
+		const char *name = list_nth(packing->nulls, i);
+
+		fields_append_string(out, name, strlen(name));
+		appendStringInfoString(out, ": null, ");
+	}
+	to = out->data + out->len;
+	for (const uint8_t *value; (value = lp_next(p)) != packing->marker; p = lp_next(value))
+		if ((to = put_text(out, to, p, true)) == NULL ||
+			(to = put_typed(out, to, packing, p, value)) == NULL)
+			return false;
+	put_end(out, to[-1] == '{' ? to : to - 2);
+	appendStringInfoCharMacro(out, '}');
+	return true;
 }
 
 text *

@@ -1,6 +1,6 @@
 /*
  * unpack.c
- *	  unpack_json: from packed fields back to jsonb.
+ *	  unpack_json and unpack_text: from packed fields back to JSON.
  *
  * Each value is parsed on its own, straight into the result.  Joining the values into one text
  * would let a malformed field pose as further members.
@@ -221,7 +221,7 @@ unpack_object(const StreamFields *f, const Packing *p, bool dead_fields)
 	return JsonbValueToJsonb(out.result);
 }
 
-static Jsonb *
+Jsonb *
 parse_jsonb(const char *json)
 {
 	return DatumGetJsonbP(DirectFunctionCall1(jsonb_in, CStringGetDatum(json)));
@@ -249,4 +249,30 @@ Datum
 stream_unpack_json(PG_FUNCTION_ARGS)
 {
 	PG_RETURN_JSONB_P(fields_unpack(PG_GETARG_STREAMFIELDS(0), false));
+}
+
+/* The same value as json.  For a client, a jsonb would only be built to be printed. */
+PG_FUNCTION_INFO_V1(stream_unpack_text);
+Datum
+stream_unpack_text(PG_FUNCTION_ARGS)
+{
+	const StreamFields *f = PG_GETARG_STREAMFIELDS(0);
+	NodeEntry	e = fields_as_entry(f);
+	StringInfoData out;
+	Packing		p;
+	bool		packed = packing_read(&e, &p);
+
+	initStringInfo(&out);
+	out.len = VARHDRSZ;
+	if (p.marker == NULL)
+		streamfields_to_json(f, &out);
+	else if (!packed || !packed_to_json(f, &p, &out))
+	{
+		Jsonb	   *json = fields_unpack(f, false);
+
+		out.len = VARHDRSZ;
+		(void) JsonbToCString(&out, &json->root, (int) VARSIZE(json));
+	}
+	SET_VARSIZE(out.data, out.len);
+	PG_RETURN_POINTER(out.data);
 }

@@ -219,9 +219,28 @@ def exact_json() -> Iterator[Cost]:
             yield Cost(f"json_{way}_{shape}", ours, "cast", cast, 1.25)
 
 
+def typed_json() -> Iterator[Cost]:
+    """The calls of the README.  Both sides return typed JSON and delete what they consume."""
+    packed = (*stream(BACKLOG, "pack_json(payload)"), DELETE_ACKED)
+    added = stream_add("pack_text($1)")
+    scanned = Instructions(
+        packed, ("SELECT id, unpack_text(fields) FROM xrange('q', count => 1000)",), 3)
+    for column, targets in ("jsonb", {10: 0.47, 100: 0.35}), ("json", {10: 0.66, 100: 0.53}):
+        rows = table(BACKLOG, column=column)
+        yield Cost(f"typed_add_{column}", added, "table", Instructions(
+            table(1000, column=column), ("INSERT INTO q(payload) VALUES ($1) RETURNING id",),
+            parameter=EVENT, progress=ROWS), 1.0)
+        for batch in 1, 10, 100:
+            script = queues.consume(batch, payload="unpack_text(fields)")
+            yield Cost(f"typed{batch}_{column}", Instructions(packed, script, RUNS[batch]), "table",
+                       Instructions(rows, table_take(batch), RUNS[batch]), targets.get(batch))
+        yield Cost(f"typed_range_{column}", scanned,
+                   "table", Instructions(rows, ("SELECT * FROM q ORDER BY id LIMIT 1000",), 3))
+
+
 def instructions() -> Iterator[Cost]:
     for part in (producing, taking, consuming, lifecycle, acknowledging, working, scanning,
-                 ordering, exact_json):
+                 ordering, exact_json, typed_json):
         yield from part()
 
 

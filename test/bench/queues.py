@@ -14,9 +14,9 @@ def stream(entries: int, fields: str = "fields", source: str = "") -> Script:
             f"SELECT count(xadd('q', {fields})) FROM {source or f'sample.events({entries})'}")
 
 
-def table(entries: int, source: str = "", name: str = "q") -> Script:
+def table(entries: int, source: str = "", name: str = "q", column: str = "jsonb") -> Script:
     return (f"""CREATE TABLE {name}(id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-                payload jsonb)""",
+                payload {column})""",
             f"""INSERT INTO {name}(payload)
                 SELECT payload FROM {source or f'sample.events({entries})'}""",
             f"VACUUM ANALYZE {name}")

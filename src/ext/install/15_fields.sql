@@ -171,6 +171,14 @@ CREATE FUNCTION stream.unpack_json(fields stream.streamfields) RETURNS jsonb
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_unpack_json';
 COMMENT ON FUNCTION stream.unpack_json IS 'Returns the JSON value that pack_json was given.';
 
+CREATE FUNCTION stream.pack_text(message json) RETURNS stream.streamfields
+    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_pack_text';
+COMMENT ON FUNCTION stream.pack_text IS 'Converts JSON text to fields, keeping its types.';
+
+CREATE FUNCTION stream.unpack_text(fields stream.streamfields) RETURNS json
+    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_unpack_text';
+COMMENT ON FUNCTION stream.unpack_text IS 'Returns a packed message as JSON text.';
+
 CREATE FUNCTION stream.pack_row(source record) RETURNS stream.streamfields
     LANGUAGE C STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_pack_row';
 COMMENT ON FUNCTION stream.pack_row IS

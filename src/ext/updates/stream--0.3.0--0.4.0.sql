@@ -3,6 +3,14 @@
 -- In 0.1.0, ordinary roles could have functions in schema stream.  Keep those out of the lookup.
 SET LOCAL search_path = pg_catalog, pg_temp;
 
+CREATE FUNCTION stream.pack_text(message json) RETURNS stream.streamfields
+    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_pack_text';
+COMMENT ON FUNCTION stream.pack_text IS 'Converts JSON text to fields, keeping its types.';
+
+CREATE FUNCTION stream.unpack_text(fields stream.streamfields) RETURNS json
+    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_unpack_text';
+COMMENT ON FUNCTION stream.unpack_text IS 'Returns a packed message as JSON text.';
+
 -- Lets #>> use the indexes that were created for it before 0.3.0.
 CREATE FUNCTION stream.fields_path_support(internal) RETURNS internal
     AS 'MODULE_PATHNAME', 'stream_fields_path_support' LANGUAGE C STRICT;

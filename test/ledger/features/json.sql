@@ -14,11 +14,14 @@ DECLARE
 	doc jsonb = unpack_json(f);
 BEGIN
 	ASSERT doc = document((doc->'job')::bigint), format('a document changed: %s', doc);
+	ASSERT unpack_text(f)::jsonb = doc, format('its text differs: %s', unpack_text(f));
 	RETURN settle('json', 'g', kind, id, doc);
 END $$;
 
 INSERT INTO action VALUES
 	('producer', 1, $$SELECT xadd('json', pack_json(document((f->>'job')::bigint)))
+		FROM new_jobs('json', batch('json', 20)) f$$),
+	('producer', 1, $$SELECT xadd('json', pack_text(document((f->>'job')::bigint)::json))
 		FROM new_jobs('json', batch('json', 20)) f$$),
 	('consumer', 1, $$SELECT CASE WHEN random() < 0.05 THEN xnack('json', 'g', 'FATAL', id)
 			ELSE xack('json', 'g', settle_json('done', id, fields)) END
