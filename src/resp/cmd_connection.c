@@ -11,12 +11,6 @@
 #define HELLO_FIELDS	7
 
 void
-cmd_ok(RespCall *call)
-{
-	reply_status(call, "OK");
-}
-
-void
 cmd_ping(RespCall *call)
 {
 	if (call->argc > 2)

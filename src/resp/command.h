@@ -171,7 +171,7 @@ extern RespHandler cmd_copy, cmd_dump, cmd_restore;
 
 /* cmd_connection.c */
 extern RespHandler cmd_client_getname, cmd_client_id, cmd_client_reply, cmd_client_setinfo,
-cmd_client_setname, cmd_client_switch, cmd_echo, cmd_hand_back, cmd_hello, cmd_http, cmd_ok,
+cmd_client_setname, cmd_client_switch, cmd_echo, cmd_hand_back, cmd_hello, cmd_http,
 cmd_ping, cmd_quit;
 extern bool call_needs_listener(const RespCall *call);
 
@@ -180,6 +180,6 @@ extern RespHandler cmd_cluster, cmd_config_get, cmd_info, cmd_role, cmd_time;
 extern long long memory_limit(void);	/* stream.memory in bytes */
 
 /* multi.c */
-extern RespHandler cmd_discard, cmd_exec, cmd_multi, cmd_watch;
+extern RespHandler cmd_discard, cmd_exec, cmd_multi, cmd_unwatch, cmd_watch;
 
 #endif							/* STREAM_RESP_COMMAND_H */

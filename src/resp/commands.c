@@ -101,7 +101,7 @@ static const RespCommand commands[] = {
 	{"QUIT", cmd_quit, -1, L | CMD_UNQUEUED, 0, 0, "Closes the connection."},
 	{"RESET", cmd_hand_back, 1, L, 0, 0, "Resets the connection."},
 	{"SELECT", cmd_hand_back, 2, L, 0, 0, "Chooses a database of stream.redis_database."},
-	{"UNWATCH", cmd_ok, 1, L, 0, 0, "Does nothing."},
+	{"UNWATCH", cmd_unwatch, 1, L, 0, 0, "Lets EXEC run after a refused WATCH."},
 	{"CLIENT", NULL, -2, CMD_CONTAINER, 0, 0, "Manages the connection."},
 	{"CLIENT|GETNAME", cmd_client_getname, 2, L, 0, 0, "Returns the connection's name."},
 	{"CLIENT|ID", cmd_client_id, 2, L, 0, 0, "Returns the connection's id."},

@@ -18,8 +18,12 @@
 #include "resp/transaction.h"
 
 void
-multi_reset(Multi *multi)
+multi_end(RespSession *session)
 {
+	Multi	   *multi = &session->progress->multi;
+
+	if (multi->open)
+		session->client.watch_refused = false;
 	resetStringInfo(&multi->queue);
 	*multi = (Multi) {.queue = multi->queue};
 }
@@ -54,18 +58,24 @@ cmd_multi(RespCall *call)
 void
 cmd_discard(RespCall *call)
 {
-	Multi	   *multi = &call->session->progress->multi;
-
-	if (!multi->open)
+	if (!call->session->progress->multi.open)
 		fail("ERR DISCARD without MULTI");
-	multi_reset(multi);
+	multi_end(call->session);
 	reply_status(call, "OK");
 }
 
 void
 cmd_watch(RespCall *call)
 {
+	call->session->client.watch_refused = true;
 	fail("ERR WATCH is not supported; use an SQL transaction");
+}
+
+void
+cmd_unwatch(RespCall *call)
+{
+	call->session->client.watch_refused = false;
+	reply_status(call, "OK");
 }
 
 static void
@@ -162,6 +172,8 @@ cmd_exec(RespCall *call)
 		fail("ERR EXEC without MULTI");
 	if (multi->refused)
 		fail("EXECABORT Transaction discarded because of previous errors.");
+	if (session->client.watch_refused)
+		fail("EXECABORT Transaction discarded because WATCH is not supported.");
 	reply_array(call, multi->count);
 	position = reply_position(call);
 	statement_end();

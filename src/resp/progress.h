@@ -42,7 +42,7 @@ typedef struct RespProgress
 
 /* multi.c: queue the command, whose bytes these are, or raise why not. */
 extern void multi_queue(RespCall *call, const char *bytes, int len);
-extern void multi_reset(Multi *multi);
+extern void multi_end(RespSession *session);
 
 /* block.c: how reads sleep within resp_session_wait. */
 extern const Blocking *block_waiting(RespSession *session);

@@ -277,7 +277,7 @@ finish_attempt(RespSession *session, const Attempt *attempt)
 	if (progress->unbatched > 0 && --progress->unbatched == 0)
 		progress->cancel = NULL;
 	if (call->command != NULL && call->command->run == cmd_exec && call_is_valid(call))
-		multi_reset(&progress->multi);
+		multi_end(session);
 }
 
 /* Attempt the complete command that the parser has found. */

@@ -29,6 +29,9 @@ typedef struct ClientState
 	 * does.  Commands that involve streams must fail with NOPERM.
 	 */
 	bool		database_denied;
+
+	/* Some clients ignore the reply to WATCH, so its refusal also fails their next EXEC. */
+	bool		watch_refused;
 	char		name[CLIENT_NAME_MAX + 1];
 } ClientState;
 

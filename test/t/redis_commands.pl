@@ -119,6 +119,12 @@ subtest 'MULTI' => sub {
 		qr/\| -ERR Command not allowed .* \| -EXECABORT .* \| :2$/, "$_ aborts it")
 	  for 'SELECT 0', 'AUTH app secret', 'HELLO 2 AUTH app secret';
 	like(ask($client, 'WATCH multi'), qr/^-ERR WATCH is not supported/, 'WATCH is refused');
+	like(ask($client, 'SELECT 0', 'EXEC', 'MULTI', 'XADD multi 3 n 3', 'UNWATCH', 'EXEC'),
+		qr/\| -EXECABORT .* WATCH/, 'and so is the next transaction, also in a later turn');
+	like(ask($client, 'MULTI', 'XLEN multi', 'EXEC'), qr/\| :2$/, 'but only that one');
+	like(ask($client, 'WATCH multi', @$_, 'MULTI', 'XLEN multi', 'EXEC'),
+		qr/\| :2$/, "@$_ forgets the refusal")
+	  for ['UNWATCH'], [ 'MULTI', 'DISCARD' ], [ 'RESET', 'AUTH app secret' ];
 	post($reader, 'MULTI', 'XADD multi 3 n 3', 'QUIT', 'EXEC');
 	is(join(',', map { flat($reader) } 1 .. 4), '+OK,+QUEUED,+OK,', 'QUIT closes at once');
 	is(ask($client, 'XLEN multi'), ':2', 'and discards the queue');
