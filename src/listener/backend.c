@@ -75,7 +75,6 @@ duplicate_socket(Backend *backend)
 		log_fatal("Redis listener could not duplicate a socket: %s", strerror(errno));
 }
 
-/* The backend must have no client. */
 void
 backend_close(Backend *backend)
 {
@@ -112,7 +111,7 @@ abandon(Backend *backend)
 	if (client != NULL)
 	{
 		client->backend = NULL;
-		client->phase = CLIENT_IDLE;
+		client_set_phase(client, CLIENT_IDLE);
 	}
 	backend_close(backend);
 	return client;
@@ -408,7 +407,7 @@ backend_connect(Client *client)
 	backend->new_login = true;
 	backend->client = client;
 	client->backend = backend;
-	client->phase = CLIENT_IN_BACKEND;
+	client_set_phase(client, CLIENT_IN_BACKEND);
 	pool_add(backend);
 	if (PQstatus(backend->connection) == CONNECTION_BAD)
 		backend->deadline = now;

@@ -26,6 +26,37 @@ static int	clients;
 static int64_t last_id;
 static int64_t next_timeout = NEVER;
 
+static inline bool
+may_enter(const Client *client, ClientPhase phase)
+{
+	switch (phase)
+	{
+		case CLIENT_IDLE:
+			return client->phase != CLIENT_IDLE && client->backend == NULL;
+		case CLIENT_READY:
+			return client->phase == CLIENT_IDLE || client->phase == CLIENT_UNBLOCKING;
+		case CLIENT_WAITING:
+			return client->phase == CLIENT_IDLE || client->phase == CLIENT_PARKED;
+		case CLIENT_IN_BACKEND:
+			/* it stays there from the connection of a new backend to its first turn */
+			return client->backend != NULL &&
+				(client->phase == CLIENT_IDLE ||
+				 (client->phase == CLIENT_IN_BACKEND && client->backend->new_login));
+		case CLIENT_PARKED:
+			return client->phase == CLIENT_IDLE && client->blocked && client->queue != NULL;
+		case CLIENT_UNBLOCKING:
+			return client->phase == CLIENT_IDLE;
+	}
+	return false;
+}
+
+void
+client_set_phase(Client *client, ClientPhase phase)
+{
+	Assert(may_enter(client, phase));
+	client->phase = phase;
+}
+
 static struct ClientList *
 list_of(const Client *client)
 {
@@ -77,10 +108,10 @@ client_find(int64_t id)
 	return NULL;
 }
 
-/* The client must not be in a backend. */
 void
 client_close(Client *client)
 {
+	Assert(client->phase != CLIENT_IN_BACKEND && client->phase != CLIENT_UNBLOCKING);
 	if (client->phase == CLIENT_READY)
 		TAILQ_REMOVE(&ready, client, link);
 	else if (client->phase == CLIENT_WAITING)
@@ -119,7 +150,7 @@ client_drop_anonymous(const Client *spared)
 void
 client_resume(Client *client)
 {
-	client->phase = CLIENT_READY;
+	client_set_phase(client, CLIENT_READY);
 	TAILQ_INSERT_TAIL(&ready, client, link);
 	event_wake_at(now);
 }
@@ -170,7 +201,7 @@ client_run_ready(void)
 	{
 		client = TAILQ_FIRST(&ready);
 		TAILQ_REMOVE(&ready, client, link);
-		client->phase = CLIENT_IDLE;
+		client_set_phase(client, CLIENT_IDLE);
 		run(client);
 	}
 }

@@ -13,10 +13,22 @@
 #include <sys/socket.h>
 #include <sys/types.h>
 
+#include "pg_config.h"
+
 #include "listener/buffer.h"
 #include "listener/event.h"
+#include "listener/log.h"
 #include "wire/resp.h"
 #include "wire/turn.h"
+
+/* As in the server, assertions are checked only if it was configured with --enable-cassert. */
+#ifdef USE_ASSERT_CHECKING
+#define Assert(condition) \
+	((condition) ? (void) 0 : \
+	 log_fatal("TRAP: failed Assert(\"%s\") in Redis listener, %s:%d", #condition, __FILE__, __LINE__))
+#else
+#define Assert(condition)	((void) sizeof(condition))
+#endif
 
 #define ROLE_NAME_MAX	63
 #define DIGEST_SIZE		32
@@ -197,6 +209,7 @@ extern int	client_count(void);
 extern bool client_drop_anonymous(const Client *spared);
 extern Client *client_find(int64_t id);
 extern void client_set_identity(Client *client, Credential *credential);
+extern void client_set_phase(Client *client, ClientPhase phase);
 extern void client_resume(Client *client);
 extern void client_fail(Client *client, const char *reply);
 extern void client_close(Client *client);

@@ -122,7 +122,7 @@ leave_queue(Client *client, bool found_nothing)
 	else
 	{
 		TAILQ_REMOVE(&queue->parked, client, link);
-		client->phase = CLIENT_IDLE;
+		client_set_phase(client, CLIENT_IDLE);
 	}
 	if (queue->runner == NULL && TAILQ_EMPTY(&queue->parked))
 	{
@@ -195,7 +195,7 @@ parking_unblock(Client *client, Client *target, bool with_error)
 		buffer_append_string(&client->output, ":0\r\n");
 		return;
 	}
-	client->phase = CLIENT_UNBLOCKING;
+	client_set_phase(client, CLIENT_UNBLOCKING);
 	target->unblocker = client;
 	target->unblock_with_error = with_error;
 	if (target->phase != CLIENT_IN_BACKEND)
@@ -235,7 +235,7 @@ parking_park(Client *client, const char *key, size_t key_length)
 		client->queue = get_queue(client, key, key_length);
 		TAILQ_INSERT_TAIL(&client->queue->parked, client, link);
 	}
-	client->phase = CLIENT_PARKED;
+	client_set_phase(client, CLIENT_PARKED);
 	client->deadline = local_deadline(client->state.block_deadline);
 	if (client->deadline < next_sweep)
 		next_sweep = client->deadline;

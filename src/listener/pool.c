@@ -33,7 +33,7 @@ void
 pool_enqueue(Client *client, bool first)
 {
 	event_watch(&client->socket, 0);
-	client->phase = CLIENT_WAITING;
+	client_set_phase(client, CLIENT_WAITING);
 	if (first)
 		TAILQ_INSERT_HEAD(&waiting, client, link);
 	else
@@ -43,8 +43,9 @@ pool_enqueue(Client *client, bool first)
 void
 pool_dequeue(Client *client)
 {
+	Assert(client->phase == CLIENT_WAITING);
 	TAILQ_REMOVE(&waiting, client, link);
-	client->phase = CLIENT_IDLE;
+	client_set_phase(client, CLIENT_IDLE);
 }
 
 void
@@ -58,9 +59,30 @@ pool_add(Backend *backend)
 	quota_count(backend, 1, 0, 0);
 }
 
+static inline bool
+may_enter(const Backend *backend, BackendPhase phase)
+{
+	switch (phase)
+	{
+		case BACKEND_CONNECTING:
+			return false;		/* only a new backend is */
+		case BACKEND_PROBING:
+			return backend->phase == BACKEND_CONNECTING;
+		case BACKEND_IN_TURN:
+			return backend->phase == (backend->new_login ? BACKEND_PROBING : BACKEND_IDLE);
+		case BACKEND_IDLE:
+			return backend->phase == BACKEND_IN_TURN && backend->client == NULL &&
+				!backend->blocked;
+		case BACKEND_CLOSING:
+			return backend->phase != BACKEND_CLOSING && backend->client == NULL;
+	}
+	return false;
+}
+
 void
 pool_set_phase(Backend *backend, BackendPhase phase)
 {
+	Assert(may_enter(backend, phase));
 	if (backend->phase == BACKEND_IDLE)
 		TAILQ_REMOVE(&idle, backend, idle_link);
 	backend->phase = phase;
@@ -91,10 +113,10 @@ pool_release(Backend *backend)
 		pool_set_phase(backend, BACKEND_IDLE);
 }
 
-/* The backend must be closing. */
 void
 pool_remove(Backend *backend)
 {
+	Assert(backend->phase == BACKEND_CLOSING);
 	TAILQ_REMOVE(&backends, backend, link);
 	quota_count(backend, -1, 0, -1);
 }

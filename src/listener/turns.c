@@ -135,7 +135,7 @@ turn_start(Backend *backend, Client *client)
 	backend->started = backend->returned = backend->recalled = false;
 	backend->hurried_at = INT64_MIN;
 	client->backend = backend;
-	client->phase = CLIENT_IN_BACKEND;
+	client_set_phase(client, CLIENT_IN_BACKEND);
 	if (backend->serving)
 	{
 		client->grant = request->grant;
@@ -237,7 +237,7 @@ end_turn(Backend *backend, const TurnEnd *end, const char *rest, size_t length)
 	backend->client = NULL;
 	backend->new_login = false;
 	client->backend = NULL;
-	client->phase = CLIENT_IDLE;
+	client_set_phase(client, CLIENT_IDLE);
 	if (end->outcome == TURN_REFUSED || (new_login && end->outcome == TURN_STALE))
 		backend->expires_at = now;
 	else

@@ -15,6 +15,13 @@
 
 #include "resp/transaction.h"
 
+/*
+ * The server's own state is the port's, so the assertions ask it.  A CALL begins and returns in a
+ * transaction.  In between, commands and checks of the role each begin and end their own.
+ */
+#define AssertOutside()		Assert(!IsTransactionOrTransactionBlock() && !ActiveSnapshotSet())
+#define AssertAtTopLevel()	Assert(IsTransactionState() && !IsSubTransaction())
+
 static void
 start_timeout(void)
 {
@@ -32,6 +39,7 @@ stop_timeout(void)
 void
 transaction_leave_call(void)
 {
+	AssertAtTopLevel();
 	HoldPinnedPortals();
 	ForgetPortalSnapshots();
 	transaction_commit();
@@ -43,6 +51,7 @@ transaction_begin(void)
 	/* Since PostgreSQL 17 a transaction returns to the context in which it began. */
 	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
 
+	AssertOutside();
 	SetCurrentStatementStartTimestamp();
 	StartTransactionCommand();
 	XactIsoLevel = XACT_READ_COMMITTED;
@@ -54,8 +63,10 @@ transaction_commit(void)
 {
 	MemoryContext context = CurrentMemoryContext;
 
+	AssertAtTopLevel();
 	statement_end();
 	CommitTransactionCommand();
+	AssertOutside();
 	MemoryContextSwitchTo(context);
 }
 
@@ -66,6 +77,7 @@ transaction_abort(void)
 
 	stop_timeout();
 	AbortOutOfAnyTransaction();
+	AssertOutside();
 	MemoryContextSwitchTo(context);
 }
 
@@ -82,6 +94,7 @@ transaction_chain(void)
 void
 statement_begin(void)
 {
+	Assert(IsTransactionState() && !ActiveSnapshotSet());
 	CommandCounterIncrement();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	start_timeout();
@@ -90,6 +103,7 @@ statement_begin(void)
 void
 statement_end(void)
 {
+	Assert(IsTransactionState());
 	stop_timeout();
 	/* a read that waited has lost its snapshot to a commit */
 	if (ActiveSnapshotSet())

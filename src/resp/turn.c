@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "access/xact.h"
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
@@ -219,6 +220,9 @@ static void
 write_output(void)
 {
 	StringInfo	output = &turn.session->output;
+
+	/* A reply follows its commit. */
+	Assert(!IsTransactionOrTransactionBlock());
 
 	/*
 	 * If the backend is terminated while a commit waits for a synchronous standby, the commit
