@@ -78,7 +78,7 @@ endif
 src/listener/%.o: override CPPFLAGS += -I$(includedir) -idirafter /usr/include/postgresql
 
 $(LISTENER): $(LISTENER_OBJS)
-	$(CC) $(CFLAGS) $^ $(LDFLAGS) $(LDFLAGS_EX) -L$(libdir) -lpq -lssl -lcrypto -o $@
+	$(CC) $(CFLAGS) $^ $(LDFLAGS) $(LDFLAGS_EX) -L$(libdir) -lpq -lssl -lcrypto -pthread -o $@
 
 install-listener: $(LISTENER)
 	$(MKDIR_P) '$(DESTDIR)$(pkglibdir)'

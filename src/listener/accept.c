@@ -22,6 +22,7 @@
 #define FILES_PER_BACKEND	3
 #define FILES_PER_TUNNEL	2
 #define ACCEPT_PAUSE_MS		100
+#define FULL_LOG_MS			10000
 
 typedef struct ListenSocket
 {
@@ -69,6 +70,17 @@ watch_sockets(uint32_t events)
 }
 
 static void
+log_full(void)
+{
+	static int64_t next_time;
+
+	if (next_time > now)
+		return;
+	next_time = now + FULL_LOG_MS;
+	log_message(NULL, "refusing new Redis clients: the port is full with %d", client_count());
+}
+
+static void
 on_connection(Watch *watch)
 {
 	for (int i = 0; i < ACCEPTS_PER_EVENT; i++)
@@ -88,6 +100,7 @@ on_connection(Watch *watch)
 		}
 		if ((client_count() >= CLIENTS_MAX || free_files() < 1) && !client_drop_anonymous(NULL))
 		{
+			log_full();
 			(void) !write(fd, REPLY_TOO_MANY_CLIENTS, strlen(REPLY_TOO_MANY_CLIENTS));
 			close(fd);
 			continue;

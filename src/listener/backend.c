@@ -40,7 +40,8 @@ ignore_notice(void *argument, const char *message)
 pid_t
 backend_pid(const Backend *backend)
 {
-	return backend->connection != NULL ? PQbackendPID(backend->connection) : 0;
+	return backend->connection != NULL && backend->step == NULL ?
+		PQbackendPID(backend->connection) : 0;
 }
 
 static void
@@ -78,6 +79,8 @@ duplicate_socket(Backend *backend)
 void
 backend_close(Backend *backend)
 {
+	if (backend->step != NULL)
+		connect_abandon(backend);
 	if (backend->phase == BACKEND_CONNECTING)
 		duplicate_socket(backend);
 	turn_set_blocked(backend, false);
@@ -214,7 +217,10 @@ backend_lost(Backend *backend)
 	if (client == NULL)
 		return;
 	if (started)
+	{
+		client_log_closing(client, "its backend has exited");
 		client_close(client);
+	}
 	else
 		login_stale(client);
 }
@@ -226,7 +232,7 @@ backend_time_out(Backend *backend)
 		destroy(backend);
 	else if (backend->phase == BACKEND_IDLE)
 		backend_close(backend);
-	else if (PQstatus(backend->connection) == CONNECTION_BAD)
+	else if (backend->step == NULL && PQstatus(backend->connection) == CONNECTION_BAD)
 		connection_failed(backend);
 	else
 		fail_login(backend, "the server has not answered within authentication_timeout");
@@ -312,14 +318,10 @@ read_results(Backend *backend)
 	}
 }
 
-/* libpq may replace its socket at each step. */
-static void
-continue_connecting(Backend *backend)
+/* PQconnectPoll has returned this status. */
+void
+backend_stepped(Backend *backend, int status)
 {
-	PostgresPollingStatusType status;
-
-	event_watch(&backend->sql, 0);
-	status = PQconnectPoll(backend->connection);
 	if (status == PGRES_POLLING_FAILED)
 	{
 		connection_failed(backend);
@@ -341,7 +343,7 @@ on_sql(Watch *watch)
 	Backend    *backend = OWNER(Backend, sql, watch);
 
 	if (backend->phase == BACKEND_CONNECTING)
-		continue_connecting(backend);
+		connect_step(backend);
 	else
 		read_results(backend);
 }

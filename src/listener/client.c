@@ -13,10 +13,12 @@
 #include "listener/log.h"
 #include "listener/settings.h"
 #include "listener/tls.h"
+#include "wire/clock.h"
 
 #define TLS_HANDSHAKE_BYTE	0x16
 #define COMMANDS_PER_RUN	64
 #define RECHECK_MS			1000
+#define LOGGED_PER_SECOND	100
 
 /* The anonymous ones are in the order of their arrival. */
 static struct ClientList anonymous = TAILQ_HEAD_INITIALIZER(anonymous);
@@ -108,6 +110,21 @@ client_find(int64_t id)
 	return NULL;
 }
 
+/* Say why a client is closed that has not asked for it.  A flood of them cannot fill the log. */
+void
+client_log_closing(const Client *client, const char *reason)
+{
+	static int64_t second;
+	static int	logged;
+
+	if (second != now / 1000)
+		logged = 0;
+	second = now / 1000;
+	if (++logged <= LOGGED_PER_SECOND)
+		log_message(logged == LOGGED_PER_SECOND ? "No more are logged in this second." : NULL,
+					"closing Redis client %s: %s", client->peer, reason);
+}
+
 void
 client_close(Client *client)
 {
@@ -139,6 +156,7 @@ client_drop_anonymous(const Client *spared)
 	{
 		if (client != spared && client->phase != CLIENT_IN_BACKEND)
 		{
+			client_log_closing(client, "it has not logged in, and the port is full");
 			client_close(client);
 			return true;
 		}
@@ -218,7 +236,10 @@ detect_tls(Client *client)
 	if (byte != TLS_HANDSHAKE_BYTE)
 		return true;
 	if (!accept_make_room_for_tunnel(client))
+	{
+		client_log_closing(client, "the port has too many open files for TLS");
 		return false;
+	}
 	event_watch(&client->socket, 0);
 	client->tunnel = tls_accept(&client->socket.fd, client->peer);
 	event_watch(&client->socket, EPOLLIN);
@@ -238,6 +259,7 @@ on_socket(Watch *watch)
 	else if (client->output.length == 0)
 	{
 		result = buffer_read(&client->input, watch->fd);
+		client->arrived = unix_ms();
 		client->has_sent |= result == IO_DONE;
 		client->need_input &= result != IO_DONE;
 	}
@@ -280,6 +302,7 @@ client_end_turn(Client *client, const TurnEnd *end, const char *rest, size_t len
 		login_forget(client);
 
 	client->state = end->client;
+	client->arrived = unix_ms();
 	buffer_clear(&client->input);
 	buffer_append(&client->input, rest + end->key_length, length - end->key_length);
 	client->need_input = end->outcome == TURN_NEED_INPUT;
@@ -304,7 +327,10 @@ time_out(Client *client)
 		 client->input.length == 0))
 		client->deadline = now + RECHECK_MS;
 	else
+	{
+		client_log_closing(client, "it has not logged in within authentication_timeout");
 		client_close(client);
+	}
 }
 
 void

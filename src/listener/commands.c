@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "listener/listener.h"
-#include "listener/log.h"
 #include "listener/settings.h"
 
 #define ARGS_MAX			10
@@ -185,7 +184,10 @@ commands_finish_auth(Client *client, const char *error)
 	else
 		answer(client, &command, error != NULL ? error : REPLY_OK);
 	if (client->failed_logins >= FAILED_LOGINS_MAX)
+	{
+		client_log_closing(client, "it has failed to log in three times");
 		client->closing = true;
+	}
 	client_resume(client);
 }
 
@@ -251,7 +253,7 @@ run_unblock(Client *client, const Command *command)
 static void
 refuse_http(Client *client)
 {
-	log_message(NULL, "closing Redis client %s: it has sent an HTTP request", client->peer);
+	client_log_closing(client, "it has sent an HTTP request");
 	client->closing = true;
 }
 
@@ -305,6 +307,7 @@ run_unparsed(Client *client, Command *command)
 		buffer_append_string(&client->output, "-ERR Protocol error: ");
 		buffer_append_string(&client->output, command->parser.error);
 		buffer_append_string(&client->output, "\r\n");
+		client_log_closing(client, command->parser.error);
 		client->closing = true;
 	}
 }
@@ -316,6 +319,8 @@ commands_run_first(Client *client)
 	Command		command;
 	RespStatus	status = parse(client, &command);
 
+	client->reads_from_end = command.argc > 0 && resp_arg_is(command.argv[0], "XREAD") &&
+		resp_arg_is(command.argv[command.argc - 1], "$");
 	if (status == RESP_INCOMPLETE)
 		client->need_input = true;
 	else if (status == RESP_MALFORMED)

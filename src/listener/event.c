@@ -6,12 +6,12 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "listener/buffer.h"
 #include "listener/event.h"
 #include "listener/log.h"
+#include "wire/clock.h"
 
 #define BATCH_EVENTS	128
 
@@ -21,22 +21,13 @@ static int	epoll_fd;
 static int64_t wake_at = NEVER;
 static Buffer garbage;			/* pointers for event_free */
 
-static void
-read_clock(void)
-{
-	struct timespec time;
-
-	clock_gettime(CLOCK_MONOTONIC, &time);
-	now = (int64_t) time.tv_sec * 1000 + time.tv_nsec / 1000000;
-}
-
 void
 event_init(void)
 {
 	epoll_fd = epoll_create1(0);
 	if (epoll_fd < 0)
 		log_fatal("could not create the Redis listener's epoll set: %s", strerror(errno));
-	read_clock();
+	now = monotonic_ms();
 }
 
 void
@@ -107,7 +98,7 @@ event_wait(void)
 	n = epoll_wait(epoll_fd, events, BATCH_EVENTS, timeout);
 	if (n < 0 && errno != EINTR)
 		log_fatal("Redis listener could not wait for events: %s", strerror(errno));
-	read_clock();
+	now = monotonic_ms();
 	for (int i = 0; i < n; i++)
 	{
 		Watch	   *watch = events[i].data.ptr;

@@ -2,9 +2,9 @@
  * listener.h
  *	  The objects that the listener's modules share, and the modules' functions.
  *
- * The listener is single-threaded and never blocks.  Event handlers change the state of one
- * object and put clients on lists; the main loop then works through those lists.  So no function
- * runs commands or starts turns while another is in the middle of a list.
+ * The listener has one event loop, which never blocks; only connect.c uses threads.  Event handlers
+ * change the state of one object and put clients on lists; the main loop then works through those
+ * lists.  So no function runs commands or starts turns while another is in the middle of a list.
  */
 #ifndef STREAM_LISTENER_H
 #define STREAM_LISTENER_H
@@ -32,11 +32,13 @@
 
 #define ROLE_NAME_MAX	63
 #define DIGEST_SIZE		32
+#define CLIENT_ADDRESS_MAX	64
 
 #define REPLY_TOO_MANY_CLIENTS	"-ERR max number of clients reached\r\n"
 
 typedef struct Client Client;
 typedef struct Backend Backend;
+typedef struct ConnectStep ConnectStep;
 typedef struct ReaderQueue ReaderQueue;
 
 TAILQ_HEAD(ClientList, Client);
@@ -56,6 +58,7 @@ typedef struct Quota
 	uint64_t	pass;
 	int			claimed;		/* closing backends on which waiting clients count */
 	bool		hurried;
+	int64_t		promoted_at;	/* a client of this pool last went to the front of the queue */
 } Quota;
 
 typedef enum QuotaKind
@@ -72,6 +75,7 @@ typedef struct Role
 {
 	TAILQ_ENTRY(Role) link;
 	int			references;
+	int			abandoned_logins;	/* that have timed out, but still hash a password */
 	char		name[ROLE_NAME_MAX + 1];
 	Quota		quota;
 	Quota		pools[];		/* by database */
@@ -98,6 +102,14 @@ typedef enum Purpose
 	PURPOSE_TURN
 } Purpose;
 
+/* How likely it is that a new backend accepts a credential. */
+typedef enum Prospect
+{
+	PROSPECT_GOOD,				/* it has been accepted before */
+	PROSPECT_UNKNOWN,
+	PROSPECT_BAD				/* it has recently been refused */
+} Prospect;
+
 /* What a client needs a backend for. */
 typedef struct Request
 {
@@ -105,6 +117,10 @@ typedef struct Request
 	Credential *credential;		/* the client's identity or attempt */
 	bool		needs_login;	/* only a new backend will do */
 	Grant		grant;			/* if needs_login, only the database to try is set */
+	Prospect	prospect;
+	int64_t		since;
+	uint64_t	asked;			/* positions in the order of all requests and logins */
+	uint64_t	attempted;
 	int			databases_refused;
 	int			stale_grants;
 	char		refusal[256];	/* by the first database; logged if no other admits the role */
@@ -127,7 +143,7 @@ struct Client
 {
 	Watch		socket;			/* with TLS, one end of the tunnel's socket pair */
 	struct Tunnel *tunnel;
-	char		address[64];
+	char		address[CLIENT_ADDRESS_MAX];
 	char		peer[TURN_PEER_MAX];
 	ClientPhase phase;
 				TAILQ_ENTRY(Client) link;	/* in the list of its phase */
@@ -137,6 +153,8 @@ struct Client
 	ClientState state;
 	Buffer		input;
 	Buffer		output;
+	int64_t		arrived;		/* see TurnStart */
+	bool		reads_from_end; /* the first command is an XREAD with "$" */
 	bool		has_sent;
 	bool		need_input;		/* the first command is incomplete */
 	bool		handed_back;	/* a backend left the first command to the listener */
@@ -179,6 +197,7 @@ struct Backend
 	uint64_t	generation;		/* of the configuration when it connected */
 
 	struct pg_conn *connection;
+	ConnectStep *step;			/* if set, its thread has the connection */
 	Watch		sql;
 	Watch		channel;		/* the turn socket */
 	Buffer		input;
@@ -213,6 +232,7 @@ extern void client_set_phase(Client *client, ClientPhase phase);
 extern void client_resume(Client *client);
 extern void client_fail(Client *client, const char *reply);
 extern void client_close(Client *client);
+extern void client_log_closing(const Client *client, const char *reason);
 extern void client_end_turn(Client *client, const TurnEnd *end, const char *rest, size_t length);
 extern void client_run_ready(void);
 extern void client_tick(void);
@@ -229,13 +249,19 @@ extern void credential_clear(Credential *credential);
 extern void login_authenticate(Client *client, RespArg user, RespArg password);
 extern bool login_as_default_user(Client *client);
 extern void login_request_turn(Client *client);
-extern void login_review(Client *client);
+extern bool login_review(Client *client);
 extern void login_admitted(Client *client, const Grant *grant, bool new_login);
 extern void login_note_refusal(Client *client, const char *reason, const char *hint);
 extern void login_refused(Client *client);
+extern void login_share_refusal(Client *client);
 extern void login_stale(Client *client);
 extern void login_unavailable(Client *client, const char *reply);
 extern void login_forget(Client *client);
+
+/* throttle.c: which logins may run at the same time */
+extern void throttle_reset(void);
+extern void throttle_count(const Client *client);
+extern bool throttle_allows(const Client *client);
 
 /* quota.c: roles, and counting backends against limits */
 extern void quota_init(void);
@@ -258,17 +284,23 @@ extern void pool_remove(Backend *backend);
 extern Backend *pool_find(pid_t pid);
 extern void pool_expire_role(const Role *role, int database);
 extern int	pool_blocked_readers(void);
-extern void pool_evict_stalled(Backend *backend);
+extern void pool_evict(Backend *backend, bool stalled);
 extern void pool_revoke_turns(void);
 extern void pool_schedule(void);
 
 /* backend.c: the SQL connection of a backend */
 extern void backend_connect(Client *client);
+extern void backend_stepped(Backend *backend, int status);
 extern pid_t backend_pid(const Backend *backend);
 extern void backend_call(Backend *backend);
 extern void backend_close(Backend *backend);
 extern void backend_time_out(Backend *backend);
 extern void backend_lost(Backend *backend);
+
+/* connect.c: libpq's steps of a login, each in a thread */
+extern void connect_init(void);
+extern void connect_step(Backend *backend);
+extern void connect_abandon(Backend *backend);
 
 /* turns.c: the turn socket of a backend */
 extern void turns_init(void);

@@ -8,7 +8,9 @@
  * then repeated with the password that the client gave.
  *
  * Grants are cached for a minute, so that short-lived connections are cheap.  A cached grant is
- * still checked by a backend before AUTH succeeds.
+ * still checked by a backend before AUTH succeeds.  Refusals are remembered as long, but only to
+ * let other logins go first, and to refuse the clients that were already waiting with the same
+ * credential.
  */
 #include <stdio.h>
 #include <string.h>
@@ -33,7 +35,16 @@ typedef struct CacheEntry
 	Grant		grant;
 } CacheEntry;
 
+typedef struct Refusal
+{
+	uint8_t		digest[DIGEST_SIZE];
+	int64_t		expires_at;
+	uint64_t	attempted;		/* as in Request */
+} Refusal;
+
 static CacheEntry cache[CACHE_SLOTS];
+static Refusal refusals[CACHE_SLOTS];
+static uint64_t sequence;
 static uint8_t cache_key[DIGEST_SIZE];
 static uint64_t generation = 1;
 
@@ -48,6 +59,7 @@ void
 login_forget_all(void)
 {
 	generation++;
+	memset(refusals, 0, sizeof(refusals));
 }
 
 uint64_t
@@ -108,6 +120,23 @@ cache_find(Client *client)
 	return entry;
 }
 
+static Refusal *
+refusal_slot(Client *client)
+{
+	return &refusals[cache_slot(client) - cache];
+}
+
+static const Refusal *
+refusal_find(Client *client)
+{
+	const Refusal *refusal = refusal_slot(client);
+
+	if (refusal->expires_at <= now ||
+		CRYPTO_memcmp(refusal->digest, client->request.digest, DIGEST_SIZE) != 0)
+		return NULL;
+	return refusal;
+}
+
 /* Invalidate the grant of the client's last request, and its copy in the cache. */
 void
 login_forget(Client *client)
@@ -125,34 +154,49 @@ login_forget(Client *client)
 
 /*
  * Bring a waiting client's request up to date.  A login tries the selected database first, and
- * then the others in order.
+ * then the others in order.  Returns false if a login that began after the request, with the same
+ * credential, has been refused.
  */
-void
+bool
 login_review(Client *client)
 {
 	Request    *request = &client->request;
 	int			refused = request->databases_refused;
 	const CacheEntry *entry;
+	const Refusal *refusal;
 
+	request->prospect = PROSPECT_GOOD;
 	request->needs_login = request->grant.generation != generation;
 	if (!request->needs_login)
-		return;
+		return true;
 	entry = refused == 0 && request->stale_grants < 2 ? cache_find(client) : NULL;
 	if (entry != NULL)
 	{
 		request->grant = entry->grant;
 		request->needs_login = false;
+		return true;
 	}
-	else if (refused == 0)
+	if (refused == 0)
+	{
 		request->grant.database = client->state.database;
+		request->attempted = ++sequence;
+	}
 	else
 		request->grant.database = refused <= client->state.database ? refused - 1 : refused;
+	refusal = refusal_find(client);
+	if (refusal != NULL)
+		request->prospect = PROSPECT_BAD;
+	else if (request->purpose != PURPOSE_TURN)
+		request->prospect = PROSPECT_UNKNOWN;
+	return refusal == NULL || refused > 0 || refusal->attempted < request->asked;
 }
 
 static void
 start_request(Client *client, Purpose purpose, Credential *credential)
 {
-	client->request = (Request) {.purpose = purpose, .credential = credential};
+	client->request = (Request) {
+		.purpose = purpose, .credential = credential, .since = now, .asked = ++sequence
+	};
 	if (purpose == PURPOSE_TURN)
 		client->request.grant = client->grant;
 	pool_enqueue(client, false);
@@ -256,7 +300,10 @@ login_unavailable(Client *client, const char *reply)
 	if (client->request.purpose == PURPOSE_AUTH)
 		commands_finish_auth(client, reply);
 	else
+	{
+		client_log_closing(client, "no backend could be started for it");
 		client_fail(client, reply);
+	}
 }
 
 void
@@ -293,9 +340,19 @@ give_up(Client *client)
 			client_resume(client);
 			break;
 		case PURPOSE_TURN:
+			client_log_closing(client, "its login is no longer valid");
 			client_fail(client, "");
 			break;
 	}
+}
+
+/* For a request for which login_review has returned false. */
+void
+login_share_refusal(Client *client)
+{
+	if (client->request.purpose != PURPOSE_DEFAULT_USER)
+		login_note_refusal(client, "a login with the same password has just been refused", NULL);
+	give_up(client);
 }
 
 /* The grant no longer holds, or its backend failed before it could tell. */
@@ -318,5 +375,12 @@ login_refused(Client *client)
 	else if (++client->request.databases_refused < database_count)
 		pool_enqueue(client, true);
 	else
+	{
+		Refusal    *refusal = refusal_slot(client);
+
+		memcpy(refusal->digest, client->request.digest, DIGEST_SIZE);
+		refusal->expires_at = now + CACHE_MS;
+		refusal->attempted = client->request.attempted;
 		give_up(client);
+	}
 }

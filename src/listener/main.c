@@ -83,6 +83,7 @@ main(void)
 	settings_init(reload);
 	login_init();
 	quota_init();
+	connect_init();
 	turns_init();
 	accept_init();
 	tls_configure();

@@ -9,9 +9,9 @@
  */
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "listener/listener.h"
+#include "wire/clock.h"
 
 #define POLL_MS			100
 #define RUNNERS_MAX		2		/* per pool, so that polls never crowd out other commands */
@@ -144,6 +144,7 @@ answer_unblocker(Client *target, const char *reply)
 	if (target->unblocker == NULL)
 		return;
 	buffer_append_string(&target->unblocker->output, reply);
+	target->unblocker->arrived = unix_ms();
 	client_resume(target->unblocker);
 	target->unblocker = NULL;
 }
@@ -181,6 +182,7 @@ unblock(Client *target)
 	buffer_append_string(&target->output,
 						 target->unblock_with_error ? REPLY_UNBLOCKED : no_entries);
 	target->state.block_deadline = 0;
+	target->arrived = unix_ms();
 	event_watch(&target->socket, 0);
 	client_resume(target);
 }
@@ -204,18 +206,6 @@ parking_unblock(Client *client, Client *target, bool with_error)
 		turn_recall(target->backend);
 }
 
-/* Convert from the Unix epoch to the monotonic clock, rounding up. */
-static int64_t
-local_deadline(int64_t deadline)
-{
-	struct timespec time;
-	int64_t		left;
-
-	clock_gettime(CLOCK_REALTIME, &time);
-	left = deadline - ((int64_t) time.tv_sec * 1000 + time.tv_nsec / 1000000);
-	return left >= NEVER / 2 ? NEVER : now + left + 1;
-}
-
 void
 parking_park(Client *client, const char *key, size_t key_length)
 {
@@ -236,7 +226,7 @@ parking_park(Client *client, const char *key, size_t key_length)
 		TAILQ_INSERT_TAIL(&client->queue->parked, client, link);
 	}
 	client_set_phase(client, CLIENT_PARKED);
-	client->deadline = local_deadline(client->state.block_deadline);
+	client->deadline = client->state.block_deadline;
 	if (client->deadline < next_sweep)
 		next_sweep = client->deadline;
 	event_watch(&client->socket, EPOLLRDHUP);

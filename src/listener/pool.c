@@ -9,11 +9,11 @@
 #include "listener/listener.h"
 #include "listener/settings.h"
 
-#define LOGINS_MAX		4
 #define IDLE_MS			3000	/* DROP DATABASE waits for five seconds */
 #define LIFETIME_MS		600000	/* so that ALTER ROLE ... SET takes effect */
 #define CLOSING_MS		5000
 #define HURRY_MS		1000
+#define YIELD_MS		20		/* within which a backend usually ends its turn when asked */
 
 /* A login costs as much as hundreds of turns, so a new backend in use is not closed for a while. */
 #define PROTECTED_MS	100
@@ -26,8 +26,8 @@ static struct BackendList backends = TAILQ_HEAD_INITIALIZER(backends);
 static struct BackendList idle = TAILQ_HEAD_INITIALIZER(idle);	/* most recently used first */
 static uint64_t pass;
 
-/* Logins that are running, or for which room is being made in this pass. */
-static int	logins;
+/* When a limit last held up a client that had waited for HURRY_MS. */
+static int64_t starved_at = INT64_MIN;
 
 void
 pool_enqueue(Client *client, bool first)
@@ -164,13 +164,17 @@ pool_blocked_readers(void)
 	return readers;
 }
 
-/* One free backend may be enough, so stalled clients are closed one at a time. */
+/*
+ * A client keeps its backend from ending the turn.  If it has stalled, any waiting client is reason
+ * to close it; if it is only slow, one that gets no backend at all.  One free backend may be
+ * enough, so such clients are closed one at a time.
+ */
 void
-pool_evict_stalled(Backend *backend)
+pool_evict(Backend *backend, bool stalled)
 {
 	static int64_t next_eviction;
 
-	if (TAILQ_EMPTY(&waiting) || next_eviction > now)
+	if (TAILQ_EMPTY(&waiting) || next_eviction > now || (!stalled && starved_at + HURRY_MS <= now))
 		return;
 	next_eviction = now + HURRY_MS / 2;
 	turn_send(backend, TURN_EVICT);
@@ -194,7 +198,7 @@ review_backends(void)
 {
 	Backend    *next;
 
-	logins = 0;
+	throttle_reset();
 	for (Backend *backend = TAILQ_FIRST(&backends); backend != NULL; backend = next)
 	{
 		bool		expired = backend->expires_at <= now;
@@ -206,7 +210,7 @@ review_backends(void)
 				 (expired || !quota_has_places(backend->role, backend->database, 0)))
 			turn_recall(backend);
 		else if (backend->new_login)
-			logins++;
+			throttle_count(backend->client);
 	}
 }
 
@@ -316,22 +320,18 @@ quota_in_pass(QuotaKind kind, const Request *request)
 	return quota;
 }
 
-/* One slot is kept for clients that are logged in, so that a flood of AUTH cannot stop them. */
-static bool
-may_log_in(const Request *request)
-{
-	return logins < (request->purpose == PURPOSE_TURN ? LOGINS_MAX : LOGINS_MAX - 1);
-}
-
 static void
-make_room(const Request *request, QuotaKind kind)
+make_room(const Client *client, QuotaKind kind)
 {
+	const Request *request = &client->request;
 	Quota	   *quota = quota_in_pass(kind, request);
 
-	if (may_log_in(request))
+	if (throttle_allows(client))
 	{
 		Backend    *victim = NULL;
 
+		if (request->since + HURRY_MS <= now)
+			starved_at = now;
 		if (quota->closing <= quota->claimed)
 			victim = find_victim(request, kind, quota);
 		if (victim != NULL)
@@ -339,7 +339,7 @@ make_room(const Request *request, QuotaKind kind)
 		if (victim != NULL || quota->closing > quota->claimed)
 		{
 			quota->claimed++;
-			logins++;
+			throttle_count(client);
 			if (request->needs_login)
 				return;
 		}
@@ -363,6 +363,24 @@ full_quota(const Request *request)
 	return kind;
 }
 
+/*
+ * A read from "$" misses what is added before it runs, and a login takes far longer than a working
+ * backend needs to end its turn.  Returns true if the client is to wait for that.
+ */
+static bool
+awaits_yield(const Client *client)
+{
+	const Request *request = &client->request;
+
+	if (!client->reads_from_end || client->blocked || request->needs_login ||
+		request->since + YIELD_MS <= now ||
+		working_backends(request->credential->role, request->grant.database) == 0)
+		return false;
+	hurry(QUOTA_POOL, quota_in_pass(QUOTA_POOL, request));
+	event_wake_at(request->since + YIELD_MS);
+	return true;
+}
+
 static void
 dispatch(Client *client)
 {
@@ -370,7 +388,12 @@ dispatch(Client *client)
 	Backend    *backend = NULL;
 	QuotaKind	full;
 
-	login_review(client);
+	if (!login_review(client))
+	{
+		pool_dequeue(client);
+		login_share_refusal(client);
+		return;
+	}
 	if (!request->needs_login)
 		backend = find_idle(request->credential->role, request->grant.database);
 	if (backend != NULL)
@@ -380,17 +403,49 @@ dispatch(Client *client)
 		return;
 	}
 
+	if (awaits_yield(client))
+		return;
 	full = full_quota(request);
 	if (full != QUOTA_KINDS)
-		make_room(request, full);
-	else if (may_log_in(request))
+		make_room(client, full);
+	else if (throttle_allows(client))
 	{
-		logins++;
+		throttle_count(client);
 		pool_dequeue(client);
 		backend_connect(client);
 	}
 	else if (!request->needs_login)
 		hurry(QUOTA_POOL, quota_in_pass(QUOTA_POOL, request));
+}
+
+/*
+ * One role's slow clients may fill both the backends and the queue.  So once a second, each pool
+ * that has no backend gets to send a client that has waited as long to the front.
+ */
+static void
+promote_starved(void)
+{
+	static int64_t next_time;
+	struct ClientList promoted = TAILQ_HEAD_INITIALIZER(promoted);
+	Client	   *next;
+
+	if (next_time > now)
+		return;
+	next_time = now + HURRY_MS;
+	for (Client *client = TAILQ_FIRST(&waiting); client != NULL; client = next)
+	{
+		Quota	   *pool = quota_of(QUOTA_POOL, client->request.credential->role,
+									client->state.database);
+
+		next = TAILQ_NEXT(client, link);
+		if (pool->backends > 0 || pool->promoted_at == now || client->request.since + HURRY_MS > now)
+			continue;
+		pool->promoted_at = now;
+		TAILQ_REMOVE(&waiting, client, link);
+		TAILQ_INSERT_TAIL(&promoted, client, link);
+	}
+	TAILQ_CONCAT(&promoted, &waiting, link);
+	TAILQ_CONCAT(&waiting, &promoted, link);
 }
 
 void
@@ -401,6 +456,7 @@ pool_schedule(void)
 
 	pass++;
 	review_backends();
+	promote_starved();
 	for (Client *client = TAILQ_FIRST(&waiting); client != NULL; client = next)
 	{
 		next = TAILQ_NEXT(client, link);

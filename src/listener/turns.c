@@ -148,6 +148,7 @@ turn_start(Backend *backend, Client *client)
 	start.new_login = request->needs_login;
 	start.stamp = request->grant.stamp;
 	start.recalled = backend->recalled;
+	start.arrived = client->arrived;
 	start.client = client->state;
 	start.listener = listener_info();
 	memcpy(start.peer, client->peer, sizeof(start.peer));
@@ -216,8 +217,8 @@ handle_messages(Backend *backend)
 			turn_set_blocked(backend, header.type == TURN_LOCK_WAIT);
 			backend->waits_for_lock = backend->blocked;
 		}
-		else if (header.type == TURN_STALLED)
-			pool_evict_stalled(backend);
+		else if (header.type == TURN_STALLED || header.type == TURN_SLOW)
+			pool_evict(backend, header.type == TURN_STALLED);
 		else if (header.type == TURN_ASK_INFO)
 			send_info(backend);
 	}

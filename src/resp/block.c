@@ -11,30 +11,25 @@
 #include "postmaster/interrupt.h"
 #include "storage/latch.h"
 #include "utils/memutils.h"
-#include "utils/timestamp.h"
 
 #include "resp/lock_watch.h"
 #include "resp/progress.h"
 #include "resp/transaction.h"
+#include "wire/clock.h"
 
 #define ADMISSION_CHECK_MS	1000
+#define OVERDUE_MS			100
 #define WATCHED_EVENTS		4
 
 static RespSession *sleeper;
-
-static int64
-unix_ms(void)
-{
-	return (int64) ms_from_timestamptz(GetCurrentTimestamp());
-}
 
 const Blocking *
 block_begin(RespCall *call, int64 timeout, Blocking *storage)
 {
 	int64	   *deadline = &call->session->client.block_deadline;
-	int64		now = unix_ms();
+	int64		now = monotonic_ms();
 
-	if (timeout > PG_INT64_MAX - now)
+	if (timeout > PG_INT64_MAX - unix_ms())
 		fail("ERR timeout is out of range");
 	if (call->in_exec)
 		return NULL;
@@ -49,7 +44,7 @@ block_begin(RespCall *call, int64 timeout, Blocking *storage)
 bool
 block_continue(RespCall *call)
 {
-	if (unix_ms() >= call->session->client.block_deadline)
+	if (monotonic_ms() >= call->session->client.block_deadline)
 		return false;
 	call->outcome = RESP_BLOCKED;
 	return true;
@@ -101,6 +96,7 @@ static void
 sleep_watching(long timeout, uint32 wait_event)
 {
 	RespProgress *progress = sleeper->progress;
+	int64		left = sleeper->client.block_deadline - monotonic_ms();
 	RespOutcome outcome;
 
 	if (timeout < 0 || timeout > ADMISSION_CHECK_MS)
@@ -108,8 +104,11 @@ sleep_watching(long timeout, uint32 wait_event)
 	MemoryContextSwitchTo(progress->command_context);
 	transaction_commit();
 
-	/* After a wait for a lock, the listener has to be told again that the read sleeps. */
-	outcome = lock_watch_pause() ? RESP_BLOCKED
+	/*
+	 * After a wait for a lock, the listener has to be told again that the read sleeps.  A read is
+	 * overdue if the system clock, by which the caller measures its timeout, has been set back.
+	 */
+	outcome = lock_watch_pause() || left < -OVERDUE_MS ? RESP_BLOCKED
 		: watch_sockets(progress->wait, timeout, wait_event);
 
 	/* The abort of this transaction takes the reader out of the wait queues. */

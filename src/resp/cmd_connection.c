@@ -38,6 +38,7 @@ cmd_quit(RespCall *call)
 void
 cmd_http(RespCall *call)
 {
+	call->session->close_reason = "it has sent an HTTP request";
 	call->outcome = RESP_CLOSE;
 }
 

@@ -16,19 +16,19 @@
 #include "utils/backend_status.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
-#include "utils/timestamp.h"
 
 #include "api/errors.h"
 #include "resp/progress.h"
 #include "resp/reply.h"
 #include "resp/transaction.h"
+#include "wire/clock.h"
 
 #define BATCH_COMMANDS_MAX	1000
 #define BATCH_BYTES_MAX		(1024 * 1024)
 
 /* A long pipeline returns to the turn loop after this much output or time. */
 #define FLUSH_BYTES			(64 * 1024)
-#define FLUSH_USECS			10000
+#define FLUSH_MS			10
 
 #define ACTIVITY_KEY_MAX	128
 
@@ -273,6 +273,7 @@ finish_attempt(RespSession *session, const Attempt *attempt)
 	if (call->outcome == RESP_BLOCKED || call->outcome == RESP_HAND_BACK)
 		return;
 	session->input.cursor = attempt->end;
+	session->first_arrived = 0;
 	session->client.block_deadline = 0;
 	if (progress->unbatched > 0 && --progress->unbatched == 0)
 		progress->cancel = NULL;
@@ -351,16 +352,16 @@ discard_answered(StringInfo input)
 static RespOutcome
 run_commands(RespSession *session)
 {
-	TimestampTz first_start = 0;
+	int64		flush_at = monotonic_ms() + FLUSH_MS;
+	bool		answered = false;	/* the turn must not end between two attempts at a command */
 	RespStatus	status;
 
 	while ((status = scan_next(session)) == RESP_COMPLETE)
 	{
+		int			cursor = session->input.cursor;
 		RespOutcome outcome;
 
-		if (first_start != 0 &&
-			(session->output.len >= FLUSH_BYTES ||
-			 GetCurrentStatementStartTimestamp() - first_start >= FLUSH_USECS))
+		if (answered && (session->output.len >= FLUSH_BYTES || monotonic_ms() >= flush_at))
 		{
 			/* the turn may end here, and the input be handed over */
 			session->progress->parser = (RespParser) {0};
@@ -369,13 +370,13 @@ run_commands(RespSession *session)
 		outcome = step(session);
 		if (outcome != RESP_NEED_INPUT)
 			return outcome;
-		if (first_start == 0)
-			first_start = GetCurrentStatementStartTimestamp();
+		answered = session->input.cursor != cursor;
 	}
 	if (status == RESP_MALFORMED)
 	{
 		appendStringInfo(&session->output, "-ERR Protocol error: %s\r\n",
 						 session->progress->parser.error);
+		session->close_reason = session->progress->parser.error;
 		return RESP_CLOSE;
 	}
 	discard_answered(&session->input);

@@ -47,6 +47,8 @@ typedef struct RespSession
 	StringInfoData output;
 	StringInfoData queue_key;	/* equal for blocked reads of the same streams, group, positions */
 	void		(*refresh_listener) (struct RespSession *session);	/* for INFO; may be NULL */
+	const char *close_reason;	/* with RESP_CLOSE, if the client has not asked for it */
+	int64		first_arrived;	/* unix_ms when the listener read the first command; or 0 */
 	bool		name_changed;	/* client.name did; for the turn loop to clear */
 	struct RespProgress *progress;	/* private */
 } RespSession;

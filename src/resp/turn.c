@@ -5,7 +5,7 @@
  * The listener passes the client's socket, state and unanswered input.  The backend serves the
  * client for a second, or until the listener asks it to yield, and then passes state and input
  * back.  Nothing of the client remains.  A turn cannot end inside MULTI, a reply or a large
- * command; a client that stalls there is closed if others are waiting.
+ * command; a client that is slow there is closed if others are waiting.
  */
 #include "postgres.h"
 
@@ -20,7 +20,6 @@
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
-#include "utils/timestamp.h"
 
 #include "compat.h"
 #include "resp/admission.h"
@@ -28,6 +27,7 @@
 #include "resp/lock_watch.h"
 #include "resp/session.h"
 #include "resp/transaction.h"
+#include "wire/clock.h"
 
 #define TURN_MS			1000	/* also the time between checks of the role */
 #define STALL_MS		10000
@@ -59,6 +59,7 @@ typedef struct Turn
 	int64		ends_at;		/* times are in milliseconds */
 	int64		checked_at;		/* the role */
 	int64		progressed_at;	/* a byte was sent or received */
+	int64		held_ms;		/* spent waiting for the client since the turn could last end */
 	int64		revoked_at;		/* 0: the login is valid */
 
 	bool		new_input;		/* since the session last ran */
@@ -71,10 +72,12 @@ typedef struct Turn
 
 static Turn turn;
 
-static int64
-now_ms(void)
+static void
+log_closing(const char *reason)
 {
-	return GetCurrentTimestamp() / 1000;
+	ereport(LOG,
+			(errmsg("closing Redis client %s: %s", turn.start.peer, reason),
+			 errhidestmt(true)));
 }
 
 static void
@@ -99,7 +102,7 @@ handle_message(void)
 	else
 	{
 		if (header.type == TURN_REVOKE && turn.revoked_at == 0)
-			turn.revoked_at = now_ms();
+			turn.revoked_at = monotonic_ms();
 		turn.ends_at = 0;
 	}
 	return header.type;
@@ -124,7 +127,7 @@ refresh_listener_info(RespSession *session)
 static bool
 still_admitted(void)
 {
-	turn.checked_at = now_ms();
+	turn.checked_at = monotonic_ms();
 	if (admission_check(turn.procedure, &turn.start.stamp, &turn.end) != TURN_ADMITTED)
 		turn.refused = true;
 	return !turn.refused;
@@ -133,7 +136,7 @@ still_admitted(void)
 static void
 check_role_if_due(void)
 {
-	if (now_ms() - turn.checked_at < TURN_MS)
+	if (monotonic_ms() - turn.checked_at < TURN_MS)
 		return;
 	transaction_begin();
 	(void) still_admitted();
@@ -145,12 +148,28 @@ static void
 enforce_login(void)
 {
 	check_role_if_due();
-	if (turn.refused || (turn.revoked_at != 0 && now_ms() - turn.revoked_at >= STALL_MS))
+	if (turn.refused || (turn.revoked_at != 0 && monotonic_ms() - turn.revoked_at >= STALL_MS))
 	{
-		ereport(LOG,
-				(errmsg("closing Redis client %s: its login could not be renewed inside "
-						"a transaction, command or reply", turn.start.peer),
-				 errhidestmt(true)));
+		log_closing("its login could not be renewed inside a transaction, command or reply");
+		turn.abandoned = true;
+	}
+}
+
+/* The listener wants the backend.  It decides whether a client that prevents that is closed. */
+static void
+answer_hurry(TurnMessage message, bool ready)
+{
+	bool		stalled = !ready && monotonic_ms() - turn.progressed_at >= STALL_MS;
+
+	if (!stalled && turn.held_ms < STALL_MS)
+		return;
+	if (message == TURN_YIELD)
+		tell_listener(stalled ? TURN_STALLED : TURN_SLOW);
+	else if (message == TURN_EVICT)
+	{
+		log_closing(stalled
+					? "it has stalled inside a transaction, command or reply while other clients wait"
+					: "it is too slow inside a transaction, command or reply while other clients wait");
 		turn.abandoned = true;
 	}
 }
@@ -160,6 +179,7 @@ static bool
 await_client(uint32 events, int64 timeout, uint32 wait_event)
 {
 	WaitEvent	occurred[EVENT_COUNT];
+	int64		began = monotonic_ms();
 	bool		ready = false;
 	TurnMessage message = TURN_INFO;
 	int			n;
@@ -180,19 +200,9 @@ await_client(uint32 events, int64 timeout, uint32 wait_event)
 	QueryCancelPending = false;
 	CHECK_FOR_INTERRUPTS();
 
-	if (ready || now_ms() - turn.progressed_at < STALL_MS)
-		return ready;
-	if (message == TURN_YIELD)
-		tell_listener(TURN_STALLED);
-	else if (message == TURN_EVICT)
-	{
-		ereport(LOG,
-				(errmsg("closing Redis client %s: it has stalled inside a transaction, command or "
-						"reply while other clients wait", turn.start.peer),
-				 errhidestmt(true)));
-		turn.abandoned = true;
-	}
-	return false;
+	turn.held_ms += monotonic_ms() - began;
+	answer_hurry(message, ready);
+	return ready;
 }
 
 static void
@@ -209,7 +219,7 @@ read_input(void)
 		input->len += (int) n;
 		input->data[input->len] = '\0';
 		turn.new_input = true;
-		turn.progressed_at = now_ms();
+		turn.progressed_at = monotonic_ms();
 	}
 	else if (n == 0 || (errno != EAGAIN && errno != EINTR))
 		turn.end_of_input = true;
@@ -237,7 +247,7 @@ write_output(void)
 		if (n >= 0)
 		{
 			done += (int) n;
-			turn.progressed_at = now_ms();
+			turn.progressed_at = monotonic_ms();
 		}
 		else if (errno == EAGAIN || errno == EINTR)
 		{
@@ -246,6 +256,7 @@ write_output(void)
 			if (await_client(WL_SOCKET_WRITEABLE | (read_ahead ? WL_SOCKET_READABLE : 0), TURN_MS,
 							 WAIT_EVENT_CLIENT_WRITE) && read_ahead)
 				read_input();
+			enforce_login();
 		}
 		else
 			turn.abandoned = true;
@@ -273,17 +284,25 @@ await_input(void)
 	while (!turn.new_input && !turn.end_of_input && !turn.abandoned)
 	{
 		int64		timeout = TURN_MS;
+		bool		ready;
 
 		if (can_end())
 		{
-			timeout = turn.ends_at - now_ms();
+			timeout = turn.ends_at - monotonic_ms();
 			if (timeout <= 0)
 				return false;
 		}
-		if (await_client(WL_SOCKET_READABLE, timeout, WAIT_EVENT_CLIENT_READ))
-			read_input();
-		if (!can_end())
+		ready = await_client(WL_SOCKET_READABLE, timeout, WAIT_EVENT_CLIENT_READ);
+
+		/* Others were asked for first, so their commands go before this input. */
+		if (can_end() && turn.ends_at == 0)
+			return false;
+		if (can_end())
+			turn.held_ms = 0;
+		else
 			enforce_login();
+		if (ready)
+			read_input();
 	}
 	return true;
 }
@@ -334,7 +353,7 @@ block(void)
 	outcome = resp_session_wait(turn.session, &wait);
 	if (lock_watch_stop())
 		tell_listener(TURN_LOCK_DONE);
-	turn.progressed_at = now_ms();
+	turn.progressed_at = monotonic_ms();
 	deliver(outcome);
 	return outcome;
 }
@@ -349,7 +368,7 @@ run_commands(void)
 	outcome = resp_session_run(turn.session);
 	if (lock_watch_stop())
 		tell_listener(TURN_LOCK_DONE);
-	turn.progressed_at = now_ms();
+	turn.progressed_at = monotonic_ms();
 	deliver(outcome);
 	return outcome;
 }
@@ -373,6 +392,8 @@ serve(void)
 		switch (outcome)
 		{
 			case RESP_CLOSE:
+				if (turn.session->close_reason != NULL)
+					log_closing(turn.session->close_reason);
 				return TURN_CLOSE;
 			case RESP_HAND_BACK:
 				return TURN_HAND_BACK;
@@ -391,7 +412,7 @@ serve(void)
 					return TURN_CLOSE;
 				break;
 		}
-		if (now_ms() >= turn.ends_at && can_end())
+		if (monotonic_ms() >= turn.ends_at && can_end())
 			return TURN_HAS_INPUT;
 		enforce_login();
 	}
@@ -420,6 +441,7 @@ return_client(TurnOutcome outcome)
 		appendStringInfoString(&session->output,
 							   "-ERR Protocol error: too much input is pending\r\n");
 		write_output();
+		log_closing("too much input is pending");
 		outcome = TURN_CLOSE;
 	}
 	turn.end.outcome = turn.abandoned ? TURN_CLOSE : outcome;
@@ -439,13 +461,14 @@ take_turn(const char *input, size_t input_length)
 	AddWaitEventToSet(turn.events, WL_SOCKET_READABLE, channel_socket(), NULL, NULL);
 	AddWaitEventToSet(turn.events, WL_LATCH_SET, PGINVALID_SOCKET, MyLatch, NULL);
 	AddWaitEventToSet(turn.events, WL_EXIT_ON_PM_DEATH, PGINVALID_SOCKET, NULL, NULL);
-	turn.checked_at = turn.progressed_at = now_ms();
+	turn.checked_at = turn.progressed_at = monotonic_ms();
 	turn.ends_at = turn.checked_at + TURN_MS;
 	turn.blocked = turn.start.client.block_deadline != 0;
 	turn.recalled = turn.start.recalled;
 
 	turn.session = resp_session_begin();
 	turn.session->client = turn.start.client;
+	turn.session->first_arrived = turn.start.arrived;
 	turn.session->listener = turn.start.listener;
 	turn.session->refresh_listener = refresh_listener_info;
 	appendBinaryStringInfo(&turn.session->input, input, (int) input_length);

@@ -19,8 +19,8 @@ typedef struct ClientState
 	int32_t		database;		/* index into stream.redis_database */
 
 	/*
-	 * Nonzero while the first command of the input is a blocked read: its deadline in milliseconds
-	 * of the Unix epoch, or BLOCK_FOREVER.
+	 * Nonzero while the first command of the input is a blocked read: its deadline by
+	 * monotonic_ms, or BLOCK_FOREVER.
 	 */
 	int64_t		block_deadline;
 

@@ -34,7 +34,7 @@ typedef enum TurnMessage
 	TURN_RECALL,				/* do not sleep in a blocked read: end the turn instead */
 	TURN_REVOKE,				/* the client has to log in again: end the turn */
 	TURN_CANCEL_WAIT,			/* other clients need the backend: cancel the lock wait */
-	TURN_EVICT,					/* close the client if it is still stalled */
+	TURN_EVICT,					/* close the client if it is still stalled or slow */
 	TURN_INFO,					/* ListenerInfo */
 
 	/* from the backend */
@@ -44,6 +44,7 @@ typedef enum TurnMessage
 	TURN_LOCK_WAIT,				/* a command is waiting for a lock */
 	TURN_LOCK_DONE,
 	TURN_STALLED,				/* the answer to TURN_YIELD if the client prevents that */
+	TURN_SLOW,					/* the same, but the client still sends or reads */
 	TURN_ASK_INFO,
 	TURN_END					/* TurnEnd, then the queue key, then unanswered input */
 } TurnMessage;
@@ -66,6 +67,7 @@ typedef struct TurnStart
 	bool		new_login;
 	RoleStamp	stamp;			/* otherwise, from an earlier login */
 	bool		recalled;		/* as if TURN_RECALL followed */
+	int64_t		arrived;		/* unix_ms when the first command was read and could have run */
 	ClientState client;
 	ListenerInfo listener;
 	char		peer[TURN_PEER_MAX];	/* address and port */

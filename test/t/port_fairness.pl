@@ -1,0 +1,156 @@
+# No client or role of the Redis port stops the others, and the log says who is closed and why.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use RedisPort;
+use StreamTest;
+use Test::More;
+
+my $OK = "+OK\r\n";
+my $PONG = "+PONG\r\n";
+my ($node, $port) = port_node('fairness', conf => q{
+	listen_addresses = '127.0.0.1'
+	stream.redis_backends = 4});
+my $sql = sub { $node->safe_psql('postgres', $_[0]) };
+
+sub logged
+{
+	my ($pattern, $what) = @_;
+
+	return ok((wait_for { slurp_file($node->logfile) =~ $pattern } $what), $what);
+}
+
+sub start_login
+{
+	my @arguments = @_;
+	my $client = RedisPort->connect($port);
+
+	$client->send('AUTH', @arguments);
+	return $client;
+}
+
+port_role($node, $_) for qw(slow leaver forgotten web careful);
+unlink($node->data_dir . '/pg_hba.conf');
+$node->append_conf('pg_hba.conf', "local all all trust\nhost all all 127.0.0.1/32 scram-sha-256");
+$node->restart;
+wait_port($port);
+my $other = RedisPort->login($port);
+
+# --- a read from "$" that has to wait for a backend ---------------------------
+
+my @holders = map { RedisPort->login($port) } 1 .. 4;
+my $reader = RedisPort->login($port);
+$other->call(qw(XADD replies * n old));
+$_->call('MULTI') for @holders;
+$reader->send(qw(XREAD BLOCK 0 STREAMS replies $));
+
+# The listener answers this by itself, and so has read the command above.
+RedisPort->connect($port)->call('QUIT');
+$sql->(q{SELECT stream.xadd('replies', '{"n": "new"}'), stream.xadd('replies', '{"n": "newer"}')});
+$_->call('DISCARD') for @holders;
+wait_for { $reader->readable || $other->info('blocked_clients') == 1 } 'the read';
+$other->call(qw(XADD replies * n newest));
+like($reader->reply, qr/\A(?!.*old).*new\r.*newer/s, '$ is the end of the stream on arrival');
+
+# --- a role is dropped during a reply -----------------------------------------
+
+$sql->(q{
+	SELECT count(stream.xadd('large', stream.fields('f', repeat('x', 100000))))
+	FROM generate_series(1, 300);
+	SELECT stream.xgrant('large', 'SELECT', 'leaver'), stream.xgrant('large', 'SELECT', 'slow');
+	REVOKE ALL ON stream.streams FROM leaver});
+my $leaver = RedisPort->login($port, 'leaver');
+$leaver->send(qw(XRANGE large - +));
+$leaver->readable(180);
+$sql->('REVOKE ALL ON PROCEDURE stream.redis_serve FROM leaver; DROP ROLE leaver');
+logged(qr/closing Redis client \S+ its login could not be renewed/, 'a reply ends with its role');
+is($leaver->reply, '', 'and is not completed');
+
+# --- more slow clients than backends ------------------------------------------
+
+# Each queues a command whenever it has a reply, and so never stalls.
+my @slow = map { RedisPort->login($port, 'slow') } 1 .. 40;
+$_->send('MULTI') for @slow;
+wait_for { (grep { $_->readable } @slow) == 4 } 'all backends are inside MULTI';
+$other->send('PING');
+until ($other->readable(0.5))
+{
+	$_->reply && $_->send(qw(XLEN large)) for grep { $_->readable } @slow;
+}
+is($other->reply, $PONG, 'slow clients do not shut out another role');
+logged(qr/closing Redis client \S+ it is too slow/, 'one of them is closed');
+cmp_ok(scalar(() = slurp_file($node->logfile) =~ /it is too slow/g), '<=', 4,
+	'the other role does not wait for those in the queue');
+$_->disconnect for @slow;
+
+# --- other reasons in the log -------------------------------------------------
+
+$other->call('MULTI');
+$sql->(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'});
+logged(qr/closing Redis client \S+ its backend has exited/, 'a lost backend is logged');
+$other = RedisPort->login($port);
+$other->write_bytes("PING\r\n*1\r\nx");
+logged(qr/closing Redis client \S+ expected '\$'/, 'so is a protocol error');
+$other = RedisPort->connect($port);
+$other->call(qw(AUTH app wrong)) for 1 .. 3;
+logged(qr/closing Redis client \S+ it has failed to log in three/, 'and a third wrong password');
+
+# --- failing logins -----------------------------------------------------------
+
+my $offset = -s $node->logfile;
+my @failing = map { RedisPort->connect($port) } 1 .. 30;
+$_->call(qw(AUTH forgotten), '') for @failing;
+my $listener = listener_pid($node);
+kill('STOP', $listener);
+$_->send(qw(AUTH forgotten old)) for @failing;
+kill('CONT', $listener);
+is((grep { $_->reply =~ /^-WRONGPASS/ } @failing), 30, 'clients with an old password are refused');
+is(scalar(() = slurp_file($node->logfile, $offset) =~ /FATAL.*password authentication/g),
+	1, 'those that wait together share one attempt');
+
+SKIP:
+{
+	my $libraries = $sql->(q{SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'});
+
+	skip('the server lacks auth_delay', 2) unless -e "$libraries/auth_delay.so";
+	$node->append_conf('postgresql.conf',
+		"shared_preload_libraries = 'stream, auth_delay'\nauth_delay.milliseconds = 180000");
+	$node->restart;
+	wait_port($port);
+	@failing = map { start_login('forgotten', "old$_") } 1 .. 30;
+	is(start_login(qw(web secret))->reply, $OK, 'failing logins do not hold up another role');
+	is((grep { $_->readable } @failing), 0, 'while the server delays them');
+}
+
+# --- a password hash that takes an hour ---------------------------------------
+
+# ALTER ROLE would compute it.
+$sql->(q{
+	UPDATE pg_authid SET rolpassword = replace(rolpassword, '$4096:', '$2000000000:')
+	WHERE rolname = 'careful'});
+$node->stop('immediate');
+$node->start;
+wait_port($port);
+$listener = listener_pid($node);
+$other = RedisPort->login($port);
+my $careful = start_login(qw(careful secret));
+wait_for {
+	grep { (eval { slurp_file($_) } // '') =~ /\) (\S+ ){11}[1-9]\d+ / }
+	  grep { !m{/$listener/stat} } glob("/proc/$listener/task/*/stat")
+} 'a thread that has been hashing for 100 ms';
+is($other->call(qw(SELECT 0)), $OK, 'an expensive password hash does not stop the listener');
+is(start_login(qw(web secret))->reply, $OK, 'nor other logins');
+ok(!$careful->readable, 'while it is computed');
+
+$node->append_conf('postgresql.conf', 'authentication_timeout = 1');
+$node->restart;
+wait_port($port);
+$careful = start_login(qw(careful secret));
+logged(qr/server has not answered within authentication_timeout/, 'the login times out');
+like($careful->reply, qr/^-LOADING/, 'with a reply');
+$other = RedisPort->connect($port);
+logged(qr/closing Redis client \S+ it has not logged in within/, 'a silent client times out, too');
+$node->stop;
+
+done_testing();
