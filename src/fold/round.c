@@ -178,9 +178,9 @@ nap(void)
 /* May a table be emptied that loads have not needed since some committed
  * transaction?  Its rows are older than all snapshots then. */
 static bool
-unseen(Relation rel, TransactionId since)
+unseen(Relation rel, uint64 since)
 {
-	return TransactionIdPrecedes(since, GetOldestNonRemovableTransactionId(rel));
+	return since < strm_full_xid(GetOldestNonRemovableTransactionId(rel));
 }
 
 /* Empty a table that loads do not need.  False: a snapshot may need it, or it is
@@ -189,18 +189,17 @@ static bool
 empty_table(Round *r, int table)
 {
 	Oid			oid = strm_table_oid(TABLE_JOURNAL(table));
-	TransactionId since = r->db->given_up;
+	uint64		since = r->db->given_up;
 	Relation	rel;
 	bool		done = false;
 
 	if (!strm_table_filled(TABLE_JOURNAL(table), false))
 		return true;
 	rel = strm_table_open(TABLE_JOURNAL(table), AccessShareLock);
-	if (!TransactionIdIsValid(since))
+	if (since == 0)
 	{
 		/* before a restart, or the library's update */
-		since = ReadNextTransactionId();
-		TransactionIdRetreat(since);
+		since = U64FromFullTransactionId(ReadNextFullTransactionId()) - 1;
 		r->db->given_up = since;
 	}
 	if (!unseen(rel, since))
@@ -490,7 +489,7 @@ give_up(Round *r)
 	if (r->old >= 0 && r->left)
 	{
 		save_not_needed(r->old);
-		r->db->given_up = GetTopTransactionId();
+		r->db->given_up = U64FromFullTransactionId(GetTopFullTransactionId());
 	}
 	transaction_end(r);
 	TEST_POINT("round-covered");

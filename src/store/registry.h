@@ -66,7 +66,7 @@ typedef struct Db
 	FoldReport	report;			/* of the last round; registry lock */
 	pg_atomic_uint32 orphans;	/* counts streams that are gone and may have saved rows */
 	uint32		orphans_gone;	/* as of which they have none; the folder's */
-	TransactionId given_up;		/* gave up the need for a journal table last; the folder's */
+	uint64		given_up;		/* full xid that last gave up a journal table; the folder's */
 	pg_atomic_uint32 journal;	/* which journal table is written to */
 
 	pg_atomic_uint64 retention_due; /* ms: when maxage is enforced next; PG_UINT64_MAX: never */

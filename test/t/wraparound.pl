@@ -1,0 +1,41 @@
+# Streams that rest while the server uses more than 2^31 transaction ids.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use StandbyTest;
+use StreamTest;
+use Test::More;
+
+my $library = PostgreSQL::Test::Utils::tempdir() . '/skip_xids.so';
+my ($headers) = run_command([ 'pg_config', '--includedir-server' ]);
+
+system_or_bail('cc', '-shared', '-fPIC', '-D_GNU_SOURCE', "-I$headers", '-o', $library,
+	"$ENV{STREAM_TREE}/test/data/skip_xids.c");
+
+my $node = primary_node('main');
+my $add = q{SELECT count(xadd('s', fields('p', md5(n::text)))) FROM generate_series(1, 5000) n};
+
+ask($node, qq{
+	CREATE FUNCTION skip_xids() RETURNS bigint LANGUAGE C AS '$library';
+	ALTER DATABASE template0 ALLOW_CONNECTIONS true;
+	$add});
+
+my $report = session($node, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
+like(ask($node, 'CALL fold(); SELECT held_by FROM folds'), qr/snapshot/, 'the journal is kept');
+$report->quit;
+
+for (1 .. 3)
+{
+	ask($node, 'SELECT skip_xids(); SELECT pg_current_xact_id()');
+	system_or_bail('vacuumdb', '--all', '--freeze', '--quiet', '--host', $node->host, '--port',
+		$node->port);
+}
+cmp_ok(ask($node, 'SELECT pg_current_xact_id()'), '>', 2**31, 'half of the ids have passed');
+
+ask($node, "$add; CALL fold()");
+is(ask($node, 'SELECT journal_bytes, held_by FROM folds'), '8192|', 'the journal is truncated');
+is(ask($node, q{SELECT count(*) FROM xrange('s')}), 10000, 'all entries are visible');
+
+done_testing();
