@@ -123,7 +123,7 @@ fold_journal_size(void)
 }
 
 static void
-publish(Round *r, uint64 journal)
+publish(Round *r)
 {
 	FoldReport *report = &r->db->report;
 
@@ -139,8 +139,8 @@ publish(Round *r, uint64 journal)
 	}
 	*report = r->report;
 	LWLockRelease(strm_registry_lock());
-	/* a journal that cannot be emptied is not worth a round for every few bytes */
-	journal_fold_next(r->db, r->written, Max(r->states, journal / 4));
+	/* A journal that is kept must not space out checkpoints: a standby evicts only after one. */
+	journal_fold_next(r->db, r->written, r->states);
 }
 
 /* --- transactions --- */
@@ -547,7 +547,6 @@ bool
 fold_round(Db *db, NextTransaction next, bool wait)
 {
 	Round		r = {.db = db, .next = next, .report.begun = GetCurrentTimestamp()};
-	uint64		journal;
 	MemoryContext old = CurrentMemoryContext;
 
 	/* no stream was written yet: a restore may still fill the tables, in parts */
@@ -579,10 +578,7 @@ fold_round(Db *db, NextTransaction next, bool wait)
 
 	strm_keep_room();
 	forget_dropped(&r);
-	transaction_begin(&r);
-	journal = fold_journal_size();
-	transaction_end(&r);
-	publish(&r, journal);
+	publish(&r);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(r.context);
 	folder_unlock(db);
