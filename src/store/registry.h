@@ -37,7 +37,7 @@ typedef struct FoldReport
 
 typedef struct Db
 {
-	/* set when made, then constant */
+	/* set when made, then constant until strm_registry_retire */
 	EngHandle	next;			/* list of all; registry lock */
 	Oid			dboid;
 	Oid			catalog;		/* oid of stream.catalog: another after DROP, CREATE EXTENSION */
@@ -193,5 +193,11 @@ extern void strm_stream_discard(SharedStream *ss);
  * from memory once no transaction has a part in them.  load: what is said of
  * their Dbs then.  Takes locks; cannot fail. */
 extern void strm_registry_discard(Oid dboid, Oid catalog, LoadState load);
+
+/*
+ * A new table, or a new database (catalog InvalidOid), may have the OID of a dropped one.  This
+ * takes the old Dbs out of use, so that strm_db_get creates a new one.
+ */
+extern void strm_registry_retire(Oid dboid, Oid catalog);
 
 #endif							/* STREAM_REGISTRY_H */

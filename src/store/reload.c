@@ -88,3 +88,20 @@ strm_registry_discard(Oid dboid, Oid catalog, LoadState load)
 		strm_unlock(ss);
 	}
 }
+
+/* Processes keep pointers to a Db, so it is never freed.  Without a catalog, no lookup finds it. */
+void
+strm_registry_retire(Oid dboid, Oid catalog)
+{
+	/* A promoted standby may not have noticed the drop. */
+	strm_registry_discard(dboid, catalog, LOAD_GONE);
+	LWLockAcquire(strm_registry_lock(), LW_EXCLUSIVE);
+	for (EngHandle h = StrmRegistry->dbs; h != 0; h = STRM_PTR(Db, h)->next)
+	{
+		Db		   *db = STRM_PTR(Db, h);
+
+		if (db->dboid == dboid && (!OidIsValid(catalog) || db->catalog == catalog))
+			db->catalog = InvalidOid;
+	}
+	LWLockRelease(strm_registry_lock());
+}

@@ -92,12 +92,33 @@ note_drop(Oid database, Oid catalog)
 }
 
 static void
+retire(Oid database, Oid catalog)
+{
+	strm_wake_init();
+	strm_registry_retire(database, catalog);
+	strm_wake_flush();
+}
+
+/* OIDs are reused after a wraparound, and by the OID option of CREATE DATABASE. */
+static void
+note_create(Oid class, Oid object)
+{
+	if (class == DatabaseRelationId)
+	{
+		created = object;
+		retire(object, InvalidOid);
+	}
+	else if (class == RelationRelationId && strm_registry_has(MyDatabaseId, object))
+		retire(MyDatabaseId, object);
+}
+
+static void
 hook(ObjectAccessType access, Oid class, Oid object, int subid, void *arg)
 {
 	if (prev_hook)
 		prev_hook(access, class, object, subid, arg);
-	if (access == OAT_POST_CREATE && class == DatabaseRelationId)
-		created = object;
+	if (access == OAT_POST_CREATE && subid == 0 && strm_shmem_ready())
+		note_create(class, object);
 	if (access != OAT_DROP || subid != 0 || !strm_shmem_ready())
 		return;
 	strm_wake_init();			/* we shall wake the readers there */

@@ -93,6 +93,17 @@ for my $n (1, 2)
 }
 is($node->safe_psql('postgres', q{SELECT stream.xlen('s')}), 1, 'the first database is what it was');
 
+# A copy of the same template, under the OID of one that was dropped.
+for my $n (1, 2)
+{
+	wait_for { ($node->psql('postgres', 'CREATE DATABASE work TEMPLATE three OID 50000'))[0] == 0 } 'a copy';
+	is($node->safe_psql('work', q{SELECT stream.xlen('s')}), 1, "copy $n under one OID has the template's streams");
+	$node->safe_psql('work', q{SELECT stream.xadd('s', '{"a":1}', '2-0')});
+	$node->safe_psql('work', 'CALL stream.fold()');
+	is($node->safe_psql('work', q{SELECT stream.xlen('s'); SELECT * FROM stream.xcheck()}), 2, 'and can be written to');
+	wait_for { ($node->psql('postgres', 'DROP DATABASE work'))[0] == 0 } 'the drop';
+}
+
 # What is dropped leaves shared memory at once.
 my $used = sub { $node->safe_psql('postgres', 'SELECT used FROM stream.memory') };
 my $fill = q{CREATE EXTENSION stream; SELECT count(stream.xadd('fill', stream.fields('v', repeat('v', 1000)))) FROM generate_series(1, 5000)};
