@@ -18,6 +18,7 @@
 #include "api/common.h"
 #include "api/delay.h"
 #include "load/background.h"
+#include "store/preserve.h"
 
 #define BATCH_STREAMS	50		/* fewer than the subtransactions that a backend caches */
 #define BATCH_MEMORY	32		/* a batch takes at most this fraction of stream.memory */
@@ -189,6 +190,13 @@ add_batch(Batch *batch)
 
 	pass->finished = true;
 	delay_scan(pass->position, collect_row, batch);
+	if (batch->nrows > 0 && strm_preserve)
+	{
+		pass->finished = true;
+		pass->taken = 0;
+		retry_later(pass);
+		return;
+	}
 	if (batch->nrows > 0)
 		journal_require_restored(batch->db);
 	pass->taken = batch->nrows;

@@ -28,7 +28,7 @@ keep_up(void *arg)
 	bool		idle_consumers;
 	Target		t;
 
-	if (!strm_open_write(u->db, u->key.name, u->key.len, PRIV_UPDATE, &t) ||
+	if (strm_preserve || !strm_open_write(u->db, u->key.name, u->key.len, PRIV_UPDATE, &t) ||
 		!strm_lock(t.ss, t.id, LW_SHARED))
 		return;
 	l = t.ss->stream.limits;

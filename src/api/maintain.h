@@ -6,6 +6,7 @@
 #define STREAM_API_MAINTAIN_H
 
 #include "api/api.h"
+#include "store/preserve.h"
 
 /*
  * Enforce the retention policy of every stream on which the caller has UPDATE.  A stream that

@@ -14,6 +14,7 @@
 #include "engine/expiry.h"
 #include "shelf/away.h"
 #include "shelf/size.h"
+#include "store/preserve.h"
 
 /* A transaction that appends more entries than this is a bulk load. */
 #define BULK_ENTRIES	100
@@ -28,7 +29,7 @@ trim_to_policy(Target *t, bool approx)
 	TrimSpec	by_size = {.by_id = true, .by_policy = true};
 	TrimSpec	by_age = {.by_id = true, .by_policy = true, .approx = approx};
 
-	if (!strm_lock(t->ss, t->id, LW_SHARED))
+	if (strm_preserve || !strm_lock(t->ss, t->id, LW_SHARED))
 		return;
 	pend_header(t->pend, &h);
 	by_len.maxlen = h.limits.maxlen;

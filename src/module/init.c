@@ -14,6 +14,7 @@
 #include "utils/guc.h"
 
 #include "api/api.h"
+#include "api/maintain.h"
 #include "api/publish.h"
 #include "fold/fold.h"
 #include "heap/compress.h"
@@ -61,6 +62,10 @@ define_settings(void)
 							"They count against max_worker_processes. 0 stops all background work.",
 							&strm_max_workers, 3, 0, 1024,
 							PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomBoolVariable("stream.preserve",
+							 "Suspends retention, expiry and delayed entries.",
+							 "Use it to read a restored backup. Streams that have expired become readable.",
+							 &strm_preserve, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomBoolVariable("stream.repair",
 							 "Lets a superuser change the tables of the extension by hand.",
 							 "Made to mend damaged rows. What is changed so is read after a restart.",

@@ -13,6 +13,7 @@
 #ifndef STREAM_STORE_DEADLINE_H
 #define STREAM_STORE_DEADLINE_H
 
+#include "store/preserve.h"
 #include "store/store.h"
 
 /* A corrupt stream may have missed a later deadline, so it never expires. */
@@ -20,7 +21,8 @@ static inline bool
 strm_deadline_passed(const SharedStream *ss)
 {
 	AssertLocked(ss);
-	return ss->stream.deadline != 0 && !ss->broken && ss->stream.deadline < strm_server_ms();
+	return ss->stream.deadline != 0 && !ss->broken && !strm_preserve &&
+		ss->stream.deadline < strm_server_ms();
 }
 
 /* A transaction that keeps the stream alive, to wait for; InvalidTransactionId: none. */

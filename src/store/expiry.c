@@ -16,6 +16,8 @@
 
 #define MAX_GRACE_MS	60000
 
+bool		strm_preserve;
+
 void
 strm_expiry_note(Db *db, uint64 maxage, uint64 expiry)
 {

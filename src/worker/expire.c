@@ -84,6 +84,9 @@ retention_task(void)
 	int			nexpired = 0;
 	long		took;
 
+	/* Db.retention_due stays as it is, so the launcher requests this task again later. */
+	if (strm_preserve)
+		return 0;
 	task_failed(TASK_FAILED, worker_transaction(list_streams, &streams));
 	for (int i = 0; i < streams.n; i++)
 	{

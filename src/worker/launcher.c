@@ -24,6 +24,7 @@
 #include "journal/journal.h"
 #include "standby/standby.h"
 #include "store/prepared.h"
+#include "store/preserve.h"
 #include "worker/worker.h"
 
 #define POLL_MS				1000
@@ -198,7 +199,7 @@ request_timed_tasks(TimestampTz now)
 		/* before the first write, a restore may still be filling the tables */
 		if (pg_atomic_read_u32(&db->load) != LOAD_DONE || !pg_atomic_read_u32(&db->in_use))
 			continue;
-		if (pg_atomic_read_u64(&db->retention_due) <= now_ms)
+		if (!strm_preserve && pg_atomic_read_u64(&db->retention_due) <= now_ms)
 			(void) strm_worker_want(db->dboid, WORKER_RETENTION);
 		if (checkpoint_due(db, now))
 		{
@@ -207,6 +208,18 @@ request_timed_tasks(TimestampTz now)
 		}
 	}
 	LWLockRelease(strm_registry_lock());
+}
+
+static void
+warn_if_preserving(void)
+{
+	static bool warned = false;
+
+	if (strm_preserve && !warned)
+		ereport(WARNING,
+				(errmsg("retention, expiry and delayed entries of streams are suspended"),
+				 errhint("Turn stream.preserve off before applications use this server.")));
+	warned = strm_preserve;
 }
 
 /* Returns when to try again, at the latest `wake`. */
@@ -245,6 +258,7 @@ strm_launcher_main(Datum arg)
 
 		ResetLatch(MyLatch);
 		process_refresh();
+		warn_if_preserving();
 		if (now < polled || TimestampDifferenceExceeds(polled, now, POLL_MS))
 		{
 			visit_databases_if_due(now);
