@@ -27,11 +27,11 @@
 
 #define POLL_MS		5
 
-/* A follower needs what a dump has, and the publisher's encoding. */
+/* A follower needs what a dump has, with the journal in its own tables, and the encoding. */
 #define FOLLOWED_TABLES \
 	"(SELECT c.oid FROM pg_extension e JOIN pg_class c ON c.oid = ANY (e.extconfig) " \
-	"WHERE e.extname = 'stream' AND c.relkind = 'r' " \
-	"UNION ALL SELECT 'stream.encoding'::regclass::oid)"
+	"WHERE e.extname = 'stream' AND c.relkind = 'r' AND c.relname <> 'journal_dump' " \
+	"UNION SELECT unnest('{stream.journal_0,stream.journal_1,stream.encoding}'::regclass[])::oid)"
 
 #define ANY_SUBSCRIPTION \
 	"SELECT srsubid FROM pg_subscription_rel WHERE srrelid IN " FOLLOWED_TABLES " ORDER BY 1"

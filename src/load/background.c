@@ -14,6 +14,7 @@
 #include "heap/delay_table.h"
 #include "load/background.h"
 #include "load/follower.h"
+#include "load/journal_dump.h"
 #include "store/tasks.h"
 
 static bool
@@ -62,6 +63,8 @@ journal_load_in_background(Db *db)
 {
 	if (pg_atomic_read_u32(&db->load) == LOAD_DONE)
 		journal_schedule_tasks(db);
+	else if (journal_dump_drain(db))
+		(void) strm_worker_want(db->dboid, WORKER_LOAD);
 	else if (journal_in_use() ? !follower_state().following :
 			 !strm_restore_running() && strm_table_filled(TABLE_CATALOG, false))
 		journal_load(db);

@@ -34,6 +34,7 @@
 #include "compat.h"
 #include "heap/compress.h"
 #include "load/follower.h"
+#include "load/journal_dump.h"
 #include "store/prepared.h"
 #include "store/tasks.h"
 
@@ -153,8 +154,9 @@ journal_keep_guard(bool wait)
 }
 
 /*
- * No restore fills these tables, so their triggers are set right at once.  Without zz_receive, a
- * subscription would store its entries in the outbox, and the next checkpoint would discard them.
+ * No restore leaves rows in these tables, so their triggers are set right at once.  Without
+ * zz_receive, a subscription would store its entries in the outbox, and the next checkpoint would
+ * discard them.
  */
 static void
 keep_undumped_triggers(Oid table)
@@ -166,6 +168,8 @@ keep_undumped_triggers(Oid table)
 		char		when;
 	}			wanted[] = {
 		{"outbox", "zz_receive", TRIGGER_FIRES_ON_REPLICA},
+		{"journal_dump", "guard", TRIGGER_FIRES_ALWAYS},
+		{"journal_dump", "guard_truncate", TRIGGER_FIRES_ALWAYS},
 		{"follower", "guard", TRIGGER_FIRES_ALWAYS},
 		{"follower", "guard_truncate", TRIGGER_FIRES_ALWAYS},
 		{"encoding", "guard", TRIGGER_FIRES_ALWAYS},
@@ -234,6 +238,9 @@ stream_guard(PG_FUNCTION_ARGS)
 						RelationGetRelationName(data->tg_relation)),
 				 errdetail("The streams of this database are in use."),
 				 errhint("Restore into a database where streams have not been used since CREATE EXTENSION.")));
+	if (row != NULL && TRIGGER_FIRED_BY_INSERT(data->tg_event) &&
+		journal_dump_redirect(data->tg_relation, row))
+		return PointerGetDatum(NULL);
 	/* A dump holds the plain bytes. */
 	if (row != NULL && TRIGGER_FIRED_BY_INSERT(data->tg_event) && strm_shmem_ready() &&
 		RelationGetRelid(data->tg_relation) == strm_table_oid(TABLE_SHELF))
@@ -241,17 +248,13 @@ stream_guard(PG_FUNCTION_ARGS)
 	return PointerGetDatum(row);
 }
 
-/* In the condition under which the journal is dumped (ext/install/20_tables.sql). */
+/* In the dump conditions of the journal tables up to 0.3.0. */
 PG_FUNCTION_INFO_V1(stream_whole);
 Datum
 stream_whole(PG_FUNCTION_ARGS)
 {
 	if (PG_ARGISNULL(0) || !PG_GETARG_BOOL(0))
-		ereport(ERROR,
-				(errcode(ERRCODE_SNAPSHOT_TOO_OLD),
-				 errmsg("streams were saved while they were being dumped"),
-				 errdetail("The dump would lack entries."),
-				 errhint("Repeat it. On a standby, hot_standby_feedback = on avoids this.")));
+		journal_dump_incomplete();
 	PG_RETURN_BOOL(true);
 }
 

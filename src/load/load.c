@@ -39,6 +39,7 @@
 #include "heap/version.h"
 #include "load/background.h"
 #include "load/follower.h"
+#include "load/journal_dump.h"
 #include "load/load.h"
 #include "load/load_prepared.h"
 #include "store/listen.h"
@@ -217,6 +218,7 @@ load_tables(Db *db, bool finish)
 	load_index_streams(&ld);
 	strm_check_sql_version();
 	follower_refuse();
+	journal_dump_require_empty();
 	/* A load that resumes skips rows, which may be the only ones to name a dropped stream. */
 	ld.max_stream_id = (int64) pg_atomic_read_u64(&db->next_stream_id) - 1;
 	load_catalog(&ld);

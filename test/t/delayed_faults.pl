@@ -40,7 +40,7 @@ my ($dump) = run_command([ 'pg_dump', '-d', $node->connstr('postgres') ]);
 sql('DELETE FROM delayed');
 $dump =~ s/\t2999-01-01 /\t2001-01-01 /;
 $dump =~ s/^\\(un)?restrict .*//mg;
-my ($head, $tail) = split /(?=^COPY stream\.journal_0)/m, $dump;
+my ($head, $tail) = split /(?=^COPY stream\.journal_dump)/m, $dump;
 for my $db ('one_session', 'two_sessions')
 {
 	sql("CREATE DATABASE $db");

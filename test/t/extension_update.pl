@@ -152,4 +152,15 @@ is(sqlstate($node, "BEGIN; ALTER EXTENSION stream UPDATE; $prepare", dbname => '
 is($node->safe_psql('twophase', "ALTER EXTENSION stream UPDATE; BEGIN; $prepare
 	COMMIT PREPARED 'p'; SELECT stream.xlen('s')"), "1-0\n1", 'but the next one can');
 
+# A backup role with grants of its own can still dump, and the dump has those grants.
+query('CREATE DATABASE granted; CREATE ROLE dumper');
+$node->safe_psql('granted', q{
+	CREATE EXTENSION stream VERSION '0.1.0';
+	ALTER EXTENSION stream UPDATE TO '0.3.0';
+	GRANT SELECT ON ALL TABLES IN SCHEMA stream TO dumper;
+	GRANT SELECT ON stream.delay_id TO dumper;
+	ALTER EXTENSION stream UPDATE});
+$node->command_like([ 'pg_dump', '--role=dumper', '-d', $node->connstr('granted') ],
+	qr/^GRANT SELECT ON TABLE stream\.journal_dump TO dumper;/m, 'a backup role keeps working');
+
 done_testing();

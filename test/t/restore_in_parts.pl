@@ -37,7 +37,7 @@ sub seen { return $node->safe_psql($_[0], "$look; SELECT * FROM stream.grants OR
 for my $triggers ('with', 'without')
 {
 	my $db = "looked_at_$triggers";
-	my @tables = qw(journal_0 state catalog journal_1 privilege shelf default_privilege in_use);
+	my @tables = qw(journal_dump state catalog privilege shelf default_privilege in_use);
 
 	$node->safe_psql('postgres', "CREATE DATABASE $db");
 	$node->safe_psql($db, "CREATE EXTENSION stream; $look");

@@ -39,6 +39,8 @@ $early->{stderr} = '';
 $early->query_safe('ROLLBACK');
 is($early->query_safe(q{SELECT stream.xlen('s')}), 100, 'the next transaction sees all');
 $early->quit;
+is(sqlstate($other, "INSERT INTO stream.journal_dump VALUES ($_->[0])", dbname => 'early'), $_->[1], "a malformed journal row: $_->[0]")
+  for [ q{1, 0, 0, 0, '', 2}, '23514' ], [ q{1, 0, 0, 0, NULL, 0}, '23502' ], [ q{1, 0, 0, 0, '', NULL}, '23502' ];
 
 # As a replica: a dump of everything, and of the data alone.
 for my $kind ('all', 'data')
@@ -72,8 +74,21 @@ my $own = logical_state($other);
 
 # Once streams are in use such a restore is refused, whatever it disables.
 my ($out, $err) = run_command([ 'pg_restore', '--data-only', '--disable-triggers', '-d', $other->connstr('postgres'), $dump ]);
-like($err, qr/table "stream.journal_0" cannot be written to by hand/, 'no second restore');
+like($err, qr/table "stream.journal_dump" cannot be written to by hand/, 'no second restore');
 is(slack('postgres'), 0, 'all triggers fire always still');
+
+# Only a server that has not preloaded the library can disable the trigger of journal_dump.
+my $unloaded = stream_node('unloaded', conf => "shared_preload_libraries = ''\n");
+$unloaded->command_ok([ 'pg_restore', '--exit-on-error', '--data-only', '--disable-triggers', '-d', $unloaded->connstr('postgres'), $dump ],
+	'restore with triggers disabled and without the library');
+$unloaded->append_conf('postgresql.conf', "shared_preload_libraries = 'stream'\nstream.max_workers = 0");
+$unloaded->restart;
+is(sqlstate($unloaded, q{SELECT stream.xlen('s')}), '55000', 'the streams are not loaded without their journal');
+$unloaded->append_conf('postgresql.conf', 'stream.max_workers = 3');
+$unloaded->reload;
+wait_for { sqlstate($unloaded, q{SELECT stream.xlen('s')}) eq '' } 'a worker to move the rows';
+is(logical_state($unloaded), $state, 'all streams are there');
+$unloaded->stop;
 
 # So rows of another server's streams are passed over.
 my $connstr = $node->connstr('postgres');

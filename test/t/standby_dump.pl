@@ -1,10 +1,11 @@
 # Dumps made on a standby while the primary writes, saves streams and empties its journal.
-# Each is whole, or it fails and says why.  With hot_standby_feedback only a lock can fail it.
+# Each is whole, or it fails and says why.  With hot_standby_feedback none fails.
 use strict;
 use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
+use StandbyTest qw(ask replay pause_at session);
 use StreamTest;
 use Test::More;
 
@@ -34,13 +35,20 @@ sub dump_and_restore
 
 	if (!IPC::Run::run([ 'pg_dump', @format, @options, '-f', "$dir/$db", '-d', $standby->connstr('postgres') ], '>', \$out, '2>', \$err))
 	{
-		# (a parallel dump does not wait for the lock with which the journal is emptied)
-		like($err, qr/streams were saved while they were being dumped|conflict with recovery|could not obtain lock on relation "stream\.journal_/,
+		like($err, qr/streams were saved while they were being dumped|conflict with recovery/,
 			"$what, $db: it says why it failed");
 		return $err;
 	}
+	restore($what, $db, 'pg_restore', '--exit-on-error', "$dir/$db");
+	return '';
+}
+
+sub restore
+{
+	my ($what, $db, $program, @arguments) = @_;
+
 	$other->safe_psql('postgres', "CREATE DATABASE $db");
-	$other->command_ok([ 'pg_restore', '--exit-on-error', '-d', $other->connstr($db), "$dir/$db" ], "$what, $db: restored");
+	$other->command_ok([ $program, '-d', $other->connstr($db), @arguments ], "$what, $db: restored");
 
 	# The table and the stream were written by the same transactions.
 	is($other->safe_psql($db, q{
@@ -48,7 +56,7 @@ sub dump_and_restore
 		SELECT count(*) FROM ((SELECT * FROM got EXCEPT ALL SELECT * FROM load) UNION ALL (SELECT * FROM load EXCEPT ALL SELECT * FROM got)) d;
 		SELECT * FROM stream.xcheck()}), '0', "$what, $db: whole");
 	$other->safe_psql('postgres', "DROP DATABASE $db");
-	return '';
+	return;
 }
 
 # The journal is emptied between the dump's snapshot and its reading.
@@ -82,11 +90,65 @@ for my $feedback (qw(off on))
 		stop_load($load);
 	}
 	note("feedback $feedback: " . @errors . " of $rounds dumps failed");
-
-	# A journal table that was given up before the dump's snapshot is truncated despite feedback.
-	is_deeply([ grep { !/holding a relation lock|could not obtain lock/ } @errors ],
-		[], 'with feedback, no dump loses its journal')
-	  if $feedback eq 'on';
+	is_deeply(\@errors, [], 'with feedback, no dump fails') if $feedback eq 'on';
 }
+
+# Leaves a journal table that no snapshot needs, which the next checkpoint truncates despite feedback.
+sub give_up_table
+{
+	stop_load(start_load($primary, 1, 20));
+	wait_for_feedback();
+	my $report = session($primary, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
+
+	ask($primary, 'CALL stream.fold()');
+	$report->quit;
+	stop_load(start_load($primary, 1, 20));
+	return wait_for_feedback();
+}
+
+sub wait_for_feedback
+{
+	my $xid = ask($primary, 'SELECT pg_current_xact_id()::xid');
+
+	replay($primary, $standby);
+	return wait_for { ask($primary, "SELECT backend_xmin::text::bigint > $xid FROM pg_stat_replication") eq 't' } 'feedback';
+}
+
+# Dumps while the standby holds the lock of a truncation.
+give_up_table();
+my $resume = pause_at($primary, 'journal-truncated', 'CALL stream.fold()');
+replay($primary, $standby);
+is(ask($standby, q{SELECT count(*) FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation::regclass::text ~ 'journal'}),
+	1, 'a journal table is being truncated');
+is(dump_and_restore('during a truncation', @$_), '', "neither a serial nor a parallel dump needs it: @$_")
+  for [], [], ['--rows-per-insert=50'];
+$resume->();
+
+# A dump that outlasts checkpoints and vacuum, because its receiver stops after the journal.
+ask($primary, q{
+	SELECT count(stream.xadd('large', stream.fields('p', md5(n::text)))) FROM generate_series(1, 20000) n;
+	SELECT count(stream.xadd('large', '{"a": 1}', delay => '1 day')) FROM generate_series(1, 500);
+	DELETE FROM stream.delayed});
+give_up_table();
+my $files = q{SELECT pg_relation_filenode('stream.journal_0'), pg_relation_filenode('stream.journal_1')};
+my $files_before = ask($primary, $files);
+my $script = '';
+
+open(my $slow, '-|', 'pg_dump', $standby->connstr('postgres')) or die "pg_dump: $!";
+$script .= readline($slow) // die 'the dump has ended' until $script =~ /^COPY stream\.shelf .*\n\z/m;
+ask($primary, 'CALL stream.fold(); VACUUM stream.delay, stream.state, stream.shelf');
+replay($primary, $standby);
+isnt(ask($standby, $files), $files_before, 'a truncation is replayed');
+is(ask($standby, q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^COPY ' AND xact_start IS NOT NULL}),
+	1, 'while a dump is running');
+append_to_file("$dir/slow", join('', $script, readline($slow)));
+ok(close($slow), 'which succeeds');
+restore('slow', 'slow', 'psql', '-Xq', '-v', 'ON_ERROR_STOP=1', '-f', "$dir/slow");
+
+# The function in the dump condition opens nothing up.
+ask($primary, 'CREATE ROLE backup LOGIN IN ROLE pg_read_all_data; CREATE ROLE nobody');
+replay($primary, $standby);
+is(dump_and_restore('as a member of pg_read_all_data', '--role=backup'), '', 'no superuser is needed');
+is(sqlstate($standby, 'SET ROLE nobody; SELECT * FROM stream.journal_rows(NULL, NULL)'), '42501', 'others cannot read the journal');
 
 done_testing();

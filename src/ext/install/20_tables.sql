@@ -11,7 +11,7 @@ REVOKE EXECUTE ON FUNCTION stream.guard FROM PUBLIC;
 -- gets none if all its columns are plain at the end of a command.  So columns
 -- that would not be are added by the command that makes them plain.
 --
--- Truncation by VACUUM takes a lock that readers on a standby would wait for.
+-- Truncation by VACUUM takes a lock that conflicts with reads and dumps on a standby.
 
 CREATE TABLE stream.catalog (
     id bigint PRIMARY KEY
@@ -51,7 +51,7 @@ CREATE TABLE stream.default_privilege (
     owner stream.role NOT NULL,
     grantee stream.role NOT NULL,
     privileges text COLLATE "C" NOT NULL
-) USING heap;
+) USING heap WITH (vacuum_truncate = off);
 COMMENT ON TABLE stream.default_privilege IS
     'grants that streams made by a role begin with; not to be written by hand';
 SELECT pg_catalog.pg_extension_config_dump('stream.default_privilege', '');
@@ -144,7 +144,7 @@ CREATE TABLE stream.delay (
     stream_id bigint NOT NULL,
     fields stream.streamfields NOT NULL,
     dedup_key text COLLATE "C"
-) USING heap;
+) USING heap WITH (vacuum_truncate = off);
 CREATE INDEX delay_due ON stream.delay (due, id);
 CREATE UNIQUE INDEX delay_dedup ON stream.delay (dedup_key, stream_id) WHERE dedup_key IS NOT NULL;
 CREATE INDEX delay_stream ON stream.delay (stream_id);
@@ -189,20 +189,32 @@ CREATE TRIGGER guard_truncate BEFORE TRUNCATE ON stream.prepared
     FOR EACH STATEMENT EXECUTE FUNCTION stream.guard();
 ALTER TABLE stream.prepared ENABLE ALWAYS TRIGGER guard, ENABLE ALWAYS TRIGGER guard_truncate;
 
--- A dump reads the tables one after the other.  On a standby the journal may be
--- emptied after the dump has begun: the states, as it sees them, are older then.
--- So a journal table that they need has a row that says which one it is.  Where
--- that row is missing the dump fails, and does not lack entries.
-CREATE FUNCTION stream.whole(is_whole boolean) RETURNS boolean
-    AS 'MODULE_PATHNAME', 'stream_whole' LANGUAGE C STABLE;
-COMMENT ON FUNCTION stream.whole IS 'ends a dump that would lack entries';
-SELECT pg_catalog.pg_extension_config_dump('stream.journal_0', $$
-    WHERE (SELECT stream.whole(NOT EXISTS (
-        SELECT FROM stream.state s
-        WHERE s.stream_id = -1 AND NOT EXISTS (
-            SELECT FROM stream.journal_0 j WHERE j.num IS NULL AND j.piece_set = 0 AND j.piece = s.piece))))$$);
-SELECT pg_catalog.pg_extension_config_dump('stream.journal_1', $$
-    WHERE (SELECT stream.whole(NOT EXISTS (
-        SELECT FROM stream.state s
-        WHERE s.stream_id = -2 AND NOT EXISTS (
-            SELECT FROM stream.journal_1 j WHERE j.num IS NULL AND j.piece_set = 0 AND j.piece = s.piece))))$$);
+-- Stands for the journal tables in a dump, and stays empty: see src/load/journal_dump.h.
+CREATE TABLE stream.journal_dump (
+    num bigint,
+    piece_set bigint NOT NULL,
+    piece integer NOT NULL,
+    crc integer,
+    bytes bytea NOT NULL,
+    journal smallint NOT NULL CHECK (journal BETWEEN 0 AND 1)
+) USING heap WITH (vacuum_truncate = off);
+COMMENT ON TABLE stream.journal_dump IS 'internal: stands for the journal tables in a dump';
+CREATE TRIGGER guard BEFORE INSERT OR UPDATE OR DELETE ON stream.journal_dump
+    FOR EACH ROW EXECUTE FUNCTION stream.guard();
+CREATE TRIGGER guard_truncate BEFORE TRUNCATE ON stream.journal_dump
+    FOR EACH STATEMENT EXECUTE FUNCTION stream.guard();
+ALTER TABLE stream.journal_dump ENABLE ALWAYS TRIGGER guard, ENABLE ALWAYS TRIGGER guard_truncate;
+
+CREATE FUNCTION stream.journal_rows(
+    generation_0 integer, generation_1 integer,
+    OUT num bigint, OUT piece_set bigint, OUT piece integer, OUT crc integer, OUT bytes bytea,
+    OUT journal smallint)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'stream_journal_rows' LANGUAGE C STABLE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.journal_rows IS 'internal: the rows of the journal that a dump needs';
+GRANT EXECUTE ON FUNCTION stream.journal_rows TO PUBLIC;
+
+SELECT pg_catalog.pg_extension_config_dump('stream.journal_dump', $$
+    UNION ALL SELECT * FROM stream.journal_rows(
+        (SELECT max(piece) FROM stream.state WHERE stream_id = -1),
+        (SELECT max(piece) FROM stream.state WHERE stream_id = -2))$$);

@@ -271,3 +271,8 @@ CREATE FUNCTION stream.streams_rows(
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'stream_streams_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.streams_rows IS 'rows of the view stream.streams';
+
+-- The dump conditions of 0.2.0 and 0.3.0 called this.
+CREATE FUNCTION stream.whole(is_whole boolean) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_whole' LANGUAGE C STABLE;
+COMMENT ON FUNCTION stream.whole IS 'ends a dump that would lack entries';

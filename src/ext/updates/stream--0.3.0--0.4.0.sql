@@ -73,4 +73,108 @@ BEGIN
             DETAIL = 'INSERT ... SELECT * from the view no longer fits the table.',
             HINT = format('To add them, run: ALTER TABLE %s %s;', t.name, t.additions);
     END LOOP;
+
+-- Dumps on a standby.
+
+ALTER TABLE stream.default_privilege SET (vacuum_truncate = off);
+ALTER TABLE stream.delay SET (vacuum_truncate = off);
+
+-- Stands for the journal tables in a dump, and stays empty: see src/load/journal_dump.h.
+CREATE TABLE stream.journal_dump (
+    num bigint,
+    piece_set bigint NOT NULL,
+    piece integer NOT NULL,
+    crc integer,
+    bytes bytea NOT NULL,
+    journal smallint NOT NULL CHECK (journal BETWEEN 0 AND 1)
+) USING heap WITH (vacuum_truncate = off);
+COMMENT ON TABLE stream.journal_dump IS 'internal: stands for the journal tables in a dump';
+CREATE TRIGGER guard BEFORE INSERT OR UPDATE OR DELETE ON stream.journal_dump
+    FOR EACH ROW EXECUTE FUNCTION stream.guard();
+CREATE TRIGGER guard_truncate BEFORE TRUNCATE ON stream.journal_dump
+    FOR EACH STATEMENT EXECUTE FUNCTION stream.guard();
+ALTER TABLE stream.journal_dump ENABLE ALWAYS TRIGGER guard, ENABLE ALWAYS TRIGGER guard_truncate;
+
+CREATE FUNCTION stream.journal_rows(
+    generation_0 integer, generation_1 integer,
+    OUT num bigint, OUT piece_set bigint, OUT piece integer, OUT crc integer, OUT bytes bytea,
+    OUT journal smallint)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'stream_journal_rows' LANGUAGE C STABLE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.journal_rows IS 'internal: the rows of the journal that a dump needs';
+GRANT EXECUTE ON FUNCTION stream.journal_rows TO PUBLIC;
+
+SELECT pg_catalog.pg_extension_config_dump('stream.journal_dump', $$
+    UNION ALL SELECT * FROM stream.journal_rows(
+        (SELECT max(piece) FROM stream.state WHERE stream_id = -1),
+        (SELECT max(piece) FROM stream.state WHERE stream_id = -2))$$);
+
+-- The only command that takes a table out of dumps is ALTER EXTENSION DROP, and adding the table
+-- again would hide its grants from pg_dump.
+UPDATE pg_catalog.pg_extension SET (extconfig, extcondition) = (
+    SELECT pg_catalog.array_agg(relation ORDER BY n), pg_catalog.array_agg(condition ORDER BY n)
+    FROM ROWS FROM (pg_catalog.unnest(extconfig), pg_catalog.unnest(extcondition))
+        WITH ORDINALITY AS c (relation, condition, n)
+    WHERE relation NOT IN ('stream.journal_0'::regclass::oid, 'stream.journal_1'::regclass::oid))
+WHERE extname = 'stream';
+
+-- The rest of this script must follow everything that creates a relation.
+
+CREATE FUNCTION stream.check_publications() RETURNS void
+    LANGUAGE C AS 'MODULE_PATHNAME', 'stream_check_publications';
+SELECT stream.check_publications();
+DROP FUNCTION stream.check_publications();
+
+-- ALTER DEFAULT PRIVILEGES applies to our relations too.  Access to the internal tables bypasses
+-- the privileges of streams, and a trigger on one of our views would run as whoever writes to it.
+-- Such grants are revoked on the relations that this transaction created.  On older relations they
+-- may be deliberate, as for a backup role, so an update only reports them.
+DO $$
+DECLARE
+    command text;
+    is_new boolean;
+    remaining text;
+BEGIN
+    FOR command, is_new IN
+        SELECT DISTINCT pg_catalog.format('REVOKE %s ON stream.%I FROM %s;',
+                   CASE c.relkind WHEN 'v' THEN 'TRIGGER' ELSE 'ALL' END, c.relname,
+                   CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END),
+               d.xmin = e.xmin
+        FROM pg_catalog.pg_extension e
+        JOIN pg_catalog.pg_depend d ON d.refobjid = e.oid AND d.deptype = 'e'
+        JOIN pg_catalog.pg_class c ON c.oid = d.objid AND c.tableoid = d.classid,
+            pg_catalog.aclexplode(c.relacl) a
+        WHERE e.extname = 'stream' AND a.grantee <> c.relowner
+            AND (c.relkind <> 'v' OR a.privilege_type = 'TRIGGER')
+        ORDER BY 1
+    LOOP
+        IF is_new THEN
+            EXECUTE command;
+        ELSE
+            remaining := pg_catalog.concat_ws(' ', remaining, command);
+        END IF;
+    END LOOP;
+    IF remaining IS NOT NULL THEN
+        RAISE WARNING 'grants on relations of extension "stream" bypass the privileges of streams'
+            USING HINT = 'Unless they are intended, run: ' || remaining;
+    END IF;
+END $$;
+
+-- A backup role that can read the journal can go on dumping it.  These grants are the user's, so
+-- they must not count as initial privileges, which pg_dump omits.
+DO $$
+DECLARE
+    grantee text;
+BEGIN
+    FOR grantee IN
+        SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
+        FROM pg_catalog.pg_class c, pg_catalog.aclexplode(c.relacl) a
+        WHERE c.oid = 'stream.journal_1'::regclass::oid AND a.grantee <> c.relowner
+            AND a.privilege_type = 'SELECT'
+    LOOP
+        EXECUTE 'GRANT SELECT ON stream.journal_dump TO ' || grantee;
+    END LOOP;
+    DELETE FROM pg_catalog.pg_init_privs
+    WHERE classoid = 'pg_catalog.pg_class'::regclass::oid
+        AND objoid = 'stream.journal_dump'::regclass::oid;
 END $$;

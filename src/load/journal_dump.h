@@ -1,0 +1,34 @@
+/*
+ * journal_dump.h
+ *	  The table stream.journal_dump, which stands for both journal tables in a dump.
+ *
+ * pg_dump keeps its lock on every table that it has read.  On a standby, a lock on a journal table
+ * would stall the replay of its truncation and get the dump cancelled.  So the journal tables are
+ * not dumped themselves:
+ *
+ *	1. pg_dump reads stream.journal_dump, which is empty and never truncated.
+ *	2. That table's dump condition adds the rows of stream.journal_rows().  It reads only the tables
+ *	   that the dump's states need, which feedback protects, and releases their locks.
+ *	3. In a restore, the guard trigger redirects each row to its journal table.
+ *
+ * DISABLE TRIGGER has no effect on that trigger, unless the server has not preloaded the library.
+ * Rows that stay in the table for that reason are moved before the first load.
+ */
+#ifndef STREAM_JOURNAL_DUMP_H
+#define STREAM_JOURNAL_DUMP_H
+
+#include "heap/heap.h"
+
+/* Raise 72000: a journal table that the dump needs has been truncated. */
+pg_noreturn extern void journal_dump_incomplete(void);
+
+/* For a row that is about to be inserted into rel.  True if it has gone to the journal instead. */
+extern bool journal_dump_redirect(Relation rel, HeapTuple row);
+
+/* Raise 55000 if the table has rows, and request a worker to move them. */
+extern void journal_dump_require_empty(void);
+
+/* Move its rows to the journal.  False if there are none; otherwise commit before loading. */
+extern bool journal_dump_drain(Db *db);
+
+#endif							/* STREAM_JOURNAL_DUMP_H */
