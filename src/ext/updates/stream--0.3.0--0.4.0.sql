@@ -73,6 +73,7 @@ BEGIN
             DETAIL = 'INSERT ... SELECT * from the view no longer fits the table.',
             HINT = format('To add them, run: ALTER TABLE %s %s;', t.name, t.additions);
     END LOOP;
+END $$;
 
 -- Dumps on a standby.
 
