@@ -8,6 +8,7 @@
 #include "utils/timestamp.h"
 
 #include "api/expiry.h"
+#include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
 #include "sqlfn/xexpire.h"
 
@@ -77,6 +78,7 @@ stream_xexpire(PG_FUNCTION_ARGS)
 	KeyArg		key = arg_key(fcinfo, 0);
 	int64		now = api_expiry_clock();
 
+	require_execute("xdrop", "stream_xdrop");
 	arg_not_null(fcinfo, 1, "ttl");
 	PG_RETURN_BOOL(api_expire_in(key, arg_ttl_deadline(fcinfo, 1, now) - now,
 								 arg_conditions(fcinfo, 2)));
@@ -88,6 +90,7 @@ stream_xexpireat(PG_FUNCTION_ARGS)
 {
 	KeyArg		key = arg_key(fcinfo, 0);
 
+	require_execute("xdrop", "stream_xdrop");
 	arg_not_null(fcinfo, 1, "at");
 	PG_RETURN_BOOL(api_expire_at(key, deadline_of_time(PG_GETARG_TIMESTAMPTZ(1)),
 								 arg_conditions(fcinfo, 2)));

@@ -1,0 +1,130 @@
+-- A new function must not get past a REVOKE on an older one (docs/releasing.md).  Every function
+-- of the extension is in one of the two tables below, or cannot touch a stream.  Adding a row does
+-- not change the expected output.
+\set ECHO none
+SET search_path = public, stream;
+
+-- Functions that do what an older one does: a call that succeeds, and what else it needs EXECUTE
+-- on.  One row for each overload.  The calls run in the setup below, and are rolled back.
+CREATE TEMP TABLE route(name text, needs text[], call text);
+INSERT INTO route VALUES
+	('consumer_ttl', '{group_rows}', $$consumer_ttl('s', 'g')$$),
+	('dead_letter_count', '{group_rows}', $$dead_letter_count('s', 'g')$$),
+	('delayed_stream', '{may_read}', $$delayed_stream(1)$$),
+	('groups_rows', '{group_rows}', $$groups_rows()$$),
+	('groups_rows_0_1', '{group_rows}', $$groups_rows_0_1()$$),
+	('job_rows', '{xpending,xrange}', $$job_rows('s', 'g', NULL, NULL)$$),
+	('order_keys_rows', '{group_rows}', $$order_keys_rows()$$),
+	('pending_rows', '{record_rows}', $$pending_rows()$$),
+	('pending_rows_0_1', '{record_rows}', $$pending_rows_0_1()$$),
+	('queue_rows', '{group_rows}', $$queue_rows()$$),
+	('stream_details', '{streams_rows}', $$stream_details()$$),
+	('xack_owned', '{xack}', $$xack_owned('s', 'g', 'c', '1-0')$$),
+	('xadd_0_1', '{xadd}', $$xadd_0_1('s', '{"n": 3}')$$),
+	('xadd_many', '{stream_xadd_many}',
+		$$xadd_many('s', '{}', NULL, true, NULL, NULL, false, 'DELREF'::text)$$),
+	('xadd_many_0_1', '{stream_xadd_many}', $$xadd_many_0_1('s', '{}')$$),
+	('xcfgset', '{stream_xcfgset}', $$xcfgset('s', publish => false)$$),
+	('xcfgset_0_1', '{xcfgset}', $$xcfgset_0_1('s', idmp_maxsize => 5)$$),
+	('xconsume', '{xreadgroup,xack}', $$xconsume('s', 'g', 'c')$$),
+	('xcopy', '{xrange,xpending,xadd,xgroup_create}', $$xcopy('s', 'new')$$),
+	('xdump', '{xrange,xpending}', $$xdump('s')$$),
+	('xexpire', '{xdrop}', $$xexpire('s', '1 day')$$),
+	('xexpireat', '{xdrop}', $$xexpireat('s', '2100-01-01')$$),
+	('xextend', '{xclaim}', $$xextend('s', 'g', 'c', '1-0')$$),
+	('xgroup_set_0_1', '{xgroup_set}', $$xgroup_set_0_1('s', 'g', retry => '1s')$$),
+	('xgroup_set_consumer_ttl', '{xgroup_set,xgroup_delconsumer}',
+		$$xgroup_set_consumer_ttl('s', 'g', '1 day')$$),
+	('xjobs', '{job_rows,xpending,xrange,delayed_stream,may_read}', $$xjobs('s', 'g')$$),
+	('xnack_0_1', '{xnack}', $$xnack_0_1('s', 'g', 'FAIL', '1-0')$$),
+	('xnack_owned', '{xnack}', $$xnack_owned('s', 'g', 'c', 'FAIL', '1-0')$$),
+	('xread_bounded', '{xread_many}', $$xread_bounded('{s}', '{0}')$$),
+	('xreadgroup_bounded', '{xreadgroup_many}', $$xreadgroup_bounded('{s}', 'g', 'c')$$),
+	('xrestore', '{xadd,xgroup_create}', $$xrestore('new', (TABLE payload))$$),
+	('xschedule', '{xadd}', $$xschedule('s', '{"n": 3}', '2100-01-01')$$),
+	('xschedule_many', '{xadd,xadd_many}', $$xschedule_many('s', '{}', '2100-01-01')$$);
+
+-- Further calls of those functions, whose options need more.
+CREATE TEMP TABLE variant(LIKE route);
+INSERT INTO variant VALUES
+	('xcopy', '{xrange,xpending,xadd,xgroup_create,xdrop}', $$xcopy('s', 'old', replace => true)$$),
+	('xrestore', '{xadd,xgroup_create,xdrop}', $$xrestore('old', (TABLE payload), true)$$),
+	('xrestore', '{xadd,xgroup_create,xdrop}', $$xrestore('new', (TABLE payload), ttl => '1h')$$);
+
+-- Functions that need only their own privilege, once for each overload.
+CREATE TEMP TABLE original AS SELECT unnest('{
+	activity_rows, consumers_rows, fields, fields, folds_rows, grants_rows, group_rows, may_read,
+	memory_rows, record_rows, streamid_to_date, streampos, streampos, streams_rows, table_handler,
+	table_validator, whole, xack, xackdel, xadd, xadd, xadd, xadd, xadd_many, xautoclaim, xcapture,
+	xcfgset, xcheck, xclaim, xcount, xcreate, xdel, xdelex, xdrop, xexists, xgrant, xgrant_default,
+	xgroup_create, xgroup_createconsumer, xgroup_delconsumer, xgroup_destroy, xgroup_set,
+	xgroup_setid, xinfo_consumers, xinfo_groups, xinfo_stream, xinfo_stream_full, xlen, xlisten,
+	xnack, xowner, xpending, xpending_summary, xrange, xread, xread_many, xreadgroup,
+	xreadgroup_many, xreclaim, xreclaim_all, xredrive, xrename, xrevoke, xrevoke_default, xrevrange,
+	xsetid, xtail, xtrim, xunlisten, xwait, xwaitgroup}'::text[]) AS name;
+-- Added after 0.2.0, and no older function does or shows the same.
+INSERT INTO original VALUES
+	('pack_row'), ('standby_rows'), ('tasks_rows'), ('unpack_row'), ('xpersist'), ('xttl');
+
+-- What a role can call by default, except immutable functions and those of types.
+CREATE TEMP TABLE callable AS
+SELECT p.oid::regprocedure AS signature, p.proname::text AS name, p.prosrc AS symbol
+FROM pg_proc p
+JOIN pg_depend d ON d.classid = p.tableoid AND d.objid = p.oid AND d.deptype = 'e'
+JOIN pg_extension e ON e.oid = d.refobjid AND e.extname = 'stream'
+WHERE p.provolatile <> 'i' AND has_function_privilege('public', p.oid, 'EXECUTE')
+	AND NOT 'internal'::regtype = ANY (p.proargtypes)
+	AND NOT EXISTS (SELECT FROM pg_type t WHERE p.oid IN (t.typinput, t.typoutput, t.typsend));
+
+CREATE ROLE regress_caller;
+GRANT INSERT ON stream.streams TO regress_caller;
+SET ROLE regress_caller;
+DO $$ BEGIN
+	PERFORM xadd('s', '{"n": 1}', '1-0'), xadd('s', '{"n": 2}', '2-0'), xcreate('old');
+	PERFORM xgroup_create('s', 'g'), xschedule('s', '{"n": 0}', '2100-01-01');
+	PERFORM * FROM xreadgroup('s', 'g', 'c', count => 1);
+END $$;
+CREATE TEMP TABLE payload AS SELECT xdump('s');
+RESET ROLE;
+
+-- The error of a call while these functions are revoked, or NULL.
+CREATE FUNCTION pg_temp.attempt(call text, revoked regprocedure[]) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+	EXECUTE format('REVOKE EXECUTE ON ROUTINE %s FROM PUBLIC', array_to_string(revoked, ', '));
+	SET LOCAL ROLE regress_caller;
+	EXECUTE 'SELECT * FROM ' || call;
+	RAISE SQLSTATE 'UNDO0';
+EXCEPTION WHEN others THEN
+	RETURN CASE WHEN sqlstate <> 'UNDO0' THEN sqlstate || ' ' || sqlerrm END;
+END $$;
+
+\pset format unaligned
+\pset tuples_only on
+\echo Functions that are not listed:
+SELECT format('Add %s to sql/execute.sql.  If an older function does or shows the same, call '
+	'require_execute() for that one, and add a row to "route" and to docs/security.md.  Otherwise '
+	'add it to "original".', name)
+FROM (SELECT name FROM callable
+	  EXCEPT ALL (SELECT name FROM route UNION ALL TABLE original)) n ORDER BY name;
+
+\echo Listed, but not callable:
+SELECT name FROM route UNION ALL TABLE original EXCEPT ALL SELECT name FROM callable ORDER BY 1;
+
+-- A need is a name, or the C symbol of one overload.
+INSERT INTO route TABLE variant;
+\echo Calls that get past a REVOKE:
+SELECT format('%s without %s: %s', call, need, coalesce(error, 'succeeds'))
+FROM route, unnest(needs) need,
+	pg_temp.attempt(call, array(SELECT signature FROM callable WHERE need IN (name, symbol))) error
+WHERE coalesce(error, '') NOT LIKE '42501 permission denied for function %' ORDER BY 1;
+
+\echo Calls that fail with everything that they are said to need:
+SELECT format('%s: %s', call, error)
+FROM route r, pg_temp.attempt(call, array(
+	SELECT signature FROM callable c
+	WHERE c.name <> r.name AND NOT r.needs && ARRAY[c.name, c.symbol])) error
+WHERE error IS NOT NULL ORDER BY 1;
+
+DO $$ BEGIN PERFORM xdrop('s'), xdrop('old'); END $$;
+DROP OWNED BY regress_caller;
+DROP ROLE regress_caller;
