@@ -114,5 +114,5 @@ column_to_jsonb(const Column *c, Datum value)
 	FmgrInfo	function;
 
 	find_polymorphic(&function, F_TO_JSONB, c->type, JSONBOID);
-	return FunctionCall1(&function, value);
+	return fields_call_output(&function, value);
 }

@@ -17,6 +17,7 @@
 #include "miscadmin.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
+#include "utils/bytea.h"
 #include "utils/float.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
@@ -178,22 +179,29 @@ fields_find_output(FmgrInfo *output, Oid type, MemoryContext context)
 	fmgr_info_cxt(function, output, context);
 }
 
-/* Sessions that read it may have other settings. */
-static char *
-show_portable(FmgrInfo *output, Datum d)
+static void
+override_setting(const char *name, const char *value)
+{
+	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+}
+
+Datum
+fields_call_output(FmgrInfo *output, Datum d)
 {
 	int			level;
-	char	   *s;
+	Datum		result;
 
-	if (DateStyle == USE_ISO_DATES && IntervalStyle == INTSTYLE_POSTGRES && extra_float_digits > 0)
-		return OutputFunctionCall(output, d);
+	if (DateStyle == USE_ISO_DATES && IntervalStyle == INTSTYLE_POSTGRES && extra_float_digits > 0 &&
+		bytea_output == BYTEA_OUTPUT_HEX)
+		return FunctionCall1(output, d);
 	level = NewGUCNestLevel();
-	(void) set_config_option("datestyle", "ISO", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
-	(void) set_config_option("intervalstyle", "postgres", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
-	(void) set_config_option("extra_float_digits", "1", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
-	s = OutputFunctionCall(output, d);
+	override_setting("datestyle", "ISO");
+	override_setting("intervalstyle", "postgres");
+	override_setting("extra_float_digits", "1");
+	override_setting("bytea_output", "hex");
+	result = FunctionCall1(output, d);
 	AtEOXact_GUC(true, level);
-	return s;
+	return result;
 }
 
 void
@@ -206,7 +214,7 @@ fields_add_value(FieldsBuilder *b, Datum d, bool isnull, FmgrInfo *output)
 		fields_add_datum(b, d, isnull);
 		return;
 	}
-	s = show_portable(output, d);
+	s = DatumGetCString(fields_call_output(output, d));
 	fields_add(b, s, strlen(s));
 	pfree(s);
 }

@@ -70,6 +70,9 @@ extern StreamFields *fields_end(FieldsBuilder *b);
 extern void fields_find_output(FmgrInfo *output, Oid type, MemoryContext context);
 extern void fields_add_value(FieldsBuilder *b, Datum d, bool isnull, FmgrInfo *output);
 
+/* Call a function that formats a value to be stored, under those same fixed settings. */
+extern Datum fields_call_output(FmgrInfo *output, Datum d);
+
 #define PACK_HINT	"Use stream.pack_json() to send any JSON value."
 
 /* streamfields_json.c */
