@@ -533,6 +533,18 @@ arena_charge_exact(ArenaCharge *c, size_t size, uint32_t count)
 	note(&c->exact[class_for(size)], count);
 }
 
+bool
+arena_charge_unnote(ArenaCharge *c, size_t size, uint64_t count)
+{
+	uint32_t   *n = &c->n[class_for(size)];
+
+	if (*n == UINT32_MAX)
+		return false;
+	assert(count <= *n);
+	*n -= (uint32_t) count;
+	return true;
+}
+
 static const ArenaCharge no_charge;
 
 /*

@@ -58,6 +58,7 @@ typedef struct ArenaCharge
 {
 	uint32_t	n[ARENA_NCLASS];	/* objects of this class or any smaller one */
 	uint32_t	exact[ARENA_NCLASS];	/* objects of just this class */
+	uint64_t	tree_inserts;	/* how many rax_charge has noted; the arena ignores it */
 } ArenaCharge;
 
 typedef struct ArenaStats
@@ -99,6 +100,9 @@ extern size_t arena_round(size_t size);
  * less memory aside. */
 extern void arena_charge_note(ArenaCharge *c, size_t size, uint32_t count);
 extern void arena_charge_exact(ArenaCharge *c, size_t size, uint32_t count);
+
+/* Undo arena_charge_note.  Returns false, changing nothing, if the count has overflowed. */
+extern bool arena_charge_unnote(ArenaCharge *c, size_t size, uint64_t count);
 
 /* Bytes that the charge would reserve if it were the only one. */
 extern uint64_t arena_charge_bytes(const ArenaCharge *c);

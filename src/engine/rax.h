@@ -57,6 +57,9 @@ extern bool rax_seek(const Arena *a, const Rax *r, RaxSeek op, const void *key, 
 /* Note in c what `n` inserts of keys of `len` bytes can allocate at most. */
 extern void rax_charge(ArenaCharge *c, size_t len, uint32_t n);
 
+/* Lower a complete charge, given that all trees that it covers are still empty. */
+extern void rax_charge_from_empty(ArenaCharge *c);
+
 /* Shape of the tree as text, for tests: a compressed run is "ab", a branch
  * is [Ac], a key is marked (); rax_read.c says more.  Writes at most cap bytes,
  * the last a zero, and returns the length of the whole. */

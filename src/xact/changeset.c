@@ -172,6 +172,8 @@ try_build_set(Pend *p, EngHandle tx_record, Size size, ArenaUse use, ArenaCharge
 	if (p->ngops > 0)
 		memcpy((char *) cs + offset, p->gop_bytes, p->gop_used);
 	fill_chunks(p, cs, offset + p->gop_used);
+	if (cs->create)
+		rax_charge_from_empty(&cs->charge);
 
 	*charge = cs->charge;
 	if (!arena_charge(&StrmArena, charge, use))

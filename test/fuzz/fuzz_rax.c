@@ -227,7 +227,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				break;
 			case 7:
 				{
-					ArenaCharge c = {{0}, {0}};
+					ArenaCharge c = {0};
 
 					rax_charge(&c, RAX_KEY_MAX, 1);
 					if (arena_charge(&a, &c, ARENA_SHRINK))

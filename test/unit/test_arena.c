@@ -288,7 +288,7 @@ test_uses(void)
 {
 	Twin		t;
 	ArenaStats	st;
-	ArenaCharge c = {{0}, {0}};
+	ArenaCharge c = {0};
 	EngHandle	h,
 				small;
 	size_t		n;
@@ -457,8 +457,8 @@ test_charge_many(void)
 	{
 		CHARGES = 300
 	};
-	ArenaCharge c = {{0}, {0}};
-	ArenaCharge all = {{0}, {0}};
+	ArenaCharge c = {0};
+	ArenaCharge all = {0};
 	Twin		t;
 	uint64_t	pages;
 
@@ -504,7 +504,7 @@ test_charge_worst(void)
 {
 	for (uint32_t n = 1; n <= 200; n += 1 + n / 8)
 	{
-		ArenaCharge c = {{0}, {0}};
+		ArenaCharge c = {0};
 		uint32_t	left = n;
 		size_t		size = 1;
 		Twin		t;

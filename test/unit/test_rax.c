@@ -681,7 +681,7 @@ test_charge(KeyKind kind)
 		Twin		t;
 		Rax			r = {0};
 		Model		m = {0};
-		ArenaCharge charge = {{0}, {0}};
+		ArenaCharge charge = {0};
 		ArenaStats	st;
 		uint32_t	n = (uint32_t) unit_between(1, round % 2 == 0 ? 3 : 300);
 		size_t		longest = 0;
@@ -771,6 +771,45 @@ test_node_memory(void)
 	twin_close(&t);
 }
 
+/*
+ * Trees that start empty.  Branches grow in step to `edges` edges, so that they pass through all
+ * size classes together.  Stragglers stop early, and keep pages of smaller classes in use.
+ */
+static void
+test_charge_from_empty(unsigned edges, bool stragglers)
+{
+	enum
+	{
+		INSERTS = 20000
+	};
+	Twin		t;
+	Rax			r = {0};
+	ArenaCharge charge = {0};
+	uint64_t	worst;
+	unsigned	branches = INSERTS / edges;
+
+	twin_open(&t, 16 << 20);
+	rax_charge(&charge, 3, INSERTS);
+	worst = arena_charge_bytes(&charge);
+	rax_charge_from_empty(&charge);
+	CHECK(arena_charge_bytes(&charge) < worst / 4);
+	CHECK(arena_charge(&t.arena, &charge, ARENA_NORMAL));
+	fill_up(&t.arena, ARENA_NORMAL);
+	fill_up(&t.arena, ARENA_SHRINK);
+	for (unsigned e = 0; e < edges; e++)
+		for (unsigned b = 0; b < branches; b++)
+		{
+			uint8_t		key[3] = {(uint8_t) (b >> 8), (uint8_t) b, (uint8_t) e};
+
+			if (!stragglers || b % 8 != 0 || e <= b / 8 % edges)
+				CHECK_EQ(rax_insert(&t.arena, &r, key, sizeof(key), b, NULL, ARENA_CHARGED), ENG_OK);
+		}
+	arena_uncharge(&t.arena, &charge);
+	CHECK_SOUND(rax_check(&t.arena, &r));
+	CHECK_SOUND(arena_check(&t.arena));
+	twin_close(&t);
+}
+
 int
 main(void)
 {
@@ -785,6 +824,8 @@ main(void)
 		test_no_memory((KeyKind) kind);
 		test_charge((KeyKind) kind);
 	}
+	for (unsigned edges = 2; edges <= 256; edges *= 2)
+		test_charge_from_empty(edges, unit_one_in(2));
 	test_node_memory();
 	return unit_end();
 }
