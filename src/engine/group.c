@@ -6,7 +6,7 @@
  * So for every change of the stream the live entries concerned are counted in
  * the part above the cursor and in each gap.  An add above all cursors, as
  * nearly all are, costs the same however many groups there are.  One below a
- * cursor, a deletion and a trim cost a step a group.
+ * cursor, a batch of deletions and a trim cost a step a group.
  *
  * Locking: as said in group.h.
  */
@@ -81,6 +81,17 @@ group_consumer_after(const Arena *a, const StreamGroup *g, const char *name, siz
 	return after(a, &g->consumers, name, len);
 }
 
+/* Is any id in lo..hi undelivered or pending? */
+static bool
+references_range(const Arena *a, const StreamGroup *g, StreamId lo, StreamId hi)
+{
+	StreamId	from;
+	StreamId	to;
+
+	return (group_owes_next(a, g, lo, &from, &to) && sid_cmp(from, hi) <= 0) ||
+		pending_any(a, &g->pending, lo, hi);
+}
+
 uint32_t
 stream_keep_unreferenced(const Arena *a, const Stream *s, StreamId *ids, uint32_t n)
 {
@@ -91,6 +102,8 @@ stream_keep_unreferenced(const Arena *a, const Stream *s, StreamId *ids, uint32_
 	{
 		uint32_t	kept = 0;
 
+		if (n > 1 && !references_range(a, g, ids[0], ids[n - 1]))
+			continue;
 		for (uint32_t i = 0; i < n; i++)
 			if (!group_owes(a, g, ids[i]) && !pending_get(a, &g->pending, ids[i], &r))
 				ids[kept++] = ids[i];
@@ -287,19 +300,72 @@ count_read(StreamGroup *g, uint64_t n)
 		g->entries_read += (int64_t) n;
 }
 
-void
-groups_deleted(Arena *a, Stream *s, StreamId id, bool was_there, bool keep_records)
+/* How many of the sorted deletions have an id up to this one. */
+static uint32_t
+dels_upto(const StreamDel *dels, uint32_t n, StreamId id)
 {
+	return sid_next(&id) ? stream_dels_below(dels, n, id) : n;
+}
+
+/* Takes deleted entries out of the group's lag, one range of undelivered ids at a time. */
+static void
+uncount_deleted(Arena *a, const Stream *s, StreamGroup *g, const StreamDel *dels, uint32_t n)
+{
+	uint32_t	below = dels_upto(dels, n, g->cursor);
+	StreamId	lo;
+	StreamId	hi;
+
+	g->owed -= n - below;
+	for (uint32_t i = 0; i < below && idset_next(a, &g->gaps, dels[i].id, &lo, &hi);)
+	{
+		uint32_t	in_gap;
+
+		i += stream_dels_below(dels + i, below - i, lo);
+		in_gap = dels_upto(dels + i, below - i, hi);
+		if (in_gap == 0)
+			continue;
+		g->owed -= in_gap;
+		count_read(g, in_gap);
+		group_drop_empty_gap(a, s, g, dels[i].id, STREAMID_MIN);
+		i += in_gap;
+	}
+}
+
+/* Removes the pending records of deleted entries, skipping the ids between two records. */
+static void
+remove_deleted_records(Arena *a, StreamGroup *g, const StreamDel *dels, uint32_t n)
+{
+	static const PendingFilter all = {0, true, true, UINT64_MAX, UINT64_MAX};
+	Consumer   *owner = NULL;
+	PendingWalk walk;
+	PendingRecord next;
+
+	for (uint32_t i = 0; i < n && g->pending.n > 0;)
+	{
+		const StreamDel *del = &dels[i++];
+
+		if ((!(del->flags & STREAM_DEL_KEEPREF) && group_remove_next(a, g, del->id, &owner)) || i == n)
+			continue;
+		pending_walk(&walk, a, &g->pending, &all, dels[i].id);
+		if (!pending_walk_next(&walk, &next))
+			break;
+		i += stream_dels_below(dels + i, n - i, next.id);
+	}
+}
+
+void
+groups_deleted(Arena *a, Stream *s, const StreamDel *dels, uint32_t n, const StreamDel *existed,
+			   uint32_t nexisted)
+{
+	bool		all_keep = true;
+
+	for (uint32_t i = 0; i < n && all_keep; i++)
+		all_keep = (dels[i].flags & STREAM_DEL_KEEPREF) != 0;
 	for (StreamGroup *g = groups_step(a, s, NULL); g != NULL; g = groups_step(a, s, g))
 	{
-		if (was_there && group_owes(a, g, id))
-		{
-			g->owed--;
-			count_read(g, sid_cmp(id, g->cursor) <= 0);
-			group_drop_empty_gap(a, s, g, id, STREAMID_MIN);
-		}
-		if (!keep_records)
-			(void) group_remove_record(a, g, id);
+		uncount_deleted(a, s, g, existed, nexisted);
+		if (!all_keep)
+			remove_deleted_records(a, g, dels, n);
 	}
 }
 

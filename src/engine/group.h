@@ -41,6 +41,7 @@
 #include "pending.h"
 
 struct Stream;
+struct StreamDel;
 
 #define GROUP_NAME_MAX	512		/* bytes of a group's, a consumer's name */
 #define ENTRIES_READ_DUE	(-2)	/* StreamGroup.entries_read: known when the lag is */
@@ -199,7 +200,7 @@ extern bool group_owes_next(const Arena *a, const StreamGroup *g, StreamId from,
 extern uint64_t group_undelivered(const Arena *a, const struct Stream *s, const StreamGroup *g,
 								  StreamId lo, StreamId hi);
 
-/* Drops the referenced ids from the array, and returns how many remain. */
+/* Drops the referenced ids from the sorted array, and returns how many remain. */
 extern uint32_t stream_keep_unreferenced(const Arena *a, const struct Stream *s, StreamId *ids,
 										 uint32_t n);
 
@@ -350,8 +351,9 @@ extern EngStatus gop_apply(Arena *a, struct Stream *s, const Gop *g, ArenaUse us
 /* `n` entries were added, with no other of the stream's between them. */
 extern void groups_added(const Arena *a, struct Stream *s, StreamId first, StreamId last, uint64_t n);
 
-/* The entry was deleted; or it was not there, and just its records are meant. */
-extern void groups_deleted(Arena *a, struct Stream *s, StreamId id, bool was_there, bool keep_records);
+/* The sorted deletions were applied.  `existed` lists those among them that found an entry. */
+extern void groups_deleted(Arena *a, struct Stream *s, const struct StreamDel *dels, uint32_t n,
+						   const struct StreamDel *existed, uint32_t nexisted);
 
 /* What is below `bound` is about to go.  Gaps that end below it go, too; one
  * that goes on above stays whole, so that this never needs memory. */

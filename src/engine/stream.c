@@ -839,8 +839,9 @@ delete_in_node(Arena *a, Stream *s, StreamId id, int flags)
 	return true;
 }
 
-bool
-stream_del(Arena *a, Stream *s, StreamId id, int flags)
+/* Deletes an entry without telling the groups.  Returns whether it existed. */
+static bool
+delete_entry(Arena *a, Stream *s, StreamId id, int flags)
 {
 	bool		there = delete_in_node(a, s, id, flags) || delete_away(a, s, id, flags);
 
@@ -848,8 +849,41 @@ stream_del(Arena *a, Stream *s, StreamId id, int flags)
 		s->max_deleted_id = id;
 	if (there)
 		update_first(a, s, id);
-	groups_deleted(a, s, id, there, (flags & STREAM_DEL_KEEPREF) != 0);
 	return there;
+}
+
+uint32_t
+stream_del_batch(Arena *a, Stream *s, const StreamDel *dels, uint32_t n)
+{
+	StreamDel	existed[STREAM_DEL_BATCH];
+	uint32_t	nexisted = 0;
+
+	assert(n <= STREAM_DEL_BATCH);
+	for (uint32_t i = 0; i < n; i++)
+	{
+		assert(i == 0 || sid_cmp(dels[i - 1].id, dels[i].id) <= 0);
+		if (delete_entry(a, s, dels[i].id, (int) dels[i].flags))
+			existed[nexisted++] = dels[i];
+	}
+	groups_deleted(a, s, dels, n, nexisted > 0 ? existed : NULL, nexisted);
+	return nexisted;
+}
+
+uint32_t
+stream_dels_below(const StreamDel *dels, uint32_t n, StreamId id)
+{
+	uint32_t	lo = 0;
+
+	while (lo < n)
+	{
+		uint32_t	mid = lo + (n - lo) / 2;
+
+		if (sid_cmp(dels[mid].id, id) < 0)
+			lo = mid + 1;
+		else
+			n = mid;
+	}
+	return lo;
 }
 
 /* An open transaction may have registered the same deletion. */
@@ -903,7 +937,7 @@ stream_del_unreferenced(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
 		{
 			if (!register_once(a, &s->shelf, ids[i]))
 				return ENG_NOMEM;
-			(void) stream_del(a, s, ids[i], STREAM_DEL_TRIM);
+			(void) delete_entry(a, s, ids[i], STREAM_DEL_TRIM);
 		}
 		i += done > 0 ? done : 1;
 	}

@@ -184,13 +184,33 @@ extern EngStatus stream_add_chunk(Arena *a, Stream *s, StreamId first, const uin
 								  EngHandle prepared, ArenaUse use);
 
 /*
- * Delete one entry: false if it is not there.  Pending records of it go with
- * it, and also if it is not there any more, unless they are to be kept.
+ * The deletion of an entry.  Pending records of it go with it, and also if it
+ * is not there any more, unless they are to be kept.
  */
 #define STREAM_DEL_KEEPREF	1	/* keep pending records */
 #define STREAM_DEL_TRIM		2	/* part of a trim: leaves max_deleted_id alone */
 #define STREAM_DEL_RECORDS	4	/* only pending records are meant: the entry is gone */
-extern bool stream_del(Arena *a, Stream *s, StreamId id, int flags);
+typedef struct StreamDel
+{
+	StreamId	id;
+	uint32_t	flags;
+} StreamDel;
+
+/*
+ * Applies up to STREAM_DEL_BATCH deletions, sorted by id, and returns how many of the entries
+ * existed.  Each group is visited once for the whole batch.
+ */
+#define STREAM_DEL_BATCH	1024
+extern uint32_t stream_del_batch(Arena *a, Stream *s, const StreamDel *dels, uint32_t n);
+
+static inline bool
+stream_del(Arena *a, Stream *s, StreamId id, int flags)
+{
+	return stream_del_batch(a, s, &(StreamDel) {id, (uint32_t) flags}, 1) > 0;
+}
+
+/* How many of the sorted deletions have an id below this one. */
+extern uint32_t stream_dels_below(const StreamDel *dels, uint32_t n, StreamId id);
 
 /*
  * Deletes entries that no group references, a node at a time.  The ids ascend; missing ones are

@@ -80,6 +80,24 @@ apply_gops(Apply *ap, uint32 from, uint32 to)
 	return ENG_OK;
 }
 
+static int
+compare_deletions(const void *a, const void *b)
+{
+	return sid_cmp(((const SetDel *) a)->id, ((const SetDel *) b)->id);
+}
+
+/* Deletions commute.  Sorted, a batch of them costs each group little more than a single one. */
+static void
+apply_deletions(SharedStream *ss, const SetDel *dels, uint32 n)
+{
+	SetDel		sorted[STREAM_DEL_BATCH];
+
+	memcpy(sorted, dels, n * sizeof(SetDel));
+	qsort(sorted, n, sizeof(SetDel), compare_deletions);
+	(void) stream_del_batch(&StrmArena, &ss->stream, sorted, n);
+	strm_flight_forget_deleted(ss, sorted, n);
+}
+
 /* What lies between two headers; they say how many of each kind come before. */
 static EngStatus
 apply_between(Apply *ap, const SetHeader *from, const SetHeader *to)
@@ -100,11 +118,8 @@ apply_between(Apply *ap, const SetHeader *from, const SetHeader *to)
 	/* from here on it cannot be begun again */
 	ap->ss->broken = true;
 	st = apply_gops(ap, from->gops, to->gops);
-	for (uint32 i = from->dels; i < to->dels && st == ENG_OK; i++)
-	{
-		(void) stream_del(&StrmArena, s, set->dels[i].id, set->dels[i].flags);
-		strm_flight_forget(ap->ss, set->dels[i].id, set->dels[i].id);
-	}
+	for (uint32 i = from->dels; i < to->dels && st == ENG_OK; i += STREAM_DEL_BATCH)
+		apply_deletions(ap->ss, set->dels + i, Min(to->dels - i, STREAM_DEL_BATCH));
 	return st;
 }
 

@@ -36,11 +36,7 @@ typedef struct SetHeader
 } SetHeader;
 
 /* An entry deleted. */
-typedef struct SetDel
-{
-	StreamId	id;
-	uint32		flags;			/* STREAM_DEL_... of engine/stream.h */
-} SetDel;
+typedef StreamDel SetDel;
 
 /* A change set: what one transaction does to one stream.  Constant once in
  * the queue, but for next. */

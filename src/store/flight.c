@@ -222,6 +222,25 @@ strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi)
 		strm_flight_prune(g, lo, hi, NULL);
 }
 
+void
+strm_flight_forget_deleted(SharedStream *ss, const StreamDel *dels, uint32 n)
+{
+	AssertLockedExclusive(ss);
+	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
+	{
+		StreamId	id;
+
+		for (uint32 i = 0; i < n && g->flight.nkeys > 0 && strm_flight_next(g, dels[i].id, &id);)
+		{
+			i += stream_dels_below(dels + i, n - i, id);
+			if (i == n || sid_cmp(dels[i].id, id) != 0)
+				continue;
+			strm_flight_prune(g, id, id, NULL);
+			i++;
+		}
+	}
+}
+
 bool
 strm_flight_failed(const GroupShare *g, StreamId from, uint64 attempts, StreamId *id, uint32 *found)
 {
@@ -261,7 +280,7 @@ strm_flight_other(SharedStream *ss, StreamId id, EngHandle own)
 	{
 		Flight		f;
 
-		if (strm_flight_get(g, id, &f) && f.part != 0 && f.part != own)
+		if (g->nflight > 0 && strm_flight_get(g, id, &f) && f.part != 0 && f.part != own)
 			return strm_part_waitfor(ss, STRM_PTR(Part, f.part));
 	}
 	return InvalidTransactionId;

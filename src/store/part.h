@@ -233,6 +233,9 @@ extern bool strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool t
 /* Entries lo..hi are gone: forget attempts at them, in all groups. */
 extern void strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi);
 
+/* The same for deletions that are sorted by id. */
+extern void strm_flight_forget_deleted(SharedStream *ss, const StreamDel *dels, uint32 n);
+
 /* The first id >= from of which at least so many deliveries were rolled back
  * and that is not in flight. */
 extern bool strm_flight_failed(const GroupShare *g, StreamId from, uint64 attempts, StreamId *id,

@@ -7,7 +7,7 @@
  * and then goes into the large one.  So an id costs little whatever the order;
  * and a subtransaction that aborts takes out what it has put in.
  *
- * Nothing here allocates but pend_refresh: pend_prepare has made room.
+ * Only gone_reserve allocates.
  */
 #include "postgres.h"
 
@@ -15,9 +15,24 @@
 
 #include "xact/pend.h"
 
+#define FRESH_MIN	512
+
+/* An id occurs twice if it was deleted with KEEPREF, and then again for its pending records. */
+typedef struct Gone
+{
+	StreamId	id;
+	bool		keeps_refs;
+} Gone;
+
+static Gone
+gone_of(const Deletion *d)
+{
+	return (Gone) {d->id, (d->flags & STREAM_DEL_KEEPREF) != 0};
+}
+
 /* Index of the first of n sorted ids that is >= id. */
 static int
-ids_from(const StreamId *ids, int n, StreamId id)
+ids_from(const Gone *ids, int n, StreamId id)
 {
 	int			lo = 0;
 	int			hi = n;
@@ -26,7 +41,7 @@ ids_from(const StreamId *ids, int n, StreamId id)
 	{
 		int			mid = (lo + hi) / 2;
 
-		if (sid_cmp(ids[mid], id) < 0)
+		if (sid_cmp(ids[mid].id, id) < 0)
 			lo = mid + 1;
 		else
 			hi = mid;
@@ -35,22 +50,32 @@ ids_from(const StreamId *ids, int n, StreamId id)
 }
 
 static bool
-ids_any(const StreamId *ids, int n, StreamId lo, StreamId hi)
+ids_any(const Gone *ids, int n, StreamId lo, StreamId hi)
 {
 	int			i = ids_from(ids, n, lo);
 
-	return i < n && sid_cmp(ids[i], hi) <= 0;
+	return i < n && sid_cmp(ids[i].id, hi) <= 0;
+}
+
+/* Returns the index of an equal element, or -1. */
+static int
+ids_find(const Gone *ids, int n, Gone wanted)
+{
+	for (int i = ids_from(ids, n, wanted.id); i < n && sid_cmp(ids[i].id, wanted.id) == 0; i++)
+		if (ids[i].keeps_refs == wanted.keeps_refs)
+			return i;
+	return -1;
 }
 
 static bool
-ids_remove(StreamId *ids, int *n, StreamId id)
+ids_remove(Gone *ids, int *n, Gone unwanted)
 {
-	int			i = ids_from(ids, *n, id);
+	int			i = ids_find(ids, *n, unwanted);
 
-	if (i == *n || sid_cmp(ids[i], id) != 0)
+	if (i < 0)
 		return false;
 	--*n;
-	memmove(&ids[i], &ids[i + 1], (*n - i) * sizeof(StreamId));
+	memmove(&ids[i], &ids[i + 1], (*n - i) * sizeof(Gone));
 	return true;
 }
 
@@ -62,22 +87,29 @@ merge_fresh(Pend *p)
 	int			k = p->nfresh - 1;
 
 	for (int at = i + k + 1; k >= 0; at--)
-		p->gone[at] = i >= 0 && sid_cmp(p->gone[i], p->fresh[k]) > 0 ? p->gone[i--] : p->fresh[k--];
+		p->gone[at] = i >= 0 && sid_cmp(p->gone[i].id, p->fresh[k].id) > 0 ? p->gone[i--] : p->fresh[k--];
 	p->ngone += p->nfresh;
 	p->nfresh = 0;
 }
 
 void
+gone_reserve(Pend *p, int n)
+{
+	PEND_GROW(p->dels, p->ndels, p->dels_cap, n);
+	PEND_GROW(p->gone, Max(p->ndels, p->ngone + p->nfresh), p->gone_cap, n);
+
+	/* Inserts and merges together cost least if the small array has the square root's size. */
+	if (p->fresh_cap < FRESH_MIN ? p->nfresh + n > p->fresh_cap
+		: (int64) p->fresh_cap * p->fresh_cap < 4 * (int64) p->ngone)
+		PEND_GROW(p->fresh, p->fresh_cap, p->fresh_cap, 1);
+}
+
+void
 pend_add_deletion(Pend *p, StreamId id, bool own, bool again, uint32 flags)
 {
+	Gone		gone = {id, (flags & STREAM_DEL_KEEPREF) != 0};
 	int			at;
 
-	if ((flags & STREAM_DEL_KEEPREF) != 0)
-	{
-		p->nkeep++;
-		p->nkept = -1;
-	}
-	p->nagain += again;
 	p->dels[p->ndels++] = (Deletion) {id, own, again, flags, GetCurrentSubTransactionId(), GetCurrentTransactionId(),
 	pend_clock(true)};
 	if (p->gone_stale)
@@ -85,14 +117,14 @@ pend_add_deletion(Pend *p, StreamId id, bool own, bool again, uint32 flags)
 	if (p->nfresh == p->fresh_cap)
 		merge_fresh(p);
 	/* ids mostly come in rising order */
-	if (p->nfresh == 0 && (p->ngone == 0 || sid_cmp(p->gone[p->ngone - 1], id) < 0))
+	if (p->nfresh == 0 && (p->ngone == 0 || sid_cmp(p->gone[p->ngone - 1].id, id) < 0))
 	{
-		p->gone[p->ngone++] = id;
+		p->gone[p->ngone++] = gone;
 		return;
 	}
 	at = ids_from(p->fresh, p->nfresh, id);
-	memmove(&p->fresh[at + 1], &p->fresh[at], (p->nfresh - at) * sizeof(StreamId));
-	p->fresh[at] = id;
+	memmove(&p->fresh[at + 1], &p->fresh[at], (p->nfresh - at) * sizeof(Gone));
+	p->fresh[at] = gone;
 	p->nfresh++;
 }
 
@@ -103,18 +135,9 @@ dels_cut(Pend *p, int from, int to)
 	p->cuts++;
 	if (to - from > 16)
 		p->gone_stale = true;
-	for (int i = from; i < to; i++)
-	{
-		if ((p->dels[i].flags & STREAM_DEL_KEEPREF) != 0)
-		{
-			p->nkeep--;
-			p->nkept = -1;
-		}
-		p->nagain -= p->dels[i].again;
-	}
 	for (int i = from; i < to && !p->gone_stale; i++)
-		if (!ids_remove(p->fresh, &p->nfresh, p->dels[i].id))
-			(void) ids_remove(p->gone, &p->ngone, p->dels[i].id);
+		if (!ids_remove(p->fresh, &p->nfresh, gone_of(&p->dels[i])))
+			(void) ids_remove(p->gone, &p->ngone, gone_of(&p->dels[i]));
 }
 
 /* Take them back from the stream's index. */
@@ -129,7 +152,7 @@ dels_unregister(Pend *p, int from, int to)
 void
 gone_free(Pend *p)
 {
-	void	   *arrays[] = {p->gone, p->fresh, p->kept};
+	void	   *arrays[] = {p->gone, p->fresh};
 
 	for (int i = 0; i < lengthof(arrays); i++)
 		if (arrays[i] != NULL)
@@ -139,36 +162,21 @@ gone_free(Pend *p)
 static int
 id_cmp(const void *a, const void *b)
 {
-	return sid_cmp(*(const StreamId *) a, *(const StreamId *) b);
-}
-
-/* The sorted ids of deletions that leave pending records alone; may raise. */
-static void
-refresh_kept(Pend *p)
-{
-	p->nkept = 0;
-	PEND_GROW(p->kept, 0, p->kept_cap, p->nkeep);
-	for (int i = 0; i < p->ndels; i++)
-		if ((p->dels[i].flags & STREAM_DEL_KEEPREF) != 0)
-			p->kept[p->nkept++] = p->dels[i].id;
-	if (p->nkept > 1)
-		qsort(p->kept, p->nkept, sizeof(StreamId), id_cmp);
+	return sid_cmp(((const Gone *) a)->id, ((const Gone *) b)->id);
 }
 
 void
 pend_refresh(Pend *p)
 {
-	if (p->nkept != p->nkeep)
-		refresh_kept(p);
 	if (!p->gone_stale)
 		return;
 	Assert(p->gone_cap >= p->ndels);	/* all of them were in it */
 	for (int i = 0; i < p->ndels; i++)
-		p->gone[i] = p->dels[i].id;
+		p->gone[i] = gone_of(&p->dels[i]);
 	p->ngone = p->ndels;
 	p->nfresh = 0;
 	if (p->ngone > 1)
-		qsort(p->gone, p->ngone, sizeof(StreamId), id_cmp);
+		qsort(p->gone, p->ngone, sizeof(Gone), id_cmp);
 	p->gone_stale = false;
 }
 
@@ -188,15 +196,8 @@ pend_any_deleted(const Pend *p, StreamId lo, StreamId hi)
 bool
 pend_refs_gone(const Pend *p, StreamId id)
 {
-	if (sid_cmp(id, p->trim_refs) < 0)
-		return true;
-	if (!pend_any_deleted(p, id, id))
-		return false;
-	if (p->nkeep == 0 || !ids_any(p->kept, p->nkept, id, id))
-		return true;
-	/* deleted first with its records left alone, then for those */
-	for (int i = p->nagain > 0 ? 0 : p->ndels; i < p->ndels; i++)
-		if (p->dels[i].again && sid_cmp(p->dels[i].id, id) == 0)
-			return true;
-	return false;
+	Gone		with_refs = {id, false};
+
+	return sid_cmp(id, p->trim_refs) < 0 || ids_find(p->gone, p->ngone, with_refs) >= 0 ||
+		ids_find(p->fresh, p->nfresh, with_refs) >= 0;
 }

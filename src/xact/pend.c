@@ -162,12 +162,7 @@ pend_prepare(Pend *p, int ndels)
 		(void) strm_room_for(0);
 	PEND_GROW(p->chunks, p->nchunks, p->chunks_cap, 1);
 	if (ndels > 0)
-	{
-		PEND_GROW(p->dels, p->ndels, p->dels_cap, ndels);
-		PEND_GROW(p->gone, p->ngone + p->nfresh, p->gone_cap, ndels);
-		if (p->nfresh == p->fresh_cap && p->fresh_cap < PEND_FRESH_MAX)
-			PEND_GROW(p->fresh, p->nfresh, p->fresh_cap, 1);
-	}
+		gone_reserve(p, ndels);
 	PEND_GROW(p->trims, p->ntrims, p->trims_cap, 1);
 	pend_touch(p);
 	return GetCurrentTransactionId();

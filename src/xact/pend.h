@@ -170,21 +170,16 @@ typedef struct Pend
 	 * does not come in rising order
 	 */
 	bool		gone_stale;		/* to be made anew: pend_refresh */
-	StreamId   *gone;
+	struct Gone *gone;
 	int			ngone;
 	int			gone_cap;
-	StreamId   *fresh;
+	struct Gone *fresh;
 	int			nfresh;
 	int			fresh_cap;
 	StreamId	trim_to;		/* of the last trim, 0-0 if there is none */
 	StreamId	trim_refs;		/* of the last that took pending records along */
 	uint64		trim_place;		/* of both on the shelf */
 	uint64		refs_place;
-	int			nkeep;			/* deletions that leave them; their ids, sorted: */
-	StreamId   *kept;
-	int			nkept;			/* other than nkeep: to be made anew */
-	int			kept_cap;
-	int			nagain;			/* deletions just for pending records */
 	uint32		cuts;			/* how often entries or deletions were taken back */
 
 	/* while committing */
@@ -308,8 +303,7 @@ extern void dels_unregister(Pend *p, int from, int to);
 
 /* --- gone.c: what is deleted --- */
 
-#define PEND_FRESH_MAX	512		/* ids in Pend.fresh */
-
+extern void gone_reserve(Pend *p, int n);	/* room for this many calls of pend_add_deletion */
 extern void pend_add_deletion(Pend *p, StreamId id, bool own, bool again, uint32 flags);
 extern void gone_free(Pend *p);
 extern void pend_refresh(Pend *p);	/* brings gone up to date */

@@ -283,6 +283,12 @@ def many(call: str, view: str, size: int) -> Instructions:
                         runs=1, warmup=0, progress=f"SELECT count(*) FROM stream.{view}")
 
 
+def deleting(entries: int, statement: str, *setup: str) -> Instructions:
+    """One transaction that deletes entries, per entry."""
+    return Instructions((*stream(entries), *setup), (statement,), runs=1, warmup=0,
+                        progress="SELECT -xlen('q')")
+
+
 def wide(columns: int, statement: str) -> Instructions:
     """A statement on 100 rows of a foreign table, per value.  Each row has its NULL elsewhere."""
     names = ", ".join(f"c{i} int" for i in range(columns))
@@ -320,6 +326,12 @@ def cliffs() -> Iterator[Cost]:
         "consumers": (500, lambda n: many(
             "xgroup_createconsumer('q', 'g', 'c' || n)", "consumers", n)),
         "groups": (500, lambda n: many("xgroup_create('q', 'g' || n)", "groups", n)),
+        "delete_keepref": (500, lambda n: deleting(
+            n, """SELECT sum(xack('q', 'g', id) + (SELECT result FROM xdelex('q', id, 'KEEPREF')))
+                  FROM xrange('q')""", f"SELECT count(*) FROM {read(0)}")),
+        "delete_groups": (10, lambda n: deleting(
+            5000, "SELECT xdel('q', array_agg(id)) FROM xrange('q')",
+            f"SELECT count(xgroup_create('q', 'g' || n)) FROM generate_series(1, {n}) n")),
         "wide_select": (100, lambda n: wide(n, "TABLE q")),
         "wide_insert": (100, lambda n: wide(n, "INSERT INTO q TABLE heap"))}
     for name, (size, workload) in workloads.items():

@@ -558,6 +558,31 @@ delete_some(Model *m)
 	}
 }
 
+/* A batch of mixed deletions, dense or sparse, with some ids twice. */
+static void
+delete_batch(Model *m)
+{
+	StreamDel	dels[24];
+	uint32_t	n = 0;
+	uint32_t	existed = 0;
+	int			from = (int) unit_between(1, NIDS - 1);
+	int			step = (int) unit_between(2, 24);
+
+	for (int i = from; i < NIDS && n < 24; i += (int) unit_below((uint64_t) step))
+	{
+		dels[n] = (StreamDel) {id_at(i), (uint32_t) unit_below(4)};
+		for (int k = 0; k < NGROUPS; k++)
+			if (!(dels[n].flags & STREAM_DEL_KEEPREF))
+				m->g[k].r[i].has = false;
+		existed += m->live[i];
+		m->live[i] = false;
+		n++;
+	}
+	CHECK_EQ(stream_del_batch(A(m), &m->s, dels, n), existed);
+	for (int k = 0; k < NGROUPS; k++)
+		drop_empty_gaps(m, &m->g[k]);
+}
+
 static void
 trim_some(Model *m)
 {
@@ -830,7 +855,10 @@ change_stream(Model *m)
 		case 1:
 		case 2:
 		case 3:
-			delete_some(m);
+			if (unit_one_in(6))
+				delete_batch(m);
+			else
+				delete_some(m);
 			break;
 		default:
 			add_some(m);
