@@ -37,6 +37,9 @@ typedef struct Image
 
 /* False: the stream is gone. */
 extern bool image_take(Target *t, Image *image);
+
+/* Open only the entries of a range, leaving info and view alone. */
+extern void image_entries(Target *t, StreamId lo, StreamId hi, Image *image);
 extern bool image_next(EntrySource *source, StreamId *id, const uint8 **fields);
 
 /* After its entries were read.  False: the stream was dropped meanwhile, so some may be missing. */

@@ -275,13 +275,23 @@ image_next(EntrySource *source, StreamId *id, const uint8 **fields)
 	return true;
 }
 
+void
+image_entries(Target *t, StreamId lo, StreamId hi, Image *image)
+{
+	OwnView		own;
+
+	own_view(t, &own);
+	image->entries.next = image_next;
+	image->fields = (FieldsBuf) {0};
+	image->reader = reader_open_at(t, GetActiveSnapshot(), &own, lo, hi, false, 0);
+}
+
 bool
 image_take(Target *t, Image *image)
 {
 	DumpInfo   *info = &image->info;
-	OwnView		own;
 
-	*image = (Image) {.entries.next = image_next};
+	*info = (DumpInfo) {0};
 	take_groups(t, info);
 	if (!view_take(t, &image->view))
 		return false;
@@ -289,9 +299,7 @@ image_take(Target *t, Image *image)
 	info->max_deleted_id = image->view.max_deleted_id;
 	info->entries_added = image->view.entries_added;
 	take_pairs(t, &image->view, info);
-	own_view(t, &own);
-	image->reader = reader_open_at(t, GetActiveSnapshot(), &own, STREAMID_MIN, info->last_id,
-								   false, 0);
+	image_entries(t, STREAMID_MIN, info->last_id, image);
 	return true;
 }
 

@@ -12,16 +12,15 @@
 #include "api/common.h"
 #include "api/expiry.h"
 #include "api/image.h"
+#include "api/result_size.h"
 #include "api/transfer.h"
 #include "command/deadline.h"
 #include "command/install.h"
 #include "store/memory.h"
 
-/* Decoding may allocate this many times stream.memory; what needs more could not be stored. */
-#define DECODE_FACTOR	8
-#define CHUNK_OVERHEAD	16
-
-static uint64 decode_bytes;		/* allocated for the current payload */
+/* While a payload is opened: the memory that its groups and idempotency keys take. */
+static bool decoding_header;
+static uint64 header_bytes;
 
 /* Returns the caller's context. */
 static MemoryContext
@@ -47,14 +46,37 @@ resize(void *block, size_t size)
 /* --- DUMP --- */
 
 static void
-check_dump_size(const DumpWriter *w, KeyArg key)
+check_dump_size(Size size, KeyArg key)
 {
-	if (w->out.len > MaxAllocSize)
+	if (size > MaxAllocSize)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("stream \"%.*s\" is too large for a payload of 1 GB",
 						(int) key.len, key.name),
 				 errhint("Use the migration script, which copies a stream in pages.")));
+}
+
+/* Refuse a payload of `size` bytes so far if the entries after this id will not fit in. */
+static void
+measure_dump(Target *t, KeyArg key, const DumpFormat *format, Size size, StreamId after)
+{
+	Image		rest;
+	DumpWriter	w;
+	StreamId	id;
+	const uint8 *fields;
+
+	if (!sid_next(&after))
+		return;
+	image_entries(t, after, STREAMID_MAX, &rest);
+	dump_begin(&w, format, 0, resize);
+	for (w.out.len = 0; image_next(&rest.entries, &id, &fields); w.out.len = 0)
+	{
+		CHECK_FOR_INTERRUPTS();
+		dump_add(&w, id, fields);
+		size += w.out.len;
+		check_dump_size(size, key);
+	}
+	(void) image_close(t, &rest);
 }
 
 static bytea *
@@ -64,6 +86,7 @@ dump_stream(Target *t, KeyArg key, const DumpFormat *format, MemoryContext calle
 	DumpWriter	w;
 	StreamId	id;
 	const uint8 *fields;
+	bool		measured = false;
 
 	if (!image_take(t, &image))
 		return NULL;
@@ -75,12 +98,17 @@ dump_stream(Target *t, KeyArg key, const DumpFormat *format, MemoryContext calle
 	{
 		CHECK_FOR_INTERRUPTS();
 		dump_add(&w, id, fields);
-		check_dump_size(&w, key);
+		check_dump_size(w.out.len, key);
+		if (!measured && w.out.len > RESULT_UNMEASURED_MAX)
+		{
+			measure_dump(t, key, format, w.out.len, id);
+			measured = true;
+		}
 	}
 	if (!image_close(t, &image))
 		return NULL;
 	dump_finish(&w, &image.info);
-	check_dump_size(&w, key);
+	check_dump_size(w.out.len, key);
 	SET_VARSIZE(w.out.data, w.out.len);
 	return (bytea *) w.out.data;
 }
@@ -125,14 +153,26 @@ raise_bad_payload(const char *detail)
 			 errhint("A payload is the result of DUMP or xdump() for a stream.")));
 }
 
-/* A small payload can unpack to far more than the server has. */
+/*
+ * A small payload can unpack to far more than the server has.  Its groups and keys together, and
+ * each node, take less memory here than they would in shared memory.  So whatever exceeds
+ * stream.memory is refused from its declared length.
+ */
 static void *
 resize_bounded(void *block, size_t size)
 {
-	decode_bytes += size + CHUNK_OVERHEAD;
-	if (decode_bytes > DECODE_FACTOR * strm_memory_size())
-		strm_raise_full_for(decode_bytes);
-	return resize(block, size);
+	uint64		needed = size;
+
+	if (decoding_header)
+	{
+		header_bytes -= block != NULL ? GetMemoryChunkSpace(block) : 0;
+		needed += header_bytes;
+	}
+	if (needed > strm_memory_size())
+		strm_raise_full_for(needed);
+	block = resize(block, size);
+	header_bytes += decoding_header ? GetMemoryChunkSpace(block) : 0;
+	return block;
 }
 
 static bool
@@ -201,9 +241,11 @@ api_restore(KeyArg key, const char *payload, Size len, bool replace, int64 deadl
 	if (!strm_install_begin(db, key.name, key.len, replace, &t))
 		strm_raise_exists(key.name, key.len);
 	caller = enter_scratch();
-	decode_bytes = 0;
+	decoding_header = true;
+	header_bytes = 0;
 	if (!dump_open(&source.reader, (const uint8 *) payload, len, resize_bounded))
 		raise_bad_payload(source.reader.error);
+	decoding_header = false;
 	adopt_groups(info);
 	settings = settings_of(info, t.node_max_bytes, t.node_max_entries);
 	image_install(&t, info, &source.entries, &settings);

@@ -3,267 +3,280 @@
  *	  xinfo_stream, xinfo_stream_full, xinfo_groups, xinfo_consumers: Redis'
  *	  XINFO.
  *
- * A stream is shown as jsonb.  Keys and their order are those of XINFO STREAM.
+ * A stream is shown as jsonb, with the keys of XINFO STREAM.
  * All need SELECT on the stream; a stream or group that is missing is 42704.
  */
 #include "postgres.h"
 
-#include "utils/builtins.h"
-#include "utils/fmgrprotos.h"
-#include "utils/jsonb.h"
-#include "utils/numeric.h"
+#include "miscadmin.h"
+#include "utils/memutils.h"
 
 #include "api/fetch.h"
-#include "api/inspect.h"
+#include "api/pending.h"
+#include "api/result_size.h"
 #include "sqlfn/groupfn.h"
+#include "types/idtext.h"
+#include "types/jsonb_writer.h"
 
 static void
-push_key(JsonbInState *state, const char *key)
+push_key(JsonbWriter *w, const char *key)
 {
-	JsonbValue	v = {.type = jbvString};
-
-	v.val.string.val = unconstify(char *, key);
-	v.val.string.len = strlen(key);
-	pushJsonbValue(state, WJB_KEY, &v);
+	jsonb_write_string(w, key, strlen(key));
 }
 
 static void
-push_text(JsonbInState *state, JsonbIteratorToken tok, const char *s, int len)
+push_number(JsonbWriter *w, const char *key, int64 n)
 {
-	JsonbValue	v = {.type = jbvString};
-
-	v.val.string.val = unconstify(char *, s);
-	v.val.string.len = len;
-	pushJsonbValue(state, tok, &v);
+	push_key(w, key);
+	jsonb_write_int(w, n);
 }
 
-/* A number under a key, or (NULL) as the next element. */
+/* An id under a key, or (NULL) on its own. */
 static void
-push_number(JsonbInState *state, const char *key, int64 n)
+push_id(JsonbWriter *w, const char *key, StreamId id)
 {
-	JsonbValue	v = {.type = jbvNumeric};
+	char		buf[IDTEXT_OUT_MAX];
 
 	if (key != NULL)
-		push_key(state, key);
-	v.val.numeric = int64_to_numeric(n);
-	pushJsonbValue(state, key != NULL ? WJB_VALUE : WJB_ELEM, &v);
+		push_key(w, key);
+	jsonb_write_string(w, buf, idtext_print(id, buf));
 }
 
-static void
-push_id(JsonbInState *state, const char *key, StreamId id)
+/* Returns the next element. */
+static const uint8 *
+push_element(JsonbWriter *w, const uint8 *p, bool is_name)
 {
-	char	   *s = psprintf(UINT64_FORMAT "-" UINT64_FORMAT, id.ms, id.seq);
+	LpValue		v;
 
-	push_key(state, key);
-	push_text(state, WJB_VALUE, s, strlen(s));
+	lp_get(p, &v);
+	if (fields_is_text(&v))
+		jsonb_write_string(w, v.str, v.len);
+	else
+	{
+		MemoryContext scratch = AllocSetContextCreate(CurrentMemoryContext, "stream field",
+													  ALLOCSET_DEFAULT_SIZES);
+		MemoryContext before = MemoryContextSwitchTo(scratch);
+		text	   *shown = streamfields_show(p, is_name);
+
+		jsonb_write_string(w, VARDATA_ANY(shown), VARSIZE_ANY_EXHDR(shown));
+		MemoryContextSwitchTo(before);
+		MemoryContextDelete(scratch);
+	}
+	return lp_next(p);
 }
 
 /* [id, [name, value, ...]] */
 static void
-push_entry(JsonbInState *state, const NodeEntry *e)
+push_entry(JsonbWriter *w, const NodeEntry *e)
 {
 	StreamFields *f = entry_fields(e);
-	char	   *s = psprintf(UINT64_FORMAT "-" UINT64_FORMAT, e->id.ms, e->id.seq);
-	bool		is_name = true;
+	JsonbMark	entry = jsonb_open(w);
+	JsonbMark	fields;
 
-	pushJsonbValue(state, WJB_BEGIN_ARRAY, NULL);
-	push_text(state, WJB_ELEM, s, strlen(s));
-	pushJsonbValue(state, WJB_BEGIN_ARRAY, NULL);
-	for (const uint8 *p = lp_first(streamfields_lp(f)); !lp_at_end(p); p = lp_next(p))
-	{
-		text	   *shown = streamfields_show(p, is_name);
-
-		push_text(state, WJB_ELEM, VARDATA_ANY(shown), VARSIZE_ANY_EXHDR(shown));
-		is_name = !is_name;
-	}
-	pushJsonbValue(state, WJB_END_ARRAY, NULL);
-	pushJsonbValue(state, WJB_END_ARRAY, NULL);
+	push_id(w, NULL, e->id);
+	fields = jsonb_open(w);
+	for (const uint8 *p = lp_first(streamfields_lp(f)); !lp_at_end(p);)
+		p = push_element(w, push_element(w, p, true), false);
+	jsonb_close_array(w, fields);
+	jsonb_close_array(w, entry);
 	pfree(f);
 }
 
 /* The first or last entry under a key, or null. */
 static void
-push_outermost(JsonbInState *state, const char *key, Target *t, bool last)
+push_outermost(JsonbWriter *w, const char *key, Target *t, bool last)
 {
 	Reader	   *r = reader_open(t, STREAMID_MIN, STREAMID_MAX, last, 1);
 	NodeEntry	e;
 
-	push_key(state, key);
+	push_key(w, key);
 	if (reader_next(r, &e))
-		push_entry(state, &e);
+		push_entry(w, &e);
 	else
-	{
-		JsonbValue	null = {.type = jbvNull};
-
-		pushJsonbValue(state, WJB_VALUE, &null);
-	}
+		jsonb_write_null(w);
 	reader_close(r);
 }
 
 /* The first `count` entries, 0: all of them. */
 static void
-push_entries(JsonbInState *state, Target *t, int64 count)
+push_entries(JsonbWriter *w, Target *t, int64 count)
 {
 	Reader	   *r = reader_open(t, STREAMID_MIN, STREAMID_MAX, false, count);
 	NodeEntry	e;
+	JsonbMark	entries;
 
-	push_key(state, "entries");
-	pushJsonbValue(state, WJB_BEGIN_ARRAY, NULL);
+	push_key(w, "entries");
+	entries = jsonb_open(w);
 	for (int64 n = 0; (count == 0 || n < count) && reader_next(r, &e); n++)
-		push_entry(state, &e);
-	pushJsonbValue(state, WJB_END_ARRAY, NULL);
+		push_entry(w, &e);
+	jsonb_close_array(w, entries);
 	reader_close(r);
 }
 
 /* A number, or null where it is unknown. */
 static void
-push_known(JsonbInState *state, const char *key, int64 n)
+push_known(JsonbWriter *w, const char *key, int64 n)
 {
-	JsonbValue	null = {.type = jbvNull};
-
+	push_key(w, key);
 	if (n >= 0)
-	{
-		push_number(state, key, n);
-		return;
-	}
-	push_key(state, key);
-	pushJsonbValue(state, WJB_VALUE, &null);
+		jsonb_write_int(w, n);
+	else
+		jsonb_write_null(w);
 }
 
 static void
-push_name(JsonbInState *state, const char *name, uint32 len)
+push_name(JsonbWriter *w, const char *name, uint32 len)
 {
-	push_key(state, "name");
-	push_text(state, WJB_VALUE, name, len);
+	push_key(w, "name");
+	jsonb_write_string(w, name, len);
 }
 
-/* The first `count` pending records of a group, or of one of its consumers.
- * Each is [id, owner ("" of a released one), time of delivery in ms,
- * deliveries]; for a consumer without the owner. */
-static void
-push_pending(JsonbInState *state, GroupTarget *gt, int64 count, const ConsumerView *of)
+typedef struct RecordList
 {
-	PendingView *rows;
-	int			n = strm_pending_view(gt, STREAMID_MIN, STREAMID_MAX, count == 0 ? PG_INT64_MAX : count,
-									  of ? of->name : NULL, of ? of->len : 0, of != NULL, 0, &rows);
+	JsonbWriter *w;
+	bool		with_owner;
+} RecordList;
 
-	push_key(state, "pending");
-	pushJsonbValue(state, WJB_BEGIN_ARRAY, NULL);
-	for (int i = 0; i < n; i++)
-	{
-		char	   *id = psprintf(UINT64_FORMAT "-" UINT64_FORMAT, rows[i].id.ms, rows[i].id.seq);
+/* [id, owner ("" of a released one), time of delivery in ms, deliveries] */
+static void
+push_record(void *arg, const PendingView *row, uint64 now)
+{
+	const RecordList *list = arg;
+	JsonbWriter *w = list->w;
+	JsonbMark	record = jsonb_open(w);
 
-		pushJsonbValue(state, WJB_BEGIN_ARRAY, NULL);
-		push_text(state, WJB_ELEM, id, strlen(id));
-		if (of == NULL)
-			push_text(state, WJB_ELEM, rows[i].consumer ? rows[i].consumer : "", rows[i].consumer_len);
-		push_number(state, NULL, rows[i].owned ? (int64) strm_clock_shown(rows[i].time) : 0);
-		push_number(state, NULL, (int64) rows[i].deliveries);
-		pushJsonbValue(state, WJB_END_ARRAY, NULL);
-	}
-	pushJsonbValue(state, WJB_END_ARRAY, NULL);
+	push_id(w, NULL, row->id);
+	if (list->with_owner)
+		jsonb_write_string(w, row->consumer ? row->consumer : "", row->consumer_len);
+	jsonb_write_int(w, row->owned ? (int64) strm_clock_shown(row->time) : 0);
+	jsonb_write_int(w, (int64) row->deliveries);
+	jsonb_close_array(w, record);
+}
+
+/* The first `count` pending records of a group, or of one of its consumers. */
+static void
+push_pending(JsonbWriter *w, GroupTarget *gt, int64 count, const ConsumerView *of)
+{
+	PendingRequest request = {STREAMID_MIN, STREAMID_MAX, count == 0 ? COUNT_ALL : count};
+	RecordList	list = {w, of == NULL};
+	JsonbMark	records;
+
+	if (of != NULL)
+		request.consumer = (NameArg) {of->name, of->len};
+	push_key(w, "pending");
+	records = jsonb_open(w);
+	if (of == NULL || of->pending > 0)
+		(void) api_each_pending_of(gt, &request, push_record, &list);
+	jsonb_close_array(w, records);
 }
 
 static void
-push_consumers(JsonbInState *state, GroupTarget *gt, int64 count)
+push_consumers(JsonbWriter *w, GroupTarget *gt, int64 count)
 {
 	ConsumerView *consumers;
 	int			n = strm_consumers_view(gt, &consumers);
+	JsonbMark	all;
 
-	push_key(state, "consumers");
-	pushJsonbValue(state, WJB_BEGIN_ARRAY, NULL);
+	push_key(w, "consumers");
+	all = jsonb_open(w);
 	for (int i = 0; i < n; i++)
 	{
 		ConsumerView *c = &consumers[i];
+		JsonbMark	consumer = jsonb_open(w);
 
-		pushJsonbValue(state, WJB_BEGIN_OBJECT, NULL);
-		push_name(state, c->name, c->len);
-		push_number(state, "seen-time", (int64) strm_clock_shown(c->seen));
-		push_number(state, "active-time", c->active == 0 ? -1 : (int64) strm_clock_shown(c->active));
-		push_number(state, "pel-count", c->pending);
-		push_pending(state, gt, count, c);
-		pushJsonbValue(state, WJB_END_OBJECT, NULL);
+		CHECK_FOR_INTERRUPTS();
+		push_name(w, c->name, c->len);
+		push_number(w, "seen-time", (int64) strm_clock_shown(c->seen));
+		push_number(w, "active-time", c->active == 0 ? -1 : (int64) strm_clock_shown(c->active));
+		push_number(w, "pel-count", c->pending);
+		push_pending(w, gt, count, c);
+		jsonb_close_object(w, consumer);
+		pfree(c->name);
 	}
-	pushJsonbValue(state, WJB_END_ARRAY, NULL);
+	jsonb_close_array(w, all);
+	pfree(consumers);
 }
 
 /* The groups in full. */
 static void
-push_groups(JsonbInState *state, Target *t, int64 count)
+push_groups(JsonbWriter *w, Target *t, int64 count)
 {
 	GroupView  *groups;
 	int			n = strm_groups_view(t, &groups);
+	JsonbMark	all;
 
-	push_key(state, "groups");
-	pushJsonbValue(state, WJB_BEGIN_ARRAY, NULL);
+	push_key(w, "groups");
+	all = jsonb_open(w);
 	for (int i = 0; i < n; i++)
 	{
 		GroupView  *g = &groups[i];
 		GroupTarget gt = {*t, g->name, g->len};
+		JsonbMark	group = jsonb_open(w);
 
-		pushJsonbValue(state, WJB_BEGIN_OBJECT, NULL);
-		push_name(state, g->name, g->len);
-		push_id(state, "last-delivered-id", g->cursor);
-		push_known(state, "entries-read", g->entries_read);
-		push_number(state, "lag", g->lag);
-		push_number(state, "pel-count", g->pending);
-		push_number(state, "nacked-count", g->released);
-		push_pending(state, &gt, count, NULL);
-		push_consumers(state, &gt, count);
-		pushJsonbValue(state, WJB_END_OBJECT, NULL);
+		push_name(w, g->name, g->len);
+		push_id(w, "last-delivered-id", g->cursor);
+		push_known(w, "entries-read", g->entries_read);
+		push_number(w, "lag", g->lag);
+		push_number(w, "pel-count", g->pending);
+		push_number(w, "nacked-count", g->released);
+		push_pending(w, &gt, count, NULL);
+		push_consumers(w, &gt, count);
+		jsonb_close_object(w, group);
 	}
-	pushJsonbValue(state, WJB_END_ARRAY, NULL);
+	jsonb_close_array(w, all);
 }
 
 static void
-push_limits(JsonbInState *state, const StreamLimits *l)
+push_limits(JsonbWriter *w, const StreamLimits *l)
 {
 	const char *refs = l->flags & LIMITS_ACKED ? "ACKED" : "DELREF";
-	JsonbValue	deletes = {.type = jbvBool};
 
-	push_number(state, "maxlen", l->maxlen);
-	push_number(state, "maxage", l->maxage);
-	push_number(state, "maxbytes", l->maxbytes);
-	push_key(state, "refs");
-	push_text(state, WJB_VALUE, refs, strlen(refs));
-	deletes.val.boolean = (l->flags & LIMITS_DELETE_ACKED) != 0;
-	push_key(state, "delete-acked");
-	pushJsonbValue(state, WJB_VALUE, &deletes);
+	push_number(w, "maxlen", l->maxlen);
+	push_number(w, "maxage", l->maxage);
+	push_number(w, "maxbytes", l->maxbytes);
+	push_key(w, "refs");
+	jsonb_write_string(w, refs, strlen(refs));
+	push_key(w, "delete-acked");
+	jsonb_write_bool(w, (l->flags & LIMITS_DELETE_ACKED) != 0);
 }
 
 /* Find the stream and begin the answer with what both forms tell.  42704 if
  * it is missing. */
-static void
-info_begin(JsonbInState *state, const char *command, KeyArg key, Target *t)
+static JsonbMark
+info_begin(JsonbWriter *w, const char *command, KeyArg key, Target *t)
 {
+	JsonbMark	info = jsonb_open(w);
 	View		v;
 
 	api_stream_info(command, key, t, &v);
-	pushJsonbValue(state, WJB_BEGIN_OBJECT, NULL);
-	push_number(state, "length", v.length);
-	push_number(state, "radix-tree-keys", v.nodes);
-	push_number(state, "radix-tree-nodes", v.rax_nodes);
-	push_id(state, "last-generated-id", v.last_id);
-	push_id(state, "max-deleted-entry-id", v.max_deleted_id);
-	push_number(state, "entries-added", v.entries_added);
-	push_id(state, "recorded-first-entry-id", api_first_id(t));
-	push_number(state, "idmp-duration", v.idmp_duration);
-	push_number(state, "idmp-maxsize", v.idmp_maxsize);
-	push_number(state, "pids-tracked", v.producers);
-	push_number(state, "iids-tracked", v.iids);
-	push_number(state, "iids-added", v.iids_added);
-	push_number(state, "iids-duplicates", v.iids_duplicates);
-	push_number(state, "node-max-bytes", v.node_max_bytes);
-	push_number(state, "node-max-entries", v.node_max_entries);
+	push_number(w, "length", v.length);
+	push_number(w, "radix-tree-keys", v.nodes);
+	push_number(w, "radix-tree-nodes", v.rax_nodes);
+	push_id(w, "last-generated-id", v.last_id);
+	push_id(w, "max-deleted-entry-id", v.max_deleted_id);
+	push_number(w, "entries-added", v.entries_added);
+	push_id(w, "recorded-first-entry-id", api_first_id(t));
+	push_number(w, "idmp-duration", v.idmp_duration);
+	push_number(w, "idmp-maxsize", v.idmp_maxsize);
+	push_number(w, "pids-tracked", v.producers);
+	push_number(w, "iids-tracked", v.iids);
+	push_number(w, "iids-added", v.iids_added);
+	push_number(w, "iids-duplicates", v.iids_duplicates);
+	push_number(w, "node-max-bytes", v.node_max_bytes);
+	push_number(w, "node-max-entries", v.node_max_entries);
 	if (!limits_none(&v.limits))
-		push_limits(state, &v.limits);
+		push_limits(w, &v.limits);
+	return info;
 }
 
-static Datum
-info_end(JsonbInState *state)
+static void
+refuse_info(void)
 {
-	pushJsonbValue(state, WJB_END_OBJECT, NULL);
-	return JsonbPGetDatum(JsonbValueToJsonb(state->result));
+	ereport(ERROR,
+			(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+			 errmsg("result of xinfo_stream() would exceed 256 MB"),
+			 errdetail("It includes the first and the last entry."),
+			 errhint("Use the view stream.streams.")));
 }
 
 /*
@@ -273,15 +286,43 @@ PG_FUNCTION_INFO_V1(stream_xinfo_stream);
 Datum
 stream_xinfo_stream(PG_FUNCTION_ARGS)
 {
-	JsonbInState state = {0};
+	JsonbWriter w;
+	JsonbMark	info;
 	Target		t;
 	GroupView  *groups;
 
-	info_begin(&state, "xinfo_stream()", arg_key(fcinfo, 0), &t);
-	push_number(&state, "groups", strm_groups_view(&t, &groups));
-	push_outermost(&state, "first-entry", &t, false);
-	push_outermost(&state, "last-entry", &t, true);
-	return info_end(&state);
+	jsonb_writer_init(&w, JSONB_BYTES_MAX, refuse_info);
+	info = info_begin(&w, "xinfo_stream()", arg_key(fcinfo, 0), &t);
+	push_number(&w, "groups", strm_groups_view(&t, &groups));
+	push_outermost(&w, "first-entry", &t, false);
+	push_outermost(&w, "last-entry", &t, true);
+	jsonb_close_object(&w, info);
+	PG_RETURN_JSONB_P(jsonb_writer_finish(&w));
+}
+
+static void
+refuse_full_info(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+			 errmsg("result of xinfo_stream_full() would exceed 256 MB"),
+			 errhint("Pass a smaller count, or read rows with xrange() and xpending().")));
+}
+
+/* Returns NULL if the result is larger than `keep`, but within the limit. */
+static Jsonb *
+full_info(KeyArg key, int64 count, Size keep)
+{
+	JsonbWriter w;
+	JsonbMark	info;
+	Target		t;
+
+	jsonb_writer_init(&w, keep, refuse_full_info);
+	info = info_begin(&w, "xinfo_stream_full()", key, &t);
+	push_entries(&w, &t, count);
+	push_groups(&w, &t, count);
+	jsonb_close_object(&w, info);
+	return jsonb_writer_finish(&w);
 }
 
 #define FULL_COUNT		10
@@ -294,16 +335,14 @@ PG_FUNCTION_INFO_V1(stream_xinfo_stream_full);
 Datum
 stream_xinfo_stream_full(PG_FUNCTION_ARGS)
 {
+	KeyArg		key = arg_key(fcinfo, 0);
 	int64		count = arg_int64(fcinfo, 1, FULL_COUNT);
-	JsonbInState state = {0};
-	Target		t;
+	Jsonb	   *info;
 
-	info_begin(&state, "xinfo_stream_full()", arg_key(fcinfo, 0), &t);
 	if (count < 0)
 		count = FULL_COUNT;
-	push_entries(&state, &t, count);
-	push_groups(&state, &t, count);
-	return info_end(&state);
+	info = full_info(key, count, RESULT_UNMEASURED_MAX);
+	PG_RETURN_JSONB_P(info != NULL ? info : full_info(key, count, JSONB_BYTES_MAX));
 }
 
 /*

@@ -11,7 +11,7 @@
 #include "utils/jsonb.h"
 #include "utils/numeric.h"
 
-#include "api/inspect.h"
+#include "api/pending.h"
 #include "sqlfn/groupfn.h"
 
 /* {"consumer": pending, ...} of the consumers that have any. */
@@ -71,6 +71,16 @@ stream_xpending_summary(PG_FUNCTION_ARGS)
 	return (Datum) 0;
 }
 
+static void
+put_record(void *fcinfo, const PendingView *row, uint64 now)
+{
+	Datum		values[PENDING_COLUMNS];
+	bool		nulls[PENDING_COLUMNS];
+
+	pending_row(row, now, values, nulls);
+	put_row(fcinfo, values, nulls);
+}
+
 /*
  * xpending(key, grp, start, stop, count, consumer, min_idle): XPENDING of a
  * range.
@@ -92,20 +102,8 @@ stream_xpending(PG_FUNCTION_ARGS)
 	bool		of_consumer = !PG_ARGISNULL(5);
 	NameArg		consumer = of_consumer ? arg_name(fcinfo, 5, "consumer") : (NameArg) {0};
 	uint64		min_idle = (uint64) Max(0, arg_duration(fcinfo, 6, "min_idle"));
-	uint64		now;
-	PendingView *views = NULL;
-	int			n;
 
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	n = api_pending(group, &(PendingRequest) {from, to, count, consumer, min_idle}, &views);
-	now = strm_now_ms();
-	for (int i = 0; i < n; i++)
-	{
-		Datum		values[PENDING_COLUMNS];
-		bool		nulls[PENDING_COLUMNS];
-
-		pending_row(&views[i], now, values, nulls);
-		put_row(fcinfo, values, nulls);
-	}
+	(void) api_each_pending(group, &(PendingRequest) {from, to, count, consumer, min_idle}, put_record, fcinfo);
 	return (Datum) 0;
 }

@@ -14,12 +14,13 @@
 
 static const char *const bad_node = "A node of entries is malformed.";
 
+/* Grows by little, because the caller takes a size above its limit for data that cannot fit. */
 uint8_t *
 dump_reserve(DumpBuffer *b, size_t more, DumpRealloc alloc)
 {
 	if (more > b->cap - b->len)
 	{
-		b->cap = b->len + (more > b->len / 2 ? more : b->len / 2);
+		b->cap = b->len + (more > b->len / 8 ? more : b->len / 8);
 		b->data = alloc(b->data, b->cap);
 	}
 	return b->data + b->len;
