@@ -421,9 +421,33 @@ typedef struct ConsumerCopy
 
 #define CONSUMERS_AT_ONCE	32
 
-/* The next consumers after a name, merged and ours together.  Lock held. */
 static int
-copy_consumers(GroupTarget *gt, const GroupPend *gp, ConsumerCopy *copy, char *name, uint32 *len, bool first)
+compare_own_consumers(const void *a, const void *b)
+{
+	const OwnConsumer *x = *(const OwnConsumer *const *) a;
+	const OwnConsumer *y = *(const OwnConsumer *const *) b;
+
+	return names_cmp(x->name, x->len, y->name, y->len);
+}
+
+/* The consumers that this transaction has used, by name, and then NULL. */
+static const OwnConsumer **
+sort_own_consumers(const GroupPend *gp)
+{
+	int			n = gp != NULL ? gp->nconsumers : 0;
+	const OwnConsumer **sorted = palloc((n + 1) * sizeof(OwnConsumer *));
+
+	for (int i = 0; i < n; i++)
+		sorted[i] = &gp->consumers[i];
+	qsort(sorted, n, sizeof(OwnConsumer *), compare_own_consumers);
+	sorted[n] = NULL;
+	return sorted;
+}
+
+/* The next consumers after a name, merged and ours together.  Advances *next_own.  Lock held. */
+static int
+copy_consumers(GroupTarget *gt, const GroupPend *gp, const OwnConsumer ***next_own, ConsumerCopy *copy,
+			   char *name, uint32 *len, bool first)
 {
 	StreamGroup *base = overlay_base(gt, gp);
 	int			n = 0;
@@ -433,16 +457,8 @@ copy_consumers(GroupTarget *gt, const GroupPend *gp, ConsumerCopy *copy, char *n
 		ConsumerCopy *c = &copy[n];
 		const Consumer *merged = base != NULL
 			? group_consumer_after(&StrmArena, base, first ? NULL : name, *len) : NULL;
-		const OwnConsumer *own = NULL;
+		const OwnConsumer *own = **next_own;
 
-		for (int i = 0; gp != NULL && i < gp->nconsumers; i++)
-		{
-			const OwnConsumer *o = &gp->consumers[i];
-
-			if ((first || names_cmp(o->name, o->len, name, *len) > 0) &&
-				(own == NULL || names_cmp(o->name, o->len, own->name, own->len) < 0))
-				own = o;
-		}
 		if (merged != NULL && own != NULL)
 		{
 			int			cmp = names_cmp(merged->name, merged->name_len, own->name, own->len);
@@ -454,6 +470,7 @@ copy_consumers(GroupTarget *gt, const GroupPend *gp, ConsumerCopy *copy, char *n
 		}
 		if (merged == NULL && own == NULL)
 			break;
+		*next_own += own != NULL;
 		c->there = own != NULL ? own->there : true;
 		c->v = (ConsumerView) {
 			.len = own != NULL ? own->len : merged->name_len,
@@ -468,23 +485,49 @@ copy_consumers(GroupTarget *gt, const GroupPend *gp, ConsumerCopy *copy, char *n
 	return n;
 }
 
-/* What a consumer has pending, by going over the records. */
-static uint64
-count_of_consumer(GroupTarget *gt, const GroupPend *gp, const ConsumerView *c)
+static int
+compare_consumer_views(const void *a, const void *b)
 {
-	SeenFilter	filter = seen_of_consumer(c->name, c->len);
+	const ConsumerView *x = a;
+	const ConsumerView *y = b;
+
+	return names_cmp(x->name, x->len, y->name, y->len);
+}
+
+/* Count what each of the sorted consumers has pending, in one pass over the records. */
+static void
+count_by_consumer(GroupTarget *gt, const GroupPend *gp, ConsumerView *views, int n)
+{
+	SeenFilter	owned = {.base = {.owned = true, .owned_upto = PG_UINT64_MAX}};
 	SeenWalk	w;
 	SeenRecord	r;
-	uint64		n = 0;
 
-	seen_walk_prepare(&w, gt, gp, &filter, true);
+	for (int i = 0; i < n; i++)
+		views[i].pending = 0;
+	seen_walk_prepare(&w, gt, gp, &owned, true);
 	if (!strm_lock(gt->t.ss, gt->t.id, LW_SHARED))
-		return 0;
+		return;
 	seen_walk_begin(&w, STREAMID_MIN);
 	while (seen_walk_next(&w, &r))
-		n++;
+	{
+		ConsumerView key;
+		ConsumerView *owner;
+
+		if (r.own >= 0)
+			key = (ConsumerView) {gp->consumers[r.own].name, gp->consumers[r.own].len};
+		else
+		{
+			Consumer   *c = group_consumer_numbered(&StrmArena, w.base, r.number);
+
+			key = (ConsumerView) {c->name, c->name_len};
+		}
+		owner = bsearch(&key, views, n, sizeof(ConsumerView), compare_consumer_views);
+		if (owner != NULL)
+			owner->pending++;
+	}
 	strm_unlock(gt->t.ss);
-	return n;
+	if (w.own != NULL)
+		pfree(w.own);
 }
 
 int
@@ -492,6 +535,8 @@ strm_consumers_view(GroupTarget *gt, ConsumerView **views)
 {
 	GroupPend  *gp = gpend_find(gt->t.pend, gt->name, gt->len);
 	ConsumerCopy *copy = palloc(CONSUMERS_AT_ONCE * sizeof(ConsumerCopy));
+	const OwnConsumer **own;
+	const OwnConsumer **next_own;
 	char		name[GROUP_NAME_MAX];
 	uint32		len = 0;
 	bool		exists = true;
@@ -505,6 +550,7 @@ strm_consumers_view(GroupTarget *gt, ConsumerView **views)
 		pend_refresh(gt->t.pend);
 	if (gp != NULL)
 		overlay_refresh(gt->t.pend, gp);
+	next_own = own = sort_own_consumers(gp);
 	*views = palloc(cap * sizeof(ConsumerView));
 	do
 	{
@@ -514,7 +560,7 @@ strm_consumers_view(GroupTarget *gt, ConsumerView **views)
 		{
 			exists = overlay_exists(gt, gp);
 			changed = records_changed(gt, gp);
-			got = exists ? copy_consumers(gt, gp, copy, name, &len, first) : 0;
+			got = exists ? copy_consumers(gt, gp, &next_own, copy, name, &len, first) : 0;
 			strm_unlock(gt->t.ss);
 		}
 		first = false;
@@ -531,11 +577,9 @@ strm_consumers_view(GroupTarget *gt, ConsumerView **views)
 			}
 	} while (got == CONSUMERS_AT_ONCE);
 	pfree(copy);
-	for (int i = 0; changed && i < n; i++)
-	{
-		CHECK_FOR_INTERRUPTS();
-		(*views)[i].pending = count_of_consumer(gt, gp, &(*views)[i]);
-	}
+	pfree(own);
+	if (changed)
+		count_by_consumer(gt, gp, *views, n);
 	return n;
 }
 
