@@ -13,6 +13,7 @@
 
 #include "access/twophase.h"
 #include "catalog/pg_authid.h"
+#include "lib/qunique.h"
 #include "miscadmin.h"
 #include "utils/acl.h"
 #include "utils/memutils.h"
@@ -48,14 +49,42 @@ view_deadline(void)
 	return GetCurrentTimestamp() + VIEW_WAIT_MS * 1000;
 }
 
+static int
+compare_refs(const void *a, const void *b)
+{
+	int64		x = ((const StreamRef *) a)->id;
+	int64		y = ((const StreamRef *) b)->id;
+
+	return (x > y) - (x < y);
+}
+
+/* Like strm_registry_list.  A stream has two names while it is being renamed. */
+static int
+find_named(Db *db, const StreamNames *names, StreamRef **refs)
+{
+	int			n = 0;
+
+	*refs = palloc(names->n * sizeof(StreamRef));
+	for (const KeyArg *key = names->keys; key < names->keys + names->n; key++)
+	{
+		StreamRef  *ref = &(*refs)[n];
+
+		CHECK_FOR_INTERRUPTS();
+		ref->ss = strm_registry_find(db, key->name, key->len, &ref->id);
+		n += ref->ss != NULL;
+	}
+	qsort(*refs, n, sizeof(StreamRef), compare_refs);
+	return (int) qunique(*refs, n, sizeof(StreamRef), compare_refs);
+}
+
 /* For each live stream for which the caller has the privileges `need`, call
  * visit, the lock held shared, then emit.  until: as in strm_look. */
 static void
-each_stream(Db *db, uint32 need, TimestampTz until, void (*visit) (SharedStream *ss, void *arg),
-			void (*emit) (void *arg), void *arg)
+each_stream(Db *db, const StreamNames *only, uint32 need, TimestampTz until,
+			void (*visit) (SharedStream *ss, void *arg), void (*emit) (void *arg), void *arg)
 {
 	StreamRef  *refs;
-	int			n = strm_registry_list(db, &refs);
+	int			n = only != NULL ? find_named(db, only, &refs) : strm_registry_list(db, &refs);
 	bool		monitor = need == PRIV_SELECT && has_privs_of_role(GetUserId(), ROLE_PG_MONITOR);
 	Snapshot	snap = GetActiveSnapshot();
 
@@ -120,15 +149,22 @@ keys_emit(void *arg)
 	k->keys[k->n++] = (KeyArg) {pnstrdup(k->name, k->len), k->len};
 }
 
-int
-streams_allowed(Db *db, uint32 need, TimestampTz until, KeyArg **keys)
+static int
+named_streams_allowed(Db *db, const StreamNames *only, uint32 need, TimestampTz until,
+					  KeyArg **keys)
 {
 	StreamKeys	k = {.cap = 16};
 
 	k.keys = palloc(k.cap * sizeof(KeyArg));
-	each_stream(db, need, until, keys_visit, keys_emit, &k);
+	each_stream(db, only, need, until, keys_visit, keys_emit, &k);
 	*keys = k.keys;
 	return k.n;
+}
+
+int
+streams_allowed(Db *db, uint32 need, TimestampTz until, KeyArg **keys)
+{
+	return named_streams_allowed(db, NULL, need, until, keys);
 }
 
 /* --- streams and grants --- */
@@ -204,23 +240,23 @@ grants_emit(void *arg)
 }
 
 void
-api_each_stream(StreamEmit emit, void *arg)
+api_each_stream(const StreamNames *only, StreamEmit emit, void *arg)
 {
 	Db		   *db = api_use_for_view("view stream.streams");
 	StreamRow	row = {.emit = emit, .arg = arg};
 
 	if (db != NULL)
-		each_stream(db, PRIV_SELECT, view_deadline(), stream_visit, stream_emit, &row);
+		each_stream(db, only, PRIV_SELECT, view_deadline(), stream_visit, stream_emit, &row);
 }
 
 void
-api_each_grant(GrantEmit emit, void *arg)
+api_each_grant(const StreamNames *only, GrantEmit emit, void *arg)
 {
 	Db		   *db = api_use_for_view("view stream.grants");
 	StreamRow	row = {.emit_grant = emit, .arg = arg};
 
 	if (db != NULL)
-		each_stream(db, PRIV_SELECT, view_deadline(), stream_visit, grants_emit, &row);
+		each_stream(db, only, PRIV_SELECT, view_deadline(), stream_visit, grants_emit, &row);
 }
 
 /* --- activity --- */
@@ -332,14 +368,14 @@ api_each_actor(ActorEmit emit, void *arg)
 	rows.groups = palloc(rows.cap * GROUP_NAME_MAX);
 	rows.group_lens = palloc(rows.cap * sizeof(uint32));
 	/* this is to show which transaction hangs: it never waits */
-	each_stream(db, PRIV_SELECT, LOOK_AT_ONCE, activity_visit, activity_emit, &rows);
+	each_stream(db, NULL, PRIV_SELECT, LOOK_AT_ONCE, activity_visit, activity_emit, &rows);
 	missing_emit(db, &rows);
 }
 
 /* --- groups --- */
 
 void
-api_each_group(const char *what, GroupEmit emit, void *arg)
+api_each_group(const char *what, const StreamNames *only, GroupEmit emit, void *arg)
 {
 	Db		   *db = api_use_for_view(what);
 	uint64		now = strm_now_ms();
@@ -347,7 +383,7 @@ api_each_group(const char *what, GroupEmit emit, void *arg)
 												  ALLOCSET_DEFAULT_SIZES);
 	TimestampTz until = view_deadline();
 	KeyArg	   *keys;
-	int			nkeys = db != NULL ? streams_allowed(db, PRIV_SELECT, until, &keys) : 0;
+	int			nkeys = db != NULL ? named_streams_allowed(db, only, PRIV_SELECT, until, &keys) : 0;
 
 	for (int i = 0; i < nkeys; i++)
 	{

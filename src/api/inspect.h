@@ -44,6 +44,13 @@ typedef struct PendingRequest
 	uint64		min_idle;
 } PendingRequest;
 
+/* The only streams to visit, in any order.  A NULL pointer to this means all. */
+typedef struct StreamNames
+{
+	KeyArg	   *keys;
+	int			n;
+} StreamNames;
+
 /* Called with no lock held; the arguments are valid during the call. */
 typedef void (*StreamEmit) (void *arg, const StreamInfo *info);
 typedef void (*GrantEmit) (void *arg, KeyArg key, Oid grantee, const char *privileges);
@@ -51,10 +58,10 @@ typedef void (*ActorEmit) (void *arg, GroupRef where, const Actor *actor);
 typedef void (*GroupEmit) (void *arg, GroupTarget *gt, const GroupView *v, uint64 now);
 
 /* The streams that the caller may read; all for members of pg_monitor. */
-extern void api_each_stream(StreamEmit emit, void *arg);
-extern void api_each_grant(GrantEmit emit, void *arg);
+extern void api_each_stream(const StreamNames *only, StreamEmit emit, void *arg);
+extern void api_each_grant(const StreamNames *only, GrantEmit emit, void *arg);
 extern void api_each_actor(ActorEmit emit, void *arg);
-extern void api_each_group(const char *what, GroupEmit emit, void *arg);
+extern void api_each_group(const char *what, const StreamNames *only, GroupEmit emit, void *arg);
 
 /* XINFO.  These need SELECT; a missing stream or group is 42704.  *t is open for view.h. */
 extern void api_stream_info(const char *command, KeyArg key, Target *t, View *v);

@@ -45,11 +45,11 @@ emit_queue(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 }
 
 void
-api_each_queue(QueueEmit emit, void *arg)
+api_each_queue(const StreamNames *only, QueueEmit emit, void *arg)
 {
 	QueueList	list = {emit, arg};
 
-	api_each_group("view stream.queues", emit_queue, &list);
+	api_each_group("view stream.queues", only, emit_queue, &list);
 }
 
 /* The row of the view has already waited for commits, so its columns do not. */
@@ -111,7 +111,7 @@ list_letters(const JobList *list, Target *dead, int64 count)
 }
 
 int64
-api_dead_letter_count(GroupRef group)
+api_dead_letter_count(GroupRef group, LetterCounts *counts)
 {
 	JobList		list = {0};
 	GroupView	v;
@@ -123,6 +123,9 @@ api_dead_letter_count(GroupRef group)
 		return 0;
 	if (!strm_open_view(list.gt.t.db, v.dead_letter, v.dead_letter_len, LOOK_AT_ONCE, &dead))
 		return dead.corrupt ? -1 : 0;
+	if (v.options.origin.token == 0)
+		return letter_count(counts, &dead, group);
+	/* The letters of a renamed stream are recognized by more than its name. */
 	list.policy.options.origin = v.options.origin;
 	return list_letters(&list, &dead, COUNT_ALL);
 }

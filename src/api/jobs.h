@@ -5,7 +5,7 @@
 #ifndef STREAM_API_JOBS_H
 #define STREAM_API_JOBS_H
 
-#include "api/api.h"
+#include "api/inspect.h"
 #include "view/jobs.h"
 
 typedef struct QueueInfo
@@ -34,10 +34,14 @@ typedef void (*QueueEmit) (void *arg, const QueueInfo *queue);
 typedef void (*JobEmit) (void *arg, const JobInfo *job);
 
 /* The groups that api_each_group shows. */
-extern void api_each_queue(QueueEmit emit, void *arg);
+extern void api_each_queue(const StreamNames *only, QueueEmit emit, void *arg);
+
+/* Counts by group of each dead-letter queue that a statement has read, allocated in the context. */
+typedef struct LetterCounts LetterCounts;
+extern LetterCounts *api_letter_counts(MemoryContext context);
 
 /* Columns of views; -1 if the group is missing or hidden from the caller. */
-extern int64 api_dead_letter_count(GroupRef group);
+extern int64 api_dead_letter_count(GroupRef group, LetterCounts *counts);
 extern int64 api_consumer_ttl(GroupRef group);
 
 /*

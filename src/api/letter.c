@@ -108,21 +108,49 @@ is_from(const Target *stream, const GroupOrigin *origin, const Trailer *t, Strea
 	return lp_equal(lp_next(t->start), stream->name, stream->len);
 }
 
+static bool
+parse_id(const Trailer *t, StreamId *id)
+{
+	LpValue		value;
+	bool		has_seq;
+
+	lp_get(t->id, &value);
+	return idtext_parse(value.str, value.len, id, &has_seq) && has_seq;
+}
+
+static uint64
+hash_element(const uint8 *p)
+{
+	LpValue		value;
+
+	lp_get(p, &value);
+	return letter_name_hash(value.str, value.len);
+}
+
+bool
+letter_sender(const NodeEntry *e, LetterSender *sender)
+{
+	StreamFields *all = entry_fields(e);
+	Trailer		t;
+	StreamId	id;
+	bool		is_letter = find_trailer(streamfields_lp(all), &t) && parse_id(&t, &id);
+
+	if (is_letter)
+		*sender = (LetterSender) {hash_element(lp_next(t.start)), hash_element(t.group)};
+	pfree(all);
+	return is_letter;
+}
+
 bool
 letter_parse(const GroupTarget *gt, const GroupOrigin *origin, const NodeEntry *e, Letter *l)
 {
 	StreamFields *all = entry_fields(e);
 	Trailer		t;
 	LpValue		value;
-	bool		has_seq;
 	bool		ours = find_trailer(streamfields_lp(all), &t) &&
-		lp_equal(t.group, gt->name, gt->len) && is_from(&gt->t, origin, &t, e->id);
+		lp_equal(t.group, gt->name, gt->len) && is_from(&gt->t, origin, &t, e->id) &&
+		parse_id(&t, &l->id);
 
-	if (ours)
-	{
-		lp_get(t.id, &value);
-		ours = idtext_parse(value.str, value.len, &l->id, &has_seq) && has_seq;
-	}
 	if (ours)
 	{
 		FieldsBuilder b;

@@ -18,6 +18,19 @@ typedef struct Letter
 extern bool letter_parse(const GroupTarget *gt, const GroupOrigin *origin, const NodeEntry *e,
 						 Letter *l);
 
+/* The stream and group that a dead letter names, as hashes.  False: it is no dead letter. */
+typedef struct LetterSender
+{
+	uint64		stream;
+	uint64		group;
+} LetterSender;
+
+extern bool letter_sender(const NodeEntry *e, LetterSender *sender);
+
+/* letter_count.c: the letters in `dead` that name this group.  It reads each queue only once. */
+struct LetterCounts;
+extern int64 letter_count(struct LetterCounts *counts, Target *dead, GroupRef group);
+
 /* How the entry died.  The texts are valid in the database encoding; name NULL: not recorded. */
 typedef struct LetterHistory
 {

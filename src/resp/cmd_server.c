@@ -188,7 +188,7 @@ info_keyspace(StringInfo out, RespSession *session)
 	Keyspace	keyspace = {.now = (uint64) api_expiry_clock()};
 
 	if (!session->client.database_denied)
-		api_each_stream(count_stream, &keyspace);
+		api_each_stream(NULL, count_stream, &keyspace);
 	if (keyspace.keys > 0)
 		appendStringInfo(out, "db%d:keys=%lld,expires=%lld,avg_ttl=%.0f\r\n",
 						 session->client.database, keyspace.keys, keyspace.expires,

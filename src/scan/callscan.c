@@ -87,6 +87,18 @@ call_in_from(const RelOptInfo *rel, const RangeTblEntry *rte, const PGFunction *
 	return NULL;
 }
 
+Node *
+call_limit(const PlannerInfo *root, const RelOptInfo *rel)
+{
+	const Query *q = root->parse;
+
+	return q->limitOffset == NULL && q->limitOption == LIMIT_OPTION_COUNT && q->sortClause == NIL &&
+		q->groupClause == NIL && q->groupingSets == NIL && !q->hasAggs && !q->hasWindowFuncs &&
+		q->distinctClause == NIL && !q->hasTargetSRFs && q->setOperations == NULL && q->havingQual == NULL &&
+		rel->baserestrictinfo == NIL && q->limitCount != NULL && !contain_volatile_functions(q->limitCount) &&
+		!contain_subplans(q->limitCount) ? q->limitCount : NULL;
+}
+
 CustomPath *
 call_path(RelOptInfo *rel, const Path *plain, double rows, double cost, const CustomPathMethods * methods)
 {

@@ -28,6 +28,9 @@ extern PGFunction call_address(const FuncExpr *call);
 extern Bitmapset *call_columns(const RelOptInfo *rel);
 extern bool call_uses(const Bitmapset *used, int column);
 
+/* The LIMIT that ends the reading of this relation and nothing else; NULL: there is none. */
+extern Node *call_limit(const PlannerInfo *root, const RelOptInfo *rel);
+
 /* A path beside the server's, with another cost. */
 extern CustomPath *call_path(RelOptInfo *rel, const Path *plain, double rows, double cost, const CustomPathMethods * methods);
 

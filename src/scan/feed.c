@@ -73,26 +73,13 @@ typedef struct FeedScan
 
 static set_rel_pathlist_hook_type next_hook;
 
-/* The LIMIT that ends the reading of this relation and nothing else; NULL: there is none. */
-static Node *
-limit_of(const PlannerInfo *root, const RelOptInfo *rel)
-{
-	const Query *q = root->parse;
-
-	return q->limitOffset == NULL && q->limitOption == LIMIT_OPTION_COUNT && q->sortClause == NIL &&
-		q->groupClause == NIL && q->groupingSets == NIL && !q->hasAggs && !q->hasWindowFuncs &&
-		q->distinctClause == NIL && !q->hasTargetSRFs && q->setOperations == NULL && q->havingQual == NULL &&
-		rel->baserestrictinfo == NIL && q->limitCount != NULL && !contain_volatile_functions(q->limitCount) &&
-		!contain_subplans(q->limitCount) ? q->limitCount : NULL;
-}
-
 static Node *create_state(CustomScan *plan);
 static const CustomScanMethods plan_methods = {"stream feed", create_state};
 
 static Plan *
 make_plan(PlannerInfo *root, RelOptInfo *rel, CustomPath *path, List *tlist, List *clauses, List *custom_plans)
 {
-	Node	   *limit = limit_of(root, rel);
+	Node	   *limit = call_limit(root, rel);
 
 	/* A cursor that moves backward evaluates the expressions above this scan again. */
 	if (root->query_level == 1 && !contain_volatile_functions((Node *) root->processed_tlist) &&

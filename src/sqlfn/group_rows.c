@@ -90,7 +90,7 @@ static void
 each_group(FunctionCallInfo fcinfo, const char *what, GroupEmit emit)
 {
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	api_each_group(what, emit, fcinfo);
+	api_each_group(what, arg_view_names(fcinfo), emit, fcinfo);
 }
 
 static Datum
@@ -205,6 +205,8 @@ emit_pending(void *fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
 			PendingView *views;
 
 			CHECK_FOR_INTERRUPTS();
+			if (view_limit_reached(fcinfo))
+				break;
 			n = kind == 0 ? strm_pending_view(gt, from, STREAMID_MAX, ROWS_AT_ONCE, "", 0, false, 0, &views)
 				: strm_failing_view(gt, from, ROWS_AT_ONCE, &views);
 			for (int i = 0; i < n; i++)

@@ -5,6 +5,7 @@
 #ifndef STREAM_GROUPFN_H
 #define STREAM_GROUPFN_H
 
+#include "api/inspect.h"
 #include "sqlfn/sqlfn.h"
 
 /* The first two arguments: key and grp. */
@@ -33,6 +34,10 @@ extern void pending_row(const PendingView *v, uint64 now, Datum *values, bool *n
 	(StaticAssertExpr(lengthof(values) == lengthof(nulls), "a row's arrays are equally long"), \
 	 put_columns(fcinfo, values, nulls, lengthof(values)))
 extern void put_columns(FunctionCallInfo fcinfo, const Datum *values, const bool *nulls, int n);
+
+/* In a view's function: the streams that the query asks about, and whether it has enough rows. */
+extern const StreamNames *arg_view_names(FunctionCallInfo fcinfo);
+extern bool view_limit_reached(FunctionCallInfo fcinfo);
 
 extern Datum name_datum(const char *s, uint32 len);
 

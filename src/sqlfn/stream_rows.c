@@ -66,7 +66,7 @@ Datum
 stream_streams_rows(PG_FUNCTION_ARGS)
 {
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	api_each_stream(stream_emit, fcinfo);
+	api_each_stream(arg_view_names(fcinfo), stream_emit, fcinfo);
 	return (Datum) 0;
 }
 
@@ -96,7 +96,7 @@ Datum
 stream_grants_rows(PG_FUNCTION_ARGS)
 {
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
-	api_each_grant(grants_emit, fcinfo);
+	api_each_grant(arg_view_names(fcinfo), grants_emit, fcinfo);
 	return (Datum) 0;
 }
 

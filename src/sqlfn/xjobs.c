@@ -45,7 +45,7 @@ stream_queue_rows(PG_FUNCTION_ARGS)
 {
 	require_execute("group_rows", "stream_groups_rows");
 	InitMaterializedSRF(fcinfo, 0);
-	api_each_queue(put_queue, fcinfo);
+	api_each_queue(arg_view_names(fcinfo), put_queue, fcinfo);
 	return (Datum) 0;
 }
 
@@ -57,7 +57,9 @@ stream_dead_letter_count(PG_FUNCTION_ARGS)
 	int64		n;
 
 	require_execute("group_rows", "stream_groups_rows");
-	n = api_dead_letter_count(arg_group(fcinfo));
+	if (fcinfo->flinfo->fn_extra == NULL)
+		fcinfo->flinfo->fn_extra = api_letter_counts(fcinfo->flinfo->fn_mcxt);
+	n = api_dead_letter_count(arg_group(fcinfo), fcinfo->flinfo->fn_extra);
 	if (n < 0)
 		PG_RETURN_NULL();
 	PG_RETURN_INT64(n);
