@@ -5,7 +5,7 @@
 # ledger.  A dump taken under load is restored, drained and checked in the same way, and so is
 # a follower that was cut off under load.  Every other round kills server processes.  The rounds
 # without kills find what a restart would hide.  A last round fails over to one standby after
-# another, while dashboards read there.
+# another, while dashboards read there.  The last standby is dumped, and that dump is checked too.
 #
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load before the last round
@@ -409,6 +409,64 @@ sub check_standby
 	return is($got, $expected, $name);
 }
 
+# Feedback protects the snapshots that see all WAL from before its first message.
+sub dump_standby
+{
+	my ($standby) = @_;
+
+	eventually(sub { query('postgres', 'SELECT count(backend_xmin) FROM pg_stat_replication') })
+	  or die 'the standby sends no feedback';
+	replay($node, $standby);
+	system_or_bail('pg_dump', '--format=directory', '--jobs=2', '--compress=0',
+		"--file=$temp/standby", $standby->connstr('failover'));
+	$counts{'standby dumps'}++;
+	return;
+}
+
+sub dumped_rows
+{
+	my ($table) = @_;
+	my ($script) = run_command(
+		[ qw(pg_restore --data-only --schema=stream --file=-), "--table=$table", "$temp/standby" ]);
+	my ($rows) = $script =~ /^COPY .*?\n(.*?)^\\\.$/ms or die "the dump lacks $table";
+
+	return $rows =~ tr/\n//;
+}
+
+sub set_preserve
+{
+	my ($value) = @_;
+
+	query('postgres', "ALTER SYSTEM SET stream.preserve = $value; SELECT pg_reload_conf()");
+	eventually(sub { query('postgres', 'SHOW stream.preserve') eq $value });
+	return;
+}
+
+# By now, the dump's streams with a TTL have expired and its delayed entries are overdue.
+sub check_standby_dump
+{
+	my $dumped = join('|', map { dumped_rows($_) } qw(catalog delay));
+	my $restored;
+
+	set_preserve('on');
+	query('postgres', 'CREATE DATABASE restored');
+	system_or_bail('pg_restore', '--exit-on-error', '--dbname',
+		$node->connstr('restored'), "$temp/standby");
+	query('restored', 'SELECT add_due()');
+
+	# Prepared transactions may still have streams to create.
+	eventually(sub {
+		$restored = query('restored', 'SELECT count(*), (SELECT count(*) FROM delay) FROM streams');
+		return $restored eq $dumped;
+	});
+	is($restored, $dumped, 'stream.preserve keeps all streams and delayed entries of a dump');
+	set_preserve('off');
+
+	local $ENV{PGPORT} = $node->port;
+	drain_and_check(start_clients('--stages=consume', 'restored'), 'standby dump', 'restored');
+	return;
+}
+
 # Replication is asynchronous, so a failover can lose commits, from streams and ledger alike.
 sub run_failovers
 {
@@ -448,6 +506,7 @@ stream.test_point = 'leave'
 		$standby = start_standby($number, $free_port);
 	}
 	check_coverage($clients, 'failovers', 'failover');
+	dump_standby($standby);
 	drain_and_check($clients, 'failovers', 'failover');
 	check_standby($standby, 'the standby has the same entries and group positions', sub {
 		$_[0]->safe_psql('failover', q{
@@ -461,9 +520,12 @@ stream.test_point = 'leave'
 			SELECT stream, grp, pending, delivered, redelivered, acked, dead, missed FROM groups})
 	});
 
-	# 40001: a conflict with WAL replay
+	check_standby_dump();
+
+	# 40001 is a conflict with WAL replay, and stream.preserve logs a reminder.
 	none('failovers: no background work fails',
-		grep { !/ 40001 / } @errors, map { background_errors($_, 0) } $node, $standby);
+		grep { !/ 40001 |streams are suspended/ } @errors,
+		map { background_errors($_, 0) } $node, $standby);
 	return;
 }
 
