@@ -4,6 +4,7 @@
  *
  * These write with SQL, so that they wait and conflict as the caller's isolation level
  * demands.  The statements run as the table's owner and name every operator with its schema.
+ * A call that is ignored because of its dedup_key writes nothing (heap/delay_keys.h).
  */
 #include "postgres.h"
 
@@ -11,12 +12,15 @@
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
+#include "storage/lmgr.h"
 #include "utils/builtins.h"
+#include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
 #include "api/common.h"
 #include "api/delay.h"
 #include "api/inspect.h"
+#include "heap/delay_keys.h"
 #include "load/load.h"
 #include "types/streamid.h"
 
@@ -30,7 +34,7 @@
 #define RETURNING		" RETURNING id, stream_id, due"
 #define INSERT_KEYED \
 	"INSERT INTO stream.delay AS d VALUES ($1, $2, $3, $4, $5) " \
-	"ON CONFLICT (dedup_key, stream_id) WHERE dedup_key IS NOT NULL DO UPDATE SET "
+	"ON CONFLICT (dedup_key, stream_id) WHERE dedup_key IS NOT NULL "
 #define WHERE_ID		" WHERE id OPERATOR(pg_catalog.=) $1"
 
 typedef enum Statement
@@ -45,9 +49,8 @@ typedef enum Statement
 
 static const char *const statement_text[NUM_STATEMENTS] = {
 	[STMT_INSERT] = "INSERT INTO stream.delay VALUES ($1, $2, $3, $4)" RETURNING,
-	/* The update locks the row: the entry is not added before this transaction ends. */
-	[STMT_INSERT_OR_KEEP] = INSERT_KEYED "due = d.due" RETURNING,
-	[STMT_INSERT_OR_REPLACE] = INSERT_KEYED "due = $2, fields = $4" RETURNING,
+	[STMT_INSERT_OR_KEEP] = INSERT_KEYED "DO NOTHING" RETURNING,
+	[STMT_INSERT_OR_REPLACE] = INSERT_KEYED "DO UPDATE SET due = $2, fields = $4" RETURNING,
 	[STMT_UPDATE] =
 	"UPDATE stream.delay SET due = COALESCE($2, due), fields = COALESCE($4, fields)"
 	WHERE_ID RETURNING,
@@ -112,7 +115,10 @@ execute_change(void *arg)
 	char		nulls[] = {' ', change->due ? ' ' : 'n', ' ', change->fields ? ' ' : 'n', ' '};
 	SPIPlanPtr	plan = statement_plan(change->statement, change->rel);
 
-	if (SPI_execute_plan(plan, values, nulls, false, 0) < 0)
+	/* Under REPEATABLE READ, DO NOTHING fails on a row that its snapshot does not see. */
+	Snapshot	snapshot = change->statement == STMT_INSERT_OR_KEEP ? GetLatestSnapshot() : NULL;
+
+	if (SPI_execute_snapshot(plan, values, nulls, snapshot, InvalidSnapshot, false, true, 0) < 0)
 		elog(ERROR, "could not execute \"%s\"", statement_text[change->statement]);
 	change->found = SPI_processed > 0;
 	if (!change->found)
@@ -124,7 +130,7 @@ execute_change(void *arg)
 }
 
 static void
-change_row(RowChange *change)
+open_table(RowChange *change)
 {
 	/* such an entry would block the stream's other delayed entries for ever */
 	if (change->fields != NULL && VARSIZE(change->fields) > strm_memory_size())
@@ -134,6 +140,11 @@ change_row(RowChange *change)
 				 errdetail("It has %zu bytes.", (size_t) VARSIZE(change->fields)),
 				 errhint("Raise stream.memory, or store the payload in a table.")));
 	change->rel = strm_table_open(TABLE_DELAY, RowExclusiveLock);
+}
+
+static void
+change_row(RowChange *change)
+{
 	if (SPI_connect() != SPI_OK_CONNECT)
 		elog(ERROR, "SPI_connect failed");
 	journal_own_write = true;
@@ -147,7 +158,6 @@ change_row(RowChange *change)
 	}
 	PG_END_TRY();
 	SPI_finish();
-	table_close(change->rel, NoLock);
 }
 
 /* --- scheduling --- */
@@ -173,6 +183,14 @@ idempotency_key_of(const char *dedup_key, IdmpKey *key)
 	return true;
 }
 
+bool
+is_idempotency_key(const char *dedup_key)
+{
+	IdmpKey		unused;
+
+	return idempotency_key_of(dedup_key, &unused);
+}
+
 static Statement
 insert_statement(const char *dedup_key, bool replace)
 {
@@ -196,6 +214,70 @@ insert_statement(const char *dedup_key, bool replace)
 				 errmsg("delayed entries cannot be deduplicated in this version of the extension"),
 				 errhint("Use ALTER EXTENSION stream UPDATE.")));
 	return replace ? STMT_INSERT_OR_REPLACE : STMT_INSERT_OR_KEEP;
+}
+
+/* Insert the first row with this key.  False: another transaction was faster. */
+static bool
+insert_if_free(RowChange *change, DelayKey key)
+{
+	RowChange	insert = *change;
+	KeyedRow	row;
+
+	insert.statement = STMT_INSERT_OR_KEEP;
+	insert.id = change->id = delay_next_id();
+	delay_key_lock(change->rel, key);
+	if (delay_key_find(change->rel, key, &row) == KEY_FREE)
+		change_row(&insert);
+	delay_key_unlock(change->rel, key);
+	return insert.found;
+}
+
+/* The call has met the row of its key.  False: that row is gone. */
+static bool
+meet_row(RowChange *change, DelayKey key, KeyState state, const KeyedRow *row)
+{
+	bool		replace = change->statement == STMT_INSERT_OR_REPLACE;
+
+	if (replace && state == KEY_COMMITTED)
+	{
+		change->id = delay_next_id();
+		change_row(change);
+		return true;
+	}
+	change->id = row->position.id;
+	if (replace)
+	{
+		delay_key_replace(change->rel, key, row, *change->due, (struct varlena *) change->fields);
+		strm_lifecycle_due(*change->due);
+	}
+	/* A duplicate under an idempotency key is dropped even if the entry has been appended. */
+	else if (state == KEY_COMMITTED && !is_idempotency_key(key.text))
+	{
+		if (!delay_key_hold(change->rel, row))
+			return false;
+		/* the background worker may find it locked, and must come back after our commit */
+		strm_lifecycle_due(row->position.due);
+	}
+	return true;
+}
+
+static void
+schedule_with_key(RowChange *change)
+{
+	DelayKey	key = {change->stream_id, change->dedup_key};
+
+	for (;;)
+	{
+		KeyedRow	row;
+		KeyState	state = delay_key_find(change->rel, key, &row);
+
+		if (state == KEY_UNDECIDED)
+			XactLockTableWait(row.inserter, NULL, NULL, XLTW_None);
+		else if (state == KEY_FREE ? insert_if_free(change, key) :
+				 meet_row(change, key, state, &row))
+			return;
+		CHECK_FOR_INTERRUPTS();
+	}
 }
 
 TimestampTz
@@ -224,9 +306,16 @@ api_delay(KeyArg key, const StreamFields *fields, const DelayOptions *options, S
 		(void) strm_make(db, key.name, key.len);
 		CHECK_FOR_INTERRUPTS();
 	}
-	change.id = delay_next_id();
 	change.stream_id = t.stored_id;
-	change_row(&change);
+	open_table(&change);
+	if (change.dedup_key != NULL)
+		schedule_with_key(&change);
+	else
+	{
+		change.id = delay_next_id();
+		change_row(&change);
+	}
+	table_close(change.rel, NoLock);
 	*id = change.id;
 	return true;
 }
@@ -240,7 +329,9 @@ change_waiting(RowChange *change, uint32 need)
 	Db		   *db = strm_use("view stream.delayed", true);
 	Target		t;
 
+	open_table(change);
 	change_row(change);
+	table_close(change->rel, NoLock);
 	if (!change->found || !open_by_number(db, change->stream_id, &t))
 		return false;
 	if (!strm_allowed(GetUserId(), t.rights, need))

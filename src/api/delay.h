@@ -25,6 +25,9 @@ typedef struct DelayOptions
 	const IdmpKey *pair;		/* idempotency key, in place of dedup_key; or NULL */
 } DelayOptions;
 
+/* Does this dedup_key stand for an idempotency key?  Its row keeps it until it is appended. */
+extern bool is_idempotency_key(const char *dedup_key);
+
 /* When a delay that begins now ends, by the calendar. */
 extern TimestampTz api_delay_end(const Interval *delay);
 

@@ -17,6 +17,7 @@
 
 #include "api/common.h"
 #include "api/delay.h"
+#include "heap/delay_keys.h"
 #include "load/background.h"
 #include "store/preserve.h"
 
@@ -107,6 +108,7 @@ take_row(Batch *batch, int i, DelayPayload *payload)
 		return false;
 	if (delay_take(batch->rows[i].tid, payload))
 		return true;
+	delay_key_release(batch->rows[i].tid, is_idempotency_key);
 	retry_later(batch->pass);
 	return false;
 }

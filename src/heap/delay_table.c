@@ -21,15 +21,6 @@
 #include "heap/delay_table.h"
 #include "heap/rows.h"
 
-enum
-{
-	Anum_delay_id = 1,
-	Anum_delay_due,
-	Anum_delay_stream_id,
-	Anum_delay_fields,
-	Anum_delay_dedup_key
-};
-
 static Oid
 relation_oid(const char *name)
 {
@@ -64,6 +55,16 @@ column(Relation rel, HeapTuple tuple, int attnum)
 	return value;
 }
 
+DelayPosition
+delay_position(Relation rel, HeapTuple tuple)
+{
+	DelayPosition position;
+
+	position.due = DatumGetTimestampTz(column(rel, tuple, Anum_delay_due));
+	position.id = *(StreamId *) DatumGetPointer(column(rel, tuple, Anum_delay_id));
+	return position;
+}
+
 /* False: visit has ended the scan. */
 static bool
 scan_range(Relation rel, Relation index, int nkeys, ScanKey keys,
@@ -78,8 +79,7 @@ scan_range(Relation rel, Relation index, int nkeys, ScanKey keys,
 		DelayRow	row = {.tid = tuple->t_self};
 
 		CHECK_FOR_INTERRUPTS();
-		row.position.due = DatumGetTimestampTz(column(rel, tuple, Anum_delay_due));
-		row.position.id = *(StreamId *) DatumGetPointer(column(rel, tuple, Anum_delay_id));
+		row.position = delay_position(rel, tuple);
 		row.stream_id = DatumGetInt64(column(rel, tuple, Anum_delay_stream_id));
 		row.bytes = toast_raw_datum_size(column(rel, tuple, Anum_delay_fields));
 		more = visit(&row, arg);

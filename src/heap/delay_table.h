@@ -21,6 +21,8 @@ typedef struct DelayPosition
 
 #define DELAY_START ((DelayPosition) {DT_NOBEGIN, {0, 0}})
 
+extern DelayPosition delay_position(Relation rel, HeapTuple tuple);
+
 typedef struct DelayRow
 {
 	DelayPosition position;

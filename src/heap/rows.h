@@ -66,4 +66,15 @@ enum
 	Natts_default_privilege = Anum_default_privilege_privileges
 };
 
+/* columns of stream.delay; the last one came with version 0.3.0 */
+enum
+{
+	Anum_delay_id = 1,
+	Anum_delay_due,
+	Anum_delay_stream_id,
+	Anum_delay_fields,
+	Anum_delay_dedup_key,
+	Natts_delay = Anum_delay_dedup_key
+};
+
 #endif							/* STREAM_JOURNAL_ROWS_H */

@@ -31,3 +31,22 @@ INSERT INTO audit VALUES
 		WHERE rank > 1$$);
 
 CREATE VIEW covered.duplicate_schedules AS SELECT FROM scheduled GROUP BY id HAVING count(*) > 1;
+
+-- Many sessions ask for one job.  Whichever calls are ignored, a job must follow each commit.
+SELECT xgroup_create('reindex', 'g', mkstream => true);
+CREATE TABLE changed (change bigserial);
+CREATE TABLE indexed (change bigint);
+
+CREATE PROCEDURE change_and_ask() LANGUAGE sql AS $$
+	INSERT INTO changed DEFAULT VALUES;
+	SELECT xschedule('reindex', '{"all": 1}', clock_timestamp() + '20 ms', dedup_key => 'all');
+	SELECT pg_sleep(random() / 50);
+$$;
+
+CREATE VIEW drained.every_change_is_followed_by_its_job AS TABLE changed EXCEPT TABLE indexed;
+
+INSERT INTO action VALUES
+	('debouncer', 2, 'CALL change_and_ask()', 'transaction'),
+	('producer', 1, 'CALL change_and_ask()', 'autocommit'),
+	('consumer', 1, $$INSERT INTO indexed SELECT * FROM drained.every_change_is_followed_by_its_job
+		WHERE (SELECT count(*) FROM xconsume('reindex', 'g', me(), count => 100)) > 0$$, 'autocommit');
