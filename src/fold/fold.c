@@ -25,6 +25,7 @@
 #include "engine/state.h"
 #include "fold/fold.h"
 #include "journal/holders.h"
+#include "store/prepared.h"
 
 #define COPY_NODES	64			/* in one hold of the lock */
 #define COPY_BYTES	(512 * 1024)
@@ -97,6 +98,20 @@ has_nodes_to_save(SharedStream *ss, bool tail)
 	return shelf_next(&StrmArena, &ss->stream, horizon, tail, &master) != NULL;
 }
 
+static bool
+is_stream(int64 stream_id, const void *ss)
+{
+	return stream_id == ((const SharedStream *) ss)->id;
+}
+
+/* A state must not contain a transaction that a restart would find in stream.prepared. */
+static uint64
+find_unjournaled(const SharedStream *ss)
+{
+	AssertLocked(ss);
+	return strm_prepared_unjournaled(0, is_stream, ss);
+}
+
 static FoldResult
 begin(const StreamRef *ref, uint64 upto, Fold *f, bool *covered)
 {
@@ -112,6 +127,11 @@ begin(const StreamRef *ref, uint64 upto, Fold *f, bool *covered)
 		result = FOLD_GONE;
 	else if (ss->broken)
 		result = FOLD_DAMAGED;
+	else if (find_unjournaled(ss) != 0)
+	{
+		result = FOLD_UNCHANGED;
+		*covered = false;
+	}
 	else if (ss->has_state && ss->folded == ss->stream.applied && !has_nodes_to_save(ss, f->tail))
 		result = FOLD_UNCHANGED;
 	else if (TransactionIdIsValid(strm_part_other(ss, 0, PART_CLOSING)))
@@ -259,6 +279,7 @@ copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed
 	for (;;)
 	{
 		Size		size;
+		uint64		unjournaled;
 
 		LWLockAcquire(&ss->lock, LW_SHARED);
 		size = state_write(&StrmArena, &ss->stream, &f->written, b->data, b->cap);
@@ -266,8 +287,11 @@ copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed
 		f->applied = ss->stream.applied;
 		*trimmed = ss->stream.shelf.trimmed;
 		*covered = !strm_queued_upto(ss, upto);
+		unjournaled = find_unjournaled(ss);
 		strm_unlock(ss);
-		if (size + *holders <= b->cap)
+		if (unjournaled != 0)
+			strm_prepared_wait_journaled(unjournaled);
+		else if (size + *holders <= b->cap)
 			return size;
 		CHECK_FOR_INTERRUPTS();
 		buffer_reserve(b, size + size / 8 + 2 * *holders);

@@ -156,21 +156,31 @@ prepared_table_take(Relation rel, int64 key, int32 npieces, PayloadSink *sink)
 }
 
 bool
-prepared_table_has(TransactionId xid, Snapshot snap)
+prepared_table_has(Relation rel, int64 key, Snapshot snap)
 {
-	Relation	rel;
 	PreparedScan s;
-	int64		key = xid;
 	bool		found;
 
-	if (!OidIsValid(strm_table_oid(TABLE_PREPARED)))
-		return false;
-	rel = strm_table_open(TABLE_PREPARED, AccessShareLock);
 	prepared_scan_begin(&s, rel, &key, snap);
 	found = prepared_scan_next(&s);
 	prepared_scan_end(&s);
-	table_close(rel, AccessShareLock);
 	return found;
+}
+
+bool
+prepared_first_piece(Relation rel, HeapTuple tuple, PreparedRow *row)
+{
+	Datum		values[Natts_prepared];
+	bool		nulls[Natts_prepared];
+
+	heap_deform_tuple(tuple, RelationGetDescr(rel), values, nulls);
+	if (HeapTupleHasNulls(tuple) || DatumGetInt32(values[Anum_prepared_piece - 1]) != 0)
+		return false;
+	*row = (PreparedRow) {
+		.key = DatumGetInt64(values[Anum_prepared_xid - 1]),
+		.crc = (pg_crc32c) DatumGetInt32(values[Anum_prepared_crc - 1])
+	};
+	return true;
 }
 
 bool

@@ -34,8 +34,8 @@ extern int32 prepared_write_end(PreparedWriter *w);
 /* Delete a committed transaction's rows, and put its payload into the sink, if any.  XX001. */
 extern void prepared_table_take(Relation rel, int64 key, int32 npieces, PayloadSink *sink);
 
-/* Does the snapshot see rows of this transaction?  Leaves no lock behind. */
-extern bool prepared_table_has(TransactionId xid, Snapshot snap);
+/* Does the snapshot see rows of this transaction? */
+extern bool prepared_table_has(Relation rel, int64 key, Snapshot snap);
 
 /* About how much shared memory a payload needs when it is loaded. */
 #define PREPARED_MEMORY(bytes)	(2 * (bytes))
@@ -65,6 +65,9 @@ typedef struct PreparedScan
 extern void prepared_scan_begin(PreparedScan *s, Relation rel, const int64 *key, Snapshot snap);
 extern bool prepared_scan_next(PreparedScan *s);
 extern void prepared_scan_end(PreparedScan *s);
+
+/* Is this a transaction's first piece?  Fills in all of the row but its bytes. */
+extern bool prepared_first_piece(Relation rel, HeapTuple tuple, PreparedRow *row);
 
 /* XX001 unless the current row is this piece and its checksum is right. */
 extern void prepared_check_piece(const PreparedScan *s, int32 expected);

@@ -32,6 +32,7 @@ typedef struct Loader
 	uint64		newest;			/* transaction that has written a row */
 	bool		any_row;		/* is there one, in any table? */
 	bool		promoted;		/* this is the end of a standby's passes */
+	List	   *applied;		/* then: the keys (int64 *) in stream.prepared that they applied */
 } Loader;
 
 /* The steps of a load, for a standby.  load_begin allocates in the current context. */

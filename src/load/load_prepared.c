@@ -21,8 +21,10 @@ was_rolled_back(const StoredPrepared *stored)
 }
 
 static void
-recover(Loader *ld, const StoredPrepared *stored)
+recover(Loader *ld, StoredPrepared *stored)
 {
+	for (int i = 0; i < list_length(ld->applied); i++)
+		stored->applied |= *(int64 *) list_nth(ld->applied, i) == stored->info.key;
 	if (stored->npieces > 0 && !was_rolled_back(stored))
 		prepared_recover(ld, stored);
 }

@@ -16,6 +16,7 @@ typedef struct StoredPrepared
 {
 	PreparedInfo info;
 	int32		npieces;
+	bool		applied;		/* by the standby that this server was */
 	Size		size;
 	ItemPointerData tid;		/* of its last row */
 } StoredPrepared;

@@ -19,7 +19,7 @@
 
 #define TOMBSTONE_CHARGE	3072	/* about what gop_charge_done reserves for each id */
 
-static const char *const table_names[] = {"journal_0", "journal_1"};
+static const char *const table_names[] = {"journal_0", "journal_1", [ROW_PREPARED] = "prepared"};
 
 pg_noreturn static void
 unsound(const RowRef *ref, const char *what)
@@ -328,14 +328,19 @@ look_at_shelf(const ReadySet *ready, SetContents *contents)
 void
 replay_read(JournalRows *j, const RowRef *ref, ReadyRow *row)
 {
-	Loader	   *ld = j->ld;
+	replay_parse(j->ld, ref, payload_read(j, ref), row);
+}
+
+void
+replay_parse(Loader *ld, const RowRef *ref, Size bytes, ReadyRow *row)
+{
 	MemoryContext old;
 	PayloadReader r;
 
 	MemoryContextReset(ld->scratch);
 	old = MemoryContextSwitchTo(ld->scratch);
 	row->ref = ref;
-	row->bytes = payload_read(j, ref);
+	row->bytes = bytes;
 	r = (PayloadReader) {(const uint8 *) ld->payload, (const uint8 *) ld->payload + row->bytes};
 	strm_check_format(table_names[ref->table], ld->payload, row->bytes, JOURNAL_FORMAT);
 	if (!payload_get_head(&r, &row->nsets) || row->nsets > row->bytes)

@@ -18,11 +18,14 @@ typedef struct RowRef
 	int64		num;
 	int64		piece_set;
 	int32		piece;			/* numbered row: how many pieces; piece: which */
-	int			table;			/* journal_0 or journal_1 */
+	int			table;			/* journal_0, journal_1 or ROW_PREPARED */
 	pg_crc32c	crc;
 	TransactionId xid;			/* that wrote it */
 	ItemPointerData tid;
 } RowRef;
+
+/* A transaction in stream.prepared has number 0, and its key as piece_set. */
+#define ROW_PREPARED	2
 
 typedef struct RowRefs
 {
@@ -69,6 +72,9 @@ extern void replay_add_table(JournalRows *j, int table, Snapshot snapshot);
 extern void replay_sort(JournalRows *j);
 
 extern void replay_read(JournalRows *j, const RowRef *ref, ReadyRow *row);
+
+/* The same for a payload that the caller has put into ld->payload. */
+extern void replay_parse(Loader *ld, const RowRef *ref, Size bytes, ReadyRow *row);
 
 /* Fill in the argument of strm_apply_set.  False: the stream is corrupt.  Takes its lock. */
 extern bool replay_prepare(const ReadyRow *row, ReadySet *ready, SetContents *contents);

@@ -21,6 +21,7 @@
 #include "storage/fd.h"
 #include "utils/snapmgr.h"
 
+#include "journal/prepared_table.h"
 #include "standby/pass.h"
 
 #define LITTLE_WAL	((uint64) 256 * 1024)	/* is read whatever the size of the tables */
@@ -233,6 +234,7 @@ blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit, vo
 	{
 		ItemId		item = PageGetItemId(page, offset);
 		HeapTuple	row = &rows[n];
+		PreparedRow piece = {0};
 
 		if (!ItemIdIsNormal(item))
 			continue;
@@ -243,8 +245,13 @@ blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit, vo
 		row->t_len = ItemIdGetLength(item);
 		row->t_tableOid = RelationGetRelid(pass->table[table]);
 		ItemPointerSet(&row->t_self, block, offset);
+		if (table == PASS_PREPARED && !prepared_first_piece(pass->table[table], row, &piece))
+			continue;
 		unfinished = unfinished || is_unfinished(row->t_data, pass->snapshot);
-		n += HeapTupleSatisfiesVisibility(row, pass->snapshot, buffer);
+		if (HeapTupleSatisfiesVisibility(row, pass->snapshot, buffer))
+			n++;
+		else if (table == PASS_PREPARED && HeapTupleHeaderGetRawXmax(row->t_data) != 0)
+			prepared_note_deleted(pass, row->t_data, piece.crc);
 	}
 	LockBuffer(buffer, BUFFER_LOCK_UNLOCK);
 	for (int i = 0; i < n; i++)

@@ -6,6 +6,9 @@
  * for it would make reads wait for replay, which may be paused.  It is not needed either: what
  * commits first cannot have seen the other's effects.  So a pass applies the rows that it finds,
  * by number.  A late one is applied after all, or the stream is rebuilt if the order matters.
+ *
+ * Committed prepared transactions follow, without a number (prepared.c).  Until they have one,
+ * their place in the order is unknown, so whatever is applied after them counts as late.
  */
 #include "postgres.h"
 
@@ -120,20 +123,33 @@ note_entries(const Pass *pass, const ReadySet *ready, TransactionId xid, Transac
 	LWLockRelease(&ss->lock);
 }
 
-/* Returns whether the set can be applied to the stream as it is. */
+/*
+ * Returns whether the stream can go on without a rebuild.  early: the set was applied before it
+ * had this number.  Number 0: it has none yet.
+ */
 static bool
-note_order(Replica *replica, const ReadySet *ready, uint64 number)
+note_order(StandbyDb *standby, Replica *replica, const ReadySet *ready, uint64 number, bool early)
 {
-	bool		late = number < replica->newest;
 	bool		in_any_order = commutes(ready);
+	bool		late = (number != 0 && number < replica->newest) ||
+		prepared_applied_to(standby, replica) || (early && replica->reordered);
 
 	replica->reordered = replica->reordered || late;
-	if (late && replica->retry_at == 0 && (!in_any_order || number < replica->barrier))
+	if (late && replica->retry_at == 0 &&
+		(!in_any_order || (number != 0 && number < replica->barrier)))
 		replica->stale = true;
 	replica->newest = Max(replica->newest, number);
 	if (!in_any_order)
 		replica->barrier = Max(replica->barrier, number);
 	return !replica->stale && replica->retry_at == 0;
+}
+
+static void
+note_number(SharedStream *ss, uint64 number)
+{
+	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
+	ss->stream.applied = Max(ss->stream.applied, number);
+	LWLockRelease(&ss->lock);
 }
 
 /* From the moment a row counts as seen until its sets are applied, their streams are stale. */
@@ -143,23 +159,35 @@ follow_row(Pass *pass, const ReadyRow *row, TransactionId oldest)
 	StandbyDb  *standby = pass->standby;
 	uint64		number = (uint64) row->ref->num;
 	Replica   **replicas = MemoryContextAllocHuge(pass->ld.scratch, row->nsets * sizeof(Replica *));
+	uint64		serial = 0;
+	bool		early;
 
 	for (uint32 i = 0; i < row->nsets; i++)
 		if ((replicas[i] = replica_find(standby, row->sets[i].set.stream_id)) != NULL)
 			replica_visit(pass, replicas[i]);
-	numbers_add(&standby->seen, number, number);
+	if (number != 0)
+		numbers_add(&standby->seen, number, number);
+	else
+		serial = prepared_remember(pass, row);
+	early = number != 0 && prepared_match(pass, row);
 	if (number > pass->ld.whole.covered)
 		pg_atomic_fetch_add_u64(&pass->db->written, (int64) row->bytes);
 	for (uint32 i = 0; i < row->nsets; i++)
 	{
-		if (replicas[i] == NULL)
+		Replica    *replica = replicas[i];
+
+		if (replica == NULL)
 			continue;
-		row->sets[i].ss = replica_stream(replicas[i]);
-		note_entries(pass, &row->sets[i], row->ref->xid, oldest);
-		if (note_order(replicas[i], &row->sets[i], number))
-			replicas[i]->stale = true;
+		row->sets[i].ss = replica_stream(replica);
+		if (early)
+			note_number(row->sets[i].ss, number);
+		else
+			note_entries(pass, &row->sets[i], row->ref->xid, oldest);
+		if (note_order(standby, replica, &row->sets[i], number, early) && !early)
+			replica->stale = true;
 		else
 			replicas[i] = NULL;
+		replica->prepared = Max(replica->prepared, serial);
 	}
 	for (uint32 i = 0; i < row->nsets; i++)
 	{
@@ -184,20 +212,29 @@ changes_follow(Pass *pass)
 		.ld = &pass->ld, .table = {pass->table[PASS_JOURNAL_0], pass->table[PASS_JOURNAL_1]},
 		.skip = &pass->standby->seen
 	};
-	TransactionId oldest;
+	TransactionId oldest = InvalidTransactionId;
+	ReadyRow	row;
 
+	prepared_find(pass);
 	blocks_read_changed(pass, PASS_JOURNAL_0, add_row, &rows);
 	blocks_read_changed(pass, PASS_JOURNAL_1, add_row, &rows);
-	if (rows.numbered.n == 0)
-		return;
 	replay_sort(&rows);
-	oldest = GetOldestNonRemovableTransactionId(NULL);
+	if (rows.numbered.n > 0 || pass->committed != NIL)
+		oldest = GetOldestNonRemovableTransactionId(NULL);
 	for (Size i = 0; i < rows.numbered.n; i++)
 	{
-		ReadyRow	row;
-
 		CHECK_FOR_INTERRUPTS();
 		replay_read(&rows, &rows.numbered.row[i], &row);
+		rows.numbered.row[i].xid = prepared_origin(pass, &row);
+		follow_row(pass, &row, oldest);
+		TEST_POINT("pass-row");
+	}
+	prepared_forget(pass->standby, false);
+	for (int i = 0; i < list_length(pass->committed); i++)
+	{
+		RowRef		ref;
+
+		prepared_read(pass, *(int64 *) list_nth(pass->committed, i), &ref, &row);
 		follow_row(pass, &row, oldest);
 		TEST_POINT("pass-row");
 	}

@@ -9,7 +9,6 @@
 #include "postgres.h"
 
 #include "engine/xidlist.h"
-#include "journal/prepared_table.h"
 #include "standby/pass.h"
 
 Part *
@@ -92,18 +91,15 @@ holds_clear(SharedStream *ss)
 	}
 }
 
-/*
- * A running holder is always below the snapshot's xmax (journal/holders.c).  The entries of a
- * prepared transaction reach the journal one commit after COMMIT PREPARED.
- */
+/* A running holder is always below the snapshot's xmax (journal/holders.c). */
 static bool
 has_ended(const Pass *pass, TransactionId xid)
 {
-	return (TransactionIdFollowsOrEquals(xid, pass->snapshot->xmax) ||
-			strm_xid_seen(xid, pass->snapshot)) && !prepared_table_has(xid, pass->snapshot);
+	return TransactionIdFollowsOrEquals(xid, pass->snapshot->xmax) ||
+		strm_xid_seen(xid, pass->snapshot);
 }
 
-/* Returns whether any remain.  Only a pass changes holds, so they stay while it is unlocked. */
+/* Returns whether any remain. */
 static bool
 end_holds_of(const Pass *pass, SharedStream *ss)
 {
@@ -113,13 +109,9 @@ end_holds_of(const Pass *pass, SharedStream *ss)
 	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
 	for (EngHandle h = ss->parts; h != 0; h = next)
 	{
-		TransactionId xid = STRM_PTR(Part, h)->xid;
-		bool		ended;
+		bool		ended = has_ended(pass, STRM_PTR(Part, h)->xid);
 
 		next = STRM_PTR(Part, h)->next;
-		LWLockRelease(&ss->lock);
-		ended = has_ended(pass, xid);
-		LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
 		if (ended)
 			strm_part_release(ss, h);
 		remaining = remaining || !ended;

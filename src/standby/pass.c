@@ -5,7 +5,7 @@
  *	1. Lock the tables, then take a snapshot.
  *	2. Find the blocks that have changed (blocks.c).
  *	3. Create, drop, rename and regrant streams (names.c).
- *	4. Apply the new journal rows (changes.c).
+ *	4. Apply the new journal rows, then the committed prepared transactions (changes.c).
  *	5. Rebuild the streams that have a new state (rebuild.c).
  *	6. End the holds of transactions that have ended (holds.c).
  *	7. Publish the snapshot's stamp, and wake readers.
@@ -32,6 +32,7 @@ static const OwnTable own_tables[NUM_PASS_TABLES] = {
 	[PASS_JOURNAL_0] = TABLE_JOURNAL_0,
 	[PASS_JOURNAL_1] = TABLE_JOURNAL_1,
 	[PASS_STATE] = TABLE_STATE,
+	[PASS_PREPARED] = TABLE_PREPARED,
 	[PASS_CATALOG] = TABLE_CATALOG,
 	[PASS_PRIVILEGE] = TABLE_PRIVILEGE,
 	[PASS_SHELF] = TABLE_SHELF,
@@ -160,8 +161,9 @@ start_over(Pass *pass)
 		ss->recent = 0;
 		LWLockRelease(&ss->lock);
 	}
-	for (int t = PASS_JOURNAL_0; t <= PASS_STATE; t++)
+	for (int t = PASS_JOURNAL_0; t <= PASS_PREPARED; t++)
 		blocks_all(pass, t);
+	prepared_forget(standby, true);
 	standby->missed_rows = pass->ld.whole.covered > 0;
 	pg_atomic_write_u64(&pass->db->written, 0);
 	idset_clear(&StrmArena, &standby->seen);
@@ -407,6 +409,7 @@ finish_promotion(Pass *pass)
 
 	keep_maxima(pass);
 	ld->promoted = true;
+	ld->applied = prepared_applied(standby);
 	ld->whole = standby->whole;
 	ld->max_number = Max(standby->max_number, ld->whole.covered);
 	ld->max_piece_set = standby->max_piece_set;

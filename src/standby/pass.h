@@ -17,6 +17,7 @@ typedef enum PassTable
 	PASS_JOURNAL_0,
 	PASS_JOURNAL_1,
 	PASS_STATE,
+	PASS_PREPARED,
 	PASS_CATALOG,
 	PASS_PRIVILEGE,
 	NUM_WATCHED,				/* changes of those above are tracked */
@@ -53,6 +54,7 @@ typedef struct Replica
 	TimestampTz retry_at;		/* 0: it is in memory */
 	uint64		newest;			/* the highest number of a change set seen */
 	uint64		barrier;		/* the same, of those that do not commute */
+	uint64		prepared;		/* serial of the last transaction applied from stream.prepared */
 	uint64		visited_in;		/* the last pass that had it in Pass.visited */
 	bool		stale;			/* to be rebuilt by the next pass */
 	bool		reordered;		/* to be rebuilt before promotion */
@@ -90,6 +92,8 @@ typedef struct StandbyDb
 	Rax			name_rows;		/* (table, block) -> its rows; see names.c */
 	IdSet		seen;			/* journal numbers, as ids 0-number */
 	IdSet		held;			/* stored ids of the streams with holds, likewise */
+	EngHandle	applied;		/* transactions applied from stream.prepared; see prepared.c */
+	uint64		last_applied;	/* the serial of the newest */
 	SavedWhole	whole;
 	uint64		max_number;
 	uint64		max_piece_set;
@@ -114,6 +118,10 @@ typedef struct Pass
 	Bitmapset  *unfinished[NUM_WATCHED];
 	BlockNumber nblocks[NUM_WATCHED];
 	bool		truncated;		/* a journal table, since the last pass */
+
+	/* prepared.c */
+	List	   *committed;		/* keys (int64 *) in stream.prepared that are yet to be applied */
+	HTAB	   *deleted;		/* deleted rows of that table; NULL: none */
 
 	List	   *visited;		/* each Replica that this pass may have changed */
 	List	   *copies;			/* the SharedStreams that rebuild.c is filling */
@@ -165,7 +173,10 @@ extern void numbers_add(IdSet *set, uint64 first, uint64 last);
 extern void blocks_find(Pass *pass);
 extern void blocks_all(Pass *pass, PassTable table);
 
-/* Call `visit` for the rows that the pass's snapshot sees.  Old journal rows may be left out. */
+/*
+ * Call `visit` for the rows that the pass's snapshot sees.  Old journal rows may be left out.
+ * Of stream.prepared it gets the first pieces only, and prepared_note_deleted the deleted ones.
+ */
 typedef void (*RowVisitor) (Pass *pass, PassTable table, HeapTuple row, void *arg);
 extern void blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit,
 						void *arg);
@@ -196,11 +207,38 @@ extern void names_follow(Pass *pass, bool all);
 
 /* --- changes.c --- */
 
-/* Apply the journal rows that no pass has seen. */
+/* Apply the journal rows and the committed prepared transactions that no pass has seen. */
 extern void changes_follow(Pass *pass);
 
 /* Apply a change set to ready->ss, with its holds.  False: the stream had to be unloaded. */
 extern bool changes_apply(Pass *pass, const ReadyRow *row, ReadySet *ready);
+
+/* --- prepared.c: committed transactions that are not in the journal yet --- */
+
+/* Fill in Pass.committed and Pass.deleted. */
+extern void prepared_find(Pass *pass);
+extern void prepared_note_deleted(Pass *pass, HeapTupleHeader row, pg_crc32c crc);
+
+/* Read a transaction, like replay_read. */
+extern void prepared_read(Pass *pass, int64 key, RowRef *ref, ReadyRow *row);
+
+/* It counts as applied from now on.  Returns its serial, for Replica.prepared.  53200. */
+extern uint64 prepared_remember(Pass *pass, const ReadyRow *row);
+
+/* Is this the journal row of such a transaction?  Then forget it.  Cannot fail. */
+extern bool prepared_match(Pass *pass, const ReadyRow *row);
+
+/* The transaction whose commit has made a journal row's changes visible. */
+extern TransactionId prepared_origin(const Pass *pass, const ReadyRow *row);
+
+/* Forget all, or those that have left the table. */
+extern void prepared_forget(StandbyDb *standby, bool all);
+
+/* Can the stream contain one of them? */
+extern bool prepared_applied_to(const StandbyDb *standby, const Replica *replica);
+
+/* Their keys (int64 *), in ascending order. */
+extern List *prepared_applied(const StandbyDb *standby);
 
 /* --- rebuild.c --- */
 

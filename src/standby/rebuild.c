@@ -151,6 +151,38 @@ begin_copy(Pass *pass, Copy *copy, Replica *replica)
 /* --- the journal --- */
 
 static void
+apply_row(Pass *pass, HTAB *copies, const ReadyRow *row)
+{
+	uint64		number = (uint64) row->ref->num;
+
+	for (ReadySet *ready = row->sets; ready < row->sets + row->nsets; ready++)
+	{
+		Copy	   *copy = hash_search(copies, &ready->set.stream_id, HASH_FIND, NULL);
+
+		if (copy == NULL || copy->ss.unloaded || (number != 0 && number <= copy->ss.folded))
+			continue;
+		ready->ss = &copy->ss;
+		(void) changes_apply(pass, row, ready);
+	}
+}
+
+/* They are in no state.  Their order is the one in which a promotion numbers them. */
+static void
+apply_prepared(Pass *pass, HTAB *copies)
+{
+	List	   *keys = prepared_applied(pass->standby);
+
+	for (int i = 0; i < list_length(keys); i++)
+	{
+		RowRef		ref;
+		ReadyRow	row;
+
+		prepared_read(pass, *(int64 *) list_nth(keys, i), &ref, &row);
+		apply_row(pass, copies, &row);
+	}
+}
+
+static void
 apply_journal(Pass *pass, HTAB *copies, uint64 after)
 {
 	JournalRows rows = {.ld = &pass->ld, .after = Max(after, pass->ld.whole.covered)};
@@ -168,15 +200,7 @@ apply_journal(Pass *pass, HTAB *copies, uint64 after)
 
 		CHECK_FOR_INTERRUPTS();
 		replay_read(&rows, &rows.numbered.row[i], &row);
-		for (ReadySet *ready = row.sets; ready < row.sets + row.nsets; ready++)
-		{
-			Copy	   *copy = hash_search(copies, &ready->set.stream_id, HASH_FIND, NULL);
-
-			if (copy == NULL || copy->ss.unloaded || (uint64) row.ref->num <= copy->ss.folded)
-				continue;
-			ready->ss = &copy->ss;
-			(void) changes_apply(pass, &row, ready);
-		}
+		apply_row(pass, copies, &row);
 	}
 }
 
@@ -254,7 +278,8 @@ rebuild(Pass *pass)
 			copies = hash_create("stream copies", 8, &ctl, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
 		copy = hash_search(copies, &replica->stored_id, HASH_ENTER, NULL);
 		begin_copy(pass, copy, replica);
-		if (!copy->ss.unloaded && !copy->ss.broken && replica->newest > copy->ss.folded)
+		if (!copy->ss.unloaded && !copy->ss.broken &&
+			(replica->newest > copy->ss.folded || prepared_applied_to(pass->standby, replica)))
 		{
 			behind = lappend(behind, copy);
 			after = Min(after, copy->ss.folded);
@@ -267,6 +292,7 @@ rebuild(Pass *pass)
 	if (behind == NIL)
 		return again;
 	apply_journal(pass, copies, after);
+	apply_prepared(pass, copies);
 	TEST_POINT("pass-rebuilt");
 	for (int i = 0; i < list_length(behind); i++)
 		again |= exchange(pass, list_nth(behind, i));

@@ -18,17 +18,20 @@
 
 #define FIRST_PAUSE_US	50		/* the committing session is usually about to claim it */
 #define LAST_PAUSE_US	10000
+#define STALLED_MS		1000	/* after the commit, the sets are applied without the finish */
 #define MAX_WAIT_MS		10000
 
 /* What can be known of an element after the lock is released. */
 typedef struct PreparedCopy
 {
 	uint64		serial;
-	Oid			dboid;
+	Db		   *db;
 	PreparedInfo info;
 	PreparedState state;
 	TimestampTz committed_at;
 	bool		overdue;
+	bool		failed;
+	bool		unjournaled;
 	TransactionId finisher;
 } PreparedCopy;
 
@@ -87,15 +90,39 @@ unlink_element(Prepared *pr)
 {
 	*link_to(pr->self) = pr->next;
 	strm_prepared_list()->length--;
+	if (pr->number != 0)
+		pg_atomic_fetch_sub_u32(&strm_prepared_list()->unjournaled, 1);
+}
+
+static void
+set_unjournaled(Prepared *pr, uint64 number)
+{
+	Assert(LWLockHeldByMeInMode(strm_prepared_lock(), LW_EXCLUSIVE) && pr->number == 0);
+	pr->number = number;
+	pg_atomic_fetch_add_u32(&strm_prepared_list()->unjournaled, 1);
 }
 
 static PreparedCopy
 copy_of(const Prepared *pr)
 {
 	return (PreparedCopy) {
-		pr->serial, db_of(pr)->dboid, pr->info, pr->state, pr->committed_at, pr->overdue,
-			pr->finisher
+		pr->serial, db_of(pr), pr->info, pr->state, pr->committed_at, pr->overdue, pr->failed,
+			pr->number != 0, pr->finisher
 	};
+}
+
+static bool
+copy_element(uint64 serial, PreparedCopy *copy)
+{
+	Prepared   *pr;
+
+	LWLockAcquire(strm_prepared_lock(), LW_SHARED);
+	for (pr = oldest(); pr != NULL && pr->serial != serial;)
+		pr = element(pr->next);
+	if (pr != NULL)
+		*copy = copy_of(pr);
+	LWLockRelease(strm_prepared_lock());
+	return pr != NULL;
 }
 
 /* All elements, palloc'd. */
@@ -127,7 +154,9 @@ copy_list(PreparedCopy **copies)
 static void
 destroy(Prepared *pr, SetEnd end)
 {
-	for (int i = 0; i < pr->nsets; i++)
+	bool		applied = end == SET_APPLIED || pr->number != 0;
+
+	for (int i = 0; i < pr->nsets && !applied; i++)
 	{
 		SharedStream *ss = STRM_PTR(SharedStream, pr->sets[i].stream);
 
@@ -174,12 +203,26 @@ strm_prepared_adopt(Prepared *pr, SharedStream *ss, EngHandle set)
 	Part	   *part = STRM_PTR(Part, STRM_PTR(ChangeSet, set)->part);
 
 	AssertLockedExclusive(ss);
-	pr->sets[pr->nsets++] = (PreparedSet) {ss->self, set};
+	pr->sets[pr->nsets++] = (PreparedSet) {ss->self, ss->id, set};
 	pg_atomic_fetch_add_u32(&STRM_PTR(TxRecord, pr->tx)->refs, 1);
 	part->prepared = set;
 	part->holder = pr->info.xid;
 	part->pid = 0;
 	ss->nprepared++;
+}
+
+/* Without the new number, the next checkpoint would take the stream for unchanged. */
+void
+strm_prepared_adopt_applied(Prepared *pr, SharedStream *ss, uint64 number)
+{
+	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
+	ss->stream.applied = number;
+	LWLockAcquire(strm_prepared_lock(), LW_EXCLUSIVE);
+	pr->sets[pr->nsets++] = (PreparedSet) {ss->self, ss->id, 0};
+	if (pr->number == 0)
+		set_unjournaled(pr, number);
+	LWLockRelease(strm_prepared_lock());
+	LWLockRelease(&ss->lock);
 }
 
 static void
@@ -202,6 +245,7 @@ let_go(Prepared *pr, PreparedState state)
 	discarded = pr->discarded;
 	if (discarded)
 		unlink_element(pr);
+	pr->failed = pr->failed || pr->state == PREPARED_FINISHING;
 	pr->state = state;
 	pr->overdue = state == PREPARED_COMMITTED;
 	pr->finisher = InvalidTransactionId;
@@ -217,7 +261,7 @@ let_go(Prepared *pr, PreparedState state)
 void
 strm_prepared_publish(Prepared *pr)
 {
-	let_go(pr, PREPARED_IN_DOUBT);
+	let_go(pr, pr->number != 0 ? PREPARED_COMMITTED : PREPARED_IN_DOUBT);
 }
 
 void
@@ -292,7 +336,7 @@ resolve(const PreparedCopy *copy)
 	bool		committed;
 
 	if (copy->state != PREPARED_IN_DOUBT)
-		return copy->state == PREPARED_COMMITTED;
+		return copy->state == PREPARED_COMMITTED || copy->state == PREPARED_APPLYING;
 	committed = TransactionIdDidCommit(xid);
 	if ((!committed && !TransactionIdDidAbort(xid)) || TransactionIdIsInProgress(xid))
 		return false;
@@ -326,7 +370,7 @@ strm_prepared_to_finish(uint32 gid_hash, uint64 **serials)
 		bool		wanted = gid_hash == PREPARED_ANY_GID || gid_hash == copy->info.gid_hash ||
 			copy->overdue || copy->info.gid_hash == 0;
 
-		if (wanted && copy->dboid == MyDatabaseId && resolve(copy))
+		if (wanted && copy->db->dboid == MyDatabaseId && resolve(copy))
 			(*serials)[n++] = copy->serial;
 	}
 	pfree(copies);
@@ -360,6 +404,82 @@ needs_worker(const PreparedCopy *copy)
 		TimestampDifferenceExceeds(copy->committed_at, GetCurrentTimestamp(), PREPARED_POLL_MS / 2);
 }
 
+/* --- applying --- */
+
+static void
+queue_sets(Prepared *pr, uint64 number, TimestampTz now)
+{
+	Assert(LWLockHeldByMeInMode(&db_of(pr)->sequencer, LW_EXCLUSIVE));
+	for (int i = 0; i < pr->nsets; i++)
+		strm_changeset_queue(STRM_PTR(SharedStream, pr->sets[i].stream), pr->sets[i].set, number,
+							 now);
+}
+
+static void
+apply_queued_sets(Prepared *pr)
+{
+	pg_memory_barrier();
+	pg_atomic_write_u32(&STRM_PTR(TxRecord, pr->tx)->status, TX_COMMITTED);
+	for (int i = 0; i < pr->nsets; i++)
+		strm_merge_soon(STRM_PTR(SharedStream, pr->sets[i].stream));
+}
+
+static bool
+is_stalled(const PreparedCopy *copy)
+{
+	return copy->state == PREPARED_COMMITTED && !copy->unjournaled &&
+		(copy->failed ||
+		 TimestampDifferenceExceeds(copy->committed_at, GetCurrentTimestamp(), STALLED_MS));
+}
+
+/* Apply a committed transaction before it is finished.  Needs no transaction, and cannot fail. */
+static bool
+apply_unjournaled(const PreparedCopy *copy)
+{
+	Db		   *db = copy->db;
+	TimestampTz now = GetCurrentTimestamp();
+	Prepared   *pr;
+
+	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
+	LWLockAcquire(strm_prepared_lock(), LW_EXCLUSIVE);
+	pr = find(copy->serial, PREPARED_COMMITTED);
+	if (pr != NULL && (!is_loaded(pr) || pr->number != 0 || pr->nsets == 0))
+		pr = NULL;
+	if (pr != NULL)
+	{
+		pr->state = PREPARED_APPLYING;
+		set_unjournaled(pr, db->next_number++);
+		/* Nothing is written, so the tables stay open to the rest of the restore. */
+		db->void_numbers += pr->info.xid == RESTORED_XID;
+	}
+	LWLockRelease(strm_prepared_lock());
+	if (pr != NULL)
+		queue_sets(pr, pr->number, now);
+	LWLockRelease(&db->sequencer);
+	if (pr == NULL)
+		return false;
+	apply_queued_sets(pr);
+	let_go(pr, PREPARED_COMMITTED);
+	return true;
+}
+
+uint64
+strm_prepared_unjournaled(uint64 serial, StreamFilter filter, const void *arg)
+{
+	uint64		found = 0;
+
+	if (pg_atomic_read_u32(&strm_prepared_list()->unjournaled) == 0)
+		return 0;
+	LWLockAcquire(strm_prepared_lock(), LW_SHARED);
+	for (Prepared *pr = oldest(); pr != NULL && found == 0; pr = element(pr->next))
+	{
+		for (int i = 0; pr->number != 0 && pr->serial > serial && i < pr->nsets && found == 0; i++)
+			found = filter(pr->sets[i].stream_id, arg) ? pr->serial : 0;
+	}
+	LWLockRelease(strm_prepared_lock());
+	return found;
+}
+
 bool
 strm_prepared_poll(void)
 {
@@ -373,6 +493,8 @@ strm_prepared_poll(void)
 	{
 		if (resolve(copy) && needs_worker(copy))
 			strm_prepared_defer(copy->serial);
+		if (is_stalled(copy))
+			(void) apply_unjournaled(copy);
 	}
 	pfree(copies);
 
@@ -384,12 +506,108 @@ strm_prepared_poll(void)
 	return watched;
 }
 
+/* --- waiting --- */
+
+typedef struct Wait
+{
+	TimestampTz since;			/* 0: there was no pause yet */
+	long		pause;			/* the last one, in microseconds */
+} Wait;
+
+static bool
+has_timed_out(const Wait *wait)
+{
+	int			limit = LockTimeout > 0 ? Min(LockTimeout, MAX_WAIT_MS) : MAX_WAIT_MS;
+
+	return wait->since != 0 &&
+		TimestampDifferenceExceeds(wait->since, GetCurrentTimestamp(), limit);
+}
+
+/* Wait for the element's finisher, or else give others a moment to get to it.  55P03. */
+static void
+wait_once(Wait *wait, const PreparedCopy *copy)
+{
+	static uint32 wait_event = 0;
+
+	CHECK_FOR_INTERRUPTS();
+	if (copy->state == PREPARED_FINISHING)
+	{
+		XactLockTableWait(copy->finisher, NULL, NULL, XLTW_None);
+		return;
+	}
+	if (has_timed_out(wait) && copy->state != PREPARED_APPLYING)
+		ereport(ERROR,
+				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+				 errmsg("a committed prepared transaction has not been moved to the journal"),
+				 errdetail("Its changes are stored in stream.prepared, with xid %lld.",
+						   (long long) copy->info.key),
+				 errhint("Check stream.tasks, or run CALL stream.fold() to move it.")));
+	if (wait->since == 0)
+		wait->since = GetCurrentTimestamp();
+	if (wait_event == 0)
+		wait_event = NamedWaitEvent("StreamPrepared");
+	wait->pause = Min(Max(2 * wait->pause, FIRST_PAUSE_US), LAST_PAUSE_US);
+	pgstat_report_wait_start(wait_event);
+	pg_usleep(wait->pause);
+	pgstat_report_wait_end();
+}
+
+/* Restored elements share one xid. */
+static bool
+find_unapplied(TransactionId xid, PreparedCopy *copy)
+{
+	bool		found = false;
+
+	LWLockAcquire(strm_prepared_lock(), LW_SHARED);
+	for (Prepared *pr = oldest(); pr != NULL; pr = element(pr->next))
+	{
+		found = pr->info.xid == xid && db_of(pr)->dboid == MyDatabaseId &&
+			(pr->state == PREPARED_BUILDING || pr->state == PREPARED_APPLYING ||
+			 (pr->number == 0 && pr->nsets > 0));
+		if (found)
+		{
+			*copy = copy_of(pr);
+			break;
+		}
+	}
+	LWLockRelease(strm_prepared_lock());
+	return found;
+}
+
+void
+strm_wait_holder(TransactionId xid)
+{
+	Wait		wait = {0};
+	PreparedCopy copy;
+
+	XactLockTableWait(xid, NULL, NULL, XLTW_None);
+	while (find_unapplied(xid, &copy))
+	{
+		if (resolve(&copy) && needs_worker(&copy))
+			strm_prepared_defer(copy.serial);
+		if (!((is_stalled(&copy) || has_timed_out(&wait)) && apply_unjournaled(&copy)))
+			wait_once(&wait, &copy);
+	}
+}
+
+void
+strm_prepared_wait_journaled(uint64 serial)
+{
+	Wait		wait = {0};
+	PreparedCopy copy;
+
+	while (copy_element(serial, &copy))
+	{
+		strm_prepared_defer(serial);
+		wait_once(&wait, &copy);
+	}
+}
+
 /* --- finishing --- */
 
-Prepared *
-strm_prepared_claim(uint64 serial)
+static Prepared *
+try_claim(uint64 serial, TransactionId xid)
 {
-	TransactionId xid = GetTopTransactionId();
 	Prepared   *pr;
 
 	LWLockAcquire(strm_prepared_lock(), LW_EXCLUSIVE);
@@ -405,26 +623,44 @@ strm_prepared_claim(uint64 serial)
 	return pr;
 }
 
+Prepared *
+strm_prepared_claim(uint64 serial, bool wait)
+{
+	TransactionId xid = GetTopTransactionId();
+	Wait		waited = {0};
+	PreparedCopy copy;
+	Prepared   *pr;
+
+	while ((pr = try_claim(serial, xid)) == NULL && copy_element(serial, &copy) &&
+		   pg_atomic_read_u32(&copy.db->load) == LOAD_DONE &&
+		   (wait || copy.state != PREPARED_FINISHING))
+		wait_once(&waited, &copy);
+	return pr;
+}
+
 uint64
 strm_prepared_queue(Prepared *pr)
 {
 	Db		   *db = db_of(pr);
 	TimestampTz now = GetCurrentTimestamp();
-	uint64		number = 0;
+	uint64		number;
+	bool		loaded;
 
 	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
 	LWLockAcquire(strm_prepared_lock(), LW_SHARED);
-	pr->queued = is_loaded(pr);
+	loaded = is_loaded(pr);
+	number = pr->number;
 	LWLockRelease(strm_prepared_lock());
+	pr->queued = loaded && number == 0;
 	if (pr->queued)
 	{
 		number = db->next_number++;
-		for (int i = 0; i < pr->nsets; i++)
-			strm_changeset_queue(STRM_PTR(SharedStream, pr->sets[i].stream), pr->sets[i].set,
-								 number, now);
+		queue_sets(pr, number, now);
 	}
+	else if (loaded && !pg_atomic_read_u32(&db->in_use))
+		db->next_number++;		/* a used number closes the tables to a restore */
 	LWLockRelease(&db->sequencer);
-	if (!pr->queued)
+	if (!loaded)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("the streams of this database are being restored")));
@@ -434,104 +670,20 @@ strm_prepared_queue(Prepared *pr)
 void
 strm_prepared_finished(Prepared *pr, bool committed)
 {
-	if (committed)
-	{
-		pg_memory_barrier();
-		pg_atomic_write_u32(&STRM_PTR(TxRecord, pr->tx)->status, TX_COMMITTED);
-	}
-	for (int i = 0; i < pr->nsets && pr->queued; i++)
+	if (committed && pr->queued)
+		apply_queued_sets(pr);
+	for (int i = 0; !committed && pr->queued && i < pr->nsets; i++)
 	{
 		SharedStream *ss = STRM_PTR(SharedStream, pr->sets[i].stream);
 
-		if (committed)
-			strm_merge_soon(ss);
-		else
-		{
-			LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
-			strm_changeset_unqueue(ss, pr->sets[i].set);
-			strm_merge(ss);
-			strm_unlock(ss);
-		}
+		LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
+		strm_changeset_unqueue(ss, pr->sets[i].set);
+		strm_merge(ss);
+		strm_unlock(ss);
 	}
 	pr->queued = false;
 	if (committed)
-	{
-		pr->nsets = 0;			/* applying frees them */
 		strm_prepared_drop(pr, SET_APPLIED);
-	}
 	else
 		let_go(pr, PREPARED_COMMITTED);
-}
-
-/* --- waiting --- */
-
-static bool
-find_by_xid(TransactionId xid, PreparedCopy *copy)
-{
-	bool		found = false;
-
-	LWLockAcquire(strm_prepared_lock(), LW_SHARED);
-	for (Prepared *pr = oldest(); pr != NULL; pr = element(pr->next))
-	{
-		found = pr->info.xid == xid && db_of(pr)->dboid == MyDatabaseId;
-		if (found)
-		{
-			*copy = copy_of(pr);
-			break;
-		}
-	}
-	LWLockRelease(strm_prepared_lock());
-	return found;
-}
-
-static void
-check_deadline(const PreparedCopy *copy, TimestampTz since)
-{
-	int			limit = LockTimeout > 0 ? Min(LockTimeout, MAX_WAIT_MS) : MAX_WAIT_MS;
-
-	if (TimestampDifferenceExceeds(since, GetCurrentTimestamp(), limit))
-		ereport(ERROR,
-				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
-				 errmsg("a committed prepared transaction has not been applied to its streams"),
-				 errdetail("Its changes are stored in stream.prepared, with xid %lld.",
-						   (long long) copy->info.key),
-				 errhint("Check stream.tasks, or run CALL stream.fold() to apply it.")));
-}
-
-static void
-pause_for(long us)
-{
-	static uint32 wait_event = 0;
-
-	if (wait_event == 0)
-		wait_event = NamedWaitEvent("StreamPrepared");
-	pgstat_report_wait_start(wait_event);
-	pg_usleep(us);
-	pgstat_report_wait_end();
-}
-
-void
-strm_wait_holder(TransactionId xid)
-{
-	TimestampTz since = 0;
-	long		pause = FIRST_PAUSE_US;
-	PreparedCopy copy;
-
-	XactLockTableWait(xid, NULL, NULL, XLTW_None);
-	while (find_by_xid(xid, &copy))
-	{
-		CHECK_FOR_INTERRUPTS();
-		if (copy.state == PREPARED_FINISHING)
-		{
-			XactLockTableWait(copy.finisher, NULL, NULL, XLTW_None);
-			continue;
-		}
-		if (since == 0)
-			since = GetCurrentTimestamp();
-		check_deadline(&copy, since);
-		if (resolve(&copy) && needs_worker(&copy))
-			strm_prepared_defer(copy.serial);
-		pause_for(pause);
-		pause = Min(2 * pause, LAST_PAUSE_US);
-	}
 }

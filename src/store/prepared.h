@@ -8,9 +8,16 @@
  * sets and writes them to the journal (xact/finish.c).
  *
  *		BUILDING -> IN_DOUBT -> COMMITTED <-> FINISHING -> applied
+ *						 |			 ^
+ *						 |			 `-> APPLYING
  *						 `-> rolled back: released
  *
- * A BUILDING or FINISHING element belongs to one process, and only that process frees it.
+ * If the finish fails or is late, as on a full disk, any process numbers and applies the sets
+ * without writing anything, so that readers can go on.  The element is then *unjournaled* until
+ * it is finished.  A restart would apply it after the whole journal, so nothing that builds on it
+ * may be stored before: neither a change to its streams, nor their states.
+ *
+ * A BUILDING, APPLYING or FINISHING element belongs to one process, and only that process frees it.
  *
  * The list's lock can be taken under any other, and nothing is locked under it.  Unless they say
  * otherwise, these functions must be called without a lightweight lock.
@@ -27,13 +34,15 @@ typedef enum PreparedState
 	PREPARED_BUILDING,			/* by PREPARE TRANSACTION, or by the loader */
 	PREPARED_IN_DOUBT,			/* or ended, and nobody has noticed */
 	PREPARED_COMMITTED,
+	PREPARED_APPLYING,
 	PREPARED_FINISHING
 } PreparedState;
 
 typedef struct PreparedSet
 {
 	EngHandle	stream;			/* SharedStream; the set's Part keeps it */
-	EngHandle	set;			/* ChangeSet */
+	int64		stream_id;		/* SharedStream.id */
+	EngHandle	set;			/* ChangeSet; freed when it is applied */
 } PreparedSet;
 
 /* What the creator of an element knows. */
@@ -62,10 +71,12 @@ typedef struct Prepared
 	PreparedState state;
 	TimestampTz committed_at;	/* when its commit was noticed */
 	bool		overdue;		/* the committing session has not finished it; anyone may */
+	bool		failed;			/* an attempt to finish it has aborted */
+	uint64		number;			/* under which its sets were applied; 0: it is not unjournaled */
 	bool		discarded;		/* the database was unloaded; its owner must free it */
 	TransactionId finisher;		/* if FINISHING */
 
-	/* its owner's */
+	/* its owner's; anyone may read the stream ids once it is unjournaled */
 	int32		npieces;		/* rows in stream.prepared */
 	bool		journaled;		/* it has a payload for the journal, not just delayed entries */
 	bool		queued;
@@ -79,6 +90,7 @@ typedef struct PreparedList
 	uint32		length;
 	uint64		last_serial;
 	bool		watched;		/* the launcher is polling */
+	pg_atomic_uint32 unjournaled;	/* how many elements are; read without the lock */
 } PreparedList;
 
 extern PreparedList *strm_prepared_list(void);	/* shmem.c */
@@ -91,6 +103,9 @@ extern Prepared *strm_prepared_create(Db *db, const PreparedInfo *info, int max_
 
 /* It takes over a set that is not queued, and the set's Part.  Stream lock held exclusive. */
 extern void strm_prepared_adopt(Prepared *pr, SharedStream *ss, EngHandle set);
+
+/* After a promotion: the standby has applied the element's set to this stream.  Locks it. */
+extern void strm_prepared_adopt_applied(Prepared *pr, SharedStream *ss, uint64 number);
 
 /* The owner gives it up: to wait for its outcome, or for good.  Neither can fail. */
 extern void strm_prepared_publish(Prepared *pr);
@@ -115,16 +130,32 @@ extern int	strm_prepared_to_finish(uint32 gid_hash, uint64 **serials);
 /* Leave it to a background worker. */
 extern void strm_prepared_defer(uint64 serial);
 
-/* The current transaction will finish it.  NULL: another does, or has. */
-extern Prepared *strm_prepared_claim(uint64 serial);
+/* The current transaction will finish it.  NULL: another has, or without `wait`, is doing so. */
+extern Prepared *strm_prepared_claim(uint64 serial, bool wait);
 
-/* Number its sets and queue them.  55000 if the database was unloaded meanwhile. */
+/* Returns its journal number, and queues its sets unless they were applied.  55000: unloaded. */
 extern uint64 strm_prepared_queue(Prepared *pr);
 
 /* That transaction has ended.  If it aborted, the element is COMMITTED again.  Cannot fail. */
 extern void strm_prepared_finished(Prepared *pr, bool committed);
 
-/* For the launcher: notice transactions that have ended.  True: call again in PREPARED_POLL_MS. */
+/* --- unjournaled elements --- */
+
+/* Says whether a stream, by SharedStream.id, is of interest.  Runs under the list's lock. */
+typedef bool (*StreamFilter) (int64 stream_id, const void *arg);
+
+/*
+ * The serial number of the first one after `serial` that has changed such a stream; 0: none has.
+ * May be called under a stream's lock.
+ */
+extern uint64 strm_prepared_unjournaled(uint64 serial, StreamFilter filter, const void *arg);
+
+/* Wait until another process has finished it.  55P03. */
+extern void strm_prepared_wait_journaled(uint64 serial);
+
+/* --- the launcher --- */
+
+/* Notice transactions that have ended.  True: call again in PREPARED_POLL_MS. */
 extern bool strm_prepared_poll(void);
 
 #define PREPARED_POLL_MS	50

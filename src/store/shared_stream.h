@@ -117,7 +117,7 @@ extern bool strm_look(SharedStream *ss, int64 id, LWLockMode mode, LookKind kind
 
 /*
  * prepared.c: wait for a transaction that holds something in a stream, as for a row lock.  If it
- * was prepared, also wait until it is finished or released.  40P01, 55P03.
+ * was prepared, also wait until it is applied or released.  40P01, 55P03.
  */
 extern void strm_wait_holder(TransactionId xid);
 

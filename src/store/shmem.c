@@ -92,6 +92,7 @@ shmem_startup(void)
 		pg_atomic_init_u64(&Shared->registry.generation, 1);
 		pg_atomic_init_u64(&Shared->registry.clock, 0);
 		pg_atomic_init_u64(&Shared->backlog_bytes, 0);
+		pg_atomic_init_u32(&Shared->prepared.unjournaled, 0);
 	}
 	NameTranche(Shared->stream_tranche, TRANCHE_STREAM);
 

@@ -318,6 +318,7 @@ pre_commit(void)
 	}
 	put_payload(&writer.sink, nsets);
 	journal_seal(&writer);
+	strm_finish_unjournaled();
 	{
 		uint64		number = take_number(db);
 
@@ -345,6 +346,7 @@ pre_prepare(void)
 	put_payload(&writer.sink, nsets);
 	pr->npieces = prepared_write_end(&writer);
 	pr->journaled = nsets > 0;
+	strm_finish_wait_unjournaled();
 	/* A load that begins later finds the rows. */
 	if (strm_db_loaded() != db || strm_is_forgotten(db))
 		strm_raise_forgotten();

@@ -23,6 +23,14 @@ extern void strm_prepare_end(bool prepared);
 /* The current transaction does so, unless another is faster.  It must commit right away. */
 extern void strm_finish(uint64 serial);
 
+/*
+ * At pre-commit: finish the unjournaled transactions that this one builds on.  A transaction that
+ * is being prepared may never commit, so it waits for others to do so (55P03).  Call them after
+ * the holders are named: a standby must get a row before any change set that omits its holder.
+ */
+extern void strm_finish_unjournaled(void);
+extern void strm_finish_wait_unjournaled(void);
+
 /* From the commit and abort callbacks. */
 extern void strm_finish_end(bool committed);
 

@@ -5,6 +5,8 @@
  * The loader calls this after the journal, so the streams are as they were before the restart.
  * Each set is read into the lists of a Pend and built as at PREPARE TRANSACTION.  Then its ids,
  * deletions, idempotency keys and deliveries are registered as the commands had done.
+ *
+ * A promoted standby has applied the committed ones already.  They only get their numbers.
  */
 #include "postgres.h"
 
@@ -297,6 +299,14 @@ recover_set(Recovery *rc)
 }
 
 static void
+adopt_applied_set(Recovery *rc, uint64 number)
+{
+	read_set(rc, &rc->pend);
+	if (rc->pend.ss != NULL)
+		strm_prepared_adopt_applied(rc->pr, rc->pend.ss, number);
+}
+
+static void
 abandon_recovery(int code, Datum arg)
 {
 	Recovery   *rc = (Recovery *) DatumGetPointer(arg);
@@ -322,8 +332,15 @@ strm_recover_prepared(Loader *ld, const StoredPrepared *stored)
 	rc.pr->journaled = nsets > 0;
 	PG_ENSURE_ERROR_CLEANUP(abandon_recovery, PointerGetDatum(&rc));
 	{
+		uint64		number = stored->applied ? ++ld->max_number : 0;
+
 		for (uint32 i = 0; i < nsets; i++)
-			recover_set(&rc);
+		{
+			if (stored->applied)
+				adopt_applied_set(&rc, number);
+			else
+				recover_set(&rc);
+		}
 		expect(&rc, rc.reader.p == rc.reader.end);
 	}
 	PG_END_ENSURE_ERROR_CLEANUP(abandon_recovery, PointerGetDatum(&rc));

@@ -36,6 +36,7 @@ sub consistent
 {
 	my ($what, $db) = @_;
 
+	wait_for { ask('SELECT count(*) FROM prepared, streams', $db) == 0 } 'the finish';
 	return is(ask(q{
 		SELECT array(SELECT n FROM job ORDER BY n) = ALL (
 			SELECT array(SELECT (fields->>'n')::int FROM xread(key, '0'))
@@ -43,8 +44,7 @@ sub consistent
 			(SELECT count(*) = count(DISTINCT n) FROM done),
 			(SELECT (lag + acked, acked, pending, in_flight) =
 				((SELECT count(*) FROM job), (SELECT count(*) FROM done), 0, 0) FROM groups);
-		SELECT count(*) FROM prepared;
-		SELECT * FROM xcheck()}, $db), "t|t|t\n0", $what);
+		SELECT * FROM xcheck()}, $db), 't|t|t', $what);
 }
 
 sub workers
@@ -70,7 +70,7 @@ sub fail_to_finish
 	my ($status, undef, $err) = $node->psql($db // 'postgres',
 		"SET stream.test_point = 'error:$point'; COMMIT PREPARED '$gid'; SELECT 1");
 
-	return like("$status $err", qr/^0 .*WARNING:  could not apply .*$point/,
+	return like("$status $err", qr/^0 .*WARNING:  could not move .*$point/,
 		"an error at $point is a warning");
 }
 
@@ -170,27 +170,15 @@ is(ask($rollback x 50 . $used) =~ s/.*\n//sr, $before, 'rollbacks return their m
 
 prepare('p');
 fail_to_finish('finish-numbered', 'p');
-is(ask(q{SELECT state, gid IS NULL, reserved FROM activity WHERE stream = 'jobs'}),
-	'prepared|t|1', 'an unfinished transaction shows in stream.activity');
-for my $sql (q{SELECT xlen('jobs')}, q{SELECT xdrop('other')})
-{
-	my (undef, undef, $err) = $node->psql('postgres', "SET lock_timeout = '50ms'; $sql");
-
-	like($err, qr/has not been applied.*CALL stream.fold/s, "$sql waits for it, within limits");
-}
-is(sqlstate($node, work() =~ s/INSERT INTO done.*//r . 'COMMIT'), '', 'appends go on');
+my $job_count = ask('SELECT count(*) FROM job');
+is(ask(q{SELECT count(*) FROM xread('jobs', '0'); SELECT count(DISTINCT xid) FROM prepared}),
+	"$job_count\n1", 'a cursor gets the entry of a transaction that is not finished');
 
 # A dump of that moment has the rows of stream.prepared.
 my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump';
 $node->command_ok([ 'pg_dump', '-Fc', '-f', $dump, 'postgres' ], 'it is dumped');
-my $job_count = ask('SELECT count(*) FROM job');
-
-my $reader = background($node, q{SELECT count(*) FROM xread('jobs', '0')});
-wait_for { ask(q{SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Extension'
-	AND query LIKE '%xread%' AND pid <> pg_backend_pid()}) > 0 } 'the reader';
 ask('CALL fold()');
-is(($reader->())[0], $job_count, 'CALL fold() finishes it, and a reader gets its entry');
-consistent('nothing is repeated');
+consistent('CALL fold() finishes it, and nothing is repeated');
 
 # --- an interrupted load
 
@@ -267,8 +255,8 @@ for my $last (0, 1)
 	unlink $list;
 	append_to_file($list, join '', grep { $last == !!/TABLE DATA stream journal_1 / } @items);
 	$node->command_ok([ 'pg_restore', '-e', '-L', $list, '-d', 'restored', $dump ], 'restored');
-	is(ask(q{SELECT count(*) FROM activity WHERE state = 'prepared'}, 'restored'), 2,
-		'with the unfinished transaction');
+	is(ask(q{SELECT count(*) FROM streams; SELECT count(DISTINCT xid) FROM prepared}, 'restored'),
+		"3\n1", 'with the unfinished transaction');
 }
 workers(3);
 consistent('which is finished in the restored database', 'restored');
@@ -311,7 +299,7 @@ wait_for { ask('SELECT subtwophasestate FROM pg_subscription') eq 'e' } 'the sub
 ask(q{BEGIN; INSERT INTO feed VALUES (1); PREPARE TRANSACTION 'p';
 	BEGIN; INSERT INTO feed VALUES (2); PREPARE TRANSACTION 'q'}, 'source');
 wait_for { ask(q{SELECT count(gid) FROM activity WHERE stream = 'fed'}) == 2 } 'the subscriber';
-$reader = background($node, q{SELECT fields FROM xread('fed', '0', block => '1 min')});
+my $reader = background($node, q{SELECT fields FROM xread('fed', '0', block => '1 min')});
 wait_for { ask(q{SELECT count(*) FROM activity WHERE state = 'waiting'}) == 1 } 'the reader';
 ask(q{COMMIT PREPARED 'q'; ROLLBACK PREPARED 'p'}, 'source');
 like(($reader->())[0], qr/^\{"n": ?"?2"?\}$/, 'a blocked reader gets what a subscription commits');

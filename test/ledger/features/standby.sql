@@ -12,6 +12,13 @@ BEGIN
 	END IF;
 END $$;
 
+-- For transactions that may be prepared.  Some then fail to reach the journal, as on a full disk.
+CREATE FUNCTION write_log_in_transaction() RETURNS void LANGUAGE sql AS $$
+	SELECT set_config('stream.test_point',
+		CASE WHEN random() < 0.3 THEN 'error:finish-written' ELSE '' END, false);
+	INSERT INTO logged SELECT xadd('log', '{"a":1}') FROM generate_series(1, upto(3));
+$$;
+
 -- One statement, and so one snapshot.
 CREATE PROCEDURE join_log() LANGUAGE plpgsql AS $$
 BEGIN
@@ -40,6 +47,7 @@ INSERT INTO client VALUES ('logger', 'produce', 2, 40, false), ('dashboard', 'wa
 -- 40001 is a recovery conflict, and 72000 follows CALL fold().
 INSERT INTO action VALUES
 	('logger', 1, 'CALL write_log()', 'autocommit', '{}'),
+	('logger', 3, 'SELECT write_log_in_transaction()', 'transaction', '{}'),
 	('dashboard', 4, 'CALL join_log()', 'autocommit', '{40001,72000}'),
 	('dashboard', 2, 'BEGIN ISOLATION LEVEL REPEATABLE READ; CALL join_log(); SELECT pg_sleep(0.05);
 		CALL join_log(); COMMIT', 'autocommit', '{40001,72000}'),
