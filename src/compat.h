@@ -255,4 +255,22 @@ typedef struct EquivalenceMemberIterator
 #define CanSetRole(member, role)			is_member_of_role(member, role)
 #endif
 
+/* 18 dropped the last argument of ExecutorRun. */
+#if PG_VERSION_NUM >= 180000
+#define EXECUTOR_RUN_PARAMS
+#define EXECUTOR_RUN_ARGS
+#else
+#define EXECUTOR_RUN_PARAMS	, bool execute_once
+#define EXECUTOR_RUN_ARGS	, execute_once
+#endif
+
+/* 19 passes the state of EXPLAIN to the planner. */
+#if PG_VERSION_NUM >= 190000
+#define PLANNER_PARAMS	, struct ExplainState *es
+#define PLANNER_ARGS	, es
+#else
+#define PLANNER_PARAMS
+#define PLANNER_ARGS
+#endif
+
 #endif							/* STREAM_COMPAT_H */

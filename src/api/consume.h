@@ -29,7 +29,7 @@ typedef struct GroupReadRequest
 	int64		count;			/* per stream */
 	OptInt		maxcount;		/* over all streams */
 	bool		noack;
-	bool		auto_ack;		/* acknowledge at commit; only for `>`, without noack */
+	bool		auto_ack;		/* the commit finishes the entries; needs a receipt */
 	int64		claim;			/* minimum idle time; -1: the group's retry */
 	SizeLimit	maxsize;
 	KeyArg	   *current;		/* if not NULL, tracks the stream that an error would concern */

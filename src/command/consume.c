@@ -10,6 +10,7 @@
 #include "command/lock.h"
 #include "store/revive.h"
 #include "xact/auto_ack.h"
+#include "xact/receipt.h"
 
 /*
  * Like xack, wait while another group redrives an entry that delete_acked could remove.
@@ -49,13 +50,16 @@ strm_group_consume(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 	int			first_op = gt->t.pend != NULL ? gt->t.pend->ngops : 0;
 	int			first_entry = out->n;
 
-	Assert(!spec->noack);
+	receipt_begin_read();
 	strm_group_read(gt, spec, out);
-	if (out->n == first_entry)
-		return;
 
 	/* The read looks the name up again, and may have found a new stream. */
-	auto_ack_mark_read(gt->t.pend, gt->t.id == stream_id ? first_op : 0);
+	if (gt->t.id != stream_id)
+		first_op = 0;
+	receipt_end_read(out->n > first_entry ? gt->t.pend : NULL, first_op);
+	if (out->n == first_entry || spec->noack)
+		return;
+	auto_ack_mark_read(gt->t.pend, first_op);
 
 	/* The limits cannot change while we have a part in the stream. */
 	if ((gt->t.ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0)

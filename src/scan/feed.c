@@ -241,4 +241,5 @@ strm_feed_init(void)
 	RegisterCustomScanMethods(&plan_methods);
 	next_hook = set_rel_pathlist_hook;
 	set_rel_pathlist_hook = add_feed_path;
+	strm_count_init();
 }

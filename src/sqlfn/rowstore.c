@@ -135,6 +135,22 @@ rowstore_put(ReturnSetInfo *rsinfo, const Datum *values, const bool *nulls)
 	tuplestore_putvalues(s->more, rsinfo->setDesc, unconstify(Datum *, values), unconstify(bool *, nulls));
 }
 
+void
+rowstore_count(ReturnSetInfo *rsinfo, int *furthest)
+{
+	if ((rsinfo->allowedModes & SFRM_KEPT) != 0)
+		((RowStore *) rsinfo)->furthest = furthest;
+}
+
+/* After a step back from the end the position is one too low, but all rows have been read. */
+static void
+note_row(RowStore *s, bool forward)
+{
+	s->position += forward ? 1 : -1;
+	if (s->furthest != NULL)
+		*s->furthest = Max(*s->furthest, s->position);
+}
+
 bool
 rowstore_next(RowStore *s, bool forward, Datum *values, bool *nulls)
 {
@@ -146,10 +162,16 @@ rowstore_next(RowStore *s, bool forward, Datum *values, bool *nulls)
 		memcpy(values, s->values + at, natts * sizeof(Datum));
 		memcpy(nulls, s->nulls + at, natts * sizeof(bool));
 		s->next++;
+		note_row(s, true);
 		return true;
 	}
 	if (s->more == NULL || !tuplestore_gettupleslot(s->more, forward, false, s->slot))
+	{
+		if (!forward)
+			s->position = 0;
 		return false;
+	}
+	note_row(s, forward);
 	slot_getallattrs(s->slot);
 	memcpy(values, s->slot->tts_values, natts * sizeof(Datum));
 	memcpy(nulls, s->slot->tts_isnull, natts * sizeof(bool));
@@ -159,7 +181,7 @@ rowstore_next(RowStore *s, bool forward, Datum *values, bool *nulls)
 void
 rowstore_again(RowStore *s)
 {
-	s->next = 0;
+	s->next = s->position = 0;
 	if (s->more != NULL)
 		tuplestore_rescan(s->more);
 }

@@ -28,11 +28,16 @@ typedef struct RowStore
 	Tuplestorestate *more;		/* NULL: none */
 	TupleTableSlot *slot;		/* for that */
 	int			next;			/* to be read */
+	int			position;		/* the number of the row read last */
+	int		   *furthest;		/* if not NULL, gets the highest position */
 } RowStore;
 
 /* Functions begin and give rows by these, into the server's tuple store or ours. */
 extern void rowstore_begin(FunctionCallInfo fcinfo);
 extern void rowstore_put(ReturnSetInfo *rsinfo, const Datum *values, const bool *nulls);
+
+/* If the rows go into a RowStore, have it count how many of them are read. */
+extern void rowstore_count(ReturnSetInfo *rsinfo, int *furthest);
 
 /* desc and slot outlast the context. */
 extern void rowstore_open(RowStore *s, MemoryContext context, TupleDesc desc, TupleTableSlot *slot);

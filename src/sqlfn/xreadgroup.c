@@ -8,9 +8,12 @@
 #include "executor/spi.h"
 
 #include "api/consume.h"
+#include "exec/consumption.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
 #include "sqlfn/rowstore.h"
+
+#define MAXCOUNT_ARG	8
 
 static void
 put_delivery(EntrySink *sink, int key, const NodeEntry *e, const Given *g)
@@ -29,6 +32,82 @@ put_delivery(EntrySink *sink, int key, const NodeEntry *e, const Given *g)
 	rowstore_put(rows->rsinfo, values, nulls);
 }
 
+typedef struct ConsumingSink
+{
+	RowSink		rows;
+	const GroupCursor *cursors;
+	Receipt    *receipt;
+} ConsumingSink;
+
+static void
+put_consumed(EntrySink *sink, int key, const NodeEntry *e, const Given *g)
+{
+	ConsumingSink *s = (ConsumingSink *) sink;
+
+	receipt_add_row(s->receipt, key, g->id, s->cursors[key].history);
+	put_delivery(sink, key, e, g);
+}
+
+/* Did the caller write this count?  Our scan may have replaced its value by the LIMIT. */
+static bool
+is_written(FunctionCallInfo fcinfo, int n, bool has_default)
+{
+	const FuncExpr *expr = (FuncExpr *) fcinfo->flinfo->fn_expr;
+	const Const *arg;
+
+	if (!arg_given(fcinfo, n))
+		return false;
+	if (expr == NULL || !IsA(expr, FuncExpr) || !IsA(list_nth(expr->args, n), Const))
+		return true;
+	arg = list_nth(expr->args, n);
+	return !arg->constisnull && (!has_default || expr->funcformat == COUNT_WAS_GIVEN ||
+								 DatumGetInt64(arg->constvalue) != DEFAULT_BATCH);
+}
+
+/* The keys of a read of several streams, in the query's memory. */
+static const KeyArg *
+copy_keys(const GroupReadRequest *request, const ReturnSetInfo *rsinfo)
+{
+	MemoryContext context = rsinfo->econtext->ecxt_per_query_memory;
+	KeyArg	   *keys = MemoryContextAlloc(context, request->n * sizeof(KeyArg));
+
+	for (int i = 0; i < request->n; i++)
+	{
+		KeyArg		key = request->cursors[i].key;
+
+		keys[i] = (KeyArg) {memcpy(MemoryContextAlloc(context, key.len), key.name, key.len), key.len};
+	}
+	return keys;
+}
+
+/* A read whose entries the commit finishes, as far as the query takes their rows. */
+static void
+consume(FunctionCallInfo fcinfo, GroupReadRequest *request, const Datum *keys, int count_arg,
+		const Blocking *blocking)
+{
+	ConsumingSink sink = {.cursors = request->cursors};
+	ConsumingCall call = {
+		.fcinfo = fcinfo, .command = request->command, .count = request->count,
+		.most = Min(request->count, PG_INT32_MAX) * request->n,
+		.count_given = is_written(fcinfo, count_arg, true) || is_written(fcinfo, MAXCOUNT_ARG, false)
+	};
+
+	if (request->maxcount.given)
+		call.most = Min(call.most, request->maxcount.value);
+	rows_begin(fcinfo, &sink.rows, keys);
+	sink.rows.sink.put = put_consumed;
+	consumption_begin(&call);
+	if (call.position != NULL)
+		rowstore_count(sink.rows.rsinfo, &call.position->furthest);
+	request->count = call.count;
+	request->auto_ack = true;
+	sink.receipt = receipt_begin();
+	api_read_group(request, blocking, &sink.rows.sink);
+	if (receipt_end(sink.receipt))
+		consumption_follow(&call, sink.receipt,
+						   request->n > 1 ? copy_keys(request, sink.rows.rsinfo) : NULL);
+}
+
 /* Decode the arguments that both forms have, and read. */
 static void
 run_call(FunctionCallInfo fcinfo, GroupReadRequest *call, const Datum *keys)
@@ -38,9 +117,14 @@ run_call(FunctionCallInfo fcinfo, GroupReadRequest *call, const Datum *keys)
 
 	call->grp = arg_name(fcinfo, 1, "grp");
 	call->consumer = arg_name(fcinfo, 2, "consumer");
-	call->count = arg_count(fcinfo, 4, 100);
+	call->count = arg_count(fcinfo, 4, DEFAULT_BATCH);
 	call->noack = arg_bool(fcinfo, 6, false);
 	call->claim = arg_duration(fcinfo, 7, "claim");
+	if (call->noack)
+	{
+		consume(fcinfo, call, keys, 4, arg_block(fcinfo, 5, &blocking));
+		return;
+	}
 	rows_begin(fcinfo, &rows, keys);
 	rows.sink.put = put_delivery;
 	api_read_group(call, arg_block(fcinfo, 5, &blocking), &rows.sink);
@@ -83,7 +167,7 @@ PG_FUNCTION_INFO_V1(stream_xreadgroup_many);
 Datum
 stream_xreadgroup_many(PG_FUNCTION_ARGS)
 {
-	GroupReadRequest call = {.command = "xreadgroup_many()", .maxcount = arg_optional(fcinfo, 8)};
+	GroupReadRequest call = {.command = "xreadgroup_many()", .maxcount = arg_optional(fcinfo, MAXCOUNT_ARG)};
 	Datum	   *keys;
 	Datum	   *pos = NULL;
 	bool	   *pos_nulls = NULL;
@@ -122,26 +206,24 @@ stream_xreadgroup_bounded(PG_FUNCTION_ARGS)
 /*
  * xconsume(key, grp, consumer, count, block, claim)
  *
- * Like xreadgroup of `>`, but the commit acknowledges the entries unless xnack has released them.
+ * Like xreadgroup of `>`, but the commit acknowledges the entries whose rows the query has taken,
+ * unless xnack has released them.
  */
 PG_FUNCTION_INFO_V1(stream_xconsume);
 Datum
 stream_xconsume(PG_FUNCTION_ARGS)
 {
 	GroupCursor c = {.key = arg_key(fcinfo, 0)};
-	GroupReadRequest call = {.command = "xconsume()", .cursors = &c, .n = 1, .auto_ack = true};
+	GroupReadRequest call = {.command = "xconsume()", .cursors = &c, .n = 1};
 	Blocking	blocking;
-	RowSink		rows;
 
 	require_execute("xreadgroup", "stream_xreadgroup");
 	require_execute("xack", "stream_xack");
 	call.grp = arg_name(fcinfo, 1, "grp");
 	call.consumer = arg_name(fcinfo, 2, "consumer");
-	call.count = arg_count(fcinfo, 3, 100);
+	call.count = arg_count(fcinfo, 3, DEFAULT_BATCH);
 	call.claim = arg_duration(fcinfo, 5, "claim");
-	rows_begin(fcinfo, &rows, &PG_GETARG_DATUM(0));
-	rows.sink.put = put_delivery;
-	api_read_group(&call, arg_block(fcinfo, 4, &blocking), &rows.sink);
+	consume(fcinfo, &call, &PG_GETARG_DATUM(0), 3, arg_block(fcinfo, 4, &blocking));
 	return (Datum) 0;
 }
 

@@ -70,9 +70,9 @@ search(HTAB *table, const GroupPend *group, StreamId id, HASHACTION action)
 	return hash_search(table, &key, action, NULL);
 }
 
-/* NULL if there are none, which is the usual case. */
+/* NULL if there are none, which is the usual case.  with_reads: include consuming reads. */
 static HTAB *
-find_cancels(const Pend *p, int first)
+find_cancels(const Pend *p, int first, bool with_reads)
 {
 	HTAB	   *table = NULL;
 
@@ -80,7 +80,7 @@ find_cancels(const Pend *p, int first)
 	{
 		Gop			op;
 
-		if (!cancels(&p->gops[i]))
+		if (!cancels(&p->gops[i]) && !(with_reads && p->gops[i].auto_ack))
 			continue;
 		if (table == NULL)
 		{
@@ -142,7 +142,7 @@ auto_ack_append(Pend *p)
 
 	while (first < end && !p->gops[first].auto_ack)
 		first++;
-	table = find_cancels(p, first);
+	table = find_cancels(p, first, false);
 	for (int i = first; i < end; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
@@ -151,4 +151,127 @@ auto_ack_append(Pend *p)
 	}
 	if (table != NULL)
 		hash_destroy(table);
+}
+
+/* --- withdrawing deliveries --- */
+
+typedef struct Withdrawing
+{
+	Pend	   *p;
+	Withdrawal	(*decide) (StreamId id, void *arg);
+	void	   *arg;
+	HTAB	   *later;			/* entries that operations after the read have dealt with */
+	bool		force;			/* xgroup_delconsumer may have removed their records */
+} Withdrawing;
+
+static Withdrawal
+withdrawal_of(const Withdrawing *w, int delivery, StreamId id)
+{
+	return is_cancelled(w->later, w->p->gops[delivery].group, id, delivery) ? WITHDRAW_NOT
+		: w->decide(id, w->arg);
+}
+
+static bool
+is_delivery(const GroupOp *o)
+{
+	return (o->kind == GOP_DELIVER && (o->flags & (GOP_DEAD | GOP_KEEP)) == 0) ||
+		(o->kind == GOP_SET && (o->flags & GOP_ACTIVE) != 0);
+}
+
+/*
+ * With delete_acked, applying a noack delivery deletes its entries.  So it becomes a delivery that
+ * is acknowledged at commit.  A rollback to a savepoint need not undo that.
+ */
+static void
+defer_noack(Pend *p, GroupOp *o)
+{
+	o->flags &= ~GOP_NOACK;
+	p->gop_bytes[o->offset + 1] = o->flags; /* the flags follow the kind */
+	o->auto_ack = true;
+	o->group->applied = -1;
+}
+
+/* A noack read acknowledges redelivered entries at once.  Take the withdrawn ones out of that. */
+static void
+shorten_ack(const Withdrawing *w, int i)
+{
+	Pend	   *p = w->p;
+	uint8	   *bytes = p->gop_bytes + p->gops[i].offset;
+	Gop			op;
+	GopRecord  *records;
+	uint32		n = 0;
+	Size		old_size;
+	Size		new_size;
+
+	read_op(p, i, &op);
+	old_size = gop_size(&op);
+	records = palloc(op.nrecords * sizeof(GopRecord));
+	for (uint32 k = 0; k < op.nrecords; k++)
+		if (withdrawal_of(w, i, gop_record(&op, k).id) == WITHDRAW_NOT)
+			records[n++] = gop_record(&op, k);
+	op.nrecords = n;
+	op.group = p->gops[i].group->name;
+	new_size = gop_write(&op, NULL, records, bytes);
+	memmove(bytes + new_size, bytes + old_size, p->gop_used - p->gops[i].offset - old_size);
+	p->gop_used -= old_size - new_size;
+	for (int k = i + 1; k < p->ngops; k++)
+		p->gops[k].offset -= old_size - new_size;
+	p->gops[i].group->applied = -1;
+	pfree(records);
+}
+
+/* The same operation as from xnack, without a delay. */
+static void
+append_release(const Withdrawing *w, int delivery)
+{
+	Pend	   *p = w->p;
+	GroupPend  *group = p->gops[delivery].group;
+	Gop			release = {.kind = GOP_SET, .group_len = group->len};
+	Gop			op;
+	GopRecord  *records;
+
+	read_op(p, delivery, &op);
+	records = palloc(op.nrecords * sizeof(GopRecord));
+	for (uint32 k = 0; k < op.nrecords; k++)
+	{
+		GopRecord	r = gop_record(&op, k);
+		Withdrawal	how = withdrawal_of(w, delivery, r.id);
+
+		if (how != WITHDRAW_NOT)
+			records[release.nrecords++] = (GopRecord) {r.id, r.count - (how == WITHDRAW_UNSEEN)};
+	}
+	if (release.nrecords > 0)
+	{
+		release.flags = w->force ? GOP_FORCE : 0;
+		gpend_reserve(p, group, 1, gop_size(&release));
+		if ((op.flags & GOP_NOACK) != 0)
+			defer_noack(p, &p->gops[delivery]);
+		gpend_add(p, group, &release, NULL, records, false);
+		auto_ack_mark_nack(p, p->ngops - 1);
+	}
+	pfree(records);
+}
+
+void
+auto_ack_withdraw(Pend *p, int first, int end, Withdrawal (*decide) (StreamId id, void *arg),
+				  void *arg)
+{
+	Withdrawing w = {p, decide, arg, find_cancels(p, end, true)};
+	const GroupPend *group = p->gops[first].group;
+
+	for (int i = end; i < p->ngops; i++)
+		w.force |= p->gops[i].group == group && p->gops[i].kind == GOP_DELCONSUMER;
+	if (!is_cancelled(w.later, group, STREAMID_MIN, first))
+	{
+		(void) pend_prepare(p, 0);
+		for (int i = first; i < end; i++)
+		{
+			if (is_delivery(&p->gops[i]))
+				append_release(&w, i);
+			else if (p->gops[i].kind == GOP_ACK && p->gops[i].flags == 0)
+				shorten_ack(&w, i);
+		}
+	}
+	if (w.later != NULL)
+		hash_destroy(w.later);
 }

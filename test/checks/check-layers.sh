@@ -21,8 +21,9 @@ declare -A may=(
 	[command]="view xact shelf journal heap store engine types"
 	[api]="command view xact standby load shelf journal heap store engine types wire"
 	[plan]="api types"
-	[sqlfn]="api types"
-	[scan]="sqlfn plan api types"
+	[exec]="api types"
+	[sqlfn]="exec api types"
+	[scan]="sqlfn exec plan api types"
 	[table]="plan api types"
 	[resp]="api types wire"
 	[module]="scan sqlfn table resp worker api fold load heap types"
@@ -71,7 +72,7 @@ forbid() {
 # The headers of the API include those of lower layers, so names are checked too.
 commands=$(grep -ohE '\bstrm_\w+\(' src/command/*.h | tr -d '(' | grep -vx strm_sort_ids |
 	paste -sd'|')
-front=(src/sqlfn src/scan src/table src/plan src/resp)
+front=(src/exec src/sqlfn src/scan src/table src/plan src/resp)
 forbid "privileges and commands belong in src/api" \
 	"\\b(PRIV_|strm_open_|strm_allowed|($commands)\\()" "${front[@]}" src/worker
 forbid "locks and waiting belong in src/api" \

@@ -199,7 +199,7 @@ wait_for { query($count); query(q{SELECT lag + released FROM stream.groups WHERE
 is(query('SELECT * FROM turnover'), query(qq{SELECT 'Ada', sum((fields->>'amount')::numeric) FROM stream.xrange('orders', '($start')}),
 	'after that each order counts once');
 
-# What the recipe warns of.  The next read shows what is still there for the group.
+# Rows that the query examines are consumed.  The next read shows what is still there for the group.
 my $noack = q{SELECT fields->>'amount' FROM stream.xreadgroup('orders', 'turnover', 'ada', count => 2, noack => true)};
 
 order(2);
@@ -211,7 +211,8 @@ is(query($noack), '', 'and those that a join drops');
 order(20);
 query(q{DO $$ DECLARE o record; BEGIN
 	FOR o IN SELECT * FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true) LOOP EXIT; END LOOP; END $$});
-is(query($noack), '', 'and those behind the end of a loop');
+is(query(q{SELECT count(*) FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true)}), 19,
+	'but not those behind the end of a loop');
 
 for (['', 0, ''], [', force => true', 1, "$ordered.5"])
 {

@@ -1,0 +1,224 @@
+-- A consuming read finishes only the entries whose rows the query has taken.
+SET search_path = public, stream;
+\pset format unaligned
+\pset tuples_only on
+\set VERBOSITY terse
+CREATE TABLE done(id streamid);
+CREATE TABLE known AS SELECT (n || '-0')::streamid AS id, n FROM generate_series(1, 5) n;
+CREATE PROCEDURE refill(n int DEFAULT 5) LANGUAGE sql AS $$
+	TRUNCATE done; SELECT xdrop('jobs');
+	SELECT xadd('jobs', fields('n', i), i || '-0') FROM generate_series(1, n) i;
+	SELECT xgroup_create('jobs', 'g') $$;
+-- What was done, and what the group still delivers, with a ! for each attempt so far.  Refills.
+CREATE FUNCTION outcome() RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+	result text = format('done %s, left %s', ARRAY(SELECT id FROM done ORDER BY id), ARRAY(
+		SELECT id || repeat('!', deliveries::int) FROM xreadgroup('jobs', 'g', 'next') ORDER BY id));
+BEGIN
+	ASSERT NOT EXISTS (SELECT FROM xpending('jobs', 'g') WHERE consumer <> 'next');
+	CALL refill();
+	RETURN result;
+END $$;
+CALL refill();
+
+-- LIMIT, wherever the call stands.
+SELECT to_jsonb(j)->>'id' FROM xconsume('jobs', 'g', 'w') j LIMIT 1;
+SELECT id FROM xconsume('jobs', 'g', 'w' || random()) LIMIT 1;
+SELECT id FROM xconsume('jobs', 'g', 'w') WITH ORDINALITY WHERE ordinality > 0 LIMIT 1;
+SELECT (xconsume('jobs', 'g', 'w')).id LIMIT 1;
+SELECT outcome();
+SELECT id, n FROM ROWS FROM (xconsume('jobs', 'g', 'w'), generate_series(1, 9)) r(k, id, f, i, d, n)
+WHERE n > 0 LIMIT 1;
+WITH j AS (SELECT * FROM xconsume('jobs', 'g', 'w')) SELECT id FROM j WHERE deliveries = 0 LIMIT 1;
+SELECT EXISTS (SELECT FROM xconsume('jobs', 'g', 'w'));
+SELECT outcome();
+
+-- A filter, join or aggregate acknowledges the rows that it has examined.
+SELECT id FROM xconsume('jobs', 'g', 'w') j WHERE to_jsonb(j)->>'id' = '3-0' LIMIT 1;
+SELECT outcome();
+SELECT id FROM xconsume('jobs', 'g', 'w') JOIN known USING (id) WHERE n = 2;
+SELECT outcome();
+SELECT count(*) FROM xconsume('jobs', 'g', 'w') LIMIT 1;
+SELECT outcome();
+SELECT count(*) FROM known CROSS JOIN xconsume('jobs', 'g', 'w', 2);
+SELECT outcome();
+
+-- Rows that are dropped after a sort need an explicit count, even if it equals the default.
+\set VERBOSITY default
+SELECT id FROM xconsume('jobs', 'g', 'w') ORDER BY id LIMIT 1;
+\set VERBOSITY terse
+SELECT DISTINCT id FROM xconsume('jobs', 'g', 'w', NULL) LIMIT 1;
+WITH j AS (SELECT * FROM xconsume('jobs', 'g', 'w')) SELECT id FROM j ORDER BY id LIMIT 1;
+DO $$ DECLARE j record; BEGIN SELECT * INTO j FROM xconsume('jobs', 'g', 'w') ORDER BY id; END $$;
+SELECT outcome();
+SELECT id FROM xconsume('jobs', 'g', 'w', count => 100) ORDER BY id DESC LIMIT 1;
+SELECT outcome();
+SELECT count(*) FROM (SELECT id FROM xconsume('jobs', 'g', 'w') ORDER BY id LIMIT 100) s;
+SELECT outcome();
+WITH j AS (SELECT * FROM xconsume('jobs', 'g', 'w')), i AS (INSERT INTO done SELECT id FROM j)
+SELECT id FROM j ORDER BY id LIMIT 1;
+SELECT outcome();
+WITH i AS (INSERT INTO done SELECT id FROM xconsume('jobs', 'g', 'w') WHERE id > '0-0' LIMIT 2) SELECT 1;
+SELECT outcome();
+
+-- The next read of the same transaction gets what the first has left.
+CREATE FUNCTION next_job() RETURNS streamid RETURN (SELECT id FROM xconsume('jobs', 'g', 'w')
+	WHERE deliveries = 0 LIMIT 1);
+CREATE FUNCTION first_row() RETURNS streamid LANGUAGE sql AS $$ SELECT id FROM xconsume('jobs', 'g', 'w') $$;
+DO $$ DECLARE j record; BEGIN
+	SELECT * INTO j FROM xconsume('jobs', 'g', 'w');
+	INSERT INTO done VALUES (j.id), (next_job()), (first_row()), (next_job());
+END $$;
+SELECT outcome();
+
+-- Set-returning functions: inlined, returning row by row, or storing their result.
+CREATE FUNCTION inlined() RETURNS SETOF streamid STABLE LANGUAGE sql AS $$ SELECT id FROM xconsume('jobs', 'g', 'w') $$;
+CREATE FUNCTION in_sql(key text DEFAULT 'jobs', n int DEFAULT 3) RETURNS SETOF streamid LANGUAGE sql
+	AS $$ SELECT id FROM xconsume(key, 'g', 'w', n) $$;
+CREATE FUNCTION in_plpgsql() RETURNS SETOF streamid LANGUAGE plpgsql
+	AS $$ BEGIN RETURN QUERY SELECT id FROM xconsume('jobs', 'g', 'w', 3); END $$;
+SELECT * FROM inlined() LIMIT 1;
+SELECT in_sql() LIMIT 1;
+SELECT * FROM in_sql(n => 1) LIMIT 1;
+SELECT * FROM in_sql() LIMIT 1;
+SELECT * FROM in_plpgsql() LIMIT 1;
+SELECT in_plpgsql() LIMIT 1;
+DO $$ DECLARE id streamid; BEGIN SELECT * INTO id FROM in_plpgsql(); END $$;
+SELECT outcome();
+SELECT * FROM in_plpgsql() LIMIT 3;
+SELECT outcome();
+
+-- A FOR loop in a transaction block or function prefetches.
+CALL refill(70);
+BEGIN;
+DO $$ DECLARE j record; BEGIN
+	FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w') LOOP EXIT WHEN j.id = '2-0'; END LOOP;
+	FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w', 65) LOOP NULL; END LOOP;
+	INSERT INTO done VALUES (j.id);
+END $$;
+COMMIT;
+SELECT outcome();
+
+-- COMMIT or ROLLBACK ends the loop.  There is one warning per session.
+\set VERBOSITY default
+\set SHOW_CONTEXT never
+DO $$ DECLARE j record; BEGIN
+	FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w') LOOP INSERT INTO done VALUES (j.id); COMMIT; END LOOP;
+	FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w') LOOP INSERT INTO done VALUES (j.id); ROLLBACK; END LOOP;
+END $$;
+SELECT outcome();
+DO $$ DECLARE j record; BEGIN
+	FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w', 1) JOIN known USING (id) LOOP COMMIT; END LOOP;
+	FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w', 3) ORDER BY id DESC LOOP COMMIT; END LOOP;
+END $$;
+\set VERBOSITY terse
+SELECT outcome();
+
+-- Cursors.
+DECLARE c CURSOR WITH HOLD FOR SELECT id FROM xconsume('jobs', 'g', 'w');
+BEGIN;
+DECLARE c SCROLL CURSOR WITH HOLD FOR SELECT id FROM xconsume('jobs', 'g', 'w');
+FETCH 2 c;
+FETCH PRIOR c;
+COMMIT;
+FETCH ALL c;
+CLOSE c;
+SELECT outcome();
+BEGIN;
+DECLARE c SCROLL CURSOR FOR SELECT id FROM xconsume('jobs', 'g', 'w' || random());
+FETCH 2 c;
+FETCH FIRST c;
+FETCH 2 c;
+COMMIT;
+SELECT outcome();
+
+-- A rollback counts an attempt only for the rows that were fetched, and ends the cursor.
+BEGIN;
+DECLARE c CURSOR FOR SELECT id FROM xconsume('jobs', 'g', 'w');
+SAVEPOINT s;
+FETCH c;
+ROLLBACK TO s;
+FETCH c;
+COMMIT;
+SELECT outcome();
+
+-- If the delivery survives the rollback, only the fetch and the release are undone.
+BEGIN;
+DECLARE c CURSOR FOR SELECT id FROM xconsume('jobs', 'g', 'w');
+FETCH c;
+SAVEPOINT s;
+FETCH c;
+ROLLBACK TO s;
+FETCH c;
+CLOSE c;
+ROLLBACK TO s;
+COMMIT;
+SELECT outcome();
+
+-- Catching the rejection does not let the transaction commit.
+BEGIN;
+DECLARE c CURSOR FOR SELECT id FROM xconsume('jobs', 'g', 'w') ORDER BY id;
+FETCH c;
+SAVEPOINT s;
+CLOSE c;
+ROLLBACK TO s;
+COMMIT;
+SELECT outcome();
+
+-- An error in the statement counts for the whole batch, since any row may have caused it.
+SELECT 1 / (2 - (fields->>'n')::int) FROM xconsume('jobs', 'g', 'w', 3);
+SELECT outcome();
+
+-- One call for each outer row, even where the planner adds Memoize.
+CREATE TABLE slots AS SELECT 'jobs' AS queue FROM generate_series(1, 5);
+ANALYZE slots;
+INSERT INTO done SELECT id FROM slots, xconsume(queue, 'g', 'w', 2);
+SELECT outcome();
+INSERT INTO done SELECT id FROM slots, in_sql(queue, 2) id;
+SELECT outcome();
+INSERT INTO done SELECT id FROM slots, LATERAL (SELECT id FROM xconsume(queue, 'g', 'w' || random())
+	WHERE deliveries = 0 LIMIT 1) j;
+SELECT outcome();
+INSERT INTO done SELECT (SELECT id FROM (SELECT (xconsume(queue, 'g', 'w')).id) j WHERE id > '0-0' LIMIT 1)
+FROM slots;
+SELECT outcome();
+SELECT id FROM slots, LATERAL (SELECT id FROM xconsume(queue, 'g', 'w') LIMIT 2) j ORDER BY id LIMIT 2;
+SELECT (SELECT id FROM xconsume('jobs', 'g', 'w') WHERE queue <> '' LIMIT 1) FROM slots;
+SELECT outcome();
+
+-- Without Material, a nested loop reads a call in FROM again, and repeats one in the select list.
+SET enable_material = off;
+SELECT count(*) FROM known k WHERE n < 4 AND EXISTS (
+	SELECT FROM xconsume('jobs', 'g', 'w') j WHERE j.id >= k.id);
+SELECT outcome();
+SELECT count(*) FROM known k LEFT JOIN (SELECT (xconsume('jobs', 'g', 'w')).id) j ON j.id > k.id;
+SELECT outcome();
+RESET enable_material;
+
+-- Deleting the consumer does not take the rest of an open cursor along.
+BEGIN;
+DECLARE c CURSOR FOR SELECT id FROM xconsume('jobs', 'g', 'w');
+FETCH c;
+SELECT xgroup_delconsumer('jobs', 'g', 'w'), xnack('jobs', 'g', 'FAIL', '5-0', force => true, retrycount => 2);
+COMMIT;
+SELECT outcome();
+
+-- noack: first deliveries, then released entries.  delete_acked deletes only what was taken.
+SELECT xcfgset('jobs', delete_acked => true);
+SELECT id FROM xreadgroup('jobs', 'g', 'w', noack => true) WHERE deliveries = 0 LIMIT 1;
+BEGIN;
+SELECT id FROM xreadgroup('jobs', 'g', 'w', noack => true) WHERE deliveries = 0 LIMIT 1;
+SELECT id FROM xreadgroup('jobs', 'g', 'w', noack => true) WHERE deliveries = 0 LIMIT 1;
+COMMIT;
+SELECT id FROM xreadgroup('jobs', 'g', 'w', noack => true) ORDER BY id LIMIT 1;
+SELECT ARRAY(SELECT id FROM xrange('jobs')), ARRAY(SELECT xcheck('jobs'));
+SELECT outcome();
+
+-- Several streams with the same ids.
+SELECT xadd('more', fields('n', 1), '1-0'), xgroup_create('more', 'g');
+SELECT key, id FROM xreadgroup_bounded('{more,jobs}', 'g', 'w', noack => true) WHERE deliveries = 0 LIMIT 2;
+SELECT outcome(), pending FROM xinfo_groups('more');
+
+SELECT xdrop('jobs'), xdrop('more');
+DROP ROUTINE refill, outcome, next_job, first_row, inlined, in_sql, in_plpgsql;
+DROP TABLE done, known, slots;
