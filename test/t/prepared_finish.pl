@@ -253,7 +253,7 @@ ask('CREATE DATABASE restored');
 for my $last (0, 1)
 {
 	unlink $list;
-	append_to_file($list, join '', grep { $last == !!/TABLE DATA stream journal_1 / } @items);
+	append_to_file($list, join '', grep { $last == !!/TABLE DATA stream journal_dump / } @items);
 	$node->command_ok([ 'pg_restore', '-e', '-L', $list, '-d', 'restored', $dump ], 'restored');
 	is(ask(q{SELECT count(*) FROM streams; SELECT count(DISTINCT xid) FROM prepared}, 'restored'),
 		"3\n1", 'with the unfinished transaction');

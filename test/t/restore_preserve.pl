@@ -8,8 +8,8 @@ use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my ($setting) = recipe('Recovering old entries', 'ini');
-my ($rescue) = recipe('Recovering old entries', 'sql');
+my ($setting, $rescue) = slurp_file("$ENV{STREAM_TREE}/docs/backup.md") =~
+  /^\#\#\ Recovering\ old\ entries\n .*? `(.*?)` .*? `(SELECT.*?)`/msx;
 
 my $origin = primary_node('origin', conf => "stream.max_workers = 0\n");
 my $dump = $origin->basedir . '/dump';
@@ -57,6 +57,7 @@ for my $db ('postgres', 'dumped')
 	ask($node, q{SELECT xcreate('written'); SELECT xdrop('written')}, $db);
 	wait_for { $runs{ ask($node, $due, $db) } = 1; grep({ $_ } keys %runs) > 1 } 'the workers';
 	is(ask($node, $contents, $db), $backed_up, "$db: background work changes nothing");
+	is(ask($node, q{SELECT length(xdump('chat')) > 0}, $db), 't', "$db: they can be copied out");
 	ask($node, 'CALL upkeep()', $db);
 	is(ask($node, $contents, $db), $backed_up, "$db: nor does upkeep");
 	is( ask($node, q{
