@@ -86,9 +86,9 @@ BEGIN READ ONLY;
 SELECT xadd('e', '{"a":1}');
 ROLLBACK;
 
--- 0A000: a prepared transaction that creates a stream.
+-- 0A000: a prepared transaction that drops a stream.
 BEGIN;
-SELECT xadd('e:new', '{"a":1}', '6-0');
+SELECT xdrop('e');
 PREPARE TRANSACTION 'stream';
 -- and an id that is lowered after a trim.
 BEGIN;

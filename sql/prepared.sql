@@ -58,11 +58,22 @@ COMMIT PREPARED 'stream reader';
 COMMIT PREPARED 'stream large';
 SELECT count(*), sum(length(fields->>'v')) FROM xread('tp', '8-0');
 
+-- The read that meets a poison message creates the dead-letter stream, and can be prepared.
+SELECT count(xadd('tq', fields('n', n), n || '-0')) FROM generate_series(1, 3) n;
+SELECT xgroup_create('tq', 'g'), xgroup_set('tq', 'g', max_deliveries => 1, dead_letter => 'tq:dead');
+BEGIN; SELECT id FROM xconsume('tq', 'g', 'c', count => 1); ROLLBACK;
+BEGIN; SELECT id FROM xconsume('tq', 'g', 'c', count => 1); PREPARE TRANSACTION 'stream dead';
+SELECT xexists('tq:dead');
+COMMIT PREPARED 'stream dead';
+SELECT fields->>'dead-id' AS dead FROM xrange('tq:dead');
+SELECT xdrop('tq'), xdrop('tq:dead');
+
 -- Administration is refused, unless a savepoint has undone it.
-BEGIN; SELECT xadd('tp:new', '{"n":1}', '1-0'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xgroup_create('tp', 'h'); PREPARE TRANSACTION 'stream no';
 \set VERBOSITY sqlstate
-BEGIN; SELECT xcreate('tp:new'); PREPARE TRANSACTION 'stream no';
+BEGIN; SELECT xcreate('tp:new'), xcfgset('tp:new', maxlen => 5); PREPARE TRANSACTION 'stream no';
+BEGIN; SELECT xcreate('tp:new'), xrename('tp:new', 'tp:newer'); PREPARE TRANSACTION 'stream no';
+BEGIN; SELECT xdrop('tp'), xcreate('tp'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xdrop('tp'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xrename('tp', 'tp:new'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xcfgset('tp', maxlen => 5); PREPARE TRANSACTION 'stream no';

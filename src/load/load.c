@@ -43,6 +43,7 @@
 #include "load/load.h"
 #include "load/load_prepared.h"
 #include "store/listen.h"
+#include "store/prepared.h"
 
 /* --- the catalog --- */
 
@@ -94,6 +95,33 @@ load_privilege_row(Relation rel, HeapTuple tuple, StreamGrant *grant)
 	return id;
 }
 
+/*
+ * A prepared transaction that replaces an expired stream can commit during a load, or before an
+ * interrupted one resumes.  False: the stream that has the row's name is still in the catalog.
+ */
+static bool
+discard_replaced(Loader *ld, const CatalogRow *row)
+{
+	int64		id;
+	SharedStream *ss = strm_registry_find(ld->db, row->name, row->len, &id);
+	int64		stored_id;
+
+	if (ss == NULL || !strm_lock(ss, id, LW_SHARED))
+		return true;
+	stored_id = ss->stored_id;
+	strm_unlock(ss);
+	if (strm_catalog_has(stored_id))
+		return false;
+	(void) hash_search(ld->known, &stored_id, HASH_REMOVE, NULL);
+	strm_prepared_discard(ld->db->dboid, ld->db->catalog);
+	if (strm_lock(ss, id, LW_EXCLUSIVE))
+	{
+		strm_stream_discard(ss);
+		strm_unlock(ss);
+	}
+	return true;
+}
+
 static void
 load_catalog(Loader *ld)
 {
@@ -112,8 +140,10 @@ load_catalog(Loader *ld)
 		known->has_state = false;
 		ld->any_row = true;
 		ld->max_stream_id = Max(ld->max_stream_id, row.id);
-		known->ss = strm_registry_load(ld->db, row.id, row.name, row.len, row.owner,
-									   row.node_max_bytes, row.node_max_entries);
+		do
+			known->ss = strm_registry_load(ld->db, row.id, row.name, row.len, row.owner,
+										   row.node_max_bytes, row.node_max_entries);
+		while (known->ss == NULL && discard_replaced(ld, &row));
 		if (known->ss == NULL)
 			load_unsound("catalog", &tuple->t_self, "another stream has the same name");
 	}
@@ -361,7 +391,8 @@ journal_hold_load(Db *db)
 void
 journal_check_empty(Db *db)
 {
-	bool		filled = strm_table_filled(TABLE_JOURNAL_0, true) || strm_table_filled(TABLE_CATALOG, true);
+	bool		filled = strm_table_filled(TABLE_JOURNAL_0, true) ||
+		strm_table_filled(TABLE_CATALOG, true);
 
 	/* or was it the first change set, of another? */
 	if (!filled || !db->found_empty || journal_in_use())

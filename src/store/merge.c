@@ -208,6 +208,8 @@ release(SharedStream *ss, EngHandle h, SetEnd end, uint64 now)
 	}
 	if (cs->regrant)
 		pg_atomic_fetch_sub_u32(&ss->regrants, 1);
+	if (cs->create && TransactionIdEquals(ss->creator, STRM_PTR(TxRecord, cs->tx)->xid))
+		ss->creator = InvalidTransactionId;
 
 	/* After a restart, the order keys of entries that it added and delivered could not be read. */
 	for (EngHandle use = part->uses; cs->recovered && cs->nchunks > 0 && use != 0;
@@ -235,7 +237,8 @@ strm_changeset_queue(SharedStream *ss, EngHandle set, uint64 number, TimestampTz
 	cs->number = number;
 	STRM_PTR(Part, cs->part)->numbered = true;
 	STRM_PTR(Part, cs->part)->tx = cs->tx;
-	if (cs->regrant)
+	/* a prepared set has been counted since it was adopted */
+	if (cs->regrant && STRM_PTR(Part, cs->part)->prepared == 0)
 		pg_atomic_fetch_add_u32(&ss->regrants, 1);
 	SpinLockAcquire(&ss->q_mutex);
 	if (ss->q_tail != 0)
@@ -316,8 +319,6 @@ strm_merge(SharedStream *ss)
 		any = true;
 		if (status == TX_COMMITTED)
 			apply_changeset(ss, cs, tx->xid);
-		else if (cs->create && TransactionIdEquals(ss->creator, tx->xid))
-			ss->creator = InvalidTransactionId;
 		release(ss, h, status == TX_COMMITTED ? SET_APPLIED : SET_ROLLED_BACK, 0);
 		/* only now: a look that finds the queue empty may trust the state */
 		pg_write_barrier();

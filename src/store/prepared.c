@@ -209,6 +209,8 @@ strm_prepared_adopt(Prepared *pr, SharedStream *ss, EngHandle set)
 	part->holder = pr->info.xid;
 	part->pid = 0;
 	ss->nprepared++;
+	if (STRM_PTR(ChangeSet, set)->regrant)
+		pg_atomic_fetch_add_u32(&ss->regrants, 1);
 }
 
 /* Without the new number, the next checkpoint would take the stream for unchanged. */

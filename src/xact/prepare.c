@@ -2,8 +2,9 @@
  * prepare.c
  *	  What PREPARE TRANSACTION admits, and handing the change sets over.
  *
- * After a restart, the loader must rebuild the transaction's shared state from its payload alone.
- * So it may work with entries and groups, but not create, drop or alter them.
+ * After a restart, the loader must rebuild the transaction's shared state from its payload and its
+ * rows in stream.catalog.  So it may work with entries and groups, create streams and replace
+ * expired ones, but not otherwise drop or alter a stream or its groups.
  */
 #include "postgres.h"
 
@@ -43,23 +44,39 @@ refuse_administration(const Pend *p)
 	}
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("cannot PREPARE a transaction that has created, dropped or altered "
-					"a stream or a consumer group"),
-			 p->live ?
-			 errdetail("It has changed stream \"%.*s\", its privileges or a group.", len, name) :
-			 errdetail("Stream \"%.*s\" did not exist before the transaction.", len, name),
-			 p->live ? errhint("Make that change in a transaction of its own.") :
-			 errhint("Create the stream beforehand with stream.xcreate().")));
+			 errmsg("cannot PREPARE a transaction that has dropped or altered "
+					"a stream or its consumer groups"),
+			 errdetail("It has changed stream \"%.*s\", its privileges or a group.", len, name),
+			 errhint("Make that change in a transaction of its own.")));
 }
 
-/* Of all that needs ownership, only a change of the deadline has no shared state. */
+/* Any other drop keeps its stream from expiring. */
+static bool
+drops_expired(const Pend *p)
+{
+	bool		expired;
+
+	if (!p->dropped || !p->live || !strm_lock(p->ss, p->id, LW_SHARED))
+		return false;
+	expired = !STRM_PTR(Part, p->part)->keeps_alive;
+	strm_unlock(p->ss);
+	return expired;
+}
+
+/* Has it done something that the loader could not rebuild? */
 static bool
 administers(const Pend *p)
 {
 	Pend		rest = *p;
 
 	rest.ndeadlines = 0;
-	return !p->live || (pend_needs(&rest) & PRIV_OWNER) != 0 || !gops_only_work(p);
+	rest.made = false;
+	if (drops_expired(p))
+	{
+		rest.dropped = false;
+		rest.nnames = rest.nformer = 0;
+	}
+	return (pend_needs(&rest) & PRIV_OWNER) != 0 || !gops_only_work(p);
 }
 
 /* Returns how many streams the transaction changes. */
@@ -102,6 +119,25 @@ open_table(void)
 	return rel;
 }
 
+static bool
+may_create_streams(void)
+{
+	for (const Pend *p = pend_first(); p != NULL; p = p->next)
+		if (!p->live && !pend_is_empty(p))
+			return true;
+	return false;
+}
+
+/* Our catalog row will precede the database's first journal row, but is no sign of a restore. */
+static void
+announce_first_stream(Db *db)
+{
+	journal_check_empty(db);
+	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
+	db->found_empty = false;
+	LWLockRelease(&db->sequencer);
+}
+
 Prepared *
 strm_prepare_begin(PreparedWriter *writer)
 {
@@ -117,6 +153,8 @@ strm_prepare_begin(PreparedWriter *writer)
 	db = strm_db_loaded();
 	if (db == NULL || db->catalog != strm_catalog_oid())
 		strm_raise_forgotten();
+	if (!pg_atomic_read_u32(&db->in_use) && may_create_streams())
+		announce_first_stream(db);
 	preparing = strm_prepared_create(db, &info, nstreams);
 	return preparing;
 }

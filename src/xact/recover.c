@@ -19,6 +19,7 @@
 #include "xact/changeset.h"
 #include "xact/gops.h"
 #include "xact/prepare.h"
+#include "xact/recover_catalog.h"
 
 typedef struct Recovery
 {
@@ -101,8 +102,8 @@ read_gops(Recovery *rc, Pend *p, uint32 n)
 	expect(rc, gops_only_work(p));
 }
 
-/* Leaves p->ss NULL if the stream is missing. */
-static void
+/* Returns the stream's number.  Leaves p->ss NULL if the stream is missing. */
+static int64
 read_set(Recovery *rc, Pend *p)
 {
 	StreamSet	set;
@@ -130,6 +131,7 @@ read_set(Recovery *rc, Pend *p)
 	for (; (uint32) p->npairs < set.npairs; p->npairs++)
 		expect(rc, payload_get_pair(&rc->reader, &p->pairs[p->npairs].pair));
 	read_gops(rc, p, set.ngops);
+	return set.stream_id;
 }
 
 /* --- registering it; the stream lock is held, and false means that memory is lacking --- */
@@ -167,7 +169,6 @@ register_entries(const Pend *p)
 		part->min_id = p->chunks[0].first;
 		part->max_id = p->chunks[p->nchunks - 1].last;
 	}
-	part->keeps_alive = true;
 	part->trim_to = p->trim_to;
 	register_trim(p, part, p->trim_refs);
 	register_trim(p, part, p->trim_to);
@@ -223,6 +224,7 @@ register_set(Recovery *rc, Pend *p)
 	cs->recovered = true;
 	strm_prepared_adopt(rc->pr, p->ss, p->changeset);
 	p->changeset = 0;
+	recover_catalog_register(p, rc->stored->info.xid);
 	if (!register_entries(p))
 		return false;
 	for (int i = 0; i < p->ngops; i++)
@@ -280,10 +282,12 @@ static void
 recover_set(Recovery *rc)
 {
 	Pend	   *p = &rc->pend;
+	int64		stored_id = read_set(rc, p);
 	bool		registered;
 
-	read_set(rc, p);
-	if (p->ss == NULL || !locate_trims(p))
+	if (rc->stored->info.xid != RESTORED_XID)
+		recover_catalog(rc->ld, stored_id, p);
+	if (p->ss == NULL || (!p->dropped && !locate_trims(p)))
 		return;
 	if (p->ngops > 0)
 		away_count_lags(p->ss, p->ss->id);
@@ -301,7 +305,7 @@ recover_set(Recovery *rc)
 static void
 adopt_applied_set(Recovery *rc, uint64 number)
 {
-	read_set(rc, &rc->pend);
+	(void) read_set(rc, &rc->pend);
 	if (rc->pend.ss != NULL)
 		strm_prepared_adopt_applied(rc->pr, rc->pend.ss, number);
 }
@@ -313,6 +317,7 @@ abandon_recovery(int code, Datum arg)
 
 	if (rc->pend.changeset != 0)
 		strm_changeset_free(rc->pend.changeset);
+	recover_catalog_abandon(&rc->pend);
 	strm_prepared_drop(rc->pr, SET_UNLOADED);
 }
 
@@ -342,6 +347,8 @@ strm_recover_prepared(Loader *ld, const StoredPrepared *stored)
 				recover_set(&rc);
 		}
 		expect(&rc, rc.reader.p == rc.reader.end);
+		if (!stored->applied)
+			recover_catalog_heirs(rc.pr);
 	}
 	PG_END_ENSURE_ERROR_CLEANUP(abandon_recovery, PointerGetDatum(&rc));
 	strm_prepared_publish(rc.pr);
