@@ -26,7 +26,7 @@
 /* None has arguments, and the first column of each is a stream's name. */
 static const PGFunction view_functions[] = {
 	stream_stream_details, stream_grants_rows, stream_groups_rows, stream_consumers_rows,
-	stream_pending_rows, stream_queue_rows, stream_order_keys_rows
+	stream_pending_rows, stream_queue_rows, stream_order_keys_rows, stream_option_rows
 };
 
 static set_rel_pathlist_hook_type next_hook;
@@ -103,9 +103,10 @@ pass_scope(PlannerInfo *root, RelOptInfo *rel, Index rti, RangeTblEntry *rte)
 		limit = call_limit(root, rel);
 	if (names == NULL && limit == NULL)
 		return;
+	if (names == NULL)
+		names = (Node *) makeNullConst(TEXTOID, -1, InvalidOid);
 	call = copyObject(call);
-	call->args = list_make2(names != NULL ? names : (Node *) makeNullConst(TEXTOID, -1, InvalidOid),
-							limit != NULL ? limit : (Node *) makeNullConst(INT8OID, -1, InvalidOid));
+	call->args = limit != NULL ? list_make2(names, limit) : list_make1(names);
 	linitial_node(RangeTblFunction, rte->functions)->funcexpr = (Node *) call;
 }
 

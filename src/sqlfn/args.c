@@ -63,16 +63,17 @@ arg_bool(FunctionCallInfo fcinfo, int n, bool null_value)
 Refs
 arg_refs(FunctionCallInfo fcinfo, int n)
 {
+	return PG_ARGISNULL(n) ? REFS_DELETE : refs_from_text(PG_GETARG_TEXT_PP(n));
+}
+
+Refs
+refs_from_text(const text *refs)
+{
 	static const char *const known[] = {
 		[REFS_DELETE] = "DELREF", [REFS_KEEP] = "KEEPREF", [REFS_ACKED] = "ACKED"
 	};
-	text	   *refs;
-	size_t		len;
+	size_t		len = VARSIZE_ANY_EXHDR(refs);
 
-	if (PG_ARGISNULL(n))
-		return REFS_DELETE;
-	refs = PG_GETARG_TEXT_PP(n);
-	len = VARSIZE_ANY_EXHDR(refs);
 	for (int i = 0; i < lengthof(known); i++)
 		if (len == strlen(known[i]) && pg_strncasecmp(VARDATA_ANY(refs), known[i], len) == 0)
 			return (Refs) i;

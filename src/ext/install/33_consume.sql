@@ -1,5 +1,11 @@
 -- Consuming with a group.  Its reads are writes, too.
 
+CREATE FUNCTION stream.xgroup_declare(key stream.stream, grp text, options jsonb DEFAULT '{}')
+    RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_xgroup_declare' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xgroup_declare IS
+    'Creates a consumer group and its stream if they are missing, and sets the group''s options.';
+
 CREATE FUNCTION stream.xgroup_create(
     key stream.stream, grp text, pos stream.streampos DEFAULT '0', mkstream boolean DEFAULT false,
     entries_read bigint DEFAULT NULL, in_order boolean DEFAULT true, if_not_exists boolean DEFAULT false)

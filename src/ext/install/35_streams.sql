@@ -1,5 +1,9 @@
 -- Managing streams.
 
+CREATE FUNCTION stream.xdeclare(key stream.stream, options jsonb DEFAULT '{}') RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_xdeclare' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xdeclare IS 'Creates a stream if it is missing, and sets its options.';
+
 CREATE FUNCTION stream.xcreate(key stream.stream, if_not_exists boolean DEFAULT false)
     RETURNS boolean
     AS 'MODULE_PATHNAME', 'stream_xcreate' LANGUAGE C VOLATILE PARALLEL UNSAFE;

@@ -176,6 +176,20 @@ COMMENT ON COLUMN stream.queues.oldest IS 'age of the oldest waiting, active or 
 COMMENT ON COLUMN stream.queues.paused IS 'whether the group is paused';
 GRANT SELECT ON stream.queues TO PUBLIC;
 
+CREATE FUNCTION stream.option_rows(OUT stream stream.stream, OUT grp text, OUT options jsonb)
+    RETURNS SETOF record ROWS 100
+    AS 'MODULE_PATHNAME', 'stream_option_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.option_rows IS 'internal: the rows of stream.options';
+GRANT EXECUTE ON FUNCTION stream.option_rows TO PUBLIC;
+
+CREATE VIEW stream.options AS SELECT * FROM stream.option_rows();
+COMMENT ON VIEW stream.options IS
+    'The options of each stream and group, as xdeclare and xgroup_declare take them.';
+COMMENT ON COLUMN stream.options.stream IS 'name of the stream';
+COMMENT ON COLUMN stream.options.grp IS 'name of the consumer group; NULL in the stream''s own row';
+COMMENT ON COLUMN stream.options.options IS 'the options that differ from their defaults';
+GRANT SELECT ON stream.options TO PUBLIC;
+
 CREATE FUNCTION stream.consumers_rows(
     OUT stream stream.stream, OUT grp text, OUT consumer text, OUT pending bigint,
     OUT idle interval, OUT inactive interval)

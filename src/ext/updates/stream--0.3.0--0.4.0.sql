@@ -11,6 +11,30 @@ CREATE FUNCTION stream.unpack_text(fields stream.streamfields) RETURNS json
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_unpack_text';
 COMMENT ON FUNCTION stream.unpack_text IS 'Returns a packed message as JSON text.';
 
+CREATE FUNCTION stream.xdeclare(key stream.stream, options jsonb DEFAULT '{}') RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_xdeclare' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xdeclare IS 'Creates a stream if it is missing, and sets its options.';
+
+CREATE FUNCTION stream.xgroup_declare(key stream.stream, grp text, options jsonb DEFAULT '{}')
+    RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_xgroup_declare' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xgroup_declare IS
+    'Creates a consumer group and its stream if they are missing, and sets the group''s options.';
+
+CREATE FUNCTION stream.option_rows(OUT stream stream.stream, OUT grp text, OUT options jsonb)
+    RETURNS SETOF record ROWS 100
+    AS 'MODULE_PATHNAME', 'stream_option_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.option_rows IS 'internal: the rows of stream.options';
+GRANT EXECUTE ON FUNCTION stream.option_rows TO PUBLIC;
+
+CREATE VIEW stream.options AS SELECT * FROM stream.option_rows();
+COMMENT ON VIEW stream.options IS
+    'The options of each stream and group, as xdeclare and xgroup_declare take them.';
+COMMENT ON COLUMN stream.options.stream IS 'name of the stream';
+COMMENT ON COLUMN stream.options.grp IS 'name of the consumer group; NULL in the stream''s own row';
+COMMENT ON COLUMN stream.options.options IS 'the options that differ from their defaults';
+GRANT SELECT ON stream.options TO PUBLIC;
+
 -- Lets #>> use the indexes that were created for it before 0.3.0.
 CREATE FUNCTION stream.fields_path_support(internal) RETURNS internal
     AS 'MODULE_PATHNAME', 'stream_fields_path_support' LANGUAGE C STRICT;

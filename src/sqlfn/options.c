@@ -1,0 +1,380 @@
+/*
+ * options.c
+ *	  Options as the members of a jsonb object: reading and writing them.
+ */
+#include "sqlfn/options.h"
+
+#include <ctype.h>
+
+#include "catalog/pg_type.h"
+#include "mb/pg_wchar.h"
+#include "utils/builtins.h"
+#include "utils/json.h"
+#include "utils/numeric.h"
+#include "utils/timestamp.h"
+
+extern Datum stream_streampos_in(PG_FUNCTION_ARGS);
+
+#define DURATION	"a duration with a unit, such as \"30s\" or \"5min\""
+
+/* --- reading --- */
+
+pg_noreturn static void refuse_value(const char *name, const JsonbValue *v, const char *expected);
+
+static void
+refuse_value(const char *name, const JsonbValue *v, const char *expected)
+{
+	Jsonb	   *value = JsonbValueToJsonb(unconstify(JsonbValue *, v));
+	const char *shown = JsonbToCString(NULL, &value->root, 0);
+
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+			 errmsg("option \"%s\" must be %s", name, expected),
+			 errdetail("The value is %.*s.", pg_mbcliplen(shown, (int) strlen(shown), 200), shown)));
+}
+
+Options
+arg_options(FunctionCallInfo fcinfo, int n)
+{
+	Datum		json = PG_ARGISNULL(n) ? DirectFunctionCall1(jsonb_in, CStringGetDatum("{}")) :
+		PG_GETARG_DATUM(n);
+	Options		o = {.json = DatumGetJsonbP(json)};
+
+	if (!JB_ROOT_IS_OBJECT(o.json))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("options must be a JSON object"),
+				 errhint("If the driver encodes JSON itself, pass an object, not its text.")));
+	return o;
+}
+
+static char *
+string_of(const JsonbValue *v)
+{
+	return pnstrdup(v->val.string.val, v->val.string.len);
+}
+
+static char *
+comma_separated(const List *names)
+{
+	StringInfoData list;
+	const ListCell *cell;
+
+	initStringInfo(&list);
+	foreach(cell, names)
+	{
+		appendStringInfo(&list, "%s%s", list.len > 0 ? ", " : "", strVal(lfirst(cell)));
+	}
+	return list.data;
+}
+
+void
+options_end(const Options *o)
+{
+	JsonbIterator *it = JsonbIteratorInit(&o->json->root);
+	JsonbIteratorToken token;
+	JsonbValue	v;
+
+	while ((token = JsonbIteratorNext(&it, &v, true)) != WJB_DONE)
+		if (token == WJB_KEY && !list_member(o->known, makeString(string_of(&v))))
+			ereport(ERROR,
+					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+					 errmsg("unrecognized option \"%s\"", string_of(&v)),
+					 errhint("Valid options are %s.", comma_separated(o->known))));
+}
+
+/* NULL: it is not given. */
+static const JsonbValue *
+find(Options *o, const char *name)
+{
+	const JsonbValue *v = getKeyJsonValueFromContainer(&o->json->root, name, (int) strlen(name),
+													   NULL);
+
+	o->known = lappend(o->known, makeString(pstrdup(name)));
+	o->given += v != NULL;
+	return v;
+}
+
+static bool
+has_value(const JsonbValue *v)
+{
+	return v != NULL && v->type != jbvNull;
+}
+
+/* Call the input function of a type.  It holds no resources, so its error can be replaced. */
+static Datum
+parse(PGFunction input, const char *s, const char *name, const JsonbValue *v, const char *expected)
+{
+	MemoryContext context = CurrentMemoryContext;
+	volatile Datum result = 0;
+
+	PG_TRY();
+	{
+		result = DirectFunctionCall3(input, CStringGetDatum(s), ObjectIdGetDatum(InvalidOid),
+									 Int32GetDatum(-1));
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(context);
+		if (ERRCODE_TO_CATEGORY(geterrcode()) != ERRCODE_DATA_EXCEPTION)
+			PG_RE_THROW();
+		FlushErrorState();
+		refuse_value(name, v, expected);
+	}
+	PG_END_TRY();
+	return result;
+}
+
+static Datum
+parse_string(PGFunction input, const char *name, const JsonbValue *v, const char *expected)
+{
+	if (v->type != jbvString)
+		refuse_value(name, v, expected);
+	return parse(input, string_of(v), name, v, expected);
+}
+
+OptInt
+option_int(Options *o, const char *name, int64 reset)
+{
+	const JsonbValue *v = find(o, name);
+	Datum		value;
+
+	if (!has_value(v))
+		return (OptInt) {v != NULL, v != NULL ? reset : 0};
+	if (v->type != jbvNumeric)
+		refuse_value(name, v, "an integer");
+	value = parse(int8in, numeric_normalize(v->val.numeric), name, v, "an integer");
+	return (OptInt) {true, DatumGetInt64(value)};
+}
+
+OptInt
+option_bool(Options *o, const char *name, bool reset)
+{
+	const JsonbValue *v = find(o, name);
+
+	if (has_value(v) && v->type != jbvBool)
+		refuse_value(name, v, "true or false");
+	return (OptInt) {v != NULL, has_value(v) ? v->val.boolean : reset};
+}
+
+const char *
+option_text(Options *o, const char *name, const char *reset)
+{
+	const JsonbValue *v = find(o, name);
+
+	if (!has_value(v))
+		return v != NULL ? reset : NULL;
+	if (v->type != jbvString)
+		refuse_value(name, v, "a string");
+	return string_of(v);
+}
+
+/* The server takes a bare number for seconds, and Redis for milliseconds. */
+static bool
+ends_with_unit(const char *s)
+{
+	size_t		end = strlen(s);
+
+	while (end > 0 && isspace((unsigned char) s[end - 1]))
+		end--;
+	if (end > 0 && isalpha((unsigned char) s[end - 1]))
+		return true;
+	while (end > 0 && strchr("0123456789.", s[end - 1]) != NULL)
+		end--;
+	return end > 0 && s[end - 1] == ':';
+}
+
+static const Interval *
+interval_of(const char *name, const JsonbValue *v)
+{
+	const Interval *span = DatumGetIntervalP(parse_string(interval_in, name, v, DURATION));
+
+	if (!ends_with_unit(string_of(v)))
+		refuse_value(name, v, DURATION);
+	return span;
+}
+
+const Interval *
+option_interval(Options *o, const char *name)
+{
+	static const Interval zero = {0};
+	const JsonbValue *v = find(o, name);
+
+	if (!has_value(v))
+		return v != NULL ? &zero : NULL;
+	return interval_of(name, v);
+}
+
+OptInt
+option_ms(Options *o, const char *name, int64 reset)
+{
+	const JsonbValue *v = find(o, name);
+
+	if (!has_value(v))
+		return (OptInt) {v != NULL, v != NULL ? reset : 0};
+	return (OptInt) {true, duration_ms(interval_of(name, v), name)};
+}
+
+bool
+option_ms_list(Options *o, const char *name, int64 **ms, int *n)
+{
+	const JsonbValue *v = find(o, name);
+
+	*ms = NULL;
+	*n = 0;
+	if (!has_value(v))
+		return v != NULL;
+	if (v->type != jbvBinary || !JsonContainerIsArray(v->val.binary.data))
+		refuse_value(name, v, "an array of durations, such as [\"1s\", \"1min\"]");
+	*n = (int) JsonContainerSize(v->val.binary.data);
+	*ms = palloc(*n * sizeof(int64));
+	for (int i = 0; i < *n; i++)
+	{
+		const JsonbValue *element = getIthJsonbValueFromContainer(v->val.binary.data, i);
+
+		(*ms)[i] = duration_ms(interval_of(name, element), name);
+	}
+	return true;
+}
+
+OptInt
+option_time(Options *o, const char *name)
+{
+	static const char expected[] = "a time, such as \"2030-01-01T00:00:00Z\"";
+	const JsonbValue *v = find(o, name);
+	TimestampTz at;
+
+	if (!has_value(v))
+		return (OptInt) {v != NULL, 0};
+	at = DatumGetTimestampTz(parse_string(timestamptz_in, name, v, expected));
+	if (TIMESTAMP_NOT_FINITE(at))
+		refuse_value(name, v, expected);
+	return (OptInt) {true, Max((int64) ms_from_timestamptz(at), 1)};
+}
+
+const StreamPos *
+option_position(Options *o, const char *name)
+{
+	const JsonbValue *v = find(o, name);
+
+	if (!has_value(v))
+		return NULL;
+	return DatumGetStreamPosP(parse_string(stream_streampos_in, name, v,
+										   "a string with an id, a time or \"$\""));
+}
+
+/* --- writing --- */
+
+static JsonbValue
+json_string(const char *s, size_t len)
+{
+	JsonbValue	v = {.type = jbvString};
+
+	v.val.string.val = pnstrdup(s, len);
+	v.val.string.len = (int) len;
+	return v;
+}
+
+static void
+put_name(JsonbInState *out, const char *name)
+{
+	JsonbValue	key = json_string(name, strlen(name));
+
+	pushJsonbValue(out, WJB_KEY, &key);
+}
+
+static void
+put(JsonbInState *out, const char *name, JsonbValue value)
+{
+	put_name(out, name);
+	pushJsonbValue(out, WJB_VALUE, &value);
+}
+
+/* In the largest unit that divides it. */
+static JsonbValue
+json_duration(int64 ms)
+{
+	static const struct
+	{
+		const char *name;
+		int64		ms;
+	}			units[] = {{"d", 86400000}, {"h", 3600000}, {"min", 60000}, {"s", 1000}, {"ms", 1}};
+	int			i = ms == 0 ? 3 : 0;
+	const char *s;
+
+	while (ms % units[i].ms != 0)
+		i++;
+	s = psprintf(INT64_FORMAT "%s", ms / units[i].ms, units[i].name);
+	return json_string(s, strlen(s));
+}
+
+void
+options_begin(JsonbInState *out)
+{
+	*out = (JsonbInState) {0};
+	pushJsonbValue(out, WJB_BEGIN_OBJECT, NULL);
+}
+
+void
+put_int_option(JsonbInState *out, const char *name, int64 value, int64 reset)
+{
+	if (value != reset)
+		put(out, name, (JsonbValue) {.type = jbvNumeric, .val.numeric = int64_to_numeric(value)});
+}
+
+void
+put_bool_option(JsonbInState *out, const char *name, bool value, bool reset)
+{
+	if (value != reset)
+		put(out, name, (JsonbValue) {.type = jbvBool, .val.boolean = value});
+}
+
+void
+put_ms_option(JsonbInState *out, const char *name, int64 ms, int64 reset)
+{
+	if (ms != reset)
+		put(out, name, json_duration(ms));
+}
+
+void
+put_time_option(JsonbInState *out, const char *name, int64 ms)
+{
+	static const int utc = 0;
+	const char *s;
+
+	if (ms == 0)
+		return;
+	s = JsonEncodeDateTime(NULL, TimestampTzGetDatum(timestamptz_from_ms(ms)), TIMESTAMPTZOID,
+						   &utc);
+	put(out, name, json_string(s, strlen(s)));
+}
+
+void
+put_text_option(JsonbInState *out, const char *name, const char *s, size_t len)
+{
+	if (len > 0)
+		put(out, name, json_string(s, len));
+}
+
+void
+put_ms_list_option(JsonbInState *out, const char *name, const uint32 *ms, uint32 n)
+{
+	if (n == 0)
+		return;
+	put_name(out, name);
+	pushJsonbValue(out, WJB_BEGIN_ARRAY, NULL);
+	for (uint32 i = 0; i < n; i++)
+	{
+		JsonbValue	element = json_duration(ms[i]);
+
+		pushJsonbValue(out, WJB_ELEM, &element);
+	}
+	pushJsonbValue(out, WJB_END_ARRAY, NULL);
+}
+
+Datum
+options_datum(JsonbInState *out)
+{
+	pushJsonbValue(out, WJB_END_OBJECT, NULL);
+	return JsonbPGetDatum(JsonbValueToJsonb(out->result));
+}
