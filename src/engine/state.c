@@ -2,8 +2,8 @@
  * state.c
  *	  The state of a stream as bytes: writing and reading it.
  *
- * Pending records are most of it where there are many.  They are written as
- * differences to the record before, in numbers of 7 bits a byte.
+ * Pending records are most of it where there are many, so they are encoded after the lock is
+ * released.  A copy has sections: in turn finished bytes, and the raw records of one group.
  *
  * Bytes named `more` are 0, or say what was added.  What this version does not know of
  * that it refuses.
@@ -12,6 +12,7 @@
  */
 #include "bytes.h"
 #include "group_int.h"
+#include "pending_copy.h"
 #include "state.h"
 
 /* Group flag: the stored lag still includes evicted entries that a trim removed.
@@ -25,6 +26,7 @@ typedef struct StateOut
 	uint8_t    *out;
 	size_t		cap;
 	size_t		n;				/* bytes so far, written or not */
+	size_t		section;		/* where the current section of a copy begins */
 } StateOut;
 
 static void
@@ -58,18 +60,6 @@ out_name(StateOut *o, const char *name, uint32_t len)
 {
 	out_num(o, len, 2);
 	out_bytes(o, name, len);
-}
-
-static uint8_t *
-put_varint(uint8_t *p, uint64_t v)
-{
-	while (v >= 128)
-	{
-		*p++ = (uint8_t) (v | 128);
-		v >>= 7;
-	}
-	*p++ = (uint8_t) v;
-	return p;
 }
 
 static void
@@ -121,48 +111,33 @@ write_pair(void *arg, const IdmpKey *key, StreamId id)
 	return true;
 }
 
-/* Is the entry of a record known to be no more?  Of what is on the shelf only marks
- * tell, so that a load changes nothing. */
-static bool
-is_gone(AliveWalk *w, StreamId id)
+static uint8_t *
+out_room(const StateOut *o, size_t *room)
 {
-	const Shelf *f = &w->s->shelf;
-	Mark		m;
+	*room = o->n < o->cap ? o->cap - o->n : 0;
+	return *room > 0 ? o->out + o->n : NULL;
+}
 
-	if (sid_cmp(id, shelf_upto(f)) > 0)
-		return !is_alive(w, id);
-	return sid_cmp(id, f->trimmed) < 0 || shelf_mark_around(w->a, f, id, &m);
+/* End a section of a copy and begin the next.  Each begins with its length. */
+static void
+next_section(StateOut *o)
+{
+	if (o->section + 8 <= o->cap)
+		put_num(o->out + o->section, o->n - o->section - 8, 8);
+	o->section = o->n;
+	out_num(o, 0, 8);
 }
 
 static void
 write_records(StateOut *o, const Arena *a, const Stream *s, const StreamGroup *g)
 {
-	PendingFilter all = {.owned = true, .released = true, .owned_upto = UINT64_MAX, .released_upto = UINT64_MAX};
-	uint64_t	oldest = UINT64_MAX;
-	StreamId	before = STREAMID_MIN;
-	AliveWalk	live = {.a = a, .s = s};
-	PendingWalk w;
-	PendingRecord r;
+	size_t		room;
+	uint8_t    *to;
 
-	out_num(o, g->pending.n, 8);
-	pending_walk(&w, a, &g->pending, &all, STREAMID_MIN);
-	while (pending_walk_next(&w, &r))
-		if (r.time < oldest)
-			oldest = r.time;
-	out_num(o, oldest, 8);
-	pending_walk(&w, a, &g->pending, &all, STREAMID_MIN);
-	while (pending_walk_next(&w, &r))
-	{
-		uint8_t		b[50];
-		uint8_t    *p = put_varint(b, r.id.ms - before.ms);
-
-		p = put_varint(p, r.id.seq);
-		p = put_varint(p, r.consumer);
-		p = put_varint(p, r.time - oldest);
-		p = put_varint(p, r.count << 1 | is_gone(&live, r.id));
-		out_bytes(o, b, (size_t) (p - b));
-		before = r.id;
-	}
+	next_section(o);
+	to = out_room(o, &room);
+	o->n += pending_copy(a, s, &g->pending, to, room);
+	next_section(o);
 }
 
 /* What was added to a format: 0 if there is nothing, else 1 and the bytes with their
@@ -267,13 +242,14 @@ write_settings(StateOut *o, const Stream *s)
 }
 
 size_t
-state_write(const Arena *a, const Stream *s, const Shelf *written, uint8_t *out, size_t cap)
+state_copy(const Arena *a, const Stream *s, const Shelf *written, uint8_t *out, size_t cap)
 {
 	StateOut	o = {.out = out, .cap = cap};
 	StreamId	saved = shelf_upto(&s->shelf);
 	StreamHeader h;
 
 	stream_get_header(s, &h);
+	out_num(&o, 0, 8);
 	out_num(&o, STATE_FORMAT, 1);
 	write_settings(&o, s);
 	out_num(&o, s->applied, 8);
@@ -299,6 +275,28 @@ state_write(const Arena *a, const Stream *s, const Shelf *written, uint8_t *out,
 	out_num(&o, s->groups.nkeys, 4);
 	for (const StreamGroup *g = groups_step(a, s, NULL); g != NULL; g = groups_step(a, s, g))
 		write_group(&o, a, s, g);
+	next_section(&o);
+	return o.section;
+}
+
+size_t
+state_encode(const uint8_t *copy, size_t size, uint8_t *out, size_t cap)
+{
+	StateOut	o = {.out = out, .cap = cap};
+	bool		records = false;
+
+	for (const uint8_t *p = copy; p < copy + size; records = !records)
+	{
+		size_t		len = (size_t) get_num(p, 8);
+		size_t		room;
+		uint8_t    *to = out_room(&o, &room);
+
+		if (records)
+			o.n += pending_encode(p + 8, len, to, room);
+		else
+			out_bytes(&o, p + 8, len);
+		p += 8 + len;
+	}
 	return o.n;
 }
 

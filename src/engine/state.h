@@ -6,7 +6,7 @@
  * reads it, and goes on with the change sets numbered above `applied`.  The bytes are drawn in
  * docs/internals/formats.md.
  *
- * Locking: writing needs the stream's lock, shared is enough; reading is for a
+ * Locking: copying needs the stream's lock, shared is enough; reading is for a
  * stream that no other process sees.
  */
 #ifndef STREAM_STATE_H
@@ -16,10 +16,13 @@
 
 #define STATE_FORMAT	1		/* the highest that can be read */
 
-/* Write it as it will be once the fold has committed, whose rows count then:
+/* Copy it as it will be once the fold has committed, whose rows count then:
  * `written`.  Returns the bytes it takes.  If there are more than `cap`, what
  * was written is of no use. */
-extern size_t state_write(const Arena *a, const Stream *s, const Shelf *written, uint8_t *out, size_t cap);
+extern size_t state_copy(const Arena *a, const Stream *s, const Shelf *written, uint8_t *out, size_t cap);
+
+/* The stored bytes of such a copy, returned in the same way.  Needs no lock. */
+extern size_t state_encode(const uint8_t *copy, size_t size, uint8_t *out, size_t cap);
 
 /* Make it of an empty stream.  Trusts nothing.  All that is on the shelf is away
  * then.  ENG_CORRUPT, ENG_NOMEM: not all of it was read. */

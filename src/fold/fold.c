@@ -9,7 +9,7 @@
  *	   leaves a mark (engine/shelf.h).
  *	3. The copies become rows, outside the lock.  Both are repeated until the
  *	   newest node is reached.
- *	4. The state is copied under the shared lock, and written.
+ *	4. The state is copied under the shared lock, then encoded and written.
  *	5. Once the server has committed, the callback moves the saved id.  Rows,
  *	   state and saved id so take effect together.  If the transaction aborts,
  *	   the marks above the saved id are taken back.
@@ -270,7 +270,7 @@ save_nodes(Fold *f, CopyBuffer *b)
 
 /* --- 4. --- */
 
-/* Returns the size of the state.  Its holders follow it in the buffer. */
+/* Returns the size of the copy.  Its holders follow it in the buffer. */
 static Size
 copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed, Size *holders)
 {
@@ -282,7 +282,7 @@ copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed
 		uint64		unjournaled;
 
 		LWLockAcquire(&ss->lock, LW_SHARED);
-		size = state_write(&StrmArena, &ss->stream, &f->written, b->data, b->cap);
+		size = state_copy(&StrmArena, &ss->stream, &f->written, b->data, b->cap);
 		*holders = holders_of_state(ss, b->data + Min(size, b->cap), b->cap - Min(size, b->cap));
 		f->applied = ss->stream.applied;
 		*trimmed = ss->stream.shelf.trimmed;
@@ -295,7 +295,22 @@ copy_state(Fold *f, CopyBuffer *b, uint64 upto, bool *covered, StreamId *trimmed
 			return size;
 		CHECK_FOR_INTERRUPTS();
 		buffer_reserve(b, size + size / 8 + 2 * *holders);
+		memset(b->data, 0, b->cap); /* so that no page fault happens under the lock */
 	}
+}
+
+/* Returns the size of the state in *state. */
+static Size
+encode_state(const uint8 *copy, Size size, CopyBuffer *state)
+{
+	Size		need = size / 2;
+
+	do
+	{
+		buffer_reserve(state, need);
+		need = state_encode(copy, size, state->data, state->cap);
+	} while (need > state->cap);
+	return need;
 }
 
 FoldResult
@@ -307,8 +322,10 @@ fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered, uint64 
 	MemoryContext context;
 	MemoryContext old;
 	CopyBuffer	b = {0};
+	CopyBuffer	state = {0};
 	StreamId	trimmed;
 	Size		size;
+	Size		encoded;
 	Size		holders;
 
 	f->tail = tail;
@@ -322,11 +339,12 @@ fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered, uint64 
 	fold_tidy(f->ss);
 	size = copy_state(f, &b, upto, covered, &trimmed, &holders);
 	TEST_POINT("fold-copied");
-	save_state(f->ss->stored_id, b.data, size);
+	encoded = encode_state(b.data, size, &state);
+	save_state(f->ss->stored_id, state.data, encoded);
 	save_holders(f->ss->stored_id, b.data + size, holders);
 	if (f->written.put > 0)
 		save_trim(f->ss->stored_id, trimmed);
-	*states += size;
+	*states += encoded;
 	f->done = true;
 	TEST_POINT("fold-written");
 	MemoryContextSwitchTo(old);

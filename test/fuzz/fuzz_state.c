@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 #include "group_int.h"
-#include "state.h"
+#include "state_write.h"
 
 extern int	LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 extern size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned seed);

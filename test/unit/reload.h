@@ -8,7 +8,7 @@
 #define STREAM_RELOAD_H
 
 #include "group.h"
-#include "state.h"
+#include "state_write.h"
 
 /* The state of a stream, whose rows are as `written` says; the caller frees it. */
 UNIT_FUNC uint8_t *
