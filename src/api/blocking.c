@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "storage/latch.h"
@@ -65,21 +66,38 @@ sleep_until(const Blocking *blocking, TimestampTz deadline, bool group)
  * A reader that keeps its statement's snapshot gives way to WAL replay, as if it had timed out.
  * Otherwise each would wait for the other until max_standby_streaming_delay.
  */
-bool
-sleep_on_standby(Db *db, const Blocking *blocking, TimestampTz deadline)
+static bool
+nap_until_woken(Db *db, const Blocking *blocking, TimestampTz deadline)
 {
 	do
 	{
-		TimestampTz nap_end = TimestampTzPlusMilliseconds(GetCurrentTimestamp(), STANDBY_NAP_MS);
+		TimestampTz nap_end = TimestampTzPlusMilliseconds(GetCurrentTimestamp(), standby_watch(db));
 
-		standby_note_waiter(db);
 		if (deadline != 0 && deadline <= nap_end)
 			return sleep_until(blocking, deadline, false);
 		(void) sleep_until(blocking, nap_end, false);
+		standby_watch_replay(db);
 		if (blocking->commit == NULL && !strm_wait_woken() && standby_replay_blocked())
 			return false;
-	} while (!strm_wait_woken() && !standby_unattended(db));
+	} while (!strm_wait_woken() && RecoveryInProgress());
 	return true;
+}
+
+bool
+sleep_on_standby(Db *db, const Blocking *blocking, TimestampTz deadline)
+{
+	volatile bool result = false;
+
+	PG_TRY();
+	{
+		result = nap_until_woken(db, blocking, deadline);
+	}
+	PG_FINALLY();
+	{
+		standby_unwatch(db);
+	}
+	PG_END_TRY();
+	return result;
 }
 
 TimestampTz

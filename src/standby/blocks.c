@@ -8,17 +8,11 @@
  */
 #include "postgres.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include "access/heapam.h"
 #include "access/htup_details.h"
-#include "access/xlog_internal.h"
-#include "access/xlogreader.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
-#include "storage/fd.h"
 #include "utils/snapmgr.h"
 
 #include "journal/prepared_table.h"
@@ -55,90 +49,23 @@ blocks_all(Pass *pass, PassTable table)
 
 /* --- the WAL --- */
 
-typedef struct WalSource
-{
-	const Pass *pass;
-	int			fd;
-	XLogSegNo	segment;
-} WalSource;
-
-static int
-read_wal_page(XLogReaderState *reader, XLogRecPtr page, int needed, XLogRecPtr record, char *out)
-{
-	WalSource  *source = reader->private_data;
-	XLogRecPtr	end = source->pass->lsn;
-
-	if (page + needed > end)
-		return -1;
-	if (source->fd < 0 || source->segment != page / wal_segment_size)
-	{
-		char		path[MAXPGPATH];
-
-		if (source->fd >= 0)
-			(void) CloseTransientFile(source->fd);
-		source->segment = page / wal_segment_size;
-		XLogFilePath(path, source->pass->timeline, source->segment, wal_segment_size);
-		source->fd = OpenTransientFile(path, O_RDONLY | PG_BINARY);
-	}
-	if (source->fd < 0 ||
-		pread(source->fd, out, XLOG_BLCKSZ, (off_t) (page % wal_segment_size)) != XLOG_BLCKSZ)
-		return -1;
-	return (int) Min(XLOG_BLCKSZ, end - page);
-}
-
 static void
-note_record(Pass *pass, XLogReaderState *reader)
+note_block(TableFile file, BlockNumber block, void *arg)
 {
-	for (int i = 0; i <= XLogRecMaxBlockId(reader); i++)
-	{
-		TableFile	file;
-		ForkNumber	fork;
-		BlockNumber block;
+	Pass	   *pass = arg;
 
-		if (!XLogRecGetBlockTagExtended(reader, i, &file, &fork, &block, NULL) ||
-			fork != MAIN_FORKNUM)
-			continue;
-		for (int t = 0; t < NUM_WATCHED; t++)
-			if (pass->table[t] != NULL && TableFileEquals(file, TableFileOf(pass->table[t])))
-				pass->changed[t] = bms_add_member(pass->changed[t], (int) block);
-	}
-}
-
-/* Replay reports where a record ends.  At a page boundary, the next one follows the header. */
-static XLogRecPtr
-next_record(XLogRecPtr end)
-{
-	if (end % XLOG_BLCKSZ != 0)
-		return end;
-	return end + (end % wal_segment_size == 0 ? SizeOfXLogLongPHD : SizeOfXLogShortPHD);
+	for (int t = 0; t < NUM_WATCHED; t++)
+		if (pass->table[t] != NULL && TableFileEquals(file, TableFileOf(pass->table[t])))
+			pass->changed[t] = bms_add_member(pass->changed[t], (int) block);
 }
 
 /* False: not all of it could be read, for example because a segment was recycled. */
 static bool
 read_wal(Pass *pass)
 {
-	WalSource	source = {.pass = pass, .fd = -1};
-	XLogReaderRoutine routine = {.page_read = read_wal_page};
-	XLogReaderState *reader;
-	char	   *error;
-	bool		complete = false;
+	WalRange	range = {pass->standby->lsn, pass->lsn, pass->timeline};
 
-	if (pass->standby->lsn == pass->lsn)
-		return true;
-	reader = XLogReaderAllocate(wal_segment_size, NULL, &routine, &source);
-	if (reader == NULL)
-		return false;
-	XLogBeginRead(reader, next_record(pass->standby->lsn));
-	while (!complete && XLogReadRecord(reader, &error) != NULL)
-	{
-		note_record(pass, reader);
-		complete = reader->EndRecPtr >= pass->lsn;
-		CHECK_FOR_INTERRUPTS();
-	}
-	XLogReaderFree(reader);
-	if (source.fd >= 0)
-		(void) CloseTransientFile(source.fd);
-	return complete;
+	return wal_read(&range, PG_UINT64_MAX, note_block, pass) >= pass->lsn;
 }
 
 /* A byte of WAL costs about as much to read as a byte of the tables. */
@@ -157,6 +84,15 @@ wal_is_useful(Pass *pass)
 	return pass->lsn - standby->lsn <= affordable;
 }
 
+Bitmapset *
+blocks_add_unread(Bitmapset *blocks, const TablePosition *position)
+{
+	for (int i = 0; i < position->nranges; i++)
+		blocks = bms_add_range(blocks, (int) position->unread[i].first,
+							   (int) position->unread[i].last);
+	return blocks;
+}
+
 /* The snapshot was taken first, so the WAL up to here has every row that it sees. */
 void
 blocks_find(Pass *pass)
@@ -167,6 +103,8 @@ blocks_find(Pass *pass)
 	for (int t = 0; t < NUM_WATCHED; t++)
 		pass->nblocks[t] = InvalidBlockNumber;
 	from_wal = wal_is_useful(pass) && read_wal(pass);
+	elog(DEBUG2, "stream pass follows " UINT64_FORMAT " bytes of WAL",
+		 pass->lsn - pass->standby->lsn);
 	for (int t = 0; t < NUM_WATCHED; t++)
 	{
 		const TablePosition *position = &pass->standby->tables[t];
@@ -177,9 +115,8 @@ blocks_find(Pass *pass)
 			pass->truncated = true;
 		if (!same_file || !from_wal)
 			blocks_all(pass, t);
-		for (int i = 0; same_file && i < position->nranges; i++)
-			pass->changed[t] = bms_add_range(pass->changed[t], (int) position->unfinished[i].first,
-											 (int) position->unfinished[i].last);
+		if (same_file)
+			pass->changed[t] = blocks_add_unread(pass->changed[t], position);
 	}
 }
 
@@ -269,16 +206,16 @@ blocks_read_changed(Pass *pass, PassTable table, RowVisitor visit, void *arg)
 }
 
 /* Where there are too many ranges, the last one covers the rest. */
-static void
-store_unfinished(TablePosition *position, const Bitmapset *blocks)
+void
+blocks_set_unread(TablePosition *position, const Bitmapset *blocks)
 {
 	int			n = 0;
 
 	for (int block = -1; (block = bms_next_member(blocks, block)) >= 0;)
 	{
-		if (n == 0 || (n < UNFINISHED_RANGES && position->unfinished[n - 1].last + 1 < block))
-			position->unfinished[n++].first = block;
-		position->unfinished[n - 1].last = block;
+		if (n == 0 || (n < UNREAD_RANGES && position->unread[n - 1].last + 1 < block))
+			position->unread[n++].first = block;
+		position->unread[n - 1].last = block;
 	}
 	position->nranges = n;
 }
@@ -296,6 +233,6 @@ blocks_advance(Pass *pass)
 		TablePosition *position = &standby->tables[t];
 
 		position->file = pass->table[t] != NULL ? TableFileOf(pass->table[t]) : (TableFile) {0};
-		store_unfinished(position, pass->unfinished[t]);
+		blocks_set_unread(position, pass->unfinished[t]);
 	}
 }

@@ -25,7 +25,7 @@ typedef enum PassTable
 	NUM_PASS_TABLES
 } PassTable;
 
-#define UNFINISHED_RANGES	16
+#define UNREAD_RANGES	16
 
 /* How far a table has been read. */
 typedef struct TablePosition
@@ -37,7 +37,7 @@ typedef struct TablePosition
 	{
 		BlockNumber first;
 		BlockNumber last;
-	}			unfinished[UNFINISHED_RANGES];	/* blocks with rows of running transactions */
+	}			unread[UNREAD_RANGES];	/* with rows of running transactions, or skimmed */
 } TablePosition;
 
 /* What passes know about one stream. */
@@ -74,8 +74,11 @@ typedef struct StandbyDb
 	pg_atomic_uint64 stamp;		/* memory has all that such a snapshot sees; 0: nothing yet */
 	pg_atomic_uint64 retry_at;	/* the earliest Replica.retry_at; 0: none */
 	pg_atomic_uint64 changed_at;	/* when a pass last found a change */
-	pg_atomic_uint64 waited_at; /* when a reader was last waiting */
-	pg_atomic_uint64 polled_at; /* when the background task last ran, */
+	pg_atomic_uint32 watcher;	/* pid of the blocked reader that runs passes; 0: none, */
+	pg_atomic_uint64 watched_at;	/* and its last sign of life */
+	pg_atomic_uint32 was_read;	/* since the launcher last checked */
+	pg_atomic_uint64 read_at;	/* when it last found that set */
+	pg_atomic_uint64 polled_at; /* when the background task was last requested, */
 	pg_atomic_uint64 polled_lsn;	/* and how far it has followed replay */
 	pg_atomic_uint32 has_holders;	/* the primary is known to report reservations */
 
@@ -167,6 +170,25 @@ extern void pass_unlock(StandbyDb *standby);
 /* Add to a set of numbers.  53200. */
 extern void numbers_add(IdSet *set, uint64 first, uint64 last);
 
+/* --- wal.c --- */
+
+/* From the end of one record to that of another. */
+typedef struct WalRange
+{
+	XLogRecPtr	begin;
+	XLogRecPtr	end;
+	TimeLineID	timeline;
+} WalRange;
+
+/* Returns how far it has come.  It stops after about `limit` bytes, or where WAL is missing. */
+typedef void (*BlockVisitor) (TableFile file, BlockNumber block, void *arg);
+extern XLogRecPtr wal_read(const WalRange *range, uint64 limit, BlockVisitor visit, void *arg);
+
+/* --- skim.c --- */
+
+/* Advance StandbyDb.lsn of these databases without a pass.  False: there was too little WAL. */
+extern bool skim_wal(List *standbys);
+
 /* --- blocks.c --- */
 
 /* Fill in Pass.changed. */
@@ -181,6 +203,10 @@ typedef void (*RowVisitor) (Pass *pass, PassTable table, HeapTuple row, void *ar
 extern void blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit,
 						void *arg);
 extern void blocks_read_changed(Pass *pass, PassTable table, RowVisitor visit, void *arg);
+
+/* Get and set TablePosition.unread, which may cover more blocks than were set. */
+extern Bitmapset *blocks_add_unread(Bitmapset *blocks, const TablePosition *position);
+extern void blocks_set_unread(TablePosition *position, const Bitmapset *blocks);
 
 /* The pass has succeeded: the next one begins here. */
 extern void blocks_advance(Pass *pass);

@@ -15,19 +15,24 @@
 #include "standby/pass.h"
 #include "store/tasks.h"
 
-#define WAITERS_POLL_MS		10
+#define WATCHER_NAP_MS		10
+#define WAITER_NAP_MS		100
+#define WATCHER_GONE_MS		300 /* its process has exited without saying so */
 #define BUSY_POLL_MS		200
 #define IDLE_POLL_MS		10000
-#define RECENTLY_MS			(3 * STANDBY_NAP_MS)
+#define READERS_GONE_MS		60000
+#define SKIM_IDLE_MS		20
+#define SKIM_BUSY_MS		2
 
 static Db  *current_db;			/* the one that this process has used last */
 
 static bool
-is_recent(pg_atomic_uint64 *time, TimestampTz now)
+is_within(pg_atomic_uint64 *time, TimestampTz now, int ms)
 {
 	TimestampTz then = (TimestampTz) pg_atomic_read_u64(time);
 
-	return then <= now && !TimestampDifferenceExceeds(then, now, RECENTLY_MS);
+	/* It can be later than `now` by a moment, or by far if the clock was set back. */
+	return !TimestampDifferenceExceeds(Min(then, now), Max(then, now), ms);
 }
 
 static void
@@ -39,7 +44,10 @@ standby_init(StandbyDb *standby)
 	pg_atomic_init_u64(&standby->stamp, 0);
 	pg_atomic_init_u64(&standby->retry_at, 0);
 	pg_atomic_init_u64(&standby->changed_at, GetCurrentTimestamp());
-	pg_atomic_init_u64(&standby->waited_at, 0);
+	pg_atomic_init_u32(&standby->watcher, 0);
+	pg_atomic_init_u64(&standby->watched_at, 0);
+	pg_atomic_init_u32(&standby->was_read, 0);
+	pg_atomic_init_u64(&standby->read_at, 0);
 	pg_atomic_init_u64(&standby->polled_at, 0);
 	pg_atomic_init_u64(&standby->polled_lsn, 0);
 	pg_atomic_init_u32(&standby->has_holders, 0);
@@ -99,6 +107,8 @@ standby_catch_up(Db *db, Snapshot snapshot)
 	{
 		uint64		stamp = snapshot != NULL ? strm_stamp(snapshot) : latest_stamp(db);
 
+		if (snapshot != NULL && !pg_atomic_read_u32(&standby_of(db)->was_read))
+			pg_atomic_write_u32(&standby_of(db)->was_read, 1);
 		if (standby_covers(standby_of(db), stamp))
 			return;
 		pass_run(db, stamp);
@@ -146,29 +156,39 @@ standby_unloaded(Db *db)
 
 /* --- blocked readers --- */
 
-void
-standby_note_waiter(Db *db)
+int
+standby_watch(Db *db)
 {
+	StandbyDb  *standby = standby_of(db);
 	TimestampTz now = GetCurrentTimestamp();
-	bool		first = !is_recent(&standby_of(db)->waited_at, now);
+	uint32		watcher = pg_atomic_read_u32(&standby->watcher);
+	bool		vacant = watcher == 0 || !is_within(&standby->watched_at, now, WATCHER_GONE_MS);
 
-	pg_atomic_write_u64(&standby_of(db)->waited_at, now);
-	if (first)
-		(void) strm_worker_want(db->dboid, WORKER_REPLAY);
+	if (watcher != (uint32) MyProcPid &&
+		!(vacant && pg_atomic_compare_exchange_u32(&standby->watcher, &watcher, MyProcPid)))
+		return WAITER_NAP_MS;
+	pg_atomic_write_u64(&standby->watched_at, now);
+	return WATCHER_NAP_MS;
 }
 
-bool
-standby_unattended(Db *db)
+void
+standby_watch_replay(Db *db)
 {
-	static XLogRecPtr probed_at = InvalidXLogRecPtr;
+	static XLogRecPtr followed = InvalidXLogRecPtr;
 	XLogRecPtr	lsn = GetXLogReplayRecPtr(NULL);
 
-	if (!RecoveryInProgress())
-		return true;
-	if (lsn == probed_at || is_recent(&standby_of(db)->polled_at, GetCurrentTimestamp()))
-		return false;
-	probed_at = lsn;
-	return true;
+	if (lsn == followed || pg_atomic_read_u32(&standby_of(db)->watcher) != (uint32) MyProcPid)
+		return;
+	pass_run(db, latest_stamp(db));
+	followed = lsn;
+}
+
+void
+standby_unwatch(Db *db)
+{
+	uint32		me = (uint32) MyProcPid;
+
+	(void) pg_atomic_compare_exchange_u32(&standby_of(db)->watcher, &me, 0);
 }
 
 /* The auxiliary processes, which include the startup process, follow the backends. */
@@ -185,7 +205,7 @@ standby_replay_blocked(void)
 	return false;
 }
 
-/* --- the background task --- */
+/* --- in the background --- */
 
 static bool
 retry_due(StandbyDb *standby)
@@ -193,13 +213,6 @@ retry_due(StandbyDb *standby)
 	TimestampTz retry_at = (TimestampTz) pg_atomic_read_u64(&standby->retry_at);
 
 	return retry_at != 0 && retry_at <= GetCurrentTimestamp();
-}
-
-bool
-standby_pass_due(Db *db)
-{
-	return !standby_active(db) || retry_due(standby_of(db)) ||
-		pg_atomic_read_u64(&standby_of(db)->polled_lsn) != GetXLogReplayRecPtr(NULL);
 }
 
 void
@@ -215,22 +228,54 @@ standby_background_pass(Db *db)
 	pg_atomic_write_u64(&standby_of(db)->polled_lsn, lsn);
 }
 
-/* Each poll can cost a new process, so a database is polled less often the longer it is quiet. */
-int
-standby_next_poll(Db *db)
+/* Each pass can cost a new process, so a database gets fewer the longer it has been quiet. */
+static int
+pass_interval(Db *db, TimestampTz now)
 {
-	StandbyDb  *standby = standby_of(db);
-	TimestampTz now = GetCurrentTimestamp();
-	TimestampTz changed_at = (TimestampTz) pg_atomic_read_u64(&standby->changed_at);
+	TimestampTz changed_at = (TimestampTz) pg_atomic_read_u64(&standby_of(db)->changed_at);
 	long		quiet = TimestampDifferenceMilliseconds(changed_at, now);
 
-	pg_atomic_write_u64(&standby->polled_at, now);
-	if (is_recent(&standby->waited_at, now))
-		return WAITERS_POLL_MS;
 	/* Until its first write, the database may be under restore, and each pass starts over. */
 	if (!pg_atomic_read_u32(&db->in_use))
 		return IDLE_POLL_MS;
 	return (int) Min(Max(quiet / 10, BUSY_POLL_MS), IDLE_POLL_MS);
+}
+
+static bool
+pass_due(Db *db, TimestampTz now)
+{
+	StandbyDb  *standby = standby_of(db);
+
+	if (retry_due(standby))
+		return !is_within(&standby->polled_at, now, BUSY_POLL_MS);
+	return pg_atomic_read_u64(&standby->polled_lsn) != GetXLogReplayRecPtr(NULL) &&
+		!is_within(&standby->polled_at, now, pass_interval(db, now));
+}
+
+int
+standby_poll(TimestampTz now)
+{
+	List	   *databases = RecoveryInProgress() ? standby_databases() : NIL;
+	List	   *with_readers = NIL;
+
+	for (int i = 0; i < list_length(databases); i++)
+	{
+		Db		   *db = list_nth(databases, i);
+		StandbyDb  *standby = standby_of(db);
+
+		if (pass_due(db, now))
+		{
+			pg_atomic_write_u64(&standby->polled_at, now);
+			(void) strm_worker_want(db->dboid, WORKER_REPLAY);
+		}
+		if (pg_atomic_exchange_u32(&standby->was_read, 0))
+			pg_atomic_write_u64(&standby->read_at, now);
+		if (is_within(&standby->read_at, now, READERS_GONE_MS))
+			with_readers = lappend(with_readers, standby);
+	}
+	if (with_readers != NIL)
+		return skim_wal(with_readers) ? SKIM_BUSY_MS : SKIM_IDLE_MS;
+	return databases != NIL ? BUSY_POLL_MS : 0;
 }
 
 List *

@@ -35,29 +35,27 @@ extern void standby_check_cursors(Db *db, const char *command);
 /* How many streams do not fit into memory. */
 extern int64 standby_unloaded(Db *db);
 
-/* --- blocked readers: they call these before each nap of this length --- */
+/* --- blocked readers: one in each database runs the passes that wake them all --- */
 
-#define STANDBY_NAP_MS	100
+/* Call it before each nap.  Takes on that duty if nobody has it; returns the nap's length in ms. */
+extern int	standby_watch(Db *db);
 
-/* Keep the background task at its short interval. */
-extern void standby_note_waiter(Db *db);
+/* And this after it.  Needs a transaction. */
+extern void standby_watch_replay(Db *db);
 
-/* Must the reader probe its streams itself, because the task is not running? */
-extern bool standby_unattended(Db *db);
+/* The reader stops waiting.  Cannot fail. */
+extern void standby_unwatch(Db *db);
 
 /* Is WAL replay waiting for a snapshot to be released? */
 extern bool standby_replay_blocked(void);
 
-/* --- the background task --- */
+/* --- in the background --- */
 
-/* Could a pass find anything?  Needs no transaction. */
-extern bool standby_pass_due(Db *db);
+/* For the launcher: request the passes that are due.  Returns when to call again, in ms; 0: any. */
+extern int	standby_poll(TimestampTz now);
 
 /* Run one. */
 extern void standby_background_pass(Db *db);
-
-/* In ms. */
-extern int	standby_next_poll(Db *db);
 
 /* The databases whose memory follows their tables, as a list of Db. */
 extern List *standby_databases(void);

@@ -12,7 +12,7 @@
  *
  * The schedule is not durable.  After a restart or promotion the launcher requests
  * WORKER_LOAD in every database, and loading requests the rest.  During recovery it
- * requests WORKER_REPLAY, which then reschedules itself.
+ * requests WORKER_REPLAY instead, and again as WAL is replayed.
  *
  * These functions take the listen lock.  They raise no error unless they say so.
  */

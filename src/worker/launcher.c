@@ -3,7 +3,8 @@
  *	  The launcher: starts workers for the tasks that are due (store/tasks.h).
  *
  * There is one per server, hot standbys included, and it connects to no database.  Requests
- * wake it; checkpoints by age, maxage and promotion are polled once a second.
+ * wake it; checkpoints by age, maxage and promotion are polled once a second.  On a standby it
+ * also polls WAL replay.
  */
 #include "postgres.h"
 
@@ -255,6 +256,7 @@ strm_launcher_main(Datum arg)
 	{
 		TimestampTz now = GetCurrentTimestamp();
 		TimestampTz wake;
+		int			standby_ms;
 
 		ResetLatch(MyLatch);
 		process_refresh();
@@ -270,6 +272,9 @@ strm_launcher_main(Datum arg)
 		wake = TimestampTzPlusMilliseconds(polled, POLL_MS);
 		if (strm_prepared_poll())
 			wake = Min(wake, TimestampTzPlusMilliseconds(now, PREPARED_POLL_MS));
+		standby_ms = standby_poll(now);
+		if (standby_ms > 0)
+			wake = Min(wake, TimestampTzPlusMilliseconds(now, standby_ms));
 		wake = start_workers(wake);
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
 						 TimestampDifferenceMilliseconds(GetCurrentTimestamp(), wake), wait_event);

@@ -18,7 +18,11 @@ my $standby = standby_node($primary, 'standby');
 my $cascade =
   standby_node($standby, 'cascade', "stream.test_point = 'no-wal'\nstream.max_workers = 0");
 
-wait_for { ask($standby, 'SELECT task, failures FROM tasks') eq 'replay|0' } 'the replay task';
+wait_for {
+	replay($primary, $standby);
+	ask($standby, q{SELECT count(*), (SELECT count(*) FROM tasks) FROM pg_stat_activity
+		WHERE (datname, state) = ('postgres', 'idle') AND backend_type = 'stream worker'}) eq '1|0'
+} 'the replay task';
 ask($primary, q{
 	SELECT xtrim('before', 900), xdel('before', '500-1');
 	SELECT xadd('before', '{"n":1001}', '1001-1'), xgroup_create('before', 'g');

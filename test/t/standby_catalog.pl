@@ -155,14 +155,14 @@ for my $drop ('DROP EXTENSION stream CASCADE', 'DROP DATABASE restored')
 	cmp_ok(used(), '>', $before + 9e6, 'in memory');
 	$reader = background($standby, q{CALL xwait('big', '$')}, dbname => 'restored');
 	wait_for { ask($standby, 'SELECT count(*) FROM activity', 'restored') == 1 } 'xwait';
-	wait_for { ask($standby, $workers) == 1 } 'the worker';
+	wait_for { replay($primary, $standby); ask($standby, $workers) == 1 } 'the worker';
 	$logged = -s $standby->logfile;
 	ask($primary, $drop, $drop =~ /DATABASE/ ? 'postgres' : 'restored');
 	replay($primary, $standby);
 	like(($reader->())[1], qr/55000|57P04/, "$drop ends a wait");
 	ok((wait_for { used() < $before + 1e6 } 'free memory'), 'and frees the memory');
 }
-ok((wait_for { ask($standby, 'SELECT database FROM tasks') eq 'postgres' } 'the tasks'),
+ok((wait_for { ask($standby, 'SELECT count(*) FROM tasks') == 0 } 'the tasks'),
 	'the dropped database has no tasks');
 unlike(slurp_file($standby->logfile, $logged), qr/FATAL: .*database .* does not exist/,
 	'and no worker is started for it');
