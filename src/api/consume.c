@@ -34,7 +34,7 @@ typedef struct GroupCall
 	GroupCursor *cursors;
 	int			n;
 	int64		maxcount;		/* of all */
-	bool		buried;			/* something was put aside: it must not wait any more */
+	bool		buried;			/* it has parked or purged something, so it must not wait */
 	uint64		due;			/* next_own_due at the last look */
 	TimestampTz deadline;		/* of api_wait_group */
 } GroupCall;
@@ -149,6 +149,7 @@ read_groups(GroupCall *call)
 			bury_dead(call->db, &d.gt, d.list.dead, d.list.ndead);
 			call->buried = true;
 		}
+		call->buried = call->buried || d.list.purged;
 		if (d.list.item != NULL)
 			pfree(d.list.item);
 	}

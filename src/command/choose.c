@@ -12,6 +12,9 @@
  * what the snapshot does not see: no consumer owns an entry it is not shown.  And so is
  * what waits after a failure; a read that gets something writes it down (aside.c).
  *
+ * An orphan is a pending record whose entry was trimmed or deleted with KEEPREF.  The read that
+ * would have delivered it purges it instead.
+ *
  * Runs (engine/group.h) come from the walk: an entry passed over ends one, and
  * so does an id that another transaction has reserved.
  *
@@ -28,6 +31,7 @@
 
 #include "command/keywalk.h"
 #include "shelf/away.h"
+#include "store/memory.h"
 #include "store/released.h"
 #include "view/walk.h"
 
@@ -100,6 +104,44 @@ record_waits(Collect *c, int lane, const SeenRecord *r)
 	return true;
 }
 
+/* A purge holds shared memory until commit, so one call purges one orphan per this many bytes. */
+#define MEMORY_PER_PURGE	4096
+
+/*
+ * As in Redis, a read with `claim` leaves orphans for XAUTOCLAIM to report.  It leaves only this
+ * many, since every read walks over them, and none that could block a key.
+ */
+#define ORPHANS_KEPT	100
+
+/*
+ * The record is due, but this transaction has no entry for it.  Purge it, unless that is our own
+ * doing and could be rolled back.  False: the batch ends.
+ */
+static bool
+purge_orphan(Collect *c, const SeenRecord *r)
+{
+	if (r->flight != 0 || overlay_record(c->gp, r->id) != NULL || merged_exists(c->ss, r->id) ||
+		c->call->purged + c->norphans >= strm_memory_size() / MEMORY_PER_PURGE)
+		return !away_missing();
+	if (away_missing())
+		return false;
+	if (c->spec->claim >= 0 && c->order_key.len == 0 && c->call->kept < ORPHANS_KEPT)
+	{
+		c->call->kept++;
+		return true;
+	}
+	c->call->met_orphan = true;
+	if (c->orphans == NULL || c->norphans == BATCH)
+	{
+		c->again = true;
+		return false;
+	}
+	c->full = !strm_flight_purge(c->g, r->id, c->part);
+	if (!c->full)
+		c->orphans[c->norphans++] = (GopRecord) {r->id};
+	return !c->full;
+}
+
 static bool
 choose_record(Collect *c, const SeenRecord *r)
 {
@@ -110,11 +152,12 @@ choose_record(Collect *c, const SeenRecord *r)
 	/* the walk is one ahead: it may have been given as an entry of a gap */
 	if (c->g != NULL)
 		(void) strm_flight_get(c->g, r->id, &f);
-	if (f.part != r->flight || (f.part != 0 && f.part != c->part) ||
-		!may_give(c, r->id) || overlay_undelivered(c->gp, c->base, r->id))
+	if (f.part != r->flight || (f.part != 0 && f.part != c->part))
 		return true;
 	if (!live_has(c->ss, c->p, r->id))
-		return !away_missing();
+		return purge_orphan(c, r);
+	if (!may_give(c, r->id) || overlay_undelivered(c->gp, c->base, r->id))
+		return true;
 	/* Recording the backoff of a claim that was rolled back would unpark the entry. */
 	if (record_is_parked(r) ? f.due > c->now
 		: put_aside(c, r->id, &f, r->count, r, STREAMID_MIN, false))

@@ -26,6 +26,9 @@ typedef struct Call
 	StreamId	idle_from;		/* where to go on among idle records, */
 	StreamId	released_from;	/* and among released ones */
 	bool		idle_done;
+	bool		met_orphan;		/* batches have room to purge from then on */
+	uint32		kept;			/* orphans that it has left pending */
+	uint64		purged;			/* orphans, in the batches before */
 	uint32		given;			/* in the batches before */
 	int64		most;			/* that it gives, with other streams, see goes_along */
 	uint32		aside;			/* so many entries may be put aside */
@@ -88,6 +91,8 @@ typedef struct Collect
 	uint32		keyless;
 	AsideList	aside;
 	uint32		exhausted;		/* entries met that are to be parked */
+	GopRecord  *orphans;		/* to be purged; room for BATCH, or NULL */
+	uint32		norphans;
 } Collect;
 
 /* How many entries of the batch are chosen. */

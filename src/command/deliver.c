@@ -39,6 +39,8 @@ collect_init(Collect *c, GroupTarget *gt, GroupPend *gp, const ReadSpec *spec, C
 	c->aside.cap = call->aside;
 	if (c->aside.cap > 0)
 		c->aside.item = palloc(c->aside.cap * sizeof(Aside));
+	if (call->met_orphan)
+		c->orphans = palloc(BATCH * sizeof(GopRecord));
 	if (call->prepared)
 		return;
 
@@ -70,6 +72,8 @@ collect_free(Collect *c)
 	pfree(c->runs);
 	if (c->aside.cap > 0)
 		pfree(c->aside.item);
+	if (c->orphans != NULL)
+		pfree(c->orphans);
 	if (c->u->range != NULL)
 		pfree(c->u->range);
 }
@@ -174,7 +178,7 @@ look(GroupTarget *gt, const ReadSpec *spec, uint64 *due, Looked *looked)
 				(consumer = group_consumer(&StrmArena, c.base, spec->consumer, spec->consumer_len)) != NULL)
 				consumer->seen = Max(consumer->seen, c.now);
 		}
-		found = exists && (chosen(&c) > 0 || c.exhausted > 0);
+		found = exists && (chosen(&c) > 0 || c.exhausted > 0 || call.met_orphan);
 		strm_unlock(gt->t.ss);
 	} while (exists && !found && probe_again(&c));
 	away_forget();
@@ -341,6 +345,24 @@ note_given(Collect *c, GopRun *runs, GopRecord *records, GivenList *out)
 	}
 }
 
+static int
+record_cmp(const void *a, const void *b)
+{
+	return sid_cmp(((const GopRecord *) a)->id, ((const GopRecord *) b)->id);
+}
+
+static void
+note_orphans(Collect *c)
+{
+	Gop			op = {.kind = GOP_ACK, .flags = GOP_NOACK | GOP_NO_DELETE, .nrecords = c->norphans};
+
+	if (c->norphans == 0)
+		return;
+	qsort(c->orphans, c->norphans, sizeof(GopRecord), record_cmp);
+	gpend_add(c->p, c->gp, &op, NULL, c->orphans, true);
+	c->call->purged += c->norphans;
+}
+
 /* With nothing to hand out, what waits goes on waiting. */
 static void
 only_dead(AsideList *l)
@@ -377,8 +399,9 @@ take_batch(GroupTarget *gt, const ReadSpec *spec, Call *call, uint32 want, Given
 {
 	/* (a record may be given and acknowledged) */
 	uint32		aside = call->aside;
+	uint32		orphans = call->met_orphan ? BATCH : 0;
 	GroupPend  *gp = group_prepare(gt, spec->consumer_len,
-								   (spec->noack ? 2 * want : want) + aside, 2 * want + aside);
+								   (spec->noack ? 2 * want : want) + aside + orphans, 2 * want + aside);
 	GopRecord  *records = palloc((want + aside) * sizeof(GopRecord));
 	GopRun	   *runs = palloc((2 * want + aside) * sizeof(GopRun));
 	Unseen		u = {0};
@@ -405,7 +428,7 @@ take_batch(GroupTarget *gt, const ReadSpec *spec, Call *call, uint32 want, Given
 			away_note_given(c.ss, c.fresh[c.nfresh - 1].record.id);
 		if (chosen(&c) == 0)
 			only_dead(&c.aside);
-		if (chosen(&c) == 0 && c.aside.n == 0)
+		if (chosen(&c) == 0 && c.aside.n == 0 && c.norphans == 0)
 			group_unlock_unused(gt, gp, c.g);
 		else
 		{
@@ -416,8 +439,9 @@ take_batch(GroupTarget *gt, const ReadSpec *spec, Call *call, uint32 want, Given
 	n = chosen(&c);
 	if (!exists && !gt->t.late)
 		strm_raise_no_group(gt);
-	if (n > 0 || c.aside.n > 0)
+	if (n > 0 || c.aside.n > 0 || c.norphans > 0)
 	{
+		note_orphans(&c);
 		aside_note(&c.aside, c.p, gp, c.now, runs, records);
 		note_dead(&c.aside, out);
 		note_given(&c, runs, records, out);
@@ -425,7 +449,7 @@ take_batch(GroupTarget *gt, const ReadSpec *spec, Call *call, uint32 want, Given
 	}
 	else if (c.full)
 		strm_raise_full();
-	if (n > 0 || c.scanned)
+	if (n > 0 || c.scanned || c.norphans > 0)
 		away_passed();
 	call->again = c.again;
 	pfree(records);
@@ -482,6 +506,7 @@ strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 	away_forget();
 	call_free(&call);
 	strm_dead_names(gt, out->dead, out->ndead);
+	out->purged = call.purged > 0;
 	out->most = call.most < spec->given + spec->count ? call.most : PG_INT64_MAX;
 	/* the consumer asked all the same */
 	if (!looked && out->n == before)

@@ -500,7 +500,16 @@ acknowledge(Apply *ap)
 	Consumer   *owner = NULL;
 
 	for (uint32_t i = 0; i < ap->op->nrecords; i++)
-		n += group_remove_next(ap->a, ap->g, gop_record(ap->op, i).id, &owner);
+	{
+		StreamId	id = gop_record(ap->op, i).id;
+
+		if (!group_remove_next(ap->a, ap->g, id, &owner))
+			continue;
+		n++;
+		/* A trim that kept the record did not count it, since it could still be acknowledged. */
+		if (ap->op->flags & GOP_NOACK && sid_cmp(id, ap->s->shelf.trimmed) < 0)
+			ap->g->missed += !group_owes(ap->a, ap->g, id);
+	}
 	if (ap->op->flags & GOP_DEAD)
 		ap->g->dead += n;
 	else if (!(ap->op->flags & GOP_NOACK))

@@ -138,6 +138,25 @@ backlog_applied(GroupShare *g, const StreamGroup *group, const Gop *op)
 }
 
 void
+backlog_removed(GroupShare *g, StreamId lo, StreamId hi)
+{
+	Backlog    *b = backlog_of(g);
+	uint8		key[16];
+	uint64		lane;
+
+	if (b == NULL)
+		return;
+	sid_to_key(lo, key);
+	while (b->blockers.nkeys > 0 &&
+		   rax_seek(&StrmArena, &b->blockers, RAX_GE, key, 16, key, NULL, &lane) &&
+		   sid_cmp(sid_from_key(key), hi) <= 0)
+	{
+		(void) rax_remove(&StrmArena, &b->blockers, key, 16, NULL);
+		laneset_remove(&b->asleep, (uint32) lane);
+	}
+}
+
+void
 backlog_added(SharedStream *ss, GroupShare *g, StreamId first)
 {
 	Backlog    *b = backlog_of(g);

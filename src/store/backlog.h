@@ -48,6 +48,9 @@ extern void backlog_check_pending(GroupShare *g, const StreamGroup *group);
 /* The operation has been applied to the group. */
 extern void backlog_applied(GroupShare *g, const StreamGroup *group, const Gop *op);
 
+/* The entries lo..hi no longer exist, although their pending records may. */
+extern void backlog_removed(GroupShare *g, StreamId lo, StreamId hi);
+
 /* Entries from this id on were merged, perhaps below others. */
 extern void backlog_added(SharedStream *ss, GroupShare *g, StreamId first);
 

@@ -7,20 +7,22 @@
  * rollback changes the word in place, so it needs no memory.  A word with attempts stays until a
  * delivery commits or the entry is deleted.
  *
- *		| attempts | free | taken | part / 16, or if free: due, ms since 2020 |
- *		|       22 |    1 |     1 |                                        40 |
+ *		| attempts | purge | free | taken | part / 16, or if free: due, ms since 2020 |
+ *		|       21 |     1 |    1 |     1 |                                        40 |
  *
  * All functions need the stream's lock, exclusive for changes.  None waits.
  */
 #include "postgres.h"
 
+#include "store/backlog.h"
 #include "store/share_int.h"
 
 #define PART_BITS		40		/* of a handle, which ends in four zero bits */
 #define PART_MASK		((UINT64CONST(1) << PART_BITS) - 1)
 #define TAKEN_BIT		(UINT64CONST(1) << PART_BITS)
 #define FREE_BIT		(UINT64CONST(1) << (PART_BITS + 1)) /* the low bits are a time */
-#define ATTEMPTS_SHIFT	(PART_BITS + 2)
+#define PURGE_BIT		(UINT64CONST(1) << (PART_BITS + 2))
+#define ATTEMPTS_SHIFT	(PART_BITS + 3)
 #define ATTEMPTS_MAX	((UINT64CONST(1) << (64 - ATTEMPTS_SHIFT)) - 1)
 #define DUE_FROM		UINT64CONST(1577836800000)	/* 2020, so it is good until 2054 */
 
@@ -48,6 +50,7 @@ flight_of_word(uint64 word)
 		.part = word & FREE_BIT ? 0 : low << 4,
 		.due = word & FREE_BIT && low > 0 ? low + DUE_FROM : 0,
 		.taken = (word & TAKEN_BIT) != 0,
+		.purges = (word & PURGE_BIT) != 0,
 		.attempts = (uint32) (word >> ATTEMPTS_SHIFT)
 	};
 }
@@ -81,6 +84,18 @@ strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool taken)
 	if (f.part != part)
 		STRM_PTR(Part, part)->nflight++;
 	g->ntaken += taken - (f.part != 0 && f.taken);
+	return true;
+}
+
+bool
+strm_flight_purge(GroupShare *g, StreamId id, EngHandle part)
+{
+	if (!strm_flight_begin(g, id, part, false))
+		return false;
+	/* the key is there: no memory is needed */
+	(void) idmap_set(&StrmArena, &g->flight, id, idmap_get(&StrmArena, &g->flight, id) | PURGE_BIT,
+					 ARENA_SHRINK);
+	backlog_removed(g, id, id);
 	return true;
 }
 
@@ -219,7 +234,10 @@ strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi)
 {
 	AssertLockedExclusive(ss);
 	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
+	{
 		strm_flight_prune(g, lo, hi, NULL);
+		backlog_removed(g, lo, hi);
+	}
 }
 
 void
@@ -230,6 +248,8 @@ strm_flight_forget_deleted(SharedStream *ss, const StreamDel *dels, uint32 n)
 	{
 		StreamId	id;
 
+		for (uint32 i = 0; i < n && g->backlog != 0; i++)
+			backlog_removed(g, dels[i].id, dels[i].id);
 		for (uint32 i = 0; i < n && g->flight.nkeys > 0 && strm_flight_next(g, dels[i].id, &id);)
 		{
 			i += stream_dels_below(dels + i, n - i, id);
@@ -332,7 +352,9 @@ strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 
 		/* (what was parked is dead, and next in turn) */
 		uint64		due = sets_aside(op) && op->time != PENDING_NEVER ? op->time + r.later : 0;
 
-		if (how == FLIGHT_FAILED && group != NULL && group->options.backoff.n > 0)
+		/* No backoff follows the last attempt: a blocked reader is woken to park the entry. */
+		if (how == FLIGHT_FAILED && group != NULL && group->options.backoff.n > 0 &&
+			(group->max_deliveries == 0 || r.count < group->max_deliveries))
 			due = (now != 0 ? now : op->time) + backoff_pause(&group->options.backoff, r.count);
 		flight_end(g, r.id, part, !done && is_gone(ss, op, group, r.id) ? FLIGHT_DONE : how, due);
 

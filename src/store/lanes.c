@@ -54,11 +54,19 @@ standing(const GroupShare *g, const StreamGroup *group, StreamId id, bool asks)
 	Flight		f = {0};
 	bool		known = strm_flight_get(g, id, &f);
 
+	if (f.purges)
+		return NOT_OUT;
 	if (f.part != 0 && !asks)
 		return AT_WORK;
 	if (group == NULL || !pending_get(&StrmArena, &group->pending, id, &r))
 		return known ? WAITS : NOT_OUT;
-	return r.consumer != 0 ? AT_WORK : r.time != PENDING_NEVER || f.part != 0 ? WAITS : NOT_OUT;
+	if (r.consumer != 0)
+		return AT_WORK;
+	if (f.part != 0)
+		return WAITS;
+	/* Nothing waits for the retry of an entry that was trimmed or deleted. */
+	return r.time != PENDING_NEVER &&
+		(asks || stream_remains(&StrmArena, &STRM_PTR(SharedStream, g->stream)->stream, id)) ? WAITS : NOT_OUT;
 }
 
 /* After so many of a lane's holds, is first_at_work cheaper than walking over the rest? */

@@ -89,6 +89,7 @@ typedef struct GroupShare
 {
 	EngHandle	next;			/* in SharedStream.shares */
 	EngHandle	self;			/* constant */
+	EngHandle	stream;			/* its SharedStream; constant */
 	IdMap		flight;			/* id -> part that has it in flight, and attempts (flight.c) */
 	uint64		nflight;		/* in flight */
 	uint64		ntaken;			/* of them counted in the group's lag */
@@ -220,6 +221,7 @@ typedef struct Flight
 {
 	EngHandle	part;			/* that has it; 0: none */
 	bool		taken;			/* counted in the group's lag */
+	bool		purges;			/* the part removes the record, whose entry is gone */
 	uint32		attempts;		/* deliveries that were rolled back */
 	uint64		due;			/* without part: free from then on, ms */
 } Flight;
@@ -229,6 +231,9 @@ extern bool strm_flight_get(const GroupShare *g, StreamId id, Flight *f);
 
 /* The id is in flight with this part.  False: no memory. */
 extern bool strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool taken);
+
+/* The same for a record that the part purges, which frees its lane at once. */
+extern bool strm_flight_purge(GroupShare *g, StreamId id, EngHandle part);
 
 /* Entries lo..hi are gone: forget attempts at them, in all groups. */
 extern void strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi);
@@ -259,7 +264,7 @@ extern uint64 strm_flight_due(const GroupShare *g, uint64 after);
 
 /* lanes.c: order by key.  Values of the key fall into so many lanes, and of each lane at
  * most one entry is out: in flight, pending, or waiting after a failure.  What is parked is
- * not out. */
+ * not out, nor is a record without an entry once it is released or being purged. */
 #define LANES	4096
 extern bool strm_lane_hold(GroupShare *g, uint32 lane, StreamId id);	/* false: no memory */
 

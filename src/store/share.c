@@ -57,6 +57,7 @@ strm_share(SharedStream *ss, const char *name, uint32 len, bool make)
 	g = STRM_PTR(GroupShare, h);
 	memset(g, 0, offsetof(GroupShare, name));
 	g->self = h;
+	g->stream = ss->self;
 	g->next_due = PG_UINT64_MAX;
 	g->name_len = len;
 	memcpy(g->name, name, len);

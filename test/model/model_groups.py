@@ -256,11 +256,16 @@ class Model(single.Model):
         self.fly((s.uid, grp, i), True)
 
     def goes_along(self, s, grp, ids, count):
-        """The first of them, as many as are given: fewer with each failure."""
+        """The first of them, as many as are given: fewer with each failure.  Purges the
+        records without an entry that it meets on the way."""
         chosen = set()
         most = count
         for i in ids:
             key = (s.uid, grp, i)
+            if i in s.groups[grp].dangling:
+                if len(chosen) < most:
+                    self.drop(s, grp, s.groups[grp], i, False)
+                continue
             record = s.groups[grp].records.get(i)
             failures = self.attempts.get(key, 0)
             if record is not None and not s.groups[grp].to_deliver(i) and self.ours(key):
@@ -278,8 +283,11 @@ class Model(single.Model):
         g.consumers.add(consumer)
         live = [e[0] for e in s.entries if e[0] not in self.hidden]
         pending = [i for i in live if i in g.records and not g.to_deliver(i)]
-        idle = [i for i in pending if claim and g.records[i][0] is not None]
         b = next((x for x in self.committed.values() if x.uid == s.uid), None)
+        # A read with claim leaves up to 100 of them, which a run never reaches.
+        orphans = () if claim else g.dangling - self.hidden - {e[0] for e in (b.entries if b else ())}
+        pending = sorted(pending + [i for i in orphans if not self.ours((s.uid, grp, i))])
+        idle = [i for i in pending if claim and g.records[i][0] is not None]
         b = b.groups.get(grp) if b else None
         below = b.cursor if b is not None and b.uid == g.uid and not g.anew else (-1, 0)
         free = [i for i in pending if g.records[i][0] is None and (g.records[i][2] or claim and g.records[i][2] is None)]
@@ -615,7 +623,9 @@ class Runner(single.Runner):
         cur.execute("SELECT id::text FROM stream.xreadgroup(%s, %s, 'other', '>', %s)", (key, grp, k))
         ids = [parse_id(r[0]) for r in cur.fetchall()]
         self.log.append("-- other: BEGIN; xreadgroup(%s,%s,other,>,%d) = %s" % (key, grp, k, ids))
-        m.hidden = set(ids)
+        cur.execute("SELECT id::text FROM stream.xpending(%s, %s)", (key, grp))
+        purged = s.groups[grp].dangling - {parse_id(r[0]) for r in cur.fetchall()}
+        m.hidden = set(ids) | purged
         try:
             self.rows(("read", key, grp, c, count, how, False))
         finally:

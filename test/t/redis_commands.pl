@@ -257,6 +257,9 @@ subtest 'policies set in SQL' => sub {
 	is(ask($client, 'XAUTOCLAIM nack g d 3600000 0 JUSTID'), '0-0', 'max_deliveries parks those');
 	sql(q{SELECT xgroup_set('nack', 'g', max_deliveries => 0)});
 	is(ask($client, 'XAUTOCLAIM nack g d 3600000 0 JUSTID'), '0-0 1-0', 'or a claim gets them');
+	ask($client, 'XNACK nack g FATAL IDS 1 1');
+	like(ask($client, 'XREADGROUP GROUP g d CLAIM 3600000 STREAMS nack >'),
+		qr/^nack 1-0 n 1 /, 'as does a read with CLAIM');
 };
 
 subtest 'limits of a read' => sub {
