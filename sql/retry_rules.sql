@@ -46,6 +46,36 @@ SELECT xnack('s', 'g', 'FAIL', '{1-0,2-0,3-0}'), xnack('s', 'g', 'FATAL', '5-0',
 	xnack('s', 'g', 'SILENT', '4-0', delay => '1h');
 SELECT take(), jobs();
 
+-- A worker crashes on 1-0 and 7-0, and comes back only after the visibility timeout.
+CREATE PROCEDURE crash_and_restart(n int, rounds int) LANGUAGE plpgsql AS $$
+DECLARE
+	ids streamid[];
+	batches text[];
+BEGIN
+	FOR i IN 1..rounds LOOP
+		ids = take(n);
+		batches = batches || format('%s+%s', ids[1], cardinality(ids) - 1);
+		PERFORM xack('s', 'g', ids) WHERE NOT ids && '{1-0,7-0}';
+		PERFORM xclaim('s', 'g', 'c', '0', ARRAY(SELECT id FROM xpending('s', 'g')),
+			idle => '2h', justid => true);
+		COMMIT;
+	END LOOP;
+	RAISE NOTICE '%', batches;
+END $$;
+CALL fill(20);
+SELECT xgroup_set('s', 'g', retry => '1h');
+CALL crash_and_restart(10, 25);
+SELECT jobs();
+CALL fill(4);
+SELECT xgroup_set('s', 'g', retry => '1h');
+CALL crash_and_restart(1, 9);
+SELECT jobs();
+
+-- A job that is released each time still comes with others, or they would never be delivered.
+CALL fill(9);
+SELECT xgroup_set('s', 'g', retry => '1h'), take(1), xnack('s', 'g', 'FAIL', '1-0', retrycount => 9);
+SELECT take(3);
+
 -- Without max_deliveries, FATAL parks an entry for plain reads and hands it to explicit claims.
 CALL fill(5);
 SELECT take(), xnack('s', 'g', 'FATAL', '{1-0,2-0,3-0,4-0}'),
@@ -77,4 +107,4 @@ SELECT xack('s', 'g', '2-0');
 SELECT take(10, '1 min');
 
 SELECT xdrop('s'), xdrop('dlq');
-DROP ROUTINE take, jobs, fill;
+DROP ROUTINE take, jobs, fill, crash_and_restart;

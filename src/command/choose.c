@@ -142,6 +142,19 @@ purge_orphan(Collect *c, const SeenRecord *r)
 	return !c->full;
 }
 
+/*
+ * How often has the entry failed, for the size of its batch?  Without backoff or max_deliveries,
+ * releases do not count: an entry that is released again and again would be delivered alone, first
+ * and for ever.
+ */
+static uint64
+failures(const Collect *c, const SeenRecord *r)
+{
+	bool		timed_out = r->owned && c->spec->claim < 0;
+
+	return c->isolates || timed_out ? r->count : r->attempts;
+}
+
 static bool
 choose_record(Collect *c, const SeenRecord *r)
 {
@@ -179,7 +192,7 @@ choose_record(Collect *c, const SeenRecord *r)
 	if (stops_for_redrive(c, r->id))
 		return false;
 	ch->was_ours = r->flight != 0;
-	if (!goes_along(c, r->count, c->isolates ? r->count : r->attempts) ||
+	if (!goes_along(c, r->count, failures(c, r)) ||
 		(!ch->was_ours && !put_in_flight(c, r->id, false)))
 		return false;
 	deliver_again(c, ch, r);
@@ -233,6 +246,7 @@ choose_idle(Collect *c)
 		c->call->idle_done = !sid_next(&c->call->idle_from);
 	}
 	c->nidle = c->nclaims;
+	note_isolated(c);
 	c->stale = c->stale || !any;
 }
 
@@ -731,12 +745,14 @@ collect_given(Collect *c)
 	/* A probe usually finds a new entry at once, but with a key the older ones must come first. */
 	if (!c->registers && !c->lanes)
 		choose_new(c);
+	skip_isolated(c);
 	if (wants_more(c))
 		choose_idle(c);
 	if (wants_more(c))
 		choose_given_back(c);
 	if ((c->registers || c->lanes) && wants_more(c))
 		choose_new(c);
+	return_to_isolated(c);
 	/* Let the next read skip the blocks that earlier ones have parked. */
 	if (c->registers && c->base != NULL && parks_enough(c))
 		pending_tighten(&StrmArena, &c->base->pending);

@@ -26,6 +26,8 @@ typedef struct Call
 	StreamId	idle_from;		/* where to go on among idle records, */
 	StreamId	released_from;	/* and among released ones */
 	bool		idle_done;
+	bool		rotated;		/* it has called skip_isolated, */
+	bool		skips_idle;		/* which left out some idle records */
 	bool		met_orphan;		/* batches have room to purge from then on */
 	uint32		kept;			/* orphans that it has left pending */
 	uint64		purged;			/* orphans, in the batches before */
@@ -112,6 +114,11 @@ extern void collect_given(Collect *c);
 /* Does it come with those that are chosen?  failures: so often it has failed.  False: its
  * turn comes with another call. */
 extern bool goes_along(Collect *c, uint64 before, uint64 failures);
+
+/* Keep a poison message that times out from starving the rest.  Called in this order. */
+extern void skip_isolated(Collect *c);
+extern void note_isolated(Collect *c);
+extern void return_to_isolated(Collect *c);
 
 /* Does it wait after a failure, or is it dead?  Then it is remembered, to be written down. */
 extern bool put_aside(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenRecord *r,

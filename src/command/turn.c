@@ -47,6 +47,55 @@ goes_along(Collect *c, uint64 before, uint64 failures)
 	return given < most;
 }
 
+/*
+ * Timed-out entries go first, and a failing one ends up alone in its batch.  If its consumer takes
+ * longer than the timeout to come back, and no max_deliveries parks it, it would be all that the
+ * group ever delivers.  So the next read starts after it, and returns to it only if there is
+ * nothing else.
+ */
+static bool
+rotates(const Collect *c)
+{
+	return c->registers && c->spec->claim < 0 && c->idle != PG_UINT64_MAX &&
+		c->tries == PG_UINT64_MAX;
+}
+
+void
+skip_isolated(Collect *c)
+{
+	Call	   *call = c->call;
+
+	if (call->rotated || !rotates(c))
+		return;
+	AssertLockedExclusive(c->ss);
+	call->rotated = true;
+	if (sid_is_zero(c->g->isolated))
+		return;
+	call->skips_idle = true;
+	call->idle_from = c->g->isolated;
+	call->idle_done = !sid_next(&call->idle_from);
+	c->g->isolated = STREAMID_MIN;
+}
+
+void
+note_isolated(Collect *c)
+{
+	if (rotates(c) && c->nidle == 1 && c->call->most == 1)
+		c->g->isolated = c->claims[0].record.id;
+}
+
+void
+return_to_isolated(Collect *c)
+{
+	Call	   *call = c->call;
+
+	if (!call->skips_idle || call->given + chosen(c) > 0 || c->again || away_missing())
+		return;
+	call->skips_idle = call->idle_done = false;
+	call->idle_from = STREAMID_MIN;
+	c->again = true;
+}
+
 /* --- what waits after a failure --- */
 
 /* Make room for one that is dead: what waits can be written down later. */

@@ -102,6 +102,7 @@ typedef struct GroupShare
 	Rax			released;		/* see released.h; empty: none */
 	uint32		released_steps; /* the cost of the last search in it */
 	KeyStats	key_stats;
+	StreamId	isolated;		/* timed out, and was delivered alone by the last read; else 0-0 */
 	StreamId	new_from;
 	StreamId	gap_from;
 	EngHandle	uses;			/* GroupUse list, by next_of_share */
