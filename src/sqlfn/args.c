@@ -11,6 +11,7 @@
 #include "utils/lsyscache.h"
 #include "utils/timestamp.h"
 
+#include "api/client.h"
 #include "sqlfn/rowstore.h"
 #include "sqlfn/sqlfn.h"
 
@@ -144,7 +145,7 @@ arg_block(FunctionCallInfo fcinfo, int n, Blocking *blocking)
 {
 	int64		ms = arg_duration(fcinfo, n, "block");
 
-	*blocking = (Blocking) {.timeout = ms == 0 ? -1 : ms};
+	*blocking = (Blocking) {.timeout = ms == 0 ? -1 : ms, .sleep = client_sleep};
 	return ms < 0 ? NULL : blocking;
 }
 

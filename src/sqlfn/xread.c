@@ -11,6 +11,7 @@
 #include "executor/spi.h"
 #include "nodes/parsenodes.h"
 
+#include "api/client.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
 
@@ -100,7 +101,7 @@ Datum
 stream_xwait(PG_FUNCTION_ARGS)
 {
 	KeyArg		key = arg_key(fcinfo, 0);
-	Blocking	blocking = {arg_duration(fcinfo, 2, "timeout"), SPI_commit};
+	Blocking	blocking = {arg_duration(fcinfo, 2, "timeout"), SPI_commit, client_sleep};
 	StreamId	after;
 	bool		ready;
 	TupleDesc	desc;

@@ -7,6 +7,7 @@
 #include "access/htup_details.h"
 #include "executor/spi.h"
 
+#include "api/client.h"
 #include "api/consume.h"
 #include "exec/consumption.h"
 #include "sqlfn/execute.h"
@@ -242,7 +243,7 @@ Datum
 stream_xwaitgroup(PG_FUNCTION_ARGS)
 {
 	GroupRef	group = arg_group(fcinfo);
-	Blocking	blocking = {arg_duration(fcinfo, 2, "timeout"), SPI_commit};
+	Blocking	blocking = {arg_duration(fcinfo, 2, "timeout"), SPI_commit, client_sleep};
 	bool		ready;
 	TupleDesc	desc;
 	Datum		values[1];

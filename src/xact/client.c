@@ -1,0 +1,49 @@
+/*
+ * client.c
+ *	  Noticing that the client of a waiting session has gone.
+ *
+ * The server notices only when it next uses the socket.  By then the backend of a stopped worker,
+ * which is first in the wait queue, would have taken an entry.
+ */
+#include "postgres.h"
+
+#include "libpq/libpq.h"
+#include "miscadmin.h"
+#include "storage/latch.h"
+#include "tcop/tcopprot.h"
+
+#include "xact/client.h"
+
+/* Background workers have no client, and some platforms cannot report a closed socket. */
+static bool
+can_watch(void)
+{
+	return whereToSendOutput == DestRemote && WaitEventSetCanReportClosed();
+}
+
+void
+client_check(void)
+{
+	if (can_watch() && !pq_check_connection())
+	{
+		ClientConnectionLost = true;
+		InterruptPending = true;
+	}
+	CHECK_FOR_INTERRUPTS();
+}
+
+void
+client_sleep(long timeout, uint32 wait_event)
+{
+	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout > 0 ? WL_TIMEOUT : 0);
+
+	timeout = Min(timeout, INT_MAX);
+	if (timeout != 0 && can_watch())
+		(void) WaitLatchOrSocket(MyLatch, events | WL_SOCKET_CLOSED, MyProcPort->sock, timeout,
+								 wait_event);
+	else if (timeout != 0)
+		(void) WaitLatch(MyLatch, events, timeout, wait_event);
+
+	/* A latch that is set hides the socket's event, so ask after every wake-up. */
+	client_check();
+}
