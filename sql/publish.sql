@@ -45,6 +45,21 @@ SET ROLE regress_publish;
 SELECT xcfgset('p', publish => true);
 ROLLBACK;
 
+-- stream.published applies the row filters to the name.  One on the fields may let entries pass.
+SELECT xcreate('7'), xcfgset('7', publish => true), xcfgset('p', publish => true);
+BEGIN;
+CREATE PUBLICATION whole FOR TABLE outbox;
+CREATE PUBLICATION by_schema FOR TABLES IN SCHEMA stream;
+CREATE PUBLICATION by_name FOR TABLE outbox WHERE (stream LIKE 'p%');
+CREATE PUBLICATION by_field FOR TABLE outbox WHERE (stream = '7' AND fields->>'a' IS NOT NULL);
+CREATE PUBLICATION failing FOR TABLE outbox WHERE (ascii(stream) / (ascii(stream) - 112) < 9);
+CREATE PUBLICATION no_inserts FOR TABLE outbox WITH (publish = 'delete');
+SELECT stream, publications FROM published ORDER BY 1;
+DROP PUBLICATION whole, by_schema, by_name;
+SELECT stream, publications FROM published ORDER BY 1;
+ROLLBACK;
+SELECT xdrop('7');
+
 -- An altered outbox fails the commit instead of losing the entry.
 BEGIN;
 SELECT xcfgset('p', publish => true), xadd('p', '{"n":1}', '1-0');

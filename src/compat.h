@@ -238,6 +238,18 @@ typedef struct EquivalenceMemberIterator
 	create_foreign_upper_path(root, rel, target, rows, startup, total, NIL, NULL, NIL)
 #endif
 
+/* A logical replication connection.  16 can insist on a password; 17 also makes ordinary ones. */
+#if PG_VERSION_NUM >= 170000
+#define ConnectToPublisher(conninfo, password, name, error) \
+	walrcv_connect(conninfo, true, true, password, name, error)
+#elif PG_VERSION_NUM >= 160000
+#define ConnectToPublisher(conninfo, password, name, error) \
+	walrcv_connect(conninfo, true, password, name, error)
+#else
+#define ConnectToPublisher(conninfo, password, name, error) \
+	walrcv_connect(conninfo, true, name, error)
+#endif
+
 /* 17 gives a wait event set a resource owner instead of a memory context. */
 #if PG_VERSION_NUM >= 170000
 #define CreateUnownedWaitEventSet(n)	CreateWaitEventSet(NULL, n)

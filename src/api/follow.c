@@ -2,26 +2,30 @@
  * follow.c
  *	  Following another database by logical replication, and switching over.
  *
- * These are the checks of the subscription; load/follower.c handles the tables.  They use SQL,
- * which is more stable across server versions than the replication internals.
+ * These are the checks of the subscription; load/follower.c handles the tables.
  */
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "catalog/pg_subscription.h"
 #include "catalog/pg_subscription_rel.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "pgstat.h"
+#include "replication/origin.h"
 #include "storage/latch.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "utils/builtins.h"
-#include "utils/guc.h"
+#include "utils/pg_lsn.h"
 #include "utils/snapmgr.h"
 
 #include "api/follow.h"
+#include "api/publisher.h"
+#include "api/query.h"
+#include "heap/fence_table.h"
 #include "load/follower.h"
 #include "store/tasks.h"
 
@@ -37,6 +41,10 @@
 	"SELECT srsubid FROM pg_subscription_rel WHERE srrelid IN " FOLLOWED_TABLES " ORDER BY 1"
 
 #define START_OVER	"Start over in a new database."
+
+#define CATCH_UP \
+	"CALL stream.fence() on the publisher, and enable the subscription until stream.following " \
+	"shows ready. CALL stream.force_promote() gives up the missing changes."
 
 /* Why a subscription, $1, does not allow promotion: the first value that a query returns. */
 typedef struct Obstacle
@@ -79,7 +87,8 @@ static const Obstacle obstacles[] = {
 	{
 		"SELECT format('Subscription \"%s\" is enabled.', subname) "
 		"FROM pg_subscription WHERE oid = $1 AND subenabled",
-		"Stop the publisher's clients, let it catch up, and use ALTER SUBSCRIPTION ... DISABLE."
+		"CALL stream.fence() on the publisher, wait until stream.following shows ready, and use "
+		"ALTER SUBSCRIPTION ... DISABLE."
 	}
 };
 
@@ -108,31 +117,8 @@ static const Obstacle late_obstacles[] = {
 	"SELECT setval('stream.delay_id', greatest(split_part(max(id)::text, '-', 2)::bigint, " \
 	"(extract(epoch FROM clock_timestamp()) * 1000000)::bigint)) FROM stream.delay"
 
-/* The first value of the result, or NULL.  It sees the latest commits at any isolation level. */
-static char *
-first_value(const char *query, Oid subscription)
-{
-	Oid			type = OIDOID;
-	Datum		value = ObjectIdGetDatum(subscription);
-	int			level = NewGUCNestLevel();
-	SPIPlanPtr	plan;
-
-	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION,
-							 GUC_ACTION_SAVE, true, 0, false);
-	plan = SPI_prepare(query, 1, &type);
-	if (plan == NULL ||
-		SPI_execute_snapshot(plan, &value, NULL, GetLatestSnapshot(), InvalidSnapshot, false, false,
-							 1) != SPI_OK_SELECT)
-		elog(ERROR, "could not run query: %s", query);
-	SPI_freeplan(plan);
-	AtEOXact_GUC(true, level);
-	if (SPI_processed == 0)
-		return NULL;
-	return SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1);
-}
-
-static Db *
-open_database(const char *command)
+Db *
+api_open_as_superuser(const char *command)
 {
 	if (!superuser())
 		ereport(ERROR,
@@ -150,8 +136,8 @@ open_database(const char *command)
 void
 api_follow(void)
 {
-	follower_begin(open_database("stream.follow"));
-	if (first_value(ANY_SUBSCRIPTION, InvalidOid) != NULL)
+	follower_begin(api_open_as_superuser("stream.follow"));
+	if (query_value(ANY_SUBSCRIPTION, InvalidOid) != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("a subscription already includes the tables of extension \"stream\""),
@@ -204,7 +190,7 @@ followed_subscription(void)
 		refuse_promotion("It has streams from more than one subscription.", START_OVER);
 	if (OidIsValid(state.subscription))
 		return state.subscription;
-	any = first_value(ANY_SUBSCRIPTION, InvalidOid);
+	any = query_value(ANY_SUBSCRIPTION, InvalidOid);
 	if (any == NULL)
 		refuse_promotion("No subscription includes the tables of the extension.",
 						 "Subscribe to a publication FOR ALL TABLES.");
@@ -217,7 +203,7 @@ wait_for_workers(Oid subscription)
 {
 	const char *pid;
 
-	while ((pid = first_value("SELECT pid FROM pg_stat_subscription "
+	while ((pid = query_value("SELECT pid FROM pg_stat_subscription "
 							  "WHERE subid = $1 AND pid IS NOT NULL", subscription)) != NULL)
 	{
 		PGPROC	   *worker = BackendPidGetProc(pg_strtoint32(pid));
@@ -232,23 +218,95 @@ wait_for_workers(Oid subscription)
 	}
 }
 
-void
-api_promote(void)
+/* The end of the last transaction in which the subscription has written something. */
+static XLogRecPtr
+applied_lsn(Oid subscription)
 {
-	Db		   *db = open_database("stream.promote");
+	Oid			origin = replorigin_by_name(psprintf("pg_%u", subscription), true);
+
+	return origin != 0 ? replorigin_get_progress(origin, false) : InvalidXLogRecPtr;
+}
+
+bool
+api_following(Oid *subscription, XLogRecPtr *applied)
+{
+	Follower	state = follower_state();
+	const char *any;
+
+	if (!state.following)
+		return false;
+	*subscription = state.subscription;
+	if (!OidIsValid(*subscription) && (any = query_value(ANY_SUBSCRIPTION, InvalidOid)) != NULL)
+		*subscription = atooid(any);
+	*applied = RecoveryInProgress() ? InvalidXLogRecPtr : applied_lsn(*subscription);
+	return true;
+}
+
+/* Everything up to this position has arrived, by the initial copy or after it. */
+static XLogRecPtr
+received_lsn(Oid subscription, const PublisherReport *publisher)
+{
+	const char *text = query_value("SELECT coalesce(max(srsublsn), '0/0') "
+								   "FROM pg_subscription_rel WHERE srsubid = $1", subscription);
+	XLogRecPtr	copied = DatumGetLSN(DirectFunctionCall1(pg_lsn_in, CStringGetDatum(text)));
+	XLogRecPtr	applied = applied_lsn(subscription);
+
+	return Max(Max(copied, applied), publisher->confirmed);
+}
+
+/* Refuses a follower that lacks changes to streams, if its publisher can tell. */
+static void
+check_with_publisher(Oid subscription)
+{
+	PublisherReport publisher;
+	const char *failure = publisher_ask(subscription, &publisher);
+	XLogRecPtr	received;
+
+	if (failure != NULL)
+	{
+		ereport(WARNING,
+				(errmsg("could not ask the publisher for its last change: %s", failure),
+				 fence_read().end != InvalidXLogRecPtr ?
+				 errdetail("All changes up to its fence have arrived. "
+						   "It was not checked that the publisher is still fenced.") :
+				 errdetail("It was not checked that all its changes to streams have arrived."),
+				 errhint("Keep the old database until you know that nothing is missing.")));
+		return;
+	}
+	if (publisher.in_doubt)
+		refuse_promotion("A transaction that has changed streams is still prepared on the "
+						 "publisher.", "End it there. " CATCH_UP);
+	received = received_lsn(subscription, &publisher);
+	if (received < publisher.last_change)
+		refuse_promotion(psprintf("The publisher's changes to streams reach up to %X/%X, but the "
+								  "subscription has only come to %X/%X.",
+								  LSN_FORMAT_ARGS(publisher.last_change),
+								  LSN_FORMAT_ARGS(received)), CATCH_UP);
+	if (!publisher.fenced)
+		ereport(NOTICE,
+				(errmsg("the publisher still accepts changes to streams"),
+				 errhint("They no longer arrive here. CALL stream.fence() there refuses them.")));
+}
+
+void
+api_promote(bool force)
+{
+	Db		   *db = api_open_as_superuser(force ? "stream.force_promote" : "stream.promote");
 	Oid			subscription = followed_subscription();
 
 	/* Keeps it disabled. */
 	LockSharedObject(SubscriptionRelationId, subscription, 0, AccessShareLock);
 	for (Size i = 0; i < lengthof(obstacles); i++)
-		refuse_promotion(first_value(obstacles[i].query, subscription), obstacles[i].hint);
+		refuse_promotion(query_value(obstacles[i].query, subscription), obstacles[i].hint);
 	wait_for_workers(subscription);
 	if (followed_subscription() != subscription)
 		refuse_promotion("Another subscription has just delivered streams.", START_OVER);
 	for (Size i = 0; i < lengthof(late_obstacles); i++)
-		refuse_promotion(first_value(late_obstacles[i].query, subscription),
+		refuse_promotion(query_value(late_obstacles[i].query, subscription),
 						 late_obstacles[i].hint);
-	(void) first_value(SET_DELAY_ID, InvalidOid);
+	if (!force)
+		check_with_publisher(subscription);
+	(void) query_value(SET_DELAY_ID, InvalidOid);
 
 	PushActiveSnapshot(GetTransactionSnapshot());
 	follower_end(db);

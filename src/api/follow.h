@@ -5,9 +5,22 @@
 #ifndef STREAM_API_FOLLOW_H
 #define STREAM_API_FOLLOW_H
 
+#include "access/xlogdefs.h"
+
+#include "api/api.h"
+
+/* The database, without loading it.  42501 for other roles. */
+extern Db  *api_open_as_superuser(const char *command);
+
 /* Both need a superuser, and an SPI connection.  That of api_promote must be able to commit. */
 extern void api_follow(void);
-extern void api_promote(void);
+extern void api_promote(bool force);	/* force: do not ask the publisher */
+
+/*
+ * False if this is no follower.  Otherwise its subscription, and the publisher's LSN of the last
+ * transaction applied; either can be invalid.  Needs an SPI connection.
+ */
+extern bool api_following(Oid *subscription, XLogRecPtr *applied);
 
 extern bool api_is_follower(void);
 

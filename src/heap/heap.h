@@ -49,6 +49,12 @@ typedef enum OwnTable
 /* The journal table with that number. */
 #define TABLE_JOURNAL(n)	((n) == 0 ? TABLE_JOURNAL_0 : TABLE_JOURNAL_1)
 
+/* The tables that this transaction has opened for writing, a bit each; xact/fence.c resets it. */
+extern uint32 strm_tables_written;
+
+/* Never 0.  It changes with each invalidation of stream.catalog. */
+extern uint64 strm_tables_generation(void);
+
 extern Oid	strm_schema_oid(void);
 extern Oid	strm_table_oid(OwnTable table); /* 55000 if the extension's tables are not there */
 extern Oid	strm_catalog_oid(void);

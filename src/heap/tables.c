@@ -39,9 +39,12 @@ static const char *const names[] = {
 	[TABLE_PREPARED] = "prepared"
 };
 
+uint32		strm_tables_written;
+
 static struct
 {
 	bool		valid;
+	uint64		generation;
 	Oid			schema;
 	Oid			table[lengthof(names)];
 	Oid			streams;		/* the view */
@@ -87,6 +90,7 @@ look_up(void)
 	while (!tables.valid)
 	{
 		tables.valid = true;	/* until told otherwise, perhaps by what follows */
+		tables.generation++;
 		PG_TRY();
 		{
 			Oid			schema = get_namespace_oid("stream", true);
@@ -107,6 +111,13 @@ look_up(void)
 		}
 		PG_END_TRY();
 	}
+}
+
+uint64
+strm_tables_generation(void)
+{
+	look_up();
+	return tables.generation;
 }
 
 Oid
@@ -163,6 +174,8 @@ strm_table_open(OwnTable table, LOCKMODE mode)
 				 errmsg("table \"stream.%s\" is unlogged", names[table]),
 				 errdetail("A crash would lose what it holds."),
 				 errhint("Use ALTER TABLE stream.%s SET LOGGED.", names[table])));
+	if (mode == RowExclusiveLock)
+		strm_tables_written |= 1 << table;
 	return rel;
 }
 

@@ -9,6 +9,7 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
 #include "miscadmin.h"
 
 #include "heap/delay_table.h"
@@ -38,6 +39,14 @@ journal_require_restored(Db *db)
 				 errhint("End the restoring session, or write to any stream.")));
 }
 
+XLogRecPtr
+journal_last_change(Db *db)
+{
+	if (pg_atomic_read_u64(&db->last_change) == InvalidXLogRecPtr && !db->found_empty)
+		strm_db_note_change(db, GetFlushRecPtr(NULL));
+	return pg_atomic_read_u64(&db->last_change);
+}
+
 void
 journal_schedule_tasks(Db *db)
 {
@@ -45,6 +54,7 @@ journal_schedule_tasks(Db *db)
 	int			n = strm_registry_list(db, &refs);
 
 	strm_tasks_loaded(db->dboid);
+	(void) journal_last_change(db); /* before background work moves the WAL on */
 	for (int i = 0; i < n; i++)
 	{
 		if (!strm_lock(refs[i].ss, refs[i].id, LW_SHARED))

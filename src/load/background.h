@@ -16,4 +16,7 @@ extern void journal_schedule_tasks(Db *db);
 /* Raise 55000 if a restore may have more rows to write. */
 extern void journal_require_restored(Db *db);
 
+/* Db.last_change of a loaded database.  Commits before the load count as ending at that time. */
+extern XLogRecPtr journal_last_change(Db *db);
+
 #endif							/* STREAM_BACKGROUND_H */

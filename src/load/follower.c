@@ -25,6 +25,8 @@
 
 #include "compat.h"
 #include "heap/decoding.h"
+#include "heap/fence_table.h"
+#include "heap/flag_table.h"
 #include "heap/rows.h"
 #include "load/follower.h"
 #include "shelf/save.h"
@@ -34,35 +36,6 @@ static Oid
 follower_table(void)
 {
 	return get_relname_relid("follower", strm_schema_oid());
-}
-
-/* Into a table that has one column and no index. */
-static void
-insert_value(Oid table, Datum value)
-{
-	Relation	rel = table_open(table, RowExclusiveLock);
-	bool		isnull = false;
-
-	simple_heap_insert(rel, heap_form_tuple(RelationGetDescr(rel), &value, &isnull));
-	table_close(rel, NoLock);
-}
-
-static void
-delete_rows(Oid table)
-{
-	Relation	rel = table_open(table, RowExclusiveLock);
-	SysScanDesc scan;
-	HeapTuple	tuple;
-
-	CommandCounterIncrement();
-	scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
-	while ((tuple = systable_getnext(scan)) != NULL)
-	{
-		CHECK_FOR_INTERRUPTS();
-		simple_heap_delete(rel, &tuple->t_self);
-	}
-	systable_endscan(scan);
-	table_close(rel, NoLock);
 }
 
 Follower
@@ -127,8 +100,8 @@ follower_begin(Db *db)
 	if (follower_state().following)
 		return;					/* a concurrent call has done it */
 	journal_keep_guard(true);
-	insert_value(follower_table(), ObjectIdGetDatum(InvalidOid));
-	insert_value(strm_table_oid(TABLE_IN_USE), TimestampTzGetDatum(GetCurrentTimestamp()));
+	table_insert_value(follower_table(), ObjectIdGetDatum(InvalidOid));
+	table_insert_value(strm_table_oid(TABLE_IN_USE), TimestampTzGetDatum(GetCurrentTimestamp()));
 }
 
 static void
@@ -167,7 +140,9 @@ follower_end(Db *db)
 	LockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
 	if (!follower_state().following)
 		return;					/* a concurrent call has done it */
-	delete_rows(follower_table());
+	table_delete_rows(follower_table());
+	fence_lock();
+	fence_delete();				/* the publisher's */
 
 	/* The tables may have changed since an attempt that did not commit. */
 	strm_wake_init();
@@ -271,7 +246,7 @@ truncate_journal(Relation rel)
 		pgstat_count_truncate(rel);
 	}
 	else
-		delete_rows(RelationGetRelid(rel));
+		table_delete_rows(RelationGetRelid(rel));
 }
 
 bool
@@ -292,7 +267,7 @@ follower_admit(Relation rel, HeapTuple inserted)
 
 	/* Initial copies run concurrently, so each may add a row. */
 	if (!OidIsValid(state.subscription))
-		insert_value(follower_table(), ObjectIdGetDatum(MySubscription->oid));
+		table_insert_value(follower_table(), ObjectIdGetDatum(MySubscription->oid));
 	else if (state.subscription != MySubscription->oid)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

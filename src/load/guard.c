@@ -172,6 +172,8 @@ keep_undumped_triggers(Oid table)
 		{"journal_dump", "guard_truncate", TRIGGER_FIRES_ALWAYS},
 		{"follower", "guard", TRIGGER_FIRES_ALWAYS},
 		{"follower", "guard_truncate", TRIGGER_FIRES_ALWAYS},
+		{"fence", "guard", TRIGGER_FIRES_ALWAYS},
+		{"fence", "guard_truncate", TRIGGER_FIRES_ALWAYS},
 		{"encoding", "guard", TRIGGER_FIRES_ALWAYS},
 		{"encoding", "guard_truncate", TRIGGER_FIRES_ALWAYS}
 	};

@@ -15,6 +15,7 @@
 
 #include "api/api.h"
 #include "api/maintain.h"
+#include "api/fence.h"
 #include "api/publish.h"
 #include "fold/fold.h"
 #include "heap/compress.h"
@@ -83,6 +84,7 @@ void
 _PG_init(void)
 {
 	strm_upgrade_init();
+	strm_follower_roles_init();
 	if (process_shared_preload_libraries_in_progress)
 	{
 		define_settings();
@@ -103,8 +105,10 @@ _PG_init(void)
 
 	/*
 	 * Transaction callbacks run in reverse order of registration.  Publishing writes the outbox
-	 * before the commit takes its number, so api_publish_init must follow strm_xact_init.
+	 * before the commit takes its number, so api_publish_init must follow strm_xact_init.  The
+	 * fence is checked once all tables are locked, so api_fence_init comes first.
 	 */
+	api_fence_init();
 	strm_xact_init();
 	api_publish_init();
 

@@ -192,10 +192,15 @@ flush_at_worker_start(XactEvent event, void *arg)
 }
 
 void
+strm_follower_roles_init(void)
+{
+	role_must_exist_hook = replicating_to_follower;
+}
+
+void
 strm_replication_init(void)
 {
 	RegisterXactCallback(flush_at_worker_start, NULL);
-	role_must_exist_hook = replicating_to_follower;
 	next_start = ExecutorStart_hook != NULL ? ExecutorStart_hook : standard_ExecutorStart;
 	ExecutorStart_hook = start_executor;
 	next_utility = ProcessUtility_hook != NULL ? ProcessUtility_hook : standard_ProcessUtility;

@@ -71,6 +71,8 @@ typedef struct Db
 
 	pg_atomic_uint64 retention_due; /* ms: when maxage is enforced next; PG_UINT64_MAX: never */
 
+	pg_atomic_uint64 last_change;	/* no client's commit ends after this LSN (xact/fence.c) */
+
 	/* protected by sequencer */
 	LWLock		sequencer;
 	uint64		next_number;	/* of the next change set */
@@ -96,6 +98,16 @@ typedef struct RegistryShared
 	pg_atomic_uint64 clock;		/* clock.c */
 } RegistryShared;
 extern RegistryShared *StrmRegistry;
+
+/* Raises Db.last_change. */
+static inline void
+strm_db_note_change(Db *db, uint64 lsn)
+{
+	uint64		known = pg_atomic_read_u64(&db->last_change);
+
+	while (known < lsn && !pg_atomic_compare_exchange_u64(&db->last_change, &known, lsn))
+		;
+}
 
 /* leave.c: saved nodes of all streams leave memory, if need be.  Takes locks that
  * are free, one after the other. */

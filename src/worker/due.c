@@ -16,6 +16,7 @@
 #include "utils/snapmgr.h"
 
 #include "api/delay.h"
+#include "heap/fence_table.h"
 #include "worker/worker.h"
 
 static DuePass pass;			/* context NULL: none is in progress */
@@ -24,7 +25,7 @@ static int	batch_limit = DUE_BATCH_ENTRIES;
 static void
 add_batch(void *arg)
 {
-	if (!worker_has_extension() || !OidIsValid(strm_table_oid(TABLE_DELAY)))
+	if (!worker_has_extension() || !OidIsValid(strm_table_oid(TABLE_DELAY)) || fence_read().raised)
 	{
 		pass.finished = true;
 		return;

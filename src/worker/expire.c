@@ -14,6 +14,7 @@
 
 #include "api/expiry.h"
 #include "api/maintain.h"
+#include "heap/fence_table.h"
 #include "journal/journal.h"
 #include "store/deadline.h"
 #include "worker/worker.h"
@@ -42,6 +43,8 @@ list_streams(void *arg)
 		return;
 	db = strm_db_get(MyDatabaseId, strm_catalog_oid());
 	(void) pg_atomic_exchange_u64(&db->retention_due, PG_UINT64_MAX);
+	if (fence_read().raised)
+		return;					/* unfence() requests this task */
 	streams->n = strm_registry_all(db, &streams->refs, &unused);
 }
 

@@ -15,6 +15,7 @@
 #include "storage/ipc.h"
 #include "utils/guc.h"
 
+#include "api/fence.h"
 #include "worker/worker.h"
 
 PGDLLEXPORT void strm_worker_main(Datum arg);
@@ -162,6 +163,7 @@ strm_worker_main(Datum arg)
 	if (!strm_worker_attach(&mine) || strm_worker_suspended())
 		proc_exit(0);
 	process_start(mine.dboid);
+	api_changes_are_repeatable();
 	while (strm_worker_next_task(&task))
 	{
 		process_refresh();

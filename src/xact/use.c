@@ -14,6 +14,7 @@
 #include "journal/journal.h"
 #include "load/load.h"
 #include "standby/standby.h"
+#include "xact/fence.h"
 #include "xact/pend.h"
 
 /* The database's streams as this backend used them last. */
@@ -148,5 +149,7 @@ strm_use(const char *command, bool write)
 		strm_raise_dropped();
 	if (load != LOAD_STANDBY)
 		check_snapshot(db);
+	if (write)
+		strm_fence_admit();
 	return db;
 }

@@ -3,9 +3,9 @@
 # Producers and consumers record every job in ordinary tables, in the same transactions as their
 # stream operations.  A round runs the load, lets the consumers drain the queues and checks that
 # ledger.  A dump taken under load is restored, drained and checked in the same way, and so is
-# a follower that was cut off under load.  Every other round kills server processes.  The rounds
-# without kills find what a restart would hide.  A last round fails over to one standby after
-# another, while dashboards read there.  The last standby is dumped, and that dump is checked too.
+# a follower.  Every other round kills server processes, and cuts the follower off under load.  The
+# rounds without kills switch over to it under load, and find what a restart would hide.  A last
+# round fails over to one standby after another, while dashboards read there.  The last standby is dumped, and that dump is checked too.
 #
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load before the last round
@@ -21,7 +21,8 @@ use List::Util qw(head);
 use POSIX qw(ceil);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
-use Replication qw(replication_conf run_in start_follower subscribe wait_copied copy_sequences);
+use Replication
+  qw(replication_conf run_in start_follower subscribe wait_copied catch_up copy_sequences);
 use StandbyTest qw(standby_node promote replay);
 use StreamTest;
 use Test::More;
@@ -168,6 +169,7 @@ sub finish_clients
 	for (split /\n/, slurp_file($clients->{log}))
 	{
 		if (/^count (\d+) (.*)/) { $counts{$2} += $1 }
+		elsif ($clients->{refusal} && /$clients->{refusal}/) { $counts{'fenced writes'}++ }
 		elsif (!/^(started|covered|stopped|$SHUTDOWN_NOTICE)/) { push @faults, $_ }
 	}
 	none("$label: no statement fails or is stuck", @faults);
@@ -314,12 +316,34 @@ sub check_memory
 	return;
 }
 
+# The clients keep running.  Afterwards the source goes on too, as if the switchover was undone.
+sub switch_over
+{
+	my ($source, $clients, $label) = @_;
+	my $jobs = 'SELECT count(*), sum(job) FROM job';
+
+	$clients->{refusal} = qr{^fault (?:25006 .* fenced database|ReadOnlyError).*\[$source->[1]/};
+	catch_up($source, $follower);
+	run_in($source, 'CALL stream.fence()');
+	wait_for { run_in($follower, 'SELECT ready FROM stream.following') eq 't' } 'the fence';
+	run_in($follower, 'ALTER SUBSCRIPTION followed DISABLE; CALL stream.promote()');
+	is(run_in($follower, $jobs), run_in($source, $jobs), "$label: the switchover loses no job");
+	run_in($source, 'CALL stream.unfence()');
+	$counts{switchovers}++;
+	return;
+}
+
 # It has some prefix of the source's transactions, which must be consistent in itself.
+sub cut_off_follower
+{
+	return run_in($follower, 'ALTER SUBSCRIPTION followed DISABLE; CALL stream.force_promote()');
+}
+
 sub check_follower
 {
 	my ($source, $label) = @_;
 
-	run_in($follower, 'CALL stream.promote(); DROP SUBSCRIPTION followed');
+	run_in($follower, 'DROP SUBSCRIPTION followed');
 	copy_sequences($source, $follower);
 	$node = $follower->[0];
 	local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
@@ -363,7 +387,7 @@ sub run_round
 	dump_and_restore();
 	disturb($end - time, $kills);
 	check_coverage($clients, $label, @databases);
-	run_in($follower, 'ALTER SUBSCRIPTION followed DISABLE');
+	$kills ? cut_off_follower() : switch_over($source, $clients, $label);
 
 	drain_and_check($clients, $label, @databases);
 	drain_and_check(start_clients('--stages=consume', 'restored'), "$label, dump", 'restored');
@@ -375,7 +399,8 @@ sub run_round
 		$counts{$name} += $n;
 	}
 
-	none("$label: no background work fails", background_errors($node, $log_offset));
+	none("$label: no background work fails",
+		grep { !/ 25006 .* fenced database/ } background_errors($node, $log_offset));
 	check_memory($label);
 	return;
 }

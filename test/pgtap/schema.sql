@@ -83,7 +83,7 @@ WHERE c.relnamespace = 'stream'::regnamespace AND c.relkind = 'r' ORDER BY c.rel
 -- A dump takes all of it along, but for what is about this database.  journal_dump has the journal.
 SELECT is_empty($$
 	SELECT c.relname FROM pg_class c, pg_extension e WHERE c.relnamespace = 'stream'::regnamespace AND c.relkind IN ('r', 'S')
-		AND e.extname = 'stream' AND c.relname NOT IN ('in_use', 'follower', 'outbox', 'encoding', 'journal_0', 'journal_1')
+		AND e.extname = 'stream' AND c.relname NOT IN ('in_use', 'follower', 'fence', 'outbox', 'encoding', 'journal_0', 'journal_1')
 		AND NOT c.oid = ANY (coalesce(e.extconfig, '{}')) $$, 'every table is configuration for pg_dump');
 
 -- Every object belongs to the extension and to its schema.

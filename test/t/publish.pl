@@ -107,7 +107,7 @@ for my $action (qw(DISABLE ENABLE))
 my $large = q{(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 2000) n)};
 on_shop("BEGIN; SELECT xadd('orders', fields('$_', $large)); PREPARE TRANSACTION '$_'; CALL fold()")
   for qw(first undone second);
-is(on_shop(q{SELECT pg_relation_size('outbox')}), 0, 'prepared transactions do not keep the outbox');
+is(on_shop(q{SELECT pg_relation_size('outbox')}), 0, 'prepared transactions let it be truncated');
 on_shop(q{SELECT xadd('orders', '{"third":1}')});
 arrives($hub, q{SELECT count(fields->>'third') FROM xrange('orders')}, 1, 'a later one overtakes');
 $shop->restart;

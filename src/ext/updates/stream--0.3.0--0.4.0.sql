@@ -143,6 +143,107 @@ UPDATE pg_catalog.pg_extension SET (extconfig, extcondition) = (
     WHERE relation NOT IN ('stream.journal_0'::regclass::oid, 'stream.journal_1'::regclass::oid))
 WHERE extname = 'stream';
 
+-- Switchovers, and views of logical replication.
+
+CREATE PROCEDURE stream.force_promote() LANGUAGE C AS 'MODULE_PATHNAME', 'stream_force_promote';
+COMMENT ON PROCEDURE stream.force_promote IS
+    'Promotes a follower without asking its publisher whether changes are missing.';
+REVOKE EXECUTE ON PROCEDURE stream.force_promote FROM PUBLIC;
+
+-- Not dumped, but followers receive it: see src/heap/fence_table.h.
+CREATE TABLE stream.fence (
+    end_lsn pg_lsn NOT NULL
+) USING heap;
+COMMENT ON TABLE stream.fence IS
+    'has rows while this database, or its publisher, is fenced; not to be written by hand';
+CREATE TRIGGER guard BEFORE INSERT OR UPDATE OR DELETE ON stream.fence
+    FOR EACH ROW EXECUTE FUNCTION stream.guard();
+CREATE TRIGGER guard_truncate BEFORE TRUNCATE ON stream.fence
+    FOR EACH STATEMENT EXECUTE FUNCTION stream.guard();
+ALTER TABLE stream.fence REPLICA IDENTITY FULL,
+    ENABLE ALWAYS TRIGGER guard, ENABLE ALWAYS TRIGGER guard_truncate;
+
+CREATE PROCEDURE stream.fence() LANGUAGE C AS 'MODULE_PATHNAME', 'stream_fence';
+COMMENT ON PROCEDURE stream.fence IS
+    'Refuses all further changes to the streams of this database, for a switchover.';
+REVOKE EXECUTE ON PROCEDURE stream.fence FROM PUBLIC;
+
+CREATE PROCEDURE stream.unfence() LANGUAGE C AS 'MODULE_PATHNAME', 'stream_unfence';
+COMMENT ON PROCEDURE stream.unfence IS 'Allows changes to streams again.';
+REVOKE EXECUTE ON PROCEDURE stream.unfence FROM PUBLIC;
+
+CREATE FUNCTION stream.last_change(OUT lsn pg_lsn, OUT fenced boolean)
+    AS 'MODULE_PATHNAME', 'stream_last_change' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.last_change IS
+    'Returns the WAL position that a follower must reach, and whether this database is fenced.';
+GRANT EXECUTE ON FUNCTION stream.last_change TO PUBLIC;
+
+CREATE FUNCTION stream.following_rows(OUT subid oid, OUT applied_lsn pg_lsn)
+    RETURNS SETOF record ROWS 1
+    AS 'MODULE_PATHNAME', 'stream_following_rows' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.following_rows IS 'internal: the row of stream.following';
+GRANT EXECUTE ON FUNCTION stream.following_rows TO PUBLIC;
+
+CREATE VIEW stream.following AS
+    SELECT s.subname AS subscription,
+           CASE WHEN s.oid IS NULL THEN 'unsubscribed' WHEN NOT s.subenabled THEN 'disabled'
+                WHEN w.pid IS NULL THEN 'stopped' WHEN t.copied < t.total THEN 'copying'
+                ELSE 'streaming' END AS state,
+           t.total AS tables, t.copied AS tables_copied, f.applied_lsn, w.last_message,
+           t.total > 0 AND t.copied = t.total
+               AND EXISTS (SELECT FROM stream.fence WHERE end_lsn <> '0/0') AS ready
+    FROM stream.following_rows() f
+    LEFT JOIN pg_catalog.pg_subscription s ON s.oid = f.subid,
+    LATERAL (SELECT pg_catalog.count(*) AS total,
+                    pg_catalog.count(*) FILTER (WHERE srsubstate = 'r') AS copied
+             FROM pg_catalog.pg_subscription_rel WHERE srsubid = f.subid) t,
+    LATERAL (SELECT pg_catalog.min(pid) AS pid,
+                    pg_catalog.max(last_msg_receipt_time) AS last_message
+             FROM pg_catalog.pg_stat_subscription WHERE subid = f.subid AND relid IS NULL) w;
+COMMENT ON VIEW stream.following IS 'On a follower, one row that says how far it has come.';
+COMMENT ON COLUMN stream.following.subscription IS 'the subscription that delivers the streams';
+COMMENT ON COLUMN stream.following.state IS
+    'unsubscribed, copying, streaming, disabled, or stopped (see the server log)';
+COMMENT ON COLUMN stream.following.tables IS 'tables in the subscription';
+COMMENT ON COLUMN stream.following.tables_copied IS 'those whose initial copy has finished';
+COMMENT ON COLUMN stream.following.applied_lsn IS
+    'end of the last applied transaction in the publisher''s WAL';
+COMMENT ON COLUMN stream.following.last_message IS 'when the publisher was last heard from';
+COMMENT ON COLUMN stream.following.ready IS
+    'the publisher is fenced, and all its changes to streams have arrived';
+GRANT SELECT ON stream.following TO PUBLIC;
+
+CREATE FUNCTION stream.filter_admits(publication oid, name text) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_filter_admits' LANGUAGE C STABLE STRICT PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.filter_admits IS 'internal: applies a row filter for stream.published';
+GRANT EXECUTE ON FUNCTION stream.filter_admits TO PUBLIC;
+
+CREATE VIEW stream.published AS
+    WITH carrier AS MATERIALIZED (
+        SELECT p.oid, p.pubname, t.rowfilter
+        FROM pg_catalog.pg_publication p JOIN pg_catalog.pg_publication_tables t USING (pubname)
+        WHERE p.pubinsert AND t.schemaname = 'stream' AND t.tablename = 'outbox'),
+    slot AS MATERIALIZED (
+        SELECT slot_name, plugin FROM pg_catalog.pg_replication_slots
+        WHERE database = pg_catalog.current_database() AND wal_status IS DISTINCT FROM 'lost')
+    SELECT s.stream, c.publications, ARRAY(SELECT slot_name FROM slot ORDER BY 1) AS slots,
+           CASE WHEN pg_catalog.cardinality(c.publications) = 0
+                     AND NOT EXISTS (SELECT FROM slot WHERE plugin <> 'pgoutput')
+                    THEN 'no publication'
+                WHEN NOT EXISTS (SELECT FROM slot) THEN 'no slot' END AS problem
+    FROM stream.streams s,
+    LATERAL (SELECT ARRAY(SELECT pubname FROM carrier
+                          WHERE rowfilter IS NULL OR stream.filter_admits(oid, s.stream::text)
+                          ORDER BY 1) AS publications) c
+    WHERE s.publish;
+COMMENT ON VIEW stream.published IS 'One row per published stream.';
+COMMENT ON COLUMN stream.published.stream IS 'stream name';
+COMMENT ON COLUMN stream.published.publications IS 'publications that carry its entries';
+COMMENT ON COLUMN stream.published.slots IS 'usable logical replication slots of this database';
+COMMENT ON COLUMN stream.published.problem IS
+    'why its entries reach nobody: no publication, or no slot; otherwise NULL';
+GRANT SELECT ON stream.published TO PUBLIC;
+
 -- The rest of this script must follow everything that creates a relation.
 
 CREATE FUNCTION stream.check_publications() RETURNS void

@@ -11,6 +11,9 @@ INSERT INTO action VALUES
 	('producer', 1, $$SELECT xadd('published', f) FROM new_jobs('published', 1, upto(20000)) f$$),
 	('consumer', 2, $$CALL consume('published', 'g', 50)$$);
 
+CREATE VIEW checks.the_publication_carries_the_stream AS
+	SELECT * FROM published WHERE current_database() = 'first' AND problem IS NOT NULL;
+
 CREATE TABLE decoded (job bigint);
 INSERT INTO audit VALUES ($$
 	INSERT INTO decoded

@@ -1,0 +1,43 @@
+/*
+ * flag_table.c
+ *	  Writing the tables that have one column and no index, such as stream.follower.
+ */
+#include "postgres.h"
+
+#include "access/genam.h"
+#include "access/heapam.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+#include "heap/flag_table.h"
+
+void
+table_insert_value(Oid table, Datum value)
+{
+	Relation	rel = table_open(table, RowExclusiveLock);
+	bool		isnull = false;
+
+	simple_heap_insert(rel, heap_form_tuple(RelationGetDescr(rel), &value, &isnull));
+	table_close(rel, NoLock);
+}
+
+void
+table_delete_rows(Oid table)
+{
+	Relation	rel = table_open(table, RowExclusiveLock);
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	CommandCounterIncrement();
+	scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
+	while ((tuple = systable_getnext(scan)) != NULL)
+	{
+		CHECK_FOR_INTERRUPTS();
+		simple_heap_delete(rel, &tuple->t_self);
+	}
+	systable_endscan(scan);
+	table_close(rel, NoLock);
+}
