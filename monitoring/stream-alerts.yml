@@ -187,6 +187,33 @@ groups:
           description: "stream.standby shows why. Usually the standby needs more stream.memory."
           see: "docs/replication.md#memory-on-a-standby"
 
+      - alert: StreamNotPublished
+        expr: stream_published_info{problem!=""}
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Published stream {{ $labels.stream }} has {{ $labels.problem }}"
+          description: "Its entries reach nobody. This follows a restore, or a failover that loses the slot."
+          see: "docs/publishing.md#monitoring"
+
+      - alert: StreamOutboxGrows
+        expr: stream_outbox_bytes > 10 * (stream_journal_fold_size_bytes > 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The outbox of {{ $labels.datname }} has grown to {{ $value | humanize1024 }}B"
+          description: "Look for a lock on stream.outbox, or a logical slot that is being created."
+          see: "docs/publishing.md#disk-space"
+
+      - alert: StreamFollowerStopped
+        expr: avg_over_time(stream_follower_stopped[10m]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The follower {{ $labels.datname }} receives nothing"
+          description: "Its subscription is disabled or keeps failing, and the publisher keeps WAL for it. Check the server log."
+          see: "docs/following.md#while-following"
+
       - alert: StreamNotWatched
         expr: pg_exporter_last_scrape_error > 0 or absent(stream_memory_size_bytes)
         for: 5m

@@ -149,3 +149,33 @@ stream_standby:
     - datname: {usage: LABEL}
     - promotable: {usage: GAUGE, description: "1 if the streams would be usable after a promotion; absent on a primary"}
     - unloaded_streams: {usage: GAUGE, description: "Streams that do not fit into the standby's memory"}
+
+# A standby has other slots than its primary, and its outbox can stay locked during replay.
+stream_published:
+  query: |
+    SELECT current_database() AS datname, stream, coalesce(problem, '') AS problem, 1 AS info
+    FROM stream.published WHERE NOT pg_is_in_recovery()
+  metrics:
+    - datname: {usage: LABEL}
+    - stream: {usage: LABEL}
+    - problem: {usage: LABEL}
+    - info: {usage: GAUGE, description: "Always 1; the label says why entries reach nobody"}
+
+stream_outbox:
+  query: |
+    SELECT current_database() AS datname, pg_total_relation_size('stream.outbox') AS bytes
+    WHERE NOT pg_is_in_recovery()
+  metrics:
+    - datname: {usage: LABEL}
+    - bytes: {usage: GAUGE, description: "The outbox on disk"}
+
+stream_follower:
+  query: |
+    SELECT current_database() AS datname,
+      count(*) FILTER (WHERE state NOT IN ('copying', 'streaming')) AS stopped,
+      coalesce(sum(tables - tables_copied), 0) AS uncopied_tables
+    FROM stream.following WHERE NOT pg_is_in_recovery()
+  metrics:
+    - datname: {usage: LABEL}
+    - stopped: {usage: GAUGE, description: "1: a follower whose subscription is not running"}
+    - uncopied_tables: {usage: GAUGE, description: "Tables that a follower has yet to copy"}

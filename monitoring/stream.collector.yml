@@ -236,6 +236,30 @@ metrics:
     key_labels: [datname]
     values: [unloaded_streams]
     query_ref: stream_standby
+  - metric_name: stream_published_info
+    type: gauge
+    help: "Always 1; the label says why entries reach nobody"
+    key_labels: [datname, stream, problem]
+    values: [info]
+    query_ref: stream_published
+  - metric_name: stream_outbox_bytes
+    type: gauge
+    help: "The outbox on disk"
+    key_labels: [datname]
+    values: [bytes]
+    query_ref: stream_outbox
+  - metric_name: stream_follower_stopped
+    type: gauge
+    help: "1: a follower whose subscription is not running"
+    key_labels: [datname]
+    values: [stopped]
+    query_ref: stream_follower
+  - metric_name: stream_follower_uncopied_tables
+    type: gauge
+    help: "Tables that a follower has yet to copy"
+    key_labels: [datname]
+    values: [uncopied_tables]
+    query_ref: stream_follower
 
 queries:
   - query_name: stream
@@ -302,3 +326,17 @@ queries:
       SELECT current_database() AS datname, promotable::int AS promotable,
         coalesce(unloaded_streams, 0) AS unloaded_streams
       FROM stream.standby
+  - query_name: stream_published
+    query: |
+      SELECT current_database() AS datname, stream, coalesce(problem, '') AS problem, 1 AS info
+      FROM stream.published WHERE NOT pg_is_in_recovery()
+  - query_name: stream_outbox
+    query: |
+      SELECT current_database() AS datname, pg_total_relation_size('stream.outbox') AS bytes
+      WHERE NOT pg_is_in_recovery()
+  - query_name: stream_follower
+    query: |
+      SELECT current_database() AS datname,
+        count(*) FILTER (WHERE state NOT IN ('copying', 'streaming')) AS stopped,
+        coalesce(sum(tables - tables_copied), 0) AS uncopied_tables
+      FROM stream.following WHERE NOT pg_is_in_recovery()

@@ -34,6 +34,9 @@ tests:
       # With stream.fold_size = 0 the journal is saved by hand.
       - {series: 'stream_journal_bytes{datname="b"}', values: 10x180}
       - {series: 'stream_journal_fold_size_bytes{datname="b"}', values: 0x180}
+      - {series: 'stream_published_info{problem=""}', values: 1x180}
+      - {series: 'stream_outbox_bytes{datname="a"}', values: 10x180}
+      - {series: 'stream_follower_stopped', values: 0x172 1x7}
       - {series: 'pg_exporter_last_scrape_error', values: 0x180}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 3h, exp_samples: []}
@@ -68,6 +71,10 @@ tests:
       - {series: 'stream_saving_info{held_by="damaged, or could not be saved: stream number 1", error="disk full"}', values: 1x180}
       - {series: 'stream_journal_bytes', values: 11x180}
       - {series: 'stream_journal_fold_size_bytes', values: 1x180}
+      - {series: 'stream_published_info{problem="no slot"}', values: 1x180}
+      - {series: 'stream_outbox_bytes', values: 11x180}
+      # One scrape finds the worker between two failures.
+      - {series: 'stream_follower_stopped', values: 0x160 1x15 0 1x2}
       - {series: 'pg_exporter_last_scrape_error', values: 1x180}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -92,6 +99,9 @@ tests:
           - {labels: '{alertname="StreamSavingFails"}', value: 1}
           - {labels: '{alertname="StreamJournalGrows"}', value: 1}
           - {labels: '{alertname="StreamDamaged"}', value: 1}
+          - {labels: '{alertname="StreamNotPublished"}', value: 1}
+          - {labels: '{alertname="StreamOutboxGrows"}', value: 1}
+          - {labels: '{alertname="StreamFollowerStopped"}', value: 1}
           - {labels: '{alertname="StreamNotWatched"}', value: 1}
 
   - name: a standby that lags, and then is too small

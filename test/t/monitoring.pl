@@ -48,6 +48,8 @@ query(q{
 	SELECT xgroup_set('carts', 'ordered', order_key => 'custmer');
 	SELECT count(*) FROM xconsume('carts', 'ordered', 'eve')});
 
+query(q{SELECT xcfgset('mails', publish => true)});
+
 # It delays readers, and keeps the journal.
 my $open = $node->background_psql('postgres');
 $open->query_safe(q{BEGIN; SELECT stream.xadd('orders', '{"number":"open"}')});
@@ -78,6 +80,8 @@ for (
 	'stream_group_paused grp="sender" 1',
 	'stream_order_with_key_total grp="ordered" 0',
 	'stream_order_without_key_total grp="ordered" 1',
+	'stream_published_info stream="mails" 1',
+	'stream_follower_stopped datname="postgres" 0',
 	'stream_blocking_transactions stream="orders" 1',
 	'stream_blocking_transactions stream="carts" 1',
 	'stream_blocking_prepared_seconds stream="orders" 0',
@@ -132,6 +136,14 @@ my $of_standby = get("$standby_exporter/metrics");
 like($of_standby, qr/^pg_exporter_last_scrape_error 0$/m, 'a standby raises no error');
 like($of_standby, qr/^stream_group_lag_entries\{[^}]*"billing"[^}]*\} 6$/m, 'it reports groups');
 like($of_standby, qr/^stream_standby_promotable\{.*\} 1$/m, 'and that it can be promoted');
+
+# --- a follower ---------------------------------------------------------
+
+$node->safe_psql('postgres', 'CREATE DATABASE follower');
+$node->safe_psql('follower', 'CREATE EXTENSION stream; CALL stream.follow()');
+my @queries = $collector =~ /query_name: \w+\n.*\n((?: {6}.*\n)+)/g;
+is(sqlstate($node, join(';', 'SET ROLE watcher', @queries), dbname => 'follower'),
+	'', 'no query fails on a follower');
 
 # --- the alerts by themselves -------------------------------------------
 

@@ -1,0 +1,84 @@
+# Publishing that has stopped is noticed, and resumes as docs/resending.md describes.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use Replication qw(replication_conf);
+use StandbyTest qw(primary_node standby_node replay ask);
+use StreamTest;
+use Test::More;
+
+my $shop = primary_node('shop', conf => replication_conf());
+my $hub = primary_node('hub', conf => replication_conf());
+my $problem = 'SELECT stream, publications, slots, problem FROM published';
+
+sub subscription_to
+{
+	my ($node, $sql) = @_;
+	my $connection = $node->connstr('postgres') =~ s/'//gr;
+
+	return $sql =~ s/host=\w+ dbname=shop/$connection/r;
+}
+
+sub add
+{
+	my ($node, $from, $to) = @_;
+
+	return ask($node, "SELECT xadd('orders', fields('n', n)) FROM generate_series($from, $to) n");
+}
+
+sub hub_has
+{
+	my ($n) = @_;
+
+	return wait_for { ask($hub, q{SELECT xlen('orders')}) >= $n } "$n entries";
+}
+
+ask($shop, (recipe('Publishing a stream', 'publisher-sql'))[0]);
+is(ask($shop, $problem), 'orders|{orders}|{}|no slot', 'a stream without subscribers');
+ask($hub, subscription_to($shop, (recipe('Subscribing', 'subscriber-sql'))[0]));
+ask($hub, (recipe('Recovering from a lost slot', 'once-sql'))[0]);
+is(ask($shop, $problem), 'orders|{orders}|{shop}|', 'and with one');
+
+# --- a restored dump ---
+
+my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump.sql';
+system_or_bail('pg_dump', "--file=$dump", '--dbname', $shop->connstr('postgres'));
+ask($shop, 'CREATE DATABASE restored');
+ask($shop, "\\i '$dump'", 'restored');
+is(ask($shop, $problem, 'restored'), 'orders|{}|{}|no publication', 'a restore has left it out');
+ask($shop, (recipe('After restoring a dump', 'restored-sql'))[0], 'restored');
+is(ask($shop, $problem, 'restored'), 'orders|{orders}|{}|no slot', 'until it is added again');
+is( ask($shop, q{
+		DROP PUBLICATION orders;
+		SELECT FROM pg_create_logical_replication_slot('cdc', 'test_decoding');} . $problem,
+		'restored'),
+	'orders|{}|{cdc}|', 'other output plugins need no publication');
+ask($shop, q{SELECT pg_drop_replication_slot('cdc')}, 'restored');
+
+# --- a failover ---
+
+my $standby = standby_node($shop, 'standby');
+add($shop, 1, 10);
+hub_has(10);
+ask($hub, 'ALTER SUBSCRIPTION shop DISABLE');
+wait_for { ask($hub, 'SELECT count(pid) FROM pg_stat_subscription') == 0 } 'its worker';
+add($shop, 11, 20);
+replay($shop, $standby);
+$shop->stop('immediate');
+$standby->promote;
+add($standby, 21, 30);
+is(ask($standby, "CALL fold(); $problem"), 'orders|{orders}|{}|no slot', 'the slot is lost');
+
+ask($standby, (recipe('Sending existing entries', 'history-sql'))[0]);
+my ($stop, $resend) = recipe('Recovering from a lost slot', 'publisher-sql');
+ask($standby, $stop);
+ask($hub, subscription_to($standby, (recipe('Recovering from a lost slot', 'subscriber-sql'))[0]));
+add($standby, 31, 40);
+ask($standby, $resend);
+add($standby, 41, 50);
+hub_has(50);
+is(ask($hub, q{SELECT string_agg(fields->>'n', ' ') FROM xrange('orders')}),
+	join(' ', 1 .. 50), 'after the procedure every entry has arrived once, in order');
+
+done_testing();
