@@ -36,9 +36,11 @@ CREATE VIEW group_totals AS
 	LEFT JOIN (SELECT queue, grp, count(*) AS undone FROM unsettled GROUP BY 1, 2) u
 		USING (queue, grp);
 
+-- A first delivery with noack is done without an acknowledgement.
 CREATE VIEW checks.acknowledgements_are_counted AS
 	SELECT * FROM group_totals
-	WHERE guarantee <> 'once or missed' AND (acked <> done OR missed <> 0);
+	WHERE guarantee <> 'once or missed'
+		AND (acked > done OR (acked < done AND grp <> 'noack') OR missed <> 0);
 
 -- A job that is trimmed while a consumer's open transaction holds it is still done.  The group
 -- counts it as missed rather than acknowledged.

@@ -16,6 +16,7 @@ import select
 import sys
 import threading
 import time
+import uuid
 
 import psycopg2
 import psycopg2.extras
@@ -26,6 +27,7 @@ from redis_clients import RedisClient
 ISOLATION_LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
 SERIALIZATION_FAILURE = "40001"
 NOT_SUPPORTED = "0A000"
+TERMINATED = "57P01"
 STUCK_SECONDS = 30
 
 
@@ -127,6 +129,32 @@ class Session(threading.Thread):
                 return
             self.connection.poll()
 
+    def abandon(self, statement: str) -> None:
+        """Runs the statement as a worker that is stopped as soon as it waits for entries."""
+        name = f"{self.name}/{uuid.uuid4().hex}"
+        info = self.connection.info
+        worker = psycopg2.connect(dbname=self.database, host=info.host, port=info.port,
+                                  application_name=name, async_=True)
+        waiting = False
+        try:
+            psycopg2.extras.wait_select(worker)
+            cursor = worker.cursor()
+            cursor.execute(statement)
+            while not waiting and worker.poll() != psycopg2.extensions.POLL_OK:
+                select.select([worker], [], [], 0.01)
+                with self.connection.cursor() as activity:
+                    activity.execute("SELECT FROM activity WHERE pid = %s AND state = 'waiting'",
+                                     [worker.get_backend_pid()])
+                    waiting = activity.rowcount > 0
+        except psycopg2.Error as error:
+            if not (self.options.kills and (worker.closed or error.pgcode == TERMINATED)):
+                raise
+        finally:
+            worker.close()
+        if waiting:
+            self.execute(f"CALL after_abandoning('{name}')")
+            self.report.count("stopped workers")
+
     def act(self, action: dict) -> None:
         statement, level = action["statement"], ISOLATION_LEVELS[0]
         try:
@@ -135,6 +163,8 @@ class Session(threading.Thread):
                 if not self.transaction(statement, level):
                     self.report.count("rollbacks")
                     return
+            elif action["mode"] == "abandoned":
+                self.abandon(statement)
             elif action["mode"] == "redis":
                 getattr(self.redis_client, statement)()
             else:

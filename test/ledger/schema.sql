@@ -27,13 +27,14 @@ INSERT INTO client VALUES
 --	transaction	any isolation level, sometimes prepared, or rolled back wholly or to a savepoint
 --	autocommit	the statement alone, so that it may block or commit
 --	notified	the same, and then the session waits for a notification
+--	abandoned	another connection runs it and is closed if it waits; CALL after_abandoning follows
 --	redis		the statement names a method of redis_clients.py
 CREATE TABLE action (
 	client text NOT NULL REFERENCES client,
 	weight int NOT NULL,
 	statement text NOT NULL,
 	mode text NOT NULL DEFAULT 'transaction'
-		CHECK (mode IN ('transaction', 'autocommit', 'notified', 'redis')),
+		CHECK (mode IN ('transaction', 'autocommit', 'notified', 'abandoned', 'redis')),
 	allowed_errors text[] NOT NULL DEFAULT '{}'		-- SQLSTATEs; any other fails the test
 );
 
