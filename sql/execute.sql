@@ -14,6 +14,7 @@ INSERT INTO route VALUES
 	('groups_rows', '{group_rows}', $$groups_rows()$$),
 	('groups_rows_0_1', '{group_rows}', $$groups_rows_0_1()$$),
 	('job_rows', '{xpending,xrange}', $$job_rows('s', 'g', NULL, NULL)$$),
+	('option_rows', '{streams_rows,group_rows}', $$option_rows()$$),
 	('order_keys_rows', '{group_rows}', $$order_keys_rows()$$),
 	('pending_rows', '{record_rows}', $$pending_rows()$$),
 	('pending_rows_0_1', '{record_rows}', $$pending_rows_0_1()$$),
@@ -28,10 +29,12 @@ INSERT INTO route VALUES
 	('xcfgset_0_1', '{xcfgset}', $$xcfgset_0_1('s', idmp_maxsize => 5)$$),
 	('xconsume', '{xreadgroup,xack}', $$xconsume('s', 'g', 'c')$$),
 	('xcopy', '{xrange,xpending,xadd,xgroup_create}', $$xcopy('s', 'new')$$),
+	('xdeclare', '{xcreate}', $$xdeclare('new')$$),
 	('xdump', '{xrange,xpending}', $$xdump('s')$$),
 	('xexpire', '{xdrop}', $$xexpire('s', '1 day')$$),
 	('xexpireat', '{xdrop}', $$xexpireat('s', '2100-01-01')$$),
 	('xextend', '{xclaim}', $$xextend('s', 'g', 'c', '1-0')$$),
+	('xgroup_declare', '{xgroup_create}', $$xgroup_declare('s', 'new')$$),
 	('xgroup_set_0_1', '{xgroup_set}', $$xgroup_set_0_1('s', 'g', retry => '1s')$$),
 	('xgroup_set_consumer_ttl', '{xgroup_set,xgroup_delconsumer}',
 		$$xgroup_set_consumer_ttl('s', 'g', '1 day')$$),
@@ -48,6 +51,10 @@ INSERT INTO route VALUES
 CREATE TEMP TABLE variant(LIKE route);
 INSERT INTO variant VALUES
 	('xcopy', '{xrange,xpending,xadd,xgroup_create,xdrop}', $$xcopy('s', 'old', replace => true)$$),
+	('xdeclare', '{xcreate,xcfgset}', $$xdeclare('s', '{"maxlen": 5}')$$),
+	('xdeclare', '{xcreate,xexpireat,xdrop}', $$xdeclare('s', '{"expires_at": "2100-01-01"}')$$),
+	('xgroup_declare', '{xgroup_create,xgroup_set}',
+		$$xgroup_declare('s', 'g', '{"max_deliveries": 5}')$$),
 	('xrestore', '{xadd,xgroup_create,xdrop}', $$xrestore('old', (TABLE payload), true)$$),
 	('xrestore', '{xadd,xgroup_create,xdrop}', $$xrestore('new', (TABLE payload), ttl => '1h')$$);
 
@@ -64,7 +71,8 @@ CREATE TEMP TABLE original AS SELECT unnest('{
 	xsetid, xtail, xtrim, xunlisten, xwait, xwaitgroup}'::text[]) AS name;
 -- Added after 0.2.0, and no older function does or shows the same.
 INSERT INTO original VALUES
-	('pack_row'), ('standby_rows'), ('tasks_rows'), ('unpack_row'), ('xpersist'), ('xttl');
+	('journal_rows'), ('pack_row'), ('standby_rows'), ('tasks_rows'), ('unpack_row'), ('xpersist'),
+	('xttl'), ('filter_admits'), ('following_rows'), ('last_change');
 
 -- What a role can call by default, except immutable functions and those of types.
 CREATE TEMP TABLE callable AS
