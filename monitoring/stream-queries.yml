@@ -3,14 +3,17 @@
 #
 # A metric is named QUERY_COLUMN. The role needs only pg_monitor. Queries also run on a
 # standby. They never return NULL, which the two exporters treat differently. There are no
-# metrics per consumer or entry, because their cardinality is unbounded.
+# metrics per consumer or entry, because their cardinality is unbounded. For the same reason, a query
+# per stream or group reports the 250 busiest that are healthy and the 250 busiest that are not.
 
 stream:
   query: |
     SELECT current_database() AS datname, stream, length AS entries,
       entries_added AS entries_added_total, bytes AS entries_memory_bytes,
       coalesce(extract(epoch FROM clock_ahead), 0) AS clock_ahead_seconds
-    FROM stream.streams
+    FROM (SELECT *, row_number() OVER (PARTITION BY clock_ahead > '1 second'
+      ORDER BY entries_added DESC, stream) FROM stream.streams) s
+    WHERE row_number <= 250
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
@@ -27,7 +30,11 @@ stream_group:
       delivered AS delivered_total, redelivered AS redelivered_total,
       acked AS acknowledged_total, failing AS failing_entries, parked AS parked_entries,
       dead AS dead_total, missed AS missed_total, paused::int AS paused
-    FROM stream.groups
+    FROM (SELECT *, row_number() OVER (
+      PARTITION BY (paused OR failing + parked + dead + missed > 0 OR lag_seconds > 60
+        OR oldest_idle > '1 minute') IS TRUE
+      ORDER BY delivered DESC, stream, grp) FROM stream.groups) g
+    WHERE row_number <= 250
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
@@ -50,7 +57,9 @@ stream_order:
   query: |
     SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,
       without_key AS without_key_total, throttled::int AS throttled
-    FROM stream.order_keys
+    FROM (SELECT *, row_number() OVER (PARTITION BY throttled OR without_key > 0
+      ORDER BY with_key + without_key DESC, stream, grp) FROM stream.order_keys) k
+    WHERE row_number <= 250
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
@@ -58,6 +67,17 @@ stream_order:
     - with_key_total: {usage: COUNTER, description: "First deliveries with the order_key"}
     - without_key_total: {usage: COUNTER, description: "First deliveries without the order_key"}
     - throttled: {usage: GAUGE, description: "1: all keys wait for overtaken entries"}
+
+stream_database:
+  query: |
+    SELECT current_database() AS datname, (SELECT count(*) FROM stream.streams) AS streams,
+      count(*) AS groups, coalesce(sum(lag), 0) AS lag_entries
+    FROM stream.groups
+  metrics:
+    - datname: {usage: LABEL}
+    - streams: {usage: GAUGE, description: "Streams, also those without metrics of their own"}
+    - groups: {usage: GAUGE, description: "Consumer groups, likewise"}
+    - lag_entries: {usage: GAUGE, description: "Undelivered entries of all groups"}
 
 stream_delayed:
   query: |
@@ -91,7 +111,7 @@ stream_blocking:
         AS prepared_seconds
     FROM stream.streams s LEFT JOIN stream.activity a ON a.stream = s.stream
       AND a.state NOT IN ('waiting', 'told') AND (a.state <> 'open' OR a.reserved > 0)
-    GROUP BY s.stream
+    GROUP BY s.stream ORDER BY seconds DESC, max(s.entries_added) DESC, s.stream LIMIT 500
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
@@ -155,6 +175,7 @@ stream_published:
   query: |
     SELECT current_database() AS datname, stream, coalesce(problem, '') AS problem, 1 AS info
     FROM stream.published WHERE NOT pg_is_in_recovery()
+    ORDER BY problem IS NULL, stream LIMIT 500
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}

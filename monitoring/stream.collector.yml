@@ -122,6 +122,24 @@ metrics:
     key_labels: [datname, stream, grp]
     values: [throttled]
     query_ref: stream_order
+  - metric_name: stream_database_streams
+    type: gauge
+    help: "Streams, also those without metrics of their own"
+    key_labels: [datname]
+    values: [streams]
+    query_ref: stream_database
+  - metric_name: stream_database_groups
+    type: gauge
+    help: "Consumer groups, likewise"
+    key_labels: [datname]
+    values: [groups]
+    query_ref: stream_database
+  - metric_name: stream_database_lag_entries
+    type: gauge
+    help: "Undelivered entries of all groups"
+    key_labels: [datname]
+    values: [lag_entries]
+    query_ref: stream_database
   - metric_name: stream_delayed_overdue_entries
     type: gauge
     help: "Delayed entries that are due and not added"
@@ -267,7 +285,9 @@ queries:
       SELECT current_database() AS datname, stream, length AS entries,
         entries_added AS entries_added_total, bytes AS entries_memory_bytes,
         coalesce(extract(epoch FROM clock_ahead), 0) AS clock_ahead_seconds
-      FROM stream.streams
+      FROM (SELECT *, row_number() OVER (PARTITION BY clock_ahead > '1 second'
+        ORDER BY entries_added DESC, stream) FROM stream.streams) s
+      WHERE row_number <= 250
   - query_name: stream_group
     query: |
       SELECT current_database() AS datname, stream, grp, lag AS lag_entries, lag_seconds,
@@ -276,12 +296,23 @@ queries:
         delivered AS delivered_total, redelivered AS redelivered_total,
         acked AS acknowledged_total, failing AS failing_entries, parked AS parked_entries,
         dead AS dead_total, missed AS missed_total, paused::int AS paused
-      FROM stream.groups
+      FROM (SELECT *, row_number() OVER (
+        PARTITION BY (paused OR failing + parked + dead + missed > 0 OR lag_seconds > 60
+          OR oldest_idle > '1 minute') IS TRUE
+        ORDER BY delivered DESC, stream, grp) FROM stream.groups) g
+      WHERE row_number <= 250
   - query_name: stream_order
     query: |
       SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,
         without_key AS without_key_total, throttled::int AS throttled
-      FROM stream.order_keys
+      FROM (SELECT *, row_number() OVER (PARTITION BY throttled OR without_key > 0
+        ORDER BY with_key + without_key DESC, stream, grp) FROM stream.order_keys) k
+      WHERE row_number <= 250
+  - query_name: stream_database
+    query: |
+      SELECT current_database() AS datname, (SELECT count(*) FROM stream.streams) AS streams,
+        count(*) AS groups, coalesce(sum(lag), 0) AS lag_entries
+      FROM stream.groups
   - query_name: stream_delayed
     query: |
       SELECT current_database() AS datname, entries AS overdue_entries,
@@ -302,7 +333,7 @@ queries:
           AS prepared_seconds
       FROM stream.streams s LEFT JOIN stream.activity a ON a.stream = s.stream
         AND a.state NOT IN ('waiting', 'told') AND (a.state <> 'open' OR a.reserved > 0)
-      GROUP BY s.stream
+      GROUP BY s.stream ORDER BY seconds DESC, max(s.entries_added) DESC, s.stream LIMIT 500
   - query_name: stream_memory
     query: |
       SELECT size AS size_bytes, used AS used_bytes, free AS free_bytes,
@@ -330,6 +361,7 @@ queries:
     query: |
       SELECT current_database() AS datname, stream, coalesce(problem, '') AS problem, 1 AS info
       FROM stream.published WHERE NOT pg_is_in_recovery()
+      ORDER BY problem IS NULL, stream LIMIT 500
   - query_name: stream_outbox
     query: |
       SELECT current_database() AS datname, pg_total_relation_size('stream.outbox') AS bytes

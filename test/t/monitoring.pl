@@ -145,6 +145,21 @@ my @queries = $collector =~ /query_name: \w+\n.*\n((?: {6}.*\n)+)/g;
 is(sqlstate($node, join(';', 'SET ROLE watcher', @queries), dbname => 'follower'),
 	'', 'no query fails on a follower');
 
+# --- a stream per user --------------------------------------------------
+
+$node->safe_psql('postgres', 'CREATE DATABASE users');
+$node->safe_psql('users', q{
+	CREATE EXTENSION stream;
+	SELECT count(stream.xgroup_declare('user:' || n, 'g', '{"order_key": "n"}'))
+	FROM generate_series(1, 1200) n;
+	SELECT stream.xgroup_set('user:999', 'g', paused => true), stream.xadd('user:998', '{"n": 1}')});
+my %answers = map { $_ => $node->safe_psql('users', $_) } @queries;
+is(join('', grep { $answers{$_} =~ tr/\n// >= 500 } @queries), '', 'no query has over 500 rows');
+like($answers{ (grep { /lag_seconds,/ } @queries)[0] }, qr/^users\|user:999\|g\|/m,
+	'a paused group is among them');
+like($answers{ (grep { /entries_added_total/ } @queries)[0] }, qr/^users\|user:998\|/m,
+	'and the busiest stream');
+
 # --- the alerts by themselves -------------------------------------------
 
 # promtool keeps its data there.
