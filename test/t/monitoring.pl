@@ -227,10 +227,13 @@ for my $rule (@$rules)
 	my ($page, $section) = split /#/, $rule->{annotations}{see};
 	my @headings = slurp_file("$ENV{STREAM_TREE}/$page") =~ /^##+ (.*)$/mg;
 	my $metrics = join '|', $rule->{query} =~ /\b((?:stream|pg)_\w+)/g;
-	my $there = ask('query', query => "count(count by (__name__) ({__name__=~\"$metrics\"}))");
+
+	# A scrape that times out hides a series from instant queries, but not from this one.
+	my $there = ask('series', 'match[]' => "{__name__=~\"$metrics\"}");
+	my %names = map { $_->{__name__} => 1 } @$there;
 
 	is($rule->{health}, 'ok', "$rule->{name} is evaluated");
-	is($there->{result}[0]{value}[1], 1 + ($metrics =~ tr/|//), 'its metrics are there')
+	is(scalar keys %names, 1 + ($metrics =~ tr/|//), 'its metrics are there')
 	  or diag($metrics);
 	ok(grep({ lc =~ s/[^\w\s-]//gr =~ s/\s/-/gr eq $section } @headings), 'it leads to a section');
 	like($manual, qr/^\| `$rule->{name}` \|.*#\Q$section\E\) \|$/m, 'and the page lists it');
