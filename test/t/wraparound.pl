@@ -9,9 +9,10 @@ use StreamTest;
 use Test::More;
 
 my $library = PostgreSQL::Test::Utils::tempdir() . '/skip_xids.so';
-my ($headers) = run_command([ 'pg_config', '--includedir-server' ]);
+my ($headers, $cc, $flags) =
+  map { (run_command([ 'pg_config', "--$_" ]))[0] } qw(includedir-server cc cppflags);
 
-system_or_bail('cc', '-shared', '-fPIC', '-D_GNU_SOURCE', "-I$headers", '-o', $library,
+system_or_bail(split(' ', "$cc $flags"), '-shared', '-fPIC', "-I$headers", '-o', $library,
 	"$ENV{STREAM_TREE}/test/data/skip_xids.c");
 
 my $node = primary_node('main');
