@@ -46,9 +46,10 @@ def drain(setup: Script, script: Callable[[int], Script], clients: int = CLIENTS
 
 
 def drain_redis(entries: int, batch: int) -> int:
+    """Like the SQL clients, these wait for the acknowledgement's reply before the next read."""
     prepare(())
     with redis(entries):
-        return int(output(program("peers"), "consume", REDIS_SOCKET, "q", "g", CLIENTS, batch, 1,
+        return int(output(program("peers"), "consume", REDIS_SOCKET, "q", "g", CLIENTS, batch, 2,
                           SECONDS))
 
 
@@ -63,12 +64,15 @@ def compare(title: str, sides: dict[str, Side]) -> None:
 
 
 def batches() -> None:
+    """The tables and the first stream return typed JSON and delete what they consume."""
     for batch, entries in BATCHES.items():
+        packed = (*stream(entries, "pack_json(payload)"), DELETE_ACKED)
         compare(f"batches of {batch} in one transaction, {CLIENTS} clients", {
-            "table": drain(table(entries), lambda c: table_take(batch)),
-            "xconsume": drain(stream(entries), lambda c: consume(batch, f"c{c}")),
-            "xconsume, delete_acked": drain((*stream(entries), DELETE_ACKED),
-                                            lambda c: consume(batch, f"c{c}")),
+            "jsonb table": drain(table(entries), lambda c: table_take(batch)),
+            "json table": drain(table(entries, column="json"), lambda c: table_take(batch)),
+            "typed, delete_acked": drain(
+                packed, lambda c: consume(batch, f"c{c}", payload="unpack_text(fields)")),
+            "strings, no deletion": drain(stream(entries), lambda c: consume(batch, f"c{c}")),
             "xreadgroup and xack": drain(stream(entries), lambda c: queues.take(batch, f"c{c}"))})
 
 

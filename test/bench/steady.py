@@ -65,8 +65,8 @@ def steady() -> None:
             """SELECT format('%s entries left, %s autovacuum runs', count(*),
                 pg_stat_get_autovacuum_count('q'::regclass)) FROM q"""),
         run("stream", (*stream(0), DELETE_ACKED),
-            f"SELECT count(xadd('q', {PAYLOAD})) FROM {EVENTS}",
-            [consume(READ_BATCH, f"c{c}", payload="fields, fields->>'due'")[0]
+            f"SELECT count(xadd('q', pack_json({PAYLOAD}))) FROM {EVENTS}",
+            [consume(READ_BATCH, f"c{c}", payload="unpack_text(fields), fields->>'due'")[0]
              for c in range(PAIRS)],
             """SELECT format('%s entries left, last stream checkpoint %s s ago', xlen('q'),
                 extract(epoch FROM now() - last_round)::int) FROM stream.folds""")]
