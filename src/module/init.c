@@ -39,22 +39,22 @@ define_settings(void)
 							&strm_memory_mb, 256, 8, INT_MAX / 2,
 							PGC_POSTMASTER, GUC_UNIT_MB, NULL, NULL, NULL);
 	DefineCustomIntVariable("stream.node_max_bytes",
-							"Greatest size of a node in streams made from now on.",
+							"Maximum size of a node in new streams.",
 							"An entry larger than that has a node of its own. 0 is the greatest possible.",
 							&strm_node_max_bytes, 4096, 0, NODE_BYTES_MAX,
 							PGC_USERSET, GUC_UNIT_BYTE, NULL, NULL, NULL);
 	DefineCustomIntVariable("stream.node_max_entries",
-							"Greatest number of entries of a node in streams made from now on.",
+							"Maximum number of entries per node in new streams.",
 							"0 is the greatest possible.",
 							&strm_node_max_entries, 100, 0, NODE_ENTRIES_MAX,
 							PGC_USERSET, 0, NULL, NULL, NULL);
 	DefineCustomIntVariable("stream.fold_size",
-							"After how much of the journal changed streams are saved.",
+							"Journal growth that triggers a stream checkpoint.",
 							"It is never more than a quarter of stream.memory. 0: only CALL stream.fold() saves them.",
 							&strm_fold_size, 32 * 1024, 0, INT_MAX / 2,
 							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);
 	DefineCustomIntVariable("stream.fold_age",
-							"After how long changed streams are saved, however small the change.",
+							"Maximum time between stream checkpoints.",
 							"0 turns this off.",
 							&strm_fold_age, 30 * 60, 0, INT_MAX / 1000,
 							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
@@ -69,7 +69,7 @@ define_settings(void)
 							 &strm_preserve, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomBoolVariable("stream.repair",
 							 "Lets a superuser change the tables of the extension by hand.",
-							 "Made to mend damaged rows. What is changed so is read after a restart.",
+							 "For repairing corrupt rows. Changes take effect after a restart.",
 							 &strm_repair, false, PGC_SUSET, 0, NULL, NULL, NULL);
 	DefineCustomStringVariable("stream.test_point",
 							   "Where the server is made to crash, for tests.",
