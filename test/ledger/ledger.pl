@@ -5,7 +5,8 @@
 # ledger.  A dump taken under load is restored, drained and checked in the same way, and so is
 # a follower.  Every other round kills server processes, and cuts the follower off under load.  The
 # rounds without kills switch over to it under load, and find what a restart would hide.  A last
-# round fails over to one standby after another, while dashboards read there.  The last standby is dumped, and that dump is checked too.
+# round fails over to one standby after another, while dashboards read there.  The last standby is
+# dumped, and that dump is checked too.
 #
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load before the last round
