@@ -88,6 +88,30 @@ SELECT outcome();
 SELECT * FROM in_plpgsql() LIMIT 3;
 SELECT outcome();
 
+-- EXECUTE ... INTO asks for all rows and uses the first.
+CREATE PROCEDURE execute_into(query text) LANGUAGE plpgsql AS $$
+DECLARE
+	job streamid;
+	nrows int;
+BEGIN
+	EXECUTE query INTO job;
+	GET DIAGNOSTICS nrows = ROW_COUNT;
+	RAISE NOTICE '% of % rows', job, nrows;
+END $$;
+CALL execute_into($$ SELECT id FROM xconsume('jobs', 'g', 'w') $$);
+CALL execute_into($$ SELECT id FROM xconsume('jobs', 'g', 'w', 3) WHERE deliveries = 0 $$);
+CALL execute_into($$ SELECT id FROM xreadgroup('jobs', 'g', 'w', noack => true) $$);
+CALL execute_into($$ SELECT id FROM xconsume('jobs', 'g', 'w') ORDER BY id DESC $$);
+CALL execute_into($$ SELECT * FROM in_plpgsql() $$);
+SELECT outcome();
+-- Other queries still run to their end, and so does EXECUTE without INTO or with STRICT.
+CALL execute_into($$ SELECT id FROM xrange('jobs') $$);
+CALL execute_into($$ INSERT INTO done SELECT id FROM xconsume('jobs', 'g', 'w', 2) RETURNING id $$);
+DO $$ BEGIN EXECUTE $q$ SELECT xconsume('jobs', 'g', 'w', 2) $q$; END $$;
+SELECT outcome();
+DO $$ DECLARE j record; BEGIN EXECUTE $q$ SELECT xconsume('jobs', 'g', 'w') $q$ INTO STRICT j; END $$;
+CALL refill();
+
 -- A FOR loop in a transaction block or function prefetches.
 CALL refill(70);
 BEGIN;

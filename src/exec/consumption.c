@@ -11,9 +11,10 @@
  *	  (position.c) is written to the call's receipt.
  * 3. When the query ends or the node calls again, the other entries are released.
  *
- * Three callers fetch more rows than they use, and are handled here as well:
+ * Four callers fetch more rows than they use, and are handled here as well:
  *
  * - A PL/pgSQL FOR loop prefetches, so it is given one row at a time.
+ * - EXECUTE ... INTO fetches all rows, so it is stopped after the first, like SELECT INTO.
  * - A commit stores the rest of a held cursor, so the cursor ends there.
  * - A wrapper, which is a set-returning function whose result is that of a consuming query, stores
  *	 all rows.  It counts as a buffer in the plan of its caller.
@@ -27,6 +28,7 @@
 
 #include "compat.h"
 #include "exec/consumption.h"
+#include "exec/execute_into.h"
 #include "exec/route.h"
 
 /* The sizes of PL/pgSQL's first and later fetches when it prefetches. */
@@ -70,6 +72,7 @@ typedef struct Run
 	DestReceiver *dest;
 	uint64		count;
 	Consumption *query;			/* NULL: it has made no consuming call so far */
+	bool		first_only;		/* its caller asks for all rows, but uses one */
 } Run;
 
 static ExecutorRun_hook_type next_run;
@@ -331,6 +334,8 @@ site_of(Consumption *query, PlanState *node, const FmgrInfo *function)
 static int64
 rows_wanted(const Run *run)
 {
+	if (run->first_only)
+		return 1;
 	if (run->count == 0 || is_portal(run))
 		return NO_LIMIT;
 
@@ -496,6 +501,13 @@ is_prefetch(const Run *run)
 		run->dest->mydest == DestSPI && is_portal(run) && ActivePortal->portalPinned;
 }
 
+static bool
+is_execute_into(const Run *run)
+{
+	return run->count == 0 && run->dest->mydest == DestSPI && !is_portal(run) &&
+		run->desc->operation == CMD_SELECT && execute_into_is_caller();
+}
+
 /* --- held cursors --- */
 
 static void
@@ -609,7 +621,7 @@ count_rows(const Run *run, bool cut_short)
 	uint64		nrows = run->desc->estate->es_processed;
 
 	query->returned += nrows;
-	if (run->count == 0 || (nrows < run->count && !cut_short))
+	if (run->first_only ? !cut_short : run->count == 0 || (nrows < run->count && !cut_short))
 		query->complete = true;
 	if (query->fills_buffer && run->caller != NULL && run->caller->query != NULL)
 		run->caller->query->buffered += nrows;
@@ -629,7 +641,8 @@ run_executor(QueryDesc *desc, ScanDirection direction, uint64 count EXECUTOR_RUN
 			steer(&run, &direction);
 		resume(run.query);
 	}
-	if (is_prefetch(&run))
+	run.first_only = is_execute_into(&run);
+	if (run.first_only || is_prefetch(&run))
 	{
 		throttle = (Throttle) {*run.dest, &run};
 		throttle.receiver.receiveSlot = throttle_receive;
@@ -702,6 +715,7 @@ void
 consumption_init(void)
 {
 	receipt_init();
+	execute_into_init();
 	next_run = ExecutorRun_hook != NULL ? ExecutorRun_hook : standard_ExecutorRun;
 	ExecutorRun_hook = run_executor;
 	next_finish = ExecutorFinish_hook != NULL ? ExecutorFinish_hook : standard_ExecutorFinish;
