@@ -66,6 +66,12 @@ BEGIN; SELECT id FROM xconsume('tq', 'g', 'c', count => 1); PREPARE TRANSACTION 
 SELECT xexists('tq:dead');
 COMMIT PREPARED 'stream dead';
 SELECT fields->>'dead-id' AS dead FROM xrange('tq:dead');
+-- A refusal costs no attempt.
+BEGIN;
+SELECT id FROM xconsume('tq', 'g', 'c', count => 1);
+SELECT xgroup_create('tq', 'h');
+PREPARE TRANSACTION 'stream no';
+SELECT id, deliveries FROM xconsume('tq', 'g', 'c', count => 1);
 SELECT xdrop('tq'), xdrop('tq:dead');
 
 -- Administration is refused, unless a savepoint has undone it.

@@ -8,6 +8,7 @@
 
 #include "api/common.h"
 #include "api/group_admin.h"
+#include "command/pause.h"
 
 /* entries_read: -1 means that it is not known. */
 static void
@@ -48,8 +49,6 @@ change_policy(GroupPolicy *p, void *arg)
 		p->in_order = c->in_order;
 	if (c->backoff != NULL)
 		p->options.backoff = *c->backoff;
-	if (c->sets_paused)
-		p->options.paused = c->paused;
 	if (c->order_key != NULL)
 		p->options.order_key = *c->order_key;
 }
@@ -117,6 +116,8 @@ api_group_set(GroupRef group, PolicyChange change)
 		check_dead_letter(db, group.key, change.dead_letter);
 	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
 	strm_group_set(&gt, change_policy, &change);
+	if (change.sets_paused)
+		strm_group_pause(&gt, change.paused);
 }
 
 void

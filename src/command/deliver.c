@@ -203,7 +203,8 @@ strm_group_changed(const GroupTarget *gt)
 {
 	const GroupPend *gp = gpend_find(gt->t.pend, gt->name, gt->len);
 
-	return gt->t.pend != NULL && (gt->t.pend->nentries > 0 || (gp != NULL && gp->nadmin > 0));
+	return gt->t.pend != NULL &&
+		(gt->t.pend->nentries > 0 || (gp != NULL && (gp->nadmin > 0 || gops_pause(gt->t.pend))));
 }
 
 bool

@@ -43,7 +43,8 @@ static const Shape shapes[] = {
 	[GOP_SET] = {.flags = GOP_FORCE | GOP_ACTIVE | GOP_REDRIVE | GOP_ONE_COUNT | GOP_TIMES,
 	.may_consumer = true, .time = true, .pos = true, .records = true, .counts = true},
 	[GOP_ACK] = {.flags = GOP_DEAD | GOP_NOACK | GOP_NO_DELETE, .records = true},
-	[GOP_REASON] = {.consumer = true, .records = true}
+	[GOP_REASON] = {.consumer = true, .records = true},
+	[GOP_PAUSE] = {.flags = GOP_PAUSED}
 };
 
 #define NKINDS		(sizeof(shapes) / sizeof(shapes[0]))
@@ -425,6 +426,7 @@ gop_charge_known(ArenaCharge *c, const Gop *g)
 		case GOP_DESTROY:
 		case GOP_DELCONSUMER:
 		case GOP_ACK:
+		case GOP_PAUSE:
 			break;
 	}
 }

@@ -222,11 +222,13 @@ typedef enum GopKind
 								 * records are released */
 	GOP_SET,					/* group, consumer or none; time, pos, records */
 	GOP_ACK,					/* group; records: removed; NOACK: as their entries are no more */
-	GOP_REASON					/* group; consumer: a text, why these records failed; empty: they
+	GOP_REASON,					/* group; consumer: a text, why these records failed; empty: they
 								 * did not */
+	GOP_PAUSE					/* group; pauses it with PAUSED, else resumes it */
 } GopKind;
 
 #define GOP_IN_ORDER	1
+#define GOP_PAUSED		1		/* (of PAUSE) */
 #define GOP_NO_DELETE	1		/* ACK, DELIVER with NOACK: delete_acked does not apply */
 #define GOP_NOACK		2
 #define GOP_MORE		2		/* (of POLICY) more of it follows */

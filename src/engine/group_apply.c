@@ -597,6 +597,9 @@ apply_op(Apply *ap)
 		case GOP_REASON:
 			set_reasons(ap);
 			break;
+		case GOP_PAUSE:
+			ap->g->options.paused = (ap->op->flags & GOP_PAUSED) != 0;
+			break;
 	}
 	if (ap->op->kind != GOP_DESTROY && sid_cmp(ap->g->cursor, ap->s->top_cursor) > 0)
 		ap->s->top_cursor = ap->g->cursor;

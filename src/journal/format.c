@@ -39,11 +39,11 @@ payload_put_del(PayloadSink *sink, const SetDel *del)
 }
 
 void
-payload_put_head(PayloadSink *sink, uint32 nstreams, bool holders)
+payload_put_head(PayloadSink *sink, uint32 nstreams, bool holders, bool pauses)
 {
 	uint8		b[5];
 
-	sink->put(sink, b, put_num(put_num(b, holders ? 2 : 1, 1), nstreams, 4) - b);
+	sink->put(sink, b, put_num(put_num(b, pauses ? 3 : holders ? 2 : 1, 1), nstreams, 4) - b);
 }
 
 /* The parts of a set, in their order; only those that are there are written. */

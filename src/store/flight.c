@@ -329,21 +329,16 @@ is_gone(const SharedStream *ss, const Gop *op, const StreamGroup *group, StreamI
 		!pending_get(&StrmArena, &group->pending, id, &r) && !group_owes(&StrmArena, group, id);
 }
 
-void
-strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 now)
+static void
+end_flights(SharedStream *ss, const Gop *op, EngHandle part, FlightEnd how, uint64 now)
 {
 	GroupShare *g;
 	StreamGroup *group;
-	FlightEnd	how = FLIGHT_BACK;
+	bool		done = how == FLIGHT_DONE;
 
 	AssertLockedExclusive(ss);
 	if (op->nrecords == 0 || (g = strm_share(ss, op->group, op->group_len, false)) == NULL)
 		return;
-	if (done)
-		how = FLIGHT_DONE;
-	else if (!sets_aside(op) &&
-			 (op->kind == GOP_DELIVER || (op->kind == GOP_SET && op->has_consumer)))
-		how = FLIGHT_FAILED;
 	group = group_find(&StrmArena, &ss->stream, op->group, op->group_len);
 	for (uint32 i = 0; i < op->nrecords; i++)
 	{
@@ -365,4 +360,19 @@ strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 
 		if (done && op->kind != GOP_DELIVER && group != NULL && group_owes(&StrmArena, group, r.id))
 			strm_hints_lower(g, r.id);
 	}
+}
+
+void
+strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 now)
+{
+	bool		delivers = !sets_aside(op) &&
+		(op->kind == GOP_DELIVER || (op->kind == GOP_SET && op->has_consumer));
+
+	end_flights(ss, op, part, done ? FLIGHT_DONE : delivers ? FLIGHT_FAILED : FLIGHT_BACK, now);
+}
+
+void
+strm_gop_withdraw(SharedStream *ss, const Gop *op, EngHandle part)
+{
+	end_flights(ss, op, part, FLIGHT_BACK, 0);
 }

@@ -184,6 +184,7 @@ typedef enum UseKind
 {
 	USE_LOOK,					/* asks whether it is being administered */
 	USE_WORK,
+	USE_PAUSE,					/* work that does not queue behind USE_WANT */
 	USE_WANT,
 	USE_ADMIN
 } UseKind;
@@ -284,6 +285,9 @@ extern TransactionId strm_flight_other(SharedStream *ss, StreamId id, EngHandle 
 /* End the flights of one operation.  now: when it was rolled back, in ms; 0: not known,
  * the operation's own time counts. */
 extern void strm_gop_end(SharedStream *ss, const Gop *op, EngHandle part, bool done, uint64 now);
+
+/* The same for one that is rolled back through no fault of its entries: no attempt is counted. */
+extern void strm_gop_withdraw(SharedStream *ss, const Gop *op, EngHandle part);
 
 /* Carry out an operation on a group, with what follows from it for its share. */
 extern EngStatus strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use);

@@ -171,6 +171,7 @@ stands_against(const GroupUse *other, UseKind kind, bool works)
 	switch (kind)
 	{
 		case USE_LOOK:
+		case USE_PAUSE:
 			return other->admin;
 		case USE_WORK:
 			return other->admin || (other->wants && !works);
@@ -220,7 +221,7 @@ strm_use_add(SharedStream *ss, EngHandle part, GroupShare *g, UseKind kind)
 		p->uses = g->uses = h;
 		g->nuses++;
 	}
-	use->works = use->works || kind == USE_WORK;
+	use->works = use->works || kind == USE_WORK || kind == USE_PAUSE;
 	use->admin = use->admin || kind == USE_ADMIN;
 	use->wants = kind == USE_WANT;
 	return true;
@@ -327,6 +328,9 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 				strm_expiry_note(STRM_PTR(Db, ss->db), 0, 0);
 			g->soon_owned = 0;	/* readers that keep time set their clocks anew */
 			strm_lanes_forget(g);
+			break;
+		case GOP_PAUSE:
+			g->soon_owned = 0;
 			break;
 		case GOP_SET:
 			if (op->has_consumer)

@@ -56,7 +56,7 @@ forget_contents(GroupPend *gp)
 	gp->consumer_index = NULL;
 	gp->any_dropped = false;
 	gp->nconsumers = gp->consumers_cap = 0;
-	gp->policy_set = false;
+	gp->policy_set = gp->pause_set = false;
 	gp->skipped = STREAMID_MIN;
 	gp->lowered = STREAMID_MAX;
 	gp->read_set = false;
@@ -295,6 +295,7 @@ static void
 lay_policy(GroupPend *gp, const Gop *op)
 {
 	gp->policy_set = true;
+	gp->pause_set = false;
 	(void) policy_read(&gp->policy.options, op->more, op->more_len);
 	gp->policy.in_order = (op->flags & GOP_IN_ORDER) != 0;
 	gp->policy.retry = op->retry;
@@ -412,6 +413,10 @@ lay_over(const Pend *p, GroupPend *gp, const Gop *op)
 		case GOP_REASON:
 			lay_reason(gp, op);
 			break;
+		case GOP_PAUSE:
+			gp->pause_set = true;
+			gp->paused = (op->flags & GOP_PAUSED) != 0;
+			break;
 	}
 }
 
@@ -420,7 +425,7 @@ static void
 note_undo(Pend *p, GroupPend *gp, const Gop *op)
 {
 	bool		works = op->kind == GOP_CONSUMER || op->kind == GOP_DELIVER || op->kind == GOP_SET ||
-		op->kind == GOP_ACK || op->kind == GOP_REASON;
+		op->kind == GOP_ACK || op->kind == GOP_REASON || op->kind == GOP_PAUSE;
 	OpUndo	   *u;
 
 	gp->undoable = false;
@@ -641,6 +646,8 @@ overlay_policy(const StreamGroup *base, const GroupPend *gp, GroupPolicy *policy
 		group_policy(&StrmArena, base, policy);
 	else
 		*policy = (GroupPolicy) {.in_order = true};
+	if (gp != NULL && gp->pause_set)
+		policy->options.paused = gp->paused;
 }
 
 OwnRecord *

@@ -142,10 +142,19 @@ find_holders(void)
 	return any;
 }
 
+static bool
+has_pauses(void)
+{
+	for (Pend *p = pend_first(); p != NULL; p = p->next)
+		if (gops_pause(p))
+			return true;
+	return false;
+}
+
 static void
 put_payload(PayloadSink *sink, int nsets)
 {
-	payload_put_head(sink, nsets, find_holders());
+	payload_put_head(sink, nsets, find_holders(), has_pauses());
 	for (Pend *p = pend_first(); p != NULL; p = p->next)
 	{
 		StreamSet	set = {

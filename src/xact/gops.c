@@ -268,6 +268,21 @@ gops_unregister(Pend *p, int from, int to)
 }
 
 void
+gops_withdraw(Pend *p)
+{
+	if (p->ngops == 0 || !strm_lock(p->ss, p->id, LW_EXCLUSIVE))
+		return;
+	for (int i = 0; i < p->ngops; i++)
+	{
+		Gop			op;
+
+		if (p->gops[i].registered && op_read(p, i, &op) != 0)
+			strm_gop_withdraw(p->ss, &op, p->part);
+	}
+	strm_unlock(p->ss);
+}
+
+void
 gops_free(Pend *p)
 {
 	if (p->gop_bytes != NULL)
@@ -299,6 +314,15 @@ gops_only_work(const Pend *p)
 		if (is_admin(p->gops[i].kind) || p->gops[i].raises)
 			return false;
 	return true;
+}
+
+bool
+gops_pause(const Pend *p)
+{
+	for (int i = 0; i < p->ngops; i++)
+		if (p->gops[i].kind == GOP_PAUSE)
+			return true;
+	return false;
 }
 
 bool

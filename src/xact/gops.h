@@ -65,6 +65,8 @@ typedef struct GroupPend
 	uint64		read_from;		/* `delivered` when it was set */
 	bool		policy_set;
 	GroupPolicy policy;
+	bool		pause_set;		/* whatever the policy says: */
+	bool		paused;
 	uint64		delivered;
 	uint64		redelivered;
 	uint64		acked;
@@ -114,9 +116,15 @@ extern void gops_charge(ArenaCharge *c, const Pend *p);
  * cursor? */
 extern bool gops_only_work(const Pend *p);
 
+/* Does it pause or resume a group?  That counts as work, but readers must not pass over it. */
+extern bool gops_pause(const Pend *p);
+
 extern void gops_cut(Pend *p, int from, int to);	/* these two: for lists.c */
 extern void gops_unregister(Pend *p, int from, int to);
 extern void gops_free(Pend *p);
+
+/* The transaction is bound to abort: end its deliveries without counting them as attempts. */
+extern void gops_withdraw(Pend *p);
 
 /* Was all that was done first deliveries, which a crash may forget? */
 extern bool pend_only_delivers(const Pend *p);

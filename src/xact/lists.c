@@ -102,7 +102,7 @@ pend_only_groups(const Pend *p)
 		if (*count(p, k) > 0 && k->count != offsetof(Pend, ngops))
 			return false;
 	}
-	return !changes_stream(p) && gops_only_work(p);
+	return !changes_stream(p) && gops_only_work(p) && !gops_pause(p);
 }
 
 uint32

@@ -30,6 +30,14 @@ strm_prepare_note_gid(const char *gid)
 	next_gid_hash = strm_gid_hash(gid);
 }
 
+/* The transaction is about to be refused.  That is no fault of the jobs it has read. */
+static void
+spare_deliveries(void)
+{
+	for (Pend *p = pend_first(); p != NULL; p = p->next)
+		gops_withdraw(p);
+}
+
 static void
 refuse_administration(const Pend *p)
 {
@@ -42,6 +50,7 @@ refuse_administration(const Pend *p)
 		memcpy(name, STRM_PTR(char, p->ss->name), len);
 		strm_unlock(p->ss);
 	}
+	spare_deliveries();
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("cannot PREPARE a transaction that has dropped or altered "
@@ -86,10 +95,13 @@ check_operations(void)
 	int			n = 0;
 
 	if (strm_lifecycle_pending())
+	{
+		spare_deliveries();
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot PREPARE a transaction that has created or dropped "
 						"extension \"stream\"")));
+	}
 	for (const Pend *p = pend_first(); p != NULL; p = p->next)
 	{
 		if (pend_is_empty(p))
@@ -111,11 +123,14 @@ open_table(void)
 		rel = strm_table_open(TABLE_PREPARED, RowExclusiveLock);
 	/* The loader would not see a table that this transaction has created. */
 	if (rel == NULL || rel->rd_createSubid != InvalidSubTransactionId)
+	{
+		spare_deliveries();
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot PREPARE a transaction that has operated on streams"),
 				 errdetail("The extension's objects in this database are of an earlier version."),
 				 errhint("Run ALTER EXTENSION stream UPDATE in a transaction of its own.")));
+	}
 	return rel;
 }
 

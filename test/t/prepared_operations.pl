@@ -95,6 +95,15 @@ my %cases = (
 		work => q{SELECT xadd(K, '{"key":1}', '301-0'); SELECT xreadgroup(K, 'g', 'a')},
 		meanwhile => q{SELECT xadd(K, '{"key":1}', '401-0'), xadd(K, '{"key":2}', '402-0')}
 	},
+	pause => {
+		work => q{SELECT xconsume(K, 'g', 'a', count => 2);
+			SELECT xgroup_set(K, 'g', paused => true)},
+		blocked => q{SELECT xgroup_set(K, 'g', retry => '1 day')}
+	},
+	resume => {
+		setup => q{SELECT xgroup_set(K, 'g', paused => true)},
+		work => q{SELECT xgroup_set(K, 'g', paused => false)}
+	},
 	delay => { work => q{SELECT xschedule(K, '{"n":"due"}', now())} },
 	expire => { work => q{SELECT xexpireat(K, '2100-01-01')} },
 	cancel => {

@@ -342,6 +342,9 @@ model_apply(Model *m, const Op *op)
 			CHECK(policy_read(&g->policy.options, op->g.more, op->g.more_len));
 			drop_empty_gaps(m, g);
 			break;
+		case GOP_PAUSE:
+			g->policy.options.paused = (op->g.flags & GOP_PAUSED) != 0;
+			break;
 		case GOP_CONSUMER:
 			break;
 		case GOP_DELCONSUMER:
@@ -676,7 +679,7 @@ make_op(Model *m, Op *op)
 	int			group = (int) unit_below(NGROUPS);
 	int			consumer = (int) unit_below(NCONSUMERS);
 
-	switch (!m->g[group].has && unit_one_in(2) ? 0 : unit_below(20))
+	switch (!m->g[group].has && unit_one_in(2) ? 0 : unit_below(21))
 	{
 		case 0:
 			op_start(op, GOP_CREATE, group, -1);
@@ -746,6 +749,10 @@ make_op(Model *m, Op *op)
 		case 12:
 			op_start(op, GOP_REASON, group, consumer);
 			make_records(m, op);
+			break;
+		case 13:
+			op_start(op, GOP_PAUSE, group, -1);
+			op->g.flags = unit_one_in(2) ? GOP_PAUSED : 0;
 			break;
 		default:
 			op_start(op, GOP_DELIVER, group, consumer);

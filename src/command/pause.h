@@ -1,0 +1,13 @@
+/*
+ * pause.h
+ *	  Pausing and resuming a consumer group.
+ */
+#ifndef STREAM_COMMAND_PAUSE_H
+#define STREAM_COMMAND_PAUSE_H
+
+#include "command/groups.h"
+
+/* Waits only for a transaction that has altered the group or its stream.  42704. */
+extern void strm_group_pause(GroupTarget *gt, bool paused);
+
+#endif							/* STREAM_COMMAND_PAUSE_H */
