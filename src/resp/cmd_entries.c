@@ -139,28 +139,6 @@ parse_new_id(const RespCall *call, int i)
 	return pos;
 }
 
-/* Raises no error.  Its answer for a malformed command does not matter. */
-bool
-xadd_has_auto_id(const RespCall *call)
-{
-	Refs		refs;
-
-	for (int i = 2; i < call->argc; i++)
-	{
-		if (call_is(call, i, "*"))
-			return true;
-		if (call_option(call, i, "MAXLEN", 1) || call_option(call, i, "MINID", 1))
-			i += 1 + (call_is(call, i + 1, "~") || call_is(call, i + 1, "="));
-		else if (call_is(call, i, "LIMIT") || call_is(call, i, "IDMPAUTO"))
-			i++;
-		else if (call_is(call, i, "IDMP"))
-			i += 2;
-		else if (!call_is(call, i, "NOMKSTREAM") && !call_refs(call, i, &refs))
-			break;
-	}
-	return false;
-}
-
 void
 cmd_xadd(RespCall *call)
 {

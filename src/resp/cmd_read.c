@@ -19,6 +19,8 @@
  */
 #define MEMORY_PER_DELIVERY		1024
 
+#define SMALL_COUNT_MAX			1000
+
 typedef struct ReadArgs
 {
 	int64		count;
@@ -128,6 +130,23 @@ parse_read(const RespCall *call, bool in_group)
 	if (args.count <= 0)
 		args.count = in_group ? memory_limit() / MEMORY_PER_DELIVERY : COUNT_ALL;
 	return args;
+}
+
+/* Does it read one stream, with a small COUNT?  Raises no error, even if the syntax is wrong. */
+bool
+xreadgroup_is_small(const RespCall *call)
+{
+	int64_t		count = 0;
+	int			i;
+
+	for (i = 1; i < call->argc && !call_is(call, i, "STREAMS"); i++)
+	{
+		if (call_option(call, i, "GROUP", 2))
+			i += 2;
+		else if (call_option(call, i, "COUNT", 1) && !resp_arg_int(call->argv[++i], &count))
+			return false;
+	}
+	return i == call->argc - 3 && count > 0 && count <= SMALL_COUNT_MAX;
 }
 
 static int

@@ -21,10 +21,13 @@ typedef struct RespCall RespCall;
 #define CMD_LOCAL		0x01	/* involves no stream, and needs no transaction */
 #define CMD_WRITE		0x02
 #define CMD_BLOCKS		0x04
-#define CMD_PIPELINED	0x08	/* may share a transaction: a rollback leaves no trace */
+#define CMD_BATCHED		0x08	/* may share a transaction with the rest of its pipeline */
 #define CMD_UNQUEUED	0x10	/* runs at once inside MULTI */
 #define CMD_CONTAINER	0x20	/* its subcommands follow it in the table */
 #define CMD_HIDDEN		0x40	/* only exists to be refused */
+#define CMD_SHARED		0x80	/* is short enough to share one with other clients */
+#define CMD_DELIVERS	0x100	/* its rollback leaves a trace: a failed attempt */
+#define CMD_RELEASES	0x200	/* its commit may release entries that wait for their order key */
 
 /* How a command reports a missing stream or group. */
 typedef enum MissingStyle
@@ -76,6 +79,8 @@ pg_noreturn extern void fail_arity(const RespCall *call);
 
 /* Does a valid command write to a stream that is past its deadline?  Sets *key if so. */
 extern bool call_meets_deadline(const RespCall *call, KeyArg *key);
+
+extern void call_report(const RespCall *call);
 
 /* Run a valid command, in a transaction unless it is CMD_LOCAL. */
 extern void call_run(RespCall *call);
@@ -143,10 +148,10 @@ typedef void RespHandler(RespCall *call);
 /* cmd_entries.c */
 extern RespHandler cmd_xadd, cmd_xcfgset, cmd_xdel, cmd_xdelex, cmd_xlen, cmd_xrange, cmd_xrevrange,
 cmd_xsetid, cmd_xtrim;
-extern bool xadd_has_auto_id(const RespCall *call);
 
 /* cmd_read.c */
 extern RespHandler cmd_xread, cmd_xreadgroup;
+extern bool xreadgroup_is_small(const RespCall *call);
 
 /* cmd_pending.c */
 extern RespHandler cmd_xack, cmd_xackdel, cmd_xautoclaim, cmd_xclaim, cmd_xnack, cmd_xpending;

@@ -4,78 +4,87 @@
  */
 #include "postgres.h"
 
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "utils/backend_status.h"
 
 #include "api/expiry.h"
 #include "resp/reply.h"
 
 #define UNKNOWN_SHOWN_MAX	128
+#define ACTIVITY_KEY_MAX	128
 #define COMMAND_INFO_FIELDS	10
 
 static RespHandler cmd_command_count, cmd_command_docs, cmd_command_info, cmd_help;
 
 #define W	CMD_WRITE
 #define L	CMD_LOCAL
+#define B	CMD_BATCHED
+#define S	(CMD_BATCHED | CMD_SHARED)
 
 /* Lookup is linear, so the frequent commands come first. */
 static const RespCommand commands[] = {
-	{"XADD", cmd_xadd, -5, W | CMD_PIPELINED, 1, 1, "Adds an entry to a stream."},
-	{"XACK", cmd_xack, -4, W | CMD_PIPELINED, 1, 1, "Acknowledges entries."},
-	{"XREADGROUP", cmd_xreadgroup, -7, W | CMD_BLOCKS, 0, 0, "Delivers entries to a consumer.",
-	MISSING_XREADGROUP},
-	{"XREAD", cmd_xread, -4, CMD_BLOCKS, 0, 0, "Reads the entries after a position."},
+	{"XADD", cmd_xadd, -5, W | S, 1, 1, "Adds an entry to a stream."},
+	{"XACK", cmd_xack, -4, W | S | CMD_RELEASES, 1, 1, "Acknowledges entries."},
+	{"XREADGROUP", cmd_xreadgroup, -7, W | B | CMD_BLOCKS | CMD_DELIVERS, 0, 0,
+	"Delivers entries to a consumer.", MISSING_XREADGROUP},
+	{"XREAD", cmd_xread, -4, B | CMD_BLOCKS, 0, 0, "Reads the entries after a position."},
 	{"MULTI", cmd_multi, 1, L | CMD_UNQUEUED, 0, 0, "Starts queueing commands."},
 	{"EXEC", cmd_exec, 1, CMD_UNQUEUED, 0, 0, "Runs the queued commands in one transaction."},
 	{"DISCARD", cmd_discard, 1, L | CMD_UNQUEUED, 0, 0, "Drops the queued commands."},
-	{"PING", cmd_ping, -1, L, 0, 0, "Tests the connection."},
+	{"PING", cmd_ping, -1, L | S, 0, 0, "Tests the connection."},
 
-	{"XACKDEL", cmd_xackdel, -6, W, 1, 1, "Acknowledges and deletes entries."},
-	{"XAUTOCLAIM", cmd_xautoclaim, -6, W, 1, 1, "Claims idle entries.", MISSING_EITHER},
-	{"XCFGSET", cmd_xcfgset, -2, W, 1, 1, "Configures deduplication."},
-	{"XCLAIM", cmd_xclaim, -6, W, 1, 1, "Claims entries by id.", MISSING_EITHER},
-	{"XDEL", cmd_xdel, -3, W, 1, 1, "Deletes entries."},
-	{"XDELEX", cmd_xdelex, -5, W, 1, 1, "Deletes entries, with a result for each."},
-	{"XLEN", cmd_xlen, 2, 0, 1, 1, "Counts the entries of a stream."},
-	{"XNACK", cmd_xnack, -7, W, 1, 1, "Releases pending entries.", MISSING_EITHER},
-	{"XPENDING", cmd_xpending, -3, 0, 1, 1, "Shows pending entries.", MISSING_EITHER},
-	{"XRANGE", cmd_xrange, -4, 0, 1, 1, "Reads a range of entries."},
-	{"XREVRANGE", cmd_xrevrange, -4, 0, 1, 1, "Reads a range of entries, newest first."},
-	{"XSETID", cmd_xsetid, -3, W, 1, 1, "Sets the last id of a stream."},
-	{"XTRIM", cmd_xtrim, -4, W, 1, 1, "Removes the oldest entries."},
+	{"XACKDEL", cmd_xackdel, -6, W | S | CMD_RELEASES, 1, 1, "Acknowledges and deletes entries."},
+	{"XAUTOCLAIM", cmd_xautoclaim, -6, W | B | CMD_DELIVERS, 1, 1,
+	"Claims idle entries.", MISSING_EITHER},
+	{"XCFGSET", cmd_xcfgset, -2, W | B, 1, 1, "Configures deduplication."},
+	{"XCLAIM", cmd_xclaim, -6, W | B | CMD_DELIVERS, 1, 1, "Claims entries by id.", MISSING_EITHER},
+	{"XDEL", cmd_xdel, -3, W | S | CMD_RELEASES, 1, 1, "Deletes entries."},
+	{"XDELEX", cmd_xdelex, -5, W | S | CMD_RELEASES, 1, 1,
+	"Deletes entries, with a result for each."},
+	{"XLEN", cmd_xlen, 2, S, 1, 1, "Counts the entries of a stream."},
+	{"XNACK", cmd_xnack, -7, W | B | CMD_DELIVERS, 1, 1,
+	"Releases pending entries.", MISSING_EITHER},
+	{"XPENDING", cmd_xpending, -3, B, 1, 1, "Shows pending entries.", MISSING_EITHER},
+	{"XRANGE", cmd_xrange, -4, B, 1, 1, "Reads a range of entries."},
+	{"XREVRANGE", cmd_xrevrange, -4, B, 1, 1, "Reads a range of entries, newest first."},
+	{"XSETID", cmd_xsetid, -3, W | B, 1, 1, "Sets the last id of a stream."},
+	{"XTRIM", cmd_xtrim, -4, W | S | CMD_RELEASES, 1, 1, "Removes the oldest entries."},
 	{"XGROUP", NULL, -2, CMD_CONTAINER, 0, 0, "Manages consumer groups."},
-	{"XGROUP|CREATE", cmd_xgroup_create, -5, W, 2, 2, "Creates a group.", MISSING_XGROUP},
-	{"XGROUP|CREATECONSUMER", cmd_xgroup_createconsumer, 5, W, 2, 2, "Creates a consumer.",
+	{"XGROUP|CREATE", cmd_xgroup_create, -5, W | B, 2, 2, "Creates a group.", MISSING_XGROUP},
+	{"XGROUP|CREATECONSUMER", cmd_xgroup_createconsumer, 5, W | B, 2, 2, "Creates a consumer.",
 	MISSING_XGROUP},
-	{"XGROUP|DELCONSUMER", cmd_xgroup_delconsumer, 5, W, 2, 2,
+	{"XGROUP|DELCONSUMER", cmd_xgroup_delconsumer, 5, W | B | CMD_RELEASES, 2, 2,
 	"Deletes a consumer and its pending entries.", MISSING_XGROUP},
-	{"XGROUP|DESTROY", cmd_xgroup_destroy, 4, W, 2, 2, "Deletes a group.", MISSING_XGROUP},
-	{"XGROUP|SETID", cmd_xgroup_setid, -5, W, 2, 2, "Moves a group's position.", MISSING_XGROUP},
+	{"XGROUP|DESTROY", cmd_xgroup_destroy, 4, W | B, 2, 2, "Deletes a group.", MISSING_XGROUP},
+	{"XGROUP|SETID", cmd_xgroup_setid, -5, W | B, 2, 2,
+	"Moves a group's position.", MISSING_XGROUP},
 	{"XGROUP|HELP", cmd_help, 2, L, 0, 0, "Lists the subcommands."},
 	{"XINFO", NULL, -2, CMD_CONTAINER, 0, 0, "Describes streams, groups and consumers."},
-	{"XINFO|CONSUMERS", cmd_xinfo_consumers, 4, 0, 2, 2, "Lists the consumers of a group."},
-	{"XINFO|GROUPS", cmd_xinfo_groups, 3, 0, 2, 2, "Lists the groups of a stream."},
-	{"XINFO|STREAM", cmd_xinfo_stream, -3, 0, 2, 2, "Describes a stream."},
+	{"XINFO|CONSUMERS", cmd_xinfo_consumers, 4, B, 2, 2, "Lists the consumers of a group."},
+	{"XINFO|GROUPS", cmd_xinfo_groups, 3, B, 2, 2, "Lists the groups of a stream."},
+	{"XINFO|STREAM", cmd_xinfo_stream, -3, B, 2, 2, "Describes a stream."},
 	{"XINFO|HELP", cmd_help, 2, L, 0, 0, "Lists the subcommands."},
 
 	{"DBSIZE", cmd_dbsize, 1, 0, 0, 0, "Counts the readable streams."},
 	{"DEL", cmd_del, -2, W, 1, -1, "Drops streams."},
-	{"EXISTS", cmd_exists, -2, 0, 1, -1, "Counts the given streams that exist."},
+	{"EXISTS", cmd_exists, -2, B, 1, -1, "Counts the given streams that exist."},
 	{"KEYS", cmd_keys, 2, 0, 0, 0, "Lists the readable streams that match a pattern."},
 	{"RENAME", cmd_rename, 3, W, 1, 2, "Renames a stream, replacing the target."},
 	{"RENAMENX", cmd_renamenx, 3, W, 1, 2, "Renames a stream unless the target exists."},
 	{"SCAN", cmd_scan, -2, 0, 0, 0, "Lists the readable streams in pages."},
 	{"TOUCH", cmd_exists, -2, 0, 1, -1, "Same as EXISTS."},
-	{"TYPE", cmd_type, 2, 0, 1, 1, "Returns \"stream\" or \"none\"."},
+	{"TYPE", cmd_type, 2, B, 1, 1, "Returns \"stream\" or \"none\"."},
 	{"UNLINK", cmd_del, -2, W, 1, -1, "Same as DEL."},
-	{"EXPIRE", cmd_expire, -3, W | CMD_PIPELINED, 1, 1, "Drops a stream after some seconds."},
-	{"PEXPIRE", cmd_expire, -3, W | CMD_PIPELINED, 1, 1, "Like EXPIRE, in milliseconds."},
+	{"EXPIRE", cmd_expire, -3, W | S, 1, 1, "Drops a stream after some seconds."},
+	{"PEXPIRE", cmd_expire, -3, W | S, 1, 1, "Like EXPIRE, in milliseconds."},
 	{"EXPIREAT", cmd_expireat, -3, W, 1, 1, "Drops a stream at a Unix time."},
 	{"PEXPIREAT", cmd_expireat, -3, W, 1, 1, "Like EXPIREAT, in milliseconds."},
 	{"EXPIRETIME", cmd_expiretime, 2, 0, 1, 1, "Returns the Unix time when a stream expires."},
 	{"PEXPIRETIME", cmd_expiretime, 2, 0, 1, 1, "Like EXPIRETIME, in milliseconds."},
-	{"TTL", cmd_ttl, 2, 0, 1, 1, "Returns the seconds until a stream expires."},
-	{"PTTL", cmd_ttl, 2, 0, 1, 1, "Like TTL, in milliseconds."},
-	{"PERSIST", cmd_persist, 2, W, 1, 1, "Cancels a stream's expiry."},
+	{"TTL", cmd_ttl, 2, B, 1, 1, "Returns the seconds until a stream expires."},
+	{"PTTL", cmd_ttl, 2, B, 1, 1, "Like TTL, in milliseconds."},
+	{"PERSIST", cmd_persist, 2, W | B, 1, 1, "Cancels a stream's expiry."},
 	{"COPY", cmd_copy, -3, W, 1, 2, "Copies a stream with its groups."},
 	{"DUMP", cmd_dump, -2, 0, 1, 1, "Serializes a stream in Redis' format."},
 	{"RESTORE", cmd_restore, -4, W, 1, 1, "Creates a stream from a dump."},
@@ -96,7 +105,7 @@ static const RespCommand commands[] = {
 	{"ZRANGEBYSCORE", cmd_other_type, -4, 0, 1, 1, "Returns nothing; there are no sorted sets."},
 
 	{"AUTH", cmd_hand_back, -2, L, 0, 0, "Logs in as a PostgreSQL role."},
-	{"ECHO", cmd_echo, 2, L, 0, 0, "Returns its argument."},
+	{"ECHO", cmd_echo, 2, L | B, 0, 0, "Returns its argument."},
 	{"HELLO", cmd_hello, -1, L, 0, 0, "Chooses the protocol version."},
 	{"QUIT", cmd_quit, -1, L | CMD_UNQUEUED, 0, 0, "Closes the connection."},
 	{"RESET", cmd_hand_back, 1, L, 0, 0, "Resets the connection."},
@@ -235,6 +244,30 @@ call_meets_deadline(const RespCall *call, KeyArg *key)
 		return false;
 	*key = (KeyArg) {call->argv[position].data, (uint32) call->argv[position].len};
 	return api_past_deadline(*key);
+}
+
+/* pg_stat_activity shows the command and its key, but no values. */
+void
+call_report(const RespCall *call)
+{
+	char		activity[NAMEDATALEN + ACTIVITY_KEY_MAX];
+	const RespCommand *command = call->command;
+	char	   *end = stpcpy(activity, command->name);
+	char	   *separator = strchr(activity, '|');
+
+	if (separator != NULL)
+		*separator = ' ';
+	if (command->first_key > 0)
+	{
+		RespArg		key = call->argv[command->first_key];
+		int			len = pg_encoding_verifymbstr(GetDatabaseEncoding(), key.data,
+												  (int) Min(key.len, ACTIVITY_KEY_MAX));
+
+		*end++ = ' ';
+		memcpy(end, key.data, len);
+		end[len] = '\0';
+	}
+	pgstat_report_activity(STATE_RUNNING, activity);
 }
 
 void

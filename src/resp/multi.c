@@ -3,7 +3,7 @@
  *	  MULTI and EXEC.
  *
  * EXEC is one transaction.  As in Redis, a command that fails leaves the others in effect, so each
- * runs in a subtransaction.  Producers mostly queue just XADD and EXPIRE, which are first tried
+ * runs in a subtransaction.  Commands that can be repeated after a rollback are first tried
  * without: subtransactions are slow, and many of them slow down other sessions too.
  */
 #include "postgres.h"
@@ -40,7 +40,7 @@ multi_queue(RespCall *call, const char *bytes, int len)
 	if (!multi->refused)
 		appendBinaryStringInfo(&multi->queue, bytes, len);
 	multi->count++;
-	multi->all_pipelined &= (call->command->flags & CMD_PIPELINED) != 0;
+	multi->repeatable &= (call->command->flags & (CMD_BATCHED | CMD_DELIVERS)) == CMD_BATCHED;
 	reply_status(call, "QUEUED");
 }
 
@@ -51,7 +51,7 @@ cmd_multi(RespCall *call)
 
 	if (multi->open)
 		fail("ERR MULTI calls can not be nested");
-	multi->open = multi->all_pipelined = true;
+	multi->open = multi->repeatable = true;
 	reply_status(call, "OK");
 }
 
@@ -178,7 +178,7 @@ cmd_exec(RespCall *call)
 	position = reply_position(call);
 	statement_end();
 	run_queue(session, drop_if_expired);
-	if (multi->all_pipelined)
+	if (multi->repeatable)
 	{
 		ErrorData  *error = api_try(run_unguarded, session);
 

@@ -11,17 +11,16 @@ typedef struct Multi
 {
 	bool		open;
 	bool		refused;		/* a command could not be queued, so EXEC fails */
-	bool		all_pipelined;	/* every queued command is CMD_PIPELINED */
+	bool		repeatable;		/* a rollback of the queued commands leaves no trace */
 	int			count;
 	StringInfoData queue;		/* the commands as they were sent */
 } Multi;
 
-/* One attempt at the first unanswered command and those that share its transaction. */
+/* One attempt at the first unanswered command, or at the batch that it begins. */
 typedef struct Attempt
 {
-	RespCall	call;			/* the latest of them */
-	int			started;		/* how many */
-	int			end;			/* input offset after the latest */
+	RespCall	call;
+	int			end;			/* input offset after what it answers */
 	int			output_start;
 } Attempt;
 
@@ -31,8 +30,7 @@ typedef struct RespProgress
 	MemoryContext command_context;	/* reset before each attempt */
 	RespParser	parser;			/* of the first unanswered command */
 	Attempt		attempt;
-	int			unbatched;		/* this many commands are repeated singly after an error */
-	ErrorData  *cancel;			/* fails the last of those, which it had interrupted; or NULL */
+	int			unbatched;		/* this many commands are repeated singly after a failed commit */
 	bool		retried;		/* the first command has had a transient error */
 	bool		in_steps;		/* it is repeated with RespCall.in_steps */
 	Multi		multi;

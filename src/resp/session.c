@@ -2,15 +2,12 @@
  * session.c
  *	  Running a client's commands: transactions, pipelines and recovery from errors.
  *
- * A command is a transaction, and the caller sends its reply after the commit.  Adjacent XADD
- * with an automatic id, XACK and EXPIRE share one, since they take no exclusive lock and a
- * rollback of them leaves no trace.  If such a batch fails, its commands are repeated singly.
- * A batch of XACK also takes the XREADGROUP behind it, as its last command.
+ * The commands of a pipeline share a transaction as far as they can (batch.c).  Any other command
+ * is a transaction of its own.  The caller sends the replies after the commit.
  */
 #include "postgres.h"
 
 #include "access/xact.h"
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "utils/backend_status.h"
@@ -18,19 +15,16 @@
 #include "utils/memutils.h"
 
 #include "api/errors.h"
+#include "api/sharing.h"
+#include "resp/batch.h"
 #include "resp/progress.h"
 #include "resp/reply.h"
 #include "resp/transaction.h"
 #include "wire/clock.h"
 
-#define BATCH_COMMANDS_MAX	1000
-#define BATCH_BYTES_MAX		(1024 * 1024)
-
 /* A long pipeline returns to the turn loop after this much output or time. */
 #define FLUSH_BYTES			(64 * 1024)
 #define FLUSH_MS			10
-
-#define ACTIVITY_KEY_MAX	128
 
 RespSession *
 resp_session_begin(void)
@@ -62,119 +56,47 @@ resp_session_in_multi(const RespSession *session)
 	return session->progress->multi.open;
 }
 
-/* pg_stat_activity shows the command and its key, but no values. */
 static void
-report_activity(const RespCall *call)
+run_transaction(RespSession *session, RespCall *call)
 {
-	char		activity[NAMEDATALEN + ACTIVITY_KEY_MAX];
-	const RespCommand *command = call->command;
-	char	   *end = stpcpy(activity, command->name);
-	char	   *separator = strchr(activity, '|');
-
-	if (separator != NULL)
-		*separator = ' ';
-	if (command->first_key > 0)
-	{
-		RespArg		key = call->argv[command->first_key];
-		int			len = pg_encoding_verifymbstr(GetDatabaseEncoding(), key.data,
-												  (int) Min(key.len, ACTIVITY_KEY_MAX));
-
-		*end++ = ' ';
-		memcpy(end, key.data, len);
-		end[len] = '\0';
-	}
-	pgstat_report_activity(STATE_RUNNING, activity);
-}
-
-static bool
-is_batchable(const RespCall *call)
-{
-	if (!call_is_valid(call) || (call->command->flags & CMD_PIPELINED) == 0)
-		return false;
-	if (call->command->run == cmd_xadd)
-		return xadd_has_auto_id(call);
-	return call->command->run != cmd_expire || expire_is_deferred(call);
-}
-
-static bool
-is_group_read(const RespCall *call)
-{
-	return call_is_valid(call) && call->command->run == cmd_xreadgroup;
-}
-
-/* Move the attempt on to the next command, if that has arrived and may join the batch. */
-static bool
-extend_batch(RespSession *session, Attempt *attempt, bool (*may_join) (const RespCall *call))
-{
-	StringInfo	input = &session->input;
-	const char *bytes = input->data + attempt->end;
-	RespParser	parser = {0};
-	RespCall	next;
-	KeyArg		key;
-
-	if (attempt->started == BATCH_COMMANDS_MAX ||
-		resp_scan(&parser, bytes, input->len - attempt->end,
-				  RESP_LIMITS_LOGGED_IN) != RESP_COMPLETE ||
-		parser.argc == 0 || attempt->end - input->cursor + parser.size > BATCH_BYTES_MAX)
-		return false;
-	call_init(&next, session, &parser, bytes);
-	/* replacing an expired stream is exclusive, so it may only begin a batch */
-	if (!may_join(&next) || call_meets_deadline(&next, &key))
-		return false;
-	attempt->call = next;
-	attempt->started++;
-	attempt->end += (int) parser.size;
-	return true;
-}
-
-static void
-run_statement(RespSession *session, RespCall *call)
-{
+	transaction_begin();
+	call_report(call);
 	statement_begin();
 	call_run(call);
-	statement_end();
 	/* a read that waited leaves its transaction's context current */
 	MemoryContextSwitchTo(session->progress->command_context);
-}
-
-/*
- * A consumer that pipelines its acknowledgements and its next read needs only one commit.  A read
- * that finds nothing is left for an attempt of its own, since the commit may release entries.
- */
-static void
-join_group_read(RespSession *session, Attempt *attempt)
-{
-	Attempt		acknowledgements = *attempt;
-	int			position = session->output.len;
-	const char *reply;
-
-	if (!extend_batch(session, attempt, is_group_read))
-		return;
-	run_statement(session, &attempt->call);
-	reply = session->output.data + position;
-	if (attempt->call.outcome == RESP_BLOCKED || reply[0] == '_' || reply[1] == '-')
-	{
-		*attempt = acknowledgements;
-		session->output.len = position;
-	}
-}
-
-static void
-run_transaction(RespSession *session, Attempt *attempt)
-{
-	bool		batches = session->progress->unbatched == 0 && is_batchable(&attempt->call);
-	bool		only_acknowledges = batches;
-
-	transaction_begin();
-	report_activity(&attempt->call);
-	do
-	{
-		only_acknowledges &= attempt->call.command->run == cmd_xack;
-		run_statement(session, &attempt->call);
-	} while (batches && extend_batch(session, attempt, is_batchable));
-	if (only_acknowledges)
-		join_group_read(session, attempt);
 	transaction_commit();
+}
+
+/* Returns false if the first command is left to run alone. */
+static bool
+run_pipeline(RespSession *session, Attempt *attempt)
+{
+	RespProgress *progress = session->progress;
+	StringInfo	input = &session->input;
+	BatchClient client = {
+		input->data + input->cursor, input->len - input->cursor,
+		session->client.protocol, session->client.watch_refused
+	};
+	BatchResult result;
+
+	if (attempt->end == input->len || progress->multi.open || progress->unbatched > 0 ||
+		progress->retried || session->client.block_deadline != 0 ||
+		!batch_may_begin(&attempt->call))
+		return false;
+	result = batch_run(session, BATCH_PIPELINE, &client, 1);
+	if (result.commit_error != NULL)
+	{
+		progress->unbatched = result.commands;
+
+		/* A cancel must fail some command, but not a MULTI that the next ones rely on. */
+		if (api_error_kind(result.commit_error) == API_CANCELED &&
+			attempt->call.command->run != cmd_multi)
+			ReThrowError(result.commit_error);
+	}
+	if (client.answered > 0)
+		attempt->end = input->cursor + client.answered;
+	return client.answered > 0;
 }
 
 static void
@@ -191,13 +113,8 @@ run_attempt(RespSession *session, Attempt *attempt)
 		ConfigReloadPending = false;
 		ProcessConfigFile(PGC_SIGHUP);
 	}
-	if (progress->cancel != NULL && progress->unbatched == 1)
-	{
-		ErrorData  *cancel = progress->cancel;
-
-		progress->cancel = NULL;
-		ReThrowError(cancel);
-	}
+	if (run_pipeline(session, attempt))
+		return;
 	if (!call_is_valid(call))
 		fail_invalid(call);
 	if (progress->wait != NULL)
@@ -209,10 +126,10 @@ run_attempt(RespSession *session, Attempt *attempt)
 	else if ((call->command->flags & CMD_LOCAL) != 0)
 		call_run(call);
 	else
-		run_transaction(session, attempt);
+		run_transaction(session, call);
 }
 
-/* Returns false if the commands are to be attempted again. */
+/* Returns false if the command is to be attempted again. */
 static bool
 handle_error(RespSession *session, Attempt *attempt, const ErrorData *error)
 {
@@ -225,11 +142,6 @@ handle_error(RespSession *session, Attempt *attempt, const ErrorData *error)
 	call->rewritten.len = 0;
 	if (progress->interruption != RESP_NEED_INPUT)
 		return true;
-	if (attempt->started > 1)
-	{
-		progress->unbatched = attempt->started;
-		return false;
-	}
 	if (kind == API_TRANSIENT && !progress->retried)
 	{
 		progress->retried = true;
@@ -275,8 +187,8 @@ finish_attempt(RespSession *session, const Attempt *attempt)
 	session->input.cursor = attempt->end;
 	session->first_arrived = 0;
 	session->client.block_deadline = 0;
-	if (progress->unbatched > 0 && --progress->unbatched == 0)
-		progress->cancel = NULL;
+	if (progress->unbatched > 0)
+		progress->unbatched--;
 	if (call->command != NULL && call->command->run == cmd_exec && call_is_valid(call))
 		multi_end(session);
 }
@@ -290,7 +202,7 @@ step(RespSession *session)
 	volatile bool finished = true;
 
 	*attempt = (Attempt) {
-		.call.session = session, .started = 1, .output_start = session->output.len,
+		.call.session = session, .output_start = session->output.len,
 		.end = session->input.cursor + (int) progress->parser.size
 	};
 	progress->interruption = RESP_NEED_INPUT;
@@ -303,13 +215,11 @@ step(RespSession *session)
 	{
 		ErrorData  *error;
 
-		MemoryContextSwitchTo(progress->session_context);
-		if (attempt->started > 1 && geterrcode() == ERRCODE_QUERY_CANCELED)
-			progress->cancel = CopyErrorData();
 		MemoryContextSwitchTo(progress->command_context);
 		error = CopyErrorData();
 		FlushErrorState();
 		transaction_abort();
+		api_set_patience(PATIENCE_FULL);
 		finished = handle_error(session, attempt, error);
 	}
 	PG_END_TRY();

@@ -1,0 +1,35 @@
+/*
+ * patience.c
+ *	  How long this backend waits for other transactions.
+ */
+#include "postgres.h"
+
+#include "storage/proc.h"
+#include "storage/procarray.h"
+
+#include "store/patience.h"
+
+#define BRIEF_MS	100
+
+static Patience current = PATIENCE_FULL;
+static int	session_timeout;	/* lock_timeout, while the patience is not full */
+
+void
+strm_set_patience(Patience patience)
+{
+	if (current == PATIENCE_FULL)
+		session_timeout = LockTimeout;
+	current = patience;
+	LockTimeout = session_timeout;
+	if (patience != PATIENCE_FULL && (LockTimeout == 0 || LockTimeout > BRIEF_MS))
+		LockTimeout = BRIEF_MS;
+}
+
+void
+strm_check_patience(TransactionId xid)
+{
+	if (current == PATIENCE_NONE && TransactionIdIsInProgress(xid))
+		ereport(ERROR,
+				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+				 errmsg("a shared transaction cannot wait for transaction %u", xid)));
+}

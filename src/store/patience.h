@@ -1,0 +1,24 @@
+/*
+ * patience.h
+ *	  How long this backend waits for other transactions.
+ *
+ * A transaction that works for several commands or clients must not wait on behalf of one of them.
+ * A wait that it gives up raises 55P03, as lock_timeout does.
+ */
+#ifndef STREAM_PATIENCE_H
+#define STREAM_PATIENCE_H
+
+typedef enum Patience
+{
+	PATIENCE_FULL,				/* only the session's lock_timeout applies */
+	PATIENCE_BRIEF,				/* long enough for a commit that is under way */
+	PATIENCE_NONE				/* as brief, but not at all for an open transaction */
+} Patience;
+
+/* Holds until it is set again, even if the transaction ends. */
+extern void strm_set_patience(Patience patience);
+
+/* Before waiting for a transaction that may stay open. */
+extern void strm_check_patience(TransactionId xid);
+
+#endif							/* STREAM_PATIENCE_H */
