@@ -214,6 +214,7 @@ backend_lost(Backend *backend)
 	bool		started = backend->started;
 	Client	   *client = abandon(backend);
 
+	rounds_abort(backend, started);
 	if (client == NULL)
 		return;
 	if (started)

@@ -17,6 +17,7 @@
 
 #define TLS_HANDSHAKE_BYTE	0x16
 #define COMMANDS_PER_RUN	64
+#define KEPT_OUTPUT_MAX		((size_t) 256 * 1024)
 #define RECHECK_MS			1000
 #define LOGGED_PER_SECOND	100
 
@@ -36,14 +37,18 @@ may_enter(const Client *client, ClientPhase phase)
 		case CLIENT_IDLE:
 			return client->phase != CLIENT_IDLE && client->backend == NULL;
 		case CLIENT_READY:
-			return client->phase == CLIENT_IDLE || client->phase == CLIENT_UNBLOCKING;
+			return client->phase == CLIENT_IDLE || client->phase == CLIENT_SHARING ||
+				client->phase == CLIENT_UNBLOCKING;
 		case CLIENT_WAITING:
-			return client->phase == CLIENT_IDLE || client->phase == CLIENT_PARKED;
+			return client->phase == CLIENT_IDLE || client->phase == CLIENT_SHARING ||
+				client->phase == CLIENT_PARKED;
 		case CLIENT_IN_BACKEND:
 			/* it stays there from the connection of a new backend to its first turn */
 			return client->backend != NULL &&
 				(client->phase == CLIENT_IDLE ||
 				 (client->phase == CLIENT_IN_BACKEND && client->backend->new_login));
+		case CLIENT_SHARING:
+			return client->phase == CLIENT_IDLE && !client->blocked && client->output.length == 0;
 		case CLIENT_PARKED:
 			return client->phase == CLIENT_IDLE && client->blocked && client->queue != NULL;
 		case CLIENT_UNBLOCKING:
@@ -128,12 +133,14 @@ client_log_closing(const Client *client, const char *reason)
 void
 client_close(Client *client)
 {
-	Assert(client->phase != CLIENT_IN_BACKEND && client->phase != CLIENT_UNBLOCKING);
+	Assert(client->phase != CLIENT_IN_BACKEND && client->phase != CLIENT_SHARING &&
+		   client->phase != CLIENT_UNBLOCKING);
 	if (client->phase == CLIENT_READY)
 		TAILQ_REMOVE(&ready, client, link);
 	else if (client->phase == CLIENT_WAITING)
 		pool_dequeue(client);
 	parking_clear_blocked(client);
+	rounds_leave(client);
 	TAILQ_REMOVE(list_of(client), client, member);
 	clients--;
 	event_close(&client->socket);
@@ -195,11 +202,20 @@ run(Client *client)
 			client_close(client);
 			return;
 		}
+
+		/* A backend sends the rest of a round's large reply, and limits how long that may take. */
+		if (client->output.length > KEPT_OUTPUT_MAX)
+		{
+			login_request_turn(client);
+			return;
+		}
 		if (written == IO_AGAIN || client->need_input || client->input.length == 0)
 		{
 			event_watch(&client->socket, written == IO_AGAIN ? EPOLLOUT : EPOLLIN);
 			return;
 		}
+		if (rounds_offer(client))
+			return;
 		event_watch(&client->socket, 0);
 		commands_run_first(client);
 		if (client->phase != CLIENT_IDLE)
@@ -255,7 +271,12 @@ on_socket(Watch *watch)
 	if (client->phase == CLIENT_PARKED || (!client->has_sent && !detect_tls(client)))
 		result = IO_CLOSED;
 	else if (client->phase != CLIENT_IDLE)
+	{
+		/* A client in a round stays watched until it sends more, which saves two system calls. */
+		if (client->phase == CLIENT_SHARING)
+			event_watch(watch, 0);
 		return;
+	}
 	else if (client->output.length == 0)
 	{
 		result = buffer_read(&client->input, watch->fd);
@@ -303,6 +324,7 @@ client_end_turn(Client *client, const TurnEnd *end, const char *rest, size_t len
 
 	client->state = end->client;
 	client->arrived = unix_ms();
+	buffer_clear(&client->output);
 	buffer_clear(&client->input);
 	buffer_append(&client->input, rest + end->key_length, length - end->key_length);
 	client->need_input = end->outcome == TURN_NEED_INPUT;

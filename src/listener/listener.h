@@ -40,6 +40,7 @@ typedef struct Client Client;
 typedef struct Backend Backend;
 typedef struct ConnectStep ConnectStep;
 typedef struct ReaderQueue ReaderQueue;
+typedef struct RoundQueue RoundQueue;
 
 TAILQ_HEAD(ClientList, Client);
 
@@ -75,6 +76,7 @@ typedef struct Role
 {
 	TAILQ_ENTRY(Role) link;
 	int			references;
+	int			waiting;		/* clients that wait for a turn, other than blocked readers */
 	int			abandoned_logins;	/* that have timed out, but still hash a password */
 	char		name[ROLE_NAME_MAX + 1];
 	Quota		quota;
@@ -135,6 +137,7 @@ typedef enum ClientPhase
 	CLIENT_READY,				/* on the list for client_run_ready */
 	CLIENT_WAITING,				/* on the scheduler's list */
 	CLIENT_IN_BACKEND,
+	CLIENT_SHARING,				/* on the list of a RoundQueue, or of a backend's round */
 	CLIENT_PARKED,				/* on the list of a ReaderQueue */
 	CLIENT_UNBLOCKING			/* waits for the result of its CLIENT UNBLOCK */
 } ClientPhase;
@@ -172,6 +175,9 @@ struct Client
 	ReaderQueue *queue;			/* in which it is parked, or for which it runs */
 	Client	   *unblocker;
 	bool		unblock_with_error;
+
+	RoundQueue *leads;			/* it waits for a backend for the next round of this queue */
+	bool		needs_turn;		/* a round has left its first command unanswered */
 };
 
 typedef enum BackendPhase
@@ -206,7 +212,9 @@ struct Backend
 	/* the current turn */
 	Client	   *client;
 	bool		new_login;
-	bool		serving;		/* TURN_SERVE rather than TURN_CHECK */
+	bool		serving;		/* TURN_SERVE */
+	RoundQueue *round;			/* TURN_ROUND */
+	struct ClientList followers;	/* the clients of the round after the first */
 	bool		socket_unsent;
 	bool		started;
 	bool		returned;		/* the CALL has */
@@ -284,6 +292,7 @@ extern void pool_remove(Backend *backend);
 extern Backend *pool_find(pid_t pid);
 extern void pool_expire_role(const Role *role, int database);
 extern int	pool_blocked_readers(void);
+extern int	pool_busy_clients(Role *role, int database);
 extern void pool_evict(Backend *backend, bool stalled);
 extern void pool_revoke_turns(void);
 extern void pool_schedule(void);
@@ -310,6 +319,14 @@ extern void turn_recall(Backend *backend);
 extern void turn_set_blocked(Backend *backend, bool blocked);
 extern void turn_finish(Backend *backend);
 extern void turn_drain(Backend *backend);
+
+/* rounds.c: commands of several clients in one turn */
+extern bool rounds_offer(Client *client);
+extern void rounds_leave(Client *client);
+extern bool rounds_start(Backend *backend, TurnStart *start, Buffer *inputs);
+extern void rounds_finish(Backend *backend, Client *leader, const TurnEnd *end, const char *rest);
+extern void rounds_abort(Backend *backend, bool started);
+extern void rounds_schedule(void);
 
 /* parking.c: blocked readers without a backend */
 extern int	parking_blocked_clients(void);

@@ -94,6 +94,7 @@ main(void)
 		tls_tick();
 		client_tick();
 		client_run_ready();
+		rounds_schedule();
 		parking_schedule();
 		pool_schedule();
 	}

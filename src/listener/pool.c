@@ -29,11 +29,19 @@ static uint64_t pass;
 /* When a limit last held up a client that had waited for HURRY_MS. */
 static int64_t starved_at = INT64_MIN;
 
+static void
+count_waiting(const Client *client, int change)
+{
+	if (client->request.purpose == PURPOSE_TURN && !client->blocked)
+		client->identity.role->waiting += change;
+}
+
 void
 pool_enqueue(Client *client, bool first)
 {
 	event_watch(&client->socket, 0);
 	client_set_phase(client, CLIENT_WAITING);
+	count_waiting(client, 1);
 	if (first)
 		TAILQ_INSERT_HEAD(&waiting, client, link);
 	else
@@ -44,6 +52,7 @@ void
 pool_dequeue(Client *client)
 {
 	Assert(client->phase == CLIENT_WAITING);
+	count_waiting(client, -1);
 	TAILQ_REMOVE(&waiting, client, link);
 	client_set_phase(client, CLIENT_IDLE);
 }
@@ -248,6 +257,18 @@ working_backends(Role *role, int database)
 	const Quota *pool = quota_of(QUOTA_POOL, role, database);
 
 	return pool->backends - pool->blocked - pool->closing;
+}
+
+/* About how many clients of a pool have a turn or wait for one, other than blocked readers. */
+int
+pool_busy_clients(Role *role, int database)
+{
+	int			busy = role->waiting + working_backends(role, database);
+	Backend    *backend;
+
+	for (backend = TAILQ_FIRST(&idle); backend != NULL; backend = TAILQ_NEXT(backend, idle_link))
+		busy -= backend->role == role && backend->database == database;
+	return busy;
 }
 
 static bool

@@ -122,6 +122,33 @@ may_block(const Backend *backend)
 		quota_has_places(backend->role, backend->database, 1);
 }
 
+static void
+start_serving(Backend *backend, TurnStart *start)
+{
+	Client	   *client = backend->client;
+	Buffer		rest = {0};
+
+	client->grant = client->request.grant;
+	client->state.database_denied = client->grant.database != client->state.database;
+	if (rounds_start(backend, start, &rest))
+		put_message(backend, TURN_ROUND, start, sizeof(*start), &rest);
+	else
+	{
+		backend->serving = backend->socket_unsent = true;
+		backend->recalled = client->blocked && !may_block(backend);
+		turn_set_blocked(backend, client->blocked && !backend->recalled);
+		start->recalled = backend->recalled;
+		start->arrived = client->arrived;
+		start->client = client->state;
+		start->listener = listener_info();
+		start->output_length = (uint32_t) client->output.length;
+		buffer_append(&rest, client->output.data, client->output.length);
+		buffer_append(&rest, client->input.data, client->input.length);
+		put_message(backend, TURN_SERVE, start, sizeof(*start), &rest);
+	}
+	buffer_clear(&rest);
+}
+
 void
 turn_start(Backend *backend, Client *client)
 {
@@ -130,30 +157,18 @@ turn_start(Backend *backend, Client *client)
 
 	pool_set_phase(backend, BACKEND_IN_TURN);
 	backend->client = client;
-	backend->serving = request->purpose == PURPOSE_TURN && !backend->new_login;
-	backend->socket_unsent = backend->serving;
+	backend->serving = backend->socket_unsent = false;
 	backend->started = backend->returned = backend->recalled = false;
 	backend->hurried_at = INT64_MIN;
 	client->backend = backend;
 	client_set_phase(client, CLIENT_IN_BACKEND);
-	if (backend->serving)
-	{
-		client->grant = request->grant;
-		client->state.database_denied = request->grant.database != client->state.database;
-		backend->recalled = client->blocked && !may_block(backend);
-		turn_set_blocked(backend, client->blocked && !backend->recalled);
-	}
 
 	memset(&start, 0, sizeof(start));
 	start.new_login = request->needs_login;
 	start.stamp = request->grant.stamp;
-	start.recalled = backend->recalled;
-	start.arrived = client->arrived;
-	start.client = client->state;
-	start.listener = listener_info();
 	memcpy(start.peer, client->peer, sizeof(start.peer));
-	if (backend->serving)
-		put_message(backend, TURN_SERVE, &start, sizeof(start), &client->input);
+	if (request->purpose == PURPOSE_TURN && !backend->new_login)
+		start_serving(backend, &start);
 	else
 		put_message(backend, TURN_CHECK, &start, sizeof(start),
 					request->needs_login ? &request->credential->password : NULL);
@@ -249,6 +264,12 @@ end_turn(Backend *backend, const TurnEnd *end, const char *rest, size_t length)
 	if (end->outcome == TURN_REFUSED && !new_login)
 		pool_expire_role(backend->role, backend->database);
 
+	if (end->outcome == TURN_ANSWERED)
+	{
+		rounds_finish(backend, client, end, rest);
+		return;
+	}
+	rounds_abort(backend, false);
 	if (end->outcome == TURN_ADMITTED)
 		login_admitted(client, &grant, new_login);
 	else if (end->outcome == TURN_REFUSED && new_login)

@@ -25,6 +25,7 @@
 #include "resp/admission.h"
 #include "resp/channel.h"
 #include "resp/lock_watch.h"
+#include "resp/round.h"
 #include "resp/session.h"
 #include "resp/transaction.h"
 #include "wire/clock.h"
@@ -379,6 +380,7 @@ serve(void)
 	/* A reader that disconnected while it was parked must not take entries. */
 	if (turn.blocked && await_client(WL_SOCKET_CLOSED, 0, WAIT_EVENT_CLIENT_READ))
 		return TURN_CLOSE;
+	write_output();
 	if (unanswered_bytes() >= READ_MIN)
 		read_input();
 
@@ -454,8 +456,10 @@ return_client(TurnOutcome outcome)
 }
 
 static void
-take_turn(const char *input, size_t input_length)
+take_turn(const char *rest, size_t length)
 {
+	int			unsent = (int) turn.start.output_length;
+
 	turn.events = CreateUnownedWaitEventSet(EVENT_COUNT);
 	AddWaitEventToSet(turn.events, WL_SOCKET_READABLE, turn.socket, NULL, NULL);
 	AddWaitEventToSet(turn.events, WL_SOCKET_READABLE, channel_socket(), NULL, NULL);
@@ -471,7 +475,8 @@ take_turn(const char *input, size_t input_length)
 	turn.session->first_arrived = turn.start.arrived;
 	turn.session->listener = turn.start.listener;
 	turn.session->refresh_listener = refresh_listener_info;
-	appendBinaryStringInfo(&turn.session->input, input, (int) input_length);
+	appendBinaryStringInfo(&turn.session->output, rest, unsent);
+	appendBinaryStringInfo(&turn.session->input, rest + unsent, (int) length - unsent);
 	show_client();
 	tell_listener(TURN_STARTED);
 	return_client(serve());
@@ -490,7 +495,7 @@ receive_start(TurnMessage *type, size_t *length)
 	{
 		if (!channel_read(&header, sizeof(header)))
 			return NULL;
-	} while (header.type != TURN_CHECK && header.type != TURN_SERVE);
+	} while (header.type != TURN_CHECK && header.type != TURN_SERVE && header.type != TURN_ROUND);
 	*type = header.type;
 	*length = header.length - sizeof(TurnStart);
 	rest = palloc(*length + 1);
@@ -551,6 +556,8 @@ run_turn(void)
 
 	if (type == TURN_SERVE && turn.end.outcome == TURN_ADMITTED)
 		take_turn(rest, length);
+	else if (type == TURN_ROUND && turn.end.outcome == TURN_ADMITTED)
+		round_serve(&turn.start, rest, &turn.end);
 	else
 		send_end(NULL, NULL, 0);
 }

@@ -2,9 +2,9 @@
  * turn.h
  *	  Messages between the listener and a backend, on the backend's turn socket.
  *
- * A turn is one CALL stream.redis_serve().  It starts with TURN_CHECK or TURN_SERVE and finishes
- * with TURN_END.  Other messages that reach a backend between turns are stale and are skipped.
- * Both sides come from one build and run on one machine, so structs travel as they are.
+ * A turn is one CALL stream.redis_serve().  It starts with TURN_CHECK, TURN_SERVE or TURN_ROUND
+ * and finishes with TURN_END.  Other messages that reach a backend between turns are stale and are
+ * skipped.  Both sides come from one build and run on one machine, so structs travel as they are.
  */
 #ifndef STREAM_WIRE_TURN_H
 #define STREAM_WIRE_TURN_H
@@ -29,7 +29,8 @@ typedef enum TurnMessage
 {
 	/* from the listener */
 	TURN_CHECK,					/* TurnStart, then the password: is the role admitted? */
-	TURN_SERVE,					/* TurnStart, then input; carries the client's socket */
+	TURN_SERVE,					/* TurnStart, unsent output, input; carries the client's socket */
+	TURN_ROUND,					/* TurnStart, then for each client a RoundInput and its input */
 	TURN_YIELD,					/* other clients are waiting: end the turn soon */
 	TURN_RECALL,				/* do not sleep in a blocked read: end the turn instead */
 	TURN_REVOKE,				/* the client has to log in again: end the turn */
@@ -38,7 +39,7 @@ typedef enum TurnMessage
 	TURN_INFO,					/* ListenerInfo */
 
 	/* from the backend */
-	TURN_STARTED,				/* the client's socket is in use, so no retry is possible */
+	TURN_STARTED,				/* commands may run from now on, so no retry is possible */
 	TURN_BLOCKED,				/* about to sleep in a read; may be answered with TURN_RECALL */
 	TURN_UNBLOCKED,				/* that read, or the one that the turn resumed, has a reply */
 	TURN_LOCK_WAIT,				/* a command is waiting for a lock */
@@ -67,17 +68,34 @@ typedef struct TurnStart
 	bool		new_login;
 	RoleStamp	stamp;			/* otherwise, from an earlier login */
 	bool		recalled;		/* as if TURN_RECALL followed */
+	uint32_t	output_length;
+	uint32_t	round_clients;
+	bool		round_writes;	/* otherwise the round may deliver */
 	int64_t		arrived;		/* unix_ms when the first command was read and could have run */
 	ClientState client;
 	ListenerInfo listener;
 	char		peer[TURN_PEER_MAX];	/* address and port */
 } TurnStart;
 
+typedef struct RoundInput
+{
+	uint32_t	length;
+	int32_t		protocol;
+	bool		watch_refused;
+} RoundInput;
+
+typedef struct RoundAnswer
+{
+	uint32_t	answered;		/* bytes of the input; 0: the client needs a turn of its own */
+	uint32_t	reply_length;
+} RoundAnswer;
+
 typedef enum TurnOutcome
 {
 	TURN_ADMITTED,				/* the answer to TURN_CHECK */
 	TURN_REFUSED,				/* the backend's role or the new login is not admitted */
 	TURN_STALE,					/* the stamp has changed */
+	TURN_ANSWERED,				/* to TURN_ROUND; followed by RoundAnswers, then all the replies */
 	TURN_NEED_INPUT,			/* the input is empty or an incomplete command */
 	TURN_HAS_INPUT,
 	TURN_HAND_BACK,				/* the first command is the listener's */
@@ -91,6 +109,7 @@ typedef struct TurnEnd
 	RoleStamp	stamp;
 	int32_t		role_limit;		/* CONNECTION LIMIT of the role, or -1 */
 	int32_t		database_limit;
+	uint32_t	round_answers;	/* the clients after so many were not reached */
 	uint32_t	key_length;
 	ClientState client;
 } TurnEnd;
