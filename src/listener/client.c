@@ -330,7 +330,7 @@ client_end_turn(Client *client, const TurnEnd *end, const char *rest, size_t len
 	client->need_input = end->outcome == TURN_NEED_INPUT;
 	client->handed_back = end->outcome == TURN_HAND_BACK;
 	if (end->outcome == TURN_PARK)
-		parking_park(client, rest, end->key_length);
+		parking_park(client, end, rest);
 	else
 	{
 		parking_clear_blocked(client);

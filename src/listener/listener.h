@@ -173,6 +173,7 @@ struct Client
 
 	bool		blocked;		/* in a backend, parked, or on the way between them */
 	ReaderQueue *queue;			/* in which it is parked, or for which it runs */
+	uint64_t	rings_before;	/* parking_rings() when its turn started */
 	Client	   *unblocker;
 	bool		unblock_with_error;
 
@@ -332,7 +333,10 @@ extern void rounds_schedule(void);
 extern int	parking_blocked_clients(void);
 extern void parking_set_blocked(Client *client);
 extern void parking_clear_blocked(Client *client);
-extern void parking_park(Client *client, const char *key, size_t key_length);
+extern void parking_park(Client *client, const TurnEnd *end, const char *key);
+extern uint64_t parking_rings(void);
+extern void parking_ring(uint16_t doorbell);
+extern void parking_wake(const Role *role, const RoleStamp *stamp);
 extern void parking_leave(Client *client);
 extern void parking_unblock(Client *client, Client *target, bool with_error);
 extern void parking_schedule(void);

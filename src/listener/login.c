@@ -359,6 +359,7 @@ login_share_refusal(Client *client)
 void
 login_stale(Client *client)
 {
+	parking_wake(client->request.credential->role, &client->request.grant.stamp);
 	login_forget(client);
 	if (++client->request.stale_grants > STALE_GRANTS_MAX)
 		login_unavailable(client, "-ERR the login could not be completed\r\n");

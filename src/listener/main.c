@@ -65,6 +65,7 @@ reload(void)
 	tls_configure();
 	login_forget_all();
 	pool_revoke_turns();
+	parking_wake(NULL, NULL);
 }
 
 int
@@ -80,7 +81,7 @@ main(void)
 	set_up_signals();
 	close_inherited_files();
 	event_init();
-	settings_init(reload);
+	settings_init(reload, parking_ring);
 	login_init();
 	quota_init();
 	connect_init();

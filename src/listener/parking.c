@@ -3,9 +3,12 @@
  *	  Blocked readers without a backend, and CLIENT UNBLOCK.
  *
  * Only part of the backends may sleep in a read, so that producers always get one.  Further
- * readers are parked here, in one queue for each role, database and read.  The head of a queue
- * repeats its read when a backend may sleep again, and otherwise every 100 ms.  If it gets a
- * reply, the next reader follows at once.  At its deadline each reader reads a last time.
+ * readers are parked here, in one queue for each role, database and read.  A queue is *woken* when
+ * the doorbell of one of its streams rings (store/doorbell.h), or an entry comes due.  Its head
+ * then repeats the read as the *runner*.  If it gets a reply, the next reader follows at once.
+ *
+ * A head also runs when a backend may sleep again, and each reader reads a last time at its
+ * deadline.  One queue per role and database runs every second, which checks the role.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -13,38 +16,70 @@
 #include "listener/listener.h"
 #include "wire/clock.h"
 
-#define POLL_MS			100
-#define RUNNERS_MAX		2		/* per pool, so that polls never crowd out other commands */
+#define RUNNERS_MAX		2		/* per pool, so that runners never crowd out other commands */
 #define SWEEP_MS		10
+#define CHECK_MS		1000
+
+/* On a standby doorbells ring when memory catches up with the tables, which any read causes. */
+#define STANDBY_CHECK_MS	100
+
+/* A queue whose stream keeps changing without anything for it pauses, for longer each time. */
+#define FREE_RUNS		3
+#define PAUSE_MAX_MS	100
 
 #define REPLY_UNBLOCKED "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
 
 TAILQ_HEAD(QueueList, ReaderQueue);
 
-/* The queues of one role in one database, in the order in which they are due. */
+/* The queues of one role in one database. */
 typedef struct QueueSet
 {
 	TAILQ_ENTRY(QueueSet) link;
 	Role	   *role;			/* referenced by the clients */
 	int			database;
 	int			runners;
-	struct QueueList queues;
+	int			check_ms;
+	int64_t		checked_at;
+	struct QueueList woken;
+	struct QueueList resting;	/* the longest first */
+	struct QueueList running;
 } QueueSet;
+
+/* Connects a doorbell with a queue. */
+typedef struct Wire
+{
+	LIST_ENTRY(Wire) link;
+	ReaderQueue *queue;
+	uint16_t	doorbell;
+} Wire;
 
 struct ReaderQueue
 {
 	TAILQ_ENTRY(ReaderQueue) link;
+	struct QueueList *list;		/* one of its set's */
 	QueueSet   *set;
 	struct ClientList parked;
 	Client	   *runner;			/* the former head, while it repeats its read */
-	int64_t		due;
+	int64_t		due;			/* while it rests */
+	int64_t		paused_until;
+	int			empty_runs;		/* in close succession */
+	Wire	   *wires;
+	uint32_t	wire_count;
 	size_t		key_length;
 	char		key[];
 };
 
+typedef struct Doorbell
+{
+	LIST_HEAD(WireList, Wire) wires;
+	uint64_t	last_ring;
+} Doorbell;
+
 TAILQ_HEAD(SetList, QueueSet);
 
 static struct SetList sets = TAILQ_HEAD_INITIALIZER(sets);
+static Doorbell doorbells[UINT16_MAX + 1];
+static uint64_t rings;
 static int	blocked_clients;
 static int64_t next_sweep = NEVER;
 
@@ -67,50 +102,171 @@ get_set(Role *role, int database)
 	set = allocate(sizeof(QueueSet));
 	set->role = role;
 	set->database = database;
-	TAILQ_INIT(&set->queues);
+	set->checked_at = now;
+	TAILQ_INIT(&set->woken);
+	TAILQ_INIT(&set->resting);
+	TAILQ_INIT(&set->running);
 	TAILQ_INSERT_TAIL(&sets, set, link);
 	return set;
 }
 
-static ReaderQueue *
-get_queue(const Client *client, const char *key, size_t key_length)
+static void
+move_queue(ReaderQueue *queue, struct QueueList *list)
 {
-	QueueSet   *set = get_set(client->identity.role, client->state.database);
-	ReaderQueue *queue;
+	if (queue->list != NULL)
+		TAILQ_REMOVE(queue->list, queue, link);
+	queue->list = list;
+	if (list != NULL)
+		TAILQ_INSERT_TAIL(list, queue, link);
+}
 
-	for (queue = TAILQ_FIRST(&set->queues); queue != NULL; queue = TAILQ_NEXT(queue, link))
+static uint16_t
+key_doorbell(const char *key, uint32_t i)
+{
+	uint16_t	doorbell;
+
+	memcpy(&doorbell, key + i * sizeof(doorbell), sizeof(doorbell));
+	return doorbell;
+}
+
+static ReaderQueue *
+find_queue(const QueueSet *set, const char *key, size_t key_length)
+{
+	for (Wire *wire = LIST_FIRST(&doorbells[key_doorbell(key, 0)].wires); wire != NULL;
+		 wire = LIST_NEXT(wire, link))
 	{
-		if (queue->key_length == key_length && memcmp(queue->key, key, key_length) == 0)
+		ReaderQueue *queue = wire->queue;
+
+		if (queue->set == set && queue->key_length == key_length &&
+			memcmp(queue->key, key, key_length) == 0)
 			return queue;
 	}
-	queue = allocate(sizeof(ReaderQueue) + key_length);
+	return NULL;
+}
+
+static ReaderQueue *
+create_queue(QueueSet *set, const TurnEnd *end, const char *key)
+{
+	ReaderQueue *queue = allocate(sizeof(ReaderQueue) + end->key_length);
+
 	queue->set = set;
-	queue->due = now + POLL_MS;
-	queue->key_length = key_length;
-	memcpy(queue->key, key, key_length);
+	queue->key_length = end->key_length;
+	memcpy(queue->key, key, end->key_length);
 	TAILQ_INIT(&queue->parked);
-	TAILQ_INSERT_TAIL(&set->queues, queue, link);
+	queue->wire_count = end->doorbells;
+	queue->wires = allocate(queue->wire_count * sizeof(Wire));
+	for (uint32_t i = 0; i < queue->wire_count; i++)
+	{
+		Wire	   *wire = &queue->wires[i];
+
+		wire->queue = queue;
+		wire->doorbell = key_doorbell(key, i);
+		LIST_INSERT_HEAD(&doorbells[wire->doorbell].wires, wire, link);
+	}
 	return queue;
 }
 
 static void
-stop_running(ReaderQueue *queue, bool found_nothing)
+destroy_queue(ReaderQueue *queue)
 {
-	struct QueueList *queues = &queue->set->queues;
+	move_queue(queue, NULL);
+	for (uint32_t i = 0; i < queue->wire_count; i++)
+		LIST_REMOVE(&queue->wires[i], link);
+	free(queue->wires);
+	free(queue);
+}
 
+static void
+sweep_at(int64_t time)
+{
+	if (time < next_sweep)
+		next_sweep = time;
+}
+
+/* Wake a resting queue by then, but not within its pause. */
+static void
+wake_at(ReaderQueue *queue, int64_t time)
+{
+	if (queue->list != &queue->set->resting)
+		return;
+	if (time < queue->paused_until)
+		time = queue->paused_until;
+	if (time < queue->due)
+		queue->due = time;
+	if (queue->due <= now)
+		move_queue(queue, &queue->set->woken);
+	else
+		sweep_at(queue->due);
+}
+
+/* The client's read has just found nothing.  A doorbell may have rung while its turn ended. */
+static void
+rest(ReaderQueue *queue, const Client *client, const TurnEnd *end)
+{
+	int64_t		pause;
+
+	if (queue->paused_until + PAUSE_MAX_MS <= now)
+		queue->empty_runs = 0;
+	pause = (int64_t) (queue->empty_runs - FREE_RUNS) * SWEEP_MS;
+	queue->empty_runs += pause < PAUSE_MAX_MS;
+	queue->paused_until = now + (pause > 0 ? pause : 0);
+	queue->due = NEVER;
+	move_queue(queue, &queue->set->resting);
+	wake_at(queue, end->due_in < NEVER - now ? now + end->due_in : NEVER);
+	for (uint32_t i = 0; i < queue->wire_count; i++)
+	{
+		if (doorbells[queue->wires[i].doorbell].last_ring > client->rings_before)
+			wake_at(queue, now);
+	}
+}
+
+uint64_t
+parking_rings(void)
+{
+	return rings;
+}
+
+void
+parking_ring(uint16_t doorbell)
+{
+	doorbells[doorbell].last_ring = ++rings;
+	for (Wire *wire = LIST_FIRST(&doorbells[doorbell].wires); wire != NULL;
+		 wire = LIST_NEXT(wire, link))
+		wake_at(wire->queue, now);
+}
+
+/* Have the logins checked of the queues with this role and stamp; with NULL, of all. */
+void
+parking_wake(const Role *role, const RoleStamp *stamp)
+{
+	for (QueueSet *set = TAILQ_FIRST(&sets); set != NULL; set = TAILQ_NEXT(set, link))
+	{
+		ReaderQueue *next;
+
+		if (role != NULL && set->role != role)
+			continue;
+		for (ReaderQueue *queue = TAILQ_FIRST(&set->resting); queue != NULL; queue = next)
+		{
+			next = TAILQ_NEXT(queue, link);
+			if (role == NULL ||
+				memcmp(&TAILQ_FIRST(&queue->parked)->grant.stamp, stamp, sizeof(RoleStamp)) == 0)
+				wake_at(queue, now);
+		}
+	}
+}
+
+/* The doorbells may be disarmed now, so the queue is woken unless its runner is parked again. */
+static void
+stop_running(ReaderQueue *queue)
+{
 	queue->runner = NULL;
 	queue->set->runners--;
-	queue->due = found_nothing ? now + POLL_MS : now;
-	TAILQ_REMOVE(queues, queue, link);
-	if (found_nothing)
-		TAILQ_INSERT_TAIL(queues, queue, link);
-	else
-		TAILQ_INSERT_HEAD(queues, queue, link);
+	move_queue(queue, &queue->set->woken);
 }
 
 /* Empty sets are freed by parking_schedule. */
 static void
-leave_queue(Client *client, bool found_nothing)
+leave_queue(Client *client)
 {
 	ReaderQueue *queue = client->queue;
 
@@ -118,24 +274,24 @@ leave_queue(Client *client, bool found_nothing)
 		return;
 	client->queue = NULL;
 	if (queue->runner == client)
-		stop_running(queue, found_nothing);
+	{
+		stop_running(queue);
+		queue->empty_runs = 0;
+	}
 	else
 	{
 		TAILQ_REMOVE(&queue->parked, client, link);
 		client_set_phase(client, CLIENT_IDLE);
 	}
 	if (queue->runner == NULL && TAILQ_EMPTY(&queue->parked))
-	{
-		TAILQ_REMOVE(&queue->set->queues, queue, link);
-		free(queue);
-	}
+		destroy_queue(queue);
 }
 
 /* The client now sleeps in a backend. */
 void
 parking_leave(Client *client)
 {
-	leave_queue(client, true);
+	leave_queue(client);
 }
 
 static void
@@ -162,7 +318,7 @@ parking_clear_blocked(Client *client)
 {
 	blocked_clients -= client->blocked;
 	client->blocked = false;
-	leave_queue(client, false);
+	leave_queue(client);
 	answer_unblocker(client, ":0\r\n");
 }
 
@@ -207,60 +363,81 @@ parking_unblock(Client *client, Client *target, bool with_error)
 }
 
 void
-parking_park(Client *client, const char *key, size_t key_length)
+parking_park(Client *client, const TurnEnd *end, const char *key)
 {
+	QueueSet   *set;
+
 	parking_set_blocked(client);
 	if (client->unblocker != NULL)
 	{
 		unblock(client);
 		return;
 	}
+	set = get_set(client->identity.role, client->state.database);
+	set->check_ms = end->on_standby ? STANDBY_CHECK_MS : CHECK_MS;
 	if (client->queue != NULL)
 	{
-		stop_running(client->queue, true);
+		stop_running(client->queue);
 		TAILQ_INSERT_HEAD(&client->queue->parked, client, link);
+		rest(client->queue, client, end);
 	}
 	else
 	{
-		client->queue = get_queue(client, key, key_length);
+		client->queue = find_queue(set, key, end->key_length);
+		if (client->queue == NULL)
+		{
+			client->queue = create_queue(set, end, key);
+			rest(client->queue, client, end);
+		}
 		TAILQ_INSERT_TAIL(&client->queue->parked, client, link);
 	}
 	client_set_phase(client, CLIENT_PARKED);
 	client->deadline = client->state.block_deadline;
-	if (client->deadline < next_sweep)
-		next_sweep = client->deadline;
+	sweep_at(client->deadline);
 	event_watch(&client->socket, EPOLLRDHUP);
 }
 
-/* May free the queue. */
+/* May move or free the queue. */
 static void
 sweep_queue(ReaderQueue *queue)
 {
 	Client	   *next;
 
+	wake_at(queue, NEVER);
 	for (Client *client = TAILQ_FIRST(&queue->parked); client != NULL; client = next)
 	{
 		next = TAILQ_NEXT(client, link);
 		if (client->deadline <= now)
 		{
-			leave_queue(client, true);
+			leave_queue(client);
 			login_request_turn(client);
 		}
-		else if (client->deadline < next_sweep)
-			next_sweep = client->deadline;
+		else
+			sweep_at(client->deadline);
 	}
 }
 
 static void
-sweep_set(QueueSet *set)
+sweep_list(struct QueueList *list)
 {
 	ReaderQueue *next;
 
-	for (ReaderQueue *queue = TAILQ_FIRST(&set->queues); queue != NULL; queue = next)
+	for (ReaderQueue *queue = TAILQ_FIRST(list); queue != NULL; queue = next)
 	{
 		next = TAILQ_NEXT(queue, link);
 		sweep_queue(queue);
 	}
+}
+
+static ReaderQueue *
+next_to_run(QueueSet *set)
+{
+	if (!TAILQ_EMPTY(&set->woken))
+		return TAILQ_FIRST(&set->woken);
+	if (set->checked_at + set->check_ms <= now || quota_has_places(set->role, set->database, 1))
+		return TAILQ_FIRST(&set->resting);
+	event_wake_at(set->checked_at + set->check_ms);
+	return NULL;
 }
 
 static void
@@ -268,20 +445,13 @@ run_heads(QueueSet *set)
 {
 	ReaderQueue *queue;
 
-	for (queue = TAILQ_FIRST(&set->queues); queue != NULL; queue = TAILQ_NEXT(queue, link))
+	while (set->runners < RUNNERS_MAX && (queue = next_to_run(set)) != NULL)
 	{
-		if (set->runners >= RUNNERS_MAX)
-			return;
-		if (queue->runner != NULL)
-			continue;
-		if (queue->due > now && !quota_has_places(set->role, set->database, 1))
-		{
-			event_wake_at(queue->due);
-			return;
-		}
+		move_queue(queue, &set->running);
 		queue->runner = TAILQ_FIRST(&queue->parked);
 		TAILQ_REMOVE(&queue->parked, queue->runner, link);
 		set->runners++;
+		set->checked_at = now;
 		login_request_turn(queue->runner);
 	}
 }
@@ -298,9 +468,13 @@ parking_schedule(void)
 	{
 		next = TAILQ_NEXT(set, link);
 		if (sweep)
-			sweep_set(set);
+		{
+			sweep_list(&set->woken);
+			sweep_list(&set->resting);
+			sweep_list(&set->running);
+		}
 		run_heads(set);
-		if (TAILQ_EMPTY(&set->queues))
+		if (TAILQ_EMPTY(&set->woken) && TAILQ_EMPTY(&set->resting) && TAILQ_EMPTY(&set->running))
 		{
 			TAILQ_REMOVE(&sets, set, link);
 			free(set);

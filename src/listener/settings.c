@@ -3,7 +3,8 @@
  *	  The server's settings.
  *
  * They arrive on standard input as zero-terminated strings "name=value", followed by an empty
- * string.  A list repeats its name.  The listener exits when that socket closes.
+ * string.  A list repeats its name.  Doorbells arrive between them, as one such string of marked
+ * numbers.  The listener exits when that socket closes.
  */
 #include <poll.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 #include "listener/buffer.h"
 #include "listener/event.h"
 #include "listener/settings.h"
+#include "wire/turn.h"
 
 int			database_count;
 
@@ -20,6 +22,7 @@ static Buffer incoming;
 static Buffer current;
 static Watch supervisor;
 static void (*reload_handler) (void);
+static void (*ring_handler) (uint16_t doorbell);
 
 /* Returns true if new settings are complete. */
 static bool
@@ -34,10 +37,15 @@ receive_settings(void)
 	{
 		size_t		length = end + 2 - incoming.data;
 
-		buffer_clear(&current);
-		buffer_append(&current, incoming.data, length);
+		for (char *mark = incoming.data; *mark == DOORBELL_MARK;)
+			ring_handler((uint16_t) strtoul(mark + 1, &mark, 10));
+		if (incoming.data[0] != DOORBELL_MARK)
+		{
+			buffer_clear(&current);
+			buffer_append(&current, incoming.data, length);
+			complete = true;
+		}
 		buffer_consume(&incoming, length);
-		complete = true;
 	}
 	return complete;
 }
@@ -50,10 +58,11 @@ on_supervisor(Watch *watch)
 }
 
 void
-settings_init(void (*on_reload) (void))
+settings_init(void (*on_reload) (void), void (*on_ring) (uint16_t doorbell))
 {
 	struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
 
+	ring_handler = on_ring;
 	while (!receive_settings())
 		(void) poll(&input, 1, -1);
 	while (setting_item("database", database_count) != NULL)

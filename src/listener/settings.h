@@ -6,9 +6,10 @@
 #define STREAM_LISTENER_SETTINGS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* Wait for the first settings.  Later ones arrive in the event loop, which calls on_reload. */
-extern void settings_init(void (*on_reload) (void));
+extern void settings_init(void (*on_reload) (void), void (*on_ring) (uint16_t doorbell));
 
 /* Values are valid until the next reload.  A missing setting is "". */
 extern const char *setting(const char *name);

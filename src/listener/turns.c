@@ -137,6 +137,7 @@ start_serving(Backend *backend, TurnStart *start)
 		backend->serving = backend->socket_unsent = true;
 		backend->recalled = client->blocked && !may_block(backend);
 		turn_set_blocked(backend, client->blocked && !backend->recalled);
+		client->rings_before = parking_rings();
 		start->recalled = backend->recalled;
 		start->arrived = client->arrived;
 		start->client = client->state;

@@ -6,7 +6,9 @@
 
 #include "api/consume.h"
 #include "api/fetch.h"
+#include "api/parking.h"
 #include "resp/reply.h"
+#include "resp/transaction.h"
 #include "types/idtext.h"
 #include "wire/clock.h"
 
@@ -266,6 +268,32 @@ append_arg(StringInfo out, RespArg arg)
 	appendBinaryStringInfo(out, "\r\n", 2);
 }
 
+static uint16
+doorbell_of(const RespCall *call, const ReadArgs *args, int key)
+{
+	RespArg		name = call->argv[args->first_key + key];
+
+	return strm_doorbell_of(name.data, name.len);
+}
+
+/* How the read waits; NULL if it does not. */
+static const Blocking *
+prepare_wait(RespCall *call, const ReadArgs *args, Blocking *storage)
+{
+	const Blocking *blocking = args->block.given ? block_begin(call, args->block.value, storage)
+		: NULL;
+
+	if (blocking != NULL && call->session->will_park)
+	{
+		/* The snapshot must be newer, or a commit could fall between the two. */
+		statement_end();
+		for (int i = 0; i < args->nkeys; i++)
+			strm_doorbell_arm(doorbell_of(call, args, i));
+		statement_begin();
+	}
+	return blocking;
+}
+
 /* Readers with equal keys find entries at the same times. */
 static void
 set_queue_key(RespCall *call, const ReadArgs *args)
@@ -273,6 +301,14 @@ set_queue_key(RespCall *call, const ReadArgs *args)
 	StringInfo	key = &call->session->queue_key;
 
 	resetStringInfo(key);
+	call->session->due_in = PG_INT64_MAX;
+	call->session->doorbells = args->nkeys;
+	for (int i = 0; i < args->nkeys; i++)
+	{
+		uint16		doorbell = doorbell_of(call, args, i);
+
+		appendBinaryStringInfo(key, (const char *) &doorbell, sizeof(doorbell));
+	}
 	if (args->group != 0)
 	{
 		appendStringInfo(key, "%lld", args->claim.given ? (long long) args->claim.value : -1);
@@ -366,7 +402,7 @@ cmd_xread(RespCall *call)
 		cursors[i].key = call_key(call, args.first_key + i);
 		cursors[i].pos = parse_read_position(call, position_arg(&args, i));
 	}
-	blocking = args.block.given ? block_begin(call, args.block.value, &storage) : NULL;
+	blocking = prepare_wait(call, &args, &storage);
 	api_read(&request, blocking, &reply.sink);
 	if (finish_read(&reply, blocking))
 	{
@@ -395,6 +431,8 @@ parse_group_position(const RespCall *call, int i)
 void
 cmd_xreadgroup(RespCall *call)
 {
+	RespSession *session = call->session;
+	uint64		began = session->will_park ? strm_now_ms() : 0;
 	ReadArgs	args = parse_read(call, true);
 	ReadReply	reply = begin_reply(call, &args);
 	GroupReadRequest request = {
@@ -413,8 +451,16 @@ cmd_xreadgroup(RespCall *call)
 		request.cursors[i].key = call_key(call, args.first_key + i);
 		request.cursors[i].pos = parse_group_position(call, position_arg(&args, i));
 	}
-	blocking = args.block.given ? block_begin(call, args.block.value, &storage) : NULL;
+	blocking = prepare_wait(call, &args, &storage);
 	api_read_group(&request, blocking, &reply.sink);
-	if (finish_read(&reply, blocking))
-		set_queue_key(call, &args);
+	if (!finish_read(&reply, blocking))
+		return;
+	set_queue_key(call, &args);
+	for (int i = 0; session->will_park && i < args.nkeys; i++)
+	{
+		GroupRef	group = {request.cursors[i].key, request.grp};
+		int64		due_in = api_group_due_in(group, request.claim, began);
+
+		session->due_in = Min(session->due_in, due_in);
+	}
 }

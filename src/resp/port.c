@@ -8,6 +8,7 @@
 #include "utils/guc.h"
 #include "utils/varlena.h"
 
+#include "api/parking.h"
 #include "resp/admission.h"
 #include "resp/port.h"
 #include "resp/supervisor.h"
@@ -101,6 +102,7 @@ strm_port_init(void)
 	if (strm_redis_port != 0 && !IsBinaryUpgrade)
 	{
 		admission_init();
+		strm_doorbells_enable();
 		supervisor_register();
 	}
 }

@@ -32,7 +32,7 @@ typedef enum RespOutcome
 	/*
 	 * The first command of the input is a read with BLOCK that found nothing.  Each "$" has been
 	 * resolved in the input, and client.block_deadline and queue_key are set.  Either call
-	 * resp_session_wait, or end the turn and park the client.  A later resp_session_run reads
+	 * resp_session_wait, or, if will_park was set, park the client.  A later resp_session_run reads
 	 * again, and answers if there are entries or the deadline has passed.
 	 */
 	RESP_BLOCKED,
@@ -45,7 +45,13 @@ typedef struct RespSession
 	ListenerInfo listener;
 	StringInfoData input;		/* input.cursor is the start of the first unanswered command */
 	StringInfoData output;
-	StringInfoData queue_key;	/* equal for blocked reads of the same streams, group, positions */
+
+	/* Equal for blocked reads of the same streams, group and positions; begins with doorbells. */
+	StringInfoData queue_key;
+	int			doorbells;
+	bool		will_park;		/* for the turn loop to set: a read arms its doorbells first */
+	int64		due_in;			/* then: milliseconds until it may find entries without a ring */
+
 	void		(*refresh_listener) (struct RespSession *session);	/* for INFO; may be NULL */
 	const char *close_reason;	/* with RESP_CLOSE, if the client has not asked for it */
 	int64		first_arrived;	/* unix_ms when the listener read the first command; or 0 */

@@ -4,7 +4,8 @@
  *
  * The crash of any process with shared memory restarts the server, so bytes from clients that
  * have not logged in are parsed by a separate program.  It gets an empty environment and one
- * socket, on which it receives its settings and writes its log (see listener/settings.c).
+ * socket, on which it receives its settings and the doorbells that have rung, and writes its log
+ * (see listener/settings.c).
  */
 #include "postgres.h"
 
@@ -27,9 +28,11 @@
 #include "utils/memutils.h"
 #include "utils/varlena.h"
 
+#include "api/parking.h"
 #include "compat.h"
 #include "resp/port.h"
 #include "resp/supervisor.h"
+#include "wire/turn.h"
 
 #define PROGRAM_NAME	"stream_listener"
 #define RESTART_MS		1000
@@ -47,6 +50,7 @@ static const char *const forwarded_settings[] = {
 
 static pid_t listener_pid;
 static pgsocket listener_socket = PGINVALID_SOCKET;
+static StringInfoData outgoing; /* to the listener; the cursor is what has been sent */
 
 /* A start that keeps failing in the same way is logged once. */
 static char last_failure[LOG_LINE_MAX];
@@ -152,31 +156,56 @@ put_passphrase(StringInfo message)
 }
 
 static void
-send_settings(void)
+put_settings(StringInfo message)
 {
 	int			backends = strm_redis_backends > 0 ? strm_redis_backends : MaxConnections / 2;
-	StringInfoData message;
 
-	initStringInfo(&message);
 	for (int i = 0; i < lengthof(forwarded_settings); i++)
 	{
 		const char *value = GetConfigOption(forwarded_settings[i], true, false);
 
 		if (value != NULL)
-			put_setting(&message, forwarded_settings[i], value);
+			put_setting(message, forwarded_settings[i], value);
 	}
-	put_setting(&message, "host", server_host());
-	put_setting(&message, "backends", psprintf("%d", Max(backends, 1)));
-	put_list(&message, "address", strm_redis_address);
-	put_list(&message, "database", strm_redis_database);
-	put_passphrase(&message);
-	appendStringInfoChar(&message, '\0');
+	put_setting(message, "host", server_host());
+	put_setting(message, "backends", psprintf("%d", Max(backends, 1)));
+	put_list(message, "address", strm_redis_address);
+	put_list(message, "database", strm_redis_database);
+	put_passphrase(message);
+	appendStringInfoChar(message, '\0');
+}
 
-	/* A listener that misses a reload would keep outdated logins, so it is restarted. */
-	if (send(listener_socket, message.data, message.len, 0) != message.len)
-		(void) shutdown(listener_socket, SHUT_WR);
-	explicit_bzero(message.data, message.len);
-	pfree(message.data);
+static void
+put_doorbell(uint16 doorbell)
+{
+	appendStringInfo(&outgoing, "%c%u", DOORBELL_MARK, doorbell);
+}
+
+/* Returns true if something is left to send.  A failure shows as the end of the socket. */
+static bool
+send_outgoing(void)
+{
+	ssize_t		n;
+
+	if (outgoing.len == 0)
+		return false;
+	n = send(listener_socket, outgoing.data + outgoing.cursor, outgoing.len - outgoing.cursor, 0);
+	outgoing.cursor += (int) Max(n, 0);
+	if (outgoing.cursor < outgoing.len)
+		return true;
+	explicit_bzero(outgoing.data, outgoing.len);
+	resetStringInfo(&outgoing);
+	return false;
+}
+
+/* The same for new doorbells.  Until the listener reads, they wait in shared memory. */
+static bool
+send_doorbells(void)
+{
+	strm_doorbells_collect(put_doorbell);
+	if (outgoing.len > 0)
+		appendBinaryStringInfo(&outgoing, "\0", 2);
+	return send_outgoing();
 }
 
 /* A line is "I" or, if the listener exits, "F"; the message; and optionally a tab and a hint. */
@@ -305,13 +334,17 @@ supervise(uint32 wait_event)
 	StringInfoData line;
 
 	initStringInfo(&line);
-	send_settings();
+	initStringInfo(&outgoing);
+	put_settings(&outgoing);
 	do
 	{
-		(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_SOCKET_READABLE | WL_EXIT_ON_PM_DEATH,
-								 listener_socket, -1, wait_event);
+		int			events = WL_LATCH_SET | WL_SOCKET_READABLE | WL_EXIT_ON_PM_DEATH;
+
+		if (send_outgoing() || send_doorbells())
+			events |= WL_SOCKET_WRITEABLE;
+		(void) WaitLatchOrSocket(MyLatch, events, listener_socket, -1, wait_event);
 		if (handle_signals())
-			send_settings();
+			put_settings(&outgoing);
 	} while (forward_log(&line));
 	stop_listener(0, BoolGetDatum(false));
 }
@@ -326,6 +359,7 @@ strm_supervisor_main(Datum arg)
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
+	strm_doorbells_subscribe();
 	on_proc_exit(stop_listener, BoolGetDatum(true));
 	MemoryContextSwitchTo(context);
 	for (;;)

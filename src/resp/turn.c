@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
@@ -320,11 +321,17 @@ show_client(void)
 }
 
 static bool
+may_read_again(void)
+{
+	return !turn.refused && turn.revoked_at == 0 && !turn.abandoned;
+}
+
+static bool
 must_park(void)
 {
 	handle_pending_messages();
 	check_role_if_due();
-	return turn.recalled || turn.refused || turn.revoked_at != 0 || turn.abandoned;
+	return turn.recalled || !may_read_again();
 }
 
 /* Send the replies that the session has produced. */
@@ -350,6 +357,7 @@ block(void)
 
 	tell_listener(TURN_BLOCKED);
 	turn.blocked = true;
+	turn.session->will_park = false;
 	lock_watch_start(turn.socket);
 	outcome = resp_session_wait(turn.session, &wait);
 	if (lock_watch_stop())
@@ -365,6 +373,7 @@ run_commands(void)
 	RespOutcome outcome;
 
 	turn.new_input = false;
+	turn.session->will_park = turn.recalled;
 	lock_watch_start(turn.socket);
 	outcome = resp_session_run(turn.session);
 	if (lock_watch_stop())
@@ -400,7 +409,8 @@ serve(void)
 			case RESP_HAND_BACK:
 				return TURN_HAND_BACK;
 			case RESP_BLOCKED:
-				if (must_park())
+				/* A read that was recalled meanwhile is repeated, to arm its doorbells. */
+				if (must_park() && (turn.session->will_park || !may_read_again()))
 					return TURN_PARK;
 				continue;
 			case RESP_FLUSH:
@@ -448,6 +458,9 @@ return_client(TurnOutcome outcome)
 	}
 	turn.end.outcome = turn.abandoned ? TURN_CLOSE : outcome;
 	turn.end.client = session->client;
+	turn.end.doorbells = session->doorbells;
+	turn.end.due_in = session->will_park && may_read_again() ? session->due_in : 0;
+	turn.end.on_standby = RecoveryInProgress();
 	if (turn.end.outcome == TURN_CLOSE)
 		send_end(NULL, NULL, 0);
 	else

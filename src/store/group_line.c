@@ -378,6 +378,18 @@ strm_share_alarm(SharedStream *ss, EngHandle h)
 	return w->alarm;
 }
 
+uint64
+strm_share_next_due(SharedStream *ss, const char *name, uint32 len, uint64 claim, uint64 looked)
+{
+	WaitLink	reader = {.claim = claim, .looked = looked};
+	const StreamGroup *group = group_find(&StrmArena, &ss->stream, name, len);
+	const GroupShare *g = strm_share(ss, name, len, false);
+	uint64		due = group != NULL ? next_due(group, &reader) : UINT64_MAX;
+
+	AssertLockedExclusive(ss);
+	return g != NULL ? Min(due, strm_flight_due(g, looked)) : due;
+}
+
 void
 strm_share_promise(EngHandle h)
 {

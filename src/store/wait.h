@@ -88,4 +88,8 @@ extern void strm_share_leave(SharedStream *ss, EngHandle link);
 extern uint64 strm_share_alarm(SharedStream *ss, EngHandle link);
 extern void strm_share_promise(EngHandle link);
 
+/* The alarm of a reader that is not in the wait queue.  claim and looked are as in WaitLink. */
+extern uint64 strm_share_next_due(SharedStream *ss, const char *name, uint32 len, uint64 claim,
+								  uint64 looked);
+
 #endif							/* STREAM_WAIT_H */

@@ -14,6 +14,7 @@
  */
 #include "postgres.h"
 
+#include "store/doorbell.h"
 #include "store/listen.h"
 
 static void
@@ -70,6 +71,7 @@ void
 strm_wake_note(SharedStream *ss)
 {
 	AssertLockedExclusive(ss);
+	strm_doorbell_ring(ss);
 	if (ss->state == SS_DROPPED || ss->broken)
 		wake_line(ss->waiters);
 	else if (ss->waiters != 0)
@@ -80,6 +82,7 @@ strm_wake_note(SharedStream *ss)
 void
 strm_wake_readers_all(SharedStream *ss)
 {
+	strm_doorbell_ring(ss);
 	wake_line(ss->waiters);
 }
 

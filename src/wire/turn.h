@@ -22,6 +22,9 @@
 /* The start of the error with which the login hook refuses a client. */
 #define TURN_REFUSAL_PREFIX	"Redis client "
 
+/* Precedes each doorbell (store/doorbell.h) that the supervisor reports to the listener. */
+#define DOORBELL_MARK		'!'
+
 #define TURN_PAYLOAD_MAX	((uint32_t) 64 * 1024 * 1024)
 #define TURN_PEER_MAX		80
 
@@ -110,7 +113,13 @@ typedef struct TurnEnd
 	int32_t		role_limit;		/* CONNECTION LIMIT of the role, or -1 */
 	int32_t		database_limit;
 	uint32_t	round_answers;	/* the clients after so many were not reached */
+
+	/* with TURN_PARK */
 	uint32_t	key_length;
+	uint32_t	doorbells;		/* the key begins with so many, each a uint16_t */
+	int64_t		due_in;			/* milliseconds until the read is repeated without a ring */
+	bool		on_standby;
+
 	ClientState client;
 } TurnEnd;
 

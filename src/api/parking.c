@@ -1,0 +1,26 @@
+/*
+ * parking.c
+ *	  For a front end whose blocked readers wait without a backend.
+ */
+#include "postgres.h"
+
+#include "api/common.h"
+#include "api/parking.h"
+
+int64
+api_group_due_in(GroupRef group, int64 claim, uint64 since)
+{
+	GroupTarget gt;
+	uint64		due;
+	uint64		now;
+
+	/* If the stream is gone, its doorbell has rung. */
+	if (!find_group(strm_use("waiting for entries", false), group, PRIV_UPDATE, false, &gt) ||
+		!strm_lock(gt.t.ss, gt.t.id, LW_EXCLUSIVE))
+		return PG_INT64_MAX;
+	due = strm_share_next_due(gt.t.ss, gt.name, gt.len, claim < 0 ? PG_UINT64_MAX : (uint64) claim,
+							  since);
+	strm_unlock(gt.t.ss);
+	now = strm_now_ms();
+	return due >= PG_INT64_MAX ? PG_INT64_MAX : (int64) (due - Min(due, now));
+}

@@ -1,0 +1,141 @@
+/*
+ * doorbell.c
+ *	  Wake-ups for readers that wait without a backend.  See doorbell.h.
+ */
+#include "postgres.h"
+
+#include "common/hashfn.h"
+#include "miscadmin.h"
+#include "storage/ipc.h"
+#include "storage/proc.h"
+#include "storage/shmem.h"
+
+#include "store/doorbell.h"
+
+#define WORD_BITS	32
+#define WORDS		(DOORBELL_COUNT / WORD_BITS)
+
+typedef struct Doorbells
+{
+	pg_atomic_uint32 collector; /* its process number + 1; 0: none yet */
+	pg_atomic_uint32 ever_armed;	/* until then, a change need not hash its stream's name */
+	pg_atomic_uint32 armed[WORDS];
+	pg_atomic_uint32 rung[WORDS];
+} Doorbells;
+
+static Doorbells *doorbells;
+static shmem_request_hook_type previous_request;
+static shmem_startup_hook_type previous_startup;
+
+static void
+request_memory(void)
+{
+	if (previous_request != NULL)
+		previous_request();
+	RequestAddinShmemSpace(sizeof(Doorbells));
+}
+
+static void
+attach_memory(void)
+{
+	bool		found;
+
+	if (previous_startup != NULL)
+		previous_startup();
+	LWLockAcquire(AddinShmemInitLock, LW_EXCLUSIVE);
+	doorbells = ShmemInitStruct("stream doorbells", sizeof(Doorbells), &found);
+	if (!found)
+	{
+		pg_atomic_init_u32(&doorbells->collector, 0);
+		pg_atomic_init_u32(&doorbells->ever_armed, 0);
+		for (int i = 0; i < WORDS; i++)
+		{
+			pg_atomic_init_u32(&doorbells->armed[i], 0);
+			pg_atomic_init_u32(&doorbells->rung[i], 0);
+		}
+	}
+	LWLockRelease(AddinShmemInitLock);
+}
+
+void
+strm_doorbells_enable(void)
+{
+	previous_request = shmem_request_hook;
+	shmem_request_hook = request_memory;
+	previous_startup = shmem_startup_hook;
+	shmem_startup_hook = attach_memory;
+}
+
+static uint16
+hash_stream(Oid database, const char *name, uint32 len)
+{
+	return (uint16) hash_bytes_extended((const unsigned char *) name, (int) len, database);
+}
+
+static uint32
+bit_of(uint16 doorbell)
+{
+	return 1U << (doorbell % WORD_BITS);
+}
+
+uint16
+strm_doorbell_of(const char *name, uint32 len)
+{
+	return hash_stream(MyDatabaseId, name, len);
+}
+
+void
+strm_doorbell_arm(uint16 doorbell)
+{
+	pg_atomic_write_u32(&doorbells->ever_armed, 1);
+	(void) pg_atomic_fetch_or_u32(&doorbells->armed[doorbell / WORD_BITS], bit_of(doorbell));
+}
+
+/*
+ * The caller took the stream's lock, which is a memory barrier, after its change became visible to
+ * new snapshots.  So a reader that arms the doorbell too late for this sees the change itself.
+ */
+void
+strm_doorbell_ring(SharedStream *ss)
+{
+	uint16		doorbell;
+	pg_atomic_uint32 *armed;
+	uint32		collector;
+
+	AssertLocked(ss);
+	if (doorbells == NULL || pg_atomic_read_u32(&doorbells->ever_armed) == 0 || ss->name == 0)
+		return;
+	doorbell = hash_stream(STRM_PTR(Db, ss->db)->dboid, STRM_PTR(char, ss->name), ss->name_len);
+	armed = &doorbells->armed[doorbell / WORD_BITS];
+	if ((pg_atomic_read_u32(armed) & bit_of(doorbell)) == 0)
+		return;
+	(void) pg_atomic_fetch_and_u32(armed, ~bit_of(doorbell));
+	(void) pg_atomic_fetch_or_u32(&doorbells->rung[doorbell / WORD_BITS], bit_of(doorbell));
+	collector = pg_atomic_read_u32(&doorbells->collector);
+	if (collector != 0)
+		strm_wake_proc((int) collector - 1);
+}
+
+void
+strm_doorbells_subscribe(void)
+{
+	(void) pg_atomic_exchange_u32(&doorbells->collector, MyProcNo() + 1);
+}
+
+void
+strm_doorbells_collect(void (*visit) (uint16 doorbell))
+{
+	for (int word = 0; word < WORDS; word++)
+	{
+		uint32		rung;
+
+		if (pg_atomic_read_u32(&doorbells->rung[word]) == 0)
+			continue;
+		rung = pg_atomic_exchange_u32(&doorbells->rung[word], 0);
+		for (int bit = 0; bit < WORD_BITS; bit++)
+		{
+			if ((rung & (1U << bit)) != 0)
+				visit((uint16) (word * WORD_BITS + bit));
+		}
+	}
+}
