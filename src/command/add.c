@@ -22,6 +22,7 @@
 #include "command/deadline.h"
 #include "command/lock.h"
 #include "journal/journal.h"
+#include "store/patience.h"
 
 typedef enum Verdict
 {
@@ -271,7 +272,7 @@ strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pa
 				return true;
 			case WAIT:
 				if (TransactionIdIsValid(xid))
-					strm_wait_holder(xid);
+					strm_wait_for_open(xid);
 				CHECK_FOR_INTERRUPTS();
 				break;
 			case NOT_GREATER:

@@ -18,11 +18,12 @@
 #include "command/lock.h"
 #include "heap/delay_table.h"
 #include "store/deadline.h"
+#include "store/patience.h"
 
 static void
 wait_for_other(TransactionId xid)
 {
-	strm_wait_holder(xid);
+	strm_wait_for_open(xid);
 	CHECK_FOR_INTERRUPTS();
 }
 

@@ -14,6 +14,7 @@
 
 #include "command/groups.h"
 #include "command/lock.h"
+#include "store/patience.h"
 
 /* Resolve where a group's cursor is to be. */
 static StreamId
@@ -313,7 +314,7 @@ strm_group_set(GroupTarget *gt, void (*change_policy) (GroupPolicy *p, void *arg
 		}
 		group_unlock_unused(gt, gp, g);
 		if (TransactionIdIsValid(xid))
-			strm_wait_holder(xid);
+			strm_wait_for_open(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

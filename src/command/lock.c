@@ -12,6 +12,7 @@
 
 #include "command/lock.h"
 #include "store/deadline.h"
+#include "store/patience.h"
 
 /* --- streams --- */
 
@@ -108,7 +109,7 @@ strm_lock_alone_if(Db *db, const char *name, uint32 len, uint32 need, bool missi
 		if (!TransactionIdIsValid(xid))
 			return p;
 		strm_unlock(p->ss);
-		strm_wait_holder(xid);
+		strm_wait_for_open(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

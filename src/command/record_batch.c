@@ -13,6 +13,7 @@
 
 #include "command/record_batch.h"
 #include "shelf/away.h"
+#include "store/patience.h"
 #include "store/revive.h"
 
 void
@@ -220,7 +221,7 @@ named_all(GroupTarget *gt, const StreamId *ids, int n, const Named *named)
 			note_reason(&b, named->reason, named->reason_len);
 		taken += b.n[0][0] + b.n[0][1];
 		if (TransactionIdIsValid(b.wait))
-			strm_wait_holder(b.wait);
+			strm_wait_for_open(b.wait);
 		batch_end(&b);
 		CHECK_FOR_INTERRUPTS();
 	}

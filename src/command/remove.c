@@ -16,6 +16,7 @@
 #include "command/command.h"
 #include "command/lock.h"
 #include "shelf/away.h"
+#include "store/patience.h"
 #include "view/walk.h"
 
 /* Another transaction that removes this id, to wait for.  Lock held. */
@@ -190,7 +191,7 @@ delete_all(Target *t, Removal *rm)
 			strm_raise_full();
 		(void) away_fetch();
 		if (TransactionIdIsValid(xid))
-			strm_wait_holder(xid);
+			strm_wait_for_open(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 	for (; rm->done < rm->n; rm->done++)

@@ -15,6 +15,7 @@
 #include "command/lock.h"
 #include "engine/expiry.h"
 #include "shelf/away.h"
+#include "store/patience.h"
 #include "view/walk.h"
 
 /* One entry less to remove; true when that was the last. */
@@ -375,7 +376,7 @@ strm_trim(Target *t, const TrimSpec *spec, bool wait)
 				pend_add_trim(p, bound, place, spec->refs == REFS_KEEP);
 			return n + extra;
 		}
-		strm_wait_holder(xid);
+		strm_wait_for_open(xid);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

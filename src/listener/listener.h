@@ -25,7 +25,8 @@
 #ifdef USE_ASSERT_CHECKING
 #define Assert(condition) \
 	((condition) ? (void) 0 : \
-	 log_fatal("TRAP: failed Assert(\"%s\") in Redis listener, %s:%d", #condition, __FILE__, __LINE__))
+	 log_fatal("TRAP: failed Assert(\"%s\") in Redis listener, %s:%d", \
+			   #condition, __FILE__, __LINE__))
 #else
 #define Assert(condition)	((void) sizeof(condition))
 #endif

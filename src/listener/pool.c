@@ -459,7 +459,8 @@ promote_starved(void)
 									client->state.database);
 
 		next = TAILQ_NEXT(client, link);
-		if (pool->backends > 0 || pool->promoted_at == now || client->request.since + HURRY_MS > now)
+		if (pool->backends > 0 || pool->promoted_at == now ||
+			client->request.since + HURRY_MS > now)
 			continue;
 		pool->promoted_at = now;
 		TAILQ_REMOVE(&waiting, client, link);

@@ -25,6 +25,7 @@
 #include "resp/reply.h"
 #include "resp/transaction.h"
 
+#define OPTIONS_END		8
 #define COMMANDS_MAX	1000
 #define BYTES_MAX		(1024 * 1024)	/* of the input, and of the output */
 
@@ -38,6 +39,7 @@ typedef struct Position
 	int			bytes;
 	bool		acknowledged;	/* an entry may have been acknowledged or deleted */
 	bool		delivered;
+	bool		removed;		/* an entry that a group still refers to may have been removed */
 } Position;
 
 typedef struct Unit
@@ -76,7 +78,7 @@ has_flag(const RespCall *call, int flag)
 }
 
 static bool
-is_command(const RespCall *call, RespHandler *handler)
+is_command(const RespCall *call, RespHandler * handler)
 {
 	return call_is_valid(call) && call->command->run == handler;
 }
@@ -90,13 +92,42 @@ ignores_acknowledgements(const RespCall *call)
 		is_command(call, cmd_xreadgroup);
 }
 
+/* The options of XADD, XACKDEL and XDELEX come first.  A field of that name does no harm. */
+static bool
+has_option(const RespCall *call, const char *keyword)
+{
+	for (int i = 2; i < Min(call->argc, OPTIONS_END); i++)
+	{
+		if (call_is(call, i, keyword))
+			return true;
+	}
+	return false;
+}
+
+static bool
+deletes_if_unreferenced(const RespCall *call)
+{
+	return (is_command(call, cmd_xackdel) || is_command(call, cmd_xdelex)) &&
+		has_option(call, "ACKED");
+}
+
+static bool
+removes_regardless(const RespCall *call)
+{
+	if (is_command(call, cmd_xadd))
+		return has_option(call, "MAXLEN") || has_option(call, "MINID");
+	return has_flag(call, CMD_RELEASES) && !is_command(call, cmd_xack) &&
+		!deletes_if_unreferenced(call);
+}
+
 static bool
 may_follow(const Position *at, const RespCall *call)
 {
 	int			key = call->command->first_key;
 
-	/* It cannot tell an unused id from one that this transaction has delivered. */
-	if (at->delivered && is_command(call, cmd_xdelex))
+	/* Which ids count as referenced differs after a transaction's own removals and deliveries. */
+	if (deletes_if_unreferenced(call) &&
+		(at->removed || (at->delivered && is_command(call, cmd_xdelex))))
 		return false;
 	if ((!at->acknowledged && !at->delivered) || ignores_acknowledgements(call))
 		return true;
@@ -148,8 +179,8 @@ read_call(Batch *batch, RespCall *call)
 	int			length = Min(client->length - offset, BYTES_MAX - batch->unit.size);
 	RespParser	parser = {0};
 
-	if (resp_scan(&parser, client->input + offset, length, RESP_LIMITS_LOGGED_IN) != RESP_COMPLETE ||
-		parser.argc == 0)
+	if (resp_scan(&parser, client->input + offset, length,
+				  RESP_LIMITS_LOGGED_IN) != RESP_COMPLETE || parser.argc == 0)
 		return false;
 	call_init(call, batch->session, &parser, client->input + offset);
 	batch->unit.size += (int) parser.size;
@@ -220,7 +251,7 @@ advance(Batch *batch)
 	batch->at.output = batch->session->output.len;
 }
 
-/* A read that finds nothing is left for later if it may block, or the commit may release entries. */
+/* A read that finds nothing is put off if it may block, or the commit may bring entries. */
 static bool
 is_answered(const Batch *batch, const RespCall *call)
 {
@@ -282,6 +313,7 @@ run_unit(Batch *batch)
 			return false;
 		}
 		batch->at.acknowledged |= has_flag(call, CMD_RELEASES);
+		batch->at.removed |= removes_regardless(call);
 		batch->at.delivered |= has_flag(call, CMD_DELIVERS);
 	}
 	return true;

@@ -32,8 +32,8 @@ typedef enum RespOutcome
 	/*
 	 * The first command of the input is a read with BLOCK that found nothing.  Each "$" has been
 	 * resolved in the input, and client.block_deadline and queue_key are set.  Either call
-	 * resp_session_wait, or, if will_park was set, park the client.  A later resp_session_run reads
-	 * again, and answers if there are entries or the deadline has passed.
+	 * resp_session_wait, or, if will_park was set, park the client.  A later resp_session_run
+	 * reads again, and answers if there are entries or the deadline has passed.
 	 */
 	RESP_BLOCKED,
 	RESP_CLOSE					/* QUIT, a protocol error, or a client lost while waiting */

@@ -169,9 +169,8 @@ answer_hurry(TurnMessage message, bool ready)
 		tell_listener(stalled ? TURN_STALLED : TURN_SLOW);
 	else if (message == TURN_EVICT)
 	{
-		log_closing(stalled
-					? "it has stalled inside a transaction, command or reply while other clients wait"
-					: "it is too slow inside a transaction, command or reply while other clients wait");
+		log_closing(psprintf("it %s inside a transaction, command or reply while other clients "
+							 "wait", stalled ? "has stalled" : "is too slow"));
 		turn.abandoned = true;
 	}
 }

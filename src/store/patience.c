@@ -8,6 +8,7 @@
 #include "storage/procarray.h"
 
 #include "store/patience.h"
+#include "store/store.h"
 
 #define BRIEF_MS	100
 
@@ -32,4 +33,11 @@ strm_check_patience(TransactionId xid)
 		ereport(ERROR,
 				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
 				 errmsg("a shared transaction cannot wait for transaction %u", xid)));
+}
+
+void
+strm_wait_for_open(TransactionId xid)
+{
+	strm_check_patience(xid);
+	strm_wait_holder(xid);
 }

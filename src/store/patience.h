@@ -21,4 +21,7 @@ extern void strm_set_patience(Patience patience);
 /* Before waiting for a transaction that may stay open. */
 extern void strm_check_patience(TransactionId xid);
 
+/* That, and then strm_wait_holder. */
+extern void strm_wait_for_open(TransactionId xid);
+
 #endif							/* STREAM_PATIENCE_H */

@@ -14,6 +14,7 @@
 #include "storage/proc.h"
 #include "utils/timestamp.h"
 
+#include "store/patience.h"
 #include "xact/xact.h"
 
 typedef struct Wait
@@ -58,6 +59,7 @@ strm_wait_xact(TransactionId xid, TimestampTz until)
 
 	if (until != 0 && left <= 0)
 		return false;
+	strm_check_patience(xid);
 	if (until == 0 || (LockTimeout > 0 && LockTimeout <= left))
 		strm_wait_holder(xid);
 	else

@@ -1,6 +1,7 @@
 """Sends the same random commands to the port and to a Redis server, and compares the replies.
 
 Commands go singly, in pipelines and in MULTI.  Redis 7.0 gets those that it knows; 8.8 gets all.
+With --clients, several do so at once, each on streams of its own.
 The generator avoids, or normalize() removes, only what docs/redis.md lists as different and what
 depends on the clock.  Ids lie in the far future, so that both servers generate the same.
 """
@@ -9,6 +10,7 @@ import argparse
 import random
 import socket
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 BASE_MS = 9_000_000_000_000
 HOUR_MS = 3_600_000
@@ -52,7 +54,8 @@ class Connection:
 class Generator:
     """Each gen_ method returns a list of commands that are sent together."""
 
-    def __init__(self, seed, modern):
+    def __init__(self, seed, modern, prefix):
+        self.prefix = prefix
         self.random = random.Random(seed)
         self.modern = modern
         self.top = 0
@@ -64,6 +67,8 @@ class Generator:
             autoclaim=4, pending=4, xgroup=5, xinfo=5, setid=1, keys=3, expire=2, malformed=2)
         if modern:
             weights.update(delex=3, nack=2, read_claim=2, idmp=3)
+        if prefix:      # mostly commands that can share a transaction with other clients'
+            weights.update(add=40, add_auto=40, ack=25, delete=10, read_next=30)
         self.kinds = [getattr(self, "gen_" + name) for name in weights]
         self.weights = list(weights.values())
 
@@ -77,7 +82,7 @@ class Generator:
         return list(args) if self.random.random() < odds else []
 
     def key(self):
-        return self.random.choices(KEYS, [6, 2, 1])[0]
+        return self.prefix + self.random.choices(KEYS, [6, 2, 1])[0]
 
     def group(self):
         return self.random.choices(GROUPS, [3, 1])[0]
@@ -176,6 +181,12 @@ class Generator:
             "XREADGROUP", "GROUP", group, consumer, *self.count(),
             *self.maybe("NOACK", odds=0.1), *self.maybe("BLOCK", 1, odds=0.05), *streams])
 
+    def gen_read_next(self):
+        key, group, consumer = self.key(), self.group(), self.consumer()
+        read = ["XREADGROUP", "GROUP", group, consumer, "COUNT", self.pick(1, 3),
+                *self.maybe("BLOCK", 1, odds=0.1), "STREAMS", key, ">"]
+        return self.with_consumer([key], group, consumer, read)
+
     def gen_read_claim(self):
         """Without COUNT, because Redis claims the oldest first and the port the lowest id.
 
@@ -240,11 +251,12 @@ class Generator:
 
     def gen_keys(self):
         key, other = self.key(), self.key()
+        lists = 0 if self.prefix else 1     # they would show the other clients' streams
         return [self.random.choices([
             ["EXISTS", key, other], ["TYPE", key], ["DBSIZE"], ["GET", key],
             ["KEYS", self.pick("*", "[a-b]", "?", "[^a]*")], ["RENAMENX", key, other],
             ["RENAME", key, other], ["DEL", key], ["COPY", key, other, *self.maybe("REPLACE")],
-        ], [1, 1, 1, 1, 1, 1, 0.5, 0.3, 1])[0]]
+        ], [1, 1, lists, 1, lists, 1, 0.5, 0.3, 1])[0]]
 
     def gen_expire(self):
         key = self.key()
@@ -292,8 +304,8 @@ class Generator:
         """The commands of one round trip."""
         mode = self.random.choices(["single", "pipeline", "multi"], [4, 2, 1])[0]
         self.in_multi = mode == "multi"
-        commands = [command for _ in range(1 if mode == "single" else self.random.randint(2, 10))
-                    for command in self.next()]
+        count = 1 if mode == "single" else self.random.randint(2, self.pick(3, 10, 10, 40))
+        commands = [command for _ in range(count) for command in self.next()]
         return [["MULTI"], *commands, ["EXEC"]] if self.in_multi else commands
 
 
@@ -358,10 +370,11 @@ def first_difference(ours, theirs):
     return f"\n port:  {ours}\n Redis: {theirs}"
 
 
-def run_round(port, redis, seed, modern):
+def run_round(port, redis, seed, modern, prefix):
     """Returns how many commands were compared."""
-    generator = Generator(seed, modern)
-    history = [[["DEL", *KEYS, "fixed"]], [["XGROUP", "CREATE", "fixed", "g", 0, "MKSTREAM"]]]
+    generator = Generator(seed, modern, prefix)
+    history = [[["DEL", *(prefix + key for key in KEYS), *([] if prefix else ["fixed"])]],
+               [["XGROUP", "CREATE", "fixed", "g", 0, "MKSTREAM"]]]
     for server in (port, redis):
         server.pipeline([["HELLO", 2 + seed % 2], *history[0], *history[1]])
     while sum(map(len, history)) < ROUND_COMMANDS:
@@ -375,20 +388,31 @@ def run_round(port, redis, seed, modern):
     return sum(map(len, history))
 
 
+def run_client(options, number):
+    """Returns how many commands were compared, and whether Redis is 8.8."""
+    port = Connection(socket.create_connection(("127.0.0.1", options.port)))
+    port.pipeline([["AUTH", "app", "secret"]])
+    redis = Connection(socket.socket(socket.AF_UNIX))
+    redis.sock.connect(options.redis)
+    modern = redis.pipeline([["COMMAND", "INFO", "XNACK"]])[0][1][0][0] == "*"
+    prefix = f"{number}:" if options.clients > 1 else ""
+    first = options.seed + number * options.rounds
+    return sum(run_round(port, redis, first + i, modern, prefix)
+               for i in range(options.rounds)), modern
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--port", type=int, required=True, help="of the port, on 127.0.0.1")
     parser.add_argument("--redis", required=True, help="the Unix socket of a scratch Redis")
     parser.add_argument("--seed", type=int, required=True)
     parser.add_argument("--rounds", type=int, required=True)
+    parser.add_argument("--clients", type=int, default=1)
     options = parser.parse_args()
 
-    port = Connection(socket.create_connection(("127.0.0.1", options.port)))
-    port.pipeline([["AUTH", "app", "secret"]])
-    redis = Connection(socket.socket(socket.AF_UNIX))
-    redis.sock.connect(options.redis)
-    modern = redis.pipeline([["COMMAND", "INFO", "XNACK"]])[0][1][0][0] == "*"
-    total = sum(run_round(port, redis, options.seed + i, modern) for i in range(options.rounds))
+    with ThreadPoolExecutor(options.clients) as pool:
+        counts = list(pool.map(lambda n: run_client(options, n), range(options.clients)))
+    total, modern = sum(count for count, _ in counts), counts[0][1]
     print(f"{total} commands agree with Redis {'8.8' if modern else '7.0'}")
 
 

@@ -79,7 +79,7 @@ is(ids(map { $_->reply } @followers), join(' ', ('62-1') x 10), 'parked readers 
 is($followers[0]->reply, "+PONG\r\n", 'a command behind the read runs after it');
 $producer->call('XADD', "single$_", "$_-1", 'n', 1) for 1 .. 10;
 is(join(' ', map { ids($_->reply) } @singles), join(' ', map { "$_-1" } 1 .. 10),
-	'readers of different streams are polled');
+	'readers of different streams are woken');
 is(reader('app', qw(XREAD BLOCK 250 STREAMS jobs $))->reply, "*-1\r\n", 'a parked read times out');
 
 # --- CLIENT UNBLOCK ----------------------------------------------------------

@@ -11,15 +11,22 @@ use RedisServer;
 use StreamTest;
 use Test::More;
 
-my ($node, $port) = port_node('main');
+my ($node, $port) = port_node('main', conf => 'stream.redis_backends = 4');
 my $redis = RedisServer->start;
-my ($out, $err) = run_command([
-	'/usr/bin/python3', "$ENV{STREAM_TREE}/test/redis/compare.py", '--port', $port,
-	'--redis', $redis->socket_path, '--seed', random_seed(), '--rounds', $ENV{ROUNDS} || 60 ]);
+my $rounds = $ENV{ROUNDS} || 60;
 
-is($err, '', 'no reply differs');
-like($out, qr/^\d{3,} commands agree/, 'the comparison ran to its end');
-note($out);
+# With more clients than backends, their commands share transactions.
+for my $clients (1, 30)
+{
+	my ($out, $err) = run_command([
+		'/usr/bin/python3', "$ENV{STREAM_TREE}/test/redis/compare.py", '--port', $port,
+		'--redis', $redis->socket_path, '--seed', random_seed(), '--clients', $clients,
+		'--rounds', int($rounds / $clients) || 1 ]);
+
+	is($err, '', "$clients clients: no reply differs");
+	like($out, qr/^\d{3,} commands agree/, 'the comparison ran to its end');
+	note($out);
+}
 is($node->safe_psql('postgres', 'SELECT count(*) FROM stream.xcheck()'), 0, 'nothing is corrupt');
 
 undef $redis;

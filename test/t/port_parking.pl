@@ -1,0 +1,114 @@
+# Parked readers of the Redis port are woken, not polled.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use RedisPort;
+use StreamTest;
+use Test::More;
+
+# With one backend, every blocked reader is parked.
+my ($node, $port) = port_node('primary', streaming => 1, conf => q{
+	search_path = 'public, stream'
+	stream.redis_backends = 1
+	log_statement = all});
+my $sql = sub { $node->safe_psql('postgres', "SET ROLE app; $_[0]") };
+my $client = RedisPort->login($port);
+my $parked = 0;
+
+sub turns { return scalar(() = slurp_file($_[0]->logfile) =~ /CALL stream\.redis_serve/g); }
+
+sub park
+{
+	my @commands = @_;
+	my @readers = map { RedisPort->login($port) } @commands;
+
+	$readers[$_]->send(split(' ', $commands[$_])) for 0 .. $#commands;
+	$parked += @commands;
+	wait_for { $client->info('parked_clients') == $parked } "$parked parked readers";
+	return wantarray ? @readers : $readers[0];
+}
+
+sub woken
+{
+	my ($reader, $pattern, $what) = @_;
+
+	$parked--;
+	return like($reader->reply, $pattern, $what);
+}
+
+sub worker { return park("XREADGROUP GROUP g w COUNT 1 BLOCK 0 $_[0] STREAMS jobs >"); }
+
+# The check of the role repeats one read a second, so it reaches no later reader in time.
+my @idle = park(map { "XREAD BLOCK 0 STREAMS idle$_ \$" } 1 .. 200);
+my ($before, $began) = (turns($node), time);
+$sql->('SELECT pg_sleep(1)');
+cmp_ok(turns($node) - $before, '<=', time - $began + 2, '200 idle readers take a turn a second');
+
+my $reader = park('XREAD BLOCK 0 STREAMS ' . join(' ', (map { "s$_" } 1 .. 20), ('0') x 20));
+$sql->(q{SELECT xadd('s20', '1-1', 'a', 'b')});
+woken($reader, qr/1-1/, 'a reader of many streams is woken when one is created');
+
+$reader = park('XREAD BLOCK 0 STREAMS renamed 0');
+$sql->(q{SELECT xrename('s20', 'renamed')});
+woken($reader, qr/1-1/, 'or gets its name');
+
+my $holder = $node->background_psql('postgres');
+$holder->query_safe(q{BEGIN; SELECT xadd('renamed', '{"a": 1}')});
+$sql->(q{SELECT xadd('renamed', '{"a": "behind"}')});
+$reader = park('XREAD BLOCK 0 STREAMS renamed 1-1');
+$holder->quit;
+woken($reader, qr/behind/, 'or when a rollback lets it go on');
+
+$sql->(q{SELECT xgroup_create('jobs', 'g', mkstream => true)});
+$reader = worker('');
+$client->call(qw(XADD jobs 1-1 a b));
+woken($reader, qr/1-1/, 'a worker is woken by an entry');
+
+$reader = worker('');
+$sql->(q{SELECT xgroup_set('jobs', 'g', retry => '1 hour')});
+$client->call(qw(XCLAIM jobs g other 0 1-1 IDLE 3599700));
+woken($reader, qr/1-1/, 'by a visibility timeout that ends');
+
+$reader = worker('');
+$sql->(q{SELECT xnack('jobs', 'g', 'FAIL', '1-1', delay => '300 ms')});
+woken($reader, qr/1-1/, 'by a delay that ends');
+
+$sql->(q{SELECT xack('jobs', 'g', '1-1'), xgroup_set('jobs', 'g', backoff => '{300 ms}')});
+$client->call(qw(XADD jobs 2-1 a b));
+$holder = $node->background_psql('postgres');
+$holder->query_safe(q{BEGIN; SELECT count(*) FROM xreadgroup('jobs', 'g', 'failing')});
+$reader = worker('');
+$holder->quit;
+woken($reader, qr/2-1/, 'by the backoff after a rollback');
+
+$reader = worker('CLAIM 1800000');
+$client->call(qw(XCLAIM jobs g other 0 2-1 IDLE 1799700));
+woken($reader, qr/2-1/, 'by an entry that it may claim');
+
+$reader = worker('');
+$client->call(qw(DEL jobs));
+woken($reader, qr/^-NOGROUP/, 'and when its stream is dropped');
+
+$node->backup('base');
+$node->safe_psql('postgres', 'ALTER ROLE app NOLOGIN');
+is((grep { $_->reply eq '' } @idle), 200, 'parked readers are closed when their role is locked');
+$node->safe_psql('postgres', 'ALTER ROLE app LOGIN');
+
+my $standby = PostgreSQL::Test::Cluster->new('standby');
+$port = PostgreSQL::Test::Cluster::get_free_port();
+$standby->init_from_backup($node, 'base', has_streaming => 1);
+$standby->append_conf('postgresql.conf', "stream.redis_port = $port");
+$standby->start;
+$node->wait_for_catchup($standby);
+wait_port($port);
+($client, $parked) = (RedisPort->login($port), 0);
+@idle = park(map { "XREAD BLOCK 0 STREAMS idle$_ 0" } 1 .. 50);
+($before, $began) = (turns($standby), time);
+$sql->(q{SELECT xadd('idle50', '1-1', 'a', 'b'), pg_sleep(0.5)});
+woken($idle[-1], qr/1-1/, 'a reader on a standby is woken');
+cmp_ok(turns($standby) - $before, '<=', 10 * (time - $began + 1) + 2,
+	'and all of them together take ten turns a second');
+
+done_testing();

@@ -1,0 +1,225 @@
+# Pipelines and many clients share transactions at the Redis port, and each command is answered as
+# it would be alone.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use RedisPort;
+use StreamTest;
+use Test::More;
+
+my $dir = PostgreSQL::Test::Utils::tempdir();
+my $has_tls = (run_command([qw(postgres --describe-config)]))[0] =~ /^ssl_ciphers\t.*\tHIGH/m;
+
+system_or_bail(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes),
+	-subj => '/CN=server', -keyout => "$dir/server.key", -out => "$dir/server.crt");
+my ($node, $port) = port_node('sharing', streaming => 1, conf => qq{
+	listen_addresses = '127.0.0.1'
+	search_path = 'public, stream'
+	stream.max_workers = 0
+	stream.redis_backends = 8
+	synchronous_standby_names = 'absent'
+	synchronous_commit = local
+	ssl = ${\ ($has_tls ? 'on' : 'off')}
+	ssl_cert_file = '$dir/server.crt'
+	ssl_key_file = '$dir/server.key'});
+my $sql = sub { $node->safe_psql('postgres', $_[0]) };
+my $listener = listener_pid($node);
+my $client = RedisPort->login($port);
+
+# Without checkpoints, each commit that changes a stream leaves one row in the journal.
+sub commits
+{
+	my ($code) = @_;
+	my $count = 'SELECT (SELECT count(*) FROM journal_0) + (SELECT count(*) FROM journal_1)';
+	my $before = $sql->($count);
+
+	$code->();
+	return $sql->($count) - $before;
+}
+
+sub flat { return $_[0] =~ s/^[*\$]\d+\r\n//mgr =~ s/\r\n$//r =~ s/\r\n/ /gr; }
+
+sub post
+{
+	my ($to, @commands) = @_;
+
+	return $to->write_bytes(join('', map { "$_\r\n" } @commands));
+}
+
+sub pipeline
+{
+	my @commands = @_;
+
+	post($client, @commands);
+	return map { flat($client->reply) } @commands;
+}
+
+sub activity
+{
+	my ($condition) = @_;
+
+	return $sql->("SELECT count(*) FROM pg_stat_activity WHERE $condition");
+}
+
+# The listener finds the commands of all these clients at once.  They come from the code, which
+# gets a client's number.
+sub together
+{
+	my ($clients, $commands) = @_;
+
+	wait_for { activity(q{application_name LIKE 'redis %' AND wait_event <> 'transactionid'}) == 0 }
+	'the end of all turns';
+	kill('STOP', $listener);
+	post($clients->[$_], $commands->($_)) for 0 .. $#$clients;
+	kill('CONT', $listener);
+	return;
+}
+
+sub replies { return map { flat($_->reply) } @_; }
+
+subtest 'a pipeline of 100 jobs' => sub {
+	my @jobs = (
+		[ 'XADD p ID a b', 'XLEN p' ],
+		[ 'XREADGROUP GROUP g c COUNT 1 STREAMS p >', 'XPENDING p g' ],
+		[ 'XCLAIM p g d 0 ID', 'XRANGE p ID ID' ],
+		[ 'XACK p g ID', 'XDEL p ID' ],
+		[ 'XADD p * a b', 'XREADGROUP GROUP g c STREAMS p >', 'XACKDEL p g ACKED IDS 1 ID' ],
+		[ 'XADD p * a b', 'XTRIM p MAXLEN 5' ],
+		[ 'MULTI', 'XADD p * a b', 'EXPIRE p 1000', 'EXEC' ],
+		[ 'XGROUP CREATE p g 0', 'XADD p * a b', 'XADD p * odd' ]);
+
+	pipeline('XGROUP CREATE p g 0 MKSTREAM');
+	for my $job (@jobs)
+	{
+		my @commands = map { my $id = "$_-0"; map { s/\bID\b/$id/gr } @$job } 1 .. 100;
+		my $errors;
+
+		is(commits(sub { $errors = grep { /^-/ } pipeline(@commands) }), 1, "one commit: @$job");
+		is($errors, $job->[0] =~ /^XGROUP/ ? 200 : 0, 'with the right errors');
+	}
+};
+
+subtest 'a command of a pipeline answers as it would alone' => sub {
+	pipeline('XGROUP CREATE q g 0 MKSTREAM', map { "XADD q $_-0 a b" } 1 .. 3);
+	like(join('|', pipeline('XREADGROUP GROUP g c COUNT 1 STREAMS q >', 'XLEN q', 'XADD q 1 a b')),
+		qr/^q 1-0 a b\|:3\|-ERR The ID/, 'an error follows a delivery');
+	is($sql->(q{SELECT deliveries FROM pending WHERE stream = 'q'}), 1, 'which is not repeated');
+	$sql->(q{SELECT xcfgset('q', delete_acked => true)});
+	is(join('|', pipeline('XACK q g 1', 'XLEN q')), ':1|:2', 'delete_acked has acted');
+	is(join('|', pipeline('XDEL q 3', 'XSETID q 9', 'XSETID q 4')), ':1|+OK|+OK', 'XSETID');
+	pipeline('XGROUP CREATE r g 0 MKSTREAM', 'XADD r 1 a b');
+	is(join('|', pipeline('XTRIM r MAXLEN 0', 'XDELEX r ACKED IDS 1 1')), ':1|:2', 'XDELEX ACKED');
+	like((pipeline('WATCH q', 'PING', 'MULTI', 'XADD q * a b', 'EXEC'))[-1],
+		qr/^-EXECABORT/, 'a refused WATCH');
+};
+
+my @clients = map { RedisPort->login($port) } 1 .. 60;
+
+subtest 'many clients' => sub {
+	my @ids;
+	my $add = sub {
+		together(\@clients, sub { "XADD many * client $_[0]" });
+		@ids = replies(@clients);
+	};
+
+	pipeline('XGROUP CREATE many g 0 MKSTREAM');
+	cmp_ok(commits($add), '<=', 6, 'share commits');
+	is($sql->(q{SELECT id FROM xrange('many') ORDER BY (fields->>'client')::int}),
+		join("\n", @ids), 'and each gets the id of its own entry');
+
+	$clients[$_]->call(qw(HELLO 3)) for 30 .. 59;
+	my $read = sub {
+		together(\@clients, sub {
+			my $group = $_[0] % 2 ? 'none' : 'g';
+
+			"XREADGROUP GROUP $group c$_[0] COUNT 1 BLOCK 0 STREAMS many >"
+		});
+		@ids = map { $_->reply } @clients;
+	};
+	cmp_ok(commits($read), '<=', 6, 'so do reads');
+	is(join('', map { substr($_, 0, 1) } @ids), '*-' x 15 . '%-' x 15,
+		'each with its own error and protocol');
+	is($sql->(q{SELECT count(DISTINCT consumer), max(deliveries)
+			FROM pending WHERE stream = 'many'}),
+		'30|1', q{another client's error is no failed attempt});
+
+	together(\@clients, sub { ('MULTI', "XADD m$_[0] 1 a b", 'XLEN many', 'EXEC') });
+	is((grep { join('|', replies(($_) x 4)) eq '+OK|+QUEUED|+QUEUED|1-0 :60' } @clients),
+		60, 'MULTI');
+};
+
+subtest 'a command that waits' => sub {
+	my $holder = $node->background_psql('postgres');
+	my @waiting = @clients[ 20, 40 ];
+	my @others = @clients[ grep { $_ != 20 && $_ != 40 } 0 .. 59 ];
+
+	$holder->query_safe(q{BEGIN; SELECT xsetid('m0', '5-0')});
+	together(\@clients, sub { $_[0] == 20 || $_[0] == 40 ? 'XADD m0 * a b' : 'XADD many * a b' });
+	is((grep { /^\d+-\d+$/ } replies(@others)), 58, 'holds up no other client');
+	is((grep { $_->readable } @waiting), 0, 'and is not answered');
+	post($client, 'XADD m1 2 a b', 'XADD m0 * a b');
+	is(flat($client->reply) . $sql->(q{SELECT xlen('m1')}), '2-02', 'nor its own pipeline');
+	$holder->quit;
+	is((grep { /^\d+-\d+$/ } replies(@waiting, $client)), 3, 'until the other transaction ends');
+};
+
+subtest 'roles' => sub {
+	port_role($node, 'guest');
+	my @mixed = map { ($_, RedisPort->login($port, 'guest')) } @clients[ 0 .. 19 ];
+
+	together(\@mixed, sub { 'XADD many * a b' });
+	is(join('', map { /^-NOPERM/ ? 'n' : 'y' } replies(@mixed)),
+		'yn' x 20, 'keep their privileges');
+
+	my @old = @mixed[ grep { $_ % 2 } 0 .. 39 ];
+	$sql->(q{ALTER ROLE guest PASSWORD 'new'});
+	my @new = map { RedisPort->connect($port) } 1 .. 10;
+	$_->call(qw(AUTH guest new)) for @new;
+	together([ @new, @old ], sub { 'XADD guests * a b' });
+	is((grep { $_ eq '' } replies(@old)), 20, 'a client cannot use the login of another');
+	is((grep { /^\d+-\d+$/ } replies(@new)) . $sql->(q{SELECT xlen('guests')}),
+		'1010', 'and its command does not run');
+};
+
+subtest 'a large reply' => sub {
+	my @readers = @clients[ 0 .. 9 ];
+
+	pipeline('XGROUP CREATE large g 0 MKSTREAM');
+	$sql->(q{SELECT xadd('large', fields('f', repeat('x', 8000000)))});
+	together(\@readers,
+		sub { $_[0] == 7 ? ('XREADGROUP GROUP g c COUNT 1 STREAMS large >', 'ECHO end') : 'PING' });
+	my ($slow) = splice(@readers, 7, 1);
+	is((grep { $_ eq '+PONG' } replies(@readers)), 9, 'that is not read holds up nobody');
+	is(($slow->reply =~ tr/x//) . flat($slow->reply), '8000000end', 'and arrives whole');
+};
+
+subtest 'TLS' => sub {
+	plan skip_all => 'the server is built without SSL' unless $has_tls;
+	my @secure = map {
+		RedisPort->login($port, 'app',
+			tls => { SSL_ca_file => "$dir/server.crt", SSL_verifycn_name => 'server' })
+	} 1 .. 30;
+	my $add = sub {
+		together(\@secure, sub { 'XADD many * a b' });
+		is((grep { /^\d+-\d+$/ } replies(@secure)), 30, 'all are answered');
+	};
+
+	cmp_ok(commits($add), '<=', 6, 'and share commits');
+};
+
+subtest 'a reply follows its commit' => sub {
+	port_role($node, 'careful');
+	$sql->('ALTER ROLE careful SET synchronous_commit = on');
+	my @careful = map { RedisPort->login($port, 'careful') } 1 .. 20;
+
+	together(\@careful, sub { "XADD careful$_[0] * a b" });
+	wait_for { activity(q{wait_event = 'SyncRep'}) == 5 } 'four turns and a round that commit';
+	is(activity(q{application_name = 'redis shared'}), 1, 'the round is shown');
+	is((grep { $_->readable } @careful), 0, 'nobody is answered before the standby has confirmed');
+	$sql->(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'});
+	is((grep { $_ eq '' } replies(@careful)), 20, 'nor if the backend is terminated');
+};
+
+is($sql->('SELECT count(*) FROM xcheck()'), 0, 'nothing is corrupt');
+done_testing();
