@@ -14,12 +14,24 @@ CREATE PROCEDURE settle_once(id streamid, f streamfields) LANGUAGE sql AS $$
 	SELECT settle('redis', 'workers', 'done', id, f) FROM new
 $$;
 
+-- A crowd of clients, some of them slow, shares transactions.  They work like the above, and add
+-- entries with unique tickets.  A kill may take a reply, but not an entry that has had one.
+SELECT xcreate('redis.crowd');
+CREATE TABLE redis_answered (id streamid, ticket text);
+CREATE VIEW covered.redis_crowd AS SELECT FROM redis_answered;
+CREATE VIEW checks."an answered XADD has added its client's entry" AS
+	SELECT * FROM redis_answered EXCEPT SELECT id, fields->>'ticket' FROM xrange('redis.crowd');
+CREATE VIEW checks."no XADD has run twice" AS
+	SELECT fields->>'ticket' FROM xrange('redis.crowd') GROUP BY 1 HAVING count(*) > 1;
+
 GRANT EXECUTE ON PROCEDURE stream.redis_serve TO redis_user;
 SELECT xgrant('redis', 'UPDATE', 'redis_user'), xgrant('redis.relayed', 'INSERT', 'redis_user');
+SELECT xgrant('redis.crowd', 'INSERT', 'redis_user');
 
-INSERT INTO client VALUES ('redis', 'consume', 2, 10);
+INSERT INTO client VALUES ('redis', 'consume', 2, 10), ('redis_crowd', 'produce', 1, 300);
 INSERT INTO action VALUES
 	('producer', 2, $$CALL produce('redis', 20)$$),
 	('consumer', 1, $$CALL consume('redis', 'relay', 100, key => 'redis.relayed')$$);
 INSERT INTO action (client, weight, statement, mode) VALUES
-	('redis', 2, 'relay', 'redis'), ('redis', 2, 'work', 'redis'), ('redis', 1, 'reclaim', 'redis');
+	('redis', 2, 'relay', 'redis'), ('redis', 2, 'work', 'redis'), ('redis', 1, 'reclaim', 'redis'),
+	('redis_crowd', 1, 'crowd_add', 'redis'), ('redis_crowd', 1, 'crowd_work', 'redis');
