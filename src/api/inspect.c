@@ -49,32 +49,52 @@ view_deadline(void)
 	return GetCurrentTimestamp() + VIEW_WAIT_MS * 1000;
 }
 
-static int
-compare_refs(const void *a, const void *b)
+typedef struct NamedRef
 {
-	int64		x = ((const StreamRef *) a)->id;
-	int64		y = ((const StreamRef *) b)->id;
+	KeyArg		key;
+	StreamRef	ref;
+} NamedRef;
+
+static int
+by_stream(const void *a, const void *b)
+{
+	int64		x = ((const NamedRef *) a)->ref.id;
+	int64		y = ((const NamedRef *) b)->ref.id;
 
 	return (x > y) - (x < y);
 }
 
-/* Like strm_registry_list.  A stream has two names while it is being renamed. */
+static int
+by_name(const void *a, const void *b)
+{
+	KeyArg		x = ((const NamedRef *) a)->key;
+	KeyArg		y = ((const NamedRef *) b)->key;
+	int			cmp = memcmp(x.name, y.name, Min(x.len, y.len));
+
+	return cmp != 0 ? cmp : (int) x.len - (int) y.len;
+}
+
+/* Like strm_registry_list, and in its order.  A stream has two names while it is being renamed. */
 static int
 find_named(Db *db, const StreamNames *names, StreamRef **refs)
 {
+	NamedRef   *found = palloc(names->n * sizeof(NamedRef));
 	int			n = 0;
 
-	*refs = palloc(names->n * sizeof(StreamRef));
 	for (const KeyArg *key = names->keys; key < names->keys + names->n; key++)
 	{
-		StreamRef  *ref = &(*refs)[n];
-
 		CHECK_FOR_INTERRUPTS();
-		ref->ss = strm_registry_find(db, key->name, key->len, &ref->id);
-		n += ref->ss != NULL;
+		found[n].key = *key;
+		found[n].ref.ss = strm_registry_find(db, key->name, key->len, &found[n].ref.id);
+		n += found[n].ref.ss != NULL;
 	}
-	qsort(*refs, n, sizeof(StreamRef), compare_refs);
-	return (int) qunique(*refs, n, sizeof(StreamRef), compare_refs);
+	qsort(found, n, sizeof(NamedRef), by_stream);
+	n = (int) qunique(found, n, sizeof(NamedRef), by_stream);
+	qsort(found, n, sizeof(NamedRef), by_name);
+	*refs = palloc(n * sizeof(StreamRef));
+	for (int i = 0; i < n; i++)
+		(*refs)[i] = found[i].ref;
+	return n;
 }
 
 /* For each live stream for which the caller has the privileges `need`, call
