@@ -474,25 +474,6 @@ api_pending_summary(GroupRef group, GroupView *v, ConsumerView **consumers)
 	return v->pending > 0 ? strm_consumers_view(&gt, consumers) : 0;
 }
 
-int
-api_pending(GroupRef group, const PendingRequest *f, PendingView **views)
-{
-	Db		   *db = strm_use("xpending()", false);
-	GroupTarget gt;
-	GroupView	v;
-	int			n = 0;
-
-	open_group(db, group.key, group.name, PRIV_SELECT, false, &gt);
-	if (f->count > 0)
-		n = strm_pending_view(&gt, f->from, f->to, f->count, f->consumer.name, f->consumer.len,
-							  f->consumer.name != NULL, f->min_idle, views);
-	else if (!strm_group_view(&gt, &v))
-		n = -1;
-	if (n < 0)
-		strm_raise_no_group(&gt);
-	return n;
-}
-
 /* --- the database --- */
 
 List *

@@ -35,15 +35,6 @@ typedef struct Actor
 	bool		exclusive;
 } Actor;
 
-typedef struct PendingRequest
-{
-	StreamId	from;
-	StreamId	to;
-	int64		count;
-	NameArg		consumer;		/* name NULL: all */
-	uint64		min_idle;
-} PendingRequest;
-
 /* The only streams to visit, in any order.  A NULL pointer to this means all. */
 typedef struct StreamNames
 {
@@ -68,9 +59,8 @@ extern void api_stream_info(const char *command, KeyArg key, Target *t, View *v)
 extern int	api_groups(KeyArg key, GroupView **views);
 extern int	api_consumers(GroupRef group, ConsumerView **views);
 
-/* XPENDING, likewise.  Both return the length of their array. */
+/* XPENDING without a range, likewise.  Returns the number of consumers. */
 extern int	api_pending_summary(GroupRef group, GroupView *v, ConsumerView **consumers);
-extern int	api_pending(GroupRef group, const PendingRequest *f, PendingView **views);
 
 /* String nodes: the visible streams, and those that this transaction has used. */
 extern List *api_stream_names(Db *db);

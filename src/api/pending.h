@@ -5,7 +5,16 @@
 #ifndef STREAM_API_PENDING_H
 #define STREAM_API_PENDING_H
 
-#include "api/inspect.h"
+#include "api/api.h"
+
+typedef struct PendingRequest
+{
+	StreamId	from;
+	StreamId	to;
+	int64		count;
+	NameArg		consumer;		/* name NULL: all */
+	uint64		min_idle;
+} PendingRequest;
 
 /* Called with no lock held, in a memory context that is reset now and then.  now is in ms. */
 typedef void (*PendingEmit) (void *arg, const PendingView *row, uint64 now);

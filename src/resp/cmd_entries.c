@@ -211,7 +211,7 @@ static void
 run_range(RespCall *call, bool reverse)
 {
 	RangeArgs	range = {.key = call_key(call, 1), .reverse = reverse, .count = COUNT_ALL};
-	EntryArray	entries = entry_array_begin(call);
+	EntryArray	entries;
 
 	range.lo = call_bound(call, reverse ? 3 : 2, false);
 	range.hi = call_bound(call, reverse ? 2 : 3, true);
@@ -221,7 +221,7 @@ run_range(RespCall *call, bool reverse)
 			fail_syntax();
 		range.count = call_int(call, ++i, NULL);
 	}
-	api_range(&range, &entries.sink);
+	entries = entry_array_of_range(call, &range);
 	if (range.count <= 0 && api_exists(range.key))
 		reply_null_array(call);
 	else

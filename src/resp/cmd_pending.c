@@ -6,6 +6,7 @@
 
 #include "api/consume.h"
 #include "api/inspect.h"
+#include "api/pending.h"
 #include "resp/reply.h"
 
 #define AUTOCLAIM_COUNT_MAX	(PG_INT64_MAX / 16)
@@ -240,14 +241,22 @@ parse_pending_range(const RespCall *call)
 	return request;
 }
 
+static void
+reply_record(void *call, const PendingView *row, uint64 now)
+{
+	reply_array(call, 4);
+	reply_id(call, row->id);
+	reply_bulk(call, row->owned ? row->consumer : "", row->owned ? row->consumer_len : 0);
+	reply_int(call, row->owned ? (int64) (now - Min(now, row->time)) : -1);
+	reply_int(call, (int64) row->deliveries);
+}
+
 void
 cmd_xpending(RespCall *call)
 {
 	GroupRef	group = call_group(call, 1);
 	PendingRequest request;
-	PendingView *rows = NULL;
-	uint64		now;
-	int			count;
+	int			position = reply_position(call);
 
 	if (call->argc == 3)
 	{
@@ -255,15 +264,5 @@ cmd_xpending(RespCall *call)
 		return;
 	}
 	request = parse_pending_range(call);
-	count = api_pending(group, &request, &rows);
-	now = strm_now_ms();
-	reply_array(call, count);
-	for (const PendingView *row = rows; row < rows + count; row++)
-	{
-		reply_array(call, 4);
-		reply_id(call, row->id);
-		reply_bulk(call, row->owned ? row->consumer : "", row->owned ? row->consumer_len : 0);
-		reply_int(call, row->owned ? (int64) (now - Min(now, row->time)) : -1);
-		reply_int(call, (int64) row->deliveries);
-	}
+	reply_array_at(call, position, api_each_pending(group, &request, reply_record, call));
 }

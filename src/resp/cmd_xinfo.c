@@ -9,6 +9,7 @@
 
 #include "api/fetch.h"
 #include "api/inspect.h"
+#include "api/pending.h"
 #include "resp/reply.h"
 
 #define FULL_COUNT_DEFAULT	10
@@ -124,27 +125,37 @@ reply_outermost(RespCall *call, const char *name, KeyArg key, bool last)
 		reply_null(call);
 }
 
+typedef struct PendingList
+{
+	RespCall   *call;
+	bool		with_owner;
+} PendingList;
+
+static void
+reply_full_record(void *arg, const PendingView *row, uint64 now)
+{
+	const PendingList *list = arg;
+	RespCall   *call = list->call;
+
+	reply_array(call, list->with_owner ? 4 : 3);
+	reply_id(call, row->id);
+	if (list->with_owner)
+		reply_bulk(call, row->owned ? row->consumer : "", row->owned ? row->consumer_len : 0);
+	reply_int(call, row->owned ? (int64) strm_clock_shown(row->time) : 0);
+	reply_int(call, (int64) row->deliveries);
+}
+
 /* The pending entries of a group, or of one consumer, whose rows omit the owner. */
 static void
 reply_full_pending(RespCall *call, GroupRef group, NameArg consumer, int64 limit)
 {
 	PendingRequest request = {STREAMID_MIN, STREAMID_MAX, limit, consumer};
-	PendingView *rows = NULL;
-	int			count = api_pending(group, &request, &rows);
+	PendingList list = {call, consumer.name == NULL};
+	int			position;
 
 	reply_string(call, "pending");
-	reply_array(call, count);
-	for (int i = 0; i < count; i++)
-	{
-		const PendingView *row = &rows[i];
-
-		reply_array(call, consumer.name == NULL ? 4 : 3);
-		reply_id(call, row->id);
-		if (consumer.name == NULL)
-			reply_bulk(call, row->owned ? row->consumer : "", row->owned ? row->consumer_len : 0);
-		reply_int(call, row->owned ? (int64) strm_clock_shown(row->time) : 0);
-		reply_int(call, (int64) row->deliveries);
-	}
+	position = reply_position(call);
+	reply_array_at(call, position, api_each_pending(group, &request, reply_full_record, &list));
 }
 
 static void
@@ -177,8 +188,8 @@ reply_full(RespCall *call, KeyArg key, bool all_fields, int64 limit)
 	int			count;
 
 	reply_string(call, "entries");
-	entries = entry_array_begin(call);
-	api_range(&(RangeArgs) {key, STREAMID_MIN, STREAMID_MAX, false, limit}, &entries.sink);
+	entries = entry_array_of_range(call,
+								   &(RangeArgs) {key, STREAMID_MIN, STREAMID_MAX, false, limit});
 	entry_array_end(&entries);
 
 	count = api_groups(key, &groups);

@@ -6,6 +6,7 @@
 
 #include "utils/memutils.h"
 
+#include "api/result_size.h"
 #include "resp/reply.h"
 #include "types/idtext.h"
 
@@ -18,11 +19,17 @@ is_resp3(const RespCall *call)
 	return call->session->client.protocol == 3;
 }
 
+static inline void
+check_size(Size size)
+{
+	if (unlikely(size > OUTPUT_MAX))
+		fail("ERR the reply would exceed 1 GB; use COUNT");
+}
+
 static inline char *
 reserve(StringInfo out, Size bytes)
 {
-	if (unlikely(out->len + bytes > OUTPUT_MAX))
-		fail("ERR the reply would exceed 1 GB; use COUNT");
+	check_size(out->len + bytes);
 	if (unlikely(out->len + bytes >= (Size) out->maxlen))
 		enlargeStringInfo(out, (int) bytes);
 	return out->data + out->len;
@@ -272,4 +279,63 @@ void
 entry_array_end(const EntryArray *array)
 {
 	reply_array_at(array->call, array->position, array->count);
+}
+
+typedef struct MeasuringSink
+{
+	EntrySink	sink;
+	RespCall   *call;
+	Size		size;			/* of the output, had the entries stayed in it */
+} MeasuringSink;
+
+static void
+measure_entry(EntrySink *sink, int key, const NodeEntry *entry, const Given *given)
+{
+	MeasuringSink *measure = (MeasuringSink *) sink;
+	StringInfo	out = &measure->call->session->output;
+	int			before = out->len;
+
+	reply_entry(measure->call, entry);
+	measure->size += out->len - before;
+	out->len = before;
+	check_size(measure->size);
+}
+
+typedef struct RangeSink
+{
+	EntryArray	array;
+	const RangeArgs *range;
+	bool		measured;
+} RangeSink;
+
+/* Once the reply is large, make sure that the rest of the range will fit. */
+static void
+put_range_entry(EntrySink *sink, int key, const NodeEntry *entry, const Given *given)
+{
+	RangeSink  *reply = (RangeSink *) sink;
+	RespCall   *call = reply->array.call;
+	MeasuringSink measure;
+	RangeArgs	rest;
+
+	put_entry(sink, key, entry, given);
+	if (reply->measured ||
+		(Size) (reply_position(call) - reply->array.position) <= RESULT_UNMEASURED_MAX)
+		return;
+	reply->measured = true;
+	measure = (MeasuringSink) {{measure_entry}, call, reply_position(call)};
+	rest = *reply->range;
+	rest.count -= reply->array.count;
+	*(rest.reverse ? &rest.hi : &rest.lo) = entry->id;
+	if (rest.reverse ? sid_prev(&rest.hi) : sid_next(&rest.lo))
+		api_range(&rest, &measure.sink);
+}
+
+EntryArray
+entry_array_of_range(RespCall *call, const RangeArgs *range)
+{
+	RangeSink	reply = {{{put_range_entry}, call, reply_position(call)}, range};
+
+	api_range(range, &reply.array.sink);
+	reply.array.sink.put = put_entry;
+	return reply.array;
 }

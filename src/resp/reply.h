@@ -8,6 +8,7 @@
 #ifndef STREAM_RESP_REPLY_H
 #define STREAM_RESP_REPLY_H
 
+#include "api/fetch.h"
 #include "resp/command.h"
 
 extern void reply_status(RespCall *call, const char *constant);
@@ -56,6 +57,9 @@ typedef struct EntryArray
 } EntryArray;
 
 extern EntryArray entry_array_begin(RespCall *call);
+
+/* Begin one with the entries of a range.  Too many are refused before they fill memory. */
+extern EntryArray entry_array_of_range(RespCall *call, const RangeArgs *range);
 extern void entry_array_end(const EntryArray *array);
 
 #endif							/* STREAM_RESP_REPLY_H */

@@ -12,6 +12,7 @@
 #include "utils/memutils.h"
 
 #include "api/fetch.h"
+#include "api/inspect.h"
 #include "api/pending.h"
 #include "api/result_size.h"
 #include "sqlfn/groupfn.h"

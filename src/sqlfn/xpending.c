@@ -11,6 +11,7 @@
 #include "utils/jsonb.h"
 #include "utils/numeric.h"
 
+#include "api/inspect.h"
 #include "api/pending.h"
 #include "sqlfn/groupfn.h"
 

@@ -136,6 +136,20 @@ sub capped_command
 	return $reply;
 }
 
+for my $command ('XRANGE wide - +', 'XREVRANGE wide + -', 'XINFO STREAM wide FULL COUNT 0')
+{
+	like(capped_command(48, split ' ', $command), qr/^-ERR the reply would exceed 1 GB/, $command);
+}
+for my $command ('XRANGE wide - +', 'XREVRANGE wide + -')
+{
+	my $reply = capped_command(48, split(' ', $command), 'COUNT', 5000);
+	my %ids = map { $_ => 1 } $reply =~ /^(\d+-\d+)\r$/mg;
+
+	is(substr($reply, 0, 5) . ' ' . keys %ids, '*5000 5000', "$command, measured and sent");
+}
+is(substr(capped_command(24, qw(XPENDING long g - + 200000)), 0, 9), "*200000\r\n", 'XPENDING');
+is(scalar(() = capped_command(16, qw(XINFO STREAM crowd FULL)) =~ /^seen-time\r$/mg),
+	4000, 'XINFO STREAM FULL with many consumers');
 like(capped_command(48, 'DUMP', 'wide'), qr/^-ERR stream "wide" is too large/, 'DUMP');
 like(capped_command(48, 'RESTORE', 'unpacked', 0, compressed_entry(200)),
 	qr/^-OOM .*stream\.memory/, 'RESTORE');
