@@ -15,6 +15,7 @@
 #include "utils/timestamp.h"
 
 #include "store/patience.h"
+#include "xact/client.h"
 #include "xact/xact.h"
 
 typedef struct Wait
@@ -64,6 +65,6 @@ strm_wait_xact(TransactionId xid, TimestampTz until)
 		strm_wait_holder(xid);
 	else
 		ended = wait_for_ms(xid, (int) Min(left, INT_MAX));
-	CHECK_FOR_INTERRUPTS();
+	client_check();
 	return ended;
 }

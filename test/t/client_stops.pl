@@ -114,6 +114,20 @@ for my $call (@group_calls)
 	wait_for_exit();
 }
 
+# A read also waits for a transaction that has the stream to itself.
+reset_stream();
+sql($add);
+my $admin = background($node, q{BEGIN; SELECT xsetid('s', '5-0');
+	SELECT FROM xread('go', '0', block => '0'); COMMIT;});
+wait_for { sql(q{SELECT count(*) FROM pg_stat_activity
+	WHERE backend_type = 'client backend' AND wait_event_type = 'Extension'}) } 'the change';
+my ($socket) = start_waiting($group_calls[0], 'Lock');
+close $socket;
+sql(q{SELECT xadd('go', fields('n', 1))});
+$admin->();
+wait_for_exit();
+is(sql($next), '1-0|0', 'a read whose client left during a lock wait takes nothing');
+
 # What JDBC's setMaxRows and asyncpg's fetchrow send: Parse, Bind, Execute with a limit, Sync.
 for (['', 'DDs', '3-0|0'], ['ORDER BY id DESC', 'DDsE', "1-0|0\n2-0|0\n3-0|0"])
 {
@@ -121,8 +135,7 @@ for (['', 'DDs', '3-0|0'], ['ORDER BY id DESC', 'DDsE', "1-0|0\n2-0|0\n3-0|0"])
 
 	reset_stream();
 	sql(q{SELECT xadd('s', fields('n', n), n || '-0') FROM generate_series(1, 3) n});
-	my $socket = connect_raw();
-
+	$socket = connect_raw();
 	send_message($socket, 'P', "\0SELECT id FROM xconsume('s', 'g', 'c') $order\0" . pack('n', 0));
 	send_message($socket, 'B', "\0\0" . pack('n3', 0, 0, 0));
 	send_message($socket, 'E', "\0" . pack('N', 2));
