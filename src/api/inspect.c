@@ -98,8 +98,8 @@ find_named(Db *db, const StreamNames *names, StreamRef **refs)
 }
 
 /* For each live stream for which the caller has the privileges `need`, call
- * visit, the lock held shared, then emit.  until: as in strm_look. */
-static void
+ * visit, the lock held shared, then emit.  until: as in strm_look.  Returns how many it examined. */
+static int
 each_stream(Db *db, const StreamNames *only, uint32 need, TimestampTz until,
 			void (*visit) (SharedStream *ss, void *arg), void (*emit) (void *arg), void *arg)
 {
@@ -134,6 +134,7 @@ each_stream(Db *db, const StreamNames *only, uint32 need, TimestampTz until,
 		strm_unlock(ss);
 		emit(arg);
 	}
+	return n;
 }
 
 /* --- by name --- */
@@ -259,14 +260,15 @@ grants_emit(void *arg)
 						strm_privileges_text(rights.grant[i].mask));
 }
 
-void
+int
 api_each_stream(const StreamNames *only, StreamEmit emit, void *arg)
 {
 	Db		   *db = api_use_for_view("view stream.streams");
 	StreamRow	row = {.emit = emit, .arg = arg};
 
-	if (db != NULL)
-		each_stream(db, only, PRIV_SELECT, view_deadline(), stream_visit, stream_emit, &row);
+	if (db == NULL)
+		return 0;
+	return each_stream(db, only, PRIV_SELECT, view_deadline(), stream_visit, stream_emit, &row);
 }
 
 void

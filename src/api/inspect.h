@@ -48,8 +48,9 @@ typedef void (*GrantEmit) (void *arg, KeyArg key, Oid grantee, const char *privi
 typedef void (*ActorEmit) (void *arg, GroupRef where, const Actor *actor);
 typedef void (*GroupEmit) (void *arg, GroupTarget *gt, const GroupView *v, uint64 now);
 
-/* The streams that the caller may read; all for members of pg_monitor. */
-extern void api_each_stream(const StreamNames *only, StreamEmit emit, void *arg);
+/* The streams that the caller may read; all for members of pg_monitor.  The first returns how many
+ * it examined, readable or not. */
+extern int	api_each_stream(const StreamNames *only, StreamEmit emit, void *arg);
 extern void api_each_grant(const StreamNames *only, GrantEmit emit, void *arg);
 extern void api_each_actor(ActorEmit emit, void *arg);
 extern void api_each_group(const char *what, const StreamNames *only, GroupEmit emit, void *arg);

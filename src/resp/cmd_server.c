@@ -182,13 +182,31 @@ count_stream(void *arg, const StreamInfo *info)
 	keyspace->total_ttl += (double) (deadline - Min(deadline, keyspace->now));
 }
 
+/* Clients send INFO when they connect, so a count of this many streams serves for a while. */
+#define KEYSPACE_MANY		1000
+#define KEYSPACE_REUSE_MS	10000
+
+static Keyspace
+count_keyspace(void)
+{
+	static Keyspace last;
+	static Oid	reusable_by;
+	uint64		now = (uint64) api_expiry_clock();
+
+	if (reusable_by == GetUserId() && now - last.now < KEYSPACE_REUSE_MS)
+		return last;
+	reusable_by = InvalidOid;
+	last = (Keyspace) {.now = now};
+	if (api_each_stream(NULL, count_stream, &last) > KEYSPACE_MANY)
+		reusable_by = GetUserId();
+	return last;
+}
+
 static void
 info_keyspace(StringInfo out, RespSession *session)
 {
-	Keyspace	keyspace = {.now = (uint64) api_expiry_clock()};
+	Keyspace	keyspace = session->client.database_denied ? (Keyspace) {0} : count_keyspace();
 
-	if (!session->client.database_denied)
-		api_each_stream(NULL, count_stream, &keyspace);
 	if (keyspace.keys > 0)
 		appendStringInfo(out, "db%d:keys=%lld,expires=%lld,avg_ttl=%.0f\r\n",
 						 session->client.database, keyspace.keys, keyspace.expires,

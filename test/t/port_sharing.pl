@@ -221,5 +221,17 @@ subtest 'a reply follows its commit' => sub {
 	is((grep { $_ eq '' } replies(@careful)), 20, 'nor if the backend is terminated');
 };
 
+subtest 'INFO counts many streams only now and then' => sub {
+	my $growth = sub {
+		my @keys = map { /:keys=(\d+)/ } pipeline('INFO', "XADD $_[0] * a b", 'INFO');
+
+		return $keys[1] - $keys[0];
+	};
+
+	is($growth->('few'), 1, 'few are counted each time');
+	$sql->(q{SELECT count(xcreate('user:' || n)) FROM generate_series(1, 1000) n});
+	is($growth->('many'), 0, 'many are not, even if they belong to another role');
+};
+
 is($sql->('SELECT count(*) FROM xcheck()'), 0, 'nothing is corrupt');
 done_testing();
