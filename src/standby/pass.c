@@ -83,6 +83,12 @@ lock_unless_covered(StandbyDb *standby, uint64 stamp)
 	return locked;
 }
 
+void
+pass_lock(StandbyDb *standby)
+{
+	(void) lock_unless_covered(standby, 0);
+}
+
 /*
  * Returns a table that is locked and must be waited for, or InvalidOid.  A journal that is being
  * truncated is left out: on a delayed standby, that lock lasts as long as the delay.

@@ -81,6 +81,7 @@ typedef struct StandbyDb
 	pg_atomic_uint64 polled_at; /* when the background task was last requested, */
 	pg_atomic_uint64 polled_lsn;	/* and how far it has followed replay */
 	pg_atomic_uint32 has_holders;	/* the primary is known to report reservations */
+	pg_atomic_uint64 created;	/* when the database that memory follows was created */
 
 	/* protected by busy */
 	uint64		passes;			/* begun */
@@ -164,6 +165,7 @@ extern void pass_run(Db *db, uint64 stamp);
 extern void pass_promote(Db *db);
 
 extern bool pass_running(void); /* in this process */
+extern void pass_lock(StandbyDb *standby);
 extern bool pass_try_lock(StandbyDb *standby);
 extern void pass_unlock(StandbyDb *standby);
 

@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include <sys/stat.h>
+
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "miscadmin.h"
@@ -51,12 +53,30 @@ standby_init(StandbyDb *standby)
 	pg_atomic_init_u64(&standby->polled_at, 0);
 	pg_atomic_init_u64(&standby->polled_lsn, 0);
 	pg_atomic_init_u32(&standby->has_holders, 0);
+	pg_atomic_init_u64(&standby->created, 0);
+}
+
+/*
+ * When this database's directory was created, in ns.  That tells it from an earlier one with the
+ * same OID.  Its row in pg_database would not do, because ALTER DATABASE and GRANT replace it.
+ */
+static uint64
+database_created(void)
+{
+	char	   *path = psprintf("%s/PG_VERSION", DatabasePath);
+	struct stat st;
+
+	if (stat(path, &st) != 0)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", path)));
+	pfree(path);
+	return (uint64) st.st_mtim.tv_sec * 1000000000 + st.st_mtim.tv_nsec;
 }
 
 static void
 activate(Db *db)
 {
 	uint32		expected = LOAD_NONE;
+	uint64		created = database_created();
 	bool		allocated;
 
 	LWLockAcquire(strm_registry_lock(), LW_EXCLUSIVE);
@@ -67,6 +87,8 @@ activate(Db *db)
 			standby_init(standby_of(db));
 	}
 	allocated = db->standby != 0;
+	if (allocated)
+		pg_atomic_write_u64(&standby_of(db)->created, created);
 	LWLockRelease(strm_registry_lock());
 	if (!allocated)
 		strm_raise_full();
@@ -294,25 +316,56 @@ standby_databases(void)
 	return databases;
 }
 
-void
-standby_discard(Db *db, LoadState load)
+static void
+discard_locked(Db *db, LoadState load)
 {
 	StandbyDb  *standby = standby_of(db);
 	Replica    *replica;
 
-	if (!pass_try_lock(standby))
+	if (!standby_active(db))
 		return;
-	if (standby_active(db))
-	{
-		pg_atomic_write_u64(&standby->stamp, 0);
-		while ((replica = replica_after(standby, NULL)) != NULL)
-			replica_drop(standby, replica);
-		replicas_forget(standby);
-		standby->lsn = InvalidXLogRecPtr;
-		standby->whole = (SavedWhole) {0};
-		pg_atomic_write_u32(&db->in_use, 0);
-		strm_registry_discard(db->dboid, db->catalog, load);
-	}
-	pass_unlock(standby);
+	pg_atomic_write_u64(&standby->stamp, 0);
+	while ((replica = replica_after(standby, NULL)) != NULL)
+		replica_drop(standby, replica);
+	replicas_forget(standby);
+	standby->lsn = InvalidXLogRecPtr;
+	standby->whole = (SavedWhole) {0};
+	pg_atomic_write_u32(&db->in_use, 0);
+	strm_registry_discard(db->dboid, db->catalog, load);
+}
+
+void
+standby_discard(Db *db, LoadState load)
+{
+	if (!pass_try_lock(standby_of(db)))
+		return;
+	discard_locked(db, load);
+	pass_unlock(standby_of(db));
 	strm_wake_flush();
+}
+
+Db *
+standby_current_db(Oid catalog)
+{
+	Db		   *db = strm_db_get(MyDatabaseId, catalog);
+	uint32		load = pg_atomic_read_u32(&db->load);
+	uint64		created;
+
+	pg_read_barrier();
+	if ((load != LOAD_STANDBY && load != LOAD_GONE) || db->standby == 0)
+		return db;
+	created = database_created();
+	if (pg_atomic_read_u64(&standby_of(db)->created) == created)
+		return db;
+
+	/* Another process may have retired or reloaded it meanwhile. */
+	pass_lock(standby_of(db));
+	if (db->catalog == catalog && pg_atomic_read_u64(&standby_of(db)->created) != created)
+	{
+		discard_locked(db, LOAD_GONE);
+		strm_registry_retire(MyDatabaseId, catalog);
+	}
+	pass_unlock(standby_of(db));
+	strm_wake_flush();
+	return strm_db_get(MyDatabaseId, catalog);
 }

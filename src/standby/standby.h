@@ -24,6 +24,12 @@ standby_active(Db *db)
 }
 
 /*
+ * Like strm_db_get for the current database.  First retires what a standby still has of a dropped
+ * database with the same OID.
+ */
+extern Db  *standby_current_db(Oid catalog);
+
+/*
  * Bring memory up to date with a snapshot; NULL: with all that was replayed.  After a promotion,
  * make the streams writable.  Needs a transaction, and no lightweight lock may be held.
  */

@@ -30,7 +30,7 @@ worker_find_streams(void)
 	Db		   *current;
 
 	AcceptInvalidationMessages();
-	current = worker_has_extension() ? strm_db_get(MyDatabaseId, strm_catalog_oid()) : NULL;
+	current = worker_has_extension() ? standby_current_db(strm_catalog_oid()) : NULL;
 	for (int i = 0; i < list_length(followed); i++)
 	{
 		Db		   *db = list_nth(followed, i);

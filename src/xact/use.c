@@ -126,7 +126,7 @@ strm_use(const char *command, bool write)
 	}
 	catalog = strm_catalog_oid();
 	if (db == NULL || db->catalog != catalog || db->dboid != MyDatabaseId)
-		db = used_db = strm_db_get(MyDatabaseId, catalog);
+		db = used_db = standby_current_db(catalog);
 
 	/*
 	 * not asked of their streams: without a part in one its place is not kept, and may hold a

@@ -167,4 +167,35 @@ ok((wait_for { ask($standby, 'SELECT count(*) FROM tasks') == 0 } 'the tasks'),
 unlike(slurp_file($standby->logfile, $logged), qr/FATAL: .*database .* does not exist/,
 	'and no worker is started for it');
 
+# --- a database is dropped and copied again under its OID ---
+
+my $append = q{SELECT xadd('s', '{"a":1}')};
+
+# Replay does both in one go, so that the launcher is unlikely to see the database missing.
+sub copy_again
+{
+	ask($standby, 'SELECT pg_wal_replay_pause()');
+	ask($primary, 'DROP DATABASE IF EXISTS work; CREATE DATABASE work TEMPLATE golden OID 50000');
+	ask($standby, 'SELECT pg_wal_replay_resume()');
+	return;
+}
+
+ask($primary, 'CREATE DATABASE golden');
+ask($primary, "CREATE EXTENSION stream; $append", 'golden');
+for my $n (1, 2)
+{
+	copy_again();
+	agrees("copy $n", 'work');
+	ask($primary, $append, 'work');
+	agrees("a write to copy $n", 'work');
+}
+
+$reader = background($standby, q{CALL xwait('s', '$')}, dbname => 'work');
+wait_for { ask($standby, 'SELECT count(*) FROM activity', 'work') == 1 } 'xwait';
+ask($primary, 'DROP EXTENSION stream CASCADE', 'work');
+replay($primary, $standby);
+like(($reader->())[1], qr/55000/, 'the extension is dropped first');
+copy_again();
+agrees('the next copy has it again', 'work');
+
 done_testing();
