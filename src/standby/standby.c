@@ -56,6 +56,10 @@ standby_init(StandbyDb *standby)
 	pg_atomic_init_u64(&standby->created, 0);
 }
 
+#ifdef __APPLE__
+#define st_mtim st_mtimespec
+#endif
+
 /*
  * When this database's directory was created, in ns.  That tells it from an earlier one with the
  * same OID.  Its row in pg_database would not do, because ALTER DATABASE and GRANT replace it.

@@ -43,7 +43,7 @@ sub worker { return park("XREADGROUP GROUP g w COUNT 1 BLOCK 0 $_[0] STREAMS job
 # The check of the role repeats one read a second, so it reaches no later reader in time.
 my @idle = park(map { "XREAD BLOCK 0 STREAMS idle$_ \$" } 1 .. 200);
 my ($before, $began) = (turns($node), time);
-$sql->('SELECT pg_sleep(1)');
+wait_for { turns($node) >= $before + 2 } 'two checks of the role';
 cmp_ok(turns($node) - $before, '<=', time - $began + 2, '200 idle readers take a turn a second');
 
 my $reader = park('XREAD BLOCK 0 STREAMS ' . join(' ', (map { "s$_" } 1 .. 20), ('0') x 20));
@@ -106,8 +106,9 @@ wait_port($port);
 ($client, $parked) = (RedisPort->login($port), 0);
 @idle = park(map { "XREAD BLOCK 0 STREAMS idle$_ 0" } 1 .. 50);
 ($before, $began) = (turns($standby), time);
-$sql->(q{SELECT xadd('idle50', '1-1', 'a', 'b'), pg_sleep(0.5)});
+$sql->(q{SELECT xadd('idle50', '1-1', 'a', 'b')});
 woken($idle[-1], qr/1-1/, 'a reader on a standby is woken');
+wait_for { turns($standby) >= $before + 5 } 'five turns';
 cmp_ok(turns($standby) - $before, '<=', 10 * (time - $began + 1) + 2,
 	'and all of them together take ten turns a second');
 

@@ -1,4 +1,4 @@
-# A blocked reader does not sleep through a job that a failure or a removal has freed.
+# A blocked reader wakes for a job that a failure or a removal has freed.
 use strict;
 use warnings FATAL => 'all';
 
