@@ -1594,7 +1594,8 @@ test_refused(void)
 	for (int kind = 0; kind < 256; kind++)
 	{
 		head[0] = (uint8_t) kind;
-		CHECK_EQ(gop_read(&g, head, sizeof(head)), kind == GOP_DESTROY ? sizeof(head) : 0);
+		CHECK_EQ(gop_read(&g, head, sizeof(head)),
+				 kind == GOP_DESTROY || kind == GOP_PAUSE ? sizeof(head) : 0);
 	}
 	head[0] = GOP_DESTROY;
 	head[4] = head[5] = 0;
