@@ -98,7 +98,8 @@ find_named(Db *db, const StreamNames *names, StreamRef **refs)
 }
 
 /* For each live stream for which the caller has the privileges `need`, call
- * visit, the lock held shared, then emit.  until: as in strm_look.  Returns how many it examined. */
+ * visit, the lock held shared, then emit.  until: as in strm_look.  Returns how
+ * many it examined. */
 static int
 each_stream(Db *db, const StreamNames *only, uint32 need, TimestampTz until,
 			void (*visit) (SharedStream *ss, void *arg), void (*emit) (void *arg), void *arg)

@@ -205,8 +205,10 @@ count_keyspace(void)
 static void
 info_keyspace(StringInfo out, RespSession *session)
 {
-	Keyspace	keyspace = session->client.database_denied ? (Keyspace) {0} : count_keyspace();
+	Keyspace	keyspace = {0};
 
+	if (!session->client.database_denied)
+		keyspace = count_keyspace();
 	if (keyspace.keys > 0)
 		appendStringInfo(out, "db%d:keys=%lld,expires=%lld,avg_ttl=%.0f\r\n",
 						 session->client.database, keyspace.keys, keyspace.expires,

@@ -30,7 +30,8 @@ refuse_value(const char *name, const JsonbValue *v, const char *expected)
 	ereport(ERROR,
 			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 			 errmsg("option \"%s\" must be %s", name, expected),
-			 errdetail("The value is %.*s.", pg_mbcliplen(shown, (int) strlen(shown), 200), shown)));
+			 errdetail("The value is %.*s.",
+					   pg_mbcliplen(shown, (int) strlen(shown), 200), shown)));
 }
 
 Options
