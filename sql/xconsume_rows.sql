@@ -88,6 +88,28 @@ SELECT outcome();
 SELECT * FROM in_plpgsql() LIMIT 3;
 SELECT outcome();
 
+-- A loop that only returns the rows is like RETURN QUERY.  One that works on them has taken them.
+CREATE FUNCTION relays() RETURNS TABLE(job streamid) LANGUAGE plpgsql AS $$
+DECLARE
+	j record;
+BEGIN
+	FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w', 3) LOOP job = j.id; RETURN NEXT; END LOOP;
+END $$;
+CREATE FUNCTION works() RETURNS TABLE(job streamid) LANGUAGE plpgsql AS $$ BEGIN
+	FOR job IN SELECT id FROM xconsume('jobs', 'g', 'w', 3) LOOP
+		INSERT INTO done VALUES (job);
+		RETURN NEXT;
+	END LOOP;
+END $$;
+SELECT * FROM relays() LIMIT 1;
+SELECT relays() LIMIT 1;
+DO $$ DECLARE id streamid; BEGIN SELECT * INTO id FROM relays(); END $$;
+DO $$ DECLARE id streamid; BEGIN FOR id IN SELECT * FROM relays() LOOP COMMIT; END LOOP; END $$;
+SELECT * FROM relays();
+SELECT outcome();
+SELECT * FROM works() LIMIT 1;
+SELECT outcome();
+
 -- EXECUTE ... INTO asks for all rows and uses the first.
 CREATE PROCEDURE execute_into(query text) LANGUAGE plpgsql AS $$
 DECLARE

@@ -28,7 +28,7 @@
 
 #include "compat.h"
 #include "exec/consumption.h"
-#include "exec/execute_into.h"
+#include "exec/pl_statement.h"
 #include "exec/route.h"
 
 /* The sizes of PL/pgSQL's first and later fetches when it prefetches. */
@@ -73,6 +73,7 @@ typedef struct Run
 	uint64		count;
 	Consumption *query;			/* NULL: it has made no consuming call so far */
 	bool		first_only;		/* its caller asks for all rows, but uses one */
+	bool		relayed;		/* a loop copies its rows to a function's result */
 } Run;
 
 static ExecutorRun_hook_type next_run;
@@ -154,9 +155,17 @@ is_function_result(const Run *run)
 {
 	const PlannedStmt *stmt = run->desc->plannedstmt;
 
-	return (run->dest->mydest == DestSQLFunction || run->dest->mydest == DestTuplestore) &&
-		run->caller != NULL && !is_portal(run) && stmt->commandType == CMD_SELECT &&
-		!stmt->hasModifyingCTE;
+	if (run->caller == NULL || stmt->commandType != CMD_SELECT || stmt->hasModifyingCTE)
+		return false;
+	return is_portal(run) ? run->relayed
+		: run->dest->mydest == DestSQLFunction || run->dest->mydest == DestTuplestore;
+}
+
+/* Does that function store its whole result before it returns a row? */
+static bool
+stores_result(const Run *run)
+{
+	return run->count == 0 || run->relayed;
 }
 
 /* --- rejecting queries --- */
@@ -359,7 +368,7 @@ check_recheck(Run *run, const char *command)
 
 		if (query->receipts == NIL || !plan_has_rechecked(desc))
 			continue;
-		route = route_of_wrapper(desc, run->count > 0);
+		route = route_of_wrapper(desc, !stores_result(run));
 		if (route.node == NULL || route.in_subplan)
 			reject_recheck(query, command);
 	}
@@ -372,7 +381,7 @@ check_callers(Run *run, const ConsumingCall *call, int64 nrows)
 	for (; is_function_result(run); run = run->caller)
 	{
 		Run		   *caller = run->caller;
-		bool		stores = run->count == 0;
+		bool		stores = stores_result(run);
 		Route		route = route_of_wrapper(caller->desc, !stores);
 		Consumption *query = caller->query;
 		int64		total;
@@ -505,7 +514,7 @@ static bool
 is_execute_into(const Run *run)
 {
 	return run->count == 0 && run->dest->mydest == DestSPI && !is_portal(run) &&
-		run->desc->operation == CMD_SELECT && execute_into_is_caller();
+		run->desc->operation == CMD_SELECT && pl_statement_uses_first_row();
 }
 
 /* --- held cursors --- */
@@ -642,6 +651,7 @@ run_executor(QueryDesc *desc, ScanDirection direction, uint64 count EXECUTOR_RUN
 		resume(run.query);
 	}
 	run.first_only = is_execute_into(&run);
+	run.relayed = run.dest->mydest == DestSPI && is_portal(&run) && pl_statement_returns_rows();
 	if (run.first_only || is_prefetch(&run))
 	{
 		throttle = (Throttle) {*run.dest, &run};
@@ -715,7 +725,7 @@ void
 consumption_init(void)
 {
 	receipt_init();
-	execute_into_init();
+	pl_statement_init();
 	next_run = ExecutorRun_hook != NULL ? ExecutorRun_hook : standard_ExecutorRun;
 	ExecutorRun_hook = run_executor;
 	next_finish = ExecutorFinish_hook != NULL ? ExecutorFinish_hook : standard_ExecutorFinish;
