@@ -30,6 +30,7 @@ INSERT INTO route VALUES
 	('xconsume', '{xreadgroup,xack}', $$xconsume('s', 'g', 'c')$$),
 	('xcopy', '{xrange,xpending,xadd,xgroup_create}', $$xcopy('s', 'new')$$),
 	('xdeclare', '{xcreate}', $$xdeclare('new')$$),
+	('xdiscard', '{xack,xdel}', $$xdiscard('s', 'g', '{}')$$),
 	('xdump', '{xrange,xpending}', $$xdump('s')$$),
 	('xexpire', '{xdrop}', $$xexpire('s', '1 day')$$),
 	('xexpireat', '{xdrop}', $$xexpireat('s', '2100-01-01')$$),
@@ -38,11 +39,15 @@ INSERT INTO route VALUES
 	('xgroup_set_0_1', '{xgroup_set}', $$xgroup_set_0_1('s', 'g', retry => '1s')$$),
 	('xgroup_set_consumer_ttl', '{xgroup_set,xgroup_delconsumer}',
 		$$xgroup_set_consumer_ttl('s', 'g', '1 day')$$),
+	('xjob', '{xjobs,job_rows,xpending,xrange,xinfo_groups,delayed_stream}', $$xjob('s', '1-0')$$),
+	('xjobs_range', '{xjobs,job_rows,xpending,xrange,delayed_stream,may_read}',
+		$$xjobs_range('s', 'g', 'delayed')$$),
 	('xjobs', '{job_rows,xpending,xrange,delayed_stream,may_read}', $$xjobs('s', 'g')$$),
 	('xnack_0_1', '{xnack}', $$xnack_0_1('s', 'g', 'FAIL', '1-0')$$),
 	('xnack_owned', '{xnack}', $$xnack_owned('s', 'g', 'c', 'FAIL', '1-0')$$),
 	('xread_bounded', '{xread_many}', $$xread_bounded('{s}', '{0}')$$),
 	('xreadgroup_bounded', '{xreadgroup_many}', $$xreadgroup_bounded('{s}', 'g', 'c')$$),
+	('xreplace', '{xack,xdel,xadd}', $$xreplace('parked', 'g', '1-0', '{"n": 2}')$$),
 	('xrestore', '{xadd,xgroup_create}', $$xrestore('new', (TABLE payload))$$),
 	('xschedule', '{xadd}', $$xschedule('s', '{"n": 3}', '2100-01-01')$$),
 	('xschedule_many', '{xadd,xadd_many}', $$xschedule_many('s', '{}', '2100-01-01')$$);
@@ -91,6 +96,8 @@ DO $$ BEGIN
 	PERFORM xadd('s', '{"n": 1}', '1-0'), xadd('s', '{"n": 2}', '2-0'), xcreate('old');
 	PERFORM xgroup_create('s', 'g'), xschedule('s', '{"n": 0}', '2100-01-01');
 	PERFORM * FROM xreadgroup('s', 'g', 'c', count => 1);
+	PERFORM xadd('parked', '{"n": 1}', '1-0'), xgroup_create('parked', 'g');
+	PERFORM xnack('parked', 'g', 'FATAL', id) FROM xreadgroup('parked', 'g', 'c');
 END $$;
 CREATE TEMP TABLE payload AS SELECT xdump('s');
 RESET ROLE;
@@ -133,6 +140,6 @@ FROM route r, pg_temp.attempt(call, array(
 	WHERE c.name <> r.name AND NOT r.needs && ARRAY[c.name, c.symbol])) error
 WHERE error IS NOT NULL ORDER BY 1;
 
-DO $$ BEGIN PERFORM xdrop('s'), xdrop('old'); END $$;
+DO $$ BEGIN PERFORM xdrop('s'), xdrop('parked'), xdrop('old'); END $$;
 DROP OWNED BY regress_caller;
 DROP ROLE regress_caller;

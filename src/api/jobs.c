@@ -10,6 +10,7 @@
 
 #include "api/inspect.h"
 #include "api/jobs.h"
+#include "api/jobs_delayed.h"
 #include "api/letter.h"
 
 typedef struct QueueList
@@ -138,63 +139,296 @@ due_time(const PendingView *v, uint64 retry)
 	return due != 0 ? timestamptz_from_ms(strm_clock_shown(Min(due, PENDING_TIME_MAX))) : 0;
 }
 
-static int64
-list_entries(JobList *list, JobState state, int64 count)
+/* The jobs of one state that the group itself knows: all but dead letters and delayed entries. */
+typedef struct EntryJobs
 {
-	EntryFinder finder = {.t = &list->gt.t};
-	FieldsBuf	buf = {0};
+	const JobList *list;
 	JobScan		scan;
+	EntryFinder finder;
+	FieldsBuf	buf;
+} EntryJobs;
+
+static JobInfo
+entry_job(EntryJobs *jobs, const PendingView *v, StreamId read_ahead)
+{
+	const NodeEntry *e = finder_get(&jobs->finder, v->id, read_ahead, 1);
+	JobInfo		job = {
+		.state = jobs->scan.state, .id = v->id, .deliveries = (int64) v->deliveries,
+		.consumer = {v->consumer, v->consumer_len}, .error = {v->reason, v->reason_len},
+		.due = due_time(v, jobs->list->policy.retry)
+	};
+
+	if (e != NULL)
+		job.fields = (StreamFields *) DatumGetPointer(fields_buf_put(&jobs->buf, e));
+	else if (!jobs->scan.pending)
+		job = (JobInfo) {.state = JOB_GONE, .id = v->id};
+	return job;
+}
+
+/* *job is valid until the next call. */
+static bool
+next_entry_job(EntryJobs *jobs, JobInfo *job)
+{
 	PendingView v;
+
+	do
+	{
+		if (!job_scan_next(&jobs->scan, &v))
+			return false;
+		*job = entry_job(jobs, &v, jobs->scan.stop);
+	} while (job->state == JOB_GONE);
+	return true;
+}
+
+static int64
+list_entries(JobList *list, JobState state, JobRange range, int64 count)
+{
+	EntryJobs	jobs = {.list = list, .finder.t = &list->gt.t};
+	JobInfo		job;
 	int64		n = 0;
 
-	job_scan_begin(&scan, &list->gt, state);
-	while (n < count && job_scan_next(&scan, &v))
-	{
-		const NodeEntry *e = finder_get(&finder, v.id, STREAMID_MAX, 1);
-		JobInfo		job = {
-			.state = state, .id = v.id, .deliveries = (int64) v.deliveries,
-			.consumer = {v.consumer, v.consumer_len}, .error = {v.reason, v.reason_len},
-			.due = due_time(&v, list->policy.retry)
-		};
-
-		if (e == NULL && !scan.pending)
-			continue;
-		if (e != NULL)
-			job.fields = (StreamFields *) DatumGetPointer(fields_buf_put(&buf, e));
+	job_scan_begin(&jobs.scan, &list->gt, state, range);
+	for (; n < count && next_entry_job(&jobs, &job); n++)
 		list->emit(list->arg, &job);
-		n++;
-	}
-	finder_end(&finder);
+	finder_end(&jobs.finder);
 	return n;
+}
+
+static void
+open_list(JobList *list, const char *command, GroupRef group)
+{
+	open_group(strm_use(command, false), group.key, group.name, PRIV_SELECT, false, &list->gt);
+	(void) strm_group_policy(&list->gt, &list->policy);
+}
+
+/* False if the group has no dead-letter queue, or it does not exist yet. */
+static bool
+open_dead(const JobList *list, uint32 need, Target *dead)
+{
+	return list->policy.dead_letter_len > 0 &&
+		strm_open_read(list->gt.t.db, list->policy.dead_letter, list->policy.dead_letter_len, need,
+					   dead);
+}
+
+static bool
+check_readable(const Target *dead)
+{
+	if (strm_allowed(GetUserId(), dead->rights, PRIV_SELECT))
+		return true;
+	ereport(NOTICE,
+			(errmsg("dead letters are not listed: permission denied for stream \"%.*s\"",
+					(int) dead->len, dead->name)));
+	return false;
+}
+
+/* --- xjobs --- */
+
+/* Passes jobs on while there is room, and remembers if there were more. */
+typedef struct Cutoff
+{
+	JobEmit		emit;
+	void	   *arg;
+	int64		room;
+	bool		exceeded;
+} Cutoff;
+
+static void
+emit_until_cutoff(void *arg, const JobInfo *job)
+{
+	Cutoff	   *cutoff = arg;
+
+	if (cutoff->room-- > 0)
+		cutoff->emit(cutoff->arg, job);
+	else
+		cutoff->exceeded = true;
 }
 
 void
 api_jobs(GroupRef group, uint32 states, OptInt count, JobEmit emit, void *arg)
 {
-	Db		   *db = strm_use("xjobs()", false);
 	int64		limit = positive(count, "count", COUNT_ALL);
-	JobList		list = {.emit = emit, .arg = arg};
-	const GroupPolicy *policy = &list.policy;
+	int64		fetch = limit == JOBS_DEFAULT_COUNT ? limit + 1 : limit;
+	Cutoff		cutoff = {emit, arg};
+	JobList		list = {.emit = emit_until_cutoff, .arg = &cutoff};
 
-	open_group(db, group.key, group.name, PRIV_SELECT, false, &list.gt);
-	(void) strm_group_policy(&list.gt, &list.policy);
+	open_list(&list, "xjobs()", group);
 	for (JobState state = JOB_WAITING; state < JOB_FINISHED; state++)
 	{
 		int64		listed;
 		Target		dead;
 
-		if ((states & (1U << state)) == 0)
+		if ((states & JOB_BIT(state)) == 0)
 			continue;
-		listed = list_entries(&list, state, limit);
-		if (state != JOB_DEAD || policy->dead_letter_len == 0 ||
-			!strm_open_read(db, policy->dead_letter, policy->dead_letter_len,
-							states == 1U << JOB_DEAD ? PRIV_SELECT : 0, &dead))
-			continue;
-		if (strm_allowed(GetUserId(), dead.rights, PRIV_SELECT))
-			(void) list_letters(&list, &dead, limit - listed);
-		else
-			ereport(NOTICE,
-					(errmsg("dead letters are not listed: permission denied for stream \"%.*s\"",
-							(int) dead.len, dead.name)));
+		cutoff.room = limit;
+		listed = list_entries(&list, state, (JobRange) {STREAMID_MIN, STREAMID_MAX}, fetch);
+		if (state == JOB_DEAD &&
+			open_dead(&list, states == JOB_BIT(JOB_DEAD) ? PRIV_SELECT : 0, &dead) &&
+			check_readable(&dead))
+			(void) list_letters(&list, &dead, fetch - listed);
+	}
+	cutoff.room = limit;
+	if ((states & JOB_BIT(JOB_DELAYED)) != 0)
+		(void) delayed_jobs(&list.gt.t, NULL, fetch, list.emit, list.arg);
+	if (cutoff.exceeded)
+		ereport(NOTICE,
+				(errmsg("xjobs lists only the first %d jobs of each state", JOBS_DEFAULT_COUNT),
+				 errdetail("There are more, and a WHERE clause does not see them."),
+				 errhint("Use xjob to look up an id, or xjobs_range to search all jobs.")));
+}
+
+/* --- xjobs_range --- */
+
+/* Emit a result of letters_between.  False: it has been deleted since. */
+static bool
+emit_found_letter(const JobList *list, Target *dead, const Letter *found)
+{
+	EntryFinder finder = {.t = dead};
+	const NodeEntry *e = finder_get(&finder, found->letter_id, found->letter_id, 1);
+	Letter		letter;
+	bool		exists = e != NULL &&
+		letter_parse(&list->gt, &list->policy.options.origin, e, &letter);
+
+	if (exists)
+	{
+		emit_letter(list, e, &letter);
+		pfree(letter.fields);
+	}
+	finder_end(&finder);
+	return exists;
+}
+
+/* Merge parked entries and dead letters.  The latter are stored in the order in which they died. */
+static void
+list_dead_in_order(JobList *list, Target *dead, JobRange range, int64 count)
+{
+	EntryJobs	jobs = {.list = list, .finder.t = &list->gt.t};
+	Letter	   *letters;
+	int			nletters = letters_between(&list->gt, &list->policy.options.origin, dead,
+										   range.start, range.stop, &letters);
+	int			at = 0;
+	JobInfo		parked;
+	bool		has_parked;
+	StreamId	last = STREAMID_MIN;
+
+	job_scan_begin(&jobs.scan, &list->gt, JOB_DEAD, range);
+	has_parked = next_entry_job(&jobs, &parked);
+	while (has_parked || at < nletters)
+	{
+		bool		is_parked = has_parked &&
+			(at == nletters || sid_cmp(parked.id, letters[at].id) <= 0);
+		StreamId	id = is_parked ? parked.id : letters[at].id;
+
+		CHECK_FOR_INTERRUPTS();
+		if (count <= 0 && sid_cmp(id, last) != 0)
+			break;
+		last = id;
+		if (is_parked)
+		{
+			list->emit(list->arg, &parked);
+			count--;
+			has_parked = next_entry_job(&jobs, &parked);
+		}
+		else if (emit_found_letter(list, dead, &letters[at++]))
+			count--;
+	}
+	finder_end(&jobs.finder);
+}
+
+void
+api_jobs_range(GroupRef group, JobState state, JobRange range, OptInt count, JobEmit emit,
+			   void *arg)
+{
+	int64		limit = positive(count, "count", COUNT_ALL);
+	JobList		list = {.emit = emit, .arg = arg};
+	Target		dead;
+
+	open_list(&list, "xjobs_range()", group);
+	if (state == JOB_DELAYED)
+		(void) delayed_jobs(&list.gt.t, &range, limit, emit, arg);
+	else if (state == JOB_DEAD && open_dead(&list, PRIV_SELECT, &dead))
+		list_dead_in_order(&list, &dead, range, limit);
+	else
+		(void) list_entries(&list, state, range, limit);
+}
+
+/* --- xjob --- */
+
+typedef struct Lookup
+{
+	JobEmit		emit;
+	void	   *arg;
+	NameArg		grp;
+} Lookup;
+
+static void
+emit_with_group(void *arg, const JobInfo *job)
+{
+	const Lookup *lookup = arg;
+	JobInfo		named = *job;
+
+	named.grp = lookup->grp;
+	lookup->emit(lookup->arg, &named);
+}
+
+/* Emit the job if it is delayed or a dead letter.  Otherwise *job may become JOB_UNKNOWN. */
+static bool
+find_outside_stream(JobList *list, JobInfo *job)
+{
+	JobRange	only = {job->id, job->id};
+	Target		dead;
+	Letter	   *letters;
+	int			n;
+
+	if (job->state == JOB_GONE && job->id.ms == 0 &&
+		delayed_jobs(&list->gt.t, &only, 1, list->emit, list->arg) > 0)
+		return true;
+	if (!open_dead(list, 0, &dead))
+		return false;
+	if (!check_readable(&dead))
+	{
+		job->state = JOB_UNKNOWN;
+		return false;
+	}
+	n = letters_between(&list->gt, &list->policy.options.origin, &dead, job->id, job->id, &letters);
+	if (n > 0 && emit_found_letter(list, &dead, &letters[n - 1]))
+		return true;
+	letter_report_own_id(WARNING, &list->gt, &list->policy, &job->id, 1);
+	return false;
+}
+
+static void
+find_in_group(JobList *list, StreamId id)
+{
+	EntryJobs	jobs = {.list = list, .finder.t = &list->gt.t};
+	PendingView v;
+	JobInfo		job;
+
+	if (!job_find(&jobs.scan, &list->gt, id, &v))
+		return;
+	(void) strm_group_policy(&list->gt, &list->policy);
+	job = entry_job(&jobs, &v, id);
+	finder_end(&jobs.finder);
+	if (job.state < JOB_FINISHED || !find_outside_stream(list, &job))
+		list->emit(list->arg, &job);
+}
+
+void
+api_job(KeyArg key, StreamId id, JobEmit emit, void *arg)
+{
+	Db		   *db = strm_use("xjob()", false);
+	Lookup		lookup = {emit, arg};
+	JobList		list = {.emit = emit_with_group, .arg = &lookup};
+	GroupView  *views;
+	int			n = api_groups(key, &views);
+
+	if (n == 0)
+		ereport(NOTICE,
+				(errmsg("stream \"%.*s\" has no consumer groups", (int) key.len, key.name)));
+	for (int i = 0; i < n; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		lookup.grp = (NameArg) {views[i].name, views[i].len};
+		open_group(db, key, lookup.grp, PRIV_SELECT, false, &list.gt);
+		find_in_group(&list, id);
 	}
 }

@@ -20,6 +20,7 @@ typedef struct QueueInfo
 
 typedef struct JobInfo
 {
+	NameArg		grp;			/* set by api_job only */
 	JobState	state;
 	StreamId	id;
 	const StreamFields *fields; /* NULL: the entry was deleted */
@@ -44,10 +45,22 @@ extern LetterCounts *api_letter_counts(MemoryContext context);
 extern int64 api_dead_letter_count(GroupRef group, LetterCounts *counts);
 extern int64 api_consumer_ttl(GroupRef group);
 
+/* The default of xjobs.  A list that it cuts short is followed by a NOTICE. */
+#define JOBS_DEFAULT_COUNT	100
+
+#define JOB_BIT(state)		(1U << (state))
+
 /*
  * Up to `count` jobs of each state whose bit is set in `states`.  Needs SELECT, for JOB_DEAD
  * also on the dead-letter stream.  42704.
  */
 extern void api_jobs(GroupRef group, uint32 states, OptInt count, JobEmit emit, void *arg);
+
+/* The same for one state and a range, in id order.  Jobs with the same id stay on one page. */
+extern void api_jobs_range(GroupRef group, JobState state, JobRange range, OptInt count,
+						   JobEmit emit, void *arg);
+
+/* One job of each group of the stream. */
+extern void api_job(KeyArg key, StreamId id, JobEmit emit, void *arg);
 
 #endif							/* STREAM_API_JOBS_H */

@@ -31,6 +31,17 @@ extern bool letter_sender(const NodeEntry *e, LetterSender *sender);
 struct LetterCounts;
 extern int64 letter_count(struct LetterCounts *counts, Target *dead, GroupRef group);
 
+/* letter_find.c: the qsort order of letters, by job id. */
+extern int	letter_cmp(const void *a, const void *b);
+
+/* The group's letters with job ids in a range, in that order and without their fields. */
+extern int	letters_between(const GroupTarget *gt, const GroupOrigin *origin, Target *dead,
+							StreamId start, StreamId stop, Letter **letters);
+
+/* Report if one of the sorted ids is a dead letter's own, where its job's id was expected. */
+extern void letter_report_own_id(int elevel, GroupTarget *gt, const GroupPolicy *policy,
+								 const StreamId *ids, int n);
+
 /* How the entry died.  The texts are valid in the database encoding; name NULL: not recorded. */
 typedef struct LetterHistory
 {

@@ -32,16 +32,6 @@ id_cmp(const void *a, const void *b)
 	return sid_cmp(*(const StreamId *) a, *(const StreamId *) b);
 }
 
-static int
-letter_cmp(const void *a, const void *b)
-{
-	const Letter *x = a;
-	const Letter *y = b;
-	int			cmp = sid_cmp(x->id, y->id);
-
-	return cmp != 0 ? cmp : sid_cmp(x->letter_id, y->letter_id);
-}
-
 /*
  * Whoever can write to the dead-letter stream can forge a letter.  Appending one thus
  * takes INSERT on the source stream, held by the caller or by all of those writers.
@@ -230,5 +220,7 @@ api_redrive(GroupRef group, const StreamIds *ids, OptInt count)
 
 	/* The owner wrote the letters, so act as the owner. */
 	run_as(rd.gt.t.owner, redrive_letters, &rd);
+	if (rd.done == 0)
+		letter_report_own_id(WARNING, &rd.gt, &rd.policy, rd.ids.ids, rd.ids.n);
 	return rd.done;
 }

@@ -6,6 +6,7 @@
  */
 #include "postgres.h"
 
+#include "api/discard.h"
 #include "sqlfn/sqlfn.h"
 
 /*
@@ -16,8 +17,12 @@ Datum
 stream_xdel(PG_FUNCTION_ARGS)
 {
 	KeyArg		key = arg_key(fcinfo, 0);
+	const StreamIds *ids = arg_ids(fcinfo, 1, true);
+	int64		deleted = api_delete(key, ids);
 
-	PG_RETURN_INT64(api_delete(key, arg_ids(fcinfo, 1, true)));
+	if (deleted == 0)
+		api_hint_discard(key, ids);
+	PG_RETURN_INT64(deleted);
 }
 
 /*

@@ -166,12 +166,12 @@ jobs_retrying(const SeenWalk *records, const Unseen *u, const GroupView *v)
 }
 
 void
-job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state)
+job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state, JobRange range)
 {
 	GroupPend  *gp = gpend_find(gt->t.pend, gt->name, gt->len);
 	SeenFilter	filter = {
 		.base = {
-			.owned = state == JOB_ACTIVE, .owned_upto = PG_UINT64_MAX,
+			.owned = state == JOB_ACTIVE || state == JOB_UNKNOWN, .owned_upto = PG_UINT64_MAX,
 			.released = state != JOB_ACTIVE, .released_upto = PG_UINT64_MAX
 		}
 	};
@@ -180,7 +180,8 @@ job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state)
 		pend_refresh(gt->t.pend);
 	if (gp != NULL)
 		overlay_refresh(gt->t.pend, gp);
-	*scan = (JobScan) {.gt = gt, .state = state};
+	*scan = (JobScan) {.gt = gt, .state = state, .after = range.start, .stop = range.stop};
+	(void) sid_prev(&scan->after);
 	seen_walk_prepare(&scan->records, gt, gp, &filter, true);
 }
 
@@ -215,9 +216,10 @@ next_candidate(JobScan *scan, StreamId from, Job *job)
 		id = r.id;
 		found = true;
 	}
-	if (found)
-		*job = classify(w, id);
-	return found;
+	if (!found || sid_cmp(id, scan->stop) > 0)
+		return false;
+	*job = classify(w, id);
+	return true;
 }
 
 static bool
@@ -242,30 +244,58 @@ advance(JobScan *scan, Job *job)
 	return found;
 }
 
+static void
+describe(JobScan *scan, const Job *job, PendingView *view)
+{
+	const GroupPend *gp = scan->records.gp;
+	const SeenRecord *r = &job->record;
+
+	scan->pending = job->pending;
+	*view = (PendingView) {.id = r->id, .time = r->time, .deliveries = r->count};
+
+	/* Another transaction may be taking the entry over, and its consumer is not known here. */
+	view->owned = r->owned && !job->elsewhere;
+	if (view->owned)
+		view->consumer = owner_name(&scan->names, scan->gt, gp, r->number, r->own,
+									&view->consumer_len);
+	if (job->state == JOB_WAITING || job->state == JOB_RETRYING)
+		view->due = Max(r->time, r->waits);
+	if (r->reason)
+		view->reason = record_reason(scan->gt, gp, r->id, &view->reason_len);
+}
+
 bool
 job_scan_next(JobScan *scan, PendingView *view)
 {
-	const GroupPend *gp = scan->records.gp;
 	Job			job = {0};
-	const SeenRecord *r = &job.record;
 
 	do
 	{
 		if (!advance(scan, &job))
 			return false;
 	} while (job.state != scan->state);
-
-	scan->pending = job.pending;
-	*view = (PendingView) {.id = r->id, .time = r->time, .deliveries = r->count};
-
-	/* Another transaction may be taking the entry over, and its consumer is not known here. */
-	view->owned = r->owned && !job.elsewhere;
-	if (view->owned)
-		view->consumer = owner_name(&scan->names, scan->gt, gp, r->number, r->own,
-									&view->consumer_len);
-	if (job.state == JOB_WAITING || job.state == JOB_RETRYING)
-		view->due = Max(r->time, r->waits);
-	if (r->reason)
-		view->reason = record_reason(scan->gt, gp, r->id, &view->reason_len);
+	describe(scan, &job, view);
 	return true;
+}
+
+bool
+job_find(JobScan *scan, GroupTarget *gt, StreamId id, PendingView *view)
+{
+	Job			job = {0};
+	bool		exists;
+
+	job_scan_begin(scan, gt, JOB_UNKNOWN, (JobRange) {id, id});
+	if (!target_look(&gt->t, LW_SHARED, LOOK_GROUPS, GetActiveSnapshot()))
+		return false;
+	exists = overlay_exists(gt, scan->records.gp);
+	if (exists)
+	{
+		seen_walk_begin(&scan->records, id);
+		job = classify(&scan->records, id);
+	}
+	strm_unlock(gt->t.ss);
+	scan->state = job.state;
+	if (exists)
+		describe(scan, &job, view);
+	return exists;
 }

@@ -14,7 +14,12 @@ typedef enum JobState
 	JOB_ACTIVE,					/* held by a consumer or by an open transaction */
 	JOB_RETRYING,				/* released or rolled back after a delivery */
 	JOB_DEAD,					/* parked */
-	JOB_FINISHED
+	JOB_FINISHED,				/* acknowledged, discarded or skipped */
+
+	/* The group does not know these; api/jobs.c works them out. */
+	JOB_DELAYED,
+	JOB_GONE,					/* not in the stream */
+	JOB_UNKNOWN					/* may be in a dead-letter queue that the caller cannot read */
 } JobState;
 
 typedef struct JobCounts
@@ -33,18 +38,29 @@ extern void jobs_count(const SeenWalk *records, const Unseen *u, const GroupView
 /* Likewise, but counts only the jobs that are retrying. */
 extern uint64 jobs_retrying(const SeenWalk *records, const Unseen *u, const GroupView *v);
 
+/* Both ends are included. */
+typedef struct JobRange
+{
+	StreamId	start;
+	StreamId	stop;
+} JobRange;
+
 /* A scan of the jobs in one state, in id order.  No lock is held between calls. */
 typedef struct JobScan
 {
 	GroupTarget *gt;
 	JobState	state;
 	StreamId	after;
+	StreamId	stop;
 	SeenWalk	records;
 	NameCache	names;
 	bool		pending;		/* the last job has a record; if not, its entry may be invisible */
 } JobScan;
 
-extern void job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state);
+extern void job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state, JobRange range);
 extern bool job_scan_next(JobScan *scan, PendingView *view);
+
+/* Classify one id without a scan, and set scan->state.  False: the group is gone. */
+extern bool job_find(JobScan *scan, GroupTarget *gt, StreamId id, PendingView *view);
 
 #endif							/* STREAM_VIEW_JOBS_H */

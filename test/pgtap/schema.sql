@@ -12,6 +12,7 @@ FROM unnest(array['xadd', 'xadd_many', 'xlen', 'xexists', 'xtail', 'xcheck', 'xc
 	'xdel', 'xtrim', 'xcreate', 'xdrop', 'xrename', 'xsetid', 'xcfgset', 'xinfo_stream', 'xinfo_stream_full', 'xwait', 'xgrant', 'xrevoke', 'xowner', 'xgrant_default', 'xrevoke_default',
 	'xgroup_create', 'xgroup_set', 'xgroup_setid', 'xgroup_destroy', 'xgroup_createconsumer', 'xgroup_delconsumer', 'xreadgroup', 'xreadgroup_many', 'xwaitgroup', 'xack',
 	'xackdel', 'xnack', 'xdelex', 'xclaim', 'xautoclaim', 'xreclaim', 'xreclaim_all', 'xredrive', 'xpending', 'xpending_summary', 'xinfo_groups', 'xinfo_consumers',
+	'xjob', 'xjobs', 'xjobs_range', 'xdiscard', 'xreplace',
 	'xlisten', 'xunlisten', 'channel', 'fields', 'fields_from', 'field_bytes']) f;
 SELECT is(pg_get_function_result(p.oid), r.result, format('%s returns %s', r.name, r.result))
 FROM (VALUES ('xadd', 'stream.streamid'), ('xlen', 'bigint'), ('xexists', 'boolean'), ('xtail', 'stream.streamid'),
@@ -28,13 +29,14 @@ FROM (VALUES ('xadd', 'stream.streamid'), ('xlen', 'bigint'), ('xexists', 'boole
 	('xreclaim_all', 'TABLE(key stream.stream, grp text, released bigint, dead bigint)'),
 	('xpending', 'TABLE(id stream.streamid, consumer text, idle interval, deliveries bigint)'),
 	('xpending_summary', 'TABLE(pending bigint, min_id stream.streamid, max_id stream.streamid, consumers jsonb)'),
+	('xdiscard', 'bigint'), ('xreplace', 'stream.streamid'),
 	('xlisten', 'void'), ('xunlisten', 'void'), ('channel', 'text')) r(name, result)
 JOIN pg_proc p ON p.proname = r.name AND p.pronamespace = 'stream'::regnamespace
 WHERE set_config('search_path', 'public, pg_catalog', true) IS NOT NULL ORDER BY p.oid;
 SET search_path = public, stream, pg_catalog;
 
 -- Writes, reads that may wait and xcheck, which has subtransactions, forbid a parallel plan, other reads stay in its leader; nothing is stable or immutable that looks at a stream.
-SELECT is(p.proparallel::text || p.provolatile::text, CASE WHEN p.proname ~ '^(xadd|xadd_many|xschedule|xschedule_many|xdel|xtrim|xcreate|xdeclare|xdrop|xrename|xexpire|xexpireat|xpersist|xrestore|xcopy|xsetid|xcfgset|xwait|xwaitgroup|xread|xread_many|xread(group)?_bounded|xgrant|xrevoke|xowner|xgrant_default|xrevoke_default|xlisten|xunlisten|xgroup_\w+|xreadgroup|xreadgroup_many|xconsume|xextend|xn?ack_owned|xack|xackdel|xnack|xdelex|xclaim|xautoclaim|xreclaim|xreclaim_all|xredrive|xcheck|xcapture)(_0_1)?$' THEN 'uv' ELSE 'rv' END,
+SELECT is(p.proparallel::text || p.provolatile::text, CASE WHEN p.proname ~ '^(xadd|xadd_many|xschedule|xschedule_many|xdel|xtrim|xcreate|xdeclare|xdrop|xrename|xexpire|xexpireat|xpersist|xrestore|xcopy|xsetid|xcfgset|xwait|xwaitgroup|xread|xread_many|xread(group)?_bounded|xgrant|xrevoke|xowner|xgrant_default|xrevoke_default|xlisten|xunlisten|xgroup_\w+|xreadgroup|xreadgroup_many|xconsume|xextend|xn?ack_owned|xack|xackdel|xnack|xdelex|xclaim|xautoclaim|xreclaim|xreclaim_all|xredrive|xdiscard|xreplace|xcheck|xcapture)(_0_1)?$' THEN 'uv' ELSE 'rv' END,
 	format('%s is marked right', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_support$' ORDER BY p.oid;
 

@@ -106,14 +106,23 @@ CREATE FUNCTION stream.xjobs(
     key stream.stream, grp text, state text DEFAULT NULL, count bigint DEFAULT 100)
     RETURNS TABLE (state text, id stream.streamid, fields stream.streamfields, deliveries bigint,
                    consumer text, due timestamptz, error text)
-    LANGUAGE sql VOLATILE PARALLEL RESTRICTED ROWS 100 SET search_path = pg_catalog, pg_temp AS $$
-    SELECT * FROM stream.job_rows($1, $2, $3, $4)
-    UNION ALL
-    (SELECT 'delayed', d.id, d.fields, 0, NULL, d.due, NULL
-     FROM stream.delayed d
-     WHERE coalesce($3, 'delayed') = 'delayed' AND d.stream::text = $1::text COLLATE "C"
-     ORDER BY d.due, d.id LIMIT $4) $$;
+    AS 'MODULE_PATHNAME', 'stream_xjobs' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 100;
 COMMENT ON FUNCTION stream.xjobs IS 'Lists the jobs of a group by state, with their last error.';
+
+CREATE FUNCTION stream.xjobs_range(
+    key stream.stream, grp text, state text, start stream.streampos DEFAULT '-',
+    stop stream.streampos DEFAULT '+', count bigint DEFAULT NULL)
+    RETURNS TABLE (state text, id stream.streamid, fields stream.streamfields, deliveries bigint,
+                   consumer text, due timestamptz, error text)
+    AS 'MODULE_PATHNAME', 'stream_xjobs_range' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.xjobs_range IS
+    'Lists a group''s jobs in one state between two positions, in id order.';
+
+CREATE FUNCTION stream.xjob(key stream.stream, id stream.streamid)
+    RETURNS TABLE (grp text, state text, fields stream.streamfields, deliveries bigint,
+                   consumer text, due timestamptz, error text)
+    AS 'MODULE_PATHNAME', 'stream_xjob' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 10;
+COMMENT ON FUNCTION stream.xjob IS 'Returns the state of one job in each group of its stream.';
 
 CREATE FUNCTION stream.xpending(
     key stream.stream, grp text, start stream.streampos DEFAULT '-', stop stream.streampos DEFAULT '+',
@@ -163,6 +172,18 @@ CREATE FUNCTION stream.xredrive(
     AS 'MODULE_PATHNAME', 'stream_xredrive' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xredrive IS
     'Requeues a group''s parked entries and dead letters and returns how many.';
+
+CREATE FUNCTION stream.xdiscard(key stream.stream, grp text, ids stream.streamids) RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_xdiscard' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xdiscard IS 'Discards dead jobs of a group and returns how many.';
+
+CREATE FUNCTION stream.xreplace(
+    key stream.stream, grp text, id stream.streamid, fields stream.streamfields,
+    all_groups boolean DEFAULT false)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xreplace' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xreplace IS
+    'Discards a dead job, appends a corrected entry and returns its id.';
 
 CREATE FUNCTION stream.add_due(batches bigint DEFAULT NULL) RETURNS timestamptz
     AS 'MODULE_PATHNAME', 'stream_add_due' LANGUAGE C VOLATILE PARALLEL UNSAFE;

@@ -244,6 +244,41 @@ COMMENT ON COLUMN stream.published.problem IS
     'why its entries reach nobody: no publication, or no slot; otherwise NULL';
 GRANT SELECT ON stream.published TO PUBLIC;
 
+-- Finding and repairing jobs.
+
+CREATE OR REPLACE FUNCTION stream.xjobs(
+    key stream.stream, grp text, state text DEFAULT NULL, count bigint DEFAULT 100)
+    RETURNS TABLE (state text, id stream.streamid, fields stream.streamfields, deliveries bigint,
+                   consumer text, due timestamptz, error text)
+    AS 'MODULE_PATHNAME', 'stream_xjobs' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 100;
+
+CREATE FUNCTION stream.xjobs_range(
+    key stream.stream, grp text, state text, start stream.streampos DEFAULT '-',
+    stop stream.streampos DEFAULT '+', count bigint DEFAULT NULL)
+    RETURNS TABLE (state text, id stream.streamid, fields stream.streamfields, deliveries bigint,
+                   consumer text, due timestamptz, error text)
+    AS 'MODULE_PATHNAME', 'stream_xjobs_range' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.xjobs_range IS
+    'Lists a group''s jobs in one state between two positions, in id order.';
+
+CREATE FUNCTION stream.xjob(key stream.stream, id stream.streamid)
+    RETURNS TABLE (grp text, state text, fields stream.streamfields, deliveries bigint,
+                   consumer text, due timestamptz, error text)
+    AS 'MODULE_PATHNAME', 'stream_xjob' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 10;
+COMMENT ON FUNCTION stream.xjob IS 'Returns the state of one job in each group of its stream.';
+
+CREATE FUNCTION stream.xdiscard(key stream.stream, grp text, ids stream.streamids) RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_xdiscard' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xdiscard IS 'Discards dead jobs of a group and returns how many.';
+
+CREATE FUNCTION stream.xreplace(
+    key stream.stream, grp text, id stream.streamid, fields stream.streamfields,
+    all_groups boolean DEFAULT false)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xreplace' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xreplace IS
+    'Discards a dead job, appends a corrected entry and returns its id.';
+
 -- The rest of this script must follow everything that creates a relation.
 
 CREATE FUNCTION stream.check_publications() RETURNS void

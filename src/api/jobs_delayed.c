@@ -1,0 +1,126 @@
+/*
+ * jobs_delayed.c
+ *	  The delayed entries of one stream, as jobs.
+ *
+ * A condition on the name does not pass the security barrier of stream.delayed, so a query of that
+ * view reads the entries of all streams.  This queries the table instead, as its owner.
+ */
+#include "postgres.h"
+
+#include "access/table.h"
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/jobs_delayed.h"
+#include "heap/heap.h"
+
+#define ROWS_AT_ONCE	100
+
+/* OFFSET 0 keeps the planner from walking an index over all streams for the sake of its order. */
+#define QUERY(condition, order) \
+	"SELECT * FROM (SELECT id, due, fields FROM stream.delay " \
+	"WHERE stream_id OPERATOR(pg_catalog.=) $1 " condition " OFFSET 0) d " \
+	"ORDER BY " order " LIMIT $2"
+
+typedef struct DelayedQuery
+{
+	int64		stream_id;
+	int64		count;
+	const JobRange *range;
+	Oid			id_type;
+	Portal		cursor;
+} DelayedQuery;
+
+static void
+connect_spi(void)
+{
+	if (SPI_connect() != SPI_OK_CONNECT)
+		elog(ERROR, "SPI_connect failed");
+}
+
+void
+delayed_check_view(void)
+{
+	connect_spi();
+	if (SPI_execute("SELECT stream, id, due, fields FROM stream.delayed LIMIT 0", true, 0) < 0)
+		elog(ERROR, "could not query stream.delayed");
+	SPI_finish();
+}
+
+static const char *
+query_text(const JobRange *range)
+{
+	if (range == NULL)
+		return QUERY("", "due, id");
+	if (sid_cmp(range->start, range->stop) == 0)
+		return QUERY("AND id OPERATOR(pg_catalog.=) $3", "id");
+	return QUERY("AND id OPERATOR(pg_catalog.>=) $3 AND id OPERATOR(pg_catalog.<=) $4", "id");
+}
+
+static void
+open_cursor(void *arg)
+{
+	DelayedQuery *query = arg;
+	const JobRange *range = query->range;
+	Oid			types[] = {INT8OID, INT8OID, query->id_type, query->id_type};
+	Datum		values[] = {
+		Int64GetDatum(query->stream_id), Int64GetDatum(query->count),
+		PointerGetDatum(range ? &range->start : NULL), PointerGetDatum(range ? &range->stop : NULL)
+	};
+
+	query->cursor = SPI_cursor_open_with_args(NULL, query_text(range), range ? 4 : 2, types, values,
+											  NULL, true, CURSOR_OPT_NO_SCROLL);
+}
+
+static void
+emit_row(HeapTuple row, TupleDesc desc, JobEmit emit, void *arg)
+{
+	bool		isnull;
+	JobInfo		job = {.state = JOB_DELAYED};
+
+	job.id = *(StreamId *) DatumGetPointer(SPI_getbinval(row, desc, 1, &isnull));
+	job.due = DatumGetTimestampTz(SPI_getbinval(row, desc, 2, &isnull));
+	job.fields = DatumGetStreamFieldsP(SPI_getbinval(row, desc, 3, &isnull));
+	emit(arg, &job);
+}
+
+int64
+delayed_jobs(const Target *t, const JobRange *range, int64 count, JobEmit emit, void *arg)
+{
+	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
+	DelayedQuery query = {t->stored_id, count, range, SPI_gettypeid(RelationGetDescr(rel), 1)};
+	MemoryContext row_context;
+	uint64		fetched;
+	int64		n = 0;
+
+	connect_spi();
+	row_context = AllocSetContextCreate(CurrentMemoryContext, "stream delayed job",
+										ALLOCSET_DEFAULT_SIZES);
+	run_as(rel->rd_rel->relowner, open_cursor, &query);
+	do
+	{
+		SPITupleTable *rows;
+
+		SPI_cursor_fetch(query.cursor, true, ROWS_AT_ONCE);
+		rows = SPI_tuptable;
+		fetched = SPI_processed;
+		for (uint64 i = 0; i < fetched; i++)
+		{
+			MemoryContext outer = MemoryContextSwitchTo(row_context);
+
+			emit_row(rows->vals[i], rows->tupdesc, emit, arg);
+			MemoryContextSwitchTo(outer);
+			MemoryContextReset(row_context);
+		}
+		SPI_freetuptable(rows);
+		n += (int64) fetched;
+	} while (fetched == ROWS_AT_ONCE);
+	SPI_cursor_close(query.cursor);
+	SPI_finish();
+	table_close(rel, NoLock);
+	return n;
+}

@@ -1,0 +1,20 @@
+/*
+ * jobs_delayed.h
+ *	  The delayed entries of one stream, as jobs.
+ */
+#ifndef STREAM_API_JOBS_DELAYED_H
+#define STREAM_API_JOBS_DELAYED_H
+
+#include "api/jobs.h"
+
+/* Raise 42501 unless the caller may read the view stream.delayed. */
+extern void delayed_check_view(void);
+
+/*
+ * Emit up to `count` jobs and return how many: those of the range in id order, or if it is NULL,
+ * all in the order in which they are due.  The caller has checked its privileges.
+ */
+extern int64 delayed_jobs(const Target *t, const JobRange *range, int64 count, JobEmit emit,
+						  void *arg);
+
+#endif							/* STREAM_API_JOBS_DELAYED_H */

@@ -1,0 +1,23 @@
+/*
+ * discard.c
+ *	  Discarding parked entries.
+ */
+#include "postgres.h"
+
+#include "command/discard.h"
+#include "command/record_batch.h"
+
+static Verdict
+decide_discard(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
+{
+	return r != NULL && record_is_parked(r) ? TAKE : PASS_OVER;
+}
+
+int64
+strm_group_discard(GroupTarget *gt, const StreamId *ids, int n)
+{
+	Gop			op = {.kind = GOP_ACK};
+	Named		named = {.op = &op, .decide = decide_discard, .group_must_exist = true};
+
+	return named_all(gt, ids, n, &named);
+}

@@ -1,0 +1,44 @@
+/*
+ * xdiscard.c
+ *	  xdiscard, xreplace: remove a dead job, or exchange it for a corrected entry.
+ */
+#include "postgres.h"
+
+#include "api/discard.h"
+#include "sqlfn/execute.h"
+#include "sqlfn/groupfn.h"
+
+static void
+require_discard(void)
+{
+	require_execute("xack", "stream_xack");
+	require_execute("xdel", "stream_xdel");
+}
+
+/* xdiscard(key, grp, ids): how many dead jobs were discarded. */
+PG_FUNCTION_INFO_V1(stream_xdiscard);
+Datum
+stream_xdiscard(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+
+	require_discard();
+	PG_RETURN_INT64(api_discard(group, arg_ids(fcinfo, 2, false)));
+}
+
+/* xreplace(key, grp, id, fields, all_groups): the id of the new entry. */
+PG_FUNCTION_INFO_V1(stream_xreplace);
+Datum
+stream_xreplace(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+	StreamId	added;
+
+	require_discard();
+	require_execute("xadd", "stream_xadd");
+	arg_not_null(fcinfo, 2, "id");
+	arg_not_null(fcinfo, 3, "fields");
+	added = api_replace(group, PG_GETARG_STREAMID(2), PG_GETARG_STREAMFIELDS(3),
+						arg_bool(fcinfo, 4, false));
+	PG_RETURN_STREAMID(added);
+}
