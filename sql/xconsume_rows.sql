@@ -260,6 +260,23 @@ SELECT id FROM xreadgroup('jobs', 'g', 'w', noack => true) ORDER BY id LIMIT 1;
 SELECT ARRAY(SELECT id FROM xrange('jobs')), ARRAY(SELECT xcheck('jobs'));
 SELECT outcome();
 
+-- An SQL function with a writing CTE runs to its end, which takes the batch only if that CTE does.
+CREATE FUNCTION beside_write() RETURNS streamid LANGUAGE sql AS $$
+	WITH j AS (SELECT id FROM xconsume('jobs', 'g', 'w')), u AS (UPDATE known SET n = n) TABLE j $$;
+CREATE FUNCTION all_beside_write() RETURNS SETOF streamid LANGUAGE sql AS $$
+	WITH j AS (SELECT id FROM xconsume('jobs', 'g', 'w')), u AS (UPDATE known SET n = n) TABLE j $$;
+CREATE FUNCTION in_write() RETURNS streamid LANGUAGE sql AS $$
+	WITH j AS (SELECT id FROM xconsume('jobs', 'g', 'w')), u AS (INSERT INTO done TABLE j) TABLE j $$;
+SELECT beside_write();
+SELECT * FROM beside_write();
+SELECT * FROM all_beside_write() LIMIT 1;
+SELECT all_beside_write() LIMIT 1;
+SELECT count(*) FROM all_beside_write();
+SELECT outcome();
+SELECT in_write();
+SELECT outcome();
+DROP FUNCTION beside_write, all_beside_write, in_write;
+
 -- Several streams with the same ids.
 SELECT xadd('more', fields('n', 1), '1-0'), xgroup_create('more', 'g');
 SELECT key, id FROM xreadgroup_bounded('{more,jobs}', 'g', 'w', noack => true) WHERE deliveries = 0 LIMIT 2;

@@ -74,6 +74,7 @@ typedef struct Run
 	Consumption *query;			/* NULL: it has made no consuming call so far */
 	bool		first_only;		/* its caller asks for all rows, but uses one */
 	bool		relayed;		/* a loop copies its rows to a function's result */
+	bool		only_returns;	/* no part of it, such as a writing CTE, uses the rows up */
 } Run;
 
 static ExecutorRun_hook_type next_run;
@@ -155,7 +156,8 @@ is_function_result(const Run *run)
 {
 	const PlannedStmt *stmt = run->desc->plannedstmt;
 
-	if (run->caller == NULL || stmt->commandType != CMD_SELECT || stmt->hasModifyingCTE)
+	if (run->caller == NULL || stmt->commandType != CMD_SELECT ||
+		(stmt->hasModifyingCTE && !run->only_returns))
 		return false;
 	return is_portal(run) ? run->relayed
 		: run->dest->mydest == DestSQLFunction || run->dest->mydest == DestTuplestore;
@@ -345,6 +347,11 @@ rows_wanted(const Run *run)
 {
 	if (run->first_only)
 		return 1;
+
+	/* An SQL function runs a query with a writing CTE to its end, even to return one value. */
+	if (run->dest->mydest == DestSQLFunction && run->desc->plannedstmt->hasModifyingCTE &&
+		(run->caller == NULL || route_of_wrapper(run->caller->desc, false).node == NULL))
+		return 1;
 	if (run->count == 0 || is_portal(run))
 		return NO_LIMIT;
 
@@ -443,6 +450,7 @@ consumption_begin(ConsumingCall *call)
 
 	query->returns_jobs = true;
 	query->one_to_one &= route.one_to_one;
+	current->only_returns = !route.absorbed;
 	check_recheck(current, call->command);
 	if (!route.absorbed)
 		check_callers(current, call, Min(nrows, route.limit));
