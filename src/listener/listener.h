@@ -339,6 +339,7 @@ extern uint64_t parking_rings(void);
 extern void parking_ring(uint16_t doorbell);
 extern void parking_wake(const Role *role, const RoleStamp *stamp);
 extern void parking_leave(Client *client);
+extern void parking_excuse(const Client *client);
 extern void parking_unblock(Client *client, Client *target, bool with_error);
 extern void parking_schedule(void);
 

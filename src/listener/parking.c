@@ -38,6 +38,7 @@ typedef struct QueueSet
 	Role	   *role;			/* referenced by the clients */
 	int			database;
 	int			runners;
+	int			excused;		/* runners that wait for a lock, and do not count */
 	int			check_ms;
 	int64_t		checked_at;
 	struct QueueList woken;
@@ -60,6 +61,7 @@ struct ReaderQueue
 	QueueSet   *set;
 	struct ClientList parked;
 	Client	   *runner;			/* the former head, while it repeats its read */
+	bool		runner_excused;
 	int64_t		due;			/* while it rests */
 	int64_t		paused_until;
 	int			empty_runs;		/* in close succession */
@@ -255,12 +257,36 @@ parking_wake(const Role *role, const RoleStamp *stamp)
 	}
 }
 
+/*
+ * The client waits for a lock.  If it is a runner, let another take its place.  Only a quarter of
+ * the backends are used like this, since too many lock waits would be cancelled.
+ */
+void
+parking_excuse(const Client *client)
+{
+	ReaderQueue *queue = client->queue;
+
+	if (queue == NULL || queue->runner != client || queue->runner_excused)
+		return;
+	for (QuotaKind kind = 0; kind < QUOTA_KINDS; kind++)
+	{
+		const Quota *quota = quota_of(kind, queue->set->role, queue->set->database);
+
+		if (queue->set->excused >= quota_limit(quota) / 4)
+			return;
+	}
+	queue->runner_excused = true;
+	queue->set->excused++;
+}
+
 /* The doorbells may be disarmed now, so the queue is woken unless its runner is parked again. */
 static void
 stop_running(ReaderQueue *queue)
 {
 	queue->runner = NULL;
 	queue->set->runners--;
+	queue->set->excused -= queue->runner_excused;
+	queue->runner_excused = false;
 	move_queue(queue, &queue->set->woken);
 }
 
@@ -445,7 +471,7 @@ run_heads(QueueSet *set)
 {
 	ReaderQueue *queue;
 
-	while (set->runners < RUNNERS_MAX && (queue = next_to_run(set)) != NULL)
+	while (set->runners - set->excused < RUNNERS_MAX && (queue = next_to_run(set)) != NULL)
 	{
 		move_queue(queue, &set->running);
 		queue->runner = TAILQ_FIRST(&queue->parked);

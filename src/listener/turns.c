@@ -232,6 +232,8 @@ handle_messages(Backend *backend)
 		{
 			turn_set_blocked(backend, header.type == TURN_LOCK_WAIT);
 			backend->waits_for_lock = backend->blocked;
+			if (backend->waits_for_lock)
+				parking_excuse(backend->client);
 		}
 		else if (header.type == TURN_STALLED || header.type == TURN_SLOW)
 			pool_evict(backend, header.type == TURN_STALLED);

@@ -111,5 +111,28 @@ woken($idle[-1], qr/1-1/, 'a reader on a standby is woken');
 wait_for { turns($standby) >= $before + 5 } 'five turns';
 cmp_ok(turns($standby) - $before, '<=', 10 * (time - $began + 1) + 2,
 	'and all of them together take ten turns a second');
+$standby->stop;
+
+# Six backends may block, and the first readers take those places.
+($node, $port) = port_node('locks', conf => q{
+	search_path = 'public, stream'
+	stream.redis_backends = 8});
+($client, $parked) = (RedisPort->login($port), 0);
+@idle = map { RedisPort->login($port) } 1 .. 6;
+$_->send(qw(XREAD BLOCK 0 STREAMS idle 0)) for @idle;
+wait_for { $client->info('blocked_clients') == 6 && $client->info('parked_clients') == 0 }
+	'six readers in backends';
+$client->call('XGROUP', 'CREATE', "q$_", qw(g 0 MKSTREAM)) for 1 .. 4;
+my @workers = park(map { "XREADGROUP GROUP g w BLOCK 0 STREAMS q$_ >" } 1 .. 4);
+$holder = $node->background_psql('postgres');
+$holder->query_safe(q{BEGIN});
+$holder->query_safe(qq{SELECT xgroup_set('q$_', 'g', retry => '1 hour')}) for 1 .. 3;
+$client->call('XADD', "q$_", qw(1-1 a b)) for 1 .. 3;
+wait_for { $sql->('SELECT count(*) FROM pg_locks WHERE NOT granted') >= 2 } 'two lock waits';
+$client->call(qw(XADD q4 1-1 a b));
+like($workers[3]->reply, qr/1-1/, 'parked readers that wait for a lock hold up no other');
+$holder->query_safe('COMMIT');
+$holder->quit;
+is((grep { $_->reply =~ /1-1/ } @workers[ 0 .. 2 ]), 3, 'and get their entries afterwards');
 
 done_testing();
