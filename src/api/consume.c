@@ -270,7 +270,7 @@ api_read_group(const GroupReadRequest *request, const Blocking *blocking, EntryS
 		.spec = {
 			.consumer = request->consumer.name, .consumer_len = request->consumer.len,
 			.count = request->count, .noack = request->noack, .claim = request->claim,
-			.claims_fatal = request->claim >= 0 && !request->auto_ack
+			.claims_fatal = request->claim >= 0 && (request->noack || !request->auto_ack)
 		}
 	};
 
