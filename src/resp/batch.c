@@ -39,6 +39,7 @@ typedef struct Position
 	int			bytes;
 	bool		acknowledged;	/* an entry may have been acknowledged or deleted */
 	bool		delivered;
+	bool		released;		/* by XNACK */
 	bool		removed;		/* an entry that a group still refers to may have been removed */
 } Position;
 
@@ -128,6 +129,10 @@ may_follow(const Position *at, const RespCall *call)
 	/* Which ids count as referenced differs after a transaction's own removals and deliveries. */
 	if (deletes_if_unreferenced(call) &&
 		(at->removed || (at->delivered && is_command(call, cmd_xdelex))))
+		return false;
+
+	/* A group's policy applies to a released entry only once the release has committed. */
+	if (at->released && has_flag(call, CMD_DELIVERS) && !is_command(call, cmd_xnack))
 		return false;
 	if ((!at->acknowledged && !at->delivered) || ignores_acknowledgements(call))
 		return true;
@@ -314,6 +319,7 @@ run_unit(Batch *batch)
 		}
 		batch->at.acknowledged |= has_flag(call, CMD_RELEASES);
 		batch->at.removed |= removes_regardless(call);
+		batch->at.released |= is_command(call, cmd_xnack);
 		batch->at.delivered |= has_flag(call, CMD_DELIVERS);
 	}
 	return true;

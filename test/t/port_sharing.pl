@@ -110,6 +110,11 @@ subtest 'a command of a pipeline answers as it would alone' => sub {
 	is(join('|', pipeline('XDEL q 3', 'XSETID q 9', 'XSETID q 4')), ':1|+OK|+OK', 'XSETID');
 	pipeline('XGROUP CREATE r g 0 MKSTREAM', 'XADD r 1 a b');
 	is(join('|', pipeline('XTRIM r MAXLEN 0', 'XDELEX r ACKED IDS 1 1')), ':1|:2', 'XDELEX ACKED');
+	pipeline('XGROUP CREATE n g 0 MKSTREAM', 'XADD n 1 a b', 'XADD n 2 a b');
+	$sql->(q{SELECT xgroup_set('n', 'g', max_deliveries => 1, dead_letter => 'n-dead')});
+	my $read = 'XREADGROUP GROUP g c COUNT 1 STREAMS n >';
+	is((pipeline($read, 'XNACK n g FAIL IDS 1 1-0', $read, 'XLEN n-dead'))[-1],
+		':1', 'a read moves what XNACK has released to the dead-letter queue');
 	like((pipeline('WATCH q', 'PING', 'MULTI', 'XADD q * a b', 'EXEC'))[-1],
 		qr/^-EXECABORT/, 'a refused WATCH');
 };
