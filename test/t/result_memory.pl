@@ -29,14 +29,14 @@ $node->safe_psql('postgres', q{
 		END LOOP;
 	END $$});
 
-# Let the process map only this many more megabytes.
+# Let the process map only this many more megabytes.  False if it has exited.
 sub cap
 {
 	my ($pid, $megabytes) = @_;
-	my ($size) = slurp_file("/proc/$pid/status") =~ /^VmSize:\s*(\d+) kB/m;
+	my ($size) = (eval { slurp_file("/proc/$pid/status") } // '') =~ /^VmSize:\s*(\d+) kB/m;
 
-	system_or_bail('prlimit', "--pid=$pid", '--as=' . ($size * 1024 + $megabytes * $MB) . ':');
-	return;
+	return $size
+	  && run_log([ 'prlimit', "--pid=$pid", '--as=' . ($size * 1024 + $megabytes * $MB) . ':' ]);
 }
 
 # The output and errors of a query in a new session.
@@ -45,7 +45,8 @@ sub capped_sql
 	my ($megabytes, $query) = @_;
 	my $session = $node->background_psql('postgres', on_error_stop => 0);
 
-	cap($session->query_safe(q{SELECT pg_backend_pid() WHERE xexists('wide')}), $megabytes);
+	cap($session->query_safe(q{SELECT pg_backend_pid() WHERE xexists('wide')}), $megabytes)
+	  or die 'could not cap the backend';
 	my $output = $session->query("\\set VERBOSITY verbose\n$query") . $session->{stderr};
 	$session->quit;
 	return $output;
@@ -130,7 +131,10 @@ sub capped_command
 	my $backends = q{FROM pg_stat_activity WHERE usename = 'app'};
 
 	$client->call('XLEN', 'wide');
-	cap($_, $megabytes) for split /\n/, $node->safe_psql('postgres', "SELECT pid $backends");
+
+	# An idle backend of the pool may exit at any time.
+	grep { cap($_, $megabytes) } split /\n/, $node->safe_psql('postgres', "SELECT pid $backends")
+	  or die 'could not cap any backend';
 	my $reply = $client->call(@command);
 	$client->disconnect;
 	return $reply;
