@@ -8,6 +8,8 @@
  */
 #include "postgres.h"
 
+#include <limits.h>
+
 #include "commands/extension.h"
 #include "fmgr.h"
 #include "miscadmin.h"

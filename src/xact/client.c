@@ -7,6 +7,8 @@
  */
 #include "postgres.h"
 
+#include <limits.h>
+
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "storage/latch.h"
