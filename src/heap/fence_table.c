@@ -7,14 +7,10 @@
  */
 #include "postgres.h"
 
-#include "access/genam.h"
-#include "access/htup_details.h"
-#include "access/table.h"
 #include "storage/lmgr.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/pg_lsn.h"
-#include "utils/snapmgr.h"
 
 #include "heap/fence_table.h"
 #include "heap/flag_table.h"
@@ -27,29 +23,22 @@ fence_table(void)
 	return get_relname_relid("fence", strm_schema_oid());
 }
 
+static void
+add_fence_row(Datum end, bool isnull, void *arg)
+{
+	Fence	   *fence = arg;
+
+	fence->raised = true;
+	if (!isnull)
+		fence->end = Max(fence->end, DatumGetLSN(end));
+}
+
 Fence
 fence_read(void)
 {
-	Oid			table = fence_table();
-	Relation	rel = OidIsValid(table) ? try_table_open(table, AccessShareLock) : NULL;
 	Fence		fence = {0};
-	SysScanDesc scan;
-	HeapTuple	tuple;
 
-	if (rel == NULL)
-		return fence;
-	scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
-	while ((tuple = systable_getnext(scan)) != NULL)
-	{
-		bool		isnull;
-		Datum		end = heap_getattr(tuple, 1, RelationGetDescr(rel), &isnull);
-
-		fence.raised = true;
-		if (!isnull)
-			fence.end = Max(fence.end, DatumGetLSN(end));
-	}
-	systable_endscan(scan);
-	table_close(rel, AccessShareLock);
+	table_scan_values(fence_table(), add_fence_row, &fence);
 	return fence;
 }
 

@@ -1,6 +1,6 @@
 /*
  * flag_table.c
- *	  Writing the tables that have one column and no index, such as stream.follower.
+ *	  Access to the tables that have one column and no index, such as stream.follower.
  */
 #include "postgres.h"
 
@@ -13,6 +13,27 @@
 #include "utils/snapmgr.h"
 
 #include "heap/flag_table.h"
+
+void
+table_scan_values(Oid table, ValueVisitor visit, void *arg)
+{
+	Relation	rel = OidIsValid(table) ? try_table_open(table, AccessShareLock) : NULL;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	if (rel == NULL)
+		return;
+	scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
+	while ((tuple = systable_getnext(scan)) != NULL)
+	{
+		bool		isnull;
+		Datum		value = heap_getattr(tuple, 1, RelationGetDescr(rel), &isnull);
+
+		visit(value, isnull, arg);
+	}
+	systable_endscan(scan);
+	table_close(rel, AccessShareLock);
+}
 
 void
 table_insert_value(Oid table, Datum value)

@@ -38,31 +38,25 @@ follower_table(void)
 	return get_relname_relid("follower", strm_schema_oid());
 }
 
+static void
+add_follower_row(Datum subscription, bool isnull, void *arg)
+{
+	Follower   *state = arg;
+	Oid			oid = DatumGetObjectId(subscription);
+
+	state->following = true;
+	if (!OidIsValid(state->subscription))
+		state->subscription = oid;
+	else if (OidIsValid(oid) && oid != state->subscription)
+		state->mixed = true;
+}
+
 Follower
 follower_state(void)
 {
-	Oid			table = follower_table();
-	Relation	rel = OidIsValid(table) ? try_table_open(table, AccessShareLock) : NULL;
 	Follower	state = {0};
-	SysScanDesc scan;
-	HeapTuple	tuple;
 
-	if (rel == NULL)
-		return state;
-	scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
-	while ((tuple = systable_getnext(scan)) != NULL)
-	{
-		bool		isnull;
-		Oid			oid = DatumGetObjectId(heap_getattr(tuple, 1, RelationGetDescr(rel), &isnull));
-
-		state.following = true;
-		if (!OidIsValid(state.subscription))
-			state.subscription = oid;
-		else if (OidIsValid(oid) && oid != state.subscription)
-			state.mixed = true;
-	}
-	systable_endscan(scan);
-	table_close(rel, AccessShareLock);
+	table_scan_values(follower_table(), add_follower_row, &state);
 	return state;
 }
 
