@@ -1,0 +1,82 @@
+#!/bin/bash
+# Builds the packages in clients/ into build/clients.  It skips a package that is up to date, and
+# needs the network only to install the dependencies of a Node package.
+#
+#	clients/build.sh [NAME...]		all packages, or those in clients/NAME
+#
+#	build/clients/NAME.tgz		a Node package, from npm ci, npm run build and npm pack
+#	build/clients/NAME/			that archive unpacked, with its production dependencies
+#	build/clients/NAME/*.whl	a Python package
+#
+# The tests find a copy of build/clients in $STREAM_CLIENTS.
+set -euo pipefail
+cd "$(dirname "$0")"
+
+out=$(dirname "$PWD")/build/clients
+
+# checksum PATH...: covers the names and contents of the source files.
+checksum()
+{
+	find "$@" \( -name node_modules -o -name dist -o -name __pycache__ \) -prune -o \
+		-type f -print0 | sort -z | xargs -0 sha256sum | sha256sum
+}
+
+build_node()
+{
+	local name=$1 lock
+
+	cd "$name"
+	lock=$(checksum package.json package-lock.json)
+	if [ "$(cat node_modules/.checksum 2>/dev/null)" != "$lock" ]; then
+		npm ci --include=dev --prefer-offline --no-audit --no-fund
+		echo "$lock" >node_modules/.checksum
+	fi
+	rm -rf dist
+	npm run build
+	npm pack --ignore-scripts --pack-destination "$out/$name"
+	mv "$out/$name"/*.tgz "$out/$name.tgz"
+	cp package-lock.json "$out/$name"
+	cd "$out/$name"
+	tar -xzf "../$name.tgz" --strip-components=1
+	npm ci --omit=dev --ignore-scripts --prefer-offline --no-audit --no-fund
+}
+
+# From a copy, because setuptools writes into the source tree.
+build_python()
+{
+	local name=$1
+
+	cp -r "$name" "$out/$name/source"
+	/usr/bin/python3 -m pip wheel --no-build-isolation --no-deps --no-index --no-cache-dir \
+		--wheel-dir "$out/$name" "$out/$name/source"
+	rm -r "$out/$name/source"
+}
+
+# build KIND NAME
+build()
+{
+	local kind=$1 name=$2 sum
+
+	sum=$(checksum build.sh "$name")
+	if [ "$(cat "$out/$name/.checksum" 2>/dev/null)" = "$sum" ] &&
+		{ [ "$kind" != node ] || [ -d "$name/node_modules" ]; }
+	then
+		return
+	fi
+	echo "# building: clients/$name"
+	rm -rf "${out:?}/$name"
+	mkdir -p "$out/$name"
+	# As a job, since set -e would not apply to the left side of ||.
+	"build_$kind" "$name" >"$out/$name.log" 2>&1 </dev/null &
+	wait $! || { tail -n 30 "$out/$name.log" >&2; exit 1; }
+	echo "$sum" >"$out/$name/.checksum"
+}
+
+[ $# -gt 0 ] || set -- */
+for name in "${@%/}"; do
+	if [ -f "$name/package.json" ]; then
+		build node "$name"
+	elif [ -f "$name/pyproject.toml" ]; then
+		build python "$name"
+	fi
+done
