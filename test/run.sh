@@ -131,7 +131,11 @@ prepare_run()
 	tar -C "$ROOT" -cf - --exclude=test/unit --exclude=test/fuzz README.md docs monitoring tools \
 		sql expected test |
 		(cd "$TREE" && as_server tar -xf - --no-same-owner)
-	for part in node prometheus etcd; do
+	# test/setup.sh builds the clients first; here they are only brought up to date.
+	if [ -d "$BUILD/clients" ] && [ -d "$ROOT/clients" ]; then
+		"$ROOT/clients/build.sh" || fail "clients: the build failed"
+	fi
+	for part in node clients pgbouncer prometheus etcd; do
 		[ ! -d "$BUILD/$part" ] || tar -C "$BUILD" -cf - $part | (cd "$RUN" && as_server tar -xf - --no-same-owner)
 	done
 }
@@ -236,6 +240,7 @@ run_tap()
 		export TESTDIR=$RUN/out/$t TESTDATADIR=$RUN/out/$t/tmp_check TESTLOGDIR=$RUN/out/$t/tmp_check/log
 		export PG_REGRESS=$PGXS_SRC/test/regress/pg_regress PG_TEST_PORT_DIR=$RUN/out/ports
 		export PATH=$BINDIR:$PATH:$RUN/prometheus:$RUN/etcd NODE_PATH=$RUN/node/node_modules STREAM_TREE=$TREE
+		export PATH=$PATH:$RUN/pgbouncer STREAM_CLIENTS=$RUN/clients
 		# The shell makes background jobs ignore these signals.
 		as_server env --default-signal=INT,QUIT \
 			perl -I "$PGXS_SRC/test/perl" -I "$TREE/test/perl" "$TREE/${TAP_DIR:-test/t}/$t.pl"
@@ -355,7 +360,7 @@ run_inner()
 	tar -C "$ROOT" -cf - --exclude='*.[od]' --exclude=build \
 		Makefile stream.control README.md docs monitoring tools sql expected src test |
 		tar -C "$tree" -xf - --no-same-owner
-	for part in node prometheus; do
+	for part in node clients prometheus; do
 		[ ! -d "$BUILD/$part" ] || cp -r "$BUILD/$part" "$tree/build"
 	done
 	# shellcheck disable=SC2086

@@ -19,7 +19,7 @@ cd "$(dirname "$0")/.."
 
 goal=${1:-test}
 # The Node.js clients that the tests run with.  Later ones need a newer Node.js than Debian 12's.
-node_clients=(pg@8.13.1 ioredis@5.9.2 redis@5.12.5)
+node_clients=(pg@8.13.1 ioredis@5.9.2 redis@5.12.5 knex@3.1.0)
 
 wanted=()						# packages to install
 need() { wanted+=("$1"); }
@@ -84,6 +84,15 @@ if [ "$goal" = test ] || [ "$goal" = lint ]; then
 	have_cmd bzip2 || need bzip2
 fi
 
+# For clients/build.sh.
+if [ "$goal" = test ] || [ "$goal" = lint ] || [ "$goal" = bench ]; then
+	have_cmd node || need nodejs
+	have_cmd npm || need npm
+	for module in pip setuptools wheel psycopg; do
+		have_pkg python3-$module || need python3-$module
+	done
+fi
+
 if [ "$goal" = test ]; then
 	have_cmd clang || need clang
 	have_file '/usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer-*.a' || need libclang-rt-dev
@@ -101,18 +110,17 @@ if [ "$goal" = test ]; then
 	# For the server with assertions: since 17 the source has no generated parsers.
 	[ "$pg" -lt 17 ] || { have_cmd bison || need bison; have_cmd flex || need flex; }
 	have_cmd python3 || need python3
-	/usr/bin/python3 -c 'import psycopg' 2>/dev/null || need python3-psycopg
 	/usr/bin/python3 -c 'import psycopg2' 2>/dev/null || need python3-psycopg2
 	/usr/bin/python3 -c 'import sqlalchemy' 2>/dev/null || need python3-sqlalchemy
 	/usr/bin/python3 -c 'import django' 2>/dev/null || need python3-django
 	/usr/bin/python3 -c 'import redis' 2>/dev/null || need python3-redis
-	have_cmd node || need nodejs
-	have_cmd npm || need npm
+	# PgBouncer, which is unpacked below, links to these.
+	have_file '/usr/lib/*/libevent-2.1.so.7' || need libevent-2.1-7
+	have_file '/usr/lib/*/libcares.so.2' || need libc-ares2
 elif [ "$goal" = bench ]; then
 	have_cmd redis-server || need redis-server
 	have_cmd redis-benchmark || need redis-tools
 	have_cmd valgrind || need valgrind
-	/usr/bin/python3 -c 'import psycopg' 2>/dev/null || need python3-psycopg
 	need_extension pgq pgq3
 	need_extension plproxy plproxy
 elif [ "$goal" = patroni ]; then
@@ -155,12 +163,15 @@ then
 		{ tail -n 30 build/npm.log >&2; exit 1; }
 fi
 
+[ "$goal" != test ] || clients/build.sh
+
 # Prometheus and its exporter are unpacked into build/prometheus, not installed: their
 # packages would start services.
 unpack()
 {
 	apt-get download "$1" || { $sudo apt-get update && apt-get download "$1"; } || return 1
-	dpkg-deb --fsys-tarfile "$1"_*.deb | tar -x --strip-components=3 ./usr/bin && rm "$1"_*.deb
+	dpkg-deb --fsys-tarfile "$1"_*.deb | tar -x --strip-components=3 "./usr/${2:-bin}" &&
+		rm "$1"_*.deb
 }
 if [ "$goal" = test ] && [ ! -d build/prometheus ] &&
 	! { have_cmd prometheus && have_cmd promtool && have_cmd prometheus-postgres-exporter; }
@@ -175,6 +186,15 @@ then
 		{ [ -x promtool ] || unpack promtool; }) >build/prometheus.log 2>&1 </dev/null ||
 		{ tail -n 30 build/prometheus.log >&2; exit 1; }
 	mv build/unpacked build/prometheus
+fi
+
+if [ "$goal" = test ] && [ ! -x build/pgbouncer/pgbouncer ]; then
+	echo "# unpacking: pgbouncer"
+	sudo=
+	[ "$(id -u)" -eq 0 ] || sudo=sudo
+	mkdir -p build/pgbouncer
+	(cd build/pgbouncer && unpack pgbouncer sbin) >build/pgbouncer.log 2>&1 </dev/null ||
+		{ tail -n 30 build/pgbouncer.log >&2; exit 1; }
 fi
 
 if [ "$goal" = patroni ] && [ ! -x build/etcd/etcd ]; then

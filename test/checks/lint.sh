@@ -13,7 +13,8 @@ if [ $# -gt 0 ]; then
 	ls -- "$@" >/dev/null || exit
 	files=("$@")
 else
-	mapfile -t files < <(find . \( -name .git -o -name build -o -path './debian/*' \) -prune -o \
+	mapfile -t files < <(find . \( -name .git -o -name build -o -path './debian/*' \
+		-o -name node_modules -o -path './clients/*/dist' \) -prune -o \
 		-type f -print | sed 's|^\./||' | grep -vxFf test/lint-exempt | sort)
 fi
 status=0
@@ -36,6 +37,19 @@ clang_tidy()
 		sed '/^[0-9]* warnings\? generated\.$/d'
 }
 
+# Checks each Node package that has one of the files, with its own eslint and tsc.
+node_packages()
+{
+	local name failed=0
+
+	for name in $(printf '%s\n' "$@" | cut -d / -f 2 | sort -u); do
+		clients/build.sh "$name" && (cd "clients/$name" &&
+			node_modules/.bin/tsc --strict --noEmit &&
+			node_modules/.bin/eslint --max-warnings 0 .) || failed=1
+	done
+	return $failed
+}
+
 line_length()
 {
 	perl -CSD -MText::Tabs -lne 'BEGIN { $tabstop = 4 }
@@ -53,7 +67,8 @@ lint '\.p[lm]$' perlcritic --quiet -5
 lint '\.py$' flake8 --select=F,E9
 lint '^(?!test/).*\.py$' mypy --strict --ignore-missing-imports --no-error-summary \
 	--cache-dir="$BUILD/mypy"
-lint '\.([ch]|sh|p[lmy])$' line_length
+lint '^clients/[^/]+/.*\.(tsx?|[cm]?js)$' node_packages
+lint '\.([ch]|sh|p[lmy]|tsx?)$' line_length
 
 [ $status -ne 0 ] || echo "ok lint"
 exit $status
