@@ -1,6 +1,7 @@
 """The ledger test's client sessions.  They run what the tables client and action describe.
 
-Each line on stdin names a stage to stop.  The output has these lines:
+Each line on stdin names a stage to stop, or is "slow" or "fast" to lighten or restore the load.
+The output has these lines:
 
     started
     covered             every action has succeeded at least once
@@ -29,6 +30,7 @@ SERIALIZATION_FAILURE = "40001"
 NOT_SUPPORTED = "0A000"
 TERMINATED = "57P01"
 STUCK_SECONDS = 30
+SLOW_PAUSE_MS = 500
 
 
 class Report:
@@ -189,11 +191,14 @@ class Session(threading.Thread):
         status = self.connection.info.transaction_status
         return status == psycopg2.extensions.TRANSACTION_STATUS_IDLE
 
+    def pause(self) -> float:
+        mean_ms = self.client["pause_ms"] + (SLOW_PAUSE_MS if self.options.slow else 0)
+        return self.random.uniform(0, 2) * mean_ms / 1000
+
     def run(self) -> None:
         actions = self.client["actions"]
         weights = [action["weight"] for action in actions]
-        while (not self.stopping.wait(self.random.uniform(0, 2) * self.client["pause_ms"] / 1000)
-               or (self.in_doubt and self.connection is None)):
+        while not self.stopping.wait(self.pause()) or (self.in_doubt and self.connection is None):
             try:
                 if self.connection is None:
                     self.connect()
@@ -230,6 +235,7 @@ def main() -> None:
     parser.add_argument("--redis-port", type=int, required=True)
     parser.add_argument("--redis-databases", required=True, help="as stream.redis_database")
     parser.add_argument("databases", nargs="+")
+    parser.set_defaults(slow=False)
     options = parser.parse_args()
 
     report = Report()
@@ -243,6 +249,9 @@ def main() -> None:
     report.say("started")
 
     for stage in map(str.strip, sys.stdin):
+        if stage in ("slow", "fast"):
+            options.slow = stage == "slow"
+            continue
         stopping = [session for session in sessions if session.client["stage"] == stage]
         for session in stopping:
             session.stopping.set()

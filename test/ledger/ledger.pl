@@ -11,6 +11,7 @@
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load before the last round
 #	FAILOVERS=n			promotions in the last round
+#	LEDGER_FEATURES="a b"	only these files of features/, while one is being written
 #	SEED=n				seeds the choices of every session, though not their interleaving
 #
 # schema.sql explains how to add a feature.
@@ -45,6 +46,7 @@ my @databases = sort keys %omitted;
 $omitted{failover} = ['redis'];
 
 my $dir = "$ENV{STREAM_TREE}/test/ledger";
+my @features = map { glob("$dir/features/$_.sql") } split ' ', $ENV{LEDGER_FEATURES} // '*';
 my $temp = PostgreSQL::Test::Utils::tempdir();
 my $seconds = $ENV{LEDGER_SECONDS} // 120;
 my $seed = random_seed();
@@ -90,7 +92,7 @@ sub create_database
 {
 	my ($database) = @_;
 	my %skip = map { ("$dir/features/$_.sql" => 1) } @{ $omitted{$database} };
-	my @files = ("$dir/schema.sql", "$dir/checks.sql", glob("$dir/features/*.sql"));
+	my @files = ("$dir/schema.sql", "$dir/checks.sql", @features);
 
 	query('postgres', "CREATE DATABASE $database");
 	query($database, join('', map { "\\i '$_'\n" } grep { !$skip{$_} } @files));
@@ -134,12 +136,32 @@ sub clients_say
 	return eventually(sub { slurp_file($clients->{log}) =~ /^$line$/m });
 }
 
+sub tell_clients
+{
+	my ($clients, $line) = @_;
+
+	$clients->{input} .= "$line\n";
+	$clients->{run}->pump_nb while length $clients->{input};
+	return;
+}
+
+# The full load saturates the machine.  A single process that has to keep up with it, such as an
+# apply worker, then falls behind for as long as the load lasts.
+sub under_light_load
+{
+	my ($clients, $work) = @_;
+
+	tell_clients($clients, 'slow');
+	$work->();
+	tell_clients($clients, 'fast');
+	return;
+}
+
 sub stop_stage
 {
 	my ($clients, $stage) = @_;
 
-	$clients->{input} .= "$stage\n";
-	$clients->{run}->pump_nb while length $clients->{input};
+	tell_clients($clients, $stage);
 	return if clients_say($clients, "stopped $stage");
 
 	fail("the sessions of stage $stage stop");
@@ -207,11 +229,14 @@ sub kill_something
 
 sub dump_and_restore
 {
+	my ($clients) = @_;
 	my $database = $databases[ rand @databases ];
 
 	system_or_bail('pg_dump', '--format=custom', '--compress=0', "--file=$temp/dump", $database);
-	query('postgres', 'CREATE DATABASE restored');
-	system_or_bail('pg_restore', '--exit-on-error', '--dbname=restored', "$temp/dump");
+	under_light_load($clients, sub {
+		query('postgres', 'CREATE DATABASE restored');
+		system_or_bail('pg_restore', '--exit-on-error', '--dbname=restored', "$temp/dump");
+	});
 	$counts{dumps}++;
 	return;
 }
@@ -324,12 +349,14 @@ sub switch_over
 	my $jobs = 'SELECT count(*), sum(job) FROM job';
 
 	$clients->{refusal} = qr{^fault (?:25006 .* fenced database|ReadOnlyError).*\[$source->[1]/};
-	catch_up($source, $follower);
-	run_in($source, 'CALL stream.fence()');
+
+	# The second call covers what was written during the first.
+	catch_up($source, $follower) for 1 .. 2;
+	run_in($source, q{UPDATE outage SET ended = 'infinity'; CALL stream.fence()});
 	wait_for { run_in($follower, 'SELECT ready FROM stream.following') eq 't' } 'the fence';
 	run_in($follower, 'ALTER SUBSCRIPTION followed DISABLE; CALL stream.promote()');
 	is(run_in($follower, $jobs), run_in($source, $jobs), "$label: the switchover loses no job");
-	run_in($source, 'CALL stream.unfence()');
+	run_in($source, 'CALL stream.unfence(); UPDATE outage SET ended = now()');
 	$counts{switchovers}++;
 	return;
 }
@@ -380,15 +407,18 @@ sub run_round
 	my $clients = start_clients($kills ? '--kills' : (), @databases);
 
 	# The server cannot resume after a crash just as a table's copy ends, so the kills come later.
-	subscribe($source, $follower);
-	wait_copied($follower);
+	under_light_load($clients, sub {
+		subscribe($source, $follower);
+		wait_copied($follower);
+	});
 	my $end = time + $duration;
 
 	disturb($duration * (0.2 + rand 0.4), $kills);
-	dump_and_restore();
+	dump_and_restore($clients);
 	disturb($end - time, $kills);
 	check_coverage($clients, $label, @databases);
-	$kills ? cut_off_follower() : switch_over($source, $clients, $label);
+	if ($kills) { cut_off_follower() }
+	else { under_light_load($clients, sub { switch_over($source, $clients, $label) }) }
 
 	drain_and_check($clients, $label, @databases);
 	drain_and_check(start_clients('--stages=consume', 'restored'), "$label, dump", 'restored');

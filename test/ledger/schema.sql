@@ -41,6 +41,10 @@ CREATE TABLE action (
 -- Statements that run once before the checks, to record the jobs that remain in streams.
 CREATE TABLE audit (statement text NOT NULL);
 
+-- No delayed entry is added while a database is fenced.  This is when that last ended.
+CREATE TABLE outage (ended timestamptz PRIMARY KEY);
+INSERT INTO outage VALUES ('-infinity');
+
 -- Every subscription of a queue must account for each of its jobs.
 CREATE TABLE subscription (
 	queue text,

@@ -4,8 +4,9 @@
 CREATE PROCEDURE assert_nothing_overdue() LANGUAGE plpgsql AS $$
 BEGIN
 	ASSERT NOT EXISTS (
-		SELECT FROM stream.overdue, pg_stat_get_activity(pg_backend_pid())
-		WHERE entries > 0 AND least(since, now() - backend_start) > interval '10 s'),
+		SELECT FROM stream.overdue, pg_stat_get_activity(pg_backend_pid()), outage
+		WHERE entries > 0 AND since > interval '10 s'
+			AND greatest(backend_start, ended) < now() - interval '10 s'),
 		'a delayed entry is more than 10 s overdue';
 	ASSERT NOT EXISTS (
 		SELECT FROM stream.tasks, pg_stat_get_activity(pg_backend_pid())
