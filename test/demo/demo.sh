@@ -5,9 +5,10 @@
 #	test/demo/demo.sh stop
 set -euo pipefail
 source "$(dirname "$0")/../lib.sh"
+DEMO=${DEMO:-demo}		# the cluster's folder in build/
 
 if [ "${1:-start}" = stop ]; then
-	wipe_dir demo
+	wipe_dir "$DEMO"
 	exit 0
 fi
 
@@ -30,19 +31,41 @@ until_true()
 say() { printf '\n\033[1m%s\033[0m\n' "$*"; }
 [ -t 1 ] || say() { printf '\n== %s\n' "$*"; }
 
-# redis ARGUMENTS...: shows a command of redis-cli and runs it.
-redis()
+# show STATEMENT...: prints each statement and its result.
+show()
 {
-	echo "\$ redis-cli ${*/#>/\'>\'}" >&2
-	redis-cli --no-auth-warning --no-raw -u "$REDIS_URL" "$@"
+	local statement
+	for statement; do
+		echo "$statement;"
+		psql_demo -c "$statement" | sed '/^$/d'
+	done
+}
+
+crash()
+{
+	local postmaster
+	postmaster=$(head -n 1 "$RUN/data/postmaster.pid")
+	echo "\$ kill -9 $postmaster"
+	kill -9 "$postmaster"
+}
+
+# A new server cannot start until the last process of the old one has released its memory.
+restart()
+{
+	local i
+	for ((i = 0; i < 600; i++)); do
+		if (cluster_start "$RUN") >/dev/null 2>&1; then return; fi
+		read -rt 0.1 <> <(:) || true
+	done
+	die "the server does not start again"
 }
 
 "$ROOT/test/setup.sh" demo
 echo "Building and installing the extension."
 build_and_install
 
-wipe_dir demo
-RUN=$(run_dir demo)
+wipe_dir "$DEMO"
+RUN=$(run_dir "$DEMO")
 REDIS_PORT=$(perl -MIO::Socket::INET -e \
 	'print IO::Socket::INET->new(Listen => 1, LocalAddr => "127.0.0.1")->sockport')
 REDIS_PASSWORD=$(od -An -N8 -tx8 /dev/urandom | tr -d ' ')
@@ -52,90 +75,60 @@ cluster_start "$RUN" "fsync = on" "log_min_messages = warning" "stream.redis_por
 	"stream.redis_address = '127.0.0.1'" "stream.redis_database = 'quakes'"
 "$BINDIR/psql" -X -q -h "$RUN" -d postgres -c "CREATE DATABASE quakes"
 
-say "1. A week of earthquakes goes into a table and, in the same transactions, into a stream"
-psql_demo -e -f "$ROOT/test/demo/load.sql" <"$ROOT/test/data/earthquakes.csv"
+psql_demo -f "$ROOT/test/demo/setup.sql" <"$ROOT/test/data/earthquakes.csv"
+queue="SELECT waiting, active, retrying, dead FROM stream.queues WHERE grp = 'reports'"
 
-say "2. A stream is a table"
-psql_demo -e -f "$ROOT/test/demo/read.sql"
+say "1. A week of earthquakes: the rows and their events commit together"
+show "WITH new AS (
+    INSERT INTO quake SELECT to_timestamp(time_ms / 1000.0), mag, place, depth_km FROM feed
+    RETURNING *)
+SELECT count(stream.xadd('quakes', stream.pack_row(new), new.at)) AS events FROM new"
 
-say "3. A reader that follows the stream and remembers how far it has come"
-psql_demo -e -f "$ROOT/test/demo/follow.sql"
+say "2. Workers write a report for each. A job that fails three times is dead-lettered"
+show "SELECT stream.xgroup_declare('quakes', 'reports',
+    '{\"backoff\": [\"10ms\"], \"max_deliveries\": 3, \"dead_letter\": \"quakes-dead\"}')"
+echo "-- work() loops over stream.xconsume, as in the README; see test/demo/setup.sql."
+show "CALL work('worker-1', batches => 60)" "$queue"
 
-say "4. What is rolled back was never there"
-psql_demo -e -f "$ROOT/test/demo/rollback.sql"
+say "3. The server is killed while a second worker is in the middle of its transaction"
+exec {worker}> >(psql_demo >/dev/null 2>&1 || true)
+echo "BEGIN; INSERT INTO report (id, worker)
+	SELECT id, 'worker-2' FROM stream.xconsume('quakes', 'reports', 'worker-2', 10);" >&$worker
+until_true "the second worker" "SELECT active > 0 FROM stream.queues WHERE grp = 'reports'"
+crash
+exec {worker}>&-
+restart
+echo "-- After the restart, two workers share the rest."
+psql_demo -c "CALL work('worker-2')" &
+psql_demo -c "CALL work('worker-1')"
+wait $!
+show "$queue" "SELECT count(*) AS reports, count(DISTINCT id) AS earthquakes FROM report"
 
-say "5. Trimming: the stream keeps the last days, the table everything"
-psql_demo -e -f "$ROOT/test/demo/trim.sql"
+say "4. The dead jobs are real: small earthquakes have negative magnitudes"
+show "SELECT fields->>'mag' AS mag, deliveries, error
+FROM stream.xjobs('quakes', 'reports', 'dead', count => 2)"
+echo "-- Repair the table, and redrive them."
+show "ALTER TABLE report DROP CONSTRAINT report_mag_check" \
+	"SELECT stream.xredrive('quakes', 'reports')" "CALL work('worker-1')"
+until_true "one report for each earthquake" "SELECT count(*) = count(DISTINCT id)
+	AND count(*) = (SELECT count(*) FROM quake) AND count(*) = count(mag) FROM report"
+echo "-- Each of the $(psql_demo -Atc "SELECT count(*) FROM quake") earthquakes has exactly one report."
 
-say "6. kill -9"
-echo "The answers to a handful of questions before:"
-psql_demo -f "$ROOT/test/demo/answers.sql" | tee "$BUILD/demo-before"
-echo "Somebody has a transaction open that has added an entry and deleted others …"
-exec {pipe}> >(psql_demo -At >/dev/null 2>&1 || true)
-echo "BEGIN; SELECT stream.xadd('quakes', '{\"mag\":\"9.9\",\"place\":\"never happened\"}'), stream.xtrim('quakes', 0); SELECT 'open';" >&$pipe
-until_true "the open transaction" "SELECT count(*) = 1 FROM pg_stat_activity WHERE state = 'idle in transaction'"
-pid=$(head -n 1 "$RUN/data/postmaster.pid")
-echo "… when the server is killed:  kill -9 $pid"
-kill -9 "$pid"
-exec {pipe}>&-
-# The dead server is gone, and its last processes let go of its memory, in a moment.
-for ((i = 0; i < 500; i++)); do
-	kill -0 "$pid" 2>/dev/null || break
-	read -rt 0.02 <> <(:) || true
-done
-for ((i = 0; i < 500; i++)); do
-	(cluster_start "$RUN") >/dev/null 2>&1 && break
-	read -rt 0.1 <> <(:) || true
-done
-echo "The server is started again.  The answers now:"
-psql_demo -f "$ROOT/test/demo/answers.sql" | tee "$BUILD/demo-after"
-cmp -s "$BUILD/demo-before" "$BUILD/demo-after" || die "the answers differ"
-echo "They are the same."
+say "5. A dashboard query reads only its time range of the stream"
+show "SELECT id::date AS day, count(*), max((fields->>'mag')::numeric) AS strongest
+FROM stream.xrange('quakes', '2018-02-04', '2018-02-07') GROUP BY day ORDER BY day"
 
-say "7. Two workers share the earthquakes; one of them dies in the middle"
-psql_demo -e -f "$ROOT/test/demo/group.sql"
-# The shell between keeps what this one says of a child that was killed.
-(psql_demo -e -f "$ROOT/test/demo/dies.sql" >"$BUILD/demo-bert" || true) 2>/dev/null &
-bert=$!
-until_true "bert" "SELECT count(*) = 1 FROM stream.consumers"
-echo "-- While bert is at work, anna is too:"
-psql_demo -e -c "CALL work('anna')"
-wait $bert
-cat "$BUILD/demo-bert"
-until_true "the end of bert's session" "SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE state = 'idle in transaction')"
-psql_demo -e -f "$ROOT/test/demo/reclaim.sql"
-psql_demo -e -f "$ROOT/test/demo/once.sql" | tee "$BUILD/demo-once"
-grep -q '| t$' "$BUILD/demo-once" || die "not every earthquake was counted once"
-say "Every earthquake was counted once, whoever died"
+say "6. Redis clients log in as a PostgreSQL role and see the same stream"
+psql_demo -c "CREATE ROLE pager LOGIN PASSWORD '$REDIS_PASSWORD';
+	GRANT EXECUTE ON PROCEDURE stream.redis_serve TO pager;
+	SELECT stream.xgrant('quakes', 'SELECT, UPDATE', 'pager')" >/dev/null
+echo '$ redis-cli XREVRANGE quakes + - COUNT 1'
+redis-cli --no-auth-warning -u "$REDIS_URL" XREVRANGE quakes + - COUNT 1 | paste -sd ' ' |
+	grep ' place ' || die "redis-cli did not get the earthquake"
 
-say "8. One earthquake fails each time: it is put aside, and comes back after the repair"
-psql_demo -e -f "$ROOT/test/demo/fails.sql" | tee "$BUILD/demo-fails"
-grep -q '^ Atlantis | 10.5$' "$BUILD/demo-fails" || die "the earthquake did not come back"
-
-say "9. redis-cli reads and acknowledges an earthquake that an SQL transaction added"
-psql_demo -e -v password="$REDIS_PASSWORD" -f "$ROOT/test/demo/redis.sql"
-redis XREADGROUP GROUP pagers cli BLOCK 1000 STREAMS quakes '>' | tee "$BUILD/demo-redis"
-grep -q '"off the coast"' "$BUILD/demo-redis" || die "redis-cli did not get the earthquake"
-pending="SELECT id, consumer FROM stream.xpending('quakes', 'pagers')"
-psql_demo -e -c "$pending"
-redis XACK quakes pagers "$(grep -om1 '[0-9]\+-[0-9]\+' "$BUILD/demo-redis")"
-psql_demo -e -c "$pending"
-[ -z "$(psql_demo -Atc "$pending")" ] || die "the earthquake is still pending"
-
-say "Try it yourself; the cluster stays up"
+say "The server stays up until make demo-stop"
 cat <<END
-  $BINDIR/psql -h $RUN -U postgres quakes
-
-for instance:
-
-  SELECT * FROM quakes ORDER BY id DESC LIMIT 3;
-  INSERT INTO quakes(place, mag) VALUES ('my desk', 0.1);
-  SELECT * FROM stream.groups;
-  SELECT * FROM stream.xread('quakes', '\$', block => '1 minute');    -- and an xadd in a second psql
-
-Or as a Redis client:
-
-  redis-cli -u $REDIS_URL XREVRANGE quakes + - COUNT 3
-
-Stop it and remove it with:  make demo-stop
+  SQL:       $BINDIR/psql -h $RUN -U postgres quakes
+  Redis:     redis-cli -u $REDIS_URL
+  Browser:   make console
 END
