@@ -191,6 +191,18 @@ class Session(threading.Thread):
         status = self.connection.info.transaction_status
         return status == psycopg2.extensions.TRANSACTION_STATUS_IDLE
 
+    def last_outcome(self) -> int:
+        with self.connection.cursor() as cursor:
+            cursor.execute("SELECT currval('outcome_seq_seq')")
+            return cursor.fetchone()[0]
+
+    def drain(self, action: dict) -> None:
+        """Repeats the action while it settles jobs.  Most others find their queues empty."""
+        self.execute("SELECT nextval('outcome_seq_seq')")
+        settled = None
+        while settled != (settled := self.last_outcome()) and not self.stopping.is_set():
+            self.act(action)
+
     def pause(self) -> float:
         mean_ms = self.client["pause_ms"] + (SLOW_PAUSE_MS if self.options.slow else 0)
         return self.random.uniform(0, 2) * mean_ms / 1000
@@ -203,7 +215,8 @@ class Session(threading.Thread):
                 if self.connection is None:
                     self.connect()
                 if not self.stopping.is_set():
-                    self.act(self.random.choices(actions, weights)[0])
+                    step = self.drain if self.options.draining else self.act
+                    step(self.random.choices(actions, weights)[0])
             except psycopg2.Error as error:
                 if not self.options.kills:
                     self.report.say(f"fault {self.name} lost its connection: {error}")
@@ -235,7 +248,7 @@ def main() -> None:
     parser.add_argument("--redis-port", type=int, required=True)
     parser.add_argument("--redis-databases", required=True, help="as stream.redis_database")
     parser.add_argument("databases", nargs="+")
-    parser.set_defaults(slow=False)
+    parser.set_defaults(slow=False, draining=False)
     options = parser.parse_args()
 
     report = Report()
@@ -258,8 +271,9 @@ def main() -> None:
         for session in stopping:
             session.join()
         if stage == "produce":
-            for session in sessions:        # drain at full speed
-                session.client["pause_ms"] = 1
+            options.draining = True
+            for session in sessions:
+                session.client["pause_ms"] = 5
         report.say(f"stopped {stage}")
         if stage == "consume":      # no EOF comes if a restarted server has inherited the pipe
             break
