@@ -9,7 +9,7 @@
 #									whose names have one of these parts
 #	TAP="races crash" ...			in tap only those with just these names
 #	TAP_DIR=monitoring ...			in tap the files of that folder
-#	JOBS=1 ...						in tap this many files at a time (default 2)
+#	JOBS=1 ...						in tap this many files at a time (default 3)
 #	LEDGER_SECONDS=20 ...			how long the load of the ledger test runs (default 120)
 #	INNER="regress tap" ...			the stages that assert and pg18 run on their servers
 #
@@ -24,7 +24,7 @@
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 
-ALL_STAGES="checks unit fuzz regress isolation pgtap tap releases ledger"
+ALL_STAGES="checks unit fuzz regress isolation pgtap tap demo releases ledger"
 SERVER_STAGES="assert pg18"		# what CI adds, unless CI_STAGES names others
 FUZZ_TIME=${FUZZ_TIME:-5}
 export SEED=${SEED:-1}
@@ -289,9 +289,23 @@ stage_tap()
 		prepare_run
 		run_tap "$t" &
 		running[$!]=$t
-		reap_tap $((${JOBS:-2} - 1))
+		reap_tap $((${JOBS:-3} - 1))
 	done
 	reap_tap 0
+}
+
+# The demo checks its own results.  A demo that the user has left running is not touched.
+stage_demo()
+{
+	local -x DEMO=demo-test
+
+	chosen demo || return 0
+	started=$SECONDS
+	"$ROOT/test/demo/demo.sh" start >"$LOG/demo.log" 2>&1
+	local status=$?
+	"$ROOT/test/demo/demo.sh" stop
+	[ $status -eq 0 ] || cat "$LOG/demo.log"
+	count demo $((status == 0)) $((status != 0)) 0 "$LOG/demo.log"
 }
 
 # Upgrades from each release, which is built from the git history.
@@ -433,10 +447,15 @@ trap finish EXIT
 started=$SECONDS
 build_and_install
 
-for stage in ${*:-$ALL_STAGES ${CI:+${CI_STAGES:-$SERVER_STAGES}}}; do
+stages=${*:-$ALL_STAGES ${CI:+${CI_STAGES:-$SERVER_STAGES}}}
+for stage in $stages; do
 	[[ " $ALL_STAGES $SERVER_STAGES " == *" $stage "* ]] ||
 		die "no such stage: $stage (there are: $ALL_STAGES $SERVER_STAGES)"
-	echo "--- $stage"
+	# The stages from here on leave a core idle at times.  Stage assert waits for this build.
+	if [ "$stage" = regress ] && [[ " $stages " == *" assert "* ]]; then
+		nice "$ROOT/test/assert-server.sh" &>/dev/null &
+	fi
+	echo "--- $stage (after $SECONDS s)"
 	"stage_$stage"
 done
 
