@@ -15,6 +15,17 @@ groups:
           description: "Add consumers. If they are idle, look for an open producer transaction. Destroy the group if it is unused."
           see: "docs/troubleshooting.md#lag-is-growing"
 
+      # Pauses and limits are intended; StreamGroupPaused and StreamGroupLags cover them.
+      - alert: StreamGroupStalled
+        expr: stream_stalled_oldest_seconds{reason!~"paused|rate|max_active"} > 300
+          unless on (instance) stream_standby_promotable
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} is stalled: {{ $labels.reason }}"
+          description: "Its oldest job is {{ $value | humanizeDuration }} old. stream.stalled has the details."
+          see: "docs/troubleshooting.md#jobs-are-stuck"
+
       - alert: StreamEntriesPending
         expr: stream_group_oldest_pending_seconds > 1800
           unless on (instance) stream_standby_promotable

@@ -53,6 +53,18 @@ stream_group:
     - missed_total: {usage: COUNTER, description: "Entries trimmed while undelivered or pending"}
     - paused: {usage: GAUGE, description: "1: the group is paused"}
 
+stream_stalled:
+  query: |
+    SELECT current_database() AS datname, stream, grp, reason,
+      coalesce(extract(epoch FROM oldest), 0) AS oldest_seconds
+    FROM stream.stalled ORDER BY oldest_seconds DESC, stream, grp, reason LIMIT 500
+  metrics:
+    - datname: {usage: LABEL}
+    - stream: {usage: LABEL}
+    - grp: {usage: LABEL}
+    - reason: {usage: LABEL}
+    - oldest_seconds: {usage: GAUGE, description: "Age of the oldest job; the label says why jobs wait"}
+
 stream_order:
   query: |
     SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,

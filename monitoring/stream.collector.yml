@@ -104,6 +104,12 @@ metrics:
     key_labels: [datname, stream, grp]
     values: [paused]
     query_ref: stream_group
+  - metric_name: stream_stalled_oldest_seconds
+    type: gauge
+    help: "Age of the oldest job; the label says why jobs wait"
+    key_labels: [datname, stream, grp, reason]
+    values: [oldest_seconds]
+    query_ref: stream_stalled
   - metric_name: stream_order_with_key_total
     type: counter
     help: "First deliveries with the order_key"
@@ -301,6 +307,11 @@ queries:
           OR oldest_idle > '1 minute') IS TRUE
         ORDER BY delivered DESC, stream, grp) FROM stream.groups) g
       WHERE row_number <= 250
+  - query_name: stream_stalled
+    query: |
+      SELECT current_database() AS datname, stream, grp, reason,
+        coalesce(extract(epoch FROM oldest), 0) AS oldest_seconds
+      FROM stream.stalled ORDER BY oldest_seconds DESC, stream, grp, reason LIMIT 500
   - query_name: stream_order
     query: |
       SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,

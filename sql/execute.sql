@@ -19,6 +19,7 @@ INSERT INTO route VALUES
 	('pending_rows', '{record_rows}', $$pending_rows()$$),
 	('pending_rows_0_1', '{record_rows}', $$pending_rows_0_1()$$),
 	('queue_rows', '{group_rows}', $$queue_rows()$$),
+	('stalled_rows', '{group_rows,queue_rows}', $$stalled_rows()$$),
 	('stream_details', '{streams_rows}', $$stream_details()$$),
 	('xack_owned', '{xack}', $$xack_owned('s', 'g', 'c', '1-0')$$),
 	('xadd_0_1', '{xadd}', $$xadd_0_1('s', '{"n": 3}')$$),

@@ -31,7 +31,7 @@ static void
 emit_queue(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 {
 	const QueueList *list = arg;
-	QueueInfo	queue = {.group = {{gt->t.name, gt->t.len}, {gt->name, gt->len}}, .oldest = -1};
+	QueueInfo	queue = {.group = {{gt->t.name, gt->t.len}, {gt->name, gt->len}}};
 	GroupView	v;
 
 	if (!strm_queue_view(gt, &v, &queue.counts))
@@ -39,9 +39,7 @@ emit_queue(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 	queue.stream_id = gt->t.stored_id;
 	queue.waiting_known = v.lag != PG_UINT64_MAX;
 	queue.paused = v.options.paused;
-	now = strm_clock_shown(now);
-	if (sid_cmp(queue.counts.oldest, STREAMID_MAX) != 0)
-		queue.oldest = (int64) (now - Min(queue.counts.oldest.ms, now));
+	queue.oldest = jobs_oldest_age(&queue.counts, now);
 	list->emit(list->arg, &queue);
 }
 

@@ -140,16 +140,10 @@ void
 brake_in_outage(Collect *c)
 {
 	StreamId	last;
-	Flight		f;
-	bool		released = c->base != NULL &&
-		group_in_outage(&StrmArena, c->base, FAILED_MAX, c->now);
 
-	if (!released && (c->g == NULL || c->g->nwaiting < FAILED_MAX))
+	if (!strm_breaker_open(c->g, c->base, c->now))
 		return;
 	last = c->g != NULL ? strm_flight_last(c->g) : STREAMID_MIN;
-	/* Rollbacks probe as well: one new batch, once the newest entry has been retried. */
-	if (!released && strm_flight_get(c->g, last, &f) && f.attempts > 1)
-		return;
 	if (sid_cmp(last, c->limit) < 0)
 		c->limit = last;
 }

@@ -26,7 +26,8 @@
 /* None has arguments, and the first column of each is a stream's name. */
 static const PGFunction view_functions[] = {
 	stream_stream_details, stream_grants_rows, stream_groups_rows, stream_consumers_rows,
-	stream_pending_rows, stream_queue_rows, stream_order_keys_rows, stream_option_rows
+	stream_pending_rows, stream_queue_rows, stream_order_keys_rows, stream_option_rows,
+	stream_stalled_rows
 };
 
 static set_rel_pathlist_hook_type next_hook;

@@ -293,6 +293,18 @@ strm_flight_last(const GroupShare *g)
 	return idmap_last(&StrmArena, &g->flight);
 }
 
+bool
+strm_breaker_open(const GroupShare *g, const StreamGroup *group, uint64 now)
+{
+	Flight		f;
+
+	if (group != NULL && group_in_outage(&StrmArena, group, FAILED_MAX, now))
+		return true;
+	/* Rollbacks probe as well: one new batch, once the newest entry has been retried. */
+	return g != NULL && g->nwaiting >= FAILED_MAX &&
+		!(strm_flight_get(g, strm_flight_last(g), &f) && f.attempts > 1);
+}
+
 TransactionId
 strm_flight_other(SharedStream *ss, StreamId id, EngHandle own)
 {

@@ -254,6 +254,9 @@ extern StreamId strm_flight_last(const GroupShare *g);
 /* So many entries of a group wait before reads begin no new ones, if it has pauses. */
 #define FAILED_MAX	1000
 
+/* Does the circuit breaker of a group with backoff hold back new entries?  Either may be NULL. */
+extern bool strm_breaker_open(const GroupShare *g, const StreamGroup *group, uint64 now);
+
 /* The next entry from there on that is in flight or has failed. */
 extern bool strm_flight_next(const GroupShare *g, StreamId from, StreamId *id);
 

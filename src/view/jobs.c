@@ -153,6 +153,15 @@ jobs_count(const SeenWalk *records, const Unseen *u, const GroupView *v, JobCoun
 		counts->oldest = r.id;
 }
 
+int64
+jobs_oldest_age(const JobCounts *counts, uint64 now)
+{
+	if (sid_cmp(counts->oldest, STREAMID_MAX) == 0)
+		return -1;
+	now = strm_clock_shown(now);
+	return (int64) (now - Min(counts->oldest.ms, now));
+}
+
 uint64
 jobs_retrying(const SeenWalk *records, const Unseen *u, const GroupView *v)
 {

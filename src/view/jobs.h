@@ -31,7 +31,10 @@ typedef struct JobCounts
 /* group_summary.c: strm_group_view, with counts taken at the same moment. */
 extern bool strm_queue_view(GroupTarget *gt, GroupView *v, JobCounts *counts);
 
-/* For that function.  The lock is held, and v->failing counts only records so far. */
+/* The age of counts->oldest in ms; -1: there is none. */
+extern int64 jobs_oldest_age(const JobCounts *counts, uint64 now);
+
+/* For strm_queue_view.  The lock is held, and v->failing counts only records so far. */
 extern void jobs_count(const SeenWalk *records, const Unseen *u, const GroupView *v,
 					   JobCounts *counts);
 

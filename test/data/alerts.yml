@@ -8,6 +8,9 @@ tests:
     interval: 1m
     input_series:
       - {series: 'stream_group_lag_seconds{grp="g"}', values: 299x180}
+      - {series: 'stream_stalled_oldest_seconds{reason="no consumer"}', values: 300x180}
+      - {series: 'stream_stalled_oldest_seconds{reason="blocked key"}', values: _x177 301x3}
+      - {series: 'stream_stalled_oldest_seconds{reason="rate"}', values: 301x180}
       - {series: 'stream_group_oldest_pending_seconds{grp="g"}', values: 1799x180}
       - {series: 'stream_group_delivered_total{grp="g"}', values: 0+100x180}
       - {series: 'stream_group_redelivered_total{grp="g"}', values: 0+9x180}
@@ -45,6 +48,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'stream_group_lag_seconds{grp="g"}', values: 301x180}
+      - {series: 'stream_stalled_oldest_seconds{reason="no consumer"}', values: 301x180}
       - {series: 'stream_group_oldest_pending_seconds{grp="g"}', values: 1801x180}
       - {series: 'stream_group_delivered_total{grp="g"}', values: 0+100x180}
       - {series: 'stream_group_redelivered_total{grp="g"}', values: 0+11x180}
@@ -81,6 +85,7 @@ tests:
         eval_time: 3h
         exp_samples:
           - {labels: '{alertname="StreamGroupLags"}', value: 1}
+          - {labels: '{alertname="StreamGroupStalled"}', value: 1}
           - {labels: '{alertname="StreamEntriesPending"}', value: 1}
           - {labels: '{alertname="StreamWorkFails"}', value: 1}
           - {labels: '{alertname="StreamEntriesFail"}', value: 2}

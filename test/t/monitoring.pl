@@ -92,6 +92,8 @@ for (
 	like($metrics, qr/^$name\{[^}]*\Q$label\E[^}]*\} $value$/m, $_);
 }
 
+like($metrics, qr/^stream_stalled_oldest_seconds\{[^}]*"letters",reason="no consumer"/m,
+	'a stalled group is reported with its reason');
 like($metrics, qr/^stream_blocking_prepared_seconds\{[^}]*"carts"[^}]*\} (?!0$)/m,
 	'a transaction in doubt has an age');
 
@@ -135,6 +137,7 @@ my $standby_exporter = start_exporter($standby);
 my $of_standby = get("$standby_exporter/metrics");
 like($of_standby, qr/^pg_exporter_last_scrape_error 0$/m, 'a standby raises no error');
 like($of_standby, qr/^stream_group_lag_entries\{[^}]*"billing"[^}]*\} 6$/m, 'it reports groups');
+like($of_standby, qr/^stream_stalled_oldest_seconds\{[^}]*"sender",reason="paused"/m, 'and stalls');
 like($of_standby, qr/^stream_standby_promotable\{.*\} 1$/m, 'and that it can be promoted');
 
 # --- a follower ---------------------------------------------------------

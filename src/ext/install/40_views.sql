@@ -176,6 +176,26 @@ COMMENT ON COLUMN stream.queues.oldest IS 'age of the oldest waiting, active or 
 COMMENT ON COLUMN stream.queues.paused IS 'whether the group is paused';
 GRANT SELECT ON stream.queues TO PUBLIC;
 
+CREATE FUNCTION stream.stalled_rows(
+    OUT stream stream.stream, OUT grp text, OUT reason text, OUT detail text, OUT pid integer,
+    OUT until timestamptz, OUT oldest interval)
+    RETURNS SETOF record ROWS 10
+    AS 'MODULE_PATHNAME', 'stream_stalled_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.stalled_rows IS 'internal: the rows of stream.stalled';
+GRANT EXECUTE ON FUNCTION stream.stalled_rows TO PUBLIC;
+
+CREATE VIEW stream.stalled AS SELECT * FROM stream.stalled_rows();
+COMMENT ON VIEW stream.stalled IS 'One row per group and reason why its waiting jobs do not move.';
+COMMENT ON COLUMN stream.stalled.stream IS 'name of the stream';
+COMMENT ON COLUMN stream.stalled.grp IS 'name of the consumer group';
+COMMENT ON COLUMN stream.stalled.reason IS
+    'paused, no consumer, open transaction, circuit breaker, blocked key, rate or max_active';
+COMMENT ON COLUMN stream.stalled.detail IS 'a description for people';
+COMMENT ON COLUMN stream.stalled.pid IS 'the session whose transaction the jobs wait for';
+COMMENT ON COLUMN stream.stalled.until IS 'when a timed pause or the wait for the rate ends';
+COMMENT ON COLUMN stream.stalled.oldest IS 'age of the oldest waiting, active or retrying job';
+GRANT SELECT ON stream.stalled TO PUBLIC;
+
 CREATE FUNCTION stream.option_rows(OUT stream stream.stream, OUT grp text, OUT options jsonb)
     RETURNS SETOF record ROWS 100
     AS 'MODULE_PATHNAME', 'stream_option_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;

@@ -1,0 +1,58 @@
+/*
+ * stalled.c
+ *	  The consumer groups whose waiting jobs do not move, and why.
+ */
+#include "postgres.h"
+
+#include "api/common.h"
+#include "api/stalled.h"
+#include "view/stalls.h"
+
+static const char *const reason_names[STALL_REASONS] = {
+	[STALL_PAUSED] = "paused",
+	[STALL_NO_CONSUMER] = "no consumer",
+	[STALL_TRANSACTION] = "open transaction",
+	[STALL_BREAKER] = "circuit breaker",
+	[STALL_KEY] = "blocked key",
+};
+
+typedef struct StallList
+{
+	StallEmit	emit;
+	void	   *arg;
+} StallList;
+
+static void
+emit_stalls(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
+{
+	const StallList *list = arg;
+	StallInfo	info = {.group = {{gt->t.name, gt->t.len}, {gt->name, gt->len}}};
+	Stall		stalls[STALL_REASONS];
+	JobCounts	counts;
+	GroupView	v;
+
+	if (!strm_queue_view(gt, &v, &counts))
+		return;
+	strm_group_stalls(gt, &v, &counts, stalls);
+	info.oldest = jobs_oldest_age(&counts, now);
+	for (StallReason reason = 0; reason < STALL_REASONS; reason++)
+	{
+		const Stall *stall = &stalls[reason];
+
+		if (stall->detail[0] == '\0')
+			continue;
+		info.reason = reason_names[reason];
+		info.detail = stall->detail;
+		info.pid = stall->pid;
+		info.until = stall->until != 0 ? timestamptz_from_ms(strm_clock_shown(stall->until)) : 0;
+		list->emit(list->arg, &info);
+	}
+}
+
+void
+api_each_stall(const StreamNames *only, StallEmit emit, void *arg)
+{
+	StallList	list = {emit, arg};
+
+	api_each_group("view stream.stalled", only, emit_stalls, &list);
+}

@@ -1,0 +1,319 @@
+/*
+ * stalls.c
+ *	  Why the waiting jobs of a consumer group do not move.
+ *
+ * Each reason is read off the group's state.  Nothing here tries a read, so it works on a standby
+ * and its cost does not depend on the backlog.  Details quote ids and numbers, but no names or
+ * fields: members of pg_monitor see them.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+
+#include "shelf/away.h"
+#include "view/stalls.h"
+#include "view/walk.h"
+
+/* A consumer that has not read for this long is taken to be gone. */
+#define CONSUMER_GONE_MS	60000
+
+/* A producer's transaction that is younger than this matters only if it blocks every job. */
+#define BRIEF_XACT_MS		1000
+
+/* The most consumers, or unfinished entries, that are examined for one reason. */
+#define EXAMINED_MAX		1000
+
+#define ID_FORMAT	UINT64_FORMAT "-" UINT64_FORMAT
+#define ID_PARTS(id)	(uint64) (id).ms, (uint64) (id).seq
+
+typedef struct Inquiry
+{
+	GroupTarget *gt;
+	const GroupView *v;
+	const JobCounts *counts;
+	uint64		now;
+	Stall	   *stalls;
+
+	/* valid while the lock is held */
+	SharedStream *ss;
+	const StreamGroup *group;
+	GroupShare *share;			/* may be NULL */
+} Inquiry;
+
+/* Give a reason its detail, as with printf. */
+#define NOTE(q, reason, ...) \
+	((void) snprintf((q)->stalls[reason].detail, STALL_DETAIL_SIZE, __VA_ARGS__))
+
+/* False, and not locked: the group is gone or not committed. */
+static bool
+lock_group(Inquiry *q)
+{
+	if (!strm_lock(q->ss, q->gt->t.id, LW_SHARED))
+		return false;
+	q->group = group_find(&StrmArena, &q->ss->stream, q->gt->name, q->gt->len);
+	q->share = strm_share(q->ss, q->gt->name, q->gt->len, false);
+	if (q->group == NULL)
+		strm_unlock(q->ss);
+	return q->group != NULL;
+}
+
+static void
+check_pause(Inquiry *q)
+{
+	if (q->v->options.paused)
+		NOTE(q, STALL_PAUSED, "The group is paused until it is resumed.");
+}
+
+/* A consumer that holds an entry may be busy with it until the visibility timeout. */
+static void
+check_consumers(Inquiry *q)
+{
+	const Consumer *c = group_consumer_after(&StrmArena, q->group, NULL, 0);
+	uint64		last_seen = 0;
+
+	if (q->share != NULL && (q->share->nwaiters > 0 || q->share->nflight > 0))
+		return;
+	for (int n = 0; c != NULL; c = group_consumer_after(&StrmArena, q->group, c->name, c->name_len))
+	{
+		uint64		patience = Max(c->pending > 0 ? q->v->retry : 0, CONSUMER_GONE_MS);
+
+		if (c->seen + patience > q->now || ++n > EXAMINED_MAX)
+			return;
+		last_seen = Max(last_seen, c->seen);
+	}
+	if (last_seen == 0)
+		NOTE(q, STALL_NO_CONSUMER, "The group has no consumers.");
+	else
+		NOTE(q, STALL_NO_CONSUMER, "No consumer has read for " UINT64_FORMAT " seconds.",
+			 (q->now - last_seen) / 1000);
+}
+
+/* Another transaction that keeps all readers out of the group or its stream. */
+static const Part *
+excluding_part(const Inquiry *q)
+{
+	EngHandle	own = target_part(&q->gt->t);
+
+	for (EngHandle h = q->ss->parts; h != 0; h = STRM_PTR(Part, h)->next)
+		if (h != own && STRM_PTR(Part, h)->exclusive)
+			return STRM_PTR(Part, h);
+	for (EngHandle h = q->share != NULL ? q->share->uses : 0; h != 0;)
+	{
+		const GroupUse *use = STRM_PTR(GroupUse, h);
+
+		if (use->part != own && (use->admin || use->wants))
+			return STRM_PTR(Part, use->part);
+		h = use->next_of_share;
+	}
+	return NULL;
+}
+
+/* The transaction with the lowest reserved id. */
+static const Part *
+horizon_part(const Inquiry *q)
+{
+	const Part *first = NULL;
+
+	for (EngHandle h = q->ss->parts; h != 0; h = STRM_PTR(Part, h)->next)
+	{
+		const Part *part = STRM_PTR(Part, h);
+
+		if (part->reserved > 0 && (first == NULL || sid_cmp(part->min_id, first->min_id) < 0))
+			first = part;
+	}
+	return first;
+}
+
+static void
+check_transactions(Inquiry *q)
+{
+	const Part *part = excluding_part(q);
+	StreamId	from = q->group->cursor;
+	uint64		behind;
+
+	if (part != NULL)
+	{
+		NOTE(q, STALL_TRANSACTION, "Transaction %u is changing the group or its stream.",
+			 part->xid);
+		q->stalls[STALL_TRANSACTION].pid = part->pid;
+		return;
+	}
+	part = q->v->in_order ? horizon_part(q) : NULL;
+	if (part == NULL || !sid_next(&from))
+		return;
+	if (sid_cmp(part->min_id, from) > 0)
+		from = part->min_id;
+	behind = stream_count(&StrmArena, &q->ss->stream, from, STREAMID_MAX);
+	if (behind == 0 || ((int64) behind < q->counts->n[JOB_WAITING] &&
+						part->min_id.ms > strm_clock_shown(q->now) - BRIEF_XACT_MS))
+		return;
+	NOTE(q, STALL_TRANSACTION,
+		 "%s %u has not committed entry " ID_FORMAT ". Jobs behind it: " UINT64_FORMAT ".",
+		 part->prepared != 0 ? "Prepared transaction" : "Transaction", part->xid,
+		 ID_PARTS(part->min_id), behind);
+	q->stalls[STALL_TRANSACTION].pid = part->prepared != 0 ? 0 : part->pid;
+}
+
+static void
+check_breaker(Inquiry *q)
+{
+	if (q->v->options.backoff.n > 0 && q->counts->n[JOB_WAITING] > 0 &&
+		strm_breaker_open(q->share, q->group, q->now))
+		NOTE(q, STALL_BREAKER,
+			 "At least %d jobs have failed. New jobs wait until their backoff is over.",
+			 FAILED_MAX);
+}
+
+/* --- per-key FIFO --- */
+
+/* The search for the entry that blocks the oldest waiting job.  It resumes after a fetch. */
+typedef struct KeySearch
+{
+	StreamId	waiting;
+	int			lane;			/* of that job; -1: not found yet */
+	StreamId	from;
+	int			examined;
+} KeySearch;
+
+/* The first committed entry from `from` on, and its lane. */
+static bool
+next_entry(const Inquiry *q, StreamId from, StreamId *id, int *lane)
+{
+	LiveWalk	w;
+
+	live_walk(&w, q->ss, NULL, from);
+	w.order_key = &q->v->options.order_key;
+	w.lane = -1;
+	if (!live_next(&w, id))
+		return false;
+	*lane = w.lane;
+	return true;
+}
+
+/* Find the first entry that has never been delivered.  False: it has no key, or there is none. */
+static bool
+find_waiting(const Inquiry *q, KeySearch *s)
+{
+	StreamId	lo;
+	StreamId	hi;
+	Flight		flight;
+	int			lane;
+
+	while (s->examined++ < EXAMINED_MAX &&
+		   group_owes_next(&StrmArena, q->group, s->from, &lo, &hi) &&
+		   next_entry(q, lo, &s->waiting, &lane))
+	{
+		s->from = s->waiting;
+		if (sid_cmp(s->waiting, hi) > 0)
+			continue;
+		if (q->share == NULL || !strm_flight_get(q->share, s->waiting, &flight))
+		{
+			*s = (KeySearch) {.waiting = s->waiting, .lane = lane};
+			break;
+		}
+		if (!sid_next(&s->from))
+			break;
+	}
+	return s->lane >= 0;
+}
+
+/* The first entry from `from` on that holds its key: in flight, failed, or pending unparked. */
+static bool
+next_holder(const Inquiry *q, StreamId from, StreamId *id)
+{
+	static const PendingFilter not_parked = {
+		.owned = true, .owned_upto = PG_UINT64_MAX,
+		.released = true, .released_upto = PENDING_NEVER - 1
+	};
+	bool		found = q->share != NULL && strm_flight_next(q->share, from, id);
+	PendingWalk w;
+	PendingRecord r;
+
+	pending_walk(&w, &StrmArena, &q->group->pending, &not_parked, from);
+	if (!pending_walk_next(&w, &r) || (found && sid_cmp(*id, r.id) <= 0))
+		return found;
+	*id = r.id;
+	return true;
+}
+
+static void
+note_holder(Inquiry *q, const KeySearch *s, StreamId holder)
+{
+	Flight		flight = {0};
+
+	NOTE(q, STALL_KEY, "Job " ID_FORMAT " waits for job " ID_FORMAT ", which holds its key.",
+		 ID_PARTS(s->waiting), ID_PARTS(holder));
+	if (q->share != NULL && strm_flight_get(q->share, holder, &flight) && flight.part != 0)
+		q->stalls[STALL_KEY].pid = STRM_PTR(Part, flight.part)->pid;
+}
+
+static void
+search_key(Inquiry *q, KeySearch *s)
+{
+	StreamId	holder;
+
+	if (s->lane < 0 && !find_waiting(q, s))
+		return;
+	while (s->examined++ < EXAMINED_MAX && next_holder(q, s->from, &holder))
+	{
+		StreamId	id;
+		int			lane;
+
+		if (next_entry(q, holder, &id, &lane) && sid_cmp(id, holder) == 0 && lane == s->lane &&
+			sid_cmp(id, s->waiting) != 0)
+		{
+			note_holder(q, s, holder);
+			return;
+		}
+		if (away_missing())
+			return;
+		s->from = holder;
+		if (!sid_next(&s->from))
+			return;
+	}
+}
+
+static void
+check_keys(Inquiry *q)
+{
+	KeySearch	s = {.lane = -1};
+
+	while (lock_group(q))
+	{
+		search_key(q, &s);
+		strm_unlock(q->ss);
+		away_passed();
+		if (away_try_fetch(1) != AWAY_FETCHED)
+			break;
+		CHECK_FOR_INTERRUPTS();
+	}
+	away_forget();
+}
+
+static bool
+has_waiting_jobs(const Inquiry *q)
+{
+	const GroupView *v = q->v;
+
+	return q->counts->n[JOB_WAITING] + q->counts->n[JOB_RETRYING] > 0 ||
+		(v->retry > 0 && v->oldest < q->now && q->now - v->oldest >= v->retry);
+}
+
+void
+strm_group_stalls(GroupTarget *gt, const GroupView *v, const JobCounts *counts, Stall *stalls)
+{
+	Inquiry		q = {gt, v, counts, strm_now_ms(), stalls, gt->t.ss};
+
+	memset(stalls, 0, STALL_REASONS * sizeof(Stall));
+	if (!has_waiting_jobs(&q))
+		return;
+	check_pause(&q);
+	if (!lock_group(&q))
+		return;
+	check_consumers(&q);
+	check_transactions(&q);
+	check_breaker(&q);
+	strm_unlock(q.ss);
+	if (v->options.order_key.len > 0)
+		check_keys(&q);
+}

@@ -1,0 +1,33 @@
+/*
+ * stalls.h
+ *	  Why the waiting jobs of a consumer group do not move.
+ */
+#ifndef STREAM_VIEW_STALLS_H
+#define STREAM_VIEW_STALLS_H
+
+#include "view/jobs.h"
+
+typedef enum StallReason
+{
+	STALL_PAUSED,
+	STALL_NO_CONSUMER,
+	STALL_TRANSACTION,
+	STALL_BREAKER,
+	STALL_KEY,
+	STALL_REASONS
+} StallReason;
+
+#define STALL_DETAIL_SIZE	256
+
+typedef struct Stall
+{
+	char		detail[STALL_DETAIL_SIZE];	/* empty: the reason does not apply */
+	int			pid;			/* of the session that causes it; 0: none, or unknown */
+	uint64		until;			/* when it ends by itself, by the groups' clock; 0: unknown */
+} Stall;
+
+/* Fill in stalls[STALL_REASONS] for a group that strm_queue_view has described. */
+extern void strm_group_stalls(GroupTarget *gt, const GroupView *v, const JobCounts *counts,
+							  Stall *stalls);
+
+#endif							/* STREAM_VIEW_STALLS_H */
