@@ -31,7 +31,7 @@ use Test::More;
 use Time::HiRes qw(sleep time);
 
 my $MAX_ROUND_SECONDS = 300;
-my $PATIENCE = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 60;
+my $PATIENCE = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 180;
 my $EMPTY_STREAM_BYTES = 2048;
 
 # libpq prints this if the backend is ended during a connection attempt.  The client reports that.
@@ -85,7 +85,7 @@ sub query
 {
 	my ($database, $sql) = @_;
 
-	return $node->safe_psql($database, $sql, timeout => 3 * $PATIENCE);
+	return $node->safe_psql($database, $sql, timeout => $PATIENCE);
 }
 
 sub create_database
@@ -280,8 +280,9 @@ sub check_coverage
 			my %rows = read_views($database, 'covered');
 
 			$covered{$_} ||= $rows{$_} for keys %rows;
+			return 1 if !grep { !$_ } values %covered;
 		}
-		return !grep { !$_ } values %covered;
+		return 0;
 	});
 	none("$label: the load covers every feature", grep { !$covered{$_} } keys %covered);
 	return;

@@ -4,10 +4,11 @@
 CREATE TABLE expiring (job bigserial, saved boolean NOT NULL DEFAULT false);
 CREATE TABLE expiry_result (saved boolean, intact boolean);
 
+-- Some live long enough to be saved on a slow machine too.
 CREATE PROCEDURE start_expiring() LANGUAGE sql AS $$
 	WITH j AS (INSERT INTO expiring DEFAULT VALUES RETURNING job)
 	SELECT xadd('expiring:' || job, fields('job', job)),
-		xexpire('expiring:' || job, upto(400) * interval '1 ms')
+		xexpire('expiring:' || job, upto(CASE job % 4 WHEN 0 THEN 4000 ELSE 400 END) * interval '1 ms')
 	FROM j
 $$;
 

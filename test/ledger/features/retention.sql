@@ -12,7 +12,7 @@ SELECT xgroup_set(queue, 'g', backoff => '{100 ms}') FROM limited;
 
 INSERT INTO action
 	SELECT 'producer', 1,
-		format('SELECT xadd(%1$L, f) FROM new_jobs(%1$L, upto(80), upto(400)) f', queue)
+		format('SELECT xadd(%1$L, f) FROM new_jobs(%1$L, upto(200), upto(400)) f', queue)
 	FROM limited
 	UNION ALL
 	SELECT 'consumer', 1, format($$CALL consume(%L, 'g', 10, failure_rate => 0.5)$$, queue)
