@@ -98,7 +98,7 @@ check(($suite eq 'UNRELEASED') == (slurp('CHANGELOG.md') =~ /^## \Q$version\E, n
 	'debian/changelog and CHANGELOG.md disagree: is the version released?');
 
 my $control = slurp('debian/control.in');
-check($control =~ /^Maintainer: \Q$meta->{maintainer}\E$/m,
+check($control =~ /^Maintainer: \Q$meta->{maintainer}\E <\S+>$/m,
 	'debian/control.in: another maintainer than META.json');
 check(slurp('debian/control') eq $control =~ s/PGVERSION/15/gr,
 	'debian/control is not debian/control.in for the server of Debian 12');
