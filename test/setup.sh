@@ -19,7 +19,9 @@ cd "$(dirname "$0")/.."
 
 goal=${1:-test}
 # The Node.js clients that the tests run with.  Later ones need a newer Node.js than Debian 12's.
-node_clients=(pg@8.13.1 ioredis@5.9.2 redis@5.12.5 knex@3.1.0)
+node_clients=(pg@8.13.1 ioredis@5.9.2 redis@5.12.5 knex@3.1.0 moleculer@0.14.35
+	@moleculer/channels@0.1.8 socket.io@4.8.1 socket.io-client@4.8.1
+	@socket.io/redis-streams-adapter@0.2.2)
 
 wanted=()						# packages to install
 need() { wanted+=("$1"); }
@@ -114,6 +116,9 @@ if [ "$goal" = test ]; then
 	/usr/bin/python3 -c 'import sqlalchemy' 2>/dev/null || need python3-sqlalchemy
 	/usr/bin/python3 -c 'import django' 2>/dev/null || need python3-django
 	/usr/bin/python3 -c 'import redis' 2>/dev/null || need python3-redis
+	for package in php-cli php-redis php-symfony-{messenger,redis-messenger,event-dispatcher}; do
+		have_pkg $package || need $package
+	done
 	# PgBouncer, which is unpacked below, links to these.
 	have_file '/usr/lib/*/libevent-2.1.so.7' || need libevent-2.1-7
 	have_file '/usr/lib/*/libcares.so.2' || need libc-ares2
@@ -195,6 +200,17 @@ if [ "$goal" = test ] && [ ! -x build/pgbouncer/pgbouncer ]; then
 	mkdir -p build/pgbouncer
 	(cd build/pgbouncer && unpack pgbouncer sbin) >build/pgbouncer.log 2>&1 </dev/null ||
 		{ tail -n 30 build/pgbouncer.log >&2; exit 1; }
+fi
+
+if [ "$goal" = test ] && [ ! -x build/prometheus/prometheus-redis-exporter ] &&
+	! have_cmd prometheus-redis-exporter
+then
+	echo "# unpacking: prometheus-redis-exporter"
+	sudo=
+	[ "$(id -u)" -eq 0 ] || sudo=sudo
+	mkdir -p build/prometheus
+	(cd build/prometheus && unpack prometheus-redis-exporter) >build/prometheus.log 2>&1 </dev/null ||
+		{ tail -n 30 build/prometheus.log >&2; exit 1; }
 fi
 
 if [ "$goal" = patroni ] && [ ! -x build/etcd/etcd ]; then

@@ -23,6 +23,7 @@ typedef enum ApiError
 	API_BELOW_LENGTH,
 	API_BAD_CHECKSUM,			/* of a dump */
 	API_BAD_PAYLOAD,
+	API_WRONG_TYPE,				/* of a side key */
 	API_DENIED,
 	API_READ_ONLY,
 	API_OUT_OF_MEMORY,

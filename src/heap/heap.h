@@ -43,6 +43,7 @@ typedef enum OwnTable
 	TABLE_STATE,
 	TABLE_DELAY,
 	TABLE_PREPARED,
+	TABLE_REDIS_KEYS,
 	TABLE_END
 } OwnTable;
 

@@ -36,7 +36,8 @@ static const char *const names[] = {
 	[TABLE_SHELF] = "shelf",
 	[TABLE_STATE] = "state",
 	[TABLE_DELAY] = "delay",
-	[TABLE_PREPARED] = "prepared"
+	[TABLE_PREPARED] = "prepared",
+	[TABLE_REDIS_KEYS] = "redis_keys"
 };
 
 uint32		strm_tables_written;

@@ -76,7 +76,7 @@ static bool
 has_rows(void)
 {
 	for (OwnTable t = 0; t < TABLE_END; t++)
-		if (strm_table_filled(t, false))
+		if (OidIsValid(strm_table_oid(t)) && strm_table_filled(t, false))
 			return true;
 	return false;
 }
