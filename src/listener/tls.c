@@ -113,6 +113,11 @@ apply_settings(SSL_CTX *ssl)
 	if (SSL_CTX_use_PrivateKey_file(ssl, setting("ssl_key_file"), SSL_FILETYPE_PEM) != 1 ||
 		SSL_CTX_check_private_key(ssl) != 1)
 		return "ssl_key_file";
+
+	/* OpenSSL completes the chain that it sends from these certificates. */
+	if (setting("ssl_ca_file")[0] != '\0' &&
+		SSL_CTX_load_verify_locations(ssl, setting("ssl_ca_file"), NULL) != 1)
+		return "ssl_ca_file";
 	if (SSL_CTX_set_min_proto_version(ssl, protocol_version("ssl_min_protocol_version")) != 1)
 		return "ssl_min_protocol_version";
 	if (SSL_CTX_set_max_proto_version(ssl, protocol_version("ssl_max_protocol_version")) != 1)
