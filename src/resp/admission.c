@@ -16,6 +16,7 @@
 #include "common/ip.h"
 #include "libpq/auth.h"
 #include "libpq/crypt.h"
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -251,6 +252,19 @@ check_password(const char *password)
 	return NULL;
 }
 
+/* Fields can be binary, so they cannot be converted.  Clients that know the encoding work. */
+static void
+warn_of_encoding(void)
+{
+	if (GetDatabaseEncoding() != PG_UTF8 && GetDatabaseEncoding() != PG_SQL_ASCII)
+		ereport(WARNING,
+				(errmsg("the Redis port does not convert text for database \"%s\" with encoding %s",
+						MyProcPort->database_name, GetDatabaseEncodingName()),
+				 errdetail("Redis clients use UTF-8, so they and SQL see each other's non-ASCII "
+						   "names and values garbled."),
+				 errhint("Use a UTF8 database, or set the clients to this encoding.")));
+}
+
 TurnOutcome
 admission_complete_login(Oid procedure, const char *password, TurnEnd *end)
 {
@@ -265,7 +279,10 @@ admission_complete_login(Oid procedure, const char *password, TurnEnd *end)
 	if (reason == NULL && password != NULL)
 		reason = check_password(password);
 	if (reason == NULL)
+	{
+		warn_of_encoding();
 		return TURN_ADMITTED;
+	}
 	report_refusal(LOG_SERVER_ONLY, reason,
 				   "The Redis port admits roles with LOGIN and EXECUTE on stream.redis_serve, "
 				   "except superusers. It verifies a password even under \"trust\".");
