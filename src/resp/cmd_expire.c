@@ -7,6 +7,7 @@
 #include "common/int.h"
 
 #include "api/expiry.h"
+#include "api/side_keys.h"
 #include "resp/reply.h"
 
 /* The variants differ by a leading P for milliseconds. */
@@ -47,12 +48,15 @@ expire_from(RespCall *call, int64 base)
 	int			conditions = parse_conditions(call);
 	int64		ms;
 	int64		at;
+	KeyArg		key;
 
 	if (pg_mul_s64_overflow(call_int(call, 2, NULL), unit_ms(call), &ms) ||
 		pg_add_s64_overflow(ms, base, &at))
 		fail("ERR invalid expire time in '%s' command", command_name(call->command));
-	reply_int(call, base != 0 ? api_expire_in(call_key(call, 1), ms, conditions)
-			  : api_expire_at(call_key(call, 1), at, conditions));
+	key = call_key(call, 1);
+	reply_int(call, (base != 0 ? api_expire_in(key, ms, conditions)
+					 : api_expire_at(key, at, conditions)) ||
+			  api_side_expire(key, at, conditions));
 }
 
 void
@@ -79,7 +83,7 @@ expire_is_deferred(const RespCall *call)
 void
 cmd_persist(RespCall *call)
 {
-	reply_int(call, api_persist(call_key(call, 1)));
+	reply_int(call, api_persist(call_key(call, 1)) || api_side_persist(call_key(call, 1)));
 }
 
 /* Rounded to the command's unit; -1 and -2 are kept. */
@@ -91,14 +95,25 @@ reply_time(RespCall *call, int64 ms)
 	reply_int(call, ms < 0 ? ms : ms / unit + (2 * (ms % unit) >= unit));
 }
 
+static int64
+deadline_of_key(const RespCall *call)
+{
+	int64		deadline = api_expire_time(call_key(call, 1));
+
+	return deadline != TTL_NO_STREAM ? deadline : api_side_expire_time(call_key(call, 1));
+}
+
 void
 cmd_ttl(RespCall *call)
 {
-	reply_time(call, api_ttl(call_key(call, 1)));
+	int64		deadline = deadline_of_key(call);
+	int64		now = api_expiry_clock();
+
+	reply_time(call, deadline < 0 ? deadline : Max(deadline - now, 0));
 }
 
 void
 cmd_expiretime(RespCall *call)
 {
-	reply_time(call, api_expire_time(call_key(call, 1)));
+	reply_time(call, deadline_of_key(call));
 }

@@ -1,6 +1,6 @@
 /*
  * cmd_keys.c
- *	  Redis' generic commands on keys, where every key is a stream.
+ *	  Redis' generic commands on keys.  A stream hides a side key of the same name.
  */
 #include "postgres.h"
 
@@ -11,6 +11,7 @@
 #include "api/errors.h"
 #include "api/fetch.h"
 #include "api/inspect.h"
+#include "api/side_keys.h"
 #include "resp/reply.h"
 #include "resp/transaction.h"
 #include "types/idtext.h"
@@ -24,9 +25,27 @@
 
 /* These commands do not concern streams alone, so an invalid name is just a missing key. */
 static bool
-key_exists(const RespCall *call, int i)
+names_stream(const RespCall *call, int i)
 {
 	return call_can_exist(call, i) && api_exists(call_key(call, i));
+}
+
+static SideType
+side_type(const RespCall *call, int i)
+{
+	return call_can_exist(call, i) ? api_side_type(call_key(call, i)) : SIDE_NONE;
+}
+
+static void
+commit_step(const RespCall *call, int drops)
+{
+	CHECK_FOR_INTERRUPTS();
+	if (call->in_steps && drops % DEL_STEP == 0)
+	{
+		transaction_commit();
+		transaction_begin();
+		statement_begin();
+	}
 }
 
 void
@@ -36,16 +55,40 @@ cmd_del(RespCall *call)
 
 	for (int i = 1; i < call->argc; i++)
 	{
-		CHECK_FOR_INTERRUPTS();
-		dropped += call_can_exist(call, i) && api_drop(call_key(call, i));
-		if (call->in_steps && i % DEL_STEP == 0)
-		{
-			transaction_commit();
-			transaction_begin();
-			statement_begin();
-		}
+		dropped += call_can_exist(call, i) &&
+			(api_drop(call_key(call, i)) || api_side_delete(call_key(call, i)));
+		commit_step(call, i);
 	}
 	reply_int(call, dropped);
+}
+
+/* Unlike DEL, this spares the streams of roles that the client's role is a member of. */
+void
+cmd_flushdb(RespCall *call)
+{
+	Db		   *db;
+	List	   *names;
+	int			drops = 0;
+
+	if (call->argc > 2 ||
+		(call->argc == 2 && !call_is(call, 1, "SYNC") && !call_is(call, 1, "ASYNC")))
+		fail_syntax();
+	db = api_use("FLUSHDB", true);
+	names = api_stream_names(db);
+	for (int i = 0; i < list_length(names); i++)
+	{
+		const char *name = strVal(list_nth(names, i));
+		KeyArg		key = {name, (uint32) strlen(name)};
+		Target		stream;
+		bool		readable;
+
+		CHECK_FOR_INTERRUPTS();
+		if (api_find(db, key, &stream, &readable) && stream.rights->owner == GetUserId() &&
+			api_drop(key))
+			commit_step(call, ++drops);
+	}
+	api_side_flush();
+	reply_status(call, "OK");
 }
 
 void
@@ -56,7 +99,7 @@ cmd_exists(RespCall *call)
 	for (int i = 1; i < call->argc; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
-		found += key_exists(call, i);
+		found += names_stream(call, i) || side_type(call, i) != SIDE_NONE;
 	}
 	reply_int(call, found);
 }
@@ -64,13 +107,17 @@ cmd_exists(RespCall *call)
 void
 cmd_type(RespCall *call)
 {
-	reply_status(call, key_exists(call, 1) ? "stream" : "none");
+	bool		is_stream = names_stream(call, 1);
+	SideType	type = is_stream ? SIDE_NONE : side_type(call, 1);
+
+	reply_status(call, is_stream ? "stream" : type == SIDE_STRING ? "string"
+				 : type == SIDE_HASH ? "hash" : type == SIDE_ZSET ? "zset" : "none");
 }
 
 void
 cmd_object_encoding(RespCall *call)
 {
-	if (key_exists(call, 2))
+	if (names_stream(call, 2))
 		reply_string(call, "stream");
 	else
 		reply_null(call);
@@ -87,7 +134,7 @@ cmd_memory_usage(RespCall *call)
 		if (!call_option(call, i, "SAMPLES", 1) || call_int(call, ++i, NULL) < 0)
 			fail_syntax();
 	}
-	if (!key_exists(call, 2))
+	if (!names_stream(call, 2))
 	{
 		reply_null(call);
 		return;
@@ -96,20 +143,14 @@ cmd_memory_usage(RespCall *call)
 	reply_int(call, (int64) view.bytes);
 }
 
-/* Frameworks poll keys of other types, which are always missing here. */
+/* Frameworks poll lists and sets, which are always missing here. */
 void
 cmd_other_type(RespCall *call)
 {
-	if (key_exists(call, 1))
-		fail("WRONGTYPE Operation against a key holding the wrong kind of value");
-	if (call_is(call, 0, "GET"))
-		reply_null(call);
-	else if (call_is(call, 0, "HGETALL"))
-		reply_map(call, 0);
-	else if (call_is(call, 0, "SMEMBERS"))
+	if (names_stream(call, 1) || side_type(call, 1) != SIDE_NONE)
+		fail_type();
+	if (call_is(call, 0, "SMEMBERS"))
 		reply_set(call, 0);
-	else if (call_is(call, 0, "ZRANGEBYSCORE"))
-		reply_array(call, 0);
 	else
 		reply_int(call, 0);
 }

@@ -6,6 +6,7 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "utils/guc.h"
@@ -104,12 +105,15 @@ info_server(StringInfo out, RespSession *session)
 					 "redis_version:" REDIS_VERSION "\r\n"
 					 "server_name:postgresql\r\n"
 					 "postgresql_version:%s\r\n"
+					 "server_encoding:%s\r\n"
 					 "stream_version:" STREAM_VERSION "\r\n"
 					 "redis_mode:standalone\r\n"
+					 "arch_bits:%d\r\n"
 					 "run_id:%016llx%016llx%08x\r\n"
 					 "tcp_port:%d\r\n"
 					 "uptime_in_seconds:%lld\r\n",
-					 GetConfigOption("server_version", false, false),
+					 GetConfigOption("server_version", false, false), GetDatabaseEncodingName(),
+					 SIZEOF_VOID_P * 8,
 					 (unsigned long long) GetSystemIdentifier(), (unsigned long long) PgStartTime,
 					 (unsigned) PostmasterPid, session->listener.port,
 					 (long long) ((GetCurrentTimestamp() - PgStartTime) / USECS_PER_SEC));

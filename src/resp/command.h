@@ -57,7 +57,7 @@ struct RespCall
 	const RespArg *argv;
 	int			argc;
 	bool		in_exec;
-	bool		in_steps;		/* a DEL that has run out of memory, and now commits as it goes */
+	bool		in_steps;		/* DEL or FLUSHDB is out of memory, and commits as it goes */
 	const Blocking *waiting;	/* how to sleep, within resp_session_wait */
 	GroupRef	subject;		/* the stream and group that an error would concern */
 	RespOutcome outcome;		/* RESP_NEED_INPUT unless the handler sets another */
@@ -128,6 +128,7 @@ extern StreamIds *call_id_list(const RespCall *call, int i, Refs *refs);
 pg_noreturn extern void fail(const char *format,...) pg_attribute_printf(1, 2);
 pg_noreturn extern void fail_syntax(void);
 pg_noreturn extern void fail_id(void);
+pg_noreturn extern void fail_type(void);
 pg_noreturn extern void fail_subcommand_syntax(const RespCall *call);
 
 /* Reply with an error that was caught, and log it if it is the server's fault. */
@@ -164,8 +165,12 @@ cmd_xgroup_destroy, cmd_xgroup_setid;
 extern RespHandler cmd_xinfo_consumers, cmd_xinfo_groups, cmd_xinfo_stream;
 
 /* cmd_keys.c */
-extern RespHandler cmd_dbsize, cmd_del, cmd_exists, cmd_keys, cmd_memory_usage, cmd_object_encoding,
-cmd_other_type, cmd_rename, cmd_renamenx, cmd_scan, cmd_type;
+extern RespHandler cmd_dbsize, cmd_del, cmd_exists, cmd_flushdb, cmd_keys, cmd_memory_usage,
+cmd_object_encoding, cmd_other_type, cmd_rename, cmd_renamenx, cmd_scan, cmd_type;
+
+/* cmd_side_keys.c */
+extern RespHandler cmd_evalsha, cmd_get, cmd_getdel, cmd_hgetall, cmd_hset, cmd_set, cmd_zadd,
+cmd_zcard, cmd_zcount, cmd_zpopmin, cmd_zrangebyscore, cmd_zrem;
 
 /* cmd_expire.c */
 extern RespHandler cmd_expire, cmd_expireat, cmd_expiretime, cmd_persist, cmd_ttl;

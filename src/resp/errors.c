@@ -12,6 +12,7 @@
 #define ERRCODE_REDIS_REPLY	MAKE_SQLSTATE('S', 'T', 'R', '0', '0')
 
 #define FAILURE_MAX		1024
+#define WRONG_TYPE		"WRONGTYPE Operation against a key holding the wrong kind of value"
 
 void
 fail(const char *format,...)
@@ -35,6 +36,12 @@ void
 fail_id(void)
 {
 	fail("ERR Invalid stream ID specified as stream command argument");
+}
+
+void
+fail_type(void)
+{
+	fail(WRONG_TYPE);
 }
 
 void
@@ -99,6 +106,8 @@ error_text(const RespCall *call, const ErrorData *error, ApiError kind)
 			return "ERR DUMP payload version or checksum are wrong";
 		case API_BAD_PAYLOAD:
 			return psprintf("ERR Bad data format. %s", error->detail);
+		case API_WRONG_TYPE:
+			return WRONG_TYPE;
 		case API_DENIED:
 			return psprintf("NOPERM %s", error->message);
 		case API_READ_ONLY:

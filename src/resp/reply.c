@@ -4,6 +4,10 @@
  */
 #include "postgres.h"
 
+#include <math.h>
+
+#include "common/shortest_dec.h"
+#include "utils/builtins.h"
 #include "utils/memutils.h"
 
 #include "api/result_size.h"
@@ -111,6 +115,27 @@ void
 reply_string(RespCall *call, const char *string)
 {
 	reply_bulk(call, string, strlen(string));
+}
+
+/* Integers have no exponent, since Symfony compares timestamps as strings. */
+void
+reply_double(RespCall *call, float8 value)
+{
+	char		digits[DOUBLE_SHORTEST_DECIMAL_LEN];
+
+	if (isinf(value))
+		strlcpy(digits, value < 0 ? "-inf" : "inf", sizeof(digits));
+	else if (value == rint(value) && fabs(value) <= (float8) (PG_INT64_MAX / 2))
+		(void) pg_lltoa((int64) value, digits);
+	else
+		(void) double_to_shortest_decimal_buf(value, digits);
+	if (!is_resp3(call))
+	{
+		reply_string(call, digits);
+		return;
+	}
+	appendStringInfoChar(&call->session->output, ',');
+	append_line(call, digits, strlen(digits));
 }
 
 void

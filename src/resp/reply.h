@@ -14,6 +14,7 @@
 extern void reply_status(RespCall *call, const char *constant);
 extern void reply_error(RespCall *call, const char *message);
 extern void reply_int(RespCall *call, int64 value);
+extern void reply_double(RespCall *call, float8 value);
 extern void reply_bulk(RespCall *call, const char *data, Size len);
 extern void reply_string(RespCall *call, const char *string);
 extern void reply_verbatim(RespCall *call, const char *string);

@@ -149,8 +149,8 @@ handle_error(RespSession *session, Attempt *attempt, const ErrorData *error)
 	}
 
 	/* Drops hold memory until they commit.  Steps get no retry, since some may have committed. */
-	if (kind == API_OUT_OF_MEMORY && call->command != NULL && call->command->run == cmd_del &&
-		!progress->in_steps)
+	if (kind == API_OUT_OF_MEMORY && call->command != NULL && !progress->in_steps &&
+		(call->command->run == cmd_del || call->command->run == cmd_flushdb))
 	{
 		progress->in_steps = progress->retried = true;
 		return false;

@@ -7,10 +7,13 @@ depends on the clock.  Ids lie in the far future, so that both servers generate 
 """
 
 import argparse
+import hashlib
 import random
 import socket
 import sys
 from concurrent.futures import ThreadPoolExecutor
+
+from redis.lock import Lock
 
 BASE_MS = 9_000_000_000_000
 HOUR_MS = 3_600_000
@@ -18,6 +21,11 @@ KEYS = ["a", "b", "c\r\n+OK"]
 GROUPS = ["g", "h"]
 CONSUMERS = ["x", "y", "z\n"]
 VALUES = ["", "0", "-1", "007", "9223372036854775808", "v", "\0\xff\r\n", "w" * 70, "w" * 5000]
+# XADD ignores side keys, so these have names of their own.
+SIDE_KEYS = ["s", "t", "u\n"]
+MEMBERS = VALUES + ["w" * 128, "w" * 129, *("w" * 200 + end for end in "abcd")]
+SCORES = [0, 1, 1, 1, "1.5", "-0.25", "1e3", 1700000000123, "inf", "-inf", "+inf"]
+RELEASE_DIGEST = hashlib.sha1(Lock.LUA_RELEASE_SCRIPT.encode()).hexdigest()
 ROUND_COMMANDS = 300
 PATIENCE_SECONDS = 120
 
@@ -34,7 +42,7 @@ class Connection:
         if not line:
             sys.exit("a server closed the connection")
         kind, rest = chr(line[0]), line[1:-2]
-        if kind in "+-_" or (kind in "$*" and rest == b"-1"):
+        if kind in "+-_," or (kind in "$*" and rest == b"-1"):
             return kind, rest
         if kind == ":":
             return kind, int(rest)
@@ -64,7 +72,8 @@ class Generator:
         self.trims_delref = modern and self.random.random() < 0.3
         weights = dict(
             add=14, add_auto=12, trim=2, delete=3, range=4, read=3, read_group=10, ack=6, claim=4,
-            autoclaim=4, pending=4, xgroup=5, xinfo=5, setid=1, keys=3, expire=2, malformed=2)
+            autoclaim=4, pending=4, xgroup=5, xinfo=5, setid=1, keys=3, expire=2, malformed=2,
+            string=4, hash=2, zset=7, side_key=3, side_malformed=1)
         if modern:
             weights.update(delex=3, nack=2, read_claim=2, idmp=3)
         if prefix:      # mostly commands that can share a transaction with other clients'
@@ -252,11 +261,66 @@ class Generator:
     def gen_keys(self):
         key, other = self.key(), self.key()
         lists = 0 if self.prefix else 1     # they would show the other clients' streams
-        return [self.random.choices([
+        command = self.random.choices([
             ["EXISTS", key, other], ["TYPE", key], ["DBSIZE"], ["GET", key],
             ["KEYS", self.pick("*", "[a-b]", "?", "[^a]*")], ["RENAMENX", key, other],
             ["RENAME", key, other], ["DEL", key], ["COPY", key, other, *self.maybe("REPLACE")],
-        ], [1, 1, lists, 1, lists, 1, 0.5, 0.3, 1])[0]]
+        ], [1, 1, lists, 1, lists, 1, 0.5, 0.3, 1])[0]
+        # The port lists streams only.
+        return [["DEL", *SIDE_KEYS]] * (command[0] in ("DBSIZE", "KEYS")) + [command]
+
+    def side_key(self, usual):
+        """Now and then a key that probably has another type."""
+        return self.prefix + self.pick(*[SIDE_KEYS[usual]] * 20, *SIDE_KEYS)
+
+    def members(self, values):
+        return [item for _ in range(self.random.randint(1, 4))
+                for item in (self.random.choice(values), self.random.choice(MEMBERS))]
+
+    def gen_string(self):
+        key, value = self.side_key(0), self.pick("", "\0\xff", "w" * 5000)
+        store = ["SET", key, value, *self.maybe(self.pick("NX", "xx"), odds=0.6),
+                 *self.maybe(self.pick("EX", "PX"), HOUR_MS)]
+        return [self.pick(store, store, ["GET", key], ["GETDEL", key],
+                          ["EVALSHA", RELEASE_DIGEST, 1, key, value])]
+
+    def gen_hash(self):
+        key = self.side_key(1)
+        return [self.pick(["HSET", key, *self.members(MEMBERS)], ["HGETALL", key])]
+
+    def gen_zset(self):
+        key = self.side_key(2)
+        low, high = (self.pick(end, end, self.pick("", "(") + str(self.random.choice(SCORES)))
+                     for end in ("-inf", "+inf"))
+        limit = self.maybe("LIMIT", self.random.randint(-1, 3), self.random.randint(-1, 4))
+        return [self.random.choices([
+            ["ZADD", key, *self.maybe("NX"), *self.members(SCORES)], ["ZCARD", key],
+            ["ZCOUNT", key, low, high], ["ZPOPMIN", key, *self.maybe(self.random.randint(0, 4))],
+            ["ZRANGEBYSCORE", key, low, high, *self.maybe("WITHSCORES", odds=0.5), *limit],
+            ["ZREM", key, *self.members(MEMBERS)],
+        ], [4, 1, 1, 2, 3, 1])[0]]
+
+    def gen_side_key(self):
+        key = self.prefix + self.random.choice(SIDE_KEYS)
+        condition = self.maybe(self.pick("NX", "XX", "GT", "LT"), odds=0.6)
+        deadline = ["PEXPIREAT", key, BASE_MS + self.random.randint(0, 3), *condition]
+        return self.pick(
+            [["EXISTS", key, self.key(), key]], [["TYPE", key]], [["UNLINK", key, key]],
+            [deadline], [["PERSIST", key], deadline, ["PEXPIRETIME", key]], [["LLEN", key]],
+            [["EXPIRE", key, self.pick(-1, HOUR_MS), *self.maybe(self.pick("NX", "XX"))]])
+
+    def gen_side_malformed(self):
+        key = self.prefix + self.random.choice(SIDE_KEYS)
+        junk = self.pick("x", "nan", "1 ", "1.5.", "((1", "-")
+        return [self.pick(
+            ["SET", key, "v", "NX", "XX"], ["SET", key, "v", "EX", 1, "PX", 1],
+            ["SET", key, "v", "EX", self.pick(junk, 0, -1, 2**63 - 1)], ["SET", key, "v", "PX"],
+            ["HSET", key, "f", "v", "g"], ["ZADD", key, 1, "m", junk, "n"], ["ZADD", key, "NX", 1],
+            ["ZADD", key, self.pick("", " 1", "1e999"), "m"], ["ZCOUNT", key, junk, 1],
+            ["ZRANGEBYSCORE", key, 0, 1, "LIMIT", junk, 1], ["ZRANGEBYSCORE", key, 0, 1, junk],
+            ["ZPOPMIN", key, self.pick(junk, -1)], ["ZPOPMIN", key, 1, 1], ["FLUSHDB", junk],
+            ["HSET", "fixed", "f", "v"], ["ZADD", "fixed", 1, "m"], ["ZPOPMIN", "fixed"],
+            ["GETDEL", "fixed"], ["GET", "a\0b"])]
 
     def gen_expire(self):
         key = self.key()
@@ -339,8 +403,12 @@ def normalize_info(reply):
 
 def normalize(command, reply):
     kind, value = reply
+    if command[0] == "EVALSHA" and kind == "-":
+        return value.split(b" script: ")[0]
     if not isinstance(value, list):
         return reply
+    if command[0] == "HGETALL":
+        return kind, sorted(zip(value[::2], value[1::2]))
     if command[:2] == ["XINFO", "STREAM"]:
         return normalize_info(reply)
     if command[0] == "XINFO":
@@ -373,7 +441,7 @@ def first_difference(ours, theirs):
 def run_round(port, redis, seed, modern, prefix):
     """Returns how many commands were compared."""
     generator = Generator(seed, modern, prefix)
-    history = [[["DEL", *(prefix + key for key in KEYS), *([] if prefix else ["fixed"])]],
+    history = [[["DEL", *(prefix + key for key in KEYS + SIDE_KEYS)] if prefix else ["FLUSHDB"]],
                [["XGROUP", "CREATE", "fixed", "g", 0, "MKSTREAM"]]]
     for server in (port, redis):
         server.pipeline([["HELLO", 2 + seed % 2], *history[0], *history[1]])
@@ -394,6 +462,7 @@ def run_client(options, number):
     port.pipeline([["AUTH", "app", "secret"]])
     redis = Connection(socket.socket(socket.AF_UNIX))
     redis.sock.connect(options.redis)
+    redis.pipeline([["SCRIPT", "LOAD", Lock.LUA_RELEASE_SCRIPT]])
     modern = redis.pipeline([["COMMAND", "INFO", "XNACK"]])[0][1][0][0] == "*"
     prefix = f"{number}:" if options.clients > 1 else ""
     first = options.seed + number * options.rounds

@@ -1,0 +1,478 @@
+/*
+ * side_keys.c
+ *	  The rules of side keys: privileges, types, sizes and expiry.
+ *
+ * Expired keys need no worker.  Each new key deletes several of its role's, so they cannot pile up.
+ */
+#include "postgres.h"
+
+#include <math.h>
+
+#include "miscadmin.h"
+#include "utils/builtins.h"
+
+#include "api/common.h"
+#include "api/expiry.h"
+#include "api/fetch.h"
+#include "api/side_keys.h"
+#include "heap/side_table.h"
+
+#define SWEEP_KEYS	10
+
+static Datum
+to_datum(SideBytes bytes)
+{
+	return PointerGetDatum(cstring_to_text_with_len(bytes.data, (int) bytes.len));
+}
+
+static SideBytes
+to_bytes(const bytea *bytes)
+{
+	return (SideBytes) {VARDATA_ANY(bytes), VARSIZE_ANY_EXHDR(bytes)};
+}
+
+static void
+check_size(SideBytes bytes)
+{
+	if (bytes.len > SIDE_BYTES_MAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("value is too large for a side key"),
+				 errdetail("It has %u bytes, and the limit is %d.", bytes.len, SIDE_BYTES_MAX)));
+}
+
+static void
+refuse_type(KeyArg key)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_WRONG_OBJECT_TYPE),
+			 errmsg("key \"%.*s\" has another type", (int) key.len, key.name)));
+}
+
+/* SIDE_NONE stands for any type. */
+static void
+check_type(KeyArg key, const SideRow *head, SideType type)
+{
+	if (type != SIDE_NONE && head->type != (char) type)
+		refuse_type(key);
+}
+
+static void
+refuse_stream(KeyArg key)
+{
+	if (api_exists(key))
+		refuse_type(key);
+}
+
+/* Refuses a standby, a read-only transaction and a fenced database. */
+static void
+admit_write(void)
+{
+	(void) strm_use("a write to a side key", true);
+}
+
+static void
+admit_store(KeyArg key)
+{
+	admit_write();
+	refuse_stream(key);
+	if (!strm_may_make(GetUserId()))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to write key \"%.*s\"", (int) key.len, key.name),
+				 errhint("Use GRANT INSERT ON stream.streams.")));
+	if (!side_table_exists())
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("side keys need ALTER EXTENSION stream UPDATE")));
+}
+
+static bool
+is_expired(const SideRow *head)
+{
+	return head->expires != 0 && head->expires <= api_expiry_clock();
+}
+
+/* Read the head of a live key without locking it. */
+static bool
+find_key(KeyArg key, SideType type, SideRow *head)
+{
+	SideTable	table;
+	bool		found;
+
+	if (type != SIDE_NONE)
+		refuse_stream(key);
+	if (!side_table_exists())
+		return false;
+	table = side_open(key.name, key.len, false);
+	found = side_head(&table, head) && !is_expired(head);
+	side_close(&table);
+	if (found)
+		check_type(key, head, type);
+	return found;
+}
+
+/* Lock a live key.  An expired one is deleted. */
+static bool
+lock_key(const SideTable *table, SideRow *head)
+{
+	if (!side_lock(table, head))
+		return false;
+	if (!is_expired(head))
+		return true;
+	side_delete_key(table);
+	return false;
+}
+
+/* Lock a key that is to be changed only if it exists.  If so, the caller closes the table. */
+static bool
+open_existing_key(KeyArg key, SideType type, SideTable *table, SideRow *head)
+{
+	admit_write();
+	if (!find_key(key, type, head))
+		return false;
+	*table = side_open(key.name, key.len, true);
+	if (!lock_key(table, head))
+	{
+		side_close(table);
+		return false;
+	}
+	check_type(key, head, type);
+	return true;
+}
+
+static bool
+create_key(const SideTable *table, const SideRow *head)
+{
+	CHECK_FOR_INTERRUPTS();
+	if (!side_create(table, head))
+		return false;
+	side_sweep(table, api_expiry_clock(), SWEEP_KEYS);
+	return true;
+}
+
+/* --- any type --- */
+
+SideType
+api_side_type(KeyArg key)
+{
+	SideRow		head;
+
+	return find_key(key, SIDE_NONE, &head) ? (SideType) head.type : SIDE_NONE;
+}
+
+bool
+api_side_delete(KeyArg key)
+{
+	SideTable	table;
+	SideRow		head;
+
+	if (!open_existing_key(key, SIDE_NONE, &table, &head))
+		return false;
+	side_delete_key(&table);
+	side_close(&table);
+	return true;
+}
+
+int64
+api_side_expire_time(KeyArg key)
+{
+	SideRow		head;
+
+	if (!find_key(key, SIDE_NONE, &head))
+		return TTL_NO_STREAM;
+	return head.expires == 0 ? TTL_NONE : head.expires;
+}
+
+/* A deadline of 0 is none. */
+static bool
+change_deadline(KeyArg key, int64 at, int conditions)
+{
+	SideTable	table;
+	SideRow		head;
+	bool		allowed;
+
+	if (api_exists(key) || !open_existing_key(key, SIDE_NONE, &table, &head))
+		return false;
+	allowed = deadline_allows((uint64) head.expires, (uint64) at, conditions);
+	if (allowed && at != 0 && at <= api_expiry_clock())
+		side_delete_key(&table);
+	else if (allowed)
+		side_set_deadline(&table, &head, at);
+	side_close(&table);
+	return allowed;
+}
+
+bool
+api_side_expire(KeyArg key, int64 at, int conditions)
+{
+	return change_deadline(key, Max(at, 1), conditions);
+}
+
+bool
+api_side_persist(KeyArg key)
+{
+	return change_deadline(key, 0, EXPIRE_XX);
+}
+
+/* Keys are locked in the order of their names, so two of these cannot deadlock. */
+void
+api_side_flush(void)
+{
+	SideTable	table;
+	List	   *keys;
+
+	admit_write();
+	if (!side_table_exists())
+		return;
+	table = side_open("", 0, true);
+	keys = side_keys(&table);
+	for (int i = 0; i < list_length(keys); i++)
+	{
+		SideRow		head;
+
+		table.key = PointerGetDatum(list_nth(keys, i));
+		if (side_lock(&table, &head))
+			side_delete_key(&table);
+	}
+	side_close(&table);
+}
+
+/* --- strings --- */
+
+bool
+api_side_set(KeyArg key, SideBytes value, int64 deadline, SideCondition condition)
+{
+	SideRow		string = {.type = SIDE_STRING, .expires = deadline};
+	SideTable	table;
+	SideRow		head;
+	bool		allowed;
+
+	check_size(value);
+	admit_store(key);
+
+	/* Clients poll for a lock this way. */
+	if (condition == SIDE_IF_MISSING && find_key(key, SIDE_NONE, &head))
+		return false;
+	string.value = to_datum(value);
+	table = side_open(key.name, key.len, true);
+	do
+	{
+		bool		exists = lock_key(&table, &head);
+
+		allowed = condition != (exists ? SIDE_IF_MISSING : SIDE_IF_PRESENT);
+		if (allowed && exists)
+			side_delete_key(&table);
+	} while (allowed && !create_key(&table, &string));
+	side_close(&table);
+	return allowed;
+}
+
+bool
+api_side_get(KeyArg key, SideBytes *value)
+{
+	SideRow		head;
+
+	if (!find_key(key, SIDE_STRING, &head))
+		return false;
+	*value = to_bytes(DatumGetByteaPP(head.value));
+	return true;
+}
+
+bool
+api_side_take(KeyArg key, const SideBytes *expected, SideBytes *value)
+{
+	SideTable	table;
+	SideRow		head;
+	bool		matches;
+
+	if (!open_existing_key(key, SIDE_STRING, &table, &head))
+		return false;
+	*value = to_bytes(DatumGetByteaPP(head.value));
+	matches = expected == NULL ||
+		(expected->len == value->len && memcmp(expected->data, value->data, value->len) == 0);
+	if (matches)
+		side_delete_key(&table);
+	side_close(&table);
+	return matches;
+}
+
+/* --- hashes and sorted sets --- */
+
+/* Returns whether the member is new. */
+static bool
+put_member(const SideTable *table, SideType type, const SideMember *member, bool replace)
+{
+	SideRow		row = {
+		.type = (char) type, .has_score = type == SIDE_ZSET, .score = member->score,
+		.member = to_datum(member->name), .value = type == SIDE_HASH ? to_datum(member->value) : 0
+	};
+	SideRow		old;
+	bool		exists = side_member(table, row.member, &old);
+
+	if (exists && replace)
+		side_delete_row(table, &old);
+	if (!exists || replace)
+		side_insert_member(table, &row);
+	return !exists;
+}
+
+int64
+api_side_put(KeyArg key, SideType type, const SideMember *members, int count, bool replace)
+{
+	SideRow		empty = {.type = (char) type};
+	SideTable	table;
+	SideRow		head;
+	int64		added = 0;
+
+	for (int i = 0; i < count; i++)
+	{
+		check_size(members[i].name);
+		check_size(members[i].value);
+	}
+	admit_store(key);
+	table = side_open(key.name, key.len, true);
+	while (!lock_key(&table, &head))
+	{
+		head = empty;
+		if (create_key(&table, &empty))
+			break;
+	}
+	check_type(key, &head, type);
+	for (int i = 0; i < count; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		added += put_member(&table, type, &members[i], replace);
+	}
+	side_close(&table);
+	return added;
+}
+
+typedef struct Reading
+{
+	SideEmit	emit;			/* NULL: only count */
+	void	   *arg;
+	int64		skip;
+	int64		limit;			/* negative: none */
+	const SideTable *delete_from;
+	int64		count;
+} Reading;
+
+static void
+free_if_detoasted(bytea *bytes, Datum stored)
+{
+	if (PointerGetDatum(bytes) != stored)
+		pfree(bytes);
+}
+
+static bool
+read_member(const SideRow *row, void *arg)
+{
+	Reading    *reading = arg;
+
+	if (reading->count == reading->limit)
+		return false;
+	if (reading->skip > 0)
+	{
+		reading->skip--;
+		return true;
+	}
+	if (reading->emit != NULL)
+	{
+		bytea	   *name = DatumGetByteaPP(row->member);
+		bytea	   *value = DatumGetByteaPP(row->value);
+
+		reading->emit(reading->arg, &(SideMember) {to_bytes(name), to_bytes(value), row->score});
+		free_if_detoasted(name, row->member);
+		free_if_detoasted(value, row->value);
+	}
+	if (reading->delete_from != NULL)
+		side_delete_row(reading->delete_from, row);
+	return ++reading->count != reading->limit;
+}
+
+/* Read a sorted set, or a hash if there is no range. */
+static int64
+read_members(KeyArg key, const ScoreRange *range, Reading *reading)
+{
+	SideTable	table;
+	SideRow		head;
+
+	if (!find_key(key, range != NULL ? SIDE_ZSET : SIDE_HASH, &head))
+		return 0;
+	table = side_open(key.name, key.len, false);
+	if (range != NULL)
+		side_each_score(&table, range->min, range->max, reading->emit != NULL, read_member,
+						reading);
+	else
+		side_each_member(&table, read_member, reading);
+	side_close(&table);
+	return reading->count;
+}
+
+int64
+api_side_fields(KeyArg key, SideEmit emit, void *arg)
+{
+	return read_members(key, NULL, &(Reading) {emit, arg, .limit = -1});
+}
+
+int64
+api_side_range(KeyArg key, ScoreRange range, SideEmit emit, void *arg)
+{
+	return read_members(key, &range, &(Reading) {emit, arg, range.offset, range.count});
+}
+
+int64
+api_side_count(KeyArg key, ScoreRange range)
+{
+	return read_members(key, &range, &(Reading) {.limit = -1});
+}
+
+static void
+close_and_delete_if_empty(const SideTable *table, const SideRow *head)
+{
+	Reading		any = {.limit = 1};
+
+	side_each_member(table, read_member, &any);
+	if (any.count == 0)
+		side_delete_row(table, head);
+	side_close(table);
+}
+
+int64
+api_side_pop(KeyArg key, int64 count, SideEmit emit, void *arg)
+{
+	SideTable	table;
+	SideRow		head;
+	Reading		reading = {emit, arg, .limit = count, .delete_from = &table};
+
+	if (!open_existing_key(key, SIDE_ZSET, &table, &head))
+		return 0;
+	side_each_score(&table, -INFINITY, INFINITY, true, read_member, &reading);
+	close_and_delete_if_empty(&table, &head);
+	return reading.count;
+}
+
+int64
+api_side_remove(KeyArg key, const SideMember *members, int count)
+{
+	SideTable	table;
+	SideRow		head;
+	int64		removed = 0;
+
+	if (!open_existing_key(key, SIDE_ZSET, &table, &head))
+		return 0;
+	for (int i = 0; i < count; i++)
+	{
+		SideRow		row;
+
+		CHECK_FOR_INTERRUPTS();
+		if (members[i].name.len > SIDE_BYTES_MAX ||
+			!side_member(&table, to_datum(members[i].name), &row))
+			continue;
+		side_delete_row(&table, &row);
+		removed++;
+	}
+	close_and_delete_if_empty(&table, &head);
+	return removed;
+}

@@ -1,0 +1,95 @@
+/*
+ * side_keys.h
+ *	  Side keys: the strings, hashes and sorted sets that stream frameworks keep beside streams.
+ *
+ * They are private to the current role, and writing one needs the privilege to create streams.  A
+ * key that is past its deadline is missing.  A command for one type raises 42809 if the name is
+ * that of another type or of a stream.  One that finds nothing to change takes no transaction ID.
+ */
+#ifndef STREAM_API_SIDE_KEYS_H
+#define STREAM_API_SIDE_KEYS_H
+
+#include "api/api.h"
+
+/* Of a value, a field or a member; 54000 beyond it. */
+#define SIDE_BYTES_MAX	(64 * 1024 * 1024)
+
+/* As stored in stream.redis_keys. */
+typedef enum SideType
+{
+	SIDE_NONE = 0,
+	SIDE_STRING = 's',
+	SIDE_HASH = 'h',
+	SIDE_ZSET = 'z'
+} SideType;
+
+typedef struct SideBytes
+{
+	const char *data;
+	uint32		len;
+} SideBytes;
+
+/* A field of a hash with its value, or a member of a sorted set with its score. */
+typedef struct SideMember
+{
+	SideBytes	name;
+	SideBytes	value;
+	float8		score;
+} SideMember;
+
+typedef void (*SideEmit) (void *arg, const SideMember *member);
+
+typedef enum SideCondition
+{
+	SIDE_ALWAYS,
+	SIDE_IF_MISSING,
+	SIDE_IF_PRESENT
+} SideCondition;
+
+/* Bounds are inclusive.  A negative count means all. */
+typedef struct ScoreRange
+{
+	float8		min;
+	float8		max;
+	int64		offset;
+	int64		count;
+} ScoreRange;
+
+/* --- any type; the caller has found no stream of this name --- */
+
+extern SideType api_side_type(KeyArg key);
+extern bool api_side_delete(KeyArg key);
+extern int64 api_side_expire_time(KeyArg key);	/* as api_expire_time */
+
+/* As api_expire_at and api_persist; false if a stream has the name. */
+extern bool api_side_expire(KeyArg key, int64 at, int conditions);
+extern bool api_side_persist(KeyArg key);
+
+/* Delete all keys of the role. */
+extern void api_side_flush(void);
+
+/* --- strings --- */
+
+/* Replaces a key of any type.  A deadline of 0 is none.  False: the condition is not met. */
+extern bool api_side_set(KeyArg key, SideBytes value, int64 deadline, SideCondition condition);
+extern bool api_side_get(KeyArg key, SideBytes *value);
+
+/* Delete a string and return it, unless it differs from `expected`, which may be NULL. */
+extern bool api_side_take(KeyArg key, const SideBytes *expected, SideBytes *value);
+
+/* --- hashes and sorted sets; the last member takes its key with it --- */
+
+/* Returns how many members are new.  The others are changed only with `replace`. */
+extern int64 api_side_put(KeyArg key, SideType type, const SideMember *members, int count,
+						  bool replace);
+
+/* These return the number of members that they have emitted or removed. */
+extern int64 api_side_fields(KeyArg key, SideEmit emit, void *arg);
+extern int64 api_side_range(KeyArg key, ScoreRange range, SideEmit emit, void *arg);
+extern int64 api_side_pop(KeyArg key, int64 count, SideEmit emit, void *arg);
+extern int64 api_side_remove(KeyArg key, const SideMember *members, int count);
+
+/* Ignores the range's offset and count. */
+extern int64 api_side_count(KeyArg key, ScoreRange range);
+
+#endif							/* STREAM_API_SIDE_KEYS_H */

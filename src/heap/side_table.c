@@ -1,0 +1,505 @@
+/*
+ * side_table.c
+ *	  The rows of stream.redis_keys.
+ *
+ * A member can be too long for a B-tree, so the indexes have its *tag*: the byte 'm', its first
+ * PREFIX_BYTES bytes and, if it is longer, its SHA-256.  A head row's tag is empty.
+ */
+#include "postgres.h"
+
+#include "access/genam.h"
+#include "access/heapam.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "miscadmin.h"
+#include "storage/lmgr.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+
+#include "compat.h"
+#include "heap/side_table.h"
+#include "store/patience.h"
+
+#define PREFIX_BYTES	128
+#define TAG_PREFIX		(1 + PREFIX_BYTES)
+
+#define BY_TAG			"redis_keys_pkey"
+#define BY_SCORE		"redis_keys_score"
+#define BY_DEADLINE		"redis_keys_expiry"
+
+enum
+{
+	Anum_side_owner = 1,
+	Anum_side_origin,
+	Anum_side_expires,
+	Anum_side_score,
+	Anum_side_type,
+	Anum_side_key,
+	Anum_side_tag,
+	Anum_side_member,
+	Anum_side_value,
+	Natts_side = Anum_side_value
+};
+
+static Datum
+bytes_datum(const char *data, uint32 len)
+{
+	return PointerGetDatum(cstring_to_text_with_len(data, (int) len));
+}
+
+static Datum
+or_empty(Datum bytes)
+{
+	return bytes != 0 ? bytes : bytes_datum("", 0);
+}
+
+static Datum
+tag_of(Datum member)
+{
+	const bytea *bytes = DatumGetByteaPP(member);
+	uint32		len = VARSIZE_ANY_EXHDR(bytes);
+	char		prefix[TAG_PREFIX] = {'m'};
+	Datum		tag;
+
+	memcpy(prefix + 1, VARDATA_ANY(bytes), Min(len, PREFIX_BYTES));
+	tag = bytes_datum(prefix, 1 + Min(len, PREFIX_BYTES));
+	if (len <= PREFIX_BYTES)
+		return tag;
+	return DirectFunctionCall2(byteacat, tag, DirectFunctionCall1(sha256_bytea, member));
+}
+
+bool
+side_table_exists(void)
+{
+	return OidIsValid(strm_table_oid(TABLE_REDIS_KEYS));
+}
+
+SideTable
+side_open(const char *key, uint32 len, bool writes)
+{
+	Relation	rel = strm_table_open(TABLE_REDIS_KEYS,
+									  writes ? RowExclusiveLock : AccessShareLock);
+
+	return (SideTable) {rel, writes, bytes_datum(key, len)};
+}
+
+void
+side_close(const SideTable *table)
+{
+	table_close(table->rel, NoLock);
+}
+
+/* --- scans --- */
+
+static Datum
+column(const SideTable *table, HeapTuple tuple, int attnum)
+{
+	bool		isnull;
+	Datum		value = heap_getattr(tuple, attnum, RelationGetDescr(table->rel), &isnull);
+
+	Assert(!isnull);
+	return value;
+}
+
+static SideRow
+row_of(const SideTable *table, HeapTuple tuple)
+{
+	Datum		values[Natts_side];
+	bool		nulls[Natts_side];
+	SideRow		row = {tuple};
+
+	heap_deform_tuple(tuple, RelationGetDescr(table->rel), values, nulls);
+	row.type = DatumGetChar(values[Anum_side_type - 1]);
+	if (!nulls[Anum_side_expires - 1])
+		row.expires = DatumGetInt64(values[Anum_side_expires - 1]);
+	row.has_score = !nulls[Anum_side_score - 1];
+	if (row.has_score)
+		row.score = DatumGetFloat8(values[Anum_side_score - 1]);
+	row.member = values[Anum_side_member - 1];
+	row.value = values[Anum_side_value - 1];
+	return row;
+}
+
+typedef struct Search
+{
+	const char *index;
+	ScanKeyData keys[4];
+	int			count;
+} Search;
+
+static void
+require(Search *search, int attnum, StrategyNumber strategy, Oid function, Datum value)
+{
+	Assert(search->count < (int) lengthof(search->keys));
+	ScanKeyInit(&search->keys[search->count++], (AttrNumber) attnum, strategy, function, value);
+}
+
+/* Every scan begins here, so none can reach another role's rows. */
+static void
+search_role(Search *search, const char *index)
+{
+	search->index = index;
+	search->count = 0;
+	require(search, Anum_side_owner, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(GetUserId()));
+}
+
+static void
+search_key(Search *search, const char *index, const SideTable *table)
+{
+	search_role(search, index);
+	require(search, Anum_side_key, BTEqualStrategyNumber, F_BYTEAEQ, table->key);
+}
+
+static void
+scan(const SideTable *table, Search *search, Snapshot snapshot, SideVisit visit, void *arg)
+{
+	Oid			oid = get_relname_relid(search->index, strm_schema_oid());
+	Relation	index;
+	SysScanDesc desc;
+	HeapTuple	tuple;
+
+	if (!OidIsValid(oid))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("index \"stream.%s\" is missing", search->index)));
+	index = index_open(oid, AccessShareLock);
+	desc = systable_beginscan_ordered(table->rel, index, snapshot, search->count, search->keys);
+	while ((tuple = systable_getnext_ordered(desc, ForwardScanDirection)) != NULL)
+	{
+		SideRow		row = row_of(table, tuple);
+
+		CHECK_FOR_INTERRUPTS();
+		if (!visit(&row, arg))
+			break;
+	}
+	systable_endscan_ordered(desc);
+	index_close(index, NoLock);
+}
+
+static bool
+copy_first(const SideRow *row, void *copy)
+{
+	*(HeapTuple *) copy = heap_copytuple(row->tuple);
+	return false;
+}
+
+static bool
+find(const SideTable *table, Datum tag, Snapshot snapshot, SideRow *row)
+{
+	HeapTuple	tuple = NULL;
+	Search		search;
+
+	search_key(&search, BY_TAG, table);
+	require(&search, Anum_side_tag, BTEqualStrategyNumber, F_BYTEAEQ, or_empty(tag));
+	scan(table, &search, snapshot, copy_first, &tuple);
+	if (tuple != NULL)
+		*row = row_of(table, tuple);
+	return tuple != NULL;
+}
+
+static Snapshot
+member_snapshot(const SideTable *table)
+{
+	return table->writes ? SnapshotSelf : GetActiveSnapshot();
+}
+
+bool
+side_head(const SideTable *table, SideRow *head)
+{
+	return find(table, 0, GetActiveSnapshot(), head);
+}
+
+bool
+side_member(const SideTable *table, Datum member, SideRow *row)
+{
+	return find(table, tag_of(member), member_snapshot(table), row);
+}
+
+void
+side_each_member(const SideTable *table, SideVisit visit, void *arg)
+{
+	Search		search;
+
+	search_key(&search, BY_TAG, table);
+	require(&search, Anum_side_tag, BTGreaterStrategyNumber, F_BYTEAGT, or_empty(0));
+	scan(table, &search, member_snapshot(table), visit, arg);
+}
+
+/* Consecutive rows with the same score and prefix, which the index orders by their digests. */
+typedef struct Ties
+{
+	const SideTable *table;
+	SideVisit	visit;
+	void	   *arg;
+	List	   *rows;
+	bool		wanted;			/* visit has not ended the scan */
+} Ties;
+
+static int
+compare_members(const ListCell *a, const ListCell *b)
+{
+	const SideRow *x = lfirst(a);
+	const SideRow *y = lfirst(b);
+
+	CHECK_FOR_INTERRUPTS();
+	return DatumGetInt32(DirectFunctionCall2(byteacmp, x->member, y->member));
+}
+
+static bool
+is_tied(const SideTable *table, const SideRow *a, const SideRow *b)
+{
+	const bytea *x = DatumGetByteaPP(column(table, a->tuple, Anum_side_tag));
+	const bytea *y = DatumGetByteaPP(column(table, b->tuple, Anum_side_tag));
+
+	return a->score == b->score && VARSIZE_ANY_EXHDR(x) > TAG_PREFIX &&
+		VARSIZE_ANY_EXHDR(y) > TAG_PREFIX &&
+		memcmp(VARDATA_ANY(x), VARDATA_ANY(y), TAG_PREFIX) == 0;
+}
+
+static void
+visit_ties(Ties *ties)
+{
+	list_sort(ties->rows, compare_members);
+	for (int i = 0; i < list_length(ties->rows); i++)
+	{
+		SideRow    *row = list_nth(ties->rows, i);
+
+		ties->wanted = ties->wanted && ties->visit(row, ties->arg);
+		heap_freetuple(row->tuple);
+	}
+	list_free_deep(ties->rows);
+	ties->rows = NIL;
+}
+
+static bool
+collect_ties(const SideRow *row, void *arg)
+{
+	Ties	   *ties = arg;
+	SideRow    *copy = palloc(sizeof(SideRow));
+
+	if (ties->rows != NIL && !is_tied(ties->table, linitial(ties->rows), row))
+		visit_ties(ties);
+	*copy = row_of(ties->table, heap_copytuple(row->tuple));
+	ties->rows = lappend(ties->rows, copy);
+	return ties->wanted;
+}
+
+void
+side_each_score(const SideTable *table, float8 min, float8 max, bool ordered, SideVisit visit,
+				void *arg)
+{
+	Ties		ties = {table, visit, arg, NIL, true};
+	Search		search;
+
+	search_key(&search, BY_SCORE, table);
+	require(&search, Anum_side_score, BTGreaterEqualStrategyNumber, F_FLOAT8GE,
+			Float8GetDatum(min));
+	require(&search, Anum_side_score, BTLessEqualStrategyNumber, F_FLOAT8LE, Float8GetDatum(max));
+	scan(table, &search, member_snapshot(table), ordered ? collect_ties : visit,
+		 ordered ? &ties : arg);
+	visit_ties(&ties);
+}
+
+/* --- writing --- */
+
+static bool
+latest_head(const SideTable *table, SideRow *head)
+{
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	bool		found = find(table, 0, snapshot, head);
+
+	UnregisterSnapshot(snapshot);
+	return found;
+}
+
+/* False if the row has changed, or if another transaction holds it and `wait` is false. */
+static bool
+lock_row(const SideTable *table, const SideRow *row, bool wait)
+{
+	TupleTableSlot *slot = table_slot_create(table->rel, NULL);
+	ItemPointerData tid = row->tuple->t_self;
+	CommandId	command = GetCurrentCommandId(true);
+	TM_FailureData failure;
+	TM_Result	result = table_tuple_lock(table->rel, &tid, GetActiveSnapshot(), slot, command,
+										  LockTupleExclusive, LockWaitSkip, 0, &failure);
+
+	if (result == TM_WouldBlock && wait)
+	{
+		if (TransactionIdIsValid(failure.xmax))
+			strm_check_patience(failure.xmax);
+		result = table_tuple_lock(table->rel, &tid, GetActiveSnapshot(), slot, command,
+								  LockTupleExclusive, LockWaitBlock, 0, &failure);
+	}
+	ExecDropSingleTupleTableSlot(slot);
+	return result == TM_Ok;
+}
+
+/* The loop repeats only after another transaction has committed a change to the row. */
+bool
+side_lock(const SideTable *table, SideRow *head)
+{
+	Assert(table->writes);
+	while (latest_head(table, head))
+	{
+		if (lock_row(table, head, true))
+			return true;
+	}
+	return false;
+}
+
+static void
+insert_row(const SideTable *table, Datum tag, const SideRow *row)
+{
+	Datum		values[Natts_side] = {
+		[Anum_side_owner - 1] = ObjectIdGetDatum(GetUserId()),
+		[Anum_side_origin - 1] = ObjectIdGetDatum(GetUserId()),
+		[Anum_side_expires - 1] = Int64GetDatum(row->expires),
+		[Anum_side_score - 1] = Float8GetDatum(row->score),
+		[Anum_side_type - 1] = CharGetDatum(row->type),
+		[Anum_side_key - 1] = table->key,
+		[Anum_side_tag - 1] = or_empty(tag),
+		[Anum_side_member - 1] = or_empty(row->member),
+		[Anum_side_value - 1] = or_empty(row->value)
+	};
+	bool		nulls[Natts_side] = {
+		[Anum_side_expires - 1] = row->expires == 0,[Anum_side_score - 1] = !row->has_score
+	};
+	HeapTuple	tuple = heap_form_tuple(RelationGetDescr(table->rel), values, nulls);
+
+	Assert(table->writes);
+	CatalogTupleInsert(table->rel, tuple);
+	heap_freetuple(tuple);
+	CommandCounterIncrement();
+}
+
+/*
+ * A short lock on the key's hash orders its creators.  Held until the commit, such locks could fill
+ * the server's lock table.  The dirty snapshot finds an uncommitted row.  It can miss a committed
+ * one that is being updated, which the second probe finds.
+ */
+bool
+side_create(const SideTable *table, const SideRow *head)
+{
+	Oid			relid = RelationGetRelid(table->rel);
+	Oid			hash = DatumGetUInt32(DirectFunctionCall1(hashvarlena, table->key));
+	SnapshotData dirty = {0};
+	SideRow		other;
+	bool		is_dirty;
+	bool		is_free;
+
+	InitDirtySnapshot(dirty);
+	LockDatabaseObject(relid, hash, 0, ExclusiveLock);
+	is_dirty = find(table, 0, &dirty, &other);
+	is_free = !is_dirty && !latest_head(table, &other);
+	if (is_free)
+		insert_row(table, 0, head);
+	UnlockDatabaseObject(relid, hash, 0, ExclusiveLock);
+	if (is_dirty && TransactionIdIsValid(dirty.xmin))
+		strm_wait_for_open(dirty.xmin);
+	return is_free;
+}
+
+void
+side_insert_member(const SideTable *table, const SideRow *row)
+{
+	insert_row(table, tag_of(row->member), row);
+}
+
+void
+side_set_deadline(const SideTable *table, const SideRow *head, int64 expires)
+{
+	int			attnum = Anum_side_expires;
+	Datum		value = Int64GetDatum(expires);
+	bool		isnull = expires == 0;
+	HeapTuple	tuple = heap_modify_tuple_by_cols(head->tuple, RelationGetDescr(table->rel), 1,
+												  &attnum, &value, &isnull);
+
+	CatalogTupleUpdate(table->rel, &head->tuple->t_self, tuple);
+	CommandCounterIncrement();
+}
+
+void
+side_delete_row(const SideTable *table, const SideRow *row)
+{
+	Assert(table->writes);
+	CatalogTupleDelete(table->rel, &row->tuple->t_self);
+	CommandCounterIncrement();
+}
+
+static bool
+delete_visited(const SideRow *row, void *table)
+{
+	CatalogTupleDelete(((const SideTable *) table)->rel, &row->tuple->t_self);
+	return true;
+}
+
+void
+side_delete_key(const SideTable *table)
+{
+	SideTable	target = *table;
+	Search		search;
+
+	Assert(table->writes);
+	search_key(&search, BY_TAG, table);
+	scan(table, &search, SnapshotSelf, delete_visited, &target);
+	CommandCounterIncrement();
+}
+
+typedef struct Sweep
+{
+	SideTable	table;
+	int			left;
+} Sweep;
+
+static bool
+sweep_key(const SideRow *visited, void *arg)
+{
+	Sweep	   *sweep = arg;
+	SideRow		head = row_of(&sweep->table, heap_copytuple(visited->tuple));
+
+	if (!lock_row(&sweep->table, &head, false))
+		return true;
+	sweep->table.key = column(&sweep->table, head.tuple, Anum_side_key);
+	side_delete_key(&sweep->table);
+	return --sweep->left > 0;
+}
+
+void
+side_sweep(const SideTable *table, int64 until, int count)
+{
+	Sweep		sweep = {*table, count};
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	Search		search;
+
+	search_role(&search, BY_DEADLINE);
+	require(&search, Anum_side_expires, BTLessEqualStrategyNumber, F_INT8LE, Int64GetDatum(until));
+	scan(table, &search, snapshot, sweep_key, &sweep);
+	UnregisterSnapshot(snapshot);
+}
+
+static bool
+collect_key(const SideRow *row, void *arg)
+{
+	*(List **) arg = lappend(*(List **) arg, heap_copytuple(row->tuple));
+	return true;
+}
+
+List *
+side_keys(const SideTable *table)
+{
+	List	   *rows = NIL;
+	List	   *keys = NIL;
+	Search		search;
+
+	search_role(&search, BY_TAG);
+	require(&search, Anum_side_tag, BTEqualStrategyNumber, F_BYTEAEQ, or_empty(0));
+	scan(table, &search, GetActiveSnapshot(), collect_key, &rows);
+	for (int i = 0; i < list_length(rows); i++)
+		keys = lappend(keys, DatumGetByteaPCopy(column(table, list_nth(rows, i), Anum_side_key)));
+	list_free_deep(rows);
+	return keys;
+}

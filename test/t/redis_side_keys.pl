@@ -1,0 +1,269 @@
+# Side keys and FLUSHDB among their neighbours.  redis_compare.pl checks their ordinary replies.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use RedisPort;
+use Replication qw(replication_conf run_in start_follower subscribe catch_up switch_over);
+use StreamTest;
+use Test::More;
+
+my $release = 'EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 1';
+my $conf = replication_conf() . "stream.redis_backends = 4\nautovacuum = off\n";
+my ($node, $port) = port_node('main', streaming => 1, conf => $conf);
+
+# The second server is a copy of the installation that also has the first release's script.
+my $copy = PostgreSQL::Test::Utils::tempdir();
+my ($bin, $lib, $share) =
+  split /\n/, (run_command([qw(pg_config --bindir --pkglibdir --sharedir)]))[0];
+
+system_or_bail("tar -C / -cf - .$bin .$lib .$share | tar -C $copy -xf -");
+system_or_bail('cp', '--remove-destination', "$ENV{STREAM_TREE}/test/data/stream--0.1.0.sql",
+	"$copy$share/extension");
+my ($other, $other_port) = port_node('other', install_path => "$copy$bin" =~ s{/bin$}{}r,
+	conf => "${conf}stream.redis_database = 'postgres,restored,followed,old'");
+
+port_role($_, 'shop') for $node, $other;
+my $app = RedisPort->login($port);
+my $shop = RedisPort->login($port, 'shop');
+
+sub sql { my ($sql) = @_; return $node->safe_psql('postgres', $sql) }
+
+# The next reply's values, joined by spaces.
+sub flat
+{
+	my ($client) = @_;
+
+	return join ' ', map { s/^[+:]//r =~ s/^\$-1$/nil/r } grep { !/^[*\$]\d+$/ } split /\r\n/,
+	  $client->reply;
+}
+
+# Sends commands as a pipeline.
+sub ask
+{
+	my ($client, @commands) = @_;
+
+	$client->write_bytes(join '', map { encode_command(split / /) } @commands);
+	return join ', ', map { flat($client) } @commands;
+}
+
+sub wait_for_locks
+{
+	my ($count) = @_;
+
+	return wait_for { sql('SELECT count(*) FROM pg_locks WHERE NOT granted') == $count } 'waiters';
+}
+
+sub rows
+{
+	my ($pattern) = @_;
+
+	return sql("SELECT count(*) FROM stream.redis_keys WHERE key LIKE '$pattern'");
+}
+
+subtest 'privileges' => sub {
+	is(ask($app, 'SET k mine'), 'OK', 'a role writes a key');
+	is(ask($shop, 'GET k', 'EXISTS k', 'DEL k', 'ZADD k 1 m'), 'nil, 0, 0, 1', 'and so does another');
+	is(ask($app, 'GET k'), 'mine', 'each has its own');
+	is(sqlstate($node, 'SET ROLE app; TABLE stream.redis_keys'), '42501', 'the table is closed');
+	sql('REVOKE INSERT ON stream.streams FROM shop');
+	like(ask($shop, $_), qr/^-NOPERM/, "$_ needs the privilege to create streams")
+	  for 'SET a b', 'HSET a b c', 'ZADD k 2 n';
+	is(ask($shop, 'ZPOPMIN k'), 'm 1', 'removal does not');
+	sql('GRANT INSERT ON stream.streams TO shop');
+};
+
+subtest 'streams come first' => sub {
+	is(ask($app, 'XADD k 1 n 1', 'TYPE k'), '1-0, stream', 'a stream hides a side key');
+	like(ask($app, $_), qr/^-WRONGTYPE/, $_) for 'GET k', 'SET k v', "$release k mine";
+	is(ask($app, 'EXPIRE k 100 XX', 'EXPIRE k 100 GT', 'DEL k', 'TTL k', 'KEYS *', 'DEL k'),
+		'0, 0, 1, -1, , 1', 'until it is dropped');
+};
+
+subtest 'limits' => sub {
+	my $large = 'x' x (64 * 1024 * 1024 + 1);
+
+	like($app->call(@$_, $large), qr/^-ERR value is too large.*limit is 67108864/, "@$_")
+	  for [qw(SET big)], [qw(HSET big a 1 b)], [qw(ZADD big 1 a 2)];
+	like($app->call('SET', 'k' x 513, 'v'), qr/^-ERR name .* too long/, 'a long name');
+	is(rows('%'), 0, 'nothing is stored');
+	like(ask($app, 'EVALSHA 1234 0'), qr/^-ERR Lua is not supported/, 'another script');
+	like(ask($app, $release), qr/^-ERR this script takes/, 'the script without arguments');
+	like(ask($app, 'ZADD z GT 1 m'), qr/^-ERR ZADD GT is not supported/, 'an unsupported option');
+};
+
+subtest 'polling is free' => sub {
+	my $next_xid = 'SELECT pg_snapshot_xmax(pg_current_snapshot())';
+
+	ask($app, 'SET held token');
+
+	# Background work may take one, too.
+	ok( (wait_for {
+			my $before = sql($next_xid);
+
+			ask($app, 'DEL no', 'ZCOUNT no 0 1', 'ZPOPMIN no', 'EXPIRE no 1', 'SET held other NX');
+			sql($next_xid) == $before
+		} 'polls without a transaction ID'),
+		'these commands take no transaction ID');
+};
+
+subtest 'expiry' => sub {
+	ask($app, (map { ("HSET old$_ a 1 b 2") } 1 .. 25), 'SET lease a');
+	ask($app, map { "PEXPIRE $_ 50" } (map { "old$_" } 1 .. 25), 'lease');
+	wait_for { ask($app, 'EXISTS lease') eq '0' } 'the deadline';
+	is(ask($app, 'HGETALL old1', 'TTL old1', 'PERSIST old1', 'GET old1', "$release lease a"),
+		', -2, 0, nil, 0', 'an expired key is missing');
+	is(ask($app, 'SET lease b NX', 'HSET old25 c 3', 'HGETALL old25', 'TTL old25'),
+		'OK, 1, c 3, -1', 'its name starts afresh');
+	ask($app, 'SET new v');
+	is(rows('old%'), 2, 'three new keys have removed the others');
+};
+
+subtest 'a command that waits affects only its client' => sub {
+	my $holder = $node->background_psql('postgres');
+	my @crowd = map { RedisPort->login($port) } 1 .. 12;
+	my ($creator, $rival) = map { RedisPort->login($port) } 1, 2;
+
+	ask($app, 'XADD busy 1 n 1');
+	$holder->query_safe(q{BEGIN; SELECT stream.xadd('busy', '{"n": 2}')});
+	$creator->write_bytes("MULTI\r\nSET lock first NX\r\nDEL busy\r\nEXEC\r\n");
+	wait_for_locks(1);
+	is(ask($app, 'GET lock', 'SET free v'), 'nil, OK', 'an uncommitted key is invisible');
+	$rival->send(qw(SET lock second NX));
+	wait_for_locks(2);
+	$holder->query_safe('COMMIT');
+	is(join(', ', map { flat($creator) } 1 .. 4), 'OK, QUEUED, QUEUED, OK 1', 'MULTI commits');
+	is(flat($rival), 'nil', 'and a second SET NX has waited for it');
+
+	$holder->query_safe(q{BEGIN; SELECT FROM stream.redis_keys WHERE key = 'lock' FOR UPDATE});
+	$_->send(qw(XADD crowd * n 1)) for @crowd[ 0 .. 5 ];
+	$rival->send(qw(EXPIRE lock 1000));
+	$_->send(qw(XADD crowd * n 1)) for @crowd[ 6 .. 11 ];
+	is(scalar(grep { flat($_) =~ /^\d+-\d+$/ } @crowd), 12, 'others pass a waiting EXPIRE');
+	ok(!$rival->readable, 'which still waits');
+	$holder->query_safe('COMMIT');
+	is(flat($rival), 1, 'until the key is free');
+	$holder->quit;
+};
+
+subtest 'contention' => sub {
+	my @clients = map { RedisPort->login($port) } 1 .. 6;
+
+	$_->write_bytes(join '', map { "SET race$_ v NX\r\nZADD jobs NX $_ $_\r\n" } 1 .. 50)
+	  for @clients;
+	my @replies = map { flat($_) } map { ($_) x 100 } @clients;
+
+	is(scalar(grep { $_ eq 'OK' } @replies), 50, 'each key is created once');
+	is(scalar(grep { $_ eq '1' } @replies), 50, 'and each member');
+	$_->write_bytes("ZPOPMIN jobs\r\n" x 10) for @clients;
+	is_deeply([ sort { $a <=> $b } map { flat($_) =~ /^(\d+) / } map { ($_) x 10 } @clients ],
+		[ 1 .. 50 ], 'each member is popped once');
+	is(ask($app, 'MULTI', (map { "SET many$_ v" } 1 .. 3000), 'EXEC') =~ tr/K//, 3001,
+		'a transaction can write more keys than the server has locks');
+};
+
+subtest 'FLUSHDB' => sub {
+	ask($shop, 'XADD theirs 1 n 1', 'SET k theirs');
+	sql('GRANT shop TO app');
+	is(ask($app, 'MULTI', 'XADD fresh 1 n 1', 'FLUSHDB ASYNC', 'EXEC', 'KEYS *'),
+		'OK, QUEUED, QUEUED, 1-0 OK, theirs', "spares even the streams of the role's groups");
+	is(rows('%') . ' ' . ask($shop, 'GET k'), '1 theirs', 'and the keys of other roles');
+	sql('REVOKE shop FROM app');
+};
+
+# --- copies of the database ---
+
+my $long = join '', map { chr(97 + rand 26) } 1 .. 20_000;
+my @reads = ('GET s', 'PEXPIRETIME s', 'HGETALL h', 'ZRANGEBYSCORE z -inf inf WITHSCORES');
+
+sub client_of
+{
+	my ($database, $role) = @_;
+	my $client = RedisPort->login($other_port, $role);
+
+	$client->call('SELECT', $database);
+	return $client;
+}
+
+ask($app, "SET s $long EX 9000", 'HSET h a 1 b 2', "ZADD z 0.1 a 2 $long 3 c");
+my $contents = ask($app, @reads);
+
+like($contents, qr/^$long, \d{13}, a 1 b 2, a 0.1 $long 2 c 3$/, 'keys of each type');
+$node->stop('immediate');
+$node->start;
+wait_port($port);
+$app = RedisPort->login($port);
+is(ask($app, @reads), $contents, 'survive a crash');
+
+subtest 'a standby' => sub {
+	my $standby_port = PostgreSQL::Test::Cluster::get_free_port();
+	my $standby = PostgreSQL::Test::Cluster->new('standby');
+
+	$node->backup('base');
+	$standby->init_from_backup($node, 'base', has_streaming => 1);
+	$standby->append_conf('postgresql.conf', "stream.redis_port = $standby_port");
+	$standby->start;
+	wait_port($standby_port);
+	my $client = RedisPort->login($standby_port);
+
+	is(ask($client, @reads), $contents, 'has them');
+	like(ask($client, $_), qr/^-READONLY/, $_) for 'SET s v NX', 'ZPOPMIN z', 'FLUSHDB';
+	$standby->promote;
+	is(ask($client, 'ZPOPMIN z'), 'a 0.1', 'and changes them once promoted');
+	$standby->stop;
+};
+
+subtest 'a follower' => sub {
+	my ($source, $target) = ([ $node, 'postgres' ], [ $other, 'followed' ]);
+
+	start_follower($source, $target);
+	subscribe($source, $target);
+	catch_up($source, $target);
+	ask($app, 'EXPIRE s 8000', 'HSET h a 5', 'ZPOPMIN z', "ZADD z 7 $long", 'SET t v', 'DEL t');
+	$contents = ask($app, @reads);
+	sql('CALL stream.fence()');
+	like(ask($app, $_), qr/^-READONLY/, "the fence refuses $_")
+	  for 'SET s v', 'ZPOPMIN z', 'DEL h', 'EXPIRE s 1', "$release s v", 'FLUSHDB';
+	like(ask(client_of(2), 'SET s v'), qr/^-ERR .* follows another/, 'and so does the follower');
+	switch_over($source, $target);
+	is(ask(client_of(2), @reads, 'EXISTS t', 'HSET h a 6'), "$contents, 0, 0", 'until its promotion');
+	sql('CALL stream.unfence()');
+};
+
+subtest 'dropped roles and a dump' => sub {
+	my $file = PostgreSQL::Test::Utils::tempdir() . '/dump.sql';
+
+	for my $round (1, 2)
+	{
+		port_role($node, 'gone');
+		is(ask(RedisPort->login($port, 'gone'), 'SET k v NX'), 'OK', 'a new role has no keys');
+		sql('DROP OWNED BY gone; DROP ROLE gone');
+	}
+	system_or_bail('pg_dump', '--no-publications', "--file=$file", $node->connstr('postgres'));
+	$other->safe_psql('postgres', 'CREATE DATABASE restored');
+	run_in([ $other, 'restored' ], "SET client_min_messages = error;\n\\i '$file'");
+	is(ask(client_of(1), @reads), $contents, 'the dump has the keys');
+	is(ask(client_of(1, 'shop'), 'GET k', 'GET s'), 'theirs, nil', 'with their owners');
+	sql(q{SET stream.repair = on; DELETE FROM stream.redis_keys
+		WHERE owner::text NOT IN (SELECT rolname FROM pg_roles)});
+	is(rows('k'), 1, 'a superuser can delete those of dropped roles');
+};
+
+subtest 'before ALTER EXTENSION UPDATE' => sub {
+	$other->safe_psql('postgres', 'CREATE DATABASE old');
+	run_in([ $other, 'old' ], q{CREATE EXTENSION stream VERSION '0.1.0';
+		ALTER EXTENSION stream UPDATE TO '0.3.0';
+		GRANT EXECUTE ON PROCEDURE stream.redis_serve TO app; GRANT INSERT ON stream.streams TO app});
+	my $client = client_of(3);
+
+	is(ask($client, 'GET k', 'DEL k', 'TTL k', 'FLUSHDB', 'SET k v'),
+		'nil, 0, -2, OK, -ERR side keys need ALTER EXTENSION stream UPDATE', 'all keys are missing');
+	run_in([ $other, 'old' ], 'ALTER EXTENSION stream UPDATE');
+	is(ask($client, 'SET k v', 'GET k'), 'OK, v', 'the update needs no new connection');
+};
+
+unlike(slurp_file($node->logfile), qr/Redis command .* failed|WARNING:.*(leak|still active)/,
+	'no internal errors');
+
+done_testing();
