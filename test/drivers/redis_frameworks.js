@@ -1,0 +1,85 @@
+// Moleculer Channels and Socket.IO's Redis Streams adapter.  Argument: the URL of the Redis port.
+'use strict';
+
+const assert = require('node:assert/strict');
+const { EventEmitter, once } = require('node:events');
+const { createServer } = require('node:http');
+
+const Channels = require('@moleculer/channels');
+const { createAdapter } = require('@socket.io/redis-streams-adapter');
+const Redis = require('ioredis');
+const { ServiceBroker } = require('moleculer');
+const { Server } = require('socket.io');
+const { io } = require('socket.io-client');
+
+const url = process.argv[2];
+
+// A message whose handler throws is retried, and the one behind it is not blocked.
+async function moleculer() {
+  const adapter = { type: 'Redis', options: { redis: url } };
+  const middlewares = [Channels.Middleware({ adapter })];
+  const broker = new ServiceBroker({ logger: false, middlewares });
+  const events = new EventEmitter();
+  const done = Promise.all([once(events, 'flaky'), once(events, 'sound')]);
+  let failures = 0;
+
+  broker.createService({
+    name: 'billing',
+    channels: {
+      orders: {
+        maxRetries: 1000,
+        redis: { minIdleTime: 100, claimInterval: 50 },
+        handler({ name }) {
+          if (name === 'flaky' && failures++ === 0) throw new Error('failed');
+          events.emit(name);
+        },
+      },
+    },
+  });
+  await broker.start();
+  await broker.sendToChannel('orders', { name: 'flaky' });
+  await broker.sendToChannel('orders', { name: 'sound' });
+  await done;
+  assert.ok(failures >= 2);
+  await broker.stop();
+}
+
+async function socketServer() {
+  const http = createServer();
+  const server = new Server(http, {
+    adapter: createAdapter(new Redis(url)),
+    connectionStateRecovery: {},
+  });
+
+  await once(http.listen(0, '127.0.0.1'), 'listening');
+  return { server, address: `http://127.0.0.1:${http.address().port}` };
+}
+
+// A broadcast reaches the client of another server, also one that it missed while disconnected.
+async function socketIo() {
+  const [near, far] = [await socketServer(), await socketServer()];
+  const client = io(near.address, { transports: ['websocket'], reconnection: false });
+  const [[socket]] = await Promise.all([once(near.server, 'connection'), once(client, 'connect')]);
+  const redis = new Redis(url);
+  let heard = false;
+
+  // The adapter reads from "$", so it misses what is sent before its first read.
+  client.once('hello', () => { heard = true; });
+  while (!heard) {
+    far.server.emit('hello');
+    await redis.xread('BLOCK', 50, 'STREAMS', 'idle', '$');
+  }
+
+  client.io.engine.close();
+  await once(socket, 'disconnect');
+  while (!(await redis.exists(`sio:session:${socket.pid}`)));
+  far.server.emit('news', 'missed');
+  while (!String(await redis.xrevrange('socket.io', '+', '-', 'COUNT', 20)).includes('missed'));
+  const [news] = await once(client.connect(), 'news');
+
+  assert.equal(news, 'missed');
+  assert.equal(await redis.exists(`sio:session:${socket.pid}`), 0);
+}
+
+// The adapter never stops reading.
+moleculer().then(socketIo).then(() => process.exit(0));
