@@ -112,6 +112,24 @@ $node->reload;
 ok((wait_for { eval { auth(2, tls('second')) eq $OK } } 'the new certificate'),
 	'a reload brings a new certificate with an encrypted key');
 ok(!eval { auth(2, tls('second', SSL_version => 'TLSv1_2')) }, 'and a new minimum version');
+
+for my $link ([qw(intermediate first)], [qw(leaf intermediate)])
+{
+	my ($name, $issuer) = @$link;
+
+	system_or_bail(
+		qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -days 2 -nodes),
+		-subj => "/CN=$name", -keyout => "$dir/$name.key", -out => "$dir/$name.crt",
+		-CA => "$dir/$issuer.crt", -CAkey => "$dir/$issuer.key");
+}
+append_to_file("$dir/ca.crt", slurp_file("$dir/$_.crt")) for qw(first intermediate);
+$node->append_conf('postgresql.conf', qq{
+	ssl_cert_file = '$dir/leaf.crt'
+	ssl_key_file = '$dir/leaf.key'
+	ssl_ca_file = '$dir/ca.crt'});
+$node->reload;
+ok((wait_for { eval { auth(2, tls('first', SSL_verifycn_name => 'leaf')) eq $OK } } 'the chain'),
+	'the chain is completed from ssl_ca_file for a client that has only the root');
 is($client->call('PING'), $PONG, 'open connections stay');
 is(listener_pid($node), $listener, 'the listener has survived');
 

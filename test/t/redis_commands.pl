@@ -323,7 +323,8 @@ subtest 'bad input' => sub {
 
 subtest 'every command, with random arguments' => sub {
 	my @words = ('', qw(big jobs missing g c 0 1 -1 2 1-1 * $ > + - ~ 9223372036854775807 COUNT IDS
-		  STREAMS GROUP MAXLEN FULL FORCE IDLE FAIL REPLACE MATCH IDMP CLAIM SETNAME));
+		  STREAMS GROUP MAXLEN FULL FORCE IDLE FAIL REPLACE MATCH IDMP CLAIM SETNAME NX PX LIMIT
+		  WITHSCORES inf c3f8721cbb97f72bc19e972846bd7aaf91901658));
 	my @names = grep { !/^(auth|hello|quit|reset|select|multi|client\|unblock)$/ }
 	  $client->call('COMMAND') =~ /^\*10\r\n\$\d+\r\n(\S+)/mg;
 
