@@ -406,8 +406,8 @@ BEGIN
     END IF;
 END $$;
 
--- A backup role that can read the journal can go on dumping it.  These grants are the user's, so
--- they must not count as initial privileges, which pg_dump omits.
+-- A backup role that can read the journal can go on making dumps.  These grants are the user's,
+-- so they must not count as initial privileges, which pg_dump omits.
 DO $$
 DECLARE
     grantee text;
@@ -418,9 +418,9 @@ BEGIN
         WHERE c.oid = 'stream.journal_1'::regclass::oid AND a.grantee <> c.relowner
             AND a.privilege_type = 'SELECT'
     LOOP
-        EXECUTE 'GRANT SELECT ON stream.journal_dump TO ' || grantee;
+        EXECUTE 'GRANT SELECT ON stream.journal_dump, stream.redis_keys TO ' || grantee;
     END LOOP;
     DELETE FROM pg_catalog.pg_init_privs
     WHERE classoid = 'pg_catalog.pg_class'::regclass::oid
-        AND objoid = 'stream.journal_dump'::regclass::oid;
+        AND objoid IN ('stream.journal_dump'::regclass::oid, 'stream.redis_keys'::regclass::oid);
 END $$;
