@@ -118,6 +118,10 @@ demo-stop:
 	@test/demo/demo.sh stop
 	@test/demo/demo-cluster.sh stop
 
+## make console        the web console, on the demo's database or that of PGHOST and PGDATABASE; ARGS
+console:
+	@clients/console/start.sh $(ARGS)
+
 ## make test           all tests; STAGES="regress tap" and TESTS="xact crash" choose
 test:
 	@test/setup.sh test
@@ -183,6 +187,12 @@ picture:
 	@$(PRIVATE) TAP_DIR=monitoring test/run.sh tap
 	cp build/log/picture/dashboard.svg docs/
 
+## make screenshot     takes docs/console.png; build/log/screenshot has more pages and themes
+screenshot:
+	@test/setup.sh test
+	@$(PRIVATE) TAP_DIR=test/console test/run.sh tap
+	cp build/log/screenshot/queues-light.png docs/console.png
+
 ## make sizes          what large values, transactions and numbers of streams cost
 sizes:
 	@test/setup.sh build
@@ -228,4 +238,4 @@ stop-private:
 
 .PHONY: help demo demo-cluster demo-stop test test-quick try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
 	check-engine check-layers check-symbols check-waits check-packages check-docs stop-private \
-	install-listener uninstall-listener
+	install-listener uninstall-listener console screenshot

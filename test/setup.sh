@@ -3,6 +3,7 @@
 #
 #	test/setup.sh build		the compiler, the server and its headers
 #	test/setup.sh demo		and redis-cli
+#	test/setup.sh console	only Node.js and npm
 #	test/setup.sh lint		and the linters
 #	test/setup.sh test		and what the tests need
 #	test/setup.sh bench		and what the benchmark compares with
@@ -21,7 +22,7 @@ goal=${1:-test}
 # The Node.js clients that the tests run with.  Later ones need a newer Node.js than Debian 12's.
 node_clients=(pg@8.13.1 ioredis@5.9.2 redis@5.12.5 knex@3.1.0 moleculer@0.14.35
 	@moleculer/channels@0.1.8 socket.io@4.8.1 socket.io-client@4.8.1
-	@socket.io/redis-streams-adapter@0.2.2)
+	@socket.io/redis-streams-adapter@0.2.2 playwright-core@1.56.1)
 
 wanted=()						# packages to install
 need() { wanted+=("$1"); }
@@ -101,6 +102,7 @@ if [ "$goal" = test ]; then
 	perl -MIPC::Run -e 1 2>/dev/null || need libipc-run-perl
 	perl -MIO::Socket::SSL -e 1 2>/dev/null || need libio-socket-ssl-perl
 	have_cmd openssl || need openssl
+	have_cmd chromium || need chromium
 	have_cmd git || need git
 	need_extension pgtap pgtap
 	[ "$pg" -ge 19 ] || have_file "$bindir/../lib/wal2json.so" || need "postgresql-$pg-wal2json"
@@ -135,6 +137,13 @@ elif [ "$goal" = package ]; then
 	for package in build-essential debhelper postgresql-server-dev-all; do
 		have_pkg $package || need $package
 	done
+fi
+
+# The console may be for a server on another machine.
+if [ "$goal" = console ]; then
+	wanted=()
+	have_cmd node || need nodejs
+	have_cmd npm || need npm
 fi
 
 if [ ${#wanted[@]} -gt 0 ]; then
