@@ -1,0 +1,150 @@
+// One connection and one transaction per request, as the user's own role.
+import { existsSync } from 'node:fs';
+import { userInfo } from 'node:os';
+import pg from 'pg';
+import type { Options } from './options.js';
+import { Problem, sqlState } from './problem.js';
+
+export interface Credentials {
+	user: string;
+	password: string;
+}
+
+/** What every page shows about its connection.  now is the server's clock, in milliseconds. */
+export interface Server {
+	role: string;
+	database: string;
+	now: number;
+	standby: boolean;
+	readOnly: boolean;
+}
+
+const MAX_CONNECTIONS = 16;
+let connections = 0;
+
+// Every value arrives as a string, so that no number passes through a float.
+const types = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
+
+export class Database {
+	constructor(private readonly client: pg.Client, readonly server: Server) {}
+
+	async rows<Row>(sql: string, ...values: unknown[]): Promise<Row[]> {
+		return (await this.client.query(sql, values)).rows as Row[];
+	}
+
+	/** The first column of the first row. */
+	async value(sql: string, ...values: unknown[]): Promise<string | undefined> {
+		const [row] = await this.rows<Record<string, string | null>>(sql, ...values);
+		return Object.values(row ?? {})[0] ?? undefined;
+	}
+
+	/** Returns undefined, and keeps the transaction usable, after one of these SQLSTATEs. */
+	async attempt<T>(states: RegExp, work: () => Promise<T>): Promise<T | undefined> {
+		await this.client.query('SAVEPOINT attempt');
+		try {
+			const result = await work();
+			await this.client.query('RELEASE attempt');
+			return result;
+		} catch (error) {
+			if (!states.test(sqlState(error))) throw error;
+			await this.client.query('ROLLBACK TO attempt; RELEASE attempt');
+			return undefined;
+		}
+	}
+
+	/** For a part that a page can leave out if it takes too long or is not permitted. */
+	optional<T>(work: () => Promise<T>): Promise<T | undefined> {
+		return this.attempt(/^(57014|55P03|42501)$/, work);
+	}
+}
+
+/** Like psql, and unlike the driver, prefer a local socket. */
+function defaultHost(): string | undefined {
+	return ['/var/run/postgresql', '/tmp'].find((directory) =>
+		existsSync(`${directory}/.s.PGSQL.${process.env.PGPORT || 5432}`));
+}
+
+async function connect(options: Options, login?: Credentials): Promise<pg.Client> {
+	let asked = false;
+	const client = new pg.Client({
+		host: process.env.PGHOST || defaultHost(),
+		user: login ? login.user : process.env.PGUSER || userInfo().username,
+		password: login && (() => {
+			asked = true;
+			return login.password;
+		}),
+		application_name: 'stream-console',
+		connectionTimeoutMillis: 2 * options.timeoutMs,
+		keepAlive: true,
+		types,
+	});
+
+	// The query that is running, or the next one, reports a lost connection.
+	client.on('error', () => undefined);
+	try {
+		await client.connect();
+	} catch (error) {
+		void client.end();
+		if (sqlState(error)) throw error;
+		const { message, code } = error as NodeJS.ErrnoException;
+		throw new Problem(503, `Cannot connect to the database: ${message || code}`,
+			'Check that the server is running, and the PG… variables of the console.');
+	}
+	// Under trust or peer authentication, any password would pass.
+	if (login && !asked) {
+		await client.end();
+		throw new Problem(401, 'The server did not ask for a password, so it was not checked.',
+			'Use scram-sha-256 for connections from the console in pg_hba.conf.');
+	}
+	return client;
+}
+
+async function begin(client: pg.Client, options: Options, write: boolean): Promise<Server> {
+	await client.query(`
+		BEGIN ISOLATION LEVEL READ COMMITTED ${write ? '' : 'READ ONLY'};
+		SET LOCAL search_path = pg_catalog, pg_temp;
+		SET LOCAL jit = off;
+		SET LOCAL statement_timeout = ${options.timeoutMs};
+		SET LOCAL lock_timeout = ${options.timeoutMs / 5}`);
+	const { rows: [row] } = await client.query<Record<keyof Server | 'installed', string>>(`
+		SELECT current_user AS role, current_database() AS database,
+			extract(epoch FROM now()) * 1000 AS now,
+			pg_is_in_recovery() AS standby,
+			current_setting('default_transaction_read_only') AS "readOnly",
+			to_regclass('stream.stalled') IS NOT NULL AS installed`);
+
+	if (row?.installed !== 't')
+		throw new Problem(503, `Database "${row?.database}" does not have stream 0.4.0 or later.`,
+			'Check PGDATABASE, or run CREATE EXTENSION stream or ALTER EXTENSION stream UPDATE.');
+	return {
+		role: row.role,
+		database: row.database,
+		now: Math.ceil(Number(row.now)),
+		standby: row.standby === 't',
+		readOnly: row.standby === 't' || row.readOnly === 'on',
+	};
+}
+
+/** Without a login, the environment supplies the role.  Closing the connection rolls back. */
+export async function transaction<T>(
+	options: Options,
+	login: Credentials | undefined,
+	mode: 'read' | 'write',
+	work: (db: Database) => Promise<T>,
+): Promise<T> {
+	if (connections >= MAX_CONNECTIONS)
+		throw new Problem(503, 'The console is busy with other requests.', 'Try again shortly.');
+
+	let client: pg.Client | undefined;
+	connections++;
+	try {
+		client = await connect(options, login);
+		const server = await begin(client, options, mode === 'write');
+		const result = await work(new Database(client, server));
+		await client.query('COMMIT');
+		return result;
+	} finally {
+		await client?.end();
+		connections--;
+	}
+}

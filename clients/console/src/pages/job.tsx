@@ -1,0 +1,76 @@
+// One job: its payload, and what has become of it in each group.
+import { bytes, idTime, number, timestamp } from '../format.js';
+import { Card, Empty, Note, State, Table, Time } from '../layout.js';
+import { Json, loadPayload, MAX_EDIT_BYTES } from '../payload.js';
+import { attempts, DeadJobButtons } from '../queue.js';
+import { link, type Page, type Request, required } from '../request.js';
+
+const MAX_GROUPS = 100;
+
+type Row = Record<'grp' | 'state' | 'total', string>
+	& Record<'deliveries' | 'consumer' | 'due' | 'error', string | null>;
+
+const MEANINGS: Record<string, string> = {
+	finished: 'Acknowledged, discarded or skipped',
+	gone: 'Not in the stream',
+	unknown: 'You cannot read the dead-letter queue',
+};
+
+export async function jobPage({ db, params }: Request): Promise<Page> {
+	const { now, readOnly } = db.server;
+	const stream = required(params, 'stream');
+	const id = await db.value('SELECT $1::stream.streamid', required(params, 'id')) ?? '';
+	const back = link('/job', { stream, id });
+	const rows = await db.optional(() => db.rows<Row>(`
+		SELECT grp, state, deliveries, consumer, extract(epoch FROM due) * 1000 AS due, error,
+			count(*) OVER () AS total
+		FROM stream.xjob($1, $2) ORDER BY state <> 'dead', state = 'finished', grp
+		LIMIT ${MAX_GROUPS}`, stream, id));
+	const from = (source: string) => loadPayload(db, `SELECT fields FROM ${source}`, stream, id);
+	const payload = await from('stream.xrange($1, $2, $2)') ?? (rows && await from(rows.length > 0
+		? 'stream.xjob($1, $2)'
+		: 'stream.delayed WHERE stream = $1::text AND id = $2::stream.streamid'));
+	const total = Number(rows?.[0]?.total ?? 0);
+
+	const table = rows && <Table
+		columns={[['Group', 'wide'], ['State', 'wide'], ['Attempts', 'n'], ['Consumer'],
+			['Due', 'time'], ['Last error', 'wide error'], ['', 'end']]}
+		rows={rows.map(({ grp, state, ...row }) => [
+			<a class="name" href={link('/jobs', { stream, grp })}>{grp}</a>,
+			<><State state={state} /><small class="detail">{MEANINGS[state]}</small></>,
+			attempts(row.deliveries), row.consumer,
+			row.due && state !== 'dead' && <Time ms={Number(row.due)} now={now} />,
+			row.error,
+			state === 'dead' && !readOnly &&
+				<DeadJobButtons job={{ stream, grp, id, back }} editable={payload?.editable} />,
+		])} />;
+
+	return {
+		title: `Job ${id}`,
+		trail: [['Streams', '/streams'], [stream, link('/stream', { stream })]],
+		tools: <span class="muted">Added {timestamp(idTime(id))}</span>,
+		body: <>
+			<Card title="State in each group">
+				{total > 0 ? table : <Empty title={rows ? 'This stream has no consumer groups'
+					: 'The lookup took too long, or is not permitted'} />}
+				{total > MAX_GROUPS &&
+					<Note>Showing {MAX_GROUPS} of {number(total)} groups, dead jobs first.</Note>}
+			</Card>
+			<Card title="Payload"
+				tools={payload && <span class="muted">{bytes(payload.size)}</span>}>
+				{payload ? <Json text={payload.text} /> : <Empty title="Not in the stream">
+					It was deleted or trimmed, or never added. A delayed entry gets a new id when it
+					is due.
+				</Empty>}
+				{payload && !payload.complete && <Note>
+					Showing the first {number(MAX_EDIT_BYTES)} characters. Read the rest with
+					stream.xjob() or stream.xrange() in SQL.
+				</Note>}
+				{payload && !payload.editable && rows?.some((row) => row.state === 'dead') && <Note>
+					Only short payloads from pack_json() or pack_text() can be corrected here. Use
+					stream.xreplace() in SQL for this one.
+				</Note>}
+			</Card>
+		</>,
+	};
+}

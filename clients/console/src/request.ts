@@ -1,0 +1,59 @@
+// What a page or an action is given.
+import type { Child } from 'hono/jsx';
+import type { Credentials, Database } from './database.js';
+import type { Options } from './options.js';
+import { Problem } from './problem.js';
+
+export interface Config extends Options {
+	/** The addresses at which the console may be opened, the public one first. */
+	origins: string[];
+	/** Replaces the login form unless the console is shared. */
+	token?: string;
+}
+
+export interface Session {
+	login?: Credentials;
+	lastUsed: number;
+	/** The outcome of the last action, for the next page. */
+	notice?: string;
+}
+
+export interface Env {
+	Variables: { session: Session };
+}
+
+export type Params = Record<string, string | undefined>;
+
+export interface Request {
+	db: Database;
+	config: Config;
+	params: Params;
+}
+
+export interface Page {
+	title: string;
+	/** The links above the heading. */
+	trail?: [text: string, href: string][];
+	tools?: Child;
+	body: Child;
+}
+
+/** Names go into the query string, because they can contain "/" and "..". */
+export function link(path: string, params: Params = {}): string {
+	const query = new URLSearchParams();
+
+	for (const [name, value] of Object.entries(params))
+		if (value !== undefined) query.set(name, value);
+	return query.toString() ? `${path}?${query.toString()}` : path;
+}
+
+export function required(params: Params, name: string): string {
+	const value = params[name];
+
+	if (value === undefined) throw new Problem(400, `The address has no parameter "${name}".`);
+	return value;
+}
+
+/** Accepts only an address within the console. */
+export const localPath = (path?: string): string =>
+	path !== undefined && /^\/[a-z]*(\?[!-~]*)?$/.test(path) ? path : '/';

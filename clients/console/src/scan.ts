@@ -1,0 +1,116 @@
+// Lists and searches.  A scan reads slices of growing size until the page is full, or it has used
+// up its entries or its time.  It then says how far it came, so that the user can continue.
+import { previewOf, unpacking } from './payload.js';
+import type { Request } from './request.js';
+
+const PAGE_ROWS = 25;
+const FIRST_SLICE = 4;
+const MAX_SLICE = 100_000;
+
+/** In sql, $1 is the position to start from and $2 the number of rows; values follow from $5. */
+export interface Source {
+	sql: string;
+	values: string[];
+	start: '-' | '+';
+}
+
+export interface Row {
+	id: string;
+	preview: string | null;
+	size: string | null;
+	deliveries: string | null;
+	consumer: string | null;
+	due: string | null;
+	error: string | null;
+}
+
+export interface Scan {
+	rows: Row[];
+	examined: number;
+	/** The last id examined, if more may follow. */
+	last?: string;
+}
+
+type SliceRow = Row & Record<'hit' | 'n' | 'total', string>;
+
+const NO_ATTEMPTS = 'NULL AS deliveries, NULL AS consumer, NULL AS error';
+
+export const entries = (stream: string): Source => ({
+	sql: `SELECT id, fields, NULL::timestamptz AS due, ${NO_ATTEMPTS}
+		FROM stream.xrevrange($5, $1, '-', $2)`,
+	values: [stream],
+	start: '+',
+});
+
+export const jobs = (stream: string, grp: string, state: string): Source => ({
+	sql: `SELECT * FROM stream.xjobs_range($5, $6, $7, $1, '+', $2)`,
+	values: [stream, grp, state],
+	start: '-',
+});
+
+/** For a stream without groups.  The view reads the delayed entries of all streams. */
+export const delayedEntries = (stream: string): Source => ({
+	sql: `SELECT id, fields, due, ${NO_ATTEMPTS} FROM stream.delayed
+		WHERE stream = $5::text
+			AND id > coalesce(nullif(ltrim($1, '('), '-'), '0-0')::stream.streamid
+		ORDER BY id LIMIT $2`,
+	values: [stream],
+	start: '-',
+});
+
+export const isSearch = ({ params }: Request): boolean => Boolean(params.field || params.value);
+
+/** A field must equal the value, or exist if there is none.  A value alone matches anywhere. */
+function readSlice({ db, params }: Request, source: Source, position: string, size: number,
+	wanted: number): Promise<SliceRow[]> {
+	const found = (raw: boolean) =>
+		raw ? 'fields ->> $3' : "coalesce(fields ->> $3, fields #>> string_to_array($3, '.'))";
+
+	// OFFSET 0 keeps each expression from being evaluated twice, and payloads out of the window.
+	return unpacking(db, (json, raw) => db.rows<SliceRow>(`
+		WITH matched AS (
+			SELECT *, CASE
+				WHEN $3 = '' AND $4 = '' THEN true
+				WHEN $3 = '' THEN strpos(${json}, $4) > 0
+				WHEN $4 = '' THEN ${found(raw)} IS NOT NULL
+				ELSE ${found(raw)} = $4 END AS hit
+			FROM (${source.sql}) source OFFSET 0
+		), shortened AS (
+			SELECT id, hit, deliveries, consumer, error, extract(epoch FROM due) * 1000 AS due,
+				CASE WHEN hit THEN ${previewOf(json)} END AS preview, pg_column_size(fields) AS size
+			FROM matched OFFSET 0
+		), numbered AS (
+			SELECT *, row_number() OVER () AS n, count(*) OVER () AS total FROM shortened
+		)
+		SELECT * FROM numbered WHERE hit OR n = total LIMIT ${wanted}`,
+	position, size, params.field ?? '', params.value ?? '', ...source.values));
+}
+
+/** Scans from the id after, exclusive.  share is its part of the request's entries and time. */
+export async function scan(request: Request, source: Source, after?: string,
+	share = 1): Promise<Scan> {
+	const { db, config } = request;
+	const deadline = Date.now() + config.timeoutMs * 0.4 * share;
+	const limit = isSearch(request) ? Math.ceil(config.scanLimit * share) : PAGE_ROWS + 1;
+	const result: Scan = { rows: [], examined: 0, last: after };
+
+	for (let size = FIRST_SLICE; ; size = Math.min(size * 8, MAX_SLICE)) {
+		const count = Math.min(size, limit - result.examined);
+		const position = result.last === undefined ? source.start : `(${result.last}`;
+		const read = () =>
+			readSlice(request, source, position, count, PAGE_ROWS + 1 - result.rows.length);
+		// A timeout ends the scan early, unless it has made no progress at all.
+		const slice = result.examined === 0 ? await read() : await db.attempt(/^57014$/, read);
+		const before = result.examined;
+
+		if (slice === undefined) return result;
+		for (const row of slice) {
+			if (row.hit === 't' && result.rows.length === PAGE_ROWS) return result;
+			if (row.hit === 't') result.rows.push(row);
+			result.examined = before + Number(row.n);
+			result.last = row.id;
+		}
+		if (result.examined - before < count) return { ...result, last: undefined };
+		if (result.examined >= limit || Date.now() > deadline) return result;
+	}
+}

@@ -1,0 +1,393 @@
+// The scenarios of test/t/console.pl, on the data of shop.sql.  Prints a line of JSON for each.
+const assert = require('node:assert/strict');
+const { once } = require('node:events');
+const http = require('node:http');
+const { setTimeout: pause } = require('node:timers/promises');
+const pg = require('pg');
+const { newPage, patience, startBrowser, startConsole } = require('./harness.cjs');
+
+const db = new pg.Client();
+const scenarios = [];
+const scenario = (name, run) => scenarios.push({ name, run });
+let shared, browser, page;
+
+const value = async (text, ...values) =>
+	String((await db.query({ text, values, rowMode: 'array' })).rows[0]?.[0]);
+const count = (state, stream) =>
+	value(`SELECT sum(${state}) FROM stream.queues WHERE stream = $1::text`, stream);
+const address = (path, params, site = shared) =>
+	`${site.origin}${path}?${new URLSearchParams(params)}`;
+const visit = (path, params = {}) => page.goto(address(path, params));
+const shows = async (pattern) => assert.match(await page.innerText('main'), pattern);
+
+async function navigate(action) {
+	await Promise.all([page.waitForEvent('load'), action()]);
+}
+
+const click = (name, scope = page) => navigate(() =>
+	scope.getByRole('link', { name, exact: true })
+		.or(scope.getByRole('button', { name, exact: true })).first().click());
+
+// By keyboard alone.
+async function logIn(user, password = 'secret') {
+	await page.context().clearCookies();
+	await visit('/');
+	await page.getByLabel('PostgreSQL role').focus();
+	await page.keyboard.insertText(user);
+	await page.keyboard.press('Tab');
+	await page.keyboard.insertText(password);
+	await navigate(() => page.keyboard.press('Enter'));
+}
+
+async function search(field, text) {
+	await page.getByLabel('Field').fill(field);
+	await page.getByLabel('Value').fill(text);
+	await click('Search');
+}
+
+// A request with headers that a browser would not let a page choose.
+async function request(url, { body, ...options } = {}) {
+	const [response] = await once(http.request(url, options).end(body), 'response');
+	let text = '';
+
+	for await (const chunk of response.setEncoding('utf8')) text += chunk;
+	return { status: response.statusCode, headers: response.headers, text };
+}
+
+const cookieOf = (response) => response.headers['set-cookie'][0].split(';')[0];
+const postLogin = (body, path = '/login') =>
+	request(shared.origin + path, { method: 'POST', headers: { origin: shared.origin }, body });
+
+async function browserHeaders() {
+	const [cookie] = await page.context().cookies();
+	return { cookie: `${cookie.name}=${cookie.value}`, origin: shared.origin };
+}
+
+// Appends n copies of fields, which is SQL, and parks them in the group g.
+async function addDead(stream, n, fields = "stream.pack_text('{\"n\": 1}')", grp = 'g') {
+	await db.query('SELECT stream.xgroup_declare($1, $2)', [stream, grp]);
+	await db.query(`SELECT stream.xadd($1::text, ${fields})
+		FROM generate_series(1, ${n})`, [stream]);
+	await db.query(`SELECT stream.xnack($1, $2, 'FATAL', id, reason => $2)
+		FROM stream.xreadgroup($1, $2, $2, count => 0)`, [stream, grp]);
+}
+
+scenario('a wrong password is refused', async () => {
+	await logIn('oncall', 'wrong');
+	await shows(/Wrong role or password/);
+	assert.deepEqual(await page.context().cookies(), []);
+});
+
+scenario('a login is refused under trust', async () => {
+	await logIn('trusted', 'anything');
+	await shows(/did not ask for a password/);
+	assert.deepEqual(await page.context().cookies(), []);
+});
+
+scenario('a login does not fall back to the environment, or leave the console', async () => {
+	for (const body of ['user=&password=secret', 'user=oncall&password=', '',
+		'user=oncall%00&password=secret'])
+		assert.match((await postLogin(body)).text, /Enter a role and its password/);
+	const response = await postLogin('user=oncall&password=secret', '/login?next=//localhost');
+	assert.equal(response.headers.location, '/');
+	assert.match(response.headers['set-cookie'][0], /HttpOnly; Secure; SameSite=Strict/);
+});
+
+scenario('a read-only role sees its own streams and changes nothing', async () => {
+	await logIn('viewer');
+	await shows(/orders \/ billing/);
+	assert.doesNotMatch(await page.innerText('main'), /webhooks/);
+	await click('Pause', page.getByRole('row', { name: 'senders' }));
+	await shows(/Not allowed[^]*Permission denied/);
+	assert.equal(await count('paused::int', 'emails'), '0');
+	assert.equal((await visit('/stream', { stream: 'webhooks' })).status(), 403);
+	await visit('/jobs', { stream: 'orders', grp: 'billing' });
+	await shows(/Your role cannot read the dead jobs/);
+	await visit('/stream', { stream: 'orders', field: 'order_id', value: '4711' });
+	await shows(/-5\.10[^]*Not searched: your role cannot read them/);
+});
+
+scenario('logging out ends the session', async () => {
+	const headers = await browserHeaders();
+	assert.equal((await request(shared.origin, { headers })).status, 200);
+	await click('Log out');
+	assert.equal((await request(shared.origin, { headers })).headers.location, '/login');
+});
+
+scenario('order 4711 is found, corrected and billed', async () => {
+	await logIn('oncall');
+	await click('orders');
+	await click('6 h');
+	await shows(/1,800 entries in this period/);
+	await shows(/analytics\s*900 entries behind[^]*billing\s*up to date/);
+	await search('order_id', '4711');
+	await shows(/Matching entries[^]*-5\.10[^]*Dead jobs of billing/);
+	await navigate(() => page.locator('td.id a').first().click());
+	await shows(/billing\s+dead[^]*bill_amount_check[^]*shipping\s+finished/);
+	await click('Correct and retry');
+
+	const editor = page.getByLabel('Payload');
+	const original = await editor.inputValue();
+	const extra = '"big": 9007199254740993, "note": "a\\r\\n</textarea>", "amount": 5.10';
+	await editor.fill(`${original} oops`);
+	await page.getByLabel('Also deliver it to the 2 other groups').check();
+	await click('Save and retry');
+	await shows(/Invalid input syntax for type json/);
+	assert.equal(await editor.inputValue(), `${original} oops`);
+	await editor.fill(original.replace('"amount": -5.10', extra));
+	await click('Save and retry');
+	await shows(/Replaced job[^]*billing\s+waiting[^]*9007199254740993/);
+
+	await db.query('CALL make_bills()');
+	await page.reload();
+	await shows(/billing\s+finished/);
+	assert.equal(await value(`SELECT concat_ws('|', amount, payload->>'big', payload->>'note')
+		FROM bill WHERE order_id = 4711`), '5.10|9007199254740993|a\r\n</textarea>');
+	assert.equal(await count('dead', 'orders'), '0');
+	assert.match(shared.output(), /"role":"oncall","action":"correct","stream":"orders".*Replaced/);
+	assert.doesNotMatch(shared.output(), /secret|9007199254740993/);
+});
+
+scenario('a queue is paused and resumed, and a stall is explained', async () => {
+	await db.query(`SELECT stream.xgroup_declare('unread', 'g'),
+		stream.xadd('unread', '1-0', 'a', 'b')`);
+	await visit('/', { name: 'UNREAD' });
+	await shows(/no consumer/);
+	await click('Pause');
+	await shows(/Paused unread \/ g/);
+	assert.equal(await count('paused::int', 'unread'), '1');
+	await click('Resume');
+	assert.equal(await count('paused::int', 'unread'), '0');
+});
+
+scenario('a POST from another origin and an unknown host are refused', async () => {
+	const target = address('/pause', { stream: 'emails', grp: 'senders' });
+	// Another port is the same site, so the browser does send the cookie.
+	const other = http.createServer((_, response) => response.setHeader('Content-Type', 'text/html')
+		.end(`<form method=post action="${target}"><button>Go</button></form>`));
+	await once(other.listen(0, '127.0.0.1'), 'listening');
+	await page.goto(`http://127.0.0.1:${other.address().port}/`);
+	await click('Go');
+	await shows(/came from another site/);
+
+	const { cookie } = await browserHeaders();
+	assert.equal((await request(target, { method: 'POST', headers: { cookie } })).status, 403);
+	assert.equal((await request(target, { headers: { cookie } })).status, 404);
+	assert.equal((await request(shared.origin, { headers: { cookie, host: 'x' } })).status, 403);
+	assert.equal(await count('paused::int', 'emails'), '0');
+});
+
+scenario('markup in every name and payload stays text', async () => {
+	const markup = '../"\'><i id=x>&amp;%2F?#</textarea></title>\n<script>alert(1)</script>';
+	const inert = async () => {
+		assert.equal(await page.locator('#x, script').count(), 0);
+		assert.ok((await page.textContent('main')).includes(markup));
+	};
+
+	await addDead(markup, 1, 'stream.pack_json(jsonb_build_object($1::text, $1::text))', markup);
+	await visit('/streams', { name: markup });
+	await inert();
+	await navigate(() => page.locator('a.name').click());
+	await inert();
+	await search('', '<i id=x>');
+	await shows(/Searched 1 entry/);
+	await visit('/', { name: markup });
+	await inert();
+	await click('1 dead');
+	await inert();
+	await click('Discard');
+	await inert();
+	await click('Cancel');
+	await navigate(() => page.locator('td.id a').click());
+	await inert();
+	await click('Correct and retry');
+	await inert();
+	await click('Save and retry');
+	assert.equal(await value(`SELECT count(*) FROM stream.xrange($1::text)
+		WHERE stream.unpack_json(fields) = jsonb_build_object($1::text, $1::text)`, markup), '2');
+	await visit('/stream', { stream: `${markup}!` });
+	await inert();
+});
+
+scenario('dead jobs are retried and discarded, singly or as many as were confirmed', async () => {
+	const jobs = { stream: 'failed', grp: 'g', state: 'dead' };
+
+	await addDead('failed', 30);
+	await visit('/jobs', jobs);
+	assert.equal(await page.locator('tbody tr').count(), 25);
+	await click('Next');
+	assert.equal(await page.locator('tbody tr').count(), 5);
+	await click('Discard');
+	await click('Discard 1 job');
+	await click('Retry');
+	await shows(/Requeued 1 job/);
+	assert.equal(await count('dead', 'failed'), '28');
+
+	await click('Discard all');
+	await db.query(`SELECT stream.xdiscard('failed', 'g', id)
+		FROM stream.xjobs('failed', 'g', 'dead', 1)`);
+	await click('Discard 28 jobs');
+	await shows(/have changed since they were counted/);
+
+	await visit('/jobs', jobs);
+	await click('Retry all');
+	await click('Retry 27 jobs');
+	assert.equal(await count('dead', 'failed'), '0');
+
+	await addDead('doomed', 3);
+	await visit('/jobs', { ...jobs, stream: 'doomed' });
+	await click('Discard all');
+	await addDead('doomed', 2);
+	await click('Discard 3 jobs');
+	assert.equal(await count('dead', 'doomed'), '2');
+});
+
+scenario('a retry that would reach other groups asks first', async () => {
+	await db.query(`SELECT stream.xgroup_declare('trimmed', 'other'), stream.xgroup_declare(
+		'trimmed', 'g', '{"max_deliveries": 1, "dead_letter": "trimmed-dead"}')`);
+	await addDead('trimmed', 1);
+	await db.query("SELECT stream.xreclaim('trimmed', 'g', '0')");
+	await db.query("SELECT stream.xtrim('trimmed', 0)");
+	await visit('/stream', { stream: 'trimmed', field: 'n', value: '1' });
+	await shows(/No match in the stream[^]*Dead jobs of g/);
+	await navigate(() => page.locator('td.id a').click());
+	await click('Retry');
+	await shows(/1 other group will receive too/);
+	assert.equal(await value("SELECT stream.xlen('trimmed')"), '0');
+	await click('Retry 1 job');
+	assert.equal(await value("SELECT stream.xlen('trimmed')"), '1');
+});
+
+scenario('a search covers paths and delayed entries, and continues where it stopped', async () => {
+	await visit('/stream', { stream: 'orders', field: 'customer.id', value: '20001' });
+	await shows(/No match so far[^]*Searched 1,000 entries/);
+	await click('Continue searching');
+	await shows(/"order_id": 3501[^]*Searched 801 entries, back to the start/);
+	await db.query(`SELECT stream.xadd('later', '{"reminder": 9036}', delay => '1 day')`);
+	for (const stream of ['emails', 'later']) {
+		await visit('/stream', { stream, field: 'reminder', value: '9036' });
+		await shows(/Delayed entries[^]*9036/);
+		await navigate(() => page.locator('td.id a').click());
+		await shows(/Payload[^]*9036/);
+	}
+});
+
+scenario('pages stay small, and say what they left out', async () => {
+	const headers = await browserHeaders();
+	const small = async (path, params, pattern) => {
+		const { text } = await request(address(path, params), { headers });
+		assert.match(text, pattern);
+		assert.ok(text.length < 200_000, `${path} has ${text.length} characters`);
+	};
+
+	await addDead('large', 1, "stream.pack_json(jsonb_build_object('a', repeat('x', 10000000)))");
+	const id = await value("SELECT stream.xtail('large')");
+	await small('/stream', { stream: 'large' }, /9\.5 MB, too large for a preview/);
+	await small('/jobs', { stream: 'large', grp: 'g' }, /too large for a preview/);
+	await small('/job', { stream: 'large', id }, /Showing the first 65,536 characters/);
+	await small('/correct', { stream: 'large', grp: 'g', id }, /cannot be edited here/);
+
+	await db.query(`SELECT stream.xgroup_declare('many', 'g' || n), stream.xcreate('many' || n)
+		FROM generate_series(1, 150) n`);
+	const last = await value(`SELECT stream.xadd('many', '{"a": 1}')`);
+	await small('/', { name: 'many' }, /Showing 1 to 100 of 150/);
+	await small('/streams', { name: 'many', offset: 100 }, /Showing 101 to 151 of 151/);
+	await small('/stream', { stream: 'many' }, /8 of 150 groups/);
+	await small('/job', { stream: 'many', id: last }, /100 of 150 groups/);
+});
+
+scenario('odd entries are shown but not editable, and bad addresses are explained', async () => {
+	const headers = await browserHeaders();
+	const get = (path, params) => request(address(path, params), { headers });
+
+	await addDead('odd', 1, `stream.fields_from('{a,a}', ARRAY['\\xff00', '\\x41']::bytea[])`);
+	await addDead('odd', 1, "stream.fields('a', '{x', '$json', '{}')");
+	await addDead('odd', 1, "stream.fields('a', 1, '$json', '{}', 'later', 2)");
+	for (const { id } of (await db.query("SELECT id FROM stream.xrange('odd')")).rows) {
+		assert.match((await get('/job', { stream: 'odd', id })).text, /Use stream.xreplace/);
+		assert.equal((await get('/correct', { stream: 'odd', grp: 'g', id })).status, 409);
+	}
+	await db.query("SELECT stream.xadd('odd', '18446744073709551615-0', 'a', 'b')");
+	for (const [status, path, params] of [
+		[200, '/stream', { stream: 'odd' }], [200, '/stream', { stream: 'odd', range: 'All' }],
+		[200, '/stream', { stream: 'odd', field: 'a.b', value: 'c' }], [200, '/streams', {}],
+		[200, '/stream', { stream: 'unread' }], [200, '/stream', { stream: 'many1' }],
+		[200, '/job', { stream: 'odd', id: '1-1' }], [200, '/', { offset: '-1' }],
+		...['waiting', 'active', 'retrying', 'delayed'].flatMap((state) => [
+			[200, '/jobs', { stream: 'emails', grp: 'senders', state }],
+			[200, '/jobs', { stream: 'webhooks', grp: 'delivery', state }]]),
+		[400, '/job', { stream: 'odd', id: 'x' }], [400, '/stream', {}],
+		[400, '/stream', { stream: '\0' }], [400, '/jobs', { stream: 'odd', grp: 'g', state: 'x' }],
+		[404, '/jobs', { stream: 'odd', grp: 'none' }], [404, '/stream', { stream: 'none' }],
+	])
+		assert.equal((await get(path, params)).status, status, address(path, params));
+});
+
+scenario('no page is wider than a phone', async () => {
+	await page.setViewportSize({ width: 360, height: 700 });
+	for (const [path, params] of [['/', { name: 'r' }], ['/stream', { stream: 'orders' }],
+		['/jobs', { stream: 'doomed', grp: 'g' }]]) {
+		await visit(path, params);
+		assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 360, path);
+	}
+});
+
+scenario('a standby is read-only, and a private console needs its token', async () => {
+	const site = await startConsole([], { PGPORT: process.env.STANDBY_PORT });
+	const headers = { cookie: cookieOf(await request(site.url)), origin: site.origin };
+	const queue = { stream: 'emails', grp: 'senders' };
+
+	assert.equal((await request(site.origin)).headers.location, '/login');
+	assert.equal((await request(address('/login', { token: 'x' }, site))).status, 401);
+	for (const path of ['/', '/stream', '/jobs']) {
+		const { status, text } = await request(address(path, queue, site), { headers });
+		assert.equal(status, 200, text);
+		assert.match(text, /read-only server/);
+		assert.doesNotMatch(text, /method="post"/);
+	}
+	assert.equal(
+		(await request(address('/pause', queue, site), { method: 'POST', headers })).status, 403);
+});
+
+scenario('an idle session ends', async () => {
+	const site = await startConsole(['--idle', '1']);
+	const headers = { cookie: cookieOf(await request(site.url)) };
+
+	await pause(1100);
+	assert.equal((await request(site.origin, { headers })).headers.location, '/login');
+});
+
+scenario('unsafe options and a wrong database are refused at startup', async () => {
+	await assert.rejects(startConsole(['--host', '0.0.0.0']), /needs --origin/);
+	await assert.rejects(startConsole(['--origin', 'http://queues.example.org']), /must use https/);
+	await assert.rejects(startConsole([], { PGDATABASE: 'template1' }), /does not have stream/);
+});
+
+const foreign = [];
+
+scenario('no page loaded anything from elsewhere, or broke its own policy', async () => {
+	assert.deepEqual(foreign, []);
+	assert.match((await request(`${shared.origin}/login`)).headers['content-security-policy'],
+		/^default-src 'none'; style-src 'self'/);
+});
+
+async function main() {
+	// The console's own environment would pass the login.
+	const env = { PGUSER: 'oncall', PGPASSWORD: 'secret' };
+
+	[shared, browser] = await Promise.all(
+		[startConsole(['--shared', '--scan', '1000'], env), startBrowser(), db.connect()]);
+	await db.query(`SET statement_timeout = '${patience}s'`);
+	page = await newPage(browser);
+	page.on('request', (r) => r.isNavigationRequest() || r.url().startsWith(shared.origin)
+		|| foreign.push(r.url()));
+	page.on('console', (m) => /Content Security Policy/.test(m.text()) && foreign.push(m.text()));
+	for (const { name, run } of scenarios) {
+		const error = await run().then(() => undefined, (failure) => failure.stack);
+		console.log(JSON.stringify({ name, error }));
+	}
+	await browser.close();
+	process.stdout.write('', () => process.exit());
+}
+
+main();

@@ -1,0 +1,43 @@
+# The console, as npm packs it, in Chromium.  The scenarios are in test/console/scenarios.cjs.
+use strict;
+use warnings FATAL => 'all';
+
+use IPC::Run ();
+use JSON::PP ();
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my $here = "$ENV{STREAM_TREE}/test/console";
+my $node = stream_node('console', streaming => 1);
+
+$node->safe_psql('postgres', slurp_file("$here/shop.sql") . q{
+	CREATE ROLE oncall LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data, pg_write_all_data;
+	CREATE ROLE viewer LOGIN PASSWORD 'secret';
+	CREATE ROLE trusted LOGIN PASSWORD 'secret';
+	SELECT stream.xgrant('orders', 'SELECT', 'viewer'), stream.xgrant('emails', 'SELECT', 'viewer');
+});
+unlink $node->data_dir . '/pg_hba.conf';
+$node->append_conf('pg_hba.conf', q{
+local all oncall,viewer scram-sha-256
+local all all trust
+local replication all trust
+});
+$node->restart;
+
+$node->backup('base');
+my $standby = PostgreSQL::Test::Cluster->new('standby');
+$standby->init_from_backup($node, 'base', has_streaming => 1);
+$standby->append_conf('postgresql.conf', 'hot_standby_feedback = on');
+$standby->start;
+
+local @ENV{qw(PGHOST PGPORT PGDATABASE STANDBY_PORT)} =
+  ($node->host, $node->port, 'postgres', $standby->port);
+my ($out, $err);
+
+ok(IPC::Run::run([ 'node', "$here/scenarios.cjs" ], '>', \$out, '2>', \$err), 'all scenarios ran')
+  or diag($err);
+is($_->{error}, undef, $_->{name}) for map { JSON::PP->new->decode($_) } split /\n/, $out;
+
+done_testing();
