@@ -1,0 +1,163 @@
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { inspect } from 'node:util';
+import type { PoolClient } from 'pg';
+
+import { query, sqlstate } from './connections';
+import { Fatal, type Job, type Policy } from './job';
+
+const OLDEST_EXTENSION = '0.4.0';
+const QUERY_CANCELED = '57014';
+const UNDEFINED_OBJECT = '42704';
+const DATA_EXCEPTION = /^22/;
+const CAUTION_MS = 600_000;
+const REASON_LENGTH = 500;
+
+export interface Entry {
+	id: string;
+	attempt: string;
+	text: string;
+	/** Set instead of `text` if the payload is still to be unpacked. */
+	fields?: string;
+}
+
+/** The arguments of `xnack`. */
+export interface Failure {
+	mode: 'FAIL' | 'FATAL' | 'SILENT';
+	reason?: string;
+}
+
+export function toJob(entry: Entry): Omit<Job, 'signal'> {
+	const { id, text, attempt } = entry;
+	return { id, data: JSON.parse(text), text, attempt: Number(attempt) };
+}
+
+/** The statements of one consumer in one group. */
+export class Group {
+	/** The first three arguments of most calls: stream, group and a unique consumer name. */
+	private readonly me: [string, string, string];
+	private unicode = true;
+	private cautiousUntil = 0;
+
+	constructor(readonly stream: string, readonly name: string) {
+		const consumer = `${hostname().slice(0, 32)}:${process.pid}:${randomUUID().slice(0, 8)}`;
+		this.me = [stream, name, consumer];
+	}
+
+	toString(): string {
+		return `group "${this.name}" of stream "${this.stream}"`;
+	}
+
+	/** Declares the group, and throws if the worker could not use it. */
+	async open(db: PoolClient, transactional: boolean, policy?: Policy): Promise<void> {
+		await this.checkExtension(db);
+		if (policy) {
+			await query(db, 'SELECT stream.xgroup_declare($1, $2, $3)',
+				[this.stream, this.name, JSON.stringify(policy)]);
+		}
+		try {
+			await query(db, "CALL stream.xwaitgroup($1, $2, '0')", [this.stream, this.name]);
+		} catch (cause) {
+			if (sqlstate(cause) !== UNDEFINED_OBJECT) throw cause;
+			throw new Error(`${this.toString()} does not exist; pass a policy to create it`,
+				{ cause });
+		}
+
+		// LIMIT 0 calls nothing, but the server checks EXECUTE.
+		await query(db, `SELECT stream.xack_owned($1, $2, $3, id), stream.xack($1, $2, id),
+				stream.xnack_owned($1, $2, $3, 'FAIL', id), stream.xnack($1, $2, 'FAIL', id)
+			FROM stream.xreadgroup($1, $2, $3) LIMIT 0`, this.me);
+		await query(db, transactional
+			? 'SELECT FROM stream.xconsume($1, $2, $3) LIMIT 0'
+			: "SELECT stream.xextend($1, $2, $3, '{}'::text[])", this.me);
+	}
+
+	private async checkExtension(db: PoolClient): Promise<void> {
+		const [found] = await query<{ version: string; encoding: string }>(db, `
+			SELECT extversion AS version, current_setting('server_encoding') AS encoding
+			FROM pg_catalog.pg_extension WHERE extname = 'stream'`);
+
+		if (!found) {
+			throw new Error('extension "stream" is not installed in this database; ' +
+				'run CREATE EXTENSION stream');
+		}
+		if (found.version.localeCompare(OLDEST_EXTENSION, 'en', { numeric: true }) < 0) {
+			throw new Error(`extension "stream" is version ${found.version}, but this library ` +
+				`needs ${OLDEST_EXTENSION}; run ALTER EXTENSION stream UPDATE`);
+		}
+		this.unicode = found.encoding === 'UTF8';
+	}
+
+	/** The visibility timeout in milliseconds, or 0. */
+	async timeout(db: PoolClient): Promise<number> {
+		const [row] = await query<{ ms: string | null }>(db, `
+			SELECT (extract(epoch FROM retry) * 1000)::text AS ms
+			FROM stream.xinfo_groups($1) WHERE name = $2`, [this.stream, this.name]);
+		return Number(row?.ms ?? 0);
+	}
+
+	/** Takes no entry and holds no snapshot, so its connection can be dropped at any moment. */
+	async wait(db: PoolClient): Promise<void> {
+		try {
+			await query(db, "CALL stream.xwaitgroup($1, $2, '5s')", [this.stream, this.name]);
+		} catch (error) {
+			if (sqlstate(error) !== QUERY_CANCELED) throw error; // a short statement_timeout
+		}
+	}
+
+	/**
+	 * A malformed payload fails the whole read.  For a while after that, reads leave the payloads
+	 * to `unpack`, which finds the culprit.
+	 */
+	async read(db: PoolClient, call: 'xreadgroup' | 'xconsume', count: number): Promise<Entry[]> {
+		const payload = performance.now() < this.cautiousUntil
+			? 'fields::text' : 'stream.unpack_text(fields)::text AS text';
+		try {
+			return await query<Entry>(db, `
+				SELECT id::text, (deliveries + 1::numeric)::text AS attempt, ${payload}
+				FROM stream.${call}($1, $2, $3, count => $4)`, [...this.me, count]);
+		} catch (error) {
+			if (DATA_EXCEPTION.test(sqlstate(error))) {
+				this.cautiousUntil = performance.now() + CAUTION_MS;
+			}
+			throw error;
+		}
+	}
+
+	async unpack(db: PoolClient, entry: Entry): Promise<void> {
+		try {
+			Object.assign(entry, ...await query<Entry>(db,
+				'SELECT stream.unpack_text($1)::text AS text', [entry.fields]));
+		} catch (cause) {
+			if (!DATA_EXCEPTION.test(sqlstate(cause))) throw cause;
+			throw new Fatal((cause as Error).message, { cause });
+		}
+	}
+
+	/** Restarts the visibility timeouts, and returns the ids that this consumer has lost. */
+	async extend(db: PoolClient, ids: string[]): Promise<Set<string>> {
+		const rows = await query<{ id: string }>(db, `SELECT id FROM unnest($4::text[]) id
+			WHERE stream.xextend($1, $2, $3, id) = 0`, [...this.me, ids]);
+		return new Set(rows.map((row) => row.id));
+	}
+
+	async acknowledge(db: PoolClient, ids: string[]): Promise<void> {
+		await query(db, 'SELECT stream.xack_owned($1, $2, $3, $4::text[])', [...this.me, ids]);
+	}
+
+	async release(db: PoolClient, ids: string[], { mode, reason }: Failure): Promise<void> {
+		await query(db, 'SELECT stream.xnack_owned($1, $2, $3, $4, $5::text[], reason => $6)',
+			[...this.me, mode, ids, reason]);
+	}
+
+	/** Whatever a handler throws, the server must accept the reason. */
+	failure(error: unknown): Failure {
+		const text = error instanceof Error ? `${error.name}: ${error.message}` : inspect(error);
+		const reason = text.slice(0, REASON_LENGTH).replaceAll('\0', '');
+
+		return {
+			mode: error instanceof Fatal ? 'FATAL' : 'FAIL',
+			reason: this.unicode ? reason : reason.replace(/\P{ASCII}/gu, '?'),
+		};
+	}
+}

@@ -1,0 +1,161 @@
+"""Handlers that run outside a transaction.
+
+One loop sends outcomes, heartbeats and reads in turn, so a read never overtakes the outcome of the
+same entry.  A second connection waits for entries.
+"""
+
+import asyncio
+import time
+from dataclasses import dataclass, field
+
+from ._group import DONE, UNFINISHED, Entry, Outcome
+from ._job import Cancellation, Fatal, StartupError
+from ._link import Link
+from ._runner import Report, Runner, Subscription
+from ._threads import Threads
+
+# Heartbeats also look for a change of the visibility timeout.
+MAX_HEARTBEAT_SECONDS = 5
+
+
+@dataclass
+class Lease:
+    """A job from its delivery until the server has its outcome."""
+
+    renewed: float      # the visibility timeout began no earlier than this
+    cancelled: Cancellation = field(default_factory=Cancellation)
+    task: "asyncio.Task[None] | None" = None
+    outcome: Outcome | None = None
+
+
+class ExternalRunner(Runner):
+    def __init__(self, conninfo: str, subscription: Subscription, report: Report) -> None:
+        super().__init__(conninfo, subscription, report)
+        self.db = Link(conninfo)
+        self.threads = Threads(subscription.concurrency)
+        self.leases: dict[str, Lease] = {}
+        self.timeout = 0.0
+        self.heartbeat_due = False
+        self.abandoned = False
+        self.changed = asyncio.Event()
+
+    async def open(self) -> None:
+        await super().open()
+        self.timeout = await self.group.timeout(self.waiter)
+        if not self.timeout:
+            raise StartupError(
+                f"{self.group} has no visibility timeout, so the jobs of a crashed worker would "
+                "never be retried; pass policy={'retry': '1 minute'}")
+
+    async def work(self) -> None:
+        ticking = asyncio.create_task(self.tick())
+        try:
+            await self.repeat(self.db, self.step, lambda: self.stopping and not self.leases)
+        finally:
+            ticking.cancel()
+            self.abandon()
+            self.threads.close()
+
+    def wake(self) -> None:
+        self.changed.set()
+
+    def abandon(self) -> bool:
+        self.abandoned = True
+        for lease in self.leases.values():
+            self.cancel(lease)
+            lease.outcome = lease.outcome or UNFINISHED
+        self.wake()
+        return True
+
+    def cancel(self, lease: Lease) -> None:
+        """A thread cannot be cancelled, so its job keeps the slot until the handler returns."""
+        if lease.outcome is None and not lease.cancelled.is_set():
+            lease.cancelled.set()
+            if self.is_async and lease.task:
+                # Not at once: a task that has not begun would end without an outcome.
+                asyncio.get_running_loop().call_soon(lease.task.cancel)
+
+    async def tick(self) -> None:
+        """Asks for heartbeats.  If the last is still outstanding, others may take the jobs over."""
+        while True:
+            await asyncio.sleep(min(self.timeout / 3, MAX_HEARTBEAT_SECONDS))
+            for lease in self.leases.values():
+                if self.heartbeat_due and time.monotonic() - lease.renewed >= self.timeout:
+                    self.cancel(lease)
+            self.heartbeat_due = bool(self.leases)
+            self.wake()
+
+    async def step(self) -> None:
+        self.changed.clear()
+        await self.settle()
+        if self.heartbeat_due:
+            await self.heartbeat()
+        if not self.stopping and not self.wanted.is_set():
+            await self.fill(self.subscription.concurrency - len(self.leases))
+        if self.leases or not self.stopping:
+            await self.changed.wait()
+
+    async def settle(self) -> None:
+        """Jobs that have finished alike share a statement."""
+        finished: dict[Outcome, list[str]] = {}
+        for id, lease in self.leases.items():
+            if lease.outcome:
+                finished.setdefault(lease.outcome, []).append(id)
+        for outcome, ids in finished.items():
+            await self.group.settle(self.db, ids, outcome)
+            for id in ids:
+                del self.leases[id]
+
+    async def heartbeat(self) -> None:
+        if self.leases:
+            now = time.monotonic()
+            lost = await self.group.extend(self.db, list(self.leases))
+            for id, lease in self.leases.items():
+                if id in lost:
+                    self.cancel(lease)
+                else:
+                    lease.renewed = now
+            self.timeout = await self.group.timeout(self.db) or self.timeout
+        self.heartbeat_due = False
+
+    async def fill(self, count: int) -> None:
+        """Reads no more entries than can start at once: the rest would time out unstarted."""
+        if count == 0:
+            return
+        now = time.monotonic()
+        entries = await self.group.read(self.db, "xreadgroup", count)
+        for entry in entries:
+            if entry.id not in self.leases:     # or it timed out in an outage, and came back
+                await self.start(entry, Lease(now))
+        if len(entries) < count:
+            self.wanted.set()
+        elif len(self.leases) < self.subscription.concurrency:
+            self.wake()
+
+    async def start(self, entry: Entry, lease: Lease) -> None:
+        try:
+            entry = await self.group.unpack(self.db, entry)
+        except Fatal as error:
+            self.fail(entry, lease, error)
+        self.leases[entry.id] = lease
+        if lease.outcome or self.abandoned:
+            lease.outcome = lease.outcome or UNFINISHED
+            self.wake()
+        else:
+            lease.task = asyncio.create_task(self.handle(entry, lease))
+
+    async def handle(self, entry: Entry, lease: Lease) -> None:
+        try:
+            await self.call(entry, lease.cancelled, self.threads)
+            if lease.cancelled.is_set() and lease.cancelled.watched:    # it may be half done
+                raise RuntimeError(f"the worker has lost job {entry.id}")
+            lease.outcome = lease.outcome or DONE
+        except (Exception, asyncio.CancelledError) as error:
+            self.fail(entry, lease, error)
+        finally:
+            self.wake()
+
+    def fail(self, entry: Entry, lease: Lease, error: BaseException) -> None:
+        if lease.outcome is None:
+            lease.outcome = self.group.failure(error)
+            self.report(self.group, error, entry.id)

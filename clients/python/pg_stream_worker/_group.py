@@ -1,0 +1,144 @@
+"""The statements of one consumer in one group."""
+
+import json
+import os
+import re
+import socket
+import time
+import traceback
+import uuid
+from typing import Any, Mapping, NamedTuple
+
+import psycopg
+
+from ._job import Fatal, StartupError
+from ._link import Link
+
+OLDEST_EXTENSION = "0.4.0"
+CAUTION_SECONDS = 600
+REASON_LENGTH = 500
+
+
+class Entry(NamedTuple):
+    id: str
+    attempt: int
+    payload: str
+    packed: bool        # the payload is still to be unpacked
+
+
+class Outcome(NamedTuple):
+    mode: str           # ACK, or a mode of xnack
+    reason: str | None = None
+
+
+DONE = Outcome("ACK")
+UNFINISHED = Outcome("SILENT")
+
+
+def version_key(version: str) -> list[int]:
+    return [int(part) for part in re.findall(r"\d+", version)]
+
+
+def id_array(ids: list[str]) -> str:
+    return "{" + ",".join(ids) + "}"
+
+
+class Group:
+    def __init__(self, stream: str, name: str) -> None:
+        self.stream = stream
+        self.name = name
+        consumer = f"{socket.gethostname()[:32]}:{os.getpid()}:{uuid.uuid4().hex[:8]}"
+        self.me = (stream, name, consumer)      # the first three arguments of most calls
+        self.encoding = "utf-8"
+        self.cautious_until = 0.0
+
+    def __str__(self) -> str:
+        return f'group "{self.name}" of stream "{self.stream}"'
+
+    async def open(self, db: Link, transactional: bool, policy: Mapping[str, Any] | None) -> None:
+        """Declares the group, and raises if the worker could not use it."""
+        await self.check_extension(db)
+        if policy is not None:
+            await db.query("SELECT stream.xgroup_declare(%s, %s, %s)",
+                           (self.stream, self.name, json.dumps(dict(policy))))
+        try:
+            await db.query("CALL stream.xwaitgroup(%s, %s, '0')", (self.stream, self.name))
+        except psycopg.errors.UndefinedObject as error:
+            raise StartupError(f"{self} does not exist; pass a policy to create it") from error
+
+        # LIMIT 0 calls nothing, but the server checks EXECUTE.
+        await db.query("""SELECT stream.xack_owned(key, '', '', id), stream.xack(key, '', id),
+                stream.xnack_owned(key, '', '', 'FAIL', id), stream.xnack(key, '', 'FAIL', id)
+            FROM stream.xreadgroup(%s, %s, %s) LIMIT 0""", self.me)
+        await db.query("SELECT FROM stream.xconsume(%s, %s, %s) LIMIT 0" if transactional
+                       else "SELECT stream.xextend(%s, %s, %s, '{}'::text[])", self.me)
+
+    async def check_extension(self, db: Link) -> None:
+        rows = await db.query("""SELECT extversion, current_setting('server_encoding')
+            FROM pg_catalog.pg_extension WHERE extname = 'stream'""")
+        if not rows:
+            raise StartupError('extension "stream" is not installed in this database; '
+                               "run CREATE EXTENSION stream")
+        version, encoding = rows[0]
+        if version_key(version) < version_key(OLDEST_EXTENSION):
+            raise StartupError(f'extension "stream" is version {version}, but this library '
+                               f"needs {OLDEST_EXTENSION}; run ALTER EXTENSION stream UPDATE")
+        self.encoding = "utf-8" if encoding == "UTF8" else "ascii"
+
+    async def timeout(self, db: Link) -> float:
+        """The visibility timeout in seconds, or 0."""
+        rows = await db.query("""SELECT extract(epoch FROM retry)::float8
+            FROM stream.xinfo_groups(%s) WHERE name = %s""", (self.stream, self.name))
+        return float(rows[0][0] or 0) if rows else 0
+
+    async def wait(self, db: Link) -> None:
+        """Takes no entry and holds no snapshot, so its connection can be dropped at any moment."""
+        try:
+            await db.query("CALL stream.xwaitgroup(%s, %s, '5s')", (self.stream, self.name))
+        except psycopg.errors.QueryCanceled:
+            pass        # a short statement_timeout
+
+    async def read(self, db: Link, function: str, count: int) -> list[Entry]:
+        """Reads with xreadgroup or xconsume.
+
+        A malformed payload fails the whole read.  For a while after that, reads leave the
+        payloads to unpack(), which finds the culprit.
+        """
+        packed = time.monotonic() < self.cautious_until
+        payload = "fields" if packed else "stream.unpack_text(fields)"
+        try:
+            rows = await db.query(f"""SELECT id::text, deliveries, {payload}::text
+                FROM stream.{function}(%s, %s, %s, count => %s)""", (*self.me, count))
+        except psycopg.DataError:
+            self.cautious_until = time.monotonic() + CAUTION_SECONDS
+            raise
+        return [Entry(id, deliveries + 1, text, packed) for id, deliveries, text in rows]
+
+    async def unpack(self, db: Link, entry: Entry) -> Entry:
+        if not entry.packed:
+            return entry
+        try:
+            rows = await db.query("SELECT stream.unpack_text(%s)::text", (entry.payload,))
+        except psycopg.DataError as error:
+            raise Fatal(error.diag.message_primary) from error
+        return entry._replace(payload=rows[0][0], packed=False)
+
+    async def extend(self, db: Link, ids: list[str]) -> set[str]:
+        """Restarts the visibility timeouts, and returns the ids that this consumer has lost."""
+        rows = await db.query("""SELECT id FROM unnest(%s::text[]) id
+            WHERE stream.xextend(%s, %s, %s, id) = 0""", (id_array(ids), *self.me))
+        return {id for id, in rows}
+
+    async def settle(self, db: Link, ids: list[str], outcome: Outcome) -> None:
+        if outcome == DONE:
+            await db.query("SELECT stream.xack_owned(%s, %s, %s, %s::text[])",
+                           (*self.me, id_array(ids)))
+        else:
+            await db.query("SELECT stream.xnack_owned(%s, %s, %s, %s, %s::text[], reason => %s)",
+                           (*self.me, outcome.mode, id_array(ids), outcome.reason))
+
+    def failure(self, error: BaseException) -> Outcome:
+        """Whatever a handler raises, the server must accept the reason."""
+        text = "".join(traceback.format_exception_only(type(error), error)).strip()
+        reason = text[:REASON_LENGTH].replace("\0", "").encode(self.encoding, "replace").decode()
+        return Outcome("FATAL" if isinstance(error, Fatal) else "FAIL", reason)

@@ -1,0 +1,50 @@
+"""Blocking calls from the event loop."""
+
+import asyncio
+import concurrent.futures
+import contextvars
+import queue
+import threading
+from typing import Any, Callable, TypeVar
+
+T = TypeVar("T")
+Call = tuple["concurrent.futures.Future[Any]", Callable[[], Any]]
+
+
+class Threads:
+    """A pool of daemon threads.  ThreadPoolExecutor would wait for a hung handler at exit."""
+
+    def __init__(self, size: int) -> None:
+        self.size = size
+        self.started = 0
+        self.calls: queue.SimpleQueue[Call | None] = queue.SimpleQueue()
+
+    def submit(self, function: Callable[[], T]) -> "concurrent.futures.Future[T]":
+        future: concurrent.futures.Future[T] = concurrent.futures.Future()
+        context = contextvars.copy_context()
+        self.calls.put((future, lambda: context.run(function)))
+        if self.started < self.size:
+            self.started += 1
+            threading.Thread(target=self.serve, name="stream-worker", daemon=True).start()
+        return future
+
+    async def call(self, function: Callable[[], T]) -> T:
+        return await asyncio.wrap_future(self.submit(function))
+
+    def close(self) -> None:
+        """The threads end after the calls submitted so far."""
+        for _ in range(self.started):
+            self.calls.put(None)
+
+    def serve(self) -> None:
+        while call := self.calls.get():
+            future, function = call
+            if not future.set_running_or_notify_cancel():
+                continue
+            try:
+                future.set_result(function())
+            except (StopIteration, SystemExit, KeyboardInterrupt) as error:
+                # A future cannot carry the first, and the others would end the event loop.
+                future.set_exception(RuntimeError(f"the handler raised {error!r}"))
+            except BaseException as error:
+                future.set_exception(error)

@@ -1,0 +1,64 @@
+// The Node worker of test/t/workers.pl, which explains its argument, payloads and output.
+import { existsSync, writeSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import pg from 'pg';
+import { Fatal, work } from 'pg-stream-worker';
+
+const { streams, refusals, stop_timeout: stopTimeout } = JSON.parse(process.argv[2]);
+const say = (...words) => writeSync(1, `${words.join(' ').replaceAll('\n', ' ')}\n`);
+
+const actions = {
+	async hold(job) {
+		while (!existsSync(job.data.gate)) {
+			if (job.signal.aborted) return say('aborted', job.data.name);
+			await sleep(20);
+		}
+	},
+	async deaf(job) {
+		while (!existsSync(job.data.gate)) await sleep(20, null, { ref: false });
+	},
+	flaky(job) { if (job.attempt === 1) throw new Error('flaky'); },
+	fail() { throw new Error('bad \0 \ud800 € job'); },
+	fatal() { throw new Fatal('hopeless'); },
+	odd() { throw null; },
+	echo(job) { say('text', job.text); },
+	sql(job) { return job.db.query(job.data.sql); },
+	swallow(job) { return job.db.query('SELECT 1 / 0').catch(() => {}); },
+};
+
+async function handle(job) {
+	const { name, action } = job.data;
+
+	say('start', name, job.attempt);
+	await job.db?.query('INSERT INTO done VALUES ($1)', [name]);
+	await actions[action]?.(job);
+	say('end', name);
+}
+
+function onError(error, id) {
+	say('error', id ?? 'worker', error?.message);
+	if (error?.message === 'flaky') throw new Error('the callback fails too');
+}
+
+for (const [options, { dbname, user }] of refusals) {
+	try {
+		await work(new pg.Pool({ database: dbname, user }), 'start', 'g', options, handle).ready;
+	} catch (error) {
+		say('refused', error.message);
+	}
+}
+
+// The pool keeps an idle connection, which breaks when the server stops.
+const pool = new pg.Pool({ max: 1, idleTimeoutMillis: 0 });
+pool.on('connect', (client) => client.query("SET application_name = 'worker'").catch(() => {}));
+const workers = Object.entries(streams).map(
+	([stream, options]) => work(pool, stream, 'g', { ...options, onError }, handle));
+
+process.on('SIGTERM', async () => {
+	const stopped = Promise.all(workers.map((w) => w.stop({ timeout: stopTimeout * 1000 })));
+
+	say('stopping');
+	await stopped;
+	await pool.end();
+});
+await pool.query('SELECT');

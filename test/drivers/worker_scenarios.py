@@ -1,0 +1,102 @@
+"""The Python workers of test/t/workers.pl, which explains their argument, payloads and output."""
+
+import asyncio
+import contextlib
+import json
+import os
+import sys
+import threading
+
+import psycopg
+from pg_stream_worker import Fatal, StartupError, Worker
+
+POLL_SECONDS = 0.02     # for a job's gate
+
+config = json.loads(sys.argv[1])
+
+
+def say(*words):
+    line = " ".join(map(str, words)).replace("\n", " ")
+    os.write(1, f"{line}\n".encode(errors="replace"))
+
+
+def begin(job):
+    """Does what needs no waiting, and returns the statements that the job runs."""
+    name, action = job.data["name"], job.data.get("action")
+    say("start", name, job.attempt)
+    statements = [("INSERT INTO done VALUES (%s)", [name])] if hasattr(job, "db") else []
+    return statements + [(job.data.get("sql"), None)] * (action == "sql")
+
+
+def finish(job, odd_error):
+    action = job.data.get("action")
+    if action == "flaky" and job.attempt == 1:
+        raise ValueError("flaky")
+    if action == "fail":
+        raise ValueError("bad \0 \ud800 € job")
+    if action == "fatal":
+        raise Fatal("hopeless")
+    if action == "odd":
+        raise odd_error
+    if action == "echo":
+        say("text", job.text)
+    say("end", job.data["name"])
+
+
+def is_held(job):
+    return "gate" in job.data and not os.path.exists(job.data["gate"])
+
+
+def in_thread(job):
+    for statement in begin(job):
+        job.db.execute(*statement)
+    if job.data.get("action") == "swallow":
+        with contextlib.suppress(psycopg.Error):
+            job.db.execute("SELECT 1 / 0")
+    while is_held(job):
+        if job.data["action"] == "hold" and job.cancelled.is_set():
+            return say("aborted", job.data["name"])
+        threading.Event().wait(POLL_SECONDS)
+    finish(job, SystemExit())
+
+
+async def in_loop(job):
+    for statement in begin(job):
+        await job.db.execute(*statement)
+    if job.data.get("action") == "swallow":
+        with contextlib.suppress(psycopg.Error):
+            await job.db.execute("SELECT 1 / 0")
+    try:
+        while is_held(job):
+            await asyncio.wait([asyncio.Future()], timeout=POLL_SECONDS)
+    except asyncio.CancelledError:
+        return say("aborted", job.data["name"])
+    finish(job, asyncio.CancelledError())
+
+
+def on_error(error, id):
+    say("error", id or "worker", error)
+    if str(error) == "flaky":
+        raise ValueError("the callback fails too")
+
+
+class TalkingWorker(Worker):
+    def stop(self):
+        super().stop()
+        asyncio.get_running_loop().call_later(0.001, say, "stopping")
+
+
+handler = in_loop if config["kind"] == "asyncio" else in_thread
+for options, parameters in config["refusals"]:
+    try:
+        worker = Worker(psycopg.conninfo.make_conninfo(**parameters))
+        worker.handler("start", "g", **options)(handler)
+        worker.run()
+    except (StartupError, TypeError, ValueError) as error:
+        say("refused", error)
+
+worker = TalkingWorker("application_name=worker", stop_timeout=config["stop_timeout"],
+                       on_error=on_error)
+for stream, options in config["streams"].items():
+    worker.handler(stream, "g", **options)(handler)
+worker.run()

@@ -1,0 +1,87 @@
+# Runs programs that use the worker libraries, as installed from their packages.
+package Workers;
+
+use strict;
+use warnings FATAL => 'all';
+
+use Exporter 'import';
+use File::Temp ();
+use IPC::Run ();
+use PostgreSQL::Test::Utils;
+use StreamTest;
+
+our @EXPORT_OK = qw(install_clients start_program output await_output end_program);
+
+my ($app, @programs);
+
+# Installs both packages in a new folder outside the checkout, and returns that.
+sub install_clients
+{
+	my $clients = $ENV{STREAM_CLIENTS};
+
+	-f "$clients/node.tgz" or die 'the client packages are missing; run clients/build.sh';
+	$app = File::Temp->newdir('stream-app-XXXXXX', TMPDIR => 1);
+	append_to_file("$app/package.json", '{}');
+	system_or_bail(qw(npm install --offline --legacy-peer-deps --no-audit --no-fund),
+		"--cache=$app/cache", "--prefix=$app", "$clients/node.tgz");
+	for (qw(pg knex))
+	{
+		symlink("$ENV{NODE_PATH}/$_", "$app/node_modules/$_") or die "symlink: $!";
+	}
+	system_or_bail(qw(/usr/bin/python3 -m pip install --no-index --no-deps --no-cache-dir),
+		'--no-compile', "--target=$app", glob(qq{"$clients"/python/*.whl}));
+	system_or_bail('cp', glob(qq{"$ENV{STREAM_TREE}"/test/drivers/worker_*}), "$app");
+	return "$app";
+}
+
+# Starts a file of that folder, with more environment variables.
+sub start_program
+{
+	my ($env, $file, @arguments) = @_;
+	my $program = { log => "$PostgreSQL::Test::Utils::log_path/$file." . @programs . '.out' };
+
+	local @ENV{ keys %$env } = values %$env;
+	append_to_file($program->{log}, '');
+	$program->{run} = IPC::Run::start(
+		[ $file =~ /\.py$/ ? '/usr/bin/python3' : 'node', "$app/$file", @arguments ],
+		'<', '/dev/null', '>', $program->{log}, '2>&1');
+	push @programs, $program;
+	return $program;
+}
+
+sub output { return slurp_file($_[0]{log}) }
+
+# Waits until the program's output matches, as often as given.
+sub await_output
+{
+	my ($program, $pattern, $count) = @_;
+
+	return wait_for {
+		my $running = $program->{run}->pumpable;
+		my $matches = () = output($program) =~ /$pattern/g;
+
+		return 1 if $matches >= ($count // 1);
+		$running or die "it has ended without $pattern:\n" . output($program);
+		return 0;
+	} "$pattern in $program->{log}";
+}
+
+# Sends a signal, if one is given, and returns the wait status.
+sub end_program
+{
+	my ($program, $signal) = @_;
+
+	$program->{run}->signal($signal) if $signal;
+	wait_for { !$program->{run}->pumpable } "the end of $program->{log}";
+	$program->{run}->finish;
+	$program->{ended} = 1;
+	return $program->{run}->full_result(0) || 0;
+}
+
+END
+{
+	local $? = $?;
+	end_program($_, 'KILL') for grep { !$_->{ended} } @programs;
+}
+
+1;

@@ -1,0 +1,405 @@
+# One set of scenarios for the three workers: Node, Python with threads and Python with asyncio.
+# They run side by side, each in a database of its name.
+#
+# A worker (test/drivers/worker_scenarios.*) gets the library's options for each stream, whose
+# group is g.  A job has a name and an action.  The worker prints "start NAME ATTEMPT", inserts the
+# name into the table done if it has a transaction, acts, and prints "end NAME".
+#
+#	hold, deaf		wait for the file "gate"; hold returns with "aborted NAME" when signalled
+#	flaky			fails on the first attempt
+#	fail, fatal		throw an error with NUL in its message, and Fatal
+#	odd				throws something that is not an ordinary error
+#	echo			prints the payload's text
+#	sql, swallow	run the statement "sql", and catch an SQL error
+use strict;
+use warnings FATAL => 'all';
+
+use IPC::Run ();
+use JSON::PP qw(encode_json);
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use StandbyTest qw(standby_node promote replay);
+use StreamTest;
+use Test::More;
+use Workers qw(install_clients start_program output await_output end_program);
+
+my @kinds = qw(node threads asyncio);
+my $dir = install_clients();
+my $node = stream_node('workers', streaming => 1, conf => "track_functions = 'all'");
+my %patient = (retry => '1 hour');
+
+$node->safe_psql('postgres', q{
+	CREATE TABLE done(name text);
+	CREATE TABLE parent(id int PRIMARY KEY);
+	CREATE TABLE child(id int REFERENCES parent DEFERRABLE INITIALLY DEFERRED);
+	CREATE ROLE app LOGIN;
+	CREATE ROLE stranger LOGIN});
+$node->safe_psql('template1', "CREATE DATABASE $_ TEMPLATE postgres") for @kinds;
+
+# The workers connect to a link, which a failover moves.
+sub route_to
+{
+	my ($host, $port) = @_;
+
+	unlink "$dir/.s.PGSQL.5432";
+	return symlink("$host/.s.PGSQL.$port", "$dir/.s.PGSQL.5432") || die "symlink: $!";
+}
+route_to($node->host, $node->port);
+
+sub everywhere { return $node->safe_psql('postgres', join '', map { "\\c $_\n$_[0];\n" } @kinds) }
+
+sub check
+{
+	my ($sql, $expected, $name) = @_;
+
+	is($node->safe_psql($_, $sql), $expected, "$_: $name") for @kinds;
+	return;
+}
+
+sub await
+{
+	my ($condition) = @_;
+
+	return wait_for { everywhere("SELECT $condition") eq "t\nt\nt" } $condition;
+}
+
+sub await_drained
+{
+	my ($streams) = @_;
+
+	return await(qq{bool_and(lag + pending - parked + in_flight = 0) FROM stream.groups
+		WHERE stream::text ~ '^($streams)\$'});
+}
+
+# add(STREAM, NAME => ACTION or members, ...) in one transaction
+sub add
+{
+	my ($stream, @jobs) = @_;
+	my $sql = 'BEGIN;';
+
+	while (my ($name, $job) = splice @jobs, 0, 2)
+	{
+		my $json = encode_json({ name => $name, ref $job ? %$job : (action => $job) });
+
+		$sql .= "SELECT stream.xadd('$stream', stream.pack_text(\$j\$$json\$j\$));";
+	}
+	return everywhere("$sql COMMIT");
+}
+
+sub held { return { action => $_[1] // 'hold', gate => "$dir/$_[0].gate" } }
+sub open_gate { return append_to_file("$dir/$_[0].gate", '') }
+sub external { return { policy => {%patient}, @_ } }
+sub transactional { return { policy => {}, transactional => JSON::PP::true, @_ } }
+
+sub start_workers
+{
+	my ($streams, %opt) = @_;
+
+	return map {
+		my $config =
+		  { kind => $_, streams => $streams, stop_timeout => 600, refusals => [], %opt };
+		my $worker = start_program(
+			{ PGHOST => $dir, PGPORT => 5432, PGDATABASE => $_ },
+			$_ eq 'node' ? 'worker_scenarios.mjs' : 'worker_scenarios.py', encode_json($config));
+
+		$worker->{kind} = $_;
+		$worker;
+	} @kinds;
+}
+
+sub all_say
+{
+	my ($workers, $line, $count) = @_;
+
+	await_output($_, qr/^$line/m, $count) for @$workers;
+	return;
+}
+
+# What the workers have printed after a word, sorted.
+sub said
+{
+	my ($word, @workers) = @_;
+
+	return join ',', sort map { output($_) =~ /^$word (.*)/mg } @workers;
+}
+
+sub stop_workers
+{
+	my @workers = @_;
+
+	$_->{run}->signal('TERM') for @workers;
+	is(end_program($_), 0, "$_->{kind}: exits cleanly") or diag(output($_)) for @workers;
+	return;
+}
+
+# --- startup errors ---
+
+# Each case has the options, the connection's parameters and the message.
+my @refusals = (
+	[ external(), { dbname => 'template1' }, qr/run CREATE EXTENSION/ ],
+	[ external(), { dbname => 'postgres' }, qr/version 0\.3\.0, but this library needs 0\.4\.0/ ],
+	[ external(), { dbname => 'nowhere' }, qr/"nowhere" does not exist/ ],
+	[ {}, {}, qr/group "g" of stream "start" does not exist; pass a policy/ ],
+	[ { policy => { retri => '1s' } }, {}, qr/retri/ ],
+	[ { policy => {} }, {}, qr/has no visibility timeout/ ],
+	[ {}, { user => 'stranger' }, qr/permission denied for stream/ ],
+	[ external(), { user => 'app' }, qr/permission denied for function xnack_owned/ ],
+	[ external(concurrency => 0), {}, qr/concurrency must be a positive integer/ ],
+	[ external(concurency => 2), {}, qr/concurency/ ],
+	[ external(batch => 2), {}, qr/batch needs transactional/ ]);
+
+$node->safe_psql('postgres',
+	q{UPDATE pg_extension SET extversion = '0.3.0' WHERE extname = 'stream'});
+everywhere(q{SELECT stream.xcreate('start'), stream.xgrant('start', 'SELECT, UPDATE', 'app');
+	REVOKE EXECUTE ON FUNCTION stream.xnack_owned FROM PUBLIC});
+for my $worker (start_workers({ none => {} }, refusals => [ map { [ @$_[ 0, 1 ] ] } @refusals ]))
+{
+	isnt(end_program($worker), 0, "$worker->{kind}: a startup error ends the program");
+	like(output($worker), qr/stream "none" does not exist/, "$worker->{kind}: with its message");
+
+	my @messages = output($worker) =~ /^refused (.*)/mg;
+	like(shift @messages, $_->[2], "$worker->{kind}: refuses with $_->[2]") for @refusals;
+}
+
+# --- failing jobs ---
+
+my %twice = (%patient, max_deliveries => 2);
+my %thrice = (%patient, max_deliveries => 3);
+my @common = (a => '', flaky => 'flaky', fail => 'fail', fatal => 'fatal', odd => 'odd', z => '');
+my $dead = q{SELECT string_agg(coalesce(fields->>'name', '?'), ',' ORDER BY id)
+	FROM stream.xjobs('%s', 'g', 'dead')};
+
+add('bad', @common);
+add('badtx', @common,
+	swallow => 'swallow',
+	orphan => { action => 'sql', sql => 'INSERT INTO child VALUES (1)' },
+	deferred => { action => 'sql',
+		sql => 'INSERT INTO child VALUES (2); INSERT INTO parent VALUES (2)' },
+	last => '');
+everywhere(q{
+	SELECT stream.xadd('bad', stream.pack_text(json)) FROM unnest('{"null",5}'::json[]) json;
+	SELECT stream.xadd('bad', stream.pack_text(
+		'{"name": "echo", "action": "echo", "n": 9007199254740993.10}'))});
+my @workers = start_workers({
+	bad => external(policy => \%twice, concurrency => 20),
+	badtx => transactional(policy => \%twice, batch => 20),
+	forged => external(policy => \%thrice, concurrency => 20),
+	forgedtx => transactional(policy => \%thrice, batch => 20),
+	commit => transactional(policy => \%twice, batch => 20) });
+
+all_say(\@workers, 'end last');
+await(q{count(*) = 6 FROM stream.groups});
+await_drained('bad|badtx');
+check(sprintf($dead, 'badtx'), 'fail,fatal,odd,swallow,orphan', 'only the bad jobs of a batch die');
+check(q{SELECT string_agg(name, ',' ORDER BY name) FROM done}, 'a,deferred,flaky,last,z',
+	'the writes of the others are committed once');
+check(sprintf($dead, 'bad') . q{ WHERE fields->>'name' IS NOT NULL}, 'fail,fatal,odd',
+	'and likewise without a transaction');
+check(q{SELECT count(*) FROM stream.xjobs('bad', 'g', 'dead')
+	WHERE error ~ 'bad .* € job|hopeless'}, 2, 'the errors are stored');
+for my $worker (@workers)
+{
+	is(said('start fatal', $worker), '1,1', "$worker->{kind}: Fatal skips the other attempts");
+	is(said('start flaky', $worker), '1,1,2,2', "$worker->{kind}: another error does not");
+	like(said('text', $worker), qr/9007199254740993\.10\b/, "$worker->{kind}: the text is exact");
+	unlike(output($worker), qr/^error worker/m, "$worker->{kind}: the worker has no error itself");
+}
+
+everywhere('TRUNCATE done');
+everywhere(qq{SELECT stream.xadd('$_', f) FROM unnest(ARRAY['{"name": "$_ 1"}',
+	'{"name": "forged", "\$json": "?"}', '{"name": "$_ 2"}']::stream.streamfields[]) f})
+  for qw(forged forgedtx);
+add('commit', before => '', commit => { action => 'sql', sql => 'COMMIT' }, after => '');
+await_drained('forged|forgedtx|commit');
+check(q{SELECT fields->>'name', error ~ 'malformed' FROM stream.xjobs('} . $_ . q{', 'g', 'dead')},
+	'forged|t', "a payload that cannot be unpacked dies alone in $_")
+  for qw(forged forgedtx);
+check(sprintf($dead, 'commit'), 'commit', 'so does a job that commits');
+check(q{SELECT string_agg(name, ',' ORDER BY name) FROM done}, 'after,before,forgedtx 1,forgedtx 2',
+	'and no other is skipped');
+stop_workers(@workers);
+
+# --- heartbeats and lost jobs ---
+
+add('long', map { ($_ => held('long')) } qw(one two three));
+@workers = start_workers({ long => external(policy => { retry => '4s' }, concurrency => 2) });
+all_say(\@workers, 'start', 2);
+check(q{SELECT pending, lag FROM stream.groups WHERE stream = 'long'}, '2|1',
+	'it reads only as many jobs as it can start');
+everywhere(q{CREATE TABLE began AS SELECT now() AS at});
+await(q{now() > at + '5s' FROM began});
+check(q{SELECT fields->>'name' FROM stream.xreadgroup('long', 'g', 'other')}, 'three',
+	'heartbeats keep jobs that outlast the visibility timeout');
+
+everywhere(q{SELECT stream.xgroup_set('long', 'g', paused => true);
+	SELECT stream.xclaim('long', 'g', 'other', '0', id) FROM stream.xrange('long', count => 1)});
+all_say(\@workers, 'aborted one');
+open_gate('long');
+all_say(\@workers, 'end two');
+stop_workers(@workers);
+is(said('aborted', $_), 'one', "$_->{kind}: only the lost job is signalled") for @workers;
+check(q{SELECT string_agg(consumer, ',') FROM stream.pending WHERE stream = 'long'}, 'other,other',
+	'and it stays with its new owner');
+
+# --- SIGTERM ---
+
+everywhere('TRUNCATE done');
+add($_, "$_ 1" => held('term'), "$_ 2" => '') for qw(term termtx);
+@workers = start_workers({ term => external(), termtx => transactional(batch => 2) });
+all_say(\@workers, 'start', 2);
+$_->{run}->signal('TERM') for @workers;
+all_say(\@workers, 'stopping');
+open_gate('term');
+is(end_program($_) . said('end', $_), '0term 1,termtx 1', "$_->{kind}: stop drains") for @workers;
+check(q{SELECT acked FROM stream.groups WHERE stream::text ~ 'term'; TABLE done}, "1\n1\ntermtx 1",
+	'the running jobs are acknowledged');
+check(q{SELECT deliveries FROM stream.xreadgroup('termtx', 'g', 'other')}, 0,
+	'and the rest of a batch is released unstarted');
+
+everywhere('TRUNCATE done');
+add('late', hold => held('never'), deaf => held('never', 'deaf'));
+add('latetx', deaftx => held('never', 'deaf'),
+	busy => { action => 'sql', sql => 'TABLE parent' });
+$node->safe_psql($_, "BEGIN; LOCK parent; PREPARE TRANSACTION '$_'") for @kinds;
+@workers = start_workers(
+	{ late => external(concurrency => 2), latetx => transactional(concurrency => 2) },
+	stop_timeout => 0.2);
+all_say(\@workers, 'start', 4);
+await(q{count(*) = 1 FROM pg_stat_activity
+	WHERE wait_event_type = 'Lock' AND datname = current_database()});
+stop_workers(@workers);
+await(q{in_flight = 0 FROM stream.groups WHERE stream = 'latetx'});
+check(q{SELECT count(*) FROM stream.xreadgroup('latetx', 'g', 'other', count => 1);
+	TABLE done}, 1, 'at its time limit, stop rolls transactions back');
+check(q{SELECT deliveries FROM stream.xreadgroup('late', 'g', 'other')}, "0\n0",
+	'and releases other jobs without counting the attempt');
+
+$node->safe_psql($_, "ROLLBACK PREPARED '$_'") for @kinds;
+
+# --- kill -9 ---
+
+my $both = { kill => external(), killtx => transactional() };
+
+add($_, $_ => held('kill')) for keys %$both;
+@workers = start_workers($both);
+all_say(\@workers, 'start', 2);
+end_program($_, 'KILL') for @workers;
+open_gate('kill');
+$both->{kill} = external(policy => { retry => '1s' });
+@workers = start_workers($both);
+await_drained('kill|killtx');
+stop_workers(@workers);
+is(said('start', $_), 'kill 2,killtx 2', "$_->{kind}: a successor takes over") for @workers;
+check('TABLE done', 'killtx', 'and the writes happen once');
+
+# --- a server restart ---
+
+everywhere('TRUNCATE done');
+add('restart', map { ("job $_" => held('restart')) } 1 .. 100);
+add('restarttx', restarttx => held('restart'));
+add('outage', outage => held('outage'));
+@workers = start_workers({ restart => external(concurrency => 100), restarttx => transactional(),
+	outage => external(policy => { retry => '2s' }) });
+all_say(\@workers, 'start', 102);
+check(q{SELECT count(*) <= 7 FROM pg_stat_activity
+	WHERE application_name = 'worker' AND datname = current_database()}, 't',
+	'100 jobs at once need no more connections');
+$node->stop;
+open_gate('restart');
+all_say(\@workers, 'end job', 100);
+all_say(\@workers, 'aborted outage');
+open_gate('outage');
+
+# The statistics are reset before the workers find the server again.
+route_to($dir, 1);
+$node->start;
+everywhere('SELECT pg_stat_reset()');
+route_to($node->host, $node->port);
+await_drained('restart|restarttx|outage');
+stop_workers(@workers);
+for my $worker (@workers)
+{
+	is(scalar(() = output($worker) =~ /^start job/mg), 100,
+		"$worker->{kind}: jobs that finish during a restart are not repeated");
+	like(said('start outage', $worker), qr/^1,2/,
+		"$worker->{kind}: a job that gives up for lack of heartbeats is retried");
+}
+check('TABLE done', 'restarttx', 'an interrupted transaction is repeated');
+await(q{count(*) = 0 FROM pg_stat_activity WHERE application_name = 'worker'});
+check(q{SELECT calls FROM pg_stat_user_functions WHERE funcname = 'xack_owned'}, 2,
+	'one statement acknowledges the 100 jobs, and one the retried job');
+
+# Adds 30 jobs to each of two streams, and checks that all have been handled once.
+sub round
+{
+	my ($stream, $number, $name) = @_;
+
+	add($_, map { ("$number.$_" => '') } 1 .. 30) for $stream, "${stream}tx";
+	await_drained("$stream|${stream}tx");
+	is(scalar(() = output($_) =~ /^end $number\./mg), 60, "$_->{kind}: $name") for @workers;
+	check("SELECT count(*), count(DISTINCT name) FROM done WHERE name LIKE '$number.%'", '30|30',
+		'with each write once');
+	return;
+}
+
+sub start_pair
+{
+	my ($stream) = @_;
+
+	@workers = start_workers({ $stream => external(concurrency => 5),
+		"${stream}tx" => transactional(concurrency => 3, batch => 2) });
+	return await(qq{count(*) = 2 FROM stream.groups WHERE stream::text ~ '$stream'});
+}
+
+# --- PgBouncer in transaction mode ---
+
+append_to_file("$dir/users", qq{"postgres" ""\n});
+append_to_file("$dir/pgbouncer.ini", qq{
+[databases]
+* = host=@{[ $node->host ]} port=@{[ $node->port ]}
+[pgbouncer]
+unix_socket_dir = $dir
+listen_port = 6432
+auth_type = trust
+auth_file = $dir/users
+pool_mode = transaction
+default_pool_size = 4
+server_round_robin = 1
+server_login_retry = 0.1
+logfile = $PostgreSQL::Test::Utils::log_path/pgbouncer.out
+});
+my $bouncer = IPC::Run::start([ 'pgbouncer', '-q', "$dir/pgbouncer.ini" ], '<', '/dev/null');
+END { local $? = $?; $bouncer->kill_kill(grace => 1) if $bouncer }
+
+wait_for { -S "$dir/.s.PGSQL.6432" } 'PgBouncer';
+route_to($dir, 6432);
+start_pair('pooled');
+round('pooled', 1, 'works through PgBouncer');
+unlike(output($_), qr/^error/m, "$_->{kind}: without an error") for @workers;
+$node->restart;
+round('pooled', 2, 'and after a restart behind it');
+stop_workers(@workers);
+
+# --- a failover ---
+
+my $standby = standby_node($node, 'standby');
+
+route_to($node->host, $node->port);
+start_pair('failover');
+round('failover', 3, 'works on the primary');
+add('failover', across => held('failover'));
+all_say(\@workers, 'start across');
+replay($node, $standby);
+
+# For a while the workers reach a server that is still a standby.
+route_to($standby->host, $standby->port);
+$node->stop('immediate');
+open_gate('failover');
+all_say(\@workers, 'error worker .*(?:read-only|recovery|standby)');
+promote($standby);
+$node = $standby;
+round('failover', 4, 'follows a failover');
+is(said('start across', $_), 1, "$_->{kind}: and finishes its job there") for @workers;
+stop_workers(@workers);
+
+done_testing();
