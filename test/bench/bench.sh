@@ -10,6 +10,7 @@
 #	test/bench/bench.sh depth10m							the same with ten million
 #	test/bench/bench.sh saved pause pauseoff wal disk		of saved streams: saved.sh
 #	test/bench/bench.sh table							of a stream as a table: table.sh
+#	test/bench/bench.sh workers							of the worker libraries: workers.sh
 #	MEMORY=32MB test/bench/bench.sh cold hot depth10m		of streams larger than stream.memory
 #
 # Peers: a plain heap table without index; a table queue as people build it for
@@ -37,7 +38,9 @@ DEFAULT_WORKS="add million range size start groups async loop held depth wake pe
 WORKS=
 compared=()
 for work in "$@"; do
-	if [[ " $DEFAULT_WORKS depth10m cold hot " == *" $work "* || $work == table_* ]]; then
+	if [ "$work" = workers ]; then
+		"$ROOT/test/bench/workers.sh"
+	elif [[ " $DEFAULT_WORKS depth10m cold hot " == *" $work "* || $work == table_* ]]; then
 		WORKS+=" $work"
 	else
 		compared+=("$work")

@@ -44,7 +44,7 @@ sub killed
 }
 
 # The manual's order, n times, each with an amount of its own.
-my ($add) = grep { /xadd/ } recipe('Clients', 'sql');
+my ($add) = grep { /xadd/ } recipe('Without a library', 'sql');
 
 sub order
 {
@@ -63,13 +63,12 @@ sub all_done
 
 # --- a transaction for reading, writing and acknowledging -----------------
 
-query($_) for grep { !/xadd/ } recipe('Clients', 'sql');
+query($_) for grep { !/xadd/ } recipe('Without a library', 'sql');
 query((recipe('A worker in SQL', 'sql'))[0]);
 
 my %command = (
 	'sql' => [ 'A worker in SQL', 'sql', 'psql', '-Xqc', q{CALL make_bills('sql')} ],
 	'psycopg 3' => [ 'A worker in Python, psycopg 3', 'python', '/usr/bin/python3', 'FILE', '' ],
-	'psycopg 2' => [ 'A worker in Python, psycopg 2', 'python', '/usr/bin/python3', 'FILE', '' ],
 	'node' => [ 'A worker in Node', 'js', 'node', 'FILE' ]);
 my %worker = map { $_ => start(@{ $command{$_} }) } keys %command;
 
@@ -134,30 +133,18 @@ cmp_ok(delete $sent{again}, '>=', 10, 'letters that another had been given are m
 is(join(' ', sort keys %sent), join(' ', sort split /\n/, query(q{SELECT id FROM stream.xrange('orders')})), 'each letter was sent');
 killed($_) for @worker[1 .. 2];
 
-# --- one acknowledgement for a batch --------------------------------------
+# A worker holds only the entry that it is working on: others would time out while they wait.
+# Here an order without a customer ends the program.
+query(q{SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+	WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()});
+query(q{SELECT stream.xadd('orders', '{"amount":1}')});
+order(9);
+my $stuck = start(@letters, 'worker 4');
 
-# The server still serves those that were killed, if they were waiting.
-query(q{SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()});
-# In the middle of a batch is an order without a customer, which ends the program.
-query(q{SELECT stream.xgroup_setid('orders', 'letters', '$')});
-order(5);
-my $bad = query(q{SELECT stream.xadd('orders', '{"amount":1}')});
-order(4);
-
-my @batch = ('One acknowledgement for a batch', 'python', '/usr/bin/python3', 'FILE', '');
-my $letters = sub { return join(' ', slurp_file("$_[0]->{file}.out") =~ /^(\d+-\d+) Dear Ada$/mg) };
-my $first = start(@batch, 'worker 1');
-
-wait_for { slurp_file("$first->{file}.err") =~ /^KeyError/m } 'the end of a worker in a batch';
-killed($first);
-is(query(q{SELECT pending FROM stream.groups WHERE grp = 'letters'}), '10', 'its whole batch is pending');
-query(qq{SELECT stream.xdel('orders', '$bad')});
-my $second = start(@batch, 'worker 2');
-all_done('letters');
-is(killed($second), '', 'another worker sent the batch');
-my $all = query(q{SELECT string_agg(id::text, ' ') FROM (SELECT id FROM stream.xrevrange('orders', count => 9) ORDER BY id) o});
-is($letters->($second), $all, 'all of it');
-is($letters->($first), join(' ', (split / /, $all)[0 .. 4]), 'and so some letters twice');
+wait_for { slurp_file("$stuck->{file}.err") =~ /^KeyError/m } 'the end of a worker';
+killed($stuck);
+is(query(q{SELECT pending FROM stream.groups WHERE grp = 'letters'}), '1',
+	'no letter waits behind another while its timeout runs');
 
 # --- programs that take orders --------------------------------------------
 
@@ -190,7 +177,7 @@ my ($make, $count) = (recipe('No acknowledgement', 'sql'))[0] =~ /(.*?)^(INSERT.
 query($make);
 my $start = query(q{SELECT stream.xgroup_setid('orders', 'turnover', '$'), stream.xtail('orders')}) =~ s/^\|//r;
 order(4);
-$bad = query(q{SELECT stream.xadd('orders', '{"customer":"Bob","amount":"much"}')});
+my $bad = query(q{SELECT stream.xadd('orders', '{"customer":"Bob","amount":"much"}')});
 order(4);
 is(sqlstate($node, $count), '22P02', 'an order that fails');
 is(query('SELECT count(*) FROM turnover'), '0', 'fails all of its batch');
