@@ -3,6 +3,7 @@
 -- not change the expected output.
 \set ECHO none
 SET search_path = public, stream;
+SET client_min_messages = error;	-- xdump warns of the delayed entry
 
 -- Functions that do what an older one does: a call that succeeds, and what else it needs EXECUTE
 -- on.  One row for each overload.  The calls run in the setup below, and are rolled back.
@@ -33,6 +34,10 @@ INSERT INTO route VALUES
 	('xdeclare', '{xcreate}', $$xdeclare('new')$$),
 	('xdiscard', '{xack,xdel}', $$xdiscard('s', 'g', '{}')$$),
 	('xdump', '{xrange,xpending}', $$xdump('s')$$),
+	('xexport', '{xdump,xrange,xpending,option_rows,streams_rows,group_rows,delayed_stream,may_read}',
+		$$xexport('s')$$),
+	('ximport', '{xrestore,xschedule,xadd,xgroup_create,xdeclare,xcreate,xgroup_declare}',
+		$$ximport('new', (TABLE export))$$),
 	('xexpire', '{xdrop}', $$xexpire('s', '1 day')$$),
 	('xexpireat', '{xdrop}', $$xexpireat('s', '2100-01-01')$$),
 	('xextend', '{xclaim}', $$xextend('s', 'g', 'c', '1-0')$$),
@@ -101,6 +106,7 @@ DO $$ BEGIN
 	PERFORM xnack('parked', 'g', 'FATAL', id) FROM xreadgroup('parked', 'g', 'c');
 END $$;
 CREATE TEMP TABLE payload AS SELECT xdump('s');
+CREATE TEMP TABLE export AS SELECT xexport('s');
 RESET ROLE;
 
 -- The error of a call while these functions are revoked, or NULL.

@@ -168,3 +168,11 @@ strm_install_owner(GroupTarget *gt, Owner owner, const PendingRecord *records, S
 		n -= op.nrecords;
 	}
 }
+
+void
+strm_install_reason(GroupTarget *gt, StreamId id, const char *reason, uint32 len)
+{
+	Gop			op = {.kind = GOP_REASON, .nrecords = 1};
+
+	add_operation(gt, &op, (Owner) {reason, len}, &(GopRecord) {.id = id});
+}

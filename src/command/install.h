@@ -28,4 +28,7 @@ extern void strm_install_pending(GroupTarget *gt, const PendingRecord *records, 
 /* Give some of them their owner (name NULL: none), times and counts. */
 extern void strm_install_owner(GroupTarget *gt, Owner owner, const PendingRecord *records, Size n);
 
+/* Give one of them a failure reason of at most GROUP_NAME_MAX bytes. */
+extern void strm_install_reason(GroupTarget *gt, StreamId id, const char *reason, uint32 len);
+
 #endif							/* STREAM_COMMAND_INSTALL_H */

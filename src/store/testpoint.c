@@ -20,6 +20,7 @@
  *
  * "leave" is none: after a fold all saved nodes leave memory that may.
  * "leave-all" also saves and evicts partly filled nodes.
+ * With "compact-steps", a compaction takes one row per transaction; its point is fold-scrubbed.
  * With "discard-rows", rows read from the shelf are not cached, so retries fail.
  */
 #include "postgres.h"

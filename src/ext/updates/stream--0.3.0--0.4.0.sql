@@ -406,6 +406,22 @@ BEGIN
     END IF;
 END $$;
 
+CREATE PROCEDURE stream.compact(key stream.stream)
+    AS 'MODULE_PATHNAME', 'stream_compact' LANGUAGE C;
+COMMENT ON PROCEDURE stream.compact IS
+    'Erases a stream''s deleted and trimmed entries from storage and from later dumps.';
+REVOKE EXECUTE ON PROCEDURE stream.compact FROM PUBLIC;
+
+CREATE FUNCTION stream.xexport(key stream.stream) RETURNS bytea
+    AS 'MODULE_PATHNAME', 'stream_xexport' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xexport IS
+    'Serializes a stream with its groups, options and delayed entries.';
+
+CREATE FUNCTION stream.ximport(key stream.stream, export bytea, replace boolean DEFAULT false)
+    RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_ximport' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.ximport IS 'Creates a stream from the result of xexport.';
+
 -- A backup role that can read the journal can go on making dumps.  These grants are the user's,
 -- so they must not count as initial privileges, which pg_dump omits.
 DO $$
