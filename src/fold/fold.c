@@ -41,6 +41,7 @@ typedef struct Fold
 	Shelf		written;		/* what the shelf has, once it counts */
 	uint64		applied;		/* by the state that was written */
 	bool		tail;			/* the partly filled last node is to be saved too */
+	bool		forced;			/* for a compaction: also if nothing has changed */
 	bool		done;			/* state and rows are complete */
 } Fold;
 
@@ -132,7 +133,10 @@ begin(const StreamRef *ref, uint64 upto, Fold *f, bool *covered)
 		result = FOLD_UNCHANGED;
 		*covered = false;
 	}
-	else if (ss->has_state && ss->folded == ss->stream.applied && !has_nodes_to_save(ss, f->tail))
+	else if (f->forced && !*covered)
+		result = FOLD_BUSY;
+	else if (!f->forced && ss->has_state && ss->folded == ss->stream.applied &&
+			 !has_nodes_to_save(ss, f->tail))
 		result = FOLD_UNCHANGED;
 	else if (TransactionIdIsValid(strm_part_other(ss, 0, PART_CLOSING)))
 		result = ss->has_state && ss->folded == ss->stream.applied ? FOLD_UNCHANGED : FOLD_BUSY;
@@ -314,8 +318,8 @@ encode_state(const uint8 *copy, Size size, CopyBuffer *state)
 }
 
 FoldResult
-fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered, uint64 *nodes,
-			uint64 *states)
+fold_stream(const StreamRef *ref, uint64 upto, bool tail, Scrub *scrub, bool *covered,
+			uint64 *nodes, uint64 *states)
 {
 	Fold	   *f = MemoryContextAllocZero(TopTransactionContext, sizeof(Fold));
 	FoldResult	result;
@@ -329,6 +333,7 @@ fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered, uint64 
 	Size		holders;
 
 	f->tail = tail;
+	f->forced = scrub != NULL;
 	result = begin(ref, upto, f, covered);
 	if (result != FOLD_SAVED)
 		return result;
@@ -336,6 +341,8 @@ fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered, uint64 
 	old = MemoryContextSwitchTo(context);
 	buffer_reserve(&b, COPY_BYTES);
 	*nodes += save_nodes(f, &b);
+	if (scrub != NULL)
+		fold_scrub(f->ss, scrub);
 	fold_tidy(f->ss);
 	size = copy_state(f, &b, upto, covered, &trimmed, &holders);
 	TEST_POINT("fold-copied");
@@ -367,6 +374,8 @@ end(Fold *f, bool committed)
 			shelf_commit(&ss->stream.shelf, &f->written);
 			ss->folded = f->applied;
 			ss->has_state = true;
+			/* A read that overlapped the commit may have missed a replaced row. */
+			ss->joined += f->forced;
 		}
 		else
 			shelf_abort(&StrmArena, &ss->stream.shelf);

@@ -16,6 +16,21 @@
 
 #include "shelf/save.h"
 
+/* --- scrub.c --- */
+
+/* The progress of a compaction through the rows of a stream. */
+typedef struct Scrub
+{
+	uint64		number;			/* the last change set that it must take into account */
+	StreamId	from;			/* the next row */
+	StreamId	upto;			/* the stream's last id when it began */
+	bool		blocked;		/* the last step has met a node that cannot be saved yet */
+	bool		finished;
+} Scrub;
+
+/* Overwrite removed entries in the next rows of the stream, which is being folded. */
+extern void fold_scrub(SharedStream *ss, Scrub *scrub);
+
 /* --- fold.c: one stream --- */
 
 typedef enum FoldResult
@@ -30,9 +45,10 @@ typedef enum FoldResult
 /* Save a stream in this transaction, which has an active snapshot.  *covered:
  * all of its change sets numbered up to `upto` are in the state; also if nothing
  * had to be written.  The bytes written are added to *nodes and *states.
- * tail: write the partly filled last node to the shelf too, so that it can be evicted. */
-extern FoldResult fold_stream(const StreamRef *ref, uint64 upto, bool tail, bool *covered,
-							  uint64 *nodes, uint64 *states);
+ * tail: write the partly filled last node to the shelf too, so that it can be evicted.
+ * scrub: NULL, or do a step of this compaction, even if the stream is unchanged. */
+extern FoldResult fold_stream(const StreamRef *ref, uint64 upto, bool tail, Scrub *scrub,
+							  bool *covered, uint64 *nodes, uint64 *states);
 
 /* --- marks.c --- */
 
@@ -48,6 +64,9 @@ typedef void (*NextTransaction) (void);
  * wait. */
 extern bool fold_round(Db *db, NextTransaction next, bool wait);
 
+/* Fold one stream for a step of a compaction, in a transaction of its own. */
+extern FoldResult fold_one(Db *db, const StreamRef *ref, Scrub *scrub, NextTransaction next);
+
 /* Bytes of both journal tables on disk. */
 extern uint64 fold_journal_size(void);
 
@@ -59,5 +78,13 @@ extern bool fold_blame(void);
 extern bool fold_forgive(void);
 
 extern void strm_fold_init(void);	/* from _PG_init: callback */
+
+/* --- compact.c --- */
+
+/*
+ * Erase the removed entries of a stream, and all dropped streams, from later dumps.  ref may be
+ * NULL.  55P03 if other transactions prevent that for too long.
+ */
+extern void fold_compact(Db *db, const StreamRef *ref, NextTransaction next);
 
 #endif							/* STREAM_FOLD_H */

@@ -446,7 +446,7 @@ fold_all(Round *r)
 				continue;
 			folding = refs[i].id;
 			result = is_blamed(refs[i].id) ? FOLD_DAMAGED :
-				fold_stream(&refs[i], r->upto, tails || is_idle(r, refs[i].ss), &covered,
+				fold_stream(&refs[i], r->upto, tails || is_idle(r, refs[i].ss), NULL, &covered,
 							&r->nodes, &r->states);
 			folding = 0;
 			later[i] = result == FOLD_BUSY;
@@ -543,6 +543,33 @@ folder_unlock(Db *db)
 	(void) LockRelease(&tag, ExclusiveLock, true);
 }
 
+static void
+enter_contexts(Round *r)
+{
+	r->context = AllocSetContextCreate(PortalContext != NULL ? PortalContext : TopMemoryContext,
+									   "stream round", ALLOCSET_DEFAULT_SIZES);
+	r->scratch = AllocSetContextCreate(r->context, "stream round transaction", ALLOCSET_DEFAULT_SIZES);
+	MemoryContextSwitchTo(r->context);
+}
+
+FoldResult
+fold_one(Db *db, const StreamRef *ref, Scrub *scrub, NextTransaction next)
+{
+	Round		r = {.db = db, .next = next};
+	MemoryContext old = CurrentMemoryContext;
+	FoldResult	result;
+
+	(void) folder_lock(db, true);
+	enter_contexts(&r);
+	transaction_begin(&r);
+	result = fold_stream(ref, scrub->number, true, scrub, &r.covered, &r.nodes, &r.states);
+	transaction_end(&r);
+	MemoryContextSwitchTo(old);
+	MemoryContextDelete(r.context);
+	folder_unlock(db);
+	return result;
+}
+
 bool
 fold_round(Db *db, NextTransaction next, bool wait)
 {
@@ -554,10 +581,7 @@ fold_round(Db *db, NextTransaction next, bool wait)
 		return true;
 	if (!folder_lock(db, wait))
 		return false;
-	r.context = AllocSetContextCreate(PortalContext != NULL ? PortalContext : TopMemoryContext,
-									  "stream round", ALLOCSET_DEFAULT_SIZES);
-	r.scratch = AllocSetContextCreate(r.context, "stream round transaction", ALLOCSET_DEFAULT_SIZES);
-	MemoryContextSwitchTo(r.context);
+	enter_contexts(&r);
 
 	change_tables(&r);
 	wait_for_writers(&r);

@@ -12,7 +12,7 @@
  *			unlock;
  *		} while (away_fetch());
  *
- * Rows are never changed, so those that were read are kept for the next look.
+ * Live entries of a row never change, so rows that were read are kept for the next look.
  * All fetch functions raise XX001 if such a loop makes no progress.
  */
 #ifndef STREAM_AWAY_H

@@ -2,7 +2,7 @@
  * kept.h
  *	  Rows of the shelf that this process has read, for away.c.
  *
- * They are private copies.  Rows are never changed; what was removed of them since is
+ * They are private copies.  Live entries never change; what was removed of a row since is
  * known by marks.  So a copy holds as long as no marks were joined and the last id of
  * the stream was not lowered.
  */

@@ -2,7 +2,7 @@
  * save.c
  *	  Writing saved streams: nodes to the shelf, the rest as their state.
  *
- *	stream.shelf	a row a node, written once
+ *	stream.shelf	a row a node, rewritten only by a cut or a compaction
  *	stream.state	the state of each stream, in pieces of a row; negative pieces: its holders
  *					stream_id 0: which part of the journal is in the states
  *					stream_id -1, -2: a load needs journal_0, journal_1

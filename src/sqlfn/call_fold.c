@@ -1,7 +1,7 @@
 /*
  * call_fold.c
- *	  CALL stream.fold(), which saves all changed streams at once, and the view
- *	  stream.folds, which tells of the last round.
+ *	  CALL stream.fold(), which saves all changed streams at once, CALL stream.compact(), and
+ *	  the view stream.folds, which tells of the last round.
  */
 #include "postgres.h"
 
@@ -11,8 +11,10 @@
 #include "funcapi.h"
 #include "nodes/parsenodes.h"
 #include "utils/builtins.h"
+#include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
+#include "api/erase.h"
 #include "api/inspect.h"
 #include "api/maintain.h"
 #include "api/publish.h"
@@ -25,11 +27,11 @@ next_transaction(void)
 	SPI_commit();
 }
 
-PG_FUNCTION_INFO_V1(stream_fold);
-Datum
-stream_fold(PG_FUNCTION_ARGS)
+/* Check that the procedure may checkpoint and commit, and connect to SPI. */
+static Db  *
+begin_call(FunctionCallInfo fcinfo, const char *name)
 {
-	Db		   *db = api_use("stream.fold", true);
+	Db		   *db = api_use(name, true);
 
 	if (!strm_can_fold())
 		ereport(ERROR,
@@ -40,15 +42,53 @@ stream_fold(PG_FUNCTION_ARGS)
 		((CallContext *) fcinfo->context)->atomic || IsSubTransaction())
 		ereport(ERROR,
 				(errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
-				 errmsg("stream.fold cannot run inside a transaction block"),
+				 errmsg("%s cannot run inside a transaction block", name),
 				 errhint("Call it by itself.")));
 	if (SPI_connect_ext(SPI_OPT_NONATOMIC) != SPI_OK_CONNECT)
 		elog(ERROR, "SPI_connect failed");
 	api_finish_overdue(next_transaction);
-	(void) fold_round(db, next_transaction, true);
+	return db;
+}
+
+static void
+end_call(void)
+{
 	api_empty_outbox();
 	next_transaction();
 	SPI_finish();
+}
+
+PG_FUNCTION_INFO_V1(stream_fold);
+Datum
+stream_fold(PG_FUNCTION_ARGS)
+{
+	(void) fold_round(begin_call(fcinfo, "stream.fold"), next_transaction, true);
+	end_call();
+	PG_RETURN_VOID();
+}
+
+/* compact(key) */
+PG_FUNCTION_INFO_V1(stream_compact);
+Datum
+stream_compact(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+	Db		   *db;
+	StreamRef	ref;
+	bool		exists;
+
+	/* The argument may not outlive a commit. */
+	key.name = pnstrdup(key.name, key.len);
+	db = begin_call(fcinfo, "stream.compact");
+
+	/* A procedure may have removed entries in the transaction that it calls from. */
+	next_transaction();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	exists = api_erase_begin(key, &ref);
+	PopActiveSnapshot();
+	next_transaction();
+	fold_compact(db, exists ? &ref : NULL, next_transaction);
+	end_call();
 	PG_RETURN_VOID();
 }
 

@@ -17,3 +17,9 @@ CREATE FUNCTION stream.xtrim(
     AS 'MODULE_PATHNAME', 'stream_xtrim' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xtrim IS
     'Removes the oldest entries, by length or id, and returns how many.';
+
+CREATE PROCEDURE stream.compact(key stream.stream)
+    AS 'MODULE_PATHNAME', 'stream_compact' LANGUAGE C;
+COMMENT ON PROCEDURE stream.compact IS
+    'Erases a stream''s deleted and trimmed entries from storage and from later dumps.';
+REVOKE EXECUTE ON PROCEDURE stream.compact FROM PUBLIC;

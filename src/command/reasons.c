@@ -1,0 +1,64 @@
+/*
+ * reasons.c
+ *	  Erasing the failure reasons of removed entries.
+ *
+ * KEEPREF leaves an id pending, and its reason often quotes the entry.  Clearing a reason decides
+ * nothing about a delivery, so the record is not put in flight and no consumer is waited for.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+
+#include "command/reasons.h"
+#include "command/record_batch.h"
+#include "shelf/away.h"
+
+/* Collect ids from *from on.  False: that was all; otherwise *from is where to continue. */
+static bool
+collect_orphans(Batch *b, StreamId *from)
+{
+	uint8		key[RAX_KEY_MAX];
+	RaxSeek		op = RAX_GE;
+	uint32		met = 0;
+
+	AssertLocked(b->p->ss);
+	if (b->base == NULL)
+		return false;
+	sid_to_key(*from, key);
+	while (rax_seek(&StrmArena, &b->base->reasons, op, key, 16, key, NULL, NULL))
+	{
+		bool		exists;
+
+		*from = sid_from_key(key);
+		if (met++ == b->room)
+			return true;
+		exists = merged_exists(b->p->ss, *from);
+		if (away_missing())
+			return true;
+		if (!exists)
+			(void) batch_put(b, *from, 0, TAKE, true, false);
+		op = RAX_GT;
+	}
+	return false;
+}
+
+void
+strm_group_erase_reasons(GroupTarget *gt)
+{
+	StreamId	from = STREAMID_MIN;
+	bool		more = true;
+
+	while (more)
+	{
+		Batch		b;
+
+		CHECK_FOR_INTERRUPTS();
+		batch_begin(&b, gt, 0, BATCH);
+		if (!batch_lock(&b))
+			return;
+		more = collect_orphans(&b, &from);
+		batch_unlock(&b);
+		note_reason(&b, "", 0);
+		batch_end(&b);
+	}
+}

@@ -1,0 +1,236 @@
+/*
+ * scrub.c
+ *	  Overwriting removed entries in the segment table, as part of a stream checkpoint.
+ *
+ * Trims, lag and tombstones count the entries of a row, in this process and on standbys.  So a
+ * removed entry keeps its id and position, and only loses its contents:
+ *
+ *	 row			[1 a=x | 2 a=y | 3 b=z]  [4 a=x | 5 a=y]
+ *	 tombstones		         2       3        4       5
+ *	 afterwards		[1 a=x | 2 a=  | 3 = ]   the second row is deleted
+ *
+ * Both versions of a row therefore read the same to anyone who knows the tombstones, and those are
+ * in the state that the same transaction writes.  A row never grows, as bytes_before requires.
+ *
+ * Field names are contents too.  Those of the master entry stay only if a live entry shares them.
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "utils/memutils.h"
+
+#include "fold/fold.h"
+
+#define STEP_BYTES	(32 * 1024 * 1024)	/* of rows read in one transaction */
+
+typedef struct Step
+{
+	SharedStream *ss;
+	Scrub	   *scrub;
+	List	   *replacements;	/* SavedNodes */
+	MemoryContext row_context;
+	uint64		bytes;
+	bool		stopped;		/* before the last row */
+	bool		any_deleted;
+} Step;
+
+static bool
+uses_master_names(const uint8 *lp, StreamId master)
+{
+	NodeIter	it;
+	NodeEntry	e;
+
+	node_iter(&it, lp, master, false, false);
+	while (node_next(&it, &e))
+		if (e.same_fields)
+			return true;
+	return false;
+}
+
+/* Write a fields list with empty values: under the names of a node's master entry, or one empty. */
+static void
+blank_fields(uint8 *fields, const NodeIter *names)
+{
+	const uint8 *name = names != NULL ? names->names : NULL;
+
+	lp_init(fields);
+	for (uint32 i = 0; i < (names != NULL ? names->nfields : 1); i++)
+	{
+		if (name == NULL)
+			lp_append(fields, "", 0);
+		else
+		{
+			size_t		end = lp_bytes(fields) - 1;
+			size_t		len = lp_elem_bytes(name);
+
+			memcpy(fields + end, name, len);
+			fields[end + len] = LP_EOF;
+			lp_set_header(fields, end + len + 1, 2 * i + 1);
+			name += len;
+		}
+		lp_append(fields, "", 0);
+	}
+}
+
+/* Build the new version of a row.  `rest` is a copy in which the removed entries are deleted. */
+static uint8 *
+blank_removed(const SavedNode *row, const uint8 *rest)
+{
+	Size		room = node_bytes(row->lp) + NODE_ONE_GROWTH;
+	uint8	   *node = palloc_extended(2 * room, MCXT_ALLOC_HUGE);
+	uint8	   *fields = palloc_extended(room, MCXT_ALLOC_HUGE);
+	bool		keep_names = uses_master_names(rest, row->id);
+	NodeIter	before;
+	NodeIter	after;
+	NodeEntry	was;
+	NodeEntry	e;
+
+	node_iter(&before, row->lp, row->id, false, true);
+	node_iter(&after, rest, row->id, false, true);
+
+	/* A node can only be created with an entry, which goes again. */
+	blank_fields(fields, keep_names ? &before : NULL);
+	node_create(node, fields);
+	(void) node_delete(node, row->id, row->id);
+	node_compact(node);
+
+	while (node_next(&before, &was) && node_next(&after, &e))
+	{
+		if (was.deleted)
+			continue;
+		if (e.deleted)
+			blank_fields(fields, keep_names && e.same_fields ? &before : NULL);
+		else
+			node_fields_write(&e, fields);
+		node_append(node, row->id, e.id, fields);
+	}
+	Assert(node_bytes(node) <= node_bytes(row->lp));
+	Assert(node_live(node) == node_live(row->lp));
+	Assert(node_validate(node, node_bytes(node), row->id));
+	return node;
+}
+
+/* NULL if nothing in the row is alive. */
+static uint8 *
+scrubbed_row(SharedStream *ss, const SavedNode *row)
+{
+	Size		size = node_bytes(row->lp);
+	uint8	   *rest = memcpy(palloc_extended(size, MCXT_ALLOC_HUGE), row->lp, size);
+
+	LWLockAcquire(&ss->lock, LW_SHARED);
+	shelf_drop_removed(&StrmArena, &ss->stream.shelf, rest, row->id);
+	strm_unlock(ss);
+	if (node_live(rest) == 0)
+		return NULL;
+	if (node_dead(rest) == 0 && uses_master_names(rest, row->id))
+		return row->lp;
+	return blank_removed(row, rest);
+}
+
+pg_noreturn static void raise_corrupt_row(int64 stored_id);
+
+static void
+raise_corrupt_row(int64 stored_id)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_DATA_CORRUPTED),
+			 errmsg("cannot compact stream number %lld", (long long) stored_id),
+			 errdetail("A row of table \"stream.shelf\" is corrupt."),
+			 errhint("Find it with stream.xcheck(), and repair it first.")));
+}
+
+static bool
+scrub_row(void *arg, const SavedNode *row, bool *gone)
+{
+	Step	   *step = arg;
+	MemoryContext caller;
+	SavedNode  *replacement;
+	uint8	   *lp;
+
+	CHECK_FOR_INTERRUPTS();
+	if (row == NULL)
+		raise_corrupt_row(step->ss->stored_id);
+	else if (sid_cmp(row->id, step->scrub->upto) > 0)
+		return false;
+	if (step->bytes >= (strm_test_point_is("compact-steps") ? 1 : STEP_BYTES))
+	{
+		step->scrub->from = row->id;
+		step->stopped = true;
+		return false;
+	}
+	step->bytes += node_bytes(row->lp);
+
+	caller = MemoryContextSwitchTo(step->row_context);
+	lp = scrubbed_row(step->ss, row);
+	*gone = lp == NULL || node_bytes(lp) != node_bytes(row->lp) ||
+		memcmp(lp, row->lp, node_bytes(lp)) != 0;
+	step->any_deleted |= lp == NULL;
+	MemoryContextSwitchTo(caller);
+	if (*gone && lp != NULL)
+	{
+		replacement = palloc(sizeof(SavedNode));
+		*replacement = *row;
+		replacement->lp = memcpy(palloc_extended(node_bytes(lp), MCXT_ALLOC_HUGE), lp,
+								 node_bytes(lp));
+		step->replacements = lappend(step->replacements, replacement);
+	}
+	MemoryContextReset(step->row_context);
+	return true;
+}
+
+/* Would the state, or a later row, get removed data from a node that is only in memory? */
+static bool
+memory_has_residue(const SharedStream *ss, StreamId upto)
+{
+	StreamId	saved = shelf_upto(&ss->stream.shelf);
+	StreamId	from = saved;
+	StreamId	master;
+	const StreamNode *node;
+
+	AssertLocked(ss);
+	while (sid_next(&from) &&
+		   (node = stream_node_at(&StrmArena, &ss->stream, from, false, &master)) != NULL &&
+		   sid_cmp(master, upto) <= 0)
+	{
+		if (sid_cmp(master, saved) > 0 && (node->dead > 0 || !uses_master_names(node->lp, master)))
+			return true;
+		from = node->last;
+	}
+	return false;
+}
+
+void
+fold_scrub(SharedStream *ss, Scrub *scrub)
+{
+	Step		step = {.ss = ss, .scrub = scrub};
+	StreamId	trimmed;
+	ShelfWriter *writer;
+
+	LWLockAcquire(&ss->lock, LW_SHARED);
+	trimmed = ss->stream.shelf.trimmed;
+	scrub->blocked = memory_has_residue(ss, scrub->upto);
+	strm_unlock(ss);
+	if (scrub->blocked)
+		return;
+
+	/* A corrupt row that was trimmed is no obstacle. */
+	save_trim(ss->stored_id, trimmed);
+	step.row_context = AllocSetContextCreate(CurrentMemoryContext, "stream scrub",
+											 ALLOCSET_DEFAULT_SIZES);
+	save_walk(ss->stored_id, scrub->from, scrub_row, &step);
+	MemoryContextDelete(step.row_context);
+
+	/* Only now, so that the walk does not meet them. */
+	writer = save_begin();
+	for (int i = 0; i < list_length(step.replacements); i++)
+		save_node(writer, ss->stored_id, list_nth(step.replacements, i));
+	save_end(writer);
+	scrub->finished = !step.stopped;
+	if (step.any_deleted)
+	{
+		LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
+		ss->tidied = 0;			/* more tombstones can be joined */
+		strm_unlock(ss);
+	}
+	TEST_POINT("fold-scrubbed");
+}
