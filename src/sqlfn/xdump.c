@@ -1,12 +1,13 @@
 /*
  * xdump.c
- *	  xdump, xrestore, xcopy.
+ *	  xdump, xrestore, xcopy, xexport, ximport.
  */
 #include "postgres.h"
 
 #include "utils/builtins.h"
 
 #include "api/expiry.h"
+#include "api/export.h"
 #include "api/transfer.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
@@ -41,6 +42,7 @@ stream_xdump(PG_FUNCTION_ARGS)
 	payload = api_dump(key, PG_ARGISNULL(1) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(1)));
 	if (payload == NULL)
 		PG_RETURN_NULL();
+	api_warn_of_dump(key);
 	PG_RETURN_BYTEA_P(payload);
 }
 
@@ -71,4 +73,32 @@ stream_xcopy(PG_FUNCTION_ARGS)
 	require_installing(replace);
 	arg_not_null(fcinfo, 1, "newkey");
 	PG_RETURN_BOOL(api_copy(key, arg_key(fcinfo, 1), replace));
+}
+
+PG_FUNCTION_INFO_V1(stream_xexport);
+Datum
+stream_xexport(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+
+	require_execute("xdump", "stream_xdump");
+	require_reading();
+	PG_RETURN_BYTEA_P(api_export(key));
+}
+
+PG_FUNCTION_INFO_V1(stream_ximport);
+Datum
+stream_ximport(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+	bool		replace = arg_bool(fcinfo, 2, false);
+	bytea	   *export;
+
+	require_execute("xrestore", "stream_xrestore");
+	require_execute("xschedule", "stream_xschedule");
+	require_installing(replace);
+	arg_not_null(fcinfo, 1, "export");
+	export = PG_GETARG_BYTEA_PP(1);
+	api_import(key, VARDATA_ANY(export), VARSIZE_ANY_EXHDR(export), replace);
+	PG_RETURN_VOID();
 }

@@ -38,6 +38,16 @@ CREATE FUNCTION stream.xpersist(key stream.stream) RETURNS boolean
     AS 'MODULE_PATHNAME', 'stream_xpersist' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xpersist IS 'Removes the time to live of a stream.';
 
+CREATE FUNCTION stream.xexport(key stream.stream) RETURNS bytea
+    AS 'MODULE_PATHNAME', 'stream_xexport' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xexport IS
+    'Serializes a stream with its groups, options and delayed entries.';
+
+CREATE FUNCTION stream.ximport(key stream.stream, export bytea, replace boolean DEFAULT false)
+    RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_ximport' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.ximport IS 'Creates a stream from the result of xexport.';
+
 CREATE FUNCTION stream.xdump(key stream.stream, version text DEFAULT '8.8') RETURNS bytea
     AS 'MODULE_PATHNAME', 'stream_xdump' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.xdump IS 'Serializes a stream and its groups in the format of Redis.';

@@ -1,0 +1,255 @@
+/*
+ * export.c
+ *	  Writing an export: the payload of DUMP, and what that leaves out.
+ *
+ * Options and delayed entries are read from their views as the caller.  So a new option moves
+ * without a change here, and an export shows nothing that the caller could not query.  Delayed and
+ * appended entries are read with one snapshot, so an entry that becomes due is exported once.
+ */
+#include "postgres.h"
+
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
+#include "libpq/pqformat.h"
+#include "mb/pg_wchar.h"
+#include "port/pg_crc32c.h"
+#include "utils/builtins.h"
+#include "utils/memutils.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/export.h"
+#include "api/export_format.h"
+#include "api/jobs_delayed.h"
+#include "api/pending.h"
+#include "api/transfer.h"
+
+#define OF_STREAM		" WHERE stream OPERATOR(pg_catalog.=) $1 "
+#define ROWS_AT_ONCE	100
+
+typedef struct Export
+{
+	Target		stream;
+	KeyArg		key;
+	StringInfoData out;
+	int			option_rows;	/* written so far */
+} Export;
+
+typedef void (*RowWriter) (Export *export, const Datum *values, const bool *nulls);
+
+static void
+put_string(StringInfo out, const void *bytes, Size len)
+{
+	pq_sendint32(out, (uint32) len);
+	if (len > 0)
+		appendBinaryStringInfo(out, bytes, (int) len);
+}
+
+static void
+put_varlena(StringInfo out, Datum value)
+{
+	const bytea *plain = DatumGetByteaPP(value);
+
+	put_string(out, VARDATA_ANY(plain), VARSIZE_ANY_EXHDR(plain));
+}
+
+/* $1 is the stream's name.  The query has at most three columns. */
+static void
+put_rows(Export *export, const char *query, RowWriter write)
+{
+	Oid			type = TEXTOID;
+	Datum		name = PointerGetDatum(cstring_to_text_with_len(export->key.name, export->key.len));
+	MemoryContext scratch;
+	Portal		cursor;
+	uint64		fetched;
+
+	if (SPI_connect() != SPI_OK_CONNECT)
+		elog(ERROR, "SPI_connect failed");
+	scratch = AllocSetContextCreate(CurrentMemoryContext, "stream export", ALLOCSET_DEFAULT_SIZES);
+	cursor = SPI_cursor_open_with_args(NULL, query, 1, &type, &name, NULL, true,
+									   CURSOR_OPT_NO_SCROLL);
+	do
+	{
+		SPITupleTable *rows;
+		MemoryContext outer;
+
+		SPI_cursor_fetch(cursor, true, ROWS_AT_ONCE);
+		rows = SPI_tuptable;
+		fetched = SPI_processed;
+		outer = MemoryContextSwitchTo(scratch);
+		for (uint64 i = 0; i < fetched; i++)
+		{
+			Datum		values[3];
+			bool		nulls[3];
+
+			Assert(rows->tupdesc->natts <= lengthof(values));
+			heap_deform_tuple(rows->vals[i], rows->tupdesc, values, nulls);
+			write(export, values, nulls);
+		}
+		MemoryContextSwitchTo(outer);
+		MemoryContextReset(scratch);
+		SPI_freetuptable(rows);
+	} while (fetched == ROWS_AT_ONCE);
+	SPI_cursor_close(cursor);
+	SPI_finish();
+}
+
+static void
+put_pending(void *out, const PendingView *row, uint64 now)
+{
+	uint64		due = row->owned ? 0 : row->due;
+
+	if (due == 0 && row->reason == NULL)
+		return;
+	pq_sendbyte(out, ITEM_PENDING);
+	pq_sendint64(out, row->id.ms);
+	pq_sendint64(out, row->id.seq);
+	pq_sendint64(out, due);
+	put_string(out, row->reason, row->reason != NULL ? row->reason_len : 0);
+}
+
+/* grp, options */
+static void
+put_options(Export *export, const Datum *values, const bool *nulls)
+{
+	PendingRequest all = {.from = STREAMID_MIN, .to = STREAMID_MAX, .count = COUNT_ALL};
+	GroupTarget gt = {export->stream};
+	const text *name;
+
+	export->option_rows++;
+	if (nulls[0])
+	{
+		pq_sendbyte(&export->out, ITEM_STREAM);
+		put_varlena(&export->out, values[1]);
+		return;
+	}
+	pq_sendbyte(&export->out, ITEM_GROUP);
+	put_varlena(&export->out, values[0]);
+	put_varlena(&export->out, values[1]);
+	name = DatumGetTextPP(values[0]);
+	gt.name = VARDATA_ANY(name);
+	gt.len = VARSIZE_ANY_EXHDR(name);
+	(void) api_each_pending_of(&gt, &all, put_pending, &export->out);
+}
+
+/* due, fields, dedup_key */
+static void
+put_delayed(Export *export, const Datum *values, const bool *nulls)
+{
+	const uint8 *fields = streamfields_lp(DatumGetStreamFieldsP(values[1]));
+
+	pq_sendbyte(&export->out, nulls[2] ? ITEM_DELAYED : ITEM_DELAYED_KEYED);
+	pq_sendint64(&export->out, DatumGetTimestampTz(values[0]));
+	put_string(&export->out, fields, lp_bytes(fields));
+	if (!nulls[2])
+		put_varlena(&export->out, values[2]);
+}
+
+/* The view of options shows committed state, and leaves out a stream that it had to wait for. */
+static void
+put_all_options(Export *export)
+{
+	KeyArg		key = export->key;
+	GroupView  *groups;
+
+	if (export->stream.pend != NULL || export->stream.ours)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot export stream \"%.*s\" in a transaction that has changed it",
+						(int) key.len, key.name),
+				 errhint("Commit first.")));
+	put_rows(export, "SELECT grp, options::pg_catalog.text FROM stream.options" OF_STREAM,
+			 put_options);
+	if (export->option_rows != 1 + strm_groups_view(&export->stream, &groups))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("stream \"%.*s\" was changed during its export", (int) key.len, key.name),
+				 errhint("Stop its clients, and try again.")));
+}
+
+bytea *
+api_export(KeyArg key)
+{
+	Db		   *db = strm_use("xexport()", false);
+	const char *encoding = GetDatabaseEncodingName();
+	Export		export = {.key = key};
+	StringInfo	out = &export.out;
+	bytea	   *payload = api_dump(key, NULL);
+	pg_crc32c	crc;
+
+	/* A NULL would pass through a script unnoticed. */
+	if (payload == NULL || !strm_open_read(db, key.name, key.len, PRIV_SELECT, &export.stream))
+		strm_raise_missing(key.name, key.len);
+	pq_begintypsend(out);
+	appendStringInfoString(out, EXPORT_MAGIC);
+	pq_sendbyte(out, EXPORT_FORMAT);
+	put_string(out, encoding, strlen(encoding));
+	put_varlena(out, PointerGetDatum(payload));
+	pfree(payload);
+	put_all_options(&export);
+	put_rows(&export, "SELECT due, fields, dedup_key FROM stream.delayed" OF_STREAM
+			 "ORDER BY due, id", put_delayed);
+	INIT_CRC32C(crc);
+	COMP_CRC32C(crc, out->data + VARHDRSZ, out->len - VARHDRSZ);
+	FIN_CRC32C(crc);
+	pq_sendint32(out, crc);
+	return pq_endtypsend(out);
+}
+
+/* --- what DUMP leaves out --- */
+
+static bool
+has_policy(const GroupView *group)
+{
+	uint8		options[POLICY_MORE_MAX];
+	PolicyOptions set = group->options;
+
+	set.origin = (GroupOrigin) {0};
+	return group->retry != 0 || group->max_deliveries != 0 || group->dead_letter != NULL ||
+		!group->in_order || policy_write(&set, options) > 0;
+}
+
+static void
+ignore_job(void *arg, const JobInfo *job)
+{
+}
+
+static void
+list_if(StringInfo list, bool present, const char *what)
+{
+	if (present)
+		appendStringInfo(list, "%s%s", list->len > 0 ? ", " : "", what);
+}
+
+void
+api_warn_of_dump(KeyArg key)
+{
+	StringInfoData omitted;
+	GroupView  *groups;
+	bool		policies = false;
+	bool		parked = false;
+	Target		t;
+	View		view;
+	int			ngroups;
+
+	if (!strm_open_read(strm_use("xdump()", false), key.name, key.len, PRIV_SELECT, &t) ||
+		!view_take(&t, &view))
+		return;
+	ngroups = strm_groups_view(&t, &groups);
+	for (int i = 0; i < ngroups; i++)
+	{
+		policies = policies || has_policy(&groups[i]);
+		parked = parked || groups[i].parked > 0;
+	}
+	initStringInfo(&omitted);
+	list_if(&omitted, !limits_none(&view.limits), "stream options");
+	list_if(&omitted, policies, "group options");
+	list_if(&omitted, parked, "which entries are parked");
+	list_if(&omitted, delayed_jobs(&t, NULL, 1, ignore_job, NULL) > 0, "delayed entries");
+	if (omitted.len > 0)
+		ereport(WARNING,
+				(errmsg("the Redis payload of stream \"%.*s\" is incomplete",
+						(int) key.len, key.name),
+				 errdetail("It leaves out: %s.", omitted.data),
+				 errhint("To move a stream to another database, use xexport and ximport.")));
+}

@@ -1,0 +1,23 @@
+/*
+ * export_format.h
+ *	  The bytes of an export.  docs/internals/dump.md describes them.
+ */
+#ifndef STREAM_API_EXPORT_FORMAT_H
+#define STREAM_API_EXPORT_FORMAT_H
+
+#define EXPORT_MAGIC		"PGSTREAM"
+#define EXPORT_MAGIC_BYTES	(sizeof(EXPORT_MAGIC) - 1)
+#define EXPORT_FORMAT		1
+#define EXPORT_CRC_BYTES	4
+
+/* What follows the payload is a sequence of these, each after its tag byte. */
+typedef enum ExportItem
+{
+	ITEM_STREAM = 'S',			/* options */
+	ITEM_GROUP = 'G',			/* name, options */
+	ITEM_PENDING = 'P',			/* of the last group: id, due, reason */
+	ITEM_DELAYED = 'D',			/* due, fields */
+	ITEM_DELAYED_KEYED = 'K'	/* due, fields, dedup_key */
+} ExportItem;
+
+#endif							/* STREAM_API_EXPORT_FORMAT_H */

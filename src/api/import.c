@@ -1,0 +1,270 @@
+/*
+ * import.c
+ *	  Creating a stream from an export, which is not trusted.
+ *
+ * The payload is restored first.  Options then go through xdeclare and xgroup_declare, which
+ * validate them and check the caller's privileges.  That order also keeps the existing entries of
+ * a published stream from being published again.
+ */
+#include "postgres.h"
+
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "port/pg_crc32c.h"
+#include "utils/builtins.h"
+#include "utils/memutils.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/delay.h"
+#include "api/export.h"
+#include "api/export_format.h"
+#include "api/transfer.h"
+#include "command/install.h"
+
+typedef struct Import
+{
+	KeyArg		key;
+	const char *p;				/* the bytes not read yet, without the checksum */
+	const char *end;
+
+	/* the last group, and its restored pending entries that no item has passed */
+	GroupTarget group;
+	PendingView *pending;
+	int			npending;
+} Import;
+
+pg_noreturn static void raise_invalid(const char *detail);
+
+static void
+raise_invalid(const char *detail)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_BINARY_REPRESENTATION),
+			 errmsg("invalid stream export"),
+			 errdetail_internal("%s", detail),
+			 errhint("Pass the result of xexport().  A Redis payload needs xrestore().")));
+}
+
+/* --- reading --- */
+
+static const char *
+get_bytes(Import *in, Size len)
+{
+	if (len > (Size) (in->end - in->p))
+		raise_invalid("It ends within an item.");
+	in->p += len;
+	return in->p - len;
+}
+
+static uint64
+get_number(Import *in, int bytes)
+{
+	const uint8 *p = (const uint8 *) get_bytes(in, bytes);
+	uint64		value = 0;
+
+	for (int i = 0; i < bytes; i++)
+		value = value << 8 | p[i];
+	return value;
+}
+
+static KeyArg
+get_string(Import *in)
+{
+	uint32		len = (uint32) get_number(in, 4);
+
+	return (KeyArg) {get_bytes(in, len), len};
+}
+
+static KeyArg
+get_text(Import *in)
+{
+	KeyArg		string = get_string(in);
+
+	if (!pg_verifymbstr(string.name, (int) string.len, true))
+		raise_invalid("A string is not valid text.");
+	return string;
+}
+
+/* Check all that comes before the payload, and the checksum. */
+static void
+open_export(Import *in)
+{
+	const char *start = in->p;
+	Import		footer;
+	pg_crc32c	crc;
+	KeyArg		encoding;
+	const char *ours = GetDatabaseEncodingName();
+
+	if ((Size) (in->end - start) <= EXPORT_MAGIC_BYTES + EXPORT_CRC_BYTES ||
+		memcmp(get_bytes(in, EXPORT_MAGIC_BYTES), EXPORT_MAGIC, EXPORT_MAGIC_BYTES) != 0)
+		raise_invalid("It does not begin like an export.");
+	if (get_number(in, 1) != EXPORT_FORMAT)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("stream export has an unknown format"),
+				 errhint("Install the version of the extension that wrote it, or a later one.")));
+	footer = (Import) {.p = in->end - EXPORT_CRC_BYTES, .end = in->end};
+	in->end = footer.p;
+	INIT_CRC32C(crc);
+	COMP_CRC32C(crc, start, in->end - start);
+	FIN_CRC32C(crc);
+	if (crc != get_number(&footer, EXPORT_CRC_BYTES))
+		raise_invalid("Its checksum is wrong; it may be truncated.");
+	encoding = get_text(in);
+	if (!key_equal(encoding, (KeyArg) {ours, strlen(ours)}))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot import a stream into a database with another encoding"),
+				 errdetail("The export has %.*s, and this database %s.  Entries are not converted.",
+						   (int) Min(encoding.len, NAMEDATALEN), encoding.name, ours),
+				 errhint("Create a database with the encoding of the export.")));
+}
+
+/* --- items --- */
+
+static void
+call_declare(const char *query, const KeyArg *args, int nargs)
+{
+	Oid			types[] = {TEXTOID, TEXTOID, TEXTOID};
+	Datum		values[lengthof(types)];
+
+	if (SPI_connect() != SPI_OK_CONNECT)
+		elog(ERROR, "SPI_connect failed");
+	for (int i = 0; i < nargs; i++)
+		values[i] = PointerGetDatum(cstring_to_text_with_len(args[i].name, (int) args[i].len));
+	if (SPI_execute_with_args(query, nargs, types, values, NULL, false, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not execute \"%s\"", query);
+	SPI_finish();
+}
+
+static void
+import_stream_options(Import *in)
+{
+	KeyArg		args[] = {in->key, get_text(in)};
+
+	call_declare("SELECT stream.xdeclare($1::stream.stream, $2::pg_catalog.jsonb)", args, 2);
+}
+
+/* A group that was created during the export is not in the payload, and is left out. */
+static void
+import_group(Import *in)
+{
+	KeyArg		raw = get_text(in);
+	NameArg		name = api_name(raw.name, raw.len, "grp");
+	KeyArg		args[] = {in->key, name, get_text(in)};
+
+	open_group(strm_use("ximport()", true), in->key, name, PRIV_UPDATE, true, &in->group);
+	in->npending = strm_pending_view(&in->group, STREAMID_MIN, STREAMID_MAX, PG_INT32_MAX, NULL, 0,
+									 false, 0, &in->pending);
+	if (in->npending >= 0)
+		call_declare("SELECT stream.xgroup_declare($1::stream.stream, $2, $3::pg_catalog.jsonb)",
+					 args, 3);
+}
+
+/* The payload decides whether the entry is pending and who has it. */
+static void
+import_pending(Import *in)
+{
+	PendingRecord record = {0};
+	KeyArg		reason;
+
+	record.id.ms = get_number(in, 8);
+	record.id.seq = get_number(in, 8);
+	record.time = get_number(in, 8);
+	reason = get_string(in);
+	if (record.time > PENDING_NEVER || reason.len > GROUP_NAME_MAX ||
+		!pg_verifymbstr(reason.name, (int) reason.len, true))
+		raise_invalid("A pending entry has an invalid time or reason.");
+	for (; in->npending > 0 && sid_cmp(in->pending->id, record.id) < 0; in->npending--)
+		in->pending++;
+	if (in->npending <= 0 || sid_cmp(in->pending->id, record.id) != 0)
+		return;
+	record.count = in->pending->deliveries;
+	if (record.time != 0 && !in->pending->owned)
+		strm_install_owner(&in->group, (Owner) {0}, &record, 1);
+	if (reason.len > 0)
+		strm_install_reason(&in->group, record.id, reason.name, reason.len);
+}
+
+static void
+import_delayed(Import *in, bool keyed)
+{
+	DelayOptions options = {.due = (TimestampTz) get_number(in, 8), .no_create = true};
+	KeyArg		lp = get_string(in);
+	StreamFields *fields;
+	uint32		count;
+	StreamId	id;
+
+	if (!(TIMESTAMP_NOT_FINITE(options.due) || IS_VALID_TIMESTAMP(options.due)) ||
+		!lp_validate((const uint8 *) lp.name, lp.len, true, &count) || count == 0 || count % 2 != 0)
+		raise_invalid("A delayed entry has an invalid time or invalid fields.");
+	fields = streamfields_alloc(lp.len);
+	memcpy(unconstify(uint8 *, streamfields_lp(fields)), lp.name, lp.len);
+	if (keyed)
+	{
+		KeyArg		key = get_text(in);
+
+		options.dedup_key = pnstrdup(key.name, key.len);
+	}
+	if (!api_delay(in->key, fields, &options, &id))
+		strm_raise_missing(in->key.name, in->key.len);
+}
+
+/* Returns the options of the stream, whose TTL could end it before the other items are in. */
+static Import
+import_items(Import *in)
+{
+	MemoryContext of_group = AllocSetContextCreate(CurrentMemoryContext, "stream import group",
+												   ALLOCSET_DEFAULT_SIZES);
+	MemoryContext of_item = AllocSetContextCreate(CurrentMemoryContext, "stream import item",
+												  ALLOCSET_DEFAULT_SIZES);
+	MemoryContext caller = CurrentMemoryContext;
+	Import		options = {0};
+
+	while (in->p < in->end)
+	{
+		int			tag = (int) get_number(in, 1);
+		MemoryContext context = tag == ITEM_GROUP ? of_group : of_item;
+
+		CHECK_FOR_INTERRUPTS();
+		MemoryContextReset(context);
+		MemoryContextSwitchTo(context);
+		if (tag == ITEM_STREAM)
+		{
+			options = *in;
+			(void) get_string(in);
+		}
+		else if (tag == ITEM_GROUP)
+			import_group(in);
+		else if (tag == ITEM_PENDING)
+			import_pending(in);
+		else if (tag == ITEM_DELAYED || tag == ITEM_DELAYED_KEYED)
+			import_delayed(in, tag == ITEM_DELAYED_KEYED);
+		else
+			raise_invalid("It has an item of an unknown kind.");
+		MemoryContextSwitchTo(caller);
+	}
+	MemoryContextDelete(of_item);
+	MemoryContextDelete(of_group);
+	return options;
+}
+
+void
+api_import(KeyArg key, const char *bytes, Size len, bool replace)
+{
+	Import		in = {.key = key, .p = bytes, .end = bytes + len};
+	Import		options;
+	KeyArg		payload;
+
+	(void) strm_use("ximport()", true);
+	open_export(&in);
+	payload = get_string(&in);
+	api_restore(key, payload.name, payload.len, replace, 0);
+	options = import_items(&in);
+	if (options.p == NULL)
+		raise_invalid("It lacks the options of the stream.");
+	import_stream_options(&options);
+}
