@@ -1,0 +1,164 @@
+# Runs each recipe of docs/patterns.md with concurrent clients.
+use strict;
+use warnings FATAL => 'all';
+
+use IPC::Run ();
+use PostgreSQL::Test::Utils;
+use StandbyTest qw(ask);
+use StreamTest;
+use Test::More;
+
+my $CLIENTS = 4;
+
+chomp(my $sharedir = `pg_config --sharedir`);
+my $has_cron = -f "$sharedir/extension/pg_cron.control";
+my $node = stream_node('patterns');
+my $directory = PostgreSQL::Test::Utils::tempdir();
+
+# Runs a script in each client, from the same moment.  Returns all lines of output, and errors.
+sub together
+{
+	my ($script) = @_;
+	my $gate = $node->background_psql('postgres');
+
+	$gate->query_safe('SELECT pg_advisory_lock(1)');
+	my @clients = map {
+		background($node, "SELECT pg_advisory_lock_shared(1), $_ AS n \\gset\n$script", go_on => 1)
+	} 1 .. $CLIENTS;
+	wait_for { ask($node, 'SELECT count(*) FROM pg_locks WHERE NOT granted') == $CLIENTS }
+	'the clients';
+	$gate->quit;
+	return grep { $_ ne '' } map { split /\n/ } map { $_->() } @clients;
+}
+
+# Starts a shell recipe.  The result waits for it, and returns whether it has succeeded.
+sub shell
+{
+	my ($heading) = @_;
+	local @ENV{qw(PGHOST PGPORT PGDATABASE)} = ($node->host, $node->port, 'postgres');
+	my $run = IPC::Run::start([ 'sh', '-c', (recipe($heading, 'sh'))[0] ],
+		'>&', "$directory/shell.log", init => sub { chdir $directory or die });
+
+	return sub { return $run->finish };
+}
+
+# --- unique jobs ---
+
+my ($setup, $work) = recipe('Unique jobs', 'sql');
+ask($node, $setup);
+my $enqueue = join('', map { "SELECT 'k$_' WHERE enqueue_unique('k$_');\n" } 1 .. 9);
+my @keys = map { "k$_" } 1 .. 9;
+is_deeply([ sort(together($enqueue)) ], \@keys, 'each key is enqueued once');
+is_deeply([ sort(together($work x 9)) ], \@keys, 'each job is done once');
+is_deeply([ sort(together($enqueue)) ], \@keys, 'and can then be enqueued again');
+
+# --- job results ---
+
+my $results = 'Job results (request and reply)';
+ask($node, (recipe($results, 'sql'))[0]);
+my @workers = map {
+	background($node, qq{
+		DO \$\$ BEGIN
+			WHILE (SELECT acked FROM stream.groups WHERE stream = 'squares') < $CLIENTS LOOP
+				CALL square('w$_');
+				COMMIT;
+			END LOOP;
+		END \$\$})
+} 1, 2;
+is_deeply([ together((recipe($results, 'psql'))[0]) ], [ map { $_**2 } 1 .. $CLIENTS ],
+	'each caller gets its own result');
+is(join('', map { $_->() } @workers), '', 'the workers have no errors');
+is(ask($node, q{SELECT count(expires_at) FROM stream.streams WHERE stream LIKE 'result:%'}),
+	$CLIENTS, 'results expire');
+
+# --- fan-in ---
+
+ask($node, (recipe('Fan-in (run a job when a batch has finished)', 'sql'))[0]);
+ask($node, q{CALL start_batch('a', 15); CALL start_batch('b', 1); CALL start_batch('c', 8)});
+my $finish = "CALL finish_page('w');\n";
+is_deeply([ together("BEGIN; $finish ROLLBACK;" . $finish x 30) ],
+	[], 'workers finish pages, and roll some back');
+is( ask($node, q{
+		SELECT string_agg(fields->>'batch', '' ORDER BY fields->>'batch'),
+			(SELECT sum(abs(remaining)) FROM batch)
+		FROM stream.xrange('finished-batches')}),
+	'abc|0', 'each batch finishes once');
+
+# --- expected version ---
+
+ask($node, (recipe('Expected version (optimistic concurrency for event sourcing)', 'sql'))[0]);
+my @lines = together(join('', map { "SELECT append_event('cart', $_, '{}');\n" } 0 .. 9));
+is(scalar(grep { /ERROR:  40001/ } @lines), 10 * ($CLIENTS - 1), 'all writers but one lose');
+is(ask($node, q{SELECT string_agg(fields->>'version', ' ') FROM stream.xrange('history')}),
+	join(' ', 1 .. 10), 'versions are in order, without gaps');
+is(sqlstate($node, q{SELECT append_event('new', 3, '{}')}), '40001', 'a future version fails');
+
+# --- importing, tailing and exporting ---
+
+ask($node, q{SELECT stream.xadd('events', stream.pack_text('{"old": true}'))});
+my $tail = background($node,
+	"SELECT pg_backend_pid();\n" . (recipe('Tailing a stream (tail -f)', 'psql'))[0]);
+wait_for { ask($node, q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^WITH new'}) }
+'the tail';
+
+my @events =
+  (q{{"s": "a \"quote\", a \\\\ and a\nline"}}, '[1, null]', '{"n": 1.50, "zip": "007"}');
+append_to_file("$directory/events.jsonl", join("\n", @events) . "\n\n");
+is(scalar(grep { $_->() } map { shell('Importing JSON Lines') } 1 .. $CLIENTS),
+	$CLIENTS, 'concurrent imports succeed');
+append_to_file("$directory/events.jsonl", "{broken\n");
+ok(!shell('Importing JSON Lines')->(), 'an invalid line fails the file');
+
+my $ids = ask($node, q{SELECT id FROM stream.xrange('events') OFFSET 1});
+my ($last) = $ids =~ /(\S+)\z/;
+wait_for { $tail->('peek') =~ /^$last\|/m } 'the last entry';
+ask($node, 'SELECT pg_terminate_backend(' . ($tail->('peek') =~ /^(\d+)$/m)[0] . ')');
+is(join("\n", ($tail->())[0] =~ /^(\d+-\d+)\|/mg), $ids, 'the tail shows each new entry once');
+
+my $open = $node->background_psql('postgres');
+$open->query_safe(q{BEGIN; SELECT stream.xadd('events', '{"uncommitted": 1}')});
+ok(shell('Exporting JSON Lines')->(), 'the export runs beside a producer');
+$open->quit;
+is_deeply(
+	[ sort(split /\n/, slurp_file("$directory/export.jsonl")) ],
+	[ sort('{"old": true}', (@events) x $CLIENTS) ],
+	'and returns the imported lines');
+
+# --- pg_cron ---
+
+SKIP:
+{
+	skip 'the server has no pg_cron', 3 unless $has_cron;
+	$node->append_conf('postgresql.conf',
+		"shared_preload_libraries = 'stream, pg_cron'\ncron.host = '" . $node->host . "'\n");
+	$node->restart;
+	ask($node, 'CREATE EXTENSION pg_cron');
+
+	# Jobs run when the server starts, instead of at the next full minute.
+	ask($node, join("\n", 'BEGIN;',
+			recipe('Periodic jobs (cron)', 'sql pg_cron'),
+			recipe('A background worker in SQL', 'sql'),
+			recipe('A background worker in SQL', 'sql pg_cron'),
+			q{SELECT cron.alter_job(jobid, schedule => '@reboot') FROM cron.job; COMMIT}));
+	$node->restart;
+	wait_for { ask($node, q{SELECT stream.xlen('reports')}) } 'the periodic job';
+	together(ask($node, q{SELECT command FROM cron.job WHERE jobname = 'daily report'}));
+	is( ask($node, q{
+			SELECT count(*) - count(DISTINCT fields->>'day') FROM stream.xrange('reports')}),
+		0, 'a periodic job is appended once a day');
+
+	my $running = q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^CALL count'};
+	wait_for { ask($node, $running) == 2 } 'both workers';
+	ask($node, q{ALTER TABLE page_view ADD CHECK (url <> 'bad')});
+	together(q{SELECT stream.xadd('clicks', stream.fields('url', :n || '/' || i))
+		FROM generate_series(1, 50) i});
+	ask($node, q{SELECT stream.xadd('clicks', '{"url": "bad"}')});
+	my $failed = q{SELECT max(error) FROM stream.xjobs('clicks', 'counters')};
+	wait_for { ask($node, 'SELECT count(*) FROM page_view') >= 50 * $CLIENTS } 'the clicks';
+	is(ask($node, 'SELECT count(*), count(DISTINCT url) FROM page_view'),
+		join('|', (50 * $CLIENTS) x 2), 'resident workers process each entry once');
+	wait_for { ask($node, $failed) } 'the failure';
+	like(ask($node, $failed), qr/violates check constraint/, 'and record failures');
+}
+
+done_testing();
