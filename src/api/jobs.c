@@ -270,8 +270,8 @@ api_jobs(GroupRef group, uint32 states, OptInt count, JobEmit emit, void *arg)
 	if (cutoff.exceeded)
 		ereport(NOTICE,
 				(errmsg("xjobs lists only the first %d jobs of each state", JOBS_DEFAULT_COUNT),
-				 errdetail("There are more, and a WHERE clause does not see them."),
-				 errhint("Use xjob to look up an id, or xjobs_range to search all jobs.")));
+				 errdetail("There are more."),
+				 errhint("Pass a count, look up an id with xjob, or page with xjobs_range.")));
 }
 
 /* --- xjobs_range --- */

@@ -45,7 +45,7 @@ extern LetterCounts *api_letter_counts(MemoryContext context);
 extern int64 api_dead_letter_count(GroupRef group, LetterCounts *counts);
 extern int64 api_consumer_ttl(GroupRef group);
 
-/* The default of xjobs.  A list that it cuts short is followed by a NOTICE. */
+/* The default of xjobs; see scan/jobs_scope.c.  A list that it cuts short gets a NOTICE. */
 #define JOBS_DEFAULT_COUNT	100
 
 #define JOB_BIT(state)		(1U << (state))
