@@ -51,6 +51,39 @@ change_policy(GroupPolicy *p, void *arg)
 		p->options.backoff = *c->backoff;
 	if (c->order_key != NULL)
 		p->options.order_key = *c->order_key;
+	if (c->rate.given)
+		p->options.rate.rate = (uint32) c->rate.value;
+	if (c->rate_period.given)
+		p->options.rate.period =
+			c->rate_period.value != RATE_PERIOD_DEFAULT ? (uint64) c->rate_period.value : 0;
+	if (c->burst.given)
+		p->options.rate.burst = (uint32) c->burst.value;
+	if (c->max_active.given)
+		p->options.max_active = (uint32) c->max_active.value;
+	if (c->jitter.given)
+		p->options.jitter = (uint32) c->jitter.value;
+}
+
+static bool
+changes_nothing(const PolicyChange *c)
+{
+	return c->retry < 0 && !c->max_deliveries.given && !c->sets_dead_letter && !c->sets_in_order &&
+		c->backoff == NULL && !c->sets_paused && c->order_key == NULL && !c->consumer_ttl.given &&
+		!c->paused_until.given && !c->rate.given && !c->rate_period.given && !c->burst.given &&
+		!c->max_active.given && !c->jitter.given;
+}
+
+static void
+check_limits(const PolicyChange *c)
+{
+	Assert(c->rate.value <= RATE_MAX && c->burst.value <= RATE_MAX);
+	Assert(c->max_active.value <= RATE_MAX && c->jitter.value <= JITTER_ONE);
+	if (c->rate_period.given &&
+		(c->rate_period.value < 1 || (uint64) c->rate_period.value > RATE_PERIOD_MAX))
+		bad_option("option \"rate_period\" must be between 1 ms and 366 days", NULL);
+	if ((uint64) c->paused_until.value > PENDING_TIME_MAX)
+		bad_option("option \"paused_until\" is too far in the future",
+				   "Use \"paused\" for a pause without an end.");
 }
 
 /* Dead letters are written as the owner of `key`, which must not widen the caller's privileges. */
@@ -102,10 +135,9 @@ api_group_set(GroupRef group, PolicyChange change)
 	Db		   *db = strm_use("xgroup_set()", true);
 	GroupTarget gt;
 
-	if (change.retry < 0 && !change.max_deliveries.given && !change.sets_dead_letter &&
-		!change.sets_in_order && change.backoff == NULL && !change.sets_paused &&
-		change.order_key == NULL && !change.consumer_ttl.given)
+	if (changes_nothing(&change))
 		bad_option("at least one option must be given", NULL);
+	check_limits(&change);
 	/* A background worker checks the group at this interval. */
 	if (change.consumer_ttl.value != 0 && change.consumer_ttl.value < 1000)
 		bad_option("consumer TTL must be at least one second", "Use 0 to keep idle consumers.");
@@ -118,6 +150,8 @@ api_group_set(GroupRef group, PolicyChange change)
 	strm_group_set(&gt, change_policy, &change);
 	if (change.sets_paused)
 		strm_group_pause(&gt, change.paused);
+	if (change.paused_until.given)
+		strm_group_pause_until(&gt, (uint64) change.paused_until.value);
 }
 
 void

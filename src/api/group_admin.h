@@ -30,6 +30,12 @@ typedef struct PolicyChange
 	bool		paused;
 	const OrderKey *order_key;	/* NULL: as it is */
 	OptInt		consumer_ttl;	/* 0: consumers do not expire */
+	OptInt		paused_until;	/* Unix ms; 0: no such pause */
+	OptInt		rate;			/* up to RATE_MAX; 0: no limit */
+	OptInt		rate_period;	/* ms */
+	OptInt		burst;			/* up to RATE_MAX; 0: the default */
+	OptInt		max_active;		/* up to RATE_MAX; 0: no limit */
+	OptInt		jitter;			/* up to JITTER_ONE */
 } PolicyChange;
 
 /* False if the group exists and if_not_exists is set. */

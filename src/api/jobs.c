@@ -38,7 +38,7 @@ emit_queue(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 		return;
 	queue.stream_id = gt->t.stored_id;
 	queue.waiting_known = v.lag != PG_UINT64_MAX;
-	queue.paused = v.options.paused;
+	queue.paused = v.paused;
 	queue.oldest = jobs_oldest_age(&queue.counts, now);
 	list->emit(list->arg, &queue);
 }

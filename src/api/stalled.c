@@ -14,6 +14,8 @@ static const char *const reason_names[STALL_REASONS] = {
 	[STALL_TRANSACTION] = "open transaction",
 	[STALL_BREAKER] = "circuit breaker",
 	[STALL_KEY] = "blocked key",
+	[STALL_RATE] = "rate",
+	[STALL_MAX_ACTIVE] = "max_active",
 };
 
 typedef struct StallList
@@ -44,7 +46,7 @@ emit_stalls(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 		info.reason = reason_names[reason];
 		info.detail = stall->detail;
 		info.pid = stall->pid;
-		info.until = stall->until != 0 ? timestamptz_from_ms(strm_clock_shown(stall->until)) : 0;
+		info.until = stall->until != 0 ? timestamptz_from_ms(stall->until) : 0;
 		list->emit(list->arg, &info);
 	}
 }

@@ -25,7 +25,7 @@ aside_take(AsideList *l, GroupShare *g, EngHandle part)
 	uint32		n = 0;
 
 	for (uint32 i = 0; i < l->n; i++)
-		if (strm_flight_begin(g, l->item[i].id, part, l->item[i].taken))
+		if (strm_flight_aside(g, l->item[i].id, part, l->item[i].taken))
 			l->item[n++] = l->item[i];
 	l->n = n;
 }

@@ -31,6 +31,7 @@
 
 #include "command/keywalk.h"
 #include "shelf/away.h"
+#include "store/allowance.h"
 #include "store/memory.h"
 #include "store/released.h"
 #include "view/walk.h"
@@ -706,6 +707,52 @@ choose_new(Collect *c)
 	}
 }
 
+/* A probe usually finds a new entry at once, but with a key the older ones must come first. */
+static void
+choose_all(Collect *c)
+{
+	if (!c->registers && !c->lanes)
+		choose_new(c);
+	skip_isolated(c);
+	if (wants_more(c))
+		choose_idle(c);
+	if (wants_more(c))
+		choose_given_back(c);
+	if ((c->registers || c->lanes) && wants_more(c))
+		choose_new(c);
+	return_to_isolated(c);
+}
+
+/* The same for a group with limits, which lower c->want for each kind of entry. */
+static void
+choose_allowed(Collect *c, const PolicyOptions *options)
+{
+	Limited		limited = {c->ss, c->base, c->g, options};
+	uint32		asked = c->want;
+	Allowance	a = strm_allowance(&limited, asked, c->idle);
+	uint32		total = (uint32) Min(asked, a.total);
+
+	c->allowed_at = a.due;
+	if (total == 0)
+		return;
+	/* With a limit on takeovers there are no slots. */
+	c->want = (uint32) Min(total, a.takeovers);
+	skip_isolated(c);
+	if (wants_more(c))
+		choose_idle(c);
+	if (a.slots < c->want)
+		c->want = Min(c->want, chosen(c) + (uint32) a.slots);
+	if (wants_more(c))
+		choose_given_back(c);
+	if (wants_more(c))
+		choose_new(c);
+	return_to_isolated(c);
+	if (c->registers)
+		strm_allowance_spend(&limited, chosen(c));
+	else
+		c->want = asked;		/* a probe may be repeated */
+}
+
 void
 collect_given(Collect *c)
 {
@@ -742,17 +789,10 @@ collect_given(Collect *c)
 	if (c->lanes && c->registers && c->g->lanes.nkeys > 2 * LANES + released_count(c->base))
 		strm_lanes_tidy(c->g, c->base);
 
-	/* A probe usually finds a new entry at once, but with a key the older ones must come first. */
-	if (!c->registers && !c->lanes)
-		choose_new(c);
-	skip_isolated(c);
-	if (wants_more(c))
-		choose_idle(c);
-	if (wants_more(c))
-		choose_given_back(c);
-	if ((c->registers || c->lanes) && wants_more(c))
-		choose_new(c);
-	return_to_isolated(c);
+	if (policy_has_limits(&policy.options))
+		choose_allowed(c, &policy.options);
+	else
+		choose_all(c);
 	/* Let the next read skip the blocks that earlier ones have parked. */
 	if (c->registers && c->base != NULL && parks_enough(c))
 		pending_tighten(&StrmArena, &c->base->pending);

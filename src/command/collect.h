@@ -71,6 +71,7 @@ typedef struct Collect
 	bool		full;			/* no memory to register more */
 	bool		stale;			/* walked over blocks for nothing: their bounds are too low */
 
+	uint64		allowed_at;		/* the limits allow nothing until then; else 0 */
 	uint32		want;
 	Chosen	   *claims;			/* of records, the idle ones first */
 	uint32		nidle;

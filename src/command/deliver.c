@@ -190,7 +190,7 @@ look(GroupTarget *gt, const ReadSpec *spec, uint64 *due, Looked *looked)
 	if (c.stale && !found)
 		tighten(gt);
 	if (due != NULL)
-		*due = own_due(&c);
+		*due = c.allowed_at != 0 ? c.allowed_at : own_due(&c);
 	own = spec->consumer != NULL ? overlay_consumer(gp, spec->consumer, spec->consumer_len, NULL) : NULL;
 	looked->known = own != NULL ? own->there : consumer != NULL;
 	collect_free(&c);

@@ -10,18 +10,13 @@
 #include "command/lock.h"
 #include "command/pause.h"
 
-void
-strm_group_pause(GroupTarget *gt, bool paused)
+static void
+record_pause(GroupTarget *gt, Gop *op)
 {
-	Gop			op = {.kind = GOP_PAUSE, .flags = paused ? GOP_PAUSED : 0};
 	Unseen		unseen = {0};
-	GroupPolicy policy;
 	GroupPend  *gp;
 	GroupShare *share;
 
-	(void) strm_group_policy(gt, &policy);
-	if (policy.options.paused == paused)
-		return;
 	gp = group_prepare(gt, 0, 0, 0);
 	if (!group_lock_if(gt, gp, USE_PAUSE, &unseen, &share, NULL, NULL))
 		strm_raise_no_group(gt);
@@ -31,7 +26,27 @@ strm_group_pause(GroupTarget *gt, bool paused)
 		strm_raise_no_group(gt);
 	}
 	strm_unlock(gt->t.ss);
-	gpend_add(gt->t.pend, gp, &op, NULL, NULL, false);
+	gpend_add(gt->t.pend, gp, op, NULL, NULL, false);
 	if (unseen.range != NULL)
 		pfree(unseen.range);
+}
+
+void
+strm_group_pause(GroupTarget *gt, bool paused)
+{
+	GroupPolicy policy;
+
+	(void) strm_group_policy(gt, &policy);
+	if (policy.options.paused != paused)
+		record_pause(gt, &(Gop) {.kind = GOP_PAUSE, .flags = paused ? GOP_PAUSED : 0});
+}
+
+void
+strm_group_pause_until(GroupTarget *gt, uint64 time)
+{
+	GroupPolicy policy;
+
+	(void) strm_group_policy(gt, &policy);
+	if (policy.options.paused_until != time)
+		record_pause(gt, &(Gop) {.kind = GOP_PAUSE_UNTIL, .time = time});
 }

@@ -10,4 +10,7 @@
 /* Waits only for a transaction that has altered the group or its stream.  42704. */
 extern void strm_group_pause(GroupTarget *gt, bool paused);
 
+/* The same for paused_until; 0 clears it. */
+extern void strm_group_pause_until(GroupTarget *gt, uint64 time);
+
 #endif							/* STREAM_COMMAND_PAUSE_H */

@@ -23,24 +23,10 @@ strm_group_ack(GroupTarget *gt, const StreamId *ids, int n, bool dead, bool *ack
 	return named_all(gt, ids, n, &named);
 }
 
-static bool
-is_owned_by(const Batch *b, const SeenRecord *r, const Owner *owner)
-{
-	const Consumer *stored;
-	int			own;
-
-	if (r == NULL || !r->owned)
-		return false;
-	if (r->own >= 0)
-		return overlay_consumer(b->gp, owner->name, owner->len, &own) != NULL && own == r->own;
-	stored = group_consumer(&StrmArena, b->base, owner->name, owner->len);
-	return stored != NULL && stored->number == r->number;
-}
-
 static Verdict
 decide_owned(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
 {
-	if (!is_owned_by(b, r, arg))
+	if (!record_owned_by(b, r, arg))
 		return PASS_OVER;
 	*count = r->count;
 	return TAKE;
@@ -98,7 +84,7 @@ decide_nack(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg
 	const NackSpec *spec = nack->spec;
 	Gop			op = nack->release;
 
-	if (spec->owner.name != NULL && !is_owned_by(b, r, &spec->owner))
+	if (spec->owner.name != NULL && !record_owned_by(b, r, &spec->owner))
 		return PASS_OVER;
 	if (r == NULL && (!spec->force || !live_has(b->p->ss, b->p, id)))
 		return PASS_OVER;
@@ -118,7 +104,7 @@ decide_nack(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg
 		nack->op = op;
 	b->stop = op.time != nack->op.time;
 	if ((op.flags & GOP_TIMES) != 0)
-		b->later = (uint32) backoff_pause(&nack->policy.options.backoff, *count);
+		b->later = backoff_pause(&nack->policy.options, id, *count);
 	return TAKE;
 }
 

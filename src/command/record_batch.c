@@ -57,6 +57,21 @@ batch_purged(const Batch *b)
 	return b->n[1][0] + b->n[1][1];
 }
 
+/* r may be NULL. */
+bool
+record_owned_by(const Batch *b, const SeenRecord *r, const Owner *owner)
+{
+	const Consumer *stored;
+	int			own;
+
+	if (r == NULL || !r->owned)
+		return false;
+	if (r->own >= 0)
+		return overlay_consumer(b->gp, owner->name, owner->len, &own) != NULL && own == r->own;
+	stored = group_consumer(&StrmArena, b->base, owner->name, owner->len);
+	return stored != NULL && stored->number == r->number;
+}
+
 void
 batch_unlock(Batch *b)
 {

@@ -7,6 +7,7 @@
 
 #include "command/groups.h"
 #include "command/lock.h"
+#include "store/allowance.h"
 
 typedef enum Verdict
 {
@@ -30,6 +31,7 @@ typedef struct Batch
 	uint32		room;			/* for so many */
 	bool		full;
 	bool		stop;			/* no room for more of what is met */
+	bool		limits_read;	/* by a claim, under this holding of the lock */
 	uint32		later;			/* of the record decided on: ms after the op's time */
 	TransactionId wait;
 	GopRecord  *record[3][2];	/* [verdict - TAKE][ours] */
@@ -71,6 +73,7 @@ typedef struct Tour
 extern void batch_begin(Batch *b, GroupTarget *gt, Size names, uint32 n);
 extern bool batch_lock(Batch *b);
 extern uint32 batch_size(const Batch *b);
+extern bool record_owned_by(const Batch *b, const SeenRecord *r, const Owner *owner);
 extern void batch_unlock(Batch *b);
 extern void batch_free(Batch *b);
 extern void batch_end(Batch *b);

@@ -17,7 +17,40 @@ typedef struct Claim
 {
 	const ClaimSpec *spec;
 	GivenList  *out;
+	Tour	   *tour;			/* to be ended when the limits allow no more; or NULL */
+	PolicyOptions options;		/* of the group, and */
+	Allowance	left;			/* what they allow in this batch */
 } Claim;
+
+static bool
+holds_already(const Batch *b, const ClaimSpec *spec, const SeenRecord *r)
+{
+	return record_owned_by(b, r, &(Owner) {spec->consumer, spec->consumer_len});
+}
+
+/* Count a claim against the group's limits.  False: they do not allow it.  r may be NULL. */
+static bool
+claim_allowed(Batch *b, Claim *c, const SeenRecord *r)
+{
+	Limited		limited = {b->p->ss, b->base, b->g, &c->options};
+	bool		needs_slot = r == NULL || !r->owned;
+
+	if (!b->limits_read)
+	{
+		GroupPolicy policy;
+
+		overlay_policy(b->base, b->gp, &policy);
+		c->options = policy.options;
+		c->left = strm_allowance(&limited, b->room, PG_UINT64_MAX);
+		b->limits_read = true;
+	}
+	if (c->left.total == 0 || (needs_slot && c->left.slots == 0))
+		return false;
+	c->left.total--;
+	c->left.slots -= needs_slot;
+	strm_allowance_spend(&limited, 1);
+	return true;
+}
 
 static uint64
 idle_of(const Batch *b, const SeenRecord *r)
@@ -53,6 +86,9 @@ decide_claim(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *ar
 	if (b->u.n > 0 && unseen_has(&b->u, id))
 		return PASS_OVER;
 	if (r != NULL && r->owned && idle_of(b, r) < c->spec->min_idle)
+		return PASS_OVER;
+	/* Claiming one's own entry is how Redis clients extend its visibility timeout. */
+	if (!holds_already(b, c->spec, r) && !claim_allowed(b, c, r))
 		return PASS_OVER;
 	*count = claim_count(c->spec, r != NULL ? r->count : 1);
 	claimed(b, id, r, c->out);
@@ -128,6 +164,17 @@ claims_fatal(GroupTarget *gt)
 	return policy.max_deliveries == 0;
 }
 
+/* With JUSTID, a consumer's own entries are only extended. */
+static bool
+autoclaim_allowed(Batch *b, Claim *c, const SeenRecord *r)
+{
+	if ((c->spec->justid && holds_already(b, c->spec, r)) || claim_allowed(b, c, r))
+		return true;
+	if (c->tour != NULL && c->left.total == 0 && !c->spec->justid)
+		b->stop = c->tour->ended = true;
+	return false;
+}
+
 /* xautoclaim */
 static Verdict
 meet_autoclaim(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
@@ -136,7 +183,7 @@ meet_autoclaim(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
 
 	if (!live_has(b->p->ss, b->p, r->id))
 		return PURGE;
-	if (b->u.n > 0 && unseen_has(&b->u, r->id))
+	if ((b->u.n > 0 && unseen_has(&b->u, r->id)) || !autoclaim_allowed(b, c, r))
 		return PASS_OVER;
 	*count = claim_count(c->spec, r->count);
 	claimed(b, r->id, r, c->out);
@@ -172,6 +219,7 @@ strm_group_autoclaim(GroupTarget *gt, StreamId start, int64 count, const ClaimSp
 		.note = note_autoclaim, .room = room_claim
 	};
 
+	claim.tour = &t;
 	touch(gt, spec);
 	tour(gt, spec->consumer_len, &t);
 }
@@ -214,7 +262,7 @@ meet_page(Batch *b, const SeenRecord *r, uint64 *count, void *arg)
 	if (away_missing())
 		return PASS_OVER;		/* the next batch meets it again */
 	page->attempts--;
-	if (live && !is_claimable(page, b, r))
+	if (live && !(is_claimable(page, b, r) && autoclaim_allowed(b, &page->claim, r)))
 		return PASS_OVER;
 	page->wanted--;
 	*count = live ? claim_count(page->claim.spec, r->count) : 0;

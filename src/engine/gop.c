@@ -44,7 +44,8 @@ static const Shape shapes[] = {
 	.may_consumer = true, .time = true, .pos = true, .records = true, .counts = true},
 	[GOP_ACK] = {.flags = GOP_DEAD | GOP_NOACK | GOP_NO_DELETE, .records = true},
 	[GOP_REASON] = {.consumer = true, .records = true},
-	[GOP_PAUSE] = {.flags = GOP_PAUSED}
+	[GOP_PAUSE] = {.flags = GOP_PAUSED},
+	[GOP_PAUSE_UNTIL] = {.time = true}
 };
 
 #define NKINDS		(sizeof(shapes) / sizeof(shapes[0]))
@@ -427,6 +428,7 @@ gop_charge_known(ArenaCharge *c, const Gop *g)
 		case GOP_DELCONSUMER:
 		case GOP_ACK:
 		case GOP_PAUSE:
+		case GOP_PAUSE_UNTIL:
 			break;
 	}
 }

@@ -39,6 +39,7 @@
 #include "bytes.h"
 #include "idset.h"
 #include "pending.h"
+#include "rate.h"
 
 struct Stream;
 struct StreamDel;
@@ -66,8 +67,7 @@ typedef struct Backoff
 	uint32_t	ms[BACKOFF_MAX];
 } Backoff;
 
-/* The pause after so many failures; 0: none. */
-extern uint64_t backoff_pause(const Backoff *b, uint64_t failures);
+#define JITTER_ONE		1000000 /* jitter is stored in millionths */
 
 /* Of each value of this field at most one entry is out. */
 #define ORDER_KEY_MAX	100
@@ -104,7 +104,14 @@ typedef struct PolicyOptions
 	OrderKey	order_key;
 	GroupOrigin origin;
 	uint64_t	consumer_ttl;	/* ms until an idle consumer expires; 0: never */
+	uint64_t	paused_until;	/* ms by the server's clock; 0: not set */
+	RateLimit	rate;
+	uint32_t	max_active;		/* entries in flight or held; 0: no limit */
+	uint32_t	jitter;			/* a backoff varies by this much of itself, either way */
 } PolicyOptions;
+
+/* The backoff of an entry after so many failures, in ms; 0: none. */
+extern uint32_t backoff_pause(const PolicyOptions *options, StreamId id, uint64_t failures);
 
 typedef struct GroupPolicy
 {
@@ -120,7 +127,7 @@ typedef struct GroupPolicy
  * The options as a list of what differs from its default: tag (u8), length (u16), bytes.  No
  * option takes more bytes there than in the struct.  policy_read: false if they are not sound.
  */
-#define POLICY_TAGS		5
+#define POLICY_TAGS		9
 #define POLICY_MORE_MAX	(3 * POLICY_TAGS + sizeof(PolicyOptions))
 extern uint32_t policy_write(const PolicyOptions *options, uint8_t *out);
 extern bool policy_read(PolicyOptions *options, const uint8_t *more, uint32_t len);
@@ -224,7 +231,8 @@ typedef enum GopKind
 	GOP_ACK,					/* group; records: removed; NOACK: as their entries are no more */
 	GOP_REASON,					/* group; consumer: a text, why these records failed; empty: they
 								 * did not */
-	GOP_PAUSE					/* group; pauses it with PAUSED, else resumes it */
+	GOP_PAUSE,					/* group; pauses it with PAUSED, else resumes it */
+	GOP_PAUSE_UNTIL				/* group; time: its paused_until from now on */
 } GopKind;
 
 #define GOP_IN_ORDER	1

@@ -600,6 +600,9 @@ apply_op(Apply *ap)
 		case GOP_PAUSE:
 			ap->g->options.paused = (ap->op->flags & GOP_PAUSED) != 0;
 			break;
+		case GOP_PAUSE_UNTIL:
+			ap->g->options.paused_until = ap->op->time;
+			break;
 	}
 	if (ap->op->kind != GOP_DESTROY && sid_cmp(ap->g->cursor, ap->s->top_cursor) > 0)
 		ap->s->top_cursor = ap->g->cursor;

@@ -18,13 +18,19 @@ enum
 	TAG_ORDER_KEY,				/* name of the field */
 	TAG_ORIGIN,					/* token u64, name hash u64, id */
 	TAG_CONSUMER_TTL,			/* u64: ms */
+	TAG_PAUSED_UNTIL,			/* u64: ms */
+	TAG_RATE,					/* rate u32, burst u32, period u64 */
+	TAG_MAX_ACTIVE,				/* u32 */
+	TAG_JITTER,					/* u32: millionths */
 	TAG_END
 };
 
 #define ORIGIN_BYTES	32
+#define RATE_BYTES		16
 
 _Static_assert(TAG_END - 1 == POLICY_TAGS, "POLICY_MORE_MAX counts every tag");
 _Static_assert(ORIGIN_BYTES <= sizeof(GroupOrigin), "POLICY_MORE_MAX holds the origin");
+_Static_assert(RATE_BYTES <= sizeof(RateLimit), "POLICY_MORE_MAX holds the rate");
 
 static uint8_t *
 put_tag(uint8_t *p, int tag, size_t len)
@@ -58,6 +64,17 @@ policy_write(const PolicyOptions *options, uint8_t *out)
 	}
 	if (options->consumer_ttl != 0)
 		p = put_num(put_tag(p, TAG_CONSUMER_TTL, 8), options->consumer_ttl, 8);
+	if (options->paused_until != 0)
+		p = put_num(put_tag(p, TAG_PAUSED_UNTIL, 8), options->paused_until, 8);
+	if (options->rate.rate != 0 || options->rate.burst != 0 || options->rate.period != 0)
+	{
+		p = put_num(put_tag(p, TAG_RATE, RATE_BYTES), options->rate.rate, 4);
+		p = put_num(put_num(p, options->rate.burst, 4), options->rate.period, 8);
+	}
+	if (options->max_active != 0)
+		p = put_num(put_tag(p, TAG_MAX_ACTIVE, 4), options->max_active, 4);
+	if (options->jitter != 0)
+		p = put_num(put_tag(p, TAG_JITTER, 4), options->jitter, 4);
 	return (uint32_t) (p - out);
 }
 
@@ -92,6 +109,23 @@ read_tag(PolicyOptions *options, int tag, const uint8_t *p, uint32_t len)
 				return false;
 			options->consumer_ttl = get_num(p, 8);
 			return options->consumer_ttl != 0 && options->consumer_ttl <= INT64_MAX;
+		case TAG_PAUSED_UNTIL:
+			options->paused_until = len == 8 ? get_num(p, 8) : 0;
+			return options->paused_until != 0 && options->paused_until <= PENDING_TIME_MAX;
+		case TAG_RATE:
+			if (len != RATE_BYTES)
+				return false;
+			options->rate = (RateLimit) {
+				(uint32_t) get_num(p, 4), (uint32_t) get_num(p + 4, 4), get_num(p + 8, 8)
+			};
+			return options->rate.rate <= RATE_MAX && options->rate.burst <= RATE_MAX &&
+				options->rate.period <= RATE_PERIOD_MAX;
+		case TAG_MAX_ACTIVE:
+			options->max_active = len == 4 ? (uint32_t) get_num(p, 4) : 0;
+			return options->max_active != 0 && options->max_active <= RATE_MAX;
+		case TAG_JITTER:
+			options->jitter = len == 4 ? (uint32_t) get_num(p, 4) : 0;
+			return options->jitter != 0 && options->jitter <= JITTER_ONE;
 		default:
 			return false;
 	}
@@ -123,8 +157,31 @@ policy_read(PolicyOptions *options, const uint8_t *more, uint32_t len)
 	return true;
 }
 
-uint64_t
-backoff_pause(const Backoff *b, uint64_t failures)
+static uint64_t
+scramble(uint64_t x)
 {
-	return b->n == 0 || failures == 0 ? 0 : b->ms[failures < b->n ? failures - 1 : b->n - 1];
+	const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);	/* 2^64 / golden ratio */
+
+	x = (x ^ x >> 32) * odd;
+	x = (x ^ x >> 29) * odd;
+	return x ^ x >> 32;
+}
+
+/* The jitter is a hash of the entry and the attempt, so a rollback needs no random state. */
+uint32_t
+backoff_pause(const PolicyOptions *options, StreamId id, uint64_t failures)
+{
+	const Backoff *b = &options->backoff;
+	uint64_t	pause;
+	uint64_t	spread;
+
+	if (b->n == 0 || failures == 0)
+		return 0;
+	pause = b->ms[failures < b->n ? failures - 1 : b->n - 1];
+	spread = pause * options->jitter / JITTER_ONE;
+	if (spread == 0)
+		return (uint32_t) pause;
+	pause -= spread;
+	pause += scramble(scramble(scramble(id.ms) + id.seq) + failures) % (2 * spread + 1);
+	return pause < UINT32_MAX ? (uint32_t) pause : UINT32_MAX;
 }

@@ -123,7 +123,7 @@ emit_group(void *fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
 	nulls[n] = nulls[n + 1] = nulls[n + 2] = false;
 	values[n++] = Int64GetDatum((int64) v->failing);
 	values[n++] = Int64GetDatum((int64) v->parked);
-	values[n++] = BoolGetDatum(v->options.paused);
+	values[n++] = BoolGetDatum(v->paused);
 	nulls[n] = v->options.backoff.n == 0;
 	values[n++] = backoff_datum(&v->options.backoff);
 	nulls[n] = false;

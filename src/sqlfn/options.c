@@ -148,6 +148,41 @@ option_int(Options *o, const char *name, int64 reset)
 	return (OptInt) {true, DatumGetInt64(value)};
 }
 
+/* Zero is refused, since it could mean either nothing or no limit. */
+OptInt
+option_limit(Options *o, const char *name, int64 max)
+{
+	const JsonbValue *v = find(o, name);
+	const char *expected;
+	int64		value = 0;
+
+	if (!has_value(v))
+		return (OptInt) {v != NULL, 0};
+	expected = psprintf("an integer from 1 to " INT64_FORMAT ", or null", max);
+	if (v->type == jbvNumeric)
+		value = DatumGetInt64(parse(int8in, numeric_normalize(v->val.numeric), name, v, expected));
+	if (value < 1 || value > max)
+		refuse_value(name, v, expected);
+	return (OptInt) {true, value};
+}
+
+OptInt
+option_fraction(Options *o, const char *name, int64 one)
+{
+	static const char expected[] = "a number from 0 to 1";
+	const JsonbValue *v = find(o, name);
+	double		value = -1;
+
+	if (!has_value(v))
+		return (OptInt) {v != NULL, 0};
+	if (v->type == jbvNumeric)
+		value = DatumGetFloat8(parse(float8in, numeric_normalize(v->val.numeric), name, v,
+									 expected));
+	if (value < 0 || value > 1)
+		refuse_value(name, v, expected);
+	return (OptInt) {true, (int64) (value * (double) one + 0.5)};
+}
+
 OptInt
 option_bool(Options *o, const char *name, bool reset)
 {
@@ -321,6 +356,16 @@ put_int_option(JsonbInState *out, const char *name, int64 value, int64 reset)
 {
 	if (value != reset)
 		put(out, name, (JsonbValue) {.type = jbvNumeric, .val.numeric = int64_to_numeric(value)});
+}
+
+void
+put_fraction_option(JsonbInState *out, const char *name, int64 value, int64 one)
+{
+	Datum		number = DirectFunctionCall1(float8_numeric,
+											 Float8GetDatum((double) value / (double) one));
+
+	if (value != 0)
+		put(out, name, (JsonbValue) {.type = jbvNumeric, .val.numeric = DatumGetNumeric(number)});
 }
 
 void

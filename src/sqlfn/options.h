@@ -25,6 +25,8 @@ extern void options_end(const Options *o);
 
 /* Each says whether the option is given.  JSON null yields `reset`, or else zero or nothing. */
 extern OptInt option_int(Options *o, const char *name, int64 reset);
+extern OptInt option_limit(Options *o, const char *name, int64 max);	/* 1 to max */
+extern OptInt option_fraction(Options *o, const char *name, int64 one); /* 0 to 1, times `one` */
 extern OptInt option_bool(Options *o, const char *name, bool reset);
 extern OptInt option_ms(Options *o, const char *name, int64 reset);
 extern OptInt option_time(Options *o, const char *name);	/* Unix milliseconds */
@@ -36,6 +38,7 @@ extern const StreamPos *option_position(Options *o, const char *name);
 /* Writing.  Each leaves out a value that equals `reset`, or else zero or nothing. */
 extern void options_begin(JsonbInState *out);
 extern void put_int_option(JsonbInState *out, const char *name, int64 value, int64 reset);
+extern void put_fraction_option(JsonbInState *out, const char *name, int64 value, int64 one);
 extern void put_bool_option(JsonbInState *out, const char *name, bool value, bool reset);
 extern void put_ms_option(JsonbInState *out, const char *name, int64 ms, int64 reset);
 extern void put_time_option(JsonbInState *out, const char *name, int64 ms);

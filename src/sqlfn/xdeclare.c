@@ -151,6 +151,12 @@ read_policy(Options *o)
 	c.sets_paused = flag.given;
 	c.paused = flag.value;
 	c.consumer_ttl = option_ms(o, "consumer_ttl", 0);
+	c.paused_until = option_time(o, "paused_until");
+	c.rate = option_limit(o, "rate", RATE_MAX);
+	c.rate_period = option_ms(o, "rate_period", RATE_PERIOD_DEFAULT);
+	c.burst = option_limit(o, "burst", RATE_MAX);
+	c.max_active = option_limit(o, "max_active", RATE_MAX);
+	c.jitter = option_fraction(o, "jitter", JITTER_ONE);
 	return c;
 }
 
@@ -170,6 +176,12 @@ write_policy(const GroupView *v)
 	put_bool_option(&out, "in_order", v->in_order, true);
 	put_bool_option(&out, "paused", options->paused, false);
 	put_ms_option(&out, "consumer_ttl", (int64) options->consumer_ttl, 0);
+	put_time_option(&out, "paused_until", (int64) options->paused_until);
+	put_int_option(&out, "rate", options->rate.rate, 0);
+	put_ms_option(&out, "rate_period", (int64) options->rate.period, 0);
+	put_int_option(&out, "burst", options->rate.burst, 0);
+	put_int_option(&out, "max_active", options->max_active, 0);
+	put_fraction_option(&out, "jitter", options->jitter, JITTER_ONE);
 	return options_datum(&out);
 }
 

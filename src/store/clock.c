@@ -72,6 +72,17 @@ strm_now_ms(void)
 	return count + keep_distance(server - count);
 }
 
+uint64
+strm_now_us(void)
+{
+	struct timespec t;
+
+	(void) strm_now_ms();		/* updates the distance */
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return ((uint64) t.tv_sec * 1000 + pg_atomic_read_u64(&StrmRegistry->clock)) * 1000 +
+		(uint64) t.tv_nsec / 1000;
+}
+
 void
 strm_clock_passed(uint64 ms)
 {

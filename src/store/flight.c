@@ -7,8 +7,8 @@
  * rollback changes the word in place, so it needs no memory.  A word with attempts stays until a
  * delivery commits or the entry is deleted.
  *
- *		| attempts | purge | free | taken | part / 16, or if free: due, ms since 2020 |
- *		|       21 |     1 |    1 |     1 |                                        40 |
+ *		| attempts | aside | purge | free | taken | part / 16, or if free: due, ms since 2020 |
+ *		|       20 |     1 |     1 |    1 |     1 |                                        40 |
  *
  * All functions need the stream's lock, exclusive for changes.  None waits.
  */
@@ -22,7 +22,8 @@
 #define TAKEN_BIT		(UINT64CONST(1) << PART_BITS)
 #define FREE_BIT		(UINT64CONST(1) << (PART_BITS + 1)) /* the low bits are a time */
 #define PURGE_BIT		(UINT64CONST(1) << (PART_BITS + 2))
-#define ATTEMPTS_SHIFT	(PART_BITS + 3)
+#define ASIDE_BIT		(UINT64CONST(1) << (PART_BITS + 3))
+#define ATTEMPTS_SHIFT	(PART_BITS + 4)
 #define ATTEMPTS_MAX	((UINT64CONST(1) << (64 - ATTEMPTS_SHIFT)) - 1)
 #define DUE_FROM		UINT64CONST(1577836800000)	/* 2020, so it is good until 2054 */
 
@@ -51,6 +52,7 @@ flight_of_word(uint64 word)
 		.due = word & FREE_BIT && low > 0 ? low + DUE_FROM : 0,
 		.taken = (word & TAKEN_BIT) != 0,
 		.purges = (word & PURGE_BIT) != 0,
+		.aside = (word & ASIDE_BIT) != 0,
 		.attempts = (uint32) (word >> ATTEMPTS_SHIFT)
 	};
 }
@@ -87,14 +89,29 @@ strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool taken)
 	return true;
 }
 
+/* The key is there, so no memory is needed. */
+static void
+set_bit(GroupShare *g, StreamId id, uint64 bit)
+{
+	(void) idmap_set(&StrmArena, &g->flight, id, idmap_get(&StrmArena, &g->flight, id) | bit,
+					 ARENA_SHRINK);
+}
+
+bool
+strm_flight_aside(GroupShare *g, StreamId id, EngHandle part, bool taken)
+{
+	if (!strm_flight_begin(g, id, part, taken))
+		return false;
+	set_bit(g, id, ASIDE_BIT);
+	return true;
+}
+
 bool
 strm_flight_purge(GroupShare *g, StreamId id, EngHandle part)
 {
 	if (!strm_flight_begin(g, id, part, false))
 		return false;
-	/* the key is there: no memory is needed */
-	(void) idmap_set(&StrmArena, &g->flight, id, idmap_get(&StrmArena, &g->flight, id) | PURGE_BIT,
-					 ARENA_SHRINK);
+	set_bit(g, id, PURGE_BIT);
 	backlog_removed(g, id, id);
 	return true;
 }
@@ -362,7 +379,7 @@ end_flights(SharedStream *ss, const Gop *op, EngHandle part, FlightEnd how, uint
 		/* No backoff follows the last attempt: a blocked reader is woken to park the entry. */
 		if (how == FLIGHT_FAILED && group != NULL && group->options.backoff.n > 0 &&
 			(group->max_deliveries == 0 || r.count < group->max_deliveries))
-			due = (now != 0 ? now : op->time) + backoff_pause(&group->options.backoff, r.count);
+			due = (now != 0 ? now : op->time) + backoff_pause(&group->options, r.id, r.count);
 		flight_end(g, r.id, part, !done && is_gone(ss, op, group, r.id) ? FLIGHT_DONE : how, due);
 
 		/*

@@ -23,6 +23,8 @@
  *	   the same entry is not announced to the next.  That ends when the reader
  *	   comes back for it, its backend ends, or a second is over; the first
  *	   reader watches that too.
+ *	4. No more are told than the group's limits allow (allowance.h).  A slot comes free
+ *	   with a change.  The next token and the end of a pause are watched as in 2.
  *
  * All under the stream's lock, exclusive.
  */
@@ -30,7 +32,7 @@
 
 #include "miscadmin.h"
 
-#include "store/store.h"
+#include "store/allowance.h"
 
 #define PROMISE_MS	1000
 
@@ -80,14 +82,15 @@ free_entries(SharedStream *ss, GroupShare *g, const StreamGroup *group)
 	return n > above ? n - above : 0;
 }
 
-/* Records that may be given again by now, up to `want`. */
+/* Records that may be given again by now, up to `want`.  released: not only timed-out ones. */
 static uint64
-free_records(SharedStream *ss, const GroupShare *g, StreamGroup *group, uint64 claim, uint64 want)
+free_records(SharedStream *ss, const GroupShare *g, StreamGroup *group, uint64 claim, bool released,
+			 uint64 want)
 {
 	uint64		now = strm_now_ms();
 	uint64		idle = claim_after(group, claim);
 	PendingFilter f = {
-		.released = true, .released_upto = now,
+		.released = released, .released_upto = now,
 		.owned = idle <= now, .owned_upto = now - Min(idle, now)
 	};
 	PendingWalk w;
@@ -96,7 +99,7 @@ free_records(SharedStream *ss, const GroupShare *g, StreamGroup *group, uint64 c
 	uint64		seen = 0;
 
 	if (group->pending.n == 0 ||
-		(group->pending.oldest_released > now &&
+		((!released || group->pending.oldest_released > now) &&
 		 (!f.owned || group->pending.oldest_owned > f.owned_upto)))
 		return 0;
 	pending_walk(&w, &StrmArena, &group->pending, &f, STREAMID_MIN);
@@ -114,17 +117,13 @@ free_records(SharedStream *ss, const GroupShare *g, StreamGroup *group, uint64 c
 	return n;
 }
 
-/* How many of those in line are to be told. */
+/* For how many of those in line there may be something, whatever the limits. */
 static uint64
-available(SharedStream *ss, GroupShare *g, StreamGroup *group)
+deliverable(SharedStream *ss, GroupShare *g, StreamGroup *group)
 {
 	uint64		n;
 	uint64		records;
 
-	if (group == NULL)
-		return g->nwaiters;		/* it is gone, or made by a waiting reader */
-	if (group->options.paused)
-		return 0;
 	/* a reader that claims may take what was given up with FATAL */
 	if (g->claim != UINT64_MAX && group->max_deliveries == 0 && group->pending.parked > 0)
 		return g->nwaiters;
@@ -132,10 +131,41 @@ available(SharedStream *ss, GroupShare *g, StreamGroup *group)
 	if (n >= g->nwaiters)
 		return n;
 	if (!g->mixed)
-		return n + free_records(ss, g, group, g->claim, g->nwaiters - n);
+		return n + free_records(ss, g, group, g->claim, true, g->nwaiters - n);
 	/* which of them the record suits is for them to see */
-	records = free_records(ss, g, group, Min(g->claim, claim_after(group, UINT64_MAX)), 1);
+	records = free_records(ss, g, group, Min(g->claim, claim_after(group, UINT64_MAX)), true, 1);
 	return records > 0 ? g->nwaiters : n;
+}
+
+/* How many of n readers the limits let go on.  If they must wait, the first one learns how long. */
+static uint64
+within_limits(SharedStream *ss, GroupShare *g, StreamGroup *group, uint64 n)
+{
+	Limited		limited = {ss, group, g, &group->options};
+	uint64		claim = g->mixed ? Min(g->claim, claim_after(group, UINT64_MAX)) : g->claim;
+	Allowance	a = strm_allowance(&limited, Min(n, g->nwaiters), claim_after(group, claim));
+	uint64		allowed = Min(n, a.total);
+
+	if (a.total == 0)
+		g->soon_released = Min(g->soon_released, a.due);
+	else if (a.slots < allowed)
+		allowed = a.slots + free_records(ss, g, group, claim, false,
+										 Min(Min(allowed - a.slots, a.takeovers), g->nwaiters));
+	return g->mixed && allowed > 0 ? n : Min(n, allowed);
+}
+
+/* How many of those in line are to be told. */
+static uint64
+available(SharedStream *ss, GroupShare *g, StreamGroup *group)
+{
+	uint64		n;
+
+	if (group == NULL)
+		return g->nwaiters;		/* it is gone, or made by a waiting reader */
+	if (group->options.paused)
+		return 0;
+	n = deliverable(ss, g, group);
+	return n > 0 && policy_has_limits(&group->options) ? within_limits(ss, g, group, n) : n;
 }
 
 /* --- time --- */
@@ -157,6 +187,16 @@ next_due(const StreamGroup *group, const WaitLink *w)
 		return due;
 	time = pending_next_time(&StrmArena, p, false, w->looked - Min(idle, w->looked));
 	return time < UINT64_MAX - idle ? Min(due, time + idle) : due;
+}
+
+/* The same for a token of the rate limit, and for the end of a pause.  g may be NULL. */
+static uint64
+limits_due(const SharedStream *ss, GroupShare *g, const StreamGroup *group, uint64 looked)
+{
+	Limited		limited = {ss, group, g, &group->options};
+	uint64		due = policy_has_limits(&group->options) ? strm_allowance_due(&limited) : 0;
+
+	return due > looked ? due : UINT64_MAX;
 }
 
 static WaitLink *
@@ -370,7 +410,12 @@ strm_share_alarm(SharedStream *ss, EngHandle h)
 			w->alarm = expire(ss, g);
 		group = group_of(ss, g);
 		if (group != NULL)
+		{
+			uint64		allowed = limits_due(ss, g, group, w->looked);
+
 			w->alarm = Min(w->alarm, next_due(group, w));
+			w->alarm = Min(w->alarm, allowed);
+		}
 		w->alarm = Min(w->alarm, strm_flight_due(g, w->looked));
 	}
 	if (w->woken)
@@ -383,10 +428,12 @@ strm_share_next_due(SharedStream *ss, const char *name, uint32 len, uint64 claim
 {
 	WaitLink	reader = {.claim = claim, .looked = looked};
 	const StreamGroup *group = group_find(&StrmArena, &ss->stream, name, len);
-	const GroupShare *g = strm_share(ss, name, len, false);
+	GroupShare *g = strm_share(ss, name, len, false);
 	uint64		due = group != NULL ? next_due(group, &reader) : UINT64_MAX;
+	uint64		allowed = group != NULL ? limits_due(ss, g, group, looked) : UINT64_MAX;
 
 	AssertLockedExclusive(ss);
+	due = Min(due, allowed);
 	return g != NULL ? Min(due, strm_flight_due(g, looked)) : due;
 }
 

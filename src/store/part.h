@@ -102,6 +102,8 @@ typedef struct GroupShare
 	Rax			released;		/* see released.h; empty: none */
 	uint32		released_steps; /* the cost of the last search in it */
 	KeyStats	key_stats;
+	Bucket		bucket;			/* of the rate limit (allowance.c), */
+	bool		bucket_lost;	/* unless it is unused since the database was loaded */
 	StreamId	isolated;		/* timed out, and was delivered alone by the last read; else 0-0 */
 	StreamId	new_from;
 	StreamId	gap_from;
@@ -224,6 +226,7 @@ typedef struct Flight
 	EngHandle	part;			/* that has it; 0: none */
 	bool		taken;			/* counted in the group's lag */
 	bool		purges;			/* the part removes the record, whose entry is gone */
+	bool		aside;			/* the part only parks it, or records its backoff */
 	uint32		attempts;		/* deliveries that were rolled back */
 	uint64		due;			/* without part: free from then on, ms */
 } Flight;
@@ -236,6 +239,9 @@ extern bool strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool t
 
 /* The same for a record that the part purges, which frees its lane at once. */
 extern bool strm_flight_purge(GroupShare *g, StreamId id, EngHandle part);
+
+/* The same for one that it parks, or whose backoff it records. */
+extern bool strm_flight_aside(GroupShare *g, StreamId id, EngHandle part, bool taken);
 
 /* Entries lo..hi are gone: forget attempts at them, in all groups. */
 extern void strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi);

@@ -59,6 +59,8 @@ strm_share(SharedStream *ss, const char *name, uint32 len, bool make)
 	g->self = h;
 	g->stream = ss->self;
 	g->next_due = PG_UINT64_MAX;
+	/* A transaction that sets a rate has made the share before. */
+	g->bucket_lost = group != NULL && group->options.rate.rate != 0;
 	g->name_len = len;
 	memcpy(g->name, name, len);
 	g->next = ss->shares;
@@ -330,6 +332,7 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 			strm_lanes_forget(g);
 			break;
 		case GOP_PAUSE:
+		case GOP_PAUSE_UNTIL:
 			g->soon_owned = 0;
 			break;
 		case GOP_SET:

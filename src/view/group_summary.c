@@ -13,6 +13,7 @@
 #include "utils/snapmgr.h"
 
 #include "shelf/away.h"
+#include "store/allowance.h"
 #include "view/jobs.h"
 #include "view/walk.h"
 
@@ -298,6 +299,7 @@ look_at_group(GroupTarget *gt, const GroupPend *gp, const Unseen *u, SeenWalk *w
 	v->retry = policy.retry;
 	v->max_deliveries = policy.max_deliveries;
 	v->options = policy.options;
+	v->paused = policy.options.paused || strm_pause_lasts(&policy.options);
 	v->dead_letter_len = policy.dead_letter_len;
 	if (policy.dead_letter_len > 0)
 		memcpy(copy->dead_letter, policy.dead_letter, policy.dead_letter_len);

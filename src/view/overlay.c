@@ -58,7 +58,7 @@ forget_contents(GroupPend *gp)
 	gp->consumer_index = NULL;
 	gp->any_dropped = false;
 	gp->nconsumers = gp->consumers_cap = 0;
-	gp->policy_set = gp->pause_set = false;
+	gp->policy_set = gp->pause_set = gp->until_set = false;
 	gp->skipped = STREAMID_MIN;
 	gp->lowered = STREAMID_MAX;
 	gp->read_set = false;
@@ -297,7 +297,7 @@ static void
 lay_policy(GroupPend *gp, const Gop *op)
 {
 	gp->policy_set = true;
-	gp->pause_set = false;
+	gp->pause_set = gp->until_set = false;
 	(void) policy_read(&gp->policy.options, op->more, op->more_len);
 	gp->policy.in_order = (op->flags & GOP_IN_ORDER) != 0;
 	gp->policy.retry = op->retry;
@@ -419,6 +419,10 @@ lay_over(const Pend *p, GroupPend *gp, const Gop *op)
 			gp->pause_set = true;
 			gp->paused = (op->flags & GOP_PAUSED) != 0;
 			break;
+		case GOP_PAUSE_UNTIL:
+			gp->until_set = true;
+			gp->paused_until = op->time;
+			break;
 	}
 }
 
@@ -427,7 +431,8 @@ static void
 note_undo(Pend *p, GroupPend *gp, const Gop *op)
 {
 	bool		works = op->kind == GOP_CONSUMER || op->kind == GOP_DELIVER || op->kind == GOP_SET ||
-		op->kind == GOP_ACK || op->kind == GOP_REASON || op->kind == GOP_PAUSE;
+		op->kind == GOP_ACK || op->kind == GOP_REASON || op->kind == GOP_PAUSE ||
+		op->kind == GOP_PAUSE_UNTIL;
 	OpUndo	   *u;
 
 	gp->undoable = false;
@@ -650,6 +655,8 @@ overlay_policy(const StreamGroup *base, const GroupPend *gp, GroupPolicy *policy
 		*policy = (GroupPolicy) {.in_order = true};
 	if (gp != NULL && gp->pause_set)
 		policy->options.paused = gp->paused;
+	if (gp != NULL && gp->until_set)
+		policy->options.paused_until = gp->paused_until;
 }
 
 OwnRecord *

@@ -11,6 +11,7 @@
 #include "miscadmin.h"
 
 #include "shelf/away.h"
+#include "store/allowance.h"
 #include "view/stalls.h"
 #include "view/walk.h"
 
@@ -62,6 +63,11 @@ check_pause(Inquiry *q)
 {
 	if (q->v->options.paused)
 		NOTE(q, STALL_PAUSED, "The group is paused until it is resumed.");
+	else if (q->v->paused)
+	{
+		NOTE(q, STALL_PAUSED, "The group is paused by paused_until.");
+		q->stalls[STALL_PAUSED].until = q->v->options.paused_until;
+	}
 }
 
 /* A consumer that holds an entry may be busy with it until the visibility timeout. */
@@ -162,6 +168,39 @@ check_breaker(Inquiry *q)
 		NOTE(q, STALL_BREAKER,
 			 "At least %d jobs have failed. New jobs wait until their backoff is over.",
 			 FAILED_MAX);
+}
+
+/* At a high rate the bucket is hardly ever empty, so it counts as that within this time. */
+#define NEARLY_EMPTY_MS		100
+
+static void
+check_rate(Inquiry *q)
+{
+	const RateLimit *limit = &q->v->options.rate;
+	PolicyOptions only_rate = {.rate = *limit};
+	Limited		limited = {q->ss, q->group, q->share, &only_rate};
+	uint64		tokens = strm_rate_tokens(&limited);
+
+	if (tokens > (uint64) limit->rate * NEARLY_EMPTY_MS / rate_period(limit) ||
+		tokens >= rate_burst(limit))
+		return;
+	NOTE(q, STALL_RATE, "The group has used its rate of %u per " UINT64_FORMAT " ms.",
+		 limit->rate, (uint64) rate_period(limit));
+	if (tokens == 0)
+		q->stalls[STALL_RATE].until = strm_clock_shown(strm_allowance_due(&limited));
+}
+
+static void
+check_max_active(Inquiry *q)
+{
+	Limited		limited = {q->ss, q->group, q->share, &q->v->options};
+	uint64		active = strm_active_count(&limited);
+	bool		held_for_good = q->v->retry == 0 && q->v->pending > q->v->released;
+
+	if (active >= q->v->options.max_active)
+		NOTE(q, STALL_MAX_ACTIVE, "Active jobs: " UINT64_FORMAT " of %u.%s", active,
+			 q->v->options.max_active,
+			 held_for_good ? " Without the option retry, a dead consumer keeps its slots." : "");
 }
 
 /* --- per-key FIFO --- */
@@ -313,6 +352,10 @@ strm_group_stalls(GroupTarget *gt, const GroupView *v, const JobCounts *counts, 
 	check_consumers(&q);
 	check_transactions(&q);
 	check_breaker(&q);
+	if (v->options.rate.rate != 0)
+		check_rate(&q);
+	if (v->options.max_active != 0)
+		check_max_active(&q);
 	strm_unlock(q.ss);
 	if (v->options.order_key.len > 0)
 		check_keys(&q);

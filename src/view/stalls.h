@@ -14,6 +14,8 @@ typedef enum StallReason
 	STALL_TRANSACTION,
 	STALL_BREAKER,
 	STALL_KEY,
+	STALL_RATE,
+	STALL_MAX_ACTIVE,
 	STALL_REASONS
 } StallReason;
 
@@ -23,7 +25,7 @@ typedef struct Stall
 {
 	char		detail[STALL_DETAIL_SIZE];	/* empty: the reason does not apply */
 	int			pid;			/* of the session that causes it; 0: none, or unknown */
-	uint64		until;			/* when it ends by itself, by the groups' clock; 0: unknown */
+	uint64		until;			/* when it ends by itself, in Unix ms; 0: unknown */
 } Stall;
 
 /* Fill in stalls[STALL_REASONS] for a group that strm_queue_view has described. */

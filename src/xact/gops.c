@@ -322,7 +322,7 @@ bool
 gops_pause(const Pend *p)
 {
 	for (int i = 0; i < p->ngops; i++)
-		if (p->gops[i].kind == GOP_PAUSE)
+		if (p->gops[i].kind == GOP_PAUSE || p->gops[i].kind == GOP_PAUSE_UNTIL)
 			return true;
 	return false;
 }

@@ -67,6 +67,8 @@ typedef struct GroupPend
 	GroupPolicy policy;
 	bool		pause_set;		/* whatever the policy says: */
 	bool		paused;
+	bool		until_set;		/* likewise: */
+	uint64		paused_until;
 	uint64		delivered;
 	uint64		redelivered;
 	uint64		acked;

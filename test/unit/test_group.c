@@ -345,6 +345,9 @@ model_apply(Model *m, const Op *op)
 		case GOP_PAUSE:
 			g->policy.options.paused = (op->g.flags & GOP_PAUSED) != 0;
 			break;
+		case GOP_PAUSE_UNTIL:
+			g->policy.options.paused_until = op->g.time;
+			break;
 		case GOP_CONSUMER:
 			break;
 		case GOP_DELCONSUMER:
@@ -412,6 +415,10 @@ check_group(Model *m, int gi)
 	CHECK_EQ(g->in_order, mg->in_order);
 	CHECK_EQ(g->options.consumer_ttl, mg->policy.options.consumer_ttl);
 	CHECK_EQ(g->options.paused, mg->policy.options.paused);
+	CHECK_EQ(g->options.paused_until, mg->policy.options.paused_until);
+	CHECK_MEM(&g->options.rate, &mg->policy.options.rate, sizeof(RateLimit));
+	CHECK_EQ(g->options.max_active, mg->policy.options.max_active);
+	CHECK_EQ(g->options.jitter, mg->policy.options.jitter);
 	CHECK_EQ(g->options.backoff.n, mg->policy.options.backoff.n);
 	CHECK_EQ(g->options.order_key.len, mg->policy.options.order_key.len);
 	CHECK_EQ(memcmp(g->options.backoff.ms, mg->policy.options.backoff.ms, 4 * g->options.backoff.n), 0);
@@ -706,6 +713,10 @@ make_op(Model *m, Op *op)
 				for (uint32_t i = 0; i < policy.options.backoff.n; i++)
 					policy.options.backoff.ms[i] = (uint32_t) unit_below(UINT32_MAX);
 				policy.options.consumer_ttl = unit_below(3) * 1000;
+				policy.options.paused_until = unit_below(3) * 1000;
+				policy.options.rate = (RateLimit) {(uint32_t) unit_below(3), (uint32_t) unit_below(3), unit_below(3)};
+				policy.options.max_active = (uint32_t) unit_below(3);
+				policy.options.jitter = (uint32_t) unit_below(3) * JITTER_ONE / 2;
 				policy.options.order_key.len = (uint32_t) unit_below(ORDER_KEY_MAX + 1);
 				memset(policy.options.order_key.name, 'k', policy.options.order_key.len);
 				op->g.flags |= GOP_MORE;
@@ -751,8 +762,11 @@ make_op(Model *m, Op *op)
 			make_records(m, op);
 			break;
 		case 13:
-			op_start(op, GOP_PAUSE, group, -1);
-			op->g.flags = unit_one_in(2) ? GOP_PAUSED : 0;
+			op_start(op, unit_one_in(2) ? GOP_PAUSE : GOP_PAUSE_UNTIL, group, -1);
+			if (op->g.kind == GOP_PAUSE)
+				op->g.flags = unit_one_in(2) ? GOP_PAUSED : 0;
+			else
+				op->g.time = unit_below(3) * 1000;
 			break;
 		default:
 			op_start(op, GOP_DELIVER, group, consumer);
@@ -1587,6 +1601,10 @@ test_refused(void)
 	MORE(2, 1, 0, 0);
 	MORE(2, 0, 0, 2, 0, 0);		/* twice, wrong order, unknown */
 	MORE(2, 0, 0, 1, 4, 0, 1, 2, 3, 4);
+	MORE(6, 8, 0, 0, 0, 0, 0, 0, 0, 0, 1);	/* limits out of range, or cut */
+	MORE(7, 4, 0, 1, 0, 0, 0);
+	MORE(8, 4, 0, 0, 0, 0, 0);
+	MORE(9, 4, 0, 0, 0, 0, 1);
 	MORE(99, 0, 0);
 #undef MORE
 #undef REFUSED
