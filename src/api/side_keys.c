@@ -16,6 +16,7 @@
 #include "api/fetch.h"
 #include "api/side_keys.h"
 #include "heap/side_table.h"
+#include "store/preserve.h"
 
 #define SWEEP_KEYS	10
 
@@ -90,7 +91,7 @@ admit_store(KeyArg key)
 static bool
 is_expired(const SideRow *head)
 {
-	return head->expires != 0 && head->expires <= api_expiry_clock();
+	return head->expires != 0 && !strm_preserve && head->expires <= api_expiry_clock();
 }
 
 /* Read the head of a live key without locking it. */
@@ -147,7 +148,8 @@ create_key(const SideTable *table, const SideRow *head)
 	CHECK_FOR_INTERRUPTS();
 	if (!side_create(table, head))
 		return false;
-	side_sweep(table, api_expiry_clock(), SWEEP_KEYS);
+	if (!strm_preserve)
+		side_sweep(table, api_expiry_clock(), SWEEP_KEYS);
 	return true;
 }
 

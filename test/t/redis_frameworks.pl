@@ -74,9 +74,9 @@ subtest 'redis_exporter' => sub {
 
 subtest 'packed JSON' => sub {
 	my $messages = q{[
-		{"paid": false, "coupon": null, "user": {"id": 7}, "zip": "12345", "n": -1.5e3, "s": "null"},
+		{"paid": false, "coupon": null, "user": {"id": 7}, "zip": "12345", "n": -1.5e3},
 		{"a": "true", "b": "[x", "c": "007", "d": " 1", "e": "1\n", "f": "",
-		 "g": "NaN", "h": "\"q\""},
+		 "s": "null", "g": "NaN", "h": "\"q\""},
 		{"tags": [], "z\u00fc": "1\u0661"}, {}, [1, "2"], "text", 7, null]};
 	my $check = <<'PYTHON';
 import sys, psycopg, redis
@@ -108,7 +108,8 @@ subtest 'a database that is not UTF-8' => sub {
 	$node->safe_psql('postgres',
 		q{CREATE DATABASE latin TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'});
 	$node->safe_psql('latin', q{CREATE EXTENSION stream;
-		GRANT EXECUTE ON PROCEDURE stream.redis_serve TO app; GRANT INSERT ON stream.streams TO app});
+		GRANT EXECUTE ON PROCEDURE stream.redis_serve TO app;
+		GRANT INSERT ON stream.streams TO app});
 	$client->call(qw(SELECT 1));
 	is($client->info('server_encoding'), 'LATIN1', 'INFO names the encoding');
 	like(slurp_file($node->logfile), $warning, 'and the log has a warning');

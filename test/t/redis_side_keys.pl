@@ -64,7 +64,7 @@ sub rows
 
 subtest 'privileges' => sub {
 	is(ask($app, 'SET k mine'), 'OK', 'a role writes a key');
-	is(ask($shop, 'GET k', 'EXISTS k', 'DEL k', 'ZADD k 1 m'), 'nil, 0, 0, 1', 'and so does another');
+	is(ask($shop, 'GET k', 'EXISTS k', 'DEL k', 'ZADD k 1 m'), 'nil, 0, 0, 1', 'so does another');
 	is(ask($app, 'GET k'), 'mine', 'each has its own');
 	is(sqlstate($node, 'SET ROLE app; TABLE stream.redis_keys'), '42501', 'the table is closed');
 	sql('REVOKE INSERT ON stream.streams FROM shop');
@@ -108,12 +108,24 @@ subtest 'polling is free' => sub {
 		'these commands take no transaction ID');
 };
 
+# The expired key "lease" shows when the setting has arrived.
+sub preserve
+{
+	my ($value) = @_;
+
+	sql("ALTER SYSTEM SET stream.preserve = $value; SELECT pg_reload_conf()");
+	return wait_for { (ask($app, 'EXISTS lease') ? 'on' : 'off') eq $value } 'the reload';
+}
+
 subtest 'expiry' => sub {
 	ask($app, (map { ("HSET old$_ a 1 b 2") } 1 .. 25), 'SET lease a');
 	ask($app, map { "PEXPIRE $_ 50" } (map { "old$_" } 1 .. 25), 'lease');
 	wait_for { ask($app, 'EXISTS lease') eq '0' } 'the deadline';
 	is(ask($app, 'HGETALL old1', 'TTL old1', 'PERSIST old1', 'GET old1', "$release lease a"),
 		', -2, 0, nil, 0', 'an expired key is missing');
+	preserve('on');
+	is(ask($app, 'SET kept v', 'HGETALL old1'), 'OK, a 1 b 2', 'except under stream.preserve');
+	preserve('off');
 	is(ask($app, 'SET lease b NX', 'HSET old25 c 3', 'HGETALL old25', 'TTL old25'),
 		'OK, 1, c 3, -1', 'its name starts afresh');
 	ask($app, 'SET new v');
@@ -227,7 +239,7 @@ subtest 'a follower' => sub {
 	  for 'SET s v', 'ZPOPMIN z', 'DEL h', 'EXPIRE s 1', "$release s v", 'FLUSHDB';
 	like(ask(client_of(2), 'SET s v'), qr/^-ERR .* follows another/, 'and so does the follower');
 	switch_over($source, $target);
-	is(ask(client_of(2), @reads, 'EXISTS t', 'HSET h a 6'), "$contents, 0, 0", 'until its promotion');
+	is(ask(client_of(2), @reads, 'EXISTS t', 'HSET h a 6'), "$contents, 0, 0", 'until promoted');
 	sql('CALL stream.unfence()');
 };
 
@@ -254,11 +266,12 @@ subtest 'before ALTER EXTENSION UPDATE' => sub {
 	$other->safe_psql('postgres', 'CREATE DATABASE old');
 	run_in([ $other, 'old' ], q{CREATE EXTENSION stream VERSION '0.1.0';
 		ALTER EXTENSION stream UPDATE TO '0.3.0';
-		GRANT EXECUTE ON PROCEDURE stream.redis_serve TO app; GRANT INSERT ON stream.streams TO app});
+		GRANT EXECUTE ON PROCEDURE stream.redis_serve TO app;
+		GRANT INSERT ON stream.streams TO app});
 	my $client = client_of(3);
 
 	is(ask($client, 'GET k', 'DEL k', 'TTL k', 'FLUSHDB', 'SET k v'),
-		'nil, 0, -2, OK, -ERR side keys need ALTER EXTENSION stream UPDATE', 'all keys are missing');
+		'nil, 0, -2, OK, -ERR side keys need ALTER EXTENSION stream UPDATE', 'there are none');
 	run_in([ $other, 'old' ], 'ALTER EXTENSION stream UPDATE');
 	is(ask($client, 'SET k v', 'GET k'), 'OK, v', 'the update needs no new connection');
 };
