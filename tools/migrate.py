@@ -24,6 +24,8 @@ IN_USE = "the source is still in use; stop its clients and repeat"
 PAGE_ENTRIES = 1000
 PAGE_BYTES = 2 << 20
 PENDING_PAGE = 200
+NAME_BYTES = 512
+IDMP_DEFAULTS = (100, 100)  # seconds and entries
 PROGRESS_SECONDS = 0.2 if sys.stderr.isatty() else 5
 
 Argument = bytes | str | int
@@ -61,6 +63,10 @@ def show(name: bytes) -> str:
     return repr(name.decode(errors="backslashreplace"))
 
 
+def left_behind(key: bytes, what: str) -> None:
+    print(f"{show(key)}: stays behind: {what}", file=sys.stderr)
+
+
 def batches(items: Iterator[Item], size: int) -> Iterator[list[Item]]:
     while batch := list(itertools.islice(items, size)):
         yield batch
@@ -93,6 +99,12 @@ class Server:
         info = dict(line.split(":", 1) for line in lines if ":" in line)
         self.version = tuple(int(part) for part in info["redis_version"].split(".")[:2])
         self.is_postgresql = info.get("server_name") == "postgresql"
+        self.encoding = info.get("server_encoding", "UTF8")
+
+    def accepts_name(self, name: bytes) -> bool:
+        """Of a group or consumer. PostgreSQL needs text."""
+        is_text = self.encoding != "UTF8" or name.decode(errors="ignore").encode() == name
+        return not self.is_postgresql or len(name) <= NAME_BYTES and b"\0" not in name and is_text
 
     def call(self, *command: Argument) -> Any:
         return self.client.execute_command(*command)
@@ -103,14 +115,15 @@ class Server:
             pipeline.execute_command(*command)
         return list(pipeline.execute())
 
-    def streams(self, pattern: str) -> list[bytes]:
-        keys: set[bytes] = set()
+    def types(self, pattern: str) -> dict[bytes, bytes]:
+        """The keys that match, in order, with their types."""
+        keys: dict[bytes, bytes] = {}
         cursor = b"0"
         while True:
             cursor, page = self.call("SCAN", cursor, "MATCH", pattern, "COUNT", 1000)
-            keys.update(key for key in page if self.call("TYPE", key) == b"stream")
+            keys.update((key, self.call("TYPE", key)) for key in page)
             if cursor == b"0":
-                return sorted(keys)
+                return dict(sorted(keys.items()))
 
     def info(self, key: bytes) -> Info:
         return as_dict(self.call("XINFO", "STREAM", key))
@@ -118,6 +131,9 @@ class Server:
     def groups(self, key: bytes) -> dict[bytes, Info]:
         groups = map(as_dict, self.call("XINFO", "GROUPS", key))
         return {group[b"name"]: group for group in groups}
+
+    def consumers(self, key: bytes, group: bytes) -> list[bytes]:
+        return [as_dict(row)[b"name"] for row in self.call("XINFO", "CONSUMERS", key, group)]
 
     def pages(self, key: bytes, after: bytes) -> Iterator[list[Entry]]:
         """Uses XREAD, because XRANGE could pass an entry that PostgreSQL has yet to commit."""
@@ -281,6 +297,43 @@ class Migration:
             command += ["ENTRIESADDED", info[b"entries-added"],
                         "MAXDELETEDID", info[b"max-deleted-entry-id"]]
         self.target.call(*command)
+        self.copy_settings(info)
+
+    def copy_settings(self, info: Info) -> None:
+        """The port omits them while they have their defaults."""
+        duration, size = (info.get(name, default) for name, default
+                          in zip((b"idmp-duration", b"idmp-maxsize"), IDMP_DEFAULTS))
+        if self.target.version >= (8, 6) and self.source.version >= (8, 6):
+            self.target.call("XCFGSET", self.key, "IDMP-DURATION", duration, "IDMP-MAXSIZE", size)
+        elif (duration, size) != IDMP_DEFAULTS:
+            left_behind(self.key, "the settings of XCFGSET, which needs Redis 8.6")
+
+    def check(self) -> None:
+        """Refuses the names that the target would, and reports what does not move."""
+        for group in self.source.groups(self.key):
+            for name in [group, *self.source.consumers(self.key, group)]:
+                if not self.target.accepts_name(name):
+                    raise MigrationError(
+                        f"the group or consumer {show(name[:NAME_BYTES])} cannot move: names "
+                        f"must be text of up to {NAME_BYTES} bytes")
+        if tracked := self.source.info(self.key).get(b"iids-tracked"):
+            left_behind(self.key, f"{tracked:,} idempotency keys")
+        if self.source.call("TYPE", self.key + b"__queue") == b"zset":
+            left_behind(self.key, f"Symfony's delayed messages in {show(self.key + b'__queue')}")
+        if self.source.is_postgresql:
+            left_behind(self.key, "any policies, retention, privileges and delayed entries")
+
+    def forecast(self) -> None:
+        """What --finish would find only during the downtime."""
+        self.copy_settings(self.source.info(self.key))
+        for name in self.source.groups(self.key):
+            deleted = 0
+            for page in self.source.pending_pages(self.key, name):
+                reads = [("XRANGE", self.key, row[0], row[0]) for row in page]
+                deleted += self.source.transaction(reads).count([])
+            if deleted:
+                left_behind(self.key, f"{deleted:,} pending ids of {show(name)}, whose entries "
+                            "are deleted")
 
     def refuse_gaps(self, group: Info) -> None:
         """A rolled-back delivery leaves entries below the cursor that no command lists."""
@@ -308,10 +361,9 @@ class Migration:
         if self.target.version >= (7, 0) and group.get(b"entries-read") is not None:
             command += ["ENTRIESREAD", group[b"entries-read"]]
         self.target.call(*command)
-        consumers = map(as_dict, self.source.call("XINFO", "CONSUMERS", self.key, name))
-        for batch in batches(consumers, PENDING_PAGE):
+        for batch in batches(iter(self.source.consumers(self.key, name)), PENDING_PAGE):
             self.target.transaction(
-                [("XGROUP", "CREATECONSUMER", self.key, name, c[b"name"]) for c in batch])
+                [("XGROUP", "CREATECONSUMER", self.key, name, consumer) for consumer in batch])
         progress = Progress(self.key, f"pending in {show(name)}", 0, group[b"pending"])
         for page in self.source.pending_pages(self.key, name):
             self.target.transaction(list(self.claims(name, page)))
@@ -348,10 +400,12 @@ class Migration:
     def run(self, finish: bool) -> str:
         if not self.begin():
             return "already moved"
+        self.check()
         if finish:
             self.finish()
             return "moved"
         self.copy_entries()
+        self.forecast()
         return "copied; stop the clients and repeat with --finish"
 
 
@@ -369,13 +423,20 @@ def main() -> int:
     try:
         source, target = Server(args.source), Server(args.target)
         keys = [key.encode(errors="surrogateescape") for key in args.keys]
-        keys += source.streams(args.match) if args.match is not None else []
+        for key, kind in source.types(args.match).items() if args.match is not None else []:
+            if kind == b"stream":
+                keys.append(key)
+            elif kind != b"none":
+                left_behind(key, f"a {kind.decode()}, not a stream")
     except (redis.RedisError, ValueError) as error:
         sys.exit(f"error: {error}")
     if target.version < (6, 2):
         sys.exit("error: the target must be Redis 6.2 or later")
     if not keys:
         sys.exit("error: no stream matches")
+    if target.encoding not in ("UTF8", "SQL_ASCII"):
+        print(f"warning: the target's encoding is {target.encoding}, so SQL will see UTF-8 text "
+              "garbled", file=sys.stderr)
 
     failed = False
     for key in keys:
