@@ -94,3 +94,27 @@ class RedisClient:
             fields = json.dumps(dict(zip(items[::2], items[1::2])))
             self.execute(f"CALL settle_once('{entry_id}', '{fields}')")
         self.all_at_once([("XACK", "redis", "workers", entry_id) for entry_id, _ in entries])
+
+    def hold_lock(self) -> None:
+        """The lock has no timeout.  After a kill, its holder recognizes it by the token."""
+        lock = self.redis.lock("lock", thread_local=False)
+        if self.redis.get("lock") == self.consumer:
+            lock.local.token = self.consumer
+        elif not lock.acquire(blocking=False, token=self.consumer):
+            return
+        self.execute(f"CALL enter_lock('{self.consumer}')")
+        self.execute("UPDATE redis_lock SET holder = NULL")
+        lock.release()
+
+    def schedule(self) -> None:
+        members = {uuid.uuid4().hex: self.random.randrange(3) for _ in range(3)}
+        self.redis.zadd("due", members, nx=True)
+        rows = ", ".join(f"('{member}')" for member in members)
+        self.execute(f"INSERT INTO redis_scheduled VALUES {rows}")
+
+    def pop(self) -> None:
+        attempt = uuid.uuid4().hex
+        self.execute(f"INSERT INTO redis_popping VALUES ('{attempt}')")
+        members = ",".join(member for member, _ in self.redis.zpopmin("due"))
+        self.execute(f"""WITH done AS (DELETE FROM redis_popping WHERE attempt = '{attempt}')
+                         INSERT INTO redis_popped SELECT unnest('{{{members}}}'::text[])""")
