@@ -22,13 +22,16 @@ REDIS_URL = f"unix://{SOCKET}?db=0"
 BACK_URL = f"unix://{SOCKET}?db=1"
 PORT_URL = f"redis://app:secret@127.0.0.1:{PORT}"
 
+# Newer versions of redis-py strip the code OOM from this error.
+FULL = "command not allowed when used memory"
+
 # Lengths at which a listpack changes its encoding, or Redis' versions differ.
 EDGE_LENGTHS = [63, 64, 4095, 4096, 16377, 16378, 16379]
 EDGE_NUMBERS = [0, -1, 127, 128, -4096, 4096, 2**31, -2**63, 2**63 - 1, 2**63, "007", "+1", "-0"]
 
 
 def connect(url):
-    client = redis.Redis.from_url(url)
+    client = redis.Redis.from_url(url, **({"protocol": 2} if redis.VERSION >= (5,) else {}))
     client.response_callbacks.clear()
     return client.execute_command
 
@@ -226,6 +229,36 @@ class Moves(unittest.TestCase):
             target("XADD", self.key, "*", "new", 1)
             self.assert_script(*urls, self.key, "--finish", status=1, says="another stream")
 
+    def test_script_names_what_stays_behind(self):
+        for n in 1, 2:
+            old("XADD", self.key, n, "n", n)
+        old("XGROUP", "CREATE", self.key, "g", 0)
+        old("XREADGROUP", "GROUP", "g", "c", "STREAMS", self.key, ">")
+        old("XDEL", self.key, "1-0")
+        old("ZADD", self.key + "__queue", 1, "later")
+        old("SET", self.key + ":lock", 1)
+        run = self.assert_script(REDIS_URL, PORT_URL, "--match", self.key + "*", says="copied")
+        for text in ":lock': stays behind: a string", "delayed messages", "1 pending ids of 'g'":
+            self.assertIn(text, run.stderr)
+        for name in b"\xff", b"a\0", b"x" * 513:
+            old("XGROUP", "CREATECONSUMER", self.key, "g", name)
+            self.assert_script(REDIS_URL, PORT_URL, self.key, status=1, says="cannot move")
+            old("XGROUP", "DELCONSUMER", self.key, "g", name)
+
+    def test_script_keeps_settings(self):
+        port("XADD", self.key, "IDMP", "p", 1, "*", "n", 1)
+        port("XCFGSET", self.key, "IDMP-DURATION", 900, "IDMP-MAXSIZE", 7)
+        port("XADD", self.key, "IDMP", "p", 2, "*", "n", 2)
+        run = self.assert_script(PORT_URL, REDIS_URL, self.key, says="idempotency keys")
+        if VERSION < (8, 6):
+            self.assertIn("stays behind: the settings of XCFGSET", run.stderr)
+            return
+        self.assert_script(PORT_URL, REDIS_URL, self.key, "--finish")
+        port("DEL", self.key)
+        self.assert_script(REDIS_URL, PORT_URL, self.key, "--finish")
+        info = as_dict(port("XINFO", "STREAM", self.key))
+        self.assertEqual((info[b"idmp-duration"], info[b"idmp-maxsize"]), (900, 7))
+
     def test_script_resumes_beyond_memory(self):
         """The stream is larger than stream.memory, and the script is killed on the way."""
         for n in range(1, 3001):
@@ -244,9 +277,9 @@ class Moves(unittest.TestCase):
         """The port refuses one entry of a page.  A deletion then hides that one is missing."""
         for n in range(1, 6):
             old("XADD", self.key, f"{n}-0", "data", b"x" * (20_000_000 if n == 4 else 1))
-        self.assert_script(REDIS_URL, PORT_URL, self.key, status=1, says="OOM")
+        self.assert_script(REDIS_URL, PORT_URL, self.key, status=1, says=FULL)
         old("XDEL", self.key, "2-0")
-        self.assert_script(REDIS_URL, PORT_URL, self.key, "--finish", status=1, says="OOM")
+        self.assert_script(REDIS_URL, PORT_URL, self.key, "--finish", status=1, says=FULL)
         old("XDEL", self.key, "4-0")
         self.assert_script(REDIS_URL, PORT_URL, self.key, "--finish")
         self.assertEqual(state(port, self.key), state(old, self.key))
