@@ -413,7 +413,7 @@ COMMENT ON PROCEDURE stream.compact IS
 REVOKE EXECUTE ON PROCEDURE stream.compact FROM PUBLIC;
 
 CREATE FUNCTION stream.xexport(key stream.stream) RETURNS bytea
-    AS 'MODULE_PATHNAME', 'stream_xexport' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+    AS 'MODULE_PATHNAME', 'stream_xexport' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.xexport IS
     'Serializes a stream with its groups, options and delayed entries.';
 
