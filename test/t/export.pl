@@ -65,6 +65,14 @@ like(($node->psql('postgres', q{SELECT length(xdump('orders'))}))[2],
 is(($node->psql('postgres', q{SELECT xcreate('plain'); SELECT xdump('plain')}))[2], '',
 	'and only then');
 
+is( ask($node, q{
+		CREATE TABLE numbers AS SELECT generate_series(1, 10) AS n;
+		SET client_min_messages = error;
+		SET parallel_setup_cost = 0; SET parallel_tuple_cost = 0;
+		SET min_parallel_table_scan_size = 0;
+		SELECT length(xexport('orders')) > length(xdump('orders')) FROM numbers WHERE n = 1}),
+	't', 'both run in the leader of a parallel query');
+
 # --- refusals ---
 
 ask($node, q{

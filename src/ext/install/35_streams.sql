@@ -39,7 +39,7 @@ CREATE FUNCTION stream.xpersist(key stream.stream) RETURNS boolean
 COMMENT ON FUNCTION stream.xpersist IS 'Removes the time to live of a stream.';
 
 CREATE FUNCTION stream.xexport(key stream.stream) RETURNS bytea
-    AS 'MODULE_PATHNAME', 'stream_xexport' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+    AS 'MODULE_PATHNAME', 'stream_xexport' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.xexport IS
     'Serializes a stream with its groups, options and delayed entries.';
 
