@@ -177,6 +177,7 @@ named_batch(Batch *b, const StreamId *ids, int at, int end, const Named *named)
 		if (strm_flight_get(b->g, ids[at], &f) && f.part != 0 && f.part != b->p->part)
 		{
 			b->wait = strm_part_waitfor(b->p->ss, STRM_PTR(Part, f.part));
+			b->wait_is_commit = STRM_PTR(Part, f.part)->numbered;
 			break;
 		}
 		has = seen_record(b->gt, b->gp, b->base, b->g, ids[at], &r);
@@ -235,7 +236,9 @@ named_all(GroupTarget *gt, const StreamId *ids, int n, const Named *named)
 		if (named->reason != NULL)
 			note_reason(&b, named->reason, named->reason_len);
 		taken += b.n[0][0] + b.n[0][1];
-		if (TransactionIdIsValid(b.wait))
+		if (b.wait_is_commit)
+			strm_wait_holder(b.wait);
+		else if (TransactionIdIsValid(b.wait))
 			strm_wait_for_open(b.wait);
 		batch_end(&b);
 		CHECK_FOR_INTERRUPTS();

@@ -34,6 +34,7 @@ typedef struct Batch
 	bool		limits_read;	/* by a claim, under this holding of the lock */
 	uint32		later;			/* of the record decided on: ms after the op's time */
 	TransactionId wait;
+	bool		wait_is_commit; /* that transaction has begun to commit */
 	GopRecord  *record[3][2];	/* [verdict - TAKE][ours] */
 	uint32		n[3][2];
 } Batch;
