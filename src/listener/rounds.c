@@ -7,7 +7,7 @@
  * together, as a *round*, which is one transaction (resp/batch.c):
  *
  * 1. A client joins the queue of its role and database for writes, or that for reads.
- * 2. When the queue's last round has ended, its first client asks for a turn as the *leader*.
+ * 2. When the queue's next round is due, its first client asks for a turn as the *leader*.
  * 3. The turn takes the input of the leader, and of the others whose login is the same.
  * 4. After the commit, each gets its replies.  One whose first command was not answered, because
  *	  it would wait or is not short, gets a turn of its own.
@@ -46,6 +46,7 @@ struct RoundQueue
 	int			length;
 	bool		has_leader;
 	int			running;
+	int			started_with;	/* clients in the last round */
 	int64_t		started_at;
 	int64_t		crowded_until;
 };
@@ -179,6 +180,15 @@ rounds_leave(Client *client)
 	client->leads = NULL;
 }
 
+/* Writers need not wait for the last round's flush if they make up as large a round. */
+static int64_t
+next_round_at(const RoundQueue *queue)
+{
+	if (queue->running == 0 || (queue->writes && queue->length >= queue->started_with))
+		return now;
+	return queue->started_at + OVERTAKE_MS;
+}
+
 void
 rounds_schedule(void)
 {
@@ -189,8 +199,8 @@ rounds_schedule(void)
 		next = TAILQ_NEXT(queue, link);
 		if (queue->has_leader || queue->running == RUNNING_MAX)
 			continue;
-		if (queue->length > 0 && queue->running > 0 && queue->started_at + OVERTAKE_MS > now)
-			event_wake_at(queue->started_at + OVERTAKE_MS);
+		if (queue->length > 0 && next_round_at(queue) > now)
+			event_wake_at(next_round_at(queue));
 		else if (queue->length > 0)
 		{
 			Client	   *leader = take_first(queue);
@@ -271,6 +281,7 @@ rounds_start(Backend *backend, TurnStart *start, Buffer *inputs)
 		start->round_clients++;
 		put_input(inputs, client);
 	}
+	queue->started_with = (int) start->round_clients;
 	if (start->round_clients >= CROWD)
 		queue->crowded_until = now + CROWDED_MS;
 	rounds_leave(leader);
