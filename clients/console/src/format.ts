@@ -25,7 +25,8 @@ export function duration(ms: number): string {
 	if (s < 60) return `${s} s`;
 	if (s < 3600) return `${Math.floor(s / 60)} min`;
 	if (s < 86400) return both(Math.floor(s / 60), 60, 'h', 'min');
-	return both(Math.floor(s / 3600), 24, 'd', 'h');
+	if (s < 731 * 86400) return both(Math.floor(s / 3600), 24, 'd', 'h');
+	return `${number(Math.floor(s / 86400 / 365.25))} years`;
 }
 
 /** Ids and due times can lie beyond the range of Date. */
