@@ -23,6 +23,7 @@ import psycopg2
 import psycopg2.extras
 import redis
 
+from library_workers import LibraryWorkers
 from redis_clients import RedisClient
 
 ISOLATION_LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
@@ -69,6 +70,7 @@ class Session(threading.Thread):
         self.stopping = threading.Event()
         self.connection = None
         self.redis_client = RedisClient(self, self.execute, STUCK_SECONDS)
+        self.library_workers = LibraryWorkers(self)
         self.in_doubt = False       # may have left a prepared transaction
 
     def connect(self) -> None:
@@ -167,6 +169,8 @@ class Session(threading.Thread):
                     return
             elif action["mode"] == "abandoned":
                 self.abandon(statement)
+            elif action["mode"] == "library":
+                self.library_workers.supervise()
             elif action["mode"] == "redis":
                 getattr(self.redis_client, statement)()
             else:
@@ -223,6 +227,7 @@ class Session(threading.Thread):
                 self.connection = None
                 self.in_doubt = True        # a failover can also lose a COMMIT PREPARED
                 time.sleep(0.2)
+        self.library_workers.stop()
         if self.connection is not None:
             self.connection.close()
 

@@ -29,12 +29,13 @@ INSERT INTO client VALUES
 --	notified	the same, and then the session waits for a notification
 --	abandoned	another connection runs it and is closed if it waits; CALL after_abandoning follows
 --	redis		the statement names a method of redis_clients.py
+--	library		library_workers.py keeps the worker libraries running
 CREATE TABLE action (
 	client text NOT NULL REFERENCES client,
 	weight int NOT NULL,
 	statement text NOT NULL,
 	mode text NOT NULL DEFAULT 'transaction'
-		CHECK (mode IN ('transaction', 'autocommit', 'notified', 'abandoned', 'redis')),
+		CHECK (mode IN ('transaction', 'autocommit', 'notified', 'abandoned', 'redis', 'library')),
 	allowed_errors text[] NOT NULL DEFAULT '{}'		-- SQLSTATEs; any other fails the test
 );
 

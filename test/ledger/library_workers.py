@@ -1,0 +1,124 @@
+"""Supervises the workers of features/workers.sql for one session of clients.py."""
+
+import asyncio
+import glob
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import threading
+
+HANDLE = "CALL library_handle(%s, %s, %s, %s, %s)"
+SOCKET = ".s.PGSQL.5432"
+PLANNED = "P0001"
+LOST_CONNECTION = re.compile(r"None|E[A-Z]+|08...|57P0.|25006")
+RESTART_PROBABILITY = 0.01
+
+
+class LibraryWorkers:
+    def __init__(self, session) -> None:
+        self.session = session
+        self.directory = None
+        self.node = None
+        self.python = None
+        self.threads = {}
+
+    def supervise(self) -> None:
+        """Starts the workers that are not running, and now and then ends one."""
+        with self.session.connection.cursor() as cursor:
+            cursor.execute("SELECT grp FROM subscription WHERE queue = 'library'")
+            groups = [group for group, in cursor]
+        self.route_to_primary()
+        for name, start in ("node", self.start_node), ("python", self.start_python):
+            if name not in self.threads or not self.threads[name].is_alive():
+                self.threads[name] = threading.Thread(target=start(groups), daemon=True)
+                self.threads[name].start()
+        if self.session.random.random() < RESTART_PROBABILITY:
+            self.session.random.choice([self.node.kill, self.node.stdin.close, self.python.stop])()
+            self.session.report.count("restarted library workers")
+        self.session.stopping.wait(0.3)
+
+    def stop(self) -> None:
+        if self.threads:
+            self.node.stdin.close()
+            self.python.stop()
+            for thread in self.threads.values():
+                thread.join()
+            self.directory.cleanup()
+
+    def route_to_primary(self) -> None:
+        """node-postgres takes one address, so a link follows the failovers.  libpq has a list."""
+        self.directory = self.directory or tempfile.TemporaryDirectory()
+        info = self.session.connection.info
+        os.symlink(f"{info.host}/.s.PGSQL.{info.port}", f"{self.directory.name}/new")
+        os.replace(f"{self.directory.name}/new", f"{self.directory.name}/{SOCKET}")
+
+    def report(self, worker: str, sqlstate, message: str) -> None:
+        if sqlstate == PLANNED or "has lost job" in message:
+            return
+        if not (self.session.options.kills and LOST_CONNECTION.fullmatch(str(sqlstate))):
+            self.session.report.say(f"fault {sqlstate} {message} [{self.session.name}: {worker}]")
+
+    def start_node(self, groups: list[str]):
+        """Returns a function that runs until the worker has ended, like start_python."""
+        process = self.node = subprocess.Popen(
+            ["node", f"{os.path.dirname(__file__)}/library_worker.js", *groups], text=True,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            env={**os.environ, "PGHOST": self.directory.name, "PGPORT": "5432",
+                 "PGDATABASE": self.session.database, "PGAPPNAME": f"{self.session.name}/node"})
+
+        def run() -> None:
+            with process:
+                for line in process.stdout:
+                    self.report("node", *json.loads(line))
+
+        return run
+
+    def start_python(self, groups: list[str]):
+        sys.path.extend(set(glob.glob(f"{os.environ['STREAM_CLIENTS']}/python/*.whl"))
+                        - set(sys.path))
+        import psycopg
+        from pg_stream_worker import StartupError, Worker
+
+        conninfo = (f"dbname={self.session.database} application_name={self.session.name}/python "
+                    "target_session_attrs=primary")
+
+        def on_error(error, id=None) -> None:
+            if isinstance(error, psycopg.Error):
+                self.report("python", error.sqlstate, str(error))
+            elif not isinstance(error, asyncio.CancelledError):     # a lost job
+                self.report("python", type(error).__name__, str(error))
+
+        def in_thread(job) -> None:
+            if hasattr(job, "db"):
+                job.db.execute(HANDLE, arguments("transactional", "threads", job))
+            else:
+                with psycopg.connect(conninfo) as db:
+                    db.execute(HANDLE, arguments("external", "threads", job))
+
+        async def in_loop(job) -> None:
+            if hasattr(job, "db"):
+                await job.db.execute(HANDLE, arguments("transactional", "asyncio", job))
+            else:
+                async with await psycopg.AsyncConnection.connect(conninfo) as db:
+                    await db.execute(HANDLE, arguments("external", "asyncio", job))
+
+        worker = self.python = Worker(conninfo, on_error=on_error)
+        for group in groups:
+            mode = {"transactional": True, "batch": 3} if group == "transactional" else {}
+            for handler in in_thread, in_loop:
+                worker.handler("library", group, **mode)(handler)
+
+        def run() -> None:
+            try:
+                worker.run()
+            except StartupError as error:
+                on_error(error.__cause__ or error)
+
+        return run
+
+
+def arguments(group: str, worker: str, job) -> tuple:
+    return group, worker, job.id, job.text, job.attempt
