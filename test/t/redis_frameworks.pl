@@ -77,11 +77,13 @@ subtest 'packed JSON' => sub {
 		{"paid": false, "coupon": null, "user": {"id": 7}, "zip": "12345", "n": -1.5e3},
 		{"a": "true", "b": "[x", "c": "007", "d": " 1", "e": "1\n", "f": "",
 		 "s": "null", "g": "NaN", "h": "\"q\""},
-		{"tags": [], "z\u00fc": "1\u0661"}, {}, [1, "2"], "text", 7, null]};
+		{"tags": [], "z\u00fc": "1\u0661"}, {}, [1, "2"], "text", 7, null,
+		{"a": 1, "$json": "{}", "longer": "2"}, {"$json": null, "longer": 2}]};
 	my $check = <<'PYTHON';
 import sys, psycopg, redis
 messages, url, conninfo = json.loads(sys.argv[1]), *sys.argv[2:]
 client = redis.Redis.from_url(url, decode_responses=True)
+client.response_callbacks.clear()
 with psycopg.connect(conninfo, autocommit=True, client_encoding="utf8") as db:
     db.execute("SET client_min_messages = error")
     db.execute("SELECT stream.xcreate('packed'), stream.xcfgset('packed', publish => true),"
@@ -89,11 +91,12 @@ with psycopg.connect(conninfo, autocommit=True, client_encoding="utf8") as db:
     for message in messages:
         id, = db.execute("SELECT stream.xadd('packed', stream.pack_json(%s::jsonb))::text",
                          [json.dumps(message)]).fetchone()
-        row, = db.execute("SELECT fields FROM stream.outbox WHERE id = %s", [id]).fetchone()
-        for fields in row, client.xrange("packed", id, id)[0][1]:
-            assert unpack(fields) == message, fields
-assert unpack({"n": "1", "$json": "{}", "error": "x"}) == {"n": 1}
-assert unpack({"n": "1"}) == {"n": "1"}
+        row, = db.execute("SELECT fields::text FROM stream.outbox WHERE id = %s", [id]).fetchone()
+        raw = client.xrange("packed", id, id)[0][1]
+        for pairs in json.loads(row, object_pairs_hook=list), list(zip(raw[::2], raw[1::2])):
+            assert unpack(pairs) == message, pairs
+assert unpack(list({"n": "1", "$json": "{}", "error": "x"}.items())) == {"n": 1}
+assert unpack([("n", "1")]) == {"n": "1"}
 PYTHON
 
 	output_of('is decoded from the port and from the outbox', '/usr/bin/python3', '-c',
