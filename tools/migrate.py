@@ -230,8 +230,11 @@ class Migration:
             raise MigrationError("the source has no such stream")
         if MARKER in self.source.groups(self.key):
             raise MigrationError("the source is itself the target of an unfinished migration")
-        if not self.target.call("EXISTS", self.key):
+        kind = self.target.call("TYPE", self.key)
+        if kind == b"none":
             self.target.call(*self.create_marked)
+        elif kind != b"stream":
+            raise MigrationError(f"the target has a {kind.decode()} of this name")
         elif MARKER not in self.target.groups(self.key):
             if not self.same_groups() or any(want != got for want, got in self.entry_pairs()):
                 raise MigrationError("the target has another stream of this name")
@@ -437,6 +440,8 @@ def main() -> int:
     if target.encoding not in ("UTF8", "SQL_ASCII"):
         print(f"warning: the target's encoding is {target.encoding}, so SQL will see UTF-8 text "
               "garbled", file=sys.stderr)
+    if source.is_postgresql and args.match is not None:
+        print("warning: any side keys stay behind, and --match cannot list them", file=sys.stderr)
 
     failed = False
     for key in keys:
