@@ -2,12 +2,15 @@
  * side_keys.c
  *	  The rules of side keys: privileges, types, sizes and expiry.
  *
- * Expired keys need no worker.  Each new key deletes several of its role's, so they cannot pile up.
+ * The retention task deletes expired keys.  It may fall behind, and does not run before a stream
+ * has been written, so each new key also deletes several of its role's.
  */
 #include "postgres.h"
 
 #include <math.h>
 
+#include "access/xlog.h"
+#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "utils/builtins.h"
 
@@ -17,8 +20,10 @@
 #include "api/side_keys.h"
 #include "heap/side_table.h"
 #include "store/preserve.h"
+#include "store/tasks.h"
 
-#define SWEEP_KEYS	10
+#define SWEEP_KEYS	10			/* for each new key */
+#define SWEEP_BATCH	100			/* in a transaction of the retention task */
 
 static Datum
 to_datum(SideBytes bytes)
@@ -66,10 +71,18 @@ refuse_stream(KeyArg key)
 }
 
 /* Refuses a standby, a read-only transaction and a fenced database. */
-static void
+static Db *
 admit_write(void)
 {
-	(void) strm_use("a write to a side key", true);
+	return strm_use("a write to a side key", true);
+}
+
+/* Call this after writing the row, so that a task that resets the schedule finds that row. */
+static void
+schedule_sweep(int64 deadline)
+{
+	if (deadline != 0)
+		strm_expiry_note(admit_write(), 0, (uint64) deadline + strm_clock_ahead());
 }
 
 static void
@@ -148,9 +161,36 @@ create_key(const SideTable *table, const SideRow *head)
 	CHECK_FOR_INTERRUPTS();
 	if (!side_create(table, head))
 		return false;
+	schedule_sweep(head->expires);
 	if (!strm_preserve)
-		side_sweep(table, api_expiry_clock(), SWEEP_KEYS);
+		(void) side_sweep(table, api_expiry_clock(), SWEEP_KEYS);
 	return true;
+}
+
+/* --- transactions --- */
+
+void
+api_side_announce(SideKeySet *set, KeyArg key)
+{
+	uint32		hash = hash_bytes((const unsigned char *) key.name, (int) key.len);
+	int			at = 0;
+
+	while (at < set->count && set->hashes[at] < hash)
+		at++;
+	if (set->count == SIDE_RESERVED_MAX || (at < set->count && set->hashes[at] == hash))
+		return;
+	memmove(&set->hashes[at + 1], &set->hashes[at], (set->count++ - at) * sizeof(uint32));
+	set->hashes[at] = hash;
+}
+
+/* One key cannot be taken in the wrong order.  A standby refuses each write by itself. */
+void
+api_side_reserve(const SideKeySet *set)
+{
+	if (set->count < 2 || RecoveryInProgress() || !side_table_exists())
+		return;
+	for (int i = 0; i < set->count; i++)
+		side_reserve(set->hashes[i]);
 }
 
 /* --- any type --- */
@@ -200,7 +240,10 @@ change_deadline(KeyArg key, int64 at, int conditions)
 	if (allowed && at != 0 && at <= api_expiry_clock())
 		side_delete_key(&table);
 	else if (allowed)
+	{
 		side_set_deadline(&table, &head, at);
+		schedule_sweep(at);
+	}
 	side_close(&table);
 	return allowed;
 }
@@ -238,6 +281,27 @@ api_side_flush(void)
 			side_delete_key(&table);
 	}
 	side_close(&table);
+}
+
+bool
+api_side_sweep(void)
+{
+	SideTable	table;
+	int			left = SWEEP_BATCH;
+
+	if (!side_table_exists())
+		return false;
+	table = side_open("", 0, true);
+	table.owner = InvalidOid;
+	while (left > 0 && side_next_owner(&table))
+	{
+		admit_write();
+		left -= side_sweep(&table, api_expiry_clock(), left);
+		if (left > 0)
+			schedule_sweep(side_first_deadline(&table));
+	}
+	side_close(&table);
+	return left == 0;
 }
 
 /* --- strings --- */

@@ -55,6 +55,22 @@ typedef struct ScoreRange
 	int64		count;
 } ScoreRange;
 
+/* Half of the default max_locks_per_transaction. */
+#define SIDE_RESERVED_MAX	32
+
+/* The keys that a transaction is going to change; all zero is empty. */
+typedef struct SideKeySet
+{
+	int			count;
+	uint32		hashes[SIDE_RESERVED_MAX];	/* ascending */
+} SideKeySet;
+
+/* Add a key, unless the set is full.  Needs no transaction. */
+extern void api_side_announce(SideKeySet *set, KeyArg key);
+
+/* Wait for other transactions that have reserved any of the keys, so as not to deadlock on them. */
+extern void api_side_reserve(const SideKeySet *set);
+
 /* --- any type; the caller has found no stream of this name --- */
 
 extern SideType api_side_type(KeyArg key);
@@ -67,6 +83,12 @@ extern bool api_side_persist(KeyArg key);
 
 /* Delete all keys of the role. */
 extern void api_side_flush(void);
+
+/*
+ * For the retention task: delete a batch of the expired keys of all roles.  Returns true if there
+ * may be more.  Otherwise the task is scheduled for the next deadline.
+ */
+extern bool api_side_sweep(void);
 
 /* --- strings --- */
 

@@ -27,6 +27,10 @@
 #define PREFIX_BYTES	128
 #define TAG_PREFIX		(1 + PREFIX_BYTES)
 
+/* The objsubid of locks on the hash of a name. */
+#define LOCK_CREATE		0
+#define LOCK_RESERVE	1
+
 #define BY_TAG			"redis_keys_pkey"
 #define BY_SCORE		"redis_keys_score"
 #define BY_DEADLINE		"redis_keys_expiry"
@@ -78,13 +82,19 @@ side_table_exists(void)
 	return OidIsValid(strm_table_oid(TABLE_REDIS_KEYS));
 }
 
+bool
+side_table_filled(void)
+{
+	return side_table_exists() && strm_table_filled(TABLE_REDIS_KEYS, false);
+}
+
 SideTable
 side_open(const char *key, uint32 len, bool writes)
 {
 	Relation	rel = strm_table_open(TABLE_REDIS_KEYS,
 									  writes ? RowExclusiveLock : AccessShareLock);
 
-	return (SideTable) {rel, writes, bytes_datum(key, len)};
+	return (SideTable) {rel, writes, GetUserId(), bytes_datum(key, len)};
 }
 
 void
@@ -138,19 +148,20 @@ require(Search *search, int attnum, StrategyNumber strategy, Oid function, Datum
 	ScanKeyInit(&search->keys[search->count++], (AttrNumber) attnum, strategy, function, value);
 }
 
-/* Every scan begins here, so none can reach another role's rows. */
+/* Every scan of keys begins here, so none can reach another role's rows. */
 static void
-search_role(Search *search, const char *index)
+search_role(Search *search, const char *index, const SideTable *table)
 {
 	search->index = index;
 	search->count = 0;
-	require(search, Anum_side_owner, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(GetUserId()));
+	require(search, Anum_side_owner, BTEqualStrategyNumber, F_OIDEQ,
+			ObjectIdGetDatum(table->owner));
 }
 
 static void
 search_key(Search *search, const char *index, const SideTable *table)
 {
-	search_role(search, index);
+	search_role(search, index, table);
 	require(search, Anum_side_key, BTEqualStrategyNumber, F_BYTEAEQ, table->key);
 }
 
@@ -351,12 +362,19 @@ side_lock(const SideTable *table, SideRow *head)
 	return false;
 }
 
+void
+side_reserve(uint32 hash)
+{
+	LockDatabaseObject(strm_table_oid(TABLE_REDIS_KEYS), hash ^ GetUserId(), LOCK_RESERVE,
+					   ExclusiveLock);
+}
+
 static void
 insert_row(const SideTable *table, Datum tag, const SideRow *row)
 {
 	Datum		values[Natts_side] = {
-		[Anum_side_owner - 1] = ObjectIdGetDatum(GetUserId()),
-		[Anum_side_origin - 1] = ObjectIdGetDatum(GetUserId()),
+		[Anum_side_owner - 1] = ObjectIdGetDatum(table->owner),
+		[Anum_side_origin - 1] = ObjectIdGetDatum(table->owner),
 		[Anum_side_expires - 1] = Int64GetDatum(row->expires),
 		[Anum_side_score - 1] = Float8GetDatum(row->score),
 		[Anum_side_type - 1] = CharGetDatum(row->type),
@@ -392,12 +410,12 @@ side_create(const SideTable *table, const SideRow *head)
 	bool		is_free;
 
 	InitDirtySnapshot(dirty);
-	LockDatabaseObject(relid, hash, 0, ExclusiveLock);
+	LockDatabaseObject(relid, hash, LOCK_CREATE, ExclusiveLock);
 	is_dirty = find(table, 0, &dirty, &other);
 	is_free = !is_dirty && !latest_head(table, &other);
 	if (is_free)
 		insert_row(table, 0, head);
-	UnlockDatabaseObject(relid, hash, 0, ExclusiveLock);
+	UnlockDatabaseObject(relid, hash, LOCK_CREATE, ExclusiveLock);
 	if (is_dirty && TransactionIdIsValid(dirty.xmin))
 		strm_wait_for_open(dirty.xmin);
 	return is_free;
@@ -468,17 +486,55 @@ sweep_key(const SideRow *visited, void *arg)
 	return --sweep->left > 0;
 }
 
-void
+int
 side_sweep(const SideTable *table, int64 until, int count)
 {
 	Sweep		sweep = {*table, count};
 	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
 	Search		search;
 
-	search_role(&search, BY_DEADLINE);
+	search_role(&search, BY_DEADLINE, table);
 	require(&search, Anum_side_expires, BTLessEqualStrategyNumber, F_INT8LE, Int64GetDatum(until));
 	scan(table, &search, snapshot, sweep_key, &sweep);
 	UnregisterSnapshot(snapshot);
+	return count - sweep.left;
+}
+
+static HeapTuple
+first_dirty(const SideTable *table, Search *search)
+{
+	SnapshotData dirty = {0};
+	HeapTuple	tuple = NULL;
+
+	InitDirtySnapshot(dirty);
+	scan(table, search, &dirty, copy_first, &tuple);
+	return tuple;
+}
+
+int64
+side_first_deadline(const SideTable *table)
+{
+	Search		search;
+	HeapTuple	tuple;
+
+	search_role(&search, BY_DEADLINE, table);
+	require(&search, Anum_side_expires, BTGreaterStrategyNumber, F_INT8GT, Int64GetDatum(0));
+	tuple = first_dirty(table, &search);
+	return tuple != NULL ? row_of(table, tuple).expires : 0;
+}
+
+bool
+side_next_owner(SideTable *table)
+{
+	Search		search = {BY_DEADLINE};
+	HeapTuple	tuple;
+
+	require(&search, Anum_side_owner, BTGreaterStrategyNumber, F_OIDGT,
+			ObjectIdGetDatum(table->owner));
+	tuple = first_dirty(table, &search);
+	if (tuple != NULL)
+		table->owner = DatumGetObjectId(column(table, tuple, Anum_side_owner));
+	return tuple != NULL;
 }
 
 static bool
@@ -495,7 +551,7 @@ side_keys(const SideTable *table)
 	List	   *keys = NIL;
 	Search		search;
 
-	search_role(&search, BY_TAG);
+	search_role(&search, BY_TAG, table);
 	require(&search, Anum_side_tag, BTEqualStrategyNumber, F_BYTEAEQ, or_empty(0));
 	scan(table, &search, GetActiveSnapshot(), collect_key, &rows);
 	for (int i = 0; i < list_length(rows); i++)

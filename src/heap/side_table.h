@@ -1,6 +1,6 @@
 /*
  * side_table.h
- *	  The rows of stream.redis_keys, which holds the side keys of the current role.
+ *	  The rows of stream.redis_keys, which holds the side keys of all roles.
  *
  * A key has a *head row* with its type, its deadline and the value of a string.  Each member of a
  * hash or sorted set is another row.  A writer locks the head row first, so it has the members to
@@ -27,6 +27,7 @@ typedef struct SideTable
 {
 	Relation	rel;
 	bool		writes;			/* members are read as of now, not of the active snapshot */
+	Oid			owner;			/* the current role, unless side_next_owner has changed it */
 	Datum		key;			/* bytea */
 } SideTable;
 
@@ -35,6 +36,7 @@ typedef bool (*SideVisit) (const SideRow *row, void *arg);
 
 /* False before ALTER EXTENSION UPDATE. */
 extern bool side_table_exists(void);
+extern bool side_table_filled(void);
 
 extern SideTable side_open(const char *key, uint32 len, bool writes);
 extern void side_close(const SideTable *table);
@@ -44,6 +46,9 @@ extern bool side_head(const SideTable *table, SideRow *head);
 
 /* Lock the latest head row, waiting as patience allows; false if there is none. */
 extern bool side_lock(const SideTable *table, SideRow *head);
+
+/* Lock the hash of a name until the transaction ends.  Only other callers wait for this. */
+extern void side_reserve(uint32 hash);
 
 /* Insert a head row.  False: another transaction got there first, so lock its row. */
 extern bool side_create(const SideTable *table, const SideRow *head);
@@ -64,7 +69,16 @@ extern void side_set_deadline(const SideTable *table, const SideRow *head, int64
 extern void side_delete_row(const SideTable *table, const SideRow *row);
 extern void side_delete_key(const SideTable *table);
 
-/* Delete up to `count` keys whose deadline is at most `until`, skipping those that are locked. */
-extern void side_sweep(const SideTable *table, int64 until, int count);
+/*
+ * Delete up to `count` keys whose deadline is at most `until`, skipping those that are locked.
+ * Returns their number.
+ */
+extern int	side_sweep(const SideTable *table, int64 until, int count);
+
+/* These two also see uncommitted rows.  The earliest deadline, or 0. */
+extern int64 side_first_deadline(const SideTable *table);
+
+/* Move on to the next role that has keys, even a dropped one; false if there is none. */
+extern bool side_next_owner(SideTable *table);
 
 #endif							/* STREAM_HEAP_SIDE_TABLE_H */

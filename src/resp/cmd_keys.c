@@ -48,6 +48,15 @@ commit_step(const RespCall *call, int drops)
 	}
 }
 
+/* A side key that the stream has hidden must not reappear. */
+static bool
+delete_key(KeyArg key)
+{
+	bool		dropped = api_drop(key);
+
+	return api_side_delete(key) || dropped;
+}
+
 void
 cmd_del(RespCall *call)
 {
@@ -55,8 +64,7 @@ cmd_del(RespCall *call)
 
 	for (int i = 1; i < call->argc; i++)
 	{
-		dropped += call_can_exist(call, i) &&
-			(api_drop(call_key(call, i)) || api_side_delete(call_key(call, i)));
+		dropped += call_can_exist(call, i) && delete_key(call_key(call, i));
 		commit_step(call, i);
 	}
 	reply_int(call, dropped);

@@ -28,6 +28,7 @@ typedef struct RespCall RespCall;
 #define CMD_SHARED		0x80	/* is short enough to share one with other clients */
 #define CMD_DELIVERS	0x100	/* its rollback leaves a trace: a failed attempt */
 #define CMD_RELEASES	0x200	/* its commit may release entries that wait for their order key */
+#define CMD_SIDE_WRITE	0x400	/* changes the side key that its first argument names */
 
 /* How a command reports a missing stream or group. */
 typedef enum MissingStyle

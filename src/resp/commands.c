@@ -21,6 +21,7 @@ static RespHandler cmd_command_count, cmd_command_docs, cmd_command_info, cmd_he
 #define L	CMD_LOCAL
 #define B	CMD_BATCHED
 #define S	(CMD_BATCHED | CMD_SHARED)
+#define K	(CMD_WRITE | CMD_BATCHED | CMD_SIDE_WRITE)
 
 /* Lookup is linear, so the frequent commands come first. */
 static const RespCommand commands[] = {
@@ -97,17 +98,17 @@ static const RespCommand commands[] = {
 	{"OBJECT|ENCODING", cmd_object_encoding, 3, 0, 2, 2, "Returns \"stream\"."},
 	{"OBJECT|HELP", cmd_help, 2, L, 0, 0, "Lists the subcommands."},
 
-	{"SET", cmd_set, -3, W | B, 1, 1, "Stores a string."},
+	{"SET", cmd_set, -3, K, 1, 1, "Stores a string."},
 	{"GET", cmd_get, 2, B, 1, 1, "Returns a string."},
-	{"GETDEL", cmd_getdel, 2, W | B, 1, 1, "Returns and deletes a string."},
-	{"HSET", cmd_hset, -4, W | B, 1, 1, "Sets fields of a hash."},
+	{"GETDEL", cmd_getdel, 2, K, 1, 1, "Returns and deletes a string."},
+	{"HSET", cmd_hset, -4, K, 1, 1, "Sets fields of a hash."},
 	{"HGETALL", cmd_hgetall, 2, B, 1, 1, "Returns the fields of a hash."},
-	{"ZADD", cmd_zadd, -4, W | B, 1, 1, "Adds members to a sorted set."},
+	{"ZADD", cmd_zadd, -4, K, 1, 1, "Adds members to a sorted set."},
 	{"ZCARD", cmd_zcard, 2, B, 1, 1, "Counts the members of a sorted set."},
 	{"ZCOUNT", cmd_zcount, 4, B, 1, 1, "Counts the members in a range of scores."},
-	{"ZPOPMIN", cmd_zpopmin, -2, W | B, 1, 1, "Removes the members with the lowest scores."},
+	{"ZPOPMIN", cmd_zpopmin, -2, K, 1, 1, "Removes the members with the lowest scores."},
 	{"ZRANGEBYSCORE", cmd_zrangebyscore, -4, B, 1, 1, "Reads the members in a range of scores."},
-	{"ZREM", cmd_zrem, -3, W | B, 1, 1, "Removes members from a sorted set."},
+	{"ZREM", cmd_zrem, -3, K, 1, 1, "Removes members from a sorted set."},
 	{"EVALSHA", cmd_evalsha, -3, W | B, 0, 0, "Releases a lock of redis-py; there is no Lua."},
 	{"LLEN", cmd_other_type, 2, 0, 1, 1, "Returns 0; there are no lists."},
 	{"SMEMBERS", cmd_other_type, 2, 0, 1, 1, "Returns nothing; there are no sets."},

@@ -39,6 +39,8 @@ multi_queue(RespCall *call, const char *bytes, int len)
 		fail("ERR the commands of a transaction must not exceed 1 GB");
 	if (!multi->refused)
 		appendBinaryStringInfo(&multi->queue, bytes, len);
+	if ((call->command->flags & CMD_SIDE_WRITE) != 0)
+		api_side_announce(&multi->side_keys, (KeyArg) {call->argv[1].data, call->argv[1].len});
 	multi->count++;
 	multi->repeatable &= (call->command->flags & (CMD_BATCHED | CMD_DELIVERS)) == CMD_BATCHED;
 	reply_status(call, "QUEUED");
@@ -178,6 +180,7 @@ cmd_exec(RespCall *call)
 	position = reply_position(call);
 	statement_end();
 	run_queue(session, drop_if_expired);
+	api_side_reserve(&multi->side_keys);
 	if (multi->repeatable)
 	{
 		ErrorData  *error = api_try(run_unguarded, session);

@@ -5,6 +5,7 @@
 #ifndef STREAM_RESP_PROGRESS_H
 #define STREAM_RESP_PROGRESS_H
 
+#include "api/side_keys.h"
 #include "resp/command.h"
 
 typedef struct Multi
@@ -14,6 +15,7 @@ typedef struct Multi
 	bool		repeatable;		/* a rollback of the queued commands leaves no trace */
 	int			count;
 	StringInfoData queue;		/* the commands as they were sent */
+	SideKeySet	side_keys;		/* that the commands change */
 } Multi;
 
 /* One attempt at the first unanswered command, or at the batch that it begins. */

@@ -62,6 +62,32 @@ sub rows
 	return sql("SELECT count(*) FROM stream.redis_keys WHERE key LIKE '$pattern'");
 }
 
+# The expired key "lease" shows when the setting has arrived.
+sub preserve
+{
+	my ($value) = @_;
+
+	sql("ALTER SYSTEM SET stream.preserve = $value; SELECT pg_reload_conf()");
+	return wait_for { (ask($app, 'EXISTS lease') ? 'on' : 'off') eq $value } 'the reload';
+}
+
+# No stream has been written yet, so the retention task does not run.
+subtest 'expiry' => sub {
+	ask($app, (map { ("HSET old$_ a 1 b 2") } 1 .. 25), 'SET lease a');
+	ask($app, map { "PEXPIRE $_ 50" } (map { "old$_" } 1 .. 25), 'lease');
+	wait_for { ask($app, 'EXISTS lease') eq '0' } 'the deadline';
+	is(ask($app, 'HGETALL old1', 'TTL old1', 'PERSIST old1', 'GET old1', "$release lease a"),
+		', -2, 0, nil, 0', 'an expired key is missing');
+	preserve('on');
+	is(ask($app, 'SET kept v', 'HGETALL old1'), 'OK, a 1 b 2', 'except under stream.preserve');
+	preserve('off');
+	is(ask($app, 'SET lease b NX', 'HSET old25 c 3', 'HGETALL old25', 'TTL old25'),
+		'OK, 1, c 3, -1', 'its name starts afresh');
+	ask($app, 'SET new v');
+	is(rows('old%'), 2, 'three new keys have removed the others');
+	ask($app, 'FLUSHDB');
+};
+
 subtest 'privileges' => sub {
 	is(ask($app, 'SET k mine'), 'OK', 'a role writes a key');
 	is(ask($shop, 'GET k', 'EXISTS k', 'DEL k', 'ZADD k 1 m'), 'nil, 0, 0, 1', 'so does another');
@@ -77,8 +103,9 @@ subtest 'privileges' => sub {
 subtest 'streams come first' => sub {
 	is(ask($app, 'XADD k 1 n 1', 'TYPE k'), '1-0, stream', 'a stream hides a side key');
 	like(ask($app, $_), qr/^-WRONGTYPE/, $_) for 'GET k', 'SET k v', "$release k mine";
-	is(ask($app, 'EXPIRE k 100 XX', 'EXPIRE k 100 GT', 'DEL k', 'TTL k', 'KEYS *', 'DEL k'),
-		'0, 0, 1, -1, , 1', 'until it is dropped');
+	is(ask($app, 'EXPIRE k 100 XX', 'EXPIRE k 100 GT', 'RENAME k l', 'TTL k', 'GET k'),
+		'0, 0, OK, -1, mine', 'until it is gone');
+	is(ask($app, 'RENAME l k', 'DEL k', 'EXISTS k'), 'OK, 1, 0', 'DEL deletes both');
 };
 
 subtest 'limits' => sub {
@@ -108,30 +135,6 @@ subtest 'polling is free' => sub {
 		'these commands take no transaction ID');
 };
 
-# The expired key "lease" shows when the setting has arrived.
-sub preserve
-{
-	my ($value) = @_;
-
-	sql("ALTER SYSTEM SET stream.preserve = $value; SELECT pg_reload_conf()");
-	return wait_for { (ask($app, 'EXISTS lease') ? 'on' : 'off') eq $value } 'the reload';
-}
-
-subtest 'expiry' => sub {
-	ask($app, (map { ("HSET old$_ a 1 b 2") } 1 .. 25), 'SET lease a');
-	ask($app, map { "PEXPIRE $_ 50" } (map { "old$_" } 1 .. 25), 'lease');
-	wait_for { ask($app, 'EXISTS lease') eq '0' } 'the deadline';
-	is(ask($app, 'HGETALL old1', 'TTL old1', 'PERSIST old1', 'GET old1', "$release lease a"),
-		', -2, 0, nil, 0', 'an expired key is missing');
-	preserve('on');
-	is(ask($app, 'SET kept v', 'HGETALL old1'), 'OK, a 1 b 2', 'except under stream.preserve');
-	preserve('off');
-	is(ask($app, 'SET lease b NX', 'HSET old25 c 3', 'HGETALL old25', 'TTL old25'),
-		'OK, 1, c 3, -1', 'its name starts afresh');
-	ask($app, 'SET new v');
-	is(rows('old%'), 2, 'three new keys have removed the others');
-};
-
 subtest 'a command that waits affects only its client' => sub {
 	my $holder = $node->background_psql('postgres');
 	my @crowd = map { RedisPort->login($port) } 1 .. 12;
@@ -157,6 +160,27 @@ subtest 'a command that waits affects only its client' => sub {
 	$holder->query_safe('COMMIT');
 	is(flat($rival), 1, 'until the key is free');
 	$holder->quit;
+};
+
+subtest 'MULTI blocks that change keys in opposite orders' => sub {
+	my $holder = $node->background_psql('postgres');
+	my ($one, $two) = map { RedisPort->login($port) } 1, 2;
+	my $lock = 'SELECT FROM stream.redis_keys WHERE key =';
+
+	ask($app, map { "SET $_ 0" } qw(x gate y));
+	$holder->query_safe("BEGIN; $lock 'gate' FOR UPDATE");
+	$one->write_bytes("MULTI\r\nSET x 1\r\nSET gate 1\r\nSET y 1\r\nEXEC\r\n");
+	wait_for_locks(1);
+	$two->write_bytes("MULTI\r\nSET y 2\r\nSET x 2\r\nEXEC\r\n");
+	wait_for_locks(2);
+	ok(!$node->psql('postgres', "$lock 'y' FOR UPDATE NOWAIT"), 'the second holds no key yet');
+	is(ask($shop, 'MULTI', 'SET x 3', 'SET y 3', 'EXEC', 'DEL x y'),
+		'OK, QUEUED, QUEUED, OK OK, 2', 'another role does not wait');
+	$holder->query_safe('COMMIT');
+	$holder->quit;
+	is((map { flat($one) } 1 .. 5)[-1], 'OK OK OK', 'the first commits');
+	is((map { flat($two) } 1 .. 4)[-1], 'OK OK', 'and the second');
+	is(ask($app, 'GET x', 'GET y'), '2, 2', 'in that order');
 };
 
 subtest 'contention' => sub {
@@ -221,6 +245,7 @@ subtest 'a standby' => sub {
 
 	is(ask($client, @reads), $contents, 'has them');
 	like(ask($client, $_), qr/^-READONLY/, $_) for 'SET s v NX', 'ZPOPMIN z', 'FLUSHDB';
+	like(ask($client, 'MULTI', 'SET a v', 'SET b v', 'EXEC'), qr/-READONLY.* -READONLY/, 'MULTI');
 	$standby->promote;
 	is(ask($client, 'ZPOPMIN z'), 'a 0.1', 'and changes them once promoted');
 	$standby->stop;
