@@ -13,6 +13,7 @@
 #include "miscadmin.h"
 
 #include "heap/delay_table.h"
+#include "heap/side_table.h"
 #include "load/background.h"
 #include "load/follower.h"
 #include "load/journal_dump.h"
@@ -64,6 +65,8 @@ journal_schedule_tasks(Db *db)
 		strm_unlock(refs[i].ss);
 	}
 	pfree(refs);
+	if (side_table_filled())
+		strm_expiry_note(db, 0, 0);
 	if (has_delayed_entries())
 		(void) strm_worker_want(db->dboid, WORKER_ADD);
 }

@@ -2,8 +2,8 @@
  * expire.c
  *	  The task that enforces maxage and deadlines, whether or not the streams are used.
  *
- * Each trim gets its own transaction; expired streams are dropped in batches.  The commits are
- * asynchronous: what a crash undoes is simply repeated.
+ * Each trim gets its own transaction; expired streams and side keys are deleted in batches.  The
+ * commits are asynchronous: what a crash undoes is simply repeated.
  */
 #include "postgres.h"
 
@@ -14,6 +14,7 @@
 
 #include "api/expiry.h"
 #include "api/maintain.h"
+#include "api/side_keys.h"
 #include "heap/fence_table.h"
 #include "journal/journal.h"
 #include "store/deadline.h"
@@ -25,6 +26,8 @@
 
 /* Few enough to commit on the memory reserve, and soon: producers may wait for the names. */
 #define DROP_BATCH		50
+
+#define SWEEP_BATCHES	100
 
 typedef struct Streams
 {
@@ -79,6 +82,30 @@ drop_streams(StreamRef *refs, int n)
 	}
 }
 
+static void
+sweep_batch(void *more)
+{
+	MemoryContextSwitchTo(CurTransactionContext);
+	PushActiveSnapshot(GetTransactionSnapshot());
+	*(bool *) more = worker_has_extension() && !fence_read().raised && api_side_sweep();
+	PopActiveSnapshot();
+}
+
+/* What is left after SWEEP_BATCHES waits for the next run, so that streams get their turn. */
+static void
+sweep_side_keys(void)
+{
+	bool		more = true;
+
+	for (int i = 0; more && i < SWEEP_BATCHES; i++)
+	{
+		more = false;
+		task_failed(TASK_PARTIAL, worker_transaction(sweep_batch, &more));
+	}
+	if (more)
+		(void) strm_worker_want(MyDatabaseId, WORKER_RETENTION);
+}
+
 int
 retention_task(void)
 {
@@ -112,5 +139,6 @@ retention_task(void)
 
 	/* Drops earn no pause: they must keep up with the creation of streams. */
 	drop_streams(streams.refs, nexpired);
+	sweep_side_keys();
 	return (int) Min(PAUSE_FACTOR * took, MAX_PAUSE_MS);
 }
