@@ -1,0 +1,34 @@
+-- A queue whose finished jobs are deleted and erased while it is in use.  Failed jobs stay behind,
+-- so that rows have both live and deleted entries.
+
+CALL subscribe('erased', 'g');
+SELECT xgroup_declare('erased', 'g', '{"backoff": ["20ms"]}');
+
+CREATE TABLE erasure (job bigint);
+
+CREATE PROCEDURE erase_finished() LANGUAGE plpgsql AS $$
+DECLARE
+	jobs bigint[];
+BEGIN
+	PERFORM set_config('lock_timeout', '300ms', false);
+	SELECT array_agg(job) INTO jobs FROM (
+		SELECT job, entry FROM outcome WHERE queue = 'erased' AND random() < 0.5
+		ORDER BY seq DESC LIMIT 20) o
+	WHERE xdel('erased', entry) >= 0;
+	CALL stream.compact('erased');
+	ASSERT NOT EXISTS (
+		SELECT FROM unnest(jobs) job, stream.catalog c, LATERAL (
+			SELECT bytes FROM stream.shelf WHERE stream_id = c.id
+			UNION ALL SELECT bytes FROM stream.state WHERE stream_id = c.id) r
+		WHERE c.name = 'erased' AND position(payload(job, 20)::bytea IN r.bytes) > 0),
+		'a deleted job is still stored';
+	INSERT INTO erasure SELECT unnest(jobs);
+END $$;
+
+INSERT INTO client VALUES ('eraser', 'produce', 1, 500);
+INSERT INTO action VALUES
+	('producer', 1, $$CALL produce('erased', 30)$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL consume('erased', 'g', 30, 0.5)$$, 'transaction', '{}'),
+	('eraser', 1, 'CALL erase_finished()', 'autocommit', '{55P03}');
+
+CREATE VIEW covered.jobs_are_erased AS SELECT FROM erasure;
