@@ -139,7 +139,7 @@ api_configure(KeyArg key, const ConfigChange *change)
 	c.maxlen = cfg_limit(change->maxlen, "maxlen");
 	c.maxbytes = cfg_limit(change->maxbytes, "maxbytes");
 	if (change->refs == REFS_KEEP)
-		bad_option("refs of a stream is DELREF or ACKED", NULL);
+		bad_option("refs must be DELREF or ACKED", NULL);
 	c.acked = change->refs < 0 ? -1 : change->refs == REFS_ACKED;
 	c.publish = change->publish.given ? change->publish.value != 0 : -1;
 	strm_configure(db, key.name, key.len, &c);

@@ -82,7 +82,7 @@ check_stream(Check *c, Target *t, int64 complete)
 
 	if (!strm_lock(t->ss, t->id, LW_SHARED))
 		return;
-	problem = t->ss->broken ? "the stream was found damaged and is refused; see the server's log"
+	problem = t->ss->broken ? "the stream was found corrupt and is refused; see the server's log"
 		: stream_check(&StrmArena, &t->ss->stream);
 	*saved = (SavedCheck) {
 		.stream_id = t->ss->stored_id, .has_state = t->ss->has_state ||

@@ -178,7 +178,8 @@ api_key(const char *name, uint32 len)
 		ereport(ERROR,
 				(errcode(ERRCODE_NAME_TOO_LONG),
 				 errmsg("name of a stream is too long"),
-				 errdetail("It has %u bytes, the most are %d.", k.len, STREAM_NAME_MAX)));
+				 errdetail("The name is %u bytes long; the maximum is %d.",
+						   k.len, STREAM_NAME_MAX)));
 	return k;
 }
 
@@ -191,7 +192,7 @@ api_name(const char *name, uint32 len, const char *argument)
 		ereport(ERROR,
 				(errcode(ERRCODE_NAME_TOO_LONG),
 				 errmsg("name of a consumer group or consumer is too long"),
-				 errdetail("Argument \"%s\" has %u bytes, the most are %d.",
+				 errdetail("Argument \"%s\" is %u bytes long; the maximum is %d.",
 						   argument, a.len, GROUP_NAME_MAX)));
 	return a;
 }

@@ -208,7 +208,7 @@ prepare_time(StreamPos *pos, const AddOptions *options)
 {
 	/* it would move the stream's clock ahead, and all later entries with it */
 	if (options->refuse_future && pos->id.ms > current_ms() + USECS_PER_MINUTE / 1000)
-		bad_option("an entry cannot be added at a time to come",
+		bad_option("entry time must not be in the future",
 				   "Use delay => '5 minutes' to have it added later.");
 	api_check_time(pos);
 	pos->is_now = means_now(pos->id.ms, options->at_has_default);
@@ -272,7 +272,7 @@ add_later(Add *add)
 	if (add->pos.kind != POS_AUTO || add->options->trim != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("delay does not go together with id, maxlen or minid"),
+				 errmsg("delay cannot be combined with id, maxlen or minid"),
 				 errdetail("The entry gets its id when it is added.")));
 	add->result = api_delay(add->key, add->fields, &options, add->id) ? ADD_DELAYED : ADD_NO_STREAM;
 }

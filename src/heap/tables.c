@@ -207,7 +207,7 @@ load_unsound(const char *table, const ItemPointerData *tid, const char *what)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("stored streams are damaged"),
+			 errmsg("stored streams are corrupt"),
 			 errdetail("Row (%u,%u) of table \"stream.%s\": %s.",
 					   ItemPointerGetBlockNumberNoCheck(tid), ItemPointerGetOffsetNumberNoCheck(tid),
 					   table, what),

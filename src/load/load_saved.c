@@ -32,7 +32,7 @@ load_damaged(SharedStream *ss, const char *table, const ItemPointerData *tid, co
 	LWLockRelease(&ss->lock);
 	ereport(LOG,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("stored stream \"%.*s\" is damaged", (int) ss->name_len, STRM_PTR(char, ss->name)),
+			 errmsg("stored stream \"%.*s\" is corrupt", (int) ss->name_len, STRM_PTR(char, ss->name)),
 			 tid != NULL ? errdetail("Row (%u,%u) of table \"stream.%s\": %s.",
 									 ItemPointerGetBlockNumberNoCheck(tid), ItemPointerGetOffsetNumberNoCheck(tid),
 									 table, what)

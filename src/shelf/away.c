@@ -209,7 +209,7 @@ raise_damaged(int64 stored_id)
 	retries.count = 0;
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("saved entries of stream number %lld are damaged", (long long) stored_id),
+			 errmsg("saved entries of stream number %lld are corrupt", (long long) stored_id),
 			 errdetail("Rows of table \"stream.shelf\" are missing, or not what was written."),
 			 errhint("Other entries of the stream can be read.  Restore the table from a backup.")));
 }

@@ -72,7 +72,7 @@ stream_xschedule_many(PG_FUNCTION_ARGS)
 	if (nkeys != n)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("as many dedup_keys as entries are needed"),
+				 errmsg("dedup_keys and entries must have the same length"),
 				 errdetail("There are %d entries and %d keys.", n, nkeys)));
 	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
 	for (int i = 0; i < n; i++)

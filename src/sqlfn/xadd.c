@@ -173,7 +173,7 @@ stream_xadd_many(PG_FUNCTION_ARGS)
 		if (nids != n)
 			ereport(ERROR,
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-					 errmsg("as many ids as entries are needed"),
+					 errmsg("ids and entries must have the same length"),
 					 errdetail("There are %d entries and %d ids.", n, nids)));
 	}
 	if (!PG_ARGISNULL(9) && !PG_ARGISNULL(10))
@@ -183,7 +183,7 @@ stream_xadd_many(PG_FUNCTION_ARGS)
 		if (niids != n)
 			ereport(ERROR,
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-					 errmsg("as many iids as entries are needed"),
+					 errmsg("iids and entries must have the same length"),
 					 errdetail("There are %d entries and %d iids.", n, niids)));
 	}
 	api_batch_begin(&batch, string_from_datum(PG_GETARG_DATUM(9), PG_ARGISNULL(9)), ids != NULL,

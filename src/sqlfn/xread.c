@@ -55,7 +55,7 @@ stream_xread_many(PG_FUNCTION_ARGS)
 	if (nafter != call.n)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("as many positions as keys are needed"),
+				 errmsg("positions and keys must have the same length"),
 				 errdetail("There are %d keys and %d positions.", call.n, nafter)));
 	call.cursors = palloc0(Max(1, call.n) * sizeof(Cursor));
 	for (int i = 0; i < call.n; i++)

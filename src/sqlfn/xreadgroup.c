@@ -182,7 +182,7 @@ stream_xreadgroup_many(PG_FUNCTION_ARGS)
 		if (npos != call.n)
 			ereport(ERROR,
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-					 errmsg("as many positions as keys are needed"),
+					 errmsg("positions and keys must have the same length"),
 					 errdetail("There are %d keys and %d positions.", call.n, npos)));
 	}
 	call.cursors = palloc0(Max(1, call.n) * sizeof(GroupCursor));

@@ -137,7 +137,7 @@ strm_use(const char *command, bool write)
 	if (pends_db != db)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("the extension was made anew in a transaction that had used its streams"),
+				 errmsg("the extension was recreated in a transaction that had used its streams"),
 				 errhint("Use streams in another transaction.")));
 	forgotten = load_streams(db);
 	if (pend_first() == NULL)

@@ -96,7 +96,7 @@ for my $damage (
 	is(sqlstate($node, q{SELECT stream.xlen('s')}), 'XX001', "$what: the stream is refused");
 	is(sqlstate($node, q{SELECT stream.xadd('s', '{"a":1}')}), 'XX001', "$what: no entry is added");
 	is($node->safe_psql('postgres', q{SELECT stream.xlen('other')}), 2, "$what: the others are there");
-	like(slurp_file($node->logfile), qr/stored stream "s" is damaged/, "$what: the log says so");
+	like(slurp_file($node->logfile), qr/stored stream "s" is corrupt/, "$what: the log says so");
 	is(sqlstate($node, 'CALL stream.fold()'), '', "$what: the others are saved");
 	is($node->safe_psql('postgres', 'SELECT DISTINCT stream FROM stream.groups'), 'other', "$what: the views show their groups");
 	is($node->safe_psql('postgres', 'SELECT key FROM stream.xreclaim_all()'), 'other', "$what: and those are reclaimed");

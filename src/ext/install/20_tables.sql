@@ -111,7 +111,7 @@ CREATE TABLE stream.shelf (
 ) USING heap WITH (toast_tuple_target = 8160, autovacuum_freeze_min_age = 0,
                    vacuum_truncate = off, toast.vacuum_truncate = off);
 ALTER TABLE stream.shelf ALTER COLUMN bytes SET STORAGE EXTERNAL;
-COMMENT ON TABLE stream.shelf IS 'saved nodes of streams; not to be written by hand';
+COMMENT ON TABLE stream.shelf IS 'checkpointed entries; not to be written by hand';
 SELECT pg_catalog.pg_extension_config_dump('stream.shelf', '');
 CREATE TRIGGER guard BEFORE INSERT OR UPDATE OR DELETE ON stream.shelf
     FOR EACH ROW EXECUTE FUNCTION stream.guard();
@@ -128,7 +128,7 @@ CREATE TABLE stream.state (
 ALTER TABLE stream.state
     ADD COLUMN bytes bytea NOT NULL,
     ALTER COLUMN bytes SET STORAGE PLAIN;
-COMMENT ON TABLE stream.state IS 'everything else of saved streams; not to be written by hand';
+COMMENT ON TABLE stream.state IS 'checkpointed state other than entries; not to be written by hand';
 SELECT pg_catalog.pg_extension_config_dump('stream.state', '');
 CREATE TRIGGER guard BEFORE INSERT OR UPDATE OR DELETE ON stream.state
     FOR EACH ROW EXECUTE FUNCTION stream.guard();

@@ -364,6 +364,9 @@ CREATE TRIGGER guard_truncate BEFORE TRUNCATE ON stream.redis_keys
     FOR EACH STATEMENT EXECUTE FUNCTION stream.guard();
 ALTER TABLE stream.redis_keys ENABLE ALWAYS TRIGGER guard, ENABLE ALWAYS TRIGGER guard_truncate;
 
+COMMENT ON TABLE stream.shelf IS 'checkpointed entries; not to be written by hand';
+COMMENT ON TABLE stream.state IS 'checkpointed state other than entries; not to be written by hand';
+
 -- The rest of this script must follow everything that creates a relation.
 
 CREATE FUNCTION stream.check_publications() RETURNS void
