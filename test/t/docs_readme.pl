@@ -7,6 +7,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
+use Workers qw(install_clients start_program end_program);
 
 my $node = stream_node('main', extension => 0);
 my $readme = slurp_file("$ENV{STREAM_TREE}/README.md");
@@ -21,8 +22,16 @@ is($node->safe_psql('postgres', 'SELECT count(*), count(DISTINCT id), sum(amount
 $node->safe_psql('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'CALL make_bills%'});
 $_->() for @workers;
 
+append_to_file(install_clients() . '/readme.mjs', $readme =~ /^```js\n(.*?)^```/ms);
+my $library = start_program({ PGHOST => $node->host, PGPORT => $node->port, PGDATABASE => 'postgres' },
+	'readme.mjs');
+$node->safe_psql('postgres', q{SELECT stream.xadd('orders', stream.pack_text('{"customer": "Kim", "amount": 7}'))});
+wait_for { $node->safe_psql('postgres', 'SELECT count(*) FROM bill') > 51 } 'the bill from Node';
+is($node->safe_psql('postgres', q{SELECT amount FROM bill WHERE customer = 'Kim'}), 7, 'so does the worker in Node');
+end_program($library, 'TERM');
+
 my @lines = split /\n/, $readme;
-cmp_ok(scalar @lines, '<', 170, 'it is read in five minutes');
+cmp_ok(scalar @lines, '<', 150, 'it is read in five minutes');
 is(join("\n", grep { length(Encode::decode('UTF-8', $_)) > 100 && !/^\|/ && !/^SELECT/ } @lines), '', 'and its lines fit the screen');
 
 done_testing();
