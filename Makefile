@@ -190,6 +190,7 @@ picture:
 ## make screenshot     takes docs/console.png; build/log/screenshot has more pages and themes
 screenshot:
 	@test/setup.sh test
+	@test/setup.sh font
 	@$(PRIVATE) TAP_DIR=test/console test/run.sh tap
 	cp build/log/screenshot/queues-light.png docs/console.png
 

@@ -4,6 +4,7 @@
 #	test/setup.sh build		the compiler, the server and its headers
 #	test/setup.sh demo		and redis-cli
 #	test/setup.sh console	only Node.js and npm
+#	test/setup.sh font		only the font of the console's screenshot
 #	test/setup.sh lint		and the linters
 #	test/setup.sh test		and what the tests need
 #	test/setup.sh bench		and what the benchmark compares with
@@ -144,6 +145,9 @@ if [ "$goal" = console ]; then
 	wanted=()
 	have_cmd node || need nodejs
 	have_cmd npm || need npm
+elif [ "$goal" = font ]; then
+	wanted=()
+	have_pkg fonts-inter || need fonts-inter
 fi
 
 if [ ${#wanted[@]} -gt 0 ]; then
