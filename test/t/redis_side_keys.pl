@@ -135,6 +135,22 @@ subtest 'polling is free' => sub {
 		'these commands take no transaction ID');
 };
 
+subtest 'expired keys of idle and dropped roles' => sub {
+	port_role($node, 'gone');
+	ask(RedisPort->login($port, 'gone'), 'SET idle v PX 1', 'SET stays v EX 9000');
+	sql('DROP OWNED BY gone; DROP ROLE gone');
+	ok((wait_for { rows('idle%') == 0 } 'the sweep'), 'are deleted in the background');
+
+	# Only EXPIRE follows these, since a new key would delete them.
+	ask($_, map { "HSET idle$_ a 1 b 2" } 1 .. 120) for $app, $shop;
+	ask($_, map { "PEXPIRE idle$_ 100" } 1 .. 120) for $app, $shop;
+	ok((wait_for { rows('idle%') == 0 } 'the sweep'), 'with their members, in several batches');
+	sql(q{SET stream.repair = on;
+		UPDATE stream.redis_keys SET owner = 'app' WHERE owner::text NOT IN
+			(SELECT rolname FROM pg_roles)});
+	is(ask($app, 'GETDEL stays'), 'v', 'a live key stays, and can go to another role');
+};
+
 subtest 'a command that waits affects only its client' => sub {
 	my $holder = $node->background_psql('postgres');
 	my @crowd = map { RedisPort->login($port) } 1 .. 12;
@@ -226,11 +242,14 @@ ask($app, "SET s $long EX 9000", 'HSET h a 1 b 2', "ZADD z 0.1 a 2 $long 3 c");
 my $contents = ask($app, @reads);
 
 like($contents, qr/^$long, \d{13}, a 1 b 2, a 0.1 $long 2 c 3$/, 'keys of each type');
+ask($app, 'SET overdue v EX 9000');
+sql(q{SET stream.repair = on; UPDATE stream.redis_keys SET expires_ms = 1 WHERE key = 'overdue'});
 $node->stop('immediate');
 $node->start;
 wait_port($port);
 $app = RedisPort->login($port);
 is(ask($app, @reads), $contents, 'survive a crash');
+ok((wait_for { rows('overdue') == 0 } 'the sweep'), 'expired ones are deleted after it');
 
 subtest 'a standby' => sub {
 	my $standby_port = PostgreSQL::Test::Cluster::get_free_port();
