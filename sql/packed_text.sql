@@ -19,6 +19,8 @@ SELECT unpack_text('{"a": "[1], \"b\": 2", "$json": {}}');
 SELECT unpack_text('{"a": {"$bytea": "\\x00"}, "$json": {}}');
 SELECT unpack_text('{"$bytea:\\x00": 1, "$json": {}}');
 SELECT unpack_text('{"a": 1, "$json": {"a": "date"}}');
+SELECT unpack_text(f, null_on_error => true) FROM unnest(ARRAY['{"a": 1, "$json": "?"}',
+	fields('a', repeat('[', 1000000), '$json', '{}'), pack_text('{"a": 1}')]) f;
 SELECT pack_text('{"a": [1e999999]}');
 SELECT pack_text(('{"a": 0.' || repeat('1', 20000) || '}')::json);
 SELECT pack_text('{"a": "\u0000"}');

@@ -252,11 +252,9 @@ stream_unpack_json(PG_FUNCTION_ARGS)
 }
 
 /* The same value as json.  For a client, a jsonb would only be built to be printed. */
-PG_FUNCTION_INFO_V1(stream_unpack_text);
-Datum
-stream_unpack_text(PG_FUNCTION_ARGS)
+static char *
+unpack_text(const StreamFields *f)
 {
-	const StreamFields *f = PG_GETARG_STREAMFIELDS(0);
 	NodeEntry	e = fields_as_entry(f);
 	StringInfoData out;
 	Packing		p;
@@ -274,5 +272,47 @@ stream_unpack_text(PG_FUNCTION_ARGS)
 		(void) JsonbToCString(&out, &json->root, (int) VARSIZE(json));
 	}
 	SET_VARSIZE(out.data, out.len);
-	PG_RETURN_POINTER(out.data);
+	return out.data;
+}
+
+/*
+ * Returns NULL for a payload that is malformed or too large or deep.  Unpacking holds nothing but
+ * memory, so catching its errors needs no subtransaction.
+ */
+static char *
+try_unpack_text(const StreamFields *f)
+{
+	MemoryContext context = CurrentMemoryContext;
+	uint32		holdoff = InterruptHoldoffCount;
+	char	   *volatile json = NULL;
+
+	PG_TRY();
+	{
+		json = unpack_text(f);
+	}
+	PG_CATCH();
+	{
+		int			category = ERRCODE_TO_CATEGORY(geterrcode());
+
+		if (category != ERRCODE_DATA_EXCEPTION && category != ERRCODE_PROGRAM_LIMIT_EXCEEDED)
+			PG_RE_THROW();
+		MemoryContextSwitchTo(context);
+		FlushErrorState();
+		InterruptHoldoffCount = holdoff;
+	}
+	PG_END_TRY();
+	return json;
+}
+
+PG_FUNCTION_INFO_V1(stream_unpack_text);
+Datum
+stream_unpack_text(PG_FUNCTION_ARGS)
+{
+	const StreamFields *f = PG_GETARG_STREAMFIELDS(0);
+	bool		null_on_error = PG_GETARG_BOOL(1);
+	char	   *json = null_on_error ? try_unpack_text(f) : unpack_text(f);
+
+	if (json == NULL)
+		PG_RETURN_NULL();
+	PG_RETURN_POINTER(json);
 }

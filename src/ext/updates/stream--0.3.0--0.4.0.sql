@@ -7,7 +7,8 @@ CREATE FUNCTION stream.pack_text(message json) RETURNS stream.streamfields
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_pack_text';
 COMMENT ON FUNCTION stream.pack_text IS 'Converts JSON text to fields, keeping its types.';
 
-CREATE FUNCTION stream.unpack_text(fields stream.streamfields) RETURNS json
+CREATE FUNCTION stream.unpack_text(fields stream.streamfields, null_on_error boolean DEFAULT false)
+    RETURNS json
     LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'stream_unpack_text';
 COMMENT ON FUNCTION stream.unpack_text IS 'Returns a packed message as JSON text.';
 
