@@ -11,7 +11,7 @@
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load before the last round
 #	FAILOVERS=n			promotions in the last round
-#	LEDGER_FEATURES="a b"	only these files of features/, while one is being written
+#	LEDGER_FEATURES="a b"	only these files of features/; the last round needs standby
 #	SEED=n				seeds the choices of every session, though not their interleaving
 #
 # schema.sql explains how to add a feature.
@@ -39,7 +39,8 @@ my $SHUTDOWN_NOTICE =
   qr/(?:WARNING|FATAL):  terminating connection|DETAIL:  The postmaster has|HINT:  In a moment/;
 
 # The features that each database leaves out.  Without delays, its workers never add an entry.
-my %omitted = (first => [], second => [], undelayed => [qw(delays schedules)]);
+# The worker libraries take the most processes, so only one database has them.
+my %omitted = (first => [], second => ['workers'], undelayed => [qw(delays schedules workers)]);
 my @databases = sort keys %omitted;
 
 # The Redis clients know only one server.
@@ -58,6 +59,7 @@ stream.fold_size = '64kB'
 search_path = 'public, stream'
 work_mem = '64MB'
 max_wal_size = '128MB'
+max_connections = 250
 max_prepared_transactions = 150
 jit = off
 };

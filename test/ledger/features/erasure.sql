@@ -25,7 +25,7 @@ BEGIN
 	INSERT INTO erasure SELECT unnest(jobs);
 END $$;
 
-INSERT INTO client VALUES ('eraser', 'produce', 1, 500);
+INSERT INTO client VALUES ('eraser', 'produce', 1, 1500);
 INSERT INTO action VALUES
 	('producer', 1, $$CALL produce('erased', 30)$$, 'transaction', '{}'),
 	('consumer', 1, $$CALL consume('erased', 'g', 30, 0.5)$$, 'transaction', '{}'),
