@@ -18,7 +18,7 @@ CREATE FUNCTION some_delayed() RETURNS streamid LANGUAGE sql AS $$
 	SELECT id FROM stream.delayed WHERE stream = 'delayed' ORDER BY due OFFSET upto(200) LIMIT 1
 $$;
 
-INSERT INTO client VALUES ('scheduler', 'produce', 1, 100), ('rapid', 'consume', 1, 5);
+INSERT INTO client VALUES ('scheduler', 'produce', 1, 250), ('rapid', 'consume', 1, 5);
 
 INSERT INTO action VALUES
 	('scheduler', 1, $$SELECT count(xadd('delayed', f, delay => upto(500) * interval '1 ms'))

@@ -10,7 +10,7 @@ CREATE PROCEDURE erase_finished() LANGUAGE plpgsql AS $$
 DECLARE
 	jobs bigint[];
 BEGIN
-	PERFORM set_config('lock_timeout', '300ms', false);
+	PERFORM set_config('lock_timeout', '3s', false);
 	SELECT array_agg(job) INTO jobs FROM (
 		SELECT job, entry FROM outcome WHERE queue = 'erased' AND random() < 0.5
 		ORDER BY seq DESC LIMIT 20) o

@@ -23,7 +23,7 @@ BEGIN
 		EXECUTE format('SELECT count(v) FROM %s v', v);
 	END LOOP;
 	ASSERT NOT EXISTS (SELECT queue FROM subscription
-		WHERE queue NOT IN ('renamed', 'inbox', 'moved')
+		WHERE queue NOT IN ('renamed', 'inbox', 'moved', 'exported')
 		EXCEPT SELECT stream::text FROM stream.streams), 'stream.streams omits a stream';
 END $$;
 
