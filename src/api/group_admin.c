@@ -51,17 +51,22 @@ change_policy(GroupPolicy *p, void *arg)
 		p->options.backoff = *c->backoff;
 	if (c->order_key != NULL)
 		p->options.order_key = *c->order_key;
-	if (c->rate.given)
-		p->options.rate.rate = (uint32) c->rate.value;
-	if (c->rate_period.given)
-		p->options.rate.period =
-			c->rate_period.value != RATE_PERIOD_DEFAULT ? (uint64) c->rate_period.value : 0;
-	if (c->burst.given)
-		p->options.rate.burst = (uint32) c->burst.value;
-	if (c->max_active.given)
-		p->options.max_active = (uint32) c->max_active.value;
 	if (c->jitter.given)
 		p->options.jitter = (uint32) c->jitter.value;
+}
+
+static void
+change_limits(GroupTarget *gt, const PolicyChange *c)
+{
+	int64		period = c->rate_period.value != RATE_PERIOD_DEFAULT ? c->rate_period.value : 0;
+	const int64 values[GROUP_LIMITS] = {
+		[GROUP_RATE] = c->rate.given ? c->rate.value : -1,
+		[GROUP_RATE_PERIOD] = c->rate_period.given ? period : -1,
+		[GROUP_BURST] = c->burst.given ? c->burst.value : -1,
+		[GROUP_MAX_ACTIVE] = c->max_active.given ? c->max_active.value : -1
+	};
+
+	strm_group_limit(gt, values);
 }
 
 static bool
@@ -148,6 +153,7 @@ api_group_set(GroupRef group, PolicyChange change)
 		check_dead_letter(db, group.key, change.dead_letter);
 	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
 	strm_group_set(&gt, change_policy, &change);
+	change_limits(&gt, &change);
 	if (change.sets_paused)
 		strm_group_pause(&gt, change.paused);
 	if (change.paused_until.given)

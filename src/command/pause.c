@@ -1,9 +1,9 @@
 /*
  * pause.c
- *	  Pausing and resuming a consumer group.
+ *	  Pausing, resuming and limiting a consumer group.
  *
- * A pause concerns only later reads.  So it counts as work with the group, and goes along with
- * other transactions' jobs and pauses.  The last one to commit decides.
+ * A pause or a limit concerns only later reads.  So it counts as work with the group, and goes
+ * along with other transactions' jobs, pauses and limits.  The last one to commit decides.
  */
 #include "postgres.h"
 
@@ -49,4 +49,22 @@ strm_group_pause_until(GroupTarget *gt, uint64 time)
 	(void) strm_group_policy(gt, &policy);
 	if (policy.options.paused_until != time)
 		record_pause(gt, &(Gop) {.kind = GOP_PAUSE_UNTIL, .time = time});
+}
+
+/* If one differs, all are recorded: a rate must not end up with another transaction's period. */
+void
+strm_group_limit(GroupTarget *gt, const int64 *values)
+{
+	GroupPolicy policy;
+	bool		differs = false;
+
+	(void) strm_group_policy(gt, &policy);
+	for (GroupLimit which = 0; which < GROUP_LIMITS; which++)
+		if (values[which] >= 0 && (uint64) values[which] != policy_limit(&policy.options, which))
+			differs = true;
+	if (!differs)
+		return;
+	for (GroupLimit which = 0; which < GROUP_LIMITS; which++)
+		if (values[which] >= 0)
+			record_pause(gt, &(Gop) {.kind = GOP_LIMIT, .flags = which, .time = values[which]});
 }

@@ -1,6 +1,6 @@
 /*
  * pause.h
- *	  Pausing and resuming a consumer group.
+ *	  Pausing, resuming and limiting a consumer group.
  */
 #ifndef STREAM_COMMAND_PAUSE_H
 #define STREAM_COMMAND_PAUSE_H
@@ -12,5 +12,8 @@ extern void strm_group_pause(GroupTarget *gt, bool paused);
 
 /* The same for paused_until; 0 clears it. */
 extern void strm_group_pause_until(GroupTarget *gt, uint64 time);
+
+/* The same for the limits that are not negative, indexed by GroupLimit. */
+extern void strm_group_limit(GroupTarget *gt, const int64 *values);
 
 #endif							/* STREAM_COMMAND_PAUSE_H */

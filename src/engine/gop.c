@@ -45,7 +45,8 @@ static const Shape shapes[] = {
 	[GOP_ACK] = {.flags = GOP_DEAD | GOP_NOACK | GOP_NO_DELETE, .records = true},
 	[GOP_REASON] = {.consumer = true, .records = true},
 	[GOP_PAUSE] = {.flags = GOP_PAUSED},
-	[GOP_PAUSE_UNTIL] = {.time = true}
+	[GOP_PAUSE_UNTIL] = {.time = true},
+	[GOP_LIMIT] = {.flags = GOP_WHICH_LIMIT, .time = true}
 };
 
 #define NKINDS		(sizeof(shapes) / sizeof(shapes[0]))
@@ -206,6 +207,9 @@ fields_sound(const Gop *g)
 		return false;
 	if (g->kind == GOP_SET && (g->flags & GOP_REDRIVE) &&
 		(!(g->flags & GOP_FORCE) || g->has_consumer || g->nrecords > PENDING_BATCH))
+		return false;
+	if (g->kind == GOP_LIMIT &&
+		g->time > (g->flags == GROUP_RATE_PERIOD ? RATE_PERIOD_MAX : RATE_MAX))
 		return false;
 	/* what is released is no consumer's activity */
 	if (g->kind == GOP_SET && (g->flags & GOP_ACTIVE) && !g->has_consumer)
@@ -429,6 +433,7 @@ gop_charge_known(ArenaCharge *c, const Gop *g)
 		case GOP_ACK:
 		case GOP_PAUSE:
 		case GOP_PAUSE_UNTIL:
+		case GOP_LIMIT:
 			break;
 	}
 }

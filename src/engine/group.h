@@ -110,6 +110,20 @@ typedef struct PolicyOptions
 	uint32_t	jitter;			/* a backoff varies by this much of itself, either way */
 } PolicyOptions;
 
+/* The options that GOP_LIMIT sets one by one.  These numbers are stored. */
+typedef enum GroupLimit
+{
+	GROUP_RATE,
+	GROUP_RATE_PERIOD,
+	GROUP_BURST,
+	GROUP_MAX_ACTIVE
+} GroupLimit;
+
+#define GROUP_LIMITS	(GROUP_MAX_ACTIVE + 1)
+
+extern uint64_t policy_limit(const PolicyOptions *options, GroupLimit which);
+extern void policy_set_limit(PolicyOptions *options, GroupLimit which, uint64_t value);
+
 /* The backoff of an entry after so many failures, in ms; 0: none. */
 extern uint32_t backoff_pause(const PolicyOptions *options, StreamId id, uint64_t failures);
 
@@ -232,11 +246,13 @@ typedef enum GopKind
 	GOP_REASON,					/* group; consumer: a text, why these records failed; empty: they
 								 * did not */
 	GOP_PAUSE,					/* group; pauses it with PAUSED, else resumes it */
-	GOP_PAUSE_UNTIL				/* group; time: its paused_until from now on */
+	GOP_PAUSE_UNTIL,			/* group; time: its paused_until from now on */
+	GOP_LIMIT					/* group; flags: a GroupLimit; time: its value from now on */
 } GopKind;
 
 #define GOP_IN_ORDER	1
 #define GOP_PAUSED		1		/* (of PAUSE) */
+#define GOP_WHICH_LIMIT	3		/* (of LIMIT) a mask */
 #define GOP_NO_DELETE	1		/* ACK, DELIVER with NOACK: delete_acked does not apply */
 #define GOP_NOACK		2
 #define GOP_MORE		2		/* (of POLICY) more of it follows */

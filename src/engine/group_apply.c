@@ -603,6 +603,9 @@ apply_op(Apply *ap)
 		case GOP_PAUSE_UNTIL:
 			ap->g->options.paused_until = ap->op->time;
 			break;
+		case GOP_LIMIT:
+			policy_set_limit(&ap->g->options, (GroupLimit) ap->op->flags, ap->op->time);
+			break;
 	}
 	if (ap->op->kind != GOP_DESTROY && sid_cmp(ap->g->cursor, ap->s->top_cursor) > 0)
 		ap->s->top_cursor = ap->g->cursor;

@@ -157,6 +157,39 @@ policy_read(PolicyOptions *options, const uint8_t *more, uint32_t len)
 	return true;
 }
 
+uint64_t
+policy_limit(const PolicyOptions *options, GroupLimit which)
+{
+	const uint64_t values[GROUP_LIMITS] = {
+		[GROUP_RATE] = options->rate.rate,
+		[GROUP_RATE_PERIOD] = options->rate.period,
+		[GROUP_BURST] = options->rate.burst,
+		[GROUP_MAX_ACTIVE] = options->max_active
+	};
+
+	return values[which];
+}
+
+void
+policy_set_limit(PolicyOptions *options, GroupLimit which, uint64_t value)
+{
+	switch (which)
+	{
+		case GROUP_RATE:
+			options->rate.rate = (uint32_t) value;
+			break;
+		case GROUP_RATE_PERIOD:
+			options->rate.period = value;
+			break;
+		case GROUP_BURST:
+			options->rate.burst = (uint32_t) value;
+			break;
+		case GROUP_MAX_ACTIVE:
+			options->max_active = (uint32_t) value;
+			break;
+	}
+}
+
 static uint64_t
 scramble(uint64_t x)
 {

@@ -333,6 +333,7 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 			break;
 		case GOP_PAUSE:
 		case GOP_PAUSE_UNTIL:
+		case GOP_LIMIT:
 			g->soon_owned = 0;
 			break;
 		case GOP_SET:

@@ -59,6 +59,7 @@ forget_contents(GroupPend *gp)
 	gp->any_dropped = false;
 	gp->nconsumers = gp->consumers_cap = 0;
 	gp->policy_set = gp->pause_set = gp->until_set = false;
+	gp->limits_set = 0;
 	gp->skipped = STREAMID_MIN;
 	gp->lowered = STREAMID_MAX;
 	gp->read_set = false;
@@ -298,6 +299,7 @@ lay_policy(GroupPend *gp, const Gop *op)
 {
 	gp->policy_set = true;
 	gp->pause_set = gp->until_set = false;
+	gp->limits_set = 0;
 	(void) policy_read(&gp->policy.options, op->more, op->more_len);
 	gp->policy.in_order = (op->flags & GOP_IN_ORDER) != 0;
 	gp->policy.retry = op->retry;
@@ -423,6 +425,10 @@ lay_over(const Pend *p, GroupPend *gp, const Gop *op)
 			gp->until_set = true;
 			gp->paused_until = op->time;
 			break;
+		case GOP_LIMIT:
+			gp->limits_set |= 1 << op->flags;
+			gp->limits[op->flags] = op->time;
+			break;
 	}
 }
 
@@ -432,7 +438,7 @@ note_undo(Pend *p, GroupPend *gp, const Gop *op)
 {
 	bool		works = op->kind == GOP_CONSUMER || op->kind == GOP_DELIVER || op->kind == GOP_SET ||
 		op->kind == GOP_ACK || op->kind == GOP_REASON || op->kind == GOP_PAUSE ||
-		op->kind == GOP_PAUSE_UNTIL;
+		op->kind == GOP_PAUSE_UNTIL || op->kind == GOP_LIMIT;
 	OpUndo	   *u;
 
 	gp->undoable = false;
@@ -653,10 +659,15 @@ overlay_policy(const StreamGroup *base, const GroupPend *gp, GroupPolicy *policy
 		group_policy(&StrmArena, base, policy);
 	else
 		*policy = (GroupPolicy) {.in_order = true};
-	if (gp != NULL && gp->pause_set)
+	if (gp == NULL)
+		return;
+	if (gp->pause_set)
 		policy->options.paused = gp->paused;
-	if (gp != NULL && gp->until_set)
+	if (gp->until_set)
 		policy->options.paused_until = gp->paused_until;
+	for (GroupLimit which = 0; gp->limits_set >> which != 0; which++)
+		if (gp->limits_set & 1 << which)
+			policy_set_limit(&policy->options, which, gp->limits[which]);
 }
 
 OwnRecord *

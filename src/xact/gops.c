@@ -322,7 +322,8 @@ bool
 gops_pause(const Pend *p)
 {
 	for (int i = 0; i < p->ngops; i++)
-		if (p->gops[i].kind == GOP_PAUSE || p->gops[i].kind == GOP_PAUSE_UNTIL)
+		if (p->gops[i].kind == GOP_PAUSE || p->gops[i].kind == GOP_PAUSE_UNTIL ||
+			p->gops[i].kind == GOP_LIMIT)
 			return true;
 	return false;
 }

@@ -69,6 +69,8 @@ typedef struct GroupPend
 	bool		paused;
 	bool		until_set;		/* likewise: */
 	uint64		paused_until;
+	uint32		limits_set;		/* likewise, a bit for each GroupLimit: */
+	uint64		limits[GROUP_LIMITS];
 	uint64		delivered;
 	uint64		redelivered;
 	uint64		acked;
@@ -118,7 +120,7 @@ extern void gops_charge(ArenaCharge *c, const Pend *p);
  * cursor? */
 extern bool gops_only_work(const Pend *p);
 
-/* Does it pause or resume a group?  That counts as work, but readers must not pass over it. */
+/* Does it pause, resume or limit a group?  That counts as work, but readers must not skip it. */
 extern bool gops_pause(const Pend *p);
 
 extern void gops_cut(Pend *p, int from, int to);	/* these two: for lists.c */

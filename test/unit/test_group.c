@@ -348,6 +348,10 @@ model_apply(Model *m, const Op *op)
 		case GOP_PAUSE_UNTIL:
 			g->policy.options.paused_until = op->g.time;
 			break;
+		case GOP_LIMIT:
+			policy_set_limit(&g->policy.options, op->g.flags, op->g.time);
+			CHECK(policy_limit(&g->policy.options, op->g.flags) == op->g.time);
+			break;
 		case GOP_CONSUMER:
 			break;
 		case GOP_DELCONSUMER:
@@ -762,7 +766,9 @@ make_op(Model *m, Op *op)
 			make_records(m, op);
 			break;
 		case 13:
-			op_start(op, unit_one_in(2) ? GOP_PAUSE : GOP_PAUSE_UNTIL, group, -1);
+			op_start(op, GOP_PAUSE + (int) unit_below(3), group, -1);
+			if (op->g.kind == GOP_LIMIT)
+				op->g.flags = (uint8_t) unit_below(GROUP_LIMITS);
 			if (op->g.kind == GOP_PAUSE)
 				op->g.flags = unit_one_in(2) ? GOP_PAUSED : 0;
 			else
@@ -1589,6 +1595,10 @@ test_refused(void)
 	REFUSED(op_start(op, GOP_ACK, 1, -1), op->g.flags = GOP_ONE_COUNT);
 	REFUSED(op_start(op, GOP_SET, 1, 1), op->g.flags = GOP_NOACK);
 	REFUSED(op_start(op, GOP_CREATE, 1, -1), op->g.entries_read = -2);
+	REFUSED(op_start(op, GOP_LIMIT, 1, -1), op->g.flags = GROUP_LIMITS);
+	REFUSED(op_start(op, GOP_LIMIT, 1, -1), op->g.flags = GROUP_BURST, op->g.time = RATE_MAX + 1);
+	REFUSED(op_start(op, GOP_LIMIT, 1, -1), op->g.flags = GROUP_RATE_PERIOD,
+			op->g.time = RATE_PERIOD_MAX + 1);
 	REFUSED(op_start(op, GOP_POLICY, 1, -1), op->g.retry = UINT64_MAX);
 	REFUSED(op_start(op, GOP_POLICY, 1, -1), op->g.max_deliveries = UINT64_MAX);
 #define MORE(...) \
