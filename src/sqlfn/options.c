@@ -13,6 +13,8 @@
 #include "utils/numeric.h"
 #include "utils/timestamp.h"
 
+#include "types/duration.h"
+
 extern Datum stream_streampos_in(PG_FUNCTION_ARGS);
 
 #define DURATION	"a duration with a unit, such as \"30s\" or \"5min\""
@@ -326,21 +328,12 @@ put(JsonbInState *out, const char *name, JsonbValue value)
 	pushJsonbValue(out, WJB_VALUE, &value);
 }
 
-/* In the largest unit that divides it. */
 static JsonbValue
 json_duration(int64 ms)
 {
-	static const struct
-	{
-		const char *name;
-		int64		ms;
-	}			units[] = {{"d", 86400000}, {"h", 3600000}, {"min", 60000}, {"s", 1000}, {"ms", 1}};
-	int			i = ms == 0 ? 3 : 0;
-	const char *s;
+	char		buf[DURATION_TEXT_SIZE];
+	const char *s = duration_text(ms, buf);
 
-	while (ms % units[i].ms != 0)
-		i++;
-	s = psprintf(INT64_FORMAT "%s", ms / units[i].ms, units[i].name);
 	return json_string(s, strlen(s));
 }
 

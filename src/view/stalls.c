@@ -12,6 +12,7 @@
 
 #include "shelf/away.h"
 #include "store/allowance.h"
+#include "types/duration.h"
 #include "view/stalls.h"
 #include "view/walk.h"
 
@@ -180,12 +181,13 @@ check_rate(Inquiry *q)
 	PolicyOptions only_rate = {.rate = *limit};
 	Limited		limited = {q->ss, q->group, q->share, &only_rate};
 	uint64		tokens = strm_rate_tokens(&limited);
+	char		period[DURATION_TEXT_SIZE];
 
 	if (tokens > (uint64) limit->rate * NEARLY_EMPTY_MS / rate_period(limit) ||
 		tokens >= rate_burst(limit))
 		return;
-	NOTE(q, STALL_RATE, "The group has used its rate of %u per " UINT64_FORMAT " ms.",
-		 limit->rate, (uint64) rate_period(limit));
+	NOTE(q, STALL_RATE, "The group has used its rate of %u per %s.",
+		 limit->rate, duration_text((int64) rate_period(limit), period));
 	if (tokens == 0)
 		q->stalls[STALL_RATE].until = strm_clock_shown(strm_allowance_due(&limited));
 }
