@@ -2,6 +2,7 @@
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
 const http = require('node:http');
+const net = require('node:net');
 const { setTimeout: pause } = require('node:timers/promises');
 const pg = require('pg');
 const { newPage, patience, startBrowser, startConsole } = require('./harness.cjs');
@@ -97,14 +98,34 @@ scenario('a read-only role sees its own streams and changes nothing', async () =
 	await logIn('viewer');
 	await shows(/orders \/ billing/);
 	assert.doesNotMatch(await page.innerText('main'), /webhooks/);
-	await click('Pause', page.getByRole('row', { name: 'senders' }));
-	await shows(/Not allowed[^]*Permission denied/);
+	assert.equal(await page.locator('main form[method=post]').count(), 0);
+	const refused = await request(address('/pause', { stream: 'emails', grp: 'senders' }),
+		{ method: 'POST', headers: await browserHeaders() });
+	assert.match(refused.text, /Not allowed[^]*Permission denied/);
 	assert.equal(await count('paused::int', 'emails'), '0');
 	assert.equal((await visit('/stream', { stream: 'webhooks' })).status(), 403);
 	await visit('/jobs', { stream: 'orders', grp: 'billing' });
 	await shows(/Your role cannot read the dead jobs/);
 	await visit('/stream', { stream: 'orders', field: 'order_id', value: '4711' });
 	await shows(/-5\.10[^]*Not searched: your role cannot read them/);
+});
+
+scenario('a role is offered the actions that its privileges allow', async () => {
+	const headers = await browserHeaders();
+	await addDead('granted', 1);
+	const job = { stream: 'granted', grp: 'g', id: await value("SELECT stream.xtail('granted')") };
+	const offered = async (path) => [...(await request(address(path, job), { headers })).text
+		.matchAll(/>(Pause|Retry|Correct and retry|Discard|Retry all|Discard all)</g)]
+		.map((match) => match[1]).join();
+
+	await db.query("SELECT stream.xgrant('granted', 'SELECT', 'viewer')");
+	assert.equal(await offered('/jobs') + await offered('/job'), '');
+	await db.query(`CREATE ROLE operators ROLE viewer;
+		SELECT stream.xgrant('granted', 'UPDATE', 'operators')`);
+	assert.equal(await offered('/jobs'), 'Pause,Retry,Discard,Retry all,Discard all');
+	assert.equal(await offered('/job'), 'Retry,Discard');
+	await db.query("SELECT stream.xgrant('granted', 'ALL', '-')");
+	assert.equal(await offered('/job'), 'Retry,Correct and retry,Discard');
 });
 
 scenario('logging out ends the session', async () => {
@@ -118,7 +139,7 @@ scenario('order 4711 is found, corrected and billed', async () => {
 	await logIn('oncall');
 	await click('orders');
 	await click('6 h');
-	await shows(/1,800 entries in this period/);
+	await shows(/1,800 entries from /);
 	await shows(/analytics\s*900 entries behind[^]*billing\s*up to date/);
 	await search('order_id', '4711');
 	await shows(/Matching entries[^]*-5\.10[^]*Dead jobs of billing/);
@@ -134,6 +155,9 @@ scenario('order 4711 is found, corrected and billed', async () => {
 	await click('Save and retry');
 	await shows(/Invalid input syntax for type json/);
 	assert.equal(await editor.inputValue(), `${original} oops`);
+	await editor.fill(original.replace('-5.10', '5 10'));
+	await click('Save and retry');
+	await shows(/Invalid input syntax for type json/);
 	await editor.fill(original.replace('"amount": -5.10', extra));
 	await click('Save and retry');
 	await shows(/Replaced job[^]*billing\s+waiting[^]*9007199254740993/);
@@ -144,6 +168,9 @@ scenario('order 4711 is found, corrected and billed', async () => {
 	assert.equal(await value(`SELECT concat_ws('|', amount, payload->>'big', payload->>'note')
 		FROM bill WHERE order_id = 4711`), '5.10|9007199254740993|a\r\n</textarea>');
 	assert.equal(await count('dead', 'orders'), '0');
+	// The editor's line breaks and indentation are not stored.
+	assert.match(await value(`SELECT fields->>'customer'
+		FROM stream.xrevrange('orders', count => 1)`), /^\{"id": \d+, "country": "\w+"\}$/);
 	assert.match(shared.output(), /"role":"oncall","action":"correct","stream":"orders".*Replaced/);
 	assert.doesNotMatch(shared.output(), /secret|9007199254740993/);
 });
@@ -158,6 +185,29 @@ scenario('a queue is paused and resumed, and a stall is explained', async () => 
 	assert.equal(await count('paused::int', 'unread'), '1');
 	await click('Resume');
 	assert.equal(await count('paused::int', 'unread'), '0');
+});
+
+scenario('a limit or a timed pause is shown with its end', async () => {
+	await db.query(`
+		SELECT stream.xgroup_declare('limited', 'slow', '{"rate": 1, "rate_period": "1000h"}'),
+			stream.xgroup_declare('limited', 'narrow', '{"max_active": 1}');
+		SELECT stream.xgroup_declare(key, 'timed', '{"paused_until": "2100-01-01T00:00:00Z"}')
+		FROM unnest('{limited,limited-empty}'::text[]) key;
+		SELECT stream.xadd('limited', '{"a": 1}') FROM generate_series(1, 2)`);
+	for (const grp of ['slow', 'narrow'])
+		await db.query("SELECT stream.xreadgroup('limited', $1, 'c')", [grp]);
+	await visit('/', { name: 'limited' });
+	await shows(/narrow\s+concurrency limit\s+Active jobs: 1 of 1/);
+	await shows(/slow\s+rate limit\s+Next delivery in 41 d/);
+	await shows(/limited \/ timed\s+paused\s+Resumes by itself in \d+ years/);
+	await shows(/empty \/ timed\s+paused\s+Resumes by itself in \d+ years/);
+
+	await visit('/jobs', { stream: 'limited', grp: 'timed' });
+	assert.equal(await page.getByRole('button', { name: 'Keep paused' }).count(), 1);
+	await click('Keep paused');
+	await shows(/paused until it is resumed/);
+	await click('Resume');
+	assert.equal(await count('paused::int', 'limited'), '0');
 });
 
 scenario('a POST from another origin and an unknown host are refused', async () => {
@@ -258,6 +308,81 @@ scenario('a retry that would reach other groups asks first', async () => {
 	assert.equal(await value("SELECT stream.xlen('trimmed')"), '1');
 });
 
+scenario('a retry also asks if the id was reused, or the entry trimmed meanwhile', async () => {
+	const declare = (stream) => db.query(`SELECT stream.xgroup_declare($1::text, 'other'),
+		stream.xgroup_declare($1::text, 'g',
+			jsonb_build_object('max_deliveries', 1, 'dead_letter', $1::text || '-dead'))`,
+	[stream]);
+
+	for (const stream of ['reused', 'raced']) {
+		await declare(stream);
+		await addDead(stream, 1);
+		await db.query("SELECT stream.xreclaim($1, 'g', '0')", [stream]);
+	}
+	const id = await value("SELECT stream.xtail('reused')");
+	await db.query("SELECT stream.xdrop('reused')");
+	await declare('reused');
+	await db.query(`SELECT stream.xadd('reused', '{"n": 2}', '${id}')`);
+	await visit('/jobs', { stream: 'reused', grp: 'g' });
+	await click('Retry');
+	assert.equal(await value("SELECT stream.xlen('reused')"), '1');
+	await shows(/1 other group will receive too/);
+
+	await visit('/confirm', { stream: 'raced', grp: 'g', action: 'retry' });
+	await db.query("SELECT stream.xtrim('raced', 0)");
+	await click('Retry 1 job');
+	assert.equal(await value("SELECT stream.xlen('raced')"), '0');
+	await shows(/1 other group will receive too/);
+	await click('Retry 1 job');
+	assert.equal(await value("SELECT stream.xlen('raced')"), '1');
+});
+
+scenario('a search finds quotes, backslashes, raw bytes and job ids', async () => {
+	const headers = await browserHeaders();
+	const find = async (field, text) => (await request(
+		address('/stream', { stream: 'texts', field, value: text }), { headers })).text;
+	const ids = async (...terms) =>
+		[...(await find(...terms)).matchAll(/>(\d-0)<\/a>/g)].map((match) => match[1]).join();
+
+	await db.query(String.raw`
+		SELECT stream.xadd('texts',
+				stream.pack_text('{"a": "C:\\temp", "b": "say \"hi\""}'), '1-0'),
+			stream.xadd('texts',
+				stream.fields_from('{data}', ARRAY['\xff00'::bytea || 'order 4713']), '2-0'),
+			stream.xadd('texts', '{"a": "34373133"}', '3-0')`);
+	assert.equal(await ids('', 'C:\\temp'), '1-0');
+	assert.equal(await ids('', 'say "hi"'), '1-0');
+	assert.equal(await ids('', '"b": "say'), '1-0');
+	assert.equal(await ids('', '4713'), '2-0');
+	assert.equal(await ids('', '3-0'), '3-0');
+	assert.equal(await ids('a ', ' 34373133 '), '3-0');
+	assert.match(await find('a', 'temp'), /No match[^]*Leave the field empty/);
+});
+
+scenario('a delayed entry is not dated 1970, and an old chart names its year', async () => {
+	await visit('/stream', { stream: 'emails', field: 'reminder', value: '9001' });
+	await shows(/Delayed entries\s+Id\s+Due[^]*in 23 h/);
+	await navigate(() => page.locator('td.id a').click());
+	assert.doesNotMatch(await page.innerText('main'), /Added/);
+	await visit('/jobs', { stream: 'emails', grp: 'senders', state: 'delayed' });
+	assert.doesNotMatch(await page.innerText('main'), /Added|years/);
+
+	await db.query(`SELECT stream.xadd('old', at, '{"a": 1}')
+		FROM generate_series(timestamptz '2018-02-01', '2018-02-07', '1 day') at`);
+	await visit('/stream', { stream: 'old' });
+	await shows(/7 entries from 2018-\S+ \S+ to 2018-/);
+});
+
+scenario('a long error leaves room for the payload', async () => {
+	await db.query(`SELECT stream.xgroup_declare('verbose', 'g'),
+		stream.xadd('verbose', '{"a": 1}')`);
+	await db.query(`SELECT stream.xnack('verbose', 'g', 'FATAL', id, reason => repeat('boom ', 100))
+		FROM stream.xreadgroup('verbose', 'g', 'c')`);
+	await visit('/jobs', { stream: 'verbose', grp: 'g' });
+	const width = async (name) => (await page.locator('th', { hasText: name }).boundingBox()).width;
+	assert.ok(await width('Payload') > await width('Last error') * 0.8);
+});
+
 scenario('a search covers paths and delayed entries, and continues where it stopped', async () => {
 	await visit('/stream', { stream: 'orders', field: 'customer.id', value: '20001' });
 	await shows(/No match so far[^]*Searched 1,000 entries/);
@@ -347,6 +472,36 @@ scenario('a standby is read-only, and a private console needs its token', async 
 	}
 	assert.equal(
 		(await request(address('/pause', queue, site), { method: 'POST', headers })).status, 403);
+});
+
+scenario('a lost connection is explained, and the console recovers', async () => {
+	// Stands for a server that crashes on receiving a COMMIT, and then restarts.
+	let crashing = false;
+	const proxy = net.createServer((client) => {
+		const server = net.connect(`${process.env.PGHOST}/.s.PGSQL.${process.env.PGPORT}`);
+
+		for (const socket of [client, server]) socket.on('error', () => undefined);
+		server.pipe(client);
+		client.on('close', () => server.destroy()).on('data', (data) =>
+			crashing && data.includes('COMMIT\0') ? client.destroy() : server.write(data));
+	});
+	await once(proxy.listen(0, '127.0.0.1'), 'listening');
+	const site = await startConsole([], { PGHOST: '127.0.0.1', PGPORT: proxy.address().port });
+	const headers = { cookie: cookieOf(await request(site.url)), origin: site.origin };
+	const send = (method, path, params) =>
+		request(address(path, params, site), { method, headers });
+
+	await addDead('lost', 1);
+	const job = { stream: 'lost', grp: 'g', id: await value("SELECT stream.xtail('lost')") };
+	crashing = true;
+	const read = await send('GET', '/', { refresh: '1' });
+	assert.deepEqual([read.status, read.headers.refresh], [503, '10']);
+	assert.match(read.text, /connection to the database was lost/);
+	assert.match((await send('POST', '/pause', job)).text, /may or may not have been saved/);
+	assert.match((await send('POST', '/correct', { ...job, payload: '"my work"' })).text,
+		/may or may not have been saved[^]*my work/);
+	crashing = false;
+	assert.equal((await send('GET', '/jobs', job)).status, 200);
 });
 
 scenario('an idle session ends', async () => {

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Database } from './database.js';
 import { plural } from './format.js';
+import { unindent } from './payload.js';
 import { Problem } from './problem.js';
 import { link, localPath, type Request, required } from './request.js';
 
@@ -39,35 +40,51 @@ async function chosenJobs({ db, params }: Request): Promise<string[]> {
 	return ids;
 }
 
-const onDeadJobs = (call: string, done: string): Action => async (request) => {
-	const { db, params } = request;
+/** How many of these dead jobs xredrive would append again, because their entry is gone. */
+export async function countAppends(db: Database, stream: string, grp: string,
+	ids: string[]): Promise<number> {
+	// If the stream was recreated, another entry can have the id.
+	return Number(await db.value(`
+		SELECT count(*) FROM stream.xjobs_range($1, $2, 'dead', $3, $4, ${MAX_BULK}) job
+		WHERE NOT EXISTS (SELECT FROM stream.xrange($1, job.id, job.id) entry
+			WHERE entry.fields OPERATOR(stream.*=) job.fields)`,
+	stream, grp, ids[0] ?? '+', ids.at(-1) ?? '-'));
+}
+
+async function onDeadJobs({ db, params }: Request, call: string, ids: string[],
+	done: string): ReturnType<Action> {
 	const count = await db.value(`SELECT stream.${call}($1, $2, $3)`, required(params, 'stream'),
-		required(params, 'grp'), `{${(await chosenJobs(request)).join()}}`) ?? '0';
+		required(params, 'grp'), `{${ids.join()}}`) ?? '0';
 
 	if (count === '0')
 		throw new Problem(409, 'The job is no longer dead.',
 			'Someone else may have retried or discarded it.');
 	return { notice: `${done} ${plural(count, 'job')}.`, next: localPath(params.back) };
-};
+}
 
-export const discard = onDeadJobs('xdiscard', 'Discarded');
+export const discard: Action = async (request) =>
+	onDeadJobs(request, 'xdiscard', await chosenJobs(request), 'Discarded');
 
 export const retry: Action = async (request) => {
 	const { db, params } = request;
 	const stream = required(params, 'stream');
+	const grp = required(params, 'grp');
+	const { id, back, appends = '0' } = params;
+	const ids = await chosenJobs(request);
 
-	// A dead letter whose entry is gone is appended again, which affects the other groups.
-	if (params.id !== undefined && params.digest === undefined
-		&& await countOtherGroups(db, stream, required(params, 'grp')) > 0
-		&& await db.value('SELECT stream.xcount($1, $2, $2)', stream, params.id) === '0')
-		return { next: link('/confirm', { ...params, action: 'retry' }) };
-	return onDeadJobs('xredrive', 'Requeued')(request);
+	// Other groups receive what is appended, so that must not exceed what the user has confirmed.
+	if (await countOtherGroups(db, stream, grp) > 0
+		&& await countAppends(db, stream, grp, ids) > Number(appends))
+		return { next: link('/confirm', { stream, grp, id, back, action: 'retry' }) };
+	return onDeadJobs(request, 'xredrive', ids, 'Requeued');
 };
 
 export const correct: Action = async ({ db, params }) => {
 	const stream = required(params, 'stream');
+	// pack_text would store the editor's line breaks inside nested values.
+	const payload = unindent(await db.value('SELECT $1::json', required(params, 'payload')) ?? '');
 	const id = await db.value('SELECT stream.xreplace($1, $2, $3, stream.pack_text($4), $5)',
-		stream, required(params, 'grp'), required(params, 'id'), required(params, 'payload'),
+		stream, required(params, 'grp'), required(params, 'id'), payload,
 		params.all_groups !== undefined);
 
 	return {

@@ -9,7 +9,7 @@ import { transaction } from './database.js';
 import { Alert, render } from './layout.js';
 import { addLogin } from './login.js';
 import { confirmPage } from './pages/confirm.js';
-import { correctPage } from './pages/correct.js';
+import { correctPage, draftPage } from './pages/correct.js';
 import { jobPage } from './pages/job.js';
 import { jobsPage } from './pages/jobs.js';
 import { queuesPage } from './pages/queues.js';
@@ -106,8 +106,9 @@ async function act(c: Context<Env>, config: Config, action: Action): Promise<Res
 		const problem = describe(error);
 
 		log({ failed: problem.status });
-		if (action === correct) return show(c, config, correctPage, params, problem);
-		throw error;
+		if (action !== correct) throw error;
+		return show(c, config, correctPage, params, problem).catch(() =>
+			c.html(render(draftPage(params), { session, problem }), problem.status));
 	}
 }
 

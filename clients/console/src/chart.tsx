@@ -44,6 +44,8 @@ export async function loadArrivals(db: Database, stream: string, end: number,
 
 const percent = (n: number): string => `${n.toFixed(2)}%`;
 
+const moment = (ms: number): string => `${day(new Date(ms))} ${clock(new Date(ms))}`;
+
 const Lane: FC<{ stream: string; position: Position; x: (ms: number) => number }> = (props) => {
 	const { grp, lag, oldest_undelivered: next, last_delivered_id: last } = props.position;
 	const at = percent(lag === '0' ? 100 : props.x(idTime(next ?? last)));
@@ -93,7 +95,8 @@ export const Chart: FC<{ stream: string; arrivals: Arrivals; positions: Position
 			{props.positions.map((position) =>
 				<Lane stream={props.stream} position={position} x={x} />)}
 			<figcaption>
-				{total} in this period, {duration(step)} per bar. Deleted entries are not counted.
+				{total} from {moment(start)} to {moment(start + BARS * step)}, {duration(step)} per
+				bar. Deleted entries are not counted.
 			</figcaption>
 		</figure>
 	);

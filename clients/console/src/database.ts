@@ -52,6 +52,24 @@ export class Database {
 		}
 	}
 
+	/**
+	 * Those of the streams on which the role has a privilege to write.  This only decides which
+	 * buttons a page shows; the server checks each action.
+	 */
+	async allowing(privilege: 'UPDATE' | 'INSERT', ...streams: string[]): Promise<Set<string>> {
+		if (this.server.readOnly) return new Set();
+		const rows = await this.optional(() => this.rows<{ stream: string }>(`
+			SELECT stream FROM stream.streams
+			WHERE stream = ANY ($1::text[]) AND (pg_has_role(owner, 'USAGE')
+				OR pg_has_role('pg_write_all_data', 'USAGE')
+				OR stream::text IN (SELECT stream::text FROM stream.grants
+					WHERE strpos(privileges, $2) > 0
+						AND (grantee::oid = 0 OR pg_has_role(grantee, 'USAGE'))))`,
+		streams, privilege));
+
+		return new Set(rows?.map((row) => row.stream) ?? streams);
+	}
+
 	/** For a part that a page can leave out if it takes too long or is not permitted. */
 	optional<T>(work: () => Promise<T>): Promise<T | undefined> {
 		return this.attempt(/^(57014|55P03|42501)$/, work);
@@ -136,13 +154,24 @@ export async function transaction<T>(
 		throw new Problem(503, 'The console is busy with other requests.', 'Try again shortly.');
 
 	let client: pg.Client | undefined;
+	let lost = false;
+	let saving = false;
 	connections++;
 	try {
 		client = await connect(options, login);
+		client.on('error', () => { lost = true; });
 		const server = await begin(client, options, mode === 'write');
 		const result = await work(new Database(client, server));
+		saving = mode === 'write';
 		await client.query('COMMIT');
 		return result;
+	} catch (error) {
+		const state = sqlState(error);
+
+		if (state ? !state.startsWith('57P') : !lost) throw error;
+		throw new Problem(503, 'The connection to the database was lost.', saving
+			? 'The change may or may not have been saved. Check before you repeat it.'
+			: 'Nothing was changed. The server may be restarting; try again shortly.');
 	} finally {
 		await client?.end();
 		connections--;

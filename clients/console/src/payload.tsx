@@ -76,6 +76,9 @@ function highlight(tokens: string[]): Child[] {
 
 export const indent = (json: string): string => layOut(json, true).join('');
 
+/** The text must be valid JSON: this would turn "1 2" into "12". */
+export const unindent = (json: string): string => layOut(json, false).join('');
+
 export const Json: FC<{ text: string }> = ({ text }) =>
 	<pre class="json" tabindex={0}>{highlight(layOut(text, true))}</pre>;
 

@@ -1,7 +1,7 @@
 // A queue is a stream and one of its consumer groups.  Several pages show its state and buttons.
-import type { FC } from 'hono/jsx';
+import type { Child, FC } from 'hono/jsx';
 import type { Database } from './database.js';
-import { Badge, Post } from './layout.js';
+import { Badge, Post, Time } from './layout.js';
 import { link, type Params } from './request.js';
 
 export const STATES = ['waiting', 'active', 'retrying', 'delayed', 'dead'] as const;
@@ -12,7 +12,9 @@ export interface Queue extends Record<'waiting' | 'active' | 'retrying' | 'oldes
 	paused: string;
 	delayed?: string | null;
 	dead?: string | null;
-	stalls?: { reason: string; detail: string | null; pid: string | null }[];
+	/** When a pause ends by itself, in milliseconds. */
+	resumes?: string | null;
+	stalls?: ({ reason: string } & Record<'detail' | 'pid' | 'until', string | null>)[];
 }
 
 /** The columns of stream.queues that need no scan. */
@@ -21,7 +23,7 @@ export const QUEUE_COLUMNS =
 
 /** Adds stalls and the counts that need a scan.  Returns false if it had to leave some out. */
 export async function addDetails(db: Database, queues: Queue[]): Promise<boolean> {
-	type Row = Record<'stream' | 'grp' | 'delayed' | 'dead' | 'reason' | 'detail', string>;
+	type Row = Record<'stream' | 'grp' | 'delayed' | 'dead' | 'resumes', string>;
 	const select = (columns: string, view: string) => db.optional(() => db.rows<Row>(`
 		SELECT stream, grp, ${columns} FROM ${view}
 		WHERE stream = ANY ($1::text[])
@@ -29,38 +31,56 @@ export async function addDetails(db: Database, queues: Queue[]): Promise<boolean
 	queues.map((q) => q.stream), queues.map((q) => q.grp)));
 	// A standby does not see the primary's readers, so it would report false stalls.
 	const { standby } = db.server;
-	const stalls = standby ? undefined : await select('reason, detail, pid', 'stream.stalled');
+	const stalls = standby ? undefined : await select(
+		'reason, detail, pid, extract(epoch FROM until) * 1000 AS until', 'stream.stalled');
+	const pauses = queues.every((queue) => queue.paused !== 't') ? [] : await select(`
+		CASE WHEN (options -> 'paused')::boolean IS NOT TRUE
+		THEN extract(epoch FROM (options ->> 'paused_until')::timestamptz) * 1000 END AS resumes`,
+	'stream.options');
 	const counts = await select('delayed, dead', 'stream.queues');
 
 	for (const queue of queues) {
 		const same = (row: Row) => row.stream === queue.stream && row.grp === queue.grp;
-		Object.assign(queue, counts?.find(same), { stalls: stalls?.filter(same) });
+		Object.assign(queue, counts?.find(same), pauses?.find(same),
+			{ stalls: stalls?.filter(same) });
 	}
-	return (standby || stalls !== undefined) && counts !== undefined;
+	return (standby || stalls !== undefined) && counts !== undefined && pauses !== undefined;
 }
 
-export const Status: FC<{ queue: Queue }> = ({ queue }) => {
-	const { stalls } = queue;
-	const busy = [queue.waiting, queue.active, queue.retrying].some((n) => n !== '0');
+const REASONS: Record<string, string> = { rate: 'rate limit', max_active: 'concurrency limit' };
 
-	// A group without waiting jobs is not stalled, even if it is paused.
-	if (queue.paused === 't' && !stalls?.length) return <Badge tone="warn">paused</Badge>;
-	if (!stalls) return <Badge>unknown</Badge>;
-	if (stalls.length === 0) return busy ? <Badge tone="good">running</Badge> : <Badge>idle</Badge>;
-	return <>{stalls.map(({ reason, detail, pid }) => (
-		<div>
-			<Badge tone="warn">{reason}{pid && `, process ${pid}`}</Badge>
-			<small class="detail">{detail}</small>
-		</div>
-	))}</>;
+export const Status: FC<{ queue: Queue; now: number }> = ({ queue, now }) => {
+	const { stalls, resumes } = queue;
+	const busy = [queue.waiting, queue.active, queue.retrying].some((n) => n !== '0');
+	const others = stalls?.filter(({ reason }) => reason !== 'paused') ?? [];
+	const when = (ms: string) => <Time ms={Math.max(Number(ms), now)} now={now} />;
+	const line = (badge: Child, detail: Child) =>
+		<div><Badge tone="warn">{badge}</Badge><small class="detail">{detail}</small></div>;
+
+	if (queue.paused !== 't' && others.length === 0) {
+		if (!stalls) return <Badge>unknown</Badge>;
+		return busy ? <Badge tone="good">running</Badge> : <Badge>idle</Badge>;
+	}
+	// A paused group without waiting jobs has no row in stream.stalled.
+	return <>
+		{queue.paused === 't' && line('paused', resumes ? <>Resumes by itself {when(resumes)}.</>
+			: stalls?.find(({ reason }) => reason === 'paused')?.detail)}
+		{others.map(({ reason, detail, pid, until }) => line(
+			`${REASONS[reason] ?? reason}${pid ? `, process ${pid}` : ''}`,
+			reason === 'rate' && until ? <>Next delivery {when(until)}.</> : detail))}
+	</>;
 };
 
-export const PauseButton: FC<{ queue: Queue; back: string }> = ({ queue, back }) => {
-	const { stream, grp, paused } = queue;
+export const PauseButtons: FC<{ queue: Queue; back: string }> = ({ queue, back }) => {
+	const { stream, grp, paused, resumes } = queue;
+	const to = (path: string) => link(path, { stream, grp, back });
 
-	return paused === 't'
-		? <Post to={link('/resume', { stream, grp, back })}>Resume</Post>
-		: <Post to={link('/pause', { stream, grp, back })}>Pause</Post>;
+	return paused !== 't' ? <Post to={to('/pause')}>Pause</Post> : (
+		<div class="buttons">
+			{resumes && <Post to={to('/pause')}>Keep paused</Post>}
+			<Post to={to('/resume')}>Resume</Post>
+		</div>
+	);
 };
 
 /** job has stream, grp, id, and back, the page to return to. */

@@ -60,21 +60,36 @@ export const delayedEntries = (stream: string): Source => ({
 
 export const isSearch = ({ params }: Request): boolean => Boolean(params.field || params.value);
 
-/** A field must equal the value, or exist if there is none.  A value alone matches anywhere. */
+export const searchHint = ({ params }: Request): string | undefined => params.field && params.value
+	&& 'A field must equal the value. Leave the field empty to match any part of the payload.';
+
+/**
+ * A field must equal the value, or exist if there is none.  A value alone matches the id, or any
+ * part of the payload: as it is shown, as JSON escapes it, or in raw bytes.  Spaces around
+ * either usually come from pasting, and are ignored.
+ */
 function readSlice({ db, params }: Request, source: Source, position: string, size: number,
 	wanted: number): Promise<SliceRow[]> {
+	const value = "coalesce(nullif(btrim($4), ''), $4)";
 	const found = (raw: boolean) =>
 		raw ? 'fields ->> $3' : "coalesce(fields ->> $3, fields #>> string_to_array($3, '.'))";
 
 	// OFFSET 0 keeps each expression from being evaluated twice, and payloads out of the window.
 	return unpacking(db, (json, raw) => db.rows<SliceRow>(`
-		WITH matched AS (
+		WITH converted AS (
+			SELECT *, CASE WHEN $3 = '' AND $4 <> '' THEN ${json} END AS text
+			FROM (${source.sql}) source OFFSET 0
+		), matched AS (
 			SELECT *, CASE
 				WHEN $3 = '' AND $4 = '' THEN true
-				WHEN $3 = '' THEN strpos(${json}, $4) > 0
+				WHEN $3 = '' THEN id::text = ${value} OR strpos(text, ${value}) > 0
+					OR strpos(text, (SELECT substr(left(to_json(${value})::text, -1), 2))) > 0
+					OR strpos(text, '"$bytea"') > 0 AND text ~ (SELECT
+						'"[$]bytea": "..x(?:[0-9a-f]{2})*'
+						|| encode(convert_to(${value}, 'UTF8'), 'hex'))
 				WHEN $4 = '' THEN ${found(raw)} IS NOT NULL
-				ELSE ${found(raw)} = $4 END AS hit
-			FROM (${source.sql}) source OFFSET 0
+				ELSE ${found(raw)} IN ($4, ${value}) END AS hit
+			FROM converted OFFSET 0
 		), shortened AS (
 			SELECT id, hit, deliveries, consumer, error, extract(epoch FROM due) * 1000 AS due,
 				CASE WHEN hit THEN ${previewOf(json)} END AS preview, pg_column_size(fields) AS size
@@ -83,7 +98,7 @@ function readSlice({ db, params }: Request, source: Source, position: string, si
 			SELECT *, row_number() OVER () AS n, count(*) OVER () AS total FROM shortened
 		)
 		SELECT * FROM numbered WHERE hit OR n = total LIMIT ${wanted}`,
-	position, size, params.field ?? '', params.value ?? '', ...source.values));
+	position, size, params.field?.trim() ?? '', params.value ?? '', ...source.values));
 }
 
 /** Scans from the id after, exclusive.  share is its part of the request's entries and time. */

@@ -1,5 +1,5 @@
 // Counts the dead jobs that are about to be retried or discarded, and asks first.
-import { countOtherGroups, deadJobs, digestOf, MAX_BULK } from '../actions.js';
+import { countAppends, countOtherGroups, deadJobs, digestOf, MAX_BULK } from '../actions.js';
 import { number, plural } from '../format.js';
 import { Card, Empty } from '../layout.js';
 import { link, localPath, type Page, type Request, required } from '../request.js';
@@ -20,11 +20,9 @@ export async function confirmPage({ db, params }: Request): Promise<Page> {
 			body: <Card><Empty title="No such dead jobs"><a href={back}>Go back</a></Empty></Card>,
 		};
 	const others = discarding ? 0 : await countOtherGroups(db, stream, grp);
-	const gone = others === 0 ? '0' : await db.value(
-		'SELECT count(*) FROM unnest($2::text[]) id WHERE stream.xcount($1, id, id) = 0',
-		stream, ids) ?? '0';
+	const gone = others === 0 ? 0 : await countAppends(db, stream, grp, ids);
 	const action = link(discarding ? '/discard' : '/retry',
-		{ stream, grp, id, last: ids.at(-1), digest: digestOf(ids), back });
+		{ stream, grp, id, last: ids.at(-1), digest: digestOf(ids), appends: String(gone), back });
 
 	return {
 		title: `${question}?`,
@@ -39,7 +37,7 @@ export async function confirmPage({ db, params }: Request): Promise<Page> {
 				</p>
 				{ids.length >= MAX_BULK &&
 					<p>This covers the oldest {number(ids.length)}. Repeat it for any others.</p>}
-				{gone !== '0' && <p class="message warn">
+				{gone > 0 && <p class="message warn">
 					The stream no longer has the original of {plural(gone, 'job')}. Such a job is
 					appended as a new entry, which the {plural(others, 'other group')} will receive
 					too.

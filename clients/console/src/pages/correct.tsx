@@ -3,7 +3,7 @@ import { countOtherGroups } from '../actions.js';
 import { plural } from '../format.js';
 import { indent, loadPayload } from '../payload.js';
 import { Problem } from '../problem.js';
-import { link, type Page, type Request, required } from '../request.js';
+import { link, type Page, type Params, type Request, required } from '../request.js';
 
 export async function correctPage({ db, params }: Request): Promise<Page> {
 	const stream = required(params, 'stream');
@@ -51,3 +51,15 @@ export async function correctPage({ db, params }: Request): Promise<Page> {
 		),
 	};
 }
+
+/** Returns the user's text when the database cannot even supply the editor. */
+export const draftPage = ({ stream, id, payload }: Params): Page => ({
+	title: 'Correct and retry',
+	trail: [[`Job ${id}`, link('/job', { stream, id })]],
+	body: (
+		<div class="card padded">
+			<label for="payload">Your text, to copy</label>
+			<textarea id="payload" rows={13} readonly>{payload}</textarea>
+		</div>
+	),
+});

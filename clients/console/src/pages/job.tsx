@@ -17,7 +17,7 @@ const MEANINGS: Record<string, string> = {
 };
 
 export async function jobPage({ db, params }: Request): Promise<Page> {
-	const { now, readOnly } = db.server;
+	const { now } = db.server;
 	const stream = required(params, 'stream');
 	const id = await db.value('SELECT $1::stream.streamid', required(params, 'id')) ?? '';
 	const back = link('/job', { stream, id });
@@ -27,10 +27,16 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 		FROM stream.xjob($1, $2) ORDER BY state <> 'dead', state = 'finished', grp
 		LIMIT ${MAX_GROUPS}`, stream, id));
 	const from = (source: string) => loadPayload(db, `SELECT fields FROM ${source}`, stream, id);
-	const payload = await from('stream.xrange($1, $2, $2)') ?? (rows && await from(rows.length > 0
+	const entry = await from('stream.xrange($1, $2, $2)');
+	const payload = entry ?? (rows && await from(rows.length > 0
 		? 'stream.xjob($1, $2)'
 		: 'stream.delayed WHERE stream = $1::text AND id = $2::stream.streamid'));
 	const total = Number(rows?.[0]?.total ?? 0);
+	const dead = rows?.some((row) => row.state === 'dead');
+	const may = async (privilege: 'UPDATE' | 'INSERT') =>
+		dead && (await db.allowing(privilege, stream)).has(stream);
+	const writable = await may('UPDATE');
+	const editable = payload?.editable && await may('INSERT');
 
 	const table = rows && <Table
 		columns={[['Group', 'wide'], ['State', 'wide'], ['Attempts', 'n'], ['Consumer'],
@@ -41,14 +47,15 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 			attempts(row.deliveries), row.consumer,
 			row.due && state !== 'dead' && <Time ms={Number(row.due)} now={now} />,
 			row.error,
-			state === 'dead' && !readOnly &&
-				<DeadJobButtons job={{ stream, grp, id, back }} editable={payload?.editable} />,
+			state === 'dead' && writable &&
+				<DeadJobButtons job={{ stream, grp, id, back }} editable={editable} />,
 		])} />;
 
 	return {
 		title: `Job ${id}`,
 		trail: [['Streams', '/streams'], [stream, link('/stream', { stream })]],
-		tools: <span class="muted">Added {timestamp(idTime(id))}</span>,
+		// The id of a delayed entry is not a time, and an unknown id may never have been added.
+		tools: (entry ?? dead) && <span class="muted">Added {timestamp(idTime(id))}</span>,
 		body: <>
 			<Card title="State in each group">
 				{total > 0 ? table : <Empty title={rows ? 'This stream has no consumer groups'
@@ -66,7 +73,7 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 					Showing the first {number(MAX_EDIT_BYTES)} characters. Read the rest with
 					stream.xjob() or stream.xrange() in SQL.
 				</Note>}
-				{payload && !payload.editable && rows?.some((row) => row.state === 'dead') && <Note>
+				{payload && !payload.editable && dead && <Note>
 					Only short payloads from pack_json() or pack_text() can be corrected here. Use
 					stream.xreplace() in SQL for this one.
 				</Note>}

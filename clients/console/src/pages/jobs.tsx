@@ -5,28 +5,30 @@ import { Card, Empty, Note, SearchForm, Table, Tabs, Time } from '../layout.js';
 import { Preview } from '../payload.js';
 import { Problem } from '../problem.js';
 import {
-	addDetails, attempts, DeadJobButtons, PauseButton, type Queue, QUEUE_COLUMNS, STATES, Status,
+	addDetails, attempts, DeadJobButtons, PauseButtons, type Queue, QUEUE_COLUMNS, STATES, Status,
 } from '../queue.js';
 import { link, type Page, type Request, required } from '../request.js';
-import { isSearch, jobs, type Row, scan } from '../scan.js';
+import { isSearch, jobs, type Row, scan, searchHint } from '../scan.js';
 
 type Column = [heading: string, kind: string, states: string[], cell: (row: Row) => Child];
 
-function jobsTable({ db, params }: Request, state: string, rows: Row[]): Child {
+function jobsTable({ db, params }: Request, state: string, rows: Row[], writable: boolean): Child {
 	const { stream, grp } = params;
-	const { now, readOnly } = db.server;
+	const { now } = db.server;
 	const back = link('/jobs', { ...params, state });
 	const all: Column[] = [
 		['Id', 'id', [...STATES],
 			({ id }) => <a href={link('/job', { stream, id })}>{id}</a>],
-		['Added', 'time', [...STATES], ({ id }) => <Time ms={idTime(id)} now={now} />],
+		// A delayed entry's id is not a time.
+		['Added', 'time', STATES.filter((name) => name !== 'delayed'),
+			({ id }) => <Time ms={idTime(id)} now={now} />],
 		['Payload', 'wide', [...STATES], (row) => <Preview text={row.preview} size={row.size} />],
 		['Consumer', '', ['active'], (row) => row.consumer ?? 'an open transaction'],
 		['Attempts', 'n', ['active', 'retrying', 'dead'], (row) => attempts(row.deliveries)],
 		[state === 'active' ? 'Times out' : 'Due', 'time', ['active', 'retrying', 'delayed'],
 			({ due }) => due && <Time ms={Number(due)} now={now} />],
 		['Last error', 'wide error', ['retrying', 'dead'], (row) => row.error],
-		['', 'end', readOnly ? [] : ['dead'],
+		['', 'end', writable ? ['dead'] : [],
 			({ id }) => <DeadJobButtons job={{ stream, grp, id, back }} />],
 	];
 	const columns = all.filter(([, , states]) => states.includes(state));
@@ -52,7 +54,7 @@ export async function jobsPage(request: Request): Promise<Page> {
 		await db.attempt(/^42501$/, () => scan(request, jobs(stream, grp, state), params.after));
 	const found = permitted ?? { rows: [], examined: 0 };
 	const searching = isSearch(request);
-	const writable = !db.server.readOnly;
+	const writable = (await db.allowing('UPDATE', stream)).has(stream);
 	const back = link('/jobs', { stream, grp, state });
 	const next = link('/jobs', { ...params, state, after: found.last });
 	const confirm = (action: string) => link('/confirm', { stream, grp, action, back });
@@ -66,16 +68,18 @@ export async function jobsPage(request: Request): Promise<Page> {
 		trail: [['Queues', '/'], [stream, link('/stream', { stream })]],
 		tools: (
 			<div class="buttons">
-				<Status queue={queue} />
-				{writable && <PauseButton queue={queue} back={back} />}
+				<Status queue={queue} now={db.server.now} />
+				{writable && <PauseButtons queue={queue} back={back} />}
 			</div>
 		),
 		body: (
 			<Card tools={<>{tabs}<SearchForm keep={{ stream, grp, state }} params={params} /></>}>
-				{found.rows.length > 0 ? jobsTable(request, state, found.rows)
+				{found.rows.length > 0 ? jobsTable(request, state, found.rows, writable)
 					: <Empty title={!permitted ? `Your role cannot read the ${state} jobs`
 						: !searching ? `No ${state} jobs`
-						: found.last ? 'No match so far' : 'No match'} />}
+						: found.last ? 'No match so far' : 'No match'}>
+						{permitted && searchHint(request)}
+					</Empty>}
 				{found.examined > 0 && <Note>
 					<span>
 						{searching ? 'Searched' : 'Showing'} {plural(found.examined, 'job')}, oldest

@@ -4,7 +4,7 @@ import { bytes, duration, number } from '../format.js';
 import {
 	Card, Empty, NameFilter, Note, offsetOf, PAGE_ROWS, Pager, Table, Tile,
 } from '../layout.js';
-import { addDetails, PauseButton, type Queue, QUEUE_COLUMNS, STATES, Status } from '../queue.js';
+import { addDetails, PauseButtons, type Queue, QUEUE_COLUMNS, STATES, Status } from '../queue.js';
 import { link, type Page, type Request } from '../request.js';
 
 type Totals = Record<'total' | 'all_waiting' | 'all_active' | 'all_retrying', string>;
@@ -29,6 +29,7 @@ export async function queuesPage({ db, params }: Request): Promise<Page> {
 			stream, grp
 		LIMIT ${PAGE_ROWS} OFFSET $2`, params.name ?? '', offsetOf(params));
 	const complete = await addDetails(db, queues);
+	const writable = await db.allowing('UPDATE', ...queues.map((queue) => queue.stream));
 	const [memory] = await db.optional(() =>
 		db.rows<Record<'used' | 'size', string>>('SELECT used, size FROM stream.memory')) ?? [];
 	const [first] = queues;
@@ -49,10 +50,10 @@ export async function queuesPage({ db, params }: Request): Promise<Page> {
 					<span class="muted"> / </span>
 					<a href={link('/jobs', { stream, grp })}><bdi>{grp}</bdi></a>
 				</span>,
-				<Status queue={queue} />,
+				<Status queue={queue} now={db.server.now} />,
 				...STATES.map((state) => <Count queue={queue} state={state} />),
 				oldest === null ? <span class="muted">–</span> : duration(Number(oldest)),
-				!db.server.readOnly && <PauseButton queue={queue} back={back} />,
+				writable.has(stream) && <PauseButtons queue={queue} back={back} />,
 			];
 		})} />;
 	const empty = params.name || params.offset

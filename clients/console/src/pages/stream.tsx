@@ -6,19 +6,30 @@ import { Card, Empty, Note, SearchForm, Table, Tabs, Tile, Time } from '../layou
 import { Preview } from '../payload.js';
 import { Problem } from '../problem.js';
 import { link, type Page, type Request, required } from '../request.js';
-import { delayedEntries, entries, isSearch, jobs, type Row, scan, type Source } from '../scan.js';
+import {
+	delayedEntries, entries, isSearch, jobs, type Row, scan, searchHint, type Source,
+} from '../scan.js';
 
 const MAX_GROUPS = 8;
+const DELAYED = 'Delayed entries';
 
 type Stream = Record<'length' | 'bytes' | 'last_id', string>
 	& { first_id: string | null };
 type Group = Position & { dead_letter: string | null; total: string };
 
-const Entries: FC<{ stream: string; rows: Row[]; now: number }> = ({ stream, rows, now }) => (
-	<Table columns={[['Id', 'id'], ['Added', 'time'], ['Payload', 'wide']]}
+interface EntriesProps {
+	stream: string;
+	rows: Row[];
+	now: number;
+	/** The id of a delayed entry is not a time. */
+	delayed?: boolean;
+}
+
+const Entries: FC<EntriesProps> = ({ stream, rows, now, delayed }) => (
+	<Table columns={[['Id', 'id'], [delayed ? 'Due' : 'Added', 'time'], ['Payload', 'wide']]}
 		rows={rows.map((row) => [
 			<a href={link('/job', { stream, id: row.id })}>{row.id}</a>,
-			<Time ms={idTime(row.id)} now={now} />,
+			<Time ms={delayed ? Number(row.due) : idTime(row.id)} now={now} />,
 			<Preview text={row.preview} size={row.size} />,
 		])} />
 );
@@ -58,8 +69,8 @@ async function searchElsewhere(request: Request, stream: string, groups: Group[]
 	const more = (grp: string, state: string) =>
 		link('/jobs', { stream, grp, state, field, value });
 	const places: [string, Source, string?][] = [
-		grp === undefined ? ['Delayed entries', delayedEntries(stream)]
-			: ['Delayed entries', jobs(stream, grp, 'delayed'), more(grp, 'delayed')],
+		grp === undefined ? [DELAYED, delayedEntries(stream)]
+			: [DELAYED, jobs(stream, grp, 'delayed'), more(grp, 'delayed')],
 		...groups.filter((group) => group.dead_letter).map(({ grp }): [string, Source, string] =>
 			[`Dead jobs of ${grp}`, jobs(stream, grp, 'dead'), more(grp, 'dead')]),
 	];
@@ -75,8 +86,8 @@ async function searchElsewhere(request: Request, stream: string, groups: Group[]
 		if (found && found.rows.length === 0 && found.last === undefined) continue;
 		cards.push(
 			<Card title={title}>
-				{found?.rows[0] &&
-					<Entries stream={stream} rows={found.rows} now={db.server.now} />}
+				{found?.rows[0] && <Entries stream={stream} rows={found.rows} now={db.server.now}
+					delayed={title === DELAYED} />}
 				{(!found || found.last) && <Note>
 					<span>
 						{found ? `Searched the first ${number(found.examined)}.` : found === null
@@ -132,7 +143,9 @@ export async function streamPage(request: Request): Promise<Page> {
 					<a class="button" href={link('/stream', { stream })}>Back to the stream</a>}>
 				{found.rows.length > 0 ? <Entries stream={stream} rows={found.rows} now={now} />
 					: <Empty title={!searching ? 'No entries'
-						: found.last ? 'No match so far' : 'No match in the stream'} />}
+						: found.last ? 'No match so far' : 'No match in the stream'}>
+						{searchHint(request)}
+					</Empty>}
 				{(searching || found.last) && <Note>
 					<span>
 						{searching ? 'Searched' : 'Showing'}{' '}
