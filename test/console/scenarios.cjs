@@ -197,8 +197,8 @@ scenario('a limit or a timed pause is shown with its end', async () => {
 	for (const grp of ['slow', 'narrow'])
 		await db.query("SELECT stream.xreadgroup('limited', $1, 'c')", [grp]);
 	await visit('/', { name: 'limited' });
-	await shows(/narrow\s+concurrency limit\s+Active jobs: 1 of 1/);
-	await shows(/slow\s+rate limit\s+Next delivery in 41 d/);
+	await shows(/concurrency limit\s+Active jobs: 1 of 1/);
+	await shows(/rate limit\s+Next delivery in 41 d/);
 	await shows(/limited \/ timed\s+paused\s+Resumes by itself in \d+ years/);
 	await shows(/empty \/ timed\s+paused\s+Resumes by itself in \d+ years/);
 

@@ -1,7 +1,7 @@
 // Arrivals over time, and below them how far each group has read.  Ids are times, so counting
 // them needs no history table.  Horizontal positions are percentages: text keeps its size.
 import { scaleLinear, scaleTime } from 'd3-scale';
-import type { FC } from 'hono/jsx';
+import type { Child, FC } from 'hono/jsx';
 import type { Database } from './database.js';
 import { clock, day, duration, idTime, number, plural, timestamp } from './format.js';
 import { link } from './request.js';
@@ -44,7 +44,8 @@ export async function loadArrivals(db: Database, stream: string, end: number,
 
 const percent = (n: number): string => `${n.toFixed(2)}%`;
 
-const moment = (ms: number): string => `${day(new Date(ms))} ${clock(new Date(ms))}`;
+const moment = (ms: number): Child =>
+	<span class="nowrap">{day(new Date(ms))} {clock(new Date(ms))}</span>;
 
 const Lane: FC<{ stream: string; position: Position; x: (ms: number) => number }> = (props) => {
 	const { grp, lag, oldest_undelivered: next, last_delivered_id: last } = props.position;
