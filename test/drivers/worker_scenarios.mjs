@@ -7,6 +7,14 @@ import { Fatal, work } from 'pg-stream-worker';
 const { streams, refusals, stop_timeout: stopTimeout } = JSON.parse(process.argv[2]);
 const say = (...words) => writeSync(1, `${words.join(' ').replaceAll('\n', ' ')}\n`);
 
+// Counts the statements that read or acknowledge jobs.
+const { query } = pg.Client.prototype;
+let statements = 0;
+pg.Client.prototype.query = function (config, ...rest) {
+	if (/xreadgroup|xack_owned/.test(config.text)) statements++;
+	return query.call(this, config, ...rest);
+};
+
 const actions = {
 	async hold(job) {
 		while (!existsSync(job.data.gate)) {
@@ -59,6 +67,7 @@ process.on('SIGTERM', async () => {
 
 	say('stopping');
 	await stopped;
+	say('statements', statements);
 	await pool.end();
 });
 await pool.query('SELECT');

@@ -26,7 +26,7 @@ use Workers qw(install_clients start_program output await_output end_program);
 my @kinds = qw(node threads asyncio);
 my $dir = install_clients();
 my $node = stream_node('workers', streaming => 1, conf => "track_functions = 'all'");
-my %patient = (retry => '1 hour');
+my %patient = (retry => '1 hour', backoff => undef);
 
 $node->safe_psql('postgres', q{
 	CREATE TABLE done(name text);
@@ -89,7 +89,7 @@ sub add
 sub held { return { action => $_[1] // 'hold', gate => "$dir/$_[0].gate" } }
 sub open_gate { return append_to_file("$dir/$_[0].gate", '') }
 sub external { return { policy => {%patient}, @_ } }
-sub transactional { return { policy => {}, transactional => JSON::PP::true, @_ } }
+sub transactional { return { policy => {%patient}, transactional => JSON::PP::true, @_ } }
 
 sub start_workers
 {
@@ -141,7 +141,7 @@ my @refusals = (
 	[ external(), { dbname => 'nowhere' }, qr/"nowhere" does not exist/ ],
 	[ {}, {}, qr/group "g" of stream "start" does not exist; pass a policy/ ],
 	[ { policy => { retri => '1s' } }, {}, qr/retri/ ],
-	[ { policy => {} }, {}, qr/has no visibility timeout/ ],
+	[ { policy => { retry => undef } }, {}, qr/has no visibility timeout/ ],
 	[ {}, { user => 'stranger' }, qr/permission denied for stream/ ],
 	[ external(), { user => 'app' }, qr/permission denied for function xnack_owned/ ],
 	[ external(concurrency => 0), {}, qr/concurrency must be a positive integer/ ],
@@ -164,7 +164,7 @@ for my $worker (start_workers({ none => {} }, refusals => [ map { [ @$_[ 0, 1 ] 
 # --- failing jobs ---
 
 my %twice = (%patient, max_deliveries => 2);
-my %thrice = (%patient, max_deliveries => 3);
+my %once = (%patient, max_deliveries => 1);
 my @common = (a => '', flaky => 'flaky', fail => 'fail', fatal => 'fatal', odd => 'odd', z => '');
 my $dead = q{SELECT string_agg(coalesce(fields->>'name', '?'), ',' ORDER BY id)
 	FROM stream.xjobs('%s', 'g', 'dead')};
@@ -180,15 +180,22 @@ everywhere(q{
 	SELECT stream.xadd('bad', stream.pack_text(json)) FROM unnest('{"null",5}'::json[]) json;
 	SELECT stream.xadd('bad', stream.pack_text(
 		'{"name": "echo", "action": "echo", "n": 9007199254740993.10}'))});
+everywhere(q{SELECT stream.xgroup_declare('old', 'g', '{"retry": "1h"}')});
+add('rated', poison => 'fail', behind => '');
 my @workers = start_workers({
+	rated => { policy => { rate => 10 } },
+	old => { policy => { rate => 10 } },
 	bad => external(policy => \%twice, concurrency => 20),
 	badtx => transactional(policy => \%twice, batch => 20),
-	forged => external(policy => \%thrice, concurrency => 20),
-	forgedtx => transactional(policy => \%thrice, batch => 20),
+	forged => external(policy => \%once, concurrency => 20),
+	forgedtx => transactional(policy => \%once, batch => 20),
 	commit => transactional(policy => \%twice, batch => 20) });
 
 all_say(\@workers, 'end last');
-await(q{count(*) = 6 FROM stream.groups});
+all_say(\@workers, 'end behind');
+await(q{count(*) = 8 FROM stream.groups});
+check(q{SELECT retry, backoff FROM stream.groups WHERE stream::text ~ 'old|rated' ORDER BY 1},
+	"00:01:00|{00:00:01,00:00:10,00:01:00}\n01:00:00|", 'only a new group gets the default policy');
 await_drained('bad|badtx');
 check(sprintf($dead, 'badtx'), 'fail,fatal,odd,swallow,orphan', 'only the bad jobs of a batch die');
 check(q{SELECT string_agg(name, ',' ORDER BY name) FROM done}, 'a,deferred,flaky,last,z',
@@ -350,6 +357,16 @@ sub start_pair
 		"${stream}tx" => transactional(concurrency => 3, batch => 2) });
 	return await(qq{count(*) = 2 FROM stream.groups WHERE stream::text ~ '$stream'});
 }
+
+# --- a backlog ---
+
+everywhere(q{SELECT stream.xadd('backlog', stream.pack_text('{"name": "n", "action": ""}'))
+	FROM generate_series(1, 200)});
+@workers = start_workers({ backlog => external(concurrency => 20) });
+await(q{count(*) = 1 FROM stream.groups WHERE stream = 'backlog' AND acked = 200});
+stop_workers(@workers);
+is(scalar(() = output($_) =~ /^start/mg), 200, "$_->{kind}: each job runs once") for @workers;
+cmp_ok(said('statements', $workers[0]), '<=', 14, 'node: one statement acknowledges and reads');
 
 # --- PgBouncer in transaction mode ---
 

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { PoolClient } from 'pg';
 
-import { type Entry, type Failure, toJob } from './group';
+import { attempt, type Entry, type Failure, payload } from './group';
 import type { Job } from './job';
 import { type Context, Runner } from './runner';
 
@@ -11,10 +11,48 @@ const MAX_HEARTBEAT_MS = 5000;
 /** A job from its delivery until the server has its outcome. */
 interface Lease {
 	id: string;
-	lost: AbortController;
+	/** Why the worker no longer has the job. */
+	lost?: Error;
+	/** Created when the handler asks for its signal, which costs more than the rest of a job. */
+	watcher?: AbortController;
 	/** The visibility timeout began no earlier than this. */
 	renewed: number;
 	outcome?: 'done' | Failure;
+}
+
+function abort(lease: Lease, reason: string): void {
+	lease.lost ??= new Error(reason);
+	lease.watcher?.abort(lease.lost);
+}
+
+class LeasedJob implements Job {
+	// An own property, so that { ...job } has it.  One getter for all jobs keeps V8's fast path.
+	static readonly #signal = {
+		enumerable: true,
+		get(this: LeasedJob): AbortSignal {
+			const lease = this.#lease;
+
+			lease.watcher ??= new AbortController();
+			if (lease.lost) lease.watcher.abort(lease.lost);
+			return lease.watcher.signal;
+		},
+	};
+
+	readonly #lease: Lease;
+	readonly id: string;
+	readonly text: string;
+	readonly data: unknown;
+	readonly attempt: number;
+	declare readonly signal: AbortSignal;
+
+	constructor(entry: Entry, lease: Lease) {
+		this.#lease = lease;
+		this.id = entry.id;
+		this.text = payload(entry);
+		this.data = JSON.parse(this.text);
+		this.attempt = attempt(entry);
+		Object.defineProperty(this, 'signal', LeasedJob.#signal);
+	}
 }
 
 /**
@@ -28,6 +66,8 @@ export class ExternalRunner extends Runner {
 	private heartbeatTimer?: NodeJS.Timeout;
 	/** False while the second connection waits. */
 	private mayHaveEntries = true;
+	/** False after a read has failed, so that it cannot keep rolling acknowledgements back. */
+	private readsWork = true;
 	private abandoned = false;
 	private wake = (): void => {};
 
@@ -61,7 +101,7 @@ export class ExternalRunner extends Runner {
 		for (const lease of this.leases.values()) {
 			if (lease.outcome) continue;
 			lease.outcome = { mode: 'SILENT' };
-			lease.lost.abort(new Error('the worker has stopped'));
+			abort(lease, 'the worker has stopped');
 		}
 		this.wake();
 		return true;
@@ -87,40 +127,45 @@ export class ExternalRunner extends Runner {
 	}
 
 	private lose(lease: Lease): void {
-		if (!lease.outcome) lease.lost.abort(new Error(`the worker has lost job ${lease.id}`));
+		if (!lease.outcome) abort(lease, `the worker has lost job ${lease.id}`);
+	}
+
+	private mayRead(): boolean {
+		return this.mayHaveEntries && !this.stopping;
 	}
 
 	private freeSlots(): number {
-		return this.stopping || !this.mayHaveEntries
-			? 0 : this.context.concurrency - this.leases.size;
+		return this.mayRead() ? this.context.concurrency - this.leases.size : 0;
 	}
 
 	private async step(): Promise<void> {
 		const finished = [...this.leases.values()].filter((lease) => lease.outcome);
 
 		if (finished.length > 0 || this.heartbeatDue || this.freeSlots() > 0) {
-			await this.context.connections.use(async (db) => {
-				await this.settle(db, finished);
-				if (this.heartbeatDue) await this.heartbeat(db);
-				if (this.freeSlots() > 0) await this.fill(db, this.freeSlots());
-			});
+			await this.context.connections.use((db) => this.exchange(db, finished));
 		} else {
 			await new Promise<void>((resolve) => { this.wake = resolve; });
 		}
 		await nextTurn(); // lets handlers that finish together share a statement
 	}
 
-	private async settle(db: PoolClient, finished: Lease[]): Promise<void> {
+	/** With a backlog, one statement acknowledges the finished jobs and refills their slots. */
+	private async exchange(db: PoolClient, finished: Lease[]): Promise<void> {
 		const { group } = this.context;
 		const done = finished.filter((lease) => lease.outcome === 'done').map(({ id }) => id);
 
-		if (done.length > 0) await group.acknowledge(db, done);
-		for (const id of done) this.leases.delete(id);
 		for (const { id, outcome } of finished) {
 			if (typeof outcome !== 'object') continue;
 			await group.release(db, [id], outcome);
 			this.leases.delete(id);
 		}
+		if (done.length > 0 && this.mayRead() && this.readsWork && !this.heartbeatDue) {
+			return this.fill(db, done);
+		}
+		if (done.length > 0) await group.acknowledge(db, done);
+		for (const id of done) this.leases.delete(id);
+		if (this.heartbeatDue) await this.heartbeat(db);
+		if (this.freeSlots() > 0) await this.fill(db, []);
 	}
 
 	private async heartbeat(db: PoolClient): Promise<void> {
@@ -140,18 +185,25 @@ export class ExternalRunner extends Runner {
 	}
 
 	/** Reads no more entries than can start at once: the rest would time out unstarted. */
-	private async fill(db: PoolClient, count: number): Promise<void> {
+	private async fill(db: PoolClient, done: string[]): Promise<void> {
 		const renewed = performance.now();
-		const entries = await this.context.group.read(db, 'xreadgroup', count);
+		const count = this.freeSlots() + done.length;
 
+		this.readsWork = false;
+		const entries = await this.context.group.read(db, 'xreadgroup', count, done);
+		this.readsWork = true;
+
+		for (const id of done) this.leases.delete(id);
 		for (const entry of entries) {
 			if (this.leases.has(entry.id)) continue; // timed out in an outage, and came back
-			const lease: Lease = { id: entry.id, lost: new AbortController(), renewed };
+			const lease: Lease = { id: entry.id, renewed };
 			this.leases.set(entry.id, lease);
 			if (this.abandoned) lease.outcome = { mode: 'SILENT' };
 			else void this.handle(entry, lease);
 		}
-		if (entries.length < count && !this.stopping) {
+
+		// With order_key or max_active, the committed acknowledgement may have freed more entries.
+		if (entries.length < count && done.length === 0 && !this.stopping) {
 			this.mayHaveEntries = false;
 			void this.repeat(async () => {
 				await this.wait();
@@ -162,14 +214,11 @@ export class ExternalRunner extends Runner {
 	}
 
 	private async handle(entry: Entry, lease: Lease): Promise<void> {
-		const { connections, group, report } = this.context;
-		const { signal } = lease.lost;
-		let watched: AbortSignal | undefined;
+		const { group, report } = this.context;
 
 		try {
-			if (entry.fields) await connections.use((db) => group.unpack(db, entry));
-			await this.handler({ ...toJob(entry), get signal() { return watched = signal; } });
-			watched?.throwIfAborted(); // a handler that knows may have returned half done
+			await this.handler(new LeasedJob(entry, lease));
+			lease.watcher?.signal.throwIfAborted(); // a handler that knows may be half done
 			lease.outcome ??= 'done';
 		} catch (error) {
 			if (!lease.outcome) report(error, entry.id);

@@ -4,21 +4,23 @@ import { inspect } from 'node:util';
 import type { PoolClient } from 'pg';
 
 import { query, sqlstate } from './connections';
-import { Fatal, type Job, type Policy } from './job';
+import { Fatal, type Policy } from './job';
 
 const OLDEST_EXTENSION = '0.4.0';
 const QUERY_CANCELED = '57014';
 const UNDEFINED_OBJECT = '42704';
-const DATA_EXCEPTION = /^22/;
-const CAUTION_MS = 600_000;
 const REASON_LENGTH = 500;
+
+// Without backoff, a job that always fails would be retried in a busy loop, ahead of all others.
+const NEW_GROUP = { retry: '1 minute', backoff: ['1s', '10s', '1min'] };
+
+const ACKNOWLEDGE = 'stream.xack_owned($1, $2, $3, $4::text[])';
 
 export interface Entry {
 	id: string;
-	attempt: string;
-	text: string;
-	/** Set instead of `text` if the payload is still to be unpacked. */
-	fields?: string;
+	deliveries: string;
+	/** Null if the payload is malformed. */
+	text: string | null;
 }
 
 /** The arguments of `xnack`. */
@@ -27,17 +29,21 @@ export interface Failure {
 	reason?: string;
 }
 
-export function toJob(entry: Entry): Omit<Job, 'signal'> {
-	const { id, text, attempt } = entry;
-	return { id, data: JSON.parse(text), text, attempt: Number(attempt) };
+export function payload({ text }: Entry): string {
+	if (text !== null) return text;
+	throw new Fatal('the payload is malformed; stream.unpack_text(fields) reports why');
 }
+
+export const attempt = (entry: Entry): number => Number(entry.deliveries) + 1;
+
+/** Ids need no quoting, which node-postgres would do one by one. */
+const idArray = (ids: string[]): string => `{${ids.join()}}`;
 
 /** The statements of one consumer in one group. */
 export class Group {
 	/** The first three arguments of most calls: stream, group and a unique consumer name. */
 	private readonly me: [string, string, string];
 	private unicode = true;
-	private cautiousUntil = 0;
 
 	constructor(readonly stream: string, readonly name: string) {
 		const consumer = `${hostname().slice(0, 32)}:${process.pid}:${randomUUID().slice(0, 8)}`;
@@ -52,8 +58,9 @@ export class Group {
 	async open(db: PoolClient, transactional: boolean, policy?: Policy): Promise<void> {
 		await this.checkExtension(db);
 		if (policy) {
-			await query(db, 'SELECT stream.xgroup_declare($1, $2, $3)',
-				[this.stream, this.name, JSON.stringify(policy)]);
+			await query(db, `SELECT CASE WHEN stream.xgroup_declare($1, $2, $3)
+				THEN stream.xgroup_declare($1, $2, $4::jsonb || $3) END`,
+			[this.stream, this.name, JSON.stringify(policy), JSON.stringify(NEW_GROUP)]);
 		}
 		try {
 			await query(db, "CALL stream.xwaitgroup($1, $2, '0')", [this.stream, this.name]);
@@ -65,7 +72,8 @@ export class Group {
 
 		// LIMIT 0 calls nothing, but the server checks EXECUTE.
 		await query(db, `SELECT stream.xack_owned($1, $2, $3, id), stream.xack($1, $2, id),
-				stream.xnack_owned($1, $2, $3, 'FAIL', id), stream.xnack($1, $2, 'FAIL', id)
+				stream.xnack_owned($1, $2, $3, 'FAIL', id), stream.xnack($1, $2, 'FAIL', id),
+				stream.unpack_text(fields, null_on_error => true)
 			FROM stream.xreadgroup($1, $2, $3) LIMIT 0`, this.me);
 		await query(db, transactional
 			? 'SELECT FROM stream.xconsume($1, $2, $3) LIMIT 0'
@@ -105,33 +113,17 @@ export class Group {
 		}
 	}
 
-	/**
-	 * A malformed payload fails the whole read.  For a while after that, reads leave the payloads
-	 * to `unpack`, which finds the culprit.
-	 */
-	async read(db: PoolClient, call: 'xreadgroup' | 'xconsume', count: number): Promise<Entry[]> {
-		const payload = performance.now() < this.cautiousUntil
-			? 'fields::text' : 'stream.unpack_text(fields)::text AS text';
-		try {
-			return await query<Entry>(db, `
-				SELECT id::text, (deliveries + 1::numeric)::text AS attempt, ${payload}
-				FROM stream.${call}($1, $2, $3, count => $4)`, [...this.me, count]);
-		} catch (error) {
-			if (DATA_EXCEPTION.test(sqlstate(error))) {
-				this.cautiousUntil = performance.now() + CAUTION_MS;
-			}
-			throw error;
-		}
-	}
+	/** Acknowledges `done` first, in the same statement. */
+	read(
+		db: PoolClient, call: 'xreadgroup' | 'xconsume', count: number, done: string[] = [],
+	): Promise<Entry[]> {
+		const [limit, values] = done.length > 0
+			? [`CASE WHEN ${ACKNOWLEDGE} >= 0 THEN $5::bigint END`, [idArray(done), count]]
+			: ['$4', [count]];
 
-	async unpack(db: PoolClient, entry: Entry): Promise<void> {
-		try {
-			Object.assign(entry, ...await query<Entry>(db,
-				'SELECT stream.unpack_text($1)::text AS text', [entry.fields]));
-		} catch (cause) {
-			if (!DATA_EXCEPTION.test(sqlstate(cause))) throw cause;
-			throw new Fatal((cause as Error).message, { cause });
-		}
+		return query<Entry>(db, `SELECT id::text, deliveries::text,
+				stream.unpack_text(fields, null_on_error => true)::text AS text
+			FROM stream.${call}($1, $2, $3, count => ${limit})`, [...this.me, ...values]);
 	}
 
 	/** Restarts the visibility timeouts, and returns the ids that this consumer has lost. */
@@ -142,7 +134,7 @@ export class Group {
 	}
 
 	async acknowledge(db: PoolClient, ids: string[]): Promise<void> {
-		await query(db, 'SELECT stream.xack_owned($1, $2, $3, $4::text[])', [...this.me, ids]);
+		await query(db, `SELECT ${ACKNOWLEDGE}`, [...this.me, idArray(ids)]);
 	}
 
 	async release(db: PoolClient, ids: string[], { mode, reason }: Failure): Promise<void> {

@@ -1,7 +1,7 @@
 import type { PoolClient } from 'pg';
 
 import { query } from './connections';
-import { type Entry, toJob } from './group';
+import { attempt, type Entry, payload } from './group';
 import type { TransactionalJob } from './job';
 import { type Context, Runner } from './runner';
 
@@ -14,11 +14,13 @@ const FORBID_COMMIT = `DECLARE stream_guard CURSOR WITH HOLD
 	FOR SELECT current_setting('a job handler must not COMMIT')`;
 const COMMIT = 'CLOSE stream_guard; COMMIT';
 
+const SAVEPOINT = 'SAVEPOINT stream_job';
+
 // Fails for a deferred constraint, and if the handler has swallowed an SQL error.  Before another
-// job, a rollback defers the constraints again.
+// job, a rollback defers the constraints again, and that job's savepoint is set.
 const CHECK_LAST = 'SET CONSTRAINTS ALL IMMEDIATE; RELEASE stream_job';
 const CHECK = `SAVEPOINT stream_check; SET CONSTRAINTS ALL IMMEDIATE; ROLLBACK TO stream_check;
-	RELEASE stream_job`;
+	RELEASE stream_job; ${SAVEPOINT}`;
 
 /** Each slot reads, handles and acknowledges a batch in one transaction. */
 export class TransactionalRunner extends Runner {
@@ -65,27 +67,31 @@ export class TransactionalRunner extends Runner {
 				await group.release(db, entries.slice(i).map(({ id }) => id), { mode: 'SILENT' });
 				break;
 			}
-			await query(db, `${i === 0 ? FORBID_COMMIT : ''}; SAVEPOINT stream_job`);
-			await this.handle(db, entry, lost, i === entries.length - 1 ? CHECK_LAST : CHECK);
+			if (i === 0) await query(db, `${FORBID_COMMIT}; ${SAVEPOINT}`);
+			await this.handle(db, entry, lost, i === entries.length - 1);
 		}
 		await db.query(entries.length > 0 ? COMMIT : 'COMMIT');
 		return entries.length > 0;
 	}
 
 	private async handle(
-		db: PoolClient, entry: Entry, lost: AbortSignal, check: string,
+		db: PoolClient, entry: Entry, lost: AbortSignal, last: boolean,
 	): Promise<void> {
 		const { group, report } = this.context;
 
 		try {
-			if (entry.fields) await group.unpack(db, entry);
-			await this.handler({ ...toJob(entry), signal: lost, db });
-			await db.query(check);
+			const text = payload(entry);
+			await this.handler({
+				id: entry.id, data: JSON.parse(text), text, attempt: attempt(entry),
+				signal: lost, db,
+			});
+			await db.query(last ? CHECK_LAST : CHECK);
 		} catch (error) {
 			lost.throwIfAborted();
 			report(error, entry.id);
 			await db.query('ROLLBACK TO stream_job; RELEASE stream_job');
 			await group.release(db, [entry.id], group.failure(error));
+			if (!last) await query(db, SAVEPOINT);
 		}
 	}
 }

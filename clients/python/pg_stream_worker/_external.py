@@ -9,7 +9,7 @@ import time
 from dataclasses import dataclass, field
 
 from ._group import DONE, UNFINISHED, Entry, Outcome
-from ._job import Cancellation, Fatal, StartupError
+from ._job import Cancellation, StartupError
 from ._link import Link
 from ._runner import Report, Runner, Subscription
 from ._threads import Threads
@@ -126,20 +126,16 @@ class ExternalRunner(Runner):
         entries = await self.group.read(self.db, "xreadgroup", count)
         for entry in entries:
             if entry.id not in self.leases:     # or it timed out in an outage, and came back
-                await self.start(entry, Lease(now))
+                self.start(entry, Lease(now))
         if len(entries) < count:
             self.wanted.set()
         elif len(self.leases) < self.subscription.concurrency:
             self.wake()
 
-    async def start(self, entry: Entry, lease: Lease) -> None:
-        try:
-            entry = await self.group.unpack(self.db, entry)
-        except Fatal as error:
-            self.fail(entry, lease, error)
+    def start(self, entry: Entry, lease: Lease) -> None:
         self.leases[entry.id] = lease
-        if lease.outcome or self.abandoned:
-            lease.outcome = lease.outcome or UNFINISHED
+        if self.abandoned:
+            lease.outcome = UNFINISHED
             self.wake()
         else:
             lease.task = asyncio.create_task(self.handle(entry, lease))

@@ -4,9 +4,9 @@ import json
 import os
 import re
 import socket
-import time
 import traceback
 import uuid
+from datetime import datetime, timedelta
 from typing import Any, Mapping, NamedTuple
 
 import psycopg
@@ -15,15 +15,22 @@ from ._job import Fatal, StartupError
 from ._link import Link
 
 OLDEST_EXTENSION = "0.4.0"
-CAUTION_SECONDS = 600
 REASON_LENGTH = 500
+
+# Without backoff, a job that always fails would be retried in a busy loop, ahead of all others.
+NEW_GROUP = {"retry": "1 minute", "backoff": ["1s", "10s", "1min"]}
 
 
 class Entry(NamedTuple):
     id: str
     attempt: int
-    payload: str
-    packed: bool        # the payload is still to be unpacked
+    text: str | None    # None if the payload is malformed
+
+    @property
+    def payload(self) -> str:
+        if self.text is None:
+            raise Fatal("the payload is malformed; stream.unpack_text(fields) reports why")
+        return self.text
 
 
 class Outcome(NamedTuple):
@@ -43,6 +50,17 @@ def id_array(ids: list[str]) -> str:
     return "{" + ",".join(ids) + "}"
 
 
+def to_json(policy: Mapping[str, Any]) -> str:
+    def convert(value: object) -> str:
+        if isinstance(value, timedelta):
+            return f"{value.total_seconds():f} seconds"
+        if isinstance(value, datetime):
+            return value.astimezone().isoformat()
+        raise TypeError(f"a policy cannot contain a {type(value).__name__}")
+
+    return json.dumps(dict(policy), default=convert)
+
+
 class Group:
     def __init__(self, stream: str, name: str) -> None:
         self.stream = stream
@@ -50,7 +68,6 @@ class Group:
         consumer = f"{socket.gethostname()[:32]}:{os.getpid()}:{uuid.uuid4().hex[:8]}"
         self.me = (stream, name, consumer)      # the first three arguments of most calls
         self.encoding = "utf-8"
-        self.cautious_until = 0.0
 
     def __str__(self) -> str:
         return f'group "{self.name}" of stream "{self.stream}"'
@@ -59,8 +76,10 @@ class Group:
         """Declares the group, and raises if the worker could not use it."""
         await self.check_extension(db)
         if policy is not None:
-            await db.query("SELECT stream.xgroup_declare(%s, %s, %s)",
-                           (self.stream, self.name, json.dumps(dict(policy))))
+            await db.query("""SELECT CASE WHEN stream.xgroup_declare(%s, %s, %s)
+                THEN stream.xgroup_declare(%s, %s, %s) END""", (
+                self.stream, self.name, to_json(policy),
+                self.stream, self.name, to_json({**NEW_GROUP, **policy})))
         try:
             await db.query("CALL stream.xwaitgroup(%s, %s, '0')", (self.stream, self.name))
         except psycopg.errors.UndefinedObject as error:
@@ -68,7 +87,8 @@ class Group:
 
         # LIMIT 0 calls nothing, but the server checks EXECUTE.
         await db.query("""SELECT stream.xack_owned(key, '', '', id), stream.xack(key, '', id),
-                stream.xnack_owned(key, '', '', 'FAIL', id), stream.xnack(key, '', 'FAIL', id)
+                stream.xnack_owned(key, '', '', 'FAIL', id), stream.xnack(key, '', 'FAIL', id),
+                stream.unpack_text(fields, null_on_error => true)
             FROM stream.xreadgroup(%s, %s, %s) LIMIT 0""", self.me)
         await db.query("SELECT FROM stream.xconsume(%s, %s, %s) LIMIT 0" if transactional
                        else "SELECT stream.xextend(%s, %s, %s, '{}'::text[])", self.me)
@@ -99,29 +119,11 @@ class Group:
             pass        # a short statement_timeout
 
     async def read(self, db: Link, function: str, count: int) -> list[Entry]:
-        """Reads with xreadgroup or xconsume.
-
-        A malformed payload fails the whole read.  For a while after that, reads leave the
-        payloads to unpack(), which finds the culprit.
-        """
-        packed = time.monotonic() < self.cautious_until
-        payload = "fields" if packed else "stream.unpack_text(fields)"
-        try:
-            rows = await db.query(f"""SELECT id::text, deliveries, {payload}::text
-                FROM stream.{function}(%s, %s, %s, count => %s)""", (*self.me, count))
-        except psycopg.DataError:
-            self.cautious_until = time.monotonic() + CAUTION_SECONDS
-            raise
-        return [Entry(id, deliveries + 1, text, packed) for id, deliveries, text in rows]
-
-    async def unpack(self, db: Link, entry: Entry) -> Entry:
-        if not entry.packed:
-            return entry
-        try:
-            rows = await db.query("SELECT stream.unpack_text(%s)::text", (entry.payload,))
-        except psycopg.DataError as error:
-            raise Fatal(error.diag.message_primary) from error
-        return entry._replace(payload=rows[0][0], packed=False)
+        """Reads with xreadgroup or xconsume."""
+        rows = await db.query(f"""SELECT id::text, deliveries,
+                stream.unpack_text(fields, null_on_error => true)::text
+            FROM stream.{function}(%s, %s, %s, count => %s)""", (*self.me, count))
+        return [Entry(id, deliveries + 1, text) for id, deliveries, text in rows]
 
     async def extend(self, db: Link, ids: list[str]) -> set[str]:
         """Restarts the visibility timeouts, and returns the ids that this consumer has lost."""

@@ -69,7 +69,7 @@ class TransactionalRunner(Runner):
     async def handle(self, db: Link, thread: Threads, entry: Entry, check: str) -> None:
         cancelled = Cancellation()
         try:
-            await self.call(await self.group.unpack(db, entry), cancelled, thread, db.connection)
+            await self.call(entry, cancelled, thread, db.connection)
             if is_cancelled():      # the handler has swallowed that, and may be half done
                 raise asyncio.CancelledError
             await db.query(check, timeout=None)
