@@ -6,6 +6,7 @@ import json
 import os
 import sys
 import threading
+from datetime import timedelta
 
 import psycopg
 from pg_stream_worker import Fatal, StartupError, Worker
@@ -98,5 +99,7 @@ for options, parameters in config["refusals"]:
 worker = TalkingWorker("application_name=worker", stop_timeout=config["stop_timeout"],
                        on_error=on_error)
 for stream, options in config["streams"].items():
+    if options.get("policy", {}).get("retry") == "1 hour":
+        options["policy"]["retry"] = timedelta(hours=1)
     worker.handler(stream, "g", **options)(handler)
 worker.run()
