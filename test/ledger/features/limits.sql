@@ -36,6 +36,8 @@ BEGIN
 	IF pauses THEN
 		PERFORM xgroup_declare('limited', name,
 			jsonb_build_object('paused_until', clock_timestamp() + '50 ms'));
+	ELSIF name = 'narrow' AND random() < 0.2 THEN
+		PERFORM xgroup_declare('limited', name, jsonb_build_object('rate', 1000 + upto(1000)));
 	END IF;
 END $$;
 
