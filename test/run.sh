@@ -10,7 +10,7 @@
 #	TAP="races crash" ...			in tap only those with just these names
 #	TAP_DIR=monitoring ...			in tap the files of that folder
 #	JOBS=1 ...						in tap this many files at a time (default 3)
-#	LEDGER_SECONDS=20 ...			how long the load of the ledger test runs (default 120)
+#	LEDGER_SECONDS=20 ...			how long the load of the ledger test runs (default 60)
 #	INNER="regress tap" ...			the stages that assert and pg18 run on their servers
 #
 # The seed of the random tests is fixed; SEED=n chooses another, test/soak.sh
@@ -367,6 +367,7 @@ other_server()
 run_inner()
 {
 	local stage=$1 server=$2 inner=${INNER:-$3} tree part status ok not_ok not_run
+	local -x LEDGER_DATABASES=${LEDGER_DATABASES:-1}
 
 	tree=$(run_dir "$stage")/tree
 	mkdir -p "$tree/build"

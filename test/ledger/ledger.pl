@@ -10,6 +10,7 @@
 #
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load before the last round
+#	LEDGER_DATABASES=n	1 to 3; one alone covers the features in a third of the time
 #	FAILOVERS=n			promotions in the last round
 #	LEDGER_FEATURES="a b"	only these files of features/; the last round needs standby
 #	SEED=n				seeds the choices of every session, though not their interleaving
@@ -41,7 +42,7 @@ my $SHUTDOWN_NOTICE =
 # The features that each database leaves out.  Without delays, its workers never add an entry.
 # The worker libraries take the most processes, so only one database has them.
 my %omitted = (first => [], second => ['workers'], undelayed => [qw(delays schedules workers)]);
-my @databases = sort keys %omitted;
+my @databases = head($ENV{LEDGER_DATABASES} // 3, sort keys %omitted);
 
 # The Redis clients know only one server.
 $omitted{failover} = ['redis'];
@@ -49,7 +50,7 @@ $omitted{failover} = ['redis'];
 my $dir = "$ENV{STREAM_TREE}/test/ledger";
 my @features = map { glob("$dir/features/$_.sql") } split ' ', $ENV{LEDGER_FEATURES} // '*';
 my $temp = PostgreSQL::Test::Utils::tempdir();
-my $seconds = $ENV{LEDGER_SECONDS} // 120;
+my $seconds = $ENV{LEDGER_SECONDS} // 60;
 my $seed = random_seed();
 my %counts;
 
@@ -63,6 +64,11 @@ max_connections = 250
 max_prepared_transactions = 150
 jit = off
 };
+
+# One database does not always fill the memory, so there every checkpoint evicts.
+my $evict = "stream.test_point = 'leave'\n";
+
+$conf .= $evict if @databases == 1;
 my $redis_databases = join(',', @databases, 'restored', 'followed', 'failover');
 
 sub ledger_node
@@ -284,6 +290,7 @@ sub check_coverage
 			$covered{$_} ||= $rows{$_} for keys %rows;
 			return 1 if !grep { !$_ } values %covered;
 		}
+		note('not covered yet: ', join(', ', grep { !$covered{$_} } sort keys %covered));
 		return 0;
 	});
 	none("$label: the load covers every feature", grep { !$covered{$_} } keys %covered);
@@ -534,11 +541,9 @@ sub run_failovers
 
 	$_->stop for $node, $follower->[0];
 
-	# One database does not always fill the memory, so here every checkpoint evicts.
-	$node = stream_node('member0', streaming => 1, conf => $conf . q{
+	$node = stream_node('member0', streaming => 1, conf => $conf . $evict . q{
 hot_standby_feedback = on
 wal_keep_size = '128MB'
-stream.test_point = 'leave'
 });
 	local $ENV{PGPORT} = $node->port;
 	create_database('failover');
