@@ -21,7 +21,7 @@ CREATE TABLE client (
 	prefers_standby boolean NOT NULL DEFAULT false
 );
 INSERT INTO client VALUES
-	('producer', 'produce', 2, 20), ('admin', 'produce', 1, 50), ('consumer', 'consume', 3, 10);
+	('producer', 'produce', 2, 20), ('admin', 'produce', 1, 25), ('consumer', 'consume', 3, 10);
 
 -- Each session keeps running randomly chosen actions of its client.  The modes are:
 --	transaction	any isolation level, sometimes prepared, or rolled back wholly or to a savepoint

@@ -11,7 +11,7 @@ CREATE TABLE repair (queue text, replaced boolean);
 CREATE PROCEDURE repair_dead_jobs(queue text) LANGUAGE plpgsql AS $$
 DECLARE
 	j record;
-	replacing boolean = random() < 0.5;
+	replacing boolean;
 	-- Discarding a parked job counts as its acknowledgement.
 	kind text = CASE queue WHEN 'repaired:parked' THEN 'done' ELSE 'cancelled' END;
 BEGIN
@@ -20,6 +20,7 @@ BEGIN
 		WHERE fields IS NOT NULL
 	LOOP
 		ASSERT (SELECT state FROM xjob(queue, j.id)) = 'dead', 'xjob disagrees with xjobs_range';
+		replacing = random() < 0.5;
 		IF replacing THEN
 			PERFORM xreplace(queue, 'g', j.id, f) FROM new_jobs(queue, 1) f;
 		ELSE
