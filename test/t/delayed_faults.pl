@@ -130,7 +130,7 @@ sql(q{SELECT xadd('seen', '{"n":3}', delay => '1 day'); CALL fold(); SET stream.
 	UPDATE state SET crc = ~crc WHERE stream_id = (SELECT id FROM catalog WHERE name = 'seen')});
 $node->restart;
 sql('UPDATE delayed SET due = now()');
-ok(task_error('stream "seen": .* damaged'), 'a corrupt stream is reported');
+ok(task_error('stream "seen": .* corrupt'), 'a corrupt stream is reported');
 is(sql('SELECT count(*) FROM delay'), 1, 'and keeps its delayed entry');
 
 done_testing();
