@@ -152,7 +152,7 @@ put_all_options(Export *export)
 	KeyArg		key = export->key;
 	GroupView  *groups;
 
-	if (export->stream.pend != NULL || export->stream.ours)
+	if ((export->stream.pend != NULL && !pend_is_empty(export->stream.pend)) || export->stream.ours)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot export stream \"%.*s\" in a transaction that has changed it",
