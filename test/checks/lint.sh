@@ -29,9 +29,11 @@ lint()
 	[ ${#matching[@]} -eq 0 ] || "$@" "${matching[@]}" || { echo "lint: $1 failed"; status=1; }
 }
 
+# The analyzer's default budget for a function, 225,000 nodes, takes seven minutes in all.
 clang_tidy()
 {
 	printf '%s\n' "$@" | xargs -P "$(nproc)" -I {} clang-tidy --quiet {} -- \
+		-Xclang -analyzer-config -Xclang max-nodes=20000 \
 		-Isrc -Isrc/engine -Itest/unit -isystem "$("$PG_CONFIG" --includedir-server)" \
 		-isystem /usr/include/postgresql -D_GNU_SOURCE -DENGINE_TEST -DSTREAM_VERSION='"0"' 2>&1 |
 		sed '/^[0-9]* warnings\? generated\.$/d'
