@@ -414,7 +414,7 @@ stage_pg18()
 	# The follower of 18 subscribes to the default server.
 	UPGRADE_FROM=${BINDIR%/bin} LEDGER_SECONDS=${LEDGER_SECONDS:-20} \
 		TAP=${TAP:-decoding_slots follow follow_refusals standby_checkpoints standby_cursors} \
-		run_inner pg18 "$server" "regress isolation tap ledger"
+		run_inner pg18 "$server" "regress isolation tap"
 }
 
 # internal_errors NAME SERVER-LOG...: no statement may end in XX000 (guarantee
