@@ -25,7 +25,7 @@
 #include "rax.h"
 #include "shelf.h"
 
-/* Limits of the settings, whose defaults are in sqlfn/init.c.  Nodes of several
+/* Limits of the settings, whose defaults are in module/init.c.  Nodes of several
  * entries fit an arena page; a larger entry has a node of its own.  Never lower
  * NODE_BYTES_MAX: larger nodes on the shelf would count as damaged. */
 #define NODE_BYTES_MIN		64
