@@ -96,37 +96,41 @@ execute(Client *client, int statement, const char *parameter)
 	return result;
 }
 
-/* Runs the statements after the first, whose result has at least one row. */
-static void
-finish_script(Client *client, const PGresult *first)
+/* Returns the first column as an array literal, which the caller frees. */
+static char *
+first_column(const PGresult *result)
 {
 	char	   *array = NULL;
 	size_t		size;
 	FILE	   *out = open_memstream(&array, &size);
 
-	if (out == NULL)
+	if (out == NULL || fputc('{', out) == EOF)
 		die("out of memory");
-	for (int row = 0; row < PQntuples(first); row++)
-		fprintf(out, "%c%s", row == 0 ? '{' : ',', PQgetvalue(first, row, 0));
+	for (int row = 0; row < PQntuples(result); row++)
+		fprintf(out, "%s%s", row == 0 ? "" : ",", PQgetvalue(result, row, 0));
 	fputc('}', out);
 	fclose(out);
-	for (int statement = 1; statement < client->statements; statement++)
-		PQclear(execute(client, statement, array));
-	free(array);
+	return array;
 }
 
 static void *
 consume(void *arg)
 {
 	Client	   *client = arg;
+	char	   *array = NULL;
 
 	while (elapsed() < seconds)
 	{
-		PGresult   *first = execute(client, 0, NULL);
+		PGresult   *first = execute(client, 0, array != NULL ? array : "{}");
 		int			rows = PQntuples(first);
 
-		if (rows > 0 && client->statements > 1)
-			finish_script(client, first);
+		if (client->statements > 1 || client->has_parameter[0])
+		{
+			free(array);
+			array = first_column(first);
+		}
+		for (int statement = 1; rows > 0 && statement < client->statements; statement++)
+			PQclear(execute(client, statement, array));
 		for (int row = 0; rate > 0 && row < rows; row++)
 			printf("%f %s\n", elapsed(), PQgetvalue(first, row, 2));
 		PQclear(first);
@@ -135,6 +139,7 @@ consume(void *arg)
 		if (rows == 0)
 			usleep(POLL_MICROSECONDS);
 	}
+	free(array);
 	return NULL;
 }
 
@@ -173,9 +178,10 @@ main(int argc, char **argv)
 	start = elapsed();
 	for (int i = 0; i < count; i++)
 	{
+		bool		producer = rate > 0 && clients[i].has_parameter[0];
+
 		clients[i].phase = (double) i / count;
-		if (pthread_create(&clients[i].thread, NULL,
-						   clients[i].has_parameter[0] ? produce : consume, &clients[i]) != 0)
+		if (pthread_create(&clients[i].thread, NULL, producer ? produce : consume, &clients[i]))
 			die("could not create a thread");
 	}
 	for (int i = 0; i < count; i++)

@@ -10,15 +10,16 @@ from pathlib import Path
 from statistics import median
 from typing import Callable, ContextManager, Iterator
 
-from queues import stream
-from rates import BATCHES, CLIENTS, SECONDS, compare, program
-from servers import CONNINFO, Redis, connect, output, pg_config, postgres, redis
+from queues import backlog
+from rates import CLIENTS, ROUNDS, SECONDS, compare, outlasting, prepare, program, spread
+from servers import CONNINFO, Redis, connect, output, pg_config, redis
 
 IDLE_CLIENTS = 5000
 WORKERS = 1000
 CROWDS = 50, 500
 JOBS = 100
 READERS = 1000
+WARMUP = 1                      # seconds, in which the port starts its backends
 
 Server = Callable[[int], ContextManager[int]]
 
@@ -46,14 +47,12 @@ class Client(Redis):
 def our_port(entries: int) -> Iterator[int]:
     """Like redis(): this many events wait for group g of stream q."""
     port = free_port("stream")
-    postgres.use("fsync=on", "min_wal_size=2GB", "max_connections=100", "stream.redis_user=bench",
-                 f"stream.redis_port={port}", "stream.redis_address=127.0.0.1")
-    with connect() as db:
-        db.reset()
-        if not db.value("SELECT to_regrole('bench') IS NOT NULL"):
-            db.run("CREATE ROLE bench LOGIN PASSWORD 'bench'",
-                   "GRANT EXECUTE ON PROCEDURE redis_serve TO bench")
-        db.run("CHECKPOINT", *stream(entries), "SELECT xowner('q', 'bench')", "CALL fold()")
+    role = """DO $$ BEGIN IF to_regrole('bench') IS NULL THEN
+        CREATE ROLE bench LOGIN PASSWORD 'bench'; GRANT EXECUTE ON PROCEDURE redis_serve TO bench;
+        END IF; END $$"""
+    prepare((role, *backlog(entries), "SELECT xowner('q', 'bench')"),
+            ("max_connections=100", "stream.redis_user=bench", f"stream.redis_port={port}",
+             "stream.redis_address=127.0.0.1"))
     while True:
         try:
             Client(port).close()
@@ -73,15 +72,10 @@ def redis_port(entries: int) -> Iterator[int]:
 SERVERS: dict[str, Server] = {"redis": redis_port, "stream": our_port}
 
 
-def run_add(server: Server, clients: int, pipeline: int) -> int:
-    requests = int(SECONDS * 10_000 * pipeline ** 0.75) // pipeline * pipeline
-    with connect_to(server, 0) as (port, client), connect() as db:
-        event = db.value("""SELECT ARRAY(SELECT unnest(ARRAY[key, value])
-            FROM jsonb_each_text((SELECT payload FROM sample.event LIMIT 1)))""")
-        began = time.monotonic()
-        output("redis-benchmark", "-q", "-p", port, "-c", clients, "-P", pipeline, "-n", requests,
-               "XADD", "q", "*", *event)
-        return int(int(client.call("XLEN", "q")) / (time.monotonic() - began))
+def run_load(server: Server, clients: int, work: tuple[object, ...], entries: int = 0) -> int:
+    """redis_client.c describes the work."""
+    with server(entries) as port:
+        return int(output(program("redis_client"), port, clients, WARMUP, SECONDS, *work))
 
 
 @contextmanager
@@ -93,44 +87,24 @@ def connect_to(server: Server, entries: int) -> Iterator[tuple[int, Client]]:
 
 
 def add() -> None:
-    runs = [(CLIENTS, 1, 1.0), (CLIENTS, 16, 0.8), *((n, 1, 1.0) for n in CROWDS)]
-    for clients, pipeline, target in runs:
+    with our_port(0), connect() as db:
+        event = db.value("""SELECT string_agg(key || ' ' || value, ' ')
+            FROM jsonb_each_text((SELECT payload FROM sample.event LIMIT 1))""")
+    for clients, pipeline, target in *((n, 1, 1.0) for n in (CLIENTS, *CROWDS)), (CLIENTS, 16, 0.8):
         compare(f"Redis port: XADD, {clients} clients, pipelines of {pipeline} (target {target})",
-                {name: partial(run_add, server, clients, pipeline)
+                {name: partial(run_load, server, clients, ("repeat", pipeline, f"XADD q * {event}"))
                  for name, server in SERVERS.items()})
-
-
-def run_consume(server: Server, clients: int, count: int, trips: int) -> int:
-    with server(BATCHES[100]) as port:
-        return int(output(program("peers"), "consume", port, "q", "g", clients, count, trips,
-                          SECONDS))
 
 
 def consume() -> None:
-    for trips, how in (1, "pipelined"), (2, "in two round trips"):
-        compare(f"Redis port: read 10 and acknowledge, {how}, {CLIENTS} clients (target 1.3)",
-                {name: partial(run_consume, server, CLIENTS, 10, trips)
+    runs = [*((n, 1, 2, 1.0) for n in CROWDS), (CLIENTS, 10, 2, 1.3),
+            *((n, 10, 2, 1.5) for n in CROWDS), (CLIENTS, 10, 1, 1.3)]
+    for clients, count, trips, target in runs:
+        how = "then acknowledge" if trips == 2 else "XACK pipelined with the next read"
+        compare(f"Redis port: read {count}, {how}, {clients} clients (target {target})",
+                {name: outlasting(partial(run_load, server, clients, ("consume", count, trips)),
+                                  count, WARMUP + SECONDS)
                  for name, server in SERVERS.items()})
-    for clients in CROWDS:
-        for count, target in (1, 1.0), (10, 1.5):
-            compare(f"Redis port: read {count}, then acknowledge, {clients} clients "
-                    f"(target {target})",
-                    {name: partial(run_consume, server, clients, count, 2)
-                     for name, server in SERVERS.items()})
-
-
-def run_mixed(server: Server, job: tuple[str, ...]) -> int:
-    """Jobs per second.  In the job's commands, {} stands for a new id."""
-    with connect_to(server, 0) as (_, client):
-        client.call("XADD", "q", "1-0", "n", 1)
-        done, began = 0, time.monotonic()
-        while time.monotonic() - began < SECONDS:
-            commands = [command.format(f"2-{done + n}") for n in range(JOBS) for command in job]
-            client.send("\r\n".join(commands))
-            for _ in commands:
-                client.reply()
-            done += JOBS
-        return int(done / (time.monotonic() - began))
 
 
 def mixed() -> None:
@@ -142,7 +116,8 @@ def mixed() -> None:
         "MULTI, XADD, EXPIRE, EXEC": ("MULTI", add_entry, "EXPIRE q 1000", "EXEC")}
     for what, job in jobs.items():
         compare(f"Redis port: pipelines of {JOBS} times {what}, one client",
-                {name: partial(run_mixed, server, job) for name, server in SERVERS.items()})
+                {name: partial(run_load, server, 1, ("repeat", JOBS, *job))
+                 for name, server in SERVERS.items()})
 
 
 def milliseconds(action: Callable[[], object]) -> float:
@@ -193,18 +168,19 @@ def raise_file_limit() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
 
 
-def print_figures(figures: dict[str, dict[str, float]]) -> None:
-    print(f"  {'':24}{'redis':>10}{'stream':>10}")
-    for what in figures["stream"]:
-        print(f"  {what:24}{figures['redis'][what]:10.2f}{figures['stream'][what]:10.2f}")
+def compare_times(title: str, run: Callable[[Server], dict[str, float]]) -> None:
+    raise_file_limit()
+    rounds = [{name: run(server) for name, server in SERVERS.items()} for _ in range(ROUNDS)]
+    print(f"\nRedis port: {title}, max_connections = 100: ms, median of {ROUNDS}")
+    for what in rounds[0]["stream"]:
+        times = {name: [figures[name][what] for figures in rounds] for name in SERVERS}
+        print(f"  {what:24}", *(f"{name} {median(values):6.2f} {spread(values, '.2f'):18}"
+                                for name, values in times.items()))
 
 
 def crowd() -> None:
-    raise_file_limit()
-    figures = {name: run_crowd(server) for name, server in SERVERS.items()}
-    print(f"\nRedis port: {IDLE_CLIENTS:,} idle clients, {WORKERS:,} blocked workers of one group, "
-          "max_connections = 100: ms")
-    print_figures(figures)
+    compare_times(f"{IDLE_CLIENTS:,} idle clients, {WORKERS:,} blocked workers of one group",
+                  run_crowd)
 
 
 def cpu_ms(pid: int) -> float:
@@ -255,8 +231,5 @@ def run_readers(server: Server) -> dict[str, float]:
 
 
 def separate_readers() -> None:
-    raise_file_limit()
-    figures = {name: run_readers(server) for name, server in SERVERS.items()}
-    print(f"\nRedis port: {READERS:,} blocked readers of different streams, "
-          "max_connections = 100: ms (target for idle CPU 30)")
-    print_figures(figures)
+    compare_times(f"{READERS:,} blocked readers of different streams (target for idle CPU 30)",
+                  run_readers)

@@ -1,7 +1,8 @@
 """How each peer is filled and consumed, for instruction counts and timed runs alike.
 
 A script is a tuple of statements, each prepared once.  $1 is the array of the values in the first
-column of the first result.  Rows with more than one column count as entries received.
+column of the first result; in the first statement, that of the previous run.  Rows with more than
+one column count as entries received.
 """
 
 Script = tuple[str, ...]
@@ -12,6 +13,15 @@ DELETE_ACKED = "SELECT xcfgset('q', delete_acked => true)"
 def stream(entries: int, fields: str = "fields", source: str = "") -> Script:
     return ("SELECT xgroup_create('q', 'g', mkstream => true)",
             f"SELECT count(xadd('q', {fields})) FROM {source or f'sample.events({entries})'}")
+
+
+def backlog(entries: int, fields: str = "fields") -> Script:
+    """A large stream, filled quickly: each event is converted once for a whole transaction."""
+    return (stream(0)[0], *(
+        f"""WITH e AS MATERIALIZED (SELECT {fields} AS fields FROM sample.event)
+            SELECT count(xadd('q', fields)) FROM (SELECT fields FROM generate_series(1, 100), e
+                LIMIT {entries - added}) events"""
+        for added in range(0, entries, 100_000)))
 
 
 def table(entries: int, source: str = "", name: str = "q", column: str = "jsonb") -> Script:
@@ -72,6 +82,12 @@ def read_ack(batch: int, consumer: str = "c0", group: str = "g") -> Script:
     """Reads in one transaction and acknowledges in another, as pgmq, PgQ and Redis do."""
     return (f"SELECT id, fields FROM {read(batch, consumer, group)}",
             f"SELECT xack('q', '{group}', $1::streamid[])")
+
+
+def ack_read(batch: int, consumer: str = "c0") -> Script:
+    """Acknowledges the previous batch and reads the next, in one statement."""
+    return (f"""SELECT id, fields FROM {read(batch, consumer)}
+        WHERE (SELECT xack('q', 'g', $1::streamid[])) >= 0""",)
 
 
 def pgmq_read_ack(batch: int) -> Script:

@@ -4,10 +4,10 @@ import os
 from functools import cache, partial
 from pathlib import Path
 from statistics import median
-from typing import Callable
+from typing import Callable, Sequence
 
 import queues
-from queues import DELETE_ACKED, Script, consume, stream, table, table_take
+from queues import DELETE_ACKED, Script, backlog, consume, table, table_take
 from servers import (CONNINFO, HERE, REDIS_SOCKET, RUN, connect, output, pg_config, postgres, redis,
                      version)
 
@@ -15,7 +15,8 @@ ROUNDS = int(os.environ.get("ROUNDS", 3))
 SECONDS = float(os.environ.get("SECONDS_EACH", 5))
 CLIENTS = int(os.environ.get("CLIENTS", 8))
 BACKLOG = int(os.environ.get("BACKLOG", 400_000))
-BATCHES = {1: BACKLOG // 10, 10: BACKLOG // 2, 100: BACKLOG, 500: BACKLOG}      # and their backlogs
+BATCHES = [int(batch) for batch in os.environ.get("BATCHES", "1 10 100 500").split()]
+DURABLE = ("fsync=on", "min_wal_size=2GB", "stream.memory=4GB")     # no backlog is evicted
 
 Side = Callable[[], int]
 
@@ -27,81 +28,115 @@ def program(name: str) -> Path:
     return RUN / name
 
 
-def prepare(setup: Script) -> None:
-    """The checkpoint comes before the backlog, which spares a table the full-page writes."""
-    postgres.use("fsync=on", "min_wal_size=2GB", "autovacuum_naptime=5s")
+def prepare(setup: Script, settings: Sequence[str] = ("autovacuum_naptime=5s",)) -> None:
+    """The checkpoint comes before the backlog, which spares a table the full-page writes.  The
+    VACUUM keeps the previous run's cleanup out of this one."""
+    postgres.use(*DURABLE, *settings)
     with connect() as db:
         db.reset()
-        db.run("CHECKPOINT", "SET synchronous_commit = off", *setup, "RESET synchronous_commit",
-               "CALL fold()", "CREATE TABLE wal_flushed()")
+        db.run("VACUUM stream.shelf, stream.state", "CHECKPOINT", "SET synchronous_commit = off",
+               *setup, "RESET synchronous_commit", "CALL fold()", "CREATE TABLE wal_flushed()")
 
 
-def drain(setup: Script, script: Callable[[int], Script], clients: int = CLIENTS) -> Side:
+def outlasting(run: Callable[[int], int], batch: int, seconds: float = SECONDS) -> Side:
+    """A run that uses up its backlog, or nearly, is discarded and repeated with a larger one."""
+    entries = max(BACKLOG // (10 if batch < 10 else 2 if batch < 100 else 1), 50 * batch, 2000)
+
+    def side() -> int:
+        nonlocal entries
+        while (rate := run(entries)) * seconds > 0.9 * entries:
+            entries = int(1.5 * rate * seconds)
+        return rate
+    return side
+
+
+def drain(setup: Callable[[int], Script], script: Callable[[int], Script], batch: int,
+          clients: int = CLIENTS) -> Side:
+    """The setup is passed the size of the backlog, and the script the client's number."""
     scripts = [";".join(script(client)) for client in range(clients)]
 
-    def run() -> int:
-        prepare(setup)
+    def run(entries: int) -> int:
+        prepare(setup(entries))
         return int(output(program("client"), CONNINFO, SECONDS, 0, *scripts))
-    return run
+    return outlasting(run, batch)
 
 
-def drain_redis(entries: int, batch: int) -> int:
-    """Like the SQL clients, these wait for the acknowledgement's reply before the next read."""
-    prepare(())
-    with redis(entries):
-        return int(output(program("peers"), "consume", REDIS_SOCKET, "q", "g", CLIENTS, batch, 2,
-                          SECONDS))
+def drain_redis(batch: int, trips: int) -> Side:
+    def run(entries: int) -> int:
+        prepare(())
+        with redis(entries):
+            return int(output(program("redis_client"), REDIS_SOCKET, CLIENTS, 0, SECONDS,
+                              "consume", batch, trips))
+    return outlasting(run, batch)
 
 
-def compare(title: str, sides: dict[str, Side]) -> None:
-    """Runs the sides in turn, and prints their medians relative to the first."""
+def spread(values: Sequence[float], form: str) -> str:
+    return f"({min(values):{form}} to {max(values):{form}})"
+
+
+def compare(title: str, sides: dict[str, Side], pairs: Sequence[tuple[str, str]] = ()) -> None:
+    """Runs the sides in turn in each round.  Prints their medians and the ratios of the pairs, by
+    default of the last side to each other one, with the lowest and highest of the rounds."""
     rounds = [[side() for side in sides.values()] for _ in range(ROUNDS)]
-    base = median(rates[0] for rates in rounds)
-    print(f"\n{title}: entries/s, median of {ROUNDS}")
-    for name, rates in zip(sides, zip(*rounds)):
-        print(f"  {name:24}{median(rates):10,.0f}{median(rates) / base:7.2f}"
-              f"   ({min(rates):,} to {max(rates):,})")
+    rates = dict(zip(sides, zip(*rounds)))
+    print(f"\n{title}: entries/s, median of {ROUNDS} runs of {SECONDS:g} s")
+    for name, values in rates.items():
+        print(f"  {name:40}{median(values):10,.0f}   {spread(values, ',')}")
+    *others, last = sides
+    for ours, theirs in pairs or [(last, other) for other in others]:
+        if theirs in rates:
+            ratios = [a / b for a, b in zip(rates[ours], rates[theirs])]
+            print(f"  {f'{ours} ÷ {theirs}':40}{median(rates[ours]) / median(rates[theirs]):10.2f}"
+                  f"   {spread(ratios, '.2f')}")
 
 
 def batches() -> None:
-    """The tables and the first stream return typed JSON and delete what they consume."""
-    for batch, entries in BATCHES.items():
-        packed = (*stream(entries, "pack_json(payload)"), DELETE_ACKED)
+    """All sides return typed JSON and delete what they consume."""
+    for batch in BATCHES:
         compare(f"batches of {batch} in one transaction, {CLIENTS} clients", {
-            "jsonb table": drain(table(entries), lambda c: table_take(batch)),
-            "json table": drain(table(entries, column="json"), lambda c: table_take(batch)),
-            "typed, delete_acked": drain(
-                packed, lambda c: consume(batch, f"c{c}", payload="unpack_text(fields)")),
-            "strings, no deletion": drain(stream(entries), lambda c: consume(batch, f"c{c}")),
-            "xreadgroup and xack": drain(stream(entries), lambda c: queues.take(batch, f"c{c}"))})
+            "jsonb table": drain(table, lambda c: table_take(batch), batch),
+            "json table": drain(partial(table, column="json"), lambda c: table_take(batch), batch),
+            "typed xconsume": drain(
+                lambda entries: (*backlog(entries, "pack_json(payload)"), DELETE_ACKED),
+                lambda c: consume(batch, f"c{c}", payload="unpack_text(fields)"), batch)})
 
 
 def peers() -> None:
-    for batch, entries in BATCHES.items():
+    """Clients wait for the acknowledgement before the next read.  The pipelined sides send both in
+    one round trip."""
+    for batch in BATCHES:
         sides = {
-            "stream": drain(stream(entries), lambda c: queues.read_ack(batch, f"c{c}")),
-            "pgmq": drain(queues.pgmq(entries), lambda c: queues.pgmq_read_ack(batch)),
-            "pgq": drain(queues.pgq(entries // CLIENTS, batch, CLIENTS),
-                         lambda c: queues.pgq_read_ack(f"c{c}")),
-            "redis": partial(drain_redis, entries, batch)}
+            "stream": drain(backlog, lambda c: queues.read_ack(batch, f"c{c}"), batch),
+            "pgmq": drain(queues.pgmq, lambda c: queues.pgmq_read_ack(batch), batch),
+            "pgq": drain(lambda entries: queues.pgq(entries // CLIENTS + batch, batch, CLIENTS),
+                         lambda c: queues.pgq_read_ack(f"c{c}"), batch),
+            "redis": drain_redis(batch, 2),
+            "stream pipelined": drain(backlog, lambda c: queues.ack_read(batch, f"c{c}"), batch),
+            "redis pipelined": drain_redis(batch, 1)}
         compare(f"batches of {batch}, read and then acknowledged, {CLIENTS} clients",
-                {name: side for name, side in sides.items() if version(name)})
+                {name: side for name, side in sides.items() if version(name.split()[0])},
+                [("stream", "pgmq"), ("stream", "pgq"), ("stream", "redis"),
+                 ("stream pipelined", "redis pipelined")])
 
 
 def fanout() -> None:
     """Each group has a table of its own.  Writing those copies is not timed."""
     for groups in 1, 4, 16:
-        entries = BATCHES[10] // groups
-        tables = tuple(sql for g in range(groups) for sql in table(entries, name=f"q{g}"))
-        create = f"SELECT xgroup_create('q', 'g' || n) FROM generate_series(0, {groups - 1}) n"
+        def tables(entries: int) -> Script:
+            return tuple(sql for g in range(groups)
+                         for sql in table(entries // groups, name=f"q{g}"))
+
+        def shared(entries: int) -> Script:
+            return (*backlog(entries // groups), "SELECT xgroup_destroy('q', 'g')",
+                    f"SELECT xgroup_create('q', 'g' || n) FROM generate_series(0, {groups - 1}) n")
+
         compare(f"batches of 10, 16 clients, groups: {groups}", {
-            "table": drain(tables, lambda c: table_take(10, f"q{c % groups}"), 16),
-            "xconsume": drain((*stream(entries), "SELECT xgroup_destroy('q', 'g')", create),
-                              lambda c: consume(10, f"c{c}", f"g{c % groups}"), 16)})
+            "table": drain(tables, lambda c: table_take(10, f"q{c % groups}"), 10, 16),
+            "xconsume": drain(shared, lambda c: consume(10, f"c{c}", f"g{c % groups}"), 10, 16)})
 
 
 def clients() -> None:
     for count in 1, 4, 16, 64:
         compare(f"batches of 10, clients: {count}", {
-            "table": drain(table(BATCHES[10]), lambda c: table_take(10), count),
-            "xconsume": drain(stream(BATCHES[10]), lambda c: consume(10, f"c{c}"), count)})
+            "table": drain(table, lambda c: table_take(10), 10, count),
+            "xconsume": drain(backlog, lambda c: consume(10, f"c{c}"), 10, count)})

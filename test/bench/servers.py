@@ -138,8 +138,9 @@ def redis(entries: int, wrapper: Sequence[str] = ()) -> Iterator[Redis]:
         events = db.value("""SELECT json_agg(ARRAY(SELECT unnest(ARRAY[key, value])
             FROM jsonb_each_text(payload)))::text FROM sample.event""")
     process = launch([*wrapper, "redis-server", "--port", "0", "--unixsocket", str(REDIS_SOCKET),
-                      "--save", "", "--hz", "1", "--appendonly", "yes", "--appendfsync", "always",
-                      "--auto-aof-rewrite-percentage", "0"], REDIS_SOCKET.exists)
+                      "--save", "", "--appendonly", "yes", "--appendfsync", "always",
+                      "--auto-aof-rewrite-percentage", "0", *(["--hz", "1"] if wrapper else [])],
+                     REDIS_SOCKET.exists)
     try:
         client = Redis()
         client.call("XGROUP", "CREATE", "q", "g", 0, "MKSTREAM")
