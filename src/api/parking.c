@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
+
 #include "api/common.h"
 #include "api/parking.h"
 
@@ -23,4 +25,21 @@ api_group_due_in(GroupRef group, int64 claim, uint64 since)
 	strm_unlock(gt.t.ss);
 	now = strm_now_ms();
 	return due >= PG_INT64_MAX ? PG_INT64_MAX : (int64) (due - Min(due, now));
+}
+
+bool
+api_end_as_of(KeyArg key, uint64 time, StreamId *end)
+{
+	Target		t;
+	StreamId	lowest;
+	bool		complete;
+
+	if (!strm_open_read(strm_use("waiting for entries", false), key.name, key.len, PRIV_SELECT,
+						&t) || !strm_lock(t.ss, t.id, LW_SHARED))
+		return true;
+	complete = strm_recent_since(t.ss, time, &lowest);
+	strm_unlock(t.ss);
+	if (sid_cmp(lowest, *end) <= 0 && sid_prev(&lowest))
+		*end = lowest;
+	return complete && !RecoveryInProgress();
 }

@@ -16,4 +16,10 @@
  */
 extern int64 api_group_due_in(GroupRef group, int64 claim, uint64 since);
 
+/*
+ * Lower *end, which a read of the stream has just resolved "$" to, below the entries whose commits
+ * began after a time of CLOCK_MONOTONIC, in microseconds.  Returns false if some may be left.
+ */
+extern bool api_end_as_of(KeyArg key, uint64 time, StreamId *end);
+
 #endif							/* STREAM_API_PARKING_H */

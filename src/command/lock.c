@@ -154,6 +154,7 @@ group_lock_if(GroupTarget *gt, GroupPend *gp, UseKind kind, Unseen *u, GroupShar
 	{
 		TransactionId xid;
 		bool		full;
+		bool		had_part = p->part != 0;
 
 		if (!strm_op_lock(&gt->t, p, GetActiveSnapshot()))
 			return false;
@@ -184,7 +185,13 @@ group_lock_if(GroupTarget *gt, GroupPend *gp, UseKind kind, Unseen *u, GroupShar
 		 * with it one after the other
 		 */
 		if (full || kind != USE_ADMIN || !strm_use_add(p->ss, p->part, *g, USE_WANT))
-			pend_let_go(p);
+		{
+			/* a parked reader that gives up here must not ring its own doorbell */
+			if (had_part)
+				pend_let_go(p);
+			else
+				(void) pend_withdraw(p);
+		}
 		strm_shares_settle(p->ss);
 		strm_unlock(p->ss);
 		if (full)

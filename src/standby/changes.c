@@ -115,7 +115,7 @@ note_entries(const Pass *pass, const ReadySet *ready, TransactionId xid, Transac
 			ends_run = ends_run || ready->headers[header].chunks == i + 1;
 		if (!ends_run)
 			continue;
-		strm_recent_note(ss, xid, ready->first[run], chunk_last(ready, i));
+		strm_recent_note(ss, xid, ready->first[run], chunk_last(ready, i), 0);
 		run = i + 1;
 	}
 	if (n > 0)

@@ -46,6 +46,7 @@ typedef struct ChangeSet
 	EngHandle	tx;				/* TxRecord */
 	EngHandle	part;			/* Part */
 	uint64		number;
+	uint64		numbered_at;	/* by strm_monotonic_us, if it has chunks; rises with the number */
 	bool		create;			/* makes the stream (whose catalog row it wrote) */
 	bool		drop;
 	bool		only_groups;	/* works with groups, and changes none as a whole */

@@ -33,6 +33,15 @@ count_ms(void)
 }
 
 uint64
+strm_monotonic_us(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (uint64) t.tv_sec * 1000000 + (uint64) t.tv_nsec / 1000;
+}
+
+uint64
 strm_server_ms(void)
 {
 	return (uint64) (GetCurrentTimestamp() +
@@ -75,12 +84,8 @@ strm_now_ms(void)
 uint64
 strm_now_us(void)
 {
-	struct timespec t;
-
 	(void) strm_now_ms();		/* updates the distance */
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return ((uint64) t.tv_sec * 1000 + pg_atomic_read_u64(&StrmRegistry->clock)) * 1000 +
-		(uint64) t.tv_nsec / 1000;
+	return strm_monotonic_us() + pg_atomic_read_u64(&StrmRegistry->clock) * 1000;
 }
 
 void

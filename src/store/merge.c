@@ -83,13 +83,13 @@ merge_chunks(SharedStream *ss, void *source, uint32 from, uint32 to)
 		c->prepared = 0;
 		strm_shares_added(ss, c->first);
 		if (i > from && c->new_run)
-			strm_recent_note(ss, xid, run.lo, run.hi);
+			strm_recent_note(ss, xid, run.lo, run.hi, cs->numbered_at);
 		if (i == from || c->new_run)
 			run.lo = c->first;
 		run.hi = c->last;
 	}
 	if (from < to)
-		strm_recent_note(ss, xid, run.lo, run.hi);
+		strm_recent_note(ss, xid, run.lo, run.hi, cs->numbered_at);
 	return ENG_OK;
 }
 
@@ -235,6 +235,7 @@ strm_changeset_queue(SharedStream *ss, EngHandle set, uint64 number, TimestampTz
 	ChangeSet  *cs = STRM_PTR(ChangeSet, set);
 
 	cs->number = number;
+	cs->numbered_at = cs->nchunks > 0 ? strm_monotonic_us() : 0;
 	STRM_PTR(Part, cs->part)->numbered = true;
 	STRM_PTR(Part, cs->part)->tx = cs->tx;
 	/* a prepared set has been counted since it was adopted */

@@ -35,6 +35,7 @@ typedef struct Slot
 {
 	uint64		prev;			/* position + 1 of the stream's slot before; 0: none */
 	uint64		next_xid;		/* next full xid when merged */
+	uint64		numbered_at;
 	StreamId	lo;
 	StreamId	hi;
 	TransactionId xid;
@@ -77,7 +78,7 @@ strm_recent_init(void *place, bool found)
 }
 
 void
-strm_recent_note(SharedStream *ss, TransactionId xid, StreamId lo, StreamId hi)
+strm_recent_note(SharedStream *ss, TransactionId xid, StreamId lo, StreamId hi, uint64 numbered_at)
 {
 	uint64		pos = pg_atomic_fetch_add_u64(&ring->next, 1);
 	Slot	   *slot = &ring->slots[pos % ring->size];
@@ -86,6 +87,7 @@ strm_recent_note(SharedStream *ss, TransactionId xid, StreamId lo, StreamId hi)
 	pg_memory_barrier();		/* readers see the counter move before the bytes */
 	slot->prev = ss->recent;
 	slot->next_xid = U64FromFullTransactionId(SharedNextXid());
+	slot->numbered_at = numbered_at;
 	slot->lo = lo;
 	slot->hi = hi;
 	slot->xid = xid;
@@ -193,4 +195,23 @@ strm_recent_unseen(SharedStream *ss, Snapshot snap, IdRange *ranges, int cap)
 		n++;
 	}
 	return n;
+}
+
+bool
+strm_recent_since(SharedStream *ss, uint64 time, StreamId *lowest)
+{
+	Slot		slot;
+
+	AssertLocked(ss);
+	*lowest = STREAMID_MAX;
+	for (uint64 link = ss->recent; link != 0; link = slot.prev)
+	{
+		if (!slot_read(link - 1, &slot) || slot.numbered_at == 0)
+			return false;
+		if (slot.numbered_at <= time)
+			break;
+		if (sid_cmp(slot.lo, *lowest) < 0)
+			*lowest = slot.lo;
+	}
+	return true;
 }

@@ -148,7 +148,16 @@ strm_stamp_covers(uint64 stamp, uint64 other)
 
 extern Size strm_recent_size(void);
 extern void strm_recent_init(void *place, bool found);
-extern void strm_recent_note(SharedStream *ss, TransactionId xid, StreamId lo, StreamId hi);
+
+/* numbered_at is the change set's; 0: unknown, as on a standby. */
+extern void strm_recent_note(SharedStream *ss, TransactionId xid, StreamId lo, StreamId hi,
+							 uint64 numbered_at);
+
+/*
+ * The lowest id of the adds that were numbered after a time of strm_monotonic_us, or STREAMID_MAX.
+ * Returns false if there may be more than the ring knows.  Lock held.
+ */
+extern bool strm_recent_since(SharedStream *ss, uint64 time, StreamId *lowest);
 
 /* The ranges of ids that snap does not see, newest first.  Lock held.  Returns
  * how many there are (only `cap` are stored), or one of these. */

@@ -1,6 +1,6 @@
 /*
  * clock.h
- *	  The clocks that the listener and its backends share, in milliseconds.
+ *	  The clocks that the listener and its backends share.
  */
 #ifndef STREAM_WIRE_CLOCK_H
 #define STREAM_WIRE_CLOCK_H
@@ -22,6 +22,15 @@ static inline int64_t
 monotonic_ms(void)
 {
 	return clock_ms(CLOCK_MONOTONIC);
+}
+
+static inline int64_t
+monotonic_us(void)
+{
+	struct timespec time;
+
+	clock_gettime(CLOCK_MONOTONIC, &time);
+	return (int64_t) time.tv_sec * 1000000 + time.tv_nsec / 1000;
 }
 
 /* The clock of entry ids. */

@@ -37,7 +37,7 @@ typedef enum TurnMessage
 	TURN_YIELD,					/* other clients are waiting: end the turn soon */
 	TURN_RECALL,				/* do not sleep in a blocked read: end the turn instead */
 	TURN_REVOKE,				/* the client has to log in again: end the turn */
-	TURN_CANCEL_WAIT,			/* other clients need the backend: cancel the lock wait */
+	TURN_CANCEL_WAIT,			/* other clients need the backend: cancel the wait, or park */
 	TURN_EVICT,					/* close the client if it is still stalled or slow */
 	TURN_INFO,					/* ListenerInfo */
 
@@ -75,6 +75,7 @@ typedef struct TurnStart
 	uint32_t	round_clients;
 	bool		round_writes;	/* otherwise the round may deliver */
 	int64_t		arrived;		/* unix_ms when the first command was read and could have run */
+	int64_t		arrived_us;		/* the same by monotonic_us */
 	ClientState client;
 	ListenerInfo listener;
 	char		peer[TURN_PEER_MAX];	/* address and port */

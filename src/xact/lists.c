@@ -152,15 +152,22 @@ part_recompute(Pend *p)
 	}
 }
 
-void
-pend_let_go(Pend *p)
+bool
+pend_withdraw(Pend *p)
 {
 	if (p->part == 0 || !pend_is_empty(p))
-		return;
+		return false;
 	strm_part_release(p->ss, p->part);
 	p->part = 0;
 	strm_part_settle(p->ss);
-	strm_wake_note(p->ss);
+	return true;
+}
+
+void
+pend_let_go(Pend *p)
+{
+	if (pend_withdraw(p))
+		strm_wake_note(p->ss);
 }
 
 void

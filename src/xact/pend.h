@@ -288,6 +288,9 @@ extern void pend_release(Pend *p);	/* take back what is registered; cannot fail 
  * holds nothing is given up, so that others do not wait for it. */
 extern void pend_let_go(Pend *p);
 
+/* Like pend_let_go, but wakes nobody: for a part that others cannot have seen.  False: it stays. */
+extern bool pend_withdraw(Pend *p);
+
 /* The same, the lock not held, where the part says already what did not come
  * onto the lists. */
 extern void pend_give_up(Pend *p);
