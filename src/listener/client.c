@@ -171,6 +171,14 @@ client_drop_anonymous(const Client *spared)
 	return false;
 }
 
+/* The client's first command could run from now on. */
+void
+client_note_arrival(Client *client)
+{
+	client->arrived = unix_ms();
+	client->arrived_us = monotonic_us();
+}
+
 /* Continue with a client that is on no phase's list. */
 void
 client_resume(Client *client)
@@ -280,7 +288,7 @@ on_socket(Watch *watch)
 	else if (client->output.length == 0)
 	{
 		result = buffer_read(&client->input, watch->fd);
-		client->arrived = unix_ms();
+		client_note_arrival(client);
 		client->has_sent |= result == IO_DONE;
 		client->need_input &= result != IO_DONE;
 	}
@@ -323,7 +331,7 @@ client_end_turn(Client *client, const TurnEnd *end, const char *rest, size_t len
 		login_forget(client);
 
 	client->state = end->client;
-	client->arrived = unix_ms();
+	client_note_arrival(client);
 	buffer_clear(&client->output);
 	buffer_clear(&client->input);
 	buffer_append(&client->input, rest + end->key_length, length - end->key_length);

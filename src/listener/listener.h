@@ -158,6 +158,7 @@ struct Client
 	Buffer		input;
 	Buffer		output;
 	int64_t		arrived;		/* see TurnStart */
+	int64_t		arrived_us;
 	bool		reads_from_end; /* the first command is an XREAD with "$" */
 	bool		has_sent;
 	bool		need_input;		/* the first command is incomplete */
@@ -239,6 +240,7 @@ extern bool client_drop_anonymous(const Client *spared);
 extern Client *client_find(int64_t id);
 extern void client_set_identity(Client *client, Credential *credential);
 extern void client_set_phase(Client *client, ClientPhase phase);
+extern void client_note_arrival(Client *client);
 extern void client_resume(Client *client);
 extern void client_fail(Client *client, const char *reply);
 extern void client_close(Client *client);

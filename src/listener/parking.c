@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "listener/listener.h"
-#include "wire/clock.h"
 
 #define RUNNERS_MAX		2		/* per pool, so that runners never crowd out other commands */
 #define SWEEP_MS		10
@@ -326,7 +325,7 @@ answer_unblocker(Client *target, const char *reply)
 	if (target->unblocker == NULL)
 		return;
 	buffer_append_string(&target->unblocker->output, reply);
-	target->unblocker->arrived = unix_ms();
+	client_note_arrival(target->unblocker);
 	client_resume(target->unblocker);
 	target->unblocker = NULL;
 }
@@ -364,7 +363,7 @@ unblock(Client *target)
 	buffer_append_string(&target->output,
 						 target->unblock_with_error ? REPLY_UNBLOCKED : no_entries);
 	target->state.block_deadline = 0;
-	target->arrived = unix_ms();
+	client_note_arrival(target);
 	event_watch(&target->socket, 0);
 	client_resume(target);
 }

@@ -140,6 +140,7 @@ start_serving(Backend *backend, TurnStart *start)
 		client->rings_before = parking_rings();
 		start->recalled = backend->recalled;
 		start->arrived = client->arrived;
+		start->arrived_us = client->arrived_us;
 		start->client = client->state;
 		start->listener = listener_info();
 		start->output_length = (uint32_t) client->output.length;
@@ -269,6 +270,10 @@ end_turn(Backend *backend, const TurnEnd *end, const char *rest, size_t length)
 
 	if (end->outcome == TURN_ANSWERED)
 	{
+		client_note_arrival(client);
+		for (Client *follower = TAILQ_FIRST(&backend->followers); follower != NULL;
+			 follower = TAILQ_NEXT(follower, link))
+			follower->arrived_us = client->arrived_us;
 		rounds_finish(backend, client, end, rest);
 		return;
 	}

@@ -2,8 +2,9 @@
  * block.c
  *	  BLOCK: deadlines, and sleeping while watching the client.
  *
- * A read first only probes.  If it finds nothing, the turn loop sends the earlier replies and
- * decides whether the read waits in this backend.  It then sleeps outside any transaction.
+ * A read first only probes, and skips a stream or group that an open transaction has locked.  If it
+ * finds nothing, the turn loop sends the earlier replies and decides whether the read waits in this
+ * backend.  It then sleeps outside any transaction.
  */
 #include "postgres.h"
 
@@ -37,7 +38,8 @@ block_begin(RespCall *call, int64 timeout, Blocking *storage)
 	if (*deadline == 0)
 		*deadline = timeout == 0 ? BLOCK_FOREVER : now + Min(timeout, DURATION_MAX_MS) + 1;
 	*storage = call->waiting != NULL ? *call->waiting : (Blocking) {.probe = true};
-	storage->timeout = *deadline == BLOCK_FOREVER ? -1 : Max(*deadline - now, 0);
+	if (!storage->probe)
+		storage->timeout = *deadline == BLOCK_FOREVER ? -1 : Max(*deadline - now, 0);
 	return storage;
 }
 

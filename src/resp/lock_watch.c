@@ -35,6 +35,7 @@ static volatile sig_atomic_t client;
 static volatile sig_atomic_t ticks;
 static volatile sig_atomic_t reported;
 static volatile sig_atomic_t cancelled;
+static volatile sig_atomic_t displaced;
 
 /* The messages that can be pending have no payload.  They are left for the turn loop. */
 static bool
@@ -69,7 +70,9 @@ on_tick(void)
 		reported = send(channel_socket(), &report, sizeof(report), 0) == sizeof(report);
 	if (ticks < DISCONNECTED_TICKS)
 		ticks++;
-	if (listener_needs_backend() || (ticks == DISCONNECTED_TICKS && client_has_disconnected()))
+	if (listener_needs_backend())
+		displaced = true;
+	if (displaced || (ticks == DISCONNECTED_TICKS && client_has_disconnected()))
 	{
 		cancelled = true;
 		QueryCancelPending = true;
@@ -83,7 +86,7 @@ lock_watch_start(pgsocket client_socket)
 	if (timer == MAX_TIMEOUTS)
 		timer = RegisterTimeout(USER_TIMEOUT, on_tick);
 	client = client_socket;
-	ticks = reported = cancelled = 0;
+	ticks = reported = cancelled = displaced = 0;
 	lock_watch_resume();
 }
 
@@ -105,7 +108,7 @@ bool
 lock_watch_stop(void)
 {
 	(void) lock_watch_pause();
-	cancelled = false;
+	cancelled = displaced = false;
 	return reported;
 }
 
@@ -113,4 +116,10 @@ bool
 lock_watch_cancelled(void)
 {
 	return cancelled;
+}
+
+bool
+lock_watch_displaced(void)
+{
+	return displaced;
 }

@@ -15,5 +15,6 @@ extern void lock_watch_resume(void);
 
 /* Has the watch cancelled a command since it was started? */
 extern bool lock_watch_cancelled(void);
+extern bool lock_watch_displaced(void); /* because the listener needs the backend */
 
 #endif							/* STREAM_RESP_LOCK_WATCH_H */

@@ -17,6 +17,7 @@
 #include "api/errors.h"
 #include "api/sharing.h"
 #include "resp/batch.h"
+#include "resp/lock_watch.h"
 #include "resp/progress.h"
 #include "resp/reply.h"
 #include "resp/transaction.h"
@@ -137,6 +138,8 @@ handle_error(RespSession *session, Attempt *attempt, const ErrorData *error)
 	RespCall   *call = &attempt->call;
 	ApiError	kind = api_error_kind(error);
 
+	if (progress->wait != NULL && kind == API_CANCELED && lock_watch_displaced())
+		progress->interruption = RESP_BLOCKED;
 	session->output.len = attempt->output_start;
 	call->outcome = progress->interruption;
 	call->rewritten.len = 0;

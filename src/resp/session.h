@@ -51,10 +51,12 @@ typedef struct RespSession
 	int			doorbells;
 	bool		will_park;		/* for the turn loop to set: a read arms its doorbells first */
 	int64		due_in;			/* then: milliseconds until it may find entries without a ring */
+	bool		met_lock;		/* the blocked read has skipped a locked stream or group */
 
 	void		(*refresh_listener) (struct RespSession *session);	/* for INFO; may be NULL */
 	const char *close_reason;	/* with RESP_CLOSE, if the client has not asked for it */
 	int64		first_arrived;	/* unix_ms when the listener read the first command; or 0 */
+	int64		first_arrived_us;	/* then: the same by monotonic_us */
 	bool		name_changed;	/* client.name did; for the turn loop to clear */
 	struct RespProgress *progress;	/* private */
 } RespSession;

@@ -99,7 +99,7 @@ handle_message(void)
 		turn.abandoned = true;
 	else if (header.type == TURN_INFO)
 		turn.abandoned |= !channel_read(&turn.session->listener, sizeof(ListenerInfo));
-	else if (header.type == TURN_RECALL)
+	else if (header.type == TURN_RECALL || (header.type == TURN_CANCEL_WAIT && turn.blocked))
 		turn.recalled = true;
 	else
 	{
@@ -357,6 +357,14 @@ block(void)
 	tell_listener(TURN_BLOCKED);
 	turn.blocked = true;
 	turn.session->will_park = false;
+
+	/* A wait for a lock would not notice a recall, which precedes the answer to this. */
+	if (turn.session->met_lock)
+	{
+		refresh_listener_info(turn.session);
+		if (must_park())
+			return RESP_BLOCKED;
+	}
 	lock_watch_start(turn.socket);
 	outcome = resp_session_wait(turn.session, &wait);
 	if (lock_watch_stop())
@@ -485,6 +493,7 @@ take_turn(const char *rest, size_t length)
 	turn.session = resp_session_begin();
 	turn.session->client = turn.start.client;
 	turn.session->first_arrived = turn.start.arrived;
+	turn.session->first_arrived_us = turn.start.arrived_us;
 	turn.session->listener = turn.start.listener;
 	turn.session->refresh_listener = refresh_listener_info;
 	appendBinaryStringInfo(&turn.session->output, rest, unsent);

@@ -161,7 +161,7 @@ wait_for { $lock_waits->() == 4 } 'and a producer';
 is($staying[0]->call('PING'), "+PONG\r\n", 'readers that wake up to a lock do not shut others out');
 $sql->(q{SELECT stream.xadd('release', '{"n": 1}')});
 $holder->();
-is((grep { $_->reply =~ /^(-TRYAGAIN|1-1\r)/m } @woken), 3, 'each gets its entry or may try again');
+is((grep { $_->reply =~ /^1-1\r/m } @woken), 3, 'and each gets its entry, not an error');
 $producer->reply;
 
 # --- clients that stall inside MULTI ------------------------------------------

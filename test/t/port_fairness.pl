@@ -40,18 +40,31 @@ my $other = RedisPort->login($port);
 # --- a read from "$" that has to wait for a backend ---------------------------
 
 my @holders = map { RedisPort->login($port) } 1 .. 4;
-my $reader = RedisPort->login($port);
-$other->call(qw(XADD replies * n old));
+my %readers = map { $_ => RedisPort->login($port) } qw(generated explicit earlier created);
+my $earlier = $node->background_psql('postgres');
+$other->call(qw(XADD generated * n old));
+$other->call('XADD', $_, qw(1-1 n old)) for qw(explicit earlier);
+$earlier->query_safe(q{SET ROLE app; BEGIN; SELECT stream.xadd('earlier', '{"n": "new"}')});
 $_->call('MULTI') for @holders;
-$reader->send(qw(XREAD BLOCK 0 STREAMS replies $));
+$readers{$_}->send(qw(XREAD BLOCK 0 STREAMS), $_, '$') for keys %readers;
 
-# The listener answers this by itself, and so has read the command above.
+# The listener answers this by itself, and so has read the commands above.
 RedisPort->connect($port)->call('QUIT');
-$sql->(q{SELECT stream.xadd('replies', '{"n": "new"}'), stream.xadd('replies', '{"n": "newer"}')});
+$earlier->query_safe(q{SELECT stream.xadd('earlier', '{"n": "newer"}'); COMMIT});
+$earlier->query_safe(qq{
+	SELECT stream.xadd('generated', '{"n": "$_->[0]"}'),
+		stream.xadd('explicit', '{"n": "$_->[0]"}', '$_->[1]'),
+		stream.xadd('created', '{"n": "$_->[0]"}', '$_->[1]')})
+  for [ new => '1-2' ], [ newer => '1-3' ];
+$earlier->quit;
 $_->call('DISCARD') for @holders;
-wait_for { $reader->readable || $other->info('blocked_clients') == 1 } 'the read';
-$other->call(qw(XADD replies * n newest));
-like($reader->reply, qr/\A(?!.*old).*new\r.*newer/s, '$ is the end of the stream on arrival');
+wait_for { $other->info('blocked_clients') + (grep { $_->readable } values %readers) == 4 }
+	'the reads';
+for my $key (sort keys %readers)
+{
+	$other->call('XADD', $key, qw(* n last));
+	like($readers{$key}->reply, qr/\A(?!.*old).*new\r.*newer/s, "\$ is the end on arrival: $key");
+}
 
 # --- a role is dropped during a reply -----------------------------------------
 

@@ -116,23 +116,33 @@ $standby->stop;
 # Six backends may block, and the first readers take those places.
 ($node, $port) = port_node('locks', conf => q{
 	search_path = 'public, stream'
-	stream.redis_backends = 8});
+	stream.redis_backends = 8
+	log_statement = all});
 ($client, $parked) = (RedisPort->login($port), 0);
 @idle = map { RedisPort->login($port) } 1 .. 6;
 $_->send(qw(XREAD BLOCK 0 STREAMS idle 0)) for @idle;
 wait_for { $client->info('blocked_clients') == 6 && $client->info('parked_clients') == 0 }
 	'six readers in backends';
-$client->call('XGROUP', 'CREATE', "q$_", qw(g 0 MKSTREAM)) for 1 .. 4;
-my @workers = park(map { "XREADGROUP GROUP g w BLOCK 0 STREAMS q$_ >" } 1 .. 4);
-$holder = $node->background_psql('postgres');
-$holder->query_safe(q{BEGIN});
-$holder->query_safe(qq{SELECT xgroup_set('q$_', 'g', retry => '1 hour')}) for 1 .. 3;
-$client->call('XADD', "q$_", qw(1-1 a b)) for 1 .. 3;
-wait_for { $sql->('SELECT count(*) FROM pg_locks WHERE NOT granted') >= 2 } 'two lock waits';
-$client->call(qw(XADD q4 1-1 a b));
-like($workers[3]->reply, qr/1-1/, 'parked readers that wait for a lock hold up no other');
-$holder->query_safe('COMMIT');
-$holder->quit;
-is((grep { $_->reply =~ /1-1/ } @workers[ 0 .. 2 ]), 3, 'and get their entries afterwards');
+$client->call('XGROUP', 'CREATE', "q$_", qw(g 0 MKSTREAM)) for 0 .. 30;
+my $read = 'XREADGROUP GROUP g w BLOCK 0 STREAMS';
+my ($healthy, @workers) = park(map { "$read q$_ >" } 0 .. 20);
+my @holders = map { $node->background_psql('postgres') } 0, 1;
+$_->query_safe(q{BEGIN}) for @holders;
+$holders[ $_ % 2 ]->query_safe(qq{SELECT xgroup_set('q$_', 'g', retry => '1 hour')}) for 1 .. 26;
+$client->call('XADD', "q$_", qw(1-1 a b)) for 1 .. 30;
+$holders[ $_ % 2 ]->query_safe(qq{SELECT xcfgset('q$_', maxlen => 10)}) for 27 .. 30;
+$client->call(qw(XADD q0 1-1 a b));
+woken($healthy, qr/1-1/, 'parked readers of locked queues hold up no other');
+push @workers, park(map { "$read q$_ >" } 21 .. 30);
+is($sql->('SELECT count(*) FROM pg_locks WHERE NOT granted'), 0, 'new ones are parked, too');
+($before, $began) = (turns($node), time);
+wait_for { turns($node) >= $before + 2 } 'two checks of the role';
+cmp_ok(turns($node) - $before, '<=', time - $began + 4, 'and they are not polled');
+is(RedisPort->login($port)->call(qw(XREADGROUP GROUP g w BLOCK 50 STREAMS q1 >)),
+	"*-1\r\n", 'such a read times out');
+$holders[0]->query_safe('COMMIT');
+$_->quit for @holders;
+is((grep { $_->reply =~ /1-1/ } @workers), 30, 'a commit or rollback wakes them');
+is($sql->('SELECT max(deliveries) FROM pending'), 1, 'and no attempt has failed');
 
 done_testing();
