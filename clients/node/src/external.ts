@@ -222,7 +222,7 @@ export class ExternalRunner extends Runner {
 			lease.outcome ??= 'done';
 		} catch (error) {
 			if (!lease.outcome) report(error, entry.id);
-			lease.outcome ??= group.failure(error);
+			lease.outcome ??= group.failure(entry, error);
 		}
 		this.wake();
 	}

@@ -12,7 +12,12 @@ const UNDEFINED_OBJECT = '42704';
 const REASON_LENGTH = 500;
 
 // Without backoff, a job that always fails would be retried in a busy loop, ahead of all others.
-const NEW_GROUP = { retry: '1 minute', backoff: ['1s', '10s', '1min'] };
+// A new group gets this one.  For an older group that has none, each xnack passes the delay.
+const BACKOFF = ['1s', '10s', '1min'];
+const NEW_GROUP = { retry: '1 minute', backoff: BACKOFF };
+
+// Looking a group's backoff up scans all groups, which is too slow to do for every failure.
+const BACKOFF_CACHE_MS = 1000;
 
 const ACKNOWLEDGE = 'stream.xack_owned($1, $2, $3, $4::text[])';
 
@@ -27,6 +32,8 @@ export interface Entry {
 export interface Failure {
 	mode: 'FAIL' | 'FATAL' | 'SILENT';
 	reason?: string;
+	/** Applies only if the group has no backoff. */
+	delay?: string;
 }
 
 export function payload({ text }: Entry): string {
@@ -44,6 +51,8 @@ export class Group {
 	/** The first three arguments of most calls: stream, group and a unique consumer name. */
 	private readonly me: [string, string, string];
 	private unicode = true;
+	/** The last look at the group's backoff.  A policy that names one has the last word. */
+	private backoff = { missing: false, validUntil: Infinity };
 
 	constructor(readonly stream: string, readonly name: string) {
 		const consumer = `${hostname().slice(0, 32)}:${process.pid}:${randomUUID().slice(0, 8)}`;
@@ -78,6 +87,22 @@ export class Group {
 		await query(db, transactional
 			? 'SELECT FROM stream.xconsume($1, $2, $3) LIMIT 0'
 			: "SELECT stream.xextend($1, $2, $3, '{}'::text[])", this.me);
+
+		if (policy?.backoff === undefined && !await this.lookUpBackoff(db)) {
+			throw new Error(`this role cannot see whether ${this.toString()} has a backoff; ` +
+				"grant SELECT on the stream, or pass policy: { backoff: ['1s', '10s', '1min'] }");
+		}
+	}
+
+	/** Returns whether the role can see the group's options. */
+	private async lookUpBackoff(db: PoolClient): Promise<boolean> {
+		const validUntil = performance.now() + BACKOFF_CACHE_MS;
+		const [row] = await query<{ backoff: string | null }>(db, `
+			SELECT options ->> 'backoff' AS backoff
+			FROM stream.options WHERE stream::text = $1 AND grp = $2`, [this.stream, this.name]);
+
+		if (row) this.backoff = { missing: row.backoff === null, validUntil };
+		return row !== undefined;
 	}
 
 	private async checkExtension(db: PoolClient): Promise<void> {
@@ -137,18 +162,22 @@ export class Group {
 		await query(db, `SELECT ${ACKNOWLEDGE}`, [...this.me, idArray(ids)]);
 	}
 
-	async release(db: PoolClient, ids: string[], { mode, reason }: Failure): Promise<void> {
-		await query(db, 'SELECT stream.xnack_owned($1, $2, $3, $4, $5::text[], reason => $6)',
-			[...this.me, mode, ids, reason]);
+	async release(db: PoolClient, ids: string[], { mode, reason, delay }: Failure): Promise<void> {
+		if (delay && performance.now() >= this.backoff.validUntil) await this.lookUpBackoff(db);
+		await query(db,
+			'SELECT stream.xnack_owned($1, $2, $3, $4, $5::text[], reason => $6, delay => $7)',
+			[...this.me, mode, ids, reason, this.backoff.missing ? delay : null]);
 	}
 
 	/** Whatever a handler throws, the server must accept the reason. */
-	failure(error: unknown): Failure {
+	failure(entry: Entry, error: unknown): Failure {
 		const text = error instanceof Error ? `${error.name}: ${error.message}` : inspect(error);
 		const reason = text.slice(0, REASON_LENGTH).replaceAll('\0', '');
+		const fatal = error instanceof Fatal;
 
 		return {
-			mode: error instanceof Fatal ? 'FATAL' : 'FAIL',
+			mode: fatal ? 'FATAL' : 'FAIL',
+			delay: fatal ? undefined : BACKOFF[Math.min(attempt(entry), BACKOFF.length) - 1],
 			reason: this.unicode ? reason : reason.replace(/\P{ASCII}/gu, '?'),
 		};
 	}

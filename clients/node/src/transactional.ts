@@ -90,7 +90,7 @@ export class TransactionalRunner extends Runner {
 			lost.throwIfAborted();
 			report(error, entry.id);
 			await db.query('ROLLBACK TO stream_job; RELEASE stream_job');
-			await group.release(db, [entry.id], group.failure(error));
+			await group.release(db, [entry.id], group.failure(entry, error));
 			if (!last) await query(db, SAVEPOINT);
 		}
 	}

@@ -153,5 +153,5 @@ class ExternalRunner(Runner):
 
     def fail(self, entry: Entry, lease: Lease, error: BaseException) -> None:
         if lease.outcome is None:
-            lease.outcome = self.group.failure(error)
+            lease.outcome = self.group.failure(entry, error)
             self.report(self.group, error, entry.id)

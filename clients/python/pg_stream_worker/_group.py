@@ -1,9 +1,11 @@
 """The statements of one consumer in one group."""
 
 import json
+import math
 import os
 import re
 import socket
+import time
 import traceback
 import uuid
 from datetime import datetime, timedelta
@@ -18,7 +20,12 @@ OLDEST_EXTENSION = "0.4.0"
 REASON_LENGTH = 500
 
 # Without backoff, a job that always fails would be retried in a busy loop, ahead of all others.
-NEW_GROUP = {"retry": "1 minute", "backoff": ["1s", "10s", "1min"]}
+# A new group gets this one.  For an older group that has none, each xnack passes the delay.
+BACKOFF = ["1s", "10s", "1min"]
+NEW_GROUP = {"retry": "1 minute", "backoff": BACKOFF}
+
+# Looking a group's backoff up scans all groups, which is too slow to do for every failure.
+BACKOFF_CACHE_SECONDS = 1
 
 
 class Entry(NamedTuple):
@@ -36,6 +43,7 @@ class Entry(NamedTuple):
 class Outcome(NamedTuple):
     mode: str           # ACK, or a mode of xnack
     reason: str | None = None
+    delay: str | None = None    # applies only if the group has no backoff
 
 
 DONE = Outcome("ACK")
@@ -68,6 +76,9 @@ class Group:
         consumer = f"{socket.gethostname()[:32]}:{os.getpid()}:{uuid.uuid4().hex[:8]}"
         self.me = (stream, name, consumer)      # the first three arguments of most calls
         self.encoding = "utf-8"
+        # The last look at the group's backoff.  A policy that names one has the last word.
+        self.lacks_backoff = False
+        self.backoff_valid_until = math.inf
 
     def __str__(self) -> str:
         return f'group "{self.name}" of stream "{self.stream}"'
@@ -92,6 +103,19 @@ class Group:
             FROM stream.xreadgroup(%s, %s, %s) LIMIT 0""", self.me)
         await db.query("SELECT FROM stream.xconsume(%s, %s, %s) LIMIT 0" if transactional
                        else "SELECT stream.xextend(%s, %s, %s, '{}'::text[])", self.me)
+
+        if "backoff" not in (policy or {}) and not await self.look_up_backoff(db):
+            raise StartupError(f"this role cannot see whether {self} has a backoff; grant SELECT "
+                               f"on the stream, or pass policy={{'backoff': {BACKOFF}}}")
+
+    async def look_up_backoff(self, db: Link) -> bool:
+        """Returns whether the role can see the group's options."""
+        valid_until = time.monotonic() + BACKOFF_CACHE_SECONDS
+        rows = await db.query("""SELECT options ->> 'backoff' IS NULL
+            FROM stream.options WHERE stream::text = %s AND grp = %s""", (self.stream, self.name))
+        if rows:
+            self.lacks_backoff, self.backoff_valid_until = rows[0][0], valid_until
+        return bool(rows)
 
     async def check_extension(self, db: Link) -> None:
         rows = await db.query("""SELECT extversion, current_setting('server_encoding')
@@ -135,12 +159,18 @@ class Group:
         if outcome == DONE:
             await db.query("SELECT stream.xack_owned(%s, %s, %s, %s::text[])",
                            (*self.me, id_array(ids)))
-        else:
-            await db.query("SELECT stream.xnack_owned(%s, %s, %s, %s, %s::text[], reason => %s)",
-                           (*self.me, outcome.mode, id_array(ids), outcome.reason))
+            return
+        if outcome.delay and time.monotonic() >= self.backoff_valid_until:
+            await self.look_up_backoff(db)
+        await db.query(
+            "SELECT stream.xnack_owned(%s, %s, %s, %s, %s::text[], reason => %s, delay => %s)",
+            (*self.me, outcome.mode, id_array(ids), outcome.reason,
+             outcome.delay if self.lacks_backoff else None))
 
-    def failure(self, error: BaseException) -> Outcome:
+    def failure(self, entry: Entry, error: BaseException) -> Outcome:
         """Whatever a handler raises, the server must accept the reason."""
         text = "".join(traceback.format_exception_only(type(error), error)).strip()
         reason = text[:REASON_LENGTH].replace("\0", "").encode(self.encoding, "replace").decode()
-        return Outcome("FATAL" if isinstance(error, Fatal) else "FAIL", reason)
+        if isinstance(error, Fatal):
+            return Outcome("FATAL", reason)
+        return Outcome("FAIL", reason, BACKOFF[min(entry.attempt, len(BACKOFF)) - 1])

@@ -79,4 +79,4 @@ class TransactionalRunner(Runner):
                 raise asyncio.CancelledError from error
             self.report(self.group, error, entry.id)
             await db.query("ROLLBACK TO stream_job; RELEASE stream_job")
-            await self.group.settle(db, [entry.id], self.group.failure(error))
+            await self.group.settle(db, [entry.id], self.group.failure(entry, error))
