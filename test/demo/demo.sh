@@ -82,7 +82,7 @@ say "1. A week of earthquakes: the rows and their events commit together"
 show "WITH new AS (
     INSERT INTO quake SELECT to_timestamp(time_ms / 1000.0), mag, place, depth_km FROM feed
     RETURNING *)
-SELECT count(stream.xadd('quakes', stream.pack_row(new), new.at)) AS events FROM new"
+SELECT count(stream.xadd('quakes', stream.pack_text(to_json(new)), new.at)) AS events FROM new"
 
 say "2. Workers write a report for each. A job that fails three times is dead-lettered"
 show "SELECT stream.xgroup_declare('quakes', 'reports',
@@ -125,6 +125,18 @@ psql_demo -c "CREATE ROLE pager LOGIN PASSWORD '$REDIS_PASSWORD';
 echo '$ redis-cli XREVRANGE quakes + - COUNT 1'
 redis-cli --no-auth-warning -u "$REDIS_URL" XREVRANGE quakes + - COUNT 1 | paste -sd ' ' |
 	grep ' place ' || die "redis-cli did not get the earthquake"
+
+say "7. One dead job is left for you: its magnitude has a decimal comma"
+show "SELECT stream.xadd('quakes',
+    stream.pack_text('{\"mag\": \"2,4\", \"place\": \"my desk\"}'), '2018-02-07 02:00Z')"
+setsid -f "$BINDIR/psql" -X -h "$RUN" -d quakes -c "CALL work('worker-1', forever => true)" \
+	</dev/null >/dev/null 2>&1
+until_true "a dead job that the console can edit" "SELECT count(*) = 1
+	FROM stream.xjobs('quakes', 'reports', 'dead') WHERE fields->>'\$json' IS NOT NULL"
+until_true "the dead letter" "SELECT stream.xlen('quakes-dead') = 1"
+show "SELECT fields->>'place' AS place, error FROM stream.xjobs('quakes', 'reports', 'dead')"
+echo "-- In the console, open the dead job, choose \"Correct and retry\" and enter 2.4."
+echo "-- A worker is waiting to write its report."
 
 say "The server stays up until make demo-stop"
 cat <<END

@@ -8,13 +8,15 @@ CREATE TABLE feed (time_ms bigint, mag numeric, place text, depth_km real, longi
 	latitude float, type text, status text);
 \copy feed FROM pstdin CSV HEADER
 
--- The README's worker, except that it returns once nothing is left to do.
-CREATE PROCEDURE work(me text, batches int DEFAULT 1000000) LANGUAGE plpgsql AS $$
+-- The README's worker, except that it returns once nothing is left to do, unless forever is set.
+CREATE PROCEDURE work(me text, batches int DEFAULT 1000000000, forever boolean DEFAULT false)
+LANGUAGE plpgsql AS $$
 DECLARE
 	q record;
+	patience interval := CASE WHEN forever THEN '5s' ELSE '50ms' END;
 BEGIN
 	FOR i IN 1..batches LOOP
-		FOR q IN SELECT * FROM stream.xconsume('quakes', 'reports', me, count => 10, block => '50ms')
+		FOR q IN SELECT * FROM stream.xconsume('quakes', 'reports', me, count => 10, block => patience)
 		LOOP
 			BEGIN
 				INSERT INTO report VALUES (q.id, q.fields->>'place', (q.fields->>'mag')::numeric, me);
@@ -23,6 +25,7 @@ BEGIN
 			END;
 		END LOOP;
 		COMMIT;
+		CONTINUE WHEN forever;
 		EXIT WHEN (SELECT waiting + active + retrying = 0 FROM stream.queues WHERE grp = 'reports');
 	END LOOP;
 END $$;
