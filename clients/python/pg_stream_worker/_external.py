@@ -36,6 +36,8 @@ class ExternalRunner(Runner):
         self.leases: dict[str, Lease] = {}
         self.timeout = 0.0
         self.heartbeat_due = False
+        # False after a read has failed, so that it cannot keep rolling acknowledgements back.
+        self.reads_work = True
         self.abandoned = False
         self.changed = asyncio.Event()
 
@@ -85,26 +87,36 @@ class ExternalRunner(Runner):
             self.heartbeat_due = bool(self.leases)
             self.wake()
 
-    async def step(self) -> None:
-        self.changed.clear()
-        await self.settle()
-        if self.heartbeat_due:
-            await self.heartbeat()
-        if not self.stopping and not self.wanted.is_set():
-            await self.fill(self.subscription.concurrency - len(self.leases))
-        if self.leases or not self.stopping:
-            await self.changed.wait()
+    def may_read(self) -> bool:
+        return not self.stopping and not self.wanted.is_set()
 
-    async def settle(self) -> None:
-        """Jobs that have finished alike share a statement."""
-        finished: dict[Outcome, list[str]] = {}
+    async def step(self) -> None:
+        """With a backlog, one statement acknowledges the finished jobs and refills their slots."""
+        self.changed.clear()
+        finished: dict[Outcome, list[str]] = {}     # jobs that ended alike share a statement
         for id, lease in self.leases.items():
             if lease.outcome:
                 finished.setdefault(lease.outcome, []).append(id)
+        done = finished.pop(DONE, [])
         for outcome, ids in finished.items():
+            await self.settle(ids, outcome)
+
+        if done and self.may_read() and self.reads_work and not self.heartbeat_due:
+            await self.fill(done)
+        else:
+            await self.settle(done, DONE)
+            if self.heartbeat_due:
+                await self.heartbeat()
+            if self.may_read():
+                await self.fill([])
+        if self.leases or not self.stopping:
+            await self.changed.wait()
+
+    async def settle(self, ids: list[str], outcome: Outcome) -> None:
+        if ids:
             await self.group.settle(self.db, ids, outcome)
-            for id in ids:
-                del self.leases[id]
+        for id in ids:
+            del self.leases[id]
 
     async def heartbeat(self) -> None:
         if self.leases:
@@ -118,16 +130,24 @@ class ExternalRunner(Runner):
             self.timeout = await self.group.timeout(self.db) or self.timeout
         self.heartbeat_due = False
 
-    async def fill(self, count: int) -> None:
+    async def fill(self, done: list[str]) -> None:
         """Reads no more entries than can start at once: the rest would time out unstarted."""
+        count = self.subscription.concurrency - len(self.leases) + len(done)
         if count == 0:
             return
         now = time.monotonic()
-        entries = await self.group.read(self.db, "xreadgroup", count)
+        self.reads_work = False
+        entries = await self.group.read(self.db, "xreadgroup", count, done)
+        self.reads_work = True
+
+        for id in done:
+            del self.leases[id]
         for entry in entries:
             if entry.id not in self.leases:     # or it timed out in an outage, and came back
                 self.start(entry, Lease(now))
-        if len(entries) < count:
+
+        # With order_key or max_active, the committed acknowledgement may have freed more entries.
+        if len(entries) < count and not done:
             self.wanted.set()
         elif len(self.leases) < self.subscription.concurrency:
             self.wake()

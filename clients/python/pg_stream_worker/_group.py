@@ -9,7 +9,7 @@ import time
 import traceback
 import uuid
 from datetime import datetime, timedelta
-from typing import Any, Mapping, NamedTuple
+from typing import Any, Mapping, NamedTuple, Sequence
 
 import psycopg
 
@@ -26,6 +26,8 @@ NEW_GROUP = {"retry": "1 minute", "backoff": BACKOFF}
 
 # Looking a group's backoff up scans all groups, which is too slow to do for every failure.
 BACKOFF_CACHE_SECONDS = 1
+
+ACKNOWLEDGE = "stream.xack_owned(%s, %s, %s, %s::text[])"
 
 
 class Entry(NamedTuple):
@@ -54,7 +56,7 @@ def version_key(version: str) -> list[int]:
     return [int(part) for part in re.findall(r"\d+", version)]
 
 
-def id_array(ids: list[str]) -> str:
+def id_array(ids: Sequence[str]) -> str:
     return "{" + ",".join(ids) + "}"
 
 
@@ -142,11 +144,14 @@ class Group:
         except psycopg.errors.QueryCanceled:
             pass        # a short statement_timeout
 
-    async def read(self, db: Link, function: str, count: int) -> list[Entry]:
-        """Reads with xreadgroup or xconsume."""
+    async def read(self, db: Link, function: str, count: int,
+                   done: Sequence[str] = ()) -> list[Entry]:
+        """Reads with xreadgroup or xconsume.  The same statement acknowledges done first."""
+        limit = f"CASE WHEN {ACKNOWLEDGE} >= 0 THEN %s::bigint END" if done else "%s"
+        values = (*self.me, id_array(done), count) if done else (count,)
         rows = await db.query(f"""SELECT id::text, deliveries,
                 stream.unpack_text(fields, null_on_error => true)::text
-            FROM stream.{function}(%s, %s, %s, count => %s)""", (*self.me, count))
+            FROM stream.{function}(%s, %s, %s, count => {limit})""", (*self.me, *values))
         return [Entry(id, deliveries + 1, text) for id, deliveries, text in rows]
 
     async def extend(self, db: Link, ids: list[str]) -> set[str]:
@@ -157,8 +162,7 @@ class Group:
 
     async def settle(self, db: Link, ids: list[str], outcome: Outcome) -> None:
         if outcome == DONE:
-            await db.query("SELECT stream.xack_owned(%s, %s, %s, %s::text[])",
-                           (*self.me, id_array(ids)))
+            await db.query(f"SELECT {ACKNOWLEDGE}", (*self.me, id_array(ids)))
             return
         if outcome.delay and time.monotonic() >= self.backoff_valid_until:
             await self.look_up_backoff(db)
