@@ -14,6 +14,17 @@ from pg_stream_worker import Fatal, StartupError, Worker
 POLL_SECONDS = 0.02     # for a job's gate
 
 config = json.loads(sys.argv[1])
+combined = []           # the statements that both acknowledge and read jobs
+execute = psycopg.AsyncCursor.execute
+
+
+def counting_execute(cursor, sql, *args, **kwargs):
+    if "xack_owned" in sql and "xreadgroup" in sql:
+        combined.append(sql)
+    return execute(cursor, sql, *args, **kwargs)
+
+
+psycopg.AsyncCursor.execute = counting_execute
 
 
 def say(*words):
@@ -103,3 +114,4 @@ for stream, options in config["streams"].items():
         options["policy"]["retry"] = timedelta(hours=1)
     worker.handler(stream, "g", **options)(handler)
 worker.run()
+say("combined", len(combined))

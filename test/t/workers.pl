@@ -33,6 +33,7 @@ $node->safe_psql('postgres', q{
 	CREATE TABLE parent(id int PRIMARY KEY);
 	CREATE TABLE child(id int REFERENCES parent DEFERRABLE INITIALLY DEFERRED);
 	CREATE ROLE app LOGIN;
+	CREATE ROLE consumer LOGIN;
 	CREATE ROLE stranger LOGIN});
 $node->safe_psql('template1', "CREATE DATABASE $_ TEMPLATE postgres") for @kinds;
 
@@ -144,6 +145,7 @@ my @refusals = (
 	[ { policy => { retry => undef } }, {}, qr/has no visibility timeout/ ],
 	[ {}, { user => 'stranger' }, qr/permission denied for stream/ ],
 	[ external(), { user => 'app' }, qr/permission denied for function xnack_owned/ ],
+	[ transactional(policy => {}), { user => 'consumer' }, qr/grant SELECT on the stream/ ],
 	[ external(concurrency => 0), {}, qr/concurrency must be a positive integer/ ],
 	[ external(concurency => 2), {}, qr/concurency/ ],
 	[ external(batch => 2), {}, qr/batch needs transactional/ ]);
@@ -151,6 +153,8 @@ my @refusals = (
 $node->safe_psql('postgres',
 	q{UPDATE pg_extension SET extversion = '0.3.0' WHERE extname = 'stream'});
 everywhere(q{SELECT stream.xcreate('start'), stream.xgrant('start', 'SELECT, UPDATE', 'app');
+	SELECT stream.xgrant('start', 'UPDATE', 'consumer');
+	GRANT EXECUTE ON FUNCTION stream.xnack_owned TO consumer;
 	REVOKE EXECUTE ON FUNCTION stream.xnack_owned FROM PUBLIC});
 for my $worker (start_workers({ none => {} }, refusals => [ map { [ @$_[ 0, 1 ] ] } @refusals ]))
 {
@@ -224,6 +228,36 @@ check(q{SELECT fields->>'name', error ~ 'malformed' FROM stream.xjobs('} . $_ . 
 check(sprintf($dead, 'commit'), 'commit', 'so does a job that commits');
 check(q{SELECT string_agg(name, ',' ORDER BY name) FROM done}, 'after,before,forgedtx 1,forgedtx 2',
 	'and no other is skipped');
+stop_workers(@workers);
+
+# --- a group without backoff ---
+
+everywhere(q{SELECT stream.xgroup_create(s, 'g', mkstream => true)
+	FROM unnest('{plain,plaintx,eager}'::text[]) s});
+add($_, "$_ poison" => 'fail', "$_ behind" => '') for qw(plain plaintx);
+add('eager', 'eager first' => 'flaky', 'eager second' => '');
+@workers = start_workers({
+	plain => { policy => { retry => '1h' } },
+	plaintx => { transactional => JSON::PP::true },
+	eager => external() });
+all_say(\@workers, $_) for 'end plain behind', 'end plaintx behind', 'end eager second';
+like(output($_), qr/^end eager first.*^start eager second/ms,
+	"$_->{kind}: a policy that turns backoff off keeps the order")
+  for @workers;
+
+my $waits = q{count(*) = 2 FROM unnest('{plain,plaintx}'::text[]) s,
+	stream.xjobs(s, 'g', 'retrying') WHERE fields->>'name' ~ '%s' AND due > now() + '%s'};
+
+await(sprintf $waits, 'poison', '2s');
+check(q{SELECT count(backoff) FROM stream.groups WHERE stream::text ~ 'plain'}, 0,
+	'a failed job waits longer each time, and the group is unchanged');
+
+# A worker looks at the group's backoff at most once a second.
+everywhere(q{SELECT stream.xgroup_set(s, 'g', backoff => '{1 day}')
+	FROM unnest('{plain,plaintx}'::text[]) s; CREATE TABLE changed AS SELECT now() AS at});
+await(q{now() > at + '1s' FROM changed});
+add($_, later => 'fail') for qw(plain plaintx);
+await(sprintf $waits, 'later', '1 hour');
 stop_workers(@workers);
 
 # --- heartbeats and lost jobs ---
@@ -367,6 +401,8 @@ await(q{count(*) = 1 FROM stream.groups WHERE stream = 'backlog' AND acked = 200
 stop_workers(@workers);
 is(scalar(() = output($_) =~ /^start/mg), 200, "$_->{kind}: each job runs once") for @workers;
 cmp_ok(said('statements', $workers[0]), '<=', 14, 'node: one statement acknowledges and reads');
+cmp_ok(said('combined', $_), '>=', 5, "$_->{kind}: one statement acknowledges and reads")
+  for @workers[ 1, 2 ];
 
 # --- PgBouncer in transaction mode ---
 
