@@ -243,6 +243,7 @@ backend_time_out(Backend *backend)
 void
 backend_call(Backend *backend)
 {
+	backend->returned = false;
 	(void) PQsendQuery(backend->connection, TURN_QUERY);
 }
 
@@ -282,19 +283,17 @@ check_probe(Backend *backend, const PGresult *result)
 static void
 query_finished(Backend *backend)
 {
+	backend->returned = true;
 	if (backend->phase == BACKEND_PROBING)
 		turn_start(backend, backend->client);
 	else
-	{
-		backend->returned = true;
 		turn_finish(backend);
-	}
 }
 
 static void
 read_results(Backend *backend)
 {
-	bool		expected = backend->phase != BACKEND_IDLE && !backend->returned;
+	bool		expected = !backend->returned;
 
 	if (!PQconsumeInput(backend->connection))
 	{

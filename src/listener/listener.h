@@ -208,6 +208,7 @@ struct Backend
 	struct pg_conn *connection;
 	ConnectStep *step;			/* if set, its thread has the connection */
 	Watch		sql;
+	bool		returned;		/* its last query has */
 	Watch		channel;		/* the turn socket */
 	Buffer		input;
 	Buffer		output;
@@ -220,7 +221,6 @@ struct Backend
 	struct ClientList followers;	/* the clients of the round after the first */
 	bool		socket_unsent;
 	bool		started;
-	bool		returned;		/* the CALL has */
 	bool		blocked;		/* counts in Quota.blocked */
 	bool		waits_for_lock; /* is why it is blocked */
 	bool		recalled;
@@ -299,6 +299,7 @@ extern int	pool_blocked_readers(void);
 extern int	pool_busy_clients(Role *role, int database);
 extern void pool_evict(Backend *backend, bool stalled);
 extern void pool_revoke_turns(void);
+extern void pool_end_turns(Role *role, int database);
 extern void pool_schedule(void);
 
 /* backend.c: the SQL connection of a backend */

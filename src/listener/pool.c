@@ -298,6 +298,27 @@ find_victim(const Request *request, QuotaKind kind, const Quota *quota)
 	return NULL;
 }
 
+static void
+ask_to_yield(Backend *backend)
+{
+	if (backend->blocked || backend->hurried_at + HURRY_MS > now)
+		return;
+	backend->hurried_at = now;
+	turn_send(backend, TURN_YIELD);
+}
+
+void
+pool_end_turns(Role *role, int database)
+{
+	Backend    *backend;
+
+	for (backend = TAILQ_FIRST(&backends); backend != NULL; backend = TAILQ_NEXT(backend, link))
+	{
+		if (is_serving(backend) && backend->role == role && backend->database == database)
+			ask_to_yield(backend);
+	}
+}
+
 /*
  * Ask for turns to end.  The request is repeated, which tells a backend with a stalled client that
  * others still wait.  Lock waits beyond the limit on blocked backends are cancelled.
@@ -319,11 +340,8 @@ hurry(QuotaKind kind, Quota *quota)
 			turn_set_blocked(backend, false);
 			turn_send(backend, TURN_CANCEL_WAIT);
 		}
-		else if (!backend->blocked && backend->hurried_at + HURRY_MS <= now)
-		{
-			backend->hurried_at = now;
-			turn_send(backend, TURN_YIELD);
-		}
+		else
+			ask_to_yield(backend);
 	}
 }
 

@@ -240,6 +240,17 @@ put_input(Buffer *inputs, const Client *client)
 	buffer_append(inputs, client->input.data, client->input.length);
 }
 
+/* Clients that came before the crowd would keep their turns, and flush on their own, for a second. */
+static void
+note_size(RoundQueue *queue, int clients)
+{
+	if (clients < CROWD)
+		return;
+	if (queue->crowded_until <= now)
+		pool_end_turns(queue->role, queue->database);
+	queue->crowded_until = now + CROWDED_MS;
+}
+
 static void
 send_to_turn(Client *client)
 {
@@ -282,8 +293,7 @@ rounds_start(Backend *backend, TurnStart *start, Buffer *inputs)
 		put_input(inputs, client);
 	}
 	queue->started_with = (int) start->round_clients;
-	if (start->round_clients >= CROWD)
-		queue->crowded_until = now + CROWDED_MS;
+	note_size(queue, queue->started_with);
 	rounds_leave(leader);
 	return true;
 }
@@ -329,8 +339,7 @@ rounds_finish(Backend *backend, Client *leader, const TurnEnd *end, const char *
 		}
 		client_resume(client);
 	}
-	if (count + queue->length >= CROWD)
-		queue->crowded_until = now + CROWDED_MS;
+	note_size(queue, (int) count + queue->length);
 	end_round(backend);
 }
 

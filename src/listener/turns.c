@@ -3,7 +3,7 @@
  *	  The listener's end of the turn sockets (wire/turn.h).
  *
  * A backend connects during its first turn, and is recognised by its process ID.  A turn is
- * finished when both TURN_END has arrived and the CALL has returned.
+ * finished when TURN_END has arrived and the CALL has returned, unless that continues.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -160,7 +160,7 @@ turn_start(Backend *backend, Client *client)
 	pool_set_phase(backend, BACKEND_IN_TURN);
 	backend->client = client;
 	backend->serving = backend->socket_unsent = false;
-	backend->started = backend->returned = backend->recalled = false;
+	backend->started = backend->recalled = false;
 	backend->hurried_at = INT64_MIN;
 	client->backend = backend;
 	client_set_phase(client, CLIENT_IN_BACKEND);
@@ -174,7 +174,8 @@ turn_start(Backend *backend, Client *client)
 	else
 		put_message(backend, TURN_CHECK, &start, sizeof(start),
 					request->needs_login ? &request->credential->password : NULL);
-	backend_call(backend);
+	if (backend->returned)
+		backend_call(backend);
 }
 
 static void
@@ -296,10 +297,12 @@ turn_finish(Backend *backend)
 	TurnEnd		end;
 	const char *payload;
 
-	if (backend->client == NULL || !backend->returned || !peek_message(backend, &header))
+	if (backend->client == NULL || !peek_message(backend, &header))
 		return;
 	payload = backend->input.data + sizeof(header);
 	memcpy(&end, payload, sizeof(end));
+	if (!backend->returned && !end.call_continues)
+		return;
 	end_turn(backend, &end, payload + sizeof(end), header.length - sizeof(end));
 	buffer_clear(&backend->input);
 	pool_release(backend);

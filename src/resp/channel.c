@@ -12,12 +12,15 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 #include "storage/latch.h"
+#include "utils/memutils.h"
 #include "utils/wait_event.h"
 
+#include "compat.h"
 #include "resp/channel.h"
 
 static pgsocket channel = PGINVALID_SOCKET;
 static pgsocket received_socket = PGINVALID_SOCKET;
+static WaitEventSet *events;	/* the channel comes first */
 
 bool
 channel_open(void)
@@ -38,6 +41,10 @@ channel_open(void)
 	}
 	ReserveExternalFD();
 	ReserveExternalFD();		/* for the client's socket */
+	events = CreateUnownedWaitEventSet(3);
+	AddWaitEventToSet(events, WL_SOCKET_READABLE, sock, NULL, NULL);
+	AddWaitEventToSet(events, WL_LATCH_SET, PGINVALID_SOCKET, MyLatch, NULL);
+	AddWaitEventToSet(events, WL_EXIT_ON_PM_DEATH, PGINVALID_SOCKET, NULL, NULL);
 	channel = sock;
 	return true;
 }
@@ -48,17 +55,29 @@ channel_socket(void)
 	return channel;
 }
 
+/* As in an idle session, there is no command to cancel. */
+static void
+check_interrupts(void)
+{
+	QueryCancelPending = false;
+	CHECK_FOR_INTERRUPTS();
+}
+
 /* After a failed send or receive: wait and return true if it is worth repeating. */
 static bool
 await(int event)
 {
+	WaitEvent	occurred;
+
 	if (errno != EAGAIN && errno != EINTR)
 		return false;
-	(void) WaitLatchOrSocket(MyLatch, event | WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, channel, -1,
-							 PG_WAIT_EXTENSION);
+
+	/* A commit that waited for a standby may have reset the latch. */
+	check_interrupts();
+	ModifyWaitEvent(events, 0, event, NULL);
+	(void) WaitEventSetWait(events, -1, &occurred, 1, PG_WAIT_EXTENSION);
 	ResetLatch(MyLatch);
-	QueryCancelPending = false;
-	CHECK_FOR_INTERRUPTS();
+	check_interrupts();
 	return true;
 }
 

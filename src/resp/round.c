@@ -9,6 +9,7 @@
 
 #include "access/xlog.h"
 #include "tcop/tcopprot.h"
+#include "utils/backend_status.h"
 #include "utils/guc.h"
 
 #include "resp/batch.h"
@@ -52,9 +53,11 @@ send_answers(TurnEnd *end, const BatchClient *clients, int count, const StringIn
 
 		appendBinaryStringInfo(&message, (const char *) &answer, sizeof(answer));
 	}
-	(void) (channel_write(message.data, message.len) && channel_write(replies->data, replies->len));
+	appendBinaryStringInfo(&message, replies->data, replies->len);
+	(void) channel_write(message.data, message.len);
 }
 
+/* Like a command, this ends outside a transaction. */
 void
 round_serve(const TurnStart *start, const char *inputs, TurnEnd *end)
 {
@@ -73,5 +76,5 @@ round_serve(const TurnStart *start, const char *inputs, TurnEnd *end)
 	if (whereToSendOutput == DestRemote)
 		send_answers(end, clients, count, &session->output);
 	SetConfigOption("application_name", "redis", PGC_USERSET, PGC_S_SESSION);
-	resp_session_end(session);
+	pgstat_report_activity(STATE_IDLE, NULL);
 }

@@ -46,9 +46,12 @@ resp_session_begin(void)
 }
 
 void
-resp_session_end(RespSession *session)
+resp_reload_settings(void)
 {
-	transaction_begin();
+	if (!ConfigReloadPending)
+		return;
+	ConfigReloadPending = false;
+	ProcessConfigFile(PGC_SIGHUP);
 }
 
 bool
@@ -109,11 +112,7 @@ run_attempt(RespSession *session, Attempt *attempt)
 
 	call_init(call, session, &progress->parser, bytes);
 	CHECK_FOR_INTERRUPTS();
-	if (ConfigReloadPending)
-	{
-		ConfigReloadPending = false;
-		ProcessConfigFile(PGC_SIGHUP);
-	}
+	resp_reload_settings();
 	if (run_pipeline(session, attempt))
 		return;
 	if (!call_is_valid(call))

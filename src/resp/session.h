@@ -5,9 +5,9 @@
  * The turn loop owns the socket.  It appends what it reads to input, calls resp_session_run,
  * writes and resets output, and acts on the outcome.
  *
- * Everything from resp_session_begin to resp_session_end runs inside a non-atomic CALL.  Between
- * these calls no transaction is open and the session's memory context is current.  Errors of
- * commands become replies.  Only FATAL, or a failure to allocate the buffers, escapes.
+ * A session runs inside a non-atomic CALL.  Between these calls no transaction is open and the
+ * session's memory context is current.  Errors of commands become replies.  Only FATAL, or a
+ * failure to allocate the buffers, escapes.
  */
 #ifndef STREAM_RESP_SESSION_H
 #define STREAM_RESP_SESSION_H
@@ -77,8 +77,8 @@ typedef struct RespWait
  */
 extern RespSession *resp_session_begin(void);
 
-/* Start the transaction in which the CALL returns.  The caller frees the memory context. */
-extern void resp_session_end(RespSession *session);
+/* Act on a pending reload, as the server does between statements. */
+extern void resp_reload_settings(void);
 
 /* Run commands.  May move the input's unanswered bytes to its start. */
 extern RespOutcome resp_session_run(RespSession *session);

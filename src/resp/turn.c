@@ -73,6 +73,7 @@ typedef struct Turn
 } Turn;
 
 static Turn turn;
+static int64 called_at;
 
 static void
 log_closing(const char *reason)
@@ -502,7 +503,6 @@ take_turn(const char *rest, size_t length)
 	tell_listener(TURN_STARTED);
 	return_client(serve());
 	SetConfigOption("application_name", "redis", PGC_USERSET, PGC_S_SESSION);
-	resp_session_end(turn.session);
 }
 
 /* Receive the start of a turn.  Returns what follows it, zero-terminated, or NULL. */
@@ -548,16 +548,10 @@ refuse_caller(void)
 			 errhint("Set stream.redis_port and connect with a Redis client.")));
 }
 
+/* Needs a transaction, which it may end. */
 static void
-run_turn(void)
+run_turn(TurnMessage type, char *rest, size_t length)
 {
-	TurnMessage type;
-	size_t		length;
-	char	   *rest = receive_start(&type, &length);
-
-	/* The listener disconnects a backend that it has not started. */
-	if (rest == NULL)
-		refuse_caller();
 	turn.socket = channel_take_socket();
 	if (type == TURN_SERVE && turn.socket == PGINVALID_SOCKET)
 		ereport(ERROR,
@@ -578,9 +572,42 @@ run_turn(void)
 	if (type == TURN_SERVE && turn.end.outcome == TURN_ADMITTED)
 		take_turn(rest, length);
 	else if (type == TURN_ROUND && turn.end.outcome == TURN_ADMITTED)
+	{
+		/* Statistics are reported only when the CALL returns. */
+		turn.end.call_continues = monotonic_ms() - called_at < TURN_MS && !RecoveryInProgress();
 		round_serve(&turn.start, rest, &turn.end);
+	}
 	else
 		send_end(NULL, NULL, 0);
+}
+
+/* A CALL costs more than the commands of a small round, so rounds that follow each other share it. */
+static void
+run_turns(Oid procedure, MemoryContext context)
+{
+	called_at = monotonic_ms();
+	do
+	{
+		TurnMessage type;
+		size_t		length;
+		char	   *rest;
+
+		MemoryContextReset(context);
+		turn = (Turn) {.procedure = procedure, .socket = PGINVALID_SOCKET};
+		rest = receive_start(&type, &length);
+		if (!IsTransactionState())
+		{
+			resp_reload_settings();
+			transaction_begin();
+		}
+		else if (rest == NULL)
+			refuse_caller();	/* the listener disconnects a backend that it has not started */
+		if (rest != NULL)
+			run_turn(type, rest, length);
+	} while (turn.end.call_continues);
+
+	if (!IsTransactionState())
+		transaction_begin();
 }
 
 PG_FUNCTION_INFO_V1(stream_redis_serve);
@@ -595,11 +622,10 @@ stream_redis_serve(PG_FUNCTION_ARGS)
 		!channel_open())
 		refuse_caller();
 
-	turn = (Turn) {.procedure = fcinfo->flinfo->fn_oid, .socket = PGINVALID_SOCKET};
 	MemoryContextSwitchTo(context);
 	PG_TRY();
 	{
-		run_turn();
+		run_turns(fcinfo->flinfo->fn_oid, context);
 	}
 	PG_FINALLY();
 	{

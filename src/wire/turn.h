@@ -2,7 +2,7 @@
  * turn.h
  *	  Messages between the listener and a backend, on the backend's turn socket.
  *
- * A turn is one CALL stream.redis_serve().  It starts with TURN_CHECK, TURN_SERVE or TURN_ROUND
+ * A turn runs in a CALL stream.redis_serve().  It starts with TURN_CHECK, TURN_SERVE or TURN_ROUND
  * and finishes with TURN_END.  Other messages that reach a backend between turns are stale and are
  * skipped.  Both sides come from one build and run on one machine, so structs travel as they are.
  */
@@ -114,6 +114,7 @@ typedef struct TurnEnd
 	int32_t		role_limit;		/* CONNECTION LIMIT of the role, or -1 */
 	int32_t		database_limit;
 	uint32_t	round_answers;	/* the clients after so many were not reached */
+	bool		call_continues; /* the next turn needs no CALL */
 
 	/* with TURN_PARK */
 	uint32_t	key_length;

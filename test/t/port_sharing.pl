@@ -199,6 +199,22 @@ subtest 'a large reply' => sub {
 	is(($slow->reply =~ tr/x//) . flat($slow->reply), '8000000end', 'and arrives whole');
 };
 
+subtest 'between rounds' => sub {
+	my $add = sub {
+		together(\@clients, sub { 'XADD many * a b' });
+		return scalar(grep { /^\d+-\d+$/ } replies(@clients));
+	};
+	my $idle = q{application_name = 'redis' AND state = 'idle'};
+
+	$add->();
+	wait_for { activity(q{usename = 'app' AND (state <> 'idle' OR xact_start IS NOT NULL)}) == 0 }
+	'backends that are idle, outside a transaction';
+	$sql->("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE $idle");
+	is($add->(), 60, 'a cancel request fails no command');
+	$sql->("SELECT pg_terminate_backend(pid, 180000) FROM pg_stat_activity WHERE $idle");
+	is($add->(), 60, 'nor does the end of a backend');
+};
+
 subtest 'TLS' => sub {
 	plan skip_all => 'the server is built without SSL' unless $has_tls;
 	my @secure = map {
