@@ -179,6 +179,14 @@ client_note_arrival(Client *client)
 	client->arrived_us = monotonic_us();
 }
 
+/* Is its next turn likely to wait for a lock, or for the client to read? */
+bool
+client_may_hold_backend(const Client *client)
+{
+	return client->request.purpose == PURPOSE_TURN && client->leads == NULL &&
+		(client->may_wait || client->output.length > 0);
+}
+
 /* Continue with a client that is on no phase's list. */
 void
 client_resume(Client *client)

@@ -181,6 +181,7 @@ struct Client
 
 	RoundQueue *leads;			/* it waits for a backend for the next round of this queue */
 	bool		needs_turn;		/* a round has left its first command unanswered */
+	bool		may_wait;		/* that, or its last turn waited for a lock */
 };
 
 typedef enum BackendPhase
@@ -217,6 +218,7 @@ struct Backend
 	Client	   *client;
 	bool		new_login;
 	bool		serving;		/* TURN_SERVE */
+	bool		may_last;		/* see client_may_hold_backend */
 	RoundQueue *round;			/* TURN_ROUND */
 	struct ClientList followers;	/* the clients of the round after the first */
 	bool		socket_unsent;
@@ -241,6 +243,7 @@ extern Client *client_find(int64_t id);
 extern void client_set_identity(Client *client, Credential *credential);
 extern void client_set_phase(Client *client, ClientPhase phase);
 extern void client_note_arrival(Client *client);
+extern bool client_may_hold_backend(const Client *client);
 extern void client_resume(Client *client);
 extern void client_fail(Client *client, const char *reply);
 extern void client_close(Client *client);

@@ -420,6 +420,28 @@ awaits_yield(const Client *client)
 	return true;
 }
 
+/*
+ * Clients that are likely to hold a backend leave one to the rest of their pool, who would
+ * otherwise wait behind all of them.  They do take it if they cannot expect another.
+ */
+static bool
+is_kept_from(const Backend *kept, const Client *client)
+{
+	Backend    *other;
+
+	if (!client_may_hold_backend(client))
+		return false;
+	for (other = TAILQ_FIRST(&backends); other != NULL; other = TAILQ_NEXT(other, link))
+	{
+		if (other != kept && other->role == kept->role && other->database == kept->database &&
+			(other->phase == BACKEND_IDLE ||
+			 (other->phase == BACKEND_IN_TURN && !other->blocked && !other->may_last)))
+			return false;
+	}
+	return full_quota(&client->request) == QUOTA_KINDS ||
+		working_backends(kept->role, kept->database) > 1;
+}
+
 static void
 dispatch(Client *client)
 {
@@ -435,7 +457,7 @@ dispatch(Client *client)
 	}
 	if (!request->needs_login)
 		backend = find_idle(request->credential->role, request->grant.database);
-	if (backend != NULL)
+	if (backend != NULL && !is_kept_from(backend, client))
 	{
 		pool_dequeue(client);
 		turn_start(backend, client);

@@ -240,7 +240,7 @@ put_input(Buffer *inputs, const Client *client)
 	buffer_append(inputs, client->input.data, client->input.length);
 }
 
-/* Clients that came before the crowd would keep their turns, and flush on their own, for a second. */
+/* Clients that came before the crowd would keep their turns and their own flushes for a second. */
 static void
 note_size(RoundQueue *queue, int clients)
 {
@@ -334,7 +334,7 @@ rounds_finish(Backend *backend, Client *leader, const TurnEnd *end, const char *
 			buffer_consume(&client->input, answer.answered);
 			buffer_append(&client->output, reply, answer.reply_length);
 			reply += answer.reply_length;
-			client->needs_turn = answer.answered == 0;
+			client->needs_turn = client->may_wait = answer.answered == 0;
 			client->arrived = arrived;
 		}
 		client_resume(client);

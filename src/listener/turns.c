@@ -137,6 +137,7 @@ start_serving(Backend *backend, TurnStart *start)
 		backend->serving = backend->socket_unsent = true;
 		backend->recalled = client->blocked && !may_block(backend);
 		turn_set_blocked(backend, client->blocked && !backend->recalled);
+		client->may_wait = false;
 		client->rings_before = parking_rings();
 		start->recalled = backend->recalled;
 		start->arrived = client->arrived;
@@ -161,6 +162,7 @@ turn_start(Backend *backend, Client *client)
 	backend->client = client;
 	backend->serving = backend->socket_unsent = false;
 	backend->started = backend->recalled = false;
+	backend->may_last = client_may_hold_backend(client);
 	backend->hurried_at = INT64_MIN;
 	client->backend = backend;
 	client_set_phase(client, CLIENT_IN_BACKEND);
@@ -234,6 +236,7 @@ handle_messages(Backend *backend)
 		{
 			turn_set_blocked(backend, header.type == TURN_LOCK_WAIT);
 			backend->waits_for_lock = backend->blocked;
+			backend->client->may_wait = true;
 			if (backend->waits_for_lock)
 				parking_excuse(backend->client);
 		}

@@ -581,7 +581,7 @@ run_turn(TurnMessage type, char *rest, size_t length)
 		send_end(NULL, NULL, 0);
 }
 
-/* A CALL costs more than the commands of a small round, so rounds that follow each other share it. */
+/* A CALL costs more than the commands of a small round, so consecutive rounds share one. */
 static void
 run_turns(Oid procedure, MemoryContext context)
 {

@@ -199,6 +199,18 @@ subtest 'a large reply' => sub {
 	is(($slow->reply =~ tr/x//) . flat($slow->reply), '8000000end', 'and arrives whole');
 };
 
+subtest 'more unread replies than backends' => sub {
+	my @readers = map { RedisPort->login($port) } 0 .. 19;
+
+	pipeline(map { "XGROUP CREATE large g$_ 0" } 0 .. 19);
+	together(\@readers, sub { "XREADGROUP GROUP g$_[0] c COUNT 1 STREAMS large >" });
+	wait_for { activity(q{wait_event = 'ClientWrite'}) >= 7 } 'backends that cannot send';
+	is(join('|', pipeline('ECHO alone'), pipeline('XLEN large')), 'alone|:1', 'others are served');
+	cmp_ok(scalar(() = slurp_file($node->logfile) =~ /it has stalled/g), '<', 12,
+		'without waiting until the readers before them are closed');
+	$_->disconnect for @readers;
+};
+
 subtest 'between rounds' => sub {
 	my $add = sub {
 		together(\@clients, sub { 'XADD many * a b' });
