@@ -265,6 +265,7 @@ extern void login_authenticate(Client *client, RespArg user, RespArg password);
 extern bool login_as_default_user(Client *client);
 extern void login_request_turn(Client *client);
 extern bool login_review(Client *client);
+extern bool login_renew(Client *client);
 extern void login_admitted(Client *client, const Grant *grant, bool new_login);
 extern void login_note_refusal(Client *client, const char *reason, const char *hint);
 extern void login_refused(Client *client);

@@ -191,6 +191,23 @@ login_review(Client *client)
 	return refusal == NULL || refused > 0 || refusal->attempted < request->asked;
 }
 
+/*
+ * Give a reviewed client whose grant predates a reload the new one.  Returns true if it is to start
+ * over, so that it can join a round.  Otherwise all would take a backend at once.
+ */
+bool
+login_renew(Client *client)
+{
+	const Request *request = &client->request;
+
+	if (request->purpose != PURPOSE_TURN || request->needs_login || request->stale_grants > 0 ||
+		client->grant.generation == 0 || client->grant.generation == generation ||
+		client->blocked || client->leads != NULL)
+		return false;
+	client->grant = request->grant;
+	return true;
+}
+
 static void
 start_request(Client *client, Purpose purpose, Credential *credential)
 {

@@ -455,6 +455,12 @@ dispatch(Client *client)
 		login_share_refusal(client);
 		return;
 	}
+	if (login_renew(client))
+	{
+		pool_dequeue(client);
+		client_resume(client);
+		return;
+	}
 	if (!request->needs_login)
 		backend = find_idle(request->credential->role, request->grant.database);
 	if (backend != NULL && !is_kept_from(backend, client))

@@ -252,6 +252,17 @@ subtest 'a reply follows its commit' => sub {
 	is((grep { $_->readable } @careful), 0, 'nobody is answered before the standby has confirmed');
 	$sql->(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'});
 	is((grep { $_ eq '' } replies(@careful)), 20, 'nor if the backend is terminated');
+
+	# After a reload, every client has to log in again, which takes a new backend.
+	@careful = map { RedisPort->login($port, 'careful') } 1 .. 20;
+	$client->call('PING');
+	my $reloaded = $sql->('SELECT now() FROM pg_reload_conf()');
+	wait_for { $client->call('PING') && activity("usename = 'app' AND backend_start > '$reloaded'") }
+	'the reload';
+	together(\@careful, sub { "XADD careful$_[0] * a b" });
+	wait_for { activity(q{wait_event = 'SyncRep' AND application_name = 'redis shared'}) > 0 }
+	'a round after a reload';
+	is(flat($client->call('PING')), '+PONG', 'waiting for the standby does not fill the pool');
 };
 
 subtest 'INFO counts many streams only now and then' => sub {
