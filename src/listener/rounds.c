@@ -19,7 +19,6 @@
 #include <strings.h>
 
 #include "listener/listener.h"
-#include "wire/clock.h"
 
 /* Fewer busy clients are faster in turns of their own. */
 #define CROWD			4
@@ -321,7 +320,6 @@ rounds_finish(Backend *backend, Client *leader, const TurnEnd *end, const char *
 {
 	RoundQueue *queue = backend->round;
 	const char *reply = rest + end->round_answers * sizeof(RoundAnswer);
-	int64_t		arrived = unix_ms();
 	uint32_t	count = 0;
 
 	for (Client *client = leader; client != NULL; client = take_follower(backend), count++)
@@ -335,7 +333,7 @@ rounds_finish(Backend *backend, Client *leader, const TurnEnd *end, const char *
 			buffer_append(&client->output, reply, answer.reply_length);
 			reply += answer.reply_length;
 			client->needs_turn = client->may_wait = answer.answered == 0;
-			client->arrived = arrived;
+			client_note_arrival(client);
 		}
 		client_resume(client);
 	}

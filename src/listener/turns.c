@@ -274,10 +274,6 @@ end_turn(Backend *backend, const TurnEnd *end, const char *rest, size_t length)
 
 	if (end->outcome == TURN_ANSWERED)
 	{
-		client_note_arrival(client);
-		for (Client *follower = TAILQ_FIRST(&backend->followers); follower != NULL;
-			 follower = TAILQ_NEXT(follower, link))
-			follower->arrived_us = client->arrived_us;
 		rounds_finish(backend, client, end, rest);
 		return;
 	}
