@@ -8,11 +8,11 @@ from statistics import median
 from typing import Callable
 
 from queues import DELETE_ACKED, stream
-from rates import ROUNDS
+from rates import BACKLOG, ROUNDS, spread
 from servers import CONNINFO, RUN, Session, connect, pg_config, postgres
 
 SHARDS = ("shard0", "shard1")
-ENTRIES = {1: 3000, 500: 100_000}       # by batch size
+ENTRIES = {1: BACKLOG * 3 // 400, 500: BACKLOG // 2000 * 500}       # by batch size
 FOLLOWED = int(os.environ.get("START", 5)) * 1_000_000
 WAL = "SELECT pg_current_wal_insert_lsn() - '0/0'"
 ADD = "SELECT count(*) FROM xadd_many('q', $1::streamfields[])"
@@ -119,7 +119,8 @@ def shards() -> None:
                     sender = sessions[0] if route == "direct" else router
                     rounds = [route_costs(admin, sender, sessions, statement, batch)
                               for _ in range(ROUNDS)]
-                    print(f"  {route:14}{batch:5}", *(f"{median(c):9.1f}" for c in zip(*rounds)))
+                    print(f"  {route:14}{batch:5}", *(f"{median(c):9.1f}" for c in zip(*rounds)),
+                          "  append", spread([costs[1] for costs in rounds], ".1f"))
         admin.run(*(f"DROP DATABASE {name} WITH (FORCE)" for name in ("router", *SHARDS)))
 
 

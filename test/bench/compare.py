@@ -8,6 +8,7 @@ import cluster
 import costs
 import port
 import rates
+import stall
 import standby
 import steady
 from meters import Meter
@@ -20,7 +21,7 @@ TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
          "port_consume": port.consume, "port_crowd": port.crowd,
          "port_mixed": port.mixed, "port_readers": port.separate_readers,
-         "shards": cluster.shards, "follower": cluster.follower,
+         "stall": stall.stall, "shards": cluster.shards, "follower": cluster.follower,
          "standby_add": standby.add, "standby_range": standby.ranges,
          "standby_wakeup": standby.wakeup, "standby_promotion": standby.promotion}
 measured: dict[Meter, float] = {}

@@ -12,7 +12,7 @@ from typing import Callable, Iterator
 from costs import EVENT
 from meters import CALLGRIND, NO_BACKGROUND_WORK, checked, collect, counter
 from queues import stream
-from rates import ROUNDS
+from rates import ROUNDS, spread
 from servers import (CONNINFO, RESULTS, RUN, Postgres, Session, connect, output, pg_config,
                      postgres, server_user)
 
@@ -172,5 +172,6 @@ def promotion() -> None:
             promoted.append(first_write(connect_standby))
             server.restart()
             restarted.append(first_write(connect_standby))
-    print(f"\nfirst add with {megabytes:.0f} MB of journal: {median(promoted):.0f} ms after a "
-          f"promotion, {median(restarted):.0f} ms after a restart")
+    print(f"\nfirst add with {megabytes:.0f} MB of journal: {median(promoted):.0f} ms "
+          f"{spread(promoted, '.0f')} after a promotion, {median(restarted):.0f} ms "
+          f"{spread(restarted, '.0f')} after a restart")

@@ -3,17 +3,19 @@
 # no-op jobs per second from a backlog, and the latency from adding a job to its handler.
 #
 #	SECONDS_EACH=5		the length of each measurement
-#	BACKLOG=n			jobs in the queue; by default 50000 for each second
+#	BACKLOG=n			jobs in the queue, by default 25000 for each second; a run that uses them
+#						up is repeated with more
 #	ROUNDS=3			the median counts
 #	PEERS="a b"			only these workers
 #
 # A backlog that pg-boss fetches in one round of polls, 25000 jobs, overstates its rate.
 set -euo pipefail
+shopt -s inherit_errexit
 PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
 source "$(dirname "$0")/../lib.sh"
 
 export SECONDS_EACH=${SECONDS_EACH:-5}
-export BACKLOG=${BACKLOG:-$((SECONDS_EACH * 50000))}
+BACKLOG=${BACKLOG:-$((SECONDS_EACH * 25000))}
 ROUNDS=${ROUNDS:-3}
 PEERS=${PEERS:-node node-1000 node-transactional threads asyncio pg-boss graphile-worker}
 packages=(pg@8.13.1 pg-boss@10.4.2 graphile-worker@0.17.3)
@@ -49,18 +51,31 @@ measure()
 	esac
 }
 
-# median PEER COLUMN
-median()
+# summary PEER COLUMN FORMAT: the median, lowest and highest.
+summary()
 {
-	cut -d ' ' -f "$2" "$RUN/$1.results" | sort -g | sed -n "$(((ROUNDS + 1) / 2))p"
+	cut -d ' ' -f "$2" "$RUN/$1.results" | sort -g | awk -v f="$3" '{ v[NR] = $1 }
+		END { printf f " (" f " to " f ")", v[int((NR + 1) / 2)], v[1], v[NR] }'
 }
 
+declare -A backlogs
 for ((round = 0; round < ROUNDS; round++)); do
-	for peer in $PEERS; do measure "$peer" >>"$RUN/$peer.results"; done
+	for peer in $PEERS; do
+		while :; do
+			backlog=${backlogs[$peer]:-$BACKLOG}
+			result=$(BACKLOG=$backlog measure "$peer")
+			consumed=$((${result%%[. ]*} * SECONDS_EACH))
+			((consumed > backlog * 9 / 10)) || break
+			backlogs[$peer]=$((consumed * 3 / 2))
+		done
+		echo "$result" >>"$RUN/$peer.results"
+	done
 done
 
-printf '%-20s %10s %16s %13s\n' worker jobs/s 'median latency' 'p99 latency'
+row() { printf '%-20s %-28s %-24s %s\n' "$@"; }
+
+echo "median of $ROUNDS runs of $SECONDS_EACH s"
+row worker jobs/s 'median latency, ms' 'p99 latency, ms'
 for peer in $PEERS; do
-	printf '%-20s %10.0f %13.1f ms %10.1f ms\n' "$peer" \
-		"$(median "$peer" 1)" "$(median "$peer" 2)" "$(median "$peer" 3)"
+	row "$peer" "$(summary "$peer" 1 %.0f)" "$(summary "$peer" 2 %.1f)" "$(summary "$peer" 3 %.1f)"
 done
