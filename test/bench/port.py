@@ -5,7 +5,7 @@ import selectors
 import socket
 import time
 from contextlib import ExitStack, contextmanager
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 from statistics import median
 from typing import Callable, ContextManager, Iterator
@@ -24,10 +24,12 @@ WARMUP = 1                      # seconds, in which the port starts its backends
 Server = Callable[[int], ContextManager[int]]
 
 
-@cache
-def free_port(name: str) -> int:
+def free_port() -> int:
     with socket.create_server(("127.0.0.1", 0)) as probe:
         return int(probe.getsockname()[1])
+
+
+STREAM_PORT = free_port()       # the same in all runs, so that the server is not restarted
 
 
 class Client(Redis):
@@ -46,27 +48,27 @@ class Client(Redis):
 @contextmanager
 def our_port(entries: int) -> Iterator[int]:
     """Like redis(): this many events wait for group g of stream q."""
-    port = free_port("stream")
     role = """DO $$ BEGIN IF to_regrole('bench') IS NULL THEN
         CREATE ROLE bench LOGIN PASSWORD 'bench'; GRANT EXECUTE ON PROCEDURE redis_serve TO bench;
         END IF; END $$"""
     prepare((role, *backlog(entries), "SELECT xowner('q', 'bench')"),
-            ("max_connections=100", "stream.redis_user=bench", f"stream.redis_port={port}",
+            ("max_connections=100", "stream.redis_user=bench", f"stream.redis_port={STREAM_PORT}",
              "stream.redis_address=127.0.0.1"))
     while True:
         try:
-            Client(port).close()
+            Client(STREAM_PORT).close()
             break
         except ConnectionRefusedError:
             time.sleep(0.02)
-    yield port
+    yield STREAM_PORT
 
 
 @contextmanager
 def redis_port(entries: int) -> Iterator[int]:
     with our_port(0), redis(entries) as client:
-        client.call("CONFIG", "SET", "bind", "127.0.0.1", "port", free_port("redis"))
-        yield free_port("redis")
+        port = free_port()
+        client.call("CONFIG", "SET", "bind", "127.0.0.1", "port", port)
+        yield port
 
 
 SERVERS: dict[str, Server] = {"redis": redis_port, "stream": our_port}

@@ -131,6 +131,11 @@ class Redis:
         return rest
 
 
+def redis_listens() -> bool:
+    with socket.socket(socket.AF_UNIX) as probe:
+        return probe.connect_ex(str(REDIS_SOCKET)) == 0
+
+
 @contextmanager
 def redis(entries: int, wrapper: Sequence[str] = ()) -> Iterator[Redis]:
     """A Redis that syncs every write, with this many events waiting for group g of stream q."""
@@ -140,13 +145,15 @@ def redis(entries: int, wrapper: Sequence[str] = ()) -> Iterator[Redis]:
     process = launch([*wrapper, "redis-server", "--port", "0", "--unixsocket", str(REDIS_SOCKET),
                       "--save", "", "--appendonly", "yes", "--appendfsync", "always",
                       "--auto-aof-rewrite-percentage", "0", *(["--hz", "1"] if wrapper else [])],
-                     REDIS_SOCKET.exists)
+                     redis_listens)
     try:
         client = Redis()
         client.call("XGROUP", "CREATE", "q", "g", 0, "MKSTREAM")
-        client.call("EVAL", """local events = cjson.decode(ARGV[1])
-            for i = 1, ARGV[2] do redis.call('XADD', 'q', '*', unpack(events[1 + i % #events])) end
-            """, 0, events, entries)
+        for added in range(0, entries, 20_000):
+            client.call("EVAL", """local events = cjson.decode(ARGV[1])
+                for i = 1, ARGV[2] do
+                    redis.call('XADD', 'q', '*', unpack(events[1 + i % #events]))
+                end""", 0, events, min(entries - added, 20_000))
         yield client
     finally:
         process.terminate()
