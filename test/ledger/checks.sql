@@ -58,6 +58,6 @@ CREATE VIEW counts (name, n) AS
 	SELECT 'jobs', count(*) FROM job
 	UNION ALL SELECT 'delayed jobs', count(*) FROM job WHERE queue = 'delayed'
 	UNION ALL SELECT kind, count(*) FROM outcome GROUP BY kind
-	UNION ALL SELECT 'missed', sum(missed) FROM stream.groups
-	UNION ALL SELECT 'dead-lettered', sum(dead) FROM stream.groups
-	UNION ALL SELECT 'redelivered', sum(redelivered) FROM stream.groups;
+	UNION ALL SELECT 'missed', coalesce(sum(missed), 0) FROM stream.groups
+	UNION ALL SELECT 'dead-lettered', coalesce(sum(dead), 0) FROM stream.groups
+	UNION ALL SELECT 'redelivered', coalesce(sum(redelivered), 0) FROM stream.groups;
