@@ -5,7 +5,9 @@ package StreamTest;
 use strict;
 use warnings FATAL => 'all';
 
+use Digest::MD5 qw(md5_hex);
 use Exporter 'import';
+use File::Path qw(rmtree);
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
@@ -24,6 +26,33 @@ $ENV{PGUSER} = 'postgres';
 # Seconds that anything may take before the test is given up.
 my $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 180;
 
+# $node->init, with a copy of an earlier file's data directory in place of initdb.  Only the
+# first node of a file gets one, so that its nodes have different system identifiers.
+my $nodes = 0;
+
+sub init_node
+{
+	my ($node, %params) = @_;
+
+	return $node->init(%params) if $nodes++ || $node->install_path || !$ENV{STREAM_TEMPLATES};
+
+	my @environment = map { "$_=$ENV{$_}" } grep { /^(LANG|LC_|LD_|TZ$|PATH$)/ } sort keys %ENV;
+	my $template = "$ENV{STREAM_TEMPLATES}/" . md5_hex(join "\n", @{ $params{extra} }, @environment);
+	my $run = \&PostgreSQL::Test::Utils::system_or_bail;
+
+	no warnings 'redefine';
+	local *PostgreSQL::Test::Utils::system_or_bail = sub {
+		return $run->(@_) if $_[0] ne 'initdb';
+		return $run->('cp', '-a', $template, $node->data_dir) if -d $template;
+		$run->(@_);
+		$run->('cp', '-a', $node->data_dir, "$template.$$");
+
+		# Another file may have been faster.
+		rename("$template.$$", $template) or rmtree("$template.$$");
+	};
+	return $node->init(%params);
+}
+
 # A started node with the extension in database postgres.  Options:
 #	conf => lines for postgresql.conf, fsync => 1 for tests of durability,
 #	install_path => another tree of the server, initdb => more options of initdb,
@@ -34,7 +63,7 @@ sub stream_node
 	my ($name, %opt) = @_;
 	my $node = PostgreSQL::Test::Cluster->new($name, $opt{install_path} ? (install_path => $opt{install_path}) : ());
 
-	$node->init(allows_streaming => $opt{streaming} ? 1 : 0, has_archiving => $opt{archiving} ? 1 : 0,
+	init_node($node, allows_streaming => $opt{streaming} ? 1 : 0, has_archiving => $opt{archiving} ? 1 : 0,
 		extra => ["--username=$ENV{PGUSER}", @{ $opt{initdb} || [] }]);
 	$node->append_conf('postgresql.conf', slurp_file("$ENV{STREAM_TREE}/test/stream.conf"));
 	$node->append_conf('postgresql.conf', "restart_after_crash = on\nlog_statement = none\n");
@@ -148,8 +177,9 @@ sub logical_state
 	my ($node, $dbname) = @_;
 
 	return $node->safe_psql($dbname || 'postgres', q{
+		SET jit = off;
 		SELECT c.name, stream.xlen(c.name), stream.xtail(c.name),
-			(SELECT jsonb_object_agg(i.key, CASE WHEN octet_length(i.value::text) < 1000 THEN i.value ELSE to_jsonb(md5(i.value::text)) END)
+			(SELECT jsonb_object_agg(i.key, CASE WHEN pg_column_size(i.value) < 1000 THEN i.value ELSE to_jsonb(jsonb_hash_extended(i.value, 0)) END)
 			 FROM stream.xinfo_stream(c.name) x, jsonb_each(to_jsonb(x)) i
 			 WHERE i.key NOT LIKE 'radix%' AND i.key NOT LIKE '%memory%' AND i.key <> 'iids-duplicates'),
 			(SELECT md5(string_agg(id::text || fields::text, E'\n')) FROM stream.xrange(c.name)),
@@ -221,7 +251,8 @@ sub change_streams
 		SELECT xcreate('producers', true), xcfgset('producers', idmp_duration => '1 day', idmp_maxsize => 10000);
 		SELECT count(xadd('producers', fields('n', n), producer => 'p' || n % 3, iid => n::text)) FROM generate_series(:round * 50, :round * 50 + 80) n;
 		SELECT xadd('large', fields('v', repeat('x', 100000)), maxlen => 20);
-		SELECT xadd('huge', fields('v', repeat('x', 20000000)), maxlen => 1) WHERE :round % 20 = 1;
+		-- (with a constant length, the planner would build the value in every round)
+		SELECT xadd('huge', fields('v', repeat('x', (SELECT 20000000))), maxlen => 1) WHERE :round % 20 = 1;
 		SELECT xdrop('huge') WHERE :round % 20 = 5;
 
 		SELECT xadd('dropped', '{"a":1}');
@@ -248,6 +279,7 @@ sub full_state
 
 	return logical_state($node, $dbname) . "\n" . $node->safe_psql($dbname || 'postgres', q{
 		SET search_path = public, stream;
+		SET jit = off;
 		BEGIN;
 		-- what is rolled back comes back with fewer others
 		CREATE FUNCTION pg_temp.probe(key text, grp text) RETURNS SETOF streamid LANGUAGE plpgsql AS $$
@@ -365,6 +397,11 @@ sub load_script
 			$script .= "SELECT 'ack $tx' FROM (" . "SELECT xadd('load', fields('tx', $tx, 'k', 0))) x, load_row($tx, 0);\n";
 			next;
 		}
+		if ($kind == 5)
+		{
+			$script .= "BEGIN;\n" . $both->(-$tx, 0) . ";\nROLLBACK;\n";
+			next;
+		}
 		$script .= "BEGIN;\n" . $both->($tx, 0) . ";\n";
 		if ($kind == 3)
 		{
@@ -373,12 +410,6 @@ sub load_script
 		elsif ($kind == 4)
 		{
 			$script .= "SELECT xadd('load', fields('tx', $tx, 'k', k)), load_row($tx, k) FROM generate_series(1, 20) k;\n";
-		}
-		elsif ($kind == 5)
-		{
-			$script =~ s/BEGIN;\n[^\n]*\n\z//;
-			$script .= "BEGIN;\n" . $both->(-$tx, 0) . ";\nROLLBACK;\n";
-			next;
 		}
 		$script .= "COMMIT;\n\\echo ack $tx\n";
 	}

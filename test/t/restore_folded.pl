@@ -68,6 +68,7 @@ for my $format (sort keys %formats)
 # The table and the stream were written by the same transactions.
 my $load = start_load($node, 2, 20000);
 my $folder = background($node, "CALL stream.fold();\n" x 100000);
+wait_for { slurp_file($load->[0]->{acks}) =~ /ack/ } 'the load';
 for my $round (1 .. $rounds)
 {
 	my $format = (sort keys %formats)[ $round % 4 ];
