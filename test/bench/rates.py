@@ -34,7 +34,7 @@ def prepare(setup: Script, settings: Sequence[str] = ("autovacuum_naptime=5s",))
     postgres.use(*DURABLE, *settings)
     with connect() as db:
         db.reset()
-        db.run("VACUUM stream.shelf, stream.state", "CHECKPOINT", "SET synchronous_commit = off",
+        db.run("VACUUM (TRUNCATE) stream.shelf", "CHECKPOINT", "SET synchronous_commit = off",
                *setup, "RESET synchronous_commit", "CALL fold()", "CREATE TABLE wal_flushed()")
 
 

@@ -151,6 +151,7 @@ def redis(entries: int, wrapper: Sequence[str] = ()) -> Iterator[Redis]:
         client.call("XGROUP", "CREATE", "q", "g", 0, "MKSTREAM")
         for added in range(0, entries, 20_000):
             client.call("EVAL", """local events = cjson.decode(ARGV[1])
+                redis.set_repl(redis.REPL_NONE)     -- the backlog need not be in the AOF
                 for i = 1, ARGV[2] do
                     redis.call('XADD', 'q', '*', unpack(events[1 + i % #events]))
                 end""", 0, events, min(entries - added, 20_000))
