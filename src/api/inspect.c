@@ -479,16 +479,10 @@ api_pending_summary(GroupRef group, GroupView *v, ConsumerView **consumers)
 
 /* --- the database --- */
 
-List *
-api_stream_names(Db *db)
+/* Add the names of the streams that this transaction has used. */
+static List *
+with_own_names(List *names)
 {
-	List	   *names = NIL;
-	KeyArg	   *keys;
-	int			n;
-
-	n = streams_allowed(db, PRIV_SELECT, view_deadline(), &keys);
-	for (int i = 0; i < n; i++)
-		names = lappend(names, makeString(pnstrdup(keys[i].name, keys[i].len)));
 	for (Pend *p = pend_first(); p != NULL; p = p->next)
 	{
 		char	   *name = palloc0(STREAM_NAME_MAX + 1);
@@ -500,6 +494,81 @@ api_stream_names(Db *db)
 		names = list_append_unique(names, makeString(name));
 	}
 	return names;
+}
+
+List *
+api_stream_names(Db *db)
+{
+	List	   *names = NIL;
+	KeyArg	   *keys;
+	int			n;
+
+	n = streams_allowed(db, PRIV_SELECT, view_deadline(), &keys);
+	for (int i = 0; i < n; i++)
+		names = lappend(names, makeString(pnstrdup(keys[i].name, keys[i].len)));
+	return with_own_names(names);
+}
+
+/* A page ends after this many streams for each one wanted, however few the role may read. */
+#define EXAMINED_PER_WANTED	10
+
+typedef struct StreamPage
+{
+	Db		   *db;
+	TimestampTz until;
+	int64		count;
+	int64		examined;
+	int64		next;
+	List	   *names;
+} StreamPage;
+
+/* The number of the stream with this name, or -1 if the role cannot read one. */
+static int64
+readable_number(const StreamPage *page, const char *name, uint32 len)
+{
+	Target		t;
+
+	CHECK_FOR_INTERRUPTS();
+	return strm_open_view(page->db, name, len, page->until, &t) &&
+		strm_allowed(GetUserId(), t.rights, PRIV_SELECT) ? t.stored_id : -1;
+}
+
+static bool
+add_to_page(int64 number, const char *name, uint32 len, void *arg)
+{
+	StreamPage *page = arg;
+
+	if (list_length(page->names) == page->count ||
+		page->examined++ / EXAMINED_PER_WANTED == page->count)
+	{
+		page->next = number;
+		return false;
+	}
+	if (readable_number(page, name, len) == number)
+		page->names = lappend(page->names, makeString(pnstrdup(name, len)));
+	return true;
+}
+
+List *
+api_stream_page(Db *db, int64 *cursor, int64 count)
+{
+	StreamPage	page = {db, view_deadline(), count};
+	List	   *own = with_own_names(NIL);
+	ListCell   *cell;
+
+	strm_catalog_walk(*cursor, add_to_page, &page);
+
+	/* The table shows this transaction's new names only when it commits. */
+	foreach(cell, own)
+	{
+		const char *name = strVal(lfirst(cell));
+		int64		number = readable_number(&page, name, (uint32) strlen(name));
+
+		if (number >= *cursor && (page.next == 0 || number < page.next))
+			page.names = list_append_unique(page.names, lfirst(cell));
+	}
+	*cursor = page.next;
+	return page.names;
 }
 
 bool

@@ -66,6 +66,12 @@ extern int	api_pending_summary(GroupRef group, GroupView *v, ConsumerView **cons
 /* String nodes: the visible streams, and those that this transaction has used. */
 extern List *api_stream_names(Db *db);
 
+/*
+ * String nodes: about count readable streams, from the number *cursor on.  Sets that to where the
+ * next page begins, or to 0.  A page can be empty without being the last.
+ */
+extern List *api_stream_page(Db *db, int64 *cursor, int64 count);
+
 /* Open a stream, reporting a lack of SELECT instead of raising it.  False: it is missing. */
 extern bool api_find(Db *db, KeyArg key, Target *t, bool *readable);
 

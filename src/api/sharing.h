@@ -17,6 +17,15 @@ api_set_patience(Patience patience)
 /* Does the stream have delete_acked?  A hint: it needs no privilege and ignores snapshots. */
 extern bool api_deletes_acked(KeyArg key);
 
+typedef struct GroupTraits
+{
+	bool		has_policy;
+	bool		holds_back;		/* entries wait for the acknowledgement of others */
+} GroupTraits;
+
+/* A hint in the same way.  A missing group has none of them. */
+extern GroupTraits api_group_traits(GroupRef group);
+
 /* Is there ample shared memory to commit this many bytes? */
 extern bool api_has_room(uint64 bytes);
 

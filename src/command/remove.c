@@ -67,6 +67,20 @@ has_records(const Pend *p, StreamId id)
 	return false;
 }
 
+/*
+ * As in Redis, an id counts as referenced whether or not it has an entry.  Our own deliveries have
+ * not marked the unused ids that they passed.  Lock held; a row of the shelf may be missing.
+ */
+static bool
+is_referenced(const Target *t, const Pend *p, StreamId id)
+{
+	if (pend_is_gone(p, id))
+		return strm_absent_referenced(t, id);
+	return strm_referenced(t, id) &&
+		(p->groups == NULL || pend_has(p, id) || strm_absent_referenced(t, id) ||
+		 merged_exists(p->ss, id));
+}
+
 static void
 removed(Removal *rm, int32 result)
 {
@@ -97,8 +111,7 @@ register_deletions(Target *t, Pend *p, Removal *rm)
 			xid = strm_flight_other(p->ss, id, p->part);
 			if (TransactionIdIsValid(xid))
 				return xid;
-			/* as Redis: what no group has come to yet counts as referenced, there or not */
-			if (!pend_is_gone(p, id) && strm_referenced(t, id))
+			if (is_referenced(t, p, id))
 			{
 				removed(rm, 2);
 				continue;

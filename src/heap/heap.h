@@ -74,6 +74,10 @@ extern void strm_catalog_insert(int64 id, const char *name, uint32 len, Oid owne
 extern void strm_catalog_delete(int64 id);
 extern bool strm_catalog_has(int64 id);
 
+/* Visit the active snapshot's rows in order from this id on, until visit returns false. */
+typedef bool (*CatalogVisit) (int64 id, const char *name, uint32 len, void *arg);
+extern void strm_catalog_walk(int64 from, CatalogVisit visit, void *arg);
+
 /* NULL, InvalidOid: as it is. */
 extern void strm_catalog_change(int64 id, const char *name, uint32 len, Oid owner);
 

@@ -259,6 +259,32 @@ strm_catalog_has(int64 id)
 }
 
 void
+strm_catalog_walk(int64 from, CatalogVisit visit, void *arg)
+{
+	Relation	rel = strm_table_open(TABLE_CATALOG, AccessShareLock);
+	Relation	index = index_open(PrimaryKeyIndex(rel), AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&key, Anum_catalog_id, BTGreaterEqualStrategyNumber, F_INT8GE, Int64GetDatum(from));
+	scan = systable_beginscan_ordered(rel, index, GetActiveSnapshot(), 1, &key);
+	while ((tuple = systable_getnext_ordered(scan, ForwardScanDirection)) != NULL)
+	{
+		bool		is_null;
+		Datum		id = heap_getattr(tuple, Anum_catalog_id, RelationGetDescr(rel), &is_null);
+		text	   *name = DatumGetTextPP(heap_getattr(tuple, Anum_catalog_name,
+													   RelationGetDescr(rel), &is_null));
+
+		if (!visit(DatumGetInt64(id), VARDATA_ANY(name), VARSIZE_ANY_EXHDR(name), arg))
+			break;
+	}
+	systable_endscan_ordered(scan);
+	index_close(index, AccessShareLock);
+	table_close(rel, AccessShareLock);
+}
+
+void
 strm_catalog_delete(int64 id)
 {
 	Relation	rel = strm_table_open(TABLE_CATALOG, RowExclusiveLock);

@@ -227,15 +227,21 @@ typedef struct GroupCopy
 	JobCounts  *counts;			/* NULL: not wanted */
 } GroupCopy;
 
-/* Unknown until something was delivered, as in the engine (group_set_read). */
+/* As a delivery sets it in the engine (group_set_read), which is before our trims apply. */
 static int64
 read_by_lag(const GroupTarget *gt, const GroupView *v)
 {
+	Pend	   *p = gt->t.pend;
+	StreamId	lo = v->cursor;
+	StreamId	hi = p->trim_to;
+	uint64		lag = v->lag;
 	StreamHeader h;
 
-	pend_header(gt->t.pend, &h);
-	return v->lag <= h.entries_added && sid_cmp(h.max_deleted_id, v->cursor) <= 0
-		? (int64) (h.entries_added - v->lag) : -1;
+	if (sid_next(&lo) && sid_prev(&hi) && sid_cmp(lo, hi) <= 0)
+		lag += merged_count(gt->t.ss, lo, hi) + pend_count_untrimmed(p, lo, hi);
+	pend_header(p, &h);
+	return !away_missing() && lag <= h.entries_added && sid_cmp(h.max_deleted_id, v->cursor) <= 0
+		? (int64) (h.entries_added - lag) : -1;
 }
 
 /* Lock held, exclusive (the bounds of times are made exact). */
@@ -283,8 +289,16 @@ look_at_group(GroupTarget *gt, const GroupPend *gp, const Unseen *u, SeenWalk *w
 			v->entries_read = gp->entries_read;
 		if (v->entries_read >= 0)
 			v->entries_read += (int64) (gp->delivered - gp->read_from);
-		else if (gp->delivered > gp->read_from)
-			v->entries_read = read_by_lag(gt, v);
+
+		/* A delivery also counts the trimmed entries that it has skipped. */
+		if (gp->delivered > gp->read_from &&
+			(v->entries_read < 0 || (u->n == 0 && gt->t.pend->nheaders == 0)))
+		{
+			int64		by_lag = read_by_lag(gt, v);
+
+			if (by_lag >= 0)
+				v->entries_read = by_lag;
+		}
 		v->delivered += gp->delivered;
 		v->redelivered += gp->redelivered;
 		v->acked += gp->acked;

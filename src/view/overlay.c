@@ -585,9 +585,12 @@ overlay_unborn(const GroupPend *gp, StreamId id)
 	return gp != NULL && sid_cmp(id, gp->lowered) > 0;
 }
 
+typedef bool (*References) (const Pend *p, const GroupPend *gp, const StreamGroup *base,
+							StreamId id);
+
 /* Does this group?  base: the merged one if it shows. */
 static bool
-references(const GroupPend *gp, const StreamGroup *base, StreamId id)
+references(const Pend *p, const GroupPend *gp, const StreamGroup *base, StreamId id)
 {
 	const OwnRecord *own = hiding_record(gp, id);
 	PendingRecord r;
@@ -600,8 +603,24 @@ references(const GroupPend *gp, const StreamGroup *base, StreamId id)
 	return overlay_undelivered(gp, base, id);
 }
 
-bool
-strm_referenced(const Target *t, StreamId id)
+static bool
+references_absent(const Pend *p, const GroupPend *gp, const StreamGroup *base, StreamId id)
+{
+	const OwnRecord *own = hiding_record(gp, id);
+	PendingRecord r;
+
+	if (sid_cmp(id, overlay_cursor(base, gp)) > 0)
+		return true;
+	if (pend_refs_gone(p, id))
+		return false;
+	if (own != NULL)
+		return own->there;
+	return base != NULL && !overlay_unborn(gp, id) &&
+		pending_get(&StrmArena, &base->pending, id, &r);
+}
+
+static bool
+any_group(const Target *t, StreamId id, References refers)
 {
 	const StreamGroup *g = NULL;
 
@@ -610,13 +629,25 @@ strm_referenced(const Target *t, StreamId id)
 	{
 		GroupPend  *gp = gpend_find(t->pend, g->name, g->name_len);
 
-		if ((gp == NULL || !gp->hides) && references(gp, g, id))
+		if ((gp == NULL || !gp->hides) && refers(t->pend, gp, g, id))
 			return true;
 	}
 	for (GroupPend *gp = t->pend ? t->pend->groups : NULL; gp != NULL; gp = gp->next)
-		if (gp->hides && gp->exists && references(gp, NULL, id))
+		if (gp->hides && gp->exists && refers(t->pend, gp, NULL, id))
 			return true;
 	return false;
+}
+
+bool
+strm_referenced(const Target *t, StreamId id)
+{
+	return any_group(t, id, references);
+}
+
+bool
+strm_absent_referenced(const Target *t, StreamId id)
+{
+	return any_group(t, id, references_absent);
 }
 
 StreamGroup *

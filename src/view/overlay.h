@@ -71,6 +71,9 @@ extern bool groups_any(Target *t);
  * Lock held, overlays up to date. */
 extern bool strm_referenced(const Target *t, StreamId id);
 
+/* The same for an id without an entry: it is pending, or above a cursor.  Needs t->pend. */
+extern bool strm_absent_referenced(const Target *t, StreamId id);
+
 /* A pending record as seen: its owner is a number of the merged group, or one
  * of our own consumers. */
 typedef struct SeenRecord

@@ -528,10 +528,14 @@ chunk_count(const Chunk *c, StreamId lo, StreamId hi)
 uint64
 pend_count(const Pend *p, StreamId lo, StreamId hi)
 {
+	return pend_count_untrimmed(p, sid_cmp(lo, p->trim_to) < 0 ? p->trim_to : lo, hi);
+}
+
+uint64
+pend_count_untrimmed(const Pend *p, StreamId lo, StreamId hi)
+{
 	uint64		n = 0;
 
-	if (sid_cmp(lo, p->trim_to) < 0)
-		lo = p->trim_to;
 	if (p->nchunks > 0 && sid_cmp(lo, p->chunks[0].first) <= 0 &&
 		sid_cmp(p->chunks[p->nchunks - 1].last, hi) <= 0)
 		n = p->nentries;

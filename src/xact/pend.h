@@ -252,6 +252,7 @@ extern bool pend_pair(const Pend *p, const IdmpKey *key, StreamId *id); /* not f
 extern bool pend_added(const Pend *p, StreamId id); /* an entry of ours */
 extern bool pend_has(const Pend *p, StreamId id);	/* and not gone */
 extern uint64 pend_count(const Pend *p, StreamId lo, StreamId hi);	/* not gone */
+extern uint64 pend_count_untrimmed(const Pend *p, StreamId lo, StreamId hi);
 
 /* Index of the first chunk whose last id is >= id. */
 extern int	pend_chunk_from(const Pend *p, StreamId id);
