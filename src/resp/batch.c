@@ -11,6 +11,8 @@
  * 3. The rollback of a delivery would count as a failed attempt, so a delivery ends its segment.
  * 4. A unit that would wait for an open transaction fails instead.  It is not answered, nor is the
  *	  rest of its client's input.  So a batch holds up nobody for long, and cannot deadlock.
+ * 5. Within a block, an error is the reply of one command.  So commands are *guarded* by their own
+ *	  subtransactions after a delivery, and when a pipeline's block has failed without.
  */
 #include "postgres.h"
 
@@ -25,7 +27,7 @@
 #include "resp/reply.h"
 #include "resp/transaction.h"
 
-#define OPTIONS_END		8
+#define DEL_ARGS_MAX	100		/* drops need memory to commit */
 #define COMMANDS_MAX	1000
 #define BYTES_MAX		(1024 * 1024)	/* of the input, and of the output */
 
@@ -39,8 +41,9 @@ typedef struct Position
 	int			bytes;
 	bool		acknowledged;	/* an entry may have been acknowledged or deleted */
 	bool		delivered;
-	bool		released;		/* by XNACK */
-	bool		removed;		/* an entry that a group still refers to may have been removed */
+	bool		released;		/* by XNACK, in a group with a policy */
+	bool		installed;		/* a whole stream, whose commit may run out of memory */
+	bool		renamed;		/* or installed, so that hints by name can be wrong */
 } Position;
 
 typedef struct Unit
@@ -48,6 +51,7 @@ typedef struct Unit
 	RespCall   *calls;			/* without MULTI and EXEC */
 	int			count;
 	bool		is_block;
+	int			delivery;		/* how many calls end with the first that delivers; 0: none does */
 	int			size;
 	bool		has_begun;		/* it is read completely, and may join */
 } Unit;
@@ -66,6 +70,7 @@ typedef struct Batch
 	Unit		unit;			/* the one at that position, once it runs */
 	int			segments;		/* that have succeeded */
 	bool		repeating;		/* up to the unit that has failed */
+	bool		guarding;		/* the block at that position has failed once */
 	Position	failed;
 	ErrorData  *cancel;			/* interrupted that unit, and must not be lost by repeating it */
 } Batch;
@@ -84,66 +89,92 @@ is_command(const RespCall *call, RespHandler * handler)
 	return call_is_valid(call) && call->command->run == handler;
 }
 
-/* These do not depend on whether delete_acked has acted yet, which it does at the commit. */
-static bool
-ignores_acknowledgements(const RespCall *call)
+static KeyArg
+name_at(const RespCall *call, int i)
 {
-	return has_flag(call, CMD_LOCAL) || is_command(call, cmd_xadd) || is_command(call, cmd_xack) ||
-		is_command(call, cmd_xackdel) || is_command(call, cmd_xdel) ||
-		is_command(call, cmd_xreadgroup);
+	return (KeyArg) {call->argv[i].data, call->argv[i].len};
 }
 
-/* The options of XADD, XACKDEL and XDELEX come first.  A field of that name does no harm. */
 static bool
-has_option(const RespCall *call, const char *keyword)
+installs(const RespCall *call)
 {
-	for (int i = 2; i < Min(call->argc, OPTIONS_END); i++)
+	return is_command(call, cmd_copy) || is_command(call, cmd_restore);
+}
+
+/* Does the reply depend on whether delete_acked has acted yet, which it does at the commit? */
+static bool
+sees_delete_acked(const Position *at, const RespCall *call)
+{
+	ReadOutline keys = {.first_key = call->command->first_key, .nkeys = 1};
+
+	if (is_command(call, cmd_xread))
+		keys = read_outline(call);
+	if (keys.first_key == 0 || is_command(call, cmd_xadd) || is_command(call, cmd_xack) ||
+		is_command(call, cmd_xackdel) || is_command(call, cmd_xdel) || is_command(call, cmd_del))
+		return false;
+	for (int i = 0; i < keys.nkeys; i++)
 	{
-		if (call_is(call, i, keyword))
+		if (at->renamed || api_deletes_acked(name_at(call, keys.first_key + i)))
+			return true;
+	}
+	return false;
+}
+
+/* Is it a group read for which the commit of earlier acknowledgements may release entries? */
+static bool
+awaits_acknowledgements(const Position *at, const RespCall *call)
+{
+	ReadOutline read;
+
+	if (!at->acknowledged || !is_command(call, cmd_xreadgroup))
+		return false;
+	read = read_outline(call);
+	for (int i = 0; i < read.nkeys; i++)
+	{
+		GroupRef	group = {name_at(call, read.first_key + i), name_at(call, read.group)};
+
+		if (at->renamed || api_group_traits(group).holds_back)
 			return true;
 	}
 	return false;
 }
 
 static bool
-deletes_if_unreferenced(const RespCall *call)
-{
-	return (is_command(call, cmd_xackdel) || is_command(call, cmd_xdelex)) &&
-		has_option(call, "ACKED");
-}
-
-static bool
-removes_regardless(const RespCall *call)
-{
-	if (is_command(call, cmd_xadd))
-		return has_option(call, "MAXLEN") || has_option(call, "MINID");
-	return has_flag(call, CMD_RELEASES) && !is_command(call, cmd_xack) &&
-		!deletes_if_unreferenced(call);
-}
-
-static bool
 may_follow(const Position *at, const RespCall *call)
 {
-	int			key = call->command->first_key;
-
-	/* Which ids count as referenced differs after a transaction's own removals and deliveries. */
-	if (deletes_if_unreferenced(call) &&
-		(at->removed || (at->delivered && is_command(call, cmd_xdelex))))
-		return false;
+	bool		delivers = has_flag(call, CMD_DELIVERS);
 
 	/* A group's policy applies to a released entry only once the release has committed. */
-	if (at->released && has_flag(call, CMD_DELIVERS) && !is_command(call, cmd_xnack))
+	if (at->released && delivers && !is_command(call, cmd_xnack))
 		return false;
-	if ((!at->acknowledged && !at->delivered) || ignores_acknowledgements(call))
-		return true;
-	return key > 0 && !api_deletes_acked((KeyArg) {call->argv[key].data, call->argv[key].len});
+	if ((at->installed && delivers) || (at->delivered && installs(call)))
+		return false;
+	return (!at->acknowledged && !at->delivered) || !sees_delete_acked(at, call);
+}
+
+static void
+note_effects(Position *at, const RespCall *call)
+{
+	at->acknowledged |= has_flag(call, CMD_RELEASES);
+	at->delivered |= has_flag(call, CMD_DELIVERS);
+	at->installed |= installs(call);
+	at->renamed |= is_command(call, cmd_rename) || is_command(call, cmd_renamenx) ||
+		installs(call);
+	if (is_command(call, cmd_xnack))
+	{
+		GroupRef	group = {name_at(call, 1), name_at(call, 2)};
+
+		at->released |= at->renamed || api_group_traits(group).has_policy;
+	}
 }
 
 static bool
 suits_kind(BatchKind kind, const RespCall *call)
 {
 	if (kind == BATCH_PIPELINE)
-		return true;
+		return !is_command(call, cmd_del) || call->argc <= DEL_ARGS_MAX;
+	if (is_command(call, cmd_expire) && !expire_is_deferred(call))
+		return false;
 	if (is_command(call, cmd_xreadgroup))
 		return kind == BATCH_READS && xreadgroup_is_small(call);
 	return has_flag(call, CMD_SHARED) && (kind == BATCH_WRITES || !has_flag(call, CMD_WRITE));
@@ -157,8 +188,7 @@ may_join(const Batch *batch, const RespCall *call)
 
 	if (!call_is_valid(call))
 		return true;
-	if (!has_flag(call, CMD_BATCHED) || !suits_kind(batch->kind, call) ||
-		(is_command(call, cmd_expire) && !expire_is_deferred(call)))
+	if (!has_flag(call, CMD_BATCHED) || !suits_kind(batch->kind, call))
 		return false;
 
 	/* Replacing an expired stream is exclusive.  Short of memory, the commit is likely to fail. */
@@ -192,7 +222,21 @@ read_call(Batch *batch, RespCall *call)
 	return true;
 }
 
-/* A block is repeated by itself after any error, so it must not deliver. */
+/*
+ * A block cannot be put off once it has begun to deliver, so nothing after that may have to wait
+ * for an open transaction.  A group read may, as it does outside a block.
+ */
+static bool
+may_join_block(const Batch *batch, const RespCall *call)
+{
+	if (has_flag(call, CMD_DELIVERS) &&
+		(batch->kind != BATCH_PIPELINE || awaits_acknowledgements(&batch->at, call)))
+		return false;
+	if (batch->unit.delivery > 0 && has_flag(call, CMD_WRITE) && !is_command(call, cmd_xreadgroup))
+		return false;
+	return may_join(batch, call);
+}
+
 static bool
 read_block(Batch *batch)
 {
@@ -214,8 +258,10 @@ read_block(Batch *batch)
 			return false;
 		if (is_command(call, cmd_exec))
 			return true;
-		if (has_flag(call, CMD_DELIVERS) || !may_join(batch, call))
+		if (!may_join_block(batch, call))
 			return false;
+		if (unit->delivery == 0 && has_flag(call, CMD_DELIVERS))
+			unit->delivery = unit->count + 1;
 		call->in_exec = true;
 	}
 	return false;
@@ -232,6 +278,7 @@ read_unit(Batch *batch)
 		return false;
 	if (is_command(unit->calls, cmd_multi))
 		return !batch->clients[batch->at.client].watch_refused && read_block(batch);
+	unit->delivery = has_flag(unit->calls, CMD_DELIVERS);
 	return may_join(batch, unit->calls);
 }
 
@@ -245,6 +292,7 @@ leave_client(Batch *batch)
 	client->answered = batch->at.offset;
 	client->output_end = batch->at.output;
 	batch->at.offset = 0;
+	batch->guarding = false;
 }
 
 static void
@@ -254,6 +302,7 @@ advance(Batch *batch)
 	batch->at.bytes += batch->unit.size;
 	batch->at.commands += batch->unit.count + 2 * batch->unit.is_block;
 	batch->at.output = batch->session->output.len;
+	batch->guarding = false;
 }
 
 /* A read that finds nothing is put off if it may block, or the commit may bring entries. */
@@ -264,13 +313,48 @@ is_answered(const Batch *batch, const RespCall *call)
 
 	if (call->outcome == RESP_BLOCKED)
 		return false;
-	return !batch->at.acknowledged || !is_command(call, cmd_xreadgroup) ||
-		(reply[0] != '_' && reply[1] != '-');
+	return batch->unit.is_block || !is_command(call, cmd_xreadgroup) ||
+		(reply[0] != '_' && reply[1] != '-') || !awaits_acknowledgements(&batch->at, call);
+}
+
+/* Might the command succeed in a transaction of its own?  XSETID is restricted after changes. */
+static bool
+is_due_to_batch(const RespCall *call, const ErrorData *error)
+{
+	ApiError	kind = api_error_kind(error);
+
+	return kind == API_TRANSIENT || kind == API_OUT_OF_MEMORY ||
+		(kind != API_CANCELED && is_command(call, cmd_xsetid));
+}
+
+static void
+run_statement(void *call)
+{
+	statement_begin();
+	call_run(call);
+	statement_end();
+}
+
+static void
+run_guarded(RespCall *call)
+{
+	int			position = reply_position(call);
+	ErrorData  *error = api_try(run_statement, call);
+
+	if (error == NULL)
+		return;
+	if (is_due_to_batch(call, error) || api_error_kind(error) == API_CANCELED)
+		ReThrowError(error);
+	call->session->output.len = position;
+	reply_caught(call, error);
 }
 
 static void
 run_call(Batch *batch, RespCall *call)
 {
+	const Unit *unit = &batch->unit;
+	bool		has_delivered = unit->delivery > 0 && call >= unit->calls + unit->delivery;
+
 	CHECK_FOR_INTERRUPTS();
 	if (!call_is_valid(call))
 		fail_invalid(call);
@@ -278,11 +362,14 @@ run_call(Batch *batch, RespCall *call)
 		call_report(call);
 
 	/* A read that failed at its second stream would count an attempt in the first. */
-	api_set_patience(is_command(call, cmd_xreadgroup) && !xreadgroup_is_small(call)
-					 ? PATIENCE_FULL : PATIENCE_NONE);
-	statement_begin();
-	call_run(call);
-	statement_end();
+	if (has_delivered || (is_command(call, cmd_xreadgroup) && !xreadgroup_is_small(call)))
+		api_set_patience(PATIENCE_FULL);
+	else
+		api_set_patience(PATIENCE_NONE);
+	if (has_delivered || batch->guarding)
+		run_guarded(call);
+	else
+		run_statement(call);
 }
 
 /* Returns false if the unit is not answered. */
@@ -317,10 +404,7 @@ run_unit(Batch *batch)
 			session->output.len = batch->at.output;
 			return false;
 		}
-		batch->at.acknowledged |= has_flag(call, CMD_RELEASES);
-		batch->at.removed |= removes_regardless(call);
-		batch->at.released |= is_command(call, cmd_xnack);
-		batch->at.delivered |= has_flag(call, CMD_DELIVERS);
+		note_effects(&batch->at, call);
 	}
 	return true;
 }
@@ -344,20 +428,31 @@ static void
 run_segment(void *argument)
 {
 	Batch	   *batch = argument;
+	int			commands = batch->at.commands;
 
 	MemoryContextSwitchTo(batch->unit_context);
 	while (batch->at.client < batch->count && !is_full(batch) &&
 		   (!batch->repeating || compare_positions(&batch->at, &batch->failed) < 0))
 	{
+		const Unit *unit = &batch->unit;
+		bool		guarded = batch->guarding;
+		bool		joins;
+
 		batch->unit = (Unit) {0};
 		MemoryContextReset(batch->unit_context);
-		if (!read_unit(batch) || !run_unit(batch))
+		joins = read_unit(batch);
+
+		/* A block that can fail after it has delivered must not be repeated. */
+		if (joins && unit->delivery > 0 && unit->delivery < unit->count &&
+			batch->at.commands > commands)
+			break;
+		if (!joins || !run_unit(batch))
 		{
 			leave_client(batch);
 			continue;
 		}
 		advance(batch);
-		if (!batch->unit.is_block && has_flag(batch->unit.calls, CMD_DELIVERS))
+		if (unit->delivery > 0 || guarded)
 			break;
 	}
 }
@@ -391,27 +486,23 @@ run_first_segment(void *argument)
 	run_segment(argument);
 }
 
-/* Might the unit succeed in a transaction of its own?  XSETID is restricted after other changes. */
-static bool
-is_due_to_batch(const Unit *unit, const ErrorData *error)
-{
-	ApiError	kind = api_error_kind(error);
-
-	return !unit->has_begun || unit->is_block || kind == API_TRANSIENT ||
-		kind == API_OUT_OF_MEMORY || (kind != API_CANCELED && is_command(unit->calls, cmd_xsetid));
-}
-
-/* The unit at the current position has failed for good. */
+/* The unit at the current position has failed at the start of a segment. */
 static void
 answer_error(Batch *batch, const ErrorData *error)
 {
-	if (is_due_to_batch(&batch->unit, error))
-		leave_client(batch);
-	else
+	const Unit *unit = &batch->unit;
+
+	if (unit->has_begun && !unit->is_block && !is_due_to_batch(unit->calls, error))
 	{
-		reply_caught(batch->unit.calls, error);
+		reply_caught(unit->calls, error);
 		advance(batch);
 	}
+	else if (unit->has_begun && unit->is_block && batch->kind == BATCH_PIPELINE &&
+			 !batch->guarding && !is_due_to_batch(unit->calls, error) &&
+			 api_error_kind(error) != API_CANCELED)
+		batch->guarding = true;
+	else
+		leave_client(batch);
 }
 
 static void

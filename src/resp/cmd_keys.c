@@ -18,7 +18,6 @@
 #include "wire/glob.h"
 
 #define SCAN_COUNT_DEFAULT	10
-#define SCAN_PAGES			16
 
 /* Few enough drops to commit on the memory reserve. */
 #define DEL_STEP			50
@@ -315,17 +314,18 @@ void
 cmd_scan(RespCall *call)
 {
 	ScanArgs	args = parse_scan(call);
-	Listed	   *streams;
-	int			total = list_streams("SCAN", &streams);
-	int			first = args.other_type ? total : 0;
-	int			count;
+	Db		   *db = api_use("SCAN", false);
+	int64		cursor = args.other_type ? 0 : (int64) Min(args.cursor, (uint64) PG_INT64_MAX);
+	List	   *names = args.other_type ? NIL : api_stream_page(db, &cursor, args.count);
+	Listed	   *streams = palloc0(list_length(names) * sizeof(Listed));
 
-	while (first < total && streams[first].number < args.cursor)
-		first++;
-	/* Each call visits all streams, so small pages would make a full scan quadratic. */
-	count = (int) Min(Max(args.count, total / SCAN_PAGES), total - first);
+	for (int i = 0; i < list_length(names); i++)
+	{
+		const char *name = strVal(list_nth(names, i));
+
+		streams[i].name = (RespArg) {name, (uint32) strlen(name)};
+	}
 	reply_array(call, 2);
-	reply_string(call, psprintf(UINT64_FORMAT,
-								first + count < total ? streams[first + count].number : 0));
-	reply_matching(call, streams + first, count, args.pattern);
+	reply_string(call, psprintf(INT64_FORMAT, cursor));
+	reply_matching(call, streams, list_length(names), args.pattern);
 }

@@ -134,21 +134,35 @@ parse_read(const RespCall *call, bool in_group)
 	return args;
 }
 
-/* Does it read one stream, with a small COUNT?  Raises no error, even if the syntax is wrong. */
-bool
-xreadgroup_is_small(const RespCall *call)
+ReadOutline
+read_outline(const RespCall *call)
 {
-	int64_t		count = 0;
+	ReadOutline outline = {0};
 	int			i;
 
 	for (i = 1; i < call->argc && !call_is(call, i, "STREAMS"); i++)
 	{
 		if (call_option(call, i, "GROUP", 2))
+		{
+			outline.group = i + 1;
 			i += 2;
-		else if (call_option(call, i, "COUNT", 1) && !resp_arg_int(call->argv[++i], &count))
-			return false;
+		}
+		else if (call_option(call, i, "COUNT", 1) && !resp_arg_int(call->argv[++i], &outline.count))
+			return outline;
 	}
-	return i == call->argc - 3 && count > 0 && count <= SMALL_COUNT_MAX;
+	outline.first_key = i + 1;
+	if (i < call->argc && (call->argc - outline.first_key) % 2 == 0)
+		outline.nkeys = (call->argc - outline.first_key) / 2;
+	return outline;
+}
+
+/* Does it read one stream, with a small COUNT? */
+bool
+xreadgroup_is_small(const RespCall *call)
+{
+	ReadOutline outline = read_outline(call);
+
+	return outline.nkeys == 1 && outline.count > 0 && outline.count <= SMALL_COUNT_MAX;
 }
 
 static int

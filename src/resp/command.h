@@ -155,6 +155,17 @@ cmd_xsetid, cmd_xtrim;
 extern RespHandler cmd_xread, cmd_xreadgroup;
 extern bool xreadgroup_is_small(const RespCall *call);
 
+/* The argument positions of a read, and its COUNT.  Unlike the command, this raises no error. */
+typedef struct ReadOutline
+{
+	int			group;			/* 0: none */
+	int			first_key;
+	int			nkeys;			/* 0: the syntax is wrong */
+	int64_t		count;
+} ReadOutline;
+
+extern ReadOutline read_outline(const RespCall *call);
+
 /* cmd_pending.c */
 extern RespHandler cmd_xack, cmd_xackdel, cmd_xautoclaim, cmd_xclaim, cmd_xnack, cmd_xpending;
 

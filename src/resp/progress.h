@@ -24,6 +24,7 @@ typedef struct Attempt
 	RespCall	call;
 	int			end;			/* input offset after what it answers */
 	int			output_start;
+	bool		batched;
 } Attempt;
 
 typedef struct RespProgress

@@ -98,9 +98,10 @@ run_pipeline(RespSession *session, Attempt *attempt)
 			attempt->call.command->run != cmd_multi)
 			ReThrowError(result.commit_error);
 	}
-	if (client.answered > 0)
+	attempt->batched = client.answered > 0;
+	if (attempt->batched)
 		attempt->end = input->cursor + client.answered;
-	return client.answered > 0;
+	return attempt->batched;
 }
 
 static void
@@ -283,6 +284,10 @@ run_commands(RespSession *session)
 		if (outcome != RESP_NEED_INPUT)
 			return outcome;
 		answered = session->input.cursor != cursor;
+
+		/* The command that has ended a batch may wait for a long time. */
+		if (session->progress->attempt.batched)
+			flush_at = 0;
 	}
 	if (status == RESP_MALFORMED)
 	{

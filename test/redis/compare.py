@@ -157,9 +157,8 @@ class Generator:
         return self.gen_delex() if self.trims_delref else [["XDEL", self.key(), *self.ids()]]
 
     def gen_delex(self):
-        """After a read in the same MULTI, XDELEX ACKED may report an unused id as referenced."""
         refs = self.refs()
-        acks = self.pick(True, False) or (self.in_multi and refs == ["ACKED"])
+        acks = self.pick(True, False)
         return [(["XACKDEL", self.key(), self.group()] if acks else ["XDELEX", self.key()])
                 + refs + self.id_list()]
 
@@ -367,10 +366,17 @@ class Generator:
     def batch(self):
         """The commands of one round trip."""
         mode = self.random.choices(["single", "pipeline", "multi"], [4, 2, 1])[0]
-        self.in_multi = mode == "multi"
         count = 1 if mode == "single" else self.random.randint(2, self.pick(3, 10, 10, 40))
+        if mode == "multi":
+            return self.block(count)
+        return [command for _ in range(count) for command in (
+            self.block(self.pick(1, 2, 4)) if self.random.random() < 0.15 else self.next())]
+
+    def block(self, count):
+        self.in_multi = True
         commands = [command for _ in range(count) for command in self.next()]
-        return [["MULTI"], *commands, ["EXEC"]] if self.in_multi else commands
+        self.in_multi = False
+        return [["MULTI"], *commands, ["EXEC"]]
 
 
 # Fields of XINFO that depend on the clock or the implementation.  The port's lag is exact, where
@@ -424,10 +430,15 @@ def normalize(command, reply):
 
 
 def results(connection, commands):
-    replies = connection.pipeline(commands)
-    if commands[0] == ["MULTI"] and replies[-1][0] == "*":
-        commands, replies = commands[1:-1], replies[-1][1]
-    return [(command, normalize(command, reply)) for command, reply in zip(commands, replies)]
+    answered, start = [], 0
+    for i, (command, reply) in enumerate(zip(commands, connection.pipeline(commands))):
+        if command == ["MULTI"]:
+            start = i + 1
+        if command == ["EXEC"] and reply[0] == "*":
+            answered += zip(commands[start:i], reply[1], strict=True)
+        else:
+            answered.append((command, reply))
+    return [(command, normalize(command, reply)) for command, reply in answered]
 
 
 def first_difference(ours, theirs):

@@ -27,11 +27,12 @@ my $sql = sub { $node->safe_psql('postgres', $_[0]) };
 my $listener = listener_pid($node);
 my $client = RedisPort->login($port);
 
-# Without checkpoints, each commit that changes a stream leaves one row in the journal.
+# Without checkpoints, each commit that changes a stream leaves rows in the journal.
 sub commits
 {
 	my ($code) = @_;
-	my $count = 'SELECT (SELECT count(*) FROM journal_0) + (SELECT count(*) FROM journal_1)';
+	my $count = 'SELECT count(DISTINCT xmin::text)
+		FROM (SELECT xmin FROM journal_0 UNION ALL SELECT xmin FROM journal_1) rows';
 	my $before = $sql->($count);
 
 	$code->();
@@ -79,6 +80,7 @@ sub together
 sub replies { return map { flat($_->reply) } @_; }
 
 subtest 'a pipeline of 100 jobs' => sub {
+	my $read = 'XREADGROUP GROUP g c COUNT 1 STREAMS w >';
 	my @jobs = (
 		[ 'XADD p ID a b', 'XLEN p' ],
 		[ 'XREADGROUP GROUP g c COUNT 1 STREAMS p >', 'XPENDING p g' ],
@@ -87,17 +89,36 @@ subtest 'a pipeline of 100 jobs' => sub {
 		[ 'XADD p * a b', 'XREADGROUP GROUP g c STREAMS p >', 'XACKDEL p g ACKED IDS 1 ID' ],
 		[ 'XADD p * a b', 'XTRIM p MAXLEN 5' ],
 		[ 'MULTI', 'XADD p * a b', 'EXPIRE p 1000', 'EXEC' ],
-		[ 'XGROUP CREATE p g 0', 'XADD p * a b', 'XADD p * odd' ]);
+		[ 'XGROUP CREATE p g 0', 'XADD p * a b', 'XADD p * odd' ],
+		[ 'MULTI', 'XGROUP CREATE p g 0', 'XADD p * a b', 'XADD p 1 a b', 'EXEC' ],
+		[ 'XADD w ID a b', 'MULTI', 'XACK w g 0', $read, 'XPENDING w g', 'EXEC' ],
+		[ 'MULTI', 'XAUTOCLAIM w g d 0 ID COUNT 1', $read, 'EXEC' ],
+		[ 'XACK w g ID', $read, 'XREAD STREAMS w ID' ],
+		[ 'XADD v ID a b', 'XREADGROUP GROUP g c STREAMS v >', 'XNACK v g FAIL IDS 1 ID' ],
+		[ 'XDEL v ID', 'XDELEX v ACKED IDS 1 ID' ],
+		[ 'XADD a:ID * a b', 'COPY a:ID b:ID', 'RENAME b:ID c:ID', 'DEL a:ID' ],
+		[ 'XADD c:ID * a b', 'EXPIREAT c:ID 9000000000', 'EXPIRETIME c:ID', 'UNLINK c:ID' ]);
 
-	pipeline('XGROUP CREATE p g 0 MKSTREAM');
+	pipeline(map { "XGROUP CREATE $_ g 0 MKSTREAM" } qw(p v w));
+	$sql->(q{SELECT xgroup_set('w', 'g', retry => '1 hour')});
 	for my $job (@jobs)
 	{
 		my @commands = map { my $id = "$_-0"; map { s/\bID\b/$id/gr } @$job } 1 .. 100;
 		my $errors;
 
-		is(commits(sub { $errors = grep { /^-/ } pipeline(@commands) }), 1, "one commit: @$job");
-		is($errors, $job->[0] =~ /^XGROUP/ ? 200 : 0, 'with the right errors');
+		is(commits(sub { $errors = () = "@{[ pipeline(@commands) ]}" =~ /-[A-Z]{3}/g }),
+			1, "one commit: @$job");
+		is($errors, "@$job" =~ /XGROUP/ ? 200 : 0, 'with the right errors');
 	}
+
+	pipeline('XADD dumped 1 a b');
+	my $payload = $client->call(qw(DUMP dumped)) =~ s/^\$\d+\r\n//r =~ s/\r\n\z//r;
+	my $restore = sub {
+		$client->write_bytes(
+			join('', map { encode_command('RESTORE', "restored$_", 0, $payload) } 1 .. 100));
+		is((grep { $client->reply eq "+OK\r\n" } 1 .. 100), 100, 'RESTORE');
+	};
+	is(commits($restore), 1, 'takes one commit, too');
 };
 
 subtest 'a command of a pipeline answers as it would alone' => sub {
@@ -115,6 +136,29 @@ subtest 'a command of a pipeline answers as it would alone' => sub {
 	my $read = 'XREADGROUP GROUP g c COUNT 1 STREAMS n >';
 	is((pipeline($read, 'XNACK n g FAIL IDS 1 1-0', $read, 'XLEN n-dead'))[-1],
 		':1', 'a read moves what XNACK has released to the dead-letter queue');
+
+	pipeline('XGROUP CREATE k g 0 MKSTREAM', map { "XADD k $_ key same" } 1 .. 3);
+	$sql->(q{SELECT xgroup_set('k', 'g', order_key => 'key'), xcfgset('k', delete_acked => true)});
+	$read = 'XREADGROUP GROUP g c STREAMS k >';
+	is((pipeline($read, 'XACK k g 1', 'MULTI', $read, 'EXEC'))[-1],
+		'k 2-0 key same', 'a read in MULTI gets what an acknowledgement has released');
+	is(join('|', pipeline('RENAME k l', 'XACK l g 2', 'XLEN l', 'XREAD STREAMS l 0')),
+		'+OK|:1|:1|l 3-0 key same', 'a renamed stream keeps delete_acked');
+	pipeline('XGROUP CREATE o g 0 MKSTREAM', 'XADD o 1 a b');
+	my @block = ('MULTI', 'XREADGROUP GROUP g c STREAMS o >', 'XPENDING o none', 'XLEN o', 'EXEC');
+	like((pipeline('PING', @block, 'XADD o 1 a b'))[-2],
+		qr/^o 1-0 a b -NOGROUP.* :1$/, 'an error follows a delivery in MULTI');
+	is($sql->(q{SELECT deliveries FROM pending WHERE stream = 'o'}), 1, 'which is not repeated');
+
+	my $entries_read = sub { (pipeline(@_, 'XINFO GROUPS t'))[-1] =~ /entries-read :(\d+)/ };
+	$read = 'XREADGROUP GROUP g c COUNT 1 STREAMS t >';
+	pipeline('XGROUP CREATE t g 0 MKSTREAM', (map { "XADD t $_ a b" } 1 .. 12), $read);
+	is_deeply(
+		[
+			map { $entries_read->(@$_) } [ 'XTRIM t MINID 4', $read ],
+			['XTRIM t MINID 7'], [$read], [ 'XTRIM t MINID 9', $read, 'XTRIM t MINID 12' ], []
+		],
+		[ 4, 4, 7, 9, 9 ], 'entries-read counts what a read has skipped after a trim');
 	like((pipeline('WATCH q', 'PING', 'MULTI', 'XADD q * a b', 'EXEC'))[-1],
 		qr/^-EXECABORT/, 'a refused WATCH');
 };
@@ -165,7 +209,10 @@ subtest 'a command that waits' => sub {
 	is((grep { $_->readable } @waiting), 0, 'and is not answered');
 	post($client, 'XADD m1 2 a b', 'XADD m0 * a b');
 	is(flat($client->reply) . $sql->(q{SELECT xlen('m1')}), '2-02', 'nor its own pipeline');
+	post($others[0], 'XADD m2 2 a b', 'DEL m0');
+	is(flat($others[0]->reply) . $sql->(q{SELECT xlen('m2')}), '2-02', 'nor does a DEL');
 	$holder->quit;
+	is(flat($others[0]->reply), ':1', 'which then runs alone');
 	is((grep { /^\d+-\d+$/ } replies(@waiting, $client)), 3, 'until the other transaction ends');
 };
 

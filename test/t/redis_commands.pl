@@ -292,6 +292,12 @@ subtest 'SCAN' => sub {
 	} while ($cursor);
 	is_deeply(\%seen, { map { ("scan:$_" => 1) } 1 .. 50 }, 'each stream once, despite drops');
 	cmp_ok($pages, '>', 4, 'in pages');
+	ask($client, map { "XADD scan:$_ * n 1" } 51 .. 100);
+	like(ask($client, 'SCAN 0 COUNT 2'), qr/^[1-9]\d* \S+ \S+$/, 'of COUNT streams');
+	like(ask($client, 'MULTI', 'XADD own:a 1 n 1', 'RENAME scan:99 own:b', 'DEL scan:98',
+			'SCAN 0 COUNT 1000 MATCH own:*', 'SCAN 0 COUNT 1000 MATCH scan:9[89]', 'EXEC'),
+		qr/:1 0 (own:a own:b|own:b own:a) 0\W*$/, 'SCAN sees the changes of its MULTI');
+	is(ask($client, 'SCAN 18446744073709551615'), ask($client, 'SCAN 0 TYPE set'), 'the end');
 	is(ask($client, 'MULTI', 'XADD new:a 1 n 1', 'RENAME new:a new:b', 'KEYS new:*', 'EXEC')
 		  =~ s/.*\| //r, '1-0 +OK new:b', 'KEYS sees the changes of its MULTI');
 };
