@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "bytes.h"
+
 #define INDEX_DIGITS	9		/* of an array index, so that it fits into a long */
 
 static bool
@@ -150,25 +152,40 @@ json_find_path(JsonSpan *json, const char *path, size_t len)
 
 /* --- strict reading --- */
 
+#define EACH_BYTE(c)	(UINT64_C(0x0101010101010101) * (c))
+
+/* The length of the text before the first quote, backslash or control character. */
+static inline size_t
+plain_length(const uint8_t *s, size_t len)
+{
+	size_t		i = 0;
+
+	for (; len - i >= 8; i += 8)
+	{
+		/* Only such a byte starts a borrow, so the lowest bit that is set marks the first. */
+		uint64_t	w = get_u64(s + i);
+		uint64_t	borrows = (w - EACH_BYTE(' ')) | ((w ^ EACH_BYTE('"')) - EACH_BYTE(1)) |
+			((w ^ EACH_BYTE('\\')) - EACH_BYTE(1));
+		uint64_t	found = borrows & ~w & EACH_BYTE(0x80);
+
+		if (found != 0)
+			return i + (size_t) __builtin_ctzll(found) / 8;
+	}
+	while (i < len && s[i] >= ' ' && s[i] != '"' && s[i] != '\\')
+		i++;
+	return i;
+}
+
 /* The rest of a string, after its opening quote. */
 static inline bool
 skip_string(JsonSpan *json)
 {
-	const unsigned char *s = (const unsigned char *) json->str;
+	size_t		n = plain_length((const uint8_t *) json->str, json->len);
 
-	for (size_t i = 0; i < json->len; i++)
-	{
-		if (s[i] > '\\')
-			continue;
-		if (s[i] == '"')
-		{
-			*json = (JsonSpan) {json->str + i + 1, json->len - i - 1};
-			return true;
-		}
-		if (s[i] < ' ' || s[i] == '\\')
-			break;
-	}
-	return false;
+	if (n == json->len || json->str[n] != '"')
+		return false;
+	*json = (JsonSpan) {json->str + n + 1, json->len - n - 1};
+	return true;
 }
 
 static bool
@@ -218,18 +235,20 @@ bool
 json_read_value(JsonSpan *json, JsonSpan *value, int depth)
 {
 	bool		valid;
+	char		first;
 
 	if (json_at_end(json))
 		return false;
 	value->str = json->str;
-	if (json_accept(json, '"'))
-		valid = skip_string(json);
-	else if (json_accept(json, '{'))
-		valid = depth > 0 && skip_container(json, '}', depth - 1);
-	else if (json_accept(json, '['))
-		valid = depth > 0 && skip_container(json, ']', depth - 1);
-	else
+	first = json->str[0];
+	if (first != '"' && first != '{' && first != '[')
 		valid = skip_literal(json);
+	else
+	{
+		*json = (JsonSpan) {json->str + 1, json->len - 1};
+		valid = first == '"' ? skip_string(json)
+			: depth > 0 && skip_container(json, first == '{' ? '}' : ']', depth - 1);
+	}
 	value->len = (size_t) (json->str - value->str);
 	return valid;
 }
