@@ -42,6 +42,9 @@ extern void reason_charge(ArenaCharge *c, uint32_t len, uint32_t n);
 extern void reasons_clear(Arena *a, StreamGroup *g);
 extern const char *reasons_check(const Arena *a, const StreamGroup *g);
 
+/* Writes the reasons as a state has them.  Returns their size, also if it exceeds `cap`. */
+extern size_t reasons_copy(const Arena *a, const StreamGroup *g, uint8_t *out, size_t cap);
+
 /* Free all that belongs to a group, and itself. */
 extern void group_free(Arena *a, StreamGroup *g);
 

@@ -11,6 +11,7 @@
  */
 #include "bytes.h"
 #include "group_int.h"
+#include "rax_walk.h"
 
 typedef struct Reason
 {
@@ -31,6 +32,35 @@ group_reason(const Arena *a, const StreamGroup *g, StreamId id, uint32_t *len)
 		return NULL;
 	*len = ((Reason *) arena_ptr(a, h))->len;
 	return ((Reason *) arena_ptr(a, h))->text;
+}
+
+typedef struct ReasonsOut
+{
+	const Arena *a;
+	uint8_t    *out;
+	size_t		cap;
+	size_t		size;
+} ReasonsOut;
+
+static void
+copy_reason(void *arg, const uint8_t *key, size_t len, uint64_t value)
+{
+	ReasonsOut *o = arg;
+	const Reason *r = arena_ptr(o->a, value);
+	size_t		at = o->size;
+
+	o->size += len + 2 + r->len;
+	if (o->size <= o->cap)
+		memcpy(put_num(put_sid(o->out + at, sid_from_key(key)), r->len, 2), r->text, r->len);
+}
+
+size_t
+reasons_copy(const Arena *a, const StreamGroup *g, uint8_t *out, size_t cap)
+{
+	ReasonsOut	o = {.a = a, .out = out, .cap = cap};
+
+	rax_each(a, &g->reasons, copy_reason, &o);
+	return o.size;
 }
 
 bool

@@ -154,17 +154,12 @@ write_more(StateOut *o, const uint8_t *more, uint32_t len)
 static void
 write_reasons(StateOut *o, const Arena *a, const StreamGroup *g)
 {
-	uint8_t		key[16] = {0};
+	size_t		room;
+	uint8_t    *to;
 
 	out_num(o, g->reasons.nkeys, 4);
-	for (RaxSeek op = RAX_GE; rax_seek(a, &g->reasons, op, key, 16, key, NULL, NULL); op = RAX_GT)
-	{
-		uint32_t	len = 0;
-		const char *text = group_reason(a, g, sid_from_key(key), &len);
-
-		out_id(o, sid_from_key(key));
-		out_name(o, text, len);
-	}
+	to = out_room(o, &room);
+	o->n += reasons_copy(a, g, to, room);
 }
 
 static void
