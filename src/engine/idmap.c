@@ -77,11 +77,22 @@ overflow_get(const Arena *a, const IdMap *m, StreamId id)
 	return rax_find(a, &m->overflow, key, sizeof(key), &word) ? word : 0;
 }
 
+/* The usual case for a new key: it is above all others, and those are in the array. */
+static inline bool
+is_above_all(const Arena *a, const IdMap *m, StreamId id)
+{
+	return m->overflow.nkeys == 0 &&
+		(m->head == m->tail || sid_cmp(slots_of(a, m)[m->tail - 1].id, id) < 0);
+}
+
 uint64_t
 idmap_get(const Arena *a, const IdMap *m, StreamId id)
 {
-	const Slot *s = find_slot(a, m, id);
+	const Slot *s;
 
+	if (is_above_all(a, m, id))
+		return 0;
+	s = find_slot(a, m, id);
 	return s != NULL ? s->word : overflow_get(a, m, id);
 }
 
@@ -136,10 +147,17 @@ array_insert(Arena *a, IdMap *m, StreamId id, uint64_t word)
 bool
 idmap_set(Arena *a, IdMap *m, StreamId id, uint64_t word, ArenaUse use)
 {
-	Slot	   *s = find_slot(a, m, id);
+	Slot	   *s;
 	uint8_t		key[16];
 	EngStatus	st;
 
+	if (m->tail < m->cap && is_above_all(a, m, id))
+	{
+		slots_of(a, m)[m->tail++] = (Slot) {id, word};
+		m->nkeys++;
+		return true;
+	}
+	s = find_slot(a, m, id);
 	if (s != NULL)
 	{
 		m->nkeys += s->word == 0;

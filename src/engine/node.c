@@ -72,6 +72,27 @@ take_int(const uint8_t **p)
 	return v;
 }
 
+/* Step over n elements, which are not the last of their node. */
+static inline const uint8_t *
+skip_elements(const uint8_t *from, uint32_t n)
+{
+	const uint8_t *p = from;
+
+	/* This stalls at a long element, whose size is 0 in the table, so one check is enough. */
+	for (uint32_t i = n / 2; i > 0; i--)
+	{
+		p += lp_bytes_by_first[*p];
+		p += lp_bytes_by_first[*p];
+	}
+	if (lp_bytes_by_first[*p] != 0)
+		n %= 2;
+	else
+		p = from;
+	while (n-- > 0)
+		p = lp_next(p);
+	return p;
+}
+
 static inline uint8_t *
 put_bytes(uint8_t *p, const void *src, size_t n)
 {
@@ -322,8 +343,7 @@ node_iter(NodeIter *it, const uint8_t *node, StreamId master, bool reverse, bool
 	it->master = master;
 	it->nfields = (uint32_t) take_int(&p);
 	it->names = p;
-	for (uint32_t i = 0; i < it->nfields; i++)
-		p = lp_next(p);
+	p = skip_elements(p, it->nfields);
 	it->names_bytes = (size_t) (p - it->names);
 	it->begin = lp_next(p);		/* after the 0 */
 	it->p = reverse ? node + lp_bytes(node) - 1 : it->begin;
@@ -364,15 +384,12 @@ static inline bool
 next_forward(NodeIter *it, NodeEntry *e)
 {
 	const uint8_t *p = it->p;
-	uint32_t	n;
 
 	if (lp_at_end(p))
 		return false;
 	entry_head(it, p, e);
-	p = e->same_fields ? e->values : e->names;
-	n = e->same_fields ? e->nfields : 2 * e->nfields;
-	while (n-- > 0)
-		p = lp_next(p);
+	p = e->same_fields ? skip_elements(e->values, e->nfields)
+		: skip_elements(e->names, 2 * e->nfields);
 	e->fields_end = p;
 	e->end = it->p = lp_next(p);
 	return true;
@@ -414,21 +431,7 @@ node_skip_below(NodeIter *it, StreamId id)
 			break;
 		live += (flags & NODE_DELETED) == 0;
 		n = (flags & NODE_SAME) != 0 ? it->nfields : 2 * (uint32_t) take_int(&body);
-
-		/* This stalls at a long element, whose size is 0 in the table, so one check is enough. */
-		p = body;
-		for (uint32_t i = n / 2; i > 0; i--)
-		{
-			p += lp_bytes_by_first[*p];
-			p += lp_bytes_by_first[*p];
-		}
-		if (lp_bytes_by_first[*p] != 0)
-			n %= 2;
-		else
-			p = body;
-		while (n-- > 0)
-			p = lp_next(p);
-		p = lp_next(p);
+		p = lp_next(skip_elements(body, n));
 	}
 	it->p = p;
 	return live;
@@ -497,6 +500,12 @@ node_last(const uint8_t *node, StreamId master)
 	NodeEntry	e;
 
 	node_iter(&it, node, master, true, true);
+	/* Most chunks have one entry, whose id is cheaper to reach from the front. */
+	if (node_live(node) + node_dead(node) == 1)
+	{
+		entry_head(&it, it.begin, &e);
+		return e.id;
+	}
 	return node_next(&it, &e) ? e.id : master;
 }
 

@@ -64,6 +64,8 @@ stream_count(const Arena *a, const Stream *s, StreamId start, StreamId stop)
 			n += pos.n->live;
 		else
 			n += count_in_node(&pos, start, stop);
+		if (sid_cmp(pos.n->last, stop) >= 0)
+			break;
 	}
 	return n;
 }

@@ -358,6 +358,17 @@ is_gone(const SharedStream *ss, const Gop *op, const StreamGroup *group, StreamI
 		!pending_get(&StrmArena, &group->pending, id, &r) && !group_owes(&StrmArena, group, id);
 }
 
+/* Has the group yet to deliver any id between the operation's first and last record? */
+static bool
+owes_any(const StreamGroup *group, const Gop *op)
+{
+	StreamId	lo;
+	StreamId	hi;
+
+	return group_owes_next(&StrmArena, group, gop_record(op, 0).id, &lo, &hi) &&
+		sid_cmp(lo, gop_record(op, op->nrecords - 1).id) <= 0;
+}
+
 static void
 end_flights(SharedStream *ss, const Gop *op, EngHandle part, FlightEnd how, uint64 now)
 {
@@ -369,6 +380,9 @@ end_flights(SharedStream *ss, const Gop *op, EngHandle part, FlightEnd how, uint
 	if (op->nrecords == 0 || (g = strm_share(ss, op->group, op->group_len, false)) == NULL)
 		return;
 	group = group_find(&StrmArena, &ss->stream, op->group, op->group_len);
+	/* An acknowledgement of the transaction's own delivery finds everything ended. */
+	if (done && STRM_PTR(Part, part)->nflight == 0 && (group == NULL || !owes_any(group, op)))
+		return;
 	for (uint32 i = 0; i < op->nrecords; i++)
 	{
 		GopRecord	r = gop_record(op, i);
