@@ -14,7 +14,8 @@
  *      it changes the stream without any step that can fail.
  *   4. A node more than half dead is written anew in place, and joined with
  *      the node above it if both are small.  The last node is left alone: it
- *      is being written to, and its turn comes when it is closed.
+ *      is being written to, and its turn comes when it is closed.  The first
+ *      is not joined while acknowledgements drain it.
  *
  * Memory: blocks are first asked for as any caller may ask (ARENA_NORMAL), in
  * the size that suits.  The charge is drawn on only if that fails, with sizes
@@ -893,6 +894,63 @@ register_once(Arena *a, Shelf *f, StreamId id)
 	return shelf_registered(a, f, id) || shelf_register(a, f, id, ARENA_CHARGED) == ENG_OK;
 }
 
+/*
+ * Deletes the leading ids that are the stream's oldest entries and lie in one node, and returns
+ * their number.  A queue does this all the time, so it avoids the work of a deletion elsewhere:
+ *
+ * - No entry is left below them, so the trim id replaces their tombstones.  The next checkpoint
+ *   would do the same.  It stays within the checkpointed ids, where none can be reserved.
+ * - The rest of the node is about to go too, so it is neither joined nor moved to a smaller block.
+ */
+static uint32_t
+delete_oldest(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
+{
+	Shelf	   *f = &s->shelf;
+	StreamId	upto = shelf_upto(f);
+	bool		saved = sid_cmp(ids[0], upto) <= 0;
+	NodePos		pos;
+	NodeIter	it;
+	NodeEntry	e;
+	uint32_t	done = 0;
+
+	if (f->away_live > 0 || sid_cmp(ids[0], s->first_id) != 0 ||
+		!node_seek(a, s, RAX_FIRST, STREAMID_MIN, &pos))
+		return 0;
+	node_iter(&it, pos.n->lp, pos.master, false, false);
+	node_skip_below(&it, ids[0]);
+	/* A registration is left to the general path, which turns it into a tombstone. */
+	while (node_next(&it, &e) && done < n && sid_cmp(e.id, ids[done]) == 0 &&
+		   !(saved && shelf_registered(a, f, e.id)))
+	{
+		node_delete_entry(pos.n->lp, &e);
+		done++;
+	}
+	if (done == 0)
+		return 0;
+	pos.n->live -= done;
+	pos.n->dead += done;
+	s->length -= done;
+	if (pos.n->live == 0)
+	{
+		stream_drop_node(a, s, &pos);
+		stream_find_first(a, s);
+	}
+	else
+	{
+		s->first_id = e.id;
+		if (pos.n->dead > pos.n->live && s->nodes.nkeys > 1)
+			compact_node(s, &pos);
+	}
+	if (saved)
+	{
+		StreamId	bound = sid_cmp(ids[done - 1], upto) < 0 ? ids[done - 1] : upto;
+
+		(void) sid_next(&bound);
+		shelf_trim(a, f, bound);
+	}
+	return done;
+}
+
 /* Deletes the leading ids that are live in one node, and returns their number. */
 static uint32_t
 delete_from_node(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
@@ -930,8 +988,10 @@ stream_del_unreferenced(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
 {
 	for (uint32_t i = 0; i < n;)
 	{
-		uint32_t	done = delete_from_node(a, s, ids + i, n - i);
+		uint32_t	done = delete_oldest(a, s, ids + i, n - i);
 
+		if (done == 0)
+			done = delete_from_node(a, s, ids + i, n - i);
 		/* Evicted entries have no node. */
 		if (done == 0 && stream_remains(a, s, ids[i]))
 		{

@@ -14,7 +14,7 @@
 /* A change, as the journal has it. */
 typedef enum Change
 {
-	ADD, DEL, TRIM, HEADER, GROUP_OP
+	ADD, DEL, DEL_ACKED, TRIM, HEADER, GROUP_OP
 } Change;
 
 typedef struct Logged
@@ -134,6 +134,18 @@ apply_gop(Arena *a, Stream *s, const uint8_t *bytes, size_t size)
 	CHECK_EQ(gop_apply(a, s, &op, ARENA_NORMAL), ENG_OK);
 }
 
+/* What delete_acked does once the ids are acknowledged. */
+static void
+delete_acked(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
+{
+	ArenaCharge charge = {0};
+
+	rax_charge(&charge, 16, n);
+	CHECK(arena_charge(a, &charge, ARENA_NORMAL));
+	CHECK_EQ(stream_del_unreferenced(a, s, ids, n), ENG_OK);
+	arena_uncharge(a, &charge);
+}
+
 static void
 replay(Arena *a, Stream *s, const Disk *d)
 {
@@ -153,6 +165,9 @@ replay(Arena *a, Stream *s, const Disk *d)
 			case DEL:
 				CHECK_EQ(stream_del_register(a, s, l->id, 0, ARENA_NORMAL), ENG_OK);
 				CHECK(stream_del(a, s, l->id, 0));
+				break;
+			case DEL_ACKED:
+				delete_acked(a, s, &l->id, 1);
 				break;
 			case TRIM:
 				(void) stream_trim(a, s, l->id, place_of(a, &s->shelf, d, l->id), false);
@@ -243,6 +258,47 @@ deliver(Model *m, Disk *d)
 	}
 	if (op.nruns > 0)
 		group_op(m, d, &op, runs, records);
+}
+
+/* Acknowledge and delete some entries, usually the oldest.  Those leave no tombstones. */
+static void
+finish_entries(Model *m, Disk *d)
+{
+	StreamId	ids[40];
+	GopRecord	records[40];
+	Gop			ack = {.kind = GOP_ACK};
+	size_t		at = unit_one_in(4) ? unit_below(m->count) : 0;
+	uint64_t	marks = m->s.shelf.removed.nkeys;
+	bool		oldest = m->s.shelf.away_live == 0;
+	uint32_t	n;
+
+	for (size_t left = unit_between(1, 40); left > 0 && at < m->count; left--, at++)
+	{
+		ids[ack.nrecords] = m->item[at].id;
+		records[ack.nrecords++] = (GopRecord) {m->item[at].id, 0, 0};
+		at += unit_one_in(30);
+	}
+	if (the_group(m) != NULL)
+		group_op(m, d, &ack, NULL, records);
+	n = stream_keep_unreferenced(A(m), &m->s, ids, ack.nrecords);
+	if (n == 0)
+		return;
+	if (unit_one_in(10))
+	{
+		/* The same change set deletes one of them too, which a load registers first. */
+		CHECK_EQ(stream_del_register(A(m), &m->s, ids[n / 2], 0, ARENA_NORMAL), ENG_OK);
+		oldest = false;
+	}
+	delete_acked(A(m), &m->s, ids, n);
+	CHECK(!shelf_registered(A(m), &m->s.shelf, ids[n / 2]));
+	for (uint32_t i = 0; i < n; i++)
+	{
+		at = model_at(m, ids[i]);
+		oldest = oldest && at == 0;
+		model_remove(m, at, 1);
+		log_change(m, d, DEL_ACKED, ids[i]);
+	}
+	CHECK(!oldest || m->s.shelf.removed.nkeys <= marks);
 }
 
 static void
@@ -398,6 +454,8 @@ live_on(Model *m, Disk *d)
 	{
 		if (m->count > 0 && unit_one_in(2))
 			delete_at(m, d, unit_below(m->count));
+		else if (m->count > 0 && unit_one_in(4))
+			finish_entries(m, d);
 		else if (m->count > 0 && unit_one_in(6))
 			trim_to(m, d, m->item[unit_below(m->count / 3 + 1)].id);
 		else if (unit_one_in(50))
