@@ -124,7 +124,7 @@ console:
 
 ## make test           all tests; STAGES="regress tap" and TESTS="xact crash" choose
 test:
-	@test/setup.sh test
+	@test/setup.sh test --compile
 	@$(PRIVATE) test/run.sh $(STAGES)
 
 ## make test-quick     the layer and docs checks, regress and isolation, in about a minute

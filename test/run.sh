@@ -9,7 +9,7 @@
 #									whose names have one of these parts
 #	TAP="races crash" ...			in tap only those with just these names
 #	TAP_DIR=monitoring ...			in tap the files of that folder
-#	JOBS=1 ...						in tap this many files at a time (default 3)
+#	JOBS=1 ...						in tap this many files at a time (default 4)
 #	LEDGER_SECONDS=20 ...			how long the load of the ledger test runs (default 60)
 #	INNER="regress tap" ...			the stages that assert and pg18 run on their servers
 #
@@ -127,7 +127,7 @@ prepare_run()
 	wipe_dir test
 	RUN=$(run_dir test)
 	TREE=$RUN/tree
-	as_server mkdir -p "$TREE" "$RUN/out"
+	as_server mkdir -p "$TREE" "$RUN/out" "$RUN/templates"
 	tar -C "$ROOT" -cf - --exclude=test/unit --exclude=test/fuzz README.md docs monitoring tools \
 		sql expected test |
 		(cd "$TREE" && as_server tar -xf - --no-same-owner)
@@ -240,7 +240,7 @@ run_tap()
 		export TESTDIR=$RUN/out/$t TESTDATADIR=$RUN/out/$t/tmp_check TESTLOGDIR=$RUN/out/$t/tmp_check/log
 		export PG_REGRESS=$PGXS_SRC/test/regress/pg_regress PG_TEST_PORT_DIR=$RUN/out/ports
 		export PATH=$BINDIR:$PATH:$RUN/prometheus:$RUN/etcd NODE_PATH=$RUN/node/node_modules STREAM_TREE=$TREE
-		export PATH=$PATH:$RUN/pgbouncer STREAM_CLIENTS=$RUN/clients
+		export PATH=$PATH:$RUN/pgbouncer STREAM_CLIENTS=$RUN/clients STREAM_TEMPLATES=$RUN/templates
 		# The shell makes background jobs ignore these signals.
 		as_server env --default-signal=INT,QUIT \
 			perl -I "$PGXS_SRC/test/perl" -I "$TREE/test/perl" "$TREE/${TAP_DIR:-test/t}/$t.pl"
@@ -286,10 +286,11 @@ stage_tap()
 	for f in "$ROOT/${TAP_DIR:-test/t}"/*.pl; do
 		t=$(basename "$f" .pl)
 		{ chosen "$t" && [[ " ${TAP:-$t} " == *" $t "* ]]; } || continue
+		if left_to_assert "$t"; then continue; fi
 		prepare_run
 		run_tap "$t" &
 		running[$!]=$t
-		reap_tap $((${JOBS:-3} - 1))
+		reap_tap $((${JOBS:-4} - 1))
 	done
 	reap_tap 0
 }
@@ -333,13 +334,23 @@ stage_ledger()
 
 # --- again on other servers ----------------------------------------------
 
-# In CI only these of tap run there: short ones with many locks, snapshots, errors
-# and recoveries.
+# In CI these files of tap run with assertions instead of on the default server: short ones with
+# many locks, snapshots, errors and recoveries.
 ASSERT_TAP="cancel crash_points damage databases expiry_port follow groups_away \
 groups_exactly_once groups_reclaim_held memory_leave port_input port_turns prepared_finish \
 prepared_standby publish races read_cursor read_join read_old_snapshot redis_commands \
 redis_replies rename restart restore_dump standby_checkpoints standby_cursors standby_order \
 standby_promotion table_model wait_error wait_hung_commit wait_many"
+
+# Those that also run on the default server: publish needs wal2json, and races an optimized build.
+BOTH_TAP="publish races"
+
+# left_to_assert NAME: will stage assert of this run cover the file?
+left_to_assert()
+{
+	[ -n "${CI:-}" ] && [ -z "${TAP:-}${TAP_DIR:-}${INNER:-}" ] && [[ " $stages " == *" assert "* ]] &&
+		[[ " $ASSERT_TAP " == *" $1 "* && " $BOTH_TAP " != *" $1 "* ]]
+}
 
 # other_server STAGE COMMAND...: sets server to the pg_config that the command prints.  Returns
 # false if the stage cannot run or has nothing to run.
@@ -362,19 +373,34 @@ other_server()
 	return 1
 }
 
-# run_inner STAGE PG_CONFIG INNER-STAGES: a nested run in a copy of the tree, because objects
-# compiled for one server do not fit another.  The objects are kept for the next run.
-run_inner()
+# copy_tree STAGE: prints the stage's own copy of the tree.  Objects compiled for one server do not
+# fit another, and are kept there for the next run.
+copy_tree()
 {
-	local stage=$1 server=$2 inner=${INNER:-$3} tree part status ok not_ok not_run
-	local -x LEDGER_DATABASES=${LEDGER_DATABASES:-1}
+	local tree
 
-	tree=$(run_dir "$stage")/tree
+	tree=$(run_dir "$1")/tree
 	mkdir -p "$tree/build"
 	find "$tree" ! -type d ! -name '*.[od]' -delete
 	tar -C "$ROOT" -cf - --exclude='*.[od]' --exclude=build \
 		Makefile stream.control README.md docs monitoring tools sql expected src test |
 		tar -C "$tree" -xf - --no-same-owner
+	echo "$tree"
+}
+
+# build_inner STAGE PG_CONFIG: compiles what run_inner will need.
+build_inner()
+{
+	PATH=$PATH:${2%/*} make -C "$(copy_tree "$1")" -s -j"$(nproc)" all PG_CONFIG="$2"
+}
+
+# run_inner STAGE PG_CONFIG INNER-STAGES: a nested run in the stage's tree.
+run_inner()
+{
+	local stage=$1 server=$2 inner=${INNER:-$3} tree part status ok not_ok not_run
+	local -x LEDGER_DATABASES=${LEDGER_DATABASES:-1}
+
+	tree=$(copy_tree "$stage")
 	for part in node clients prometheus; do
 		[ ! -d "$BUILD/$part" ] || cp -r "$BUILD/$part" "$tree/build"
 	done
@@ -389,25 +415,35 @@ run_inner()
 	count "$stage" "${ok:-0}" "${not_ok:-0}" "$status" "$LOG/$stage.log"
 }
 
-stage_assert()
+# Prints the pg_config of a private copy of the server with assertions.
+assert_server()
 {
-	local -x TAP=${TAP:-${CI:+$ASSERT_TAP}} FAILOVERS=${FAILOVERS:-2}
-	local server copy
+	local server
 
-	other_server assert "$ROOT/test/assert-server.sh" || return 0
+	server=$("$ROOT/test/assert-server.sh") || return
 	server=${server%/bin/pg_config}
 	if ! cmp -s "$server/made-by" "$BUILD/assert/server/made-by"; then
 		wipe_dir assert
 		cp -r "$server" "$(run_dir assert)/server"
 	fi
-	copy=$(run_dir assert)/server
-	LEDGER_SECONDS=${LEDGER_SECONDS:-20} \
-		run_inner assert "$copy/bin/pg_config" "regress isolation tap ledger"
+	echo "$(run_dir assert)/server/bin/pg_config"
 }
+
+stage_assert()
+{
+	local -x TAP=${TAP:-${CI:+$ASSERT_TAP}} FAILOVERS=${FAILOVERS:-2}
+	local server
+
+	other_server assert assert_server || return 0
+	LEDGER_SECONDS=${LEDGER_SECONDS:-20} run_inner assert "$server" "regress isolation tap ledger"
+}
+
+# Optimizing would take longer than the tests of this stage gain from it.
+PG18_COPT='-O0 -g0'
 
 stage_pg18()
 {
-	local -x FAILOVERS=${FAILOVERS:-2}
+	local -x FAILOVERS=${FAILOVERS:-2} COPT=$PG18_COPT
 	local server
 
 	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
@@ -415,6 +451,20 @@ stage_pg18()
 	UPGRADE_FROM=${BINDIR%/bin} LEDGER_SECONDS=${LEDGER_SECONDS:-20} \
 		TAP=${TAP:-decoding_slots follow follow_refusals standby_checkpoints standby_cursors} \
 		run_inner pg18 "$server" "regress isolation tap"
+}
+
+# build_ahead STAGE: builds what a later stage needs, on cores that the earlier ones leave idle.
+# The stage repeats what fails here, and reports it.
+build_ahead()
+{
+	local server
+
+	renice -n 19 -p $BASHPID
+	case $1 in
+		releases) "$ROOT/test/releases/build.sh" ;;
+		assert) server=$(assert_server) && build_inner assert "$server" ;;
+		pg18) server=$("$ROOT/test/conda-server.sh" 18) && COPT=$PG18_COPT build_inner pg18 "$server" ;;
+	esac
 }
 
 # internal_errors NAME SERVER-LOG...: no statement may end in XX000 (guarantee
@@ -449,14 +499,20 @@ started=$SECONDS
 build_and_install
 
 stages=${*:-$ALL_STAGES ${CI:+${CI_STAGES:-$SERVER_STAGES}}}
+declare -A builders
 for stage in $stages; do
 	[[ " $ALL_STAGES $SERVER_STAGES " == *" $stage "* ]] ||
 		die "no such stage: $stage (there are: $ALL_STAGES $SERVER_STAGES)"
-	# The stages from here on leave a core idle at times.  Stage assert waits for this build.
-	if [ "$stage" = regress ] && [[ " $stages " == *" assert "* ]]; then
-		nice "$ROOT/test/assert-server.sh" &>/dev/null &
+	# With TESTS, a stage may have nothing to run.
+	[[ -z ${TESTS:-} && $stage != "${stages%% *}" && -z ${builders[$stage]:-} ]] || continue
+	if [[ $stage =~ ^(releases|assert|pg18)$ ]]; then
+		build_ahead "$stage" &>"$LOG/$stage-ahead.log" </dev/null &
+		builders[$stage]=$!
 	fi
+done
+for stage in $stages; do
 	echo "--- $stage (after $SECONDS s)"
+	[ -z "${builders[$stage]:-}" ] || wait "${builders[$stage]}"
 	"stage_$stage"
 done
 

@@ -6,7 +6,7 @@
 #	test/setup.sh console	only Node.js and npm
 #	test/setup.sh font		only the font of the console's screenshot
 #	test/setup.sh lint		and the linters
-#	test/setup.sh test		and what the tests need
+#	test/setup.sh test		and what the tests need; --compile builds the extension meanwhile
 #	test/setup.sh bench		and what the benchmark compares with
 #	test/setup.sh patroni	and Patroni and etcd
 #	test/setup.sh package	and what builds Debian's package
@@ -162,13 +162,23 @@ if [ ${#wanted[@]} -gt 0 ]; then
 	fi
 	echo "# installing: ${wanted[*]}"
 	mkdir -p build
+	# A machine of CI is thrown away, so its files need no fsync.
 	if ! { $sudo apt-get update &&
 		$sudo env DEBIAN_FRONTEND=noninteractive \
-			apt-get install -y --no-install-recommends "${wanted[@]}"; } >build/setup.log 2>&1 </dev/null
+			apt-get install -y --no-install-recommends ${CI:+-o Dpkg::Options::=--force-unsafe-io} \
+			"${wanted[@]}"; } >build/setup.log 2>&1 </dev/null
 	then
 		tail -n 30 build/setup.log >&2
 		exit 1
 	fi
+fi
+
+# The steps below leave a core idle.  test/run.sh repeats what fails here, and reports it.
+if [ "${2:-}" = --compile ]; then
+	mkdir -p build
+	(server=$(test/own-server.sh) && nice make -s -j"$(nproc)" all PG_CONFIG="$server") \
+		&>build/compile.log </dev/null &
+	trap wait EXIT
 fi
 
 # They are in no Debian package, and are kept under build, outside git.
