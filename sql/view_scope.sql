@@ -55,5 +55,14 @@ SELECT xrename('scope2', 'scope4');
 SELECT stream, grp, dead, (SELECT count(*) FROM xjobs(stream, grp, 'dead'))
 FROM queues WHERE stream IN ('scope1', 'scope3', 'scope4', '7') ORDER BY 1, 2;
 
+-- The delayed entries of one stream are not scanned for the others.
+BEGIN;
+SELECT count(xadd('scope1', fields('n', n), delay => '1 day')) FROM generate_series(1, 5000) n;
+ANALYZE stream.delay;
+SELECT pg_stat_get_xact_tuples_returned('stream.delay'::regclass) AS scanned \gset
+SELECT delayed FROM queues WHERE stream = 'scope3' AND grp = 'g';
+SELECT pg_stat_get_xact_tuples_returned('stream.delay'::regclass) - :scanned;
+ROLLBACK;
+
 SELECT count(xdrop(s)) FROM unnest('{scope1,scope3,scope4,7,scope-dead}'::text[]) s;
 DROP ROLE scope_reader;

@@ -148,6 +148,8 @@ CREATE TABLE stream.delay (
 CREATE INDEX delay_due ON stream.delay (due, id);
 CREATE UNIQUE INDEX delay_dedup ON stream.delay (dedup_key, stream_id) WHERE dedup_key IS NOT NULL;
 CREATE INDEX delay_stream ON stream.delay (stream_id);
+-- If one stream has most rows, stream.queues must still count those of the others by the index.
+ALTER TABLE stream.delay ALTER COLUMN stream_id SET (n_distinct = 200);
 COMMENT ON TABLE stream.delay IS
     'entries that are not due yet; not to be written by hand: see stream.delayed';
 SELECT pg_catalog.pg_extension_config_dump('stream.delay', '');

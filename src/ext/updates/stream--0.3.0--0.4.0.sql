@@ -444,3 +444,6 @@ BEGIN
     WHERE classoid = 'pg_catalog.pg_class'::regclass::oid
         AND objoid IN ('stream.journal_dump'::regclass::oid, 'stream.redis_keys'::regclass::oid);
 END $$;
+
+-- If one stream has most rows, stream.queues must still count those of the others by the index.
+ALTER TABLE stream.delay ALTER COLUMN stream_id SET (n_distinct = 200);
