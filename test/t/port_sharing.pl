@@ -131,6 +131,10 @@ subtest 'a command of a pipeline answers as it would alone' => sub {
 	is(join('|', pipeline('XDEL q 3', 'XSETID q 9', 'XSETID q 4')), ':1|+OK|+OK', 'XSETID');
 	pipeline('XGROUP CREATE r g 0 MKSTREAM', 'XADD r 1 a b');
 	is(join('|', pipeline('XTRIM r MAXLEN 0', 'XDELEX r ACKED IDS 1 1')), ':1|:2', 'XDELEX ACKED');
+	pipeline('XGROUP CREATE u g 0 MKSTREAM', 'XADD u 1 a b', 'XADD u 3 a b');
+	my @acked =
+	  ('XREADGROUP GROUP g c STREAMS u >', 'XTRIM u MAXLEN 1', 'XDELEX u ACKED IDS 2 1 2');
+	like((pipeline('MULTI', @acked, 'EXEC'))[-1], qr/ :1 :2 :-1$/, 'and inside MULTI');
 	pipeline('XGROUP CREATE n g 0 MKSTREAM', 'XADD n 1 a b', 'XADD n 2 a b');
 	$sql->(q{SELECT xgroup_set('n', 'g', max_deliveries => 1, dead_letter => 'n-dead')});
 	my $read = 'XREADGROUP GROUP g c COUNT 1 STREAMS n >';
@@ -304,7 +308,9 @@ subtest 'a reply follows its commit' => sub {
 	@careful = map { RedisPort->login($port, 'careful') } 1 .. 20;
 	$client->call('PING');
 	my $reloaded = $sql->('SELECT now() FROM pg_reload_conf()');
-	wait_for { $client->call('PING') && activity("usename = 'app' AND backend_start > '$reloaded'") }
+	wait_for {
+		$client->call('PING') && activity("usename = 'app' AND backend_start > '$reloaded'")
+	}
 	'the reload';
 	together(\@careful, sub { "XADD careful$_[0] * a b" });
 	wait_for { activity(q{wait_event = 'SyncRep' AND application_name = 'redis shared'}) > 0 }
