@@ -22,6 +22,14 @@ api_ack(GroupRef group, const StreamIds *ids)
 	return strm_group_ack(&gt, a.ids, a.n, false, NULL);
 }
 
+bool
+api_ack_finds_group(GroupRef group)
+{
+	GroupTarget gt;
+
+	return find_group(strm_use("xack()", true), group, PRIV_UPDATE, true, &gt);
+}
+
 int64
 api_ack_owned(GroupRef group, NameArg consumer, const StreamIds *ids)
 {

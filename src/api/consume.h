@@ -69,6 +69,7 @@ extern bool api_wait_group(GroupRef group, const Blocking *blocking);
 
 /* XACK: how many were pending; 0 if the stream or group is missing. */
 extern int64 api_ack(GroupRef group, const StreamIds *ids);
+extern bool api_ack_finds_group(GroupRef group);
 
 /* Acknowledge entries, or restart their visibility timeout, if the consumer owns them. */
 extern int64 api_ack_owned(GroupRef group, NameArg consumer, const StreamIds *ids);

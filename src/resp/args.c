@@ -120,7 +120,7 @@ call_bound(const RespCall *call, int i, bool is_end)
 }
 
 StreamIds *
-call_ids(const RespCall *call, int first, int count)
+call_try_ids(const RespCall *call, int first, int count)
 {
 	Size		size = offsetof(StreamIds, ids) + count * sizeof(StreamId);
 	StreamIds  *ids = palloc(size);
@@ -128,7 +128,20 @@ call_ids(const RespCall *call, int first, int count)
 	SET_VARSIZE(ids, size);
 	ids->count = count;
 	for (int i = 0; i < count; i++)
-		ids->ids[i] = call_id(call, first + i);
+	{
+		if (!call_try_id(call, first + i, &ids->ids[i]))
+			return NULL;
+	}
+	return ids;
+}
+
+StreamIds *
+call_ids(const RespCall *call, int first, int count)
+{
+	StreamIds  *ids = call_try_ids(call, first, count);
+
+	if (ids == NULL)
+		fail_id();
 	return ids;
 }
 

@@ -14,7 +14,13 @@
 void
 cmd_xack(RespCall *call)
 {
-	reply_int(call, api_ack(call_group(call, 1), call_ids(call, 3, call->argc - 3)));
+	GroupRef	group = call_group(call, 1);
+	StreamIds  *ids = call_try_ids(call, 3, call->argc - 3);
+
+	/* Redis looks for the group before it parses the ids. */
+	if (ids == NULL && api_ack_finds_group(group))
+		fail_id();
+	reply_int(call, ids != NULL ? api_ack(group, ids) : 0);
 }
 
 void

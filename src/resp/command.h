@@ -117,6 +117,7 @@ extern int64 call_int_min(const RespCall *call, int i, int64 min, const char *me
 extern bool call_try_id(const RespCall *call, int i, StreamId *id);
 extern StreamId call_id(const RespCall *call, int i);
 extern StreamId call_bound(const RespCall *call, int i, bool is_end);	/* of a range */
+extern StreamIds *call_try_ids(const RespCall *call, int first, int count); /* NULL: invalid */
 extern StreamIds *call_ids(const RespCall *call, int first, int count);
 extern bool call_refs(const RespCall *call, int i, Refs *refs);
 
