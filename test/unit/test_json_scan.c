@@ -9,20 +9,20 @@
 static void
 check_string(size_t len, size_t at, int c, int filler)
 {
-	char	   *text = malloc(len + 2);
-	JsonSpan	json = {text, len + 2};
+	char	   *quoted = malloc(len + 2);
+	JsonSpan	json = {quoted, len + 2};
 	JsonSpan	value;
 	bool		valid = c >= ' ' && c != '\\';
 
-	memset(text, filler, len + 2);
-	text[0] = text[len + 1] = '"';
-	text[1 + at] = (char) c;
+	memset(quoted, filler, len + 2);
+	quoted[0] = quoted[len + 1] = '"';
+	quoted[1 + at] = (char) c;
 	if (CHECK_EQ(json_read_value(&json, &value, 0), valid) && valid)
 		CHECK_EQ(value.len, (c == '"' ? at : len) + 2);
 
-	json = (JsonSpan) {text, len + 1};
+	json = (JsonSpan) {quoted, len + 1};
 	CHECK_EQ(json_read_value(&json, &value, 0), c == '"');
-	free(text);
+	free(quoted);
 }
 
 int
