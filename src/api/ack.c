@@ -26,8 +26,10 @@ bool
 api_ack_finds_group(GroupRef group)
 {
 	GroupTarget gt;
+	GroupView	view;
 
-	return find_group(strm_use("xack()", true), group, PRIV_UPDATE, true, &gt);
+	return find_group(strm_use("xack()", true), group, PRIV_UPDATE, false, &gt) &&
+		strm_group_view(&gt, &view);
 }
 
 int64
