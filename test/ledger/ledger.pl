@@ -12,7 +12,7 @@
 #	LEDGER_SECONDS=n	total duration of the load before the last round
 #	LEDGER_DATABASES=n	1 to 3; one alone covers the features in a third of the time
 #	FAILOVERS=n			promotions in the last round
-#	LEDGER_FEATURES="a b"	only these files of features/; the last round needs standby
+#	LEDGER_FEATURES="a b"	only these files of features/; include groups, monitoring and standby
 #	SEED=n				seeds the choices of every session, though not their interleaving
 #
 # schema.sql explains how to add a feature.
