@@ -327,26 +327,10 @@ is_due_to_batch(const RespCall *call, const ErrorData *error)
 		(kind != API_CANCELED && is_command(call, cmd_xsetid));
 }
 
-static void
-run_statement(void *call)
+static bool
+ends_segment(const RespCall *call, const ErrorData *error)
 {
-	statement_begin();
-	call_run(call);
-	statement_end();
-}
-
-static void
-run_guarded(RespCall *call)
-{
-	int			position = reply_position(call);
-	ErrorData  *error = api_try(run_statement, call);
-
-	if (error == NULL)
-		return;
-	if (is_due_to_batch(call, error) || api_error_kind(error) == API_CANCELED)
-		ReThrowError(error);
-	call->session->output.len = position;
-	reply_caught(call, error);
+	return is_due_to_batch(call, error) || api_error_kind(error) == API_CANCELED;
 }
 
 static void
@@ -367,9 +351,9 @@ run_call(Batch *batch, RespCall *call)
 	else
 		api_set_patience(PATIENCE_NONE);
 	if (has_delivered || batch->guarding)
-		run_guarded(call);
+		call_run_guarded(call, ends_segment);
 	else
-		run_statement(call);
+		call_run_statement(call);
 }
 
 /* Returns false if the unit is not answered. */
@@ -498,8 +482,7 @@ answer_error(Batch *batch, const ErrorData *error)
 		advance(batch);
 	}
 	else if (unit->has_begun && unit->is_block && batch->kind == BATCH_PIPELINE &&
-			 !batch->guarding && !is_due_to_batch(unit->calls, error) &&
-			 api_error_kind(error) != API_CANCELED)
+			 !batch->guarding && !ends_segment(unit->calls, error))
 		batch->guarding = true;
 	else
 		leave_client(batch);

@@ -86,6 +86,13 @@ extern void call_report(const RespCall *call);
 /* Run a valid command, in a transaction unless it is CMD_LOCAL. */
 extern void call_run(RespCall *call);
 
+/* Run it as one of several statements of a transaction. */
+extern void call_run_statement(RespCall *call);
+
+/* The same in a subtransaction.  An error becomes the command's reply, unless it escapes. */
+extern void call_run_guarded(RespCall *call,
+							 bool (*escapes) (const RespCall *call, const ErrorData *error));
+
 /* --- args.c: these raise Redis' errors --- */
 
 static inline bool

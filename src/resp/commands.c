@@ -8,8 +8,10 @@
 #include "miscadmin.h"
 #include "utils/backend_status.h"
 
+#include "api/errors.h"
 #include "api/expiry.h"
 #include "resp/reply.h"
+#include "resp/transaction.h"
 
 #define UNKNOWN_SHOWN_MAX	128
 #define ACTIVITY_KEY_MAX	128
@@ -289,6 +291,34 @@ call_run(RespCall *call)
 		command->run != cmd_info && command->run != cmd_exec)
 		fail("NOPERM this user has no access to the selected database");
 	command->run(call);
+}
+
+void
+call_run_statement(RespCall *call)
+{
+	statement_begin();
+	call_run(call);
+	statement_end();
+}
+
+static void
+run_in_subtransaction(void *call)
+{
+	call_run_statement(call);
+}
+
+void
+call_run_guarded(RespCall *call, bool (*escapes) (const RespCall *call, const ErrorData *error))
+{
+	int			position = reply_position(call);
+	ErrorData  *error = api_try(run_in_subtransaction, call);
+
+	if (error == NULL)
+		return;
+	if (escapes(call, error))
+		ReThrowError(error);
+	call->session->output.len = position;
+	reply_caught(call, error);
 }
 
 /* --- COMMAND and HELP --- */

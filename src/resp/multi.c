@@ -80,35 +80,18 @@ cmd_unwatch(RespCall *call)
 	reply_status(call, "OK");
 }
 
-static void
-run_statement(void *call)
-{
-	statement_begin();
-	call_run(call);
-	statement_end();
-}
-
-/* Pass on an error that concerns the whole transaction. */
-static void
-rethrow_unless_local(ErrorData *error)
+static bool
+ends_transaction(const RespCall *call, const ErrorData *error)
 {
 	ApiError	kind = api_error_kind(error);
 
-	if (kind == API_TRANSIENT || kind == API_CANCELED)
-		ReThrowError(error);
+	return kind == API_TRANSIENT || kind == API_CANCELED;
 }
 
 static void
 run_guarded(RespCall *call)
 {
-	int			position = reply_position(call);
-	ErrorData  *error = api_try(run_statement, call);
-
-	if (error == NULL)
-		return;
-	rethrow_unless_local(error);
-	call->session->output.len = position;
-	reply_caught(call, error);
+	call_run_guarded(call, ends_transaction);
 }
 
 static void
@@ -137,15 +120,9 @@ run_queue(RespSession *session, void (*run) (RespCall *call))
 }
 
 static void
-run_plain(RespCall *call)
-{
-	run_statement(call);
-}
-
-static void
 run_unguarded(void *session)
 {
-	run_queue(session, run_plain);
+	run_queue(session, call_run_statement);
 }
 
 /* In a transaction of its own, since two that each replace several streams could deadlock. */
@@ -187,7 +164,8 @@ cmd_exec(RespCall *call)
 
 		if (error == NULL)
 			return;
-		rethrow_unless_local(error);
+		if (ends_transaction(call, error))
+			ReThrowError(error);
 		session->output.len = position;
 	}
 	run_queue(session, run_guarded);
