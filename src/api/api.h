@@ -81,6 +81,7 @@ typedef struct Blocking
 	 * after commit, may return early, and abandons the read by raising an error.
 	 */
 	void		(*sleep) (long timeout, uint32 wait_event);
+	void		(*check) (void);	/* may abandon the read before each look; may be NULL */
 	bool		probe;			/* do not wait for entries; timeout still bounds lock waits */
 } Blocking;
 

@@ -110,7 +110,10 @@ deadline_of(const Blocking *blocking)
 	return GetCurrentTimestamp() + blocking->timeout * 1000;
 }
 
-/* Enlisting precedes the snapshot of the look, so no commit falls between the look and sleep. */
+/*
+ * Enlisting precedes the snapshot of the look, so no commit falls between the look and sleep.  The
+ * check follows it, so the look sees no entry that was committed after the client left.
+ */
 bool
 wait_loop(const WaitSteps *steps, void *arg, const Blocking *blocking)
 {
@@ -123,7 +126,10 @@ wait_loop(const WaitSteps *steps, void *arg, const Blocking *blocking)
 		PushActiveSnapshot(blocking->commit ? GetTransactionSnapshot() : GetLatestSnapshot());
 		steps->enlist(arg);
 		PopActiveSnapshot();
+		TEST_POINT("wait-enlisted");
 		PushActiveSnapshot(GetLatestSnapshot());
+		if (blocking->check != NULL)
+			blocking->check();
 		done = steps->look(arg);
 		PopActiveSnapshot();
 		if (done)

@@ -145,7 +145,7 @@ arg_block(FunctionCallInfo fcinfo, int n, Blocking *blocking)
 {
 	int64		ms = arg_duration(fcinfo, n, "block");
 
-	*blocking = (Blocking) {.timeout = ms == 0 ? -1 : ms, .sleep = client_sleep};
+	*blocking = client_blocking(ms == 0 ? -1 : ms, NULL);
 	return ms < 0 ? NULL : blocking;
 }
 

@@ -101,7 +101,7 @@ Datum
 stream_xwait(PG_FUNCTION_ARGS)
 {
 	KeyArg		key = arg_key(fcinfo, 0);
-	Blocking	blocking = {arg_duration(fcinfo, 2, "timeout"), SPI_commit, client_sleep};
+	Blocking	blocking = client_blocking(arg_duration(fcinfo, 2, "timeout"), SPI_commit);
 	StreamId	after;
 	bool		ready;
 	TupleDesc	desc;

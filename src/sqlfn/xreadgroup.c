@@ -243,7 +243,7 @@ Datum
 stream_xwaitgroup(PG_FUNCTION_ARGS)
 {
 	GroupRef	group = arg_group(fcinfo);
-	Blocking	blocking = {arg_duration(fcinfo, 2, "timeout"), SPI_commit, client_sleep};
+	Blocking	blocking = client_blocking(arg_duration(fcinfo, 2, "timeout"), SPI_commit);
 	bool		ready;
 	TupleDesc	desc;
 	Datum		values[1];

@@ -8,7 +8,7 @@
  * "error:" before its name it raises an error instead, where that is allowed.
  *
  * Points: xact-numbered, xact-journaled, xact-committed, xact-merged,
- * store-before-merge-apply, group-taken; of folds: fold-nodes, fold-rows,
+ * store-before-merge-apply, group-taken, wait-enlisted; of folds: fold-nodes, fold-rows,
  * fold-copied, fold-written, fold-committed (no error), round-changed,
  * round-covered, journal-emptying, journal-truncated, journal-emptied, outbox-truncated;
  * of a load: load-half, load-prepared;

@@ -39,13 +39,12 @@ client_sleep(long timeout, uint32 wait_event)
 {
 	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout > 0 ? WL_TIMEOUT : 0);
 
+	if (timeout == 0)
+		return;
 	timeout = Min(timeout, INT_MAX);
-	if (timeout != 0 && can_watch())
-		(void) WaitLatchOrSocket(MyLatch, events | WL_SOCKET_CLOSED, MyProcPort->sock, timeout,
-								 wait_event);
-	else if (timeout != 0)
+	if (!can_watch())
 		(void) WaitLatch(MyLatch, events, timeout, wait_event);
-
-	/* A latch that is set hides the socket's event, so ask after every wake-up. */
-	client_check();
+	else if ((WaitLatchOrSocket(MyLatch, events | WL_SOCKET_CLOSED, MyProcPort->sock, timeout,
+								wait_event) & WL_SOCKET_CLOSED) != 0)
+		client_check();
 }

@@ -14,6 +14,7 @@ import argparse
 import collections
 import random
 import select
+import socket
 import sys
 import threading
 import time
@@ -150,6 +151,9 @@ class Session(threading.Thread):
                     activity.execute("SELECT FROM activity WHERE pid = %s AND state = 'waiting'",
                                      [worker.get_backend_pid()])
                     waiting = activity.rowcount > 0
+            # Closing is not enough while a child of another thread has a copy of the descriptor.
+            with socket.fromfd(worker.fileno(), socket.AF_UNIX, socket.SOCK_STREAM) as copy:
+                copy.shutdown(socket.SHUT_RDWR)
         except psycopg2.Error as error:
             if not (self.options.kills and (worker.closed or error.pgcode == TERMINATED)):
                 raise

@@ -114,6 +114,23 @@ for my $call (@group_calls)
 	wait_for_exit();
 }
 
+# The backend is awake and about to read when its client leaves and the entry arrives.
+for my $call (grep { !/xwaitgroup/ } @group_calls)
+{
+	reset_stream();
+	my $holder = connect_raw();
+
+	send_message($holder, 'Q', "SET application_name = holder; SELECT pg_advisory_lock(0)\0");
+	read_replies($holder);
+	my ($socket) = start_waiting("SET stream.test_point = 'pause:wait-enlisted'; $call", 'Lock');
+
+	close $socket;
+	sql($add);
+	close $holder;
+	wait_for_exit();
+	is(sql($next), '1-0|0', "a read takes no entry that is added after its client left: $call");
+}
+
 # A read also waits for a transaction that has the stream to itself.
 reset_stream();
 sql($add);
