@@ -14,17 +14,23 @@ api_set_patience(Patience patience)
 	strm_set_patience(patience);
 }
 
-/* Does the stream have delete_acked?  A hint: it needs no privilege and ignores snapshots. */
+/*
+ * The next two tell what only the commit of this transaction will bring about.  They are hints:
+ * they need no privilege, and ignore snapshots and the transaction's renames.
+ */
+
+/* May delete_acked delete entries of the stream? */
 extern bool api_deletes_acked(KeyArg key);
 
-typedef struct GroupTraits
+typedef struct GroupOutlook
 {
-	bool		has_policy;
-	bool		holds_back;		/* entries wait for the acknowledgement of others */
-} GroupTraits;
+	bool		unblocks;		/* an order key or a slot of max_active may become free */
+	bool		drained;		/* even so, a read without `claim` would find nothing */
+	bool		reads_change;	/* reads may act otherwise on account of an xnack, */
+	bool		claims_change;	/* and so may claims */
+} GroupOutlook;
 
-/* A hint in the same way.  A missing group has none of them. */
-extern GroupTraits api_group_traits(GroupRef group);
+extern GroupOutlook api_group_outlook(GroupRef group);
 
 /* Is there ample shared memory to commit this many bytes? */
 extern bool api_has_room(uint64 bytes);

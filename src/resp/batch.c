@@ -41,7 +41,7 @@ typedef struct Position
 	int			bytes;
 	bool		acknowledged;	/* an entry may have been acknowledged or deleted */
 	bool		delivered;
-	bool		released;		/* by XNACK, in a group with a policy */
+	bool		released;		/* by XNACK */
 	bool		installed;		/* a whole stream, whose commit may run out of memory */
 	bool		renamed;		/* or installed, so that hints by name can be wrong */
 } Position;
@@ -101,6 +101,43 @@ installs(const RespCall *call)
 	return is_command(call, cmd_copy) || is_command(call, cmd_restore);
 }
 
+static bool
+renames(const RespCall *call)
+{
+	return is_command(call, cmd_rename) || is_command(call, cmd_renamenx) || installs(call);
+}
+
+/* This may also find a name that is spelled like the option. */
+static bool
+may_have_option(const RespCall *call, const char *keyword)
+{
+	for (int i = 1; i < call->argc; i++)
+	{
+		if (call_is(call, i, keyword))
+			return true;
+	}
+	return false;
+}
+
+/* Does the command ignore entries that no group needs?  For a deletion, they are still there. */
+static bool
+ignores_finished_entries(const RespCall *call)
+{
+	static RespHandler * const handlers[] = {
+		cmd_xadd, cmd_xack, cmd_xackdel, cmd_xdel, cmd_del, cmd_xautoclaim, cmd_xpending,
+		cmd_xinfo_consumers, cmd_xgroup_createconsumer, cmd_exists, cmd_type, cmd_expire,
+		cmd_expireat, cmd_expiretime, cmd_ttl, cmd_persist
+	};
+
+	for (size_t i = 0; i < lengthof(handlers); i++)
+	{
+		if (is_command(call, handlers[i]))
+			return true;
+	}
+	return (is_command(call, cmd_xclaim) || is_command(call, cmd_xnack)) &&
+		!may_have_option(call, "FORCE");
+}
+
 /* Does the reply depend on whether delete_acked has acted yet, which it does at the commit? */
 static bool
 sees_delete_acked(const Position *at, const RespCall *call)
@@ -109,8 +146,7 @@ sees_delete_acked(const Position *at, const RespCall *call)
 
 	if (is_command(call, cmd_xread))
 		keys = read_outline(call);
-	if (keys.first_key == 0 || is_command(call, cmd_xadd) || is_command(call, cmd_xack) ||
-		is_command(call, cmd_xackdel) || is_command(call, cmd_xdel) || is_command(call, cmd_del))
+	if (keys.first_key == 0 || ignores_finished_entries(call))
 		return false;
 	for (int i = 0; i < keys.nkeys; i++)
 	{
@@ -120,20 +156,51 @@ sees_delete_acked(const Position *at, const RespCall *call)
 	return false;
 }
 
-/* Is it a group read for which the commit of earlier acknowledgements may release entries? */
+static GroupOutlook
+outlook_of(const Position *at, const RespCall *call, int key, int group)
+{
+	if (at->renamed)
+		return (GroupOutlook) {.unblocks = true, .reads_change = true, .claims_change = true};
+	return api_group_outlook((GroupRef) {name_at(call, key), name_at(call, group)});
+}
+
+/*
+ * Is it a group read for which the commit of earlier acknowledgements may release entries?  A block
+ * is judged before it runs, so there a drained group could still get some.
+ */
 static bool
-awaits_acknowledgements(const Position *at, const RespCall *call)
+awaits_acknowledgements(const Batch *batch, const RespCall *call)
 {
 	ReadOutline read;
 
-	if (!at->acknowledged || !is_command(call, cmd_xreadgroup))
+	if (!batch->at.acknowledged || !is_command(call, cmd_xreadgroup))
 		return false;
 	read = read_outline(call);
 	for (int i = 0; i < read.nkeys; i++)
 	{
-		GroupRef	group = {name_at(call, read.first_key + i), name_at(call, read.group)};
+		GroupOutlook outlook = outlook_of(&batch->at, call, read.first_key + i, read.group);
 
-		if (at->renamed || api_group_traits(group).holds_back)
+		if (outlook.unblocks &&
+			(!outlook.drained || batch->unit.is_block || may_have_option(call, "CLAIM")))
+			return true;
+	}
+	return false;
+}
+
+/* Is it a delivery that depends on what a group's policy does when an earlier XNACK commits? */
+static bool
+awaits_releases(const Position *at, const RespCall *call)
+{
+	ReadOutline read;
+
+	if (is_command(call, cmd_xclaim) || is_command(call, cmd_xautoclaim))
+		return outlook_of(at, call, 1, 2).claims_change;
+	if (!is_command(call, cmd_xreadgroup))
+		return false;
+	read = read_outline(call);
+	for (int i = 0; i < read.nkeys; i++)
+	{
+		if (outlook_of(at, call, read.first_key + i, read.group).reads_change)
 			return true;
 	}
 	return false;
@@ -142,12 +209,9 @@ awaits_acknowledgements(const Position *at, const RespCall *call)
 static bool
 may_follow(const Position *at, const RespCall *call)
 {
-	bool		delivers = has_flag(call, CMD_DELIVERS);
-
-	/* A group's policy applies to a released entry only once the release has committed. */
-	if (at->released && delivers && !is_command(call, cmd_xnack))
+	if (at->released && awaits_releases(at, call))
 		return false;
-	if ((at->installed && delivers) || (at->delivered && installs(call)))
+	if ((at->installed && has_flag(call, CMD_DELIVERS)) || (at->delivered && installs(call)))
 		return false;
 	return (!at->acknowledged && !at->delivered) || !sees_delete_acked(at, call);
 }
@@ -157,15 +221,9 @@ note_effects(Position *at, const RespCall *call)
 {
 	at->acknowledged |= has_flag(call, CMD_RELEASES);
 	at->delivered |= has_flag(call, CMD_DELIVERS);
+	at->released |= is_command(call, cmd_xnack);
 	at->installed |= installs(call);
-	at->renamed |= is_command(call, cmd_rename) || is_command(call, cmd_renamenx) ||
-		installs(call);
-	if (is_command(call, cmd_xnack))
-	{
-		GroupRef	group = {name_at(call, 1), name_at(call, 2)};
-
-		at->released |= at->renamed || api_group_traits(group).has_policy;
-	}
+	at->renamed |= renames(call);
 }
 
 static bool
@@ -230,7 +288,7 @@ static bool
 may_join_block(const Batch *batch, const RespCall *call)
 {
 	if (has_flag(call, CMD_DELIVERS) &&
-		(batch->kind != BATCH_PIPELINE || awaits_acknowledgements(&batch->at, call)))
+		(batch->kind != BATCH_PIPELINE || awaits_acknowledgements(batch, call)))
 		return false;
 	if (batch->unit.delivery > 0 && has_flag(call, CMD_WRITE) && !is_command(call, cmd_xreadgroup))
 		return false;
@@ -262,6 +320,7 @@ read_block(Batch *batch)
 			return false;
 		if (unit->delivery == 0 && has_flag(call, CMD_DELIVERS))
 			unit->delivery = unit->count + 1;
+		batch->at.renamed |= renames(call);
 		call->in_exec = true;
 	}
 	return false;
@@ -314,7 +373,7 @@ is_answered(const Batch *batch, const RespCall *call)
 	if (call->outcome == RESP_BLOCKED)
 		return false;
 	return batch->unit.is_block || !is_command(call, cmd_xreadgroup) ||
-		(reply[0] != '_' && reply[1] != '-') || !awaits_acknowledgements(&batch->at, call);
+		(reply[0] != '_' && reply[1] != '-') || !awaits_acknowledgements(batch, call);
 }
 
 /* Might the command succeed in a transaction of its own?  XSETID is restricted after changes. */

@@ -40,6 +40,17 @@ deletes_acked(const Pend *p, const GroupOp *op)
 		(p->ss->stream.limits.flags & LIMITS_DELETE_ACKED) != 0;
 }
 
+bool
+pend_deletes_acked(const Pend *p)
+{
+	for (int i = 0; i < p->ngops; i++)
+	{
+		if (deletes_acked(p, &p->gops[i]))
+			return true;
+	}
+	return false;
+}
+
 static bool
 is_removal_only(const Pend *p)
 {

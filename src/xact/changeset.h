@@ -21,6 +21,9 @@ has_set(const Pend *p)
 	return !pend_is_empty(p) && (p->heir != NULL || !is_name_only(p));
 }
 
+/* May applying the transaction's operations delete entries, by delete_acked? */
+extern bool pend_deletes_acked(const Pend *p);
+
 /* Build p->changeset and reserve the memory for merging it.  53200. */
 extern void build_set(Pend *p, EngHandle tx_record);
 

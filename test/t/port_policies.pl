@@ -1,0 +1,138 @@
+# Pipelines on streams and groups whose settings act at the commit.  They share a transaction unless
+# that would show, so each is compared with the same commands sent one by one.
+use strict;
+use warnings FATAL => 'all';
+
+use RedisPort;
+use StreamTest;
+use Test::More;
+
+my ($node, $port) = port_node('policies',
+	conf => "search_path = 'public, stream'\nautovacuum = off\nstream.max_workers = 0");
+my $session = $node->background_psql('postgres');
+my $client = RedisPort->login($port);
+my $prefix = 0;
+
+# Without checkpoints, each commit that changes a stream leaves rows in the journal.
+sub commits
+{
+	return $session->query_safe('SELECT count(DISTINCT xmin::text)
+		FROM (SELECT xmin FROM journal_0 UNION ALL SELECT xmin FROM journal_1) rows');
+}
+
+sub pipeline
+{
+	my @commands = @_;
+
+	$client->write_bytes(join('', map { "$_\r\n" } @commands));
+	return map { $client->reply } @commands;
+}
+
+# The streams @a and @b have entries 1-0 and so on, and a group g that has delivered the first ones.
+# Entries that are `keys` apart have the same field k.  Returns the commits and all that was seen.
+sub run
+{
+	my ($case, $send) = @_;
+	my %case = (entries => 200, held => 100, keys => 1000, jobs => 100, %$case);
+	my $own = ++$prefix . ':';
+
+	for my $stream ("${own}a", "${own}b")
+	{
+		my $options = ($case{group} // '{}') =~ s/@/$own/gr;
+		my $deletes = $case{delete_acked} ? 'true' : 'false';
+
+		$session->query_safe(qq{
+			SET ROLE app;
+			SELECT xgroup_declare('$stream', 'g', '$options');
+			SELECT xcfgset('$stream', delete_acked => $deletes);
+			SELECT count(xadd('$stream', fields('k', (n % $case{keys})::text), n || '-0'))
+			FROM generate_series(1, $case{entries}) n;
+			RESET ROLE});
+		pipeline("XREADGROUP GROUP g c COUNT $case{held} STREAMS $stream >");
+	}
+	my @commands = map { my $n = $_; map { s/\bID\b/$n-0/gr } @{ $case{job} } } 1 .. $case{jobs};
+	my $before = commits();
+	my @replies = $send->(map { s/@/$own/gr } @{ $case{first} // [] }, @commands);
+	my $commits = commits() - $before;
+
+	push @replies, $session->query_safe(qq{
+		SELECT string_agg(concat_ws(' ', stream, id, consumer, deliveries), ',' ORDER BY stream, id)
+		FROM pending WHERE stream LIKE '$own%';
+		SELECT xlen('${own}a'), xlen('${own}b'), xlen('${own}dead')});
+	return ($commits, [ map { s/(?:\$\d+\r\n)?\b$own(?=[a-z])/@/gr } @replies ]);
+}
+
+sub check
+{
+	my ($name, %case) = @_;
+	my ($commits, $pipelined) = run(\%case, \&pipeline);
+	my (undef, $alone) = run(\%case, sub { map { pipeline($_) } @_ });
+
+	is_deeply($pipelined, $alone, "$name: same outcome");
+	is(join('', grep { /^-/m } @$pipelined), '', "$name: no error");
+	is($commits, $case{commits}, "$name: commits") if defined $case{commits};
+	return;
+}
+
+my $ACK = 'XACK @a g ID';
+my $NACK = 'XNACK @a g FAIL IDS 1 ID';
+my $READ = 'XREADGROUP GROUP g c COUNT 1 STREAMS @a >';
+my $READ_B = 'XREADGROUP GROUP g c COUNT 1 STREAMS @b >';
+my $ORDERED = '{"order_key": "k", "retry": "1h"}';
+my $RETRIED = '{"backoff": ["1h"], "max_deliveries": 5, "dead_letter": "@dead", "retry": "1h"}';
+
+# --- reads after acknowledgements that may free an order key or a slot ---
+
+# Of 100 keys some would share a bucket and wait, so these entries have none.
+my %keyless = (group => $ORDERED =~ s/"k"/"absent"/r, job => [ $ACK, $READ ]);
+check('order_key, drained', %keyless, entries => 100, commits => 1);
+check('order_key, draining', %keyless, entries => 150, commits => 2);
+check('max_active, drained',
+	group => '{"max_active": 100}', entries => 100, job => [ $ACK, $READ ], commits => 1);
+check('max_active, another stream',
+	group => '{"max_active": 100}', job => [ $ACK, $READ_B ], commits => 1);
+
+my %one_key = (group => $ORDERED, keys => 1, entries => 1, held => 1, jobs => 1);
+check('an entry waits for its key', %one_key, entries => 4, jobs => 3, job => [ $ACK, $READ ]);
+check('an entry waits for a slot',
+	%one_key, group => '{"max_active": 1}', entries => 4, jobs => 3, job => [ $ACK, $READ ]);
+check('a new entry waits', %one_key, job => [ $ACK, 'XADD @a 2-0 k 0', $READ ]);
+check('a new entry waits in MULTI',
+	%one_key, job => [ $ACK, 'MULTI', 'XADD @a 2-0 k 0', $READ, 'EXEC' ]);
+check('an entry waits in a stream that MULTI renames',
+	%one_key, entries => 2, job => [ $ACK, 'MULTI', 'RENAME @a @b', $READ_B, 'EXEC' ]);
+
+# --- delete_acked ---
+
+my %deleting = (delete_acked => 1, commits => 1);
+check('pending entries', %deleting,
+	job => [ 'XPENDING @a g', 'XCLAIM @a g d 0 ID', $NACK, 'XAUTOCLAIM @a g c 0 0 COUNT 1', $ACK ]);
+check('the key', %deleting, job => [ $ACK, 'EXPIRE @a 100000', 'EXISTS @a', 'TYPE @a' ]);
+check('the length of another stream', %deleting, job => [ $ACK, 'XLEN @b' ]);
+check('the length after a read', %deleting, job => [ $READ, 'XLEN @a' ]);
+check("a deleted entry, $_", delete_acked => 1, jobs => 3, job => [ $ACK, $_ ])
+  for 'XLEN @a', 'XRANGE @a ID ID', 'XCLAIM @a g d 0 ID FORCE', "$NACK FORCE";
+check('NOACK', delete_acked => 1, jobs => 3, job => [ $READ =~ s/COUNT/NOACK COUNT/r, 'XLEN @a' ]);
+
+# --- deliveries after XNACK ---
+
+check('backoff', group => $RETRIED, job => [ $NACK, $READ ], commits => 1);
+check('backoff and claims',
+	group => $RETRIED, job => [ $NACK, 'XAUTOCLAIM @a g d 0 ID COUNT 2' ], commits => 1);
+check('no backoff', group => '{"max_deliveries": 5}', job => [ $NACK, $READ ], commits => 1);
+check('a release in another stream', group => $ORDERED, job => [ $NACK, $READ_B ], commits => 1);
+check('the last attempt',
+	group => $RETRIED, jobs => 3, job => [ 'XNACK @a g FATAL IDS 1 ID', $READ, 'XLEN @dead' ]);
+check('the last attempt in a stream that MULTI renames',
+	group => $RETRIED, jobs => 1,
+	job => [ 'XNACK @a g FATAL IDS 1 ID', 'MULTI', 'RENAME @a @b', $READ_B, 'EXEC' ]);
+check('a release frees a key', %one_key, entries => 2, job => [ $NACK =~ s/FAIL/FATAL/r, $READ ]);
+check("a release frees a slot, $_", %one_key, group => '{"max_active": 1}', job => [ $NACK, $_ ])
+  for $READ, 'XCLAIM @a g d 0 ID';
+check('releases trip the circuit breaker',
+	group => $RETRIED, entries => 1100, held => 1000, jobs => 4, job => [ $NACK, $READ ],
+	first => [ 'XNACK @a g FAIL IDS 996 ' . join(' ', 5 .. 1000) ]);
+
+is($session->query_safe('SELECT count(*) FROM xcheck()'), 0, 'nothing is corrupt');
+$session->quit;
+done_testing();
