@@ -56,4 +56,10 @@ extern void stream_find_first(const Arena *a, Stream *s);
 /* Free a node; its entries are counted by the caller. */
 extern void stream_drop_node(Arena *a, Stream *s, const NodePos *pos);
 
+/* Node maintenance in stream.c, which deletions share with appends. */
+extern void stream_move_node(Arena *a, Stream *s, NodePos *pos, EngHandle h);
+extern void stream_shrink_node(Arena *a, Stream *s, NodePos *pos);
+extern void stream_compact_node(Stream *s, const NodePos *pos);
+extern bool stream_is_last_node(const Arena *a, const Stream *s, StreamId master);
+
 #endif							/* STREAM_STREAM_INT_H */

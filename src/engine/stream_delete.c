@@ -1,0 +1,336 @@
+/*
+ * stream_delete.c
+ *	  Deleting entries from a stream, and trimming it.
+ *
+ * A node that is more than half dead is compacted in place, and merged with the next node if both
+ * are small.  The last node is left alone until it is closed, because appends still go there.  The
+ * first is not merged while acknowledgements drain it.
+ *
+ * stream.h describes the locking.
+ */
+#include "stream_int.h"
+#include "group.h"
+
+#include <assert.h>
+
+/* Does the shelf end between the two, now or if the fold under way fails? */
+static bool
+shelf_ends_between(const Shelf *f, const NodePos *pos, const NodePos *next)
+{
+	return (sid_cmp(pos->master, f->saved) <= 0 && sid_cmp(next->master, f->saved) > 0) ||
+		(sid_cmp(pos->master, f->saving) <= 0 && sid_cmp(next->master, f->saving) > 0);
+}
+
+/* Join a small node with the one above it, if that is small and not the last. */
+static bool
+join_with_next(Arena *a, Stream *s, NodePos *pos, const NodePos *next)
+{
+	StreamNode *n = pos->n;
+	size_t		more;
+	size_t		need;
+
+	if (n->live >= s->node_max_entries / 2 ||
+		shelf_ends_between(&s->shelf, pos, next) ||
+		stream_is_last_node(a, s, next->master) ||
+		!node_same_names(n->lp, next->n->lp))
+		return false;
+	more = node_copy_size(n->lp, pos->master, next->n->lp, next->master);
+	if (!stream_node_fits(s, lp_bytes(n->lp), n->live, more, next->n->live))
+		return false;
+	need = sizeof(StreamNode) + lp_bytes(n->lp) + more;
+	if (need > arena_room(a, pos->h))
+	{
+		EngHandle	h = arena_alloc(a, need, ARENA_NORMAL);
+
+		if (h == 0)
+			return false;
+		stream_move_node(a, s, pos, h);
+		n = pos->n;
+	}
+	node_copy(n->lp, pos->master, n->lp + lp_bytes(n->lp) - 1, next->n->lp, next->master);
+	s->bytes += more;
+	n->live += next->n->live;
+	n->last = node_last(n->lp, pos->master);
+	stream_drop_node(a, s, next);
+	return true;
+}
+
+/* Entries of the node have died, but not all. */
+static void
+collect(Arena *a, Stream *s, NodePos *pos)
+{
+	NodePos		next;
+
+	if (pos->n->dead <= pos->n->live || !node_seek(a, s, RAX_GT, pos->master, &next))
+		return;
+	stream_compact_node(s, pos);
+	join_with_next(a, s, pos, &next);
+	stream_shrink_node(a, s, pos);
+}
+
+void
+stream_find_first(const Arena *a, Stream *s)
+{
+	if (s->shelf.away_live > 0)
+	{
+		if (sid_cmp(s->first_id, s->shelf.trimmed) < 0)
+			s->first_id = s->shelf.trimmed;
+	}
+	else if (!stream_first_from(a, s, s->first_id, &s->first_id))
+		s->first_id = STREAMID_MIN;
+}
+
+EngStatus
+stream_del_register(Arena *a, Stream *s, StreamId id, int flags, ArenaUse use)
+{
+	const Shelf *f = &s->shelf;
+	Mark		m;
+
+	if (flags & STREAM_DEL_RECORDS ||
+		(shelf_is_away(f, id) ? shelf_mark_around(a, f, id, &m) : !stream_exists(a, s, id)))
+		return ENG_OK;
+	return shelf_register(a, &s->shelf, id, use);
+}
+
+/* Is it registered, and so there? */
+static bool
+delete_away(Arena *a, Stream *s, StreamId id, int flags)
+{
+	if (flags & STREAM_DEL_RECORDS || !shelf_is_away(&s->shelf, id) ||
+		!shelf_registered(a, &s->shelf, id))
+		return false;
+	shelf_deleted(a, &s->shelf, id);
+	return true;
+}
+
+/* Accounts for n entries deleted from the node, which may move or be freed. */
+static void
+count_deleted(Arena *a, Stream *s, NodePos *pos, uint32_t n)
+{
+	pos->n->live -= n;
+	pos->n->dead += n;
+	s->length -= n;
+	if (pos->n->live == 0)
+		stream_drop_node(a, s, pos);
+	else
+		collect(a, s, pos);
+}
+
+/* Corrects first_id after deletions, of which `lowest` had the lowest id. */
+static void
+update_first(const Arena *a, Stream *s, StreamId lowest)
+{
+	if (sid_cmp(lowest, s->first_id) == 0 ||
+		(s->shelf.away_live == 0 && sid_cmp(s->first_id, s->shelf.away) <= 0))
+		stream_find_first(a, s);
+}
+
+/* Mark it in its node. */
+static bool
+delete_in_node(Arena *a, Stream *s, StreamId id, int flags)
+{
+	NodePos		pos;
+
+	if (flags & STREAM_DEL_RECORDS || !node_seek(a, s, RAX_LE, id, &pos) ||
+		sid_cmp(pos.n->last, id) < 0 || !node_delete(pos.n->lp, pos.master, id))
+		return false;
+	shelf_deleted(a, &s->shelf, id);
+	count_deleted(a, s, &pos, 1);
+	return true;
+}
+
+/* Deletes an entry without telling the groups.  Returns whether it existed. */
+static bool
+delete_entry(Arena *a, Stream *s, StreamId id, int flags)
+{
+	bool		there = delete_in_node(a, s, id, flags) || delete_away(a, s, id, flags);
+
+	if (there && !(flags & STREAM_DEL_TRIM) && sid_cmp(id, s->max_deleted_id) > 0)
+		s->max_deleted_id = id;
+	if (there)
+		update_first(a, s, id);
+	return there;
+}
+
+uint32_t
+stream_del_batch(Arena *a, Stream *s, const StreamDel *dels, uint32_t n)
+{
+	StreamDel	existed[STREAM_DEL_BATCH];
+	uint32_t	nexisted = 0;
+
+	assert(n <= STREAM_DEL_BATCH);
+	for (uint32_t i = 0; i < n; i++)
+	{
+		assert(i == 0 || sid_cmp(dels[i - 1].id, dels[i].id) <= 0);
+		if (delete_entry(a, s, dels[i].id, (int) dels[i].flags))
+			existed[nexisted++] = dels[i];
+	}
+	groups_deleted(a, s, dels, n, nexisted > 0 ? existed : NULL, nexisted);
+	return nexisted;
+}
+
+uint32_t
+stream_dels_below(const StreamDel *dels, uint32_t n, StreamId id)
+{
+	uint32_t	lo = 0;
+
+	while (lo < n)
+	{
+		uint32_t	mid = lo + (n - lo) / 2;
+
+		if (sid_cmp(dels[mid].id, id) < 0)
+			lo = mid + 1;
+		else
+			n = mid;
+	}
+	return lo;
+}
+
+/* An open transaction may have registered the same deletion. */
+static bool
+register_once(Arena *a, Shelf *f, StreamId id)
+{
+	return shelf_registered(a, f, id) || shelf_register(a, f, id, ARENA_CHARGED) == ENG_OK;
+}
+
+/*
+ * Deletes the leading ids that are the stream's oldest entries and lie in one node, and returns
+ * their number.  A queue does this all the time, so it avoids the work of a deletion elsewhere:
+ *
+ * - No entry is left below them, so the trim id replaces their tombstones.  The next checkpoint
+ *   would do the same.  It stays within the checkpointed ids, where none can be reserved.
+ * - The rest of the node is about to go too, so it is neither joined nor moved to a smaller block.
+ */
+static uint32_t
+delete_oldest(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
+{
+	Shelf	   *f = &s->shelf;
+	StreamId	upto = shelf_upto(f);
+	bool		saved = sid_cmp(ids[0], upto) <= 0;
+	NodePos		pos;
+	NodeIter	it;
+	NodeEntry	e;
+	uint32_t	done = 0;
+
+	if (f->away_live > 0 || sid_cmp(ids[0], s->first_id) != 0 ||
+		!node_seek(a, s, RAX_FIRST, STREAMID_MIN, &pos))
+		return 0;
+	node_iter(&it, pos.n->lp, pos.master, false, false);
+	node_skip_below(&it, ids[0]);
+	/* A registration is left to the general path, which turns it into a tombstone. */
+	while (node_next(&it, &e) && done < n && sid_cmp(e.id, ids[done]) == 0 &&
+		   !(saved && shelf_registered(a, f, e.id)))
+	{
+		node_delete_entry(pos.n->lp, &e);
+		done++;
+	}
+	if (done == 0)
+		return 0;
+	pos.n->live -= done;
+	pos.n->dead += done;
+	s->length -= done;
+	if (pos.n->live == 0)
+	{
+		stream_drop_node(a, s, &pos);
+		stream_find_first(a, s);
+	}
+	else
+	{
+		s->first_id = e.id;
+		if (pos.n->dead > pos.n->live && s->nodes.nkeys > 1)
+			stream_compact_node(s, &pos);
+	}
+	if (saved)
+	{
+		StreamId	bound = sid_cmp(ids[done - 1], upto) < 0 ? ids[done - 1] : upto;
+
+		(void) sid_next(&bound);
+		shelf_trim(a, f, bound);
+	}
+	return done;
+}
+
+/* Deletes the leading ids that are live in one node, and returns their number. */
+static uint32_t
+delete_from_node(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
+{
+	NodePos		pos;
+	NodeIter	it;
+	NodeEntry	e;
+	uint32_t	done = 0;
+
+	if (!node_seek(a, s, RAX_LE, ids[0], &pos))
+		return 0;
+	node_iter(&it, pos.n->lp, pos.master, false, false);
+	node_skip_below(&it, ids[0]);
+	while (done < n && node_next(&it, &e))
+	{
+		int			cmp = sid_cmp(e.id, ids[done]);
+
+		if (cmp < 0)
+			continue;
+		if (cmp > 0 || shelf_delete(a, &s->shelf, e.id, ARENA_CHARGED) == ENG_NOMEM)
+			break;
+		node_delete_entry(pos.n->lp, &e);
+		done++;
+	}
+	if (done > 0)
+	{
+		count_deleted(a, s, &pos, done);
+		update_first(a, s, ids[0]);
+	}
+	return done;
+}
+
+EngStatus
+stream_del_unreferenced(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
+{
+	for (uint32_t i = 0; i < n;)
+	{
+		uint32_t	done = delete_oldest(a, s, ids + i, n - i);
+
+		if (done == 0)
+			done = delete_from_node(a, s, ids + i, n - i);
+		/* Evicted entries have no node. */
+		if (done == 0 && stream_remains(a, s, ids[i]))
+		{
+			if (!register_once(a, &s->shelf, ids[i]))
+				return ENG_NOMEM;
+			(void) delete_entry(a, s, ids[i], STREAM_DEL_TRIM);
+		}
+		i += done > 0 ? done : 1;
+	}
+	return ENG_OK;
+}
+
+uint64_t
+stream_trim(Arena *a, Stream *s, StreamId bound, uint64_t place, bool keep_records)
+{
+	uint64_t	removed = 0;
+	NodePos		pos;
+
+	groups_trimming(a, s, bound, keep_records);
+	shelf_trimmed(a, &s->shelf, bound, place);
+	while (node_seek(a, s, RAX_FIRST, STREAMID_MIN, &pos) && sid_cmp(pos.master, bound) < 0)
+	{
+		uint32_t	n = pos.n->live;
+
+		if (sid_cmp(pos.n->last, bound) >= 0)
+			n = node_delete_below(pos.n->lp, pos.master, bound);
+		removed += n;
+		pos.n->live -= n;
+		pos.n->dead += n;
+		if (pos.n->live > 0)
+		{
+			if (n > 0)
+				collect(a, s, &pos);
+			break;
+		}
+		stream_drop_node(a, s, &pos);
+	}
+	s->length -= removed;
+	if (sid_cmp(s->first_id, bound) < 0)
+		stream_find_first(a, s);
+	groups_trimmed(a, s, bound);
+	return removed;
+}
