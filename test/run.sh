@@ -512,7 +512,8 @@ for stage in $stages; do
 done
 for stage in $stages; do
 	echo "--- $stage (after $SECONDS s)"
-	[ -z "${builders[$stage]:-}" ] || wait "${builders[$stage]}"
+	# The shell forgets a finished job once its process ID has been reused.
+	[ -z "${builders[$stage]:-}" ] || wait "${builders[$stage]}" 2>/dev/null
 	"stage_$stage"
 done
 
