@@ -1,0 +1,66 @@
+# The erasure recipe of docs/retention.md, while a customer's entries move between its places.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('erasure',
+	conf => "search_path = 'public, stream'\nmax_prepared_transactions = 1\n");
+my ($erase) = recipe("Erasing a customer's data (GDPR)", 'sql');
+my $mark = unpack('H*', 'Elm Street');
+
+sub sql
+{
+	my ($statement) = @_;
+
+	return $node->safe_psql('postgres', $statement);
+}
+
+sub is_dumped
+{
+	my ($dump) = run_command([ 'pg_dump', $node->connstr('postgres') ]);
+
+	return $dump =~ /Elm Street|$mark/ ? 1 : 0;
+}
+
+# Runs the recipe, and commits the prepared transaction once the recipe waits for it.
+sub erases_across
+{
+	my ($what) = @_;
+
+	ok(is_dumped(), "$what: a dump has the address at first");
+	my $run = background($node, "SET application_name = eraser; SET lock_timeout = '1h'; $erase");
+
+	wait_for { sql(q{SELECT count(*) FROM pg_stat_activity
+		WHERE application_name = 'eraser' AND wait_event_type IN ('Extension', 'Lock')}) } 'a wait';
+	sql(q{COMMIT PREPARED 'move'});
+	is(($run->())[1], '', "$what: the recipe succeeds");
+	is( sql(q{SELECT fields->>'customer' FROM unnest('{orders,orders-dead}'::text[]) name,
+		xrange(name)}), 'Bob', "$what: only the other customer is left");
+	ok(!is_dumped(), "$what: no later dump has the address");
+	return;
+}
+
+my $ada = q{fields('customer', 'Ada', 'address', 'Elm Street')};
+
+sql(qq{
+	SELECT xcreate('orders-dead');
+	SELECT xgroup_declare('orders', 'g', '{"max_deliveries": 5, "dead_letter": "orders-dead"}');
+	SELECT xadd('orders', $ada, '1-0'), xadd('orders', fields('customer', 'Bob'), '2-0');
+	SELECT xreadgroup('orders', 'g', 'c', count => 1);
+	SELECT xnack('orders', 'g', 'FATAL', '1-0');
+	BEGIN; SELECT xreadgroup('orders', 'g', 'c'); PREPARE TRANSACTION 'move'});
+erases_across('a move to the dead-letter queue');
+
+# The same two steps as when the entry comes due.
+sql(qq{
+	SELECT xadd('orders', $ada, delay => '1 day');
+	BEGIN;
+	DELETE FROM delayed WHERE stream = 'orders';
+	SELECT xadd('orders', $ada);
+	PREPARE TRANSACTION 'move'});
+erases_across('a move out of the delayed entries');
+
+done_testing();
