@@ -81,7 +81,10 @@ stream.redis_address = '127.0.0.1'
 stream.redis_database = '$redis_databases'
 });
 
-	$new->safe_psql('postgres', q{CREATE ROLE redis_user LOGIN PASSWORD 'secret'});
+	$new->safe_psql('postgres', q{
+		CREATE ROLE redis_user LOGIN PASSWORD 'secret';
+		CREATE ROLE redis_impatient LOGIN PASSWORD 'secret' IN ROLE redis_user;
+		ALTER ROLE redis_impatient SET lock_timeout = '50ms'});
 	return $new;
 }
 

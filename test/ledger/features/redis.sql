@@ -5,6 +5,17 @@
 CALL subscribe('redis', 'relay');
 SELECT xgroup_create('redis.relayed', 'relay', mkstream => true);
 
+-- Many relays at once, whose blocks also deliver.  Now and then an open SQL transaction has locked
+-- their queue, and that of two producers.  The role redis_impatient then gets TRYAGAIN.
+CALL subscribe('blocks', 'relay');
+SELECT xgroup_create('blocks.relayed', 'relay', mkstream => true), xcreate('blocks.tickets');
+CREATE PROCEDURE lock_blocks(whole_stream boolean) LANGUAGE sql AS $$
+	SELECT xcfgset('blocks.tickets', maxlen => 1000000 + upto(1000000));
+	SELECT xcfgset('blocks', maxlen => 1000000 + upto(1000000)) WHERE whole_stream;
+	SELECT xgroup_set('blocks', 'relay', max_deliveries => 1000 + upto(1000)) WHERE NOT whole_stream;
+$$;
+CREATE VIEW covered.redis_blocks AS SELECT FROM outcome WHERE queue = 'blocks';
+
 -- Workers record a job and acknowledge it afterwards, so they must recognize a redelivery.
 CALL subscribe('redis', 'workers');
 CREATE TABLE redis_done (job bigint PRIMARY KEY);
@@ -18,11 +29,39 @@ $$;
 -- entries with unique tickets.  A kill may take a reply, but not an entry that has had one.
 SELECT xcreate('redis.crowd');
 CREATE TABLE redis_answered (id streamid, ticket text);
+CREATE TABLE redis_refused (ticket text);
+CREATE VIEW redis_added AS
+	SELECT id, fields->>'ticket' AS ticket
+	FROM unnest('{redis.crowd,blocks.tickets}'::text[]) key, xrange(key);
 CREATE VIEW covered.redis_crowd AS SELECT FROM redis_answered;
+CREATE VIEW covered.redis_tryagain AS SELECT FROM redis_refused;
 CREATE VIEW checks."an answered XADD has added its client's entry" AS
-	SELECT * FROM redis_answered EXCEPT SELECT id, fields->>'ticket' FROM xrange('redis.crowd');
+	TABLE redis_answered EXCEPT TABLE redis_added;
 CREATE VIEW checks."no XADD has run twice" AS
-	SELECT fields->>'ticket' FROM xrange('redis.crowd') GROUP BY 1 HAVING count(*) > 1;
+	SELECT ticket FROM redis_added GROUP BY 1 HAVING count(*) > 1;
+CREATE VIEW checks."an XADD that got TRYAGAIN has added nothing" AS
+	TABLE redis_refused INTERSECT SELECT ticket FROM redis_added;
+
+-- Reads from "$".  The ids are explicit, so their time does not tell which entries are new.
+SELECT xcreate('redis.tail');
+CREATE TABLE redis_tailed (added streamid, got streamid);
+CREATE VIEW covered.redis_tail AS SELECT FROM redis_tailed;
+CREATE VIEW checks."XREAD from $ gets the first entry after its arrival" AS
+	SELECT * FROM redis_tailed WHERE got <> added;
+
+-- SCAN in small pages.  Between them, streams come and go on both sides of the cursor.
+CREATE PROCEDURE create_or_drop(key text) LANGUAGE plpgsql AS $$
+BEGIN
+	IF NOT xdrop(key) THEN
+		PERFORM xcreate(key), xgrant(key, 'SELECT', 'redis_user');
+	END IF;
+END $$;
+SELECT format('CALL create_or_drop(%L)', 'scanned:' || n) FROM generate_series(1, 12) n \gexec
+CREATE TABLE redis_scan (lasting text[], returned text[], changes int);
+CREATE VIEW covered.redis_scan AS
+	SELECT FROM redis_scan WHERE changes > 1 AND cardinality(lasting) > 1;
+CREATE VIEW checks."SCAN returns every stream that exists throughout" AS
+	SELECT * FROM redis_scan WHERE NOT lasting <@ returned;
 
 -- Side keys.  The holder of a lock enters its name here, and removes it before the release.
 CREATE TABLE redis_lock AS SELECT NULL::text AS holder, 0 AS entered, 0 AS intruded;
@@ -49,15 +88,22 @@ CREATE VIEW checks."no member of a sorted set is lost" AS
 GRANT INSERT ON stream.streams TO redis_user;
 GRANT EXECUTE ON PROCEDURE stream.redis_serve TO redis_user;
 SELECT xgrant('redis', 'UPDATE', 'redis_user'), xgrant('redis.relayed', 'INSERT', 'redis_user');
-SELECT xgrant('redis.crowd', 'INSERT', 'redis_user');
+SELECT xgrant('blocks', 'UPDATE', 'redis_user'), xgrant('blocks.relayed', 'INSERT', 'redis_user');
+SELECT xgrant(key, 'INSERT', 'redis_user') FROM unnest('{redis.crowd,blocks.tickets}'::text[]) key;
+SELECT xgrant(key, 'SELECT', 'redis_user') FROM unnest('{redis,redis.tail}'::text[]) key;
 
 INSERT INTO client VALUES ('redis', 'consume', 2, 10), ('redis_crowd', 'produce', 1, 300),
-	('redis_side', 'produce', 2, 50);
+	('redis_side', 'produce', 2, 50), ('redis_blocks', 'consume', 1, 600),
+	('redis_reader', 'produce', 1, 700);
 INSERT INTO action VALUES
 	('producer', 2, $$CALL produce('redis', 20)$$),
-	('consumer', 1, $$CALL consume('redis', 'relay', 100, key => 'redis.relayed')$$);
+	('consumer', 1, $$CALL consume('redis', 'relay', 100, key => 'redis.relayed')$$),
+	('producer', 1, $$SELECT xadd('blocks', f) FROM new_jobs('blocks', batch('blocks', 30, 60)) f$$),
+	('consumer', 1, $$CALL consume('blocks', 'relay', 100, key => 'blocks.relayed')$$);
 INSERT INTO action (client, weight, statement, mode) VALUES
 	('redis', 2, 'relay', 'redis'), ('redis', 2, 'work', 'redis'), ('redis', 1, 'reclaim', 'redis'),
 	('redis_crowd', 1, 'crowd_add', 'redis'), ('redis_crowd', 1, 'crowd_work', 'redis'),
 	('redis_side', 3, 'hold_lock', 'redis'), ('redis_side', 1, 'schedule', 'redis'),
-	('redis_side', 3, 'pop', 'redis');
+	('redis_side', 3, 'pop', 'redis'),
+	('redis_blocks', 1, 'relay_together', 'redis'), ('redis_blocks', 1, 'relay_under_lock', 'redis'),
+	('redis_reader', 1, 'read_from_end', 'redis'), ('redis_reader', 1, 'scan', 'redis');

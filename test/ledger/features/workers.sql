@@ -1,8 +1,8 @@
 -- The worker libraries, which library_workers.py runs: Node, and Python with threads and asyncio.
 -- They compete for the jobs of the same groups.  Some jobs fail on their first attempt.
 
+-- This group has no backoff, so the libraries delay a failed job by a second themselves.
 CALL subscribe('library', 'transactional');
-SELECT xgroup_declare('library', 'transactional', '{"backoff": ["10ms"]}');
 
 -- A handler's effect is a row here.  A failover can lose that, unlike a real external effect.
 SELECT current_database() <> 'failover' AS external \gset
@@ -13,6 +13,16 @@ SELECT xgroup_declare('library', 'external', '{"retry": "2s", "backoff": ["10ms"
 
 CREATE TABLE library_done (grp text, job bigint, worker text, PRIMARY KEY (grp, job));
 
+-- A failure rolls the handler's writes back, so its message says who failed and when.  A job has
+-- that message only if the library's xnack has committed; after a kill it is rightly retried at once.
+CREATE TABLE library_retry (id streamid, worker text, waited interval);
+CREATE PROCEDURE note_retry(id streamid) LANGUAGE sql AS $$
+	INSERT INTO library_retry
+	SELECT $1, failure[1], clock_timestamp() - to_timestamp(failure[2]::float)
+	FROM xjob('library', $1), regexp_match(error, 'a planned failure in (\w+) at ([\d.]+)') failure
+	WHERE grp = 'transactional' AND failure IS NOT NULL
+$$;
+
 -- Only the external mode may repeat a job.
 CREATE PROCEDURE library_handle(grp text, worker text, id streamid, f streamfields, attempt int)
 LANGUAGE plpgsql AS $$
@@ -21,14 +31,22 @@ BEGIN
 	IF FOUND OR grp = 'transactional' THEN
 		PERFORM settle('library', grp, 'done', id, f);
 	END IF;
-	IF attempt = 1 AND (f->>'job')::bigint % 11 = 0 THEN
-		RAISE 'a planned failure';
+	IF attempt = 1 AND (f->>'job')::bigint % 5 = 0 THEN
+		RAISE 'a planned failure in % at %', worker, extract(epoch FROM clock_timestamp());
+	ELSIF attempt > 1 AND grp = 'transactional' THEN
+		CALL note_retry(id);
 	END IF;
 END $$;
 
 CREATE VIEW covered.library_workers AS
 	SELECT FROM library_done HAVING count(DISTINCT (grp, worker)) =
 		3 * (SELECT count(*) FROM subscription WHERE queue = 'library');
+CREATE VIEW covered.both_libraries_back_off AS
+	SELECT FROM library_retry HAVING count(DISTINCT worker = 'node') = 2;
+
+-- Groups keep time in whole milliseconds, on a clock of their own.
+CREATE VIEW checks.libraries_back_off_where_the_group_does_not AS
+	SELECT * FROM library_retry WHERE waited < '900 ms';
 
 INSERT INTO client VALUES ('library', 'consume', 1, 10);
 INSERT INTO action VALUES ('producer', 1,
