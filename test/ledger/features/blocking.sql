@@ -11,12 +11,44 @@ CREATE INDEX ON outcome (entry) WHERE grp = 'cursor';
 CREATE FUNCTION cursor_position() RETURNS streamid RETURN coalesce(
 	(SELECT entry FROM outcome WHERE grp = 'cursor' ORDER BY entry DESC LIMIT 1), '0-0');
 
--- The first beat must end a wait.  A stray signal can rescue a reader that missed it, so the
--- statement timeout is not enough.  Counting beats keeps a slow machine from failing this.
-CREATE PROCEDURE assert_woken() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE beat() LANGUAGE sql AS $$
+	SELECT xadd('tick', '{"a":1}'), xadd('pulse', p), xadd('beat', b)
+	FROM new_jobs('pulse', 1) p, new_jobs('beat', 1) b
+$$;
+
+-- Only the kernel can tell a process that sleeps from one that is waiting for a CPU.
+CREATE FUNCTION is_running(pid int) RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
-	ASSERT clock_timestamp() < statement_timestamp() + interval '1 s'
-		OR xcount('beat', statement_timestamp()) < 100, 'a reader slept through 100 commits';
+	RETURN pg_read_file(format('/proc/%s/stat', pid)) !~ '\) S ';
+EXCEPTION WHEN undefined_file OR internal_error THEN
+	RETURN NULL;	-- it has exited
+END $$;
+
+CREATE VIEW sleeping_read AS
+	SELECT concat_ws(' ', application_name, pid, query_start) AS name FROM pg_stat_activity
+	WHERE CASE WHEN datname = current_database() AND wait_event_type = 'Extension'
+		AND application_name ~ '(follower|watcher)/' THEN NOT is_running(pid) END;
+
+-- The first beat must end a wait.  A stray signal can rescue a reader that missed it, so the
+-- statement timeout is not enough.  But a consumer may take a beat from the group's reader, and a
+-- process that has been running ever since the first beat may be about to send the wake-up.
+CREATE PROCEDURE beat_until_woken() LANGUAGE plpgsql AS $$
+DECLARE
+	asleep text[] = array(TABLE sleeping_read);
+	running int[];
+	beats int = 0;
+BEGIN
+	LOOP
+		CALL beat();
+		COMMIT;
+		beats = beats + 1;
+		asleep = array(TABLE sleeping_read INTERSECT SELECT unnest(asleep));
+		EXIT WHEN asleep = '{}';
+		ASSERT beats < 50 OR running <> '{}', format('%s slept through %s commits', asleep, beats);
+		running = array(SELECT pid FROM pg_stat_activity
+			WHERE pid <> pg_backend_pid() AND (beats = 1 OR pid = ANY (running)) AND is_running(pid));
+		PERFORM pg_sleep(0.005);
+	END LOOP;
 END $$;
 
 CREATE PROCEDURE follow(wait_first boolean) LANGUAGE plpgsql AS $$
@@ -29,7 +61,6 @@ BEGIN
 	END IF;
 	PERFORM settle('beat', 'cursor', 'done', id, fields)
 	FROM xread('beat', cursor_position(), block => '0');
-	CALL assert_woken();
 END $$;
 
 CREATE PROCEDURE follow_group(wait_first boolean) LANGUAGE plpgsql AS $$
@@ -41,7 +72,6 @@ BEGIN
 	END IF;
 	PERFORM xack('pulse', 'g', settle('pulse', 'g', 'done', id, fields))
 	FROM xreadgroup('pulse', 'g', me(), block => '0');
-	CALL assert_woken();
 END $$;
 
 INSERT INTO client VALUES
@@ -49,13 +79,11 @@ INSERT INTO client VALUES
 	('watcher', 'wait', 1, 0), ('listener', 'wait', 1, 100);
 
 INSERT INTO action VALUES
-	('heart', 1, $$SELECT xadd('tick', '{"a":1}'), xadd('pulse', p), xadd('beat', b)
-		FROM new_jobs('pulse', 1) p, new_jobs('beat', 1) b$$, 'autocommit'),
+	('heart', 25, 'CALL beat()', 'autocommit'),
+	('heart', 1, 'CALL beat_until_woken()', 'autocommit'),
 	('follower', 1, 'CALL follow(random() < 0.5)', 'autocommit'),
 	('group follower', 1, 'CALL follow_group(random() < 0.5)', 'autocommit'),
-	('watcher', 1, $$DO $do$ BEGIN
-		PERFORM xread_many('{tick,absent}', '{$,$}', block => '0');
-		CALL assert_woken(); END $do$ $$, 'autocommit'),
+	('watcher', 1, $$SELECT FROM xread_many('{tick,absent}', '{$,$}', block => '0')$$, 'autocommit'),
 	('listener', 1, $$SELECT xlisten('beat'); LISTEN "stream.beat"$$, 'notified'),
 	('consumer', 1, $$CALL consume('pulse', 'g', 100)$$, 'transaction');
 
