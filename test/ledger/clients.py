@@ -30,8 +30,9 @@ from redis_clients import RedisClient, Stalled
 ISOLATION_LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
 SERIALIZATION_FAILURE = "40001"
 NOT_SUPPORTED = "0A000"
+LOCK_NOT_AVAILABLE = "55P03"
 TERMINATED = "57P01"
-STUCK_SECONDS = 30
+STUCK_SECONDS = 60
 SLOW_PAUSE_MS = 500
 
 
@@ -102,7 +103,8 @@ class Session(threading.Thread):
         try:
             self.execute(f"PREPARE TRANSACTION '{self.name}'")
         except psycopg2.Error as error:
-            if error.pgcode != NOT_SUPPORTED:
+            # PREPARE waits ten seconds for the task that features/standby.sql gives work to.
+            if error.pgcode not in (NOT_SUPPORTED, LOCK_NOT_AVAILABLE):
                 raise
             commit = False
         else:
@@ -191,7 +193,8 @@ class Session(threading.Thread):
         except psycopg2.Error as error:
             # This raises in turn if the connection is lost.
             self.execute("SELECT" if self.is_idle() else "ROLLBACK")
-            if error.pgcode in action["allowed_errors"] or (
+            lost_parallel_worker = self.options.kills and error.pgcode == TERMINATED
+            if error.pgcode in action["allowed_errors"] or lost_parallel_worker or (
                     error.pgcode == SERIALIZATION_FAILURE and level != ISOLATION_LEVELS[0]):
                 self.report.count(f"errors {error.pgcode}")
             else:

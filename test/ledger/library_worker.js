@@ -2,7 +2,7 @@
 const { Pool } = require('pg');
 const { work } = require(`${process.env.STREAM_CLIENTS}/node`);
 
-const pool = new Pool({ max: 1 });
+const pool = new Pool({ max: 1, connectionTimeoutMillis: 60_000 });
 const onError = (error) => console.log(JSON.stringify([error.code, error.message]));
 
 const workers = process.argv.slice(2).map((group) => {

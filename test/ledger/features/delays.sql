@@ -20,9 +20,11 @@ $$;
 
 INSERT INTO client VALUES ('scheduler', 'produce', 1, 250), ('rapid', 'consume', 1, 5);
 
+-- On a slow machine, the scheduler could outrun the background worker.
 INSERT INTO action VALUES
 	('scheduler', 1, $$SELECT count(xadd('delayed', f, delay => upto(500) * interval '1 ms'))
-		FROM new_jobs('delayed', batch('delayed', 1000, 5000)) f$$),
+		FROM new_jobs('delayed', (SELECT batch('delayed', 1000, 5000) * (entries < 5000)::int
+			FROM stream.overdue)) f$$),
 	('admin', 2, $$WITH d AS (
 			DELETE FROM stream.delayed WHERE stream = 'delayed' AND id = (SELECT some_delayed())
 			RETURNING id, fields)

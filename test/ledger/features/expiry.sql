@@ -16,8 +16,11 @@ CREATE PROCEDURE visit_expiring() LANGUAGE plpgsql AS $$
 DECLARE
 	e expiring;
 	key text;
+	-- Where the consumers have fallen behind, only the newest streams can still be saved.
+	direction int = CASE WHEN random() < 0.3 THEN -1 ELSE 1 END;
 BEGIN
-	SELECT * INTO e FROM expiring ORDER BY job LIMIT 1 FOR UPDATE SKIP LOCKED;
+	SELECT * INTO e FROM expiring ORDER BY saved DESC, job * direction LIMIT 1
+	FOR UPDATE SKIP LOCKED;
 	key = 'expiring:' || e.job;
 	IF NOT FOUND THEN
 		RETURN;

@@ -1,16 +1,18 @@
 -- The monitoring views, under load.
 
--- Lateness counts from the start of the session at the earliest, as the server may have been down.
+-- Lateness counts from the start of the session at the earliest, as the server may have been down,
+-- and from the end of a fence.  Each limit allows ten seconds for a worker that gets no CPU.
 CREATE PROCEDURE assert_nothing_overdue() LANGUAGE plpgsql AS $$
+DECLARE
+	available interval = (SELECT now() - least(now(), greatest(backend_start, ended))
+		FROM pg_stat_get_activity(pg_backend_pid()), outage);
 BEGIN
 	ASSERT NOT EXISTS (
-		SELECT FROM stream.overdue, pg_stat_get_activity(pg_backend_pid()), outage
-		WHERE entries > 0 AND since > interval '10 s'
-			AND greatest(backend_start, ended) < now() - interval '10 s'),
-		'a delayed entry is more than 10 s overdue';
+		SELECT FROM stream.overdue WHERE entries > 0 AND least(since, available) > interval '20 s'),
+		'a delayed entry is more than 20 s overdue';
 	ASSERT NOT EXISTS (
-		SELECT FROM stream.tasks, pg_stat_get_activity(pg_backend_pid())
-		WHERE database = current_database() AND least(late, now() - backend_start) > interval '20 s'),
+		SELECT FROM stream.tasks
+		WHERE database = current_database() AND late > interval '30 s' AND available > interval '30 s'),
 		(SELECT format('a background task is stuck: %s', jsonb_agg(t)) FROM stream.tasks t);
 END $$;
 

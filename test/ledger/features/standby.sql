@@ -39,7 +39,7 @@ BEGIN
 	FROM xread('log', pos, block => '50 ms');
 	PERFORM set_config('ledger.position', pos::text, false),
 		set_config('ledger.seen', seen::text, false);
-	PERFORM pg_advisory_lock_shared(1) WHERE seen > 0 AND pg_is_in_recovery();
+	PERFORM pg_advisory_lock_shared(hashtext('log'), 0) WHERE seen > 0 AND pg_is_in_recovery();
 END $$;
 
 INSERT INTO client VALUES ('logger', 'produce', 2, 40, false), ('dashboard', 'wait', 2, 30, true);
