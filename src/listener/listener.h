@@ -51,6 +51,7 @@ typedef struct Quota
 	int			limit;			/* configured; 0: none */
 	int			ceiling;		/* the number at which the server refused another connection */
 	int64_t		ceiling_until;
+	int64_t		reserved_until; /* a pool keeps one backend for rounds */
 
 	int			backends;		/* in any state */
 	int			blocked;		/* of those, the ones that sleep in a read or wait for a lock */
@@ -61,6 +62,7 @@ typedef struct Quota
 	int			claimed;		/* closing backends on which waiting clients count */
 	bool		hurried;
 	int64_t		promoted_at;	/* a client of this pool last went to the front of the queue */
+	int64_t		contended_at;	/* one was last seen waiting for a turn of its own */
 } Quota;
 
 typedef enum QuotaKind

@@ -15,6 +15,10 @@
 #define HURRY_MS		1000
 #define YIELD_MS		20		/* within which a backend usually ends its turn when asked */
 
+/* A round that has waited this long behind other clients gets a backend reserved for a while. */
+#define ROUND_WAIT_MS	100
+#define RESERVE_MS		3000
+
 /* A login costs as much as hundreds of turns, so a new backend in use is not closed for a while. */
 #define PROTECTED_MS	100
 #define UNUSED_MS		3
@@ -422,20 +426,25 @@ awaits_yield(const Client *client)
 
 /*
  * Clients that are likely to hold a backend leave one to the rest of their pool, who would
- * otherwise wait behind all of them.  They do take it if they cannot expect another.
+ * otherwise wait behind all of them.  They do take it if they cannot expect another.  While
+ * a backend is reserved for rounds, every other turn counts as likely to last.
  */
 static bool
 is_kept_from(const Backend *kept, const Client *client)
 {
+	bool		reserved = quota_of(QUOTA_POOL, kept->role, kept->database)->reserved_until > now;
 	Backend    *other;
 
-	if (!client_may_hold_backend(client))
+	if (reserved ? client->leads != NULL || client->request.purpose != PURPOSE_TURN
+		: !client_may_hold_backend(client))
 		return false;
 	for (other = TAILQ_FIRST(&backends); other != NULL; other = TAILQ_NEXT(other, link))
 	{
+		bool		may_last = reserved ? other->round == NULL : other->may_last;
+
 		if (other != kept && other->role == kept->role && other->database == kept->database &&
 			(other->phase == BACKEND_IDLE ||
-			 (other->phase == BACKEND_IN_TURN && !other->blocked && !other->may_last)))
+			 (other->phase == BACKEND_IN_TURN && !other->blocked && !may_last)))
 			return false;
 	}
 	return full_quota(&client->request) == QUOTA_KINDS ||
@@ -516,6 +525,33 @@ promote_starved(void)
 	TAILQ_CONCAT(&waiting, &promoted, link);
 }
 
+/*
+ * Any client in the queue may stall or block in the backend that it gets, and only rounds are known
+ * to be short.  Clients that are likely to hold a backend leave one anyway, so they do not count.
+ */
+static void
+reserve_for_rounds(void)
+{
+	static int64_t next_time;
+
+	if (next_time > now)
+		return;
+	next_time = now + ROUND_WAIT_MS;
+	for (Client *client = TAILQ_FIRST(&waiting); client != NULL; client = TAILQ_NEXT(client, link))
+	{
+		const Request *request = &client->request;
+		Quota	   *pool = quota_of(QUOTA_POOL, request->credential->role, client->state.database);
+
+		if (client->leads != NULL)
+		{
+			if (pool->contended_at == now && request->since + ROUND_WAIT_MS <= now)
+				pool->reserved_until = now + RESERVE_MS;
+		}
+		else if (request->purpose == PURPOSE_TURN && !client_may_hold_backend(client))
+			pool->contended_at = now;
+	}
+}
+
 void
 pool_schedule(void)
 {
@@ -525,6 +561,7 @@ pool_schedule(void)
 	pass++;
 	review_backends();
 	promote_starved();
+	reserve_for_rounds();
 	for (Client *client = TAILQ_FIRST(&waiting); client != NULL; client = next)
 	{
 		next = TAILQ_NEXT(client, link);

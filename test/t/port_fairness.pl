@@ -84,17 +84,30 @@ is($leaver->reply, '', 'and is not completed');
 
 # Each queues a command whenever it has a reply, and so never stalls.
 my @slow = map { RedisPort->login($port, 'slow') } 1 .. 40;
+my $neighbour = RedisPort->login($port, 'slow');
+my %had_backend;
+my $ping = sub {
+	my ($client) = @_;
+
+	$client->send('PING');
+	until ($client->readable(0.5))
+	{
+		for (grep { $_->readable } @slow)
+		{
+			$had_backend{$_} = 1;
+			$_->reply && $_->send(qw(XLEN large));
+		}
+	}
+	return $client->reply;
+};
 $_->send('MULTI') for @slow;
 wait_for { (grep { $_->readable } @slow) == 4 } 'all backends are inside MULTI';
-$other->send('PING');
-until ($other->readable(0.5))
-{
-	$_->reply && $_->send(qw(XLEN large)) for grep { $_->readable } @slow;
-}
-is($other->reply, $PONG, 'slow clients do not shut out another role');
+is($ping->($other), $PONG, 'slow clients do not shut out another role');
 logged(qr/closing Redis client \S+ it is too slow/, 'one of them is closed');
 cmp_ok(scalar(() = slurp_file($node->logfile) =~ /it is too slow/g), '<=', 4,
 	'the other role does not wait for those in the queue');
+is($ping->($neighbour) . $ping->($neighbour), $PONG x 2, 'short commands of their role are served');
+cmp_ok(scalar(keys %had_backend), '<', scalar(@slow) - 4, 'ahead of those in the queue');
 $_->disconnect for @slow;
 
 # --- other reasons in the log -------------------------------------------------
