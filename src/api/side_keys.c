@@ -14,6 +14,7 @@
 #include "miscadmin.h"
 #include "utils/builtins.h"
 
+#include "api/admin.h"
 #include "api/common.h"
 #include "api/expiry.h"
 #include "api/fetch.h"
@@ -193,36 +194,42 @@ api_side_reserve(const SideKeySet *set)
 		side_reserve(set->hashes[i]);
 }
 
-/* --- any type --- */
+/* --- any key --- */
 
-SideType
-api_side_type(KeyArg key)
+const char *
+api_key_type(KeyArg key)
 {
 	SideRow		head;
 
-	return find_key(key, SIDE_NONE, &head) ? (SideType) head.type : SIDE_NONE;
+	if (api_exists(key))
+		return "stream";
+	if (!find_key(key, SIDE_NONE, &head))
+		return NULL;
+	return head.type == SIDE_STRING ? "string" : head.type == SIDE_HASH ? "hash" : "zset";
 }
 
 bool
-api_side_delete(KeyArg key)
+api_key_delete(KeyArg key)
 {
+	bool		dropped = api_drop(key);
 	SideTable	table;
 	SideRow		head;
 
 	if (!open_existing_key(key, SIDE_NONE, &table, &head))
-		return false;
+		return dropped;
 	side_delete_key(&table);
 	side_close(&table);
 	return true;
 }
 
 int64
-api_side_expire_time(KeyArg key)
+api_key_expire_time(KeyArg key)
 {
+	int64		deadline = api_expire_time(key);
 	SideRow		head;
 
-	if (!find_key(key, SIDE_NONE, &head))
-		return TTL_NO_STREAM;
+	if (deadline != TTL_NO_STREAM || !find_key(key, SIDE_NONE, &head))
+		return deadline;
 	return head.expires == 0 ? TTL_NONE : head.expires;
 }
 
@@ -249,15 +256,24 @@ change_deadline(KeyArg key, int64 at, int conditions)
 }
 
 bool
-api_side_expire(KeyArg key, int64 at, int conditions)
+api_key_expire_at(KeyArg key, int64 at, int conditions)
 {
-	return change_deadline(key, Max(at, 1), conditions);
+	return api_expire_at(key, at, conditions) || change_deadline(key, Max(at, 1), conditions);
 }
 
 bool
-api_side_persist(KeyArg key)
+api_key_expire_in(KeyArg key, int64 ttl, int conditions)
 {
-	return change_deadline(key, 0, EXPIRE_XX);
+	int64		now = api_expiry_clock();
+	int64		at = now + Min(ttl, PG_INT64_MAX - now);
+
+	return api_expire_in(key, ttl, conditions) || change_deadline(key, Max(at, 1), conditions);
+}
+
+bool
+api_key_persist(KeyArg key)
+{
+	return api_persist(key) || change_deadline(key, 0, EXPIRE_XX);
 }
 
 /* Keys are locked in the order of their names, so two of these cannot deadlock. */

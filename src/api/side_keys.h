@@ -71,17 +71,18 @@ extern void api_side_announce(SideKeySet *set, KeyArg key);
 /* Wait for other transactions that have reserved any of the keys, so as not to deadlock on them. */
 extern void api_side_reserve(const SideKeySet *set);
 
-/* --- any type; the caller has found no stream of this name --- */
+/* --- any key: the stream of this name, or else the side key --- */
 
-extern SideType api_side_type(KeyArg key);
-extern bool api_side_delete(KeyArg key);
-extern int64 api_side_expire_time(KeyArg key);	/* as api_expire_time */
+extern const char *api_key_type(KeyArg key);	/* as Redis names it; NULL: there is none */
+extern bool api_key_delete(KeyArg key); /* also deletes a side key that the stream hides */
 
-/* As api_expire_at and api_persist; false if a stream has the name. */
-extern bool api_side_expire(KeyArg key, int64 at, int conditions);
-extern bool api_side_persist(KeyArg key);
+/* As api_expire_time, api_expire_at, api_expire_in and api_persist. */
+extern int64 api_key_expire_time(KeyArg key);
+extern bool api_key_expire_at(KeyArg key, int64 at, int conditions);
+extern bool api_key_expire_in(KeyArg key, int64 ttl, int conditions);
+extern bool api_key_persist(KeyArg key);
 
-/* Delete all keys of the role. */
+/* Delete all side keys of the role. */
 extern void api_side_flush(void);
 
 /*

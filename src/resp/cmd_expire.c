@@ -54,9 +54,8 @@ expire_from(RespCall *call, int64 base)
 		pg_add_s64_overflow(ms, base, &at))
 		fail("ERR invalid expire time in '%s' command", command_name(call->command));
 	key = call_key(call, 1);
-	reply_int(call, (base != 0 ? api_expire_in(key, ms, conditions)
-					 : api_expire_at(key, at, conditions)) ||
-			  api_side_expire(key, at, conditions));
+	reply_int(call, base != 0 ? api_key_expire_in(key, ms, conditions)
+			  : api_key_expire_at(key, at, conditions));
 }
 
 void
@@ -83,7 +82,7 @@ expire_is_deferred(const RespCall *call)
 void
 cmd_persist(RespCall *call)
 {
-	reply_int(call, api_persist(call_key(call, 1)) || api_side_persist(call_key(call, 1)));
+	reply_int(call, api_key_persist(call_key(call, 1)));
 }
 
 /* Rounded to the command's unit; -1 and -2 are kept. */
@@ -95,18 +94,10 @@ reply_time(RespCall *call, int64 ms)
 	reply_int(call, ms < 0 ? ms : ms / unit + (2 * (ms % unit) >= unit));
 }
 
-static int64
-deadline_of_key(const RespCall *call)
-{
-	int64		deadline = api_expire_time(call_key(call, 1));
-
-	return deadline != TTL_NO_STREAM ? deadline : api_side_expire_time(call_key(call, 1));
-}
-
 void
 cmd_ttl(RespCall *call)
 {
-	int64		deadline = deadline_of_key(call);
+	int64		deadline = api_key_expire_time(call_key(call, 1));
 	int64		now = api_expiry_clock();
 
 	reply_time(call, deadline < 0 ? deadline : Max(deadline - now, 0));
@@ -115,5 +106,5 @@ cmd_ttl(RespCall *call)
 void
 cmd_expiretime(RespCall *call)
 {
-	reply_time(call, deadline_of_key(call));
+	reply_time(call, api_key_expire_time(call_key(call, 1)));
 }

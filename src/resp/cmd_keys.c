@@ -29,10 +29,10 @@ names_stream(const RespCall *call, int i)
 	return call_can_exist(call, i) && api_exists(call_key(call, i));
 }
 
-static SideType
-side_type(const RespCall *call, int i)
+static const char *
+key_type(const RespCall *call, int i)
 {
-	return call_can_exist(call, i) ? api_side_type(call_key(call, i)) : SIDE_NONE;
+	return call_can_exist(call, i) ? api_key_type(call_key(call, i)) : NULL;
 }
 
 static void
@@ -47,15 +47,6 @@ commit_step(const RespCall *call, int drops)
 	}
 }
 
-/* A side key that the stream has hidden must not reappear. */
-static bool
-delete_key(KeyArg key)
-{
-	bool		dropped = api_drop(key);
-
-	return api_side_delete(key) || dropped;
-}
-
 void
 cmd_del(RespCall *call)
 {
@@ -63,7 +54,7 @@ cmd_del(RespCall *call)
 
 	for (int i = 1; i < call->argc; i++)
 	{
-		dropped += call_can_exist(call, i) && delete_key(call_key(call, i));
+		dropped += call_can_exist(call, i) && api_key_delete(call_key(call, i));
 		commit_step(call, i);
 	}
 	reply_int(call, dropped);
@@ -106,7 +97,7 @@ cmd_exists(RespCall *call)
 	for (int i = 1; i < call->argc; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
-		found += names_stream(call, i) || side_type(call, i) != SIDE_NONE;
+		found += key_type(call, i) != NULL;
 	}
 	reply_int(call, found);
 }
@@ -114,11 +105,9 @@ cmd_exists(RespCall *call)
 void
 cmd_type(RespCall *call)
 {
-	bool		is_stream = names_stream(call, 1);
-	SideType	type = is_stream ? SIDE_NONE : side_type(call, 1);
+	const char *type = key_type(call, 1);
 
-	reply_status(call, is_stream ? "stream" : type == SIDE_STRING ? "string"
-				 : type == SIDE_HASH ? "hash" : type == SIDE_ZSET ? "zset" : "none");
+	reply_status(call, type != NULL ? type : "none");
 }
 
 void
@@ -154,7 +143,7 @@ cmd_memory_usage(RespCall *call)
 void
 cmd_other_type(RespCall *call)
 {
-	if (names_stream(call, 1) || side_type(call, 1) != SIDE_NONE)
+	if (key_type(call, 1) != NULL)
 		fail_type();
 	if (call_is(call, 0, "SMEMBERS"))
 		reply_set(call, 0);
