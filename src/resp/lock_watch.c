@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 
 #include "miscadmin.h"
+#include "storage/ipc.h"
 #include "storage/proc.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
@@ -64,7 +65,8 @@ on_tick(void)
 {
 	static const TurnHeader report = {TURN_LOCK_WAIT, 0};
 
-	if ((MyProc->wait_event_info & WAIT_CLASS_MASK) != PG_WAIT_LOCK)
+	/* A FATAL error leaves the timer running, and the exit releases MyProc. */
+	if (proc_exit_inprogress || (MyProc->wait_event_info & WAIT_CLASS_MASK) != PG_WAIT_LOCK)
 		return;
 	if (!reported)
 		reported = send(channel_socket(), &report, sizeof(report), 0) == sizeof(report);
