@@ -110,6 +110,20 @@ sub create_database
 	return;
 }
 
+# Each attempt waits five seconds for the port's idle backends and the background workers to exit.
+sub drop_database
+{
+	my ($database) = @_;
+	my $sql = "DROP DATABASE $database";
+
+	for (1 .. 3)
+	{
+		return if eval { query('postgres', $sql); 1 };
+		die $@ if $@ !~ /being accessed by other users/;
+	}
+	return query('postgres', $sql);
+}
+
 # Polls until the code returns true, and returns false if it never does.
 sub eventually
 {
@@ -350,7 +364,7 @@ sub check_memory
 	  for @databases, 'restored';
 	memory_falls_to(1024 * 1024 + $streams * $EMPTY_STREAM_BYTES,
 		"$label: trimming returns the memory");
-	query('postgres', "DROP DATABASE $_") for @databases, 'restored';
+	drop_database($_) for @databases, 'restored';
 	memory_falls_to(1024 * 1024, "$label: dropping the databases returns the rest");
 	return;
 }
@@ -389,7 +403,7 @@ sub check_follower
 	$node = $follower->[0];
 	local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
 	drain_and_check(start_clients('--stages=consume', 'followed'), "$label, follower", 'followed');
-	query('postgres', 'DROP DATABASE followed');
+	drop_database('followed');
 	$node = $source->[0];
 	$counts{followers}++;
 	return;
