@@ -45,19 +45,39 @@ is_password_method(UserAuth method)
 }
 
 static void
+compute_stamp(const char *state, RoleStamp *stamp)
+{
+	pg_cryptohash_ctx *hash = pg_cryptohash_create(PG_SHA256);
+
+	if (pg_cryptohash_init(hash) < 0 ||
+		pg_cryptohash_update(hash, (const uint8 *) state, strlen(state)) < 0 ||
+		pg_cryptohash_final(hash, stamp->bytes, sizeof(stamp->bytes)) < 0)
+		elog(ERROR, "could not compute a digest: %s", pg_cryptohash_error(hash));
+	pg_cryptohash_free(hash);
+}
+
+/* Every round needs the stamp, and the digest costs as much as a command, so the last is kept. */
+static void
 stamp_role(HeapTuple role, RoleStamp *stamp)
 {
+	static char *last_state;
+	static RoleStamp last_stamp;
 	Oid			oid = ((Form_pg_authid) GETSTRUCT(role))->oid;
 	bool		isnull;
 	Datum		datum = SysCacheGetAttr(AUTHOID, role, Anum_pg_authid_rolpassword, &isnull);
 	char	   *state = psprintf("%u %s", oid, isnull ? "" : TextDatumGetCString(datum));
-	pg_cryptohash_ctx *hash = pg_cryptohash_create(PG_SHA256);
 
-	if (pg_cryptohash_init(hash) < 0 ||
-		pg_cryptohash_update(hash, (uint8 *) state, strlen(state)) < 0 ||
-		pg_cryptohash_final(hash, stamp->bytes, sizeof(stamp->bytes)) < 0)
-		elog(ERROR, "could not compute a digest: %s", pg_cryptohash_error(hash));
-	pg_cryptohash_free(hash);
+	if (last_state == NULL || strcmp(state, last_state) != 0)
+	{
+		char	   *outdated = last_state;
+
+		compute_stamp(state, stamp);
+		last_state = MemoryContextStrdup(TopMemoryContext, state);
+		last_stamp = *stamp;
+		if (outdated != NULL)
+			pfree(outdated);
+	}
+	*stamp = last_stamp;
 	pfree(state);
 }
 
