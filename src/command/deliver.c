@@ -459,14 +459,15 @@ take_batch(GroupTarget *gt, const ReadSpec *spec, Call *call, uint32 want, Given
 	return n;
 }
 
-/* Is the subtransaction writing to the group already?  Then taking nothing
- * leaves nothing behind. */
+/*
+ * A read first looks whether there is anything, so that an empty one needs no transaction id.  That
+ * is pointless if the subtransaction has an id already, or if the last read suggests a backlog.
+ */
 static bool
-writes_already(const GroupTarget *gt)
+may_skip_look(const GroupPend *gp)
 {
-	const GroupPend *gp = gpend_find(gt->t.pend, gt->name, gt->len);
-
-	return gp != NULL && gp->nops > 0 && TransactionIdIsValid(GetCurrentTransactionIdIfAny());
+	return gp != NULL && gp->nops > 0 &&
+		(gp->satisfied || TransactionIdIsValid(GetCurrentTransactionIdIfAny()));
 }
 
 /* Rows that were missing.  Where they are damaged, what was taken is given, and the
@@ -481,7 +482,8 @@ void
 strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 {
 	Looked		seen = {.known = true};
-	bool		looked = !writes_already(gt);
+	GroupPend  *gp = gpend_find(gt->t.pend, gt->name, gt->len);
+	bool		looked = !may_skip_look(gp);
 	Call		call = {.now = strm_now_ms(), .most = spec->given + spec->count};
 	int			before = out->n;
 	int64		left = !looked || look(gt, spec, NULL, &seen) ? spec->count : 0;
@@ -489,7 +491,7 @@ strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 	if (left > 0 && !strm_open_write(gt->t.db, gt->t.name, gt->t.len, gt->t.need, &gt->t))
 		strm_raise_no_group(gt);
 	gt->t.until = spec->until;
-	call.aside = looked ? seen.aside : Min(gpend_find(gt->t.pend, gt->name, gt->len)->aside, ASIDE_MAX);
+	call.aside = looked ? seen.aside : Min(gp->aside, ASIDE_MAX);
 	while (left > 0)
 	{
 		uint32		want = (uint32) Min(left, spec->more ? Min(spec->step, BATCH) : BATCH);
@@ -507,6 +509,8 @@ strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 	away_forget();
 	call_free(&call);
 	strm_dead_names(gt, out->dead, out->ndead);
+	if ((gp = gpend_find(gt->t.pend, gt->name, gt->len)) != NULL)
+		gp->satisfied = out->n - before == spec->count;
 	out->purged = call.purged > 0;
 	out->most = call.most < spec->given + spec->count ? call.most : PG_INT64_MAX;
 	/* the consumer asked all the same */
