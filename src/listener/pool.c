@@ -28,6 +28,7 @@ TAILQ_HEAD(BackendList, Backend);
 static struct ClientList waiting = TAILQ_HEAD_INITIALIZER(waiting);
 static struct BackendList backends = TAILQ_HEAD_INITIALIZER(backends);
 static struct BackendList idle = TAILQ_HEAD_INITIALIZER(idle);	/* most recently used first */
+static int	waiting_count;
 static uint64_t pass;
 
 /* When a limit last held up a client that had waited for HURRY_MS. */
@@ -36,6 +37,7 @@ static int64_t starved_at = INT64_MIN;
 static void
 count_waiting(const Client *client, int change)
 {
+	waiting_count += change;
 	if (client->request.purpose == PURPOSE_TURN && !client->blocked)
 		client->identity.role->waiting += change;
 }
@@ -180,16 +182,20 @@ pool_blocked_readers(void)
 /*
  * A client keeps its backend from ending the turn.  If it has stalled, any waiting client is reason
  * to close it; if it is only slow, one that gets no backend at all.  One free backend may be
- * enough, so such clients are closed one at a time.
+ * enough, so slow clients are closed one at a time, and stalled ones one for each that waits.
  */
 void
 pool_evict(Backend *backend, bool stalled)
 {
-	static int64_t next_eviction;
+	static int64_t period_end;
+	static int	evicted;		/* in this period */
 
-	if (TAILQ_EMPTY(&waiting) || next_eviction > now || (!stalled && starved_at + HURRY_MS <= now))
+	if (period_end <= now)
+		evicted = 0;
+	if (evicted >= waiting_count || (!stalled && (evicted > 0 || starved_at + HURRY_MS <= now)))
 		return;
-	next_eviction = now + HURRY_MS / 2;
+	if (evicted++ == 0)
+		period_end = now + HURRY_MS / 2;
 	turn_send(backend, TURN_EVICT);
 }
 
