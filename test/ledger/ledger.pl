@@ -60,7 +60,8 @@ stream.fold_size = '64kB'
 search_path = 'public, stream'
 work_mem = '64MB'
 max_wal_size = '128MB'
-max_connections = 250
+max_connections = 300
+stream.redis_backends = 125
 max_prepared_transactions = 150
 jit = off
 };
