@@ -458,21 +458,34 @@ sql('CREATE TABLE got(key text, id streamid)');
 
 for my $end ('cancel', 'terminate', 'timeout', 'client')
 {
+	my $seconds = 1;
+
 	for my $call ("SELECT fields->>'n' FROM xreadgroup('KEY', 'g', 'gone', block => '1 h')", "CALL xwaitgroup('KEY', 'g')")
 	{
 		my $key = stream_with_group();
 		my $sql = $call =~ s/KEY/$key/r;
-		my $set = $end eq 'timeout' ? q{SET statement_timeout = '1 s'; } : q{SET client_connection_check_interval = '50 ms'; };
+		my $set = $end eq 'timeout' ? qq{SET statement_timeout = '$seconds s'; } : q{SET client_connection_check_interval = '50 ms'; };
 		my $client = IPC::Run::start([ 'psql', '-XAtq', '-d', $node->connstr('postgres'), '-c', $set, '-c', $sql ],
 			'>', \my $out, '2>', \my $err);
-		my ($pid) = waiting($key, 1);
+		my $asleep = "SELECT pid FROM pg_stat_activity WHERE wait_event_type = 'Extension' AND query ~ '$key'";
+		my $pid;
+
+		wait_for { $client->pumpable && $client->pump_nb; ($pid = sql($asleep)) || $err } 'the first reader';
+		kill 'STOP', $pid if $pid;
+		if ($end eq 'timeout' && (!$pid || !sql($asleep)))
+		{
+			# The timeout came first.
+			kill 'CONT', $pid if $pid;
+			$client->finish;
+			$seconds *= 2;
+			redo;
+		}
 		my $behind = reader($key);
 		waiting($key, 2);
-		kill 'STOP', $pid;
 		add($key, 1);
 		sql("SELECT pg_${end}_backend($pid)") if $end eq 'cancel' || $end eq 'terminate';
 		$client->kill_kill(grace => 0) if $end eq 'client';
-		wait_for { sql("SELECT clock_timestamp() > query_start + interval '1.1 s' FROM pg_stat_activity WHERE pid = $pid") eq 't' }
+		wait_for { sql("SELECT clock_timestamp() > query_start + interval '$seconds s' + '0.1 s' FROM pg_stat_activity WHERE pid = $pid") eq 't' }
 			'the time' if $end eq 'timeout' || $end eq 'client';
 		kill 'CONT', $pid;
 		is(($behind->())[0], '1|0', "$end, told and not looked: the next has it ($call)");
