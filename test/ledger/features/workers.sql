@@ -52,3 +52,10 @@ INSERT INTO client VALUES ('library', 'consume', 1, 10);
 INSERT INTO action VALUES ('producer', 1,
 	$$SELECT xadd('library', f) FROM new_jobs('library', batch('library', 8, 50)) f$$);
 INSERT INTO action VALUES ('library', 1, 'supervise', 'library');
+
+-- Node takes nearly all of a trickle, so the others get a backlog until each has had its share.
+INSERT INTO client VALUES ('library_feeder', 'produce', 1, 500);
+INSERT INTO action VALUES ('library_feeder', 1, $$SELECT xadd('library', f)
+	FROM new_jobs('library', (SELECT CASE WHEN EXISTS (TABLE covered.library_workers)
+		AND EXISTS (TABLE covered.both_libraries_back_off) THEN 0
+		ELSE batch('library', 30, 50) END)) f$$, 'autocommit');
