@@ -34,6 +34,7 @@
 #include "journal/holders.h"
 #include "journal/journal.h"
 #include "load/load.h"
+#include "store/blame.h"
 #include "xact/changeset.h"
 #include "xact/gops.h"
 #include "xact/prepare.h"
@@ -371,6 +372,7 @@ forget_transaction(void)
 	numbered = NULL;
 	sealed = false;
 	pend_forget_all();
+	strm_blame_reset();
 }
 
 /* A number that comes to nothing does not make the database used. */
@@ -421,6 +423,7 @@ finish(bool committed)
 	if (pend_first() == NULL)
 	{
 		sealed = false;
+		strm_blame_reset();
 		return;
 	}
 	if (numbered != NULL)

@@ -15,6 +15,7 @@
 #include "common/hashfn.h"
 #include "utils/memutils.h"
 
+#include "store/blame.h"
 #include "xact/gops.h"
 #include "xact/name_index.h"
 
@@ -257,7 +258,10 @@ gops_unregister(Pend *p, int from, int to)
 			continue;
 		/* may be off the list, but the bytes are there */
 		(void) gop_read(&op, p->gop_bytes + p->gops[i].offset, p->gop_cap - p->gops[i].offset);
-		strm_gop_end(p->ss, &op, p->part, false, now);
+		if (strm_attempts_spared())
+			strm_gop_withdraw(p->ss, &op, p->part);
+		else
+			strm_gop_end(p->ss, &op, p->part, false, now);
 	}
 	for (GroupPend *gp = p->groups; gp != NULL; gp = gp->next)
 	{
@@ -267,21 +271,6 @@ gops_unregister(Pend *p, int from, int to)
 		if (gp->nops == 0)
 			gp->share = 0;
 	}
-}
-
-void
-gops_withdraw(Pend *p)
-{
-	if (p->ngops == 0 || !strm_lock(p->ss, p->id, LW_EXCLUSIVE))
-		return;
-	for (int i = 0; i < p->ngops; i++)
-	{
-		Gop			op;
-
-		if (p->gops[i].registered && op_read(p, i, &op) != 0)
-			strm_gop_withdraw(p->ss, &op, p->part);
-	}
-	strm_unlock(p->ss);
 }
 
 void

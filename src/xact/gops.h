@@ -128,9 +128,6 @@ extern void gops_cut(Pend *p, int from, int to);	/* these two: for lists.c */
 extern void gops_unregister(Pend *p, int from, int to);
 extern void gops_free(Pend *p);
 
-/* The transaction is bound to abort: end its deliveries without counting them as attempts. */
-extern void gops_withdraw(Pend *p);
-
 /* Was all that was done first deliveries, which a crash may forget? */
 extern bool pend_only_delivers(const Pend *p);
 

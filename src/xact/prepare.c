@@ -12,6 +12,7 @@
 #include "access/xact.h"
 #include "common/hashfn.h"
 
+#include "store/blame.h"
 #include "xact/gops.h"
 #include "xact/prepare.h"
 
@@ -30,14 +31,6 @@ strm_prepare_note_gid(const char *gid)
 	next_gid_hash = strm_gid_hash(gid);
 }
 
-/* The transaction is about to be refused.  That is no fault of the jobs it has read. */
-static void
-spare_deliveries(void)
-{
-	for (Pend *p = pend_first(); p != NULL; p = p->next)
-		gops_withdraw(p);
-}
-
 static void
 refuse_administration(const Pend *p)
 {
@@ -50,7 +43,7 @@ refuse_administration(const Pend *p)
 		memcpy(name, STRM_PTR(char, p->ss->name), len);
 		strm_unlock(p->ss);
 	}
-	spare_deliveries();
+	strm_spare_attempts();
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("cannot PREPARE a transaction that has dropped or altered "
@@ -96,7 +89,7 @@ check_operations(void)
 
 	if (strm_lifecycle_pending())
 	{
-		spare_deliveries();
+		strm_spare_attempts();
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot PREPARE a transaction that has created or dropped "
@@ -124,7 +117,7 @@ open_table(void)
 	/* The loader would not see a table that this transaction has created. */
 	if (rel == NULL || rel->rd_createSubid != InvalidSubTransactionId)
 	{
-		spare_deliveries();
+		strm_spare_attempts();
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot PREPARE a transaction that has operated on streams"),
