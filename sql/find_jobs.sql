@@ -9,7 +9,7 @@ CREATE FUNCTION pg_temp.page(grp text, state text, start streampos, count bigint
 CREATE FUNCTION pg_temp.state(id streamid) RETURNS text
 	RETURN (SELECT string_agg(grp || ':' || state, ' ') FROM xjob('o', id));
 
-\echo -- A job beyond the default count of xjobs.
+\echo -- A job far back in the queue.
 DO $$ BEGIN
 	PERFORM xgroup_create('o', g, mkstream => true) FROM unnest('{billing,mail}'::text[]) g;
 	PERFORM xadd('o', fields('n', n), n || '-0') FROM generate_series(1, 100) n;

@@ -245,7 +245,8 @@ api_warn_of_dump(KeyArg key)
 	list_if(&omitted, !limits_none(&view.limits), "stream options");
 	list_if(&omitted, policies, "group options");
 	list_if(&omitted, parked, "which entries are parked");
-	list_if(&omitted, delayed_jobs(&t, NULL, 1, ignore_job, NULL) > 0, "delayed entries");
+	list_if(&omitted, delayed_jobs(&t, NULL, NULL, 1, ignore_job, NULL) > 0,
+			"delayed entries");
 	if (omitted.len > 0)
 		ereport(WARNING,
 				(errmsg("the Redis payload of stream \"%.*s\" is incomplete",

@@ -25,6 +25,7 @@ typedef struct JobList
 	GroupPolicy policy;
 	JobEmit		emit;			/* NULL: dead letters are only counted */
 	void	   *arg;
+	const char *value;			/* as in JobListing */
 } JobList;
 
 static void
@@ -85,14 +86,28 @@ emit_letter(const JobList *list, const NodeEntry *e, const Letter *letter)
 	list->emit(list->arg, &job);
 }
 
-/* Other groups may share the dead-letter stream. */
-static int64
-list_letters(const JobList *list, Target *dead, int64 count)
+static Reader *
+open_reader(const JobList *list, Target *t, StreamId from, StreamId to)
 {
-	Reader	   *reader = reader_open(dead, STREAMID_MIN, STREAMID_MAX, false, 0);
+	Reader	   *reader = reader_open(t, from, to, false, 0);
+
+	if (list->value != NULL)
+		reader_only_with(reader, list->value, strlen(list->value));
+	return reader;
+}
+
+/* The letters after *last, which is advanced.  Other groups may share the dead-letter stream. */
+static int64
+list_letters(const JobList *list, Target *dead, StreamId *last, int64 count)
+{
+	StreamId	from = *last;
+	Reader	   *reader;
 	NodeEntry	e;
 	int64		n = 0;
 
+	if (!sid_next(&from))
+		return 0;
+	reader = open_reader(list, dead, from, STREAMID_MAX);
 	while (n < count && reader_next(reader, &e))
 	{
 		Letter		letter;
@@ -103,6 +118,7 @@ list_letters(const JobList *list, Target *dead, int64 count)
 		if (list->emit != NULL)
 			emit_letter(list, &e, &letter);
 		pfree(letter.fields);
+		*last = e.id;
 		n++;
 	}
 	reader_close(reader);
@@ -115,6 +131,7 @@ api_dead_letter_count(GroupRef group, LetterCounts *counts)
 	JobList		list = {0};
 	GroupView	v;
 	Target		dead = {0};
+	StreamId	last = STREAMID_MIN;
 
 	if (!open_for_view(group, &list.gt, &v))
 		return -1;
@@ -126,7 +143,7 @@ api_dead_letter_count(GroupRef group, LetterCounts *counts)
 		return letter_count(counts, &dead, group);
 	/* The letters of a renamed stream are recognized by more than its name. */
 	list.policy.options.origin = v.options.origin;
-	return list_letters(&list, &dead, COUNT_ALL);
+	return list_letters(&list, &dead, &last, COUNT_ALL);
 }
 
 static TimestampTz
@@ -178,6 +195,30 @@ next_entry_job(EntryJobs *jobs, JobInfo *job)
 	return true;
 }
 
+/* The rest of the scan, when every entry that is left is simply waiting. */
+static int64
+list_backlog(JobList *list, EntryJobs *jobs, int64 count)
+{
+	StreamId	from = jobs->scan.after;
+	Reader	   *reader;
+	NodeEntry	e;
+	int64		n = 0;
+
+	if (!sid_next(&from))
+		return 0;
+	reader = open_reader(list, &list->gt.t, from, jobs->scan.stop);
+	for (; n < count && reader_next(reader, &e); n++)
+	{
+		JobInfo		job = {.state = JOB_WAITING, .id = e.id};
+
+		CHECK_FOR_INTERRUPTS();
+		job.fields = (StreamFields *) DatumGetPointer(fields_buf_put(&jobs->buf, &e));
+		list->emit(list->arg, &job);
+	}
+	reader_close(reader);
+	return n;
+}
+
 static int64
 list_entries(JobList *list, JobState state, JobRange range, int64 count)
 {
@@ -186,8 +227,10 @@ list_entries(JobList *list, JobState state, JobRange range, int64 count)
 	int64		n = 0;
 
 	job_scan_begin(&jobs.scan, &list->gt, state, range);
-	for (; n < count && next_entry_job(&jobs, &job); n++)
+	for (; n < count && !jobs.scan.rest_waits && next_entry_job(&jobs, &job); n++)
 		list->emit(list->arg, &job);
+	if (n < count && jobs.scan.rest_waits)
+		n += list_backlog(list, &jobs, count - n);
 	finder_end(&jobs.finder);
 	return n;
 }
@@ -219,62 +262,7 @@ check_readable(const Target *dead)
 	return false;
 }
 
-/* --- xjobs --- */
-
-/* Passes jobs on while there is room, and remembers if there were more. */
-typedef struct Cutoff
-{
-	JobEmit		emit;
-	void	   *arg;
-	int64		room;
-	bool		exceeded;
-} Cutoff;
-
-static void
-emit_until_cutoff(void *arg, const JobInfo *job)
-{
-	Cutoff	   *cutoff = arg;
-
-	if (cutoff->room-- > 0)
-		cutoff->emit(cutoff->arg, job);
-	else
-		cutoff->exceeded = true;
-}
-
-void
-api_jobs(GroupRef group, uint32 states, OptInt count, JobEmit emit, void *arg)
-{
-	int64		limit = positive(count, "count", COUNT_ALL);
-	int64		fetch = limit == JOBS_DEFAULT_COUNT ? limit + 1 : limit;
-	Cutoff		cutoff = {emit, arg};
-	JobList		list = {.emit = emit_until_cutoff, .arg = &cutoff};
-
-	open_list(&list, "xjobs()", group);
-	for (JobState state = JOB_WAITING; state < JOB_FINISHED; state++)
-	{
-		int64		listed;
-		Target		dead;
-
-		if ((states & JOB_BIT(state)) == 0)
-			continue;
-		cutoff.room = limit;
-		listed = list_entries(&list, state, (JobRange) {STREAMID_MIN, STREAMID_MAX}, fetch);
-		if (state == JOB_DEAD &&
-			open_dead(&list, states == JOB_BIT(JOB_DEAD) ? PRIV_SELECT : 0, &dead) &&
-			check_readable(&dead))
-			(void) list_letters(&list, &dead, fetch - listed);
-	}
-	cutoff.room = limit;
-	if ((states & JOB_BIT(JOB_DELAYED)) != 0)
-		(void) delayed_jobs(&list.gt.t, NULL, fetch, list.emit, list.arg);
-	if (cutoff.exceeded)
-		ereport(NOTICE,
-				(errmsg("xjobs lists only the first %d jobs of each state", JOBS_DEFAULT_COUNT),
-				 errdetail("There are more."),
-				 errhint("Pass a count, look up an id with xjob, or page with xjobs_range.")));
-}
-
-/* --- xjobs_range --- */
+/* --- xjobs and xjobs_range --- */
 
 /* Emit a result of letters_between.  False: it has been deleted since. */
 static bool
@@ -332,21 +320,112 @@ list_dead_in_order(JobList *list, Target *dead, JobRange range, int64 count)
 	finder_end(&jobs.finder);
 }
 
-void
-api_jobs_range(GroupRef group, JobState state, JobRange range, OptInt count, JobEmit emit,
-			   void *arg)
+/* One call of api_jobs_page. */
+typedef struct Page
 {
-	int64		limit = positive(count, "count", COUNT_ALL);
-	JobList		list = {.emit = emit, .arg = arg};
+	JobList		list;
+	JobListing *listing;
+	int64		room;
+	JobEmit		emit;
+	void	   *arg;
+} Page;
+
+static void
+emit_on_page(void *arg, const JobInfo *job)
+{
+	Page	   *page = arg;
+	JobListing *listing = page->listing;
+
+	page->emit(page->arg, job);
+	page->room--;
+	listing->listed++;
+	if (!listing->in_letters)
+		listing->last = job->id;
+	listing->last_due = job->due;
+}
+
+/* How many more jobs of the current state the page can take. */
+static int64
+page_room(const Page *page)
+{
+	return Min(page->room, page->listing->count - page->listing->listed);
+}
+
+/* Parked jobs, then dead letters in the order in which they died. */
+static void
+list_dead(Page *page, JobRange range)
+{
+	JobListing *listing = page->listing;
 	Target		dead;
 
-	open_list(&list, "xjobs_range()", group);
-	if (state == JOB_DELAYED)
-		(void) delayed_jobs(&list.gt.t, &range, limit, emit, arg);
-	else if (state == JOB_DEAD && open_dead(&list, PRIV_SELECT, &dead))
-		list_dead_in_order(&list, &dead, range, limit);
+	if (!listing->in_letters)
+	{
+		(void) list_entries(&page->list, JOB_DEAD, range, page_room(page));
+		if (page_room(page) <= 0)
+			return;
+		listing->in_letters = true;
+		listing->last = STREAMID_MIN;
+	}
+	if (open_dead(&page->list, listing->states == JOB_BIT(JOB_DEAD) ? PRIV_SELECT : 0, &dead) &&
+		check_readable(&dead))
+		(void) list_letters(&page->list, &dead, &listing->last, page_room(page));
+}
+
+/* Continue the current state until it ends or the page is full. */
+static void
+list_state(Page *page)
+{
+	const JobListing *listing = page->listing;
+	JobList    *list = &page->list;
+	JobRange	range = listing->range;
+	JobInfo		last = {.id = listing->last, .due = listing->last_due};
+	Target		dead;
+
+	if (listing->listed > 0)
+	{
+		range.start = listing->last;
+		if (!sid_next(&range.start))
+			return;
+	}
+	if (listing->state == JOB_WAITING && listing->listed > 0 &&
+		sid_cmp(listing->newest, range.stop) < 0)
+		range.stop = listing->newest;
+
+	if (listing->state == JOB_DELAYED)
+		(void) delayed_jobs(&list->gt.t, listing->by_id ? &range : NULL,
+							listing->listed > 0 ? &last : NULL, page_room(page), list->emit, page);
+	else if (listing->state == JOB_DEAD && !listing->by_id)
+		list_dead(page, range);
+	else if (listing->state == JOB_DEAD && open_dead(list, PRIV_SELECT, &dead))
+		list_dead_in_order(list, &dead, range, page_room(page));
 	else
-		(void) list_entries(&list, state, range, limit);
+		(void) list_entries(list, listing->state, range, page_room(page));
+}
+
+void
+api_jobs_page(JobListing *listing, int64 room, JobEmit emit, void *arg)
+{
+	Page		page = {.listing = listing, .room = room, .emit = emit, .arg = arg};
+
+	/* A count includes the jobs that the condition drops. */
+	page.list = (JobList) {
+		.emit = emit_on_page, .arg = &page,
+		.value = listing->count == COUNT_ALL ? listing->value : NULL
+	};
+	open_list(&page.list, listing->by_id ? "xjobs_range()" : "xjobs()", listing->group);
+	if (listing->state == JOB_WAITING && listing->listed == 0)
+		listing->newest = jobs_newest(&page.list.gt.t);
+	for (; listing->state <= JOB_DELAYED; listing->state++)
+	{
+		if (listing->state != JOB_FINISHED && (listing->states & JOB_BIT(listing->state)) != 0 &&
+			page_room(&page) > 0)
+			list_state(&page);
+		if (page.room <= 0)
+			return;
+		listing->listed = 0;
+		listing->in_letters = false;
+	}
+	listing->ended = true;
 }
 
 /* --- xjob --- */
@@ -378,7 +457,7 @@ find_outside_stream(JobList *list, JobInfo *job)
 	int			n;
 
 	if (job->state == JOB_GONE && job->id.ms == 0 &&
-		delayed_jobs(&list->gt.t, &only, 1, list->emit, list->arg) > 0)
+		delayed_jobs(&list->gt.t, &only, NULL, 1, list->emit, list->arg) > 0)
 		return true;
 	if (!open_dead(list, 0, &dead))
 		return false;

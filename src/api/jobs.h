@@ -45,20 +45,33 @@ extern LetterCounts *api_letter_counts(MemoryContext context);
 extern int64 api_dead_letter_count(GroupRef group, LetterCounts *counts);
 extern int64 api_consumer_ttl(GroupRef group);
 
-/* The default of xjobs; see scan/jobs_scope.c.  A list that it cuts short gets a NOTICE. */
-#define JOBS_DEFAULT_COUNT	100
-
 #define JOB_BIT(state)		(1U << (state))
 
-/*
- * Up to `count` jobs of each state whose bit is set in `states`.  Needs SELECT, for JOB_DEAD
- * also on the dead-letter stream.  42704.
- */
-extern void api_jobs(GroupRef group, uint32 states, OptInt count, JobEmit emit, void *arg);
+/* A list of jobs that is read page by page.  It points to nothing of the transaction's. */
+typedef struct JobListing
+{
+	GroupRef	group;
+	uint32		states;			/* a JOB_BIT for each */
+	int64		count;			/* the limit for each state */
+	bool		by_id;			/* list dead letters and delayed jobs in id order, too */
+	JobRange	range;			/* everything, unless by_id is set */
+	const char *value;			/* jobs without this field value may be left out; NULL: none is */
 
-/* The same for one state and a range, in id order.  Jobs with the same id stay on one page. */
-extern void api_jobs_range(GroupRef group, JobState state, JobRange range, OptInt count,
-						   JobEmit emit, void *arg);
+	/* The position; zero at first. */
+	bool		ended;
+	JobState	state;
+	int64		listed;			/* in that state */
+	bool		in_letters;		/* the parked jobs are done */
+	StreamId	last;			/* of the last job, or if in_letters, of its dead letter */
+	TimestampTz last_due;
+	StreamId	newest;			/* entries that are appended after the first page are left out */
+} JobListing;
+
+/*
+ * Emit about `room` more jobs, or set listing->ended.  With by_id, jobs with the same id stay on
+ * one page.  Needs SELECT, for JOB_DEAD also on the dead-letter queue.  42704.
+ */
+extern void api_jobs_page(JobListing *listing, int64 room, JobEmit emit, void *arg);
 
 /* One job of each group of the stream. */
 extern void api_job(KeyArg key, StreamId id, JobEmit emit, void *arg);

@@ -31,6 +31,7 @@ typedef struct DelayedQuery
 	int64		stream_id;
 	int64		count;
 	const JobRange *range;
+	const JobInfo *after;
 	Oid			id_type;
 	Portal		cursor;
 } DelayedQuery;
@@ -52,10 +53,14 @@ delayed_check_view(void)
 }
 
 static const char *
-query_text(const JobRange *range)
+query_text(const DelayedQuery *query)
 {
-	if (range == NULL)
+	const JobRange *range = query->range;
+
+	if (range == NULL && query->after == NULL)
 		return QUERY("", "due, id");
+	if (range == NULL)
+		return QUERY("AND (due, id) OPERATOR(pg_catalog.>) ($5, $3)", "due, id");
 	if (sid_cmp(range->start, range->stop) == 0)
 		return QUERY("AND id OPERATOR(pg_catalog.=) $3", "id");
 	return QUERY("AND id OPERATOR(pg_catalog.>=) $3 AND id OPERATOR(pg_catalog.<=) $4", "id");
@@ -65,15 +70,16 @@ static void
 open_cursor(void *arg)
 {
 	DelayedQuery *query = arg;
-	const JobRange *range = query->range;
-	Oid			types[] = {INT8OID, INT8OID, query->id_type, query->id_type};
+	JobInfo		after = query->after != NULL ? *query->after : (JobInfo) {0};
+	JobRange	range = query->range != NULL ? *query->range : (JobRange) {after.id};
+	Oid			types[] = {INT8OID, INT8OID, query->id_type, query->id_type, TIMESTAMPTZOID};
 	Datum		values[] = {
 		Int64GetDatum(query->stream_id), Int64GetDatum(query->count),
-		PointerGetDatum(range ? &range->start : NULL), PointerGetDatum(range ? &range->stop : NULL)
+		PointerGetDatum(&range.start), PointerGetDatum(&range.stop), TimestampTzGetDatum(after.due)
 	};
 
-	query->cursor = SPI_cursor_open_with_args(NULL, query_text(range), range ? 4 : 2, types, values,
-											  NULL, true, CURSOR_OPT_NO_SCROLL);
+	query->cursor = SPI_cursor_open_with_args(NULL, query_text(query), lengthof(types), types,
+											  values, NULL, true, CURSOR_OPT_NO_SCROLL);
 }
 
 static void
@@ -89,10 +95,13 @@ emit_row(HeapTuple row, TupleDesc desc, JobEmit emit, void *arg)
 }
 
 int64
-delayed_jobs(const Target *t, const JobRange *range, int64 count, JobEmit emit, void *arg)
+delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after, int64 count,
+			 JobEmit emit, void *arg)
 {
 	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
-	DelayedQuery query = {t->stored_id, count, range, SPI_gettypeid(RelationGetDescr(rel), 1)};
+	DelayedQuery query = {
+		t->stored_id, count, range, after, SPI_gettypeid(RelationGetDescr(rel), 1)
+	};
 	MemoryContext row_context;
 	uint64		fetched;
 	int64		n = 0;

@@ -12,9 +12,10 @@ extern void delayed_check_view(void);
 
 /*
  * Emit up to `count` jobs and return how many: those of the range in id order, or if it is NULL,
- * all in the order in which they are due.  The caller has checked its privileges.
+ * those that are due after the job `after` (NULL: all) in that order.  The caller has checked its
+ * privileges.
  */
-extern int64 delayed_jobs(const Target *t, const JobRange *range, int64 count, JobEmit emit,
-						  void *arg);
+extern int64 delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after,
+						  int64 count, JobEmit emit, void *arg);
 
 #endif							/* STREAM_API_JOBS_DELAYED_H */

@@ -5,14 +5,18 @@
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "catalog/pg_proc.h"
+#include "funcapi.h"
 #include "utils/builtins.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 #include "utils/timestamp.h"
 
-#include "api/jobs.h"
+#include "api/common.h"
 #include "api/jobs_delayed.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
+#include "sqlfn/xjobs.h"
 
 static const char *const state_names[] = {
 	[JOB_WAITING] = "waiting", [JOB_ACTIVE] = "active", [JOB_RETRYING] = "retrying",
@@ -106,8 +110,8 @@ arg_states(FunctionCallInfo fcinfo, int n)
 }
 
 /* The rows of xjob begin with the group, and have no id. */
-static void
-put_job(void *fcinfo, const JobInfo *job)
+void
+jobs_put(Tuplestorestate *rows, TupleDesc desc, const JobInfo *job)
 {
 	bool		lookup = job->grp.name != NULL;
 	Datum		state = CStringGetTextDatum(state_names[job->state]);
@@ -125,25 +129,106 @@ put_job(void *fcinfo, const JobInfo *job)
 	/* The view stream.delayed checks this when it meets a row. */
 	if (job->state == JOB_DELAYED)
 		require_execute("may_read", "stream_may_read");
-	put_row(fcinfo, values, nulls);
+	tuplestore_putvalues(rows, desc, values, nulls);
 	pfree(DatumGetPointer(state));
 }
 
 static void
-begin_rows(FunctionCallInfo fcinfo)
+put_job(void *fcinfo, const JobInfo *job)
+{
+	ReturnSetInfo *rsinfo = (ReturnSetInfo *) ((FunctionCallInfo) fcinfo)->resultinfo;
+
+	jobs_put(rsinfo->setResult, rsinfo->setDesc, job);
+}
+
+static void
+require_rows(void)
 {
 	require_execute("xpending", "stream_xpending");
 	require_execute("xrange", "stream_xrange");
-	InitMaterializedSRF(fcinfo, 0);
 }
 
 /* In 0.3.0, xjobs was a query of job_rows and stream.delayed.  A REVOKE on either still applies. */
 static void
-begin_jobs(FunctionCallInfo fcinfo)
+require_jobs(void)
 {
 	require_execute("job_rows", "stream_job_rows");
 	delayed_check_view();
-	begin_rows(fcinfo);
+	require_rows();
+}
+
+/* The name is copied, since a scan outlives the memory in which its arguments are evaluated. */
+static JobListing
+arg_listing(FunctionCallInfo fcinfo, int count_arg)
+{
+	GroupRef	group = arg_group(fcinfo);
+
+	group.key.name = pnstrdup(group.key.name, group.key.len);
+	group.name.name = pnstrdup(group.name.name, group.name.len);
+	return (JobListing) {
+		.group = group, .range = {STREAMID_MIN, STREAMID_MAX},
+		.count = positive(arg_optional(fcinfo, count_arg), "count", COUNT_ALL)
+	};
+}
+
+/* Until ALTER EXTENSION UPDATE, a call of xjobs without a count passes this number. */
+#define OLD_DEFAULT_COUNT	100
+
+static bool
+has_old_default(Oid function)
+{
+	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	bool		isnull;
+	Datum		defaults = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_proargdefaults, &isnull);
+	Node	   *count = llast((List *) stringToNode(TextDatumGetCString(defaults)));
+
+	ReleaseSysCache(tuple);
+	return !(IsA(count, Const) && ((Const *) count)->constisnull);
+}
+
+static Snapshot
+xjobs_args(FunctionCallInfo fcinfo, JobListing *listing)
+{
+	*listing = arg_listing(fcinfo, 3);
+	require_jobs();
+	listing->states = arg_states(fcinfo, 2);
+	if (listing->count == OLD_DEFAULT_COUNT && has_old_default(fcinfo->flinfo->fn_oid))
+		listing->count = COUNT_ALL;
+	if (IsInParallelMode())
+		return GetActiveSnapshot();
+
+	/* As a volatile SQL function would, see what the calling statement has scheduled. */
+	CommandCounterIncrement();
+	return GetTransactionSnapshot();
+}
+
+Snapshot
+jobs_args(FunctionCallInfo fcinfo, JobListing *listing)
+{
+	if (fcinfo->flinfo->fn_addr == stream_xjobs)
+		return xjobs_args(fcinfo, listing);
+	*listing = arg_listing(fcinfo, 5);
+	listing->by_id = true;
+	if (!PG_ARGISNULL(3))
+		listing->range.start = streampos_start(PG_GETARG_STREAMPOS(3));
+	if (!PG_ARGISNULL(4))
+		listing->range.stop = streampos_stop(PG_GETARG_STREAMPOS(4));
+	require_execute("xjobs", "stream_xjobs");
+	require_jobs();
+	listing->states = JOB_BIT(arg_state(fcinfo, 2));
+	return GetActiveSnapshot();
+}
+
+static Datum
+list_all(FunctionCallInfo fcinfo)
+{
+	JobListing	listing;
+
+	PushActiveSnapshot(jobs_args(fcinfo, &listing));
+	InitMaterializedSRF(fcinfo, 0);
+	api_jobs_page(&listing, COUNT_ALL, put_job, fcinfo);
+	PopActiveSnapshot();
+	return (Datum) 0;
 }
 
 /* job_rows(key, grp, state, count): as xjobs, without delayed jobs */
@@ -151,11 +236,12 @@ PG_FUNCTION_INFO_V1(stream_job_rows);
 Datum
 stream_job_rows(PG_FUNCTION_ARGS)
 {
-	GroupRef	group = arg_group(fcinfo);
+	JobListing	listing = arg_listing(fcinfo, 3);
 
-	begin_rows(fcinfo);
-	api_jobs(group, arg_states(fcinfo, 2) & ~JOB_BIT(JOB_DELAYED), arg_optional(fcinfo, 3),
-			 put_job, fcinfo);
+	require_rows();
+	listing.states = arg_states(fcinfo, 2) & ~JOB_BIT(JOB_DELAYED);
+	InitMaterializedSRF(fcinfo, 0);
+	api_jobs_page(&listing, COUNT_ALL, put_job, fcinfo);
 	return (Datum) 0;
 }
 
@@ -164,17 +250,7 @@ PG_FUNCTION_INFO_V1(stream_xjobs);
 Datum
 stream_xjobs(PG_FUNCTION_ARGS)
 {
-	GroupRef	group = arg_group(fcinfo);
-
-	begin_jobs(fcinfo);
-
-	/* As a volatile SQL function would, see what the calling statement has scheduled. */
-	if (!IsInParallelMode())
-		CommandCounterIncrement();
-	PushActiveSnapshot(IsInParallelMode() ? GetActiveSnapshot() : GetTransactionSnapshot());
-	api_jobs(group, arg_states(fcinfo, 2), arg_optional(fcinfo, 3), put_job, fcinfo);
-	PopActiveSnapshot();
-	return (Datum) 0;
+	return list_all(fcinfo);
 }
 
 /* xjobs_range(key, grp, state, start, stop, count): the columns of xjobs */
@@ -182,16 +258,7 @@ PG_FUNCTION_INFO_V1(stream_xjobs_range);
 Datum
 stream_xjobs_range(PG_FUNCTION_ARGS)
 {
-	GroupRef	group = arg_group(fcinfo);
-	JobRange	range = {
-		PG_ARGISNULL(3) ? STREAMID_MIN : streampos_start(PG_GETARG_STREAMPOS(3)),
-		PG_ARGISNULL(4) ? STREAMID_MAX : streampos_stop(PG_GETARG_STREAMPOS(4))
-	};
-
-	require_execute("xjobs", "stream_xjobs");
-	begin_jobs(fcinfo);
-	api_jobs_range(group, arg_state(fcinfo, 2), range, arg_optional(fcinfo, 5), put_job, fcinfo);
-	return (Datum) 0;
+	return list_all(fcinfo);
 }
 
 /* xjob(key, id): grp, state, fields, deliveries, consumer, due, error */
@@ -204,7 +271,8 @@ stream_xjob(PG_FUNCTION_ARGS)
 	arg_not_null(fcinfo, 1, "id");
 	require_execute("xjobs", "stream_xjobs");
 	require_execute("xinfo_groups", "stream_xinfo_groups");
-	begin_jobs(fcinfo);
+	require_jobs();
+	InitMaterializedSRF(fcinfo, 0);
 	api_job(key, PG_GETARG_STREAMID(1), put_job, fcinfo);
 	return (Datum) 0;
 }

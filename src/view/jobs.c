@@ -206,6 +206,31 @@ next_undelivered(const SeenWalk *w, StreamId from, StreamId *id)
 	return live_next(&live, id);
 }
 
+/* The counts of the group spare a walk over many retrying jobs in search of the other states. */
+static bool
+has_records_in(const SeenWalk *w, JobState state)
+{
+	const Pending *p;
+
+	if (w->gp != NULL || w->base == NULL)
+		return true;
+	p = &w->base->pending;
+	if (state == JOB_WAITING)
+		return p->released > p->parked + p->failed;
+	return state != JOB_DEAD || p->parked > 0;
+}
+
+/* Is every entry after this one undelivered, and neither pending nor in flight? */
+static bool
+all_wait_after(const SeenWalk *w, StreamId id)
+{
+	StreamId	next;
+
+	return w->gp == NULL && w->base != NULL && sid_cmp(id, w->base->cursor) > 0 &&
+		!pending_any(&StrmArena, &w->base->pending, id, STREAMID_MAX) &&
+		(w->g == NULL || !strm_flight_next(w->g, id, &next));
+}
+
 /* Classify the first entry from `from` on that may be in the wanted state.  Lock held. */
 static bool
 next_candidate(JobScan *scan, StreamId from, Job *job)
@@ -220,7 +245,8 @@ next_candidate(JobScan *scan, StreamId from, Job *job)
 		found = next_undelivered(w, from, &id);
 	else
 		found = w->g != NULL && strm_flight_next(w->g, from, &id);
-	if (seen_walk_next(w, &r) && (!found || sid_cmp(r.id, id) < 0))
+	if (has_records_in(w, scan->state) && seen_walk_next(w, &r) &&
+		(!found || sid_cmp(r.id, id) < 0))
 	{
 		id = r.id;
 		found = true;
@@ -228,6 +254,7 @@ next_candidate(JobScan *scan, StreamId from, Job *job)
 	if (!found || sid_cmp(id, scan->stop) > 0)
 		return false;
 	*job = classify(w, id);
+	scan->rest_waits = scan->state == JOB_WAITING && all_wait_after(w, id);
 	return true;
 }
 
@@ -285,6 +312,21 @@ job_scan_next(JobScan *scan, PendingView *view)
 	} while (job.state != scan->state);
 	describe(scan, &job, view);
 	return true;
+}
+
+StreamId
+jobs_newest(Target *t)
+{
+	OwnView		own;
+
+	own_view(t, &own);
+	if (target_look(t, LW_SHARED, LOOK_GROUPS, GetActiveSnapshot()))
+	{
+		if (sid_cmp(t->ss->stream.last_id, own.top) > 0)
+			own.top = t->ss->stream.last_id;
+		strm_unlock(t->ss);
+	}
+	return own.top;
 }
 
 bool

@@ -58,10 +58,14 @@ typedef struct JobScan
 	SeenWalk	records;
 	NameCache	names;
 	bool		pending;		/* the last job has a record; if not, its entry may be invisible */
+	bool		rest_waits;		/* every entry after the last job is waiting, without a record */
 } JobScan;
 
 extern void job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state, JobRange range);
 extern bool job_scan_next(JobScan *scan, PendingView *view);
+
+/* The highest id of the stream so far, with the transaction's own entries. */
+extern StreamId jobs_newest(Target *t);
 
 /* Classify one id without a scan, and set scan->state.  False: the group is gone. */
 extern bool job_find(JobScan *scan, GroupTarget *gt, StreamId id, PendingView *view);

@@ -103,7 +103,7 @@ COMMENT ON FUNCTION stream.job_rows IS 'internal: the rows of xjobs, except dela
 GRANT EXECUTE ON FUNCTION stream.job_rows TO PUBLIC;
 
 CREATE FUNCTION stream.xjobs(
-    key stream.stream, grp text, state text DEFAULT NULL, count bigint DEFAULT 100)
+    key stream.stream, grp text, state text DEFAULT NULL, count bigint DEFAULT NULL)
     RETURNS TABLE (state text, id stream.streamid, fields stream.streamfields, deliveries bigint,
                    consumer text, due timestamptz, error text)
     AS 'MODULE_PATHNAME', 'stream_xjobs' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 100;

@@ -1,0 +1,58 @@
+/*
+ * needle.c
+ *	  Telling that a node cannot have a value, without decoding its entries.
+ */
+#include "postgres.h"
+
+#include "engine/listpack.h"
+#include "view/needle.h"
+
+/* Longer values are rare, and copying one for each reader would cost more than it saves. */
+#define VALUE_MAX	1024
+
+struct Needle
+{
+	size_t		size;			/* at least 2: the encoded value and its back length */
+	uint8		bytes[FLEXIBLE_ARRAY_MEMBER];
+};
+
+typedef uint8 Bytes16 __attribute__((vector_size(16), aligned(1), may_alias));
+typedef uint64 Words2 __attribute__((vector_size(16)));
+
+Needle *
+needle_make(const char *value, size_t len)
+{
+	Needle	   *needle;
+
+	/* Bytes that are not text are shown as a JSON object. */
+	if (len > VALUE_MAX || (len > 0 && value[0] == '{'))
+		return NULL;
+	needle = palloc(offsetof(Needle, bytes) + lp_str_size(value, len));
+	needle->size = lp_str_write(needle->bytes, value, len);
+	return needle;
+}
+
+/* memmem is slow for short needles, so this first compares three bytes at 32 places at once. */
+bool
+needle_may_be_in(const Needle *needle, const uint8 *lp)
+{
+	const uint8 *end = lp + lp_bytes(lp);
+	size_t		size = needle->size;
+	size_t		last = Max(size - 2, 1);
+	size_t		inner = Max(last - 1, 1);
+	Bytes16		a = needle->bytes[0] - (Bytes16) {0};
+	Bytes16		b = needle->bytes[inner] - (Bytes16) {0};
+	Bytes16		c = needle->bytes[last] - (Bytes16) {0};
+	const uint8 *p = lp;
+
+#define MATCHES(p) ((*(const Bytes16 *) (p) == a) & (*(const Bytes16 *) ((p) + inner) == b) & \
+					(*(const Bytes16 *) ((p) + last) == c))
+	for (; (size_t) (end - p) >= size + 32; p += 32)
+	{
+		Words2		hits = (Words2) (MATCHES(p) | MATCHES(p + 16));
+
+		if ((hits[0] | hits[1]) != 0 && memmem(p, size + 31, needle->bytes, size) != NULL)
+			return true;
+	}
+	return memmem(p, end - p, needle->bytes, size) != NULL;
+}
