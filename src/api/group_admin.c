@@ -29,6 +29,29 @@ check_cursor(const StreamPos *pos)
 		(void) streampos_id(pos, "the position of a group");
 }
 
+/* Apply the change to the group's keys, and check that the result is consistent. */
+static void
+change_keys(PolicyOptions *options, const PolicyChange *c)
+{
+	int64		per_key = c->max_active_per_key.given ? c->max_active_per_key.value
+		: c->fair_key != NULL ? options->max_active_per_key : 0;
+
+	if (c->order_key != NULL)
+		options->order_key = *c->order_key;
+	if (c->fair_key != NULL)
+		options->fair_key = *c->fair_key;
+	if (c->priority_key != NULL)
+		options->priority_key = *c->priority_key;
+	if (!policy_keys_agree(options))
+		bad_option(options->priority_key.len > 0
+				   ? "option \"priority_key\" cannot be combined with \"order_key\" or \"fair_key\""
+				   : "options \"fair_key\" and \"order_key\" must name the same field",
+				   "To remove an option that the group has, set it to null.");
+	if (per_key != 0 && options->fair_key.len == 0)
+		bad_option("option \"max_active_per_key\" requires \"fair_key\"",
+				   "Set both options, or set both to null.");
+}
+
 static void
 change_policy(GroupPolicy *p, void *arg)
 {
@@ -49,8 +72,7 @@ change_policy(GroupPolicy *p, void *arg)
 		p->in_order = c->in_order;
 	if (c->backoff != NULL)
 		p->options.backoff = *c->backoff;
-	if (c->order_key != NULL)
-		p->options.order_key = *c->order_key;
+	change_keys(&p->options, c);
 	if (c->jitter.given)
 		p->options.jitter = (uint32) c->jitter.value;
 }
@@ -63,7 +85,8 @@ change_limits(GroupTarget *gt, const PolicyChange *c)
 		[GROUP_RATE] = c->rate.given ? c->rate.value : -1,
 		[GROUP_RATE_PERIOD] = c->rate_period.given ? period : -1,
 		[GROUP_BURST] = c->burst.given ? c->burst.value : -1,
-		[GROUP_MAX_ACTIVE] = c->max_active.given ? c->max_active.value : -1
+		[GROUP_MAX_ACTIVE] = c->max_active.given ? c->max_active.value : -1,
+		[GROUP_MAX_ACTIVE_PER_KEY] = c->max_active_per_key.given ? c->max_active_per_key.value : -1
 	};
 
 	strm_group_limit(gt, values);
@@ -75,7 +98,8 @@ changes_nothing(const PolicyChange *c)
 	return c->retry < 0 && !c->max_deliveries.given && !c->sets_dead_letter && !c->sets_in_order &&
 		c->backoff == NULL && !c->sets_paused && c->order_key == NULL && !c->consumer_ttl.given &&
 		!c->paused_until.given && !c->rate.given && !c->rate_period.given && !c->burst.given &&
-		!c->max_active.given && !c->jitter.given;
+		!c->max_active.given && !c->jitter.given && c->fair_key == NULL &&
+		!c->max_active_per_key.given && c->priority_key == NULL;
 }
 
 static void
@@ -229,15 +253,15 @@ api_backoff(const int64 *pauses, int npauses)
 }
 
 OrderKey *
-api_order_key(const char *name, uint32 len)
+api_order_key(const char *option, const char *name, uint32 len)
 {
 	OrderKey   *key = palloc0(sizeof(OrderKey));
 
 	if (len > ORDER_KEY_MAX)
 		ereport(ERROR,
 				(errcode(ERRCODE_NAME_TOO_LONG),
-				 errmsg("order_key must not be longer than %d bytes", ORDER_KEY_MAX)));
-	key->len = len;
+				 errmsg("%s must not be longer than %d bytes", option, ORDER_KEY_MAX)));
+	key->len = (uint16) len;
 	memcpy(key->name, name, key->len);
 	return key;
 }

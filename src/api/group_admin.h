@@ -36,6 +36,9 @@ typedef struct PolicyChange
 	OptInt		burst;			/* up to RATE_MAX; 0: the default */
 	OptInt		max_active;		/* up to RATE_MAX; 0: no limit */
 	OptInt		jitter;			/* up to JITTER_ONE */
+	const OrderKey *fair_key;	/* NULL: as it is */
+	OptInt		max_active_per_key; /* up to RATE_MAX; 0: no limit */
+	const OrderKey *priority_key;	/* NULL: as it is */
 } PolicyChange;
 
 /* False if the group exists and if_not_exists is set. */
@@ -52,6 +55,6 @@ extern int64 api_consumer_delete(GroupRef group, NameArg consumer, bool release)
 
 /* Validated values for a PolicyChange. */
 extern Backoff *api_backoff(const int64 *pauses, int npauses);
-extern OrderKey *api_order_key(const char *name, uint32 len);
+extern OrderKey *api_order_key(const char *option, const char *name, uint32 len);
 
 #endif							/* STREAM_API_GROUP_ADMIN_H */

@@ -209,7 +209,8 @@ fields_sound(const Gop *g)
 		(!(g->flags & GOP_FORCE) || g->has_consumer || g->nrecords > PENDING_BATCH))
 		return false;
 	if (g->kind == GOP_LIMIT &&
-		g->time > (g->flags == GROUP_RATE_PERIOD ? RATE_PERIOD_MAX : RATE_MAX))
+		(g->flags >= GROUP_LIMITS ||
+		 g->time > (g->flags == GROUP_RATE_PERIOD ? RATE_PERIOD_MAX : RATE_MAX)))
 		return false;
 	/* what is released is no consumer's activity */
 	if (g->kind == GOP_SET && (g->flags & GOP_ACTIVE) && !g->has_consumer)

@@ -69,13 +69,21 @@ typedef struct Backoff
 
 #define JITTER_ONE		1000000 /* jitter is stored in millionths */
 
-/* Of each value of this field at most one entry is out. */
+/* What a group does with the values of its key. */
+#define KEY_FIFO		1		/* order_key: at most one entry of each value is out */
+#define KEY_FAIR		2		/* fair_key: the values take turns */
+#define KEY_PRIORITY	4		/* priority_key: the lowest value goes first */
+
+/* The field, or path of a nested member, by which a group orders its deliveries. */
 #define ORDER_KEY_MAX	100
 typedef struct OrderKey
 {
-	uint32_t	len;			/* 0: there is none */
+	uint16_t	len;			/* 0: there is none */
+	uint16_t	uses;			/* KEY_ flags in the result of policy_key; else 0 */
 	char		name[ORDER_KEY_MAX];
 } OrderKey;
+
+extern bool order_key_equal(const OrderKey *a, const OrderKey *b);
 
 /*
  * Identifies the dead letters of a group whose stream was renamed; set by the first
@@ -92,7 +100,8 @@ typedef struct GroupOrigin
 typedef struct Outage
 {
 	uint64_t	failures;
-	StreamId	newest;			/* highest id that ever failed: retries do not trip the breaker */
+	StreamId	highest;		/* that ever failed */
+	StreamId	newest;			/* failed last for the first time: retries do not trip the breaker */
 	uint64_t	until;			/* when its first backoff ends, ms */
 } Outage;
 
@@ -108,7 +117,20 @@ typedef struct PolicyOptions
 	RateLimit	rate;
 	uint32_t	max_active;		/* entries in flight or held; 0: no limit */
 	uint32_t	jitter;			/* a backoff varies by this much of itself, either way */
+	OrderKey	fair_key;
+	uint32_t	max_active_per_key; /* max_active for each value of fair_key; 0: no limit */
+	OrderKey	priority_key;
 } PolicyOptions;
+
+static inline bool
+policy_has_key(const PolicyOptions *options)
+{
+	return (options->order_key.len | options->fair_key.len | options->priority_key.len) != 0;
+}
+
+/* A group has one key: fair_key may equal order_key, and no other two can be combined. */
+extern bool policy_keys_agree(const PolicyOptions *options);
+extern OrderKey policy_key(const PolicyOptions *options);
 
 /* The options that GOP_LIMIT sets one by one.  These numbers are stored. */
 typedef enum GroupLimit
@@ -116,10 +138,11 @@ typedef enum GroupLimit
 	GROUP_RATE,
 	GROUP_RATE_PERIOD,
 	GROUP_BURST,
-	GROUP_MAX_ACTIVE
+	GROUP_MAX_ACTIVE,
+	GROUP_MAX_ACTIVE_PER_KEY
 } GroupLimit;
 
-#define GROUP_LIMITS	(GROUP_MAX_ACTIVE + 1)
+#define GROUP_LIMITS	(GROUP_MAX_ACTIVE_PER_KEY + 1)
 
 extern uint64_t policy_limit(const PolicyOptions *options, GroupLimit which);
 extern void policy_set_limit(PolicyOptions *options, GroupLimit which, uint64_t value);
@@ -141,7 +164,7 @@ typedef struct GroupPolicy
  * The options as a list of what differs from its default: tag (u8), length (u16), bytes.  No
  * option takes more bytes there than in the struct.  policy_read: false if they are not sound.
  */
-#define POLICY_TAGS		9
+#define POLICY_TAGS		12
 #define POLICY_MORE_MAX	(3 * POLICY_TAGS + sizeof(PolicyOptions))
 extern uint32_t policy_write(const PolicyOptions *options, uint8_t *out);
 extern bool policy_read(PolicyOptions *options, const uint8_t *more, uint32_t len);
@@ -204,6 +227,9 @@ extern Consumer *group_consumer_after(const Arena *a, const StreamGroup *g, cons
  * asked where it is uncounted. */
 extern uint64_t group_lag(const struct Stream *s, const StreamGroup *g);
 
+/* Have the last `threshold` deliveries all failed, and do as many entries wait for a retry? */
+extern bool group_is_failing(const StreamGroup *g, uint64_t threshold);
+
 /* Should the group hold back new entries, because `threshold` in a row have failed? */
 extern bool group_in_outage(const Arena *a, const StreamGroup *g, uint64_t threshold, uint64_t now);
 
@@ -252,7 +278,7 @@ typedef enum GopKind
 
 #define GOP_IN_ORDER	1
 #define GOP_PAUSED		1		/* (of PAUSE) */
-#define GOP_WHICH_LIMIT	3		/* (of LIMIT) a mask */
+#define GOP_WHICH_LIMIT	7		/* (of LIMIT) a mask */
 #define GOP_NO_DELETE	1		/* ACK, DELIVER with NOACK: delete_acked does not apply */
 #define GOP_NOACK		2
 #define GOP_MORE		2		/* (of POLICY) more of it follows */

@@ -18,11 +18,18 @@ outage_note_release(StreamGroup *g, const PendingRecord *old, const PendingRecor
 	if (old->consumer == 0 || !pending_is_failed(r) || r->count < old->count || r->time == 0)
 		return;
 	g->outage.failures++;
-	if (sid_cmp(r->id, g->outage.newest) > 0)
-	{
-		g->outage.newest = r->id;
-		g->outage.until = r->time;
-	}
+	if (sid_cmp(r->id, g->outage.highest) > 0)
+		g->outage.highest = r->id;
+	else if (r->count > 1)
+		return;
+	g->outage.newest = r->id;
+	g->outage.until = r->time;
+}
+
+bool
+group_is_failing(const StreamGroup *g, uint64_t threshold)
+{
+	return g->outage.failures >= threshold && g->pending.failed >= threshold;
 }
 
 bool
@@ -31,7 +38,6 @@ group_in_outage(const Arena *a, const StreamGroup *g, uint64_t threshold, uint64
 	PendingRecord r;
 
 	/* Blocked readers wake up for the due time of that entry, so it must still be there. */
-	return g->outage.failures >= threshold && g->pending.failed >= threshold &&
-		now < g->outage.until && pending_get(a, &g->pending, g->outage.newest, &r) &&
-		r.time == g->outage.until;
+	return group_is_failing(g, threshold) && now < g->outage.until &&
+		pending_get(a, &g->pending, g->outage.newest, &r) && r.time == g->outage.until;
 }

@@ -22,6 +22,9 @@ enum
 	TAG_RATE,					/* rate u32, burst u32, period u64 */
 	TAG_MAX_ACTIVE,				/* u32 */
 	TAG_JITTER,					/* u32: millionths */
+	TAG_FAIR_KEY,				/* name of the field */
+	TAG_MAX_ACTIVE_PER_KEY,		/* u32 */
+	TAG_PRIORITY_KEY,			/* name of the field */
 	TAG_END
 };
 
@@ -38,6 +41,16 @@ put_tag(uint8_t *p, int tag, size_t len)
 	return put_num(put_num(p, (uint64_t) tag, 1), len, 2);
 }
 
+static uint8_t *
+put_key(uint8_t *p, int tag, const OrderKey *key)
+{
+	if (key->len == 0)
+		return p;
+	p = put_tag(p, tag, key->len);
+	memcpy(p, key->name, key->len);
+	return p + key->len;
+}
+
 uint32_t
 policy_write(const PolicyOptions *options, uint8_t *out)
 {
@@ -51,12 +64,7 @@ policy_write(const PolicyOptions *options, uint8_t *out)
 	}
 	if (options->paused)
 		p = put_tag(p, TAG_PAUSED, 0);
-	if (options->order_key.len > 0)
-	{
-		p = put_tag(p, TAG_ORDER_KEY, options->order_key.len);
-		memcpy(p, options->order_key.name, options->order_key.len);
-		p += options->order_key.len;
-	}
+	p = put_key(p, TAG_ORDER_KEY, &options->order_key);
 	if (options->origin.token != 0)
 	{
 		p = put_num(put_tag(p, TAG_ORIGIN, ORIGIN_BYTES), options->origin.token, 8);
@@ -75,7 +83,21 @@ policy_write(const PolicyOptions *options, uint8_t *out)
 		p = put_num(put_tag(p, TAG_MAX_ACTIVE, 4), options->max_active, 4);
 	if (options->jitter != 0)
 		p = put_num(put_tag(p, TAG_JITTER, 4), options->jitter, 4);
+	p = put_key(p, TAG_FAIR_KEY, &options->fair_key);
+	if (options->max_active_per_key != 0)
+		p = put_num(put_tag(p, TAG_MAX_ACTIVE_PER_KEY, 4), options->max_active_per_key, 4);
+	p = put_key(p, TAG_PRIORITY_KEY, &options->priority_key);
 	return (uint32_t) (p - out);
+}
+
+static bool
+read_key(OrderKey *key, const uint8_t *p, uint32_t len)
+{
+	if (len == 0 || len > ORDER_KEY_MAX)
+		return false;
+	key->len = (uint16_t) len;
+	memcpy(key->name, p, len);
+	return true;
 }
 
 static bool
@@ -94,11 +116,7 @@ read_tag(PolicyOptions *options, int tag, const uint8_t *p, uint32_t len)
 			options->paused = true;
 			return len == 0;
 		case TAG_ORDER_KEY:
-			if (len == 0 || len > ORDER_KEY_MAX)
-				return false;
-			options->order_key.len = len;
-			memcpy(options->order_key.name, p, len);
-			return true;
+			return read_key(&options->order_key, p, len);
 		case TAG_ORIGIN:
 			if (len != ORIGIN_BYTES)
 				return false;
@@ -126,6 +144,13 @@ read_tag(PolicyOptions *options, int tag, const uint8_t *p, uint32_t len)
 		case TAG_JITTER:
 			options->jitter = len == 4 ? (uint32_t) get_num(p, 4) : 0;
 			return options->jitter != 0 && options->jitter <= JITTER_ONE;
+		case TAG_FAIR_KEY:
+			return read_key(&options->fair_key, p, len);
+		case TAG_MAX_ACTIVE_PER_KEY:
+			options->max_active_per_key = len == 4 ? (uint32_t) get_num(p, 4) : 0;
+			return options->max_active_per_key != 0 && options->max_active_per_key <= RATE_MAX;
+		case TAG_PRIORITY_KEY:
+			return read_key(&options->priority_key, p, len);
 		default:
 			return false;
 	}
@@ -154,7 +179,34 @@ policy_read(PolicyOptions *options, const uint8_t *more, uint32_t len)
 		before = more[0];
 		more += 3 + bytes;
 	}
-	return true;
+	return policy_keys_agree(options);
+}
+
+bool
+order_key_equal(const OrderKey *a, const OrderKey *b)
+{
+	return a->len == b->len && a->uses == b->uses && memcmp(a->name, b->name, a->len) == 0;
+}
+
+bool
+policy_keys_agree(const PolicyOptions *options)
+{
+	if (options->priority_key.len > 0)
+		return options->order_key.len == 0 && options->fair_key.len == 0;
+	return options->order_key.len == 0 || options->fair_key.len == 0 ||
+		order_key_equal(&options->order_key, &options->fair_key);
+}
+
+OrderKey
+policy_key(const PolicyOptions *options)
+{
+	OrderKey	key = options->order_key.len > 0 ? options->order_key
+		: options->fair_key.len > 0 ? options->fair_key : options->priority_key;
+
+	key.uses = (options->order_key.len > 0 ? KEY_FIFO : 0) |
+		(options->fair_key.len > 0 ? KEY_FAIR : 0) |
+		(options->priority_key.len > 0 ? KEY_PRIORITY : 0);
+	return key;
 }
 
 uint64_t
@@ -164,7 +216,8 @@ policy_limit(const PolicyOptions *options, GroupLimit which)
 		[GROUP_RATE] = options->rate.rate,
 		[GROUP_RATE_PERIOD] = options->rate.period,
 		[GROUP_BURST] = options->rate.burst,
-		[GROUP_MAX_ACTIVE] = options->max_active
+		[GROUP_MAX_ACTIVE] = options->max_active,
+		[GROUP_MAX_ACTIVE_PER_KEY] = options->max_active_per_key
 	};
 
 	return values[which];
@@ -186,6 +239,9 @@ policy_set_limit(PolicyOptions *options, GroupLimit which, uint64_t value)
 			break;
 		case GROUP_MAX_ACTIVE:
 			options->max_active = (uint32_t) value;
+			break;
+		case GROUP_MAX_ACTIVE_PER_KEY:
+			options->max_active_per_key = (uint32_t) value;
 			break;
 	}
 }

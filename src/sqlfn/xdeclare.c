@@ -124,6 +124,15 @@ stream_xdeclare(PG_FUNCTION_ARGS)
 
 /* --- groups --- */
 
+/* NULL: the option is not given. */
+static const OrderKey *
+option_key(Options *o, const char *option)
+{
+	const char *name = option_text(o, option, "");
+
+	return name != NULL ? api_order_key(option, name, strlen(name)) : NULL;
+}
+
 static PolicyChange
 read_policy(Options *o)
 {
@@ -141,9 +150,9 @@ read_policy(Options *o)
 	c.sets_dead_letter = name != NULL;
 	if (name != NULL)
 		c.dead_letter = key_from_text(cstring_to_text(name));
-	name = option_text(o, "order_key", "");
-	if (name != NULL)
-		c.order_key = api_order_key(name, strlen(name));
+	c.order_key = option_key(o, "order_key");
+	c.fair_key = option_key(o, "fair_key");
+	c.priority_key = option_key(o, "priority_key");
 	flag = option_bool(o, "in_order", true);
 	c.sets_in_order = flag.given;
 	c.in_order = flag.value;
@@ -156,6 +165,7 @@ read_policy(Options *o)
 	c.rate_period = option_ms(o, "rate_period", RATE_PERIOD_DEFAULT);
 	c.burst = option_limit(o, "burst", RATE_MAX);
 	c.max_active = option_limit(o, "max_active", RATE_MAX);
+	c.max_active_per_key = option_limit(o, "max_active_per_key", RATE_MAX);
 	c.jitter = option_fraction(o, "jitter", JITTER_ONE);
 	return c;
 }
@@ -173,6 +183,8 @@ write_policy(const GroupView *v)
 	if (v->dead_letter != NULL)
 		put_text_option(&out, "dead_letter", v->dead_letter, v->dead_letter_len);
 	put_text_option(&out, "order_key", options->order_key.name, options->order_key.len);
+	put_text_option(&out, "fair_key", options->fair_key.name, options->fair_key.len);
+	put_text_option(&out, "priority_key", options->priority_key.name, options->priority_key.len);
 	put_bool_option(&out, "in_order", v->in_order, true);
 	put_bool_option(&out, "paused", options->paused, false);
 	put_ms_option(&out, "consumer_ttl", (int64) options->consumer_ttl, 0);
@@ -181,6 +193,7 @@ write_policy(const GroupView *v)
 	put_ms_option(&out, "rate_period", (int64) options->rate.period, 0);
 	put_int_option(&out, "burst", options->rate.burst, 0);
 	put_int_option(&out, "max_active", options->max_active, 0);
+	put_int_option(&out, "max_active_per_key", options->max_active_per_key, 0);
 	put_fraction_option(&out, "jitter", options->jitter, JITTER_ONE);
 	return options_datum(&out);
 }

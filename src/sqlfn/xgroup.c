@@ -70,7 +70,7 @@ arg_order_key(FunctionCallInfo fcinfo, int n)
 {
 	text	   *name = PG_GETARG_TEXT_PP(n);
 
-	return api_order_key(VARDATA_ANY(name), VARSIZE_ANY_EXHDR(name));
+	return api_order_key("order_key", VARDATA_ANY(name), VARSIZE_ANY_EXHDR(name));
 }
 
 /*

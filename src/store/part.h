@@ -102,6 +102,11 @@ typedef struct GroupShare
 	Rax			released;		/* see released.h; empty: none */
 	uint32		released_steps; /* the cost of the last search in it */
 	KeyStats	key_stats;
+	uint16		served_last;	/* the lane whose turn it was (command/fairwalk.c) */
+	bool		lacks_index;	/* the last read had no memory for it, and went by id */
+	bool		lacks_gaps;		/* the last read had too many gaps, and went by id */
+	uint32		probes;			/* reads that have probed an outage (command/breaker.c) */
+	StreamId	newest_try;		/* with backoff: the entry whose first delivery began last */
 	Bucket		bucket;			/* of the rate limit (allowance.c), */
 	bool		bucket_lost;	/* unless it is unused since the database was loaded */
 	StreamId	isolated;		/* timed out, and was delivered alone by the last read; else 0-0 */
@@ -260,7 +265,11 @@ extern StreamId strm_flight_last(const GroupShare *g);
 /* So many entries of a group wait before reads begin no new ones, if it has pauses. */
 #define FAILED_MAX	1000
 
-/* Does the circuit breaker of a group with backoff hold back new entries?  Either may be NULL. */
+/*
+ * The circuit breaker of a group with backoff.  It is tripped while so many entries have failed,
+ * and then open, holding back new entries, except when a probe is due.  Either may be NULL.
+ */
+extern bool strm_breaker_tripped(const GroupShare *g, const StreamGroup *group);
 extern bool strm_breaker_open(const GroupShare *g, const StreamGroup *group, uint64 now);
 
 /* The next entry from there on that is in flight or has failed. */

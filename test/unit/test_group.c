@@ -424,7 +424,10 @@ check_group(Model *m, int gi)
 	CHECK_EQ(g->options.max_active, mg->policy.options.max_active);
 	CHECK_EQ(g->options.jitter, mg->policy.options.jitter);
 	CHECK_EQ(g->options.backoff.n, mg->policy.options.backoff.n);
-	CHECK_EQ(g->options.order_key.len, mg->policy.options.order_key.len);
+	CHECK(order_key_equal(&g->options.order_key, &mg->policy.options.order_key));
+	CHECK(order_key_equal(&g->options.fair_key, &mg->policy.options.fair_key));
+	CHECK(order_key_equal(&g->options.priority_key, &mg->policy.options.priority_key));
+	CHECK_EQ(g->options.max_active_per_key, mg->policy.options.max_active_per_key);
 	CHECK_EQ(memcmp(g->options.backoff.ms, mg->policy.options.backoff.ms, 4 * g->options.backoff.n), 0);
 	CHECK_EQ(g->delivered, mg->delivered);
 	CHECK_EQ(g->redelivered, mg->redelivered);
@@ -721,8 +724,16 @@ make_op(Model *m, Op *op)
 				policy.options.rate = (RateLimit) {(uint32_t) unit_below(3), (uint32_t) unit_below(3), unit_below(3)};
 				policy.options.max_active = (uint32_t) unit_below(3);
 				policy.options.jitter = (uint32_t) unit_below(3) * JITTER_ONE / 2;
-				policy.options.order_key.len = (uint32_t) unit_below(ORDER_KEY_MAX + 1);
+				policy.options.order_key.len = (uint16_t) unit_below(ORDER_KEY_MAX + 1);
 				memset(policy.options.order_key.name, 'k', policy.options.order_key.len);
+				if (unit_one_in(2))
+					policy.options.fair_key = policy.options.order_key;
+				else if (unit_one_in(2))
+				{
+					policy.options.priority_key = policy.options.order_key;
+					policy.options.order_key.len = 0;
+				}
+				policy.options.max_active_per_key = (uint32_t) unit_below(3);
 				op->g.flags |= GOP_MORE;
 				op->g.more = op->more;
 				op->g.more_len = policy_write(&policy.options, op->more);
@@ -1611,6 +1622,9 @@ test_refused(void)
 	MORE(2, 1, 0, 0);
 	MORE(2, 0, 0, 2, 0, 0);		/* twice, wrong order, unknown */
 	MORE(2, 0, 0, 1, 4, 0, 1, 2, 3, 4);
+	MORE(3, 1, 0, 'a', 10, 1, 0, 'b');	/* keys that cannot be combined */
+	MORE(10, 1, 0, 'a', 12, 1, 0, 'a');
+	MORE(11, 4, 0, 0, 0, 0, 0);
 	MORE(6, 8, 0, 0, 0, 0, 0, 0, 0, 0, 1);	/* limits out of range, or cut */
 	MORE(7, 4, 0, 1, 0, 0, 0);
 	MORE(8, 4, 0, 0, 0, 0, 0);
