@@ -116,8 +116,6 @@ SELECT xdiscard('o', 'missing', '6-0');
 
 \echo -- Replacing.
 SELECT xreplace('o', 'billing', '2-0', '{"n": "fixed"}', all_groups => true);
-SELECT xreplace('o', 'billing', '6-0', '{"n": "fixed"}');
-SELECT pg_temp.page('billing', 'dead', '-', NULL), xlen('o');
 SELECT xreplace('o', 'billing', '6-0', '{"n": "fixed"}', all_groups => true) AS added \gset
 SELECT grp, state, fields FROM xjob('o', :'added');
 SELECT xgroup_destroy('o', 'mail');

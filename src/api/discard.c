@@ -1,6 +1,6 @@
 /*
  * discard.c
- *	  Discarding and replacing dead jobs.
+ *	  Discarding dead jobs.
  *
  * As in a redrive, removing the parked record or the dead letter comes first and decides between
  * concurrent calls.
@@ -12,7 +12,6 @@
 #include "api/discard.h"
 #include "api/inspect.h"
 #include "api/letter.h"
-#include "api/produce.h"
 #include "command/discard.h"
 
 static int64
@@ -44,9 +43,8 @@ discard_letters(const GroupTarget *gt, const GroupPolicy *policy, const StreamId
 	return (int64) strm_delete(&dead, doomed, strm_sort_ids(doomed, ndoomed), REFS_DELETE, NULL);
 }
 
-/* The ids are sorted, and there is at least one. */
-static int64
-discard(GroupTarget *gt, const StreamId *ids, int n)
+int64
+discard_dead(GroupTarget *gt, const StreamId *ids, int n)
 {
 	int64		discarded = strm_group_discard(gt, ids, n);
 	GroupPolicy policy;
@@ -67,59 +65,13 @@ api_discard(GroupRef group, const StreamIds *ids)
 	int64		discarded;
 
 	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
-	discarded = sorted.n > 0 ? discard(&gt, sorted.ids, sorted.n) : 0;
+	discarded = sorted.n > 0 ? discard_dead(&gt, sorted.ids, sorted.n) : 0;
 	if (discarded < sorted.n)
 		ereport(NOTICE,
 				(errmsg("some ids are not those of dead jobs of group \"%.*s\"",
 						(int) gt.len, gt.name),
 				 errhint("Use stream.xjob() to see the state of a job.")));
 	return discarded;
-}
-
-static void
-refuse_other_groups(GroupRef group)
-{
-	GroupView  *views;
-	int			n = api_groups(group.key, &views);
-	StringInfoData others;
-
-	initStringInfo(&others);
-	for (int i = 0; i < n; i++)
-	{
-		if (views[i].len != group.name.len ||
-			memcmp(views[i].name, group.name.name, group.name.len) != 0)
-			appendStringInfo(&others, "%s\"%.*s\"", others.len > 0 ? ", " : "",
-							 (int) views[i].len, views[i].name);
-	}
-	if (others.len > 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("other groups of stream \"%.*s\" would receive the corrected entry",
-						(int) group.key.len, group.key.name),
-				 errdetail("The other groups are: %s.", others.data),
-				 errhint("Pass all_groups => true if they may process the job again.")));
-}
-
-StreamId
-api_replace(GroupRef group, StreamId id, const StreamFields *fields, bool all_groups)
-{
-	AddOptions	options = {.db = strm_use("xreplace()", true), .no_create = true};
-	GroupTarget gt;
-	StreamId	added;
-
-	open_group(options.db, group.key, group.name, PRIV_SELECT | PRIV_INSERT | PRIV_UPDATE, true,
-			   &gt);
-	if (discard(&gt, &id, 1) == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("group \"%.*s\" has no dead job " UINT64_FORMAT "-" UINT64_FORMAT,
-						(int) gt.len, gt.name, (uint64) id.ms, (uint64) id.seq),
-				 errhint("Use stream.xjob() to see the state of a job.")));
-	if (!all_groups)
-		refuse_other_groups(group);
-	if (api_add(group.key, fields, &options, &added) == ADD_NO_STREAM)
-		strm_raise_missing(group.key.name, group.key.len);
-	return added;
 }
 
 /* A stream does not know who sends it dead letters, so this goes by its newest entry. */

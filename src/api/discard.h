@@ -1,6 +1,6 @@
 /*
  * discard.h
- *	  Discarding and replacing dead jobs, whether they are parked or dead letters.
+ *	  Discarding dead jobs, whether they are parked or dead letters.
  */
 #ifndef STREAM_API_DISCARD_H
 #define STREAM_API_DISCARD_H
@@ -13,12 +13,8 @@
  */
 extern int64 api_discard(GroupRef group, const StreamIds *ids);
 
-/*
- * Discard a job and append an entry.  Also needs SELECT and INSERT.  55000 if the job is not dead,
- * or if the stream has other groups and all_groups is not set.
- */
-extern StreamId api_replace(GroupRef group, StreamId id, const StreamFields *fields,
-							bool all_groups);
+/* The same in a group that is open for writing.  The ids are sorted, and there is at least one. */
+extern int64 discard_dead(GroupTarget *gt, const StreamId *ids, int n);
 
 /* After a deletion that found nothing: a NOTICE if the stream is a dead-letter queue. */
 extern void api_hint_discard(KeyArg key, const StreamIds *ids);

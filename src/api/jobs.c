@@ -12,6 +12,7 @@
 #include "api/jobs.h"
 #include "api/jobs_delayed.h"
 #include "api/letter.h"
+#include "view/progress.h"
 
 typedef struct QueueList
 {
@@ -74,13 +75,27 @@ api_consumer_ttl(GroupRef group)
 	return open_for_view(group, &gt, &v) ? (int64) v.options.consumer_ttl : -1;
 }
 
+int64
+api_delayed_count(GroupRef group, DelayedCount *last)
+{
+	GroupTarget gt;
+	GroupView	v;
+
+	if (!open_for_view(group, &gt, &v))
+		return -1;
+	if (last->stream_id != gt.t.stored_id)
+		*last = (DelayedCount) {gt.t.stored_id, delayed_count(gt.t.stored_id)};
+	return last->n;
+}
+
 static void
 emit_letter(const JobList *list, const NodeEntry *e, const Letter *letter)
 {
 	LetterHistory history = letter_history(e);
 	JobInfo		job = {
 		.state = JOB_DEAD, .id = letter->id, .fields = letter->fields,
-		.deliveries = history.deliveries, .consumer = history.consumer, .error = history.reason
+		.deliveries = history.deliveries, .consumer = history.consumer, .error = history.reason,
+		.failed_at = timestamptz_from_ms(Min(letter->letter_id.ms, PENDING_TIME_MAX))
 	};
 
 	list->emit(list->arg, &job);
@@ -170,7 +185,8 @@ entry_job(EntryJobs *jobs, const PendingView *v, StreamId read_ahead)
 	JobInfo		job = {
 		.state = jobs->scan.state, .id = v->id, .deliveries = (int64) v->deliveries,
 		.consumer = {v->consumer, v->consumer_len}, .error = {v->reason, v->reason_len},
-		.due = due_time(v, jobs->list->policy.retry)
+		.due = due_time(v, jobs->list->policy.retry),
+		.failed_at = jobs->scan.failed_at != 0 ? timestamptz_from_ms(jobs->scan.failed_at) : 0
 	};
 
 	if (e != NULL)
@@ -351,6 +367,15 @@ page_room(const Page *page)
 	return Min(page->room, page->listing->count - page->listing->listed);
 }
 
+/* An unreadable dead-letter queue is an error only if dead jobs are all that is asked for. */
+static bool
+open_letters(const Page *page, Target *dead)
+{
+	uint32		need = page->listing->states == JOB_BIT(JOB_DEAD) ? PRIV_SELECT : 0;
+
+	return open_dead(&page->list, need, dead) && check_readable(dead);
+}
+
 /* Parked jobs, then dead letters in the order in which they died. */
 static void
 list_dead(Page *page, JobRange range)
@@ -366,8 +391,7 @@ list_dead(Page *page, JobRange range)
 		listing->in_letters = true;
 		listing->last = STREAMID_MIN;
 	}
-	if (open_dead(&page->list, listing->states == JOB_BIT(JOB_DEAD) ? PRIV_SELECT : 0, &dead) &&
-		check_readable(&dead))
+	if (open_letters(page, &dead))
 		(void) list_letters(&page->list, &dead, &listing->last, page_room(page));
 }
 
@@ -396,7 +420,7 @@ list_state(Page *page)
 							listing->listed > 0 ? &last : NULL, page_room(page), list->emit, page);
 	else if (listing->state == JOB_DEAD && !listing->by_id)
 		list_dead(page, range);
-	else if (listing->state == JOB_DEAD && open_dead(list, PRIV_SELECT, &dead))
+	else if (listing->state == JOB_DEAD && open_letters(page, &dead))
 		list_dead_in_order(list, &dead, range, page_room(page));
 	else
 		(void) list_entries(list, listing->state, range, page_room(page));
@@ -485,8 +509,19 @@ find_in_group(JobList *list, StreamId id)
 	(void) strm_group_policy(&list->gt, &list->policy);
 	job = entry_job(&jobs, &v, id);
 	finder_end(&jobs.finder);
-	if (job.state < JOB_FINISHED || !find_outside_stream(list, &job))
-		list->emit(list->arg, &job);
+	if (job.state >= JOB_FINISHED && find_outside_stream(list, &job))
+		return;
+	if (job.state == JOB_GONE && strm_job_may_have_moved(&list->gt, id))
+	{
+		job.state = JOB_UNKNOWN;
+		ereport(NOTICE,
+				(errmsg("the job may be unfinished in group \"%.*s\" under another id",
+						(int) list->gt.len, list->gt.name),
+				 errdetail("A job gets a new id when its delay ends, when it is replaced, and when "
+						   "it is redriven after its entry was deleted."),
+				 errhint("Search stream.xjobs() for one of its fields.")));
+	}
+	list->emit(list->arg, &job);
 }
 
 void

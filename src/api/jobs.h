@@ -28,6 +28,7 @@ typedef struct JobInfo
 	NameArg		consumer;		/* name NULL: none, or unknown */
 	TimestampTz due;			/* end of the backoff or visibility timeout; 0: none */
 	KeyArg		error;			/* name NULL: none */
+	TimestampTz failed_at;		/* 0: unknown */
 } JobInfo;
 
 /* Called with no lock held; the arguments are valid during the call. */
@@ -43,6 +44,15 @@ extern LetterCounts *api_letter_counts(MemoryContext context);
 
 /* Columns of views; -1 if the group is missing or hidden from the caller. */
 extern int64 api_dead_letter_count(GroupRef group, LetterCounts *counts);
+
+/* The groups of a stream are listed together, so the last count is kept.  All zero at first. */
+typedef struct DelayedCount
+{
+	int64		stream_id;
+	int64		n;
+} DelayedCount;
+
+extern int64 api_delayed_count(GroupRef group, DelayedCount *last);
 extern int64 api_consumer_ttl(GroupRef group);
 
 #define JOB_BIT(state)		(1U << (state))

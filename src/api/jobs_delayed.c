@@ -133,3 +133,40 @@ delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after, int64
 	table_close(rel, NoLock);
 	return n;
 }
+
+/* The argument is the stream's number, and is replaced by the result. */
+static void
+count_rows(void *arg)
+{
+	static SPIPlanPtr plan;
+	int64	   *n = arg;
+	Oid			type = INT8OID;
+	Datum		value = Int64GetDatum(*n);
+	bool		isnull;
+
+	if (plan == NULL)
+	{
+		SPIPlanPtr	fresh = SPI_prepare("SELECT pg_catalog.count(*) FROM stream.delay "
+										"WHERE stream_id OPERATOR(pg_catalog.=) $1", 1, &type);
+
+		if (fresh == NULL || SPI_keepplan(fresh) != 0)
+			elog(ERROR, "could not prepare a query of stream.delay");
+		plan = fresh;
+	}
+	if (SPI_execute_plan(plan, &value, NULL, true, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not query stream.delay");
+	*n = DatumGetInt64(SPI_getbinval(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1, &isnull));
+}
+
+int64
+delayed_count(int64 stream_id)
+{
+	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
+	int64		n = stream_id;
+
+	connect_spi();
+	run_as(rel->rd_rel->relowner, count_rows, &n);
+	SPI_finish();
+	table_close(rel, NoLock);
+	return n;
+}

@@ -18,4 +18,7 @@ extern void delayed_check_view(void);
 extern int64 delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after,
 						  int64 count, JobEmit emit, void *arg);
 
+/* The number of delayed entries of a stream, by its number in stream.catalog. */
+extern int64 delayed_count(int64 stream_id);
+
 #endif							/* STREAM_API_JOBS_DELAYED_H */

@@ -16,6 +16,8 @@ static const char *const reason_names[STALL_REASONS] = {
 	[STALL_KEY] = "blocked key",
 	[STALL_RATE] = "rate",
 	[STALL_MAX_ACTIVE] = "max_active",
+	[STALL_FAILING] = "failing",
+	[STALL_BUSY] = "busy",
 };
 
 typedef struct StallList
@@ -36,7 +38,6 @@ emit_stalls(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 	if (!strm_queue_view(gt, &v, &counts))
 		return;
 	strm_group_stalls(gt, &v, &counts, stalls);
-	info.oldest = jobs_oldest_age(&counts, now);
 	for (StallReason reason = 0; reason < STALL_REASONS; reason++)
 	{
 		const Stall *stall = &stalls[reason];
@@ -45,6 +46,8 @@ emit_stalls(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 			continue;
 		info.reason = reason_names[reason];
 		info.detail = stall->detail;
+		/* Slow jobs are busy too, and must not fire the alerts that go by this age. */
+		info.oldest = reason != STALL_BUSY ? jobs_oldest_age(&counts, now) : -1;
 		info.pid = stall->pid;
 		info.until = stall->until != 0 ? timestamptz_from_ms(stall->until) : 0;
 		list->emit(list->arg, &info);

@@ -174,6 +174,8 @@ look(GroupTarget *gt, const ReadSpec *spec, uint64 *due, Looked *looked)
 			collect_given(&c);
 			uncounted = c.base != NULL && c.base->uncounted;
 			looked->aside = most_aside(&c);
+			if (c.base != NULL)
+				c.base->last_read = Max(c.base->last_read, c.now);
 			if (c.base != NULL && spec->consumer != NULL &&
 				(consumer = group_consumer(&StrmArena, c.base, spec->consumer, spec->consumer_len)) != NULL)
 				consumer->seen = Max(consumer->seen, c.now);
@@ -424,6 +426,8 @@ take_batch(GroupTarget *gt, const ReadSpec *spec, Call *call, uint32 want, Given
 			c.base = overlay_base(gt, gp);
 			collect_given(&c);
 			gp->aside = most_aside(&c);
+			if (c.base != NULL && chosen(&c) > 0)
+				c.base->last_read = c.base->last_received = Max(c.base->last_read, c.now);
 		}
 		if (c.nfresh > 0 && shelf_is_away(&c.ss->stream.shelf, c.fresh[c.nfresh - 1].record.id))
 			away_note_given(c.ss, c.fresh[c.nfresh - 1].record.id);

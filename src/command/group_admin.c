@@ -346,7 +346,7 @@ consumer_exists(GroupTarget *gt, const GroupPend *gp, const char *consumer, uint
 		return own->there;
 	c = base != NULL ? group_consumer(&StrmArena, base, consumer, len) : NULL;
 	if (c != NULL)
-		c->seen = Max(c->seen, strm_now_ms());
+		base->last_read = c->seen = Max(c->seen, strm_now_ms());
 	return c != NULL;
 }
 

@@ -195,6 +195,8 @@ typedef struct StreamGroup
 	/* derived */
 	Rax			numbers;
 	Outage		outage;
+	uint64_t	last_read;		/* ms; the latest Consumer.seen or probe.  Written by readers, too */
+	uint64_t	last_received;	/* the latest Consumer.active, or delivery that is not committed */
 	uint64_t	owed;			/* the lag less Stream.arrived, modulo 2^64: see group_lag */
 	/* the store's: transient state of the group, 0 if none; the engine only keeps it */
 	EngHandle	share;
@@ -208,6 +210,10 @@ extern StreamGroup *group_find(const Arena *a, const struct Stream *s, const cha
 
 /* Why the pending record failed last, as bytes in the arena; NULL: nobody said. */
 extern const char *group_reason(const Arena *a, const StreamGroup *g, StreamId id, uint32_t *len);
+
+/* When that was, in ms; 0: unknown.  The time is the caller's to set, and is not stored. */
+extern uint64_t group_reason_time(const Arena *a, const StreamGroup *g, StreamId id);
+extern void group_reason_stamp(const Arena *a, StreamGroup *g, StreamId id, uint64_t time);
 
 /* The next group in order of name (NULL: the first); NULL: no more. */
 extern StreamGroup *group_after(const Arena *a, const struct Stream *s, const char *name, size_t len);

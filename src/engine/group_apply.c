@@ -74,7 +74,15 @@ op_consumer(Apply *ap)
 		assert(c != NULL);
 	}
 	c->seen = later(c->seen, op_time(op));
+	g->last_read = later(g->last_read, c->seen);
 	return c;
+}
+
+static void
+note_received(StreamGroup *g, Consumer *c, uint64_t time)
+{
+	c->active = later(c->active, time);
+	g->last_received = later(g->last_received, time);
 }
 
 /* Change a record that is there, and whose it is. */
@@ -263,6 +271,8 @@ delete_consumer(Apply *ap)
 	rax_remove(a, &g->numbers, key, sizeof(key), NULL);
 	rax_remove(a, &g->consumers, c->name, c->name_len, NULL);
 	arena_free(a, (EngHandle) ((char *) c - a->base));
+	if (g->consumers.nkeys == 0)
+		g->last_read = 0;
 }
 
 static void
@@ -438,7 +448,7 @@ deliver(Apply *ap)
 	if (ap->op->acked)
 		count_acked(g, d.alive);
 	if (d.c != NULL && (ap->op->acked || !(ap->op->flags & GOP_NOACK)))
-		d.c->active = later(d.c->active, d.active);
+		note_received(g, d.c, d.active);
 }
 
 /* --- changes of records --- */
@@ -479,7 +489,7 @@ set_records(Apply *ap)
 		insert_records(ap, c, batch, n);
 	if ((op->flags & GOP_ACTIVE) && changed > 0)
 	{
-		c->active = later(c->active, op->time);
+		note_received(g, c, op->time);
 		g->redelivered += changed;
 	}
 	if (sid_cmp(op->pos, g->cursor) > 0)
@@ -576,7 +586,7 @@ apply_op(Apply *ap)
 				Consumer   *c = op_consumer(ap);
 
 				if (ap->op->flags & GOP_ACTIVE)
-					c->active = later(c->active, ap->op->time);
+					note_received(ap->g, c, ap->op->time);
 			}
 			break;
 		case GOP_DELCONSUMER:

@@ -5,7 +5,7 @@
  * Few records have a reason, so they lie in a tree of their own, by id.  A reason goes
  * with its record:
  *
- *		reasons --rax by id--> | len | text |
+ *		reasons --rax by id--> | time | len | text |
  *
  * Locking: as said in group.h.
  */
@@ -15,12 +15,13 @@
 
 typedef struct Reason
 {
+	uint64_t	time;			/* ms; 0: unknown.  It is not stored. */
 	uint32_t	len;
 	char text[];
 } Reason;
 
-const char *
-group_reason(const Arena *a, const StreamGroup *g, StreamId id, uint32_t *len)
+static Reason *
+find_reason(const Arena *a, const StreamGroup *g, StreamId id)
 {
 	uint8_t		key[16];
 	uint64_t	h;
@@ -28,10 +29,35 @@ group_reason(const Arena *a, const StreamGroup *g, StreamId id, uint32_t *len)
 	if (g->reasons.nkeys == 0)
 		return NULL;
 	sid_to_key(id, key);
-	if (!rax_find(a, &g->reasons, key, 16, &h))
+	return rax_find(a, &g->reasons, key, 16, &h) ? arena_ptr(a, h) : NULL;
+}
+
+const char *
+group_reason(const Arena *a, const StreamGroup *g, StreamId id, uint32_t *len)
+{
+	const Reason *r = find_reason(a, g, id);
+
+	if (r == NULL)
 		return NULL;
-	*len = ((Reason *) arena_ptr(a, h))->len;
-	return ((Reason *) arena_ptr(a, h))->text;
+	*len = r->len;
+	return r->text;
+}
+
+uint64_t
+group_reason_time(const Arena *a, const StreamGroup *g, StreamId id)
+{
+	const Reason *r = find_reason(a, g, id);
+
+	return r != NULL ? r->time : 0;
+}
+
+void
+group_reason_stamp(const Arena *a, StreamGroup *g, StreamId id, uint64_t time)
+{
+	Reason	   *r = find_reason(a, g, id);
+
+	if (r != NULL)
+		r->time = time;
 }
 
 typedef struct ReasonsOut
@@ -73,6 +99,7 @@ reason_set(Arena *a, StreamGroup *g, StreamId id, const char *text, uint32_t len
 
 	if (h == 0)
 		return false;
+	((Reason *) arena_ptr(a, h))->time = 0;
 	((Reason *) arena_ptr(a, h))->len = len;
 	memcpy(((Reason *) arena_ptr(a, h))->text, text, len);
 	sid_to_key(id, key);

@@ -476,6 +476,8 @@ read_consumers(StateIn *in, StreamGroup *g)
 			break;
 		c->seen = seen;
 		c->active = active;
+		g->last_read = seen > g->last_read ? seen : g->last_read;
+		g->last_received = active > g->last_received ? active : g->last_received;
 	}
 }
 

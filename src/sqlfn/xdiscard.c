@@ -1,10 +1,11 @@
 /*
  * xdiscard.c
- *	  xdiscard, xreplace: remove a dead job, or exchange it for a corrected entry.
+ *	  xdiscard, xcancel, xrun and xreplace: repair jobs that no consumer holds.
  */
 #include "postgres.h"
 
 #include "api/discard.h"
+#include "api/repair.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
 
@@ -24,6 +25,30 @@ stream_xdiscard(PG_FUNCTION_ARGS)
 
 	require_discard();
 	PG_RETURN_INT64(api_discard(group, arg_ids(fcinfo, 2, false)));
+}
+
+/* xcancel(key, grp, ids, all_groups): how many jobs were cancelled. */
+PG_FUNCTION_INFO_V1(stream_xcancel);
+Datum
+stream_xcancel(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+
+	require_discard();
+	require_execute("xdiscard", "stream_xdiscard");
+	PG_RETURN_INT64(api_cancel(group, arg_ids(fcinfo, 2, false), arg_bool(fcinfo, 3, false)));
+}
+
+/* xrun(key, grp, ids, all_groups): how many jobs were made due. */
+PG_FUNCTION_INFO_V1(stream_xrun);
+Datum
+stream_xrun(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+
+	require_execute("xnack", "stream_xnack");
+	require_execute("xredrive", "stream_xredrive");
+	PG_RETURN_INT64(api_run(group, arg_ids(fcinfo, 2, false), arg_bool(fcinfo, 3, false)));
 }
 
 /* xreplace(key, grp, id, fields, all_groups): the id of the new entry. */

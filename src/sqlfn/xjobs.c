@@ -73,6 +73,21 @@ stream_dead_letter_count(PG_FUNCTION_ARGS)
 	PG_RETURN_INT64(n);
 }
 
+/* delayed_count(key, grp) */
+PG_FUNCTION_INFO_V1(stream_delayed_count);
+Datum
+stream_delayed_count(PG_FUNCTION_ARGS)
+{
+	FmgrInfo   *call = fcinfo->flinfo;
+	int64		n;
+
+	require_execute("group_rows", "stream_groups_rows");
+	if (call->fn_extra == NULL)
+		call->fn_extra = MemoryContextAllocZero(call->fn_mcxt, sizeof(DelayedCount));
+	n = api_delayed_count(arg_group(fcinfo), call->fn_extra);
+	PG_RETURN_INT64(Max(n, 0));
+}
+
 /* consumer_ttl(key, grp) */
 PG_FUNCTION_INFO_V1(stream_consumer_ttl);
 Datum
@@ -259,6 +274,37 @@ Datum
 stream_xjobs_range(PG_FUNCTION_ARGS)
 {
 	return list_all(fcinfo);
+}
+
+static void
+put_failure(void *fcinfo, const JobInfo *job)
+{
+	Datum		values[] = {
+		CStringGetTextDatum(state_names[job->state]), PointerGetDatum(&job->id),
+		optional_text(job->error), TimestampTzGetDatum(job->failed_at)
+	};
+	bool		nulls[] = {false, false, job->error.name == NULL, job->failed_at == 0};
+
+	put_row(fcinfo, values, nulls);
+}
+
+/* xfailures(key, grp, id): state, id, error, failed_at */
+PG_FUNCTION_INFO_V1(stream_xfailures);
+Datum
+stream_xfailures(PG_FUNCTION_ARGS)
+{
+	JobListing	listing = {
+		.group = arg_group(fcinfo), .states = JOB_BIT(JOB_RETRYING) | JOB_BIT(JOB_DEAD),
+		.count = COUNT_ALL, .by_id = !PG_ARGISNULL(2), .range = {STREAMID_MIN, STREAMID_MAX}
+	};
+
+	if (listing.by_id)
+		listing.range.start = listing.range.stop = PG_GETARG_STREAMID(2);
+	require_execute("xjobs", "stream_xjobs");
+	require_jobs();
+	InitMaterializedSRF(fcinfo, 0);
+	api_jobs_page(&listing, COUNT_ALL, put_failure, fcinfo);
+	return (Datum) 0;
 }
 
 /* xjob(key, id): grp, state, fields, deliveries, consumer, due, error */

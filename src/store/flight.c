@@ -383,6 +383,9 @@ end_flights(SharedStream *ss, const Gop *op, EngHandle part, FlightEnd how, uint
 	/* An acknowledgement of the transaction's own delivery finds everything ended. */
 	if (done && STRM_PTR(Part, part)->nflight == 0 && (group == NULL || !owes_any(group, op)))
 		return;
+	/* A heartbeat that is rolled back is no attempt. */
+	if (how == FLIGHT_FAILED && (op->kind == GOP_DELIVER || (op->flags & GOP_ACTIVE) != 0))
+		progress_rolled_back(&g->progress, op->nrecords);
 	for (uint32 i = 0; i < op->nrecords; i++)
 	{
 		GopRecord	r = gop_record(op, i);

@@ -72,6 +72,7 @@ merge_chunks(SharedStream *ss, void *source, uint32 from, uint32 to)
 	TransactionId xid = ((SetSource *) source)->xid;
 	SetChunk   *chunks = changeset_chunks(cs);
 	IdRange		run = {STREAMID_MIN, STREAMID_MIN};
+	uint64		added = ss->stream.entries_added;
 
 	for (uint32 i = from; i < to; i++)
 	{
@@ -88,8 +89,11 @@ merge_chunks(SharedStream *ss, void *source, uint32 from, uint32 to)
 			run.lo = c->first;
 		run.hi = c->last;
 	}
-	if (from < to)
-		strm_recent_note(ss, xid, run.lo, run.hi, cs->numbered_at);
+	if (from == to)
+		return ENG_OK;
+	strm_recent_note(ss, xid, run.lo, run.hi, cs->numbered_at);
+	minutes_advance(&ss->added_minutes, &ss->added_now, sizeof(StreamMinute), strm_server_ms());
+	ss->added_now.added += (uint32) (ss->stream.entries_added - added);
 	return ENG_OK;
 }
 

@@ -6,6 +6,7 @@
 #define STREAM_PART_H
 
 #include "engine/idmap.h"
+#include "store/progress.h"
 #include "store/shared_stream.h"
 
 /* --- transactions as others see them --- */
@@ -102,6 +103,7 @@ typedef struct GroupShare
 	Rax			released;		/* see released.h; empty: none */
 	uint32		released_steps; /* the cost of the last search in it */
 	KeyStats	key_stats;
+	Progress	progress;
 	uint16		served_last;	/* the lane whose turn it was (command/fairwalk.c) */
 	bool		lacks_index;	/* the last read had no memory for it, and went by id */
 	bool		lacks_gaps;		/* the last read had too many gaps, and went by id */

@@ -61,6 +61,9 @@ strm_share(SharedStream *ss, const char *name, uint32 len, bool make)
 	g->next_due = PG_UINT64_MAX;
 	/* A transaction that sets a rate has made the share before. */
 	g->bucket_lost = group != NULL && group->options.rate.rate != 0;
+	/* Which dead letters were appended again before startup is not known. */
+	if (group != NULL && group->dead > 0)
+		progress_moved(&g->progress, STREAMID_MIN, STREAMID_MAX, ss->stream.last_id);
 	g->name_len = len;
 	memcpy(g->name, name, len);
 	g->next = ss->shares;
@@ -88,6 +91,7 @@ share_free(GroupShare *g)
 {
 	idmap_clear(&StrmArena, &g->flight);
 	strm_lanes_forget(g);
+	progress_clear(&g->progress);
 	arena_free(&StrmArena, g->self);
 }
 
@@ -153,6 +157,8 @@ strm_shares_destroy(SharedStream *ss)
 		share_free(g);
 	}
 	rax_clear(&StrmArena, &ss->loose, NULL, NULL);
+	minutes_clear(&ss->added_minutes);
+	ss->added_now = (StreamMinute) {0};
 	ss->nloose = 0;
 }
 
@@ -295,6 +301,8 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 	StreamGroup *group = group_find(&StrmArena, &ss->stream, op->group, op->group_len);
 	StreamId	cursor = group != NULL ? group->cursor : STREAMID_MIN;
 	GroupShare *g = strm_share(ss, op->group, op->group_len, false);
+	bool		counts = use == ARENA_CHARGED && group != NULL && g != NULL && op->nrecords > 0;
+	ProgressMark before = counts ? progress_before(group, op) : (ProgressMark) {0};
 	EngStatus	st;
 
 	backlog_check_pending(g, group);
@@ -303,6 +311,8 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 		return st;
 	if (g == NULL)
 		return ENG_OK;
+	if (counts)
+		progress_after(&g->progress, group, op, &before);
 	backlog_applied(g, group, op);
 	released_applied(g, group, op);
 	switch (op->kind)
@@ -315,6 +325,7 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 			break;
 		case GOP_DESTROY:
 			ss->nloose++;
+			progress_clear(&g->progress);
 			strm_lanes_forget(g);
 			strm_flight_prune(g, STREAMID_MIN, STREAMID_MAX, NULL);
 			g->new_from = g->gap_from = STREAMID_MIN;

@@ -22,6 +22,7 @@ typedef struct Job
 	bool		pending;
 	bool		elsewhere;		/* in flight in another transaction */
 	Flight		flight;
+	uint64		failed_at;
 	SeenRecord	record;			/* made up unless it is pending */
 } Job;
 
@@ -53,6 +54,8 @@ classify(const SeenWalk *w, StreamId id)
 		job.stored = overlay_undelivered(w->gp, w->base, id) ? JOB_WAITING : JOB_FINISHED;
 		job.record = (SeenRecord) {.id = id, .count = job.flight.attempts, .waits = job.flight.due};
 	}
+	if (job.record.reason && w->base != NULL)
+		job.failed_at = group_reason_time(&StrmArena, w->base, id);
 	job.state = job.stored;
 	if (job.stored == JOB_WAITING && job.record.count > 0)
 		job.state = JOB_RETRYING;
@@ -287,6 +290,7 @@ describe(JobScan *scan, const Job *job, PendingView *view)
 	const SeenRecord *r = &job->record;
 
 	scan->pending = job->pending;
+	scan->failed_at = job->failed_at;
 	*view = (PendingView) {.id = r->id, .time = r->time, .deliveries = r->count};
 
 	/* Another transaction may be taking the entry over, and its consumer is not known here. */

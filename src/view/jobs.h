@@ -19,7 +19,7 @@ typedef enum JobState
 	/* The group does not know these; api/jobs.c works them out. */
 	JOB_DELAYED,
 	JOB_GONE,					/* not in the stream */
-	JOB_UNKNOWN					/* may be in a dead-letter queue that the caller cannot read */
+	JOB_UNKNOWN					/* may have another id, or be a dead letter that is unreadable */
 } JobState;
 
 typedef struct JobCounts
@@ -59,6 +59,7 @@ typedef struct JobScan
 	NameCache	names;
 	bool		pending;		/* the last job has a record; if not, its entry may be invisible */
 	bool		rest_waits;		/* every entry after the last job is waiting, without a record */
+	uint64		failed_at;		/* of the last job, by the server's clock; 0: unknown */
 } JobScan;
 
 extern void job_scan_begin(JobScan *scan, GroupTarget *gt, JobState state, JobRange range);

@@ -13,16 +13,13 @@
 #include "shelf/away.h"
 #include "store/allowance.h"
 #include "types/duration.h"
-#include "view/stalls.h"
+#include "view/stalls_progress.h"
 #include "view/walk.h"
-
-/* A consumer that has not read for this long is taken to be gone. */
-#define CONSUMER_GONE_MS	60000
 
 /* A producer's transaction that is younger than this matters only if it blocks every job. */
 #define BRIEF_XACT_MS		1000
 
-/* The most consumers, or unfinished entries, that are examined for one reason. */
+/* The most unfinished entries that are examined for one reason. */
 #define EXAMINED_MAX		1000
 
 #define ID_FORMAT	UINT64_FORMAT "-" UINT64_FORMAT
@@ -69,30 +66,6 @@ check_pause(Inquiry *q)
 		NOTE(q, STALL_PAUSED, "The group is paused by paused_until.");
 		q->stalls[STALL_PAUSED].until = q->v->options.paused_until;
 	}
-}
-
-/* A consumer that holds an entry may be busy with it until the visibility timeout. */
-static void
-check_consumers(Inquiry *q)
-{
-	const Consumer *c = group_consumer_after(&StrmArena, q->group, NULL, 0);
-	uint64		last_seen = 0;
-
-	if (q->share != NULL && (q->share->nwaiters > 0 || q->share->nflight > 0))
-		return;
-	for (int n = 0; c != NULL; c = group_consumer_after(&StrmArena, q->group, c->name, c->name_len))
-	{
-		uint64		patience = Max(c->pending > 0 ? q->v->retry : 0, CONSUMER_GONE_MS);
-
-		if (c->seen + patience > q->now || ++n > EXAMINED_MAX)
-			return;
-		last_seen = Max(last_seen, c->seen);
-	}
-	if (last_seen == 0)
-		NOTE(q, STALL_NO_CONSUMER, "The group has no consumers.");
-	else
-		NOTE(q, STALL_NO_CONSUMER, "No consumer has read for " UINT64_FORMAT " seconds.",
-			 (q->now - last_seen) / 1000);
 }
 
 /* Another transaction that keeps all readers out of the group or its stream. */
@@ -344,14 +317,23 @@ void
 strm_group_stalls(GroupTarget *gt, const GroupView *v, const JobCounts *counts, Stall *stalls)
 {
 	Inquiry		q = {gt, v, counts, strm_now_ms(), stalls, gt->t.ss};
+	bool		waiting = has_waiting_jobs(&q);
+	Movement	movement;
 
 	memset(stalls, 0, STALL_REASONS * sizeof(Stall));
-	if (!has_waiting_jobs(&q))
-		return;
-	check_pause(&q);
+	if (waiting)
+		check_pause(&q);
 	if (!lock_group(&q))
 		return;
-	check_consumers(&q);
+	movement = (Movement) {q.group, q.share, counts, q.now};
+	check_busy(&movement, &stalls[STALL_BUSY]);
+	check_failing(&movement, &stalls[STALL_FAILING]);
+	if (!waiting)
+	{
+		strm_unlock(q.ss);
+		return;
+	}
+	check_no_consumer(&movement, &stalls[STALL_NO_CONSUMER]);
 	check_transactions(&q);
 	check_breaker(&q);
 	if (v->options.rate.rate != 0)

@@ -16,6 +16,8 @@ typedef enum StallReason
 	STALL_KEY,
 	STALL_RATE,
 	STALL_MAX_ACTIVE,
+	STALL_FAILING,
+	STALL_BUSY,
 	STALL_REASONS
 } StallReason;
 

@@ -1,0 +1,111 @@
+-- Running, cancelling and correcting jobs in every state, for one group only.
+\pset format unaligned
+\pset tuples_only on
+SET search_path = public, stream;
+CREATE FUNCTION pg_temp.jobs(key text, grp text) RETURNS text LANGUAGE sql AS $$
+	SELECT string_agg((fields->>'n') || ':' || state, ' ' ORDER BY fields->>'n')
+	FROM xjobs(key, grp) $$;
+CREATE FUNCTION pg_temp.drain(key text, grp text) RETURNS text LANGUAGE sql AS $$
+	SELECT string_agg(fields->>'n', ' ') FROM xconsume(key, grp, 'w', count => 100) $$;
+
+-- 1 is active, 2 retrying, 3 parked, 4 rolled back, 5 to 8 waiting; "other" has read nothing.
+CREATE PROCEDURE pg_temp.fill() LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM xdrop('r') FROM streams WHERE stream = 'r';
+	PERFORM xgroup_declare('r', 'g', '{"backoff": ["1h"]}'), xgroup_declare('r', 'other');
+	PERFORM xadd('r', fields('n', n), n || '-0') FROM generate_series(1, 8) n;
+	PERFORM xreadgroup('r', 'g', 'w', count => 3);
+	PERFORM xnack('r', 'g', 'FAIL', '2-0', reason => 'order 17 timed out');
+	PERFORM xnack('r', 'g', 'FATAL', '3-0', reason => 'order 4711 timed out');
+	COMMIT;
+	PERFORM xreadgroup('r', 'g', 'w', count => 1);
+	ROLLBACK;
+END $$;
+CALL pg_temp.fill();
+SELECT pg_temp.jobs('r', 'g');
+SELECT state, id, error_cause(error), now() - failed_at < '1 min' FROM xfailures('r', 'g');
+SELECT state FROM xfailures('r', 'g', '3-0');
+
+-- Cancel.  The jobs before and behind a waiting one are still delivered.
+SELECT xcancel('r', 'g', '{1-0,2-0,3-0,4-0,7-0,99-0}'::streamid[]);
+SELECT pg_temp.jobs('r', 'g');
+SELECT waiting, active, retrying, dead FROM queues WHERE stream = 'r' ORDER BY grp;
+SELECT finished FROM progress WHERE stream = 'r' AND grp = 'g';
+SELECT pg_temp.drain('r', 'g'), pg_temp.drain('r', 'other');
+
+-- Run now.  Attempts are kept, except those of a dead job.
+CALL pg_temp.fill();
+SELECT xrun('r', 'g', '{1-0,2-0,3-0,4-0,7-0}'::streamid[]);
+SELECT id, deliveries FROM generate_series(1, 3) n, xreadgroup('r', 'g', 'w' || n, count => 1);
+SELECT pg_temp.drain('r', 'g');
+
+-- Correct.  The other group gets its backlog and nothing else, unless all_groups is set.
+CALL pg_temp.fill();
+SELECT count(xreplace('r', 'g', (n || '-0')::streamid, fields('n', n || 'b')))
+FROM unnest('{2,3,4,7}'::int[]) n;
+SELECT xreplace('r', 'g', '8-0', fields('n', '8c'), all_groups => true) IS NOT NULL;
+SELECT xreplace('r', 'g', '1-0', fields('n', '1b'));
+SELECT waiting FROM queues WHERE stream = 'r' ORDER BY grp;
+SELECT pg_temp.drain('r', 'g'), pg_temp.drain('r', 'other');
+
+-- A rollback leaves every job as it was.
+CALL pg_temp.fill();
+BEGIN;
+SELECT xcancel('r', 'g', '{2-0,4-0,7-0}'::streamid[]), xrun('r', 'g', '6-0');
+SELECT xreplace('r', 'g', '5-0', fields('n', '5b')) IS NOT NULL;
+SELECT pg_temp.jobs('r', 'g'), pg_temp.jobs('r', 'other');
+ROLLBACK;
+SELECT pg_temp.jobs('r', 'g');
+
+-- A delayed job belongs to all groups, and to its own stream only.
+SELECT xschedule('r', fields('n', 'later'), '2100-01-01') AS later \gset
+SELECT xgroup_declare('elsewhere', 'g');
+SELECT xcancel('elsewhere', 'g', :'later');
+\set VERBOSITY sqlstate
+SELECT xcancel('r', 'g', :'later');
+SELECT xrun('r', 'missing', '1-0');
+\set VERBOSITY default
+SELECT xreplace('r', 'g', :'later', fields('n', 'changed'), all_groups => true) = :'later';
+BEGIN;
+SELECT xrun('r', 'g', :'later', all_groups => true);
+SELECT fields, due <= clock_timestamp() FROM delayed WHERE stream = 'r';
+SELECT xcancel('r', 'g', :'later', all_groups => true);
+COMMIT;
+SELECT count(*) FROM delayed WHERE stream = 'r';
+SELECT xdrop('r'), xdrop('elsewhere');
+
+-- Cancelling the job that holds a key frees the key.  A job does not overtake its key.
+SELECT xgroup_declare('r', 'g', '{"order_key": "k", "backoff": ["1h"]}');
+SELECT count(xadd('r', fields('k', 'a', 'n', n), n || '-0')) FROM generate_series(1, 4) n;
+SELECT xnack('r', 'g', 'FAIL', id) FROM xreadgroup('r', 'g', 'w');
+SELECT xrun('r', 'g', '4-0'), xcancel('r', 'g', '{1-0,3-0}'::streamid[]);
+SELECT pg_temp.drain('r', 'g');
+SELECT pg_temp.drain('r', 'g');
+SELECT xdrop('r');
+
+-- A dead letter that must be appended again goes to its own group, and is not "gone" meanwhile.
+SELECT xgroup_declare('r', 'g', '{"max_deliveries": 1, "dead_letter": "r-dead"}'),
+	xgroup_declare('r', 'other'), xdeclare('r', '{"delete_acked": true}');
+SELECT count(xadd('r', fields('n', n), n || '-0')) FROM generate_series(1, 3) n;
+SELECT pg_temp.drain('r', 'other');
+SELECT xnack('r', 'g', 'FAIL', id, reason => 'HTTP 503') FROM xreadgroup('r', 'g', 'w', count => 1);
+SELECT pg_temp.drain('r', 'g');
+SELECT pg_temp.drain('r', 'g');
+SELECT state, id, error_cause(error), now() - failed_at < '1 min' FROM xfailures('r', 'g');
+SELECT xlen('r'), xredrive('r', 'g');
+SELECT grp, state FROM xjob('r', '1-0');
+SELECT grp, state FROM xjob('r', '3-0');
+SELECT pg_temp.drain('r', 'other'), pg_temp.drain('r', 'g');
+SELECT xlen('r'), (SELECT state FROM xjob('r', '1-0') WHERE grp = 'g');
+
+-- Nor is a delayed job once it is due.
+SELECT xschedule('r', fields('n', 'due'), '2100-01-01') AS later \gset
+SELECT xrun('r', 'g', :'later', all_groups => true);
+SELECT count(*) FROM xread('r', '0', block => '3 min');
+SELECT state FROM xjob('r', :'later') WHERE grp = 'g';
+SELECT xdrop('r'), xdrop('r-dead');
+
+SELECT error_cause(e) FROM unnest(ARRAY[
+	'connect ETIMEDOUT 10.0.3.17:443', 'HTTP 503 after 1200ms', 'no user ada@example.com',
+	'invoice 6f1c2d9e-abcd-4a7e-beef-0123456789ab of cus_9XbT2 at 2026-01-05T10:00:00Z',
+	'card declined', '']) e;

@@ -1,0 +1,24 @@
+/*
+ * repair.h
+ *	  Running, cancelling and correcting any job that no consumer holds.
+ *
+ * Each concerns one group.  A delayed job belongs to all groups of its stream, so it is refused
+ * (55000) if there are others and all_groups is not set.  All need SELECT and UPDATE; 42704.
+ */
+#ifndef STREAM_API_REPAIR_H
+#define STREAM_API_REPAIR_H
+
+#include "api/api.h"
+
+/* Both return how many jobs they affected. */
+extern int64 api_run(GroupRef group, const StreamIds *ids, bool all_groups);
+extern int64 api_cancel(GroupRef group, const StreamIds *ids, bool all_groups);
+
+/*
+ * Cancel a job and append an entry, which other groups get only with all_groups.  A delayed job is
+ * changed in place.  Also needs INSERT.  55000 if there is no such job.
+ */
+extern StreamId api_replace(GroupRef group, StreamId id, const StreamFields *fields,
+							bool all_groups);
+
+#endif							/* STREAM_API_REPAIR_H */

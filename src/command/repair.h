@@ -1,0 +1,25 @@
+/*
+ * repair.h
+ *	  Cancelling and hastening jobs that no consumer holds.
+ *
+ * The ids are sorted and distinct.  `done` may be NULL; otherwise done[i] is set for each job that
+ * was affected.  A job that another transaction has in flight is waited for.
+ */
+#ifndef STREAM_COMMAND_REPAIR_H
+#define STREAM_COMMAND_REPAIR_H
+
+#include "command/command.h"
+
+/* The group will not deliver these waiting or retrying jobs.  Returns how many there were. */
+extern int64 strm_group_cancel(GroupTarget *gt, const StreamId *ids, int n, bool *done);
+
+/* End the backoff or delay of released jobs.  They keep their attempts and their place. */
+extern int64 strm_group_hasten(GroupTarget *gt, const StreamId *ids, int n, bool *done);
+
+/* No other group of the stream will deliver these entries, which this transaction has appended. */
+extern void strm_group_keep_to(GroupTarget *gt, const StreamId *ids, int n);
+
+/* For xjob: jobs with ids in lo..hi were appended again, and got ids up to `upto`. */
+extern void strm_group_note_moved(GroupTarget *gt, StreamId lo, StreamId hi, StreamId upto);
+
+#endif							/* STREAM_COMMAND_REPAIR_H */

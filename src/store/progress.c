@@ -1,0 +1,136 @@
+/*
+ * progress.c
+ *	  What a group has got done since startup.
+ */
+#include "postgres.h"
+
+#include "store/store.h"
+
+/*
+ * An attempt fails when its job is released, or taken over after a timeout.  A release that lowers
+ * the delivery count cost no attempt, and a heartbeat leaves the count as it is.
+ */
+static uint32
+failed_attempts(const StreamGroup *group, const Gop *op)
+{
+	uint32		n = 0;
+
+	for (uint32 i = 0; i < op->nrecords; i++)
+	{
+		GopRecord	after = gop_record(op, i);
+		PendingRecord before;
+
+		n += pending_get(&StrmArena, &group->pending, after.id, &before) && before.consumer != 0 &&
+			(op->has_consumer ? after.count > before.count : after.count >= before.count);
+	}
+	return n;
+}
+
+ProgressMark
+progress_before(const StreamGroup *group, const Gop *op)
+{
+	return (ProgressMark) {
+		.acked = group->acked, .dead = group->dead, .parked = group->pending.parked,
+		.failed = op->kind == GOP_SET ? failed_attempts(group, op) : 0
+	};
+}
+
+static uint64
+begin_counting(Progress *p)
+{
+	uint64		now = strm_server_ms();
+
+	minutes_advance(&p->minutes, &p->current, sizeof(GroupMinute), now);
+	return now;
+}
+
+/* If only some records of the operation were still pending, all stand in for them. */
+static void
+count_finished(Progress *p, const Gop *op, uint64 n, uint64 now)
+{
+	uint64		sum = 0;
+	double		latency;
+
+	for (uint32 i = 0; i < op->nrecords; i++)
+		sum += now - Min(get_u64(op->records + (Size) i * op->record_bytes), now);
+	latency = (double) sum * (double) n / op->nrecords;
+	p->finished += n;
+	p->latency_ms += latency;
+	p->current.finished += (uint32) n;
+	p->current.latency_ms += latency;
+	p->failed_in_a_row = 0;
+	p->last_finished = now;
+}
+
+static void
+count_failed(Progress *p, uint32 n, uint64 now)
+{
+	p->failed += n;
+	p->current.failed += n;
+	p->failed_in_a_row += n;
+	p->last_failed = now;
+}
+
+/* Discarding a parked job acknowledges it, but does not finish it. */
+static uint64
+finished_by(const StreamGroup *group, const Gop *op, const ProgressMark *before)
+{
+	uint64		acked = group->acked - before->acked;
+
+	if (op->kind == GOP_DELIVER && !op->acked && (op->flags & (GOP_NOACK | GOP_DEAD)) == GOP_NOACK)
+		return op->nrecords;
+	if (op->kind == GOP_ACK)
+		return acked - Min(acked, before->parked - group->pending.parked);
+	return acked;
+}
+
+void
+progress_after(Progress *p, StreamGroup *group, const Gop *op, const ProgressMark *before)
+{
+	uint64		finished = finished_by(group, op, before);
+
+	/* A parked job that moves to the dead-letter queue does not die again. */
+	int64		dead = (int64) (group->dead + group->pending.parked - before->dead - before->parked);
+	uint64		now;
+
+	for (uint32 i = 0; op->kind == GOP_REASON && i < op->nrecords; i++)
+		group_reason_stamp(&StrmArena, group, gop_record(op, i).id, strm_server_ms());
+	if (finished == 0 && before->failed == 0 && dead <= 0)
+		return;
+	now = begin_counting(p);
+	if (finished > 0)
+		count_finished(p, op, finished, now);
+	if (before->failed > 0)
+		count_failed(p, before->failed, now);
+	if (dead > 0)
+	{
+		p->dead += (uint64) dead;
+		p->current.dead += (uint32) dead;
+	}
+}
+
+void
+progress_rolled_back(Progress *p, uint32 attempts)
+{
+	count_failed(p, attempts, begin_counting(p));
+}
+
+void
+progress_moved(Progress *p, StreamId lo, StreamId hi, StreamId upto)
+{
+	bool		first = sid_is_zero(p->moved_upto);
+
+	if (first || sid_cmp(lo, p->moved_lo) < 0)
+		p->moved_lo = lo;
+	if (first || sid_cmp(hi, p->moved_hi) > 0)
+		p->moved_hi = hi;
+	if (sid_cmp(upto, p->moved_upto) > 0)
+		p->moved_upto = upto;
+}
+
+void
+progress_clear(Progress *p)
+{
+	minutes_clear(&p->minutes);
+	*p = (Progress) {0};
+}

@@ -1,0 +1,76 @@
+/*
+ * progress.c
+ *	  Reading what streams and groups have got done since startup.
+ */
+#include "postgres.h"
+
+#include "access/xlog.h"
+
+#include "view/progress.h"
+
+bool
+strm_progress_view(GroupTarget *gt, ProgressView *view)
+{
+	SharedStream *ss = gt->t.ss;
+	const StreamGroup *group;
+	const GroupShare *share;
+
+	if (!strm_lock(ss, gt->t.id, LW_SHARED))
+		return false;
+	group = group_find(&StrmArena, &ss->stream, gt->name, gt->len);
+	share = strm_share(ss, gt->name, gt->len, false);
+	view->totals = share != NULL ? share->progress : (Progress) {0};
+	view->nminutes = minutes_copy(&view->totals.minutes, &view->totals.current,
+								  sizeof(GroupMinute), view->minutes);
+	view->last_read = group != NULL ? strm_clock_shown(group->last_read) : 0;
+	view->last_received = group != NULL ? strm_clock_shown(group->last_received) : 0;
+	strm_unlock(ss);
+	return group != NULL;
+}
+
+int
+strm_added_minutes(Target *t, StreamMinute *minutes)
+{
+	int			n;
+
+	if (!strm_lock(t->ss, t->id, LW_SHARED))
+		return 0;
+	n = minutes_copy(&t->ss->added_minutes, &t->ss->added_now, sizeof(StreamMinute), minutes);
+	strm_unlock(t->ss);
+	return n;
+}
+
+/*
+ * The highest id that the job can have been given; 0-0 if it has not moved.  Without a record of
+ * the group's repairs, any dead job may have been redriven.
+ */
+static StreamId
+highest_new_id(GroupTarget *gt, const GroupView *v, StreamId id)
+{
+	SharedStream *ss = gt->t.ss;
+	const GroupShare *share;
+	StreamId	upto = STREAMID_MIN;
+
+	/* The ids of delayed entries are 0-n. */
+	if (id.ms == 0 || !strm_lock(ss, gt->t.id, LW_SHARED))
+		return STREAMID_MAX;
+	share = strm_share(ss, gt->name, gt->len, false);
+	if (share == NULL || RecoveryInProgress())
+		upto = v->dead > 0 ? STREAMID_MAX : STREAMID_MIN;
+	else if (sid_cmp(id, share->progress.moved_lo) >= 0 &&
+			 sid_cmp(id, share->progress.moved_hi) <= 0)
+		upto = share->progress.moved_upto;
+	strm_unlock(ss);
+	return upto;
+}
+
+bool
+strm_job_may_have_moved(GroupTarget *gt, StreamId id)
+{
+	GroupView	v;
+	JobCounts	counts;
+
+	return strm_queue_view(gt, &v, &counts) &&
+		counts.n[JOB_WAITING] + counts.n[JOB_ACTIVE] + counts.n[JOB_RETRYING] > 0 &&
+		sid_cmp(counts.oldest, highest_new_id(gt, &v, id)) <= 0;
+}

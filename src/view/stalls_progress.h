@@ -1,0 +1,23 @@
+/*
+ * stalls_progress.h
+ *	  The reasons of stream.stalled that follow from when a group last moved.
+ */
+#ifndef STREAM_STALLS_PROGRESS_H
+#define STREAM_STALLS_PROGRESS_H
+
+#include "view/stalls.h"
+
+/* What strm_group_stalls knows of a group while it holds the stream's lock. */
+typedef struct Movement
+{
+	const StreamGroup *group;
+	const GroupShare *share;	/* may be NULL */
+	const JobCounts *counts;
+	uint64		now;
+} Movement;
+
+extern void check_no_consumer(const Movement *m, Stall *stall);
+extern void check_busy(const Movement *m, Stall *stall);
+extern void check_failing(const Movement *m, Stall *stall);
+
+#endif							/* STREAM_STALLS_PROGRESS_H */
