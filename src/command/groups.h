@@ -53,6 +53,8 @@ typedef struct ReadSpec
 	TimestampTz until;			/* until then it waits for a transaction that changes the group; 0:
 								 * as long as it takes */
 
+	struct Suspects *suspects;	/* NULL: they are entries like any other (suspects.h) */
+
 	/*
 	 * If not NULL, entries are delivered in batches of at most step.  After each, more is called
 	 * with no lock held; it may read the entries, and ends the read by returning false.
@@ -175,6 +177,9 @@ extern bool strm_group_policy(GroupTarget *gt, GroupPolicy *p);
 
 extern bool strm_consumer_create(GroupTarget *gt, const char *consumer, uint32 len);
 extern int64 strm_consumer_delete(GroupTarget *gt, const char *consumer, uint32 len, bool release);
+
+/* Delete a consumer at commit, unless it has pending entries then. */
+extern void strm_consumer_leave(GroupTarget *gt, const char *consumer, uint32 len);
 
 /* Enforce consumer_ttl in all groups of a stream.  Takes effect at commit. */
 extern void strm_consumers_expire(Target *t);

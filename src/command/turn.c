@@ -11,7 +11,7 @@
  */
 #include "postgres.h"
 
-#include "command/collect.h"
+#include "command/suspects.h"
 #include "shelf/away.h"
 #include "store/lanes.h"
 #include "store/revive.h"
@@ -120,13 +120,15 @@ put_aside(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenReco
 	bool		dead = count >= c->tries;
 
 	if (!dead && f->due <= c->now)
-		return false;
+		return c->spec->suspects != NULL && suspects_withhold(c, f, count, r);
 	/* what we have in flight is not free to be put aside */
 	if (f->part != 0)
 		return true;
 	c->exhausted += dead;
 	if (dead && c->aside.n == c->aside.cap)
 		drop_waiting(&c->aside);
+	if (c->aside.n < c->aside.cap && c->spec->suspects != NULL)
+		suspects_note(c, id, f, r);
 	if (c->aside.n < c->aside.cap)
 		c->aside.item[c->aside.n++] = (Aside) {
 			.id = id, .count = count, .due = dead ? PENDING_NEVER : f->due, .after = after,

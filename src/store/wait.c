@@ -344,3 +344,58 @@ strm_wait_promise(void)
 			strm_unlock(standing[i].ss);
 		}
 }
+
+bool
+strm_wait_due(int n)
+{
+	const WaitLink *w;
+	bool		due;
+
+	Assert(n < nstanding && at_group(&standing[n]));
+	w = STRM_PTR(WaitLink, standing[n].link);
+	LWLockAcquire(&standing[n].ss->lock, LW_SHARED);
+	due = w->woken || w->alarm <= strm_now_ms();
+	strm_unlock(standing[n].ss);
+	return due;
+}
+
+void
+strm_wait_set_token(int n, uint64 token)
+{
+	Assert(n < nstanding && at_group(&standing[n]));
+	LWLockAcquire(&standing[n].ss->lock, LW_EXCLUSIVE);
+	STRM_PTR(WaitLink, standing[n].link)->token = token;
+	strm_unlock(standing[n].ss);
+}
+
+bool
+strm_wait_end(SharedStream *ss, int64 id, const char *grp, uint32 len, uint64 token)
+{
+	const GroupShare *g;
+	bool		found = false;
+
+	if (!strm_lock(ss, id, LW_EXCLUSIVE))
+		return false;
+	g = strm_share(ss, grp, len, false);
+	for (EngHandle h = g != NULL ? g->waiters : 0; h != 0; h = STRM_PTR(WaitLink, h)->next)
+	{
+		WaitLink   *w = STRM_PTR(WaitLink, h);
+
+		if (w->token != token || w->promised != 0)
+			continue;
+		found = w->ended = w->woken = true;
+		strm_wake_proc(w->procno);
+	}
+	strm_unlock(ss);
+	return found;
+}
+
+bool
+strm_wait_ended(void)
+{
+	pg_memory_barrier();
+	for (int i = 0; i < nstanding; i++)
+		if (STRM_PTR(WaitLink, standing[i].link)->ended)
+			return true;
+	return false;
+}

@@ -24,6 +24,8 @@ typedef struct WaitLink
 	EngHandle	share;
 	bool		always;			/* to be woken by every change */
 	bool		lapsed;			/* is in no line any more */
+	bool		ended;			/* by strm_wait_end */
+	uint64		token;			/* for that; 0: none */
 	uint64		claim;			/* ms after which it claims; UINT64_MAX: the group's retry */
 	uint64		looked;			/* ms: its last look, or a moment before */
 	uint64		alarm;			/* ms: looks then by itself; UINT64_MAX: does not */
@@ -76,6 +78,17 @@ extern uint64 strm_wait_alarm(void);
 /* Stop waiting, told that there is something, but keep the place for a moment:
  * until strm_wait_leave, or until a second has passed. */
 extern void strm_wait_promise(void);
+
+/* Has the n-th place been woken, or has its alarm passed? */
+extern bool strm_wait_due(int n);
+
+/*
+ * Another session can end a wait by the token of one of its places.  strm_wait_end takes the
+ * stream's lock, and returns whether the group's wait queue has such a place.
+ */
+extern void strm_wait_set_token(int n, uint64 token);
+extern bool strm_wait_end(SharedStream *ss, int64 id, const char *grp, uint32 len, uint64 token);
+extern bool strm_wait_ended(void);
 
 /* group_line.c: the line of a group.  The stream's lock is held exclusive. */
 

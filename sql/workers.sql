@@ -1,0 +1,105 @@
+-- What the worker libraries are built on: xtake, xwaitgroup_many, xleave and undo_settings.
+SET search_path = public, stream;
+\pset format unaligned
+\pset tuples_only on
+\set VERBOSITY terse
+
+SELECT count(xadd('w', n || '-0', 'n', n::text)) FROM generate_series(1, 5) n;
+SELECT xgroup_declare('w', 'g', '{"retry": "1h", "max_deliveries": 3, "dead_letter": "w-dead"}');
+
+-- 1-0 has timed out twice, and 2-0 once.  3-0 has failed with a reason.
+SELECT id, deliveries, more, suspect FROM xtake('w', 'g', 'c', 3);
+SELECT count(*) FROM xclaim('w', 'g', 'c', '0', '1-0', idle => '2h', retrycount => 2);
+SELECT count(*) FROM xclaim('w', 'g', 'c', '0', '2-0', idle => '2h', retrycount => 1);
+SELECT xnack('w', 'g', 'FAIL', '3-0', reason => 'no such customer');
+
+-- A read stops at suspects and reports the fewest deliveries, or skips them.
+SELECT id, deliveries, more, suspect FROM xtake('w', 'g', 'c');
+SELECT id, deliveries, more, suspect FROM xtake('w', 'g', 'c', suspects => 0);
+
+-- A wait can ignore them too.  A missing stream or group is ready, since its read would fail.
+CALL xwaitgroup_many('{w,w}', '{g,g}', '0', skip_suspects => '{t,f}');
+CALL xwaitgroup_many('{w,missing,w,w}', '{g,g,missing,g}', '1h', skip_suspects => '{t,t,t,f}');
+CALL xwaitgroup_many('{w}', '{g}', '10ms', '{c}', '{t}');
+
+-- They are delivered one at a time, up to the number of deliveries that is asked for.
+SELECT id, deliveries FROM xtake('w', 'g', 'c', suspects => 1);
+SELECT id, deliveries, suspect FROM xtake('w', 'g', 'c', suspects => 1);
+SELECT id, deliveries FROM xtake('w', 'g', 'c', suspects => 2);
+
+-- The read that finds the last attempt interrupted stores why.
+SELECT count(*) FROM xclaim('w', 'g', 'c', '0', '1-0', idle => '2h', retrycount => 3);
+SELECT xnack('w', 'g', 'FAIL', '2-0', reason => 'an earlier error');
+BEGIN;
+SELECT id FROM xreadgroup('w', 'g', 'c', claim => '3h');
+ROLLBACK;
+SELECT id FROM xtake('w', 'g', 'c');
+SELECT id, error FROM xjobs('w', 'g', 'dead');
+
+-- A rollback stays known once its backoff is on record, and a suspect holds its key.
+SELECT xgroup_declare('k', 'backoff', '{"backoff": ["1h"]}');
+SELECT xgroup_declare('k', 'keyed', '{"order_key": "k"}');
+SELECT count(xadd('k', n || '-0', 'k', (n % 2)::text)) FROM generate_series(1, 3) n;
+BEGIN;
+SELECT id FROM xtake('k', 'backoff', 'c', 1);
+SELECT id FROM xtake('k', 'keyed', 'c', 1);
+ROLLBACK;
+SELECT id FROM xtake('k', 'backoff', 'c');
+SELECT id, error FROM xjobs('k', 'backoff', 'retrying');
+SELECT xnack('k', 'backoff', 'FAIL', '1-0', delay => '0');
+SELECT id, suspect FROM xtake('k', 'backoff', 'c');
+SELECT id FROM xtake('k', 'keyed', 'c', suspects => 0);
+SELECT id FROM xtake('k', 'keyed', 'c', suspects => 1);
+
+-- Only a consumer without pending entries leaves.
+SELECT xgroup_createconsumer('w', 'g', 'idle');
+SELECT xleave('w', 'g', 'idle'), xleave('w', 'g', 'c'), xleave('w', 'g', 'unknown');
+SELECT xleave('w', 'missing', 'c'), xleave('missing', 'g', 'c');
+SELECT name, pending FROM xinfo_consumers('w', 'g');
+
+-- Settings are restored, and writes are kept.
+CREATE ROLE regress_tenant;
+BEGIN;
+SET LOCAL app.tenant = 'before';
+SAVEPOINT batch;
+SAVEPOINT job;
+SELECT xadd('w', '6-0', 'n', '6');
+SET LOCAL app.tenant = 'job';
+SET work_mem = '77MB';
+SET LOCAL ROLE regress_tenant;
+RELEASE job;
+SELECT undo_settings();
+SELECT current_setting('app.tenant'), current_setting('work_mem') = '77MB', current_user = session_user;
+COMMIT;
+SELECT xcount('w', '6-0'), current_setting('app.tenant');
+
+-- Bad input.
+SELECT undo_settings();
+CREATE FUNCTION pg_temp.definer() RETURNS void SECURITY DEFINER LANGUAGE sql
+	AS 'SELECT stream.undo_settings()';
+CREATE FUNCTION pg_temp.with_set() RETURNS void SET work_mem = '1MB' LANGUAGE sql
+	AS 'SELECT stream.undo_settings()';
+BEGIN;
+SAVEPOINT s;
+SELECT pg_temp.definer();
+ROLLBACK TO s;
+SELECT pg_temp.with_set();
+ROLLBACK TO s;
+CALL xwaitgroup_many('{w}', '{g}', '0');
+ROLLBACK;
+SELECT * FROM xtake('w', 'g', 'c', suspects => -1);
+SELECT * FROM xtake('w', 'missing', 'c');
+CALL xwaitgroup_many('{}', '{}');
+CALL xwaitgroup_many('{w}', '{g,g}');
+CALL xwaitgroup_many('{w}', '{NULL}');
+CALL xwaitgroup_many(array_fill('w'::text, '{10001}'), array_fill('g'::text, '{10001}'));
+SELECT xwake('w', 'g', 7), xwake('missing', 'g', 7);
+SET ROLE regress_tenant;
+CALL xwaitgroup_many('{w}', '{g}', '1h');
+SELECT xwake('w', 'g', 7);
+SELECT xleave('w', 'g', 'c');
+RESET ROLE;
+
+SELECT * FROM xcheck();
+SELECT xdrop('w'), xdrop('w-dead'), xdrop('k');
+DROP ROLE regress_tenant;

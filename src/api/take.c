@@ -1,0 +1,124 @@
+/*
+ * take.c
+ *	  The reads of the worker libraries.
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+
+#include "api/common.h"
+#include "api/take.h"
+#include "command/suspects.h"
+#include "store/blame.h"
+
+/* --- a commit that fails to serialize costs no attempt --- */
+
+static bool has_taken;			/* in this transaction */
+
+static void
+spare_conflict(void *arg)
+{
+	if (geterrcode() == ERRCODE_T_R_SERIALIZATION_FAILURE)
+		strm_spare_attempts();
+}
+
+/*
+ * The abort callbacks cannot see the error, so an error context callback looks at it.  It is in
+ * place from the first pre-commit callback, which is the one registered last, until the commit.
+ */
+static void
+watch_commit(XactEvent event, void *arg)
+{
+	static ErrorContextCallback context = {.callback = spare_conflict};
+
+	if (event == XACT_EVENT_PRE_COMMIT && has_taken)
+	{
+		context.previous = error_context_stack;
+		error_context_stack = &context;
+	}
+	else if (error_context_stack == &context)
+		error_context_stack = context.previous;
+	has_taken = false;
+}
+
+static void
+spare_conflicts_at_commit(void)
+{
+	static bool registered;
+
+	if (!registered)
+		RegisterXactCallback(watch_commit, NULL);
+	registered = has_taken = true;
+}
+
+/* --- commands --- */
+
+static bool
+has_more(GroupTarget *gt, SuspectMode mode)
+{
+	Suspects	suspects = {.mode = mode};
+	ReadSpec	spec = {.count = 1, .claim = -1, .suspects = &suspects};
+
+	return strm_group_ready(gt, &spec, NULL);
+}
+
+static int64
+put_entries(GroupTarget *gt, const GivenList *list, EntrySink *sink)
+{
+	GivenWalk	walk;
+	const Given *given;
+	const NodeEntry *entry;
+	int64		n = 0;
+
+	given_walk(&walk, &gt->t, list);
+	while (given_next(&walk, &given, &entry))
+		if (entry != NULL)
+		{
+			sink->put(sink, 0, entry, given);
+			n++;
+		}
+	return n;
+}
+
+int64
+api_take(Take *take, EntrySink *sink)
+{
+	Db		   *db = strm_use("xtake()", true);
+	int64		limit = not_negative(take->suspects, "suspects", -1);
+	Suspects	suspects = {
+		.mode = limit < 0 ? SUSPECTS_REPORT : limit == 0 ? SUSPECTS_SKIP : SUSPECTS_TAKE,
+		.max_deliveries = (uint64) Max(limit, 0)
+	};
+	ReadSpec	spec = {
+		.consumer = take->consumer.name, .consumer_len = take->consumer.len,
+		.count = limit > 0 ? 1 : take->count, .claim = -1, .suspects = &suspects
+	};
+	GivenList	list = {0};
+	GroupTarget gt;
+	int64		n;
+
+	open_group(db, take->group.key, take->group.name, PRIV_UPDATE, false, &gt);
+	spare_conflicts_at_commit();
+	strm_group_read(&gt, &spec, &list);
+	suspects_explain(&gt, &suspects);
+	if (suspects.nnoted > 0)
+		strm_dead_names(&gt, list.dead, list.ndead);
+	take->suspect = suspects.fewest;
+	take->more = list.n > 0 && has_more(&gt, limit < 0 ? SUSPECTS_REPORT : SUSPECTS_SKIP);
+	n = put_entries(&gt, &list, sink);
+	if (list.ndead > 0)
+		bury_dead(db, &gt, list.dead, list.ndead);
+	if (strm_waiting())
+		strm_wait_leave();
+	return n;
+}
+
+void
+api_leave(GroupRef group, NameArg consumer)
+{
+	Db		   *db = strm_use("xleave()", true);
+	GroupTarget gt;
+
+	if (find_group(db, group, PRIV_UPDATE, true, &gt))
+		strm_consumer_leave(&gt, consumer.name, consumer.len);
+}

@@ -1,0 +1,28 @@
+/*
+ * take.h
+ *	  The commands of a worker process that runs many jobs at once.  They need UPDATE.
+ */
+#ifndef STREAM_API_TAKE_H
+#define STREAM_API_TAKE_H
+
+#include "api/api.h"
+
+typedef struct Take
+{
+	GroupRef	group;
+	NameArg		consumer;
+	int64		count;
+	OptInt		suspects;		/* as the argument of xtake */
+
+	/* results, which are set before the sink gets an entry */
+	bool		more;			/* another read would find something */
+	uint64		suspect;		/* fewest deliveries among the suspects left out; 0: none */
+} Take;
+
+/* A read of `>` that treats suspects (command/suspects.h) apart.  Returns the number of entries. */
+extern int64 api_take(Take *take, EntrySink *sink);
+
+/* Delete a consumer unless it has pending entries.  Waits for no other consumer. */
+extern void api_leave(GroupRef group, NameArg consumer);
+
+#endif							/* STREAM_API_TAKE_H */

@@ -1,0 +1,129 @@
+/*
+ * suspects.c
+ *	  Keeping the entries that may have killed their worker out of ordinary reads.
+ *
+ * A timeout shows in the pending record and a rollback in the in-flight word.  Both marks vanish
+ * when the entry becomes a released record, so from then on its reason tells.  A released entry
+ * that was attempted and has no reason is a suspect too: nothing says that its worker survived.
+ */
+#include "postgres.h"
+
+#include "command/record_batch.h"
+#include "command/suspects.h"
+#include "store/memory.h"
+
+static const char *const reasons[] = {
+	[INTERRUPTED_TIMEOUT] = "timed out",
+	[INTERRUPTED_ROLLBACK] = "connection lost"
+};
+
+static Interruption
+interruption(const Flight *f, const SeenRecord *r)
+{
+	if (f->attempts > 0)
+		return INTERRUPTED_ROLLBACK;
+	return r != NULL && r->owned ? INTERRUPTED_TIMEOUT : NOT_INTERRUPTED;
+}
+
+static bool
+is_reason(Interruption cause, const char *text, uint32 len)
+{
+	return len == strlen(reasons[cause]) && memcmp(text, reasons[cause], len) == 0;
+}
+
+static bool
+is_suspect(const Collect *c, const Flight *f, const SeenRecord *r)
+{
+	const char *text;
+	uint32		len;
+
+	/* What this transaction has released itself has an outcome. */
+	if (f->part != 0)
+		return false;
+	if (interruption(f, r) != NOT_INTERRUPTED)
+		return true;
+	if (r == NULL || r->count == 0 || c->base == NULL)
+		return false;
+	text = group_reason(&StrmArena, c->base, r->id, &len);
+	return text == NULL ||
+		is_reason(INTERRUPTED_TIMEOUT, text, len) || is_reason(INTERRUPTED_ROLLBACK, text, len);
+}
+
+bool
+suspects_withhold(Collect *c, const Flight *f, uint64 count, const SeenRecord *r)
+{
+	Suspects   *s = c->spec->suspects;
+
+	AssertLocked(c->ss);
+	if (s->mode == SUSPECTS_SKIP)
+		return is_suspect(c, f, r);
+
+	/* A probe only asks whether the read has anything to do or to report. */
+	if (!c->registers)
+		return false;
+	if (!is_suspect(c, f, r))
+	{
+		if (s->mode == SUSPECTS_REPORT && s->fewest == 0)
+			return false;
+		c->want = chosen(c);
+		return true;
+	}
+	count = Max(count, 1);
+	if (s->mode == SUSPECTS_TAKE && count <= s->max_deliveries)
+		return false;
+	s->fewest = s->fewest == 0 ? count : Min(s->fewest, count);
+	return true;
+}
+
+void
+suspects_note(Collect *c, StreamId id, const Flight *f, const SeenRecord *r)
+{
+	Suspects   *s = c->spec->suspects;
+	Interruption cause = interruption(f, r);
+
+	if (!c->registers || cause == NOT_INTERRUPTED || s->nnoted == (int) lengthof(s->noted))
+		return;
+	s->noted[s->nnoted].id = id;
+	s->noted[s->nnoted++].cause = cause;
+}
+
+/* The read may have dropped a noted entry again.  Those that it has recorded are in its flight. */
+static void
+explain(GroupTarget *gt, const StreamId *ids, int n, const char *reason)
+{
+	Batch		b;
+
+	batch_begin(&b, gt, strlen(reason), n);
+	if (!batch_lock(&b))
+		return;
+	for (int i = 0; i < n; i++)
+	{
+		Flight		f;
+
+		if (strm_flight_get(b.g, ids[i], &f) && f.part == b.p->part && f.aside)
+			(void) batch_put(&b, ids[i], 0, TAKE, true, false);
+	}
+	batch_unlock(&b);
+	note_reason(&b, reason, strlen(reason));
+	batch_end(&b);
+}
+
+void
+suspects_explain(GroupTarget *gt, const Suspects *suspects)
+{
+	/* Consumers are what frees memory, so a read must not fail for the sake of a reason. */
+	if (suspects->nnoted == 0 || strm_memory_free() < strm_memory_size() / 64)
+		return;
+	for (Interruption cause = INTERRUPTED_TIMEOUT; cause <= INTERRUPTED_ROLLBACK; cause++)
+	{
+		StreamId	ids[lengthof(suspects->noted)];
+		int			n = 0;
+
+		for (int i = 0; i < suspects->nnoted; i++)
+			if (suspects->noted[i].cause == cause)
+				ids[n++] = suspects->noted[i].id;
+		if (n > 0)
+			explain(gt, ids, strm_sort_ids(ids, n), reasons[cause]);
+	}
+	groups_refresh(gt->t.pend);
+}
