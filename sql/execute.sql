@@ -49,6 +49,9 @@ INSERT INTO route VALUES
 	('xjobs_range', '{xjobs,job_rows,xpending,xrange,delayed_stream,may_read}',
 		$$xjobs_range('s', 'g', 'delayed')$$),
 	('xjobs', '{job_rows,xpending,xrange,delayed_stream,may_read}', $$xjobs('s', 'g')$$),
+	('xleave', '{xgroup_delconsumer}', $$xleave('s', 'g', 'c')$$),
+	('xtake', '{xreadgroup}', $$xtake('s', 'g', 'c')$$),
+	('xwake', '{xwaitgroup}', $$xwake('s', 'g', 1)$$),
 	('xnack_0_1', '{xnack}', $$xnack_0_1('s', 'g', 'FAIL', '1-0')$$),
 	('xnack_owned', '{xnack}', $$xnack_owned('s', 'g', 'c', 'FAIL', '1-0')$$),
 	('xread_bounded', '{xread_many}', $$xread_bounded('{s}', '{0}')$$),
@@ -84,6 +87,8 @@ CREATE TEMP TABLE original AS SELECT unnest('{
 INSERT INTO original VALUES
 	('journal_rows'), ('pack_row'), ('standby_rows'), ('tasks_rows'), ('unpack_row'), ('xpersist'),
 	('xttl'), ('filter_admits'), ('following_rows'), ('last_change');
+-- These touch no stream.  sql/workers.sql checks the procedure, which cannot run in a function.
+INSERT INTO original VALUES ('undo_settings'), ('worker_defaults'), ('xwaitgroup_many');
 
 -- What a role can call by default, except immutable functions and those of types.
 CREATE TEMP TABLE callable AS

@@ -99,6 +99,14 @@ CALL xwaitgroup_many('{w}', '{g}', '1h');
 SELECT xwake('w', 'g', 7);
 SELECT xleave('w', 'g', 'c');
 RESET ROLE;
+REVOKE EXECUTE ON PROCEDURE xwaitgroup FROM PUBLIC;
+REVOKE EXECUTE ON FUNCTION xgroup_delconsumer FROM PUBLIC;
+SET ROLE regress_tenant;
+CALL xwaitgroup_many('{w}', '{g}', '0');
+SELECT worker_defaults();
+RESET ROLE;
+GRANT EXECUTE ON ROUTINE xwaitgroup, xgroup_delconsumer TO PUBLIC;
+SELECT worker_defaults();
 
 SELECT * FROM xcheck();
 SELECT xdrop('w'), xdrop('w-dead'), xdrop('k');

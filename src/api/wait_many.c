@@ -204,10 +204,10 @@ api_wait_groups(WaitedGroup *groups, int n, uint64 token, const Blocking *blocki
 	PreventCommandDuringRecovery("xwaitgroup_many()");
 	w.stale = palloc0(n * sizeof(bool));
 	strm_wait_leave();
-	if (wait_loop(&steps, &w, blocking))
-		strm_wait_promise();
-	else
-		strm_wait_leave();
+	(void) wait_loop(&steps, &w, blocking);
+
+	/* Behind a pooler, a slot kept as xwaitgroup does would delay the caller's own next wait. */
+	strm_wait_leave();
 }
 
 bool

@@ -106,6 +106,7 @@ stream_xwake(PG_FUNCTION_ARGS)
 {
 	GroupRef	group = arg_group(fcinfo);
 
+	require_execute("xwaitgroup", "stream_xwaitgroup");
 	arg_not_null(fcinfo, 2, "token");
 	PG_RETURN_BOOL(api_wake(group, (uint64) PG_GETARG_INT64(2)));
 }

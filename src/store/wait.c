@@ -381,7 +381,7 @@ strm_wait_end(SharedStream *ss, int64 id, const char *grp, uint32 len, uint64 to
 	{
 		WaitLink   *w = STRM_PTR(WaitLink, h);
 
-		if (w->token != token || w->promised != 0)
+		if (w->token != token)
 			continue;
 		found = w->ended = w->woken = true;
 		strm_wake_proc(w->procno);

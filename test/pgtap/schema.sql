@@ -36,7 +36,7 @@ WHERE set_config('search_path', 'public, pg_catalog', true) IS NOT NULL ORDER BY
 SET search_path = public, stream, pg_catalog;
 
 -- Writes, reads that may wait and xcheck, which has subtransactions, forbid a parallel plan, other reads stay in its leader; nothing is stable or immutable that looks at a stream.
-SELECT is(p.proparallel::text || p.provolatile::text, CASE WHEN p.proname ~ '^(xadd|xadd_many|xschedule|xschedule_many|xdel|xtrim|xcreate|xdeclare|xdrop|xrename|xexpire|xexpireat|xpersist|xrestore|ximport|xcopy|xsetid|xcfgset|xwait|xwaitgroup|xread|xread_many|xread(group)?_bounded|xgrant|xrevoke|xowner|xgrant_default|xrevoke_default|xlisten|xunlisten|xgroup_\w+|xreadgroup|xreadgroup_many|xconsume|xextend|xn?ack_owned|xack|xackdel|xnack|xdelex|xclaim|xautoclaim|xreclaim|xreclaim_all|xredrive|xdiscard|xreplace|xcheck|xcapture)(_0_1)?$' THEN 'uv' ELSE 'rv' END,
+SELECT is(p.proparallel::text || p.provolatile::text, CASE WHEN p.proname ~ '^(xadd|xadd_many|xschedule|xschedule_many|xdel|xtrim|xcreate|xdeclare|xdrop|xrename|xexpire|xexpireat|xpersist|xrestore|ximport|xcopy|xsetid|xcfgset|xwait|xwaitgroup(_many)?|xwake|xtake|xleave|xread|xread_many|xread(group)?_bounded|xgrant|xrevoke|xowner|xgrant_default|xrevoke_default|xlisten|xunlisten|xgroup_\w+|xreadgroup|xreadgroup_many|xconsume|xextend|xn?ack_owned|xack|xackdel|xnack|xdelex|xclaim|xautoclaim|xreclaim|xreclaim_all|xredrive|xdiscard|xreplace|xcheck|xcapture)(_0_1)?$' THEN 'uv' ELSE 'rv' END,
 	format('%s is marked right', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_support$' ORDER BY p.oid;
 
@@ -47,10 +47,10 @@ SELECT is(proparallel::text || provolatile::text, 'si', 'channel is marked right
 SELECT is(p.proargtypes[0], 'stream.stream'::regtype::oid, format('first argument of %s', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|many|bounded|default|all)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
 SELECT is(p.proargnames[1], 'key', format('its name in %s', p.proname))
-FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|default|all)$' AND p.proname !~ '^xread(group)?_(many|bounded)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
+FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|default|all)$' AND p.proname !~ '^x(read|readgroup|waitgroup)_(many|bounded)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
 -- Reads of several streams take an array instead.
 SELECT is(p.proargnames[1] || ' ' || p.proargtypes[0]::regtype, 'keys text[]', format('first argument of %s', p.proname))
-FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^xread(group)?_(many|bounded)$' ORDER BY p.oid;
+FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x(read|readgroup|waitgroup)_(many|bounded)$' ORDER BY p.oid;
 
 -- No function may be called by a user with an argument of type internal or cstring that does not have to be.
 SELECT is_empty($$

@@ -30,7 +30,6 @@ CREATE FUNCTION stream.undo_settings() RETURNS void
     AS 'MODULE_PATHNAME', 'stream_undo_settings' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.undo_settings IS
     'Restores the settings that were changed since the innermost savepoint.';
-GRANT EXECUTE ON FUNCTION stream.undo_settings TO PUBLIC;
 
 -- A role that may not delete consumers still gets its group, without consumer_ttl.
 CREATE FUNCTION stream.worker_defaults() RETURNS jsonb
@@ -41,4 +40,8 @@ CREATE FUNCTION stream.worker_defaults() RETURNS jsonb
         THEN '{"consumer_ttl": "1 hour"}'::jsonb ELSE '{}' END $$;
 COMMENT ON FUNCTION stream.worker_defaults IS
     'Returns the options that the worker libraries give a new group.';
-GRANT EXECUTE ON FUNCTION stream.worker_defaults TO PUBLIC;
+
+-- Each checks EXECUTE on the older function that it stands for, or touches no stream.  Released
+-- workers must keep running in a database whose default privileges withhold new functions.
+GRANT EXECUTE ON ROUTINE stream.xtake, stream.xwaitgroup_many, stream.xwake, stream.xleave,
+    stream.undo_settings, stream.worker_defaults TO PUBLIC;

@@ -8,3 +8,51 @@ CREATE OR REPLACE FUNCTION stream.xjobs(
     RETURNS TABLE (state text, id stream.streamid, fields stream.streamfields, deliveries bigint,
                    consumer text, due timestamptz, error text)
     AS 'MODULE_PATHNAME', 'stream_xjobs' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 100;
+
+-- What the worker libraries are built on.
+
+CREATE FUNCTION stream.xtake(
+    key stream.stream, grp text, consumer text, count bigint DEFAULT 100,
+    suspects bigint DEFAULT NULL)
+    RETURNS TABLE (id stream.streamid, fields stream.streamfields, deliveries bigint,
+                   more boolean, suspect bigint)
+    AS 'MODULE_PATHNAME', 'stream_xtake' LANGUAGE C VOLATILE PARALLEL UNSAFE ROWS 100;
+COMMENT ON FUNCTION stream.xtake IS
+    'Delivers entries to a worker process, and sets apart those that may have crashed one.';
+
+CREATE PROCEDURE stream.xwaitgroup_many(
+    keys text[], grps text[], timeout interval DEFAULT NULL, consumers text[] DEFAULT NULL,
+    skip_suspects boolean[] DEFAULT NULL, token bigint DEFAULT NULL,
+    INOUT ready integer[] DEFAULT NULL)
+    AS 'MODULE_PATHNAME', 'stream_xwaitgroup_many' LANGUAGE C;
+COMMENT ON PROCEDURE stream.xwaitgroup_many IS
+    'Waits until one of several groups has an entry to deliver.';
+
+CREATE FUNCTION stream.xwake(key stream.stream, grp text, token bigint) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_xwake' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xwake IS
+    'Ends another session''s xwaitgroup_many, and returns whether it was waiting.';
+
+CREATE FUNCTION stream.xleave(key stream.stream, grp text, consumer text) RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_xleave' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xleave IS 'Deletes a consumer unless it has pending entries.';
+
+CREATE FUNCTION stream.undo_settings() RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_undo_settings' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.undo_settings IS
+    'Restores the settings that were changed since the innermost savepoint.';
+
+-- A role that may not delete consumers still gets its group, without consumer_ttl.
+CREATE FUNCTION stream.worker_defaults() RETURNS jsonb
+    LANGUAGE sql STABLE PARALLEL SAFE SET search_path = pg_catalog AS $$
+    SELECT '{"retry": "1 minute", "backoff": ["1s", "10s", "1min"]}'::jsonb || CASE
+        WHEN has_function_privilege('stream.xgroup_set_consumer_ttl'::regproc, 'EXECUTE') AND
+             has_function_privilege('stream.xgroup_delconsumer'::regproc, 'EXECUTE')
+        THEN '{"consumer_ttl": "1 hour"}'::jsonb ELSE '{}' END $$;
+COMMENT ON FUNCTION stream.worker_defaults IS
+    'Returns the options that the worker libraries give a new group.';
+
+-- Each checks EXECUTE on the older function that it stands for, or touches no stream.  Released
+-- workers must keep running in a database whose default privileges withhold new functions.
+GRANT EXECUTE ON ROUTINE stream.xtake, stream.xwaitgroup_many, stream.xwake, stream.xleave,
+    stream.undo_settings, stream.worker_defaults TO PUBLIC;
