@@ -16,6 +16,8 @@ static const char *const reason_names[STALL_REASONS] = {
 	[STALL_KEY] = "blocked key",
 	[STALL_RATE] = "rate",
 	[STALL_MAX_ACTIVE] = "max_active",
+	[STALL_MAX_ACTIVE_PER_KEY] = "max_active_per_key",
+	[STALL_ID_ORDER] = "id order",
 	[STALL_FAILING] = "failing",
 	[STALL_BUSY] = "busy",
 };

@@ -12,6 +12,9 @@
  * what the snapshot does not see: no consumer owns an entry it is not shown.  And so is
  * what waits after a failure; a read that gets something writes it down (aside.c).
  *
+ * With fair_key or priority_key, fairwalk.c decides the order of 2. and 3. instead, and during an
+ * outage breaker.c does.
+ *
  * An orphan is a pending record whose entry was trimmed or deleted with KEEPREF.  The read that
  * would have delivered it purges it instead.
  *
@@ -29,18 +32,13 @@
  */
 #include "postgres.h"
 
-#include "command/keywalk.h"
-#include "shelf/away.h"
+#include "storage/proclist.h"
+
+#include "command/choose.h"
 #include "store/allowance.h"
 #include "store/memory.h"
 #include "store/released.h"
 #include "view/walk.h"
-
-static bool
-wants_more(const Collect *c)
-{
-	return !c->full && !c->again && chosen(c) < c->want && !away_missing();
-}
 
 /* May we give the entry to a consumer now?  (In flight or not aside.) */
 static bool
@@ -156,41 +154,33 @@ failures(const Collect *c, const SeenRecord *r)
 	return c->isolates || timed_out ? r->count : r->attempts;
 }
 
-static bool
-choose_record(Collect *c, const SeenRecord *r)
+RecordCheck
+check_record(Collect *c, const SeenRecord *r)
 {
-	Chosen	   *ch = &c->claims[c->nclaims];
 	Flight		f = {0};
 
-	c->record_lane = -1;
 	/* the walk is one ahead: it may have been given as an entry of a gap */
 	if (c->g != NULL)
 		(void) strm_flight_get(c->g, r->id, &f);
 	if (f.part != r->flight || (f.part != 0 && f.part != c->part))
-		return true;
+		return RECORD_PASSED;
 	if (!live_has(c->ss, c->p, r->id))
-		return purge_orphan(c, r);
+		return purge_orphan(c, r) ? RECORD_PASSED : RECORD_ENDS_BATCH;
 	if (!may_give(c, r->id) || overlay_undelivered(c->gp, c->base, r->id))
-		return true;
+		return RECORD_PASSED;
 	/* Recording the backoff of a claim that was rolled back would unpark the entry. */
 	if (record_is_parked(r) ? f.due > c->now
 		: put_aside(c, r->id, &f, r->count, r, STREAMID_MIN, false))
-		return true;
-	if (c->lanes)
-	{
-		int			lane = lane_of(c, c->p, r->id);
+		return RECORD_PASSED;
+	return RECORD_FREE;
+}
 
-		c->examined++;
-		if (away_missing())
-			return false;
-		if (!record_is_parked(r))
-			c->record_lane = lane;
-		if (record_waits(c, lane, r))
-			return true;
-		if (!hold_lane(c, lane, r->id))
-			return false;
-	}
-	if (stops_for_redrive(c, r->id))
+bool
+take_record(Collect *c, const SeenRecord *r, int lane)
+{
+	Chosen	   *ch = &c->claims[c->nclaims];
+
+	if ((c->lanes && !hold_lane(c, lane, r->id)) || stops_for_redrive(c, r->id))
 		return false;
 	ch->was_ours = r->flight != 0;
 	if (!goes_along(c, r->count, failures(c, r)) ||
@@ -198,6 +188,36 @@ choose_record(Collect *c, const SeenRecord *r)
 		return false;
 	deliver_again(c, ch, r);
 	c->nclaims++;
+	return true;
+}
+
+/* Choose a due record if it is free and its key allows.  False: the batch ends. */
+static bool
+choose_record(Collect *c, const SeenRecord *r)
+{
+	RecordCheck check = check_record(c, r);
+	int			lane;
+
+	c->record_lane = -1;
+	if (check != RECORD_FREE)
+		return check == RECORD_PASSED;
+	if (!c->lanes || (c->order_key.uses & KEY_PRIORITY))
+		return take_record(c, r, -1);
+	lane = lane_of(c, c->p, r->id);
+	c->examined++;
+	if (away_missing())
+		return false;
+	if (keeps_key_order(c))
+	{
+		if (!record_is_parked(r))
+			c->record_lane = lane;
+		if (record_waits(c, lane, r))
+			return true;
+	}
+	/* An entry that has timed out keeps its slot. */
+	if (r->owned || !lane_is_full(c, lane))
+		return take_record(c, r, lane);
+	c->record_lane = lane >= 0 ? lane : KEYLESS_LANE;
 	return true;
 }
 
@@ -422,6 +442,13 @@ choose_entry(Collect *c, Pass *s, StreamId id, int lane, bool counted)
 		pass_waiting(s, id);
 		return !keywalk_takes_over(c) && c->behind < BEHIND_MAX;
 	}
+	if (c->per_key != 0 && lane_is_full(c, lane))
+	{
+		/* Passing it adds a gap. */
+		c->behind = c->base != NULL && backlog_throttled(c->base) ? BEHIND_MAX : c->behind + 1;
+		pass_waiting(s, id);
+		return c->behind < BEHIND_MAX;
+	}
 	if (stops_for_redrive(c, id))
 		return false;
 	deliver_entry(c, ch, id, &f, ours || s->recorded);
@@ -443,6 +470,60 @@ choose_entry(Collect *c, Pass *s, StreamId id, int lane, bool counted)
 	c->keyless += lane < 0;
 	add_to_run(c, s, id);
 	return true;
+}
+
+bool
+choose_item(Collect *c, const KeyItem *item, int lane)
+{
+	Pass		s = {0};
+	bool		counted = c->base != NULL && (c->p == NULL || !pend_has(c->p, item->id));
+
+	enter_range(c, &s, item->after, item->id);
+	if (choose_entry(c, &s, item->id, lane, counted))
+		return true;
+	c->want = chosen(c);
+	return false;
+}
+
+#define ST_SORT sort_chosen
+#define ST_ELEMENT_TYPE Chosen
+#define ST_COMPARE(a, b) sid_cmp((a)->record.id, (b)->record.id)
+#define ST_SCOPE static
+#define ST_DEFINE
+#include "lib/sort_template.h"
+
+#define ST_SORT sort_runs
+#define ST_ELEMENT_TYPE GopRun
+#define ST_COMPARE(a, b) sid_cmp((a)->last, (b)->last)
+#define ST_SCOPE static
+#define ST_DEFINE
+#include "lib/sort_template.h"
+
+/* Each entry is still a run of its own.  Once they are sorted, neighbours are joined. */
+void
+sort_batch(Collect *c)
+{
+	Assert(c->nruns == c->nfresh);
+	sort_chosen(c->claims + c->nidle, c->nclaims - c->nidle);
+	sort_chosen(c->fresh, c->nfresh);
+	sort_runs(c->runs, c->nruns);
+	c->nruns = Min(c->nfresh, 1);
+	for (uint32 i = 1; i < c->nfresh; i++)
+	{
+		const Chosen *ch = &c->fresh[i];
+		GopRun	   *before = &c->runs[c->nruns - 1];
+		GopRun		run = c->runs[i];
+
+		Assert(sid_cmp(run.after, before->last) >= 0);
+		if (sid_cmp(run.after, before->last) == 0 && ch[-1].was_ours == ch->was_ours &&
+			ch[-1].flags == ch->flags && !breaks_run(c, run.after, run.last))
+		{
+			before->last = run.last;
+			before->n++;
+		}
+		else
+			c->runs[c->nruns++] = run;
+	}
 }
 
 /*
@@ -483,16 +564,6 @@ choose_entries(Collect *c, StreamId after, StreamId hi, StreamId *taken_to)
 }
 
 /* --- 2.: gaps and released records together, in order of id --- */
-
-/* The next released record that is due. */
-typedef struct Released
-{
-	bool		has;
-	SeenRecord	r;
-	bool		skips;			/* may use the index, for which: */
-	uint32		blocked;		/* records found blocked since the last skip */
-	LaneSet		closed;			/* lanes whose further records must wait */
-} Released;
 
 static void
 first_released(Collect *c, Released *next)
@@ -543,8 +614,22 @@ close_lane(Collect *c, Released *next, bool blocked)
 						released_next(c->g, c->base, &next->closed, next->r.id));
 }
 
-/* Choose among the released records up to this id.  False: the batch ends. */
-static bool
+void
+next_released(Collect *c, Released *next)
+{
+	next->has = !parks_enough(c) && seen_walk_next(&c->call->free_walk, &next->r);
+}
+
+void
+skip_released(Collect *c, Released *next, uint32 lane)
+{
+	c->record_lane = (int) lane;
+	if (next->skips && !(c->order_key.uses & KEY_PRIORITY))
+		close_lane(c, next, true);
+	next_released(c, next);
+}
+
+bool
 choose_released(Collect *c, Released *next, StreamId upto)
 {
 	while (next->has && sid_cmp(next->r.id, upto) <= 0)
@@ -556,13 +641,12 @@ choose_released(Collect *c, Released *next, StreamId upto)
 		if (next->skips && c->record_lane >= 0)
 			close_lane(c, next, c->nclaims == nclaims);
 		c->call->released_from = next->r.id;
-		next->has = !parks_enough(c) && seen_walk_next(&c->call->free_walk, &next->r);
+		next_released(c, next);
 	}
 	return wants_more(c);
 }
 
-/* A read through the index never visits gaps without entries, so it looks for a few to close. */
-static void
+void
 close_empty_gaps(Collect *c, KeyWalk *w)
 {
 	for (uint32 i = 0; i < c->nfresh; i++)
@@ -612,6 +696,22 @@ choose_indexed(Collect *c, Released *released)
 	keywalk_end(&w);
 }
 
+/* Let the group's key, or its circuit breaker, choose the entries up to c->covered. */
+static void
+choose_out_of_order(Collect *c, Released *released)
+{
+	bool		samples = c->outage == PROBE_NEWEST || c->outage == PROBE_ANYWHERE;
+	bool		fifo = c->order_key.uses & KEY_FIFO;
+	bool		turns = (c->order_key.uses & (KEY_FAIR | KEY_PRIORITY)) || samples;
+
+	if (c->outage == OUTAGE_OPEN || (samples && !fifo))
+		choose_in_outage(c, released);
+	if (!c->lanes || !sid_is_zero(c->covered) || !wants_more(c))
+		return;
+	if (!(turns && choose_in_turns(c, released)) && fifo && wants_more(c))
+		choose_indexed(c, released);
+}
+
 static void
 choose_given_back(Collect *c)
 {
@@ -623,8 +723,12 @@ choose_given_back(Collect *c)
 	bool		hint = c->hints && c->g != NULL;
 
 	first_released(c, &next);
-	if (c->lanes)
-		choose_indexed(c, &next);
+	if (c->lanes || c->outage != OUTAGE_NONE)
+	{
+		choose_out_of_order(c, &next);
+		if (!wants_more(c))
+			return;
+	}
 	if (!sid_is_zero(c->covered) && sid_cmp(c->covered, from) >= 0)
 	{
 		from = c->covered;
@@ -733,6 +837,7 @@ choose_allowed(Collect *c, const PolicyOptions *options)
 	uint32		total = (uint32) Min(asked, a.total);
 
 	c->allowed_at = a.due;
+	c->limited = true;
 	if (total == 0)
 		return;
 	/* With a limit on takeovers there are no slots. */
@@ -761,7 +866,10 @@ collect_given(Collect *c)
 
 	if (sid_cmp(c->ss->stream.last_id, top) > 0)
 		top = c->ss->stream.last_id;
-	c->again = c->scanned = false;
+	c->again = c->scanned = c->lanes = false;
+	c->order_key.len = c->order_key.uses = 0;
+	c->per_key = 0;
+	c->outage = OUTAGE_NONE;
 	c->covered = STREAMID_MIN;
 	c->free_lane = -1;
 	c->behind = c->examined = 0;
@@ -770,8 +878,6 @@ collect_given(Collect *c)
 		return;
 	c->in_order = policy.in_order;
 	c->limit = c->in_order ? view_cursor_hi(&c->gt->t, c->u, top) : top;
-	if (policy.options.backoff.n > 0)
-		brake_in_outage(c);
 	c->idle = c->spec->claim >= 0 ? (uint64) c->spec->claim
 		: policy.retry > 0 ? policy.retry : PG_UINT64_MAX;
 	c->tries = policy.max_deliveries > 0 ? policy.max_deliveries : PG_UINT64_MAX;
@@ -781,13 +887,12 @@ collect_given(Collect *c)
 		if (h != c->part && sid_cmp(STRM_PTR(Part, h)->trim_to, c->trimmed) > 0)
 			c->trimmed = STRM_PTR(Part, h)->trim_to;
 	unseen_sort(c->u);
-	c->order_key = policy.options.order_key;
-	if (c->order_key.len > 0 && !know_lanes(c))
+	if (policy_has_key(&policy.options) && !begin_keys(c, &policy.options))
 		return;
+	if (policy.options.backoff.n > 0)
+		check_outage(c);
 	if (c->lanes)
 		c->blocked = c->call->left_behind;
-	if (c->lanes && c->registers && c->g->lanes.nkeys > 2 * LANES + released_count(c->base))
-		strm_lanes_tidy(c->g, c->base);
 
 	if (policy_has_limits(&policy.options))
 		choose_allowed(c, &policy.options);
@@ -798,4 +903,7 @@ collect_given(Collect *c)
 		pending_tighten(&StrmArena, &c->base->pending);
 	if (c->lanes && c->exclusive)
 		count_key_use(c);
+	if (c->registers && policy.options.backoff.n > 0)
+		note_first_attempts(c);
+	c->yields = c->scanned && !proclist_is_empty(&c->ss->lock.waiters);
 }

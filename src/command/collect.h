@@ -19,6 +19,16 @@ typedef struct Chosen
 	uint8		flags;			/* of an entry: of its GOP_DELIVER */
 } Chosen;
 
+/* What a read may deliver while the circuit breaker is tripped (breaker.c). */
+typedef enum OutageRead
+{
+	OUTAGE_NONE,
+	OUTAGE_OPEN,				/* no new entries */
+	PROBE_NEWEST,
+	PROBE_NEXT,
+	PROBE_ANYWHERE
+} OutageRead;
+
 /* One call: what holds from batch to batch. */
 typedef struct Call
 {
@@ -36,6 +46,10 @@ typedef struct Call
 	uint32		aside;			/* so many entries may be put aside */
 	bool		again;			/* Collect.again of the last batch */
 	bool		tried_index;	/* it has created the group's index, or failed to */
+	bool		by_id;			/* it has given up on turns and priorities */
+	uint32		scattered;		/* runs that it has chosen by turns or priorities */
+	bool		probed;			/* its probe of an outage has found nothing */
+	StreamId	index_to;		/* entries up to here are indexed before any takes its turn */
 	LaneSet		busy;			/* lanes in which it has met an entry in flight */
 	LaneSet		left_behind;	/* lanes in which it has passed a blocked, released record */
 	bool		prepared;
@@ -71,6 +85,7 @@ typedef struct Collect
 	bool		full;			/* no memory to register more */
 	bool		stale;			/* walked over blocks for nothing: their bounds are too low */
 
+	bool		limited;		/* by rate or max_active, which may end the call early */
 	uint64		allowed_at;		/* the limits allow nothing until then; else 0 */
 	uint32		want;
 	Chosen	   *claims;			/* of records, the idle ones first */
@@ -82,7 +97,11 @@ typedef struct Collect
 								 * twice as many as are wanted */
 	uint32		nruns;
 	uint32		nempty;			/* of them without entries, at most as many as are wanted */
-	OrderKey	order_key;
+	OutageRead	outage;
+	OrderKey	order_key;		/* as policy_key returns it */
+	uint32		per_key;		/* max_active_per_key, if the lanes are known */
+	bool		none_active;	/* the group had no active entry before this batch */
+	bool		yields;			/* it has scanned while others were waiting for the lock */
 	bool		lanes;			/* it has one, and the lanes are known */
 	uint32		behind;			/* entries whose lane is taken */
 	int			record_lane;	/* of the last record, if it was chosen or blocked; else -1 */
@@ -105,6 +124,13 @@ chosen(const Collect *c)
 	return c->nclaims + c->nfresh;
 }
 
+/* Does the group have an order_key? */
+static inline bool
+keeps_key_order(const Collect *c)
+{
+	return (c->order_key.uses & KEY_FIFO) != 0;
+}
+
 /* --- choose.c --- */
 
 /* Choose a batch.  Lock held; raises no error. */
@@ -125,9 +151,6 @@ extern void return_to_isolated(Collect *c);
 extern bool put_aside(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenRecord *r,
 					  StreamId after, bool counted);
 
-/* During an outage, limit the read to entries that have been tried already. */
-extern void brake_in_outage(Collect *c);
-
 /* Must the read end before this entry?  With noack it would finish an entry that
  * another group is redriving (store/revive.h). */
 extern bool stops_for_redrive(Collect *c, StreamId id);
@@ -142,5 +165,17 @@ extern bool lane_taken(Collect *c, int lane, StreamId id, bool fresh);
 extern bool hold_lane(Collect *c, int lane, StreamId id);
 extern void block_lane(Collect *c, int lane);
 extern void count_key_use(const Collect *c);
+
+/* --- key_load.c --- */
+
+/* Begin a batch in a group that has a key.  False: a row is missing, or memory. */
+extern bool begin_keys(Collect *c, const PolicyOptions *options);
+
+/* The lane's active entries, up to `most`, including those that the batch has added. */
+extern uint32 lane_load(Collect *c, uint32 lane, uint32 most);
+extern void lane_load_add(Collect *c, uint32 lane, StreamId id);
+
+/* Has the lane reached max_active_per_key?  -1 stands for the entries without a key. */
+extern bool lane_is_full(Collect *c, int lane);
 
 #endif							/* STREAM_COLLECT_H */

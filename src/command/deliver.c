@@ -127,11 +127,26 @@ typedef struct Looked
 	uint32		aside;			/* so many entries may have to be put aside */
 } Looked;
 
+/*
+ * A backend that takes the lock again at once gets it before those that it has just woken.  So a
+ * long scan for the key index pauses between batches if others were waiting.
+ */
+static void
+yield_lock(const Collect *c)
+{
+	if (!c->scanned || !c->again)
+		return;
+	TEST_POINT("group-scanned");
+	if (c->yields)
+		pg_usleep(100);
+}
+
 /* After a probe that found nothing: is there more to try?  No lock held. */
 static bool
 probe_again(Collect *c)
 {
 	CHECK_FOR_INTERRUPTS();
+	yield_lock(c);
 	if (c->scanned)
 		away_passed();
 	c->exclusive = c->exclusive || c->again;
@@ -456,6 +471,7 @@ take_batch(GroupTarget *gt, const ReadSpec *spec, Call *call, uint32 want, Given
 		strm_raise_full();
 	if (n > 0 || c.scanned || c.norphans > 0)
 		away_passed();
+	yield_lock(&c);
 	call->again = c.again;
 	pfree(records);
 	pfree(runs);

@@ -40,9 +40,8 @@ id_before(StreamId id)
 	return id;
 }
 
-/* The index follows the merged cursor, which this transaction may have overridden. */
-static bool
-index_applies(const Collect *c)
+bool
+keywalk_applies(const Collect *c)
 {
 	const GroupPend *gp = c->gp;
 
@@ -54,7 +53,8 @@ index_applies(const Collect *c)
 bool
 keywalk_takes_over(Collect *c)
 {
-	if (c->behind < WAITING_MIN || c->call->tried_index || !index_applies(c) || c->g->backlog != 0)
+	if (c->behind < WAITING_MIN || c->call->tried_index || !keeps_key_order(c) ||
+		!keywalk_applies(c) || c->g->backlog != 0)
 		return false;
 	c->call->tried_index = c->exclusive;
 	c->again = !c->exclusive || backlog_create(c->g);
@@ -66,7 +66,7 @@ keywalk_begin(KeyWalk *w, Collect *c)
 {
 	OwnWalk		own;
 
-	if (!index_applies(c) || c->g->backlog == 0)
+	if (!keywalk_applies(c) || c->g->backlog == 0)
 		return false;
 	if (!c->exclusive)
 	{
@@ -184,34 +184,69 @@ extend(KeyWalk *w)
 		note_progress(w, &f);
 }
 
-/* Continue a partial lane.  True: *item is its next entry, for which there is no memory. */
+bool
+keywalk_cover(KeyWalk *w)
+{
+	Collect    *c = w->c;
+	const KeyIndex *x = &w->backlog->index;
+
+	/* Entries that are added during the call must not keep it scanning. */
+	if (sid_is_zero(c->call->index_to))
+		c->call->index_to = w->bound;
+	while (sid_cmp(x->scanned, w->bound) < 0 && !w->done && w->work < WORK_MAX && !away_missing())
+		extend(w);
+	if (away_missing())
+		return false;
+	c->g->lacks_index = w->done;
+	if (!w->done && sid_cmp(x->scanned, lower_id(w->bound, c->call->index_to)) < 0)
+	{
+		c->again = true;
+		return false;
+	}
+	w->bound = lower_id(w->bound, x->scanned);
+	w->done = false;
+	w->work = 0;
+	return true;
+}
+
+/*
+ * Continue a partial lane.  True: *item is its next entry, for which there is no memory.
+ * urgent: the lane may exceed its share of the memory.
+ */
 static bool
-refill(KeyWalk *w, uint32 lane, KeyItem *item)
+refill(KeyWalk *w, uint32 lane, KeyItem *item, bool urgent)
 {
 	const KeyIndex *x = &w->backlog->index;
 	const KeyLane *l = keyindex_lane(&StrmArena, x, lane);
 	Fill		f = {.scan = backlog_begin_scan(w->backlog, l->resume), .lane = (int) lane};
 
-	/* Any number of keyless entries can be in flight, and they stay queued meanwhile. */
-	if (lane == KEYLESS_LANE)
+	if (urgent)
 		f.scan.soft_limit = f.scan.hard_limit;
 	fill(w, &f, x->scanned);
 	*item = f.last;
 	if (sid_cmp(l->resume, f.scan.start) > 0)
 		note_progress(w, &f);
-	else if (lane != KEYLESS_LANE && laneset_has(&f.scan.full, lane) &&
-			 sid_cmp(item->id, w->bound) <= 0)
+	else if (!urgent && laneset_has(&f.scan.full, lane) && sid_cmp(item->id, w->bound) <= 0)
 		return true;
 	else
 		finish_at(w, f.scan.start);
 	return false;
 }
 
+void
+keywalk_refill(KeyWalk *w, uint32 lane)
+{
+	KeyItem		item;
+
+	if (refill(w, lane, &item, false))
+		(void) refill(w, lane, &item, true);
+}
+
 /* --- candidates --- */
 
 /* Like merged_exists, but successive candidates in one node share a pass over it. */
-static bool
-is_live(KeyWalk *w, StreamId id)
+bool
+keywalk_is_live(KeyWalk *w, StreamId id)
 {
 	const Stream *s = &w->c->ss->stream;
 	NodeEntry	e;
@@ -238,8 +273,8 @@ is_live(KeyWalk *w, StreamId id)
 	return false;
 }
 
-static void
-discard(KeyWalk *w, KeyCursor *at)
+void
+keywalk_discard(KeyWalk *w, KeyCursor *at)
 {
 	keyindex_remove(&StrmArena, &w->backlog->index, at);
 	w->work++;
@@ -250,13 +285,6 @@ pass_lane(KeyWalk *w, uint32 lane)
 {
 	laneset_add(&w->visited, lane);
 	laneset_add(&w->c->blocked, lane);
-}
-
-/* Is the entry in flight, other than for a claim of ours that leaves it undelivered? */
-static bool
-being_delivered(const Collect *c, StreamId id, const Flight *f)
-{
-	return f->part != 0 && (f->part != c->part || !overlay_undelivered(c->gp, c->base, id));
 }
 
 /*
@@ -321,18 +349,18 @@ visit_lane(KeyWalk *w, uint32 lane, StreamId head, Candidate *next)
 	}
 	if (queued && !group_owes(&StrmArena, w->c->base, head))
 	{
-		discard(w, &at);
+		keywalk_discard(w, &at);
 		return false;
 	}
 	w->c->examined++;
 	if (head_waits(w, lane, head))
 		pass_lane(w, lane);
 	else if (!queued)
-		return refill(w, lane, &next->item);
-	else if (is_live(w, head))
+		return refill(w, lane, &next->item, false);
+	else if (keywalk_is_live(w, head))
 		return true;
 	else if (!away_missing())
-		discard(w, &at);
+		keywalk_discard(w, &at);
 	return false;
 }
 
@@ -343,19 +371,20 @@ visit_keyless(KeyWalk *w, Candidate *next)
 	Flight		f;
 
 	next->lane = -1;
+	/* Any number of keyless entries can be in flight, and they stay queued meanwhile. */
 	if (!keyindex_peek(&StrmArena, &w->backlog->index, &w->keyless, &next->item))
-		return refill(w, KEYLESS_LANE, &next->item);
+		return refill(w, KEYLESS_LANE, &next->item, true);
 	(void) strm_flight_get(c->g, next->item.id, &f);
 	if (being_delivered(c, next->item.id, &f))
 		keyindex_skip(&StrmArena, &w->keyless);
-	else if (group_owes(&StrmArena, c->base, next->item.id) && is_live(w, next->item.id))
+	else if (group_owes(&StrmArena, c->base, next->item.id) && keywalk_is_live(w, next->item.id))
 	{
 		c->examined++;
 		keyindex_skip(&StrmArena, &w->keyless);
 		return true;
 	}
 	else if (!away_missing())
-		discard(w, &w->keyless);
+		keywalk_discard(w, &w->keyless);
 	return false;
 }
 
@@ -364,7 +393,37 @@ visit_deferred(KeyWalk *w, Candidate *next)
 {
 	*next = w->deferred[0];
 	memmove(w->deferred, w->deferred + 1, --w->ndeferred * sizeof(Candidate));
-	return is_live(w, next->item.id);
+	return keywalk_is_live(w, next->item.id);
+}
+
+static bool
+lane_is_open(const KeyWalk *w, uint32 lane)
+{
+	return !laneset_has(&w->backlog->asleep, lane) && !laneset_has(&w->visited, lane) &&
+		!laneset_has(&w->c->call->busy, lane);
+}
+
+bool
+keywalk_lane_first(KeyWalk *w, uint32 lane, KeyItem *item)
+{
+	const KeyLane *l;
+	Candidate	next;
+
+	while ((l = keyindex_lane(&StrmArena, &w->backlog->index, lane)) != NULL &&
+		   sid_cmp(l->head, w->bound) <= 0 && keywalk_goes_on(w))
+	{
+		if (!lane_is_open(w, lane))
+		{
+			pass_lane(w, lane);
+			break;
+		}
+		if (visit_lane(w, lane, l->head, &next) || (w->ndeferred > 0 && visit_deferred(w, &next)))
+		{
+			*item = next.item;
+			return sid_cmp(item->id, w->bound) <= 0;
+		}
+	}
+	return false;
 }
 
 /* The next lane to visit, or -1. */
@@ -377,8 +436,7 @@ next_lane(KeyWalk *w)
 	{
 		uint32		lane = b->index.order[w->position];
 
-		if (!laneset_has(&b->asleep, lane) && !laneset_has(&w->visited, lane) &&
-			!laneset_has(&w->c->call->busy, lane))
+		if (lane_is_open(w, lane))
 			return (int) lane;
 		pass_lane(w, lane);
 	}
@@ -495,15 +553,21 @@ admit(KeyWalk *w, Candidate *next)
 }
 
 bool
+keywalk_goes_on(KeyWalk *w)
+{
+	if (w->done || away_missing())
+		return false;
+	if (w->work >= WORK_MAX)
+		w->done = w->c->again = true;
+	return !w->done;
+}
+
+bool
 keywalk_next(KeyWalk *w, Candidate *next)
 {
-	while (!w->done && !away_missing())
-	{
-		if (w->work >= WORK_MAX)
-			w->done = w->c->again = true;
-		else if ((w->throttled ? visit_throttled(w, next) : visit_next(w, next)) && admit(w, next))
+	while (keywalk_goes_on(w))
+		if ((w->throttled ? visit_throttled(w, next) : visit_next(w, next)) && admit(w, next))
 			return true;
-	}
 	return false;
 }
 

@@ -36,6 +36,9 @@ typedef struct KeyWalk
 	Candidate	deferred[DEFERRED_MAX]; /* lane leaders behind their lane's head, by id */
 } KeyWalk;
 
+/* The index follows the merged cursor, which this transaction may have overridden. */
+extern bool keywalk_applies(const Collect *c);
+
 /* A sequential walk has skipped a waiting entry.  True: stop, the index takes over. */
 extern bool keywalk_takes_over(Collect *c);
 
@@ -51,5 +54,32 @@ extern void keywalk_end(KeyWalk *w);
 
 /* Check one gap up to w->covered, each time another.  True: it has no entries. */
 extern bool keywalk_empty_gap(KeyWalk *w, StreamId *lo, StreamId *hi);
+
+/* --- the steps of the walk, for one that chooses the lanes itself (fairwalk.c) --- */
+
+/*
+ * Index the entries up to w->bound, which is lowered to what there is memory for.  False: the
+ * batch has to end first.
+ */
+extern bool keywalk_cover(KeyWalk *w);
+
+/* May the walk take another step?  If it has had the lock for long enough, the batch ends. */
+extern bool keywalk_goes_on(KeyWalk *w);
+
+/* Queue more entries of a partial lane.  Without memory for that, the walk is done. */
+extern void keywalk_refill(KeyWalk *w, uint32 lane);
+
+/* With order_key: the one entry of the lane that may be deliverable, if any. */
+extern bool keywalk_lane_first(KeyWalk *w, uint32 lane, KeyItem *item);
+
+extern bool keywalk_is_live(KeyWalk *w, StreamId id);
+extern void keywalk_discard(KeyWalk *w, KeyCursor *at);
+
+/* Is the entry in flight, other than for a claim of ours that leaves it undelivered? */
+static inline bool
+being_delivered(const Collect *c, StreamId id, const Flight *f)
+{
+	return f->part != 0 && (f->part != c->part || !overlay_undelivered(c->gp, c->base, id));
+}
 
 #endif							/* STREAM_KEYWALK_H */

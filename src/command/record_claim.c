@@ -7,6 +7,7 @@
 #include "miscadmin.h"
 #include "utils/snapmgr.h"
 
+#include "command/collect.h"
 #include "command/record_batch.h"
 #include "shelf/away.h"
 #include "view/walk.h"
@@ -20,6 +21,7 @@ typedef struct Claim
 	Tour	   *tour;			/* to be ended when the limits allow no more; or NULL */
 	PolicyOptions options;		/* of the group, and */
 	Allowance	left;			/* what they allow in this batch */
+	Collect		keys;			/* with fair_key, for the active entries of each key */
 } Claim;
 
 static bool
@@ -28,9 +30,32 @@ holds_already(const Batch *b, const ClaimSpec *spec, const SeenRecord *r)
 	return record_owned_by(b, r, &(Owner) {spec->consumer, spec->consumer_len});
 }
 
+static void
+read_keys(Batch *b, Claim *c)
+{
+	c->keys = (Collect) {
+		.gt = b->gt, .gp = b->gp, .p = b->p, .ss = b->p->ss, .base = b->base, .g = b->g,
+		.part = b->p->part, .registers = true, .exclusive = true
+	};
+	(void) begin_keys(&c->keys, &c->options);
+}
+
+/* The entry becomes active: count it for its key.  False: the key has no slot left. */
+static bool
+take_key_slot(Batch *b, Collect *keys, StreamId id)
+{
+	int			lane = lane_of(keys, b->p, id);
+	bool		taken = !keys->full && !away_missing() && !lane_is_full(keys, lane) &&
+		hold_lane(keys, lane, id);
+
+	if (keys->full)
+		b->full = b->stop = true;
+	return taken;
+}
+
 /* Count a claim against the group's limits.  False: they do not allow it.  r may be NULL. */
 static bool
-claim_allowed(Batch *b, Claim *c, const SeenRecord *r)
+claim_allowed(Batch *b, Claim *c, StreamId id, const SeenRecord *r)
 {
 	Limited		limited = {b->p->ss, b->base, b->g, &c->options};
 	bool		needs_slot = r == NULL || !r->owned;
@@ -43,8 +68,12 @@ claim_allowed(Batch *b, Claim *c, const SeenRecord *r)
 		c->options = policy.options;
 		c->left = strm_allowance(&limited, b->room, PG_UINT64_MAX);
 		b->limits_read = true;
+		if (c->options.fair_key.len > 0)
+			read_keys(b, c);
 	}
 	if (c->left.total == 0 || (needs_slot && c->left.slots == 0))
+		return false;
+	if (needs_slot && c->options.fair_key.len > 0 && !take_key_slot(b, &c->keys, id))
 		return false;
 	c->left.total--;
 	c->left.slots -= needs_slot;
@@ -88,7 +117,7 @@ decide_claim(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *ar
 	if (r != NULL && r->owned && idle_of(b, r) < c->spec->min_idle)
 		return PASS_OVER;
 	/* Claiming one's own entry is how Redis clients extend its visibility timeout. */
-	if (!holds_already(b, c->spec, r) && !claim_allowed(b, c, r))
+	if (!holds_already(b, c->spec, r) && !claim_allowed(b, c, id, r))
 		return PASS_OVER;
 	*count = claim_count(c->spec, r != NULL ? r->count : 1);
 	claimed(b, id, r, c->out);
@@ -168,7 +197,7 @@ claims_fatal(GroupTarget *gt)
 static bool
 autoclaim_allowed(Batch *b, Claim *c, const SeenRecord *r)
 {
-	if ((c->spec->justid && holds_already(b, c->spec, r)) || claim_allowed(b, c, r))
+	if ((c->spec->justid && holds_already(b, c->spec, r)) || claim_allowed(b, c, r->id, r))
 		return true;
 	if (c->tour != NULL && c->left.total == 0 && !c->spec->justid)
 		b->stop = c->tour->ended = true;

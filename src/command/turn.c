@@ -138,18 +138,6 @@ put_aside(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenReco
 	return true;
 }
 
-void
-brake_in_outage(Collect *c)
-{
-	StreamId	last;
-
-	if (!strm_breaker_open(c->g, c->base, c->now))
-		return;
-	last = c->g != NULL ? strm_flight_last(c->g) : STREAMID_MIN;
-	if (sid_cmp(last, c->limit) < 0)
-		c->limit = last;
-}
-
 bool
 stops_for_redrive(Collect *c, StreamId id)
 {
@@ -175,7 +163,7 @@ lane_taken(Collect *c, int lane, StreamId id, bool fresh)
 {
 	bool		passed;
 
-	if (!c->lanes || lane < 0)
+	if (!c->lanes || lane < 0 || !keeps_key_order(c))
 		return false;
 	passed = laneset_has(&c->blocked, lane);
 	if (!passed && lane == c->free_lane)
@@ -190,7 +178,9 @@ lane_taken(Collect *c, int lane, StreamId id, bool fresh)
 static bool
 add_hold(Collect *c, int lane, StreamId id)
 {
-	if (c->lanes && c->registers && lane >= 0)
+	if (lane < 0 && (c->order_key.uses & KEY_FAIR))
+		lane = KEYLESS_LANE;
+	if (c->lanes && c->registers && lane >= 0 && !(c->order_key.uses & KEY_PRIORITY))
 		c->full = c->full || !strm_lane_hold(c->g, (uint32) lane, id);
 	return !c->full;
 }
@@ -199,7 +189,9 @@ bool
 hold_lane(Collect *c, int lane, StreamId id)
 {
 	c->free_lane = -1;
-	if (!c->lanes || !c->registers || c->base == NULL || lane < 0)
+	if (c->registers && (c->order_key.uses & KEY_FAIR))
+		lane_load_add(c, lane >= 0 ? lane : KEYLESS_LANE, id);
+	if (!c->lanes || !c->registers || c->base == NULL || lane < 0 || !keeps_key_order(c))
 		return add_hold(c, lane, id);
 	c->full = c->full || !strm_lane_take(c->g, c->base, (uint32) lane, id);
 	return !c->full;
@@ -238,6 +230,8 @@ learn_lane(Collect *c, StreamId id)
 
 	if (lane < 0 && !away_missing())
 		lane = lane_of(c, c->p, id);
+	if (lane < 0 && !live_has(c->ss, c->p, id))
+		return !away_missing();
 	return !away_missing() && add_hold(c, lane, id);
 }
 
@@ -249,27 +243,29 @@ learn_lane(Collect *c, StreamId id)
 bool
 know_lanes(Collect *c)
 {
-	const PendingFilter not_parked = {
-		.owned = true, .owned_upto = PG_UINT64_MAX, .released = true, .released_upto = PENDING_NEVER - 1
+	const PendingFilter out = {
+		.owned = true, .owned_upto = PG_UINT64_MAX,
+		.released = keeps_key_order(c), .released_upto = PENDING_NEVER - 1
 	};
+	bool		holds = !(c->order_key.uses & KEY_PRIORITY);
 	const OrderKey *key = &c->order_key;
 	PendingWalk w;
 	PendingRecord r;
 	StreamId	id = STREAMID_MIN;
 
-	c->lanes = c->g != NULL && c->g->lanes_key.len == key->len && memcmp(c->g->lanes_key.name, key->name, key->len) == 0;
+	c->lanes = c->g != NULL && order_key_equal(&c->g->lanes_key, key);
 	if (c->lanes || !c->registers)
 		return true;
 	c->lanes = true;
 	strm_lanes_forget(c->g);
-	if (c->base != NULL)
+	if (holds && c->base != NULL)
 	{
-		pending_walk(&w, &StrmArena, &c->base->pending, &not_parked, STREAMID_MIN);
+		pending_walk(&w, &StrmArena, &c->base->pending, &out, STREAMID_MIN);
 		while (pending_walk_next(&w, &r))
 			if (!learn_lane(c, r.id))
 				return false;
 	}
-	for (bool more = true; more && strm_flight_next(c->g, id, &id); more = sid_next(&id))
+	for (bool more = holds; more && strm_flight_next(c->g, id, &id); more = sid_next(&id))
 		if (!learn_lane(c, id))
 			return false;
 	c->g->lanes_key = *key;

@@ -14,6 +14,7 @@
 #define BLOCK_BYTES		((int64_t) sizeof(KeyBlock))
 #define CHUNK_BYTES		((int64_t) (LANES_PER_CHUNK * sizeof(KeyLane)))
 #define ITEM_BYTES_MAX	40
+#define PASSED_USES_MAX 8191u
 
 typedef struct KeyBlock
 {
@@ -66,6 +67,26 @@ decode_item(const KeyBlock *b, uint32_t offset, KeyItem *item)
 
 /* --- lanes --- */
 
+int
+laneset_next(const LaneSet *set, uint32_t lane)
+{
+	while (lane < 8 * sizeof(set->bits))
+	{
+		unsigned	rest = (unsigned) set->bits[lane / 8] >> lane % 8;
+		uint64_t	word;
+
+		if (rest != 0)
+			return (int) lane + __builtin_ctz(rest);
+		for (lane += 8 - lane % 8; lane / 8 + sizeof(word) <= sizeof(set->bits); lane += 64)
+		{
+			memcpy(&word, set->bits + lane / 8, sizeof(word));
+			if (word != 0)
+				break;
+		}
+	}
+	return -1;
+}
+
 static KeyBlock *
 block_at(const Arena *a, EngHandle h)
 {
@@ -89,11 +110,11 @@ keyindex_lane(const Arena *a, const KeyIndex *x, uint32_t lane)
 
 /* The first active lane from this one on; above KEYLESS_LANE if there is none. */
 static uint32_t
-next_active(const Arena *a, const KeyIndex *x, uint32_t lane)
+next_active(const KeyIndex *x, uint32_t lane)
 {
-	while (lane <= KEYLESS_LANE && keyindex_lane(a, x, lane) == NULL)
-		lane += x->chunks[lane / LANES_PER_CHUNK] == 0 ? LANES_PER_CHUNK : 1;
-	return lane;
+	int			next = laneset_next(&x->active, lane);
+
+	return next >= 0 ? (uint32_t) next : KEYLESS_LANE + 1;
 }
 
 /* Where the lane is, or belongs, in x->order. */
@@ -137,6 +158,7 @@ update_head(const Arena *a, KeyIndex *x, uint32_t lane)
 		(void) sid_next(&first.id);
 	l->head = first.id;
 	l->active = l->first != 0 || l->partial;
+	(l->active ? laneset_add : laneset_remove) (&x->active, lane);
 	if (l->active && lane != KEYLESS_LANE)
 	{
 		at = order_position(a, x, lane);
@@ -189,18 +211,73 @@ keyindex_remove(Arena *a, KeyIndex *x, KeyCursor *at)
 {
 	EngHandle	h = at->block;
 	KeyBlock   *b = block_at(a, h);
+	KeyLane    *l = lane_at(a, x, at->lane);
 	KeyItem		item;
 	uint32_t	end = decode_item(b, at->offset, &item);
 
+	l->nitems--;
+	l->passed_block = 0;
 	memmove(b->data + at->offset, b->data + end, b->used - end);
 	b->used -= (uint8_t) (end - at->offset);
 	if (b->used == 0)
 	{
 		at->block = b->prev;
 		at->offset = b->prev != 0 ? block_at(a, b->prev)->used : 0;
-		free_block(a, x, lane_at(a, x, at->lane), h);
+		free_block(a, x, l, h);
 	}
 	update_head(a, x, at->lane);
+}
+
+KeyCursor
+keyindex_resume(const Arena *a, KeyIndex *x, uint32_t lane)
+{
+	KeyLane    *l = lane_at(a, x, lane);
+
+	if (l->passed_block == 0 || l->passed_uses == 0)
+	{
+		l->passed_uses = 0;
+		return (KeyCursor) {.lane = lane};
+	}
+	l->passed_uses--;
+	return (KeyCursor) {lane, l->passed_offset, l->passed_block};
+}
+
+void
+keyindex_bookmark(const Arena *a, KeyIndex *x, const KeyCursor *at, uint32_t uses)
+{
+	KeyLane    *l = lane_at(a, x, at->lane);
+
+	if (uses > 0)
+		l->passed_uses = uses < PASSED_USES_MAX ? uses : PASSED_USES_MAX;
+	if (l->passed_uses == 0)
+		return;
+	l->passed_block = at->block;
+	l->passed_offset = at->offset;
+	x->has_bookmarks = true;
+}
+
+void
+keyindex_drop_bookmarks(const Arena *a, KeyIndex *x)
+{
+	if (!x->has_bookmarks)
+		return;
+	for (uint32_t i = next_active(x, 0); i <= KEYLESS_LANE; i = next_active(x, i + 1))
+		lane_at(a, x, i)->passed_block = 0;
+	x->has_bookmarks = false;
+}
+
+bool
+keyindex_middle(const Arena *a, const KeyIndex *x, uint32_t lane, KeyItem *item)
+{
+	const KeyLane *l = keyindex_lane(a, x, lane);
+	EngHandle	h = l != NULL ? l->first : 0;
+
+	if (h == 0)
+		return false;
+	for (uint32_t n = l->nblocks / 2; n > 0; n--)
+		h = block_at(a, h)->next;
+	(void) decode_item(block_at(a, h), 0, item);
+	return true;
 }
 
 /* --- scanning --- */
@@ -242,7 +319,8 @@ append(Arena *a, KeyIndex *x, const KeyScan *scan, KeyLane *l, const KeyItem *it
 	}
 	memcpy(b->data + b->used, bytes, len);
 	b->used += (uint8_t) len;
-	l->top = item->id;
+	l->top_ms = item->id.ms;
+	l->nitems++;
 	return true;
 }
 
@@ -291,7 +369,7 @@ keyindex_end_scan(const Arena *a, KeyIndex *x, const KeyScan *scan, StreamId end
 		x->scanned = end;
 		return;
 	}
-	for (uint32_t i = next_active(a, x, 0); i <= KEYLESS_LANE; i = next_active(a, x, i + 1))
+	for (uint32_t i = next_active(x, 0); i <= KEYLESS_LANE; i = next_active(x, i + 1))
 	{
 		KeyLane    *l = lane_at(a, x, i);
 
@@ -309,20 +387,22 @@ keyindex_end_scan(const Arena *a, KeyIndex *x, const KeyScan *scan, StreamId end
 static void
 truncate_lane(Arena *a, KeyIndex *x, KeyLane *l, StreamId to)
 {
-	l->top = to;
+	l->top_ms = to.ms;
+	l->passed_block = 0;
 	while (l->last != 0)
 	{
 		KeyBlock   *b = block_at(a, l->last);
 		uint32_t	keep = 0;
 
-		while (keep < b->used)
+		for (uint32_t end = 0; end < b->used;)
 		{
 			KeyItem		item;
-			uint32_t	end = decode_item(b, keep, &item);
 
+			end = decode_item(b, end, &item);
 			if (sid_cmp(item.id, to) > 0)
-				break;
-			keep = end;
+				l->nitems--;
+			else
+				keep = end;
 		}
 		b->used = (uint8_t) keep;
 		if (keep > 0)
@@ -337,11 +417,11 @@ keyindex_rewind(Arena *a, KeyIndex *x, StreamId to)
 	if (sid_cmp(to, x->scanned) >= 0)
 		return;
 	x->scanned = to;
-	for (uint32_t i = next_active(a, x, 0); i <= KEYLESS_LANE; i = next_active(a, x, i + 1))
+	for (uint32_t i = next_active(x, 0); i <= KEYLESS_LANE; i = next_active(x, i + 1))
 	{
 		KeyLane    *l = lane_at(a, x, i);
 
-		if (sid_cmp(l->top, to) > 0)
+		if (l->top_ms >= to.ms)
 			truncate_lane(a, x, l, to);
 		l->partial = l->partial && sid_cmp(l->resume, to) < 0;
 		if (l->first == 0)

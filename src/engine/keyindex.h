@@ -18,6 +18,10 @@
 #define KEYLESS_LANE	KEY_LANES	/* entries without the key */
 #define LANES_PER_CHUNK 16
 
+/* With priority_key, the lane is the priority and not a hash. */
+#define PRIORITY_ZERO_LANE	(KEY_LANES / 2)
+#define PRIORITY_MAX		(PRIORITY_ZERO_LANE - 1)
+
 typedef struct LaneSet
 {
 	uint8_t		bits[KEY_LANES / 8 + 1];
@@ -32,13 +36,17 @@ typedef struct KeyItem
 typedef struct KeyLane
 {
 	StreamId	head;			/* the first id; of an empty partial lane, a lower bound */
-	StreamId	top;			/* no queued id is higher */
+	uint64_t	top_ms;			/* no queued id has a later time */
 	StreamId	resume;
 	EngHandle	first;			/* blocks of items */
 	EngHandle	last;
-	uint32_t	nblocks;
-	bool		partial;
-	bool		active;			/* not empty, or partial */
+	uint64_t	passed_block:44;	/* a bookmark (keyindex_resume); 0: none */
+	uint64_t	passed_offset:7;
+	uint64_t	passed_uses:13;
+	uint32_t	nitems;
+	uint32_t	nblocks:30;
+	uint32_t	partial:1;
+	uint32_t	active:1;		/* not empty, or partial */
 } KeyLane;
 
 /* All zero bytes are an empty index. */
@@ -46,6 +54,8 @@ typedef struct KeyIndex
 {
 	StreamId	scanned;
 	int64_t		bytes;			/* allocated for lanes and blocks */
+	bool		has_bookmarks;
+	LaneSet		active;			/* as KeyLane.active */
 	uint32_t	norder;
 	uint16_t	order[KEY_LANES];	/* active lanes by head, without KEYLESS_LANE */
 	EngHandle	chunks[KEY_LANES / LANES_PER_CHUNK + 1];
@@ -86,6 +96,9 @@ laneset_remove(LaneSet *set, uint32_t lane)
 	set->bits[lane / 8] &= (uint8_t) ~(1 << lane % 8);
 }
 
+/* The first member from this lane on, or -1. */
+extern int	laneset_next(const LaneSet *set, uint32_t lane);
+
 /* NULL if the lane is not active. */
 extern const KeyLane *keyindex_lane(const Arena *a, const KeyIndex *x, uint32_t lane);
 
@@ -93,6 +106,18 @@ extern const KeyLane *keyindex_lane(const Arena *a, const KeyIndex *x, uint32_t 
 extern bool keyindex_peek(const Arena *a, const KeyIndex *x, KeyCursor *at, KeyItem *item);
 extern void keyindex_skip(const Arena *a, KeyCursor *at);
 extern void keyindex_remove(Arena *a, KeyIndex *x, KeyCursor *at);
+
+/*
+ * A bookmark spares readers the start of a queue, where entries are in flight.  It serves `uses`
+ * times, or as often as it had left if that is 0.  Then a reader starts at the head again, and
+ * removes what has been delivered meanwhile.
+ */
+extern KeyCursor keyindex_resume(const Arena *a, KeyIndex *x, uint32_t lane);
+extern void keyindex_bookmark(const Arena *a, KeyIndex *x, const KeyCursor *at, uint32_t uses);
+extern void keyindex_drop_bookmarks(const Arena *a, KeyIndex *x);
+
+/* An item about halfway through the lane's queue.  False: it is empty. */
+extern bool keyindex_middle(const Arena *a, const KeyIndex *x, uint32_t lane, KeyItem *item);
 
 /* Report the scan's next entry.  False: out of memory, the scan must end before this entry. */
 extern bool keyindex_add(Arena *a, KeyIndex *x, KeyScan *scan, uint32_t lane, const KeyItem *item);

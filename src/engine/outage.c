@@ -4,8 +4,8 @@
  *
  * This is a circuit breaker.  It trips after a run of failures without a success.  The
  * group then starts no new entries until the newest failed one is due again, so one
- * batch per backoff interval probes for recovery.  Any success resets it: poison
- * messages can slow a group down, but cannot stop it.
+ * batch per backoff interval probes for recovery (command/breaker.c).  Any success
+ * resets it: poison messages can slow a group down, but cannot stop it.
  *
  * Locking: see group.h.
  */
@@ -29,7 +29,7 @@ outage_note_release(StreamGroup *g, const PendingRecord *old, const PendingRecor
 bool
 group_is_failing(const StreamGroup *g, uint64_t threshold)
 {
-	return g->outage.failures >= threshold && g->pending.failed >= threshold;
+	return g->outage.failures >= threshold && g->pending.n - g->pending.parked >= threshold;
 }
 
 bool
@@ -38,6 +38,7 @@ group_in_outage(const Arena *a, const StreamGroup *g, uint64_t threshold, uint64
 	PendingRecord r;
 
 	/* Blocked readers wake up for the due time of that entry, so it must still be there. */
-	return group_is_failing(g, threshold) && now < g->outage.until &&
-		pending_get(a, &g->pending, g->outage.newest, &r) && r.time == g->outage.until;
+	return g->outage.failures >= threshold && g->pending.failed >= threshold &&
+		now < g->outage.until && pending_get(a, &g->pending, g->outage.newest, &r) &&
+		r.time == g->outage.until;
 }

@@ -14,14 +14,15 @@ emit_order_key(void *fcinfo, GroupTarget *gt, const GroupView *v, uint64 now)
 {
 	Datum		values[8];
 	bool		nulls[8] = {false};
+	OrderKey	key = policy_key(&v->options);
 	KeySummary	summary;
 
-	if (v->options.order_key.len == 0)
+	if (key.len == 0)
 		return;
-	summary = api_key_summary(gt, &v->options.order_key);
+	summary = api_key_summary(gt, &key);
 	values[0] = name_datum(gt->t.name, gt->t.len);
 	values[1] = name_datum(gt->name, gt->len);
-	values[2] = name_datum(v->options.order_key.name, v->options.order_key.len);
+	values[2] = name_datum(key.name, key.len);
 	values[3] = Int64GetDatum((int64) summary.stats.with_key);
 	values[4] = Int64GetDatum((int64) summary.stats.without_key);
 	values[5] = Int64GetDatum((int64) summary.stats.examined);

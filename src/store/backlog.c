@@ -83,10 +83,31 @@ backlog_begin_scan(Backlog *b, StreamId start)
 	return scan;
 }
 
+static uint64
+gap_limit(void)
+{
+	return strm_memory_size() / MEMORY_PER_GAP;
+}
+
 bool
 backlog_throttled(const StreamGroup *group)
 {
-	return group->gaps.bounds.nkeys / 2 >= strm_memory_size() / MEMORY_PER_GAP;
+	return group->gaps.bounds.nkeys / 2 >= gap_limit();
+}
+
+/* It lasts until an eighth of the gaps are closed, or it would change with every read. */
+bool
+backlog_lacks_gaps(const GroupShare *g, const StreamGroup *group)
+{
+	return backlog_throttled(group) ||
+		(g != NULL && g->lacks_gaps && group->gaps.bounds.nkeys / 2 >= gap_limit() / 8 * 7);
+}
+
+bool
+backlog_lacks_index(const GroupShare *g, const StreamGroup *group)
+{
+	return g != NULL && g->lacks_index &&
+		(group->uncounted || group_lag(&STRM_PTR(SharedStream, g->stream)->stream, group) > 0);
 }
 
 void

@@ -40,6 +40,10 @@ extern KeyScan backlog_begin_scan(Backlog *b, StreamId start);
 /* Has the group so many gaps that it must not skip further entries?  A shared lock suffices. */
 extern bool backlog_throttled(const StreamGroup *group);
 
+/* Why a group with fair_key or priority_key delivers in id order.  A shared lock suffices. */
+extern bool backlog_lacks_gaps(const GroupShare *g, const StreamGroup *group);
+extern bool backlog_lacks_index(const GroupShare *g, const StreamGroup *group);
+
 extern void backlog_sleep(Backlog *b, uint32 lane, StreamId blocker);
 
 /* Call before each operation on the group, and before relying on `asleep`. */

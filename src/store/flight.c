@@ -311,15 +311,25 @@ strm_flight_last(const GroupShare *g)
 }
 
 bool
+strm_breaker_tripped(const GroupShare *g, const StreamGroup *group)
+{
+	return (group != NULL && group_is_failing(group, FAILED_MAX)) ||
+		(g != NULL && g->nwaiting >= FAILED_MAX);
+}
+
+bool
 strm_breaker_open(const GroupShare *g, const StreamGroup *group, uint64 now)
 {
 	Flight		f;
 
 	if (group != NULL && group_in_outage(&StrmArena, group, FAILED_MAX, now))
 		return true;
-	/* Rollbacks probe as well: one new batch, once the newest entry has been retried. */
-	return g != NULL && g->nwaiting >= FAILED_MAX &&
-		!(strm_flight_get(g, strm_flight_last(g), &f) && f.attempts > 1);
+	if (g == NULL || g->nwaiting < FAILED_MAX)
+		return false;
+	/* Rollbacks probe as well: one new batch, once the entry started last has been retried. */
+	if (!strm_flight_get(g, g->newest_try, &f))
+		(void) strm_flight_get(g, strm_flight_last(g), &f);
+	return f.attempts <= 1;
 }
 
 TransactionId

@@ -5,6 +5,8 @@
  *		key		a  b  a  c	  b		one entry of each is out; the others wait behind it
  *		id		1  2  3  4	  5		out: 1 2 4
  *
+ * With fair_key alone, a lane can have any number of entries out, and its holds count them.
+ *
  * An entry that is chosen holds its lane.  Nobody takes that back: a hold counts as long as
  * the entry is out, which is looked up.  So no path by which entries end can forget it.
  * Holds that do not count any more are dropped now and then.
@@ -230,6 +232,61 @@ strm_lane_take(GroupShare *g, const StreamGroup *group, uint32 lane, StreamId id
 	return strm_lane_hold(g, lane, id);
 }
 
+/* An entry keeps its slot for as long as it has an owner, who may still be at work. */
+bool
+strm_lane_is_active(const GroupShare *g, const StreamGroup *group, StreamId id)
+{
+	PendingRecord r;
+	Flight		f;
+
+	(void) strm_flight_get(g, id, &f);
+	if (f.part != 0 && !f.aside && !f.purges)
+		return true;
+	return group != NULL && pending_get(&StrmArena, &group->pending, id, &r) && r.consumer != 0;
+}
+
+uint32
+strm_lane_load(GroupShare *g, const StreamGroup *group, uint32 lane, uint32 most, bool tidies)
+{
+	bool		keeps_waiting = (g->lanes_key.uses & KEY_FIFO) && lane != KEYLESS_LANE;
+	uint8		key[LANE_KEY_BYTES];
+	uint32		load = 0;
+
+	lane_key(lane, STREAMID_MIN, key);
+	while (load < most &&
+		   rax_seek(&StrmArena, &g->lanes, RAX_GT, key, sizeof(key), key, NULL, NULL) &&
+		   (key[0] << 8 | key[1]) == (int) lane)
+	{
+		if (strm_lane_is_active(g, group, sid_from_key(key + 2)))
+			load++;
+		else if (tidies && !keeps_waiting)
+			(void) rax_remove(&StrmArena, &g->lanes, key, sizeof(key), NULL);
+	}
+	return load;
+}
+
+#define LOADED_HOLDS_MAX	20000
+
+uint32
+strm_lanes_loaded(GroupShare *g, const StreamGroup *group, uint32 load)
+{
+	uint8		key[LANE_KEY_BYTES] = {0};
+	int			lane = -1;
+	uint32		active = 0;
+	uint32		loaded = 0;
+
+	for (int n = 0; n < LOADED_HOLDS_MAX &&
+		 rax_seek(&StrmArena, &g->lanes, RAX_GT, key, sizeof(key), key, NULL, NULL); n++)
+	{
+		if ((key[0] << 8 | key[1]) != lane)
+			active = 0;
+		lane = key[0] << 8 | key[1];
+		if (strm_lane_is_active(g, group, sid_from_key(key + 2)) && ++active == load)
+			loaded++;
+	}
+	return loaded;
+}
+
 void
 strm_lanes_forget(GroupShare *g)
 {
@@ -238,6 +295,7 @@ strm_lanes_forget(GroupShare *g)
 	g->key_stats = (KeyStats) {0};
 	rax_clear(&StrmArena, &g->lanes, NULL, NULL);
 	g->lanes_key.len = 0;
+	g->lacks_index = false;
 }
 
 void

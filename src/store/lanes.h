@@ -31,4 +31,16 @@ extern bool strm_lane_leader(GroupShare *g, const StreamGroup *group, uint32 lan
 /* Like strm_lane_hold, but replaces the expired holds, which every check would walk over. */
 extern bool strm_lane_take(GroupShare *g, const StreamGroup *group, uint32 lane, StreamId id);
 
+/*
+ * How many of the lane's entries are active, as max_active counts them, up to `most`.  A shared
+ * lock suffices, unless `tidies` asks to drop the holds that are no longer needed.
+ */
+extern uint32 strm_lane_load(GroupShare *g, const StreamGroup *group, uint32 lane, uint32 most,
+							 bool tidies);
+
+extern bool strm_lane_is_active(const GroupShare *g, const StreamGroup *group, StreamId id);
+
+/* How many lanes have this many active entries.  It examines a limited number of holds. */
+extern uint32 strm_lanes_loaded(GroupShare *g, const StreamGroup *group, uint32 load);
+
 #endif							/* STREAM_LANES_H */

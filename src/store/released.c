@@ -8,7 +8,7 @@
 #include "store/memory.h"
 #include "store/released.h"
 
-#define UNSORTED		KEYLESS_LANE	/* never closed */
+#define UNSORTED		(KEYLESS_LANE + 1)	/* never closed */
 #define RELEASED_MIN	16
 
 /* An id takes up to 128 bytes: allow a group an eighth of the memory. */

@@ -28,6 +28,8 @@ strm_hints_lower(GroupShare *g, StreamId id)
 		g->new_from = below;
 	if (sid_cmp(id, g->gap_from) < 0)
 		g->gap_from = id;
+	if (g->backlog != 0)
+		keyindex_drop_bookmarks(&StrmArena, &backlog_of(g)->index);
 }
 
 /* --- finding --- */

@@ -12,6 +12,8 @@
 
 #include "shelf/away.h"
 #include "store/allowance.h"
+#include "store/backlog.h"
+#include "store/lanes.h"
 #include "types/duration.h"
 #include "view/stalls_progress.h"
 #include "view/walk.h"
@@ -178,6 +180,33 @@ check_max_active(Inquiry *q)
 			 held_for_good ? " Without the option retry, a dead consumer keeps its slots." : "");
 }
 
+/* --- turns and priorities --- */
+
+static void
+check_max_active_per_key(Inquiry *q)
+{
+	uint32		limit = q->v->options.max_active_per_key;
+	uint32		keys = q->share != NULL ? strm_lanes_loaded(q->share, q->group, limit) : 0;
+
+	if (keys > 0)
+		NOTE(q, STALL_MAX_ACTIVE_PER_KEY, "Keys at their limit of %u active jobs: %u.", limit, keys);
+}
+
+static void
+check_id_order(Inquiry *q)
+{
+	const char *option = q->v->options.fair_key.len > 0 ? "fair_key" : "priority_key";
+
+	if (backlog_lacks_gaps(q->share, q->group))
+		NOTE(q, STALL_ID_ORDER,
+			 "Too many jobs have been overtaken. The group ignores %s until it has caught up.",
+			 option);
+	else if (backlog_lacks_index(q->share, q->group))
+		NOTE(q, STALL_ID_ORDER,
+			 "There is no memory to index all waiting jobs. The group ignores %s for the rest.",
+			 option);
+}
+
 /* --- per-key FIFO --- */
 
 /* The search for the entry that blocks the oldest waiting job.  It resumes after a fetch. */
@@ -340,6 +369,10 @@ strm_group_stalls(GroupTarget *gt, const GroupView *v, const JobCounts *counts, 
 		check_rate(&q);
 	if (v->options.max_active != 0)
 		check_max_active(&q);
+	if (v->options.max_active_per_key != 0)
+		check_max_active_per_key(&q);
+	if (v->options.fair_key.len > 0 || v->options.priority_key.len > 0)
+		check_id_order(&q);
 	strm_unlock(q.ss);
 	if (v->options.order_key.len > 0)
 		check_keys(&q);

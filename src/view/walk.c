@@ -9,6 +9,7 @@
 
 #include "common/hashfn.h"
 
+#include "engine/keyindex.h"
 #include "shelf/away.h"
 #include "types/fieldpath.h"
 #include "view/walk.h"
@@ -115,6 +116,24 @@ own_next(OwnWalk *w)
 	}
 }
 
+/* The lane of an integer, with values out of range at either end; -1: it is no integer. */
+static int
+priority_lane(const char *str, size_t len)
+{
+	size_t		start = len > 0 && (str[0] == '-' || str[0] == '+');
+	int			value = 0;
+
+	if (start == len)
+		return -1;
+	for (size_t i = start; i < len; i++)
+	{
+		if (str[i] < '0' || str[i] > '9')
+			return -1;
+		value = Min(10 * value + str[i] - '0', PRIORITY_MAX);
+	}
+	return PRIORITY_ZERO_LANE + (str[0] == '-' ? -value : value);
+}
+
 int
 entry_lane(const NodeEntry *e, const OrderKey *key)
 {
@@ -122,6 +141,8 @@ entry_lane(const NodeEntry *e, const OrderKey *key)
 
 	if (!fields_find_path(e, key->name, key->len, &v))
 		return -1;
+	if (key->uses & KEY_PRIORITY)
+		return priority_lane((const char *) v.str, v.len);
 	return (int) (hash_bytes((const unsigned char *) v.str, (int) v.len) % LANES);
 }
 

@@ -50,3 +50,9 @@ CREATE FUNCTION stream.xinfo_consumers(key stream.stream, grp text)
     RETURNS TABLE (name text, pending bigint, idle interval, inactive interval)
     AS 'MODULE_PATHNAME', 'stream_xinfo_consumers' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 10;
 COMMENT ON FUNCTION stream.xinfo_consumers IS 'Returns the consumers of a group.';
+
+CREATE FUNCTION stream.xgroup_keys(key stream.stream, grp text, count bigint DEFAULT 20)
+    RETURNS TABLE (key text, waiting bigint, active bigint, retrying bigint, exact boolean)
+    AS 'MODULE_PATHNAME', 'stream_xgroup_keys' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 20;
+COMMENT ON FUNCTION stream.xgroup_keys IS
+    'Lists the values of a group''s key that have the most unfinished jobs.';

@@ -1,0 +1,110 @@
+-- One tenant's outage trips the circuit breaker.  Its probes must find the other tenants' jobs.
+SET search_path = public, stream;
+SET synchronous_commit = off;
+\pset format unaligned
+\pset tuples_only on
+CREATE PROCEDURE pg_temp.add(tenant text, n int) LANGUAGE sql AS $$
+	SELECT xadd('brk', fields('tenant', tenant, 'n', xlen('brk')), (xlen('brk') + 1) || '-0')
+	FROM generate_series(1, n) $$;
+CREATE PROCEDURE pg_temp.start(options jsonb) LANGUAGE sql AS $$
+	SELECT xdrop('brk'); SELECT xgroup_declare('brk', 'g', '{"backoff": ["1h"]}' || options) $$;
+
+-- Works until the breaker is open or a sound job arrives, and ends the backoff of the last failure
+-- so many times.  Reports the probes that it took and the jobs that they started.
+CREATE PROCEDURE pg_temp.work(intervals int, OUT sound boolean, OUT probes int, OUT started int)
+LANGUAGE plpgsql AS $$
+DECLARE
+	got streamid[];
+	last streamid;
+BEGIN
+	probes = 0;
+	started = 0;
+	LOOP
+		SELECT array_agg(id), coalesce(bool_or(fields->>'tenant' = 'sound'), false) INTO got, sound
+		FROM xreadgroup('brk', 'g', 'c', count => 20);
+		started = started + coalesce(cardinality(got), 0) * least(probes, 1);
+		EXIT WHEN sound OR (got IS NULL AND probes = intervals);
+		IF got IS NULL THEN
+			probes = probes + 1;
+			PERFORM xnack('brk', 'g', 'SILENT', last, delay => '1d');
+		ELSE
+			PERFORM xnack('brk', 'g', 'FAIL', got);
+			last = got[cardinality(got)];
+		END IF;
+		COMMIT;
+	END LOOP;
+END $$;
+
+-- The sound job is the newest.
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 3000);
+CALL pg_temp.add('sound', 1);
+CALL pg_temp.work(9, NULL, NULL, NULL);
+
+-- The sound jobs are next in line, or in the middle of the backlog.
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 1000);
+CALL pg_temp.add('sound', 1);
+CALL pg_temp.add('down', 2000);
+CALL pg_temp.work(9, NULL, NULL, NULL);
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 2000);
+CALL pg_temp.add('sound', 2000);
+CALL pg_temp.add('down', 1000);
+DO $$
+DECLARE
+	sound boolean;
+	n int;
+BEGIN
+	CALL pg_temp.work(30, sound, n, n);
+	RAISE NOTICE 'found: %', sound;
+END $$;
+
+-- With priorities, with turns, and with a key of its own for each job.
+CALL pg_temp.start('{"priority_key": "n"}');
+CALL pg_temp.add('down', 3000);
+CALL pg_temp.add('sound', 1);
+CALL pg_temp.work(9, NULL, NULL, NULL);
+CALL pg_temp.start('{"fair_key": "tenant"}');
+CALL pg_temp.add('down', 3000);
+CALL pg_temp.work(0, NULL, NULL, NULL);
+CALL pg_temp.add('sound', 1);
+CALL pg_temp.add('down', 100);
+SELECT xnack('brk', 'g', 'SILENT', '1000-0', delay => '1d');
+CALL pg_temp.work(0, NULL, NULL, NULL);
+CALL pg_temp.start('{"order_key": "n"}');
+CALL pg_temp.add('down', 1500);
+SELECT xadd('brk', '{"tenant": "sound", "n": "alone"}') IS NOT NULL;
+CALL pg_temp.work(9, NULL, NULL, NULL);
+
+-- If everything fails, each interval still costs at most one batch, although there are gaps now.
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 5000);
+DO $$
+DECLARE
+	sound boolean;
+	probes int;
+	started int;
+BEGIN
+	CALL pg_temp.work(9, sound, probes, started);
+	RAISE NOTICE 'probes: %, within their batches: %', probes, started BETWEEN 9 AND 9 * 20;
+END $$;
+
+-- The same for a consumer that fails by rolling back, and retries at once.
+CALL pg_temp.start('{"backoff": ["1ms", "1h"]}');
+CALL pg_temp.add('down', 3000);
+CALL pg_temp.add('sound', 1);
+DO $$
+DECLARE
+	sound boolean;
+BEGIN
+	FOR i IN 1..100000 LOOP
+		SELECT bool_or(fields->>'tenant' = 'sound') INTO sound
+		FROM xreadgroup('brk', 'g', 'c', count => 100);
+		ROLLBACK;
+		EXIT WHEN sound;
+	END LOOP;
+END $$;
+SELECT waiting >= 1800 FROM queues WHERE stream = 'brk';
+SELECT state FROM xjobs_range('brk', 'g', 'retrying', '3001-0');
+SELECT xdrop('brk');

@@ -1,0 +1,33 @@
+-- priority_key.  fair_model.sql compares random histories with ORDER BY.
+SET search_path = public, stream;
+\pset format unaligned
+\pset tuples_only on
+CREATE FUNCTION pg_temp.read(n int) RETURNS SETOF text LANGUAGE sql AS $$
+	SELECT (SELECT coalesce(fields->>'p', 'none') FROM xreadgroup('prio', 'g', 'c' || i, count => 1))
+	FROM generate_series(1, n) i $$;
+
+SELECT xgroup_declare('prio', 'g', '{"priority_key": "p", "order_key": "p"}');
+SELECT xgroup_declare('prio', 'g', '{"priority_key": "p", "max_active_per_key": 1}');
+SELECT xgroup_declare('prio', 'g', '{"priority_key": "p"}');
+SELECT options FROM options WHERE stream = 'prio' AND grp = 'g';
+
+-- Values beyond 2047 count as that.  Those that are no integers count as 0, and show in the view.
+SELECT count(xadd('prio', fields('n', n, 'p', p), n || '-0')) FROM unnest(ARRAY[
+	'99999999999999999999999', '2047', '+1', 'high', '0', NULL, '1.5', '-', '', '-0', '-1', '-2047',
+	'-3000']) WITH ORDINALITY u(p, n);
+SELECT pg_temp.read(13);
+SELECT order_key, with_key, without_key FROM order_keys WHERE stream = 'prio';
+
+-- Due retries go just before priority 0.
+SELECT xnack('prio', 'g', 'FAIL', '2-0');
+SELECT count(xadd('prio', fields('p', p))) FROM unnest('{1,0,-1}'::int[]) p;
+SELECT pg_temp.read(4);
+
+-- A batch has the most urgent entries, in id order.  The rate limit covers all priorities.
+SELECT xdrop('prio');
+SELECT xgroup_declare('prio', 'g', '{"priority_key": "job.p", "rate": 3, "rate_period": "1d", "burst": 3}');
+SELECT count(xadd('prio', '{"job": {"p": 5}}', n || '-0')) FROM generate_series(1, 3000) n;
+SELECT xadd('prio', '{"job": {"p": 2}}', '3001-0'), xadd('prio', '{"job": {"p": 1}}', '3002-0');
+SELECT id FROM xreadgroup('prio', 'g', 'c', count => 10);
+SELECT * FROM xgroup_keys('prio', 'g');
+SELECT xdrop('prio');
