@@ -43,8 +43,12 @@ EXTRA_CLEAN = build exports.txt exports.list $(OBJS:.o=.d) $(wildcard src/*/*.bc
 # Inlining into JIT code is not worth a second compilation of every file.
 override with_llvm = no
 
-# The newest of Debian's servers that we support, if none is named.
-PG_CONFIG ?= $(lastword pg_config $(sort $(wildcard /usr/lib/postgresql/1[5-9]/bin/pg_config)))
+# The pg_config in PATH.  Debian's only stands for other ones, possibly that of a newer libpq, so
+# its place is taken by the newest of Debian's servers that we support.
+ifndef PG_CONFIG
+PG_CONFIG := $(or $(filter-out /usr/bin/pg_config /bin/pg_config,$(shell command -v pg_config)), \
+	$(lastword pg_config $(sort $(wildcard /usr/lib/postgresql/1[5-9]/bin/pg_config))))
+endif
 export PG_CONFIG
 
 .DEFAULT_GOAL := all

@@ -15,6 +15,7 @@ INSERT INTO route VALUES
 	('groups_rows', '{group_rows}', $$groups_rows()$$),
 	('groups_rows_0_1', '{group_rows}', $$groups_rows_0_1()$$),
 	('job_rows', '{xpending,xrange}', $$job_rows('s', 'g', NULL, NULL)$$),
+	('memory_use_rows', '{memory_rows}', $$memory_use_rows()$$),
 	('option_rows', '{streams_rows,group_rows}', $$option_rows()$$),
 	('order_keys_rows', '{group_rows}', $$order_keys_rows()$$),
 	('pending_rows', '{record_rows}', $$pending_rows()$$),

@@ -279,10 +279,11 @@ SELECT * FROM stream.grants WHERE stream = 's' AND privileges = 'SELECT';
 SELECT grantee FROM stream.privilege WHERE privileges = 'SELECT';
 SELECT attempt('p Select', $$SELECT xlen('s')$$);
 SELECT '"p Select"'::regrole::oid AS dropped \gset
--- DROP OWNED and REASSIGN OWNED do not know streams.
+-- DROP OWNED keeps grants on streams, and REASSIGN OWNED changes their owner.
 DROP OWNED BY "p Select";
 REASSIGN OWNED BY p_owner TO p_stranger;
 SELECT attempt('p Select', $$SELECT xlen('s')$$), attempt('p_owner', $$SELECT xdrop('s')$$), attempt('p_stranger', $$SELECT xdrop('s')$$);
+REASSIGN OWNED BY p_stranger TO p_owner;
 DROP ROLE "p Select";
 SELECT grantee::oid = :dropped AS dropped, grantee::text = :'dropped' AS oid FROM stream.grants WHERE stream = 's' AND privileges = 'SELECT';
 SELECT grantee::text = :'dropped' AS oid FROM stream.privilege WHERE privileges = 'SELECT';

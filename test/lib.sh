@@ -10,7 +10,8 @@
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 BUILD=$ROOT/build
 LOG=$BUILD/log
-# The newest of Debian's servers that we support, if none is named.
+# The same default as in the Makefile.
+PG_CONFIG=${PG_CONFIG:-$(command -v pg_config | grep -vxE '(/usr)?/bin/pg_config' || true)}
 PG_CONFIG=${PG_CONFIG:-$(compgen -G '/usr/lib/postgresql/1[5-9]/bin/pg_config' | sort | tail -n 1 | grep . || echo pg_config)}
 BINDIR=$("$PG_CONFIG" --bindir)
 PGXS_SRC=$(dirname "$("$PG_CONFIG" --pgxs)")/..

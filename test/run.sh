@@ -440,6 +440,8 @@ stage_assert()
 
 # Optimizing would take longer than the tests of this stage gain from it.
 PG18_COPT='-O0 -g0'
+PG18_TAP="createsubscriber decoding_slots follow follow_drop follow_refusals standby_checkpoints \
+standby_cursors"
 
 stage_pg18()
 {
@@ -449,7 +451,7 @@ stage_pg18()
 	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
 	# The follower of 18 subscribes to the default server.
 	UPGRADE_FROM=${BINDIR%/bin} LEDGER_SECONDS=${LEDGER_SECONDS:-20} \
-		TAP=${TAP:-decoding_slots follow follow_refusals standby_checkpoints standby_cursors} \
+		TAP=${TAP:-$PG18_TAP} \
 		run_inner pg18 "$server" "regress isolation tap"
 }
 

@@ -8,6 +8,8 @@
 
 #include "api/common.h"
 #include "api/consume.h"
+#include "store/blame.h"
+#include "store/memory.h"
 
 int64
 api_ack(GroupRef group, const StreamIds *ids)
@@ -105,6 +107,24 @@ clip_reason(NackSpec *spec)
 	spec->reason_len = (uint32) len;
 }
 
+/* Before an entry is delivered again whose failure has cost no attempt. */
+#define SPARED_DELAY_MS	1000
+
+/*
+ * A worker that catches an error which was no entry's fault cannot tell that from others.  If it
+ * reports the failure in another transaction, only the reason shows it.
+ */
+static void
+spare_attempt(NackSpec *spec)
+{
+	if (spec->mode != NACK_FAIL ||
+		!(strm_attempts_spared() || strm_reports_full(spec->reason, spec->reason_len)))
+		return;
+	spec->mode = NACK_SILENT;
+	if (spec->delay < 0)
+		spec->delay = SPARED_DELAY_MS;
+}
+
 int64
 api_nack(GroupRef group, const StreamIds *ids, NackSpec spec, OptInt retrycount)
 {
@@ -114,6 +134,7 @@ api_nack(GroupRef group, const StreamIds *ids, NackSpec spec, OptInt retrycount)
 	GroupTarget gt;
 
 	spec.retrycount = not_negative(retrycount, "retrycount", -1);
+	spare_attempt(&spec);
 	clip_reason(&spec);
 	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
 	do

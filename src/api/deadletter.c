@@ -15,6 +15,7 @@
 
 #include "api/common.h"
 #include "api/produce.h"
+#include "store/blame.h"
 #include "store/memory.h"
 
 static void
@@ -133,6 +134,7 @@ void
 bury_dead(Db *db, GroupTarget *gt, DeadRecord *dead, int ndead)
 {
 	Burial		b = {.db = db, .gt = gt, .dead = dead, .ndead = ndead};
+	bool		spared = strm_attempts_spared();
 	GroupPolicy policy;
 	ErrorData  *error;
 
@@ -143,6 +145,9 @@ bury_dead(Db *db, GroupTarget *gt, DeadRecord *dead, int ndead)
 	error = try_briefly(bury, &b);
 	if (error == NULL)
 		return;
+	/* The consumer does not get this error, so it excuses none of its failures. */
+	if (!spared)
+		strm_blame_reset();
 	error_prefix(error,
 				 psprintf("dead letters of consumer group \"%.*s\" of stream \"%.*s\" stay parked",
 						  (int) gt->len, gt->name, (int) gt->t.len, gt->t.name));

@@ -1,6 +1,6 @@
 /*
  * erase.h
- *	  The transactional part of CALL stream.compact().  The rest is in fold/compact.c.
+ *	  The transactional parts of CALL stream.compact() and stream.erase().  See fold/compact.c.
  */
 #ifndef STREAM_API_ERASE_H
 #define STREAM_API_ERASE_H
@@ -12,5 +12,19 @@
  * expired.  False: there is no stream left to compact.  The caller commits next.
  */
 extern bool api_erase_begin(KeyArg key, StreamRef *ref);
+
+typedef struct Erasure
+{
+	List	   *streams;		/* C strings; the caller's stream comes first */
+	Datum		path;			/* text[] */
+	Datum		value;			/* text */
+} Erasure;
+
+/*
+ * Deletes the matching entries from the stream, its delayed entries and its dead-letter queues,
+ * which it adds to the list.  Needs a nonatomic SPI connection, and commits.  The caller commits
+ * next.
+ */
+extern void api_erase_matches(Erasure *erasure);
 
 #endif							/* STREAM_API_ERASE_H */

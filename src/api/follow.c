@@ -6,6 +6,7 @@
  */
 #include "postgres.h"
 
+#include "access/htup_details.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_subscription.h"
@@ -18,10 +19,13 @@
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/pg_lsn.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
+#include "api/copied.h"
 #include "api/follow.h"
 #include "api/publisher.h"
 #include "api/query.h"
@@ -46,6 +50,9 @@
 	"CALL stream.fence() on the publisher, and enable the subscription until stream.following " \
 	"shows ready. CALL stream.force_promote() gives up the missing changes."
 
+#define BEHIND_HINT \
+	"Follow the publisher from a new database, or give them up with CALL stream.force_promote()."
+
 /* Why a subscription, $1, does not allow promotion: the first value that a query returns. */
 typedef struct Obstacle
 {
@@ -53,7 +60,12 @@ typedef struct Obstacle
 	const char *hint;
 } Obstacle;
 
-static const Obstacle obstacles[] = {
+#define ORIGIN_NONE \
+	"SELECT format('Subscription \"%s\" has origin = none.', subname) " \
+	"FROM pg_subscription s WHERE oid = $1 AND to_jsonb(s) ->> 'suborigin' = 'none'"
+
+/* The tables are not a complete copy.  Row 1 of stream.follower stands for Follower.copied. */
+static const Obstacle copy_obstacles[] = {
 	{
 		"SELECT 'The subscription that delivered the streams has been dropped.' "
 		"WHERE NOT EXISTS (SELECT FROM pg_subscription WHERE oid = $1)",
@@ -74,13 +86,16 @@ static const Obstacle obstacles[] = {
 	{
 		"SELECT format('Table \"%s\" was subscribed to with copy_data = false.', "
 		"srrelid::regclass) FROM pg_subscription_rel "
-		"WHERE srsubid = $1 AND srsublsn IS NULL AND srrelid IN " FOLLOWED_TABLES,
+		"WHERE srsubid = $1 AND srsublsn IS NULL AND srrelid IN " FOLLOWED_TABLES
+		" AND NOT EXISTS (SELECT FROM stream.follower WHERE subscription = 1)",
 		START_OVER
-	},
+	}
+};
+
+static const Obstacle option_obstacles[] = {
 	{
 		/* The column is new in PostgreSQL 16. */
-		"SELECT format('Subscription \"%s\" has origin = none.', subname) "
-		"FROM pg_subscription s WHERE oid = $1 AND to_jsonb(s) ->> 'suborigin' = 'none'",
+		ORIGIN_NONE,
 		"It skips what the publisher receives from its own subscriptions. If there are none, set "
 		"origin = any. Otherwise start over in a new database."
 	},
@@ -177,6 +192,13 @@ refuse_promotion(const char *detail, const char *hint)
 				 errdetail_internal("%s", detail), errhint("%s", hint)));
 }
 
+static void
+refuse_obstacles(const Obstacle *obstacles, Size n, Oid subscription)
+{
+	for (Size i = 0; i < n; i++)
+		refuse_promotion(query_value(obstacles[i].query, subscription), obstacles[i].hint);
+}
+
 static Oid
 followed_subscription(void)
 {
@@ -254,58 +276,94 @@ received_lsn(Oid subscription, const PublisherReport *publisher)
 	return Max(Max(copied, applied), publisher->confirmed);
 }
 
+/* What the follower lacks of its publisher's changes to streams, or NULL. */
+static const char *
+missing_changes(Oid subscription, const PublisherReport *publisher)
+{
+	XLogRecPtr	received = received_lsn(subscription, publisher);
+
+	if (publisher->in_doubt)
+		return "A transaction that has changed streams is still prepared on the publisher.";
+	if (received >= publisher->last_change)
+		return NULL;
+	return psprintf("The publisher's changes to streams reach up to %X/%X, but the "
+					"subscription has only come to %X/%X.",
+					LSN_FORMAT_ARGS(publisher->last_change), LSN_FORMAT_ARGS(received));
+}
+
+static void
+warn_unchecked(const char *failure)
+{
+	ereport(WARNING,
+			(errmsg("could not ask the publisher for its last change: %s", failure),
+			 fence_read().end != InvalidXLogRecPtr ?
+			 errdetail("All changes up to its fence have arrived. "
+					   "It was not checked that the publisher is still fenced.") :
+			 errdetail("It was not checked that all its changes to streams have arrived."),
+			 errhint("Keep the old database until you know that nothing is missing.")));
+}
+
 /* Refuses a follower that lacks changes to streams, if its publisher can tell. */
 static void
 check_with_publisher(Oid subscription)
 {
 	PublisherReport publisher;
 	const char *failure = publisher_ask(subscription, &publisher);
-	XLogRecPtr	received;
 
 	if (failure != NULL)
 	{
-		ereport(WARNING,
-				(errmsg("could not ask the publisher for its last change: %s", failure),
-				 fence_read().end != InvalidXLogRecPtr ?
-				 errdetail("All changes up to its fence have arrived. "
-						   "It was not checked that the publisher is still fenced.") :
-				 errdetail("It was not checked that all its changes to streams have arrived."),
-				 errhint("Keep the old database until you know that nothing is missing.")));
+		warn_unchecked(failure);
 		return;
 	}
-	if (publisher.in_doubt)
-		refuse_promotion("A transaction that has changed streams is still prepared on the "
-						 "publisher.", "End it there. " CATCH_UP);
-	received = received_lsn(subscription, &publisher);
-	if (received < publisher.last_change)
-		refuse_promotion(psprintf("The publisher's changes to streams reach up to %X/%X, but the "
-								  "subscription has only come to %X/%X.",
-								  LSN_FORMAT_ARGS(publisher.last_change),
-								  LSN_FORMAT_ARGS(received)), CATCH_UP);
+	refuse_promotion(missing_changes(subscription, &publisher),
+					 publisher.in_doubt ? "End it there. " CATCH_UP : CATCH_UP);
 	if (!publisher.fenced)
 		ereport(NOTICE,
 				(errmsg("the publisher still accepts changes to streams"),
 				 errhint("They no longer arrive here. CALL stream.fence() there refuses them.")));
 }
 
-void
-api_promote(bool force)
+static void
+check_subscribed(bool force)
 {
-	Db		   *db = api_open_as_superuser(force ? "stream.force_promote" : "stream.promote");
 	Oid			subscription = followed_subscription();
 
 	/* Keeps it disabled. */
 	LockSharedObject(SubscriptionRelationId, subscription, 0, AccessShareLock);
-	for (Size i = 0; i < lengthof(obstacles); i++)
-		refuse_promotion(query_value(obstacles[i].query, subscription), obstacles[i].hint);
+	refuse_obstacles(copy_obstacles, lengthof(copy_obstacles), subscription);
+	refuse_obstacles(option_obstacles, lengthof(option_obstacles), subscription);
 	wait_for_workers(subscription);
 	if (followed_subscription() != subscription)
 		refuse_promotion("Another subscription has just delivered streams.", START_OVER);
-	for (Size i = 0; i < lengthof(late_obstacles); i++)
-		refuse_promotion(query_value(late_obstacles[i].query, subscription),
-						 late_obstacles[i].hint);
+	refuse_obstacles(late_obstacles, lengthof(late_obstacles), subscription);
 	if (!force)
 		check_with_publisher(subscription);
+}
+
+/* The other checks were made by api_subscription_dropping. */
+static void
+check_detached(const Follower *state, bool force)
+{
+	refuse_obstacles(late_obstacles, lengthof(late_obstacles), state->subscription);
+	if (force)
+		return;
+	if (state->behind)
+		refuse_promotion("Changes were missing when the subscription was dropped.", BEHIND_HINT);
+	warn_unchecked("the subscription has been dropped");
+}
+
+void
+api_promote(bool force)
+{
+	Db		   *db = api_open_as_superuser(force ? "stream.force_promote" : "stream.promote");
+	Follower	state = follower_state();
+
+	if (state.stale)
+		refuse_promotion(force ? NULL : "Its streams are a stale copy.", FOLLOWER_STALE_HINT);
+	else if (state.detached && !state.mixed)
+		check_detached(&state, force);
+	else
+		check_subscribed(force);
 	(void) query_value(SET_DELAY_ID, InvalidOid);
 
 	PushActiveSnapshot(GetTransactionSnapshot());
@@ -317,4 +375,98 @@ api_promote(bool force)
 	journal_load(db);
 	PopActiveSnapshot();
 	(void) strm_worker_want(db->dboid, WORKER_FOLD);
+}
+
+/* --- commands on the subscription --- */
+
+bool
+api_subscribes_to_streams(Oid subscription)
+{
+	XLogRecPtr	lsn;
+
+	for (OwnTable t = 0; t < TABLE_END; t++)
+		if (GetSubscriptionRelState(subscription, strm_table_oid(t), &lsn) != SUBREL_STATE_UNKNOWN)
+			return true;
+	return false;
+}
+
+static void
+write_state(const Follower *state)
+{
+	follower_write(strm_db_get(MyDatabaseId, strm_catalog_oid()), state);
+}
+
+static void
+add_subscription(void *subscription)
+{
+	Follower	state = follower_state();
+
+	if (!state.following)
+		copied_subscribe(*(Oid *) subscription);
+	else if (state.detached && !OidIsValid(state.subscription))
+		write_state(&(Follower) {.following = true});	/* the former one brought no rows */
+}
+
+void
+api_subscription_added(Oid subscription)
+{
+	query_as_superuser(add_subscription, &subscription);
+}
+
+static bool
+is_copy_complete(Oid subscription)
+{
+	for (Size i = 0; i < lengthof(copy_obstacles); i++)
+		if (query_value(copy_obstacles[i].query, subscription) != NULL)
+			return false;
+	return true;
+}
+
+/* A worker that is still running can only bring the copy further. */
+static void
+detach(void *arg)
+{
+	Oid			subscription = *(Oid *) arg;
+	Follower	state = follower_state();
+	bool		has_rows = state.copied || OidIsValid(state.subscription);
+	const char *missing;
+	PublisherReport publisher;
+
+	if (!state.following || state.stale || state.mixed ||
+		(OidIsValid(state.subscription) && state.subscription != subscription))
+		return;
+	state.detached = is_copy_complete(subscription);
+	if (!state.detached && !has_rows)
+		return;
+	missing = query_value(ORIGIN_NONE, subscription);
+	if (state.detached && missing == NULL && publisher_ask(subscription, &publisher) == NULL)
+		missing = missing_changes(subscription, &publisher);
+	state.behind = missing != NULL;
+	state.copied = false;
+	state.subscription = has_rows ? subscription : InvalidOid;
+	write_state(&state);
+
+	if (!state.detached)
+		ereport(WARNING,
+				(errmsg("this follower cannot be promoted without its subscription"),
+				 errdetail("Its copy of the streams is incomplete."), errhint(START_OVER)));
+	else if (state.behind)
+		ereport(WARNING,
+				(errmsg("this follower lacks changes of its publisher"),
+				 errdetail_internal("%s", missing), errhint(BEHIND_HINT)));
+	else
+		ereport(NOTICE,
+				(errmsg("this database is still a follower"),
+				 errhint("CALL stream.promote() opens its streams.")));
+}
+
+void
+api_subscription_dropping(Oid subscription)
+{
+	HeapTuple	tuple = SearchSysCacheCopy1(SUBSCRIPTIONOID, ObjectIdGetDatum(subscription));
+
+	/* Otherwise the command is about to fail. */
+	if (tuple != NULL && !XactReadOnly &&
+		has_privs_of_role(GetUserId(), ((Form_pg_subscription) GETSTRUCT(tuple))->subowner))
+		query_as_superuser(detach, &subscription);
 }

@@ -27,4 +27,13 @@ extern bool api_is_follower(void);
 /* Raises 55000 if skipping a transaction of this subscription could lose changes of streams. */
 extern void api_check_skip(Oid subscription);
 
+/* For the utility hook.  Does the subscription include any of the extension's own tables? */
+extern bool api_subscribes_to_streams(Oid subscription);
+
+/* The current statement has made that true. */
+extern void api_subscription_added(Oid subscription);
+
+/* Before DROP SUBSCRIPTION of such a one, or InvalidOid: records what promotion needs to know. */
+extern void api_subscription_dropping(Oid subscription);
+
 #endif							/* STREAM_API_FOLLOW_H */

@@ -1,6 +1,6 @@
 /*
  * publisher.c
- *	  Asking a follower's publisher where its changes to streams end.
+ *	  Asking a subscription's publisher who it is, and where its changes to streams end.
  */
 #include "postgres.h"
 
@@ -10,28 +10,45 @@
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "storage/latch.h"
+#include "utils/datum.h"
 #include "utils/pg_lsn.h"
 #include "utils/timeout.h"
+#include "utils/timestamp.h"
 
 #include "api/publisher.h"
 #include "api/query.h"
 #include "compat.h"
 #include "xact/xact.h"
 
+#define SLOT_POSITION \
+	"coalesce((SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = %s), '0/0')"
+
 /* Only prepared transactions hold locks without a process. */
 #define REPORT_QUERY \
-	"SELECT lsn, fenced, coalesce((SELECT confirmed_flush_lsn FROM pg_replication_slots " \
-	"WHERE slot_name = %s), '0/0'), EXISTS (SELECT FROM pg_locks " \
+	"SELECT lsn, fenced, " SLOT_POSITION ", EXISTS (SELECT FROM pg_locks " \
 	"JOIN pg_database d ON d.oid = database AND datname = current_database() " \
 	"WHERE pid IS NULL AND relation = 'stream.prepared'::regclass) FROM stream.last_change()"
 
+/* The control file's timeline lags behind a promotion. */
+#define IDENTITY_QUERY \
+	"SELECT system_identifier, d.oid, CASE WHEN pg_is_in_recovery() THEN 0 " \
+	"ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END, " \
+	SLOT_POSITION " FROM pg_control_system(), pg_database d WHERE datname = current_database()"
+
+#define FIRST_USE_QUERY	"SELECT coalesce(min(since), 'infinity') FROM stream.in_use"
+
+#define MAX_COLUMNS		4
+
+/* A query for one row without nulls. */
 typedef struct Request
 {
+	const char *query;
+	int			ncolumns;
+	Oid			types[MAX_COLUMNS];
+	Datum		values[MAX_COLUMNS];
 	const char *conninfo;
-	const char *slot;			/* quoted */
 	bool		needs_password;
 	WalReceiverConn *connection;
-	PublisherReport *report;
 } Request;
 
 static volatile sig_atomic_t timed_out;
@@ -49,7 +66,6 @@ cancel_request(void)
 static void
 run_request(void *arg)
 {
-	static const Oid types[] = {LSNOID, BOOLOID, LSNOID, BOOLOID};
 	Request    *request = arg;
 	char	   *error = "The subscription has no connection string.";
 	WalRcvExecResult *result;
@@ -60,18 +76,19 @@ run_request(void *arg)
 												 "stream promote", &error);
 	if (request->connection == NULL)
 		ereport(ERROR, (errcode(ERRCODE_CONNECTION_FAILURE), errmsg_internal("%s", error)));
-	result = walrcv_exec(request->connection, psprintf(REPORT_QUERY, request->slot),
-						 lengthof(types), types);
+	result = walrcv_exec(request->connection, request->query, request->ncolumns, request->types);
 	if (result->status != WALRCV_OK_TUPLES)
 		ereport(ERROR, (errcode(ERRCODE_CONNECTION_FAILURE), errmsg_internal("%s", result->err)));
 	row = MakeSingleTupleTableSlot(result->tupledesc, &TTSOpsMinimalTuple);
 	if (!tuplestore_gettupleslot(result->tuplestore, true, false, row))
 		ereport(ERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("its answer was empty")));
 	slot_getallattrs(row);
-	*request->report = (PublisherReport) {
-		DatumGetLSN(row->tts_values[0]), DatumGetBool(row->tts_values[1]),
-		DatumGetLSN(row->tts_values[2]), DatumGetBool(row->tts_values[3])
-	};
+	for (int i = 0; i < request->ncolumns; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(result->tupledesc, i);
+
+		request->values[i] = datumCopy(row->tts_values[i], column->attbyval, column->attlen);
+	}
 	ExecDropSingleTupleTableSlot(row);
 	walrcv_clear_result(result);
 }
@@ -99,26 +116,23 @@ run_request_with_timeout(void *arg)
 	PG_END_TRY();
 }
 
-const char *
-publisher_ask(Oid subscription, PublisherReport *report)
+static const char *
+ask(Oid subscription, Request *request)
 {
-	Request		request = {.report = report};
 	ErrorData  *error;
 
-	request.conninfo = query_value("SELECT subconninfo FROM pg_subscription WHERE oid = $1",
-								   subscription);
-	request.slot = query_value("SELECT quote_nullable(subslotname) FROM pg_subscription "
-							   "WHERE oid = $1", subscription);
+	request->conninfo = query_value("SELECT subconninfo FROM pg_subscription WHERE oid = $1",
+									subscription);
 	/* The column is new in PostgreSQL 16. */
-	request.needs_password =
+	request->needs_password =
 		query_value("SELECT true FROM pg_subscription s JOIN pg_roles r ON r.oid = subowner "
 					"WHERE s.oid = $1 AND to_jsonb(s) ->> 'subpasswordrequired' = 'true' "
 					"AND NOT rolsuper", subscription) != NULL;
 	load_file("libpqwalreceiver", false);
 	timed_out = false;
-	error = strm_try(run_request_with_timeout, &request);
-	if (request.connection != NULL)
-		walrcv_disconnect(request.connection);
+	error = strm_try(run_request_with_timeout, request);
+	if (request->connection != NULL)
+		walrcv_disconnect(request->connection);
 	if (error == NULL)
 		return NULL;
 	if (timed_out)
@@ -126,4 +140,54 @@ publisher_ask(Oid subscription, PublisherReport *report)
 	if (error->sqlerrcode == ERRCODE_QUERY_CANCELED)
 		ReThrowError(error);
 	return pchomp(error->message);
+}
+
+static const char *
+quoted_slot(Oid subscription)
+{
+	return query_value("SELECT quote_nullable(subslotname) FROM pg_subscription WHERE oid = $1",
+					   subscription);
+}
+
+const char *
+publisher_ask(Oid subscription, PublisherReport *report)
+{
+	Request		request = {
+		psprintf(REPORT_QUERY, quoted_slot(subscription)), 4, {LSNOID, BOOLOID, LSNOID, BOOLOID}
+	};
+	const char *failure = ask(subscription, &request);
+	const Datum *v = request.values;
+
+	if (failure == NULL)
+		*report = (PublisherReport) {
+			DatumGetLSN(v[0]), DatumGetBool(v[1]), DatumGetLSN(v[2]), DatumGetBool(v[3])
+		};
+	return failure;
+}
+
+const char *
+publisher_identify(Oid subscription, PublisherIdentity *identity)
+{
+	Request		request = {
+		psprintf(IDENTITY_QUERY, quoted_slot(subscription)), 4, {INT8OID, OIDOID, INT4OID, LSNOID}
+	};
+	const char *failure = ask(subscription, &request);
+	const Datum *v = request.values;
+
+	if (failure == NULL)
+		*identity = (PublisherIdentity) {
+			DatumGetUInt64(v[0]), DatumGetObjectId(v[1]), DatumGetUInt32(v[2]), DatumGetLSN(v[3])
+		};
+	return failure;
+}
+
+const char *
+publisher_first_use(Oid subscription, TimestampTz *since)
+{
+	Request		request = {FIRST_USE_QUERY, 1, {TIMESTAMPTZOID}};
+	const char *failure = ask(subscription, &request);
+
+	if (failure == NULL)
+		*since = DatumGetTimestampTz(request.values[0]);
+	return failure;
 }

@@ -1,14 +1,16 @@
 /*
  * query.c
- *	  Catalog queries about a subscription.
+ *	  Catalog queries about a subscription or a role.
  */
 #include "postgres.h"
 
+#include "catalog/pg_authid.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
+#include "api/common.h"
 #include "api/query.h"
 
 char *
@@ -31,4 +33,15 @@ query_value(const char *query, Oid subscription)
 	if (SPI_processed == 0)
 		return NULL;
 	return SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1);
+}
+
+void
+query_as_superuser(void (*work) (void *arg), void *arg)
+{
+	if (SPI_connect() != SPI_OK_CONNECT)
+		elog(ERROR, "SPI_connect failed");
+	PushActiveSnapshot(GetTransactionSnapshot());
+	run_as(BOOTSTRAP_SUPERUSERID, work, arg);
+	PopActiveSnapshot();
+	SPI_finish();
 }

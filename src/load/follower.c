@@ -21,6 +21,7 @@
 #include "storage/lmgr.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 #include "utils/timestamp.h"
 
 #include "compat.h"
@@ -31,6 +32,12 @@
 #include "load/follower.h"
 #include "shelf/save.h"
 
+/* Rows of stream.follower that are not the OID of a subscription.  Two views know them too. */
+enum
+{
+	ROW_FOLLOWING, ROW_COPIED, ROW_STALE, ROW_DETACHED, ROW_BEHIND
+};
+
 /* InvalidOid before ALTER EXTENSION UPDATE. */
 static Oid
 follower_table(void)
@@ -39,31 +46,82 @@ follower_table(void)
 }
 
 static void
-add_follower_row(Datum subscription, bool isnull, void *arg)
+collect_row(Datum value, bool isnull, void *rows)
 {
-	Follower   *state = arg;
-	Oid			oid = DatumGetObjectId(subscription);
-
-	state->following = true;
-	if (!OidIsValid(state->subscription))
-		state->subscription = oid;
-	else if (OidIsValid(oid) && oid != state->subscription)
-		state->mixed = true;
+	*(List **) rows = list_append_unique_oid(*(List **) rows, DatumGetObjectId(value));
 }
 
 Follower
 follower_state(void)
 {
-	Follower	state = {0};
+	List	   *rows = NIL;
+	Follower	state;
 
-	table_scan_values(follower_table(), add_follower_row, &state);
+	table_scan_values(follower_table(), collect_row, &rows);
+	state = (Follower) {
+		.following = rows != NIL,
+		.copied = list_member_oid(rows, ROW_COPIED),
+		.stale = list_member_oid(rows, ROW_STALE),
+		.detached = list_member_oid(rows, ROW_DETACHED),
+		.behind = list_member_oid(rows, ROW_BEHIND)
+	};
+	for (int i = 0; i < list_length(rows); i++)
+	{
+		Oid			oid = list_nth_oid(rows, i);
+
+		/* pg_upgrade gives the subscription a new OID.  A drop would have removed ROW_COPIED. */
+		if (oid <= ROW_BEHIND ||
+			(state.copied && !SearchSysCacheExists1(SUBSCRIPTIONOID, ObjectIdGetDatum(oid))))
+			continue;
+		state.mixed = OidIsValid(state.subscription);
+		state.subscription = oid;
+	}
+	list_free(rows);
 	return state;
+}
+
+bool
+follower_possible(void)
+{
+	return OidIsValid(follower_table());
+}
+
+static void
+insert_row_if(bool wanted, Oid value)
+{
+	if (wanted)
+		table_insert_value(follower_table(), ObjectIdGetDatum(value));
+}
+
+void
+follower_write(Db *db, const Follower *state)
+{
+	Assert(state->following && !state->mixed);
+	LockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
+	journal_keep_guard(true);
+	table_delete_rows(follower_table());
+	insert_row_if(true, ROW_FOLLOWING);
+	insert_row_if(state->copied, ROW_COPIED);
+	insert_row_if(state->stale, ROW_STALE);
+	insert_row_if(state->detached, ROW_DETACHED);
+	insert_row_if(state->behind, ROW_BEHIND);
+	insert_row_if(OidIsValid(state->subscription), state->subscription);
+	if (!journal_in_use())
+		table_insert_value(strm_table_oid(TABLE_IN_USE), TimestampTzGetDatum(GetCurrentTimestamp()));
 }
 
 void
 follower_refuse(void)
 {
-	if (follower_state().following)
+	Follower	state = follower_state();
+
+	if (state.stale)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("the streams of this database are a stale copy of its publisher's"),
+				 errdetail("A subscription has updated its tables, but not its streams."),
+				 errhint(FOLLOWER_STALE_HINT)));
+	if (state.following)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("streams cannot be used while this database follows another"),
@@ -126,6 +184,22 @@ forget_streams(Db *db)
 {
 	strm_registry_discard(db->dboid, db->catalog, LOAD_NONE);
 	strm_wake_flush();
+}
+
+void
+follower_close_streams(Db *db)
+{
+	LockDatabaseObject(RelationRelationId, db->catalog, OBJECT_LOAD, ExclusiveLock);
+	for (OwnTable t = 0; t < TABLE_END; t++)
+		if (OidIsValid(strm_table_oid(t)))
+			LockRelationOid(strm_table_oid(t), ShareLock);
+
+	/* Open transactions fail at their commit. */
+	strm_wake_init();
+	LWLockAcquire(&db->sequencer, LW_EXCLUSIVE);
+	strm_db_forget(db);
+	LWLockRelease(&db->sequencer);
+	forget_streams(db);
 }
 
 void
@@ -253,7 +327,7 @@ follower_admit(Relation rel, HeapTuple inserted)
 	if (is_local_table(rel))
 		return false;
 	state = follower_state();
-	if (!state.following)
+	if (!state.following || state.stale)
 	{
 		warn_discarded();
 		return false;

@@ -12,9 +12,26 @@ typedef struct Follower
 	bool		following;
 	Oid			subscription;	/* InvalidOid: no rows have arrived yet */
 	bool		mixed;			/* rows have arrived from more than one */
+	bool		copied;			/* it began as a physical copy, and needed no initial one */
+	bool		stale;			/* a copy that cannot follow; rows are discarded */
+	bool		detached;		/* the subscription was dropped after a complete initial copy, */
+	bool		behind;			/* and changes may have been missing then */
 } Follower;
 
+#define FOLLOWER_STALE_HINT \
+	"To move streams, use CALL stream.follow() in a new database before CREATE SUBSCRIPTION. " \
+	"CALL stream.force_promote() opens them as they are, without the publisher's later changes."
+
 extern Follower follower_state(void);
+
+/* False before ALTER EXTENSION UPDATE. */
+extern bool follower_possible(void);
+
+/* Replace the state, which must not be mixed.  Loads and promotions wait for the transaction. */
+extern void follower_write(Db *db, const Follower *state);
+
+/* Wait for writers, and free the streams' memory.  Unless follower_write follows, they reload. */
+extern void follower_close_streams(Db *db);
 
 /* Raises 55000 on a follower. */
 extern void follower_refuse(void);

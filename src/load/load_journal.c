@@ -62,6 +62,29 @@ carry_out(JournalRows *j, const RowRef *ref)
 
 /* --- the whole --- */
 
+/* Each table that the state names must have its generation marker. */
+static bool
+is_complete(const JournalRows *j)
+{
+	for (int i = 0; i < 2; i++)
+		if (j->ld->whole.generation[i] != 0 && !j->marked[i])
+			return false;
+	return true;
+}
+
+/* Once a database has been written to, its streams have gone on from what the restore brought. */
+static void
+refuse_incomplete_restore(const JournalRows *j)
+{
+	if (!is_complete(j) && !strm_repair && !journal_in_use())
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("the restored streams lack their journal"),
+				 errdetail("It has all changes since the last stream checkpoint."),
+				 errhint("Finish the restore, including the data of table stream.journal_dump. To "
+						 "give those changes up, set stream.repair = on and change any stream.")));
+}
+
 void
 load_journal(Loader *ld)
 {
@@ -75,6 +98,7 @@ load_journal(Loader *ld)
 	for (int i = 0; i < 2; i++)
 		if (j.table[i] != NULL)
 			replay_add_table(&j, i, SnapshotSelf);
+	refuse_incomplete_restore(&j);
 	replay_sort(&j);
 	for (Size i = 0; i < j.numbered.n; i++)
 	{

@@ -100,7 +100,10 @@ replay_add_row(JournalRows *j, int table, HeapTuple tuple)
 	ref.piece_set = DatumGetInt64(values[Anum_journal_piece_set - 1]);
 	ref.piece = DatumGetInt32(values[Anum_journal_piece - 1]);
 	if (!numbered && ref.piece_set == 0)
-		return;					/* the generation marker */
+	{
+		j->marked[table] |= ref.piece == ld->whole.generation[table];
+		return;
+	}
 	ref.num = numbered ? DatumGetInt64(values[Anum_journal_num - 1]) : ref.piece_set;
 	ref.crc = numbered ? (pg_crc32c) DatumGetInt32(values[Anum_journal_crc - 1]) : 0;
 	if (ref.num <= 0 || ref.num == PG_INT64_MAX || ref.piece < 0 || ref.piece_set < 0)

@@ -40,6 +40,7 @@ typedef struct JournalRows
 	Relation	table[2];		/* NULL: not needed */
 	uint64		after;			/* rows up to this number are skipped, */
 	const IdSet *skip;			/* and those in this set, as ids 0-number; may be NULL */
+	bool		marked[2];		/* the table has the generation marker that the state names */
 	RowRefs		numbered;
 	RowRefs		pieces;
 } JournalRows;

@@ -114,19 +114,33 @@ check_skip(const AlterSubscriptionStmt *stmt)
 		api_check_skip(get_subscription_oid(stmt->subname, true));
 }
 
-static void
-subscription_changed(const Node *stmt)
+/* The subscription that the statement names, if it exists and has the extension's tables. */
+static Oid
+subscription_of_streams(const char *name)
 {
-	const AlterSubscriptionStmt *alter = (const AlterSubscriptionStmt *) stmt;
+	Oid			oid;
+
+	if (IsBinaryUpgrade || !OidIsValid(get_extension_oid("stream", true)))
+		return InvalidOid;
+	oid = get_subscription_oid(name, true);
+	return OidIsValid(oid) && api_subscribes_to_streams(oid) ? oid : InvalidOid;
+}
+
+static void
+subscription_changed(const Node *stmt, bool had_streams)
+{
+	const AlterSubscriptionStmt *alter =
+		IsA(stmt, AlterSubscriptionStmt) ? (const AlterSubscriptionStmt *) stmt : NULL;
+	const char *name = alter ? alter->subname : ((const CreateSubscriptionStmt *) stmt)->subname;
+	Oid			oid;
 
 	CommandCounterIncrement();
-	if (IsA(stmt, AlterSubscriptionStmt))
-		api_start_receiving(get_subscription_oid(alter->subname, false),
-							alter->kind == ALTER_SUBSCRIPTION_SET_PUBLICATION ||
-							alter->kind == ALTER_SUBSCRIPTION_ADD_PUBLICATION);
-	else
-		api_start_receiving(get_subscription_oid(((const CreateSubscriptionStmt *) stmt)->subname,
-												 false), false);
+	oid = get_subscription_oid(name, false);
+	api_start_receiving(oid, alter != NULL &&
+						(alter->kind == ALTER_SUBSCRIPTION_SET_PUBLICATION ||
+						 alter->kind == ALTER_SUBSCRIPTION_ADD_PUBLICATION));
+	if (!had_streams && OidIsValid(subscription_of_streams(name)))
+		api_subscription_added(oid);
 }
 
 static void
@@ -137,6 +151,8 @@ run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 	const Node *stmt = pstmt->utilityStmt;
 	bool		subscribes = IsA(stmt, CreateSubscriptionStmt) || IsA(stmt, AlterSubscriptionStmt);
 	const char *publication = NULL;
+	RoleCommand roles = strm_roles_before(stmt);
+	bool		had_streams = false;
 	int			level = 0;
 
 	/* Inspect the statement first: a procedure that ends its transaction may free it. */
@@ -144,7 +160,18 @@ run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 		publication = ((const CreatePublicationStmt *) stmt)->pubname;
 
 	if (IsA(stmt, AlterSubscriptionStmt))
-		check_skip((const AlterSubscriptionStmt *) stmt);
+	{
+		const AlterSubscriptionStmt *alter = (const AlterSubscriptionStmt *) stmt;
+
+		check_skip(alter);
+		had_streams = OidIsValid(subscription_of_streams(alter->subname));
+	}
+	if (IsA(stmt, DropSubscriptionStmt))
+	{
+		const DropSubscriptionStmt *drop = (const DropSubscriptionStmt *) stmt;
+
+		api_subscription_dropping(subscription_of_streams(drop->subname));
+	}
 
 	/* COPY bypasses ExecutorStart.  The view is its only target, so the setting can change. */
 	if (SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA && copies_into_our_view(stmt))
@@ -159,7 +186,8 @@ run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 	if (publication != NULL && OidIsValid(get_extension_oid("stream", true)))
 		warn_published(publication);
 	if (subscribes && OidIsValid(get_extension_oid("stream", true)))
-		subscription_changed(stmt);
+		subscription_changed(stmt, had_streams);
+	strm_roles_after(&roles);
 }
 
 static bool

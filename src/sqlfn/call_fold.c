@@ -1,7 +1,7 @@
 /*
  * call_fold.c
- *	  CALL stream.fold(), which saves all changed streams at once, CALL stream.compact(), and
- *	  the view stream.folds, which tells of the last round.
+ *	  CALL stream.fold(), which saves all changed streams at once, CALL stream.compact(),
+ *	  CALL stream.erase(), and the view stream.folds, which tells of the last round.
  */
 #include "postgres.h"
 
@@ -10,6 +10,7 @@
 #include "fmgr.h"
 #include "funcapi.h"
 #include "nodes/parsenodes.h"
+#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
@@ -19,6 +20,7 @@
 #include "api/maintain.h"
 #include "api/publish.h"
 #include "fold/fold.h"
+#include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
 
 static void
@@ -67,27 +69,60 @@ stream_fold(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-/* compact(key) */
-PG_FUNCTION_INFO_V1(stream_compact);
-Datum
-stream_compact(PG_FUNCTION_ARGS)
+/* Commits first, since the caller may have removed entries in its transaction. */
+static void
+compact(Db *db, KeyArg key)
 {
-	KeyArg		key = arg_key(fcinfo, 0);
-	Db		   *db;
 	StreamRef	ref;
 	bool		exists;
 
-	/* The argument may not outlive a commit. */
-	key.name = pnstrdup(key.name, key.len);
-	db = begin_call(fcinfo, "stream.compact");
-
-	/* A procedure may have removed entries in the transaction that it calls from. */
 	next_transaction();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	exists = api_erase_begin(key, &ref);
 	PopActiveSnapshot();
 	next_transaction();
 	fold_compact(db, exists ? &ref : NULL, next_transaction);
+}
+
+/* compact(key) */
+PG_FUNCTION_INFO_V1(stream_compact);
+Datum
+stream_compact(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+
+	/* The argument may not outlive a commit. */
+	key.name = pnstrdup(key.name, key.len);
+	compact(begin_call(fcinfo, "stream.compact"), key);
+	end_call();
+	PG_RETURN_VOID();
+}
+
+/* erase(key, path, value) */
+PG_FUNCTION_INFO_V1(stream_erase);
+Datum
+stream_erase(PG_FUNCTION_ARGS)
+{
+	KeyArg		key = arg_key(fcinfo, 0);
+	Erasure		erasure;
+	Db		   *db;
+
+	arg_not_null(fcinfo, 1, "path");
+	arg_not_null(fcinfo, 2, "value");
+	require_execute("compact", "stream_compact");
+	erasure = (Erasure) {
+		list_make1(pnstrdup(key.name, key.len)),
+		PointerGetDatum(PG_GETARG_ARRAYTYPE_P_COPY(1)), PointerGetDatum(PG_GETARG_TEXT_P_COPY(2))
+	};
+	db = begin_call(fcinfo, "stream.erase");
+	next_transaction();
+	api_erase_matches(&erasure);
+	for (int i = 0; i < list_length(erasure.streams); i++)
+	{
+		const char *name = list_nth(erasure.streams, i);
+
+		compact(db, (KeyArg) {name, strlen(name)});
+	}
 	end_call();
 	PG_RETURN_VOID();
 }

@@ -34,13 +34,20 @@ leave_bound(const SharedStream *ss)
 }
 
 static uint64
-pages_free(uint64 *pages)
+pages_free_beyond(uint64 kept, uint64 *pages)
 {
 	ArenaStats	st;
 
 	arena_stats(&StrmArena, &st);
-	*pages = st.pages;
-	return st.pages_free - Min(st.pages_free, st.pages_charged + st.pages_reserve);
+	*pages = st.pages - kept;
+	return st.pages_free - Min(st.pages_free, st.pages_charged + st.pages_reserve + kept);
+}
+
+/* Eviction works as if there were no spare. */
+static uint64
+pages_free(uint64 *pages)
+{
+	return pages_free_beyond(strm_spare_size() / ARENA_PAGE, pages);
 }
 
 /* Evict one batch and release the lock; returns the number of nodes. */
@@ -90,7 +97,7 @@ strm_memory_free(void)
 {
 	uint64		pages;
 
-	return pages_free(&pages) * ARENA_PAGE;
+	return pages_free_beyond(0, &pages) * ARENA_PAGE;
 }
 
 bool

@@ -13,14 +13,24 @@
 
 /* --- usage.c --- */
 
+/* A stream that accounts for some of the memory. */
+typedef struct Occupant
+{
+	uint64		bytes;
+	Oid			database;
+	StreamRef	ref;
+} Occupant;
+
 /* Bytes of all databases, by what it takes to free them. */
 typedef struct MemoryUsage
 {
 	uint64		savable;		/* a checkpoint: full nodes, and tombstones to be merged */
 	uint64		tails;			/* a checkpoint that also saves partly filled nodes */
 	uint64		held;			/* the end of an open transaction */
-	uint64		most_held;		/* in one stream, */
-	int			holder;			/* by the process with this PID */
+	uint64		evictable;		/* nothing */
+	Occupant	most_held;		/* the stream with the most of `held` */
+	int			holder;			/* the PID of the transaction that holds it */
+	Occupant	largest;		/* by strm_footprint */
 	uint64		streams;		/* counts from here on */
 	uint64		free_slots;		/* of dropped streams; only new streams can use them */
 	uint64		pending;
@@ -32,12 +42,30 @@ typedef struct MemoryUsage
 /* Visits every stream and every node in memory. */
 extern void strm_memory_usage(MemoryUsage *usage);
 
-/* Raise 53200 and name the cause.  needed: by the caller's transaction; 0 if little. */
+/*
+ * Raise 53200 and name the cause.  needed: by the caller's transaction; 0 if little.  Unless that
+ * is the cause, the error costs the transaction's entries no attempt.
+ */
 pg_noreturn extern void strm_raise_full_for(uint64 needed);
+
+/* Does the text quote that error, and did any session just get it through no fault of its own? */
+extern bool strm_reports_full(const char *reason, uint32 len);
+
+/* --- spare.c --- */
+
+/* An estimate of a stream's memory, or only of what consumers cause.  Lock held. */
+extern uint64 strm_footprint(const SharedStream *ss, bool with_entries);
+
+/*
+ * May a commit that adds `growth` bytes to the stream leave only `free` bytes?  The entries do not
+ * count against the one commit that releases them; `own` is its Part.  Takes the stream's lock.
+ */
+extern bool strm_leaves_enough(SharedStream *ss, EngHandle own, uint64 free, uint64 growth,
+							   bool with_entries);
 
 /* --- leave.c --- */
 
-/* Bytes of free pages, without the reserve and what commits have reserved. */
+/* Bytes of free pages, with the spare but without the reserve and what commits have reserved. */
 extern uint64 strm_memory_free(void);
 
 /* Evict at least this much more, if possible.  False: nothing could be evicted. */
@@ -80,6 +108,13 @@ static inline uint64
 strm_memory_size(void)
 {
 	return (uint64) strm_memory_mb * 1024 * 1024;
+}
+
+/* Allocated in addition: see spare.c. */
+static inline uint64
+strm_spare_size(void)
+{
+	return strm_memory_size() / 8;
 }
 
 #endif							/* STREAM_MEMORY_H */

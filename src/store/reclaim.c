@@ -125,5 +125,6 @@ strm_throttle(void)
 	static TimestampTz not_before = 0;
 
 	if (!strm_room_for(0))
-		wait_until_free(strm_memory_size() / 16, strm_memory_size() / 32, &not_before);
+		wait_until_free(strm_spare_size() + strm_memory_size() / 16, strm_memory_size() / 32,
+						&not_before);
 }

@@ -73,6 +73,7 @@ typedef struct Db
 	pg_atomic_uint64 retention_due; /* ms: when maxage is enforced next; PG_UINT64_MAX: never */
 
 	pg_atomic_uint64 last_change;	/* no client's commit ends after this LSN (xact/fence.c) */
+	pg_atomic_uint32 changed_here;	/* this server has written the tables since it started */
 
 	/* protected by sequencer */
 	LWLock		sequencer;
@@ -97,6 +98,7 @@ typedef struct RegistryShared
 	int64		last_id;		/* newest SharedStream.id; registry lock */
 	pg_atomic_uint64 generation;	/* grows when a name leads elsewhere */
 	pg_atomic_uint64 clock;		/* clock.c */
+	pg_atomic_uint64 full_at;	/* TimestampTz of the last blameless 53200 (usage.c) */
 } RegistryShared;
 extern RegistryShared *StrmRegistry;
 

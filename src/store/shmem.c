@@ -3,7 +3,7 @@
  *	  Taking and laying out the shared memory.
  *
  * Four pieces are asked for at server start.  They are the arena
- * (stream.memory), the registry's head with the fixed lightweight locks, the
+ * (stream.memory and the spare), the registry's head with the fixed lightweight locks, the
  * ring of recent adds, and the head of listen.c.  After a crash of a backend
  * the server lays all of them out anew.  The first use of a database then
  * loads its streams again from the tables.
@@ -18,6 +18,7 @@
 #include "storage/shmem.h"
 
 #include "store/listen.h"
+#include "store/memory.h"
 #include "store/prepared.h"
 
 #define TRANCHE_STREAM		"StreamEntries" /* one stream */
@@ -60,7 +61,7 @@ unlock_arena(void *arg)
 static Size
 arena_bytes(void)
 {
-	return (Size) strm_memory_mb * 1024 * 1024;
+	return strm_memory_size() + strm_spare_size();
 }
 
 static void
@@ -91,6 +92,7 @@ shmem_startup(void)
 		Shared->stream_tranche = NewTranche(TRANCHE_STREAM);
 		pg_atomic_init_u64(&Shared->registry.generation, 1);
 		pg_atomic_init_u64(&Shared->registry.clock, 0);
+		pg_atomic_init_u64(&Shared->registry.full_at, 0);
 		pg_atomic_init_u64(&Shared->backlog_bytes, 0);
 		pg_atomic_init_u32(&Shared->prepared.unjournaled, 0);
 	}

@@ -2,14 +2,26 @@
  * usage.c
  *	  What occupies shared memory, and the error that says so.
  *
- * The figures cover all databases, so the error names no stream.
+ * The figures cover all databases.  Every role can see the names of databases and their sessions,
+ * but a stream is named only to its owner and to pg_monitor, and only in its own database.
  */
 #include "postgres.h"
 
+#include "access/xact.h"
+#include "catalog/pg_authid.h"
+#include "commands/dbcommands.h"
+#include "miscadmin.h"
+#include "utils/acl.h"
+#include "utils/lsyscache.h"
+#include "utils/timestamp.h"
+
+#include "store/blame.h"
 #include "store/memory.h"
 
 #define TOMBSTONE_BYTES	16		/* a low estimate */
 #define PREPARED_HOLDER	(-1)	/* in place of a PID */
+#define FULL_MESSAGE	"shared memory for streams is full"
+#define LATELY_MS		60000	/* for a worker to report the error with xnack */
 
 bool		strm_was_full;
 
@@ -21,6 +33,7 @@ typedef struct NodeUsage
 	uint64		savable;
 	uint64		tail;
 	uint64		held;
+	uint64		evictable;
 } NodeUsage;
 
 static bool
@@ -37,6 +50,8 @@ count_node(void *arg, StreamId master, const StreamNode *node)
 		nodes->held += bytes;
 	else if (!saved)
 		nodes->tail = bytes;
+	else
+		nodes->evictable += bytes;
 	return true;
 }
 
@@ -71,9 +86,19 @@ find_holder(const SharedStream *ss, NodeUsage *nodes)
 	return pid;
 }
 
+/* Returns whether the stream has taken the place of the previous occupant. */
+static bool
+keep_larger(Occupant *occupant, SharedStream *ss, uint64 bytes)
+{
+	if (bytes <= occupant->bytes)
+		return false;
+	*occupant = (Occupant) {bytes, STRM_PTR(Db, ss->db)->dboid, {ss, ss->id}};
+	return true;
+}
+
 /* Returns whether a checkpoint of the stream would free memory. */
 static bool
-count_stream(const SharedStream *ss, MemoryUsage *usage)
+count_stream(SharedStream *ss, MemoryUsage *usage)
 {
 	const Stream *s = &ss->stream;
 	NodeUsage	nodes = {.stream = s};
@@ -85,6 +110,7 @@ count_stream(const SharedStream *ss, MemoryUsage *usage)
 	for (const StreamGroup *g = group_after(&StrmArena, s, NULL, 0); g != NULL;
 		 g = group_after(&StrmArena, s, g->name, g->name_len))
 		usage->pending += g->pending.n;
+	(void) keep_larger(&usage->largest, ss, strm_footprint(ss, true));
 	if (ss->broken || pg_atomic_read_u32(&STRM_PTR(Db, ss->db)->load) != LOAD_DONE)
 		return false;
 
@@ -93,13 +119,11 @@ count_stream(const SharedStream *ss, MemoryUsage *usage)
 		nodes.savable += s->shelf.removed.nkeys * TOMBSTONE_BYTES;
 	usage->savable += nodes.savable;
 	usage->tails += nodes.tail;
+	usage->evictable += nodes.evictable;
 	if (pid != 0)
 		usage->held += nodes.held;
-	if (pid != 0 && nodes.held > usage->most_held)
-	{
-		usage->most_held = nodes.held;
+	if (pid != 0 && keep_larger(&usage->most_held, ss, nodes.held))
 		usage->holder = pid;
-	}
 	return nodes.savable + nodes.tail > 0;
 }
 
@@ -128,15 +152,40 @@ strm_memory_usage(MemoryUsage *usage)
 	}
 }
 
+/* Names the stream's database, and the stream too if the current role may know it. */
+static char *
+describe(const Occupant *occupant)
+{
+	SharedStream *ss = occupant->ref.ss;
+	const char *database = IsTransactionState() ? get_database_name(occupant->database) : NULL;
+	char		name[STREAM_NAME_MAX];
+	uint32		len;
+	Oid			owner;
+
+	if (database == NULL)
+		return psprintf("a stream of the database with OID %u", occupant->database);
+	if (occupant->database == MyDatabaseId && strm_lock(ss, occupant->ref.id, LW_SHARED))
+	{
+		len = ss->name_len;
+		memcpy(name, STRM_PTR(char, ss->name), len);
+		owner = ss->owner;
+		strm_unlock(ss);
+		if (has_privs_of_role(GetUserId(), owner) ||
+			has_privs_of_role(GetUserId(), ROLE_PG_MONITOR))
+			return psprintf("stream \"%.*s\" of database \"%s\"", (int) len, name, database);
+	}
+	return psprintf("a stream of database \"%s\"", database);
+}
+
 pg_noreturn static void
 raise_full(const ArenaStats *stats, const char *cause, const char *hint)
 {
 	strm_was_full = true;
 	ereport(ERROR,
 			(errcode(ERRCODE_OUT_OF_MEMORY),
-			 errmsg("shared memory for streams is full"),
+			 errmsg(FULL_MESSAGE),
 			 errdetail("%s  %llu of %llu bytes are in use.", cause,
-					   (unsigned long long) stats->used, (unsigned long long) stats->size),
+					   (unsigned long long) stats->used, (unsigned long long) strm_memory_size()),
 			 errhint("%s, or raise stream.memory and restart the server.", hint)));
 }
 
@@ -157,6 +206,12 @@ strm_raise_full_for(uint64 needed)
 	most = stats.used - Min(stats.used, unsaved + usage.held);
 	most = Max(Max(most, committing), Max(unsaved, usage.held));
 
+	/* A job whose own transaction is too large must run out of attempts. */
+	if (needed < most / 2 || most != committing)
+	{
+		strm_spare_attempts();
+		pg_atomic_write_u64(&StrmRegistry->full_at, (uint64) GetCurrentTimestamp());
+	}
 	if (most == committing)
 		raise_full(&stats,
 				   psprintf("This transaction and those that are committing need about %llu bytes.",
@@ -164,14 +219,15 @@ strm_raise_full_for(uint64 needed)
 				   "Use smaller transactions");
 	if (most == usage.held && usage.holder == PREPARED_HOLDER)
 		raise_full(&stats,
-				   psprintf("A prepared transaction keeps %llu bytes in memory.",
-							(unsigned long long) usage.most_held),
-				   "Commit it or roll it back (see stream.activity)");
+				   psprintf("A prepared transaction keeps %llu bytes of %s in memory.",
+							(unsigned long long) usage.most_held.bytes, describe(&usage.most_held)),
+				   "Commit it or roll it back (see stream.activity in that database)");
 	if (most == usage.held)
 		raise_full(&stats,
-				   psprintf("The open transaction of process %d keeps %llu bytes in memory.",
-							usage.holder, (unsigned long long) usage.most_held),
-				   "End that transaction (see stream.activity)");
+				   psprintf("The open transaction of process %d keeps %llu bytes of %s in memory.",
+							usage.holder, (unsigned long long) usage.most_held.bytes,
+							describe(&usage.most_held)),
+				   "End that transaction (see stream.activity in that database)");
 	if (most == unsaved && strm_fold_size == 0)
 		raise_full(&stats,
 				   psprintf("%llu bytes are not saved because stream.fold_size is 0.",
@@ -189,10 +245,10 @@ strm_raise_full_for(uint64 needed)
 				   "Restart the server to release them");
 	raise_full(&stats,
 			   psprintf("%llu streams with their groups, %llu pending entries, %llu tombstones "
-						"and %llu idempotency keys cannot be evicted.",
+						"and %llu idempotency keys cannot be evicted.  The largest is %s.",
 						(unsigned long long) usage.streams, (unsigned long long) usage.pending,
 						(unsigned long long) usage.tombstones,
-						(unsigned long long) usage.idempotency_keys),
+						(unsigned long long) usage.idempotency_keys, describe(&usage.largest)),
 			   "Acknowledge pending entries, trim or drop streams");
 }
 
@@ -200,4 +256,14 @@ void
 strm_raise_full(void)
 {
 	strm_raise_full_for(0);
+}
+
+bool
+strm_reports_full(const char *reason, uint32 len)
+{
+	TimestampTz full_at = (TimestampTz) pg_atomic_read_u64(&StrmRegistry->full_at);
+
+	return reason != NULL && full_at != 0 &&
+		!TimestampDifferenceExceeds(full_at, GetCurrentTimestamp(), LATELY_MS) &&
+		strstr(pnstrdup(reason, len), FULL_MESSAGE) != NULL;
 }

@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "storage/latch.h"
+#include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
@@ -52,13 +53,33 @@ describe_process(const char *type, const char *function)
 	return process;
 }
 
+static bool
+setting_is(const char *name, const char *value)
+{
+	return strcmp(GetConfigOption(name, false, false), value) == 0;
+}
+
+/*
+ * pg_createsubscriber runs a standby with these settings from before its promotion until the
+ * subscription exists.  Any background work in between would keep it from following (api/copied.c).
+ */
+static bool
+is_being_converted(void)
+{
+	return !setting_is("recovery_target_lsn", "") && setting_is("listen_addresses", "") &&
+		setting_is("max_logical_replication_workers", "0") &&
+		setting_is("unix_socket_permissions", "448");	/* 0700 */
+}
+
 void
 strm_launcher_register(void)
 {
 	BackgroundWorker launcher = describe_process("stream launcher", "strm_launcher_main");
 
 	launcher.bgw_restart_time = RESTART_SECONDS;
-	if (!IsBinaryUpgrade)
+	if (is_being_converted())
+		ereport(LOG, (errmsg("stream starts no background work while pg_createsubscriber runs")));
+	else if (!IsBinaryUpgrade)
 		RegisterBackgroundWorker(&launcher);
 }
 

@@ -20,15 +20,19 @@ is_large(const Pend *p, const Chunk *c)
 /*
  * Where producers have filled the memory, consumers must be able to work off
  * what there is.  Their pending records and tombstones may take half of the reserve; the rest
- * is for acknowledging, deleting and trimming.
+ * is for acknowledging, deleting and trimming.  Only those count towards the stream's share of
+ * the spare.
  */
 static bool
-may_deliver_from_reserve(void)
+may_deliver_from_reserve(const Pend *p)
 {
 	ArenaStats	st;
+	uint64		kept;
 
 	arena_stats(&StrmArena, &st);
-	return st.pages_free > st.pages_charged + st.pages_reserve / 2;
+	kept = st.pages_charged + st.pages_reserve / 2;
+	return st.pages_free > kept &&
+		strm_leaves_enough(p->ss, p->part, (st.pages_free - kept) * ARENA_PAGE, 0, false);
 }
 
 /* May the operation leave tombstones?  The limits cannot change while we have a part. */
@@ -60,7 +64,7 @@ is_removal_only(const Pend *p)
 	for (int i = 0; i < p->ngops; i++)
 		if (gop_takes_memory(&p->gops[i]) ||
 			((gop_makes_records(&p->gops[i]) || deletes_acked(p, &p->gops[i])) &&
-			 !may_deliver_from_reserve()))
+			 !may_deliver_from_reserve(p)))
 			return false;
 	return p->nchunks == 0 && !p->create && p->new_name == NULL;
 }
@@ -206,6 +210,23 @@ try_build_set(Pend *p, EngHandle tx_record, Size size, ArenaUse use, ArenaCharge
 	return prepare_nodes(p, cs, use);
 }
 
+/*
+ * Like try_build_set, within the stream's share of the memory.  The first check keeps a large set
+ * from taking the spare even briefly, and the second includes the reservation.
+ */
+static bool
+try_build_share(Pend *p, EngHandle tx_record, Size size, uint64 bytes, ArenaCharge *charge)
+{
+	uint64		free;
+
+	if (is_removal_only(p))
+		return try_build_set(p, tx_record, size, ARENA_SHRINK, charge);
+	free = strm_memory_free();
+	return strm_leaves_enough(p->ss, p->part, free - Min(free, bytes), bytes, true) &&
+		try_build_set(p, tx_record, size, ARENA_NORMAL, charge) &&
+		strm_leaves_enough(p->ss, p->part, strm_memory_free(), bytes, true);
+}
+
 /* Build the set, reclaiming memory for as long as that helps.  On failure, *needed is
  * `bytes` plus what applying the set would reserve. */
 static bool
@@ -217,8 +238,7 @@ build_with_reclaim(Pend *p, EngHandle tx_record, Size size, uint64 bytes, uint64
 	{
 		ArenaCharge charge = {0};
 
-		if (try_build_set(p, tx_record, size, is_removal_only(p) ? ARENA_SHRINK : ARENA_NORMAL,
-						  &charge))
+		if (try_build_share(p, tx_record, size, bytes, &charge))
 			return true;
 		if (p->changeset != 0)
 			strm_changeset_free(p->changeset);

@@ -18,6 +18,7 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "commands/extension.h"
 #include "miscadmin.h"
 #include "storage/lmgr.h"
 #include "utils/inval.h"
@@ -65,6 +66,18 @@ strm_fence_wait_for_writers(void)
 	WaitForLockersMultiple(list, ShareLock, false);
 }
 
+/* A physical copy can follow its source only until it writes the tables itself (api/copied.c). */
+static void
+note_changed_here(void)
+{
+	static uint64 noted;		/* as of this generation of the tables */
+
+	if (noted == strm_tables_generation() || !OidIsValid(get_extension_oid("stream", true)))
+		return;
+	pg_atomic_write_u32(&strm_db_get(MyDatabaseId, strm_catalog_oid())->changed_here, 1);
+	noted = strm_tables_generation();
+}
+
 static void
 check_transaction(void)
 {
@@ -72,6 +85,7 @@ check_transaction(void)
 
 	if (strm_tables_written == 0 || !TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		return;
+	note_changed_here();
 	if (by_command)
 	{
 		AcceptInvalidationMessages();

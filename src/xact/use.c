@@ -84,7 +84,10 @@ load_streams(Db *db)
 		pg_read_barrier();
 		load = pg_atomic_read_u32(&db->load);
 		if (load == LOAD_DONE || load == LOAD_GONE)
+		{
+			pg_read_barrier();	/* pairs with the write barrier in load_publish */
 			return forgotten;
+		}
 		if (load == LOAD_STANDBY || RecoveryInProgress())
 		{
 			standby_catch_up(db, ActiveSnapshotSet() ? GetActiveSnapshot() : NULL);

@@ -1,4 +1,4 @@
-# The erasure recipe of docs/retention.md, while a customer's entries move between its places.
+# The erasure of docs/retention.md, while a customer's entries move between its places.
 use strict;
 use warnings FATAL => 'all';
 
@@ -31,7 +31,8 @@ sub erases_across
 	my ($what) = @_;
 
 	ok(is_dumped(), "$what: a dump has the address at first");
-	my $run = background($node, "SET application_name = eraser; SET lock_timeout = '1h'; $erase");
+	my $run = background($node, "SET application_name = eraser; SET lock_timeout = '1h';
+		SET client_min_messages = warning; $erase");
 
 	wait_for { sql(q{SELECT count(*) FROM pg_stat_activity
 		WHERE application_name = 'eraser' AND wait_event_type IN ('Extension', 'Lock')}) } 'a wait';

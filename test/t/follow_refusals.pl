@@ -118,7 +118,8 @@ run_in($source, q{SELECT xadd('s', '{"n": 0}', delay => '1 day')});
 catch_up($source, $copy);
 my $views_with_rows = q{
 	SELECT format('SELECT %L FROM stream.%1$I v WHERE v::text IS NOT NULL', viewname) FROM pg_views
-	WHERE schemaname = 'stream' AND viewname NOT IN ('append', 'tasks', 'standby', 'following')
+	WHERE schemaname = 'stream' AND viewname NOT IN
+		('append', 'tasks', 'standby', 'following', 'subscriptions', 'memory_use')
 	ORDER BY viewname \gexec};
 is(run_in($copy, $views_with_rows), "memory\noverdue", 'the views of a follower show no streams');
 

@@ -49,13 +49,15 @@ query(q{
 	SELECT xgroup_set('jobs', 'g', max_deliveries => 2, dead_letter => 'dead')});
 my $holder = background($node, q{
 	BEGIN;
+	SELECT FROM generate_series(1, 6) n, add('s' || n, 1);
 	SELECT pg_backend_pid() FROM add('s', 1);
 	SELECT FROM xread('never', '0', block => '10 min')}, dbname => 'main');
 wait_for { $holder->('peek') =~ /\d\n/ } 'the open transaction';
 my ($pid) = $holder->('peek') =~ /(\d+)/;
 like(error_of(q{CALL run(200, $$SELECT add('s', 100)$$)}),
 	qr/open transaction of process $pid /, 'cause: an open transaction');
-like(error_of(q{CALL run(2000, $$SELECT add('s', 1)$$)}), qr/ is full/, 'the last page is taken');
+like(error_of(qq{CALL run(2000, \$\$SELECT add('s$_', 1)\$\$)}), qr/ is full/, "s$_ takes its share")
+  for '', 1 .. 6;
 my $messages = error_of(q{
 	CALL run(100, $$
 		SELECT CASE WHEN fields->>'n' LIKE '%0' THEN xnack('jobs', 'g', 'FAIL', id, reason => 'bad')

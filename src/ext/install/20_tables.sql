@@ -220,3 +220,14 @@ SELECT pg_catalog.pg_extension_config_dump('stream.journal_dump', $$
     UNION ALL SELECT * FROM stream.journal_rows(
         (SELECT max(piece) FROM stream.state WHERE stream_id = -1),
         (SELECT max(piece) FROM stream.state WHERE stream_id = -2))$$);
+
+-- Samples of payloads in pg_statistic would survive an erasure, and no query needs them.
+ALTER TABLE stream.journal_0 ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.journal_1 ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.journal_dump ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.shelf ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.state ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.prepared ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.delay
+    ALTER COLUMN fields SET STATISTICS 0,
+    ALTER COLUMN dedup_key SET STATISTICS 0;

@@ -23,3 +23,9 @@ CREATE PROCEDURE stream.compact(key stream.stream)
 COMMENT ON PROCEDURE stream.compact IS
     'Erases a stream''s deleted and trimmed entries from storage and from later dumps.';
 REVOKE EXECUTE ON PROCEDURE stream.compact FROM PUBLIC;
+
+CREATE PROCEDURE stream.erase(key stream.stream, path text[], value text)
+    AS 'MODULE_PATHNAME', 'stream_erase' LANGUAGE C;
+COMMENT ON PROCEDURE stream.erase IS
+    'Erases the entries that have a value, also delayed and dead ones, from storage and later dumps.';
+REVOKE EXECUTE ON PROCEDURE stream.erase FROM PUBLIC;

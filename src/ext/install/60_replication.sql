@@ -23,6 +23,7 @@ CREATE TABLE stream.outbox (
     id text NOT NULL,
     fields json NOT NULL
 ) USING heap WITH (autovacuum_enabled = false);
+ALTER TABLE stream.outbox ALTER COLUMN fields SET STATISTICS 0;
 COMMENT ON TABLE stream.outbox IS
     'entries of published streams, for logical decoding; emptied by each stream checkpoint';
 
@@ -37,6 +38,7 @@ CREATE TRIGGER zz_receive BEFORE INSERT ON stream.outbox
 ALTER TABLE stream.outbox ENABLE REPLICA TRIGGER zz_receive;
 
 -- Not dumped.  follow() writes a row with oid 0, and the first rows received add the subscription.
+-- Other small numbers are flags: see src/load/follower.c.
 CREATE TABLE stream.follower (
     subscription oid NOT NULL
 ) USING heap;
@@ -113,14 +115,18 @@ GRANT EXECUTE ON FUNCTION stream.following_rows TO PUBLIC;
 
 CREATE VIEW stream.following AS
     SELECT s.subname AS subscription,
-           CASE WHEN s.oid IS NULL THEN 'unsubscribed' WHEN NOT s.subenabled THEN 'disabled'
+           CASE WHEN flag.stale THEN 'stale'
+                WHEN s.oid IS NULL THEN 'unsubscribed' WHEN NOT s.subenabled THEN 'disabled'
                 WHEN w.pid IS NULL THEN 'stopped' WHEN t.copied < t.total THEN 'copying'
                 ELSE 'streaming' END AS state,
            t.total AS tables, t.copied AS tables_copied, f.applied_lsn, w.last_message,
-           t.total > 0 AND t.copied = t.total
+           (t.total > 0 AND t.copied = t.total OR flag.detached) AND NOT flag.stale AND NOT flag.behind
                AND EXISTS (SELECT FROM stream.fence WHERE end_lsn <> '0/0') AS ready
     FROM stream.following_rows() f
     LEFT JOIN pg_catalog.pg_subscription s ON s.oid = f.subid,
+    (SELECT pg_catalog.bool_or(subscription = 2) AS stale,
+            pg_catalog.bool_or(subscription = 3) AS detached,
+            pg_catalog.bool_or(subscription = 4) AS behind FROM stream.follower) flag,
     LATERAL (SELECT pg_catalog.count(*) AS total,
                     pg_catalog.count(*) FILTER (WHERE srsubstate = 'r') AS copied
              FROM pg_catalog.pg_subscription_rel WHERE srsubid = f.subid) t,
@@ -130,7 +136,7 @@ CREATE VIEW stream.following AS
 COMMENT ON VIEW stream.following IS 'On a follower, one row that says how far it has come.';
 COMMENT ON COLUMN stream.following.subscription IS 'the subscription that delivers the streams';
 COMMENT ON COLUMN stream.following.state IS
-    'unsubscribed, copying, streaming, disabled, or stopped (see the server log)';
+    'unsubscribed, copying, streaming, disabled, stale, or stopped (see the server log)';
 COMMENT ON COLUMN stream.following.tables IS 'tables in the subscription';
 COMMENT ON COLUMN stream.following.tables_copied IS 'those whose initial copy has finished';
 COMMENT ON COLUMN stream.following.applied_lsn IS
@@ -139,6 +145,22 @@ COMMENT ON COLUMN stream.following.last_message IS 'when the publisher was last 
 COMMENT ON COLUMN stream.following.ready IS
     'the publisher is fenced, and all its changes to streams have arrived';
 GRANT SELECT ON stream.following TO PUBLIC;
+
+CREATE VIEW stream.subscriptions AS
+    SELECT s.subname AS subscription, s.subenabled AS enabled,
+           NOT EXISTS (SELECT FROM stream.following f WHERE f.state <> 'stale') AS discards
+    FROM pg_catalog.pg_subscription s
+    WHERE EXISTS (SELECT FROM pg_catalog.pg_subscription_rel r
+                  JOIN pg_catalog.pg_class c ON c.oid = r.srrelid
+                  JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+                  WHERE r.srsubid = s.oid AND n.nspname = 'stream' AND c.relname <> 'outbox');
+COMMENT ON VIEW stream.subscriptions IS
+    'One row per subscription that receives the tables in which its publisher stores streams.';
+COMMENT ON COLUMN stream.subscriptions.subscription IS 'subscription name';
+COMMENT ON COLUMN stream.subscriptions.enabled IS 'whether it is enabled';
+COMMENT ON COLUMN stream.subscriptions.discards IS
+    'true if it discards those rows, because this database does not follow';
+GRANT SELECT ON stream.subscriptions TO PUBLIC;
 
 CREATE FUNCTION stream.filter_admits(publication oid, name text) RETURNS boolean
     AS 'MODULE_PATHNAME', 'stream_filter_admits' LANGUAGE C STABLE STRICT PARALLEL UNSAFE;
@@ -150,23 +172,35 @@ CREATE VIEW stream.published AS
         SELECT p.oid, p.pubname, t.rowfilter
         FROM pg_catalog.pg_publication p JOIN pg_catalog.pg_publication_tables t USING (pubname)
         WHERE p.pubinsert AND t.schemaname = 'stream' AND t.tablename = 'outbox'),
+    -- A slot does not record what it is for.  The command of a connected reader does.
     slot AS MATERIALIZED (
-        SELECT slot_name, plugin FROM pg_catalog.pg_replication_slots
-        WHERE database = pg_catalog.current_database() AND wal_status IS DISTINCT FROM 'lost')
-    SELECT s.stream, c.publications, ARRAY(SELECT slot_name FROM slot ORDER BY 1) AS slots,
+        SELECT slot_name, plugin,
+               pg_catalog.regexp_split_to_array(pg_catalog.btrim(pg_catalog.substring(
+                   query, 'publication_names"? +''([^'']*)'''), ' "'), '[ "]*,[ "]*') AS reads
+        FROM pg_catalog.pg_replication_slots
+        LEFT JOIN pg_catalog.pg_stat_activity ON pid = active_pid AND backend_type = 'walsender'
+        WHERE database = pg_catalog.current_database() AND wal_status IS DISTINCT FROM 'lost'
+            AND (pg_catalog.substring(query, 'add-tables"? +''([^'']*)''') ~ 'outbox|[*]') IS NOT FALSE)
+    SELECT s.stream, c.publications, r.slots,
            CASE WHEN pg_catalog.cardinality(c.publications) = 0
                      AND NOT EXISTS (SELECT FROM slot WHERE plugin <> 'pgoutput')
                     THEN 'no publication'
-                WHEN NOT EXISTS (SELECT FROM slot) THEN 'no slot' END AS problem
+                WHEN pg_catalog.cardinality(r.slots) = 0 THEN 'no slot' END AS problem
     FROM stream.streams s,
     LATERAL (SELECT ARRAY(SELECT pubname FROM carrier
                           WHERE rowfilter IS NULL OR stream.filter_admits(oid, s.stream::text)
-                          ORDER BY 1) AS publications) c
+                          ORDER BY 1) AS publications) c,
+    LATERAL (SELECT ARRAY(SELECT slot_name FROM slot
+                          WHERE reads IS NULL OR EXISTS (
+                              SELECT FROM pg_catalog.unnest(reads) name
+                              WHERE ARRAY[name, pg_catalog.lower(name)]::name[] && c.publications)
+                          ORDER BY 1) AS slots) r
     WHERE s.publish;
 COMMENT ON VIEW stream.published IS 'One row per published stream.';
 COMMENT ON COLUMN stream.published.stream IS 'stream name';
 COMMENT ON COLUMN stream.published.publications IS 'publications that carry its entries';
-COMMENT ON COLUMN stream.published.slots IS 'usable logical replication slots of this database';
+COMMENT ON COLUMN stream.published.slots IS
+    'usable logical slots of this database, without those whose reader asks for other tables';
 COMMENT ON COLUMN stream.published.problem IS
     'why its entries reach nobody: no publication, or no slot; otherwise NULL';
 GRANT SELECT ON stream.published TO PUBLIC;

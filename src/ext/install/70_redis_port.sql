@@ -74,6 +74,11 @@ CREATE TABLE stream.redis_keys (
 ) USING heap WITH (vacuum_truncate = off, toast.vacuum_truncate = off);
 ALTER TABLE stream.redis_keys
     ALTER COLUMN key SET STORAGE PLAIN, ALTER COLUMN tag SET STORAGE PLAIN;
+ALTER TABLE stream.redis_keys
+    ALTER COLUMN key SET STATISTICS 0,
+    ALTER COLUMN tag SET STATISTICS 0,
+    ALTER COLUMN member SET STATISTICS 0,
+    ALTER COLUMN value SET STATISTICS 0;
 CREATE INDEX redis_keys_score ON stream.redis_keys (owner, key, score, tag);
 CREATE INDEX redis_keys_expiry ON stream.redis_keys (owner, expires_ms);
 COMMENT ON TABLE stream.redis_keys IS

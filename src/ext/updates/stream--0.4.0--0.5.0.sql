@@ -56,3 +56,147 @@ COMMENT ON FUNCTION stream.worker_defaults IS
 -- workers must keep running in a database whose default privileges withhold new functions.
 GRANT EXECUTE ON ROUTINE stream.xtake, stream.xwaitgroup_many, stream.xwake, stream.xleave,
     stream.undo_settings, stream.worker_defaults TO PUBLIC;
+
+CREATE FUNCTION stream.memory_use_rows(OUT kind text, OUT bytes bigint)
+    RETURNS SETOF record ROWS 4
+    AS 'MODULE_PATHNAME', 'stream_memory_use_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.memory_use_rows IS 'internal: the rows of stream.memory_use';
+GRANT EXECUTE ON FUNCTION stream.memory_use_rows TO PUBLIC;
+
+CREATE VIEW stream.memory_use AS SELECT * FROM stream.memory_use_rows();
+COMMENT ON VIEW stream.memory_use IS 'The shared memory of all databases, by what frees it.';
+COMMENT ON COLUMN stream.memory_use.kind IS 'cached, unsaved, held or state';
+COMMENT ON COLUMN stream.memory_use.bytes IS 'memory in use';
+GRANT SELECT ON stream.memory_use TO PUBLIC;
+
+CREATE PROCEDURE stream.erase(key stream.stream, path text[], value text)
+    AS 'MODULE_PATHNAME', 'stream_erase' LANGUAGE C;
+COMMENT ON PROCEDURE stream.erase IS
+    'Erases the entries that have a value, also delayed and dead ones, from storage and later dumps.';
+REVOKE EXECUTE ON PROCEDURE stream.erase FROM PUBLIC;
+
+ALTER TABLE stream.journal_0 ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.journal_1 ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.journal_dump ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.shelf ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.state ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.prepared ALTER COLUMN bytes SET STATISTICS 0;
+ALTER TABLE stream.delay
+    ALTER COLUMN fields SET STATISTICS 0,
+    ALTER COLUMN dedup_key SET STATISTICS 0;
+ALTER TABLE stream.outbox ALTER COLUMN fields SET STATISTICS 0;
+ALTER TABLE stream.redis_keys
+    ALTER COLUMN key SET STATISTICS 0,
+    ALTER COLUMN tag SET STATISTICS 0,
+    ALTER COLUMN member SET STATISTICS 0,
+    ALTER COLUMN value SET STATISTICS 0;
+DELETE FROM pg_catalog.pg_statistic s USING pg_catalog.pg_attribute a, pg_catalog.pg_class c
+WHERE (a.attrelid, a.attnum) = (s.starelid, s.staattnum) AND a.attstattarget = 0
+    AND c.oid = a.attrelid AND c.relnamespace = 'stream'::pg_catalog.regnamespace;
+
+CREATE OR REPLACE VIEW stream.following AS
+    SELECT s.subname AS subscription,
+           CASE WHEN flag.stale THEN 'stale'
+                WHEN s.oid IS NULL THEN 'unsubscribed' WHEN NOT s.subenabled THEN 'disabled'
+                WHEN w.pid IS NULL THEN 'stopped' WHEN t.copied < t.total THEN 'copying'
+                ELSE 'streaming' END AS state,
+           t.total AS tables, t.copied AS tables_copied, f.applied_lsn, w.last_message,
+           (t.total > 0 AND t.copied = t.total OR flag.detached) AND NOT flag.stale AND NOT flag.behind
+               AND EXISTS (SELECT FROM stream.fence WHERE end_lsn <> '0/0') AS ready
+    FROM stream.following_rows() f
+    LEFT JOIN pg_catalog.pg_subscription s ON s.oid = f.subid,
+    (SELECT pg_catalog.bool_or(subscription = 2) AS stale,
+            pg_catalog.bool_or(subscription = 3) AS detached,
+            pg_catalog.bool_or(subscription = 4) AS behind FROM stream.follower) flag,
+    LATERAL (SELECT pg_catalog.count(*) AS total,
+                    pg_catalog.count(*) FILTER (WHERE srsubstate = 'r') AS copied
+             FROM pg_catalog.pg_subscription_rel WHERE srsubid = f.subid) t,
+    LATERAL (SELECT pg_catalog.min(pid) AS pid,
+                    pg_catalog.max(last_msg_receipt_time) AS last_message
+             FROM pg_catalog.pg_stat_subscription WHERE subid = f.subid AND relid IS NULL) w;
+COMMENT ON COLUMN stream.following.state IS
+    'unsubscribed, copying, streaming, disabled, stale, or stopped (see the server log)';
+
+CREATE VIEW stream.subscriptions AS
+    SELECT s.subname AS subscription, s.subenabled AS enabled,
+           NOT EXISTS (SELECT FROM stream.following f WHERE f.state <> 'stale') AS discards
+    FROM pg_catalog.pg_subscription s
+    WHERE EXISTS (SELECT FROM pg_catalog.pg_subscription_rel r
+                  JOIN pg_catalog.pg_class c ON c.oid = r.srrelid
+                  JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+                  WHERE r.srsubid = s.oid AND n.nspname = 'stream' AND c.relname <> 'outbox');
+COMMENT ON VIEW stream.subscriptions IS
+    'One row per subscription that receives the tables in which its publisher stores streams.';
+COMMENT ON COLUMN stream.subscriptions.subscription IS 'subscription name';
+COMMENT ON COLUMN stream.subscriptions.enabled IS 'whether it is enabled';
+COMMENT ON COLUMN stream.subscriptions.discards IS
+    'true if it discards those rows, because this database does not follow';
+GRANT SELECT ON stream.subscriptions TO PUBLIC;
+
+CREATE OR REPLACE VIEW stream.published AS
+    WITH carrier AS MATERIALIZED (
+        SELECT p.oid, p.pubname, t.rowfilter
+        FROM pg_catalog.pg_publication p JOIN pg_catalog.pg_publication_tables t USING (pubname)
+        WHERE p.pubinsert AND t.schemaname = 'stream' AND t.tablename = 'outbox'),
+    -- A slot does not record what it is for.  The command of a connected reader does.
+    slot AS MATERIALIZED (
+        SELECT slot_name, plugin,
+               pg_catalog.regexp_split_to_array(pg_catalog.btrim(pg_catalog.substring(
+                   query, 'publication_names"? +''([^'']*)'''), ' "'), '[ "]*,[ "]*') AS reads
+        FROM pg_catalog.pg_replication_slots
+        LEFT JOIN pg_catalog.pg_stat_activity ON pid = active_pid AND backend_type = 'walsender'
+        WHERE database = pg_catalog.current_database() AND wal_status IS DISTINCT FROM 'lost'
+            AND (pg_catalog.substring(query, 'add-tables"? +''([^'']*)''') ~ 'outbox|[*]') IS NOT FALSE)
+    SELECT s.stream, c.publications, r.slots,
+           CASE WHEN pg_catalog.cardinality(c.publications) = 0
+                     AND NOT EXISTS (SELECT FROM slot WHERE plugin <> 'pgoutput')
+                    THEN 'no publication'
+                WHEN pg_catalog.cardinality(r.slots) = 0 THEN 'no slot' END AS problem
+    FROM stream.streams s,
+    LATERAL (SELECT ARRAY(SELECT pubname FROM carrier
+                          WHERE rowfilter IS NULL OR stream.filter_admits(oid, s.stream::text)
+                          ORDER BY 1) AS publications) c,
+    LATERAL (SELECT ARRAY(SELECT slot_name FROM slot
+                          WHERE reads IS NULL OR EXISTS (
+                              SELECT FROM pg_catalog.unnest(reads) name
+                              WHERE ARRAY[name, pg_catalog.lower(name)]::name[] && c.publications)
+                          ORDER BY 1) AS slots) r
+    WHERE s.publish;
+COMMENT ON COLUMN stream.published.slots IS
+    'usable logical slots of this database, without those whose reader asks for other tables';
+
+-- ALTER DEFAULT PRIVILEGES applies to our relations too.  Access to the internal tables bypasses
+-- the privileges of streams, and a trigger on one of our views would run as whoever writes to it.
+-- Such grants are revoked on the relations that this transaction created.  On older relations they
+-- may be deliberate, as for a backup role, so an update only reports them.  The previous script
+-- can run in this transaction, and has passed such grants on to journal_dump.
+DO $$
+DECLARE
+    command text;
+    is_new boolean;
+    remaining text;
+BEGIN
+    FOR command, is_new IN
+        SELECT DISTINCT pg_catalog.format('REVOKE %s ON stream.%I FROM %s;',
+                   CASE c.relkind WHEN 'v' THEN 'TRIGGER' ELSE 'ALL' END, c.relname,
+                   CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END),
+               d.xmin = e.xmin AND c.relname <> 'journal_dump'
+        FROM pg_catalog.pg_extension e
+        JOIN pg_catalog.pg_depend d ON d.refobjid = e.oid AND d.deptype = 'e'
+        JOIN pg_catalog.pg_class c ON c.oid = d.objid AND c.tableoid = d.classid,
+            pg_catalog.aclexplode(c.relacl) a
+        WHERE e.extname = 'stream' AND a.grantee <> c.relowner
+            AND (c.relkind <> 'v' OR a.privilege_type = 'TRIGGER')
+        ORDER BY 1
+    LOOP
+        IF is_new THEN
+            EXECUTE command;
+        ELSE
+            remaining := pg_catalog.concat_ws(' ', remaining, command);
+        END IF;
+    END LOOP;
+    IF remaining IS NOT NULL THEN
+        RAISE WARNING 'grants on relations of extension "stream" bypass the privileges of streams'
+            USING HINT = 'Unless they are intended, run: ' || remaining;
+    END IF;
+END $$;

@@ -1,0 +1,64 @@
+-- REASSIGN OWNED moves streams and side keys.  DROP OWNED and DROP ROLE warn of what they leave.
+SET search_path = public, stream;
+\pset format unaligned
+\pset tuples_only on
+CREATE ROLE "regress_Old";
+CREATE ROLE regress_new;
+CREATE ROLE regress_admin IN ROLE "regress_Old", regress_new;
+GRANT INSERT ON streams TO "regress_Old";
+CREATE VIEW owners AS SELECT stream, owner FROM streams WHERE stream LIKE 'owned%' ORDER BY 1;
+CREATE VIEW side AS SELECT owner::text, encode(key, 'escape') AS key, encode(value, 'escape') AS value
+	FROM redis_keys ORDER BY 2, 3;
+CREATE TABLE customer(id int);
+ALTER TABLE customer OWNER TO "regress_Old";
+SELECT xcreate('owned-other');
+
+SET ROLE "regress_Old";
+CREATE TRIGGER capture AFTER INSERT ON customer FOR EACH ROW EXECUTE FUNCTION xcapture('owned-rows');
+INSERT INTO customer VALUES (1);
+SELECT xcreate('owned-orders');
+RESET ROLE;
+SET stream.repair = on;
+INSERT INTO redis_keys
+SELECT owner::stream.role, 0, NULL, NULL, 's', key::bytea, '', '', value::bytea FROM (VALUES
+	('regress_Old', 'mine', 'a'), ('regress_Old', 'both', 'b'), ('regress_new', 'both', 'c'))
+	k(owner, key, value);
+RESET stream.repair;
+
+-- It is transactional, and includes streams that the transaction has created.
+BEGIN;
+SET LOCAL ROLE "regress_Old";
+SELECT xcreate('owned-young');
+RESET ROLE;
+SAVEPOINT before;
+DROP OWNED BY "regress_Old";
+ROLLBACK TO before;
+REASSIGN OWNED BY "regress_Old" TO regress_new;
+DROP OWNED BY "regress_Old";
+DROP ROLE "regress_Old";
+ROLLBACK;
+TABLE owners;
+
+-- A member of both roles may do it.  The new owner needs no right to create streams.
+BEGIN;
+SET LOCAL ROLE "regress_Old";
+SELECT xcreate('owned-young');
+SET LOCAL ROLE regress_admin;
+REASSIGN OWNED BY "regress_Old" TO regress_new;
+COMMIT;
+TABLE owners;
+TABLE side;
+SET ROLE regress_new;
+INSERT INTO customer VALUES (2);
+SELECT xadd('owned-orders', '{"a": 1}', '1-0'), xlen('owned-rows');
+RESET ROLE;
+
+-- Nothing is dropped with a role.
+DROP OWNED BY regress_new, "regress_Old";
+DROP ROLE IF EXISTS regress_missing, regress_admin, regress_new, "regress_Old";
+SELECT count(*) FROM owners;
+
+SELECT count(xdrop(stream)) FROM owners;
+DROP VIEW owners, side;
+SET stream.repair = on;
+DELETE FROM redis_keys;

@@ -1,0 +1,130 @@
+/*
+ * copied.c
+ *	  A new subscription to the extension's tables in a database that does not follow.
+ *
+ * Such a subscription discards our rows.  That is harmless if the database's streams are its own.
+ * But pg_createsubscriber starts from a physical copy, whose streams would fall behind its tables.
+ *
+ * A copy can follow if its tables are exactly the publisher's at the start of the subscription:
+ *
+ *	1. this server has replayed the publisher's timeline, and was promoted since it started;
+ *	2. it has not written the tables (worker/launcher.c holds background work back);
+ *	3. the slot starts no later than the replay ended, and no table is to be copied.
+ *
+ * Any other copy is *stale*.  It is recognized by the time in stream.in_use, which no dump carries.
+ */
+#include "postgres.h"
+
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+#include "catalog/pg_subscription.h"
+#include "miscadmin.h"
+#include "utils/lsyscache.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/copied.h"
+#include "api/publisher.h"
+#include "api/query.h"
+#include "heap/flag_table.h"
+#include "load/follower.h"
+#include "standby/standby.h"
+
+static void
+note_same_time(Datum since, bool isnull, void *arg)
+{
+	TimestampTz *theirs = arg;
+
+	if (DatumGetTimestampTz(since) == *theirs)
+		TIMESTAMP_NOBEGIN(*theirs);
+}
+
+/* Did both databases get their streams from one?  `otherwise` if the publisher does not tell. */
+static bool
+shares_streams(Oid subscription, bool otherwise)
+{
+	TimestampTz theirs;
+
+	if (!journal_in_use())
+		return false;
+	if (publisher_first_use(subscription, &theirs) != NULL)
+		return otherwise;
+	table_scan_values(strm_table_oid(TABLE_IN_USE), note_same_time, &theirs);
+	return TIMESTAMP_IS_NOBEGIN(theirs);
+}
+
+/* Given rule 1, why the copy cannot follow, or NULL.  The streams must be closed. */
+static const char *
+find_gap(Db *db, Oid subscription, const PublisherIdentity *publisher, XLogRecPtr replayed)
+{
+	if (pg_atomic_read_u32(&db->changed_here) != 0)
+		return "Its streams have been changed or checkpointed since its promotion.";
+	if (publisher->slot_start == InvalidXLogRecPtr || publisher->slot_start > replayed)
+		return "The replication slot starts after its promotion.";
+	if (query_value("SELECT srrelid FROM pg_subscription_rel "
+					"WHERE srsubid = $1 AND srsubstate <> 'r'", subscription) != NULL)
+		return "The subscription has copy_data = true.";
+	return NULL;
+}
+
+static void
+warn_discarding(Oid subscription)
+{
+	ereport(WARNING,
+			(errmsg("subscription \"%s\" discards the streams of its publisher",
+					get_subscription_name(subscription, false)),
+			 errdetail("The streams of this database stay as they are, while its tables change."),
+			 errhint("To copy them, use CALL stream.follow() in a new database before "
+					 "CREATE SUBSCRIPTION.")));
+}
+
+static void
+report_conversion(const char *gap)
+{
+	if (gap == NULL)
+		ereport(WARNING,
+				(errmsg("this copy of the publisher is now a follower"),
+				 errdetail("It receives all changes to streams, but cannot use them yet."),
+				 errhint("To switch over, CALL stream.fence() on the publisher and "
+						 "CALL stream.promote() here.")));
+	else
+		ereport(WARNING,
+				(errmsg("the streams of this database are a stale copy of its publisher's"),
+				 errdetail("It cannot follow the publisher. %s", gap),
+				 errhint(FOLLOWER_STALE_HINT)));
+}
+
+void
+copied_subscribe(Oid subscription)
+{
+	PublisherIdentity publisher = {0};
+	TimeLineID	timeline = 0;
+	XLogRecPtr	replayed = GetXLogReplayRecPtr(&timeline);
+	bool		promoted = timeline != 0 && timeline < GetWALInsertionTimeLine();
+	bool		same_database = promoted;
+	bool		forked;
+	const char *gap = "It is not a standby of it that was promoted since the last restart.";
+	Db		   *db;
+
+	if (publisher_identify(subscription, &publisher) == NULL)
+		same_database = publisher.system == GetSystemIdentifier() &&
+			publisher.database == MyDatabaseId;
+	forked = same_database && promoted && publisher.timeline == timeline;
+	if (!follower_possible() || !(forked || shares_streams(subscription, same_database)))
+	{
+		warn_discarding(subscription);
+		return;
+	}
+
+	/* Ends the standby's last pass, if that is still due. */
+	db = strm_db_get(MyDatabaseId, strm_catalog_oid());
+	if (standby_active(db))
+		(void) strm_use("CREATE SUBSCRIPTION", false);
+	follower_close_streams(db);
+	if (forked)
+		gap = find_gap(db, subscription, &publisher, replayed);
+	follower_write(db, &(Follower) {
+		.following = true, .subscription = subscription, .copied = gap == NULL, .stale = gap != NULL
+	});
+	report_conversion(gap);
+}

@@ -1,0 +1,233 @@
+/*
+ * erase_matches.c
+ *	  Deleting the entries that have a given value, wherever they are, for CALL stream.erase().
+ *
+ * An entry moves from the delayed entries to its stream, from there to a dead-letter queue, and
+ * back.  A transaction can thus add a copy of an entry that has just been deleted.  So:
+ *
+ *	1. Delete the matches in all those places, and commit.
+ *	2. Wait for the transactions that are changing any of the streams.
+ *	3. Count the matches under one snapshot, and start again unless there are none.
+ *
+ * The statements run as the caller, so they need the privileges of the functions that they call.
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "catalog/heap.h"
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
+#include "storage/lmgr.h"
+#include "storage/proc.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+#include "utils/guc.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+#include "api/common.h"
+#include "api/erase.h"
+
+#define MAX_PASSES			10
+#define DEFAULT_TIMEOUT_MS	60000	/* without a lock_timeout, as in compaction */
+
+/* $1 has the streams' names, $2 the path and $3 the value.  Sources can share a dead-letter queue. */
+#define MATCHES		"fields #>> $2 = $3"
+#define OURS		"(name = $1[1] OR coalesce(fields ->> 'dead-stream' = ANY ($1), true))"
+#define DELAYED		"stream.delayed WHERE stream = ANY ($1) AND " MATCHES
+#define ENTRIES		"unnest($1) name, stream.xrange(name) WHERE " MATCHES
+
+#define DELETE_DELAYED \
+	"WITH gone AS (DELETE FROM " DELAYED " RETURNING id) SELECT count(*) FROM gone"
+
+#define DELETE_ENTRIES \
+	"SELECT coalesce(sum(stream.xdel(name, ids)), 0)::bigint FROM " \
+	"(SELECT name, array_agg(id) AS ids FROM " ENTRIES " AND " OURS " GROUP BY name) found"
+
+#define COUNT_MATCHES \
+	"SELECT (SELECT count(*) FROM " DELAYED ") + count(*) FROM " ENTRIES " AND " OURS
+
+#define COUNT_KEPT	"SELECT count(*) FROM " ENTRIES " AND NOT " OURS
+
+/* ANALYZE keeps samples of a foreign table, and of the tables that it is a part of. */
+#define SAMPLED_TABLES \
+	"WITH RECURSIVE sampled(oid) AS (SELECT c.oid FROM pg_foreign_table t " \
+	"JOIN pg_class c ON c.oid = ftrelid JOIN pg_foreign_server s ON s.oid = ftserver " \
+	"JOIN pg_foreign_data_wrapper w ON w.oid = srvfdw AND fdwname = 'stream' " \
+	"WHERE coalesce((SELECT option_value FROM pg_options_to_table(ftoptions) " \
+	"WHERE option_name = 'stream'), relname::text) = ANY ($1) " \
+	"UNION SELECT inhparent FROM pg_inherits JOIN sampled ON inhrelid = oid) " \
+	"SELECT oid::bigint FROM sampled ORDER BY 1"
+
+static int64
+result_row(uint64 row)
+{
+	bool		isnull;
+
+	return DatumGetInt64(SPI_getbinval(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 1, &isnull));
+}
+
+static void
+run(const char *query, const Erasure *erasure)
+{
+	Oid			types[] = {TEXTARRAYOID, TEXTARRAYOID, TEXTOID};
+	Datum		values[] = {0, erasure->path, erasure->value};
+	ArrayBuildState *names = initArrayResult(TEXTOID, CurrentMemoryContext, false);
+	int			level = NewGUCNestLevel();
+
+	for (int i = 0; i < list_length(erasure->streams); i++)
+		(void) accumArrayResult(names, CStringGetTextDatum(list_nth(erasure->streams, i)), false,
+								TEXTOID, CurrentMemoryContext);
+	values[0] = makeArrayResult(names, CurrentMemoryContext);
+	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_SAVE, true, 0, false);
+	if (SPI_execute_with_args(query, lengthof(types), types, values, NULL, false, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not run query: %s", query);
+	AtEOXact_GUC(true, level);
+}
+
+static int64
+run_count(const char *query, const Erasure *erasure)
+{
+	run(query, erasure);
+	return result_row(0);
+}
+
+static bool
+is_listed(const List *names, const char *name)
+{
+	for (int i = 0; i < list_length(names); i++)
+		if (strcmp(list_nth(names, i), name) == 0)
+			return true;
+	return false;
+}
+
+/* Add the existing dead-letter queues of the listed streams, and theirs. */
+static void
+find_streams(Erasure *erasure)
+{
+	Db		   *db = strm_use("stream.erase", true);
+
+	for (int i = 0; i < list_length(erasure->streams); i++)
+	{
+		const char *name = list_nth(erasure->streams, i);
+		GroupView  *groups;
+		Target		t;
+		int			ngroups;
+
+		if (!strm_open_read(db, name, strlen(name), PRIV_SELECT | PRIV_DELETE, &t))
+			strm_raise_missing(name, strlen(name));
+		ngroups = strm_groups_view(&t, &groups);
+		for (const GroupView *g = groups; g < groups + ngroups; g++)
+		{
+			char	   *queue = g->dead_letter ? pnstrdup(g->dead_letter, g->dead_letter_len) : NULL;
+
+			if (queue != NULL && !is_listed(erasure->streams, queue) &&
+				strm_open_read(db, queue, g->dead_letter_len, 0, &t))
+				erasure->streams = lappend(erasure->streams, queue);
+		}
+	}
+}
+
+/* The first transaction that changes the stream and began before `limit`, if any. */
+static TransactionId
+older_writer(const Target *t, TransactionId limit)
+{
+	TransactionId xid = InvalidTransactionId;
+
+	if (!strm_lock(t->ss, t->id, LW_EXCLUSIVE))
+		return xid;
+	strm_merge(t->ss);
+	for (EngHandle h = t->ss->parts; h != 0 && xid == InvalidTransactionId;
+		 h = STRM_PTR(Part, h)->next)
+	{
+		Part	   *part = STRM_PTR(Part, h);
+
+		if (TransactionIdIsValid(part->xid) && TransactionIdPrecedes(part->xid, limit))
+			xid = strm_part_waitfor(t->ss, part);
+	}
+	strm_unlock(t->ss);
+	return xid;
+}
+
+static void
+wait_for_writers(const Erasure *erasure)
+{
+	Db		   *db = strm_use("stream.erase", true);
+	TransactionId limit = ReadNextTransactionId();
+	TimestampTz until = LockTimeout > 0 ? 0 :
+		TimestampTzPlusMilliseconds(GetCurrentTimestamp(), DEFAULT_TIMEOUT_MS);
+
+	for (int i = 0; i < list_length(erasure->streams); i++)
+	{
+		const char *name = list_nth(erasure->streams, i);
+		TransactionId xid;
+		Target		t;
+
+		if (!strm_open_read(db, name, strlen(name), 0, &t))
+			continue;
+		while (TransactionIdIsValid(xid = older_writer(&t, limit)))
+			if (!strm_wait_xact(xid, until))
+				ereport(ERROR,
+						(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+						 errmsg("could not finish erasing from stream \"%s\"", name),
+						 errdetail("Transaction %u may still add a copy of an entry.", xid),
+						 errhint("Call it again when that has ended, or raise lock_timeout.")));
+	}
+}
+
+static void
+restart_transaction(void)
+{
+	PopActiveSnapshot();
+	SPI_commit();
+	PushActiveSnapshot(GetTransactionSnapshot());
+}
+
+static void
+report(const Erasure *erasure, int64 deleted)
+{
+	int64		kept = list_length(erasure->streams) > 1 ? run_count(COUNT_KEPT, erasure) : 0;
+
+	ereport(deleted > 0 ? NOTICE : WARNING,
+			(errmsg_plural("deleted %lld matching entry", "deleted %lld matching entries", deleted,
+						   (long long) deleted)));
+	if (kept > 0)
+		ereport(WARNING,
+				(errmsg("matching dead letters of other streams were kept: %lld", (long long) kept),
+				 errhint("To erase them too, call stream.erase() on the dead-letter queue.")));
+}
+
+void
+api_erase_matches(Erasure *erasure)
+{
+	int64		deleted = 0;
+
+	PushActiveSnapshot(GetTransactionSnapshot());
+	find_streams(erasure);
+	for (int pass = 1;; pass++)
+	{
+		deleted += run_count(DELETE_DELAYED, erasure);
+		deleted += run_count(DELETE_ENTRIES, erasure);
+		restart_transaction();
+		wait_for_writers(erasure);
+		restart_transaction();
+		find_streams(erasure);
+		if (run_count(COUNT_MATCHES, erasure) == 0)
+			break;
+		if (pass == MAX_PASSES)
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_IN_USE),
+					 errmsg("matching entries keep arriving"),
+					 errhint("Stop adding and redriving them, and call it again.")));
+	}
+	report(erasure, deleted);
+
+	run(SAMPLED_TABLES, erasure);
+	for (uint64 i = 0; i < SPI_processed; i++)
+	{
+		LockRelationOid((Oid) result_row(i), ShareUpdateExclusiveLock);
+		RemoveStatistics((Oid) result_row(i), 0);
+	}
+	PopActiveSnapshot();
+}

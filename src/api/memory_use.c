@@ -1,0 +1,25 @@
+/*
+ * memory_use.c
+ *	  The shared memory of all databases, by what it takes to free it.
+ */
+#include "postgres.h"
+
+#include "api/inspect.h"
+#include "api/memory_use.h"
+#include "store/memory.h"
+
+void
+api_memory_use(MemoryEmit emit, void *arg)
+{
+	ArenaStats	stats;
+	MemoryUsage usage;
+	uint64		unsaved;
+
+	api_memory(&stats);
+	strm_memory_usage(&usage);
+	unsaved = usage.savable + usage.tails;
+	emit(arg, "cached", usage.evictable);
+	emit(arg, "unsaved", unsaved);
+	emit(arg, "held", usage.held);
+	emit(arg, "state", stats.used - Min(stats.used, usage.evictable + unsaved + usage.held));
+}

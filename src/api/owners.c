@@ -1,0 +1,221 @@
+/*
+ * owners.c
+ *	  What REASSIGN OWNED, DROP OWNED and DROP ROLE mean for streams and side keys.
+ *
+ * pg_shdepend has no place for an extension's objects.  A role that owns nothing of ours is
+ * recognized from the tables, so these commands also work where streams cannot be loaded.
+ */
+#include "postgres.h"
+
+#include "access/table.h"
+#include "commands/dbcommands.h"
+#include "commands/extension.h"
+#include "miscadmin.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+
+#include "api/common.h"
+#include "api/follow.h"
+#include "api/inspect.h"
+#include "api/owners.h"
+#include "api/query.h"
+#include "heap/fence_table.h"
+#include "heap/side_table.h"
+#include "load/load.h"
+#include "xact/pend.h"
+
+/* The type stream.role has no casts.  As text, it is a name, or the OID of a dropped role. */
+#define OWNED_BY_ROLE	"owner::text IN (pg_get_userbyid($1)::text, $1::text)"
+
+#define COUNT_STREAMS	"SELECT count(*) FROM stream.catalog WHERE " OWNED_BY_ROLE
+#define COUNT_SIDE_KEYS	"SELECT count(*) FROM stream.redis_keys WHERE tag = '' AND " OWNED_BY_ROLE
+
+/* Each role has its own names, so a key stays behind if the new owner has one of that name. */
+#define MOVE_SIDE_KEYS \
+	"WITH moved AS (UPDATE stream.redis_keys k SET owner = pg_get_userbyid(%1$u)::text::stream.role " \
+	"WHERE " OWNED_BY_ROLE " AND NOT EXISTS (SELECT FROM stream.redis_keys n " \
+	"WHERE n.owner OPERATOR(stream.=) pg_get_userbyid(%1$u)::text::stream.role AND n.key = k.key)) SELECT 0"
+
+typedef struct Owned
+{
+	Oid			role;
+	int64		streams;
+	int64		side_keys;
+} Owned;
+
+/* As String nodes, with the changes of this transaction. */
+static List *
+owned_streams(Db *db, Oid role)
+{
+	List	   *names = api_stream_names(db);
+	List	   *owned = NIL;
+
+	for (int i = 0; i < list_length(names); i++)
+	{
+		char	   *name = strVal(list_nth(names, i));
+		Target		t;
+
+		CHECK_FOR_INTERRUPTS();
+		if (strm_open_read(db, name, strlen(name), PRIV_DAMAGED, &t) && t.rights->owner == role)
+			owned = lappend(owned, list_nth(names, i));
+	}
+	return owned;
+}
+
+/* The catalog has this transaction's changes only at its commit. */
+static void
+count_as_superuser(void *arg)
+{
+	Owned	   *owned = arg;
+
+	if (pend_first() != NULL)
+		owned->streams = list_length(owned_streams(strm_use("DROP ROLE", false), owned->role));
+	else
+		owned->streams = pg_strtoint64(query_value(COUNT_STREAMS, owned->role));
+	if (side_table_exists())
+		owned->side_keys = pg_strtoint64(query_value(COUNT_SIDE_KEYS, owned->role));
+}
+
+static Owned
+count_owned(Oid role)
+{
+	Owned		owned = {role};
+
+	if (OidIsValid(get_extension_oid("stream", true)))
+		query_as_superuser(count_as_superuser, &owned);
+	return owned;
+}
+
+/* --- REASSIGN OWNED --- */
+
+typedef struct Move
+{
+	Oid			from;
+	Oid			to;
+	int64		left;
+} Move;
+
+/* The lock keeps members from being added to a key while it moves. */
+static void
+move_side_keys(void *arg)
+{
+	Move	   *move = arg;
+
+	table_close(strm_table_open(TABLE_REDIS_KEYS, ShareRowExclusiveLock), NoLock);
+	journal_own_write = true;
+	PG_TRY();
+	{
+		(void) query_value(psprintf(MOVE_SIDE_KEYS, move->to), move->from);
+	}
+	PG_FINALLY();
+	{
+		journal_own_write = false;
+	}
+	PG_END_TRY();
+	move->left = pg_strtoint64(query_value(COUNT_SIDE_KEYS, move->from));
+}
+
+static void
+reassign(const Owned *owned, Oid new_owner)
+{
+	Db		   *db = strm_use("REASSIGN OWNED", true);
+	List	   *names = owned_streams(db, owned->role);
+	Move		move = {owned->role, new_owner};
+
+	for (int i = 0; i < list_length(names); i++)
+	{
+		const char *name = strVal(list_nth(names, i));
+
+		strm_regrant(db, name, strlen(name), GRANT_OWNER, new_owner, 0);
+	}
+	if (owned->side_keys > 0)
+		query_as_superuser(move_side_keys, &move);
+	if (move.left > 0)
+		ereport(WARNING,
+				(errmsg("side keys of role \"%s\" were not reassigned: %lld",
+						GetUserNameFromId(owned->role, false), (long long) move.left),
+				 errdetail("The new owner has keys with the same names.")));
+}
+
+void
+api_reassign_owned(const List *roles, Oid new_owner)
+{
+	for (int i = 0; i < list_length(roles); i++)
+	{
+		Owned		owned = count_owned(list_nth_oid(roles, i));
+
+		if (owned.role == new_owner || owned.streams + owned.side_keys == 0)
+			continue;
+		if (api_is_follower() || fence_is_raised())
+			ereport(WARNING,
+					(errmsg("streams and side keys of role \"%s\" were not reassigned",
+							GetUserNameFromId(owned.role, false)),
+					 errdetail("This database is a follower, or it is fenced."),
+					 errhint("Run REASSIGN OWNED in the database that can change them.")));
+		else
+			reassign(&owned, new_owner);
+	}
+}
+
+/* --- DROP OWNED and DROP ROLE --- */
+
+static void
+warn_left(const char *role_name, Oid database, int64 streams, int64 side_keys)
+{
+	const char *name = get_database_name(database);
+
+	if (streams + side_keys == 0 || name == NULL)
+		return;
+	ereport(WARNING,
+			(errmsg("%s of role \"%s\" remain in database \"%s\"",
+					streams == 0 ? "side keys" : side_keys == 0 ? "streams" : "streams and side keys",
+					role_name, name),
+			 streams > 0 ? errdetail_plural("%lld stream has no other owner.",
+											"%lld streams have no other owner.",
+											streams, (long long) streams) : 0,
+			 errhint("Use REASSIGN OWNED there before DROP ROLE. Afterwards, a superuser can "
+					 "reassign streams with stream.xowner().")));
+}
+
+/* The database of each stream that the role owns elsewhere, sorted. */
+static List *
+owned_elsewhere(Oid role)
+{
+	List	   *databases = NIL;
+	EngHandle	h;
+
+	LWLockAcquire(strm_registry_lock(), LW_SHARED);
+	h = StrmRegistry->places;
+	LWLockRelease(strm_registry_lock());
+	for (; h != 0; h = STRM_PTR(SharedStream, h)->next_place)
+	{
+		SharedStream *ss = STRM_PTR(SharedStream, h);
+		Oid			database = MyDatabaseId;
+
+		LWLockAcquire(&ss->lock, LW_SHARED);
+		if (ss->state == SS_LIVE && ss->owner == role)
+			database = STRM_PTR(Db, ss->db)->dboid;
+		strm_unlock(ss);
+		if (database != MyDatabaseId)
+			databases = lappend_oid(databases, database);
+	}
+	list_sort(databases, list_oid_cmp);
+	return databases;
+}
+
+void
+api_warn_of_owned(Oid role, const char *role_name, bool everywhere)
+{
+	Owned		owned = count_owned(role);
+	List	   *databases = everywhere ? owned_elsewhere(role) : NIL;
+	int			first = 0;
+
+	warn_left(role_name, MyDatabaseId, owned.streams, owned.side_keys);
+	for (int i = 1; i <= list_length(databases); i++)
+	{
+		if (i < list_length(databases) && list_nth_oid(databases, i) == list_nth_oid(databases, first))
+			continue;
+		warn_left(role_name, list_nth_oid(databases, first), i - first, 0);
+		first = i;
+	}
+}
