@@ -9,22 +9,33 @@
 #include "api/common.h"
 #include "api/parking.h"
 
-int64
-api_group_due_in(GroupRef group, int64 claim, uint64 since)
+/* A third of the time after which stream.stalled reports that a group has no consumer. */
+#define RENEW_MS	20000
+
+void
+api_group_timers(GroupRef group, int64 claim, uint64 since, ReadTimers *timers)
 {
 	GroupTarget gt;
+	const StreamGroup *g;
 	uint64		due;
-	uint64		now;
 
 	/* If the stream is gone, its doorbell has rung. */
 	if (!find_group(strm_use("waiting for entries", false), group, PRIV_UPDATE, false, &gt) ||
 		!strm_lock(gt.t.ss, gt.t.id, LW_EXCLUSIVE))
-		return PG_INT64_MAX;
+		return;
 	due = strm_share_next_due(gt.t.ss, gt.name, gt.len, claim < 0 ? PG_UINT64_MAX : (uint64) claim,
 							  since);
+	g = group_find(&StrmArena, &gt.t.ss->stream, gt.name, gt.len);
+	timers->renew_in = Min(timers->renew_in, RENEW_MS);
+	if (g != NULL && g->options.consumer_ttl != 0)
+		timers->renew_in = Min(timers->renew_in, (int64) (g->options.consumer_ttl / 3));
 	strm_unlock(gt.t.ss);
-	now = strm_now_ms();
-	return due >= PG_INT64_MAX ? PG_INT64_MAX : (int64) (due - Min(due, now));
+	if (due < PG_INT64_MAX)
+	{
+		uint64		now = strm_now_ms();
+
+		timers->due_in = Min(timers->due_in, (int64) (due - Min(due, now)));
+	}
 }
 
 bool

@@ -10,11 +10,18 @@
 #include "api/api.h"
 #include "store/doorbell.h"
 
+/* Milliseconds until a parked group read has to be repeated; PG_INT64_MAX: never. */
+typedef struct ReadTimers
+{
+	int64		due_in;			/* the next backoff or visibility timeout ends */
+	int64		renew_in;		/* its consumer would soon count as gone */
+} ReadTimers;
+
 /*
- * After a group read that began at `since`, by strm_now_ms, and found nothing: in how many
- * milliseconds the next backoff or visibility timeout ends, or PG_INT64_MAX.  claim is the read's.
+ * Lower the timers after a group read that began at `since`, by strm_now_ms, and found nothing.
+ * claim is the read's.
  */
-extern int64 api_group_due_in(GroupRef group, int64 claim, uint64 since);
+extern void api_group_timers(GroupRef group, int64 claim, uint64 since, ReadTimers *timers);
 
 /*
  * Lower *end, which a read of the stream has just resolved "$" to, below the entries whose commits

@@ -7,7 +7,6 @@
 #include "api/common.h"
 #include "api/sharing.h"
 #include "xact/changeset.h"
-#include "xact/gops.h"
 
 /* The transaction's changes to a stream; NULL if there are none. */
 static const Pend *
@@ -31,85 +30,39 @@ api_deletes_acked(KeyArg key)
 	return p != NULL && pend_deletes_acked(p);
 }
 
-/* Is no committed entry undelivered, due again or timed out? */
+/* Has the group an option that is not known to be indifferent to the commit of these changes? */
 static bool
-is_drained(const SharedStream *ss, const StreamGroup *g)
+has_sensitive_option(const StreamGroup *g, GroupChanges changes)
 {
-	uint64		now = strm_now_ms();
+	PolicyOptions rest = g->options;
+	uint8		encoded[POLICY_MORE_MAX];
 
-	AssertLocked(ss);
-	return !g->uncounted && group_lag(&ss->stream, g) == 0 && g->pending.oldest_released > now &&
-		(g->retry == 0 || g->pending.oldest_owned > now - Min(g->retry, now));
+	rest.paused = false;
+	rest.origin = (GroupOrigin) {0};
+	rest.rate = (RateLimit) {0};
+	rest.consumer_ttl = rest.paused_until = rest.jitter = 0;
+	if (changes < GROUP_ACKNOWLEDGED)
+		rest.order_key.len = rest.max_active = 0;
+
+	/* The commit of an acknowledgement resets the circuit breaker. */
+	if (changes < GROUP_ACKNOWLEDGED || (changes < GROUP_RELEASED && g->outage.failures == 0))
+		rest.backoff.n = 0;
+	return policy_write(&rest, encoded) > 0 || (changes == GROUP_RELEASED && g->max_deliveries > 0);
 }
 
-/* What the transaction has released with xnack. */
-typedef struct Releases
-{
-	uint64		entries;		/* counted up to FAILED_MAX */
-	uint64		deliveries;		/* the most of any of those */
-} Releases;
-
-static Releases
-count_releases(const Pend *p, const GroupPend *gp)
-{
-	Releases	releases = {0};
-
-	for (int i = 0; gp != NULL && i < gp->nops; i++)
-	{
-		const GroupOp *listed = &p->gops[gp->ops[i]];
-		Gop			op;
-
-		if (!listed->nack || listed->kind != GOP_SET)
-			continue;
-		(void) gop_decode(&op, p->gop_bytes + listed->offset, p->gop_used - listed->offset);
-		for (uint32 k = 0; k < op.nrecords; k++)
-		{
-			releases.deliveries = Max(releases.deliveries, gop_record(&op, k).count);
-			if (++releases.entries == FAILED_MAX)
-				return releases;
-		}
-	}
-	return releases;
-}
-
-/* Reads see the backoff of such entries at once, but not the last attempt or an outage. */
-static bool
-releases_await_commit(const StreamGroup *g, Releases releases)
-{
-	uint64		failures = Min(g->outage.failures, g->pending.failed) + releases.entries;
-
-	return (g->max_deliveries > 0 &&
-			(releases.deliveries >= g->max_deliveries || releases.entries == FAILED_MAX)) ||
-		(g->options.backoff.n > 0 && failures >= FAILED_MAX);
-}
-
-GroupOutlook
-api_group_outlook(GroupRef group)
+bool
+api_group_awaits_commit(GroupRef group, GroupChanges changes)
 {
 	const Pend *p = group.name.len <= GROUP_NAME_MAX ? find_changes(group.key) : NULL;
-	GroupOutlook outlook = {0};
-	const GroupPend *gp;
 	const StreamGroup *g;
-	Releases	releases;
+	bool		awaits;
 
-	if (p == NULL)
-		return outlook;
-	gp = gpend_find(p, group.name.name, group.name.len);
-	releases = count_releases(p, gp);
-	if (!strm_lock(p->ss, p->id, LW_SHARED))
-		return outlook;
+	if (p == NULL || changes == GROUP_UNCHANGED || !strm_lock(p->ss, p->id, LW_SHARED))
+		return false;
 	g = group_find(&StrmArena, &p->ss->stream, group.name.name, group.name.len);
-	if (g != NULL)
-	{
-		outlook.unblocks = g->options.order_key.len > 0 || g->options.max_active > 0;
-		outlook.drained = p->nentries == 0 && (gp == NULL || gp->nadmin == 0) &&
-			is_drained(p->ss, g);
-		outlook.reads_change = releases.entries > 0 &&
-			(outlook.unblocks || releases_await_commit(g, releases));
-		outlook.claims_change = releases.entries > 0 && g->options.max_active > 0;
-	}
+	awaits = g != NULL && has_sensitive_option(g, changes);
 	strm_unlock(p->ss);
-	return outlook;
+	return awaits;
 }
 
 bool

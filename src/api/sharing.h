@@ -22,15 +22,17 @@ api_set_patience(Patience patience)
 /* May delete_acked delete entries of the stream? */
 extern bool api_deletes_acked(KeyArg key);
 
-typedef struct GroupOutlook
+/* The most that the transaction may have done to pending entries.  Each includes those before. */
+typedef enum GroupChanges
 {
-	bool		unblocks;		/* an order key or a slot of max_active may become free */
-	bool		drained;		/* even so, a read without `claim` would find nothing */
-	bool		reads_change;	/* reads may act otherwise on account of an xnack, */
-	bool		claims_change;	/* and so may claims */
-} GroupOutlook;
+	GROUP_UNCHANGED,
+	GROUP_DELIVERED,
+	GROUP_ACKNOWLEDGED,			/* or deleted */
+	GROUP_RELEASED				/* by xnack */
+} GroupChanges;
 
-extern GroupOutlook api_group_outlook(GroupRef group);
+/* May a read or claim answer otherwise once they are committed?  In doubt, it may. */
+extern bool api_group_awaits_commit(GroupRef group, GroupChanges changes);
 
 /* Is there ample shared memory to commit this many bytes? */
 extern bool api_has_room(uint64 bytes);

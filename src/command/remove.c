@@ -320,6 +320,7 @@ strm_trim_acked(Target *t, const TrimSpec *spec)
 			bound = needed;
 		if (strm_horizon(p->ss, p->part, &horizon) && sid_cmp(bound, horizon) > 0)
 			bound = horizon;
+		trim_keep_unseen(p->ss, spec, &bound);
 		rm.n = find_acked(t, p, &from, bound, left, ids, &more);
 		more = more || away_missing();
 		pend_let_go(p);

@@ -235,6 +235,17 @@ reaches(Pend *p, const TrimSpec *spec, uint64 excess, StreamId needed)
 		count_not_gone(p, STREAMID_MIN, needed) + pend_count(p, STREAMID_MIN, needed) <= excess;
 }
 
+void
+trim_keep_unseen(SharedStream *ss, const TrimSpec *spec, StreamId *bound)
+{
+	AssertLocked(ss);
+	if (spec->seen == NULL || sid_cmp(ss->stream.last_id, *spec->seen) <= 0 ||
+		sid_cmp(*bound, *spec->seen) <= 0)
+		return;
+	*bound = *spec->seen;
+	(void) sid_next(bound);
+}
+
 /*
  * The id below which the trim removes everything; false: nothing.  Nothing is
  * above the greatest id there is: *greatest says that it is to go too.  Lock
@@ -276,6 +287,7 @@ resolve_trim(Pend *p, const TrimSpec *spec, StreamId *bound, bool *greatest)
 		*bound = horizon;
 	if (sid_cmp(*bound, needed) > 0)
 		*bound = needed;
+	trim_keep_unseen(ss, spec, bound);
 	return *greatest || sid_cmp(*bound, p->trim_to) > 0;
 }
 

@@ -13,14 +13,12 @@
 #include "listener/listener.h"
 #include "listener/log.h"
 #include "listener/settings.h"
-#include "listener/tls.h"
 
 #define SOCKETS_MAX			64
 #define CLIENTS_MAX			10000
 #define ACCEPTS_PER_EVENT	64
 #define SPARE_FILES			(SOCKETS_MAX + 32)
 #define FILES_PER_BACKEND	3
-#define FILES_PER_TUNNEL	2
 #define ACCEPT_PAUSE_MS		100
 #define FULL_LOG_MS			10000
 
@@ -32,28 +30,13 @@ typedef struct ListenSocket
 
 static ListenSocket sockets[SOCKETS_MAX];
 static int	socket_count;
-static int	client_files;		/* descriptors that clients and their tunnels may use */
+static int	client_files;		/* descriptors that clients may use */
 static int64_t paused_until;
 
 int
 accept_max_clients(void)
 {
 	return client_files < CLIENTS_MAX ? client_files : CLIENTS_MAX;
-}
-
-static int
-free_files(void)
-{
-	return client_files - client_count() - FILES_PER_TUNNEL * tls_tunnel_count();
-}
-
-bool
-accept_make_room_for_tunnel(const Client *client)
-{
-	while (free_files() < FILES_PER_TUNNEL)
-		if (!client_drop_anonymous(client))
-			return false;
-	return true;
 }
 
 static void
@@ -98,7 +81,7 @@ on_connection(Watch *watch)
 			}
 			return;
 		}
-		if ((client_count() >= CLIENTS_MAX || free_files() < 1) && !client_drop_anonymous(NULL))
+		if (client_count() >= accept_max_clients() && !client_drop_anonymous())
 		{
 			log_full();
 			(void) !write(fd, REPLY_TOO_MANY_CLIENTS, strlen(REPLY_TOO_MANY_CLIENTS));
@@ -186,7 +169,7 @@ static void
 raise_file_limit(void)
 {
 	int			reserved = SPARE_FILES + FILES_PER_BACKEND * setting_int("backends");
-	rlim_t		wanted = (rlim_t) CLIENTS_MAX * (1 + FILES_PER_TUNNEL) + reserved;
+	rlim_t		wanted = (rlim_t) CLIENTS_MAX + reserved;
 	struct rlimit limit;
 
 	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)

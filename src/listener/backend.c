@@ -207,7 +207,7 @@ connection_failed(Backend *backend)
 			   "the client's address and the listener's own local connection.");
 }
 
-/* The backend has failed, or broken the protocol.  A client that it has touched is closed. */
+/* The backend has failed.  A client whose commands it may have run is closed. */
 void
 backend_lost(Backend *backend)
 {
@@ -218,10 +218,7 @@ backend_lost(Backend *backend)
 	if (client == NULL)
 		return;
 	if (started)
-	{
-		client_log_closing(client, "its backend has exited");
-		client_close(client);
-	}
+		client_drop(client, "its backend has exited");
 	else
 		login_stale(client);
 }
@@ -353,7 +350,7 @@ static PGconn *
 start_connection(const Client *client)
 {
 	const Request *request = &client->request;
-	bool		tls = client->tunnel != NULL;
+	bool		tls = client->uses_tls;
 	char		options[256];
 	const char *parameters[][2] = {
 		{"host", setting("host")},

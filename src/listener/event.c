@@ -80,6 +80,7 @@ collect_garbage(void)
 		free(object);
 		buffer_consume(&garbage, sizeof(object));
 	}
+	buffer_clear(&garbage);
 }
 
 void
@@ -99,7 +100,9 @@ event_wait(void)
 	if (n < 0 && errno != EINTR)
 		log_fatal("Redis listener could not wait for events: %s", strerror(errno));
 	now = monotonic_ms();
-	for (int i = 0; i < n; i++)
+
+	/* Events that are skipped come again. */
+	for (int i = 0; i < n && (i == 0 || !memory_is_short); i++)
 	{
 		Watch	   *watch = events[i].data.ptr;
 

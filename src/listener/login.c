@@ -68,6 +68,13 @@ login_generation(void)
 	return generation;
 }
 
+bool
+login_same_grant(const Grant *a, const Grant *b)
+{
+	return a->generation == b->generation && a->database == b->database &&
+		memcmp(&a->stamp, &b->stamp, sizeof(RoleStamp)) == 0;
+}
+
 void
 credential_clear(Credential *credential)
 {
@@ -87,7 +94,7 @@ compute_digest(Client *client)
 	char		context[32];
 
 	(void) snprintf(context, sizeof(context), "%d %d",
-					client->state.database, client->tunnel != NULL);
+					client->state.database, client->uses_tls);
 	buffer_append(&message, context, strlen(context) + 1);
 	buffer_append(&message, client->address, strlen(client->address) + 1);
 	buffer_append(&message, credential->role->name, strlen(credential->role->name) + 1);
@@ -296,12 +303,13 @@ login_admitted(Client *client, const Grant *grant, bool new_login)
 	}
 	request->grant = *grant;
 	request->databases_refused = 0;
-	if (request->purpose == PURPOSE_TURN || grant->generation != generation)
+	if ((request->purpose == PURPOSE_TURN && !request->only_check) || grant->generation != generation)
 	{
 		pool_enqueue(client, true);
 		return;
 	}
-	client_set_identity(client, &client->attempt);
+	if (!request->only_check)
+		client_set_identity(client, &client->attempt);
 	client->grant = *grant;
 	if (request->purpose == PURPOSE_AUTH)
 		commands_finish_auth(client, NULL);
@@ -316,6 +324,8 @@ login_unavailable(Client *client, const char *reply)
 	credential_clear(&client->attempt);
 	if (client->request.purpose == PURPOSE_AUTH)
 		commands_finish_auth(client, reply);
+	else if (client->request.only_check)
+		client_resume(client);
 	else
 	{
 		client_log_closing(client, "no backend could be started for it");
@@ -357,8 +367,7 @@ give_up(Client *client)
 			client_resume(client);
 			break;
 		case PURPOSE_TURN:
-			client_log_closing(client, "its login is no longer valid");
-			client_fail(client, "");
+			client_drop(client, "its login is no longer valid");
 			break;
 	}
 }

@@ -109,18 +109,18 @@ quota_exceeded(const Backend *backend)
 	return false;
 }
 
-/* May this many more backends block?  A quarter of each limit is kept for other commands. */
+/* A quarter of each limit is kept for commands that do not block. */
 bool
-quota_has_places(Role *role, int database, int places)
+quota_too_many_blocked(const Backend *backend)
 {
 	for (QuotaKind kind = 0; kind < QUOTA_KINDS; kind++)
 	{
-		const Quota *quota = quota_of(kind, role, database);
+		const Quota *quota = quota_of(kind, backend->role, backend->database);
 
-		if (quota->blocked + places > (int64_t) quota_limit(quota) * 3 / 4)
-			return false;
+		if (quota->blocked > (int64_t) quota_limit(quota) * 3 / 4)
+			return true;
 	}
-	return true;
+	return false;
 }
 
 /* The server has refused a connection.  Returns false if the quota has no backend to share. */

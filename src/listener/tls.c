@@ -4,45 +4,26 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
-#include <sys/socket.h>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
-#include "listener/buffer.h"
-#include "listener/event.h"
 #include "listener/log.h"
 #include "listener/settings.h"
 #include "listener/tls.h"
-#include "wire/turn.h"
 
-#define CHUNKS_PER_EVENT	16
-#define LINGER_MS			10000
-
-struct Tunnel
+struct Tls
 {
-	SSL		   *ssl;			/* NULL once the tunnel has shut down */
-	Watch		outer;
-	Watch		inner;
-	Buffer		decrypted;
-	Buffer		to_encrypt;
-	uint32_t	read_event;		/* of the outer socket, on which SSL_read can continue */
-	uint32_t	write_event;
-	bool		peer_done;		/* it will send no more */
+	SSL		   *ssl;
+	const char *peer;
 	bool		failed;
-	int64_t		deadline;		/* 0 until it is released */
-				TAILQ_ENTRY(Tunnel) link;
-	char		peer[TURN_PEER_MAX];
+	bool		read_awaits_output;
 };
 
-TAILQ_HEAD(TunnelList, Tunnel);
-
 static SSL_CTX *context;
-static struct TunnelList lingering = TAILQ_HEAD_INITIALIZER(lingering);
-static int	tunnels;
 
 static const char *
 last_error(void)
@@ -172,154 +153,11 @@ tls_configure(void)
 	context = fresh;
 }
 
-int
-tls_tunnel_count(void)
+Tls *
+tls_accept(int fd, const char *peer)
 {
-	return tunnels;
-}
-
-static void
-shut_down(Tunnel *tunnel)
-{
-	if (tunnel->ssl == NULL)
-		return;
-	if (!tunnel->failed && SSL_is_init_finished(tunnel->ssl))
-		(void) SSL_shutdown(tunnel->ssl);
-	SSL_free(tunnel->ssl);
-	tunnel->ssl = NULL;
-	event_close(&tunnel->outer);
-	event_close(&tunnel->inner);
-	buffer_clear(&tunnel->decrypted);
-	buffer_clear(&tunnel->to_encrypt);
-}
-
-static void
-destroy(Tunnel *tunnel)
-{
-	shut_down(tunnel);
-	TAILQ_REMOVE(&lingering, tunnel, link);
-	tunnels--;
-	event_free(tunnel);
-}
-
-/* After a failed SSL_read or SSL_write: the event on which it can continue, or 0. */
-static uint32_t
-awaited_event(Tunnel *tunnel, int result)
-{
-	int			error = SSL_get_error(tunnel->ssl, result);
-
-	if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
-		return error == SSL_ERROR_WANT_READ ? EPOLLIN : EPOLLOUT;
-	if (error == SSL_ERROR_SSL)
-		log_message(NULL, "TLS error with Redis client %s: %s", tunnel->peer, last_error());
-	tunnel->failed |= error != SSL_ERROR_ZERO_RETURN;
-	return 0;
-}
-
-/* A chunk holds a whole TLS record, so OpenSSL keeps back nothing that epoll would miss. */
-static void
-decrypt(Tunnel *tunnel)
-{
-	char		chunk[SSL3_RT_MAX_PLAIN_LENGTH];
-
-	for (int i = 0;; i++)
-	{
-		IoResult	written = buffer_write(&tunnel->decrypted, tunnel->inner.fd);
-		int			n;
-
-		if (written == IO_CLOSED)
-		{
-			buffer_clear(&tunnel->decrypted);
-			tunnel->peer_done = true;
-		}
-		if (written != IO_DONE || tunnel->peer_done || i == CHUNKS_PER_EVENT)
-			return;
-		ERR_clear_error();
-		n = SSL_read(tunnel->ssl, chunk, sizeof(chunk));
-		tunnel->read_event = n > 0 ? EPOLLIN : awaited_event(tunnel, n);
-		if (tunnel->read_event == 0)
-		{
-			tunnel->peer_done = true;
-			(void) shutdown(tunnel->inner.fd, SHUT_WR);
-		}
-		if (n <= 0)
-			return;
-		buffer_append(&tunnel->decrypted, chunk, n);
-		OPENSSL_cleanse(chunk, n);
-	}
-}
-
-/* Returns false when there is nothing more to send. */
-static bool
-encrypt_replies(Tunnel *tunnel)
-{
-	for (int i = 0; i < CHUNKS_PER_EVENT && !tunnel->failed; i++)
-	{
-		int			n;
-
-		if (tunnel->to_encrypt.length == 0)
-		{
-			IoResult	result = buffer_read(&tunnel->to_encrypt, tunnel->inner.fd);
-
-			if (result != IO_DONE)
-				return result == IO_AGAIN;
-		}
-		ERR_clear_error();
-		n = SSL_write(tunnel->ssl, tunnel->to_encrypt.data, (int) tunnel->to_encrypt.length);
-		tunnel->write_event = n > 0 ? EPOLLOUT : awaited_event(tunnel, n);
-		if (n <= 0)
-			return tunnel->write_event != 0;
-		buffer_consume(&tunnel->to_encrypt, n);
-	}
-	return !tunnel->failed;
-}
-
-static void
-pump(Tunnel *tunnel)
-{
-	bool		reading;
-	bool		writing;
-
-	decrypt(tunnel);
-	if (!encrypt_replies(tunnel))
-	{
-		shut_down(tunnel);
-		return;
-	}
-	reading = !tunnel->peer_done && tunnel->decrypted.length == 0;
-	writing = tunnel->to_encrypt.length > 0;
-	event_watch(&tunnel->outer,
-				(reading ? tunnel->read_event : 0) | (writing ? tunnel->write_event : 0));
-	event_watch(&tunnel->inner,
-				(tunnel->decrypted.length > 0 ? EPOLLOUT : 0) | (writing ? 0 : EPOLLIN));
-}
-
-static void
-on_event(Tunnel *tunnel)
-{
-	pump(tunnel);
-	if (tunnel->ssl == NULL && tunnel->deadline != 0)
-		destroy(tunnel);
-}
-
-static void
-on_outer(Watch *watch)
-{
-	on_event(OWNER(Tunnel, outer, watch));
-}
-
-static void
-on_inner(Watch *watch)
-{
-	on_event(OWNER(Tunnel, inner, watch));
-}
-
-Tunnel *
-tls_accept(int *fd, const char *peer)
-{
-	Tunnel	   *tunnel;
+	Tls		   *tls;
 	SSL		   *ssl;
-	int			pair[2];
 
 	if (context == NULL)
 	{
@@ -329,43 +167,82 @@ tls_accept(int *fd, const char *peer)
 	}
 	ERR_clear_error();
 	ssl = SSL_new(context);
-	if (ssl == NULL || SSL_set_fd(ssl, *fd) != 1 ||
-		socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair) != 0)
+	if (ssl == NULL || SSL_set_fd(ssl, fd) != 1)
 	{
 		log_message(NULL, "could not start TLS with Redis client %s: %s", peer, last_error());
 		SSL_free(ssl);
 		return NULL;
 	}
 	SSL_set_accept_state(ssl);
-	tunnel = allocate(sizeof(Tunnel));
-	tunnel->ssl = ssl;
-	tunnel->outer = (Watch) {.fd = *fd, .handler = on_outer};
-	tunnel->inner = (Watch) {.fd = pair[0], .handler = on_inner};
-	(void) snprintf(tunnel->peer, sizeof(tunnel->peer), "%s", peer);
-	tunnels++;
-	*fd = pair[1];
-	event_watch(&tunnel->outer, EPOLLIN);
-	return tunnel;
+	tls = allocate(sizeof(Tls));
+	*tls = (Tls) {.ssl = ssl, .peer = peer};
+	return tls;
 }
 
 void
-tls_release(Tunnel *tunnel, bool linger)
+tls_close(Tls *tls)
 {
-	tunnel->deadline = now + LINGER_MS;
-	TAILQ_INSERT_TAIL(&lingering, tunnel, link);
-	if (tunnel->ssl != NULL)
-		pump(tunnel);
-	if (tunnel->ssl == NULL || !linger)
-		destroy(tunnel);
-	else
-		event_wake_at(tunnel->deadline);
+	if (!tls->failed && SSL_is_init_finished(tls->ssl))
+		(void) SSL_shutdown(tls->ssl);
+	SSL_free(tls->ssl);
+	free(tls);
 }
 
-void
-tls_tick(void)
+/* After an SSL_read or SSL_write that has transferred nothing. */
+static int
+get_error(Tls *tls, int result)
 {
-	while (!TAILQ_EMPTY(&lingering) && TAILQ_FIRST(&lingering)->deadline <= now)
-		destroy(TAILQ_FIRST(&lingering));
-	if (!TAILQ_EMPTY(&lingering))
-		event_wake_at(TAILQ_FIRST(&lingering)->deadline);
+	int			error = SSL_get_error(tls->ssl, result);
+
+	if (error == SSL_ERROR_SSL)
+		log_message(NULL, "TLS error with Redis client %s: %s", tls->peer, last_error());
+	tls->failed |= error == SSL_ERROR_SSL || error == SSL_ERROR_SYSCALL;
+	return error;
+}
+
+/* A chunk holds a whole TLS record, so OpenSSL keeps back nothing that epoll would miss. */
+IoResult
+tls_read(Tls *tls, Buffer *buffer)
+{
+	char		chunk[SSL3_RT_MAX_PLAIN_LENGTH];
+	int			n;
+	int			error;
+
+	if (tls->failed)
+		return IO_CLOSED;
+	ERR_clear_error();
+	n = SSL_read(tls->ssl, chunk, sizeof(chunk));
+	error = n > 0 ? SSL_ERROR_NONE : get_error(tls, n);
+	tls->read_awaits_output = error == SSL_ERROR_WANT_WRITE;
+	if (n <= 0)
+		return error == SSL_ERROR_WANT_READ || tls->read_awaits_output ? IO_AGAIN : IO_CLOSED;
+	buffer_append(buffer, chunk, n);
+	explicit_bzero(chunk, n);
+	return IO_DONE;
+}
+
+/* Without renegotiation, a write needs input only if the client has not finished its handshake. */
+IoResult
+tls_write(Tls *tls, Buffer *buffer)
+{
+	while (buffer->length > 0)
+	{
+		size_t		length = buffer->length < BUFFER_LARGE ? buffer->length : BUFFER_LARGE;
+		int			n;
+
+		if (tls->failed)
+			return IO_CLOSED;
+		ERR_clear_error();
+		n = SSL_write(tls->ssl, buffer->data, (int) length);
+		if (n <= 0)
+			return get_error(tls, n) == SSL_ERROR_WANT_WRITE ? IO_AGAIN : IO_CLOSED;
+		buffer_consume(buffer, n);
+	}
+	return IO_DONE;
+}
+
+bool
+tls_read_awaits_output(const Tls *tls)
+{
+	return tls->read_awaits_output;
 }

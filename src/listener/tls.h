@@ -1,27 +1,26 @@
 /*
  * tls.h
  *	  TLS for Redis clients.
- *
- * A TLS session cannot move between processes.  So a tunnel decrypts into a socket pair, whose
- * other end takes the place of the client's socket.
  */
 #ifndef STREAM_LISTENER_TLS_H
 #define STREAM_LISTENER_TLS_H
 
-#include <stdbool.h>
+#include "listener/buffer.h"
 
-typedef struct Tunnel Tunnel;
+typedef struct Tls Tls;
 
 /* Apply the server's ssl settings.  If that fails, the previous ones stay in effect. */
 extern void tls_configure(void);
 
-/* Take over the socket *fd and replace it with the plain end.  NULL on failure, which is logged. */
-extern Tunnel *tls_accept(int *fd, const char *peer);
+/* Begin a session on the socket.  peer must outlive it.  NULL on failure, which is logged. */
+extern Tls *tls_accept(int fd, const char *peer);
+extern void tls_close(Tls *tls);
 
-/* The plain end is closed.  With linger, the peer gets some time to read the last replies. */
-extern void tls_release(Tunnel *tunnel, bool linger);
+/* Like buffer_read and buffer_write.  Reading also performs the handshake. */
+extern IoResult tls_read(Tls *tls, Buffer *buffer);
+extern IoResult tls_write(Tls *tls, Buffer *buffer);
 
-extern int	tls_tunnel_count(void);
-extern void tls_tick(void);
+/* Can the last read continue only when the socket is writable? */
+extern bool tls_read_awaits_output(const Tls *tls);
 
 #endif							/* STREAM_LISTENER_TLS_H */

@@ -7,7 +7,7 @@
 
 #include "wire/turn.h"
 
-/* Run the inputs that followed TURN_ROUND, and send TURN_END. */
+/* Run the inputs that followed TURN_ROUND, and send the replies and TURN_END. */
 extern void round_serve(const TurnStart *start, const char *inputs, TurnEnd *end);
 
 #endif							/* STREAM_RESP_ROUND_H */

@@ -42,7 +42,7 @@ PGDLLEXPORT void strm_supervisor_main(Datum arg);
 
 /* Passed on as they are, if this version of the server has them. */
 static const char *const forwarded_settings[] = {
-	"port", "stream.redis_port", "stream.redis_user", "authentication_timeout",
+	"port", "stream.redis_port", "stream.redis_user", "stream.test_point", "authentication_timeout",
 	"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_ciphers", "ssl_tls13_ciphers",
 	"ssl_prefer_server_ciphers", "ssl_ecdh_curve", "ssl_groups", "ssl_dh_params_file",
 	"ssl_min_protocol_version", "ssl_max_protocol_version",

@@ -42,8 +42,7 @@ typedef struct ListenerInfo
 	int32_t		databases;
 	int32_t		connected_clients;
 	int32_t		max_clients;
-	int32_t		blocked_clients;	/* in a backend or parked */
-	int32_t		parked_clients; /* blocked without a backend */
+	int32_t		blocked_clients;	/* all of which are parked */
 	int32_t		backends;
 	int32_t		max_backends;
 } ListenerInfo;

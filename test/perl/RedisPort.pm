@@ -11,7 +11,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
 
-our @EXPORT = qw(port_node port_role wait_port listener_pid encode_command);
+our @EXPORT = qw(port_node port_role wait_port listener_pid stop_process encode_command);
 
 my $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 180;
 
@@ -65,6 +65,15 @@ sub listener_pid
 	}
 	'the PID of a running listener';
 	return $pid;
+}
+
+# A process that has yet to act on SIGSTOP can still finish a system call.
+sub stop_process
+{
+	my ($pid) = @_;
+
+	kill('STOP', $pid);
+	return wait_for { slurp_file("/proc/$pid/stat") =~ /\) T/ } "process $pid to stop";
 }
 
 sub encode_command

@@ -1,4 +1,4 @@
-# Blocked readers at the Redis port: in backends, parked, dead, and more than max_connections.
+# Blocked readers at the Redis port: many, dead, unblocked, and beside commands that wait for locks.
 use strict;
 use warnings FATAL => 'all';
 
@@ -16,11 +16,11 @@ my $producer = RedisPort->login($port);
 
 sub expect_blocked
 {
-	my ($blocked, $parked) = @_;
+	my ($count) = @_;
 
 	return wait_for {
-		$producer->call('INFO') =~ /^blocked_clients:$blocked\r\nparked_clients:$parked\r$/m
-	} "$blocked blocked readers, $parked of them parked";
+		$producer->call('INFO') =~ /^blocked_clients:$count\r\nparked_clients:$count\r$/m
+	} "$count blocked readers";
 }
 
 sub reader
@@ -47,33 +47,33 @@ sub ids { return join(' ', sort map { /^(\d+-\d+)\r$/mg } @_); }
 
 $producer->call(qw(XGROUP CREATE jobs g $ MKSTREAM));
 my @workers = map { worker('jobs', "w$_") } 1 .. 60;
-ok(expect_blocked(60, 57), 'three quarters of the backends block; the other readers are parked');
+ok(expect_blocked(60), 'all readers are parked');
 is($sql->('SELECT 1'), 1, 'psql still gets in');
 is(RedisPort->login($port)->call(qw(XADD jobs 1-1 n 1)), "\$3\r\n1-1\r\n", 'and a producer');
 $sql->(q{SELECT stream.xadd('jobs', '{"n": 1}', n || '-1') FROM generate_series(2, 60) n});
 is(ids(map { $_->reply } @workers), join(' ', sort map { "$_-1" } 1 .. 60), 'each gets one entry');
-ok(expect_blocked(0, 0), 'nobody is blocked afterwards');
+ok(expect_blocked(0), 'nobody is blocked afterwards');
 
 # --- readers that have died -------------------------------------------------
 
 my @dead = map { worker('jobs', "dead$_") } 1 .. 6;
-expect_blocked(6, 3);
+expect_blocked(6);
 my $live = worker('jobs', 'live');
-expect_blocked(7, 4);
+expect_blocked(7);
 $_->disconnect for @dead;
 $producer->call(qw(XADD jobs 61-1 n 1));
-is(ids($live->reply), '61-1', 'dead readers, blocked or parked, take nothing');
-ok(expect_blocked(0, 0), 'and are forgotten');
+is(ids($live->reply), '61-1', 'dead readers take nothing');
+ok(expect_blocked(0), 'and are forgotten');
 
-# --- parked readers, while others hold all places ---------------------------
+# --- many readers of many streams -------------------------------------------
 
 my @holders = map { reader('app', qw(XREAD BLOCK 0 STREAMS quiet $)) } 1 .. 3;
-expect_blocked(3, 0);
+expect_blocked(3);
 
 my @followers = map { reader('app', qw(XREAD BLOCK 0 STREAMS jobs $)) } 1 .. 10;
 my @singles = map { reader('app', qw(XREAD BLOCK 0 STREAMS), "single$_", '$') } 1 .. 10;
 $followers[0]->write_bytes("PING\r\n");
-expect_blocked(23, 20);
+expect_blocked(23);
 $producer->call(qw(XADD jobs 62-1 n 1));
 is(ids(map { $_->reply } @followers), join(' ', ('62-1') x 10), 'parked readers keep their $');
 is($followers[0]->reply, "+PONG\r\n", 'a command behind the read runs after it');
@@ -87,10 +87,10 @@ is(reader('app', qw(XREAD BLOCK 250 STREAMS jobs $))->reply, "*-1\r\n", 'a parke
 port_role($node, 'limited', 'CONNECTION LIMIT 2');
 $producer->call(qw(XGROUP SETID jobs g $));
 my @parked = map { worker('jobs', "p$_") } 1, 2;
-expect_blocked(5, 2);
+expect_blocked(5);
 is(RedisPort->login($port, 'limited')->call(qw(CLIENT UNBLOCK), $parked[0]{id}),
 	":0\r\n", 'a client of another role cannot be unblocked');
-for my $case ([ parked => @parked ], [ blocked => @holders ])
+for my $case ([ group => @parked ], [ plain => @holders ])
 {
 	my ($what, $first, $second) = @$case;
 
@@ -137,10 +137,7 @@ is($producer->call(qw(XLEN locked)), ":3\r\n", 'and only they have added entries
 # The readers wake up for an entry, but another transaction has meanwhile queued for the stream.
 $producer->call(qw(XGROUP CREATE woken), $_, qw($ MKSTREAM)) for 1 .. 3;
 my @woken = map { reader('app', qw(XREADGROUP GROUP), $_, qw(c BLOCK 0 STREAMS woken >)) } 1 .. 3;
-wait_for {
-	$sql->(q{SELECT count(*) = 3 FROM stream.activity
-		WHERE stream = 'woken' AND state = 'waiting'}) eq 't'
-} 'three sleeping readers';
+expect_blocked(3);
 my $adder = background($node, q{
 	BEGIN;
 	SELECT stream.xadd('woken', '{"n": 1}', '1-1');
@@ -155,27 +152,20 @@ $holder = background($node, q{
 wait_for { $lock_waits->() == 1 } 'the wait for the stream';
 $sql->(q{SELECT stream.xadd('commit', '{"n": 1}')});
 $adder->();
-wait_for { $holder->('peek') ne '' && $lock_waits->() == 3 } 'the readers wait for the lock';
+wait_for { $holder->('peek') ne '' } 'the lock';
 $producer->send(qw(XADD woken * n 2));
-wait_for { $lock_waits->() == 4 } 'and a producer';
+wait_for { $lock_waits->() == 1 } 'a producer waits for it';
 is($staying[0]->call('PING'), "+PONG\r\n", 'readers that wake up to a lock do not shut others out');
 $sql->(q{SELECT stream.xadd('release', '{"n": 1}')});
 $holder->();
 is((grep { $_->reply =~ /^1-1\r/m } @woken), 3, 'and each gets its entry, not an error');
 $producer->reply;
 
-# --- clients that stall inside MULTI ------------------------------------------
-
-my @stalled = map { RedisPort->login($port) } 1 .. 4;
-$_->call('MULTI') for @stalled;
-is($producer->call('PING'), "+PONG\r\n", 'clients that stall inside MULTI do not shut others out');
-like(scalar(grep { $_->call('EXEC') eq '' } @stalled), qr/^[12]$/, 'they are closed one at a time');
-
 # --- connection limits of the server ----------------------------------------
 
 $sql->(q{SELECT stream.xgrant('jobs', 'ALL', 'limited')});
 @workers = map { worker('jobs', "l$_", 'limited') } 1 .. 5;
-ok(expect_blocked(5, 4), q{three quarters of a role's connection limit block});
+ok(expect_blocked(5), q{a role has more readers than connections});
 my $limited = RedisPort->login($port, 'limited');
 $limited->call('XADD', 'jobs', "7$_-1", 'n', 1) for 1 .. 5;
 is(ids(map { $_->reply } @workers), '71-1 72-1 73-1 74-1 75-1', 'its producer gets in');
@@ -198,7 +188,7 @@ sub wait_for_empty_pool
 	} 'idle backends have exited';
 }
 
-# That leaves two connections for roles other than superusers, fewer than the port may block.
+# That leaves two connections for roles other than superusers.
 wait_for_empty_pool();
 my @sessions = occupy(8, 'go');
 @workers = map { worker('jobs', "f$_") } 1 .. 5;

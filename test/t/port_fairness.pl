@@ -8,7 +8,6 @@ use StreamTest;
 use Test::More;
 
 my $OK = "+OK\r\n";
-my $PONG = "+PONG\r\n";
 my ($node, $port) = port_node('fairness', conf => q{
 	listen_addresses = '127.0.0.1'
 	stream.redis_backends = 4});
@@ -30,7 +29,7 @@ sub start_login
 	return $client;
 }
 
-port_role($node, $_) for qw(slow leaver forgotten web careful);
+port_role($node, $_) for qw(leaver forgotten web careful);
 unlink($node->data_dir . '/pg_hba.conf');
 $node->append_conf('pg_hba.conf', "local all all trust\nhost all all 127.0.0.1/32 scram-sha-256");
 $node->restart;
@@ -39,13 +38,17 @@ my $other = RedisPort->login($port);
 
 # --- a read from "$" that has to wait for a backend ---------------------------
 
-my @holders = map { RedisPort->login($port) } 1 .. 4;
 my %readers = map { $_ => RedisPort->login($port) } qw(generated explicit earlier created);
 my $earlier = $node->background_psql('postgres');
 $other->call(qw(XADD generated * n old));
 $other->call('XADD', $_, qw(1-1 n old)) for qw(explicit earlier);
 $earlier->query_safe(q{SET ROLE app; BEGIN; SELECT stream.xadd('earlier', '{"n": "new"}')});
-$_->call('MULTI') for @holders;
+
+# Without the postmaster and these backends, the port has none to offer.
+my @stopped = split(' ', $earlier->query_safe(q{
+	SELECT pid FROM pg_stat_activity WHERE usename = 'app'}));
+push @stopped, (split("\n", slurp_file($node->data_dir . '/postmaster.pid')))[0];
+kill('STOP', @stopped);
 $readers{$_}->send(qw(XREAD BLOCK 0 STREAMS), $_, '$') for keys %readers;
 
 # The listener answers this by itself, and so has read the commands above.
@@ -56,8 +59,8 @@ $earlier->query_safe(qq{
 		stream.xadd('explicit', '{"n": "$_->[0]"}', '$_->[1]'),
 		stream.xadd('created', '{"n": "$_->[0]"}', '$_->[1]')})
   for [ new => '1-2' ], [ newer => '1-3' ];
+kill('CONT', @stopped);
 $earlier->quit;
-$_->call('DISCARD') for @holders;
 wait_for { $other->info('blocked_clients') + (grep { $_->readable } values %readers) == 4 }
 	'the reads';
 for my $key (sort keys %readers)
@@ -71,49 +74,24 @@ for my $key (sort keys %readers)
 $sql->(q{
 	SELECT count(stream.xadd('large', stream.fields('f', repeat('x', 100000))))
 	FROM generate_series(1, 300);
-	SELECT stream.xgrant('large', 'SELECT', 'leaver'), stream.xgrant('large', 'SELECT', 'slow');
+	SELECT stream.xgrant('large', 'SELECT', 'leaver');
 	REVOKE ALL ON stream.streams FROM leaver});
 my $leaver = RedisPort->login($port, 'leaver');
 $leaver->send(qw(XRANGE large - +));
 $leaver->readable(180);
 $sql->('REVOKE ALL ON PROCEDURE stream.redis_serve FROM leaver; DROP ROLE leaver');
-logged(qr/closing Redis client \S+ its login could not be renewed/, 'a reply ends with its role');
+logged(qr/closing Redis client \S+ its login is no longer valid/, 'a reply ends with its role');
 is($leaver->reply, '', 'and is not completed');
-
-# --- more slow clients than backends ------------------------------------------
-
-# Each queues a command whenever it has a reply, and so never stalls.
-my @slow = map { RedisPort->login($port, 'slow') } 1 .. 40;
-my $neighbour = RedisPort->login($port, 'slow');
-my %had_backend;
-my $ping = sub {
-	my ($client) = @_;
-
-	$client->send('PING');
-	until ($client->readable(0.5))
-	{
-		for (grep { $_->readable } @slow)
-		{
-			$had_backend{$_} = 1;
-			$_->reply && $_->send(qw(XLEN large));
-		}
-	}
-	return $client->reply;
-};
-$_->send('MULTI') for @slow;
-wait_for { (grep { $_->readable } @slow) == 4 } 'all backends are inside MULTI';
-is($ping->($other), $PONG, 'slow clients do not shut out another role');
-logged(qr/closing Redis client \S+ it is too slow/, 'one of them is closed');
-cmp_ok(scalar(() = slurp_file($node->logfile) =~ /it is too slow/g), '<=', 4,
-	'the other role does not wait for those in the queue');
-is($ping->($neighbour) . $ping->($neighbour), $PONG x 2, 'short commands of their role are served');
-cmp_ok(scalar(keys %had_backend), '<', scalar(@slow) - 4, 'ahead of those in the queue');
-$_->disconnect for @slow;
 
 # --- other reasons in the log -------------------------------------------------
 
-$other->call('MULTI');
-$sql->(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'});
+my $holder = $node->background_psql('postgres');
+my $waiting = q{FROM pg_stat_activity WHERE wait_event_type = 'Lock'};
+$holder->query_safe(q{BEGIN; SELECT stream.xdrop('explicit')});
+$other->send(qw(XADD explicit * n 1));
+$node->poll_query_until('postgres', "SELECT count(*) = 1 $waiting") or die;
+$sql->("SELECT pg_terminate_backend(pid) $waiting");
+$holder->quit;
 logged(qr/closing Redis client \S+ its backend has exited/, 'a lost backend is logged');
 $other = RedisPort->login($port);
 $other->write_bytes("PING\r\n*1\r\nx");
@@ -128,7 +106,7 @@ my $offset = -s $node->logfile;
 my @failing = map { RedisPort->connect($port) } 1 .. 30;
 $_->call(qw(AUTH forgotten), '') for @failing;
 my $listener = listener_pid($node);
-kill('STOP', $listener);
+stop_process($listener);
 $_->send(qw(AUTH forgotten old)) for @failing;
 kill('CONT', $listener);
 is((grep { $_->reply =~ /^-WRONGPASS/ } @failing), 30, 'clients with an old password are refused');

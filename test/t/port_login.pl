@@ -237,23 +237,22 @@ $superuser->(q{SELECT stream.xadd('work', '{"a": 1}')});
 for my $case (@cases)
 {
 	is($case->{blocked}->reply, '', "$case->{change}: a blocked reader is closed");
-	is($case->{multi}->reply, '', 'and a client inside MULTI');
+	is($case->{multi}->call('EXEC'), '', 'and a client inside MULTI');
 	ok((wait_for { $case->{busy}->call('PING') eq '' } 'the end'), 'and a busy one');
 }
 is($superuser->('SELECT count(*) FROM stream.pending'), 0, 'none of them got the entry');
 
-# This client keeps its backend inside a reply, with more commands behind it.
+# These clients are in the middle of a reply, with another command behind it.
 port_role($node, 'deaf');
 $superuser->('GRANT CONNECT ON DATABASE postgres TO deaf');
-$c = RedisPort->login($port, 'deaf', from => '127.0.0.2');
-my $witness = RedisPort->login($port, 'deaf', from => '127.0.0.2');
-$c->send('ECHO', 'x' x 30_000_000);
-$c->readable(180);
-$witness->call('MULTI');
+my @deaf = map { RedisPort->login($port, 'deaf', from => '127.0.0.2') } 1 .. 3;
+$_->write_bytes(encode_command('ECHO', 'x' x 30_000_000) . "XADD late * a 1\r\n") for @deaf;
+$_->readable(180) for @deaf;
+$offset = -s $node->logfile;
 $superuser->('ALTER ROLE deaf NOLOGIN');
-$witness->reply;
-$c->send(qw(XADD late * a 1));
-is(length($c->reply) > 30_000_000 && $c->reply, '', 'a slow reply does not postpone the check');
+wait_for { (() = slurp_file($node->logfile, $offset) =~ /is no longer valid/g) == 3 } 'the checks';
+is(join('', map { $_->reply } @deaf) . $superuser->(q{SELECT stream.xlen('late')}),
+	'0', 'a slow reply does not postpone the check');
 
 $c = RedisPort->login($port, 'app', from => '127.0.0.2');
 $superuser->(q{ALTER ROLE app PASSWORD 'secret'});

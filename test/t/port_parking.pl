@@ -8,16 +8,15 @@ use RedisPort;
 use StreamTest;
 use Test::More;
 
-# With one backend, every blocked reader is parked.
 my ($node, $port) = port_node('primary', streaming => 1, conf => q{
 	search_path = 'public, stream'
 	stream.redis_backends = 1
-	log_statement = all});
+	log_min_messages = debug1});
 my $sql = sub { $node->safe_psql('postgres', "SET ROLE app; $_[0]") };
 my $client = RedisPort->login($port);
 my $parked = 0;
 
-sub turns { return scalar(() = slurp_file($_[0]->logfile) =~ /CALL stream\.redis_serve/g); }
+sub turns { return scalar(() = slurp_file($_[0]->logfile) =~ /DEBUG:  Redis turn/g); }
 
 sub park
 {
@@ -91,6 +90,20 @@ $reader = worker('');
 $client->call(qw(DEL jobs));
 woken($reader, qr/^-NOGROUP/, 'and when its stream is dropped');
 
+# The expiry of a consumer that never reads shows that the time has passed.
+$sql->(q{SELECT xgroup_declare('present', 'g', '{"consumer_ttl": "3s"}')});
+my @present = park(map { "XREADGROUP GROUP g c$_ BLOCK 0 STREAMS present >" } 1 .. 5);
+my $consumers = sub {
+	$sql->(q{SELECT string_agg(name, ' ' ORDER BY name) FROM xinfo_consumers('present', 'g')});
+};
+my %seen;
+$client->call(qw(XGROUP CREATECONSUMER present g idle));
+wait_for { my $names = $consumers->(); $seen{ $names =~ s/ ?idle//r } = 1; $names !~ /idle/ }
+'the expiry of an idle consumer';
+is(join('|', keys %seen), 'c1 c2 c3 c4 c5', 'blocked readers count as consumers');
+$_->disconnect for @present;
+$parked -= @present;
+
 $node->backup('base');
 $node->safe_psql('postgres', 'ALTER ROLE app NOLOGIN');
 is((grep { $_->reply eq '' } @idle), 200, 'parked readers are closed when their role is locked');
@@ -113,16 +126,11 @@ cmp_ok(turns($standby) - $before, '<=', 10 * (time - $began + 1) + 2,
 	'and all of them together take ten turns a second');
 $standby->stop;
 
-# Six backends may block, and the first readers take those places.
 ($node, $port) = port_node('locks', conf => q{
 	search_path = 'public, stream'
 	stream.redis_backends = 8
-	log_statement = all});
+	log_min_messages = debug1});
 ($client, $parked) = (RedisPort->login($port), 0);
-@idle = map { RedisPort->login($port) } 1 .. 6;
-$_->send(qw(XREAD BLOCK 0 STREAMS idle 0)) for @idle;
-wait_for { $client->info('blocked_clients') == 6 && $client->info('parked_clients') == 0 }
-	'six readers in backends';
 $client->call('XGROUP', 'CREATE', "q$_", qw(g 0 MKSTREAM)) for 0 .. 30;
 my $read = 'XREADGROUP GROUP g w BLOCK 0 STREAMS';
 my ($healthy, @workers) = park(map { "$read q$_ >" } 0 .. 20);

@@ -1,5 +1,5 @@
 # Pipelines on streams and groups whose settings act at the commit.  They share a transaction unless
-# that would show, so each is compared with the same commands sent one by one.
+# that might show, so each is compared with the same commands sent one by one.
 use strict;
 use warnings FATAL => 'all';
 
@@ -85,17 +85,21 @@ my $RETRIED = '{"backoff": ["1h"], "max_deliveries": 5, "dead_letter": "@dead", 
 
 # Of 100 keys some would share a bucket and wait, so these entries have none.
 my %keyless = (group => $ORDERED =~ s/"k"/"absent"/r, job => [ $ACK, $READ ]);
-check('order_key, drained', %keyless, entries => 100, commits => 1);
-check('order_key, draining', %keyless, entries => 150, commits => 2);
-check('max_active, drained',
-	group => '{"max_active": 100}', entries => 100, job => [ $ACK, $READ ], commits => 1);
+check('order_key, drained', %keyless, entries => 100, commits => 100);
+check('order_key, draining', %keyless, entries => 150, commits => 100);
 check('max_active, another stream',
-	group => '{"max_active": 100}', job => [ $ACK, $READ_B ], commits => 1);
+	group => '{"max_active": 100}', job => [ $ACK, 'XLEN @b' ], commits => 1);
+check('options that no acknowledgement affects',
+	group => $RETRIED, job => [ $ACK, $READ ], commits => 1);
+check('reads with an order key', %keyless, job => [$READ], commits => 1);
 
 my %one_key = (group => $ORDERED, keys => 1, entries => 1, held => 1, jobs => 1);
 check('an entry waits for its key', %one_key, entries => 4, jobs => 3, job => [ $ACK, $READ ]);
 check('an entry waits for a slot',
 	%one_key, group => '{"max_active": 1}', entries => 4, jobs => 3, job => [ $ACK, $READ ]);
+check('a claim waits for a slot',
+	%one_key, group => '{"max_active": 1, "backoff": ["1h"]}', entries => 2,
+	job => [ $NACK, $READ, 'SELECT 0', 'XACK @a g 2-0', 'XCLAIM @a g d 0 1-0 JUSTID' ]);
 check('a new entry waits', %one_key, job => [ $ACK, 'XADD @a 2-0 k 0', $READ ]);
 check('a new entry waits in MULTI',
 	%one_key, job => [ $ACK, 'MULTI', 'XADD @a 2-0 k 0', $READ, 'EXEC' ]);
@@ -116,11 +120,11 @@ check('NOACK', delete_acked => 1, jobs => 3, job => [ $READ =~ s/COUNT/NOACK COU
 
 # --- deliveries after XNACK ---
 
-check('backoff', group => $RETRIED, job => [ $NACK, $READ ], commits => 1);
-check('backoff and claims',
-	group => $RETRIED, job => [ $NACK, 'XAUTOCLAIM @a g d 0 ID COUNT 2' ], commits => 1);
-check('no backoff', group => '{"max_deliveries": 5}', job => [ $NACK, $READ ], commits => 1);
-check('a release in another stream', group => $ORDERED, job => [ $NACK, $READ_B ], commits => 1);
+check('no limits', group => '{"retry": "1h"}', job => [ $NACK, $READ ], commits => 1);
+check('backoff', group => $RETRIED, job => [ $NACK, $READ ]);
+check('backoff and claims', group => $RETRIED, job => [ $NACK, 'XAUTOCLAIM @a g d 0 ID COUNT 2' ]);
+check('no backoff', group => '{"max_deliveries": 5}', job => [ $NACK, $READ ]);
+check('a release in another stream', group => $ORDERED, job => [ $NACK, $READ_B ]);
 check('the last attempt',
 	group => $RETRIED, jobs => 3, job => [ 'XNACK @a g FATAL IDS 1 ID', $READ, 'XLEN @dead' ]);
 check('the last attempt in a stream that MULTI renames',

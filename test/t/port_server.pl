@@ -73,8 +73,12 @@ is($sql->(q{SELECT string_agg(id::text, ' ') FROM stream.xrange('s')}), "@ids", 
 is($sql->('SELECT id FROM stream.pending'), $ids[1], 'nor the delivery or acknowledgement');
 
 $client = RedisPort->login($port);
-$client->call('MULTI');
-kill_process($node, $sql->(q{SELECT pid FROM pg_stat_activity WHERE application_name ~ '^redis '}));
+$client->send(qw(XREAD BLOCK 0 STREAMS s $));
+my $backend;
+wait_for {
+	$backend = $sql->(q{SELECT max(pid) FROM pg_stat_activity WHERE application_name ~ '^redis '})
+} 'the backend that checks the reader';
+kill_process($node, $backend);
 wait_port($port);
 is(RedisPort->login($port)->call(qw(XLEN s)), ":50\r\n", 'the port reopens after a backend crash');
 
@@ -96,8 +100,7 @@ like($client->call(qw(XADD s * a 1)), qr/^-READONLY/, 'which refuses writes');
 my @readers = map { RedisPort->login($standby_port) } 1 .. 10;
 my $block_readers = sub {
 	$_->send(qw(XREAD BLOCK 0 STREAMS s $)) for @readers;
-	wait_for { $client->info('blocked_clients') == 10 && $client->info('parked_clients') == 3 }
-	'blocked and parked readers';
+	wait_for { $client->info('blocked_clients') == 10 } 'blocked readers';
 };
 $block_readers->();
 $sql->(q{SELECT stream.xadd('s', '{"from": "primary"}')});
@@ -108,7 +111,8 @@ $node->wait_for_catchup($standby);
 my $leaver = RedisPort->login($standby_port, 'leaver');
 $leaver->call('MULTI');
 $sql->('ALTER ROLE leaver NOLOGIN');
-is($leaver->reply, '', 'a replicated NOLOGIN closes a client');
+$node->wait_for_catchup($standby);
+is($leaver->call('EXEC'), '', 'a replicated NOLOGIN closes a client');
 
 $block_readers->();
 $standby->promote;

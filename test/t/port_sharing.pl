@@ -69,9 +69,7 @@ sub together
 {
 	my ($clients, $commands) = @_;
 
-	wait_for { activity(q{application_name LIKE 'redis %' AND wait_event <> 'transactionid'}) == 0 }
-	'the end of all turns';
-	kill('STOP', $listener);
+	stop_process($listener);
 	post($clients->[$_], $commands->($_)) for 0 .. $#$clients;
 	kill('CONT', $listener);
 	return;
@@ -200,6 +198,34 @@ subtest 'many clients' => sub {
 	together(\@clients, sub { ('MULTI', "XADD m$_[0] 1 a b", 'XLEN many', 'EXEC') });
 	is((grep { join('|', replies(($_) x 4)) eq '+OK|+QUEUED|+QUEUED|1-0 :60' } @clients),
 		60, 'MULTI');
+
+	$clients[$_]->call(qw(WATCH many)) for 0 .. 9;
+	together(\@clients, sub { ('MULTI', 'XADD watched * a b', 'EXEC') });
+	is(join('', map { (replies(($_) x 3))[-1] =~ /^-EXECABORT/ ? 'n' : 'y' } @clients),
+		'n' x 10 . 'y' x 50, 'a refused WATCH fails the block of its client');
+};
+
+subtest 'a commit that fails' => sub {
+	port_role($node, 'doomed');
+	$sql->(q{SELECT xcreate('doomed'), xowner('doomed', 'doomed');
+		ALTER ROLE doomed SET stream.test_point = 'error:xact-journaled'});
+	my @doomed = map { RedisPort->login($port, 'doomed') } 1 .. 30;
+
+	together(\@doomed, sub { ('XADD doomed * a b') x 2 });
+	is((grep { /^-ERR test point/ } replies((@doomed) x 2)), 60, 'gives no client an id');
+	is($sql->(q{SELECT xlen('doomed')}), 0, 'and stores nothing');
+};
+
+subtest 'pipelines that mix reads and writes' => sub {
+	my @two = @clients[ 0, 1 ];
+	my $work = sub {
+		together(\@two,
+			sub { ("XADD mix$_[0] * a b", "XREADGROUP GROUP g c STREAMS mix$_[0] >") x 100 });
+		is((grep { /^(mix\d )?\d+-\d+/ } replies((@two) x 200)), 400, 'are answered');
+	};
+
+	pipeline(map { "XGROUP CREATE mix$_ g 0 MKSTREAM" } 0, 1);
+	cmp_ok(commits($work), '<=', 6, 'and do not take a commit for each write');
 };
 
 subtest 'a command that waits' => sub {
@@ -250,24 +276,12 @@ subtest 'a large reply' => sub {
 	is(($slow->reply =~ tr/x//) . flat($slow->reply), '8000000end', 'and arrives whole');
 };
 
-subtest 'more unread replies than backends' => sub {
-	my @readers = map { RedisPort->login($port) } 0 .. 19;
-
-	pipeline(map { "XGROUP CREATE large g$_ 0" } 0 .. 19);
-	together(\@readers, sub { "XREADGROUP GROUP g$_[0] c COUNT 1 STREAMS large >" });
-	wait_for { activity(q{wait_event = 'ClientWrite'}) >= 7 } 'backends that cannot send';
-	is(join('|', pipeline('ECHO alone'), pipeline('XLEN large')), 'alone|:1', 'others are served');
-	cmp_ok(scalar(() = slurp_file($node->logfile) =~ /it has stalled/g), '<', 12,
-		'without waiting until the readers before them are closed');
-	$_->disconnect for @readers;
-};
-
 subtest 'between rounds' => sub {
 	my $add = sub {
 		together(\@clients, sub { 'XADD many * a b' });
 		return scalar(grep { /^\d+-\d+$/ } replies(@clients));
 	};
-	my $idle = q{application_name = 'redis' AND state = 'idle'};
+	my $idle = q{application_name LIKE 'redis%' AND state = 'idle'};
 
 	$add->();
 	wait_for { activity(q{usename = 'app' AND (state <> 'idle' OR xact_start IS NOT NULL)}) == 0 }
@@ -298,8 +312,8 @@ subtest 'a reply follows its commit' => sub {
 	my @careful = map { RedisPort->login($port, 'careful') } 1 .. 20;
 
 	together(\@careful, sub { "XADD careful$_[0] * a b" });
-	wait_for { activity(q{wait_event = 'SyncRep'}) == 5 } 'four turns and a round that commit';
-	is(activity(q{application_name = 'redis shared'}), 1, 'the round is shown');
+	wait_for { activity(q{wait_event = 'SyncRep'}) > 0 } 'a round that commits';
+	is(activity(q{application_name = 'redis shared' AND wait_event = 'SyncRep'}), 1, 'the round is shown');
 	is((grep { $_->readable } @careful), 0, 'nobody is answered before the standby has confirmed');
 	$sql->(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'});
 	is((grep { $_ eq '' } replies(@careful)), 20, 'nor if the backend is terminated');

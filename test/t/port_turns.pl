@@ -36,9 +36,10 @@ is($one->call(qw(CLIENT GETNAME)) . $one->call(qw(CLIENT ID)) . $one->call(qw(GE
 $one->call('MULTI');
 like($backends->('application_name'), qr/^redis 127\.0\.0\.1:\d+ one$/, 'the client is shown');
 $one->call(qw(XADD s 1-1 a 1));
-$two->send(qw(XLEN s));
-is($one->call('EXEC'), "*1\r\n\$3\r\n1-1\r\n", 'a turn does not end inside MULTI');
-is($two->reply, ":1\r\n", 'the other client waits for it');
+is($two->call(qw(XLEN s)), ":0\r\n", 'an open MULTI does not hold the backend');
+is($one->call('EXEC'), "*1\r\n\$3\r\n1-1\r\n", 'and runs at its EXEC');
+is(join('', map { $one->call(@$_) =~ s/ .*/ /r } ['MULTI'], ['NONE'], ['MULTI'], ['PING'], ['EXEC']),
+	"$OK-ERR \n-ERR \n+QUEUED\r\n-EXECABORT \n", 'its errors come once each');
 
 my $command = encode_command('ECHO', 'x' x 100_000);
 $one->write_bytes("PING\r\n" . substr($command, 0, 50_000));
@@ -77,17 +78,21 @@ $backends->('pg_cancel_backend(pid)');
 is($one->call('EXEC'), "*0\r\n", 'a cancel between commands does nothing');
 $one->call('MULTI');
 $one->call(qw(XADD s 2-1 a 1));
+$backends->('pg_terminate_backend(pid, 180000)');
+is($one->call('EXEC'), "*1\r\n\$3\r\n2-1\r\n", 'terminating an idle backend closes nobody');
+
+my $holder = $node->background_psql('postgres');
+$holder->query_safe(q{BEGIN; SELECT stream.xdrop('s')});
+$one->send(qw(XADD s 3-1 a 1));
+wait_for { $backends->('wait_event_type') eq 'Lock' } 'the wait';
 $backends->('pg_terminate_backend(pid)');
-is($one->reply, '', 'terminating a backend closes its client');
-is($two->call(qw(XLEN s)), ":1\r\n", 'but no other');
-wait_for { $backends->('application_name') !~ /^redis ./ } 'the end of the turn';
-$backends->('pg_terminate_backend(pid)');
-is($two->call('PING'), $PONG, 'terminating an idle backend closes nobody');
+is($one->reply, '', 'terminating a busy one closes its client');
+$holder->quit;
+is($two->call(qw(XLEN s)), ":2\r\n", 'but no other');
 
 # The backend dies while the stopped listener has a command for it pending.
 my $listener = listener_pid($node);
-wait_for { $backends->('application_name') !~ /^redis ./ } 'the end of the turn';
-kill('STOP', $listener);
+stop_process($listener);
 $two->send('PING');
 $backends->('pg_terminate_backend(pid, 180000)');
 kill('CONT', $listener);

@@ -47,13 +47,9 @@ sub ask
 
 sub waiters
 {
-	my ($key, $count) = @_;
+	my ($count) = @_;
 
-	return wait_for {
-		sql("SELECT count(*) FROM stream.activity WHERE stream = '$key' AND state = 'waiting'") ==
-		  $count
-	}
-	"$count readers of $key";
+	return wait_for { $client->info('blocked_clients') == $count } "$count blocked readers";
 }
 
 # Runs the SQL in a transaction that stays open until the result is called.
@@ -110,7 +106,7 @@ subtest 'MULTI' => sub {
 	my $reader = RedisPort->login($port);
 
 	post($reader, 'XREAD BLOCK 0 STREAMS multi 0');
-	waiters('multi', 1);
+	waiters(1);
 	is( ask($client, 'MULTI', 'XADD multi 1 n 1', 'XREAD BLOCK 0 STREAMS multi $',
 			'XADD multi 2 n 2', 'EXEC') =~ s/.*\| //r,
 		'1-0 *-1 2-0', 'BLOCK does not wait');
@@ -136,10 +132,10 @@ subtest 'BLOCK' => sub {
 	ask($client, 'XADD wait 1 n 1', 'XGROUP CREATE wait g $');
 	post($reader, 'PING', 'XREAD BLOCK 0 STREAMS other wait $ $', 'ECHO after');
 	is(flat($reader), '+PONG', 'earlier replies are sent first');
-	waiters('wait', 1);
+	waiters(1);
 	wait_for {
-		sql(q{SELECT count(*) FROM pg_stat_activity
-			WHERE query = 'XREAD' AND xact_start IS NULL AND backend_xmin IS NULL})
+		!sql(q{SELECT count(*) FROM pg_stat_activity
+			WHERE usename = 'app' AND (xact_start IS NOT NULL OR backend_xmin IS NOT NULL)})
 	}
 	'a reader without a transaction or snapshot';
 	sql(q{SELECT xadd('wait', '2-0', 'n', '2')});
@@ -157,9 +153,9 @@ subtest 'BLOCK' => sub {
 	my $dead = RedisPort->login($port);
 
 	post($dead, 'XREADGROUP GROUP g dead BLOCK 0 STREAMS wait >');
-	waiters('wait', 1);
+	waiters(1);
 	post($reader, 'XREADGROUP GROUP g alive BLOCK 0 STREAMS wait >');
-	waiters('wait', 2);
+	waiters(2);
 	$dead->disconnect;
 	ask($client, 'XADD wait 3 n 3');
 	is(flat($reader), 'wait 3-0 n 3', 'a reader that has gone takes nothing');
@@ -168,16 +164,10 @@ subtest 'BLOCK' => sub {
 	post($reader, 'XREADGROUP GROUP g c BLOCK 0 STREAMS pipe wait > >');
 	flat($reader);
 	post($reader, 'XREADGROUP GROUP g c BLOCK 0 STREAMS pipe wait > >');
-	waiters('wait', 1);
+	waiters(1);
 	ask($client, 'XGROUP DESTROY wait g');
 	like(flat($reader), qr/^-NOGROUP No such key 'wait' or consumer group 'g' in/,
 		'destroying the group ends the wait');
-
-	post($reader, 'XREAD BLOCK 0 STREAMS wait $');
-	waiters('wait', 1);
-	sql(q{SELECT pg_cancel_backend(pid) FROM stream.activity WHERE stream = 'wait'});
-	like(flat($reader), qr/^-ERR canceling statement due to user request/, 'so does a cancel');
-	waiters('wait', 0);
 };
 
 subtest 'settings of the role' => sub {

@@ -16,12 +16,20 @@ my $redis = RedisServer->start;
 my $rounds = $ENV{ROUNDS} || 60;
 
 # With more clients than backends, their commands share transactions.
-for my $clients (1, 30)
+for my $run ([ 1, $rounds ], [ 30, $rounds ], [ 1, $rounds / 10, 'port-in-pieces' ])
 {
+	my ($clients, $count, $test_point) = @$run;
+
+	if ($test_point)
+	{
+		$node->append_conf('postgresql.conf', "stream.test_point = '$test_point'");
+		$node->restart;
+		wait_port($port);
+	}
 	my ($out, $err) = run_command([
 		'/usr/bin/python3', "$ENV{STREAM_TREE}/test/redis/compare.py", '--port', $port,
 		'--redis', $redis->socket_path, '--seed', random_seed(), '--clients', $clients,
-		'--rounds', int($rounds / $clients) || 1 ]);
+		'--rounds', int($count / $clients) || 1 ]);
 
 	is($err, '', "$clients clients: no reply differs");
 	like($out, qr/^\d{3,} commands agree/, 'the comparison ran to its end');

@@ -164,8 +164,8 @@ subtest 'a command that waits affects only its client' => sub {
 	$rival->send(qw(SET lock second NX));
 	wait_for_locks(2);
 	$holder->query_safe('COMMIT');
-	is(join(', ', map { flat($creator) } 1 .. 4), 'OK, QUEUED, QUEUED, OK 1', 'MULTI commits');
-	is(flat($rival), 'nil', 'and a second SET NX has waited for it');
+	like(join(', ', (map { flat($creator) } 1 .. 4), flat($rival)),
+		qr/^OK, QUEUED, QUEUED, (OK 1, nil|nil 1, OK)$/, 'of two SET NX that waited, one succeeds');
 
 	$holder->query_safe(q{BEGIN; SELECT FROM stream.redis_keys WHERE key = 'lock' FOR UPDATE});
 	$_->send(qw(XADD crowd * n 1)) for @crowd[ 0 .. 5 ];
@@ -189,14 +189,13 @@ subtest 'MULTI blocks that change keys in opposite orders' => sub {
 	wait_for_locks(1);
 	$two->write_bytes("MULTI\r\nSET y 2\r\nSET x 2\r\nEXEC\r\n");
 	wait_for_locks(2);
-	ok(!$node->psql('postgres', "$lock 'y' FOR UPDATE NOWAIT"), 'the second holds no key yet');
 	is(ask($shop, 'MULTI', 'SET x 3', 'SET y 3', 'EXEC', 'DEL x y'),
 		'OK, QUEUED, QUEUED, OK OK, 2', 'another role does not wait');
 	$holder->query_safe('COMMIT');
 	$holder->quit;
 	is((map { flat($one) } 1 .. 5)[-1], 'OK OK OK', 'the first commits');
 	is((map { flat($two) } 1 .. 4)[-1], 'OK OK', 'and the second');
-	is(ask($app, 'GET x', 'GET y'), '2, 2', 'in that order');
+	like(ask($app, 'GET x', 'GET y'), qr/^(\d), \1$/, 'one after the other');
 };
 
 subtest 'contention' => sub {

@@ -1,0 +1,155 @@
+/*
+ * gates.c
+ *	  Locks with which the clients of a front end take turns at a key.  See gates.h.
+ */
+#include "postgres.h"
+
+#include "access/xlog.h"
+#include "common/hashfn.h"
+#include "miscadmin.h"
+#include "port/pg_bitutils.h"
+#include "storage/lock.h"
+#include "storage/procarray.h"
+#include "utils/resowner.h"
+
+#include "api/common.h"
+#include "api/gates.h"
+#include "store/blame.h"
+#include "store/patience.h"
+#include "xact/xact.h"
+
+/* All are exclusive, so this also bounds a database's entries in the server's lock table. */
+#define GATES	1024
+#define WORDS	(GATES / 64)
+
+static uint64 wanted[WORDS];
+static bool pinned;
+static bool released;			/* for a wait, and not taken again */
+
+void
+api_gates_want(KeyArg key, int gates)
+{
+	uint32		first = hash_bytes((const unsigned char *) key.name, (int) key.len) % (GATES / 2) * 2;
+
+	wanted[first / 64] |= (uint64) gates << (first % 64);
+}
+
+void
+api_gates_want_all(void)
+{
+	memset(wanted, 0xFF, sizeof(wanted));
+}
+
+void
+api_gates_forget(void)
+{
+	memset(wanted, 0, sizeof(wanted));
+	pinned = released = false;
+	strm_wait_aside = NULL;
+}
+
+/* The locks belong to the transaction, even if a subtransaction takes them again. */
+static void
+set_gates(bool take)
+{
+	ResourceOwner owner = CurrentResourceOwner;
+
+	CurrentResourceOwner = TopTransactionResourceOwner;
+	for (int word = 0; word < WORDS; word++)
+	{
+		for (uint64 left = wanted[word]; left != 0; left &= left - 1)
+		{
+			LOCKTAG		tag;
+
+			SET_LOCKTAG_OBJECT(tag, MyDatabaseId, InvalidOid,
+							   word * 64 + pg_rightmost_one_pos64(left), 0);
+			if (take)
+				(void) LockAcquire(&tag, ExclusiveLock, false, false);
+			else
+				(void) LockRelease(&tag, ExclusiveLock, false);
+		}
+	}
+	CurrentResourceOwner = owner;
+}
+
+static void
+wait_aside(TransactionId xid)
+{
+	(void) api_gates_wait(xid, 0);
+}
+
+void
+api_gates_take(void)
+{
+	if (RecoveryInProgress())
+		return;
+	set_gates(true);
+	released = false;
+	strm_wait_aside = wait_aside;
+}
+
+void
+api_gates_pin(void)
+{
+	pinned = true;
+}
+
+bool
+api_gates_broken(void)
+{
+	return pinned && released;
+}
+
+bool
+api_gates_wait(TransactionId xid, TimestampTz until)
+{
+	volatile bool ended = false;
+
+	if (strm_wait_aside == NULL)
+		return strm_wait_xact(xid, until);
+	strm_wait_aside = NULL;
+	PG_TRY();
+	{
+		if (TransactionIdIsInProgress(xid))
+		{
+			strm_check_patience(xid);
+			if (!released)
+				set_gates(false);
+			released = true;
+		}
+		ended = strm_wait_xact(xid, until);
+	}
+	PG_FINALLY();
+	{
+		strm_wait_aside = wait_aside;
+	}
+	PG_END_TRY();
+
+	if (api_gates_broken())
+	{
+		strm_spare_attempts();
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("the block had to wait for transaction %u", xid)));
+	}
+	if (released)
+		api_gates_take();
+	return ended;
+}
+
+uint64
+api_removal_stamp(KeyArg key)
+{
+	Db		   *db = strm_db_loaded();
+	SharedStream *ss = NULL;
+	int64		id;
+	uint64		removed;
+
+	if (db != NULL && key.len <= STREAM_NAME_MAX && !RecoveryInProgress())
+		ss = strm_registry_find(db, key.name, key.len, &id);
+	if (ss == NULL || !strm_lock(ss, id, LW_SHARED))
+		return 0;
+	removed = ss->stream.entries_added - ss->stream.length;
+	strm_unlock(ss);
+	return ((uint64) id << 40) + removed + 1;
+}

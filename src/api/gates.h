@@ -1,0 +1,46 @@
+/*
+ * gates.h
+ *	  Locks with which the clients of a front end take turns at a key, whatever their roles.
+ *
+ * A key hashes to two *gates*, one for its entries and one for its groups, so that producers and
+ * consumers do not wait for each other's WAL flushes.  A gate is an exclusive lock of the server.
+ * SQL takes none.
+ *
+ * 1. A transaction takes all its gates when it begins, in ascending order, and keeps them until it
+ *	  ends.  So waits for gates cannot deadlock.
+ * 2. It releases them while it waits for an open transaction, which may last.  If it is *pinned*,
+ *	  it must not go on after that, and the wait ends with a transient error.
+ * 3. A read of entries can do without: its snapshot hides what is added meanwhile.  Removals ignore
+ *	  snapshots, so it compares api_removal_stamp before its snapshot and after the read.
+ *
+ * A standby has no gates.
+ */
+#ifndef STREAM_API_GATES_H
+#define STREAM_API_GATES_H
+
+#include "api/api.h"
+
+#define GATE_ENTRIES	0x1
+#define GATE_GROUPS		0x2
+#define GATE_BOTH		(GATE_ENTRIES | GATE_GROUPS)
+
+/* Note gates for this transaction and the following ones, until api_gates_forget. */
+extern void api_gates_want(KeyArg key, int gates);
+extern void api_gates_want_all(void);
+extern void api_gates_forget(void);
+
+/* Take the wanted gates.  The transaction must not hold any. */
+extern void api_gates_take(void);
+
+extern void api_gates_pin(void);
+
+/* Has a pinned transaction released its gates?  It must then be rolled back. */
+extern bool api_gates_broken(void);
+
+/* Wait for an open transaction as in rule 2.  False: `until` has come first. */
+extern bool api_gates_wait(TransactionId xid, TimestampTz until);
+
+/* Changes when entries of the stream are removed, or the name comes to mean another stream. */
+extern uint64 api_removal_stamp(KeyArg key);
+
+#endif							/* STREAM_API_GATES_H */

@@ -1,0 +1,189 @@
+# Redis clients of two roles on one key, beside open SQL transactions and commits that hang.
+use strict;
+use warnings FATAL => 'all';
+
+use RedisPort;
+use StreamTest;
+use Test::More;
+
+my ($node, $port) = port_node('isolation', streaming => 1, conf => q{
+	search_path = 'public, stream'
+	stream.redis_backends = 8
+	synchronous_standby_names = 'absent'
+	synchronous_commit = local});
+my $sql = sub { $node->safe_psql('postgres', "SET ROLE app; $_[0]") };
+
+port_role($node, $_, 'IN ROLE app') for qw(other careful impatient);
+$node->safe_psql('postgres', q{
+	ALTER ROLE careful SET synchronous_commit = on;
+	ALTER ROLE impatient SET lock_timeout = '20ms'});
+my ($app, $other, $impatient) = map { RedisPort->login($port, $_) } qw(app other impatient);
+my ($session, $second) = map { $node->background_psql('postgres') } 1, 2;
+$_->query_safe('SET ROLE app') for $session, $second;
+
+sub flat { return $_[0]->reply =~ s/^[*\$]\d+\r\n//mgr =~ s/\r\n$//r =~ s/\r\n/ /gr; }
+
+sub post
+{
+	my ($client, @commands) = @_;
+
+	$client->write_bytes(join('', map { "$_\r\n" } @commands));
+	return sub { (map { flat($client) } @commands)[-1] };
+}
+
+# The reply to the last command.
+sub ask { return post(@_)->(); }
+
+sub add { return "SELECT xadd('$_[0]', '$_[1]-0', 'n', '$_[1]')"; }
+sub ids { return $sql->("SELECT string_agg(fields->>'n', ' ') FROM xrange('$_[0]')"); }
+
+sub waiting
+{
+	my ($event, $count) = @_;
+
+	return wait_for {
+		$node->safe_psql('postgres',
+			"SELECT count(*) FROM pg_stat_activity WHERE wait_event = '$event'") == $count
+	} "$count waits for $event";
+}
+
+# The stream has entry 1, the open session 2, and a client has added 3.
+sub make_gap
+{
+	my ($key) = @_;
+
+	ask($app, "XADD $key 1 n 1");
+	$session->query_safe('BEGIN; ' . add($key, 2));
+	return ask($other, "XADD $key 3 n 3");
+}
+
+subtest 'a range beside an open transaction' => sub {
+	make_gap('paged');
+	is(ask($app, 'XRANGE paged 3-0 3-0'), '3-0 n 3', 'a single id is found');
+	is(ask($app, 'XRANGE paged - + COUNT 1'), '1-0 n 1', 'a page fills below it');
+	is(ask($_, 'XRANGE paged - +'), '1-0 n 1', 'a range ends below it') for $app, $impatient;
+	is(ask($other, 'XREVRANGE paged + -'), '1-0 n 1', 'also in reverse');
+	is(ask($app, 'MULTI', 'XRANGE paged - +', 'EXEC'), '1-0 n 1', 'and in a block');
+	is(ask($app, ('XRANGE paged (1 +') x 1000), '', 'a pipeline does not wait for it each time');
+	$session->query_safe('COMMIT');
+	is(ask($app, 'XRANGE paged (1 +'), '2-0 n 2 3-0 n 3', 'the next page skips nothing');
+};
+
+subtest 'a range waits for a short transaction' => sub {
+	my $attempts = 0;
+
+	# On a slow machine the second can pass before the commit.
+	my $seen = wait_for {
+		my $key = 'short' . ++$attempts;
+
+		make_gap($key);
+		my $range = post($app, "XRANGE $key - +");
+
+		wait_for {
+			$app->readable || $second->query_safe('SELECT count(*) FROM pg_locks WHERE NOT granted')
+		} 'its wait';
+		$session->query_safe('COMMIT');
+		$range->() eq '1-0 n 1 2-0 n 2 3-0 n 3'
+	} 'a range that has waited';
+	ok($seen, 'and then returns all');
+};
+
+subtest 'a block trims only what it has read' => sub {
+	for my $trim ('XTRIM @ MAXLEN 0', 'XTRIM @ MINID 9', 'XADD @ MAXLEN 0 9 n 9',
+		'XTRIM @ MAXLEN 0 ACKED')
+	{
+		for my $read ('XRANGE @ - +', 'XREAD STREAMS @ 0')
+		{
+			my $key = "$trim $read" =~ tr/ @/_/dr;
+
+			ask($app, "XADD $key 1 n 1", 'SET pause 0');
+
+			# A table lock stops the block between its read and its trim.
+			$second->query_safe('RESET ROLE; BEGIN; LOCK stream.redis_keys');
+			my $block = post($app, map { s/@/$key/r } 'MULTI', $read, 'GET pause', $trim, 'DBSIZE', 'EXEC');
+
+			waiting('relation', 1);
+			$sql->(add($key, 2));
+			$second->query_safe('COMMIT; SET ROLE app');
+			like($block->(), qr/\b1-0 n 1 0 /, "$read returns the old entry");
+			like(ids($key), qr/^2( 9)?$/, "$trim spares the new one");
+		}
+	}
+	is(ask($app, 'MULTI', 'XRANGE own - +', 'XADD own 1 n 1', 'XTRIM own MAXLEN 0', 'XLEN own', 'EXEC'),
+		'1-0 :1 :0', 'but not its own');
+	make_gap('drained');
+	is(ask($app, 'MULTI', 'XRANGE drained - +', 'XTRIM drained MAXLEN 0', 'EXEC'),
+		'1-0 n 1 :1', 'an open transaction does not hold it up');
+	$session->query_safe('COMMIT');
+	is(ids('drained'), '2 3', 'and loses nothing');
+};
+
+subtest 'a block deletes only what it has read' => sub {
+	make_gap('deleted');
+	my $block = post($app, 'MULTI', 'XRANGE deleted - +', 'DEL deleted', 'EXEC');
+
+	waiting('transactionid', 1);
+	is(ask($other, 'XLEN deleted'), ':2', 'it waits for an open transaction');
+	$session->query_safe('COMMIT');
+	is($block->(), '1-0 n 1 2-0 n 2 3-0 n 3 :1', 'and then reads its entry');
+
+	$second->query_safe('RESET ROLE; BEGIN; LOCK stream.redis_keys');
+	$block = post($app, 'MULTI', 'XRANGE deleted - +', 'GET pause', 'DEL deleted', 'DBSIZE', 'EXEC');
+	waiting('relation', 1);
+	my $creator = background($node, 'SET ROLE app; ' . add('deleted', 4));
+
+	waiting('transactionid', 1);
+	$second->query_safe('COMMIT; SET ROLE app');
+	like($block->(), qr/^0 :0 /, 'nobody creates a stream that it has found missing');
+	$creator->();
+	is(ids('deleted'), '4', 'until it has ended');
+};
+
+subtest 'a wait for SQL holds up no other client' => sub {
+	ask($app, 'XGROUP CREATE busy g 0 MKSTREAM', map { "XADD busy $_ n $_" } 1 .. 3);
+	ask($app, 'XGROUP CREATE jobs g 0 MKSTREAM', 'XADD jobs 1 n 1');
+	$session->query_safe(q{BEGIN; SELECT xtrim('busy', maxlen => 2)});
+	my $trim = post($impatient, 'XTRIM busy MAXLEN 1');
+
+	like($trim->(), qr/^-TRYAGAIN/, 'lock_timeout ends it');
+	$trim = post($app, 'XTRIM busy MAXLEN 3', 'XTRIM busy MAXLEN 1');
+	waiting('transactionid', 1);
+	is(ask($other, 'XADD busy 4 n 4'), '4-0', 'a command lets others at its key');
+	$session->query_safe(q{COMMIT});
+	is($trim->() . ids('busy'), ':24', 'and goes on afterwards');
+
+	$session->query_safe(q{BEGIN; SELECT xtrim('busy', maxlen => 0)});
+	my $block = post($app, 'MULTI', 'XREADGROUP GROUP g c STREAMS jobs >', 'XLEN busy',
+		'XTRIM busy MAXLEN 0', 'EXEC');
+
+	waiting('transactionid', 1);
+	is(ask($other, 'XADD busy 5 n 5'), '5-0', 'so does a block');
+	$session->query_safe('ROLLBACK');
+	is($block->(), 'jobs 1-0 n 1 :2 :2', 'which then starts again');
+	is($sql->(q{SELECT deliveries FROM pending WHERE stream = 'jobs'}), 1, 'at no attempt');
+};
+
+subtest 'a commit that hangs' => sub {
+	my $careful = RedisPort->login($port, 'careful');
+
+	ask($app, 'XGROUP CREATE hung g 0 MKSTREAM', map { "XADD hung $_ n $_" } 1 .. 20);
+	ask($app, 'XREADGROUP GROUP g c COUNT 1 STREAMS hung >');
+	my $block = post($careful, 'MULTI', 'XACK hung g 1', 'XADD hung 21 n 21', 'EXEC');
+
+	waiting('SyncRep', 1);
+	my $add = post($other, 'XADD hung 22 n 22');
+	my @readers = map { RedisPort->login($port) } 1 .. 12;
+	my @reads = map { post($_, 'XREADGROUP GROUP g c COUNT 1 BLOCK 1 STREAMS hung >') } @readers;
+
+	wait_for { $app->info('blocked_clients') > 0 } 'readers that make room in the pool';
+	is(ask($app, 'XLEN hung'), ':20', 'plain reads go on');
+	is((grep { $_->readable } $other, @readers), 0, 'writers and group reads of its key wait');
+	$node->safe_psql('postgres',
+		q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'});
+	is($block->() . ' ' . $add->(), ':1 21-0 22-0', 'until it ends');
+	is((grep { $_->() =~ /^hung \d+-0/ } @reads), 12, 'and no read has failed');
+};
+
+$_->quit for $session, $second;
+is($node->safe_psql('postgres', 'SELECT count(*) FROM xcheck()'), 0, 'nothing is corrupt');
+done_testing();
