@@ -17,13 +17,24 @@ groups:
 
       # Pauses and limits are intended; StreamGroupPaused and StreamGroupLags cover them.
       - alert: StreamGroupStalled
-        expr: stream_stalled_oldest_seconds{reason!~"paused|rate|max_active"} > 300
+        expr: stream_stalled_oldest_seconds{reason!~"paused|rate|max_active.*"} > 300
           unless on (instance) stream_standby_promotable
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.grp }} of {{ $labels.stream }} is stalled: {{ $labels.reason }}"
           description: "Its oldest job is {{ $value | humanizeDuration }} old. stream.stalled has the details."
+          see: "docs/troubleshooting.md#jobs-are-stuck"
+
+      # Slow jobs look the same as a handler that hangs, so this waits longer.
+      - alert: StreamGroupBusy
+        expr: stream_stalled_oldest_seconds{reason="busy"}
+          unless on (instance) stream_standby_promotable
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} holds jobs, and none has started or finished for 30 minutes"
+          description: "A handler hangs, or its worker has died. stream.stalled has the details."
           see: "docs/troubleshooting.md#jobs-are-stuck"
 
       - alert: StreamEntriesPending

@@ -53,6 +53,23 @@ stream_group:
     - missed_total: {usage: COUNTER, description: "Entries trimmed while undelivered or pending"}
     - paused: {usage: GAUGE, description: "1: the group is paused"}
 
+# These start again at zero after a restart, and stay there on a standby.
+stream_jobs:
+  query: |
+    SELECT current_database() AS datname, stream, grp, finished AS finished_total,
+      failed AS failed_attempts_total, dead AS dead_total, latency_seconds AS latency_seconds_total
+    FROM (SELECT *, row_number() OVER (PARTITION BY failed_in_a_row > 0
+      ORDER BY finished DESC, stream, grp) FROM stream.progress) p
+    WHERE row_number <= 250
+  metrics:
+    - datname: {usage: LABEL}
+    - stream: {usage: LABEL}
+    - grp: {usage: LABEL}
+    - finished_total: {usage: COUNTER, description: "Jobs acknowledged"}
+    - failed_attempts_total: {usage: COUNTER, description: "Attempts released, rolled back or timed out"}
+    - dead_total: {usage: COUNTER, description: "Jobs parked or moved to the dead-letter queue"}
+    - latency_seconds_total: {usage: COUNTER, description: "Time from append to acknowledgement of all finished jobs"}
+
 stream_stalled:
   query: |
     SELECT current_database() AS datname, stream, grp, reason,

@@ -104,6 +104,30 @@ metrics:
     key_labels: [datname, stream, grp]
     values: [paused]
     query_ref: stream_group
+  - metric_name: stream_jobs_finished_total
+    type: counter
+    help: "Jobs acknowledged"
+    key_labels: [datname, stream, grp]
+    values: [finished_total]
+    query_ref: stream_jobs
+  - metric_name: stream_jobs_failed_attempts_total
+    type: counter
+    help: "Attempts released, rolled back or timed out"
+    key_labels: [datname, stream, grp]
+    values: [failed_attempts_total]
+    query_ref: stream_jobs
+  - metric_name: stream_jobs_dead_total
+    type: counter
+    help: "Jobs parked or moved to the dead-letter queue"
+    key_labels: [datname, stream, grp]
+    values: [dead_total]
+    query_ref: stream_jobs
+  - metric_name: stream_jobs_latency_seconds_total
+    type: counter
+    help: "Time from append to acknowledgement of all finished jobs"
+    key_labels: [datname, stream, grp]
+    values: [latency_seconds_total]
+    query_ref: stream_jobs
   - metric_name: stream_stalled_oldest_seconds
     type: gauge
     help: "Age of the oldest job; the label says why jobs wait"
@@ -306,6 +330,13 @@ queries:
         PARTITION BY (paused OR failing + parked + dead + missed > 0 OR lag_seconds > 60
           OR oldest_idle > '1 minute') IS TRUE
         ORDER BY delivered DESC, stream, grp) FROM stream.groups) g
+      WHERE row_number <= 250
+  - query_name: stream_jobs
+    query: |
+      SELECT current_database() AS datname, stream, grp, finished AS finished_total,
+        failed AS failed_attempts_total, dead AS dead_total, latency_seconds AS latency_seconds_total
+      FROM (SELECT *, row_number() OVER (PARTITION BY failed_in_a_row > 0
+        ORDER BY finished DESC, stream, grp) FROM stream.progress) p
       WHERE row_number <= 250
   - query_name: stream_stalled
     query: |

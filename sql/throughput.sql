@@ -59,6 +59,11 @@ FROM progress WHERE stream = 'tp';
 SELECT xgroup_destroy('tp', 'g'), xgroup_declare('tp', 'g');
 TABLE counted;
 
+-- Retention that removes unfinished jobs leaves its time.
+SELECT last_missed FROM progress WHERE stream = 'tp';
+SELECT xtrim('tp', 1);
+SELECT now() - last_missed < '1 min' FROM progress WHERE stream = 'tp';
+
 CREATE ROLE regress_throughput;
 SET ROLE regress_throughput;
 SELECT (SELECT count(*) FROM throughput), (SELECT count(*) FROM progress);

@@ -426,6 +426,12 @@ list_state(Page *page)
 		(void) list_entries(list, listing->state, range, page_room(page));
 }
 
+int64
+api_jobs_count(OptInt count)
+{
+	return positive(count, "count", COUNT_ALL);
+}
+
 void
 api_jobs_page(JobListing *listing, int64 room, JobEmit emit, void *arg)
 {

@@ -77,6 +77,9 @@ typedef struct JobListing
 	StreamId	newest;			/* entries that are appended after the first page are left out */
 } JobListing;
 
+/* JobListing.count for an argument.  22023 unless it is positive or omitted. */
+extern int64 api_jobs_count(OptInt count);
+
 /*
  * Emit about `room` more jobs, or set listing->ended.  With by_id, jobs with the same id stay on
  * one page.  Needs SELECT, for JOB_DEAD also on the dead-letter queue.  42704.

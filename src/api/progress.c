@@ -34,17 +34,18 @@ emit_progress(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 	const ProgressList *list = arg;
 	ProgressView v;
 	const Progress *p = &v.totals;
+	ProgressInfo info = {.group = {{gt->t.name, gt->t.len}, {gt->name, gt->len}}};
 
-	if (strm_progress_view(gt, &v))
-		list->emit(list->arg, &(ProgressInfo) {
-			.group = {{gt->t.name, gt->t.len}, {gt->name, gt->len}},
-				.work = {(int64) p->finished, (int64) p->failed, (int64) p->dead, p->latency_ms},
-				.failed_in_a_row = (int64) p->failed_in_a_row,
-				.last_read = time_or_never(v.last_read),
-				.last_received = time_or_never(v.last_received),
-				.last_finished = time_or_never(p->last_finished),
-				.last_failed = time_or_never(p->last_failed)
-		});
+	if (!strm_progress_view(gt, &v))
+		return;
+	info.work = (WorkCounts) {(int64) p->finished, (int64) p->failed, (int64) p->dead, p->latency_ms};
+	info.failed_in_a_row = (int64) p->failed_in_a_row;
+	info.last_read = time_or_never(v.last_read);
+	info.last_received = time_or_never(v.last_received);
+	info.last_finished = time_or_never(p->last_finished);
+	info.last_failed = time_or_never(p->last_failed);
+	info.last_missed = time_or_never(p->last_missed);
+	list->emit(list->arg, &info);
 }
 
 void

@@ -25,6 +25,7 @@ typedef struct ProgressInfo
 	TimestampTz last_received;
 	TimestampTz last_finished;
 	TimestampTz last_failed;
+	TimestampTz last_missed;
 } ProgressInfo;
 
 typedef struct MinuteInfo

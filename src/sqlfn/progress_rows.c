@@ -19,10 +19,12 @@ put_progress(void *fcinfo, const ProgressInfo *p)
 		Int64GetDatum(p->work.finished), Int64GetDatum(p->work.failed), Int64GetDatum(p->work.dead),
 		Float8GetDatum(p->work.latency_ms / 1000), Int64GetDatum(p->failed_in_a_row),
 		TimestampTzGetDatum(p->last_read), TimestampTzGetDatum(p->last_received),
-		TimestampTzGetDatum(p->last_finished), TimestampTzGetDatum(p->last_failed)
+		TimestampTzGetDatum(p->last_finished), TimestampTzGetDatum(p->last_failed),
+		TimestampTzGetDatum(p->last_missed)
 	};
 	bool		nulls[lengthof(values)] = {
-		[7] = p->last_read == 0, p->last_received == 0, p->last_finished == 0, p->last_failed == 0
+		[7] = p->last_read == 0, p->last_received == 0, p->last_finished == 0, p->last_failed == 0,
+		p->last_missed == 0
 	};
 
 	put_row(fcinfo, values, nulls);
@@ -62,6 +64,7 @@ Datum
 stream_throughput_rows(PG_FUNCTION_ARGS)
 {
 	require_execute("group_rows", "stream_groups_rows");
+	require_execute("streams_rows", "stream_streams_rows");
 	require_execute("stream_details", "stream_stream_details");
 	InitMaterializedSRF(fcinfo, 0);
 	api_each_minute(arg_view_names(fcinfo), put_minute, fcinfo);

@@ -12,7 +12,6 @@
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 
-#include "api/common.h"
 #include "api/jobs_delayed.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
@@ -182,7 +181,7 @@ arg_listing(FunctionCallInfo fcinfo, int count_arg)
 	group.name.name = pnstrdup(group.name.name, group.name.len);
 	return (JobListing) {
 		.group = group, .range = {STREAMID_MIN, STREAMID_MAX},
-		.count = positive(arg_optional(fcinfo, count_arg), "count", COUNT_ALL)
+		.count = api_jobs_count(arg_optional(fcinfo, count_arg))
 	};
 }
 

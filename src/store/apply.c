@@ -128,7 +128,9 @@ apply_trim(SharedStream *ss, StreamId bound, uint64 place, bool keep_records)
 {
 	if (sid_is_zero(bound))
 		return;
+	progress_before_trim(ss);
 	(void) stream_trim(&StrmArena, &ss->stream, bound, place, keep_records);
+	progress_after_trim(ss);
 	(void) sid_prev(&bound);
 	strm_flight_forget(ss, STREAMID_MIN, bound);
 }

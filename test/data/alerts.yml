@@ -11,6 +11,7 @@ tests:
       - {series: 'stream_stalled_oldest_seconds{reason="no consumer"}', values: 300x180}
       - {series: 'stream_stalled_oldest_seconds{reason="blocked key"}', values: _x177 301x3}
       - {series: 'stream_stalled_oldest_seconds{reason="rate"}', values: 301x180}
+      - {series: 'stream_stalled_oldest_seconds{reason="busy"}', values: _x152 0x28}
       - {series: 'stream_group_oldest_pending_seconds{grp="g"}', values: 1799x180}
       - {series: 'stream_group_delivered_total{grp="g"}', values: 0+100x180}
       - {series: 'stream_group_redelivered_total{grp="g"}', values: 0+9x180}
@@ -49,6 +50,7 @@ tests:
     input_series:
       - {series: 'stream_group_lag_seconds{grp="g"}', values: 301x180}
       - {series: 'stream_stalled_oldest_seconds{reason="no consumer"}', values: 301x180}
+      - {series: 'stream_stalled_oldest_seconds{reason="busy"}', values: _x150 0x30}
       - {series: 'stream_group_oldest_pending_seconds{grp="g"}', values: 1801x180}
       - {series: 'stream_group_delivered_total{grp="g"}', values: 0+100x180}
       - {series: 'stream_group_redelivered_total{grp="g"}', values: 0+11x180}
@@ -86,6 +88,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="StreamGroupLags"}', value: 1}
           - {labels: '{alertname="StreamGroupStalled"}', value: 1}
+          - {labels: '{alertname="StreamGroupBusy"}', value: 1}
           - {labels: '{alertname="StreamEntriesPending"}', value: 1}
           - {labels: '{alertname="StreamWorkFails"}', value: 1}
           - {labels: '{alertname="StreamEntriesFail"}', value: 2}

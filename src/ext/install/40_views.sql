@@ -157,10 +157,15 @@ CREATE FUNCTION stream.dead_letter_count(key stream.stream, grp text) RETURNS bi
 COMMENT ON FUNCTION stream.dead_letter_count IS 'internal: the dead column of stream.queues';
 GRANT EXECUTE ON FUNCTION stream.dead_letter_count TO PUBLIC;
 
+-- Like dead_letter_count, this runs only when it is selected.  It counts once for each stream.
+CREATE FUNCTION stream.delayed_count(key stream.stream, grp text) RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_delayed_count' LANGUAGE C STABLE STRICT PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.delayed_count IS 'internal: the delayed column of stream.queues';
+GRANT EXECUTE ON FUNCTION stream.delayed_count TO PUBLIC;
+
 CREATE VIEW stream.queues AS
     SELECT q.stream, q.grp, q.waiting, q.active, q.retrying,
-           (SELECT pg_catalog.count(*) FROM stream.delay d
-            WHERE d.stream_id OPERATOR(pg_catalog.=) q.stream_id) AS delayed,
+           stream.delayed_count(q.stream, q.grp) AS delayed,
            q.parked OPERATOR(pg_catalog.+) stream.dead_letter_count(q.stream, q.grp) AS dead,
            q.oldest, q.paused
     FROM stream.queue_rows() q;
@@ -185,15 +190,15 @@ COMMENT ON FUNCTION stream.stalled_rows IS 'internal: the rows of stream.stalled
 GRANT EXECUTE ON FUNCTION stream.stalled_rows TO PUBLIC;
 
 CREATE VIEW stream.stalled AS SELECT * FROM stream.stalled_rows();
-COMMENT ON VIEW stream.stalled IS 'One row per group and reason why its waiting jobs do not move.';
+COMMENT ON VIEW stream.stalled IS 'One row per group and reason why its jobs do not move.';
 COMMENT ON COLUMN stream.stalled.stream IS 'name of the stream';
 COMMENT ON COLUMN stream.stalled.grp IS 'name of the consumer group';
-COMMENT ON COLUMN stream.stalled.reason IS
-    'paused, no consumer, open transaction, circuit breaker, blocked key, rate or max_active';
+COMMENT ON COLUMN stream.stalled.reason IS 'why they do not move, such as no consumer';
 COMMENT ON COLUMN stream.stalled.detail IS 'a description for people';
 COMMENT ON COLUMN stream.stalled.pid IS 'the session whose transaction the jobs wait for';
 COMMENT ON COLUMN stream.stalled.until IS 'when a timed pause or the wait for the rate ends';
-COMMENT ON COLUMN stream.stalled.oldest IS 'age of the oldest waiting, active or retrying job';
+COMMENT ON COLUMN stream.stalled.oldest IS
+    'age of the oldest waiting, active or retrying job; NULL for busy';
 GRANT SELECT ON stream.stalled TO PUBLIC;
 
 CREATE FUNCTION stream.option_rows(OUT stream stream.stream, OUT grp text, OUT options jsonb)

@@ -12,7 +12,8 @@ CREATE VIEW stream.throughput AS SELECT * FROM stream.throughput_rows();
 COMMENT ON VIEW stream.throughput IS
     'One row per group and minute of the last hour in which something happened.';
 COMMENT ON COLUMN stream.throughput.stream IS 'name of the stream';
-COMMENT ON COLUMN stream.throughput.grp IS 'name of the consumer group; NULL if the stream has none';
+COMMENT ON COLUMN stream.throughput.grp IS
+    'name of the consumer group; NULL if the stream has none';
 COMMENT ON COLUMN stream.throughput.minute IS 'start of the minute';
 COMMENT ON COLUMN stream.throughput.added IS 'entries appended to the stream';
 COMMENT ON COLUMN stream.throughput.finished IS 'jobs acknowledged';
@@ -26,7 +27,7 @@ CREATE FUNCTION stream.progress_rows(
     OUT stream stream.stream, OUT grp text, OUT finished bigint, OUT failed bigint,
     OUT dead bigint, OUT latency_seconds double precision, OUT failed_in_a_row bigint,
     OUT last_read timestamptz, OUT last_received timestamptz, OUT last_finished timestamptz,
-    OUT last_failed timestamptz)
+    OUT last_failed timestamptz, OUT last_missed timestamptz)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'stream_progress_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.progress_rows IS 'internal: the rows of stream.progress';
@@ -42,8 +43,10 @@ COMMENT ON COLUMN stream.progress.dead IS 'jobs parked or moved to the dead-lett
 COMMENT ON COLUMN stream.progress.latency_seconds IS
     'time from append to acknowledgement, summed over the finished jobs';
 COMMENT ON COLUMN stream.progress.failed_in_a_row IS 'failed attempts since the last finished job';
-COMMENT ON COLUMN stream.progress.last_read IS 'when a consumer last read, waited or sent a heartbeat';
+COMMENT ON COLUMN stream.progress.last_read IS
+    'when a consumer last read, waited or sent a heartbeat';
 COMMENT ON COLUMN stream.progress.last_received IS 'when a consumer last received a job';
 COMMENT ON COLUMN stream.progress.last_finished IS 'when a job was last acknowledged';
 COMMENT ON COLUMN stream.progress.last_failed IS 'when an attempt last failed';
+COMMENT ON COLUMN stream.progress.last_missed IS 'when a trim last removed an unfinished job';
 GRANT SELECT ON stream.progress TO PUBLIC;

@@ -165,6 +165,109 @@ CREATE OR REPLACE VIEW stream.published AS
 COMMENT ON COLUMN stream.published.slots IS
     'usable logical slots of this database, without those whose reader asks for other tables';
 
+-- Finding out why jobs fail, and repairing those that no consumer holds.
+
+CREATE FUNCTION stream.xfailures(key stream.stream, grp text, id stream.streamid DEFAULT NULL)
+    RETURNS TABLE (state text, id stream.streamid, error text, failed_at timestamptz)
+    AS 'MODULE_PATHNAME', 'stream_xfailures' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.xfailures IS
+    'Lists a group''s retrying and dead jobs with the error and time of their last failure.';
+
+-- A status code is the one number that tells causes apart, so it is kept.
+CREATE FUNCTION stream.error_cause(error text) RETURNS text
+    LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
+    RETURN pg_catalog.regexp_replace(
+        pg_catalog.regexp_replace(error COLLATE pg_catalog."C",
+            '[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[[:alnum:]._+-]+@[[:alnum:].-]+',
+            '#', 'g'),
+        '(?<!HTTP |status |code |SQLSTATE )\m(?=\w*\d)\w+([.:/-]\d\w*)*', '#', 'g');
+COMMENT ON FUNCTION stream.error_cause IS
+    'Masks the numbers, ids and addresses in an error message, for grouping.';
+
+CREATE FUNCTION stream.xrun(
+    key stream.stream, grp text, ids stream.streamids, all_groups boolean DEFAULT false)
+    RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_xrun' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xrun IS
+    'Makes waiting, retrying, delayed or dead jobs due now and returns how many.';
+
+CREATE FUNCTION stream.xcancel(
+    key stream.stream, grp text, ids stream.streamids, all_groups boolean DEFAULT false)
+    RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_xcancel' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xcancel IS
+    'Cancels waiting, retrying, delayed or dead jobs and returns how many.';
+
+-- Views of the work that has been done since startup.
+
+CREATE FUNCTION stream.throughput_rows(
+    OUT stream stream.stream, OUT grp text, OUT minute timestamptz, OUT added bigint,
+    OUT finished bigint, OUT failed bigint, OUT dead bigint, OUT latency interval)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'stream_throughput_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.throughput_rows IS 'internal: the rows of stream.throughput';
+GRANT EXECUTE ON FUNCTION stream.throughput_rows TO PUBLIC;
+
+CREATE VIEW stream.throughput AS SELECT * FROM stream.throughput_rows();
+COMMENT ON VIEW stream.throughput IS
+    'One row per group and minute of the last hour in which something happened.';
+COMMENT ON COLUMN stream.throughput.stream IS 'name of the stream';
+COMMENT ON COLUMN stream.throughput.grp IS
+    'name of the consumer group; NULL if the stream has none';
+COMMENT ON COLUMN stream.throughput.minute IS 'start of the minute';
+COMMENT ON COLUMN stream.throughput.added IS 'entries appended to the stream';
+COMMENT ON COLUMN stream.throughput.finished IS 'jobs acknowledged';
+COMMENT ON COLUMN stream.throughput.failed IS 'attempts released, rolled back or timed out';
+COMMENT ON COLUMN stream.throughput.dead IS 'jobs parked or moved to the dead-letter queue';
+COMMENT ON COLUMN stream.throughput.latency IS
+    'mean time from the append of the finished jobs to their acknowledgement';
+GRANT SELECT ON stream.throughput TO PUBLIC;
+
+CREATE FUNCTION stream.progress_rows(
+    OUT stream stream.stream, OUT grp text, OUT finished bigint, OUT failed bigint,
+    OUT dead bigint, OUT latency_seconds double precision, OUT failed_in_a_row bigint,
+    OUT last_read timestamptz, OUT last_received timestamptz, OUT last_finished timestamptz,
+    OUT last_failed timestamptz, OUT last_missed timestamptz)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'stream_progress_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.progress_rows IS 'internal: the rows of stream.progress';
+GRANT EXECUTE ON FUNCTION stream.progress_rows TO PUBLIC;
+
+CREATE VIEW stream.progress AS SELECT * FROM stream.progress_rows();
+COMMENT ON VIEW stream.progress IS 'Running totals since startup, and when each group last moved.';
+COMMENT ON COLUMN stream.progress.stream IS 'name of the stream';
+COMMENT ON COLUMN stream.progress.grp IS 'name of the consumer group';
+COMMENT ON COLUMN stream.progress.finished IS 'jobs acknowledged';
+COMMENT ON COLUMN stream.progress.failed IS 'attempts released, rolled back or timed out';
+COMMENT ON COLUMN stream.progress.dead IS 'jobs parked or moved to the dead-letter queue';
+COMMENT ON COLUMN stream.progress.latency_seconds IS
+    'time from append to acknowledgement, summed over the finished jobs';
+COMMENT ON COLUMN stream.progress.failed_in_a_row IS 'failed attempts since the last finished job';
+COMMENT ON COLUMN stream.progress.last_read IS
+    'when a consumer last read, waited or sent a heartbeat';
+COMMENT ON COLUMN stream.progress.last_received IS 'when a consumer last received a job';
+COMMENT ON COLUMN stream.progress.last_finished IS 'when a job was last acknowledged';
+COMMENT ON COLUMN stream.progress.last_failed IS 'when an attempt last failed';
+COMMENT ON COLUMN stream.progress.last_missed IS 'when a trim last removed an unfinished job';
+GRANT SELECT ON stream.progress TO PUBLIC;
+
+-- Like dead_letter_count, this runs only when it is selected.  It counts once for each stream.
+CREATE FUNCTION stream.delayed_count(key stream.stream, grp text) RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_delayed_count' LANGUAGE C STABLE STRICT PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.delayed_count IS 'internal: the delayed column of stream.queues';
+GRANT EXECUTE ON FUNCTION stream.delayed_count TO PUBLIC;
+
+CREATE OR REPLACE VIEW stream.queues AS
+    SELECT q.stream, q.grp, q.waiting, q.active, q.retrying,
+           stream.delayed_count(q.stream, q.grp) AS delayed,
+           q.parked OPERATOR(pg_catalog.+) stream.dead_letter_count(q.stream, q.grp) AS dead,
+           q.oldest, q.paused
+    FROM stream.queue_rows() q;
+COMMENT ON VIEW stream.stalled IS 'One row per group and reason why its jobs do not move.';
+COMMENT ON COLUMN stream.stalled.reason IS 'why they do not move, such as no consumer';
+COMMENT ON COLUMN stream.stalled.oldest IS
+    'age of the oldest waiting, active or retrying job; NULL for busy';
+
 -- ALTER DEFAULT PRIVILEGES applies to our relations too.  Access to the internal tables bypasses
 -- the privileges of streams, and a trigger on one of our views would run as whoever writes to it.
 -- Such grants are revoked on the relations that this transaction created.  On older relations they

@@ -1,0 +1,55 @@
+-- Running, cancelling and correcting jobs that are waiting or retrying.  They concern the group
+-- "g" only: "bystander" must get every original job, and no correction.
+
+CALL subscribe('mended', 'g');
+CALL subscribe('mended', 'bystander');
+SELECT xgroup_set('mended', 'g', backoff => '{200ms}');
+
+CREATE TABLE mending (kind text);
+
+CREATE PROCEDURE mend(state text) LANGUAGE plpgsql AS $$
+DECLARE
+	j record;
+	f streamfields;
+	kind text = ('{run,cancel,replace}'::text[])[upto(3)];
+BEGIN
+	SELECT * INTO j FROM xjobs('mended', 'g', state) WHERE fields IS NOT NULL
+	OFFSET upto(5) - 1 LIMIT 1;
+	IF NOT FOUND THEN
+		RETURN;
+	ELSIF kind = 'run' THEN
+		PERFORM xrun('mended', 'g', j.id);
+	ELSIF kind = 'cancel' THEN
+		IF xcancel('mended', 'g', j.id) = 0 THEN
+			RETURN;
+		END IF;
+		PERFORM settle('mended', 'g', 'cancelled', j.id, j.fields);
+	ELSE
+		f = new_jobs('mended', 1);
+		PERFORM settle('mended', 'bystander', 'cancelled', xreplace('mended', 'g', j.id, f), f);
+		PERFORM settle('mended', 'g', 'cancelled', j.id, j.fields);
+	END IF;
+	INSERT INTO mending VALUES (kind);
+END $$;
+
+-- A minute never has more than the running total.
+CREATE PROCEDURE check_throughput() LANGUAGE plpgsql AS $$
+DECLARE
+	recent numeric = (SELECT sum(finished) FROM throughput WHERE stream = 'mended' AND grp = 'g');
+BEGIN
+	ASSERT coalesce(recent, 0) <= (SELECT finished FROM progress WHERE stream = 'mended' AND grp = 'g'),
+		'stream.throughput exceeds stream.progress';
+	PERFORM error_cause(error) FROM xfailures('mended', 'g');
+END $$;
+
+-- 55000: a consumer has taken the job first.
+INSERT INTO action VALUES
+	('producer', 2, $$CALL produce('mended', 20)$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL consume('mended', 'g', 30, failure_rate => 0.5)$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL consume('mended', 'bystander', 30)$$, 'transaction', '{}'),
+	('admin', 2, $$CALL mend('waiting')$$, 'transaction', '{55000}'),
+	('admin', 2, $$CALL mend('retrying')$$, 'transaction', '{55000}'),
+	('admin', 1, 'CALL check_throughput()', 'autocommit', '{}');
+
+CREATE VIEW covered.jobs_are_run_cancelled_and_corrected AS
+	SELECT FROM mending HAVING count(DISTINCT kind) = 3;
