@@ -1,6 +1,7 @@
 #!/bin/bash
 # For `make console`: starts the console on the database that the PG… variables name, or else on
-# the demo's.  It runs the demo first if that is not up.  Arguments go to stream-console.
+# the demo's.  It runs the demo first if that is not up, and keeps it busy with demo.sql.
+# Arguments go to stream-console.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -14,5 +15,8 @@ if [ -z "${PGHOST:-}${PGHOSTADDR:-}${PGPORT:-}${PGDATABASE:-}${PGUSER:-}${PGSERV
 	fi
 	PGHOST=$(cd build/demo && pwd -P)
 	export PGHOST PGUSER=postgres PGDATABASE=quakes
+	psql=$(source test/lib.sh && echo "$BINDIR/psql")
+	"$psql" -Xq -v ON_ERROR_STOP=1 -o /dev/null -f clients/console/demo.sql &
+	trap 'kill $! 2>/dev/null' EXIT
 fi
-exec node build/clients/console/dist/main.js "$@"
+node build/clients/console/dist/main.js "$@"

@@ -5,6 +5,7 @@ const http = require('node:http');
 const net = require('node:net');
 const { setTimeout: pause } = require('node:timers/promises');
 const pg = require('pg');
+const troubled = require('./troubled.cjs');
 const { newPage, patience, startBrowser, startConsole } = require('./harness.cjs');
 
 const db = new pg.Client();
@@ -91,7 +92,7 @@ scenario('a login does not fall back to the environment, or leave the console', 
 		assert.match((await postLogin(body)).text, /Enter a role and its password/);
 	const response = await postLogin('user=oncall&password=secret', '/login?next=//localhost');
 	assert.equal(response.headers.location, '/');
-	assert.match(response.headers['set-cookie'][0], /HttpOnly; Secure; SameSite=Strict/);
+	assert.match(response.headers['set-cookie'][0], /HttpOnly; Secure; SameSite=Lax/);
 });
 
 scenario('a read-only role sees its own streams and changes nothing', async () => {
@@ -151,7 +152,6 @@ scenario('order 4711 is found, corrected and billed', async () => {
 	const original = await editor.inputValue();
 	const extra = '"big": 9007199254740993, "note": "a\\r\\n</textarea>", "amount": 5.10';
 	await editor.fill(`${original} oops`);
-	await page.getByLabel('Also deliver it to the 2 other groups').check();
 	await click('Save and retry');
 	await shows(/Invalid input syntax for type json/);
 	assert.equal(await editor.inputValue(), `${original} oops`);
@@ -160,7 +160,9 @@ scenario('order 4711 is found, corrected and billed', async () => {
 	await shows(/Invalid input syntax for type json/);
 	await editor.fill(original.replace('"amount": -5.10', extra));
 	await click('Save and retry');
-	await shows(/Replaced job[^]*billing\s+waiting[^]*9007199254740993/);
+	await shows(/Replaced job[^]*billing\s+waiting[^]*shipping\s+finished[^]*9007199254740993/);
+	assert.equal(await value(`SELECT count(*) FROM stream.xconsume('orders', 'shipping', 's', 1000)
+		WHERE fields->>'order_id' = '4711'`), '0');
 
 	await db.query('CALL make_bills()');
 	await page.reload();
@@ -172,6 +174,8 @@ scenario('order 4711 is found, corrected and billed', async () => {
 	assert.match(await value(`SELECT fields->>'customer'
 		FROM stream.xrevrange('orders', count => 1)`), /^\{"id": \d+, "country": "\w+"\}$/);
 	assert.match(shared.output(), /"role":"oncall","action":"correct","stream":"orders".*Replaced/);
+	assert.match(shared.output(), /"role":"oncall","action":"login","address":"[\d.]+","failed":401/);
+	assert.match(shared.output(), /"role":"oncall","action":"login",.*Logged in/);
 	assert.doesNotMatch(shared.output(), /secret|9007199254740993/);
 });
 
@@ -245,9 +249,14 @@ scenario('markup in every name and payload stays text', async () => {
 	await inert();
 	await click('1 dead');
 	await inert();
+	await click('Overview');
+	await inert();
+	await click('Settings');
+	await inert();
+	await click('Jobs');
 	await click('Discard');
 	await inert();
-	await click('Cancel');
+	await click('Go back');
 	await navigate(() => page.locator('td.id a').click());
 	await inert();
 	await click('Correct and retry');
@@ -277,8 +286,10 @@ scenario('dead jobs are retried and discarded, singly or as many as were confirm
 	await db.query(`SELECT stream.xdiscard('failed', 'g', id)
 		FROM stream.xjobs('failed', 'g', 'dead', 1)`);
 	await click('Discard 28 jobs');
-	await shows(/have changed since they were counted/);
+	await shows(/Discarded 27 jobs. Skipped 1 that had changed state/);
 
+	await db.query("SELECT stream.xdrop('failed')");
+	await addDead('failed', 27);
 	await visit('/jobs', jobs);
 	await click('Retry all');
 	await click('Retry 27 jobs');
@@ -292,7 +303,7 @@ scenario('dead jobs are retried and discarded, singly or as many as were confirm
 	assert.equal(await count('dead', 'doomed'), '2');
 });
 
-scenario('a retry that would reach other groups asks first', async () => {
+scenario('a retry of a job whose entry is gone reaches no other group', async () => {
 	await db.query(`SELECT stream.xgroup_declare('trimmed', 'other'), stream.xgroup_declare(
 		'trimmed', 'g', '{"max_deliveries": 1, "dead_letter": "trimmed-dead"}')`);
 	await addDead('trimmed', 1);
@@ -302,39 +313,8 @@ scenario('a retry that would reach other groups asks first', async () => {
 	await shows(/No match in the stream[^]*Dead jobs of g/);
 	await navigate(() => page.locator('td.id a').click());
 	await click('Retry');
-	await shows(/1 other group will receive too/);
-	assert.equal(await value("SELECT stream.xlen('trimmed')"), '0');
-	await click('Retry 1 job');
-	assert.equal(await value("SELECT stream.xlen('trimmed')"), '1');
-});
-
-scenario('a retry also asks if the id was reused, or the entry trimmed meanwhile', async () => {
-	const declare = (stream) => db.query(`SELECT stream.xgroup_declare($1::text, 'other'),
-		stream.xgroup_declare($1::text, 'g',
-			jsonb_build_object('max_deliveries', 1, 'dead_letter', $1::text || '-dead'))`,
-	[stream]);
-
-	for (const stream of ['reused', 'raced']) {
-		await declare(stream);
-		await addDead(stream, 1);
-		await db.query("SELECT stream.xreclaim($1, 'g', '0')", [stream]);
-	}
-	const id = await value("SELECT stream.xtail('reused')");
-	await db.query("SELECT stream.xdrop('reused')");
-	await declare('reused');
-	await db.query(`SELECT stream.xadd('reused', '{"n": 2}', '${id}')`);
-	await visit('/jobs', { stream: 'reused', grp: 'g' });
-	await click('Retry');
-	assert.equal(await value("SELECT stream.xlen('reused')"), '1');
-	await shows(/1 other group will receive too/);
-
-	await visit('/confirm', { stream: 'raced', grp: 'g', action: 'retry' });
-	await db.query("SELECT stream.xtrim('raced', 0)");
-	await click('Retry 1 job');
-	assert.equal(await value("SELECT stream.xlen('raced')"), '0');
-	await shows(/1 other group will receive too/);
-	await click('Retry 1 job');
-	assert.equal(await value("SELECT stream.xlen('raced')"), '1');
+	assert.equal(await value(`SELECT string_agg(grp || ' ' || waiting, ', ' ORDER BY grp)
+		FROM stream.queues WHERE stream = 'trimmed'`), 'g 1, other 0');
 });
 
 scenario('a search finds quotes, backslashes, raw bytes and job ids', async () => {
@@ -451,6 +431,7 @@ scenario('odd entries are shown but not editable, and bad addresses are explaine
 scenario('no page is wider than a phone', async () => {
 	await page.setViewportSize({ width: 360, height: 700 });
 	for (const [path, params] of [['/', { name: 'r' }], ['/stream', { stream: 'orders' }],
+		...['/queue', '/settings'].map((path) => [path, { stream: 'webhooks', grp: 'delivery' }]),
 		['/jobs', { stream: 'doomed', grp: 'g' }]]) {
 		await visit(path, params);
 		assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 360, path);
@@ -464,7 +445,7 @@ scenario('a standby is read-only, and a private console needs its token', async 
 
 	assert.equal((await request(site.origin)).headers.location, '/login');
 	assert.equal((await request(address('/login', { token: 'x' }, site))).status, 401);
-	for (const path of ['/', '/stream', '/jobs']) {
+	for (const path of ['/', '/stream', '/jobs', '/queue']) {
 		const { status, text } = await request(address(path, queue, site), { headers });
 		assert.equal(status, 200, text);
 		assert.match(text, /read-only server/);
@@ -518,6 +499,207 @@ scenario('unsafe options and a wrong database are refused at startup', async () 
 	await assert.rejects(startConsole([], { PGDATABASE: 'template1' }), /does not have stream/);
 });
 
+scenario('a link from another site keeps the session', async () => {
+	const chat = http.createServer((_, response) => response.setHeader('Content-Type', 'text/html')
+		.end(`<a href="${address('/streams', {})}">Go</a>`));
+
+	await once(chat.listen(0, '127.0.0.1'), 'listening');
+	await page.setViewportSize({ width: 1280, height: 720 });
+	await page.goto(`http://localhost:${chat.address().port}/`);
+	await click('Go');
+	assert.equal(await page.innerText('h1'), 'Streams');
+});
+
+scenario('every page can refresh itself', async () => {
+	const job = { stream: 'doomed', grp: 'g', id: await value("SELECT stream.xtail('doomed')") };
+
+	for (const path of ['/', '/streams', '/stream', '/queue', '/jobs', '/job']) {
+		await visit(path, job);
+		const href = await page.getByRole('link', { name: 'Refresh every' }).getAttribute('href');
+		const { status, headers } = await request(shared.origin + href,
+			{ headers: await browserHeaders() });
+		assert.deepEqual([status, headers.refresh], [200, '10'], path);
+	}
+});
+
+scenario('logins that hang leave connections for those who are logged in', async () => {
+	// Stands for auth_delay: it keeps the connections of one role waiting.
+	const held = [];
+	const proxy = net.createServer((client) => {
+		const server = net.connect(`${process.env.PGHOST}/.s.PGSQL.${process.env.PGPORT}`);
+
+		for (const socket of [client, server]) socket.on('error', () => undefined);
+		server.pipe(client);
+		client.on('close', () => server.destroy()).on('data', (data) =>
+			data.includes('\0sleeper\0') ? held.push(client) : server.write(data));
+	});
+	await once(proxy.listen(0, '127.0.0.1'), 'listening');
+	const { origin } = await startConsole(['--shared'],
+		{ PGHOST: '127.0.0.1', PGPORT: proxy.address().port, PGSSLMODE: 'disable' });
+	const login = (user) => request(`${origin}/login`,
+		{ method: 'POST', headers: { origin }, body: `user=${user}&password=secret` });
+	const cookie = cookieOf(await login('oncall'));
+	let refused = 0;
+	const attempts = Array.from({ length: 20 }, () => login('sleeper').then(() => refused++));
+
+	while (held.length + refused < 20) await pause(10);
+	assert.equal((await request(`${origin}/streams`, { headers: { cookie } })).status, 200);
+	held.forEach((client) => client.destroy());
+	await Promise.all(attempts);
+});
+
+scenario('TLS is used and checked as psql does', async () => {
+	const { TLS_PORT, TLS_CERT, TLS_OTHER_CERT } = process.env;
+	const start = (env) =>
+		startConsole([], { PGHOST: '127.0.0.1', PGPORT: TLS_PORT, HOME: '/nonexistent', ...env });
+
+	// This server accepts only TLS.
+	await Promise.all([
+		start({}), start({ PGSSLMODE: 'allow' }), start({ PGSSLMODE: 'require' }),
+		start({ PGSSLMODE: 'verify-full', PGSSLROOTCERT: TLS_CERT }),
+		start({ PGSSLMODE: 'verify-ca', PGSSLROOTCERT: TLS_CERT, PGHOST: 'localhost' }),
+		...[
+			[{ PGSSLMODE: 'disable' }, /no encryption/],
+			[{ PGSSLMODE: 'verify-ca' }, /needs a root certificate/],
+			[{ PGSSLMODE: 'verify-full', PGSSLROOTCERT: TLS_CERT, PGHOST: 'localhost' }, /not match/],
+			[{ PGSSLMODE: 'require', PGSSLROOTCERT: TLS_OTHER_CERT }, /self.signed/],
+			[{ PGSSLMODE: 'no-verify' }, /not valid/],
+		].map(([env, message]) => assert.rejects(start(env), message)),
+	]);
+});
+
+scenario('the commonest error is found, and only its jobs are retried', async () => {
+	const queue = { stream: 'hooks', grp: 'g' };
+	const fail = (reason, where = 'true') => db.query(`
+		SELECT stream.xnack('hooks', 'g', 'FATAL', id, reason => ${reason})
+		FROM stream.xpending('hooks', 'g') WHERE consumer IS NOT NULL AND ${where}`);
+
+	await db.query(`
+		SELECT stream.xgroup_declare('hooks', 'g', '{"max_deliveries": 9, "dead_letter": "hooks-dead"}');
+		SELECT stream.xadd('hooks', stream.fields('n', n), n || '-0') FROM generate_series(1, 101) n;
+		SELECT stream.xreadgroup('hooks', 'g', 'w', count => 101)`);
+	await fail("'connect ETIMEDOUT 10.0.0.' || id", "id > '16-0'");
+	await fail("'card declined'", "id > '1-0'");
+	await db.query("SELECT stream.xreclaim('hooks', 'g', '1 day')");
+	await visit('/jobs', { ...queue, state: 'dead' });
+	await search('', 'declined');
+	await shows(/Searched 100 jobs[^]*Retry all matches/);
+	assert.equal(await page.locator('tbody tr').count(), 15);
+
+	await click('Overview');
+	await shows(/connect ETIMEDOUT #\s+dead\s+85\s+(now|\d+ \w+ ago)[^]*card declined\s+dead\s+15/);
+	await click('Retry these 85');
+	// An older job dies of the same cause while the question is on the screen.
+	await fail("'connect ETIMEDOUT 10.0.0.1'");
+	await db.query("SELECT stream.xreclaim('hooks', 'g', '1 day')");
+	await click('Retry 85 jobs');
+	await shows(/Requeued 85 jobs/);
+	assert.equal(await value(`SELECT concat_ws(' ', count(*), min(id), max(id))
+		FROM stream.xjobs('hooks', 'g', 'waiting')`), '85 17-0 101-0');
+	assert.equal(await count('dead', 'hooks'), '16');
+});
+
+scenario('a rate is lowered, and retention is set after a warning', async () => {
+	const options = (where) =>
+		value(`SELECT options::text FROM stream.options WHERE stream = 'paced' AND grp ${where}`);
+
+	await db.query(`SELECT stream.xgroup_declare('paced', 'g',
+		'{"rate": 100, "backoff": ["1s", "1min"], "max_deliveries": 5}')`);
+	await visit('/settings', { stream: 'paced', grp: 'g' });
+	await shows(/Nothing bounds this stream/);
+	await db.query(`SELECT stream.xgroup_declare('paced', 'g', '{"max_deliveries": 7}')`);
+	await page.getByLabel('Rate limit').fill('10');
+	await page.getByLabel('Visibility timeout').fill('soon');
+	await click('Save limits and retries');
+	assert.equal(await page.getByRole('alert').count(), 1);
+	assert.match(await options("= 'g'"), /"rate": 100\b/);
+	await page.getByLabel('Visibility timeout').fill('');
+	await click('Save limits and retries');
+	assert.match(await options("= 'g'"), /"rate": 10,.*"backoff": \[.*"max_deliveries": 7/);
+
+	await db.query("SELECT stream.xowner('paced', 'oncall')");
+	await page.reload();
+	const unconfirmed = await request(address('/settings', { stream: 'paced', grp: 'g' }),
+		{ method: 'POST', headers: await browserHeaders(), body: 'part=retention&maxlen=1' });
+	assert.equal(unconfirmed.status, 409);
+	await page.getByLabel('Entries at most').fill('5000');
+	await page.getByLabel('Beyond these limits').selectOption('Keep unfinished jobs');
+	await page.getByLabel('cannot be brought back').check();
+	await click('Save retention');
+	assert.equal(await options('IS NULL'), '{"refs": "ACKED", "maxlen": 5000}');
+	assert.doesNotMatch(await page.innerText('main'), /Nothing bounds/);
+	assert.equal(await page.getByLabel('Beyond these limits').inputValue(), '"ACKED"');
+});
+
+scenario('retrying, waiting and delayed jobs are run, corrected and cancelled', async () => {
+	const list = (state) => visit('/jobs', { stream: 'accounts', grp: 'g', state });
+	const next = (grp) => value(`SELECT string_agg(fields->>'n', ' ')
+		FROM stream.xconsume('accounts', $1, 'w')`, grp);
+
+	await db.query(`
+		SELECT stream.xgroup_declare('accounts', 'g', '{"order_key": "account", "backoff": ["1h"]}'),
+			stream.xgroup_declare('accounts', 'other');
+		SELECT stream.xadd('accounts', stream.pack_json(jsonb_build_object('account', 7, 'n', n)))
+		FROM generate_series(1, 3) n;
+		SELECT stream.xadd('accounts', stream.pack_text('{"n": 4}'), delay => '1 day')`);
+	await db.query(`SELECT stream.xnack('accounts', 'g', 'FAIL', id, reason => 'not a number')
+		FROM stream.xreadgroup('accounts', 'g', 'w')`);
+	await visit('/queue', { stream: 'accounts', grp: 'g' });
+	await shows(/blocked key[^]*not a number\s+retrying[^]*Busiest tenants[^]*7\s+\d/);
+	await list('retrying');
+	await navigate(() => page.locator('td.id a').click());
+	await shows(/retrying\s+1\s+in 59 min\s+(now|\d+ \w+ ago)\s+not a number/);
+	await click('Run now');
+	assert.equal(await next('g'), '1');
+
+	await list('waiting');
+	await click('Cancel');
+	await click('Cancel 1 job');
+	await navigate(() => page.locator('td.id a').click());
+	await click('Correct');
+	await page.getByLabel('Payload').fill('{"account": 7, "n": 33}');
+	await click('Save');
+	assert.deepEqual([await next('g'), await next('other')], ['33', '1 2 3']);
+
+	await list('delayed');
+	await click('Cancel');
+	await shows(/also applies to the 1 other group/);
+	await click('Cancel 1 job');
+	assert.equal(await count('delayed', 'accounts'), '0');
+});
+
+scenario('each troubled queue gets its verdict, and the worst come first', async () => {
+	const row = async (name) => (await page.locator('tbody tr', { hasText: `ill-${name} /` })
+		.innerText()).replace(/\s+/g, ' ');
+	const pid = await troubled.ripen(db);
+
+	await visit('/', { name: 'ill-' });
+	assert.match(await row('lost'), /2,901 lost lost jobs Retention removed 2,901 /);
+	assert.match(await row('failing'), /failing The last 50 attempts .* 100% fail/);
+	assert.match(await row('hung'), new RegExp(`stuck, process ${pid} No job has started`));
+	assert.match(await row('orphan'), /stuck No job .* No consumer has been seen/);
+	assert.match(await row('busy'), /keeping up .* \/ [1-9]/);
+	assert.match(await row('slow'), /slow or stuck/);
+	assert.match(await row('names'), /no consumer No consumer has read for/);
+	assert.equal(await page.locator('tbody .badge.good').count(), 1);
+	assert.match(await page.locator('tbody tr').last().innerText(), /ill-busy/);
+	// The released alerts go by this age, and must not fire for a slow job.
+	assert.equal(await value(`SELECT string_agg(reason || ' ' || (oldest IS NULL), ', ')
+		FROM stream.stalled WHERE stream = 'ill-slow'`), 'busy true');
+
+	await visit('/queue', { stream: 'ill-hung', grp: 'g' });
+	await shows(new RegExp(`Process ${pid}[^]*open transaction on this stream\\s+1\\s+\\d+ min`));
+	await visit('/queue', { stream: 'ill-busy', grp: 'g' });
+	assert.match(await page.locator('.charts').textContent(), /finished: 500[^]*mean: [\d.]+ min/);
+
+	// The totals cover all pages.
+	await visit('/', { show: 'attention' });
+	await shows(new RegExp(`Dead\\s+${await value('SELECT sum(dead) FROM stream.queues')}\\s`));
+	await shows(/Showing 1 to 100 of/);
+	await visit('/', { show: 'attention', name: 'ill-busy' });
+	await shows(/No queue matches/);
+});
+
 const foreign = [];
 
 scenario('no page loaded anything from elsewhere, or broke its own policy', async () => {
@@ -534,6 +716,7 @@ async function main() {
 		[startConsole(['--shared', '--scan', '1000'], env), startBrowser(), db.connect()]);
 	await db.query(`SET statement_timeout = '${patience}s'`);
 	page = await newPage(browser);
+	await troubled.prepare(db);
 	page.on('request', (r) => r.isNavigationRequest() || r.url().startsWith(shared.origin)
 		|| foreign.push(r.url()));
 	page.on('console', (m) => /Content Security Policy/.test(m.text()) && foreign.push(m.text()));

@@ -23,6 +23,10 @@ async function main(folder) {
 		await follow('orders');
 		await save('stream');
 		await follow('billing');
+		await save('queue');
+		await follow('Settings');
+		await save('settings');
+		await follow('Jobs');
 		await save('jobs');
 		await page.locator('td.id a').click();
 		await save('job');

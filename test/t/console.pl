@@ -14,6 +14,7 @@ my $node = stream_node('console', streaming => 1);
 
 $node->safe_psql('postgres', slurp_file("$here/shop.sql") . q{
 	CREATE ROLE oncall LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data, pg_write_all_data;
+	GRANT pg_read_all_stats TO oncall;
 	CREATE ROLE viewer LOGIN PASSWORD 'secret';
 	CREATE ROLE trusted LOGIN PASSWORD 'secret';
 	SELECT stream.xgrant('orders', 'SELECT', 'viewer'), stream.xgrant('emails', 'SELECT', 'viewer');
@@ -30,8 +31,32 @@ $node->backup('base');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
 $standby->init_from_backup($node, 'base', has_streaming => 1);
 $standby->append_conf('postgresql.conf', 'hot_standby_feedback = on');
+
+sub certificate
+{
+	my ($name) = @_;
+	my $path = $standby->basedir . "/$name";
+
+	system_or_bail(
+		qw(openssl req -new -x509 -days 1 -nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1),
+		'-subj', "/CN=$name", '-addext', 'subjectAltName=IP:127.0.0.1',
+		'-keyout', "$path.key", '-out', "$path.crt");
+	chmod 0600, "$path.key";
+	return $path;
+}
+
+# Over TCP, the standby accepts only TLS.
+my ($own, $other) = map { certificate($_) } qw(own other);
+$standby->append_conf('postgresql.conf', qq{
+listen_addresses = '127.0.0.1'
+ssl = on
+ssl_cert_file = '$own.crt'
+ssl_key_file = '$own.key'
+});
+$standby->append_conf('pg_hba.conf', 'hostssl all all 127.0.0.1/32 trust');
 $standby->start;
 
+local @ENV{qw(TLS_PORT TLS_CERT TLS_OTHER_CERT)} = ($standby->port, "$own.crt", "$other.crt");
 local @ENV{qw(PGHOST PGPORT PGDATABASE STANDBY_PORT)} =
   ($node->host, $node->port, 'postgres', $standby->port);
 my ($out, $err);

@@ -12,24 +12,31 @@ import { confirmPage } from './pages/confirm.js';
 import { correctPage, draftPage } from './pages/correct.js';
 import { jobPage } from './pages/job.js';
 import { jobsPage } from './pages/jobs.js';
+import { queuePage } from './pages/queue.js';
 import { queuesPage } from './pages/queues.js';
+import { settingsPage } from './pages/settings.js';
 import { streamPage } from './pages/stream.js';
 import { streamsPage } from './pages/streams.js';
 import { MAX_EDIT_BYTES } from './payload.js';
 import { describe, Problem } from './problem.js';
 import { type Config, type Env, link, type Page, type Params, type Request } from './request.js';
+import { saveSettings } from './settings.js';
 
 const PAGES: Record<string, (request: Request) => Promise<Page>> = {
 	'/': queuesPage,
 	'/streams': streamsPage,
 	'/stream': streamPage,
+	'/queue': queuePage,
+	'/settings': settingsPage,
 	'/jobs': jobsPage,
 	'/job': jobPage,
 	'/confirm': confirmPage,
 	'/correct': correctPage,
 };
 
-const ACTIONS: Record<string, Action> = { pause, resume, retry, discard, correct };
+const ACTIONS: Record<string, Action> = {
+	pause, resume, retry, discard, correct, settings: saveSettings,
+};
 
 const ASSETS: [path: string, type: string, file: string | URL][] = [
 	['/pico.css', 'text/css',
@@ -77,8 +84,8 @@ async function show(c: Context<Env>, config: Config, page: (request: Request) =>
 	params: Params, problem?: Problem): Promise<Response> {
 	const session = c.get('session');
 	const html = await transaction(config, session.login, 'read', async (db) =>
-		render(await page({ db, config, params }),
-			{ path: c.req.path, server: db.server, session, problem }));
+		render(await page({ db, config, params, session }),
+			{ path: c.req.path, params, server: db.server, session, problem }));
 
 	session.notice = undefined;
 	return c.html(html, problem?.status);
@@ -97,15 +104,16 @@ async function act(c: Context<Env>, config: Config, action: Action): Promise<Res
 	try {
 		const { notice, next } = await transaction(config, session.login, 'write', (db) => {
 			role = db.server.role;
-			return action({ db, config, params });
+			return action({ db, config, params, session });
 		});
-		if (notice !== undefined) log({ result: notice });
+		log({ result: notice });
 		session.notice = notice;
 		return c.redirect(next, 303);
 	} catch (error) {
 		const problem = describe(error);
 
 		log({ failed: problem.status });
+		if (action === saveSettings) return show(c, config, settingsPage, params, problem);
 		if (action !== correct) throw error;
 		return show(c, config, correctPage, params, problem).catch(() =>
 			c.html(render(draftPage(params), { session, problem }), problem.status));

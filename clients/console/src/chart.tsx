@@ -53,7 +53,7 @@ const Lane: FC<{ stream: string; position: Position; x: (ms: number) => number }
 
 	return (
 		<div class="lane">
-			<a href={link('/jobs', { stream: props.stream, grp })}><bdi>{grp}</bdi></a>
+			<a href={link('/queue', { stream: props.stream, grp })}><bdi>{grp}</bdi></a>
 			<span class="muted">
 				{lag === '0' ? 'up to date' : `${plural(lag, 'entry', 'entries')} behind`}
 			</span>

@@ -4,6 +4,7 @@ import { userInfo } from 'node:os';
 import pg from 'pg';
 import type { Options } from './options.js';
 import { Problem, sqlState } from './problem.js';
+import { type Transport, transports } from './tls.js';
 
 export interface Credentials {
 	user: string;
@@ -19,8 +20,8 @@ export interface Server {
 	readOnly: boolean;
 }
 
-const MAX_CONNECTIONS = 16;
-let connections = 0;
+// Anyone can attempt a login, so those have a limit of their own.
+const free = { login: 4, session: 16 };
 
 // Every value arrives as a string, so that no number passes through a float.
 const types = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
@@ -56,7 +57,8 @@ export class Database {
 	 * Those of the streams on which the role has a privilege to write.  This only decides which
 	 * buttons a page shows; the server checks each action.
 	 */
-	async allowing(privilege: 'UPDATE' | 'INSERT', ...streams: string[]): Promise<Set<string>> {
+	async allowing(privilege: 'UPDATE' | 'INSERT' | 'DELETE' | 'OWNER',
+		...streams: string[]): Promise<Set<string>> {
 		if (this.server.readOnly) return new Set();
 		const rows = await this.optional(() => this.rows<{ stream: string }>(`
 			SELECT stream FROM stream.streams
@@ -82,10 +84,12 @@ function defaultHost(): string | undefined {
 		existsSync(`${directory}/.s.PGSQL.${process.env.PGPORT || 5432}`));
 }
 
-async function connect(options: Options, login?: Credentials): Promise<pg.Client> {
+async function connectBy(options: Options, host: string, ssl: Transport,
+	login?: Credentials): Promise<pg.Client> {
 	let asked = false;
 	const client = new pg.Client({
-		host: process.env.PGHOST || defaultHost(),
+		host,
+		ssl,
 		user: login ? login.user : process.env.PGUSER || userInfo().username,
 		password: login && (() => {
 			asked = true;
@@ -103,10 +107,7 @@ async function connect(options: Options, login?: Credentials): Promise<pg.Client
 		await client.connect();
 	} catch (error) {
 		void client.end();
-		if (sqlState(error)) throw error;
-		const { message, code } = error as NodeJS.ErrnoException;
-		throw new Problem(503, `Cannot connect to the database: ${message || code}`,
-			'Check that the server is running, and the PG… variables of the console.');
+		throw error;
 	}
 	// Under trust or peer authentication, any password would pass.
 	if (login && !asked) {
@@ -115,6 +116,34 @@ async function connect(options: Options, login?: Credentials): Promise<pg.Client
 			'Use scram-sha-256 for connections from the console in pg_hba.conf.');
 	}
 	return client;
+}
+
+/** Another transport may help if TLS failed or pg_hba.conf refused, but not with a wrong password. */
+function mayTryAnother(error: unknown): boolean {
+	const { syscall, message } = error as NodeJS.ErrnoException;
+
+	if (sqlState(error)) return sqlState(error) === '28000';
+	return !(error instanceof Problem) && syscall !== 'connect' && message !== 'timeout expired';
+}
+
+async function connect(options: Options, login?: Credentials): Promise<pg.Client> {
+	const host = process.env.PGHOST || defaultHost() || 'localhost';
+	const errors: unknown[] = [];
+
+	for (const ssl of transports(host)) {
+		try {
+			return await connectBy(options, host, ssl, login);
+		} catch (error) {
+			errors.push(error);
+			if (!mayTryAnother(error)) break;
+		}
+	}
+	const error = errors.at(-1) instanceof Problem ? errors.at(-1)
+		: errors.filter(sqlState).at(-1) ?? errors.at(-1);
+	if (sqlState(error) || error instanceof Problem) throw error;
+	const { message, code } = error as NodeJS.ErrnoException;
+	throw new Problem(503, `Cannot connect to the database: ${message || code}`,
+		'Check that the server is running, and the PG… variables of the console.');
 }
 
 async function begin(client: pg.Client, options: Options, write: boolean): Promise<Server> {
@@ -129,10 +158,10 @@ async function begin(client: pg.Client, options: Options, write: boolean): Promi
 			extract(epoch FROM now()) * 1000 AS now,
 			pg_is_in_recovery() AS standby,
 			current_setting('default_transaction_read_only') AS "readOnly",
-			to_regclass('stream.stalled') IS NOT NULL AS installed`);
+			to_regclass('stream.throughput') IS NOT NULL AS installed`);
 
 	if (row?.installed !== 't')
-		throw new Problem(503, `Database "${row?.database}" does not have stream 0.4.0 or later.`,
+		throw new Problem(503, `Database "${row?.database}" does not have stream 0.5.0 or later.`,
 			'Check PGDATABASE, or run CREATE EXTENSION stream or ALTER EXTENSION stream UPDATE.');
 	return {
 		role: row.role,
@@ -147,16 +176,18 @@ async function begin(client: pg.Client, options: Options, write: boolean): Promi
 export async function transaction<T>(
 	options: Options,
 	login: Credentials | undefined,
-	mode: 'read' | 'write',
+	mode: 'login' | 'read' | 'write',
 	work: (db: Database) => Promise<T>,
 ): Promise<T> {
-	if (connections >= MAX_CONNECTIONS)
+	const pool = mode === 'login' ? 'login' : 'session';
+
+	if (free[pool] === 0)
 		throw new Problem(503, 'The console is busy with other requests.', 'Try again shortly.');
 
 	let client: pg.Client | undefined;
 	let lost = false;
 	let saving = false;
-	connections++;
+	free[pool]--;
 	try {
 		client = await connect(options, login);
 		client.on('error', () => { lost = true; });
@@ -174,6 +205,6 @@ export async function transaction<T>(
 			: 'Nothing was changed. The server may be restarting; try again shortly.');
 	} finally {
 		await client?.end();
-		connections--;
+		free[pool]++;
 	}
 }

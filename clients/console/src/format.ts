@@ -54,3 +54,23 @@ export function relative(ms: number, now: number): string {
 }
 
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+const compactFormat = new Intl.NumberFormat('en-US',
+	{ notation: 'compact', maximumSignificantDigits: 3 });
+
+/** For rates and axes: 0.3, 12, 1.25K. */
+export const compact = (n: number): string =>
+	compactFormat.format(n < 10 ? Number(n.toFixed(1)) : Math.round(n));
+
+/** Only exactly none or all are shown as 0% or 100%. */
+export function percent(share: number): string {
+	if (share > 0 && share < 0.01) return '<1%';
+	return `${share < 1 ? Math.min(Math.round(share * 100), 99) : 100}%`;
+}
+
+export function latency(ms: number): string {
+	const units = [[86_400_000, 'd'], [3_600_000, 'h'], [60_000, 'min'], [1000, 's']] as const;
+	const [size, unit] = units.find(([size]) => ms >= size) ?? [1, 'ms'];
+
+	return `${compact(ms / size)} ${unit}`;
+}

@@ -9,6 +9,7 @@ import { link, type Page, type Params, type Session } from './request.js';
 interface Frame {
 	session: Session;
 	path?: string;
+	params?: Params;
 	server?: Server;
 	problem?: Problem;
 }
@@ -32,6 +33,12 @@ const Navigation: FC<Frame> = ({ path, server, session }) => (
 	</>
 );
 
+const Refresh: FC<Frame> = ({ path = '/', params = {} }) => (
+	<a class="button" href={link(path, { ...params, refresh: params.refresh ? undefined : '1' })}>
+		{params.refresh ? 'Stop refreshing' : 'Refresh every 10 s'}
+	</a>
+);
+
 export function render(page: Page, frame?: Frame): ReturnType<typeof html> {
 	return html`<!doctype html>${(
 		<html lang="en">
@@ -53,7 +60,13 @@ export function render(page: Page, frame?: Frame): ReturnType<typeof html> {
 					{page.trail && <p class="trail">
 						{page.trail.map(([text, href]) => <a href={href}><bdi>{text}</bdi></a>)}
 					</p>}
-					<div class="heading"><h1>{page.title}</h1>{page.tools}</div>
+					<div class="heading">
+						<h1>{page.title}</h1>
+						<div class="buttons">
+							{page.tools}
+							{frame?.server && !page.form && <Refresh {...frame} />}
+						</div>
+					</div>
 					{frame?.server && frame.session.notice &&
 						<p role="status" class="message good">{frame.session.notice}</p>}
 					{frame?.problem && <Alert problem={frame.problem} />}
@@ -66,7 +79,7 @@ export function render(page: Page, frame?: Frame): ReturnType<typeof html> {
 }
 
 const TONES: Record<string, string> = {
-	waiting: 'info', active: 'good', retrying: 'warn', dead: 'bad',
+	waiting: 'info', active: 'info', retrying: 'warn', dead: 'bad',
 };
 
 export const Badge: FC<PropsWithChildren<{ tone?: string }>> = ({ tone = 'plain', children }) =>
@@ -136,8 +149,9 @@ export const SearchForm: FC<{ keep: Params; params: Params }> = ({ keep, params 
 	</form>
 );
 
-export const NameFilter: FC<{ name?: string }> = ({ name }) => (
+export const NameFilter: FC<{ name?: string; keep?: Params }> = ({ name, keep }) => (
 	<form class="search">
+		<input type="hidden" name="keep" value={link('', keep)} />
 		<input name="name" value={name} aria-label="Name" placeholder="Filter by name"
 			autocapitalize="none" />
 		<button class="button">Filter</button>

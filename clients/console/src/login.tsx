@@ -1,5 +1,6 @@
 // Sessions.  The cookie is a random token; a role's password stays in this process's memory.
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
+import { getConnInfo } from '@hono/node-server/conninfo';
 import type { Context, Hono } from 'hono';
 import { deleteCookie, getCookie, setCookie } from 'hono/cookie';
 import { type Credentials, transaction } from './database.js';
@@ -10,6 +11,12 @@ import { type Config, type Env, link, localPath, type Session } from './request.
 const MAX_SESSIONS = 1000;
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
+
+const logLogin = (c: Context, role: string | undefined, outcome: object): void =>
+	console.log(JSON.stringify({
+		time: new Date(), role: role?.slice(0, 63), action: 'login',
+		address: getConnInfo(c).remote.address, ...outcome,
+	}));
 
 function loginPage(c: Context, user = '', problem?: Problem): Response | Promise<Response> {
 	const body = (
@@ -48,8 +55,10 @@ export function addLogin(app: Hono<Env>, config: Config): void {
 
 		sessions.delete(getCookie(c, cookie) ?? '');
 		if (sessions.size >= MAX_SESSIONS) sessions.delete(oldest);
-		sessions.set(token, { login, lastUsed: Date.now() });
-		setCookie(c, cookie, token, { httpOnly: true, sameSite: 'Strict', secure });
+		sessions.set(token, { login, lastUsed: Date.now(), counted: new Map() });
+		// Lax lets a link from a chat keep the session.  Every POST is checked for its origin.
+		setCookie(c, cookie, token, { httpOnly: true, sameSite: 'Lax', secure });
+		logLogin(c, login?.user, { result: 'Logged in.' });
 		return c.redirect(localPath(c.req.query('next')), 303);
 	}
 
@@ -57,6 +66,7 @@ export function addLogin(app: Hono<Env>, config: Config): void {
 		if (config.token === undefined) return loginPage(c);
 		if (timingSafeEqual(digest(c.req.query('token') ?? ''), digest(config.token)))
 			return open(c);
+		if (c.req.query('token') !== undefined) logLogin(c, undefined, { failed: 401 });
 		throw new Problem(401, 'This console needs its access token.',
 			'Open the address that stream-console printed when it started.');
 	});
@@ -70,11 +80,14 @@ export function addLogin(app: Hono<Env>, config: Config): void {
 				// The driver replaces an empty value from the environment, and NUL ends a name.
 				if (Object.values(login).some((value) => value === '' || value.includes('\0')))
 					throw new Problem(401, 'Enter a role and its password.');
-				await transaction(config, login, 'read', () => Promise.resolve());
+				await transaction(config, login, 'login', () => Promise.resolve());
 				return open(c, login);
 			} catch (error) {
-				return loginPage(c, login.user, sqlState(error) === '28P01'
-					? new Problem(401, 'Wrong role or password.') : describe(error));
+				const problem = sqlState(error) === '28P01'
+					? new Problem(401, 'Wrong role or password.') : describe(error);
+
+				logLogin(c, login.user, { failed: problem.status });
+				return loginPage(c, login.user, problem);
 			}
 		});
 

@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 export const USAGE = `Usage: stream-console [OPTION...]
 
 A web console for the stream extension of PostgreSQL.  PGHOST, PGPORT, PGDATABASE, PGUSER,
-PGPASSWORD and PGSSLMODE name the database.
+PGPASSWORD and the PGSSL… variables name the database, as for psql.
 
   --host ADDRESS     address to listen on (127.0.0.1)
   --port NUMBER      port to listen on (5480); 0 picks a free one

@@ -1,74 +1,96 @@
 // A queue is a stream and one of its consumer groups.  Several pages show its state and buttons.
-import type { Child, FC } from 'hono/jsx';
+import type { FC } from 'hono/jsx';
 import type { Database } from './database.js';
-import { Badge, Post, Time } from './layout.js';
-import { link, type Params } from './request.js';
+import { Badge, Post, Tabs } from './layout.js';
+import { Problem } from './problem.js';
+import { link, type Page, type Params, type Request, required } from './request.js';
+import { findings } from './verdict.js';
 
 export const STATES = ['waiting', 'active', 'retrying', 'delayed', 'dead'] as const;
 
-export interface Queue extends Record<'waiting' | 'active' | 'retrying' | 'oldest', string | null> {
-	stream: string;
-	grp: string;
+export interface Stall extends Record<'pid' | 'until', string | null> {
+	reason: string;
+	detail: string;
+}
+
+type Name = Record<'stream' | 'grp', string>;
+
+/** Missing if they took too long or are not permitted.  Times are in milliseconds. */
+type Details = Partial<Record<'delayed' | 'dead' | 'missed' | 'resumes' | 'failed_in_a_row'
+	| 'last_read' | 'last_received' | 'last_finished' | 'last_missed', string | null>>;
+
+export interface Queue extends Name, Details,
+	Record<'waiting' | 'active' | 'retrying' | 'oldest', string | null> {
 	paused: string;
-	delayed?: string | null;
-	dead?: string | null;
-	/** When a pause ends by itself, in milliseconds. */
-	resumes?: string | null;
-	stalls?: ({ reason: string } & Record<'detail' | 'pid' | 'until', string | null>)[];
+	stalls?: Stall[];
 }
 
-/** The columns of stream.queues that need no scan. */
-export const QUEUE_COLUMNS =
-	'stream, grp, waiting, active, retrying, paused, extract(epoch FROM oldest) * 1000 AS oldest';
+export const keyOf = ({ stream, grp }: Name): string => `${stream}\0${grp}`;
 
-/** Adds stalls and the counts that need a scan.  Returns false if it had to leave some out. */
-export async function addDetails(db: Database, queues: Queue[]): Promise<boolean> {
-	type Row = Record<'stream' | 'grp' | 'delayed' | 'dead' | 'resumes', string>;
-	const select = (columns: string, view: string) => db.optional(() => db.rows<Row>(`
-		SELECT stream, grp, ${columns} FROM ${view}
-		WHERE stream = ANY ($1::text[])
-			AND (stream::text, grp) IN (SELECT * FROM unnest($1::text[], $2::text[]))`,
-	queues.map((q) => q.stream), queues.map((q) => q.grp)));
-	// A standby does not see the primary's readers, so it would report false stalls.
-	const { standby } = db.server;
-	const stalls = standby ? undefined : await select(
-		'reason, detail, pid, extract(epoch FROM until) * 1000 AS until', 'stream.stalled');
-	const pauses = queues.every((queue) => queue.paused !== 't') ? [] : await select(`
-		CASE WHEN (options -> 'paused')::boolean IS NOT TRUE
-		THEN extract(epoch FROM (options ->> 'paused_until')::timestamptz) * 1000 END AS resumes`,
-	'stream.options');
-	const counts = await select('delayed, dead', 'stream.queues');
+const ms = (column: string): string => `extract(epoch FROM ${column}) * 1000 AS ${column}`;
 
-	for (const queue of queues) {
-		const same = (row: Row) => row.stream === queue.stream && row.grp === queue.grp;
-		Object.assign(queue, counts?.find(same), pauses?.find(same),
-			{ stalls: stalls?.filter(same) });
+/** The queues that meet an SQL condition.  complete is false if some details are missing. */
+export async function loadQueues(db: Database, condition: string,
+	...values: string[]): Promise<{ queues: Queue[]; complete: boolean }> {
+	const select = <Row,>(columns: string, view: string) => db.rows<Row & Name>(
+		`SELECT stream, grp, ${columns} FROM stream.${view} WHERE ${condition}`, ...values);
+	const queues = await select<Queue>(`waiting, active, retrying, paused, ${ms('oldest')}`,
+		'queues');
+	const byKey = new Map(queues.map((queue) => [keyOf(queue), queue]));
+	let complete = true;
+	const optional = async <Row,>(columns: string, view: string) => {
+		const rows = await db.optional(() => select<Row>(columns, view));
+
+		complete &&= rows !== undefined;
+		return rows;
+	};
+	const add = async (columns: string, view: string) => {
+		for (const row of await optional<Details>(columns, view) ?? [])
+			Object.assign(byKey.get(keyOf(row)) ?? {}, row);
+	};
+
+	// A standby sees neither the primary's readers nor its progress.
+	if (!db.server.standby) {
+		const stalls = await optional<Stall>(`reason, detail, pid, ${ms('until')}`, 'stalled');
+
+		for (const queue of queues) queue.stalls = stalls && [];
+		for (const stall of stalls ?? []) byKey.get(keyOf(stall))?.stalls?.push(stall);
+		await add(['last_read', 'last_received', 'last_finished', 'last_missed'].map(ms)
+			.concat('failed_in_a_row').join(), 'progress');
 	}
-	return (standby || stalls !== undefined) && counts !== undefined && pauses !== undefined;
+	if (queues.some((queue) => queue.paused === 't'))
+		await add(`CASE WHEN (options -> 'paused')::boolean IS NOT TRUE THEN
+			extract(epoch FROM (options ->> 'paused_until')::timestamptz) * 1000 END AS resumes`,
+		'options');
+	await add('missed', 'groups');
+	await add('delayed, dead', 'queues');
+	return { queues, complete };
 }
 
-const REASONS: Record<string, string> = { rate: 'rate limit', max_active: 'concurrency limit' };
+/** The queue that a request names. */
+export async function loadQueue({ db, params }: Request): Promise<Queue> {
+	const stream = required(params, 'stream');
+	const grp = required(params, 'grp');
+	const { queues: [queue] } = await loadQueues(db, 'stream = $1::text AND grp = $2', stream, grp);
 
-export const Status: FC<{ queue: Queue; now: number }> = ({ queue, now }) => {
-	const { stalls, resumes } = queue;
-	const busy = [queue.waiting, queue.active, queue.retrying].some((n) => n !== '0');
-	const others = stalls?.filter(({ reason }) => reason !== 'paused') ?? [];
-	const when = (ms: string) => <Time ms={Math.max(Number(ms), now)} now={now} />;
-	const line = (badge: Child, detail: Child) =>
-		<div><Badge tone="warn">{badge}</Badge><small class="detail">{detail}</small></div>;
+	if (!queue)
+		throw new Problem(404, `There is no queue "${stream} / ${grp}" that your role can read.`);
+	return queue;
+}
 
-	if (queue.paused !== 't' && others.length === 0) {
-		if (!stalls) return <Badge>unknown</Badge>;
-		return busy ? <Badge tone="good">running</Badge> : <Badge>idle</Badge>;
-	}
-	// A paused group without waiting jobs has no row in stream.stalled.
-	return <>
-		{queue.paused === 't' && line('paused', resumes ? <>Resumes by itself {when(resumes)}.</>
-			: stalls?.find(({ reason }) => reason === 'paused')?.detail)}
-		{others.map(({ reason, detail, pid, until }) => line(
-			`${REASONS[reason] ?? reason}${pid ? `, process ${pid}` : ''}`,
-			reason === 'rate' && until ? <>Next delivery {when(until)}.</> : detail))}
-	</>;
+export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => {
+	const [{ tone, label, detail }, ...rest] = findings(queue, now);
+	const others = rest.filter((finding) => finding.tone !== 'good' && finding.tone !== 'plain');
+
+	return (
+		<div class="verdict">
+			<Badge tone={tone}>{label}</Badge>
+			<small class="detail">
+				{detail}
+				{others.length > 0 && ` Also: ${others.map((other) => other.label).join('; ')}.`}
+			</small>
+		</div>
+	);
 };
 
 export const PauseButtons: FC<{ queue: Queue; back: string }> = ({ queue, back }) => {
@@ -83,14 +105,53 @@ export const PauseButtons: FC<{ queue: Queue; back: string }> = ({ queue, back }
 	);
 };
 
-/** job has stream, grp, id, and back, the page to return to. */
-export const DeadJobButtons: FC<{ job: Params; editable?: boolean }> = ({ job, editable }) => (
-	<div class="buttons">
-		<Post to={link('/retry', job)}>Retry</Post>
-		{editable && <a class="button" href={link('/correct', job)}>Correct and retry</a>}
-		<a class="button danger" href={link('/confirm', { ...job, action: 'discard' })}>Discard</a>
-	</div>
-);
+const SECTIONS = [['Overview', '/queue'], ['Jobs', '/jobs'], ['Settings', '/settings']] as const;
+
+/** The heading, verdict and tabs that the pages of one queue share. */
+export function queueFrame({ db, params }: Request, queue: Queue, path: string,
+	writable: boolean, body: Page['body']): Page {
+	const { stream, grp } = queue;
+
+	return {
+		title: `${stream} / ${grp}`,
+		trail: [['Queues', '/'], [stream, link('/stream', { stream })]],
+		tools: writable &&
+			<PauseButtons queue={queue} back={link(path, { stream, grp, state: params.state })} />,
+		body: <>
+			<div class="heading">
+				<Tabs label="Queue" tabs={SECTIONS.map(([text, href]) =>
+					[text, link(href, { stream, grp }), href === path])} />
+				<Verdict queue={queue} now={db.server.now} />
+			</div>
+			{body}
+		</>,
+	};
+}
+
+/** The states in which no worker holds a job, so that it can be changed. */
+export const REPAIRABLE = ['waiting', 'retrying', 'delayed', 'dead'];
+
+/** The words for the two actions on jobs in a state.  A waiting job is due already. */
+export const verbs = (state?: string): { retry?: string; discard: string } =>
+	state === 'dead' ? { retry: 'Retry', discard: 'Discard' }
+		: { retry: state === 'waiting' ? undefined : 'Run now', discard: 'Cancel' };
+
+/** job has stream, grp, id, state, and back, the page to return to. */
+export const JobButtons: FC<{ job: Params; editable?: boolean }> = ({ job, editable }) => {
+	const { retry, discard } = verbs(job.state);
+	const confirm = (action: string) => link('/confirm', { ...job, action });
+
+	return (
+		<div class="buttons">
+			{retry && (job.state === 'delayed' ? <a class="button" href={confirm('retry')}>{retry}</a>
+				: <Post to={link('/retry', job)}>{retry}</Post>)}
+			{editable && <a class="button" href={link('/correct', job)}>
+				{job.state === 'dead' ? 'Correct and retry' : 'Correct'}
+			</a>}
+			<a class="button danger" href={confirm('discard')}>{discard}</a>
+		</div>
+	);
+};
 
 /** After FATAL, a job's delivery count is the maximum bigint. */
 export const attempts = (deliveries: string | null): string =>

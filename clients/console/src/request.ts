@@ -16,6 +16,8 @@ export interface Session {
 	lastUsed: number;
 	/** The outcome of the last action, for the next page. */
 	notice?: string;
+	/** The ids that recent confirmation pages have counted, by a random token. */
+	counted: Map<string, string>;
 }
 
 export interface Env {
@@ -28,6 +30,7 @@ export interface Request {
 	db: Database;
 	config: Config;
 	params: Params;
+	session: Session;
 }
 
 export interface Page {
@@ -36,6 +39,8 @@ export interface Page {
 	trail?: [text: string, href: string][];
 	tools?: Child;
 	body: Child;
+	/** It waits for the user's input, so it does not offer to refresh itself. */
+	form?: boolean;
 }
 
 /** Names go into the query string, because they can contain "/" and "..". */

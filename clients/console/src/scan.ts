@@ -7,7 +7,7 @@ const PAGE_ROWS = 25;
 const FIRST_SLICE = 4;
 const MAX_SLICE = 100_000;
 
-/** In sql, $1 is the position to start from and $2 the number of rows; values follow from $5. */
+/** In sql, $1 is the position to start from and $2 the number of rows; values follow from $6. */
 export interface Source {
 	sql: string;
 	values: string[];
@@ -33,17 +33,17 @@ export interface Scan {
 
 type SliceRow = Row & Record<'hit' | 'n' | 'total', string>;
 
-const NO_ATTEMPTS = 'NULL AS deliveries, NULL AS consumer, NULL AS error';
+const NO_ATTEMPTS = 'NULL AS deliveries, NULL AS consumer, NULL::text AS error';
 
 export const entries = (stream: string): Source => ({
 	sql: `SELECT id, fields, NULL::timestamptz AS due, ${NO_ATTEMPTS}
-		FROM stream.xrevrange($5, $1, '-', $2)`,
+		FROM stream.xrevrange($6, $1, '-', $2)`,
 	values: [stream],
 	start: '+',
 });
 
 export const jobs = (stream: string, grp: string, state: string): Source => ({
-	sql: `SELECT * FROM stream.xjobs_range($5, $6, $7, $1, '+', $2)`,
+	sql: `SELECT * FROM stream.xjobs_range($6, $7, $8, $1, '+', $2)`,
 	values: [stream, grp, state],
 	start: '-',
 });
@@ -51,46 +51,76 @@ export const jobs = (stream: string, grp: string, state: string): Source => ({
 /** For a stream without groups.  The view reads the delayed entries of all streams. */
 export const delayedEntries = (stream: string): Source => ({
 	sql: `SELECT id, fields, due, ${NO_ATTEMPTS} FROM stream.delayed
-		WHERE stream = $5::text
+		WHERE stream = $6::text
 			AND id > coalesce(nullif(ltrim($1, '('), '-'), '0-0')::stream.streamid
 		ORDER BY id LIMIT $2`,
 	values: [stream],
 	start: '-',
 });
 
-export const isSearch = ({ params }: Request): boolean => Boolean(params.field || params.value);
+export const isSearch = ({ params }: Request): boolean =>
+	Boolean(params.field || params.value) || params.cause !== undefined;
 
 export const searchHint = ({ params }: Request): string | undefined => params.field && params.value
 	&& 'A field must equal the value. Leave the field empty to match any part of the payload.';
 
 /**
- * A field must equal the value, or exist if there is none.  A value alone matches the id, or any
- * part of the payload: as it is shown, as JSON escapes it, or in raw bytes.  Spaces around
- * either usually come from pasting, and are ignored.
+ * The SQL of a query "matched", which has the rows of the source and the column hit.
+ *
+ * A field must equal the value, or exist if there is none.  A value alone matches the id, the
+ * error, or any part of the payload: as it is shown, as JSON escapes it, or in raw bytes.  Spaces
+ * around either usually come from pasting, and are ignored.
  */
-function readSlice({ db, params }: Request, source: Source, position: string, size: number,
-	wanted: number): Promise<SliceRow[]> {
+function matched(source: Source, json: string, raw: boolean): string {
 	const value = "coalesce(nullif(btrim($4), ''), $4)";
-	const found = (raw: boolean) =>
+	const found =
 		raw ? 'fields ->> $3' : "coalesce(fields ->> $3, fields #>> string_to_array($3, '.'))";
 
 	// OFFSET 0 keeps each expression from being evaluated twice, and payloads out of the window.
-	return unpacking(db, (json, raw) => db.rows<SliceRow>(`
-		WITH converted AS (
+	return `
+		converted AS (
 			SELECT *, CASE WHEN $3 = '' AND $4 <> '' THEN ${json} END AS text
 			FROM (${source.sql}) source OFFSET 0
 		), matched AS (
 			SELECT *, CASE
+				WHEN $5::text IS NOT NULL AND $5 <> coalesce(stream.error_cause(error), '') THEN false
 				WHEN $3 = '' AND $4 = '' THEN true
 				WHEN $3 = '' THEN id::text = ${value} OR strpos(text, ${value}) > 0
+					OR strpos(error, ${value}) > 0
 					OR strpos(text, (SELECT substr(left(to_json(${value})::text, -1), 2))) > 0
 					OR strpos(text, '"$bytea"') > 0 AND text ~ (SELECT
 						'"[$]bytea": "..x(?:[0-9a-f]{2})*'
 						|| encode(convert_to(${value}, 'UTF8'), 'hex'))
-				WHEN $4 = '' THEN ${found(raw)} IS NOT NULL
-				ELSE ${found(raw)} IN ($4, ${value}) END AS hit
+				WHEN $4 = '' THEN ${found} IS NOT NULL
+				ELSE ${found} IN ($4, ${value}) END AS hit
 			FROM converted OFFSET 0
-		), shortened AS (
+		)`;
+}
+
+const terms = ({ params }: Request): (string | null)[] =>
+	[params.field?.trim() ?? '', params.value ?? '', params.cause ?? null];
+
+/** The oldest jobs in a state that match the request's id or search. */
+export async function matchingIds(request: Request, stream: string, grp: string, state: string,
+	limit: number): Promise<string[]> {
+	const { db, params: { id } } = request;
+	const source = jobs(stream, grp, state);
+	const rows = id !== undefined
+		? await db.rows<Row>('SELECT id FROM stream.xjobs_range($1, $2, $3, $4, $4)',
+			stream, grp, state, id)
+		: await unpacking(db, (json, raw) => db.rows<Row>(
+			`WITH ${matched(source, json, raw)} SELECT id FROM matched WHERE hit LIMIT ${limit}`,
+			source.start, isSearch(request) ? null : limit, ...terms(request), ...source.values));
+
+	return rows.map((row) => row.id);
+}
+
+function readSlice(request: Request, source: Source, position: string, size: number,
+	wanted: number): Promise<SliceRow[]> {
+	const { db } = request;
+
+	return unpacking(db, (json, raw) => db.rows<SliceRow>(`
+		WITH ${matched(source, json, raw)}, shortened AS (
 			SELECT id, hit, deliveries, consumer, error, extract(epoch FROM due) * 1000 AS due,
 				CASE WHEN hit THEN ${previewOf(json)} END AS preview, pg_column_size(fields) AS size
 			FROM matched OFFSET 0
@@ -98,7 +128,7 @@ function readSlice({ db, params }: Request, source: Source, position: string, si
 			SELECT *, row_number() OVER () AS n, count(*) OVER () AS total FROM shortened
 		)
 		SELECT * FROM numbered WHERE hit OR n = total LIMIT ${wanted}`,
-	position, size, params.field?.trim() ?? '', params.value ?? '', ...source.values));
+	position, size, ...terms(request), ...source.values));
 }
 
 /** Scans from the id after, exclusive.  share is its part of the request's entries and time. */

@@ -7,20 +7,16 @@ SELECT xgroup_set('console', 'g', max_deliveries => 2, dead_letter => 'console:d
 
 CREATE TABLE bulk_retry (jobs bigint);
 
--- One transaction counts the dead jobs, and a later one retries them if they are still the same.
+-- One transaction counts the dead jobs, and a later one retries those that are still dead.
 CREATE PROCEDURE retry_all() LANGUAGE plpgsql AS $$
 DECLARE
-	ids streamid[] = array(SELECT id FROM xjobs_range('console', 'g', 'dead', count => 20));
+	ids streamid[] = array(SELECT id FROM xjobs_range('console', 'g', 'dead') LIMIT 20);
 	retried bigint;
 BEGIN
 	COMMIT;
-	IF ids <> '{}' AND ids = array(
-		SELECT id FROM xjobs_range('console', 'g', 'dead', '-', ids[cardinality(ids)]))
-	THEN
-		retried = xredrive('console', 'g', ids);
-		ASSERT retried <= cardinality(ids), 'xredrive took jobs that were not confirmed';
-		INSERT INTO bulk_retry VALUES (retried);
-	END IF;
+	retried = xredrive('console', 'g', ids);
+	ASSERT retried <= cardinality(ids), 'xredrive took jobs that were not confirmed';
+	INSERT INTO bulk_retry VALUES (retried);
 END $$;
 
 -- In one snapshot, a bar of the chart agrees with the list below it.

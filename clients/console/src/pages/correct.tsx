@@ -1,5 +1,5 @@
-// The editor for a dead job's payload.  After an error, it comes back with the user's text.
-import { countOtherGroups } from '../actions.js';
+// The editor for a job's payload.  After an error, it comes back with the user's text.
+import { countOtherGroups, stateOf } from '../actions.js';
 import { plural } from '../format.js';
 import { indent, loadPayload } from '../payload.js';
 import { Problem } from '../problem.js';
@@ -10,42 +10,47 @@ export async function correctPage({ db, params }: Request): Promise<Page> {
 	const grp = required(params, 'grp');
 	const id = required(params, 'id');
 	const job = link('/job', { stream, id });
-	const dead = "FROM stream.xjobs_range($1, $2, 'dead', $3, $3)";
-	const payload = await loadPayload(db, `SELECT fields ${dead}`, stream, grp, id);
+	const state = stateOf(params);
+	const from = 'FROM stream.xjobs_range($1, $2, $3, $4, $4)';
+	const payload = await loadPayload(db, `SELECT fields ${from}`, stream, grp, state, id);
 	const text = params.payload ?? (payload?.editable ? indent(payload.text) : undefined);
 
 	if (text === undefined)
 		throw new Problem(409, payload ? 'This payload cannot be edited here.'
-			: 'The job is no longer dead, or its entry is gone.');
-	const error = await db.value(`SELECT error ${dead}`, stream, grp, id);
+			: `The job is no longer ${state}, or its entry is gone.`);
+	const error = await db.value(`SELECT error ${from}`, stream, grp, state, id);
 	const others = await countOtherGroups(db, stream, grp);
 	const names = await db.value(`
 		SELECT string_agg(name, ', ')
 		FROM (SELECT name FROM stream.xinfo_groups($1) WHERE name <> $2 LIMIT 10) g`, stream, grp);
 
 	return {
-		title: 'Correct and retry',
+		title: state === 'dead' ? 'Correct and retry' : 'Correct a job',
+		form: true,
 		trail: [[stream, link('/stream', { stream })], [`Job ${id}`, job]],
 		body: (
-			<form method="post" action={link('/correct', { stream, grp, id })} class="card padded">
-				<p>
-					This discards the dead job of <strong><bdi>{grp}</bdi></strong> and appends the
-					payload below as a new entry.
-				</p>
+			<form method="post" action={link('/correct', { stream, grp, id, state })}
+				class="card padded">
+				{state === 'delayed' ? <p>This changes the payload and keeps the due time.</p> : <p>
+					This discards the {state} job of <strong><bdi>{grp}</bdi></strong>, and adds the
+					payload below at the end of that queue.
+				</p>}
 				{error && <p class="error">Last error: {error}</p>}
 				<label for="payload">Payload</label>
 				<textarea id="payload" name="payload" rows={13} spellcheck={false} autofocus>
 					{text}
 				</textarea>
 				{others > 0 && <p><label>
-					<input type="checkbox" name="all_groups" required
+					<input type="checkbox" name="all_groups" required={state === 'delayed'}
 						checked={params.all_groups !== undefined} />
 					Also deliver it to the {plural(others, 'other group')}, even if the original was
 					processed there: {names}{others > 10 && ', …'}
 				</label></p>}
 				<div class="buttons">
-					<button class="button primary">Save and retry</button>
-					<a class="button" href={job}>Cancel</a>
+					<button class="button primary">
+						{state === 'dead' ? 'Save and retry' : 'Save'}
+					</button>
+					<a class="button" href={job}>Go back</a>
 				</div>
 			</form>
 		),

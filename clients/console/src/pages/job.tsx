@@ -2,18 +2,18 @@
 import { bytes, idTime, number, timestamp } from '../format.js';
 import { Card, Empty, Note, State, Table, Time } from '../layout.js';
 import { Json, loadPayload, MAX_EDIT_BYTES } from '../payload.js';
-import { attempts, DeadJobButtons } from '../queue.js';
+import { attempts, JobButtons, REPAIRABLE } from '../queue.js';
 import { link, type Page, type Request, required } from '../request.js';
 
 const MAX_GROUPS = 100;
 
 type Row = Record<'grp' | 'state' | 'total', string>
-	& Record<'deliveries' | 'consumer' | 'due' | 'error', string | null>;
+	& Record<'deliveries' | 'consumer' | 'due' | 'error' | 'failed', string | null>;
 
 const MEANINGS: Record<string, string> = {
 	finished: 'Acknowledged, discarded or skipped',
 	gone: 'Not in the stream',
-	unknown: 'You cannot read the dead-letter queue',
+	unknown: 'It may have a new id, or be a dead letter that you cannot read',
 };
 
 export async function jobPage({ db, params }: Request): Promise<Page> {
@@ -23,9 +23,11 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 	const back = link('/job', { stream, id });
 	const rows = await db.optional(() => db.rows<Row>(`
 		SELECT grp, state, deliveries, consumer, extract(epoch FROM due) * 1000 AS due, error,
-			count(*) OVER () AS total
-		FROM stream.xjob($1, $2) ORDER BY state <> 'dead', state = 'finished', grp
-		LIMIT ${MAX_GROUPS}`, stream, id));
+			total, CASE WHEN state IN ('retrying', 'dead') THEN (
+				SELECT extract(epoch FROM max(failed_at)) * 1000 FROM stream.xfailures($1, grp, $2))
+			END AS failed
+		FROM (SELECT *, count(*) OVER () AS total FROM stream.xjob($1, $2)
+			ORDER BY state <> 'dead', state = 'finished', grp LIMIT ${MAX_GROUPS}) job`, stream, id));
 	const from = (source: string) => loadPayload(db, `SELECT fields FROM ${source}`, stream, id);
 	const entry = await from('stream.xrange($1, $2, $2)');
 	const payload = entry ?? (rows && await from(rows.length > 0
@@ -33,22 +35,24 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 		: 'stream.delayed WHERE stream = $1::text AND id = $2::stream.streamid'));
 	const total = Number(rows?.[0]?.total ?? 0);
 	const dead = rows?.some((row) => row.state === 'dead');
-	const may = async (privilege: 'UPDATE' | 'INSERT') =>
-		dead && (await db.allowing(privilege, stream)).has(stream);
-	const writable = await may('UPDATE');
+	const repairable = rows?.some((row) => REPAIRABLE.includes(row.state));
+	const may = async (privilege: 'UPDATE' | 'INSERT' | 'DELETE') =>
+		repairable && (await db.allowing(privilege, stream)).has(stream);
+	const writable = await may('UPDATE') && (rows?.[0]?.state !== 'delayed' || await may('DELETE'));
 	const editable = payload?.editable && await may('INSERT');
 
 	const table = rows && <Table
 		columns={[['Group', 'wide'], ['State', 'wide'], ['Attempts', 'n'], ['Consumer'],
-			['Due', 'time'], ['Last error', 'wide error'], ['', 'end']]}
+			['Due', 'time'], ['Failed', 'time'], ['Last error', 'wide error'], ['', 'end']]}
 		rows={rows.map(({ grp, state, ...row }) => [
-			<a class="name" href={link('/jobs', { stream, grp })}>{grp}</a>,
+			<a class="name" href={link('/queue', { stream, grp })}>{grp}</a>,
 			<><State state={state} /><small class="detail">{MEANINGS[state]}</small></>,
 			attempts(row.deliveries), row.consumer,
 			row.due && state !== 'dead' && <Time ms={Number(row.due)} now={now} />,
+			row.failed && <Time ms={Number(row.failed)} now={now} />,
 			row.error,
-			state === 'dead' && writable &&
-				<DeadJobButtons job={{ stream, grp, id, back }} editable={editable} />,
+			REPAIRABLE.includes(state) && writable &&
+				<JobButtons job={{ stream, grp, id, state, back }} editable={editable} />,
 		])} />;
 
 	return {
@@ -73,7 +77,7 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 					Showing the first {number(MAX_EDIT_BYTES)} characters. Read the rest with
 					stream.xjob() or stream.xrange() in SQL.
 				</Note>}
-				{payload && !payload.editable && dead && <Note>
+				{payload && !payload.editable && repairable && <Note>
 					Only short payloads from pack_json() or pack_text() can be corrected here. Use
 					stream.xreplace() in SQL for this one.
 				</Note>}

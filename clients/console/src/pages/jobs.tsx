@@ -3,11 +3,8 @@ import type { Child } from 'hono/jsx';
 import { capitalize, idTime, number, plural } from '../format.js';
 import { Card, Empty, Note, SearchForm, Table, Tabs, Time } from '../layout.js';
 import { Preview } from '../payload.js';
-import { Problem } from '../problem.js';
-import {
-	addDetails, attempts, DeadJobButtons, PauseButtons, type Queue, QUEUE_COLUMNS, STATES, Status,
-} from '../queue.js';
-import { link, type Page, type Request, required } from '../request.js';
+import { attempts, JobButtons, loadQueue, queueFrame, REPAIRABLE, STATES, verbs } from '../queue.js';
+import { link, type Page, type Request } from '../request.js';
 import { isSearch, jobs, type Row, scan, searchHint } from '../scan.js';
 
 type Column = [heading: string, kind: string, states: string[], cell: (row: Row) => Child];
@@ -28,8 +25,8 @@ function jobsTable({ db, params }: Request, state: string, rows: Row[], writable
 		[state === 'active' ? 'Times out' : 'Due', 'time', ['active', 'retrying', 'delayed'],
 			({ due }) => due && <Time ms={Number(due)} now={now} />],
 		['Last error', 'wide error', ['retrying', 'dead'], (row) => row.error],
-		['', 'end', writable ? ['dead'] : [],
-			({ id }) => <DeadJobButtons job={{ stream, grp, id, back }} />],
+		['', 'end', writable ? REPAIRABLE : [],
+			({ id }) => <JobButtons job={{ stream, grp, id, state, back }} />],
 	];
 	const columns = all.filter(([, , states]) => states.includes(state));
 
@@ -39,15 +36,9 @@ function jobsTable({ db, params }: Request, state: string, rows: Row[], writable
 
 export async function jobsPage(request: Request): Promise<Page> {
 	const { db, params } = request;
-	const stream = required(params, 'stream');
-	const grp = required(params, 'grp');
-	const [queue] = await db.rows<Queue>(
-		`SELECT ${QUEUE_COLUMNS} FROM stream.queues WHERE stream = $1::text AND grp = $2`,
-		stream, grp);
-	if (!queue)
-		throw new Problem(404, `There is no queue "${stream} / ${grp}" that your role can read.`);
-	await addDetails(db, [queue]);
-
+	const queue = await loadQueue(request);
+	const { stream, grp } = queue;
+	const { field, value, cause } = params;
 	const state = params.state ?? (['dead', 'retrying', 'waiting', 'active', 'delayed'] as const)
 		.find((name) => Number(queue[name]) > 0) ?? 'waiting';
 	const permitted =
@@ -55,46 +46,47 @@ export async function jobsPage(request: Request): Promise<Page> {
 	const found = permitted ?? { rows: [], examined: 0 };
 	const searching = isSearch(request);
 	const writable = (await db.allowing('UPDATE', stream)).has(stream);
+	const repairable = writable && REPAIRABLE.includes(state)
+		&& (state !== 'delayed' || (await db.allowing('DELETE', stream)).has(stream));
 	const back = link('/jobs', { stream, grp, state });
 	const next = link('/jobs', { ...params, state, after: found.last });
-	const confirm = (action: string) => link('/confirm', { stream, grp, action, back });
+	const confirm = (action: string) =>
+		link('/confirm', { stream, grp, state, field, value, cause, action, back });
 	const tabs = <Tabs label="State" tabs={STATES.map((name) => [
 		<>{capitalize(name)} <small>{number(queue[name])}</small></>,
 		link('/jobs', { stream, grp, state: name }), name === state,
 	])} />;
 
-	return {
-		title: `${stream} / ${grp}`,
-		trail: [['Queues', '/'], [stream, link('/stream', { stream })]],
-		tools: (
-			<div class="buttons">
-				<Status queue={queue} now={db.server.now} />
-				{writable && <PauseButtons queue={queue} back={back} />}
-			</div>
-		),
-		body: (
-			<Card tools={<>{tabs}<SearchForm keep={{ stream, grp, state }} params={params} /></>}>
-				{found.rows.length > 0 ? jobsTable(request, state, found.rows, writable)
-					: <Empty title={!permitted ? `Your role cannot read the ${state} jobs`
-						: !searching ? `No ${state} jobs`
-						: found.last ? 'No match so far' : 'No match'}>
-						{permitted && searchHint(request)}
-					</Empty>}
-				{found.examined > 0 && <Note>
-					<span>
-						{searching ? 'Searched' : 'Showing'} {plural(found.examined, 'job')}, oldest
-						first. {found.last && 'More may follow.'}
-					</span>
-					{found.last &&
-						<a class="button" href={next}>
-							{searching ? 'Continue searching' : 'Next'}
-						</a>}
-					{writable && state === 'dead' && !searching && <>
-						<a class="button" href={confirm('retry')}>Retry all</a>
-						<a class="button danger" href={confirm('discard')}>Discard all</a>
-					</>}
-				</Note>}
-			</Card>
-		),
-	};
+	const { retry, discard } = verbs(state);
+	const which = searching ? 'all matches' : 'all';
+
+	return queueFrame(request, queue, '/jobs', writable,
+		<Card tools={<>{tabs}<SearchForm keep={{ stream, grp, state, cause }} params={params} /></>}>
+			{cause !== undefined && <Note>
+				<span>Only the cause: <bdi>{cause || 'no reason given'}</bdi></span>
+				<a class="button" href={back}>Show all</a>
+			</Note>}
+			{found.rows.length > 0 ? jobsTable(request, state, found.rows, repairable)
+				: <Empty title={!permitted ? `Your role cannot read the ${state} jobs`
+					: !searching ? `No ${state} jobs`
+					: found.last ? 'No match so far' : 'No match'}>
+					{permitted && searchHint(request)}
+				</Empty>}
+			{found.examined > 0 && <Note>
+				<span>
+					{searching ? 'Searched' : 'Showing'} {plural(found.examined, 'job')}, oldest
+					first. {found.last && 'More may follow.'}
+				</span>
+				{found.last &&
+					<a class="button" href={next}>
+						{searching ? 'Continue searching' : 'Next'}
+					</a>}
+				{repairable && found.rows.length > 0 && <>
+					{retry && <a class="button" href={confirm('retry')}>
+						{state === 'delayed' ? 'Run' : 'Retry'} {which}
+					</a>}
+					<a class="button danger" href={confirm('discard')}>{discard} {which}</a>
+				</>}
+			</Note>}
+		</Card>);
 }

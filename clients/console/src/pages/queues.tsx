@@ -1,13 +1,16 @@
-// The start page: all queues, those with the oldest jobs first.
-import type { FC } from 'hono/jsx';
-import { bytes, duration, number } from '../format.js';
+// The start page: all queues, the worst first.
+import type { Child, FC } from 'hono/jsx';
+import { bytes, compact, duration, number, percent } from '../format.js';
+import { loadHistories, type Minute, ratesOf } from '../history.js';
+import { Sparkline } from '../history-chart.js';
 import {
-	Card, Empty, NameFilter, Note, offsetOf, PAGE_ROWS, Pager, Table, Tile,
+	Card, Empty, NameFilter, Note, offsetOf, PAGE_ROWS, Pager, Table, Tabs, Tile,
 } from '../layout.js';
-import { addDetails, PauseButtons, type Queue, QUEUE_COLUMNS, STATES, Status } from '../queue.js';
+import { keyOf, loadQueues, PauseButtons, type Queue, STATES, Verdict } from '../queue.js';
 import { link, type Page, type Request } from '../request.js';
+import { needsAttention, severity } from '../verdict.js';
 
-type Totals = Record<'total' | 'all_waiting' | 'all_active' | 'all_retrying', string>;
+const NONE = <span class="muted">–</span>;
 
 const Count: FC<{ queue: Queue; state: typeof STATES[number] }> = ({ queue, state }) => {
 	const { stream, grp, [state]: n } = queue;
@@ -18,45 +21,102 @@ const Count: FC<{ queue: Queue; state: typeof STATES[number] }> = ({ queue, stat
 	);
 };
 
-export async function queuesPage({ db, params }: Request): Promise<Page> {
-	const queues = await db.rows<Queue & Totals>(`
-		SELECT ${QUEUE_COLUMNS}, count(*) OVER () AS total, sum(waiting) OVER () AS all_waiting,
-			sum(active) OVER () AS all_active, sum(retrying) OVER () AS all_retrying
-		FROM stream.queues q
-		WHERE strpos(lower(stream || ' / ' || grp), lower($1)) > 0
-		ORDER BY q.oldest DESC NULLS LAST,
-			(stream, grp) IN (SELECT stream, grp FROM stream.groups WHERE parked + dead > 0) DESC,
-			stream, grp
-		LIMIT ${PAGE_ROWS} OFFSET $2`, params.name ?? '', offsetOf(params));
-	const complete = await addDetails(db, queues);
-	const writable = await db.allowing('UPDATE', ...queues.map((queue) => queue.stream));
+function flowCells({ oldest }: Queue, minutes: Minute[] | undefined, now: number): Child[] {
+	const rates = minutes && ratesOf(minutes, now);
+
+	return [
+		rates ? <>
+			{compact(rates.added)} / {compact(rates.finished)}
+			{rates.failing ? <small class="detail bad">{percent(rates.failing)} fail</small> : null}
+		</> : NONE,
+		<>
+			{minutes && <Sparkline minutes={minutes} />}
+			<small class="detail">{rates?.trend}</small>
+			{oldest !== null && <small class="detail">oldest {duration(Number(oldest))}</small>}
+		</>,
+	];
+}
+
+/** A sum that lacks some queues is a lower bound. */
+function total(queues: Queue[], name: typeof STATES[number] | 'missed'): string {
+	const sum = queues.reduce((n, queue) => n + BigInt(queue[name] ?? 0), 0n);
+
+	if (queues.every((queue) => queue[name])) return number(String(sum));
+	return sum > 0 ? `${number(String(sum))}+` : '?';
+}
+
+async function tiles({ db }: Request, queues: Queue[]): Promise<Child> {
 	const [memory] = await db.optional(() =>
 		db.rows<Record<'used' | 'size', string>>('SELECT used, size FROM stream.memory')) ?? [];
-	const [first] = queues;
-	const total = Number(first?.total ?? 0);
-	const dead = queues.reduce((sum, queue) => sum + Number(queue.dead ?? 0), 0);
-	const deadKnown = queues.every((queue) => queue.dead);
-	const back = link('/', params);
-	const refresh = params.refresh ? undefined : '1';
+	const alarm = (name: 'dead' | 'missed') =>
+		queues.some((queue) => Number(queue[name]) > 0) ? 'alarm' : undefined;
 
-	const table = <Table
+	return (
+		<dl class="tiles">
+			<Tile label="Waiting" value={total(queues, 'waiting')}>not yet tried</Tile>
+			<Tile label="Active" value={total(queues, 'active')}>being processed</Tile>
+			<Tile label="Retrying" value={total(queues, 'retrying')}>have failed</Tile>
+			<Tile label="Dead" tone={alarm('dead')} value={total(queues, 'dead')}>
+				no attempts left
+			</Tile>
+			<Tile label="Lost" tone={alarm('missed')} value={total(queues, 'missed')}>
+				to retention
+			</Tile>
+			{memory && <Tile label="Stream memory" value={bytes(memory.used)}>
+				<progress value={memory.used} max={Number(memory.size)} aria-label="Used" />
+				of {bytes(memory.size)}
+			</Tile>}
+		</dl>
+	);
+}
+
+async function queuesTable({ db, params }: Request, queues: Queue[]): Promise<Child> {
+	const { now } = db.server;
+	const histories = await loadHistories(db, queues);
+	const writable = await db.allowing('UPDATE', ...queues.map((queue) => queue.stream));
+
+	return <Table
 		columns={[['Queue', 'wide'], ['Status', 'wide'], ['Waiting', 'n'], ['Active', 'n'],
-			['Retrying', 'n'], ['Delayed', 'n'], ['Dead', 'n'], ['Oldest', 'n'], ['', 'end']]}
+			['Retrying', 'n'], ['Delayed', 'n'], ['Dead', 'n'], ['In / out per min', 'n'],
+			['Backlog', 'time'], ['', 'end']]}
 		rows={queues.map((queue) => {
-			const { stream, grp, oldest } = queue;
+			const { stream, grp, missed } = queue;
 			return [
-				<span class="name">
-					<a href={link('/stream', { stream })}><bdi>{stream}</bdi></a>
-					<span class="muted"> / </span>
-					<a href={link('/jobs', { stream, grp })}><bdi>{grp}</bdi></a>
-				</span>,
-				<Status queue={queue} now={db.server.now} />,
+				<>
+					<span class="name">
+						<a href={link('/stream', { stream })}><bdi>{stream}</bdi></a>
+						<span class="muted"> / </span>
+						<a href={link('/queue', { stream, grp })}><bdi>{grp}</bdi></a>
+					</span>
+					{Number(missed) > 0 && <small class="detail bad">{number(missed)} lost</small>}
+				</>,
+				<Verdict queue={queue} now={now} />,
 				...STATES.map((state) => <Count queue={queue} state={state} />),
-				oldest === null ? <span class="muted">–</span> : duration(Number(oldest)),
-				writable.has(stream) && <PauseButtons queue={queue} back={back} />,
+				...flowCells(queue, histories?.get(keyOf(queue)), now),
+				writable.has(stream) && <PauseButtons queue={queue} back={link('/', params)} />,
 			];
 		})} />;
-	const empty = params.name || params.offset
+}
+
+export async function queuesPage(request: Request): Promise<Page> {
+	const { db, params } = request;
+	const { name, show, refresh } = params;
+	const { queues, complete } = await loadQueues(db,
+		"strpos(lower(stream || ' / ' || grp), lower($1)) > 0", name ?? '');
+	const ranked = queues.map((queue) => ({ queue, level: severity(queue, db.server.now) }))
+		.sort((a, b) => a.level - b.level
+			|| Number(Number(b.queue.dead) > 0) - Number(Number(a.queue.dead) > 0)
+			|| Number(b.queue.oldest ?? -1) - Number(a.queue.oldest ?? -1));
+	const troubled = ranked.filter(({ level }) => needsAttention(level));
+	const listed = (show === 'attention' ? troubled : ranked).map(({ queue }) => queue);
+	const rows = listed.slice(offsetOf(params), offsetOf(params) + PAGE_ROWS);
+
+	const tabs = <Tabs label="Queues" tabs={[
+		[<>All <small>{number(ranked.length)}</small></>, link('/', { name, refresh }), !show],
+		[<>Need attention <small>{number(troubled.length)}</small></>,
+			link('/', { name, refresh, show: 'attention' }), show === 'attention'],
+	]} />;
+	const empty = name || show || params.offset
 		? <Empty title="No queue matches"><a href="/">Show all queues</a></Empty>
 		: <Empty title="No queues yet">
 			Create one with <code>SELECT stream.xgroup_declare('orders', 'billing')</code>.
@@ -65,34 +125,17 @@ export async function queuesPage({ db, params }: Request): Promise<Page> {
 
 	return {
 		title: 'Queues',
-		tools: (
-			<a class="button" href={link('/', { ...params, refresh })}>
-				{params.refresh ? 'Stop refreshing' : 'Refresh every 10 s'}
-			</a>
-		),
 		body: <>
-			<dl class="tiles">
-				<Tile label="Waiting" value={number(first?.all_waiting ?? 0)}>not yet tried</Tile>
-				<Tile label="Active" value={number(first?.all_active ?? 0)}>being processed</Tile>
-				<Tile label="Retrying" value={number(first?.all_retrying ?? 0)}>have failed</Tile>
-				<Tile label="Dead" tone={dead > 0 ? 'alarm' : undefined}
-					value={deadKnown ? number(dead) : dead > 0 ? `${number(dead)}+` : '?'}>
-					{total > PAGE_ROWS ? 'on this page' : 'no attempts left'}
-				</Tile>
-				{memory && <Tile label="Stream memory" value={bytes(memory.used)}>
-					<progress value={memory.used} max={Number(memory.size)} aria-label="Used" />
-					of {bytes(memory.size)}
-				</Tile>}
-			</dl>
-			<Card tools={<NameFilter name={params.name} />}>
-				{first ? table : empty}
+			{await tiles(request, queues)}
+			<Card tools={<>{tabs}<NameFilter name={name} keep={{ show, refresh }} /></>}>
+				{rows.length > 0 ? <div class="dense">{await queuesTable(request, rows)}</div> : empty}
 				{!complete && <Note>
 					Some counts or statuses are left out, because they took too long or are not
 					permitted. Filter by name to see fewer queues.
 				</Note>}
-				{complete && !deadKnown &&
+				{complete && queues.some((queue) => !queue.dead) &&
 					<Note>A dead-letter queue could not be read. Run stream.xcheck().</Note>}
-				<Pager path="/" params={params} total={total} />
+				<Pager path="/" params={params} total={listed.length} />
 			</Card>
 		</>,
 	};

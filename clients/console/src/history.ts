@@ -1,0 +1,97 @@
+// The last hour of a queue, minute by minute, and the rates and trend that follow from it.
+import type { Database } from './database.js';
+import { duration } from './format.js';
+import { keyOf, type Queue } from './queue.js';
+import { backlogOf } from './verdict.js';
+
+export const MINUTE = 60_000;
+export const MINUTES = 60;
+
+/** Rates cover this many minutes, of which the last is still running. */
+const RATE_MINUTES = 3;
+
+export interface Minute {
+	start: number;
+	added: number;
+	finished: number;
+	failed: number;
+	dead: number;
+	/** In milliseconds. */
+	latency?: number;
+	/** At the end of the minute; undefined before the first activity that is known. */
+	backlog?: number;
+}
+
+export interface Rates {
+	/** Jobs per minute. */
+	added: number;
+	finished: number;
+	/** The share of attempts that failed; undefined without attempts. */
+	failing?: number;
+	trend?: string;
+}
+
+type Row = Record<'stream' | 'grp' | 'start' | 'added' | 'finished' | 'failed' | 'dead', string>
+	& { latency: string | null };
+
+/** The backlog is worked back from the present one. */
+function minutesOf(queue: Queue, rows: Row[], now: number): Minute[] {
+	const byStart = new Map(rows.map((row) => [Number(row.start), row]));
+	const first = Math.min(...byStart.keys()) - MINUTE;
+	const minutes: Minute[] = [];
+	let backlog = backlogOf(queue);
+
+	for (let i = 0; i < MINUTES; i++) {
+		const start = (Math.floor(now / MINUTE) - i) * MINUTE;
+		const row = byStart.get(start);
+		const [added, finished, failed, dead] = [row?.added, row?.finished, row?.failed, row?.dead]
+			.map((n) => Number(n ?? 0)) as [number, number, number, number];
+
+		minutes.unshift({
+			start, added, finished, failed, dead,
+			latency: row?.latency ? Number(row.latency) : undefined,
+			backlog: start >= first || i === 0 ? backlog : undefined,
+		});
+		backlog = Math.max(backlog - added + finished + dead, 0);
+	}
+	return minutes;
+}
+
+/** By keyOf.  Undefined on a standby, which counts nothing, and if the query is not possible. */
+export async function loadHistories(db: Database,
+	queues: Queue[]): Promise<Map<string, Minute[]> | undefined> {
+	const rows = db.server.standby ? undefined : await db.optional(() => db.rows<Row>(`
+		SELECT stream, grp, extract(epoch FROM minute) * 1000 AS start, added, finished, failed,
+			dead, extract(epoch FROM latency) * 1000 AS latency
+		FROM stream.throughput WHERE stream = ANY ($1::text[])
+			AND (stream::text, grp) IN (SELECT * FROM unnest($1::text[], $2::text[]))`,
+	queues.map((queue) => queue.stream), queues.map((queue) => queue.grp)));
+
+	return rows && new Map(queues.map((queue) => [keyOf(queue), minutesOf(queue,
+		rows.filter((row) => row.stream === queue.stream && row.grp === queue.grp), db.server.now)]));
+}
+
+function trendOf(backlog: number, added: number, removed: number): string | undefined {
+	if (backlog === 0) return undefined;
+	if (added === 0 && removed === 0) return 'not moving';
+	if (Math.abs(added - removed) <= 0.05 * added) return 'steady';
+	return added > removed ? 'growing'
+		: `empty in ${duration(Math.max(backlog / (removed - added) * MINUTE, 1000))}`;
+}
+
+export function ratesOf(minutes: Minute[], now: number): Rates {
+	// The first minute with a backlog is the one before any activity.
+	const known = minutes.filter((minute) => minute.backlog !== undefined);
+	const recent = known.slice(known.length > 1 ? 1 : 0).slice(-RATE_MINUTES);
+	const elapsed = Math.max((now - (recent[0]?.start ?? now)) / MINUTE, 1);
+	const rate = (name: 'added' | 'finished' | 'failed' | 'dead') =>
+		recent.reduce((sum, minute) => sum + minute[name], 0) / elapsed;
+	const attempts = rate('finished') + rate('failed');
+
+	return {
+		added: rate('added'),
+		finished: rate('finished'),
+		failing: attempts > 0 ? rate('failed') / attempts : undefined,
+		trend: trendOf(recent.at(-1)?.backlog ?? 0, rate('added'), rate('finished') + rate('dead')),
+	};
+}

@@ -1,0 +1,81 @@
+// The options that the settings page offers, and saving them.  The server validates the values.
+import type { Action } from './actions.js';
+import { Problem } from './problem.js';
+import { link, required } from './request.js';
+
+export interface Setting {
+	name: string;
+	label: string;
+	kind: 'integer' | 'duration' | 'durations' | 'choice';
+	/** For a choice, its values as JSON and their labels, the default first.  Else an example. */
+	choices?: [json: string, text: string][];
+	example?: string;
+	/** It is offered only if the group has this option. */
+	needs?: string;
+}
+
+export const LIMITS: Setting[] = [
+	{ name: 'rate', label: 'Rate limit', kind: 'integer', example: 'none' },
+	{ name: 'rate_period', label: 'Per', kind: 'duration', example: '1s' },
+	{ name: 'burst', label: 'Burst', kind: 'integer', example: 'default' },
+	{ name: 'max_active', label: 'Active jobs at most', kind: 'integer', example: 'no limit' },
+	{
+		name: 'max_active_per_key', label: 'Active jobs per tenant', kind: 'integer',
+		example: 'no limit', needs: 'fair_key',
+	},
+];
+
+export const RETRIES: Setting[] = [
+	{ name: 'max_deliveries', label: 'Attempts', kind: 'integer', example: 'no limit' },
+	{ name: 'backoff', label: 'Backoff', kind: 'durations', example: 'such as 1s, 10s, 1min' },
+	{ name: 'retry', label: 'Visibility timeout', kind: 'duration', example: 'such as 5min' },
+];
+
+export const RETENTION: Setting[] = [
+	{ name: 'maxlen', label: 'Entries at most', kind: 'integer', example: 'no limit' },
+	{ name: 'maxage', label: 'Maximum age', kind: 'duration', example: 'such as 7 days' },
+	{ name: 'maxbytes', label: 'Bytes at most', kind: 'integer', example: 'no limit' },
+	{
+		name: 'refs', label: 'Beyond these limits', kind: 'choice',
+		choices: [['', 'Delete any entry'], ['"ACKED"', 'Keep unfinished jobs']],
+	},
+	{
+		name: 'delete_acked', label: 'Finished jobs', kind: 'choice',
+		choices: [['', 'Keep'], ['true', 'Delete']],
+	},
+];
+
+/** The JSON text of a value from the form.  An empty one resets the option. */
+function toJson({ label, kind, choices }: Setting, text: string): string {
+	if (text === '') return 'null';
+	if (kind === 'duration') return JSON.stringify(text);
+	if (kind === 'durations') return JSON.stringify(text.split(',').map((part) => part.trim()));
+	if (kind === 'integer' && /^\d{1,18}$/.test(text)) return String(BigInt(text));
+	if (choices?.some(([json]) => json === text)) return text;
+	throw new Problem(400, `"${label}" must be ${choices ? 'one of its choices' : 'a whole number'}.`);
+}
+
+/** Sets only what the user has edited, so that it does not undo the changes of others. */
+export const saveSettings: Action = async ({ db, params }) => {
+	const stream = required(params, 'stream');
+	const grp = required(params, 'grp');
+	const retention = params.part === 'retention';
+	const changes = (retention ? RETENTION : [...LIMITS, ...RETRIES]).flatMap((setting) => {
+		const text = params[setting.name]?.trim();
+
+		return text === undefined || text === params[`was_${setting.name}`] ? []
+			: `"${setting.name}": ${toJson(setting, text)}`;
+	});
+	const options = `{${changes.join(', ')}}`;
+	const next = link('/settings', { stream, grp });
+
+	if (changes.length === 0) return { notice: 'Nothing was changed.', next };
+	if (retention && params.confirmed === undefined)
+		throw new Problem(409, 'Retention deletes entries for good, for all groups of the stream.',
+			'Nothing was changed. Tick the box to confirm it.');
+	// The declaring calls would create what has been dropped meanwhile.
+	const created = await (retention ? db.value('SELECT stream.xdeclare($1, $2)', stream, options)
+		: db.value('SELECT stream.xgroup_declare($1, $2, $3)', stream, grp, options));
+	if (created === 't') throw new Problem(404, 'The queue no longer exists.');
+	return { notice: `Saved ${options}.`, next };
+};

@@ -1,0 +1,41 @@
+// Queues in trouble.  Most of it takes a minute to show, which passes during the other scenarios.
+const { setTimeout: pause } = require('node:timers/promises');
+const pg = require('pg');
+
+const worker = new pg.Client();
+
+async function prepare(db) {
+	await db.query(`
+		SELECT stream.xgroup_declare('ill-' || name, 'g', '{"backoff": ["1h"]}')
+		FROM unnest('{lost,failing,hung,orphan,busy,slow,names}'::text[]) name;
+		SELECT stream.xdeclare('ill-busy', '{"delete_acked": true}');
+		SELECT stream.xreadgroup('ill-names', 'g', 'pod-' || n) FROM generate_series(1, 1001) n;
+		SELECT stream.xadd('ill-' || name, stream.fields('n', n))
+		FROM (VALUES ('lost', 3001), ('failing', 50), ('hung', 50), ('orphan', 1), ('busy', 500),
+			('slow', 2), ('names', 1)) q(name, jobs), generate_series(1, jobs) n`);
+	await db.query("SELECT stream.xtrim('ill-lost', 100)");
+	await db.query("SELECT * FROM stream.xconsume('ill-lost', 'g', 'w', count => 3000)");
+	await db.query(`SELECT stream.xreadgroup(key, 'g', 'w', count => 1)
+		FROM unnest('{ill-orphan,ill-slow}'::text[]) key`);
+	await worker.connect();
+	await worker.query("BEGIN; SELECT * FROM stream.xconsume('ill-hung', 'g', 'w', count => 1)");
+}
+
+// Waits for that minute, and returns the process id of the worker that hangs.
+async function ripen(db) {
+	while ((await db.query(
+		"SELECT FROM stream.stalled WHERE stream = 'ill-hung' AND reason = 'busy'")).rowCount === 0) {
+		const { rows: [{ late }] } = await db.query(`SELECT now() - last_received > '70s' AS late
+			FROM stream.progress WHERE stream = 'ill-hung'`);
+		if (late !== false) throw new Error('the worker that hangs is not reported');
+		await pause(250);
+	}
+	await db.query(`
+		SELECT * FROM stream.xconsume('ill-busy', 'g', 'w', count => 500);
+		SELECT stream.xextend('ill-slow', 'g', 'w', id) FROM stream.xpending('ill-slow', 'g');
+		SELECT stream.xnack('ill-failing', 'g', 'FAIL', id, reason => 'HTTP 503')
+		FROM stream.xreadgroup('ill-failing', 'g', 'w', count => 50)`);
+	return worker.processID;
+}
+
+module.exports = { prepare, ripen };
