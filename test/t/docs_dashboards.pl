@@ -30,6 +30,6 @@ is(sqlstate($node, q{SELECT FROM stream.xrange('orders') WHERE id > '2026-01-05T
 	'22P02', 'the time filter needs its cast');
 
 $node->safe_psql('postgres', q{SELECT count(*) FROM stream.xconsume('orders', 'billing', 'w')});
-like(panel('Throughput'), qr/\|[03]\|3\|0\|0\|[\d.]+\z/, 'throughput');
+like(panel('Throughput'), qr/\|[03]\|3\|0\|[\d.]+\z/, 'throughput');
 
 done_testing();
