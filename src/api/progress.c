@@ -38,7 +38,9 @@ emit_progress(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 
 	if (!strm_progress_view(gt, &v))
 		return;
-	info.work = (WorkCounts) {(int64) p->finished, (int64) p->failed, (int64) p->dead, p->latency_ms};
+	info.work = (WorkCounts) {
+		(int64) p->finished, (int64) p->failed, (int64) p->dead, p->latency_ms
+	};
 	info.failed_in_a_row = (int64) p->failed_in_a_row;
 	info.last_read = time_or_never(v.last_read);
 	info.last_received = time_or_never(v.last_received);
@@ -97,11 +99,12 @@ static void
 emit_stream_minutes(void *arg, const StreamInfo *info)
 {
 	const MinuteList *list = arg;
+	GroupMinute none = {0};
 	Target		t;
 
 	if (info->stream->groups.nkeys == 0 &&
 		strm_open_view(list->db, info->key.name, info->key.len, LOOK_AT_ONCE, &t))
-		emit_minutes(list, &t, (NameArg) {0}, NULL, 0);
+		emit_minutes(list, &t, (NameArg) {0}, &none, 0);
 }
 
 void

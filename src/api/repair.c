@@ -105,7 +105,8 @@ api_run(GroupRef group, const StreamIds *ids, bool all_groups)
 	for (int i = 0; i < r.n; i++)
 		r.done[i] = is_delayed(&r, r.ids[i]) && api_delay_change(r.ids[i], &now, NULL);
 	settle(&r);
-	return repair_end(&r, r.n > 0 ? redrive(&r.gt, (IdsArg) {r.ids, r.n}, COUNT_ALL, all_groups) : 0,
+	return repair_end(&r,
+					  r.n > 0 ? redrive(&r.gt, (IdsArg) {r.ids, r.n}, COUNT_ALL, all_groups) : 0,
 					  "They are due already, active, finished or gone.");
 }
 
@@ -136,7 +137,8 @@ api_replace(GroupRef group, StreamId id, const StreamFields *fields, bool all_gr
 	if (!cancelled && discard_dead(&r.gt, &id, 1) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("job " UINT64_FORMAT "-" UINT64_FORMAT " of group \"%.*s\" cannot be replaced",
+				 errmsg("job " UINT64_FORMAT "-" UINT64_FORMAT
+						" of group \"%.*s\" cannot be replaced",
 						(uint64) id.ms, (uint64) id.seq, (int) r.gt.len, r.gt.name),
 				 errdetail("It is active, finished or gone."),
 				 errhint("Use stream.xjob() to see the state of a job.")));

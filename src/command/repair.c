@@ -56,7 +56,8 @@ record_batch(Batch *b, const StreamId *ids, int at, int end, bool only_failed)
 
 		if (TransactionIdIsValid(b->wait) || away_missing())
 			break;
-		if (needed && !batch_put(b, ids[at], flight.attempts, TAKE, false, !pend_has(b->p, ids[at])))
+		if (needed &&
+			!batch_put(b, ids[at], flight.attempts, TAKE, false, !pend_has(b->p, ids[at])))
 			break;
 	}
 	return at;

@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include <math.h>
+
 #include "utils/timestamp.h"
 
 #include "api/progress.h"
@@ -51,7 +53,7 @@ put_minute(void *fcinfo, const MinuteInfo *m)
 		no_group ? (Datum) 0 : name_datum(m->group.name.name, m->group.name.len),
 		TimestampTzGetDatum(m->minute), Int64GetDatum(m->added), Int64GetDatum(work->finished),
 		Int64GetDatum(work->failed), Int64GetDatum(work->dead),
-		interval_from_ms((int64) (work->latency_ms / (double) Max(work->finished, 1) + 0.5))
+		interval_from_ms(llround(work->latency_ms / (double) Max(work->finished, 1)))
 	};
 	bool		nulls[lengthof(values)] = {[1] = no_group, [7] = work->finished == 0};
 

@@ -91,7 +91,8 @@ progress_after(Progress *p, StreamGroup *group, const Gop *op, const ProgressMar
 	uint64		finished = finished_by(group, op, before);
 
 	/* A parked job that moves to the dead-letter queue does not die again. */
-	int64		dead = (int64) (group->dead + group->pending.parked - before->dead - before->parked);
+	int64		dead = (int64) (group->dead + group->pending.parked -
+								before->dead - before->parked);
 	uint64		now;
 
 	for (uint32 i = 0; op->kind == GOP_REASON && i < op->nrecords; i++)

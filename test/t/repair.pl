@@ -31,7 +31,8 @@ sql(q{
 	SELECT xreclaim('s', 'g', '0');
 	SELECT xdel('s', '1-0');
 	SET stream.test_point = 'leave-all'; CALL fold();
-	SELECT xcancel('s', 'g', array_agg((n || '-0')::streamid)) FROM generate_series(100, 3000, 100) n;
+	SELECT xcancel('s', 'g', array_agg((n || '-0')::streamid))
+		FROM generate_series(100, 3000, 100) n;
 	SELECT xreplace('s', 'g', (n || '-0')::streamid, fields('n', 0))
 	FROM generate_series(511, 520) n;
 	SELECT xredrive('s', 'g');

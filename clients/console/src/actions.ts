@@ -80,7 +80,8 @@ export const correct: Action = async ({ db, params }) => {
 		params.all_groups !== undefined);
 
 	return {
-		notice: id === params.id ? `Changed job ${id}.` : `Replaced job ${params.id} with job ${id}.`,
+		notice: id === params.id ? `Changed job ${id}.`
+			: `Replaced job ${params.id} with job ${id}.`,
 		next: link('/job', { stream, id }),
 	};
 };

@@ -118,7 +118,7 @@ async function connectBy(options: Options, host: string, ssl: Transport,
 	return client;
 }
 
-/** Another transport may help if TLS failed or pg_hba.conf refused, but not with a wrong password. */
+/** Another transport may help if TLS failed or pg_hba.conf refused, but not for a password. */
 function mayTryAnother(error: unknown): boolean {
 	const { syscall, message } = error as NodeJS.ErrnoException;
 

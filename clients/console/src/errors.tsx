@@ -36,7 +36,8 @@ export async function errorsCard({ db }: Request, queue: Queue, writable: boolea
 					</a>,
 					state, number(jobs), time(first), time(last),
 					writable && <a class="button"
-						href={link('/confirm', { stream, grp, state, cause, back, action: 'retry' })}>
+						href={link('/confirm',
+							{ stream, grp, state, cause, back, action: 'retry' })}>
 						Retry{' '}
 						{jobs === '1' ? 'this one' : `these ${number(jobs)}`}
 					</a>,

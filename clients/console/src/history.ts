@@ -68,7 +68,8 @@ export async function loadHistories(db: Database,
 	queues.map((queue) => queue.stream), queues.map((queue) => queue.grp)));
 
 	return rows && new Map(queues.map((queue) => [keyOf(queue), minutesOf(queue,
-		rows.filter((row) => row.stream === queue.stream && row.grp === queue.grp), db.server.now)]));
+		rows.filter((row) => row.stream === queue.stream && row.grp === queue.grp),
+			db.server.now)]));
 }
 
 function trendOf(backlog: number, added: number, removed: number): string | undefined {

@@ -143,7 +143,8 @@ export const JobButtons: FC<{ job: Params; editable?: boolean }> = ({ job, edita
 
 	return (
 		<div class="buttons">
-			{retry && (job.state === 'delayed' ? <a class="button" href={confirm('retry')}>{retry}</a>
+			{retry && (job.state === 'delayed'
+				? <a class="button" href={confirm('retry')}>{retry}</a>
 				: <Post to={link('/retry', job)}>{retry}</Post>)}
 			{editable && <a class="button" href={link('/correct', job)}>
 				{job.state === 'dead' ? 'Correct and retry' : 'Correct'}

@@ -83,7 +83,8 @@ function matched(source: Source, json: string, raw: boolean): string {
 			FROM (${source.sql}) source OFFSET 0
 		), matched AS (
 			SELECT *, CASE
-				WHEN $5::text IS NOT NULL AND $5 <> coalesce(stream.error_cause(error), '') THEN false
+				WHEN $5::text IS NOT NULL AND $5 <> coalesce(stream.error_cause(error), '')
+					THEN false
 				WHEN $3 = '' AND $4 = '' THEN true
 				WHEN $3 = '' THEN id::text = ${value} OR strpos(text, ${value}) > 0
 					OR strpos(error, ${value}) > 0

@@ -52,7 +52,8 @@ function toJson({ label, kind, choices }: Setting, text: string): string {
 	if (kind === 'durations') return JSON.stringify(text.split(',').map((part) => part.trim()));
 	if (kind === 'integer' && /^\d{1,18}$/.test(text)) return String(BigInt(text));
 	if (choices?.some(([json]) => json === text)) return text;
-	throw new Problem(400, `"${label}" must be ${choices ? 'one of its choices' : 'a whole number'}.`);
+	throw new Problem(400,
+		`"${label}" must be ${choices ? 'one of its choices' : 'a whole number'}.`);
 }
 
 /** Sets only what the user has edited, so that it does not undo the changes of others. */

@@ -93,7 +93,8 @@ export function findings(queue: Queue, now: number): [Finding, ...Finding[]] {
 		});
 	if (Number(queue.dead) > 0)
 		found.push({
-			tone: 'warn', label: 'dead jobs', detail: `${number(queue.dead)} without attempts left.`,
+			tone: 'warn', label: 'dead jobs',
+				detail: `${number(queue.dead)} without attempts left.`,
 		});
 	return found.sort((a, b) => rank(a) - rank(b)) as [Finding, ...Finding[]];
 }

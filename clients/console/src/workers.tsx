@@ -9,7 +9,8 @@ const MAX_WORKERS = 20;
 
 type Consumer = Record<'consumer' | 'pending' | 'idle' | 'total', string>
 	& Record<'inactive' | 'id' | 'held', string | null>;
-type Session = Record<'in_flight', string> & Record<'pid' | 'application_name' | 'age', string | null>;
+type Session = Record<'in_flight', string>
+	& Record<'pid' | 'application_name' | 'age', string | null>;
 
 const ago = (ms: string | null): string => ms === null ? 'never' : `${duration(Number(ms))} ago`;
 
@@ -53,7 +54,7 @@ export async function workersCard({ db }: Request, { stream, grp }: Queue): Prom
 					['Held for', 'time'], ['Last received', 'time'], ['Last seen', 'time']]} />
 				: <Empty title={consumers ? 'No worker has read this queue' : 'Not available'} />}
 			{total > MAX_WORKERS &&
-				<Note>Showing {MAX_WORKERS} of {plural(total, 'consumer')}, the busy ones first.</Note>}
+				<Note>Showing {MAX_WORKERS} of {plural(total, 'consumer')}, busy ones first.</Note>}
 		</Card>
 	);
 }

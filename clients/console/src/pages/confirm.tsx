@@ -28,7 +28,9 @@ export async function confirmPage(request: Request): Promise<Page> {
 	if (ids.length === 0)
 		return {
 			title: 'Nothing to do', trail,
-			body: <Card><Empty title={`No such ${state} jobs`}><a href={back}>Go back</a></Empty></Card>,
+			body: <Card>
+				<Empty title={`No such ${state} jobs`}><a href={back}>Go back</a></Empty>
+			</Card>,
 		};
 	const others = state === 'delayed' ? await countOtherGroups(db, stream, grp) : 0;
 	const action = link(discarding ? '/discard' : '/retry', {

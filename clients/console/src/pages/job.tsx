@@ -27,7 +27,8 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 				SELECT extract(epoch FROM max(failed_at)) * 1000 FROM stream.xfailures($1, grp, $2))
 			END AS failed
 		FROM (SELECT *, count(*) OVER () AS total FROM stream.xjob($1, $2)
-			ORDER BY state <> 'dead', state = 'finished', grp LIMIT ${MAX_GROUPS}) job`, stream, id));
+			ORDER BY state <> 'dead', state = 'finished', grp LIMIT ${MAX_GROUPS}) job`,
+	stream, id));
 	const from = (source: string) => loadPayload(db, `SELECT fields FROM ${source}`, stream, id);
 	const entry = await from('stream.xrange($1, $2, $2)');
 	const payload = entry ?? (rows && await from(rows.length > 0

@@ -3,7 +3,9 @@ import type { Child } from 'hono/jsx';
 import { capitalize, idTime, number, plural } from '../format.js';
 import { Card, Empty, Note, SearchForm, Table, Tabs, Time } from '../layout.js';
 import { Preview } from '../payload.js';
-import { attempts, JobButtons, loadQueue, queueFrame, REPAIRABLE, STATES, verbs } from '../queue.js';
+import {
+	attempts, JobButtons, loadQueue, queueFrame, REPAIRABLE, STATES, verbs,
+} from '../queue.js';
 import { link, type Page, type Request } from '../request.js';
 import { isSearch, jobs, type Row, scan, searchHint } from '../scan.js';
 
@@ -61,7 +63,8 @@ export async function jobsPage(request: Request): Promise<Page> {
 	const which = searching ? 'all matches' : 'all';
 
 	return queueFrame(request, queue, '/jobs', writable,
-		<Card tools={<>{tabs}<SearchForm keep={{ stream, grp, state, cause }} params={params} /></>}>
+		<Card tools={<>{tabs}<SearchForm keep={{ stream, grp, state, cause }}
+			params={params} /></>}>
 			{cause !== undefined && <Note>
 				<span>Only the cause: <bdi>{cause || 'no reason given'}</bdi></span>
 				<a class="button" href={back}>Show all</a>

@@ -24,7 +24,8 @@ const Tiles: FC<{ queue: Queue; minutes?: Minute[]; now: number }> = ({ queue, m
 				value={rates ? `${compact(rates.added)} / ${compact(rates.finished)}` : '?'}>
 				jobs per minute
 			</Tile>
-			<Tile label="Failing" value={rates?.failing === undefined ? '–' : percent(rates.failing)}>
+			<Tile label="Failing"
+				value={rates?.failing === undefined ? '–' : percent(rates.failing)}>
 				of attempts
 			</Tile>
 			<Tile label="Dead" tone={alarm(queue.dead)} value={number(queue.dead)} />

@@ -128,7 +128,8 @@ export async function queuesPage(request: Request): Promise<Page> {
 		body: <>
 			{await tiles(request, queues)}
 			<Card tools={<>{tabs}<NameFilter name={name} keep={{ show, refresh }} /></>}>
-				{rows.length > 0 ? <div class="dense">{await queuesTable(request, rows)}</div> : empty}
+				{rows.length > 0 ? <div class="dense">{await queuesTable(request, rows)}</div>
+					: empty}
 				{!complete && <Note>
 					Some counts or statuses are left out, because they took too long or are not
 					permitted. Filter by name to see fewer queues.

@@ -1,4 +1,4 @@
-// The forms for a queue's limits, retries and retention.  After an error, they keep the user's text.
+// The forms for a queue's limits, retries and retention.  They keep their text after an error.
 import type { FC } from 'hono/jsx';
 import type { Database } from '../database.js';
 import { number } from '../format.js';
@@ -40,7 +40,8 @@ const Fields: FC<FieldsProps> = ({ legend, settings, options, params, writable }
 			return (
 				<div>
 					<label for={name}>{label}</label>
-					<input type="hidden" name={`was_${name}`} value={params[`was_${name}`] ?? current} />
+					<input type="hidden" name={`was_${name}`}
+						value={params[`was_${name}`] ?? current} />
 					{choices ? <select id={name} name={name}>
 						{choices.map(([json, choice]) =>
 							<option value={json} selected={json === text}>{choice}</option>)}
@@ -60,19 +61,23 @@ export async function settingsPage(request: Request): Promise<Page> {
 	const retention = await loadOptions(db, stream, null);
 	const writable = (await db.allowing('UPDATE', stream)).has(stream);
 	const owned = (await db.allowing('OWNER', stream)).has(stream);
-	const bounded = ['maxlen', 'maxage', 'maxbytes', 'delete_acked'].some((name) => retention[name]);
-	const length = await db.value('SELECT length FROM stream.streams WHERE stream = $1::text', stream);
+	const bounded = ['maxlen', 'maxage', 'maxbytes', 'delete_acked']
+		.some((name) => retention[name]);
+	const length = await db.value(
+		'SELECT length FROM stream.streams WHERE stream = $1::text', stream);
 	const to = (part: string) => link('/settings', { stream, grp, part });
 
 	return {
 		...queueFrame(request, queue, '/settings', writable, <>
 			<Card title="Limits and retries">
 				<form method="post" action={to('group')} class="settings">
-					<Fields legend="Limits" settings={LIMITS} options={group} {...{ params, writable }} />
+					<Fields legend="Limits" settings={LIMITS} options={group}
+						{...{ params, writable }} />
 					<Fields legend="Retries" settings={RETRIES} options={group}
 						{...{ params, writable }} />
 					<p class="muted">
-						An application that declares one of these options sets it again when it starts.
+						An application that declares one of these options sets it again
+							when it starts.
 					</p>
 					{writable && <button class="button primary">Save limits and retries</button>}
 				</form>
