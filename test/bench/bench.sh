@@ -11,6 +11,7 @@
 #	test/bench/bench.sh saved pause pauseoff wal disk		of saved streams: saved.sh
 #	test/bench/bench.sh table							of a stream as a table: table.sh
 #	test/bench/bench.sh workers							of the worker libraries: workers.sh
+#	test/bench/bench.sh tenants							quiet tenants behind a flood: tenants.sh
 #	MEMORY=32MB test/bench/bench.sh cold hot depth10m		of streams larger than stream.memory
 #
 # Peers: a plain heap table without index; a table queue as people build it for
@@ -33,13 +34,13 @@ PAYLOAD=$(for i in 1 2; do sha512sum <<<$i | cut -c 1-100; done | tr -d '\n')
 RESULTS=$BUILD/bench-results
 
 DEFAULT_WORKS="add million range size start groups async loop held depth wake pending saved pause pauseoff wal disk table"
-[ $# -gt 0 ] || set -- instructions cliffs storage timed $DEFAULT_WORKS
+[ $# -gt 0 ] || set -- instructions cliffs storage timed tenants $DEFAULT_WORKS
 
 WORKS=
 compared=()
 for work in "$@"; do
-	if [ "$work" = workers ]; then
-		"$ROOT/test/bench/workers.sh"
+	if [ "$work" = workers ] || [ "$work" = tenants ]; then
+		"$ROOT/test/bench/$work.sh"
 	elif [[ " $DEFAULT_WORKS depth10m cold hot " == *" $work "* || $work == table_* ]]; then
 		WORKS+=" $work"
 	else

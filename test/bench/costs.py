@@ -198,6 +198,24 @@ def ordering() -> Iterator[Cost]:
     yield Cost("order_skewed", ordered(20_000, SKEWED, 5000), "table", peer, 3)
 
 
+def keyed(option: str, entries: int, key: str) -> Instructions:
+    """Takes of ten, once the first has built the index.  key is an SQL expression in n."""
+    return Instructions((
+        *stream(entries, f"payload || jsonb_build_object('customer', {key})"),
+        f"SELECT xgroup_declare('q', 'g', jsonb_build_object('{option}', 'customer'))"),
+        take(10), 50, warmup=20)
+
+
+def scheduling() -> Iterator[Cost]:
+    plain = replace(keyed("fair_key", 10_000, "n % 100"), setup=stream(
+        10_000, "payload || jsonb_build_object('customer', n % 100)"))
+    for name, option, key in (("fair_mixed", "fair_key", "n % 100"),
+                              ("fair_floods", "fair_key", "n / 100"),
+                              ("priority_mixed", "priority_key", "n % 100"),
+                              ("priority_floods", "priority_key", "100 - n / 100")):
+        yield Cost(name, keyed(option, 10_000, key), "plain", plain, 1.5)
+
+
 def exact_json() -> Iterator[Cost]:
     yield Cost("json_add", stream_add("pack_json($1)"), "cast", stream_add("$1::jsonb"), 1.25)
     yield Cost("json_add1000", bulk_add("pack_json(payload)"), "cast", bulk_add("payload"), 1.25)
@@ -240,7 +258,7 @@ def typed_json() -> Iterator[Cost]:
 
 def instructions() -> Iterator[Cost]:
     for part in (producing, taking, consuming, lifecycle, acknowledging, working, scanning,
-                 ordering, exact_json, typed_json):
+                 ordering, scheduling, exact_json, typed_json):
         yield from part()
 
 
@@ -316,6 +334,8 @@ def cliffs() -> Iterator[Cost]:
         "order_redrive": (2000, redriven),
         "order_drain": (600, lambda n: replace(ordered(n, SKEWED), evicted=True, runs=n // 3 - 1,
                                                warmup=1)),
+        "fair": (10_000, lambda n: keyed("fair_key", n, "n % 100")),
+        "priority": (10_000, lambda n: keyed("priority_key", n, "n % 100")),
         "old_snapshot": (2000, lambda n: Instructions(
             (*stream(0), DELETE_ACKED), (stream(10)[1], *queues.consume(100) * 2), runs=50,
             warmup=n // 10, old_snapshot=True)),
