@@ -49,6 +49,7 @@ INSERT INTO route VALUES
 	('xexpireat', '{xdrop}', $$xexpireat('s', '2100-01-01')$$),
 	('xextend', '{xclaim}', $$xextend('s', 'g', 'c', '1-0')$$),
 	('xgroup_declare', '{xgroup_create}', $$xgroup_declare('s', 'new')$$),
+	('xgroup_keys', '{xpending,xrange}', $$xgroup_keys('s', 'g')$$),
 	('xgroup_set_0_1', '{xgroup_set}', $$xgroup_set_0_1('s', 'g', retry => '1s')$$),
 	('xgroup_set_consumer_ttl', '{xgroup_set,xgroup_delconsumer}',
 		$$xgroup_set_consumer_ttl('s', 'g', '1 day')$$),

@@ -10,7 +10,7 @@ PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
 source "$(dirname "$0")/../lib.sh"
 
 packages=(pg@8.13.1 pg-boss@12.40.0)
-modules=$BUILD/bench-tenants
+modules=$BUILD/bench-pg-boss-12
 
 "$ROOT/clients/build.sh" node
 if [ "$(cat "$modules/installed" 2>/dev/null)" != "${packages[*]}" ]; then

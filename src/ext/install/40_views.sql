@@ -263,17 +263,17 @@ GRANT EXECUTE ON FUNCTION stream.order_keys_rows TO PUBLIC;
 
 CREATE VIEW stream.order_keys AS SELECT * FROM stream.order_keys_rows();
 COMMENT ON VIEW stream.order_keys IS
-    'Groups with an order_key. A server restart or xgroup_set resets the counters.';
+    'Groups with an order_key, fair_key or priority_key. A restart or xgroup_set resets the counters.';
 COMMENT ON COLUMN stream.order_keys.stream IS 'the name of the stream';
 COMMENT ON COLUMN stream.order_keys.grp IS 'the name of the group';
 COMMENT ON COLUMN stream.order_keys.order_key IS 'a field, or the path of a nested member';
 COMMENT ON COLUMN stream.order_keys.with_key IS 'deliveries of new entries that had the key';
 COMMENT ON COLUMN stream.order_keys.without_key IS
-    'deliveries of new entries that lacked the key, and so were not ordered';
+    'deliveries of new entries that lacked the key, or whose priority was no integer';
 COMMENT ON COLUMN stream.order_keys.examined IS 'times that reads examined an entry';
 COMMENT ON COLUMN stream.order_keys.index_bytes IS 'shared memory for the index of waiting entries';
 COMMENT ON COLUMN stream.order_keys.throttled IS
-    'so many entries have been overtaken that other keys wait for them';
+    'too many overtaken entries, or too little memory, keep the group to id order';
 GRANT SELECT ON stream.order_keys TO PUBLIC;
 
 -- Not a join with stream.catalog, which lacks what the transaction has created or renamed.

@@ -9,6 +9,19 @@ CREATE OR REPLACE FUNCTION stream.xjobs(
                    consumer text, due timestamptz, error text)
     AS 'MODULE_PATHNAME', 'stream_xjobs' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 100;
 
+CREATE FUNCTION stream.xgroup_keys(key stream.stream, grp text, count bigint DEFAULT 20)
+    RETURNS TABLE (key text, waiting bigint, active bigint, retrying bigint, exact boolean)
+    AS 'MODULE_PATHNAME', 'stream_xgroup_keys' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 20;
+COMMENT ON FUNCTION stream.xgroup_keys IS
+    'Lists the values of a group''s key that have the most unfinished jobs.';
+
+COMMENT ON VIEW stream.order_keys IS
+    'Groups with an order_key, fair_key or priority_key. A restart or xgroup_set resets the counters.';
+COMMENT ON COLUMN stream.order_keys.without_key IS
+    'deliveries of new entries that lacked the key, or whose priority was no integer';
+COMMENT ON COLUMN stream.order_keys.throttled IS
+    'too many overtaken entries, or too little memory, keep the group to id order';
+
 -- What the worker libraries are built on.
 
 CREATE FUNCTION stream.xtake(
