@@ -51,12 +51,12 @@ static text *
 value_text(const LpValue *v)
 {
 	const char *str = (const char *) v->str;
+	size_t		bytes = Min(v->len, VALUE_BYTES_MAX);
 	char		hex[2 + 2 * VALUE_BYTES_MAX] = "\\x";
 
 	if (fields_is_text(v))
 		return cstring_to_text_with_len(str, pg_mbcliplen(str, (int) v->len, VALUE_BYTES_MAX));
-	return cstring_to_text_with_len(hex,
-									2 + (int) hex_encode(str, Min(v->len, VALUE_BYTES_MAX), hex + 2));
+	return cstring_to_text_with_len(hex, 2 + (int) hex_encode(str, bytes, hex + 2));
 }
 
 static BusyKey *
@@ -64,7 +64,7 @@ key_of(Census *census, const NodeEntry *e)
 {
 	LpValue		v;
 	bool		has = fields_find_path(e, census->key.name, census->key.len, &v);
-	uint64		hash = has ? hash_bytes_extended((const unsigned char *) v.str, (int) v.len, 0) | 1 : 0;
+	uint64		hash = has ? hash_bytes_extended((const uint8 *) v.str, (int) v.len, 0) | 1 : 0;
 	bool		found;
 	Tally	   *tally = hash_search(census->tallies, &hash, HASH_ENTER, &found);
 

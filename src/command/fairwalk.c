@@ -35,7 +35,7 @@
 /* A bookmark is renewed often enough that each use pays for this many skipped entries. */
 #define SKIPS_PER_USE	16
 
-/* A commit reserves about 22 kB for each run that it delivers: allow a call a quarter of the memory. */
+/* A commit reserves about 22 kB for each run: allow a call a quarter of the memory. */
 #define MEMORY_PER_RUN	(96 * 1024)
 
 StaticAssertDecl(RETRIES < 8 * sizeof(LaneSet), "a LaneSet has room for the retries");

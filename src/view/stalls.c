@@ -189,7 +189,8 @@ check_max_active_per_key(Inquiry *q)
 	uint32		keys = q->share != NULL ? strm_lanes_loaded(q->share, q->group, limit) : 0;
 
 	if (keys > 0)
-		NOTE(q, STALL_MAX_ACTIVE_PER_KEY, "Keys at their limit of %u active jobs: %u.", limit, keys);
+		NOTE(q, STALL_MAX_ACTIVE_PER_KEY, "Keys at their limit of %u active jobs: %u.",
+			 limit, keys);
 }
 
 static void
