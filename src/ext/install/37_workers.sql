@@ -1,4 +1,4 @@
--- What the worker libraries are built on.
+-- Calls for writing a worker.
 
 CREATE FUNCTION stream.xtake(
     key stream.stream, grp text, consumer text, count bigint DEFAULT 100,
@@ -39,7 +39,7 @@ CREATE FUNCTION stream.worker_defaults() RETURNS jsonb
              has_function_privilege('stream.xgroup_delconsumer'::regproc, 'EXECUTE')
         THEN '{"consumer_ttl": "1 hour"}'::jsonb ELSE '{}' END $$;
 COMMENT ON FUNCTION stream.worker_defaults IS
-    'Returns the options that the worker libraries give a new group.';
+    'Returns suggested options for the group of a worker.';
 
 -- Each checks EXECUTE on the older function that it stands for, or touches no stream.  Released
 -- workers must keep running in a database whose default privileges withhold new functions.
