@@ -31,7 +31,9 @@
 #define MAX_PASSES			10
 #define DEFAULT_TIMEOUT_MS	60000	/* without a lock_timeout, as in compaction */
 
-/* $1 has the streams' names, $2 the path and $3 the value.  Sources can share a dead-letter queue. */
+/*
+ * $1 has the streams' names, $2 the path and $3 the value.  Sources can share a dead-letter queue.
+ */
 #define MATCHES		"fields #>> $2 = $3"
 #define OURS		"(name = $1[1] OR coalesce(fields ->> 'dead-stream' = ANY ($1), true))"
 #define DELAYED		"stream.delayed WHERE stream = ANY ($1) AND " MATCHES
@@ -81,7 +83,8 @@ run(const char *query, const Erasure *erasure)
 	values[0] = makeArrayResult(names, CurrentMemoryContext);
 	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION,
 							 GUC_ACTION_SAVE, true, 0, false);
-	if (SPI_execute_with_args(query, lengthof(types), types, values, NULL, false, 0) != SPI_OK_SELECT)
+	if (SPI_execute_with_args(query, lengthof(types), types, values, NULL, false, 0) !=
+		SPI_OK_SELECT)
 		elog(ERROR, "could not run query: %s", query);
 	AtEOXact_GUC(true, level);
 }
@@ -120,7 +123,8 @@ find_streams(Erasure *erasure)
 		ngroups = strm_groups_view(&t, &groups);
 		for (const GroupView *g = groups; g < groups + ngroups; g++)
 		{
-			char	   *queue = g->dead_letter ? pnstrdup(g->dead_letter, g->dead_letter_len) : NULL;
+			char	   *queue = g->dead_letter ?
+				pnstrdup(g->dead_letter, g->dead_letter_len) : NULL;
 
 			if (queue != NULL && !is_listed(erasure->streams, queue) &&
 				strm_open_read(db, queue, g->dead_letter_len, 0, &t))

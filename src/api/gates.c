@@ -29,7 +29,8 @@ static bool released;			/* for a wait, and not taken again */
 void
 api_gates_want(KeyArg key, int gates)
 {
-	uint32		first = hash_bytes((const unsigned char *) key.name, (int) key.len) % (GATES / 2) * 2;
+	uint32		hash = hash_bytes((const unsigned char *) key.name, (int) key.len);
+	uint32		first = hash % (GATES / 2) * 2;
 
 	wanted[first / 64] |= (uint64) gates << (first % 64);
 }
@@ -142,7 +143,7 @@ api_removal_stamp(KeyArg key)
 {
 	Db		   *db = strm_db_loaded();
 	SharedStream *ss = NULL;
-	int64		id;
+	int64		id = 0;
 	uint64		removed;
 
 	if (db != NULL && key.len <= STREAM_NAME_MAX && !RecoveryInProgress())

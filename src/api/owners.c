@@ -32,9 +32,11 @@
 
 /* Each role has its own names, so a key stays behind if the new owner has one of that name. */
 #define MOVE_SIDE_KEYS \
-	"WITH moved AS (UPDATE stream.redis_keys k SET owner = pg_get_userbyid(%1$u)::text::stream.role " \
+	"WITH moved AS (UPDATE stream.redis_keys k " \
+	"SET owner = pg_get_userbyid(%1$u)::text::stream.role " \
 	"WHERE " OWNED_BY_ROLE " AND NOT EXISTS (SELECT FROM stream.redis_keys n " \
-	"WHERE n.owner OPERATOR(stream.=) pg_get_userbyid(%1$u)::text::stream.role AND n.key = k.key)) SELECT 0"
+	"WHERE n.owner OPERATOR(stream.=) pg_get_userbyid(%1$u)::text::stream.role " \
+	"AND n.key = k.key)) SELECT 0"
 
 typedef struct Owned
 {
@@ -168,7 +170,8 @@ warn_left(const char *role_name, Oid database, int64 streams, int64 side_keys)
 		return;
 	ereport(WARNING,
 			(errmsg("%s of role \"%s\" remain in database \"%s\"",
-					streams == 0 ? "side keys" : side_keys == 0 ? "streams" : "streams and side keys",
+					streams == 0 ? "side keys" :
+					side_keys == 0 ? "streams" : "streams and side keys",
 					role_name, name),
 			 streams > 0 ? errdetail_plural("%lld stream has no other owner.",
 											"%lld streams have no other owner.",
@@ -213,7 +216,8 @@ api_warn_of_owned(Oid role, const char *role_name, bool everywhere)
 	warn_left(role_name, MyDatabaseId, owned.streams, owned.side_keys);
 	for (int i = 1; i <= list_length(databases); i++)
 	{
-		if (i < list_length(databases) && list_nth_oid(databases, i) == list_nth_oid(databases, first))
+		if (i < list_length(databases) &&
+			list_nth_oid(databases, i) == list_nth_oid(databases, first))
 			continue;
 		warn_left(role_name, list_nth_oid(databases, first), i - first, 0);
 		first = i;

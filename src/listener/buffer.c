@@ -29,7 +29,8 @@ static size_t probed_at;		/* the least that was allocated since the last probe *
 static bool
 is_available(size_t size)
 {
-	void	   *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	void	   *memory = mmap(NULL, size, PROT_READ | PROT_WRITE,
+							  MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
 	return memory != MAP_FAILED && munmap(memory, size) == 0;
 }

@@ -303,7 +303,8 @@ login_admitted(Client *client, const Grant *grant, bool new_login)
 	}
 	request->grant = *grant;
 	request->databases_refused = 0;
-	if ((request->purpose == PURPOSE_TURN && !request->only_check) || grant->generation != generation)
+	if ((request->purpose == PURPOSE_TURN && !request->only_check) ||
+		grant->generation != generation)
 	{
 		pool_enqueue(client, true);
 		return;

@@ -107,7 +107,8 @@ follower_write(Db *db, const Follower *state)
 	insert_row_if(state->behind, ROW_BEHIND);
 	insert_row_if(OidIsValid(state->subscription), state->subscription);
 	if (!journal_in_use())
-		table_insert_value(strm_table_oid(TABLE_IN_USE), TimestampTzGetDatum(GetCurrentTimestamp()));
+		table_insert_value(strm_table_oid(TABLE_IN_USE),
+						   TimestampTzGetDatum(GetCurrentTimestamp()));
 }
 
 void

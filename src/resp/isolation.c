@@ -52,7 +52,9 @@ keys_of(const RespCall *call)
 		return (KeyRange) {3, Min(4, call->argc)};
 	if (command->first_key == 0)
 		return (KeyRange) {0, 0};
-	return (KeyRange) {command->first_key, command->last_key < 0 ? call->argc : command->last_key + 1};
+	return (KeyRange) {
+		command->first_key, command->last_key < 0 ? call->argc : command->last_key + 1
+	};
 }
 
 /* This may also find a field that is spelled like one of the options. */

@@ -24,7 +24,9 @@ put_taken(EntrySink *sink, int key, const NodeEntry *entry, const Given *given)
 	Datum		values[] = {
 		0, 0, 0, BoolGetDatum(s->take->more), Int64GetDatum((int64) s->take->suspect)
 	};
-	bool		nulls[] = {entry == NULL, entry == NULL, entry == NULL, false, s->take->suspect == 0};
+	bool		nulls[] = {
+		entry == NULL, entry == NULL, entry == NULL, false, s->take->suspect == 0
+	};
 
 	if (entry != NULL)
 	{

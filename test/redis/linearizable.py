@@ -99,7 +99,8 @@ def apply(state, command, reply):
     name = command[0]
     keys = [word for word in command if word in state]
     if name == "XREAD":
-        found = tuple((key, state[key].entries) for key in keys if state[key] and state[key].entries)
+        found = tuple((key, state[key].entries)
+                      for key in keys if state[key] and state[key].entries)
         return reply == (found or None)
     before = state[keys[0]]
     if keys[0] in STREAMS:
@@ -164,7 +165,8 @@ class Generator:
         return self.random.choice([
             [["XRANGE", key, "-", "+"], ["XTRIM", key, "MAXLEN", 0]],
             [["XRANGE", key, "-", "+"], ["DEL", key]], [["GET", STRING], ["DEL", STRING]],
-            [["DEL", key], ["XADD", key, *add]], [["XTRIM", key, "MAXLEN", 0], ["XADD", other, *add]],
+            [["DEL", key], ["XADD", key, *add]],
+            [["XTRIM", key, "MAXLEN", 0], ["XADD", other, *add]],
             *([self.command() for _ in range(size)] for size in (2, 3, 4))])
 
     def request(self):

@@ -65,7 +65,8 @@ for my $name (qw(sound unused))
 	wait_for { $new->safe_psql($name, 'SELECT ready FROM following') eq 't' } 'the fence';
 	is($new->safe_psql($name, 'TABLE subscriptions'), "$name|t|f", 'and discards nothing');
 	$new->safe_psql($name, "ALTER SUBSCRIPTION $name DISABLE; CALL promote()");
-	is( $new->safe_psql($name, q{SELECT (SELECT count(*) FROM orders), xlen('s'), waiting FROM queues}),
+	is( $new->safe_psql($name,
+			q{SELECT (SELECT count(*) FROM orders), xlen('s'), waiting FROM queues}),
 		"$rows|$rows|50", 'after the promotion, streams and tables agree');
 	is(logical_state($new, $name), logical_state($old, $name), 'and the servers do');
 }

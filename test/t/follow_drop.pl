@@ -45,7 +45,8 @@ my $length = q{SELECT xlen('s')};
 
 like(messages($unfenced, 'DROP SUBSCRIPTION unfenced'), qr/NOTICE: .* still a follower/,
 	'dropping an enabled subscription, without a fence');
-like(messages($unfenced, 'CALL promote()'), qr/WARNING: .*not checked that all/s, 'promote() warns');
+like(messages($unfenced, 'CALL promote()'), qr/WARNING: .*not checked that all/s,
+	'promote() warns');
 is(run_in($unfenced, $length), 100, 'and opens the streams');
 
 run_in($behind, 'ALTER SUBSCRIPTION behind DISABLE');

@@ -56,7 +56,8 @@ wait_for { $holder->('peek') =~ /\d\n/ } 'the open transaction';
 my ($pid) = $holder->('peek') =~ /(\d+)/;
 like(error_of(q{CALL run(200, $$SELECT add('s', 100)$$)}),
 	qr/open transaction of process $pid /, 'cause: an open transaction');
-like(error_of(qq{CALL run(2000, \$\$SELECT add('s$_', 1)\$\$)}), qr/ is full/, "s$_ takes its share")
+like(error_of(qq{CALL run(2000, \$\$SELECT add('s$_', 1)\$\$)}), qr/ is full/,
+	"s$_ takes its share")
   for '', 1 .. 6;
 my $messages = error_of(q{
 	CALL run(100, $$

@@ -1,4 +1,5 @@
-# A stream that fills the memory does not stop the others, and a full memory costs no job an attempt.
+# A stream that fills the memory does not stop the others, and a full memory costs no job an
+# attempt.
 use strict;
 use warnings FATAL => 'all';
 
@@ -25,17 +26,20 @@ sub fill
 {
 	my ($key, $prefix) = @_;
 
-	return map { error_in('web', "$prefix CALL run(100000, \$\$SELECT add('$key', $_)\$\$)") } 40000, 2000;
+	return map { error_in('web', "$prefix CALL run(100000, \$\$SELECT add('$key', $_)\$\$)") }
+	  40000, 2000;
 }
 
 shop(q{
 	CREATE TABLE customer(name text);
-	CREATE TRIGGER capture AFTER INSERT ON customer FOR EACH ROW EXECUTE FUNCTION xcapture('customers');
+	CREATE TRIGGER capture AFTER INSERT ON customer
+		FOR EACH ROW EXECUTE FUNCTION xcapture('customers');
 	SELECT xadd('orders', '{"n": 1}', '1-0');
 	SELECT xgroup_declare('orders', 'billing', '{"max_deliveries": 2}')});
 my $holder = $node->background_psql('web');
 $holder->query_safe(q{SET ROLE tenant; SELECT xcreate('clicks'), xcreate('views')});
-my $pid = $holder->query_safe(q{BEGIN; SELECT pg_backend_pid() FROM add('clicks', 1) a, add('views', 1) b});
+my $pid = $holder->query_safe(
+	q{BEGIN; SELECT pg_backend_pid() FROM add('clicks', 1) a, add('views', 1) b});
 
 like((fill('clicks', 'SET ROLE tenant;'))[1],
 	qr/process $pid keeps \d+ bytes of stream "clicks" of database "web"/,
@@ -61,7 +65,8 @@ is(shop($jobs), '0|1', 'a rollback for lack of memory costs no attempt');
 shop(qq{DO \$\$ BEGIN
 	PERFORM @{[ $take =~ s/^SELECT//r ]};
 	BEGIN PERFORM @{[ $append =~ s/^SELECT//r ]};
-	EXCEPTION WHEN out_of_memory THEN PERFORM xnack('orders', 'billing', 'FAIL', '1-0', delay => '0');
+	EXCEPTION WHEN out_of_memory THEN
+		PERFORM xnack('orders', 'billing', 'FAIL', '1-0', delay => '0');
 	END; END \$\$}) for 1 .. 3;
 is(shop($jobs), '0|1', 'nor does xnack in the transaction that caught the error');
 

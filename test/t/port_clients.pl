@@ -49,7 +49,8 @@ sub range { return ('XRANGE', 'large', '-', '+', 'COUNT', $_[0]); }
 sub megabytes { return ($_[0]->reply =~ tr/x//) / $MB; }
 
 $sql->(qq{SET ROLE app; SELECT xadd('large', fields('f', repeat('x', $MB)))});
-$sql->(qq{SELECT count(xadd('large', fields('f', repeat('x', $MB)))) FROM generate_series(1, 13);} x 3);
+$sql->(qq{SELECT count(xadd('large', fields('f', repeat('x', $MB)))) FROM generate_series(1, 13);}
+	x 3);
 
 subtest 'a large reply' => sub {
 	my $before = listener_bytes('VmHWM');

@@ -100,7 +100,8 @@ subtest 'a block trims only what it has read' => sub {
 
 			# A table lock stops the block between its read and its trim.
 			$second->query_safe('RESET ROLE; BEGIN; LOCK stream.redis_keys');
-			my $block = post($app, map { s/@/$key/r } 'MULTI', $read, 'GET pause', $trim, 'DBSIZE', 'EXEC');
+			my $block = post($app,
+				map { s/@/$key/r } 'MULTI', $read, 'GET pause', $trim, 'DBSIZE', 'EXEC');
 
 			waiting('relation', 1);
 			$sql->(add($key, 2));
@@ -109,7 +110,8 @@ subtest 'a block trims only what it has read' => sub {
 			like(ids($key), qr/^2( 9)?$/, "$trim spares the new one");
 		}
 	}
-	is(ask($app, 'MULTI', 'XRANGE own - +', 'XADD own 1 n 1', 'XTRIM own MAXLEN 0', 'XLEN own', 'EXEC'),
+	is(ask($app,
+			'MULTI', 'XRANGE own - +', 'XADD own 1 n 1', 'XTRIM own MAXLEN 0', 'XLEN own', 'EXEC'),
 		'1-0 :1 :0', 'but not its own');
 	make_gap('drained');
 	is(ask($app, 'MULTI', 'XRANGE drained - +', 'XTRIM drained MAXLEN 0', 'EXEC'),
@@ -128,7 +130,8 @@ subtest 'a block deletes only what it has read' => sub {
 	is($block->(), '1-0 n 1 2-0 n 2 3-0 n 3 :1', 'and then reads its entry');
 
 	$second->query_safe('RESET ROLE; BEGIN; LOCK stream.redis_keys');
-	$block = post($app, 'MULTI', 'XRANGE deleted - +', 'GET pause', 'DEL deleted', 'DBSIZE', 'EXEC');
+	$block = post($app,
+		'MULTI', 'XRANGE deleted - +', 'GET pause', 'DEL deleted', 'DBSIZE', 'EXEC');
 	waiting('relation', 1);
 	my $creator = background($node, 'SET ROLE app; ' . add('deleted', 4));
 

@@ -313,7 +313,8 @@ subtest 'a reply follows its commit' => sub {
 
 	together(\@careful, sub { "XADD careful$_[0] * a b" });
 	wait_for { activity(q{wait_event = 'SyncRep'}) > 0 } 'a round that commits';
-	is(activity(q{application_name = 'redis shared' AND wait_event = 'SyncRep'}), 1, 'the round is shown');
+	is(activity(q{application_name = 'redis shared' AND wait_event = 'SyncRep'}), 1,
+		'the round is shown');
 	is((grep { $_->readable } @careful), 0, 'nobody is answered before the standby has confirmed');
 	$sql->(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'});
 	is((grep { $_ eq '' } replies(@careful)), 20, 'nor if the backend is terminated');

@@ -38,7 +38,8 @@ like($backends->('application_name'), qr/^redis 127\.0\.0\.1:\d+ one$/, 'the cli
 $one->call(qw(XADD s 1-1 a 1));
 is($two->call(qw(XLEN s)), ":0\r\n", 'an open MULTI does not hold the backend');
 is($one->call('EXEC'), "*1\r\n\$3\r\n1-1\r\n", 'and runs at its EXEC');
-is(join('', map { $one->call(@$_) =~ s/ .*/ /r } ['MULTI'], ['NONE'], ['MULTI'], ['PING'], ['EXEC']),
+is(join('', map { $one->call(@$_) =~ s/ .*/ /r }
+		['MULTI'], ['NONE'], ['MULTI'], ['PING'], ['EXEC']),
 	"$OK-ERR \n-ERR \n+QUEUED\r\n-EXECABORT \n", 'its errors come once each');
 
 my $command = encode_command('ECHO', 'x' x 100_000);
