@@ -137,9 +137,11 @@ SELECT pg_temp.read('p', 1), (SELECT count(*) FROM xautoclaim('lim', 'p', 'd', '
 SELECT * FROM why;
 SELECT q.paused, g.paused FROM queues q JOIN groups g USING (stream, grp)
 WHERE stream = 'lim' AND grp = 'p';
-\echo -- Declaring "paused" leaves it alone.  xgroup_set resumes, and so does a time in the past.
+\echo -- Declaring "paused" false resumes it, as do xgroup_set and a time in the past.
 SELECT xgroup_declare('lim', 'p', '{"paused": false}'), pg_temp.read('p', 1);
+SELECT xgroup_declare('lim', 'p', jsonb_build_object('paused_until', now() + '1 h'));
 SELECT xgroup_set('lim', 'p', paused => false), pg_temp.read('p', 1);
+SELECT xgroup_declare('lim', 'p', jsonb_build_object('paused_until', now() + '1 h'));
 SELECT xgroup_declare('lim', 'p', '{"paused_until": "2000-01-01"}'), pg_temp.read('p', 1);
 
 \echo -- Jitter spreads the backoff after xnack and after a rollback.

@@ -158,6 +158,25 @@ api_group_create(GroupRef group, const GroupOptions *options)
 							 options->if_not_exists);
 }
 
+/* Warn if the change leaves an option that does nothing without another. */
+static void
+warn_of_idle_options(GroupTarget *gt, const PolicyChange *c)
+{
+	GroupPolicy p;
+
+	(void) strm_group_policy(gt, &p);
+	if ((c->sets_dead_letter || c->max_deliveries.given) && p.dead_letter_len > 0 &&
+		p.max_deliveries == 0)
+		ereport(WARNING,
+				(errmsg("option \"dead_letter\" is set without \"max_deliveries\""),
+				 errdetail("A failing entry is retried for ever instead of being moved."),
+				 errhint("Set \"max_deliveries\".")));
+	if ((c->burst.given || c->rate.given) && p.options.rate.burst > 0 && p.options.rate.rate == 0)
+		ereport(WARNING,
+				(errmsg("option \"burst\" is set without \"rate\""),
+				 errdetail("Deliveries are not limited."), errhint("Set \"rate\".")));
+}
+
 void
 api_group_set(GroupRef group, PolicyChange change)
 {
@@ -180,8 +199,10 @@ api_group_set(GroupRef group, PolicyChange change)
 	change_limits(&gt, &change);
 	if (change.sets_paused)
 		strm_group_pause(&gt, change.paused);
-	if (change.paused_until.given)
+	/* Resuming ends a timed pause too, since the views show both kinds as paused. */
+	if (change.paused_until.given || (change.sets_paused && !change.paused))
 		strm_group_pause_until(&gt, (uint64) change.paused_until.value);
+	warn_of_idle_options(&gt, &change);
 }
 
 void

@@ -222,12 +222,72 @@ ends_with_unit(const char *s)
 	return end > 0 && s[end - 1] == ':';
 }
 
+static const char *
+skip_spaces(const char *s)
+{
+	return s + strspn(s, " \t\n\r");
+}
+
+static bool
+is_iso_duration(const char *s)
+{
+	return s[0] == 'P';
+}
+
+/* The next number in s, and its end.  NULL: there is none. */
+static const char *
+next_number(const char *s, const char **end)
+{
+	s += strcspn(s, "0123456789");
+	*end = s + strspn(s, "0123456789.:");
+	return *s != '\0' ? s : NULL;
+}
+
+static bool
+is_clock_time(const char *number, const char *end)
+{
+	return number != NULL && memchr(number, ':', end - number) != NULL;
+}
+
+/*
+ * The server reads "1,5h" as 1 day 5 hours, and "1-2 days" as 14 months.  A number needs a unit,
+ * unless it is a time such as 1:30, or the days before one.
+ */
+static bool
+all_numbers_have_units(const char *s)
+{
+	const char *end;
+
+	for (const char *number = next_number(s, &end); number != NULL; number = next_number(end, &end))
+	{
+		const char *after = skip_spaces(end);
+
+		if (!is_clock_time(number, end) && !isalpha((unsigned char) *after) &&
+			!is_clock_time(after, after + strspn(after, "0123456789:")))
+			return false;
+	}
+	return true;
+}
+
+/* "M" means minutes to the server, and months to many other programs. */
+static bool
+has_unit_capital_m(const char *s)
+{
+	const char *end = s;
+
+	while (next_number(end, &end) != NULL)
+		if (skip_spaces(end)[0] == 'M' && !isalpha((unsigned char) skip_spaces(end)[1]))
+			return true;
+	return false;
+}
+
 static const Interval *
 interval_of(const char *name, const JsonbValue *v)
 {
 	const Interval *span = DatumGetIntervalP(parse_string(interval_in, name, v, DURATION));
+	const char *s = string_of(v);
 
-	if (!ends_with_unit(string_of(v)))
+	if (!ends_with_unit(s) || !(is_iso_duration(s) || all_numbers_have_units(s)))
 		refuse_value(name, v, DURATION);
 	return span;
 }
@@ -237,10 +297,17 @@ option_interval(Options *o, const char *name)
 {
 	static const Interval zero = {0};
 	const JsonbValue *v = find(o, name);
+	const Interval *span;
 
 	if (!has_value(v))
 		return v != NULL ? &zero : NULL;
-	return interval_of(name, v);
+	span = interval_of(name, v);
+	if (!is_iso_duration(string_of(v)) && has_unit_capital_m(string_of(v)))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("unit \"M\" of option \"%s\" is ambiguous", name),
+				 errhint("Write \"months\" or \"min\".")));
+	return span;
 }
 
 OptInt
@@ -290,6 +357,23 @@ option_time(Options *o, const char *name)
 	return (OptInt) {true, Max((int64) ms_from_timestamptz(at), 1)};
 }
 
+/* Is it YYYY, YYYY-MM or YYYYMMDD?  Each is also a valid id, from the first day of 1970. */
+static bool
+looks_like_date(const char *s)
+{
+	size_t		digits = strspn(s, "0123456789");
+	long		date = strtol(s, NULL, 10);
+
+	if (digits == 4 && s[4] == '\0')
+		date = date * 10000 + 101;
+	else if (digits == 4 && s[4] == '-' && strspn(s + 5, "0123456789") == 2 && s[7] == '\0')
+		date = date * 10000 + strtol(s + 5, NULL, 10) * 100 + 1;
+	else if (digits != 8 || s[8] != '\0')
+		return false;
+	return date / 10000 >= 2001 && date / 10000 < 2100 && date / 100 % 100 >= 1 &&
+		date / 100 % 100 <= MONTHS_PER_YEAR && date % 100 >= 1 && date % 100 <= 31;
+}
+
 const StreamPos *
 option_position(Options *o, const char *name)
 {
@@ -297,6 +381,12 @@ option_position(Options *o, const char *name)
 
 	if (!has_value(v))
 		return NULL;
+	if (v->type == jbvString && looks_like_date(string_of(v)))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("option \"%s\" could be a date or an id", name),
+				 errdetail("The value is \"%s\".", string_of(v)),
+				 errhint("Write a date as YYYY-MM-DD, or an id with a leading 0.")));
 	return DatumGetStreamPosP(parse_string(stream_streampos_in, name, v,
 										   "a string with an id, a time or \"$\""));
 }

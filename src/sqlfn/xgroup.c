@@ -104,8 +104,6 @@ stream_xgroup_set(PG_FUNCTION_ARGS)
 
 	if (change.sets_dead_letter)
 		change.dead_letter = key_from_text(PG_GETARG_TEXT_PP(4));
-	/* Resuming ends a timed pause too, since the views show both kinds as paused. */
-	change.paused_until.given = change.sets_paused && !change.paused;
 	api_group_set(group, change);
 	PG_RETURN_VOID();
 }
