@@ -7,6 +7,7 @@
 #include "miscadmin.h"
 
 #include "api/common.h"
+#include "api/loop.h"
 #include "api/maintain.h"
 #include "load/background.h"
 #include "store/tasks.h"
@@ -38,7 +39,10 @@ keep_up(void *arg)
 		return;
 	refuse_if_held(&t);
 	if (idle_consumers)
+	{
+		loops_clean_up(&t);
 		strm_consumers_expire(&t);
+	}
 	if (limits_none(&l))
 		return;
 	expiry = strm_enforce_retention(&t);

@@ -186,6 +186,8 @@ take_record(Collect *c, const SeenRecord *r, int lane)
 	if (!goes_along(c, r->count, failures(c, r)) ||
 		(!ch->was_ours && !put_in_flight(c, r->id, false)))
 		return false;
+	if (ch->was_ours && c->registers)
+		strm_flight_set_aside(c->g, r->id, false);
 	deliver_again(c, ch, r);
 	c->nclaims++;
 	return true;

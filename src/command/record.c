@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "command/record_batch.h"
+#include "store/loop_consumer.h"
 #include "view/walk.h"
 #include "xact/auto_ack.h"
 
@@ -23,6 +24,19 @@ strm_group_ack(GroupTarget *gt, const StreamId *ids, int n, bool dead, bool *ack
 	return named_all(gt, ids, n, &named);
 }
 
+/*
+ * A loop that has committed keeps its batch under a loop consumer, which stands for the reader.
+ * Move *owner from the reader to each of this session's.  False: there is no other.
+ */
+static bool
+next_owner(Owner reader, const LoopConsumer **loop, Owner *owner)
+{
+	*loop = reader.name != NULL ? loop_consumer_next(reader.name, reader.len, *loop) : NULL;
+	if (*loop != NULL)
+		*owner = (Owner) {(*loop)->name, (*loop)->len};
+	return *loop != NULL;
+}
+
 static Verdict
 decide_owned(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
 {
@@ -36,9 +50,15 @@ int64
 strm_group_ack_owned(GroupTarget *gt, const StreamId *ids, int n, Owner owner)
 {
 	Gop			op = {.kind = GOP_ACK};
-	Named		named = {&op, decide_owned, &owner, NULL, true};
+	Owner		current = owner;
+	Named		named = {&op, decide_owned, &current, NULL, true};
+	const LoopConsumer *loop = NULL;
+	int64		acked = 0;
 
-	return named_all(gt, ids, n, &named);
+	do
+		acked += named_all(gt, ids, n, &named);
+	while (next_owner(owner, &loop, &current));
+	return acked;
 }
 
 /* The call may have waited for another transaction, so each batch takes a new time. */
@@ -56,18 +76,26 @@ decide_extend(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *a
 int64
 strm_group_extend(GroupTarget *gt, const StreamId *ids, int n, Owner owner)
 {
-	Gop			op = {
-		.kind = GOP_SET, .has_consumer = true, .consumer = owner.name, .consumer_len = owner.len
-	};
+	Gop			op = {.kind = GOP_SET, .has_consumer = true};
 	Named		named = {&op, decide_extend, &op, NULL, true};
+	Owner		current = owner;
+	const LoopConsumer *loop = NULL;
+	int64		extended = 0;
 
-	return named_all(gt, ids, n, &named);
+	do
+	{
+		op.consumer = current.name;
+		op.consumer_len = current.len;
+		extended += named_all(gt, ids, n, &named);
+	} while (next_owner(owner, &loop, &current));
+	return extended;
 }
 
 /* One xnack. */
 typedef struct Nack
 {
 	const NackSpec *spec;
+	Owner		owner;
 	GroupPolicy policy;
 	Gop			release;		/* for entries with attempts left */
 	Gop			op;				/* of the current batch */
@@ -84,7 +112,7 @@ decide_nack(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg
 	const NackSpec *spec = nack->spec;
 	Gop			op = nack->release;
 
-	if (spec->owner.name != NULL && !record_owned_by(b, r, &spec->owner))
+	if (nack->owner.name != NULL && !record_owned_by(b, r, &nack->owner))
 		return PASS_OVER;
 	if (r == NULL && (!spec->force || !live_has(b->p->ss, b->p, id)))
 		return PASS_OVER;
@@ -111,10 +139,13 @@ decide_nack(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg
 int64
 strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, const NackSpec *spec)
 {
-	Nack		nack = {spec, .release = {.kind = GOP_SET, .flags = spec->force ? GOP_FORCE : 0}};
+	Nack		nack = {
+		spec, spec->owner, .release = {.kind = GOP_SET, .flags = spec->force ? GOP_FORCE : 0}
+	};
 	Named		named = {&nack.op, decide_nack, &nack, NULL, true, spec->reason, spec->reason_len};
 	int			first_op = gt->t.pend->ngops;
-	int64		released;
+	const LoopConsumer *loop = NULL;
+	int64		released = 0;
 
 	if (n == 0)
 		return 0;
@@ -130,7 +161,9 @@ strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, const NackSpec *spe
 		nack.release.time = strm_now_ms();
 	}
 	nack.op = nack.release;
-	released = named_all(gt, ids, n, &named);
+	do
+		released += named_all(gt, ids, n, &named);
+	while (next_owner(spec->owner, &loop, &nack.owner));
 	auto_ack_mark_nack(gt->t.pend, first_op);
 	return released;
 }

@@ -111,6 +111,8 @@ batch_put(Batch *b, StreamId id, uint64 count, Verdict v, bool ours, bool counte
 		b->full = true;
 		return false;
 	}
+	if (ours)
+		strm_flight_set_aside(b->g, id, false);
 	b->record[v - TAKE][ours][b->n[v - TAKE][ours]++] = (GopRecord) {id, count, b->later};
 	return true;
 }

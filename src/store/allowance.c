@@ -93,7 +93,7 @@ is_held(const Limited *l, StreamId id)
 /*
  * The entries that are held or in flight, each once.  Those that only wait for their backoff do not
  * count: a read that records the wait has them in flight, and one whose takeover was rolled back
- * still has its former owner.
+ * still has its former owner.  Nor do those that a consuming read has released unused.
  */
 uint64
 strm_active_count(const Limited *l)
@@ -104,7 +104,7 @@ strm_active_count(const Limited *l)
 	StreamId	id = STREAMID_MIN;
 
 	AssertLocked(l->ss);
-	if (g == NULL || (count_held(l) == 0 && g->nfailed == 0))
+	if (g == NULL || (count_held(l) == 0 && g->nfailed == 0 && !g->any_aside))
 		return active;
 	while (sid_next(&id) && strm_flight_next(g, id, &id))
 	{

@@ -12,6 +12,7 @@
 
 #include "engine/expiry.h"
 #include "store/deadline.h"
+#include "store/loop_consumer.h"
 #include "store/tasks.h"
 
 #define MAX_GRACE_MS	60000
@@ -56,7 +57,7 @@ strm_kept_alive_by(SharedStream *ss)
 
 /*
  * Reads and acknowledgements do not report here, so a group is checked at least once per
- * consumer_ttl.
+ * consumer_ttl.  A loop consumer counts as expired, since that cannot be checked under the lock.
  */
 bool
 strm_expiry_check_consumers(SharedStream *ss)
@@ -70,6 +71,7 @@ strm_expiry_check_consumers(SharedStream *ss)
 	{
 		uint64		next = now + g->options.consumer_ttl;
 
+		expired |= loop_consumers_exist(g);
 		if (g->options.consumer_ttl == 0)
 			continue;
 		for (const Consumer *c = group_consumer_after(&StrmArena, g, NULL, 0); c != NULL;

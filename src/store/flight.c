@@ -102,8 +102,20 @@ strm_flight_aside(GroupShare *g, StreamId id, EngHandle part, bool taken)
 {
 	if (!strm_flight_begin(g, id, part, taken))
 		return false;
-	set_bit(g, id, ASIDE_BIT);
+	strm_flight_set_aside(g, id, true);
 	return true;
+}
+
+void
+strm_flight_set_aside(GroupShare *g, StreamId id, bool aside)
+{
+	uint64		word = idmap_get(&StrmArena, &g->flight, id);
+
+	if (flight_of_word(word).part == 0)
+		return;
+	g->any_aside |= aside;
+	(void) idmap_set(&StrmArena, &g->flight, id, aside ? word | ASIDE_BIT : word & ~ASIDE_BIT,
+					 ARENA_SHRINK);
 }
 
 bool
@@ -134,6 +146,7 @@ flight_end(GroupShare *g, StreamId id, EngHandle part, FlightEnd how, uint64 due
 	if (word == 0 || f.part != part)
 		return;
 	g->nflight--;
+	g->any_aside &= g->nflight > 0;
 	STRM_PTR(Part, part)->nflight--;
 	g->ntaken -= f.taken;
 	if (how == FLIGHT_FAILED && f.attempts++ == 0)

@@ -93,6 +93,7 @@ typedef struct GroupShare
 	EngHandle	stream;			/* its SharedStream; constant */
 	IdMap		flight;			/* id -> part that has it in flight, and attempts (flight.c) */
 	uint64		nflight;		/* in flight */
+	bool		any_aside;		/* some of them may be Flight.aside */
 	uint64		ntaken;			/* of them counted in the group's lag */
 	uint64		nfailed;		/* entries with attempts, in flight or not */
 	uint64		nwaiting;		/* of them with a due time, not in flight, and counted in the lag */
@@ -233,7 +234,7 @@ typedef struct Flight
 	EngHandle	part;			/* that has it; 0: none */
 	bool		taken;			/* counted in the group's lag */
 	bool		purges;			/* the part removes the record, whose entry is gone */
-	bool		aside;			/* the part only parks it, or records its backoff */
+	bool		aside;			/* the part only parks or releases it, or records its backoff */
 	uint32		attempts;		/* deliveries that were rolled back */
 	uint64		due;			/* without part: free from then on, ms */
 } Flight;
@@ -249,6 +250,9 @@ extern bool strm_flight_purge(GroupShare *g, StreamId id, EngHandle part);
 
 /* The same for one that it parks, or whose backoff it records. */
 extern bool strm_flight_aside(GroupShare *g, StreamId id, EngHandle part, bool taken);
+
+/* The part that has the entry in flight releases it unused, or works with it again. */
+extern void strm_flight_set_aside(GroupShare *g, StreamId id, bool aside);
 
 /* Entries lo..hi are gone: forget attempts at them, in all groups. */
 extern void strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi);

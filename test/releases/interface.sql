@@ -9,7 +9,11 @@ SELECT pg_describe_object(classid, objid, 0) FROM members;
 
 SELECT format('%s: %s', pg_describe_object(classid, objid, 0), detail)
 FROM members, LATERAL (
-    SELECT format('(%s) returns %s', pg_get_function_arguments(oid), pg_get_function_result(oid))
+    SELECT format('(%s) returns %s', CASE
+        -- Group reads take a count of NULL for 100.  xjobs wrongly stopped at 100 jobs.
+        WHEN proname ~ '^(xreadgroup|xconsume$|xjobs$)' THEN replace(pg_get_function_arguments(oid),
+            ' count bigint DEFAULT 100', ' count bigint DEFAULT NULL::bigint')
+        ELSE pg_get_function_arguments(oid) END, pg_get_function_result(oid))
     FROM pg_proc WHERE (tableoid, oid) = (classid, objid)
     UNION ALL
     SELECT format('column %s %s %s', attnum, attname, atttypid::regtype)

@@ -16,7 +16,7 @@ COMMENT ON FUNCTION stream.xgroup_create IS
 
 CREATE FUNCTION stream.xreadgroup(
     key stream.stream, grp text, consumer text, pos stream.streampos DEFAULT '>',
-    count bigint DEFAULT 100, block interval DEFAULT NULL, noack boolean DEFAULT false,
+    count bigint DEFAULT NULL, block interval DEFAULT NULL, noack boolean DEFAULT false,
     claim interval DEFAULT NULL)
     RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
                    idle interval, deliveries bigint)
@@ -25,7 +25,7 @@ COMMENT ON FUNCTION stream.xreadgroup IS 'Delivers entries to a consumer of a gr
 
 CREATE FUNCTION stream.xreadgroup_many(
     keys text[], grp text, consumer text, pos stream.streampos[] DEFAULT NULL,
-    count bigint DEFAULT 100, block interval DEFAULT NULL, noack boolean DEFAULT false,
+    count bigint DEFAULT NULL, block interval DEFAULT NULL, noack boolean DEFAULT false,
     claim interval DEFAULT NULL, maxcount bigint DEFAULT NULL)
     RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
                    idle interval, deliveries bigint)
@@ -35,7 +35,7 @@ COMMENT ON FUNCTION stream.xreadgroup_many IS
 
 CREATE FUNCTION stream.xreadgroup_bounded(
     keys text[], grp text, consumer text, pos stream.streampos[] DEFAULT NULL,
-    count bigint DEFAULT 100, block interval DEFAULT NULL, noack boolean DEFAULT false,
+    count bigint DEFAULT NULL, block interval DEFAULT NULL, noack boolean DEFAULT false,
     claim interval DEFAULT NULL, maxcount bigint DEFAULT NULL, maxsize bigint DEFAULT NULL)
     RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
                    idle interval, deliveries bigint)
@@ -44,7 +44,7 @@ COMMENT ON FUNCTION stream.xreadgroup_bounded IS
     'Delivers entries from several streams to a consumer, up to a total size in bytes.';
 
 CREATE FUNCTION stream.xconsume(
-    key stream.stream, grp text, consumer text, count bigint DEFAULT 100,
+    key stream.stream, grp text, consumer text, count bigint DEFAULT NULL,
     block interval DEFAULT NULL, claim interval DEFAULT NULL)
     RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
                    idle interval, deliveries bigint)

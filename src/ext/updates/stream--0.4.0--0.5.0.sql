@@ -3,6 +3,39 @@
 -- In 0.1.0, ordinary roles could have functions in schema stream.  Keep those out of the lookup.
 SET LOCAL search_path = pg_catalog, pg_temp;
 
+-- NULL still means 100, and tells these reads that no count was given.
+
+CREATE OR REPLACE FUNCTION stream.xreadgroup(
+    key stream.stream, grp text, consumer text, pos stream.streampos DEFAULT '>',
+    count bigint DEFAULT NULL, block interval DEFAULT NULL, noack boolean DEFAULT false,
+    claim interval DEFAULT NULL)
+    RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
+                   idle interval, deliveries bigint)
+    AS 'MODULE_PATHNAME', 'stream_xreadgroup' LANGUAGE C VOLATILE PARALLEL UNSAFE ROWS 100;
+
+CREATE OR REPLACE FUNCTION stream.xreadgroup_many(
+    keys text[], grp text, consumer text, pos stream.streampos[] DEFAULT NULL,
+    count bigint DEFAULT NULL, block interval DEFAULT NULL, noack boolean DEFAULT false,
+    claim interval DEFAULT NULL, maxcount bigint DEFAULT NULL)
+    RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
+                   idle interval, deliveries bigint)
+    AS 'MODULE_PATHNAME', 'stream_xreadgroup_many' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+
+CREATE OR REPLACE FUNCTION stream.xreadgroup_bounded(
+    keys text[], grp text, consumer text, pos stream.streampos[] DEFAULT NULL,
+    count bigint DEFAULT NULL, block interval DEFAULT NULL, noack boolean DEFAULT false,
+    claim interval DEFAULT NULL, maxcount bigint DEFAULT NULL, maxsize bigint DEFAULT NULL)
+    RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
+                   idle interval, deliveries bigint)
+    AS 'MODULE_PATHNAME', 'stream_xreadgroup_bounded' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+
+CREATE OR REPLACE FUNCTION stream.xconsume(
+    key stream.stream, grp text, consumer text, count bigint DEFAULT NULL,
+    block interval DEFAULT NULL, claim interval DEFAULT NULL)
+    RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
+                   idle interval, deliveries bigint)
+    AS 'MODULE_PATHNAME', 'stream_xconsume' LANGUAGE C VOLATILE PARALLEL UNSAFE ROWS 100;
+
 CREATE OR REPLACE FUNCTION stream.xjobs(
     key stream.stream, grp text, state text DEFAULT NULL, count bigint DEFAULT NULL)
     RETURNS TABLE (state text, id stream.streamid, fields stream.streamfields, deliveries bigint,

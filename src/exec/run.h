@@ -1,0 +1,150 @@
+/*
+ * run.h
+ *	  What the files of this layer share: runs of the executor, and the queries that consume.
+ *
+ * A consuming call (xconsume, or a group read with noack) delivers a batch, but the commit may
+ * finish only the entries whose rows are known to have been used.
+ *
+ * 1. Rows that the calling node has not handed out are released (consumption.c, position.c).
+ * 2. The others must have left the plan, or have been discarded by it (route.c, flow.c).  That is
+ *	  verified when the query ends (verify.c).  Otherwise the transaction cannot commit.
+ * 3. Where the rows go next may be another buffer (run.c).  PL/pgSQL fetches rows that it may not
+ *	  use, so it is given one at a time.  A wrapper, which is a set-returning function that may
+ *	  return the rows, is checked in the plan of its caller (wrapper.c).  The store of a portal is
+ *	  checked by its position (stored.c), also after a commit (held.c).
+ */
+#ifndef STREAM_RUN_H
+#define STREAM_RUN_H
+
+#include "lib/ilist.h"
+#include "tcop/pquery.h"
+
+#include "exec/flow.h"
+#include "exec/position.h"
+
+/* A query that has made a consuming call, itself or through a function.  Lives in its memory. */
+typedef struct Consumption
+{
+	dlist_node	link;
+	MemoryContextCallback on_free;
+	const EState *estate;
+	const char *command;
+	List	   *sites;
+	uint64		first;			/* number of its first receipt */
+	Receipt    *last;
+	const Receipt *live;		/* the same, unless it was undone by the end of its run */
+	List	   *held;			/* receipts with rows in the store of its cursor */
+	bool		returns_jobs;	/* rows of its own calls reach its result */
+	bool		count_omitted;	/* by any call whose rows it gets */
+	bool		row_by_row;		/* a prefetch was cut short */
+	bool		complete;		/* it has reached its end */
+	bool		verified;
+	int64		returned;		/* the furthest row that it has returned */
+
+	/* wrapper.c */
+	List	   *wrappers;		/* in its own plan, */
+	bool		searched;		/* once they have been looked for */
+	struct Consumption *caller; /* NULL: no row has been passed to one */
+	List	   *relays;			/* the caller's wrappers that may return its rows */
+	CommandId	first_command;	/* InvalidCommandId: its rows do not go to procedural code */
+} Consumption;
+
+/* A place in the plan where the call is made. */
+typedef struct Site
+{
+	Position	position;
+	Consumption *query;
+	const Route *route;			/* NULL: the node is the whole plan */
+	Supply		supply;			/* the rows taken from its settled receipts */
+	bool		whole;			/* see Verdict */
+	bool		sees_rescan;	/* its rescan callback is registered */
+} Site;
+
+/* A set-returning function in the plan that is not written in C. */
+typedef struct Wrapper
+{
+	const Route *route;
+	Supply		supply;			/* rows of consuming queries that may be in its results */
+	int			nqueries;		/* how many such queries; 0: it returns no jobs */
+	bool		returned;		/* its rows reach the result of the plan */
+	char	   *source;			/* if it is written in SQL */
+	bool		in_plpgsql;
+} Wrapper;
+
+/* A run of the executor, for any query. */
+typedef struct Run
+{
+	DestReceiver receiver;		/* stands in for dest, if rows must be seen one by one */
+	struct Run *caller;
+	QueryDesc  *desc;
+	DestReceiver *dest;
+	uint64		count;
+	Consumption *query;			/* NULL: it has made no consuming call so far */
+	uint64		first;			/* number of the first receipt made during the run; 0: none */
+	bool		first_only;		/* its caller asks for more rows, but uses one */
+	bool		prefetch;
+	uint64		held_row;		/* the next row that a commit stores; 0: it is no such run */
+	bool		advanced;		/* an entry has been taken for that row */
+} Run;
+
+static inline bool
+run_is_portal(const Run *run)
+{
+	return ActivePortal != NULL && ActivePortal->queryDesc == run->desc;
+}
+
+/* After a rollback to a savepoint, the rows of an open cursor may be anybody's. */
+static inline bool
+query_is_undone(const Consumption *query)
+{
+	return query->live != NULL && query->live->undone;
+}
+
+/* --- run.c --- */
+
+/* The innermost run; NULL outside the executor. */
+extern Run *run_current(void);
+
+/* Creates run->query if it is missing. */
+extern Consumption *run_query(Run *run, const char *command);
+
+extern void run_init(void);
+
+/* --- consumption.c --- */
+
+/* Write the position of each calling node to its receipt, before the executor returns. */
+extern void sites_suspend(Consumption *query);
+extern void sites_resume(Consumption *query);
+
+/* Release the rows that have not been taken. */
+extern void sites_settle(Consumption *query);
+
+/* May rows wait in a buffer between a call and the result? */
+extern bool sites_read_ahead(const Consumption *query);
+
+/* --- wrapper.c --- */
+
+/* The run is a statement of an SQL function.  Is that known to return a set? */
+extern bool wrapper_is_running(Run *run);
+
+/* The run has returned rows of jobs to a function, which may return them in turn. */
+extern void wrapper_relay(Run *run, int64 nrows);
+
+/* The query has ended.  If the function has done the work, its result no longer matters. */
+extern void wrapper_credit_writes(const Consumption *query);
+
+/* Can the result of the query contain jobs that a wrapper has consumed? */
+extern bool wrapper_returns_jobs(const Consumption *query);
+
+/* --- verify.c --- */
+
+pg_noreturn extern void reject_query(const Consumption *query, Fault fault);
+pg_noreturn extern void reject_hold(const Consumption *query);
+
+/* Before each call.  Rejects one that a recheck or a probe makes. */
+extern void verify_call(const Run *run, const EState *estate, const char *command);
+
+/* When the query has ended or is closed. */
+extern void verify_query(Consumption *query, QueryDesc *desc);
+
+#endif							/* STREAM_RUN_H */
