@@ -25,7 +25,7 @@ import psycopg2.extras
 import redis
 
 from library_workers import LibraryWorkers
-from redis_clients import RedisClient, Stalled
+from redis_clients import RedisClient
 
 ISOLATION_LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
 SERIALIZATION_FAILURE = "40001"
@@ -184,8 +184,6 @@ class Session(threading.Thread):
             if action["mode"] == "notified":
                 self.await_notification()
             self.report.committed(statement)
-        except Stalled:
-            self.report.count("stalled Redis clients")
         except redis.RedisError as error:
             if not (self.options.kills and isinstance(error, redis.ConnectionError)):
                 self.report.say(f"fault {error!r} [{self.name}: {statement}]")

@@ -10,7 +10,6 @@ import redis
 
 CROWD = 40          # connections of one session
 SLOW_EVERY = 10
-STALL_SECONDS = 10  # after that, the port may close a slow client
 RELAYS = 12
 IMPATIENT_EVERY = 4
 READERS = 6
@@ -19,10 +18,6 @@ SCANNED = 20        # names that scan() creates and drops
 
 class WrongReply(redis.RedisError):
     pass
-
-
-class Stalled(Exception):
-    """The machine has held up a slow client for so long that the port could close it."""
 
 
 class Calls:
@@ -298,7 +293,7 @@ class RedisClient:
 
         The slow ones are inside MULTI or half a command until all others have their replies.
         """
-        rests, began = {}, time.monotonic()
+        rests = {}
         try:
             for n, (connection, command) in enumerate(zip(self.crowd, commands)):
                 packed = b"".join(connection.pack_command(*command))
@@ -316,11 +311,9 @@ class RedisClient:
                     self.crowd[n].read_response()
                     replies[n] = without_errors(self.crowd[n].read_response())[0]
             return replies
-        except redis.RedisError as error:
+        except redis.RedisError:
             for connection in self.crowd:
                 connection.disconnect()
-            if type(error) is redis.ConnectionError and time.monotonic() - began > STALL_SECONDS:
-                raise Stalled from error
             raise
 
     def crowd_add(self) -> None:
@@ -338,6 +331,44 @@ class RedisClient:
             fields = json.dumps(dict(zip(items[::2], items[1::2])))
             self.execute(f"CALL settle_once('{entry_id}', '{fields}')")
         self.all_at_once([("XACK", "redis", "workers", entry_id) for entry_id, _ in entries])
+
+    def call_any_role(self, *commands: tuple):
+        """The last reply, or False for TRYAGAIN."""
+        connection = self.random.choice([self.crowd[0], self.impatient[0]])
+        with Calls() as calls:
+            calls.send(connection, *commands)
+            return calls.refusable_reply(connection)
+
+    def share(self) -> None:
+        ticket = uuid.uuid4().hex
+        adds = [("XADD", key, "*", "ticket", ticket) for key in ("redis.paged", "redis.buffer")]
+        if self.call_any_role(("MULTI",), *adds, ("EXEC",)):
+            self.query("INSERT INTO redis_buffered VALUES (%s)", ticket)
+
+    def page(self) -> None:
+        [(last,)] = self.query("SELECT coalesce(max(id), '0-0')::text FROM redis_paged")
+        page = self.call_any_role(
+            ("XRANGE", "redis.paged", f"({last}", "+", "COUNT", self.random.randint(1, 200)))
+        self.query("INSERT INTO redis_paged SELECT unnest(%s::streamid[])",
+                   [entry_id for entry_id, _ in page or []])
+
+    def drain(self) -> None:
+        """The stream that replaces a deleted one must have the same owner."""
+        attempt, key = uuid.uuid4().hex, "redis.buffer"
+        self.query("INSERT INTO redis_draining VALUES (%s)", attempt)
+        if self.random.random() < 0.2:
+            block = self.redis.pipeline().xrange(key).delete(key)
+            entries = block.xadd(key, {"ticket": ""}, maxlen=0, approximate=False).execute()[0]
+            tickets = [fields["ticket"] for _, fields in entries]
+        else:
+            entries, trimmed = self.call_any_role(
+                ("MULTI",), ("XRANGE", key, "-", "+"), ("XTRIM", key, "MAXLEN", 0),
+                ("EXEC",)) or ([], 0)
+            if trimmed != len(entries):
+                raise WrongReply(f"a block has read {len(entries)} entries and trimmed {trimmed}")
+            tickets = [items[1] for _, items in entries]
+        self.query("""WITH done AS (DELETE FROM redis_draining WHERE attempt = %s)
+                      INSERT INTO redis_drained SELECT unnest(%s::text[])""", attempt, tickets)
 
     def hold_lock(self) -> None:
         """The lock has no timeout.  After a kill, its holder recognizes it by the token."""

@@ -63,6 +63,32 @@ CREATE VIEW covered.redis_scan AS
 CREATE VIEW checks."SCAN returns every stream that exists throughout" AS
 	SELECT * FROM redis_scan WHERE NOT lasting <@ returned;
 
+-- SQL transactions and Redis clients of two roles add to two streams.  One is read in pages.  The
+-- other is drained by blocks that read it and then trim or delete it.
+SELECT xcreate(key), xowner(key, 'redis_user') FROM unnest('{redis.paged,redis.buffer}'::text[]) key;
+CREATE TABLE redis_buffered (ticket text);
+CREATE PROCEDURE share_ticket(ticket text) LANGUAGE sql AS $$
+	SELECT xadd('redis.buffer', fields('ticket', ticket)), xadd('redis.paged', fields('ticket', ticket));
+	INSERT INTO redis_buffered VALUES (ticket);
+$$;
+CREATE TABLE redis_paged (id streamid PRIMARY KEY);
+CREATE VIEW covered.redis_paged AS SELECT FROM redis_paged;
+CREATE VIEW checks."a pager skips no entry" AS
+	SELECT id FROM xrange('redis.paged') WHERE id <= (SELECT max(id) FROM redis_paged)
+	EXCEPT TABLE redis_paged;
+
+-- A kill can take the reply of a block.  So the clients also compare what they read and trimmed.
+CREATE TABLE redis_draining (attempt text PRIMARY KEY);
+CREATE TABLE redis_drained (ticket text);
+CREATE VIEW covered.redis_drained AS SELECT FROM redis_drained;
+CREATE VIEW redis_tickets AS
+	TABLE redis_drained UNION ALL SELECT fields->>'ticket' FROM xrange('redis.buffer');
+CREATE VIEW checks."an entry is drained once" AS
+	SELECT ticket FROM redis_tickets GROUP BY 1 HAVING count(*) > 1;
+CREATE VIEW checks."a block deletes only what it has read" AS
+	SELECT * FROM (TABLE redis_buffered EXCEPT TABLE redis_tickets) lost
+	WHERE NOT EXISTS (TABLE redis_draining);
+
 -- Side keys.  The holder of a lock enters its name here, and removes it before the release.
 CREATE TABLE redis_lock AS SELECT NULL::text AS holder, 0 AS entered, 0 AS intruded;
 CREATE PROCEDURE enter_lock(who text) LANGUAGE sql AS $$
@@ -94,8 +120,11 @@ SELECT xgrant(key, 'SELECT', 'redis_user') FROM unnest('{redis,redis.tail}'::tex
 
 INSERT INTO client VALUES ('redis', 'consume', 2, 10), ('redis_crowd', 'produce', 1, 300),
 	('redis_side', 'produce', 2, 50), ('redis_blocks', 'consume', 1, 600),
-	('redis_reader', 'produce', 1, 700);
+	('redis_reader', 'produce', 1, 700), ('redis_sharing', 'produce', 2, 60),
+	('redis_pager', 'produce', 1, 60);
 INSERT INTO action VALUES
+	('redis_sharing', 3, 'CALL share_ticket(gen_random_uuid()::text)'),
+	('producer', 1, 'CALL share_ticket(gen_random_uuid()::text)'),
 	('producer', 2, $$CALL produce('redis', 20)$$),
 	('consumer', 1, $$CALL consume('redis', 'relay', 100, key => 'redis.relayed')$$),
 	('producer', 1, $$SELECT xadd('blocks', f) FROM new_jobs('blocks', batch('blocks', 30, 60)) f$$),
@@ -106,4 +135,6 @@ INSERT INTO action (client, weight, statement, mode) VALUES
 	('redis_side', 3, 'hold_lock', 'redis'), ('redis_side', 1, 'schedule', 'redis'),
 	('redis_side', 3, 'pop', 'redis'),
 	('redis_blocks', 1, 'relay_together', 'redis'), ('redis_blocks', 1, 'relay_under_lock', 'redis'),
+	('redis_sharing', 2, 'share', 'redis'), ('redis_sharing', 2, 'drain', 'redis'),
+	('redis_pager', 1, 'page', 'redis'),
 	('redis_reader', 1, 'read_from_end', 'redis'), ('redis_reader', 1, 'scan', 'redis');
