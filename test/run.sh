@@ -336,7 +336,7 @@ stage_ledger()
 
 # In CI these files of tap run with assertions instead of on the default server: short ones with
 # many locks, snapshots, errors and recoveries.
-ASSERT_TAP="cancel crash_points damage databases expiry_port follow groups_away \
+ASSERT_TAP="cancel consume crash_points damage databases expiry_port follow groups_away \
 groups_exactly_once groups_reclaim_held memory_leave port_input port_turns prepared_finish \
 prepared_standby publish races read_cursor read_join read_old_snapshot redis_commands \
 redis_replies rename restart restore_dump standby_checkpoints standby_cursors standby_order \
@@ -440,8 +440,8 @@ stage_assert()
 
 # Optimizing would take longer than the tests of this stage gain from it.
 PG18_COPT='-O0 -g0'
-PG18_TAP="createsubscriber decoding_slots follow follow_drop follow_refusals standby_checkpoints \
-standby_cursors"
+PG18_TAP="consume createsubscriber decoding_slots follow follow_drop follow_refusals \
+standby_checkpoints standby_cursors"
 
 stage_pg18()
 {
