@@ -30,6 +30,14 @@ wait_for { $node->safe_psql('postgres', 'SELECT count(*) FROM bill') > 51 } 'the
 is($node->safe_psql('postgres', q{SELECT amount FROM bill WHERE customer = 'Kim'}), 7, 'so does the worker in Node');
 end_program($library, 'TERM');
 
+is($node->safe_psql('postgres', q{SELECT maxage, refs FROM stream.streams WHERE stream = 'orders'}),
+	'7 days|ACKED', 'the queue has retention that spares unfinished jobs');
+
+# With fewer batches, and no wait for each.
+my ($procedure) = recipe('A worker in SQL', 'sql');
+$node->safe_psql('postgres', $procedure =~ s/make_bills/few_bills/r =~ s/1\.\.10000/1..3/r =~ s/'5s'/'1ms'/r);
+is(sqlstate($node, q{SET statement_timeout = '60s'; CALL few_bills('ada')}), '', 'the worker in SQL returns');
+
 my @lines = split /\n/, $readme;
 cmp_ok(scalar @lines, '<', 150, 'it is read in five minutes');
 is(join("\n", grep { length(Encode::decode('UTF-8', $_)) > 100 && !/^\|/ && !/^SELECT/ } @lines), '', 'and its lines fit the screen');
