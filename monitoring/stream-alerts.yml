@@ -154,6 +154,16 @@ groups:
           description: "Its transaction manager has not ended it. stream.activity shows the gid."
           see: "docs/two-phase-commit.md#transactions-in-doubt"
 
+      - alert: StreamMemoryFilling
+        expr: stream_memory_pinned_bytes > 0.25 * stream_memory_size_bytes
+          and predict_linear(stream_memory_pinned_bytes[10m], 3600) > stream_memory_size_bytes
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "At this rate, stream.memory will be full within an hour"
+          description: "stream.memory_use shows what grows. Look for open transactions and pending entries."
+          see: "docs/troubleshooting.md#out-of-memory"
+
       - alert: StreamMemoryShort
         expr: max_over_time(stream_memory_available_bytes[1h]) < 0.15 * stream_memory_size_bytes
         for: 15m
@@ -191,6 +201,18 @@ groups:
           description: "stream.folds shows what prevents truncation, often an old snapshot. Watch the disk space."
           see: "docs/troubleshooting.md#the-journal-keeps-growing"
 
+      # The comparison with an earlier peak spares most streams that their application trims.
+      - alert: StreamDiskGrows
+        expr: stream_disk_bytes > 2^30 and stream_disk_limited == 0
+          and stream_disk_bytes > max_over_time(stream_disk_bytes[1d] offset 1d)
+          unless on (instance) stream_standby_promotable
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Stream {{ $labels.stream }} has grown to {{ $value | humanize1024 }}B on disk, and has no retention limit"
+          description: "Finished jobs are kept by default. Set `maxage`, `maxlen` or `maxbytes`."
+          see: "docs/retention.md#retention-policy"
+
       - alert: StreamDamaged
         expr: stream_saving_info{held_by=~"damaged.*"}
         for: 5m
@@ -201,7 +223,7 @@ groups:
           see: "docs/backup.md#repairing-corruption"
 
       - alert: StreamStandbyNotReady
-        expr: stream_standby_promotable == 0
+        expr: stream_standby_promotable == 0 unless stream_standby_follower == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -217,6 +239,19 @@ groups:
           summary: "Published stream {{ $labels.stream }} has {{ $labels.problem }}"
           description: "Its entries reach nobody. This follows a restore, or a failover that loses the slot."
           see: "docs/publishing.md#monitoring"
+
+      # An unrelated slot hides a lost one from StreamNotPublished, so this remembers their names.
+      # It ignores the instance, which changes in a failover.
+      - alert: StreamSlotLost
+        expr: max_over_time(stream_slot_publishes[1d]) == 1
+          unless ignoring (instance, server) stream_slot_publishes
+          and ignoring (instance, server, slot, stream, problem) stream_published_info{problem=""}
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Slot {{ $labels.slot }} of {{ $labels.datname }} is gone or invalid, and may have carried published streams"
+          description: "Recreate it and resend what its reader has missed. If it was dropped on purpose, silence this for a day."
+          see: "docs/resending.md#recovering-from-a-lost-slot"
 
       - alert: StreamOutboxGrows
         expr: stream_outbox_bytes > 10 * (stream_journal_fold_size_bytes > 0)

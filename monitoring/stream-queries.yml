@@ -22,6 +22,18 @@ stream:
     - entries_memory_bytes: {usage: GAUGE, description: "Size of the entries in memory"}
     - clock_ahead_seconds: {usage: GAUGE, description: "How far the last id is in the future"}
 
+# The size takes index scans, so it is computed only for the longest streams.
+stream_disk:
+  query: |
+    SELECT current_database() AS datname, stream, disk_bytes AS bytes,
+      (num_nonnulls(maxlen, maxage, maxbytes) > 0)::int AS limited
+    FROM stream.streams ORDER BY length DESC, stream LIMIT 500
+  metrics:
+    - datname: {usage: LABEL}
+    - stream: {usage: LABEL}
+    - bytes: {usage: GAUGE, description: "Estimated size on disk at the last checkpoint"}
+    - limited: {usage: GAUGE, description: "1: the stream has maxlen, maxage or maxbytes"}
+
 stream_group:
   query: |
     SELECT current_database() AS datname, stream, grp, lag AS lag_entries, lag_seconds,
@@ -154,7 +166,8 @@ stream_memory:
   query: |
     SELECT size AS size_bytes, used AS used_bytes, free AS free_bytes,
       set_aside + reserve AS reserve_bytes,
-      greatest(free - set_aside - reserve, 0) AS available_bytes
+      greatest(free - set_aside - reserve, 0) AS available_bytes,
+      (SELECT sum(bytes) FROM stream.memory_use WHERE kind IN ('held', 'state')) AS pinned_bytes
     FROM stream.memory
   metrics:
     - size_bytes: {usage: GAUGE, description: "Memory of all streams: stream.memory"}
@@ -162,6 +175,7 @@ stream_memory:
     - free_bytes: {usage: GAUGE, description: "Memory not in use, with the reserves"}
     - reserve_bytes: {usage: GAUGE, description: "Reserved for commits and consumers"}
     - available_bytes: {usage: GAUGE, description: "Free memory without the reserves"}
+    - pinned_bytes: {usage: GAUGE, description: "Memory that neither eviction nor a checkpoint frees"}
 
 stream_journal:
   query: |
@@ -192,12 +206,14 @@ stream_saving:
 stream_standby:
   query: |
     SELECT current_database() AS datname, promotable::int AS promotable,
-      coalesce(unloaded_streams, 0) AS unloaded_streams
+      coalesce(unloaded_streams, 0) AS unloaded_streams,
+      EXISTS (SELECT FROM stream.following)::int AS follower
     FROM stream.standby
   metrics:
     - datname: {usage: LABEL}
     - promotable: {usage: GAUGE, description: "1 if the streams would be usable after a promotion; absent on a primary"}
     - unloaded_streams: {usage: GAUGE, description: "Streams that do not fit into the standby's memory"}
+    - follower: {usage: GAUGE, description: "1: the standby of a follower, whose streams stay closed until promote()"}
 
 # A standby has other slots than its primary, and its outbox can stay locked during replay.
 stream_published:
@@ -210,6 +226,19 @@ stream_published:
     - stream: {usage: LABEL}
     - problem: {usage: LABEL}
     - info: {usage: GAUGE, description: "Always 1; the label says why entries reach nobody"}
+
+# The slots that last: not temporary ones, nor those of a subscription's initial copy.
+stream_slot:
+  query: |
+    SELECT current_database() AS datname, slot_name AS slot,
+      (slot_name IN (SELECT unnest(slots) FROM stream.published))::int AS publishes
+    FROM pg_replication_slots
+    WHERE database = current_database() AND wal_status IS DISTINCT FROM 'lost'
+      AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' AND NOT pg_is_in_recovery()
+  metrics:
+    - datname: {usage: LABEL}
+    - slot: {usage: LABEL}
+    - publishes: {usage: GAUGE, description: "1: this usable logical slot may carry a published stream"}
 
 stream_outbox:
   query: |

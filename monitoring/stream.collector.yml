@@ -26,6 +26,18 @@ metrics:
     key_labels: [datname, stream]
     values: [clock_ahead_seconds]
     query_ref: stream
+  - metric_name: stream_disk_bytes
+    type: gauge
+    help: "Estimated size on disk at the last checkpoint"
+    key_labels: [datname, stream]
+    values: [bytes]
+    query_ref: stream_disk
+  - metric_name: stream_disk_limited
+    type: gauge
+    help: "1: the stream has maxlen, maxage or maxbytes"
+    key_labels: [datname, stream]
+    values: [limited]
+    query_ref: stream_disk
   - metric_name: stream_group_lag_entries
     type: gauge
     help: "Entries that the group has not delivered"
@@ -236,6 +248,12 @@ metrics:
     key_labels: []
     values: [available_bytes]
     query_ref: stream_memory
+  - metric_name: stream_memory_pinned_bytes
+    type: gauge
+    help: "Memory that neither eviction nor a checkpoint frees"
+    key_labels: []
+    values: [pinned_bytes]
+    query_ref: stream_memory
   - metric_name: stream_journal_bytes
     type: gauge
     help: "The journal on disk"
@@ -284,12 +302,24 @@ metrics:
     key_labels: [datname]
     values: [unloaded_streams]
     query_ref: stream_standby
+  - metric_name: stream_standby_follower
+    type: gauge
+    help: "1: the standby of a follower, whose streams stay closed until promote()"
+    key_labels: [datname]
+    values: [follower]
+    query_ref: stream_standby
   - metric_name: stream_published_info
     type: gauge
     help: "Always 1; the label says why entries reach nobody"
     key_labels: [datname, stream, problem]
     values: [info]
     query_ref: stream_published
+  - metric_name: stream_slot_publishes
+    type: gauge
+    help: "1: this usable logical slot may carry a published stream"
+    key_labels: [datname, slot]
+    values: [publishes]
+    query_ref: stream_slot
   - metric_name: stream_outbox_bytes
     type: gauge
     help: "The outbox on disk"
@@ -318,6 +348,11 @@ queries:
       FROM (SELECT *, row_number() OVER (PARTITION BY clock_ahead > '1 second'
         ORDER BY entries_added DESC, stream) FROM stream.streams) s
       WHERE row_number <= 250
+  - query_name: stream_disk
+    query: |
+      SELECT current_database() AS datname, stream, disk_bytes AS bytes,
+        (num_nonnulls(maxlen, maxage, maxbytes) > 0)::int AS limited
+      FROM stream.streams ORDER BY length DESC, stream LIMIT 500
   - query_name: stream_group
     query: |
       SELECT current_database() AS datname, stream, grp, lag AS lag_entries, lag_seconds,
@@ -380,7 +415,8 @@ queries:
     query: |
       SELECT size AS size_bytes, used AS used_bytes, free AS free_bytes,
         set_aside + reserve AS reserve_bytes,
-        greatest(free - set_aside - reserve, 0) AS available_bytes
+        greatest(free - set_aside - reserve, 0) AS available_bytes,
+        (SELECT sum(bytes) FROM stream.memory_use WHERE kind IN ('held', 'state')) AS pinned_bytes
       FROM stream.memory
   - query_name: stream_journal
     query: |
@@ -397,13 +433,21 @@ queries:
   - query_name: stream_standby
     query: |
       SELECT current_database() AS datname, promotable::int AS promotable,
-        coalesce(unloaded_streams, 0) AS unloaded_streams
+        coalesce(unloaded_streams, 0) AS unloaded_streams,
+        EXISTS (SELECT FROM stream.following)::int AS follower
       FROM stream.standby
   - query_name: stream_published
     query: |
       SELECT current_database() AS datname, stream, coalesce(problem, '') AS problem, 1 AS info
       FROM stream.published WHERE NOT pg_is_in_recovery()
       ORDER BY problem IS NULL, stream LIMIT 500
+  - query_name: stream_slot
+    query: |
+      SELECT current_database() AS datname, slot_name AS slot,
+        (slot_name IN (SELECT unnest(slots) FROM stream.published))::int AS publishes
+      FROM pg_replication_slots
+      WHERE database = current_database() AND wal_status IS DISTINCT FROM 'lost'
+        AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' AND NOT pg_is_in_recovery()
   - query_name: stream_outbox
     query: |
       SELECT current_database() AS datname, pg_total_relation_size('stream.outbox') AS bytes

@@ -127,6 +127,90 @@ tests:
         exp_samples:
           - {labels: '{alertname="StreamStandbyNotReady"}', value: 1}
 
+  - name: the standby of a follower, beside another database that is not ready
+    interval: 1m
+    input_series:
+      - {series: 'stream_memory_size_bytes{instance="b"}', values: 100x10}
+      - {series: 'stream_standby_promotable{instance="b", datname="follower"}', values: 0x10}
+      - {series: 'stream_standby_follower{instance="b", datname="follower"}', values: 1x10}
+      - {series: 'stream_standby_promotable{instance="b", datname="shop"}', values: 0x10}
+      - {series: 'stream_standby_follower{instance="b", datname="shop"}', values: 0x10}
+    promql_expr_test:
+      - expr: count by (alertname, datname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="StreamStandbyNotReady", datname="shop"}', value: 1}
+
+  - name: a slot is lost, an unrelated one hides that, and it is recreated
+    interval: 1m
+    input_series:
+      - {series: 'stream_memory_size_bytes', values: 100x60}
+      - {series: 'stream_slot_publishes{slot="shop"}', values: 1x10 stale _x38 1x10}
+      - {series: 'stream_slot_publishes{slot="warehouse"}', values: _x20 1x40}
+      - {series: 'stream_published_info{stream="orders", problem=""}', values: 1x10 stale _x8 1x40}
+      - {series: 'stream_published_info{stream="orders", problem="no slot"}', values: _x11 1x8 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{alertname="StreamNotPublished"}', value: 1}
+      - expr: count by (alertname, slot) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="StreamSlotLost", slot="shop"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1h, exp_samples: []}
+
+  - name: a failover keeps one slot and loses another
+    interval: 1m
+    input_series:
+      - {series: 'stream_memory_size_bytes{instance="b"}', values: 100x30}
+      - {series: 'stream_published_info{instance="a", stream="orders", problem=""}', values: 1x10 stale}
+      - {series: 'stream_published_info{instance="b", stream="orders", problem=""}', values: _x11 1x19}
+      - {series: 'stream_slot_publishes{instance="a", slot="lost"}', values: 1x10 stale}
+      - {series: 'stream_slot_publishes{instance="a", slot="kept"}', values: 1x10 stale}
+      - {series: 'stream_slot_publishes{instance="b", slot="kept"}', values: _x11 1x19}
+      # The readers of these ask for other tables. One connects late.
+      - {series: 'stream_slot_publishes{instance="a", slot="unrelated"}', values: 0x10 stale}
+      - {series: 'stream_slot_publishes{instance="b", slot="late"}', values: _x11 1x3 0x15}
+    promql_expr_test:
+      - expr: count by (alertname, slot) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="StreamSlotLost", slot="lost"}', value: 1}
+
+  - name: memory that will be full in 40 minutes, and memory that will not
+    interval: 1m
+    input_series:
+      - {series: 'stream_memory_pinned_bytes{instance="filling"}', values: 0+15x25}
+      - {series: 'stream_memory_size_bytes{instance="filling"}', values: 1000x25}
+      - {series: 'stream_memory_pinned_bytes{instance="slow"}', values: 600+2x25}
+      - {series: 'stream_memory_size_bytes{instance="slow"}', values: 1000x25}
+      - {series: 'stream_memory_pinned_bytes{instance="burst"}', values: 0x18 240x6}
+      - {series: 'stream_memory_size_bytes{instance="burst"}', values: 1000x25}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="StreamMemoryFilling", instance="filling"}', value: 1}
+
+  - name: only a large stream that grows without a limit
+    interval: 5m
+    input_series:
+      - {series: 'stream_memory_size_bytes', values: 100x320}
+      - {series: 'stream_disk_bytes{stream="grows"}', values: 1100000000+1000x320}
+      - {series: 'stream_disk_limited{stream="grows"}', values: 0x320}
+      - {series: 'stream_disk_bytes{stream="limited"}', values: 1100000000+1000x320}
+      - {series: 'stream_disk_limited{stream="limited"}', values: 1x320}
+      - {series: 'stream_disk_bytes{stream="small"}', values: 1000000000+1000x320}
+      - {series: 'stream_disk_limited{stream="small"}', values: 0x320}
+      - {series: 'stream_disk_bytes{stream="trimmed"}', values: 1200000000x5 1100000000+1000x314}
+      - {series: 'stream_disk_limited{stream="trimmed"}', values: 0x320}
+    promql_expr_test:
+      - expr: count by (alertname, stream) (ALERTS{alertstate="firing"})
+        eval_time: 26h
+        exp_samples:
+          - {labels: '{alertname="StreamDiskGrows", stream="grows"}', value: 1}
+
   - name: no exporter
     interval: 1m
     promql_expr_test:

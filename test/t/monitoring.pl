@@ -7,6 +7,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use JSON::PP ();
+use List::Util qw(uniq);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
@@ -17,7 +18,7 @@ my $monitoring = "$ENV{STREAM_TREE}/monitoring";
 
 # --- a server with something to see -------------------------------------
 
-my $node = stream_node('watched', streaming => 1);
+my $node = stream_node('watched', streaming => 1, conf => 'wal_level = logical');
 
 sub query { return $node->safe_psql('postgres', "SET search_path = public, stream; $_[0]") }
 
@@ -49,6 +50,9 @@ query(q{
 	SELECT count(*) FROM xconsume('carts', 'ordered', 'eve')});
 
 query(q{SELECT xcfgset('mails', publish => true)});
+query(q{SELECT xdeclare('carts', '{"maxage": "1 day"}')});
+query('CREATE PUBLICATION mails FOR TABLE outbox');
+query("SELECT pg_create_logical_replication_slot('$_', 'pgoutput')") for 'shop', 'warehouse';
 
 # It delays readers, and keeps the journal.
 my $open = $node->background_psql('postgres');
@@ -81,6 +85,9 @@ for (
 	'stream_order_with_key_total grp="ordered" 0',
 	'stream_order_without_key_total grp="ordered" 1',
 	'stream_published_info stream="mails" 1',
+	'stream_slot_publishes slot="shop" 1',
+	'stream_disk_limited stream="orders" 0',
+	'stream_disk_limited stream="carts" 1',
 	'stream_follower_stopped datname="postgres" 0',
 	'stream_blocking_transactions stream="orders" 1',
 	'stream_blocking_transactions stream="carts" 1',
@@ -96,6 +103,8 @@ like($metrics, qr/^stream_stalled_oldest_seconds\{[^}]*"letters",reason="no cons
 	'a stalled group is reported with its reason');
 like($metrics, qr/^stream_blocking_prepared_seconds\{[^}]*"carts"[^}]*\} (?!0$)/m,
 	'a transaction in doubt has an age');
+like($metrics, qr/^stream_disk_bytes\{[^}]*"mails"[^}]*\} [1-9]/m, 'a checkpointed stream has a size');
+like($metrics, qr/^stream_memory_pinned_bytes\{.*\} [1-9]/m, 'groups pin memory');
 
 # --- sql_exporter -------------------------------------------------------
 
@@ -127,6 +136,12 @@ for my $definition ($collector =~ /(metric_name: .*?query_ref: \w+)/sg)
 }
 is_deeply(series($collected), series($metrics), 'the collector defines the same series');
 
+# --- a lost slot beside an unrelated one --------------------------------
+
+query(q{SELECT pg_drop_replication_slot('shop')});
+is(join(' ', get("$exporter/metrics") =~ /^stream_slot_publishes\{.*slot="(\w+)"/mg),
+	'warehouse', 'the series of a lost slot ends');
+
 # --- a standby ----------------------------------------------------------
 
 $node->backup('copy');
@@ -139,6 +154,7 @@ like($of_standby, qr/^pg_exporter_last_scrape_error 0$/m, 'a standby raises no e
 like($of_standby, qr/^stream_group_lag_entries\{[^}]*"billing"[^}]*\} 6$/m, 'it reports groups');
 like($of_standby, qr/^stream_stalled_oldest_seconds\{[^}]*"sender",reason="paused"/m, 'and stalls');
 like($of_standby, qr/^stream_standby_promotable\{.*\} 1$/m, 'and that it can be promoted');
+like($of_standby, qr/^stream_standby_follower\{.*\} 0$/m, 'and that its primary is no follower');
 
 # --- a follower ---------------------------------------------------------
 
@@ -147,6 +163,11 @@ $node->safe_psql('follower', 'CREATE EXTENSION stream; CALL stream.follow()');
 my @queries = $collector =~ /query_name: \w+\n.*\n((?: {6}.*\n)+)/g;
 is(sqlstate($node, join(';', 'SET ROLE watcher', @queries), dbname => 'follower'),
 	'', 'no query fails on a follower');
+$node->wait_for_catchup($standby);
+is(sqlstate($standby, join(';', 'SET ROLE watcher', @queries), dbname => 'follower'),
+	'', 'nor on its standby');
+is($standby->safe_psql('follower', 'SET ROLE watcher;' . (grep { /AS promotable/ } @queries)[0]),
+	'follower|0|0|1', 'which says that it is not promotable because it follows');
 
 # --- a stream per user --------------------------------------------------
 
@@ -229,7 +250,7 @@ for my $rule (@$rules)
 {
 	my ($page, $section) = split /#/, $rule->{annotations}{see};
 	my @headings = slurp_file("$ENV{STREAM_TREE}/$page") =~ /^##+ (.*)$/mg;
-	my $metrics = join '|', $rule->{query} =~ /\b((?:stream|pg)_\w+)/g;
+	my $metrics = join '|', uniq $rule->{query} =~ /\b((?:stream|pg)_\w+)/g;
 
 	# A scrape that times out hides a series from instant queries, but not from this one.
 	my $there = ask('series', 'match[]' => "{__name__=~\"$metrics\"}");
