@@ -353,7 +353,7 @@ follow(Flow f, const Step *call, int64 used)
 	return f.v;
 }
 
-/* One reader of a CTE that returns or writes all rows is enough.  Without any, all readers count. */
+/* One reader of a CTE that returns or writes all rows is enough.  Without one, all count. */
 static bool
 decides_over(Verdict a, Verdict b)
 {

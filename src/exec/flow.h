@@ -23,7 +23,7 @@ typedef struct Supply
 typedef enum Fault
 {
 	FAULT_NONE,
-	FAULT_UNUSED,				/* the query itself sorts a given count, and drops rows: a warning */
+	FAULT_UNUSED,				/* the query itself sorts a given count: only a warning */
 	FAULT_STOPS,				/* rows stay in a buffer */
 	FAULT_RECALLS,				/* a join matches each batch with one outer row only */
 	FAULT_REPEATS,				/* each outer row gets the same first rows */

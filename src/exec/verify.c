@@ -146,7 +146,7 @@ find_fault(const Consumption *query, Probe *probe)
 	return worst;
 }
 
-/* A query that was stopped at its last row has lost nothing.  Only asking for another shows that. */
+/* A query that was stopped at its last row has lost nothing.  Asking for another shows that. */
 static Finding
 probe_plan(const Consumption *query, QueryDesc *desc)
 {

@@ -2,10 +2,10 @@
  * memoize.c
  *	  Keeping the planner from caching the rows of a group read.
  *
- * The planner puts Memoize above a lateral call even if the function is volatile, so outer rows with
- * equal arguments would get the same entries.  It does not for a relation with volatile columns.
- * Other functions keep their cache.  If one hides a read from this search, the query is refused
- * when the cache repeats its rows (exec/flow.c).
+ * The planner puts Memoize above a lateral call even if the function is volatile, so outer rows
+ * with equal arguments would get the same entries.  It does not for a relation with volatile
+ * columns.  Other functions keep their cache.  If one hides a read from this search, the query is
+ * refused when the cache repeats its rows (exec/flow.c).
  */
 #include "postgres.h"
 
@@ -38,8 +38,11 @@ function_reads_group(Oid function, int depth)
 		return false;
 	body = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_prosqlbody, &isnull);
 	if (isnull)
-		reads = names_group_read(TextDatumGetCString(SysCacheGetAttr(PROCOID, tuple,
-																	 Anum_pg_proc_prosrc, &isnull)));
+	{
+		Datum		source = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_prosrc, &isnull);
+
+		reads = names_group_read(TextDatumGetCString(source));
+	}
 	else
 		reads = depth == 0 && reads_group(stringToNode(TextDatumGetCString(body)), &(int) {1});
 	ReleaseSysCache(tuple);

@@ -2,9 +2,9 @@
  * loop_consumer.h
  *	  Temporary consumers, which own the rest of a batch while its loop or cursor goes on.
  *
- * Such a consumer is stored like any other, under the name "(loop PID.TOKEN) CONSUMER".  Its session
- * holds a lock on PID and TOKEN.  Once that lock is free, after an error, a crash or a restore, the
- * consumer is abandoned, and the retention task releases its entries (api/loop.c).
+ * Such a consumer is stored like any other, under the name "(loop PID.TOKEN) CONSUMER".  Its
+ * session holds a lock on PID and TOKEN.  Once that lock is free, after an error, a crash or a
+ * restore, the consumer is abandoned, and the retention task releases its entries (api/loop.c).
  */
 #ifndef STREAM_LOOP_CONSUMER_H
 #define STREAM_LOOP_CONSUMER_H
