@@ -317,8 +317,8 @@ COMMENT ON COLUMN stream.stalled.oldest IS
 -- ALTER DEFAULT PRIVILEGES applies to our relations too.  Access to the internal tables bypasses
 -- the privileges of streams, and a trigger on one of our views would run as whoever writes to it.
 -- Such grants are revoked on the relations that this transaction created.  On older relations they
--- may be deliberate, as for a backup role, so an update only reports them.  The previous script
--- can run in this transaction, and has passed such grants on to journal_dump.
+-- may be deliberate, as for a backup role, so an update only reports them.  This script creates only
+-- views.  Earlier ones can run in the same transaction, and have dealt with their own tables.
 DO $$
 DECLARE
     command text;
@@ -329,7 +329,7 @@ BEGIN
         SELECT DISTINCT pg_catalog.format('REVOKE %s ON stream.%I FROM %s;',
                    CASE c.relkind WHEN 'v' THEN 'TRIGGER' ELSE 'ALL' END, c.relname,
                    CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END),
-               d.xmin = e.xmin AND c.relname <> 'journal_dump'
+               d.xmin = e.xmin AND c.relkind = 'v'
         FROM pg_catalog.pg_extension e
         JOIN pg_catalog.pg_depend d ON d.refobjid = e.oid AND d.deptype = 'e'
         JOIN pg_catalog.pg_class c ON c.oid = d.objid AND c.tableoid = d.classid,
