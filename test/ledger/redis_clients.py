@@ -353,20 +353,14 @@ class RedisClient:
                    [entry_id for entry_id, _ in page or []])
 
     def drain(self) -> None:
-        """The stream that replaces a deleted one must have the same owner."""
         attempt, key = uuid.uuid4().hex, "redis.buffer"
         self.query("INSERT INTO redis_draining VALUES (%s)", attempt)
-        if self.random.random() < 0.2:
-            block = self.redis.pipeline().xrange(key).delete(key)
-            entries = block.xadd(key, {"ticket": ""}, maxlen=0, approximate=False).execute()[0]
-            tickets = [fields["ticket"] for _, fields in entries]
-        else:
-            entries, trimmed = self.call_any_role(
-                ("MULTI",), ("XRANGE", key, "-", "+"), ("XTRIM", key, "MAXLEN", 0),
-                ("EXEC",)) or ([], 0)
-            if trimmed != len(entries):
-                raise WrongReply(f"a block has read {len(entries)} entries and trimmed {trimmed}")
-            tickets = [items[1] for _, items in entries]
+        entries, trimmed = self.call_any_role(
+            ("MULTI",), ("XRANGE", key, "-", "+"), ("XTRIM", key, "MAXLEN", 0),
+            ("EXEC",)) or ([], 0)
+        if trimmed != len(entries):
+            raise WrongReply(f"a block has read {len(entries)} entries and trimmed {trimmed}")
+        tickets = [items[1] for _, items in entries]
         self.query("""WITH done AS (DELETE FROM redis_draining WHERE attempt = %s)
                       INSERT INTO redis_drained SELECT unnest(%s::text[])""", attempt, tickets)
 

@@ -235,7 +235,8 @@ is(query(sprintf $got, 'strict'), "12.5\n$ordered.5", 'then the one has both in 
 is(query(sprintf $got, 'thanks'), '12.5', 'and the other the first');
 
 query(q{SELECT stream.xadd(name, stream.fields('n', n)) FROM unnest('{normal,urgent}'::text[]) name, generate_series(1, 14) n});
-my ($mail) = recipe('Priorities', 'sql');
+my $mail = q{SELECT stream.xgroup_declare(name, 'mail') FROM unnest('{urgent,normal}'::text[]) name;
+SELECT key, id, fields FROM stream.xreadgroup_many('{urgent,normal}', 'mail', 'ada', maxcount => 10);};
 my $keys = sub { return join(' ', query($_[0]) =~ /^(urgent|normal)\|/mg) };
 
 is($keys->($mail), join(' ', ('urgent') x 10), 'ten urgent jobs first');

@@ -64,7 +64,7 @@ CREATE VIEW checks."SCAN returns every stream that exists throughout" AS
 	SELECT * FROM redis_scan WHERE NOT lasting <@ returned;
 
 -- SQL transactions and Redis clients of two roles add to two streams.  One is read in pages.  The
--- other is drained by blocks that read it and then trim or delete it.
+-- other is drained by blocks that read it and then trim it.
 SELECT xcreate(key), xowner(key, 'redis_user') FROM unnest('{redis.paged,redis.buffer}'::text[]) key;
 CREATE TABLE redis_buffered (ticket text);
 CREATE PROCEDURE share_ticket(ticket text) LANGUAGE sql AS $$
