@@ -8,6 +8,8 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 
+#include <openssl/crypto.h>
+
 #include "listener/buffer.h"
 #include "listener/log.h"
 
@@ -134,7 +136,7 @@ buffer_consume(Buffer *buffer, size_t length)
 {
 	if (length > 0)
 	{
-		explicit_bzero(buffer->data, length);
+		OPENSSL_cleanse(buffer->data, length);
 		buffer->data += length;
 		buffer->length -= length;
 	}
@@ -173,7 +175,7 @@ buffer_read(Buffer *buffer, int fd)
 	if (n <= 0)
 		return n == 0 ? IO_CLOSED : failure();
 	buffer_append(buffer, chunk, n);
-	explicit_bzero(chunk, n);
+	OPENSSL_cleanse(chunk, n);
 	return IO_DONE;
 }
 
