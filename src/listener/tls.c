@@ -217,7 +217,7 @@ tls_read(Tls *tls, Buffer *buffer)
 	if (n <= 0)
 		return error == SSL_ERROR_WANT_READ || tls->read_awaits_output ? IO_AGAIN : IO_CLOSED;
 	buffer_append(buffer, chunk, n);
-	explicit_bzero(chunk, n);
+	OPENSSL_cleanse(chunk, n);
 	return IO_DONE;
 }
 
