@@ -20,6 +20,15 @@
 #include "command/choose.h"
 #include "view/walk.h"
 
+#define NEWEST_MAX	1000
+
+/* All batches of a call belong to one probe. */
+static uint32
+probe_number(const Collect *c)
+{
+	return c->g->probes - c->call->probe_counted;
+}
+
 void
 check_outage(Collect *c)
 {
@@ -38,7 +47,7 @@ check_outage(Collect *c)
 	else if (!c->registers || c->base == NULL || c->call->probed || (c->order_key.uses & KEY_FAIR))
 		c->outage = PROBE_NEXT;
 	else
-		c->outage = rotation[c->g->probes % lengthof(rotation)];
+		c->outage = rotation[probe_number(c) % lengthof(rotation)];
 }
 
 static bool
@@ -49,7 +58,7 @@ is_untried(const Collect *c, StreamId id)
 	return overlay_undelivered(c->gp, c->base, id) && !strm_flight_get(c->g, id, &f);
 }
 
-/* The id before the newest untried entries that fill the batch, among the last BATCH entries. */
+/* The id before the newest untried entries that fill the batch, among the last NEWEST_MAX. */
 static StreamId
 before_newest(const Collect *c)
 {
@@ -57,7 +66,7 @@ before_newest(const Collect *c)
 	StreamId	id = c->limit;
 	uint32		missing = c->want - chosen(c);
 
-	for (int n = 0; n < BATCH && missing > 0 && merged_last_upto(c->ss, id, &id); n++)
+	for (int n = 0; n < NEWEST_MAX && missing > 0 && merged_last_upto(c->ss, id, &id); n++)
 	{
 		bool		untried = is_untried(c, id);
 
@@ -75,7 +84,7 @@ before_newest(const Collect *c)
 static uint64
 scatter(const Collect *c, uint64 lo, uint64 hi, uint64 seed)
 {
-	return lo < hi ? lo + hash_bytes_uint32_extended(c->g->probes, seed) % (hi - lo) : lo;
+	return lo < hi ? lo + hash_bytes_uint32_extended(probe_number(c), seed) % (hi - lo) : lo;
 }
 
 /* An id between the oldest undelivered entry and the newest. */
@@ -146,7 +155,10 @@ note_first_attempts(Collect *c)
 	if (c->outage == OUTAGE_NONE || c->outage == OUTAGE_OPEN)
 		return;
 	if (starts)
-		c->g->probes++;
+	{
+		c->g->probes += !c->call->probe_counted;
+		c->call->probe_counted = true;
+	}
 	else if (c->outage != PROBE_NEXT && wants_more(c))
 		c->again = c->call->probed = true;	/* it found nothing there: go on as usual */
 }

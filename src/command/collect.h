@@ -49,6 +49,7 @@ typedef struct Call
 	bool		by_id;			/* it has given up on turns and priorities */
 	uint32		scattered;		/* runs that it has chosen by turns or priorities */
 	bool		probed;			/* its probe of an outage has found nothing */
+	bool		probe_counted;	/* it has started entries, and counts in GroupShare.probes */
 	StreamId	index_to;		/* entries up to here are indexed before any takes its turn */
 	LaneSet		busy;			/* lanes in which it has met an entry in flight */
 	LaneSet		left_behind;	/* lanes in which it has passed a blocked, released record */

@@ -240,6 +240,12 @@ chosen_cmp(const void *a, const void *b)
 	return sid_cmp(((const Chosen *) a)->record.id, ((const Chosen *) b)->record.id);
 }
 
+static int
+given_cmp(const void *a, const void *b)
+{
+	return sid_cmp(((const Given *) a)->id, ((const Given *) b)->id);
+}
+
 void
 given_room(GivenList *out, int more)
 {
@@ -506,6 +512,7 @@ strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 	bool		looked = !may_skip_look(gp);
 	Call		call = {.now = strm_now_ms(), .most = spec->given + spec->count};
 	int			before = out->n;
+	int			batches = 0;
 	int64		left = !looked || look(gt, spec, NULL, &seen) ? spec->count : 0;
 
 	if (left > 0 && !strm_open_write(gt->t.db, gt->t.name, gt->t.len, gt->t.need, &gt->t))
@@ -518,6 +525,7 @@ strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 		uint32		n = take_batch(gt, spec, &call, want, out);
 
 		call.given += n;
+		batches += n > 0;
 		left = call.most - spec->given - call.given;
 		if (left > 0 && !fetch_more((uint32) Min(left, BATCH), out->n > before) && n < want &&
 			!call.again)
@@ -526,6 +534,9 @@ strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 			break;
 		CHECK_FOR_INTERRUPTS();
 	}
+	/* A batch chosen by turns, priorities or a probe is in id order, but not their sequence. */
+	if ((call.scattered > 0 || call.probe_counted) && batches > 1 && spec->more == NULL)
+		qsort(out->item + before, out->n - before, sizeof(Given), given_cmp);
 	away_forget();
 	call_free(&call);
 	strm_dead_names(gt, out->dead, out->ndead);

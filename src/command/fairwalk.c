@@ -32,6 +32,9 @@
 /* Counting a lane's load costs a lookup for each entry.  Above this share, all turns count. */
 #define SHARE_MAX		1024
 
+/* The retries of one key can hide those of another by this many records. */
+#define LOOK_AHEAD		1000
+
 /* A bookmark is renewed often enough that each use pays for this many skipped entries. */
 #define SKIPS_PER_USE	16
 
@@ -76,7 +79,7 @@ typedef struct FairWalk
 
 /* These are too large for the stack, and nothing may be allocated under the lock. */
 static Queue queues[KEYLESS_LANE + 1];
-static Retry retries[BATCH];
+static Retry retries[LOOK_AHEAD];
 
 static bool
 goes_on(FairWalk *w)
@@ -258,8 +261,8 @@ find_retry(FairWalk *w)
 	Collect    *c = w->c;
 	Released   *next = w->released;
 
-	while (next->has && wants_more(c) && w->nretries < BATCH &&
-		   (w->nretries == 0 || w->looked_ahead++ < BATCH))
+	while (next->has && wants_more(c) && w->nretries < LOOK_AHEAD &&
+		   (w->nretries == 0 || w->looked_ahead++ < LOOK_AHEAD))
 	{
 		Retry		retry = {next->r, -1};
 		RecordCheck check;
