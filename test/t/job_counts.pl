@@ -6,7 +6,8 @@ use warnings FATAL => 'all';
 use StreamTest;
 use Test::More;
 
-my $node = stream_node('job_counts', conf => "search_path = 'public, stream'\nclient_min_messages = error\n");
+my $node = stream_node('job_counts',
+	conf => "search_path = 'public, stream'\nclient_min_messages = error\n");
 my $seed = random_seed();
 my $rounds = $ENV{ROUNDS} || 4;
 

@@ -255,9 +255,11 @@ for my $last (0, 1)
 	unlink $list;
 	append_to_file($list, join '', grep { $last == !!/TABLE DATA stream journal_dump / } @items);
 	$node->command_ok([ 'pg_restore', '-e', '-L', $list, '-d', 'restored', $dump ], 'restored');
-	is(ask(q{SELECT count(*) FROM streams; SELECT count(DISTINCT xid) FROM prepared}, 'restored'),
-		"3\n1", 'with the unfinished transaction');
+	is(sqlstate($node, 'SELECT count(*) FROM streams', dbname => 'restored'),
+		$last ? '' : 'XX001', 'the streams need their journal');
 }
+is(ask(q{SELECT count(*) FROM streams; SELECT count(DISTINCT xid) FROM prepared}, 'restored'),
+	"3\n1", 'with the unfinished transaction');
 workers(3);
 consistent('which is finished in the restored database', 'restored');
 is(ask(q{SELECT xlen('jobs')}, 'restored'), $job_count, 'with all jobs');
