@@ -6,7 +6,7 @@ SELECT xdeclare('declared', '{"maxlen": 1000, "maxage": "3650 days", "refs": "AC
 SELECT count(xadd('declared', pack_text(json_build_object('n', n)), n || '-0'))
 FROM generate_series(1, 20) n;
 SELECT xgroup_declare('declared', 'rate', '{"rate": 100, "rate_period": "1 hour", "burst": 10}'),
-    xgroup_declare('declared', 'active', '{"max_active": 3}'),
+    xgroup_declare('declared', 'active', '{"max_active": 2}'),
     xgroup_declare('declared', 'paused', '{"paused_until": "2999-01-01 00:00+00"}'),
     xgroup_declare('declared', 'jitter', '{"backoff": ["1 day"], "jitter": 0.5}');
 SELECT count(*) FROM xreadgroup('declared', 'active', 'c', count => 2);
@@ -36,10 +36,11 @@ CREATE VIEW answers.declared AS
     SELECT o::text FROM options o WHERE stream IN ('declared', 'imported');
 CREATE VIEW answers.redeclare AS
     SELECT xdeclare('declared', '{"maxlen": 1000}'),
-        xgroup_declare('declared', 'active', '{"max_active": 3}');
+        xgroup_declare('declared', 'active', '{"max_active": 2}');
+-- Each of these groups is at a limit.  A delivery would show in later answers, as an attempt.
 CREATE VIEW answers.limits AS
-    SELECT grp, id FROM unnest('{active,paused,journal}'::text[]) grp,
-        xreadgroup('imported', grp, 'd', count => 10);
+    SELECT key, grp, (SELECT count(*) FROM xreadgroup(key, grp, 'd', count => 10))
+    FROM unnest('{declared,imported}'::text[]) key, unnest('{active,paused,journal}'::text[]) grp;
 CREATE FUNCTION import() RETURNS SETOF text LANGUAGE sql AS $$
     SELECT stream.ximport('again', payload) FROM exports;
     SELECT id || ' ' || stream.unpack_text(fields) FROM stream.xrange('again') $$;
