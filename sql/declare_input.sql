@@ -19,7 +19,7 @@ SELECT v, declared(NULL, 'maxage', v) FROM unnest(ARRAY['6M', '1Y 6 M', '1,5h', 
 	'PT5M', '1h30m', '1.5h', '6 Minutes', '1 day, 2 hours', '1 02:00:00', '1 day 2:00']) v;
 SELECT v, declared('g', 'retry', v) FROM unnest(ARRAY['6M', '1,5h', '1-2 days', '1 5h']) v;
 SELECT v, declared(v, 'start', v) FROM unnest(ARRAY['2026', '2026-12', '20261226', '2026-12-26',
-	'2026-0', '02026-12', '0', '1796057641952']) v;
+	'2026-0', '02026-12', '0', '1796057641', '1796057641952']) v;
 
 SELECT xgroup_declare('typed', 'g', '{"dead_letter": "typed-dead"}');
 SELECT xgroup_declare('typed', 'g', '{"max_deliveries": 3, "burst": 5}');

@@ -276,13 +276,4 @@ typedef struct EquivalenceMemberIterator
 #define EXECUTOR_RUN_ARGS	, execute_once
 #endif
 
-/* 19 passes the state of EXPLAIN to the planner. */
-#if PG_VERSION_NUM >= 190000
-#define PLANNER_PARAMS	, struct ExplainState *es
-#define PLANNER_ARGS	, es
-#else
-#define PLANNER_PARAMS
-#define PLANNER_ARGS
-#endif
-
 #endif							/* STREAM_COMPAT_H */

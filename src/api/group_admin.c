@@ -59,8 +59,6 @@ change_policy(GroupPolicy *p, void *arg)
 
 	if (c->retry >= 0)
 		p->retry = (uint64) c->retry;
-	if (c->max_deliveries.given)
-		p->max_deliveries = (uint64) c->max_deliveries.value;
 	if (c->consumer_ttl.given)
 		p->options.consumer_ttl = (uint64) c->consumer_ttl.value;
 	if (c->sets_dead_letter)
@@ -70,11 +68,21 @@ change_policy(GroupPolicy *p, void *arg)
 	}
 	if (c->sets_in_order)
 		p->in_order = c->in_order;
-	if (c->backoff != NULL)
-		p->options.backoff = *c->backoff;
 	change_keys(&p->options, c);
-	if (c->jitter.given)
-		p->options.jitter = (uint32) c->jitter.value;
+}
+
+static void
+change_failures(GroupTarget *gt, const PolicyChange *c)
+{
+	FailurePolicy change = {
+		.given = (c->max_deliveries.given ? GOP_SETS_MAX : 0) |
+		(c->backoff != NULL ? GOP_SETS_BACKOFF : 0) | (c->jitter.given ? GOP_SETS_JITTER : 0),
+		.max_deliveries = (uint64) c->max_deliveries.value, .jitter = (uint32) c->jitter.value
+	};
+
+	if (c->backoff != NULL)
+		change.backoff = *c->backoff;
+	strm_group_failures(gt, &change);
 }
 
 static void
@@ -196,6 +204,7 @@ api_group_set(GroupRef group, PolicyChange change)
 		check_dead_letter(db, group.key, change.dead_letter);
 	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
 	strm_group_set(&gt, change_policy, &change);
+	change_failures(&gt, &change);
 	change_limits(&gt, &change);
 	if (change.sets_paused)
 		strm_group_pause(&gt, change.paused);

@@ -214,19 +214,6 @@ copy_policy(GroupTarget *gt, const GroupPend *gp, PolicyCopy *copy)
 		copy->policy.dead_letter = memcpy(copy->name, copy->policy.dead_letter, copy->policy.dead_letter_len);
 }
 
-static bool
-same_policy(const GroupPolicy *a, const GroupPolicy *b)
-{
-	uint8		more_a[POLICY_MORE_MAX];
-	uint8		more_b[POLICY_MORE_MAX];
-	uint32		len = policy_write(&a->options, more_a);
-
-	return a->in_order == b->in_order && a->retry == b->retry && a->max_deliveries == b->max_deliveries &&
-		len == policy_write(&b->options, more_b) && memcmp(more_a, more_b, len) == 0 &&
-		a->dead_letter_len == b->dead_letter_len &&
-		memcmp(a->dead_letter, b->dead_letter, a->dead_letter_len) == 0;
-}
-
 /* What the policy is now; 42704. */
 static void
 read_policy(GroupTarget *gt, PolicyCopy *copy)
@@ -265,7 +252,7 @@ basis_holds(void *arg)
 	if (!overlay_exists(gt, gp))
 		return false;
 	copy_policy(gt, gp, &now);
-	return same_policy(&now.policy, &basis->before.policy);
+	return policy_equal(&now.policy, &basis->before.policy);
 }
 
 /*
@@ -291,7 +278,7 @@ strm_group_set(GroupTarget *gt, void (*change_policy) (GroupPolicy *p, void *arg
 		read_policy(gt, &basis.before);
 		p = *before;
 		change_policy(&p, arg);
-		if (same_policy(&p, before))
+		if (policy_equal(&p, before))
 			return;
 		if (!lock_if(gt, &gp, &g, p.dead_letter_len + POLICY_MORE_MAX, USE_ADMIN, basis_holds, &basis))
 			strm_raise_no_group(gt);

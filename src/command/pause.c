@@ -2,8 +2,9 @@
  * pause.c
  *	  Pausing, resuming and limiting a consumer group.
  *
- * A pause or a limit concerns only later reads.  So it counts as work with the group, and goes
- * along with other transactions' jobs, pauses and limits.  The last one to commit decides.
+ * A pause or a limit concerns only later reads, and a retry policy only later failures.  So each
+ * counts as work with the group, and goes along with other transactions' jobs and such changes.
+ * The last one to commit decides.
  */
 #include "postgres.h"
 
@@ -17,7 +18,7 @@ record_pause(GroupTarget *gt, Gop *op)
 	GroupPend  *gp;
 	GroupShare *share;
 
-	gp = group_prepare(gt, 0, 0, 0);
+	gp = group_prepare(gt, op->more_len, 0, 0);
 	if (!group_lock_if(gt, gp, USE_PAUSE, &unseen, &share, NULL, NULL))
 		strm_raise_no_group(gt);
 	if (!overlay_exists(gt, gp))
@@ -67,4 +68,24 @@ strm_group_limit(GroupTarget *gt, const int64 *values)
 	for (GroupLimit which = 0; which < GROUP_LIMITS; which++)
 		if (values[which] >= 0)
 			record_pause(gt, &(Gop) {.kind = GOP_LIMIT, .flags = which, .time = values[which]});
+}
+
+void
+strm_group_failures(GroupTarget *gt, const FailurePolicy *change)
+{
+	PolicyOptions given = {.backoff = change->backoff, .jitter = change->jitter};
+	uint8		more[POLICY_MORE_MAX];
+	GroupPolicy before;
+	GroupPolicy after;
+
+	(void) strm_group_policy(gt, &before);
+	after = before;
+	failures_apply(change, &after.max_deliveries, &after.options);
+	if (policy_equal(&before, &after))
+		return;
+	record_pause(gt, &(Gop) {
+		.kind = GOP_FAILURES, .flags = GOP_MORE | change->given,
+		.max_deliveries = change->max_deliveries,
+		.more = more, .more_len = policy_write(&given, more)
+	});
 }

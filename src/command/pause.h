@@ -16,4 +16,7 @@ extern void strm_group_pause_until(GroupTarget *gt, uint64 time);
 /* The same for the limits that are not negative, indexed by GroupLimit. */
 extern void strm_group_limit(GroupTarget *gt, const int64 *values);
 
+/* The same for max_deliveries, backoff and jitter. */
+extern void strm_group_failures(GroupTarget *gt, const FailurePolicy *change);
+
 #endif							/* STREAM_COMMAND_PAUSE_H */

@@ -46,7 +46,9 @@ static const Shape shapes[] = {
 	[GOP_REASON] = {.consumer = true, .records = true},
 	[GOP_PAUSE] = {.flags = GOP_PAUSED},
 	[GOP_PAUSE_UNTIL] = {.time = true},
-	[GOP_LIMIT] = {.flags = GOP_WHICH_LIMIT, .time = true}
+	[GOP_LIMIT] = {.flags = GOP_WHICH_LIMIT, .time = true},
+	[GOP_FAILURES] = {.flags = GOP_MORE | GOP_SETS_MAX | GOP_SETS_BACKOFF | GOP_SETS_JITTER,
+	.policy = true}
 };
 
 #define NKINDS		(sizeof(shapes) / sizeof(shapes[0]))
@@ -75,7 +77,7 @@ fixed_bytes(const Gop *g)
 static size_t
 more_bytes(const Gop *g)
 {
-	return g->kind == GOP_POLICY && g->flags & GOP_MORE ? g->more_len : 0;
+	return shapes[g->kind].policy && g->flags & GOP_MORE ? g->more_len : 0;
 }
 
 static size_t
@@ -435,6 +437,7 @@ gop_charge_known(ArenaCharge *c, const Gop *g)
 		case GOP_PAUSE:
 		case GOP_PAUSE_UNTIL:
 		case GOP_LIMIT:
+		case GOP_FAILURES:
 			break;
 	}
 }

@@ -160,6 +160,8 @@ typedef struct GroupPolicy
 	PolicyOptions options;
 } GroupPolicy;
 
+extern bool policy_equal(const GroupPolicy *a, const GroupPolicy *b);
+
 /*
  * The options as a list of what differs from its default: tag (u8), length (u16), bytes.  No
  * option takes more bytes there than in the struct.  policy_read: false if they are not sound.
@@ -279,15 +281,19 @@ typedef enum GopKind
 								 * did not */
 	GOP_PAUSE,					/* group; pauses it with PAUSED, else resumes it */
 	GOP_PAUSE_UNTIL,			/* group; time: its paused_until from now on */
-	GOP_LIMIT					/* group; flags: a GroupLimit; time: its value from now on */
+	GOP_LIMIT,					/* group; flags: a GroupLimit; time: its value from now on */
+	GOP_FAILURES				/* group; as POLICY, but sets only the options that flags name */
 } GopKind;
 
 #define GOP_IN_ORDER	1
 #define GOP_PAUSED		1		/* (of PAUSE) */
 #define GOP_WHICH_LIMIT	7		/* (of LIMIT) a mask */
+#define GOP_SETS_MAX	1		/* (of FAILURES) max_deliveries */
+#define GOP_SETS_BACKOFF 4
+#define GOP_SETS_JITTER	16
 #define GOP_NO_DELETE	1		/* ACK, DELIVER with NOACK: delete_acked does not apply */
 #define GOP_NOACK		2
-#define GOP_MORE		2		/* (of POLICY) more of it follows */
+#define GOP_MORE		2		/* (of POLICY and FAILURES) more of it follows */
 #define GOP_IF_EMPTY	2		/* DELCONSUMER: only if it owns no record */
 #define GOP_RELEASE		4
 #define GOP_KEEP		4		/* (of DELIVER and SETID) */
@@ -350,6 +356,20 @@ typedef struct Gop
 	const uint8_t *runs;
 	const uint8_t *records;
 } Gop;
+
+/* The options that GOP_FAILURES sets, and which of them are given. */
+typedef struct FailurePolicy
+{
+	uint8_t		given;			/* GOP_SETS_ flags */
+	uint64_t	max_deliveries;
+	Backoff		backoff;
+	uint32_t	jitter;
+} FailurePolicy;
+
+/* Add what the operation sets to `change`. */
+extern void failures_add(FailurePolicy *change, const Gop *op);
+extern void failures_apply(const FailurePolicy *change, uint64_t *max_deliveries,
+						   PolicyOptions *options);
 
 extern GopRun gop_run(const Gop *g, uint32_t i);
 

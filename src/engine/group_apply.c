@@ -616,6 +616,14 @@ apply_op(Apply *ap)
 		case GOP_LIMIT:
 			policy_set_limit(&ap->g->options, (GroupLimit) ap->op->flags, ap->op->time);
 			break;
+		case GOP_FAILURES:
+			{
+				FailurePolicy change = {0};
+
+				failures_add(&change, ap->op);
+				failures_apply(&change, &ap->g->max_deliveries, &ap->g->options);
+			}
+			break;
 	}
 	if (ap->op->kind != GOP_DESTROY && sid_cmp(ap->g->cursor, ap->s->top_cursor) > 0)
 		ap->s->top_cursor = ap->g->cursor;

@@ -183,6 +183,21 @@ policy_read(PolicyOptions *options, const uint8_t *more, uint32_t len)
 }
 
 bool
+policy_equal(const GroupPolicy *a, const GroupPolicy *b)
+{
+	uint8_t		more_a[POLICY_MORE_MAX];
+	uint8_t		more_b[POLICY_MORE_MAX];
+	uint32_t	len = policy_write(&a->options, more_a);
+
+	return a->in_order == b->in_order && a->retry == b->retry &&
+		a->max_deliveries == b->max_deliveries &&
+		len == policy_write(&b->options, more_b) && memcmp(more_a, more_b, len) == 0 &&
+		a->dead_letter_len == b->dead_letter_len &&
+		(a->dead_letter_len == 0 ||
+		 memcmp(a->dead_letter, b->dead_letter, a->dead_letter_len) == 0);
+}
+
+bool
 order_key_equal(const OrderKey *a, const OrderKey *b)
 {
 	return a->len == b->len && a->uses == b->uses && memcmp(a->name, b->name, a->len) == 0;
@@ -244,6 +259,32 @@ policy_set_limit(PolicyOptions *options, GroupLimit which, uint64_t value)
 			options->max_active_per_key = (uint32_t) value;
 			break;
 	}
+}
+
+void
+failures_add(FailurePolicy *change, const Gop *op)
+{
+	PolicyOptions options;
+
+	(void) policy_read(&options, op->more, op->more_len);
+	change->given |= op->flags & ~GOP_MORE;
+	if (op->flags & GOP_SETS_MAX)
+		change->max_deliveries = op->max_deliveries;
+	if (op->flags & GOP_SETS_BACKOFF)
+		change->backoff = options.backoff;
+	if (op->flags & GOP_SETS_JITTER)
+		change->jitter = options.jitter;
+}
+
+void
+failures_apply(const FailurePolicy *change, uint64_t *max_deliveries, PolicyOptions *options)
+{
+	if (change->given & GOP_SETS_MAX)
+		*max_deliveries = change->max_deliveries;
+	if (change->given & GOP_SETS_BACKOFF)
+		options->backoff = change->backoff;
+	if (change->given & GOP_SETS_JITTER)
+		options->jitter = change->jitter;
 }
 
 static uint64_t

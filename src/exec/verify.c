@@ -33,7 +33,7 @@ reject_query(const Consumption *query, Fault fault)
 		[FAULT_STOPS] = {
 			"A sort, grouping, join or set-returning function takes the whole batch, "
 			"but only its first rows are used.",
-			"Set the batch size with the count argument, and use every row."
+			"Use every row.  To take fewer entries, pass a lower count to the call."
 		},
 		[FAULT_RECALLS] = {
 			"A join repeats the call for each row of its other side.",

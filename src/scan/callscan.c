@@ -26,6 +26,7 @@
 #include "utils/ruleutils.h"
 
 #include "compat.h"
+#include "exec/route.h"
 #include "scan/callscan.h"
 
 /* --- planning --- */
@@ -143,22 +144,13 @@ call_plan(PlannerInfo *root, RelOptInfo *rel, const CustomPath *path, List *tlis
 
 /* --- running --- */
 
-static bool
-find_params(Node *node, Bitmapset **found)
-{
-	if (node != NULL && IsA(node, Param) && ((Param *) node)->paramkind == PARAM_EXEC)
-		*found = bms_add_member(*found, ((Param *) node)->paramid);
-	return expression_tree_walker(node, find_params, found);
-}
-
 void
 call_begin(CallScan *s, EState *estate, int nexprs)
 {
 	List	   *exprs = ((CustomScan *) s->css.ss.ps.plan)->custom_exprs;
 
 	s->call = linitial_node(FuncExpr, exprs);
-	s->params = NULL;
-	(void) find_params((Node *) s->call, &s->params);
+	s->params = executor_params((Node *) s->call);
 	if (ProcedureAclCheck(s->call->funcid, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, get_func_name(s->call->funcid));
 	fmgr_info(s->call->funcid, &s->function);
@@ -193,7 +185,7 @@ call_explain(CallScan *s, List *context, ExplainState *es)
 void
 call_depends_on(CallScan *s, Node *expr)
 {
-	(void) find_params(expr, &s->params);
+	s->params = bms_join(s->params, executor_params(expr));
 }
 
 /*

@@ -374,6 +374,13 @@ looks_like_date(const char *s)
 		date / 100 % 100 <= MONTHS_PER_YEAR && date % 100 >= 1 && date % 100 <= 31;
 }
 
+/* Is it a Unix time in seconds between 2001 and 2033? */
+static bool
+looks_like_seconds(const char *s)
+{
+	return s[0] == '1' && strspn(s, "0123456789") == 10 && s[10] == '\0';
+}
+
 const StreamPos *
 option_position(Options *o, const char *name)
 {
@@ -387,6 +394,11 @@ option_position(Options *o, const char *name)
 				 errmsg("option \"%s\" could be a date or an id", name),
 				 errdetail("The value is \"%s\".", string_of(v)),
 				 errhint("Write a date as YYYY-MM-DD, or an id with a leading 0.")));
+	if (v->type == jbvString && looks_like_seconds(string_of(v)))
+		ereport(WARNING,
+				(errmsg("option \"%s\" is an id from January 1970", name),
+				 errdetail("An id counts milliseconds, not seconds."),
+				 errhint("For a Unix time in seconds, append 000.")));
 	return DatumGetStreamPosP(parse_string(stream_streampos_in, name, v,
 										   "a string with an id, a time or \"$\""));
 }

@@ -347,6 +347,7 @@ strm_gop_apply(SharedStream *ss, const Gop *op, ArenaUse use)
 		case GOP_PAUSE:
 		case GOP_PAUSE_UNTIL:
 		case GOP_LIMIT:
+		case GOP_FAILURES:
 			g->soon_owned = 0;
 			break;
 		case GOP_SET:

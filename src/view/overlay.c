@@ -59,7 +59,7 @@ forget_contents(GroupPend *gp)
 	gp->any_dropped = false;
 	gp->nconsumers = gp->consumers_cap = 0;
 	gp->policy_set = gp->pause_set = gp->until_set = false;
-	gp->limits_set = 0;
+	gp->limits_set = gp->failures.given = 0;
 	gp->skipped = STREAMID_MIN;
 	gp->lowered = STREAMID_MAX;
 	gp->read_set = false;
@@ -299,7 +299,7 @@ lay_policy(GroupPend *gp, const Gop *op)
 {
 	gp->policy_set = true;
 	gp->pause_set = gp->until_set = false;
-	gp->limits_set = 0;
+	gp->limits_set = gp->failures.given = 0;
 	(void) policy_read(&gp->policy.options, op->more, op->more_len);
 	gp->policy.in_order = (op->flags & GOP_IN_ORDER) != 0;
 	gp->policy.retry = op->retry;
@@ -429,6 +429,9 @@ lay_over(const Pend *p, GroupPend *gp, const Gop *op)
 			gp->limits_set |= 1 << op->flags;
 			gp->limits[op->flags] = op->time;
 			break;
+		case GOP_FAILURES:
+			failures_add(&gp->failures, op);
+			break;
 	}
 }
 
@@ -437,8 +440,7 @@ static void
 note_undo(Pend *p, GroupPend *gp, const Gop *op)
 {
 	bool		works = op->kind == GOP_CONSUMER || op->kind == GOP_DELIVER || op->kind == GOP_SET ||
-		op->kind == GOP_ACK || op->kind == GOP_REASON || op->kind == GOP_PAUSE ||
-		op->kind == GOP_PAUSE_UNTIL || op->kind == GOP_LIMIT;
+		op->kind == GOP_ACK || op->kind == GOP_REASON || gop_sets_options(op->kind);
 	OpUndo	   *u;
 
 	gp->undoable = false;
@@ -699,6 +701,8 @@ overlay_policy(const StreamGroup *base, const GroupPend *gp, GroupPolicy *policy
 	for (GroupLimit which = 0; gp->limits_set >> which != 0; which++)
 		if (gp->limits_set & 1 << which)
 			policy_set_limit(&policy->options, which, gp->limits[which]);
+	if (gp->failures.given != 0)
+		failures_apply(&gp->failures, &policy->max_deliveries, &policy->options);
 }
 
 OwnRecord *

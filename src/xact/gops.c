@@ -311,8 +311,7 @@ bool
 gops_pause(const Pend *p)
 {
 	for (int i = 0; i < p->ngops; i++)
-		if (p->gops[i].kind == GOP_PAUSE || p->gops[i].kind == GOP_PAUSE_UNTIL ||
-			p->gops[i].kind == GOP_LIMIT)
+		if (gop_sets_options(p->gops[i].kind))
 			return true;
 	return false;
 }

@@ -72,6 +72,7 @@ typedef struct GroupPend
 	uint64		paused_until;
 	uint32		limits_set;		/* likewise, a bit for each GroupLimit: */
 	uint64		limits[GROUP_LIMITS];
+	FailurePolicy failures;		/* likewise */
 	uint64		delivered;
 	uint64		redelivered;
 	uint64		acked;
@@ -123,6 +124,14 @@ extern bool gops_only_work(const Pend *p);
 
 /* Does it pause, resume or limit a group?  That counts as work, but readers must not skip it. */
 extern bool gops_pause(const Pend *p);
+
+/* Does this kind set some options of a group while other transactions use the group? */
+static inline bool
+gop_sets_options(uint8 kind)
+{
+	return kind == GOP_PAUSE || kind == GOP_PAUSE_UNTIL || kind == GOP_LIMIT ||
+		kind == GOP_FAILURES;
+}
 
 extern void gops_cut(Pend *p, int from, int to);	/* these two: for lists.c */
 extern void gops_unregister(Pend *p, int from, int to);

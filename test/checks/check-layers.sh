@@ -26,7 +26,7 @@ declare -A may=(
 	[scan]="sqlfn exec plan api types"
 	[table]="plan api types"
 	[resp]="api types wire"
-	[module]="scan sqlfn table resp worker api fold load heap types"
+	[module]="scan exec sqlfn table resp worker api fold load heap types"
 	[worker]="api fold standby load shelf journal heap store engine types"
 )
 

@@ -352,6 +352,17 @@ model_apply(Model *m, const Op *op)
 			policy_set_limit(&g->policy.options, op->g.flags, op->g.time);
 			CHECK(policy_limit(&g->policy.options, op->g.flags) == op->g.time);
 			break;
+		case GOP_FAILURES:
+			{
+				PolicyOptions given;
+
+				CHECK(policy_read(&given, op->g.more, op->g.more_len));
+				if (op->g.flags & GOP_SETS_BACKOFF)
+					g->policy.options.backoff = given.backoff;
+				if (op->g.flags & GOP_SETS_JITTER)
+					g->policy.options.jitter = given.jitter;
+			}
+			break;
 		case GOP_CONSUMER:
 			break;
 		case GOP_DELCONSUMER:
@@ -737,6 +748,12 @@ make_op(Model *m, Op *op)
 				op->g.flags |= GOP_MORE;
 				op->g.more = op->more;
 				op->g.more_len = policy_write(&policy.options, op->more);
+				if (op->consumer < 0 && unit_one_in(2))
+				{
+					op->g.kind = GOP_FAILURES;
+					op->g.flags = GOP_MORE | (unit_one_in(2) ? GOP_SETS_BACKOFF : 0) |
+						(unit_one_in(2) ? GOP_SETS_JITTER : 0);
+				}
 			}
 			break;
 		case 3:
