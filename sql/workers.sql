@@ -51,6 +51,26 @@ SELECT id, suspect FROM xtake('k', 'backoff', 'c');
 SELECT id FROM xtake('k', 'keyed', 'c', suspects => 0);
 SELECT id FROM xtake('k', 'keyed', 'c', suspects => 1);
 
+-- With consume, the commit acknowledges the rows that were fetched and not released.
+SELECT xgroup_declare('c', 'g');
+SELECT count(xadd('c', n || '-0', 'n', n::text)) FROM generate_series(1, 5) n;
+BEGIN;
+SELECT id, more FROM xtake('c', 'g', 'c', 2, consume => true);
+SELECT xnack('c', 'g', 'SILENT', '2-0', delay => '1h');
+COMMIT;
+BEGIN;
+DECLARE jobs CURSOR FOR SELECT id FROM xtake('c', 'g', 'c', consume => true);
+FETCH jobs;
+COMMIT;
+SELECT state, id, deliveries FROM xjobs('c', 'g') ORDER BY id;
+BEGIN;
+SELECT id FROM xtake('c', 'g', 'c', 1, consume => true);
+ROLLBACK;
+SELECT id, suspect FROM xtake('c', 'g', 'c', consume => true);
+SELECT id FROM xtake('c', 'g', 'c', suspects => 1, consume => true);
+SELECT acked FROM groups WHERE stream = 'c';
+SELECT xdrop('c');
+
 -- Only a consumer without pending entries leaves.
 SELECT xgroup_createconsumer('w', 'g', 'idle');
 SELECT xleave('w', 'g', 'idle'), xleave('w', 'g', 'c'), xleave('w', 'g', 'unknown');

@@ -99,7 +99,10 @@ api_take(Take *take, EntrySink *sink)
 
 	open_group(db, take->group.key, take->group.name, PRIV_UPDATE, false, &gt);
 	spare_conflicts_at_commit();
-	strm_group_read(&gt, &spec, &list);
+	if (take->auto_ack)
+		strm_group_consume(&gt, &spec, &list);
+	else
+		strm_group_read(&gt, &spec, &list);
 	suspects_explain(&gt, &suspects);
 	if (suspects.nnoted > 0)
 		strm_dead_names(&gt, list.dead, list.ndead);

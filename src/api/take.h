@@ -13,6 +13,7 @@ typedef struct Take
 	NameArg		consumer;
 	int64		count;
 	OptInt		suspects;		/* as the argument of xtake */
+	bool		auto_ack;		/* the commit finishes the entries; needs a receipt */
 
 	/* results, which are set before the sink gets an entry */
 	bool		more;			/* another read would find something */

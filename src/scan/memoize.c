@@ -23,7 +23,8 @@ static bool reads_group(Node *node, void *depth);
 static bool
 names_group_read(const char *source)
 {
-	return strstr(source, "xconsume") != NULL || strstr(source, "xreadgroup") != NULL;
+	return strstr(source, "xconsume") != NULL || strstr(source, "xreadgroup") != NULL ||
+		strstr(source, "xtake") != NULL;
 }
 
 static bool

@@ -4,8 +4,12 @@
  */
 #include "postgres.h"
 
+#include "utils/memutils.h"
+
+#include "api/loop.h"
 #include "api/take.h"
 #include "exec/consumption.h"
+#include "exec/held.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
 #include "sqlfn/rowstore.h"
@@ -14,43 +18,87 @@ typedef struct TakeSink
 {
 	RowSink		rows;
 	const Take *take;
+	Receipt    *receipt;		/* NULL unless it consumes */
 } TakeSink;
 
-/* Without an entry, the row only reports a suspect. */
+/* Without an entry, the row only reports a suspect.  exec/position.c relies on key and id. */
 static void
 put_taken(EntrySink *sink, int key, const NodeEntry *entry, const Given *given)
 {
 	TakeSink   *s = (TakeSink *) sink;
 	Datum		values[] = {
-		0, 0, 0, BoolGetDatum(s->take->more), Int64GetDatum((int64) s->take->suspect)
+		s->rows.keys[0], 0, 0, 0, BoolGetDatum(s->take->more),
+		Int64GetDatum((int64) s->take->suspect)
 	};
 	bool		nulls[] = {
-		entry == NULL, entry == NULL, entry == NULL, false, s->take->suspect == 0
+		false, entry == NULL, entry == NULL, entry == NULL, false, s->take->suspect == 0
 	};
 
 	if (entry != NULL)
 	{
-		values[0] = PointerGetDatum(&given->id);
-		values[1] = fields_buf_put(&s->rows.fields, entry);
-		values[2] = Int64GetDatum((int64) given->deliveries);
+		if (s->receipt != NULL)
+			receipt_add_row(s->receipt, 0, given->id, false);
+		values[1] = PointerGetDatum(&given->id);
+		values[2] = fields_buf_put(&s->rows.fields, entry);
+		values[3] = Int64GetDatum((int64) given->deliveries);
 	}
 	rowstore_put(s->rows.rsinfo, values, nulls);
 }
 
-/* xtake(key, grp, consumer, count, suspects): id, fields, deliveries, more, suspect */
+static ReadNames *
+names_of(const Take *take)
+{
+	ReadNames  *names = palloc(sizeof(ReadNames) + sizeof(KeyArg));
+
+	*names = (ReadNames) {take->group.name, take->consumer, 1};
+	names->keys[0] = take->group.key;
+	return read_names_copy(names, TopTransactionContext);
+}
+
+/* As in xconsume, the commit finishes only the entries whose rows the query takes. */
+static int64
+take_consuming(FunctionCallInfo fcinfo, Take *take, TakeSink *sink)
+{
+	ConsumingCall call = {
+		.fcinfo = fcinfo, .command = "xtake()", .count = take->count,
+		.most = Min(take->count, PG_INT32_MAX), .count_given = true
+	};
+	int64		n;
+
+	require_execute("xack", "stream_xack");
+	consumption_begin(&call);
+	if (call.position != NULL)
+		rowstore_count(sink->rows.rsinfo, &call.position->furthest);
+	take->count = call.count;
+	sink->receipt = receipt_begin();
+	n = api_take(take, &sink->rows.sink);
+	if (receipt_end(sink->receipt))
+	{
+		if (call.may_be_held)
+			sink->receipt->names = names_of(take);
+		consumption_follow(&call, sink->receipt);
+	}
+	return n;
+}
+
+/* xtake(key, grp, consumer, count, suspects, consume): key, id, fields, deliveries, more, suspect */
 PG_FUNCTION_INFO_V1(stream_xtake);
 Datum
 stream_xtake(PG_FUNCTION_ARGS)
 {
 	Take		take = {.group = arg_group(fcinfo), .suspects = arg_optional(fcinfo, 4)};
 	TakeSink	sink = {.take = &take};
+	int64		n;
 
 	require_execute("xreadgroup", "stream_xreadgroup");
 	take.consumer = arg_name(fcinfo, 2, "consumer");
 	take.count = arg_count(fcinfo, 3, DEFAULT_BATCH);
+	take.auto_ack = arg_bool(fcinfo, 5, false);
 	rows_begin(fcinfo, &sink.rows, &PG_GETARG_DATUM(0));
 	sink.rows.sink.put = put_taken;
-	if (api_take(&take, &sink.rows.sink) == 0 && take.suspect > 0)
+	api_loops_recover(take.group);
+	n = take.auto_ack ? take_consuming(fcinfo, &take, &sink) : api_take(&take, &sink.rows.sink);
+	if (n == 0 && take.suspect > 0)
 		put_taken(&sink.rows.sink, 0, NULL, NULL);
 	return (Datum) 0;
 }
