@@ -1,7 +1,7 @@
 # stream: Redis Streams in SQL.
 #
 #	make demo		installs what is missing, builds, shows the main job on real data
-#	make test		installs what is missing, builds, runs every test
+#	make test		installs what is missing, builds, tests every feature
 #	make			builds; the rest of the targets is told by `make help`
 #
 # The version comes from stream.control.  `make check-packages` compares it with META.json and
@@ -126,10 +126,15 @@ demo-stop:
 console:
 	@clients/console/start.sh $(ARGS)
 
-## make test           all tests; STAGES="regress tap" and TESTS="xact crash" choose
+## make test           every feature, in ten minutes; STAGES="regress tap" and TESTS="xact crash" choose
 test:
 	@test/setup.sh test --compile
 	@$(PRIVATE) test/run.sh $(STAGES)
+
+## make test-all       and lint, fuzzing, upgrades, the ledger test, assertions and other servers
+test-all:
+	@test/setup.sh test --compile
+	@$(PRIVATE) test/run.sh $(or $(STAGES),short long)
 
 ## make test-quick     the layer and docs checks, regress and isolation, in about a minute
 test-quick:
@@ -211,7 +216,7 @@ check-indent:
 	@test/checks/indent.sh --check --diff $(FILES)
 
 ## make check-all      what needs neither server nor installation
-check-all: check-engine check-layers check-symbols check-waits check-packages check-docs
+check-all: check-engine check-layers check-symbols check-waits check-packages check-docs check-calls
 
 ENGINE_CC = $(firstword $(wildcard /usr/bin/gcc) $(CC))
 check-engine:
@@ -229,6 +234,9 @@ check-symbols: all
 check-waits:
 	@test/checks/check-waits.sh
 
+check-calls:
+	@test/checks/qualify-calls.sh --check
+
 check-docs:
 	@test/checks/check-docs.pl
 	@monitoring/generate.pl --check
@@ -241,6 +249,6 @@ clean: stop-private
 stop-private:
 	@test/clusters.sh wipe
 
-.PHONY: help demo demo-cluster demo-stop test test-quick try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
-	check-engine check-layers check-symbols check-waits check-packages check-docs stop-private \
+.PHONY: help demo demo-cluster demo-stop test test-all test-quick try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
+	check-engine check-layers check-symbols check-waits check-packages check-docs check-calls stop-private \
 	install-listener uninstall-listener console screenshot

@@ -10,6 +10,9 @@ source "$(dirname "$0")/lib.sh"
 
 case ${1:-} in
 	start)
+		PG_CONFIG=$("$ROOT/test/own-server.sh")
+		BINDIR=${PG_CONFIG%/*}
+		build_and_install
 		cluster=$(run_dir "$2")
 		cluster_start "$cluster" "${@:3}"
 		echo "psql -h $cluster -U postgres postgres"
@@ -21,7 +24,7 @@ case ${1:-} in
 		for data in "$BUILD"/*/data; do
 			if [ -d "$data" ]; then wipe_dir "$(basename "$(dirname "$data")")"; fi
 		done
-		for server in server assert pg18; do wipe_dir $server; done
+		for server in server assert pg16 pg17 pg18; do wipe_dir $server; done
 		;;
 	*)
 		die "usage: $0 start NAME [SETTING...] | stop NAME | wipe"

@@ -25,10 +25,12 @@ esac
 if [ ! -d "$prefix/lib/pgxs/src/test/perl" ]; then
 	echo "# installing PostgreSQL $version from conda-forge" >&2
 	rm -rf "$prefix"
-	micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge \
+	mkdir -p "$MAMBA_ROOT_PREFIX"
+	flock "$MAMBA_ROOT_PREFIX.lock" micromamba create --yes --prefix "$prefix" \
+		--override-channels --channel conda-forge \
 		"postgresql=$version" "gcc_$platform" "sysroot_$platform=2.17" \
-		>"$LOG/conda-server.log" 2>&1 </dev/null ||
-		{ tail -n 30 "$LOG/conda-server.log" >&2; die "could not install PostgreSQL $version"; }
+		>"$LOG/conda-$version.log" 2>&1 </dev/null ||
+		{ tail -n 30 "$LOG/conda-$version.log" >&2; die "could not install PostgreSQL $version"; }
 
 	# The package lacks the TAP modules.  Those of the default server work across versions.
 	cp -r "$PGXS_SRC/test/perl" "$prefix/lib/pgxs/src/test"

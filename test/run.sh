@@ -3,15 +3,16 @@
 #
 #	tests: N passed, N failed, N skipped
 #
-#	test/run.sh						all stages; assert and pg18 (other servers) only in CI
-#	test/run.sh regress tap			some of them
+#	test/run.sh						the suite "short", which covers every feature
+#	test/run.sh short long			both suites; SHORT and LONG below list their stages
+#	test/run.sh regress tap			some stages; tap is tap-short and tap-long together
 #	TESTS="xact crash" ...			in regress, isolation, pgtap and tap only those
 #									whose names have one of these parts
 #	TAP="races crash" ...			in tap only those with just these names
 #	TAP_DIR=monitoring ...			in tap the files of that folder
 #	JOBS=1 ...						in tap this many files at a time (default 4)
-#	LEDGER_SECONDS=20 ...			how long the load of the ledger test runs (default 60)
-#	INNER="regress tap" ...			the stages that assert and pg18 run on their servers
+#	LEDGER_SECONDS=20 ...			how long the load of the ledger test runs (default 120)
+#	INNER="regress tap" ...			what the stages on other servers run there
 #
 # The seed of the random tests is fixed; SEED=n chooses another, test/soak.sh
 # draws a new one each round.
@@ -19,13 +20,14 @@
 # Logs are in build/log, a file a stage or a test.  A stage that ran nothing
 # counts as a failure, and so does an internal error in the server's log.
 # What a test wrote is in build/log/regress.results and isolation.results, the
-# data directories of the last run in build/test.  The logs of the stages assert and
-# pg18 are in build/log/assert and build/log/pg18.  In CI a skipped stage fails.
+# data directories of the last run in build/test.  The logs of a stage on another
+# server are in a folder, such as build/log/assert.  In CI a skipped stage fails.
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 
-ALL_STAGES="checks unit fuzz regress isolation pgtap tap demo releases ledger"
-SERVER_STAGES="assert pg18"		# what CI adds, unless CI_STAGES names others
+SHORT="checks regress isolation pgtap tap-short unit"
+LONG="tap-long lint fuzz demo releases ledger"
+SERVER_STAGES="assert pg16 pg17 pg18"	# they end the long suite, unless CI_STAGES names others
 FUZZ_TIME=${FUZZ_TIME:-5}
 export SEED=${SEED:-1}
 
@@ -33,6 +35,7 @@ passed=0
 failed=0
 skipped=0
 failures=()
+durations=()
 
 pass() { passed=$((passed + 1)); }
 fail() { failed=$((failed + 1)); failures+=("$1"); }
@@ -82,23 +85,38 @@ chosen()
 
 # --- stages that need no server -----------------------------------------
 
+# run_check TARGET: a target of the Makefile, as one test.
+run_check()
+{
+	local status
+
+	started=$SECONDS
+	make -C "$ROOT" -s "$1" >"$LOG/$1.log" 2>&1
+	status=$?
+	[ $status -eq 0 ] || cat "$LOG/$1.log"
+	count "$1" $((status == 0)) $((status != 0)) 0 "$LOG/$1.log"
+}
+
 stage_checks()
 {
 	local check
-	for check in check-engine check-layers check-symbols check-waits check-packages check-docs lint; do
-		started=$SECONDS
-		make -C "$ROOT" -s $check >"$LOG/$check.log" 2>&1
-		local status=$?
-		[ $status -eq 0 ] || cat "$LOG/$check.log"
-		count $check $((status == 0)) $((status != 0)) 0 "$LOG/$check.log"
+	for check in check-engine check-layers check-symbols check-waits check-packages check-docs \
+		check-calls
+	do
+		run_check $check
 	done
+}
+
+stage_lint()
+{
+	run_check lint
 }
 
 stage_unit()
 {
 	started=$SECONDS
 	make -C "$ROOT/test/unit" -k -j"$(nproc)" all >"$LOG/unit-build.log" 2>&1 || tail -n 30 "$LOG/unit-build.log"
-	make -C "$ROOT/test/unit" run >"$LOG/unit.log" 2>&1
+	make -C "$ROOT/test/unit" -k -O -j"$(nproc)" run >"$LOG/unit.log" 2>&1
 	local status=$?
 	[ $status -eq 0 ] || tail -n 40 "$LOG/unit.log"
 	# shellcheck disable=SC2046
@@ -254,6 +272,7 @@ report_tap()
 
 	read -r status took <"$RUN/out/$t.status"
 	started=$((SECONDS - took))
+	durations+=("$took $t")
 	rm -rf "${LOG:?}/$t"
 	cp -r "$RUN/out/$t/tmp_check/log" "$LOG/$t" 2>/dev/null
 	if [ $status -ne 0 ]; then grep -vE "^ok |^# (connect output|issuing query|results query|\\{|\\}|',|'\$|  '|background_psql|Running|Postmaster|Checking port|Found port|Name|Data dir|Backup|Archive|Connection|Log file)|^###" "$LOG/$t.log" | head -n 60; fi
@@ -279,14 +298,22 @@ reap_tap()
 	done
 }
 
+# suite_of NAME: test/long-tests lists the files of the long suite.
+suite_of()
+{
+	if grep -qxF "$1" "$ROOT/test/long-tests"; then echo long; else echo short; fi
+}
+
+# stage_tap [SUITE]
 stage_tap()
 {
-	local f t running=()
+	local suite=${1:-} f t running=()
 
 	for f in "$ROOT/${TAP_DIR:-test/t}"/*.pl; do
 		t=$(basename "$f" .pl)
 		{ chosen "$t" && [[ " ${TAP:-$t} " == *" $t "* ]]; } || continue
-		if left_to_assert "$t"; then continue; fi
+		[ -z "$suite" ] || [ "$suite" = "$(suite_of "$t")" ] || continue
+		if [ "$suite" = long ] && left_to_assert "$t"; then continue; fi
 		prepare_run
 		run_tap "$t" &
 		running[$!]=$t
@@ -294,6 +321,9 @@ stage_tap()
 	done
 	reap_tap 0
 }
+
+stage_tap_short() { stage_tap short; }
+stage_tap_long() { stage_tap long; }
 
 # The demo checks its own results.  A demo that the user has left running is not touched.
 stage_demo()
@@ -334,8 +364,8 @@ stage_ledger()
 
 # --- again on other servers ----------------------------------------------
 
-# In CI these files of tap run with assertions instead of on the default server: short ones with
-# many locks, snapshots, errors and recoveries.
+# These files of tap run with assertions: short ones with many locks, snapshots, errors and
+# recoveries.  In the long suite they do not run on the default server as well.
 ASSERT_TAP="cancel consume crash_points damage databases expiry_port follow groups_away \
 groups_exactly_once groups_reclaim_held memory_leave port_input port_turns prepared_finish \
 prepared_standby publish races read_cursor read_join read_old_snapshot redis_commands \
@@ -348,7 +378,7 @@ BOTH_TAP="publish races"
 # left_to_assert NAME: will stage assert of this run cover the file?
 left_to_assert()
 {
-	[ -n "${CI:-}" ] && [ -z "${TAP:-}${TAP_DIR:-}${INNER:-}" ] && [[ " $stages " == *" assert "* ]] &&
+	[ -z "${TAP:-}${TAP_DIR:-}${INNER:-}" ] && [[ " $stages " == *" assert "* ]] &&
 		[[ " $ASSERT_TAP " == *" $1 "* && " $BOTH_TAP " != *" $1 "* ]]
 }
 
@@ -431,29 +461,32 @@ assert_server()
 
 stage_assert()
 {
-	local -x TAP=${TAP:-${CI:+$ASSERT_TAP}} FAILOVERS=${FAILOVERS:-2}
+	local -x TAP=${TAP:-$ASSERT_TAP} FAILOVERS=${FAILOVERS:-2}
 	local server
 
 	other_server assert assert_server || return 0
 	LEDGER_SECONDS=${LEDGER_SECONDS:-20} run_inner assert "$server" "regress isolation tap ledger"
 }
 
-# Optimizing would take longer than the tests of this stage gain from it.
-PG18_COPT='-O0 -g0'
+# Optimizing would take longer than the tests of these stages gain from it.
+CONDA_COPT='-O0 -g0'
 PG18_TAP="consume createsubscriber decoding_slots follow follow_drop follow_refusals \
 standby_checkpoints standby_cursors"
 
-stage_pg18()
+# run_conda VERSION INNER-STAGES: a nested run on a server from conda-forge.
+run_conda()
 {
-	local -x FAILOVERS=${FAILOVERS:-2} COPT=$PG18_COPT
+	local -x FAILOVERS=${FAILOVERS:-2} COPT=$CONDA_COPT
 	local server
 
-	other_server pg18 "$ROOT/test/conda-server.sh" 18 || return 0
-	# The follower of 18 subscribes to the default server.
-	UPGRADE_FROM=${BINDIR%/bin} LEDGER_SECONDS=${LEDGER_SECONDS:-20} \
-		TAP=${TAP:-$PG18_TAP} \
-		run_inner pg18 "$server" "regress isolation tap"
+	other_server "pg$1" "$ROOT/test/conda-server.sh" "$1" || return 0
+	# Its followers subscribe to the default server.
+	UPGRADE_FROM=${BINDIR%/bin} LEDGER_SECONDS=${LEDGER_SECONDS:-20} run_inner "pg$1" "$server" "$2"
 }
+
+stage_pg16() { run_conda 16 "regress isolation"; }
+stage_pg17() { run_conda 17 "regress isolation"; }
+stage_pg18() { TAP=${TAP:-$PG18_TAP} run_conda 18 "regress isolation tap"; }
 
 # build_ahead STAGE: builds what a later stage needs, on cores that the earlier ones leave idle.
 # The stage repeats what fails here, and reports it.
@@ -465,7 +498,11 @@ build_ahead()
 	case $1 in
 		releases) "$ROOT/test/releases/build.sh" ;;
 		assert) server=$(assert_server) && build_inner assert "$server" ;;
-		pg18) server=$("$ROOT/test/conda-server.sh" 18) && COPT=$PG18_COPT build_inner pg18 "$server" ;;
+		unit) make -C "$ROOT/test/unit" -k -j"$(nproc)" all ;;
+		pg*)
+			server=$("$ROOT/test/conda-server.sh" "${1#pg}") &&
+				COPT=$CONDA_COPT build_inner "$1" "$server"
+			;;
 	esac
 }
 
@@ -500,14 +537,21 @@ trap finish EXIT
 started=$SECONDS
 build_and_install
 
-stages=${*:-$ALL_STAGES ${CI:+${CI_STAGES:-$SERVER_STAGES}}}
+stages=
+for stage in "${@:-short}"; do
+	case $stage in
+		short) stage=$SHORT ;;
+		long) stage="$LONG ${CI_STAGES:-$SERVER_STAGES}" ;;
+	esac
+	stages=${stages:+$stages }$stage
+done
 declare -A builders
 for stage in $stages; do
-	[[ " $ALL_STAGES $SERVER_STAGES " == *" $stage "* ]] ||
-		die "no such stage: $stage (there are: $ALL_STAGES $SERVER_STAGES)"
+	[[ " tap $SHORT $LONG $SERVER_STAGES " == *" $stage "* ]] ||
+		die "no such stage: $stage (there are: tap $SHORT $LONG $SERVER_STAGES)"
 	# With TESTS, a stage may have nothing to run.
 	[[ -z ${TESTS:-} && $stage != "${stages%% *}" && -z ${builders[$stage]:-} ]] || continue
-	if [[ $stage =~ ^(releases|assert|pg18)$ ]]; then
+	if [[ $stage =~ ^(unit|releases|assert|pg1[6-8])$ ]]; then
 		build_ahead "$stage" &>"$LOG/$stage-ahead.log" </dev/null &
 		builders[$stage]=$!
 	fi
@@ -516,11 +560,17 @@ for stage in $stages; do
 	echo "--- $stage (after $SECONDS s)"
 	# The shell forgets a finished job once its process ID has been reused.
 	[ -z "${builders[$stage]:-}" ] || wait "${builders[$stage]}" 2>/dev/null
-	"stage_$stage"
+	"stage_${stage/-/_}"
 done
 
 if [ -n "${RUN:-}" ] && [ -f "$RUN/server.log" ]; then
 	internal_errors "shared cluster" "$RUN/server.log"
+fi
+
+if [ ${#durations[@]} -gt 10 ]; then
+	echo
+	echo "slowest files:"
+	printf '%s\n' "${durations[@]}" | sort -rn | awk 'NR <= 10 { printf "%6d s  %s\n", $1, $2 }'
 fi
 
 if [ $failed -gt 0 ]; then

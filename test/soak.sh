@@ -19,7 +19,7 @@ mkdir -p "$ROOT/build"
 
 if [ $# -eq 0 ] && [ -z "${TESTS:-}" ]; then
 	"$0" "$seconds" ledger || exit
-	exec "$0" "$seconds" checks unit fuzz regress isolation pgtap tap
+	exec "$0" "$seconds" checks lint unit fuzz regress isolation pgtap tap
 fi
 export LEDGER_SECONDS=${LEDGER_SECONDS:-$seconds} FAILOVERS=${FAILOVERS:-100}
 

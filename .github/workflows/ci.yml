@@ -16,7 +16,7 @@ jobs:
       image: debian:12
       # The crash tests need an init process that reaps killed servers.
       options: --init --shm-size=1g
-    timeout-minutes: 45
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
@@ -24,7 +24,7 @@ jobs:
     env:
       PG_MAJOR: ${{ matrix.postgres }}
       PG_CONFIG: /usr/lib/postgresql/${{ matrix.postgres }}/bin/pg_config
-      # The matrix covers PostgreSQL 18, so the stage pg18 is left out.
+      # The matrix covers the other versions, so their stages are left out.
       CI_STAGES: assert
       DEBIAN_FRONTEND: noninteractive
     steps:

@@ -52,6 +52,13 @@ node_packages()
 	return $failed
 }
 
+# The tests' JavaScript, with the Node library's eslint.
+test_javascript()
+{
+	clients/build.sh node && clients/node/node_modules/.bin/eslint --max-warnings 0 \
+		--config test/checks/eslint.config.mjs "$@"
+}
+
 line_length()
 {
 	perl -CSD -MText::Tabs -lne 'BEGIN { $tabstop = 4 }
@@ -70,6 +77,7 @@ lint '\.py$' flake8 --select=F,E9
 lint '^(?!test/).*\.py$' mypy --strict --ignore-missing-imports --no-error-summary \
 	--cache-dir="$BUILD/mypy"
 lint '^clients/[^/]+/.*\.(tsx?|[cm]?js)$' node_packages
+lint '^test/.*\.[cm]?js$' test_javascript
 lint '\.([ch]|sh|p[lmy]|tsx?)$' line_length
 
 [ $status -ne 0 ] || echo "ok lint"

@@ -13,8 +13,6 @@ use StreamTest;
 
 our @EXPORT = qw(port_node port_role wait_port listener_pid stop_process encode_command);
 
-my $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 180;
-
 # Writing to a connection that the server has closed must not end the test.
 $SIG{PIPE} = 'IGNORE';    ## no critic (RequireLocalizedPunctuationVars)
 
@@ -143,7 +141,8 @@ sub _fill
 {
 	my ($self) = @_;
 
-	IO::Select->new($self->{socket})->can_read($patience) or die 'gave up waiting for a reply';
+	IO::Select->new($self->{socket})->can_read($StreamTest::reply_patience)
+	  or die 'gave up waiting for a reply';
 	return sysread($self->{socket}, $self->{input}, 1 << 18, length($self->{input}));
 }
 

@@ -17,7 +17,7 @@ use Time::HiRes ();
 our @EXPORT = qw(
   stream_node wait_for wait_back kill_process background switches start_again sqlstate logical_state recipe check_page
   start_load stop_load check_load random_seed
-  change_streams full_state
+  change_streams full_state bound_wakeups
 );
 
 # The superuser's name, whoever runs the servers.
@@ -25,6 +25,17 @@ $ENV{PGUSER} = 'postgres';
 
 # Seconds that anything may take before the test is given up.
 my $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 180;
+
+# Seconds to wait for a Redis reply or for the end of a psql in the background.
+our $reply_patience = $patience;
+
+# For tests of wake-ups.  A reader that missed one looks again after a minute, which the usual
+# limit would hide.
+sub bound_wakeups
+{
+	$reply_patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 20;
+	return;
+}
 
 # $node->init, with a copy of an earlier file's data directory in place of initdb.  Only the
 # first node of a file gets one, so that its nodes have different system identifiers.
@@ -75,10 +86,10 @@ sub stream_node
 }
 
 # Wait until the code returns true.  Dies when it takes too long.
-sub wait_for(&$)
+sub wait_for(&$;$)
 {
-	my ($condition, $what) = @_;
-	my $deadline = Time::HiRes::time() + $patience;
+	my ($condition, $what, $seconds) = @_;
+	my $deadline = Time::HiRes::time() + ($seconds // $patience);
 
 	until ($condition->())
 	{
@@ -129,7 +140,7 @@ sub background
 		my $step = shift || 'finish';
 
 		return slurp_file("$file.out") if $step eq 'peek';
-		wait_for { !$run->pumpable } 'the end of a psql';
+		wait_for { !$run->pumpable } 'the end of a psql', $reply_patience;
 		$run->finish;
 		my ($out, $err) = (slurp_file("$file.out"), slurp_file("$file.err"));
 		chomp($out);

@@ -11,6 +11,8 @@ use StreamTest;
 use Test::More;
 use Time::HiRes qw(time);
 
+bound_wakeups();
+
 # With few backends, some Redis readers wait in one and the others are parked.
 my ($node, $port) = port_node('primary', streaming => 1, conf => q{
 	search_path = 'public, stream'

@@ -5,6 +5,8 @@ use PostgreSQL::Test::Cluster;
 use StreamTest;
 use Test::More;
 
+bound_wakeups();
+
 my $node = stream_node('primary', streaming => 1, conf => "search_path = 'public, stream'\n");
 my $standby = PostgreSQL::Test::Cluster->new('standby');
 my $state = 'SELECT paused, max_deliveries, acked FROM groups';

@@ -9,6 +9,8 @@ use StreamTest;
 use Test::More;
 use Time::HiRes ();
 
+bound_wakeups();
+
 my $node = stream_node('group_wait', conf => "max_connections = 400\nstatement_timeout = '120s'\n");
 $node->safe_psql('postgres', 'ALTER DATABASE postgres SET search_path = public, stream');
 

@@ -5,6 +5,8 @@ use warnings FATAL => 'all';
 use StreamTest;
 use Test::More;
 
+bound_wakeups();
+
 my $node = stream_node('retry_wakeups', conf => "search_path = 'public, stream'\n");
 my $session = $node->background_psql('postgres');
 

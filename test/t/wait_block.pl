@@ -9,6 +9,8 @@ use StreamTest;
 use Test::More;
 use Time::HiRes ();
 
+bound_wakeups();
+
 my $node = stream_node('block');
 
 # A session that waits, as the server sees it.

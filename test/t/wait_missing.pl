@@ -7,6 +7,8 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
+bound_wakeups();
+
 my $node = stream_node('wait_missing');
 $node->safe_psql('postgres', q{
 	ALTER DATABASE postgres SET search_path = public, stream;

@@ -21,8 +21,11 @@ HEADERS = $(wildcard $(ENGINE)/*.h $(WIRE)/*.h) $(wildcard *.h)
 
 all: $(PROGRAMS)
 
-run: all
-	@set -e; for t in $(sort $(PROGRAMS)); do $$t; done
+# With -j, add -O to keep each program's output together.
+run: $(sort $(PROGRAMS:=.run))
+
+$(PROGRAMS:=.run): %.run: %
+	@$<
 
 # What the objects were built with; a change of flags builds them anew.
 $(BUILD)/flags: FORCE
@@ -43,5 +46,5 @@ clean:
 
 FORCE:
 
-.PHONY: all run clean FORCE
+.PHONY: all run clean FORCE $(PROGRAMS:=.run)
 .SECONDARY: $(ENGINE_OBJS)
