@@ -83,7 +83,7 @@ class LibraryWorkers:
         from pg_stream_worker import StartupError, Worker
 
         conninfo = (f"dbname={self.session.database} application_name={self.session.name}/python "
-                    "target_session_attrs=primary connect_timeout=60")
+                    "target_session_attrs=primary")
 
         def on_error(error, id=None) -> None:
             if isinstance(error, psycopg.Error):

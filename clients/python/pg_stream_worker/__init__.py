@@ -1,7 +1,10 @@
 """Producers and workers for the stream extension of PostgreSQL."""
 
-from ._add import add, add_async
-from ._job import AsyncJob, Fatal, Job, StartupError
+from ._add import add, add_async, add_many, add_many_async
+from ._drain import drain, drain_async
+from ._job import AsyncJob, Fatal, Job, Snooze, StartupError
+from ._options import Policy
 from ._worker import Worker
 
-__all__ = ["AsyncJob", "Fatal", "Job", "StartupError", "Worker", "add", "add_async"]
+__all__ = ["AsyncJob", "Fatal", "Job", "Policy", "Snooze", "StartupError", "Worker", "add",
+           "add_async", "add_many", "add_many_async", "drain", "drain_async"]

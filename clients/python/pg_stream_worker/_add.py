@@ -1,56 +1,96 @@
 """Appending jobs in the caller's transaction."""
 
-import importlib
-import json
-import re
 from datetime import datetime
-from typing import Any
+from typing import Any, Iterable, Mapping
 
-NOW = "SELECT stream.xadd(%(stream)s, stream.pack_text(%(data)s))::text"
-LATER = "SELECT stream.xschedule(%(stream)s, stream.pack_text(%(data)s), %(at)s)::text"
+from . import _stacks
+from ._json import dumps
+from ._options import Duration, interval, seconds
+
+# The server parses the defaults of omitted arguments twice, which costs a fifth of the statement.
+NOW = ("SELECT stream.xadd(%s, stream.pack_text(%s::json), "
+       "NULL, NULL, NULL, NULL, NULL, NULL, NULL, {}, NULL)::text")
+LATER = "SELECT stream.xschedule(%s, stream.pack_text(%s::json), {}, {}, {})::text"
+ENTRIES = "ARRAY(SELECT stream.pack_text(e) FROM json_array_elements(%s::json) e)"
+
+Statement = tuple[str, list[str]]
 
 
-def add(db: Any, stream: str, data: Any, *, at: datetime | None = None) -> str:
+def add(db: Any, stream: str, data: Any, *, at: datetime | None = None,
+        delay: Duration | None = None, key: str | None = None, replace: bool = False) -> str:
     """Appends data as JSON and returns its id.  It joins the transaction that db has open.
 
-    db is a connection of psycopg or Django, or a Session or Connection of SQLAlchemy.
-    A job with a due time, at, gets a new id then.
+    db is a connection of psycopg or Django, a Session or Connection of SQLAlchemy, or a function
+    (sql, values) that runs a statement with %s placeholders and returns its rows.
+    A job with a due time, at, or a delay gets a new id then.  A second call with the same key adds
+    nothing; with replace, it supersedes the job that is still waiting for its time.
     """
-    sql, values = statement(stream, data, at)
-    if is_sqlalchemy(db):
-        return str(db.execute(for_sqlalchemy(sql), values).scalar_one())
-    with db.cursor() as cursor:
-        cursor.execute(sql, values)
-        return only_column(cursor.fetchone())
+    query = _stacks.blocking(db, "add")
+    return str(query(*for_one(stream, data, at, delay, key, replace))[0][0])
 
 
-async def add_async(db: Any, stream: str, data: Any, *, at: datetime | None = None) -> str:
-    """add() for an AsyncConnection of psycopg."""
-    cursor = await db.execute(*statement(stream, data, at))
-    return only_column(await cursor.fetchone())
+async def add_async(db: Any, stream: str, data: Any, *, at: datetime | None = None,
+                    delay: Duration | None = None, key: str | None = None,
+                    replace: bool = False) -> str:
+    """add() for the asyncio connections of psycopg, asyncpg and SQLAlchemy."""
+    query = _stacks.awaiting(db, "add")
+    return str((await query(*for_one(stream, data, at, delay, key, replace)))[0][0])
 
 
-def statement(stream: str, data: Any, at: datetime | None) -> tuple[str, dict[str, Any]]:
-    values = {"stream": stream, "data": json.dumps(data, allow_nan=False)}
+def add_many(db: Any, stream: str, items: Iterable[Any], *, at: datetime | None = None,
+             delay: Duration | None = None) -> list[str]:
+    """Appends a job for each item in one statement, and returns their ids."""
+    query = _stacks.blocking(db, "add_many")
+    statement = for_many(stream, items, at, delay)
+    return [id for id, in query(*statement)] if statement else []
+
+
+async def add_many_async(db: Any, stream: str, items: Iterable[Any], *,
+                         at: datetime | None = None, delay: Duration | None = None) -> list[str]:
+    """add_many() for the connections of add_async()."""
+    query = _stacks.awaiting(db, "add_many")
+    statement = for_many(stream, items, at, delay)
+    return [id for id, in await query(*statement)] if statement else []
+
+
+def for_one(stream: str, data: Any, at: datetime | None, delay: Duration | None, key: str | None,
+            replace: bool) -> Statement:
+    due = due_time(at, delay)
+    if key is not None and not (isinstance(key, str) and key):
+        raise TypeError("key must be a string that is not empty")
+    if not isinstance(replace, bool) or replace and not (key and due):
+        raise TypeError("replace must be True or False, and needs a key, and at or delay")
+
+    keys = [key] if key else []
+    if due:
+        return (LATER.format(due[0], "%s" if key else "NULL", replace),
+                [stream, dumps(data), *due[1], *keys])
+    # Each key is a producer of its own, since a stream remembers only 100 keys of one producer.
+    return NOW.format("%s, 'add'" if key else "NULL, NULL"), [stream, dumps(data), *keys]
+
+
+def for_many(stream: str, items: Iterable[Any], at: datetime | None,
+             delay: Duration | None) -> Statement | None:
+    due = due_time(at, delay)
+    if isinstance(items, (str, bytes, Mapping)):
+        raise TypeError(f"add_many() needs a list of payloads, not {type(items).__name__}")
+    if not (payloads := list(items)):
+        return None
+    values = [stream, dumps(payloads)]
+    if due:
+        return f"SELECT stream.xschedule_many(%s, {ENTRIES}, {due[0]})::text", values + due[1]
+    return f"SELECT stream.xadd_many(%s, {ENTRIES})::text", values
+
+
+def due_time(at: datetime | None, delay: Duration | None) -> Statement | None:
+    if at is not None and delay is not None:
+        raise TypeError("pass at or delay, not both")
+    if delay is not None:
+        return "clock_timestamp() + %s::interval", [interval(seconds("delay", delay))]
     if at is None:
-        return NOW, values
+        return None
+    if not isinstance(at, datetime):
+        raise TypeError("at must be a datetime")
     if at.utcoffset() is None:
         raise ValueError("at needs a time zone, as in datetime.now(timezone.utc)")
-    return LATER, {**values, "at": at}
-
-
-def is_sqlalchemy(db: Any) -> bool:
-    return hasattr(db, "get_bind") or hasattr(db, "exec_driver_sql")
-
-
-def for_sqlalchemy(sql: str) -> Any:
-    # Without the option, a Connection of SQLAlchemy 1.4 would roll back outside begin().
-    sqlalchemy = importlib.import_module("sqlalchemy")
-    text = sqlalchemy.text(re.sub(r"%\((\w+)\)s", r":\1", sql))
-    is_legacy = sqlalchemy.__version__.startswith("1.")
-    return text.execution_options(autocommit=True) if is_legacy else text
-
-
-def only_column(row: Any) -> str:
-    """The caller's connection may return tuples or dictionaries."""
-    return str(next(iter(row.values() if isinstance(row, dict) else row)))
+    return "%s::timestamptz", [at.isoformat()]

@@ -1,7 +1,7 @@
 """Handlers that run outside a transaction.
 
 One loop sends outcomes, heartbeats and reads in turn, so a read never overtakes the outcome of the
-same entry.  A second connection waits for entries.
+same entry.
 """
 
 import asyncio
@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from ._group import DONE, UNFINISHED, Entry, Outcome
 from ._job import Cancellation, StartupError
 from ._link import Link
-from ._runner import Report, Runner, Subscription
-from ._threads import Threads
+from ._runner import Context, Runner, Running, Subscription, error_of
+from ._suspects import Plan
 
 # Heartbeats also look for a change of the visibility timeout.
 MAX_HEARTBEAT_SECONDS = 5
@@ -22,28 +22,28 @@ MAX_HEARTBEAT_SECONDS = 5
 class Lease:
     """A job from its delivery until the server has its outcome."""
 
+    entry: Entry
+    plan: Plan
     renewed: float      # the visibility timeout began no earlier than this
     cancelled: Cancellation = field(default_factory=Cancellation)
-    task: "asyncio.Task[None] | None" = None
+    running: Running | None = None
+    timer: asyncio.TimerHandle | None = None
     outcome: Outcome | None = None
 
 
 class ExternalRunner(Runner):
-    def __init__(self, conninfo: str, subscription: Subscription, report: Report) -> None:
-        super().__init__(conninfo, subscription, report)
-        self.db = Link(conninfo)
-        self.threads = Threads(subscription.concurrency)
+    def __init__(self, context: Context, subscription: Subscription) -> None:
+        super().__init__(context, subscription)
         self.leases: dict[str, Lease] = {}
         self.timeout = 0.0
         self.heartbeat_due = False
         # False after a read has failed, so that it cannot keep rolling acknowledgements back.
         self.reads_work = True
         self.abandoned = False
-        self.changed = asyncio.Event()
 
-    async def open(self) -> None:
-        await super().open()
-        self.timeout = await self.group.timeout(self.waiter)
+    async def open(self, db: Link) -> None:
+        await super().open(db)
+        self.timeout = await self.group.timeout(db)
         if not self.timeout:
             raise StartupError(
                 f"{self.group} has no visibility timeout, so the jobs of a crashed worker would "
@@ -52,30 +52,42 @@ class ExternalRunner(Runner):
     async def work(self) -> None:
         ticking = asyncio.create_task(self.tick())
         try:
-            await self.repeat(self.db, self.step, lambda: self.stopping and not self.leases)
+            while self.leases or not self.stopping:
+                self.changed.clear()
+                if self.heartbeat_due or self.wants_entries() or self.finished():
+                    await self.step_or_pause()
+                    continue
+                if self.may_read() and self.has_room():
+                    self.watch()
+                await self.changed.wait()
         finally:
             ticking.cancel()
             self.abandon()
-            self.threads.close()
 
-    def wake(self) -> None:
-        self.changed.set()
+    def has_room(self) -> bool:
+        return len(self.leases) < self.subscription.concurrency
 
-    def abandon(self) -> bool:
+    def wants_entries(self) -> bool:
+        return self.reads > 0 and self.may_read() and self.has_room()
+
+    def finished(self) -> dict[Outcome, list[str]]:
+        """Jobs that have ended alike share a statement."""
+        finished: dict[Outcome, list[str]] = {}
+        for id, lease in self.leases.items():
+            if lease.outcome:
+                finished.setdefault(lease.outcome, []).append(id)
+        return finished
+
+    def abandon(self) -> None:
         self.abandoned = True
         for lease in self.leases.values():
             self.cancel(lease)
-            lease.outcome = lease.outcome or UNFINISHED
-        self.wake()
-        return True
+            self.conclude(lease, UNFINISHED)
 
     def cancel(self, lease: Lease) -> None:
-        """A thread cannot be cancelled, so its job keeps the slot until the handler returns."""
-        if lease.outcome is None and not lease.cancelled.is_set():
-            lease.cancelled.set()
-            if self.is_async and lease.task:
-                # Not at once: a task that has not begun would end without an outcome.
-                asyncio.get_running_loop().call_soon(lease.task.cancel)
+        """The job keeps its slot until the handler returns."""
+        if lease.outcome is None and lease.running:
+            self.signal(lease.running, lease.cancelled)
 
     async def tick(self) -> None:
         """Asks for heartbeats.  If the last is still outstanding, others may take the jobs over."""
@@ -85,93 +97,95 @@ class ExternalRunner(Runner):
                 if self.heartbeat_due and time.monotonic() - lease.renewed >= self.timeout:
                     self.cancel(lease)
             self.heartbeat_due = bool(self.leases)
-            self.wake()
+            if self.heartbeat_due:
+                self.changed.set()
 
-    def may_read(self) -> bool:
-        return not self.stopping and not self.wanted.is_set()
+    async def step_or_pause(self) -> None:
+        try:
+            async with self.context.connections.shared() as db:
+                await self.step(db)
+            self.backoff.reset()
+        except Exception as error:
+            self.report(error)
+            await self.backoff.sleep()
 
-    async def step(self) -> None:
+    async def step(self, db: Link) -> None:
         """With a backlog, one statement acknowledges the finished jobs and refills their slots."""
-        self.changed.clear()
-        finished: dict[Outcome, list[str]] = {}     # jobs that ended alike share a statement
-        for id, lease in self.leases.items():
-            if lease.outcome:
-                finished.setdefault(lease.outcome, []).append(id)
+        finished = self.finished()
         done = finished.pop(DONE, [])
         for outcome, ids in finished.items():
-            await self.settle(ids, outcome)
+            await self.release(db, ids, outcome)
 
-        if done and self.may_read() and self.reads_work and not self.heartbeat_due:
-            await self.fill(done)
-        else:
-            await self.settle(done, DONE)
-            if self.heartbeat_due:
-                await self.heartbeat()
-            if self.may_read():
-                await self.fill([])
-        if self.leases or not self.stopping:
-            await self.changed.wait()
+        watched = self.group in self.context.waiter.idle
+        if done and self.may_read() and not watched and self.reads_work and not self.heartbeat_due:
+            await self.fill(db, done)
+            return
+        await self.release(db, done, DONE)
+        if self.heartbeat_due:
+            await self.heartbeat(db)
+        if self.wants_entries():
+            await self.fill(db, [])
 
-    async def settle(self, ids: list[str], outcome: Outcome) -> None:
+    async def release(self, db: Link, ids: list[str], outcome: Outcome) -> None:
         if ids:
-            await self.group.settle(self.db, ids, outcome)
-        for id in ids:
-            del self.leases[id]
+            await self.settle(db, ids, outcome)
+        self.vacate(ids)
 
-    async def heartbeat(self) -> None:
+    def vacate(self, ids: list[str]) -> None:
+        for id in ids:
+            self.seat.finish(self.leases.pop(id).plan)
+
+    async def heartbeat(self, db: Link) -> None:
         if self.leases:
             now = time.monotonic()
-            lost = await self.group.extend(self.db, list(self.leases))
+            lost = await self.group.extend(db, list(self.leases))
             for id, lease in self.leases.items():
                 if id in lost:
                     self.cancel(lease)
                 else:
                     lease.renewed = now
-            self.timeout = await self.group.timeout(self.db) or self.timeout
+            self.timeout = await self.group.timeout(db) or self.timeout
         self.heartbeat_due = False
 
-    async def fill(self, done: list[str]) -> None:
+    async def fill(self, db: Link, done: list[str]) -> None:
         """Reads no more entries than can start at once: the rest would time out unstarted."""
         count = self.subscription.concurrency - len(self.leases) + len(done)
-        if count == 0:
-            return
-        now = time.monotonic()
-        self.reads_work = False
-        entries = await self.group.read(self.db, "xreadgroup", count, done)
+        for id in done:
+            self.seat.finish(self.leases[id].plan)
+        now, plan = time.monotonic(), self.seat.plan()
+        self.reads, self.reads_work = 0, False
+        delivery = await self.read(db, plan, count, done)
         self.reads_work = True
 
-        for id in done:
-            del self.leases[id]
+        self.vacate(done)
+        # One that is still here has timed out in an outage, and has come back.
+        entries = [entry for entry in delivery.entries if entry.id not in self.leases]
         for entry in entries:
-            if entry.id not in self.leases:     # or it timed out in an outage, and came back
-                self.start(entry, Lease(now))
+            self.begin(Lease(entry, plan, now))
+        if not entries:
+            self.seat.finish(plan)
 
-        # With order_key or max_active, the committed acknowledgement may have freed more entries.
-        if len(entries) < count and not done:
-            self.wanted.set()
-        elif len(self.leases) < self.subscription.concurrency:
-            self.wake()
-
-    def start(self, entry: Entry, lease: Lease) -> None:
-        self.leases[entry.id] = lease
+    def begin(self, lease: Lease) -> None:
+        self.leases[lease.entry.id] = lease
         if self.abandoned:
-            lease.outcome = UNFINISHED
-            self.wake()
-        else:
-            lease.task = asyncio.create_task(self.handle(entry, lease))
+            self.conclude(lease, UNFINISHED)
+            return
+        running = lease.running = self.start(lease.entry, lease.cancelled)
+        running.add_done_callback(lambda _: self.returned(lease, error_of(running)))
+        if self.subscription.timeout:
+            lease.timer = asyncio.get_running_loop().call_later(
+                self.subscription.timeout,
+                lambda: self.returned(lease, self.time_out(running, lease.cancelled)))
 
-    async def handle(self, entry: Entry, lease: Lease) -> None:
-        try:
-            await self.call(entry, lease.cancelled, self.threads)
-            if lease.cancelled.is_set() and lease.cancelled.watched:    # it may be half done
-                raise RuntimeError(f"the worker has lost job {entry.id}")
-            lease.outcome = lease.outcome or DONE
-        except (Exception, asyncio.CancelledError) as error:
-            self.fail(entry, lease, error)
-        finally:
-            self.wake()
+    def returned(self, lease: Lease, error: BaseException | None) -> None:
+        if lease.outcome:
+            return
+        if error is None and lease.cancelled.is_set() and lease.cancelled.watched:
+            error = RuntimeError(f"the worker has lost job {lease.entry.id}")  # it may be half done
+        self.conclude(lease, DONE if error is None else self.failure(lease.entry, error))
 
-    def fail(self, entry: Entry, lease: Lease, error: BaseException) -> None:
-        if lease.outcome is None:
-            lease.outcome = self.group.failure(entry, error)
-            self.report(self.group, error, entry.id)
+    def conclude(self, lease: Lease, outcome: Outcome) -> None:
+        lease.outcome = lease.outcome or outcome
+        if lease.timer:
+            lease.timer.cancel()
+        self.changed.set()

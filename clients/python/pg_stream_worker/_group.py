@@ -8,26 +8,55 @@ import socket
 import time
 import traceback
 import uuid
-from datetime import datetime, timedelta
 from typing import Any, Mapping, NamedTuple, Sequence
 
 import psycopg
+from psycopg.pq import TransactionStatus
 
-from ._job import Fatal, StartupError
+from ._job import Fatal, Snooze, StartupError
 from ._link import Link
+from ._options import interval, to_json
 
 OLDEST_EXTENSION = "0.4.0"
 REASON_LENGTH = 500
 
-# Without backoff, a job that always fails would be retried in a busy loop, ahead of all others.
-# A new group gets this one.  For an older group that has none, each xnack passes the delay.
-BACKOFF = ["1s", "10s", "1min"]
-NEW_GROUP = {"retry": "1 minute", "backoff": BACKOFF}
+# What stream.worker_defaults() would have returned in the oldest extension.
+OLD_DEFAULTS = {"retry": "1 minute", "backoff": ["1s", "10s", "1min"]}
 
 # Looking a group's backoff up scans all groups, which is too slow to do for every failure.
 BACKOFF_CACHE_SECONDS = 1
 
 ACKNOWLEDGE = "stream.xack_owned(%s, %s, %s, %s::text[])"
+RELEASE = "stream.xnack_owned(%s, %s, %s, %s, %s::text[], reason => %s, delay => %s)"
+PAUSE = f"""SELECT CASE WHEN {RELEASE} > 0 THEN stream.xgroup_declare(%s, %s,
+    jsonb_build_object('paused_until', clock_timestamp() + %s::interval)) END"""
+PAYLOAD = "stream.unpack_text(fields, null_on_error => true)::text"
+
+# Only a new group gets the defaults.
+DECLARE = """SELECT CASE WHEN stream.xgroup_declare(%s, %s, %s::jsonb)
+    THEN stream.xgroup_declare(%s, %s, {} || %s::jsonb) END"""
+
+
+class Extension(NamedTuple):
+    is_old: bool        # it has not been updated to 0.5.0, and lacks xtake and its companions
+    encoding: str       # of reasons
+    defaults: Mapping[str, Any]
+
+    @staticmethod
+    async def of(db: Link) -> "Extension":
+        rows = await db.query("""SELECT extversion, current_setting('server_encoding')
+            FROM pg_catalog.pg_extension WHERE extname = 'stream'""")
+        if not rows:
+            raise StartupError('extension "stream" is not installed in this database; '
+                               "run CREATE EXTENSION stream")
+        version, encoding = rows[0]
+        if version_key(version) < version_key(OLDEST_EXTENSION):
+            raise StartupError(f'extension "stream" is version {version}, but this library '
+                               f"needs {OLDEST_EXTENSION}; run ALTER EXTENSION stream UPDATE")
+        is_old = version_key(version) < [0, 5]
+        defaults = OLD_DEFAULTS if is_old else json.loads(
+            (await db.query("SELECT stream.worker_defaults()::text"))[0][0])
+        return Extension(is_old, "utf-8" if encoding == "UTF8" else "ascii", defaults)
 
 
 class Entry(NamedTuple):
@@ -42,14 +71,25 @@ class Entry(NamedTuple):
         return self.text
 
 
+class Delivery(NamedTuple):
+    entries: list[Entry]
+    more: bool
+    suspect: int | None
+
+
 class Outcome(NamedTuple):
     mode: str           # ACK, or a mode of xnack
     reason: str | None = None
-    delay: str | None = None    # applies only if the group has no backoff
+    delay: str | None = None    # of FAIL, it applies only if the group has no backoff
+    pause: bool = False         # the whole group waits for the delay
 
 
 DONE = Outcome("ACK")
 UNFINISHED = Outcome("SILENT")
+
+
+class TimedOut(TimeoutError):
+    """A handler has exceeded its timeout."""
 
 
 def version_key(version: str) -> list[int]:
@@ -60,24 +100,16 @@ def id_array(ids: Sequence[str]) -> str:
     return "{" + ",".join(ids) + "}"
 
 
-def to_json(policy: Mapping[str, Any]) -> str:
-    def convert(value: object) -> str:
-        if isinstance(value, timedelta):
-            return f"{value.total_seconds():f} seconds"
-        if isinstance(value, datetime):
-            return value.astimezone().isoformat()
-        raise TypeError(f"a policy cannot contain a {type(value).__name__}")
-
-    return json.dumps(dict(policy), default=convert)
-
-
 class Group:
-    def __init__(self, stream: str, name: str) -> None:
+    def __init__(self, stream: str, name: str, extension: Extension) -> None:
         self.stream = stream
         self.name = name
+        self.extension = extension
         consumer = f"{socket.gethostname()[:32]}:{os.getpid()}:{uuid.uuid4().hex[:8]}"
         self.me = (stream, name, consumer)      # the first three arguments of most calls
-        self.encoding = "utf-8"
+        # Without backoff, a job that always fails would be retried in a busy loop, ahead of all
+        # others.  For a group that has none, each xnack passes the delay.
+        self.backoff: list[str] = extension.defaults["backoff"]
         # The last look at the group's backoff.  A policy that names one has the last word.
         self.lacks_backoff = False
         self.backoff_valid_until = math.inf
@@ -85,16 +117,14 @@ class Group:
     def __str__(self) -> str:
         return f'group "{self.name}" of stream "{self.stream}"'
 
-    async def open(self, db: Link, transactional: bool, policy: Mapping[str, Any] | None) -> None:
-        """Declares the group, and raises if the worker could not use it."""
-        await self.check_extension(db)
+    async def open(self, db: Link, transactional: bool, policy: Mapping[str, Any] | None) -> bool:
+        """Declares the group, raises if the worker cannot use it, and says if it has entries."""
         if policy is not None:
-            await db.query("""SELECT CASE WHEN stream.xgroup_declare(%s, %s, %s)
-                THEN stream.xgroup_declare(%s, %s, %s) END""", (
-                self.stream, self.name, to_json(policy),
-                self.stream, self.name, to_json({**NEW_GROUP, **policy})))
+            names, options = self.me[:2], to_json(policy)
+            await db.query(DECLARE.format("%s::jsonb"),
+                           (*names, options, *names, to_json(self.extension.defaults), options))
         try:
-            await db.query("CALL stream.xwaitgroup(%s, %s, '0')", (self.stream, self.name))
+            ready = await db.query("CALL stream.xwaitgroup(%s, %s, '0')", self.me[:2])
         except psycopg.errors.UndefinedObject as error:
             raise StartupError(f"{self} does not exist; pass a policy to create it") from error
 
@@ -108,7 +138,16 @@ class Group:
 
         if "backoff" not in (policy or {}) and not await self.look_up_backoff(db):
             raise StartupError(f"this role cannot see whether {self} has a backoff; grant SELECT "
-                               f"on the stream, or pass policy={{'backoff': {BACKOFF}}}")
+                               f"on the stream, or pass policy={{'backoff': {self.backoff}}}")
+        return bool(ready[0][0])
+
+    async def enter(self, db: Link) -> None:
+        """Creates the consumer, so that an idle worker shows."""
+        await db.query("SELECT FROM stream.xreadgroup(%s, %s, %s, '0', 1)", self.me)
+
+    async def leave(self, db: Link) -> None:
+        if not self.extension.is_old:
+            await db.query("SELECT stream.xleave(%s, %s, %s)", self.me)
 
     async def look_up_backoff(self, db: Link) -> bool:
         """Returns whether the role can see the group's options."""
@@ -119,40 +158,31 @@ class Group:
             self.lacks_backoff, self.backoff_valid_until = rows[0][0], valid_until
         return bool(rows)
 
-    async def check_extension(self, db: Link) -> None:
-        rows = await db.query("""SELECT extversion, current_setting('server_encoding')
-            FROM pg_catalog.pg_extension WHERE extname = 'stream'""")
-        if not rows:
-            raise StartupError('extension "stream" is not installed in this database; '
-                               "run CREATE EXTENSION stream")
-        version, encoding = rows[0]
-        if version_key(version) < version_key(OLDEST_EXTENSION):
-            raise StartupError(f'extension "stream" is version {version}, but this library '
-                               f"needs {OLDEST_EXTENSION}; run ALTER EXTENSION stream UPDATE")
-        self.encoding = "utf-8" if encoding == "UTF8" else "ascii"
-
     async def timeout(self, db: Link) -> float:
         """The visibility timeout in seconds, or 0."""
         rows = await db.query("""SELECT extract(epoch FROM retry)::float8
             FROM stream.xinfo_groups(%s) WHERE name = %s""", (self.stream, self.name))
         return float(rows[0][0] or 0) if rows else 0
 
-    async def wait(self, db: Link) -> None:
-        """Takes no entry and holds no snapshot, so its connection can be dropped at any moment."""
-        try:
-            await db.query("CALL stream.xwaitgroup(%s, %s, '5s')", (self.stream, self.name))
-        except psycopg.errors.QueryCanceled:
-            pass        # a short statement_timeout
+    async def read(self, db: Link, count: int, suspects: int | None, done: Sequence[str] = (),
+                   transaction: str | None = None) -> Delivery:
+        """The same statement acknowledges done first.
 
-    async def read(self, db: Link, function: str, count: int,
-                   done: Sequence[str] = ()) -> list[Entry]:
-        """Reads with xreadgroup or xconsume.  The same statement acknowledges done first."""
-        limit = f"CASE WHEN {ACKNOWLEDGE} >= 0 THEN %s::bigint END" if done else "%s"
-        values = (*self.me, id_array(done), count) if done else (count,)
-        rows = await db.query(f"""SELECT id::text, deliveries,
-                stream.unpack_text(fields, null_on_error => true)::text
-            FROM stream.{function}(%s, %s, %s, count => {limit})""", (*self.me, *values))
-        return [Entry(id, deliveries + 1, text) for id, deliveries, text in rows]
+        transaction has the statements to send around it, at {}.  Its commit then acknowledges.
+        """
+        limit = f"CASE WHEN {ACKNOWLEDGE} >= 0 THEN {count} END" if done else count
+        consume = transaction is not None
+        name = "xconsume" if consume else "xreadgroup"
+        if self.extension.is_old:
+            source = f"true, NULL FROM stream.{name}(%s, %s, %s, count => {limit})"
+        else:       # the alias shows in pg_stat_activity which kind of read it is
+            source = f"""more, suspect FROM stream.xtake(%s, %s, %s, {limit},
+                {"NULL" if suspects is None else suspects}, {consume}) AS {name}"""
+        sql = f"SELECT id::text, deliveries, {PAYLOAD}, {source}"
+        rows = await db.query((transaction or "{}").format(sql),
+                              (*self.me, *self.me, id_array(done)) if done else self.me)
+        entries = [Entry(id, deliveries + 1, text) for id, deliveries, text, _, _ in rows if id]
+        return Delivery(entries, *rows[0][3:]) if rows else Delivery([], False, None)
 
     async def extend(self, db: Link, ids: list[str]) -> set[str]:
         """Restarts the visibility timeouts, and returns the ids that this consumer has lost."""
@@ -164,17 +194,35 @@ class Group:
         if outcome == DONE:
             await db.query(f"SELECT {ACKNOWLEDGE}", (*self.me, id_array(ids)))
             return
-        if outcome.delay and time.monotonic() >= self.backoff_valid_until:
-            await self.look_up_backoff(db)
-        await db.query(
-            "SELECT stream.xnack_owned(%s, %s, %s, %s, %s::text[], reason => %s, delay => %s)",
-            (*self.me, outcome.mode, id_array(ids), outcome.reason,
-             outcome.delay if self.lacks_backoff else None))
+        delay = outcome.delay
+        if outcome.mode == "FAIL":
+            if time.monotonic() >= self.backoff_valid_until:
+                await self.look_up_backoff(db)
+            delay = delay if self.lacks_backoff else None
+        await db.query(f"SELECT {RELEASE}",
+                       (*self.me, outcome.mode, id_array(ids), outcome.reason, delay))
 
-    def failure(self, entry: Entry, error: BaseException) -> Outcome:
+    async def pause(self, db: Link, ids: list[str], outcome: Outcome) -> None:
+        """Releases the jobs and pauses the group.  A refusal leaves a transaction usable."""
+        in_transaction = db.status == TransactionStatus.INTRANS
+        try:
+            await db.query(f"SAVEPOINT stream_pause; {PAUSE}; RELEASE stream_pause"
+                           if in_transaction else PAUSE,
+                           (*self.me, "SILENT", id_array(ids), None, None, *self.me[:2],
+                            outcome.delay))
+        except psycopg.errors.InsufficientPrivilege:
+            if in_transaction:
+                await db.query("ROLLBACK TO stream_pause; RELEASE stream_pause")
+            raise
+
+    def outcome(self, entry: Entry, error: BaseException) -> Outcome:
         """Whatever a handler raises, the server must accept the reason."""
-        text = "".join(traceback.format_exception_only(type(error), error)).strip()
-        reason = text[:REASON_LENGTH].replace("\0", "").encode(self.encoding, "replace").decode()
+        if isinstance(error, Snooze):
+            return Outcome("SILENT", None, interval(error.seconds), bool(error.pause))
+        text = (str(error) if isinstance(error, TimedOut) else
+                "".join(traceback.format_exception_only(type(error), error)).strip())
+        reason = (text[:REASON_LENGTH].replace("\0", "")
+                  .encode(self.extension.encoding, "replace").decode())
         if isinstance(error, Fatal):
             return Outcome("FATAL", reason)
-        return Outcome("FAIL", reason, BACKOFF[min(entry.attempt, len(BACKOFF)) - 1])
+        return Outcome("FAIL", reason, self.backoff[min(entry.attempt, len(self.backoff)) - 1])

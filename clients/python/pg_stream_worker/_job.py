@@ -1,16 +1,31 @@
 """What a handler sees."""
 
+import inspect
 import json
 import threading
 from typing import Any, Generic, TypeVar
 
 import psycopg
 
+from ._options import Duration, seconds
+
 Connection = TypeVar("Connection")
 
 
 class Fatal(Exception):
     """Raised by a handler, it skips the job's remaining attempts."""
+
+
+class Snooze(Exception):
+    """Raised by a handler, it runs the job again after the duration, and costs no attempt.
+
+    With pause, the whole group waits that long, and the job keeps its place.
+    """
+
+    def __init__(self, duration: Duration, pause: bool = False) -> None:
+        super().__init__(duration)
+        self.seconds = seconds("the duration of Snooze", duration)
+        self.pause = pause
 
 
 class StartupError(Exception):
@@ -23,7 +38,9 @@ class Cancellation(threading.Event):
 
 class BaseJob(Generic[Connection]):
     def __init__(self, id: str, text: str, attempt: int, cancellation: Cancellation,
-                 db: Connection | None) -> None:
+                 db: Connection | None, stream: str = "", group: str = "") -> None:
+        self.stream = stream
+        self.group = group
         self.id = id
         self.data: Any = json.loads(text)
         self.text = text                # the payload as JSON text, in which numbers are exact
@@ -33,21 +50,41 @@ class BaseJob(Generic[Connection]):
 
     @property
     def cancelled(self) -> threading.Event:
-        """Set when the worker has lost the job, or when stop() gives up on it."""
+        """Set when the job has timed out or is lost, or when stop() gives up on it."""
         self._cancellation.watched = True
         return self._cancellation
 
     @property
     def db(self) -> Connection:
-        """The connection whose transaction acknowledges the job.  Do not commit it."""
+        """The connection whose transaction acknowledges the job.  It ends with the attempt."""
         if self._db is None:
             raise AttributeError("job.db needs transactional=True")
         return self._db
+
+    def _connect(self) -> Any:
+        return getattr(self.db, "_loan").lend(autocommit=False)
 
 
 class Job(BaseJob[psycopg.Connection[Any]]):
     """The argument of a plain function, which runs in a thread."""
 
+    def connect(self) -> psycopg.Connection[Any]:
+        """db for an ORM: its transactions are savepoints in the job's."""
+        connection: psycopg.Connection[Any] = self._connect()
+        return connection
+
 
 class AsyncJob(BaseJob[psycopg.AsyncConnection[Any]]):
     """The argument of a coroutine function, whose task is cancelled if the job is lost."""
+
+    async def connect(self) -> psycopg.AsyncConnection[Any]:
+        """db for an ORM: its transactions are savepoints in the job's."""
+        connection: psycopg.AsyncConnection[Any] = self._connect()
+        return connection
+
+
+def refuse_deferred(result: object) -> None:
+    """For what a plain function has returned."""
+    if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError(f"the handler returned a {type(result).__name__} instead of running; "
+                        "define it with def or async def, and without yield")

@@ -1,14 +1,16 @@
-"""The worker's connections."""
+"""One connection of the worker."""
 
 import asyncio
 import contextlib
+import functools
 import os
 import socket
 from typing import Any, Sequence
 
 import psycopg
+import psycopg.generators
 from psycopg.conninfo import conninfo_to_dict
-from psycopg.rows import tuple_row
+from psycopg.pq import TransactionStatus
 
 from ._threads import Threads
 
@@ -17,55 +19,166 @@ QUERY_TIMEOUT = 30
 DEFAULTS = {"connect_timeout": 10, "keepalives_idle": 10, "keepalives_interval": 5,
             "keepalives_count": 4, "target_session_attrs": "primary"}
 
+CANCEL_SECONDS = 2
+POLL_SECONDS = 0.02     # for the end of a cancelled statement
+
 Rows = list[tuple[Any, ...]]
+
+closing: set["asyncio.Task[None]"] = set()      # the event loop keeps no reference to a task
 
 
 class Link:
-    """A connection that is opened on demand.  With a thread, it is a blocking connection."""
+    """A connection that is opened on demand.  Unless is_async, threads run its statements.
 
-    def __init__(self, conninfo: str, thread: Threads | None = None) -> None:
-        self.thread = thread
+    With inline, the driver quotes the values into the text, which may then have several statements.
+    """
+
+    def __init__(self, conninfo: str, threads: Threads, is_async: bool = True,
+                 inline: bool = False) -> None:
+        self.threads = threads
+        self.is_async = is_async
+        self.inline = inline
         self.connection: Any = None
+        self.busy = False
+        self.closed = False
+        self.user: object = None    # whose handlers may have changed the session
         # Without prepared statements, it works through a pooler in transaction mode.
         self.options: dict[str, Any] = {
             **DEFAULTS, **conninfo_to_dict(conninfo),
             "client_encoding": "UTF8", "autocommit": True, "prepare_threshold": None}
 
+    @property
+    def status(self) -> int:
+        if self.connection is None:
+            return TransactionStatus.UNKNOWN
+        return int(self.connection.pgconn.transaction_status)
+
     async def query(self, sql: str, values: Sequence[Any] | None = None,
                     timeout: float | None = QUERY_TIMEOUT) -> Rows:
-        if self.connection is None:
+        """Returns the rows of the first statement that has any.
+
+        At the timeout it shuts the socket down.  If the task were cancelled instead, psycopg would
+        go on waiting for the server's answer.
+        """
+        expired = False
+
+        def expire() -> None:
+            nonlocal expired
+            expired = True
+            sever(connection)
+
+        if self.connection is None and not self.closed:
             await self.connect()
+        self.end_if_closed()
         connection: Any = self.connection
+        timer = asyncio.get_running_loop().call_later(timeout, expire) if timeout else None
+        self.busy = True
         try:
-            async with asyncio.timeout(timeout):
-                if self.thread:
-                    return await self.thread.call(lambda: fetch(connection, sql, values))
-                cursor = await connection.cursor(row_factory=tuple_row).execute(sql, values)
-                return list(await cursor.fetchall()) if cursor.description else []
-        except TimeoutError:
-            raise psycopg.OperationalError(f"no answer from the server in {timeout} s") from None
+            if self.is_async:
+                return await self.fetch_async(connection, sql, values)
+            return await self.threads.call(lambda: self.fetch(connection, sql, values))
+        except psycopg.Error:
+            self.end_if_closed()
+            if expired:
+                raise psycopg.OperationalError(
+                    f"no answer from the server in {timeout:g} s") from None
+            raise
+        finally:
+            self.busy = False
+            if timer:
+                timer.cancel()
+
+    def end_if_closed(self) -> None:
+        if self.closed:
+            self.drop()
+            raise asyncio.CancelledError
 
     async def connect(self) -> None:
-        if self.thread:
-            self.connection = await self.thread.call(lambda: psycopg.connect(**self.options))
-        else:
+        if self.is_async:
             self.connection = await psycopg.AsyncConnection.connect(**self.options)
+        else:
+            self.connection = await self.threads.call(lambda: psycopg.connect(**self.options))
+
+    def fetch(self, connection: Any, sql: str, values: Sequence[Any] | None) -> Rows:
+        cursor = psycopg.ClientCursor[Any](connection) if self.inline else connection.cursor()
+        cursor.execute(sql, values)
+        while not has_rows(cursor) and cursor.nextset():
+            pass
+        return list(cursor.fetchall()) if has_rows(cursor) else []
+
+    async def fetch_async(self, connection: Any, sql: str, values: Sequence[Any] | None) -> Rows:
+        cursor = psycopg.AsyncClientCursor[Any](connection) if self.inline else connection.cursor()
+        await cursor.execute(sql, values)
+        while not has_rows(cursor) and cursor.nextset():
+            pass
+        return list(await cursor.fetchall()) if has_rows(cursor) else []
+
+    async def interrupt(self) -> None:
+        """Ends whatever a handler still runs on the connection.  The caller limits the time."""
+        connection = self.connection
+        while connection.lock.locked() or self.status == TransactionStatus.ACTIVE:
+            if self.status == TransactionStatus.ACTIVE:
+                await self.cancel(connection)
+            await asyncio.sleep(POLL_SECONDS)
+            if self.is_async and self.status == TransactionStatus.ACTIVE \
+                    and not connection.lock.locked():
+                # Up to psycopg 3.1.8, a cancelled task leaves its result unread.
+                await connection.wait(psycopg.generators.fetch_many(connection.pgconn))
+
+    async def cancel(self, connection: Any) -> None:
+        if not hasattr(connection, "cancel_safe"):      # before psycopg 3.2
+            await self.threads.call(connection.pgconn.get_cancel().cancel)
+        elif self.is_async:
+            await connection.cancel_safe(timeout=CANCEL_SECONDS)
+        else:
+            await self.threads.call(
+                functools.partial(connection.cancel_safe, timeout=CANCEL_SECONDS))
+
+    def drop_if_ended(self) -> None:
+        """For an idle connection.  The server's last message precedes the end of the file."""
+        try:
+            for _ in range(2):
+                self.connection.pgconn.consume_input()
+        except psycopg.Error:
+            self.drop()
+
+    def close(self) -> None:
+        """Drops the connection for good.  A task that uses the link ends as if cancelled."""
+        self.closed = True
+        self.drop()
 
     def drop(self) -> None:
-        """Closes the connection, which rolls back its transaction, even if a thread uses it."""
-        connection, self.connection = self.connection, None
-        if connection is None:
+        """Closes the connection, which rolls back its transaction, even if a handler uses it."""
+        if self.connection is None:
             return
-        if connection.info.transaction_status != psycopg.pq.TransactionStatus.IDLE:
-            with contextlib.suppress(OSError, psycopg.Error):
-                with socket.socket(fileno=os.dup(connection.fileno())) as duplicate:
-                    duplicate.shutdown(socket.SHUT_RDWR)
-        if self.thread:
-            self.thread.submit(connection.close)
+        if self.status != TransactionStatus.IDLE or self.connection.lock.locked():
+            sever(self.connection)
+        connection, self.connection, self.user = self.connection, None, None
+        if not self.is_async:
+            self.threads.submit(lambda: finish(connection))
+        elif connection.lock.locked():
+            closing.add(task := asyncio.create_task(finish_async(connection)))
+            task.add_done_callback(closing.discard)
         else:
             connection.pgconn.finish()
 
 
-def fetch(connection: psycopg.Connection[Any], sql: str, values: Sequence[Any] | None) -> Rows:
-    cursor = connection.cursor(row_factory=tuple_row).execute(sql, values)
-    return cursor.fetchall() if cursor.description else []
+def has_rows(cursor: Any) -> bool:
+    return bool(cursor.pgresult.ntuples)
+
+
+def sever(connection: Any) -> None:
+    """Ends any wait for the server.  The descriptor stays valid for whoever is waiting."""
+    with contextlib.suppress(OSError, psycopg.Error):
+        with socket.socket(fileno=os.dup(connection.fileno())) as duplicate:
+            duplicate.shutdown(socket.SHUT_RDWR)
+
+
+def finish(connection: Any) -> None:
+    with connection.lock:
+        connection.close()
+
+
+async def finish_async(connection: Any) -> None:
+    async with connection.lock:
+        connection.pgconn.finish()

@@ -1,21 +1,30 @@
-"""What the two modes share: calling the handler, retrying after errors, and stopping."""
+"""What the two modes share: when to read, calling the handler, and stopping."""
 
 import asyncio
-import functools
 import inspect
-import random
 from dataclasses import dataclass
-from typing import Any, Awaitable, Callable, Mapping
+from typing import Any, Callable, Mapping, Sequence
 
-from ._group import Entry, Group
-from ._job import AsyncJob, Cancellation, Job
+import psycopg
+
+from ._backoff import Backoff
+from ._connections import Connections
+from ._django import Django
+from ._group import Delivery, Entry, Extension, Group, Outcome, TimedOut
+from ._job import AsyncJob, Cancellation, Job, Snooze, refuse_deferred
 from ._link import Link
+from ._loan import Loan
+from ._suspects import Plan, Seat
 from ._threads import Threads
+from ._waiter import Waiter, Watch
 
-FIRST_RETRY_SECONDS = 0.05
-LAST_RETRY_SECONDS = 1.0
+# A handler has this long to return after its timeout.  The worker stops when this many have not,
+# or as many as its concurrency if that is more.
+OVERDUE_SECONDS = 2
+MAX_OVERDUE = 10
 
-Report = Callable[[Group, BaseException, str | None], None]
+Report = Callable[[object, BaseException, str | None], None]
+Running = asyncio.Future[None]
 
 
 @dataclass(frozen=True)
@@ -27,80 +36,167 @@ class Subscription:
     transactional: bool
     batch: int
     policy: Mapping[str, Any] | None
+    timeout: float | None
+
+
+@dataclass(frozen=True)
+class Context:
+    connections: Connections
+    extension: Extension
+    waiter: Waiter
+    report: Report
+    give_up: Callable[[Exception], None]    # stops the worker, which then raises
 
 
 class Runner:
-    def __init__(self, conninfo: str, subscription: Subscription, report: Report) -> None:
-        self.conninfo = conninfo
+    def __init__(self, context: Context, subscription: Subscription) -> None:
+        self.context = context
         self.subscription = subscription
-        self.group = Group(subscription.stream, subscription.group)
-        self.report = report
+        self.group = Group(subscription.stream, subscription.group, context.extension)
         self.is_async = inspect.iscoroutinefunction(subscription.handler)
+        self.threads = Threads()
+        self.django = Django(str(self.group))
+        self.backoff = Backoff()
+        self.seat = Seat(lambda: self.has_room() and not self.stopping, self.wake)
         self.stopping = False                   # no more jobs are started
-        self.waiter = Link(conninfo)            # one connection waits for all slots
-        self.wanted = asyncio.Event()           # set while it does
+        self.reads = 0                          # how many are expected to find something
+        self.changed = asyncio.Event()
+        self.running: set[Running] = set()
+        self.overdue: set[Running] = set()
 
-    async def open(self) -> None:
+    async def open(self, db: Link) -> None:
         """Raises if the group does not suit this mode."""
-        await self.group.open(self.waiter, self.subscription.transactional,
-                              self.subscription.policy)
-
-    async def run(self) -> None:
-        """Returns once the worker is stopping and its jobs are settled."""
-        waiting = asyncio.create_task(self.repeat(self.waiter, self.wait, lambda: False))
-        try:
-            await self.work()
-        finally:
-            waiting.cancel()
-            await asyncio.wait([waiting])
+        if await self.group.open(db, self.subscription.transactional, self.subscription.policy):
+            self.reads = 1
+        else:
+            self.seat.withdraw()
 
     async def work(self) -> None:
+        """Returns once the worker is stopping and its jobs are settled."""
         raise NotImplementedError
 
-    def wake(self) -> None:
-        """There may be entries, or the worker is stopping."""
+    def has_room(self) -> bool:
         raise NotImplementedError
 
-    def abandon(self) -> bool:
-        """Gives up on the running jobs.  Returns whether run() is going to release them."""
-        return False
+    def abandon(self) -> None:
+        """Gives up on the running jobs, so that work() returns."""
+        raise NotImplementedError
 
     def drain(self) -> None:
         self.stopping = True
         self.wake()
 
-    async def wait(self) -> None:
-        await self.wanted.wait()
-        await self.group.wait(self.waiter)
-        self.wanted.clear()
-        self.wake()
+    def close(self) -> None:
+        self.seat.withdraw()
+        for running in self.running:
+            running.cancel()
+        self.threads.close()
 
-    async def repeat(self, db: Link, step: Callable[[], Awaitable[None]],
-                     done: Callable[[], bool]) -> None:
-        """After an error, it reconnects with backoff: db may lead to a demoted server."""
-        delay = FIRST_RETRY_SECONDS
+    def wake(self) -> None:
+        """There may be entries."""
+        self.reads = max(self.reads, 1)
+        self.context.waiter.forget(self.group)
+        self.changed.set()
+
+    def may_read(self) -> bool:
+        return not self.stopping and not self.seat.must_wait
+
+    def watch(self) -> None:
+        self.context.waiter.watch(self.group, Watch(self.wake, self.seat.skips))
+
+    def report(self, error: BaseException, id: str | None = None) -> None:
+        self.context.report(self.group, error, id)
+
+    async def read(self, db: Link, plan: Plan, count: int, done: Sequence[str] = (),
+                   transaction: str | None = None) -> Delivery:
+        """The caller passes the plan to seat.finish() once the entries have their outcome."""
         try:
-            while not done():
-                try:
-                    await step()
-                    delay = FIRST_RETRY_SECONDS
-                except Exception as error:
-                    db.drop()
-                    self.report(self.group, error, None)
-                    await asyncio.sleep(delay * random.uniform(0.5, 1))
-                    delay = min(delay * 2, LAST_RETRY_SECONDS)
-        finally:
-            db.drop()
+            delivery = await self.group.read(db, count, plan.suspects, done, transaction)
+        except BaseException:
+            self.seat.withdraw(plan)
+            self.wake()
+            raise
+        self.seat.observe(plan, delivery.suspect)
+        if delivery.more or plan.suspects is None and delivery.suspect:
+            self.wake()
+        return delivery
 
-    async def call(self, entry: Entry, cancelled: Cancellation, threads: Threads,
-                   db: Any = None) -> None:
-        handler = self.subscription.handler
-        if self.is_async:
+    async def settle(self, db: Link, ids: list[str], outcome: Outcome) -> None:
+        if outcome.pause:
+            try:
+                return await self.group.pause(db, ids, outcome)
+            except psycopg.errors.InsufficientPrivilege as error:
+                self.report(error)
+        await self.group.settle(db, ids, outcome)
+
+    def failure(self, entry: Entry, error: BaseException) -> Outcome:
+        if not isinstance(error, Snooze):
+            self.report(error, entry.id)
+        return self.group.outcome(entry, error)
+
+    def start(self, entry: Entry, cancelled: Cancellation, loan: Loan | None = None) -> Running:
+        """Calls the handler.  The loan ends the moment that it returns."""
+        def job(kind: type) -> Any:
+            return kind(entry.id, entry.payload, entry.attempt, cancelled,
+                        loan.lend() if loan else None, self.group.stream, self.group.name)
+
+        def in_thread() -> None:
+            with self.django.in_thread(loan):
+                try:
+                    refuse_deferred(self.subscription.handler(job(Job)))
+                finally:
+                    end(loan)
+
+        async def in_loop() -> None:
             cancelled.watched = True
-            await handler(AsyncJob(entry.id, entry.payload, entry.attempt, cancelled, db))
-            return
-        job = Job(entry.id, entry.payload, entry.attempt, cancelled, db)
-        result = await threads.call(functools.partial(handler, job))
-        if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
-            raise TypeError(f"the handler returned a {type(result).__name__} instead of running; "
-                            "define it with def or async def, and without yield")
+            self.django.before_coroutine(loan)
+            try:
+                await self.subscription.handler(job(AsyncJob))
+            except Exception:
+                end(loan)
+                await self.django.after_failed_coroutine()
+                raise
+            finally:
+                end(loan)
+
+        running = asyncio.create_task(in_loop()) if self.is_async else self.threads.call(in_thread)
+        self.running.add(running)
+        running.add_done_callback(self.forget)
+        return running
+
+    def forget(self, running: Running) -> None:
+        self.running.discard(running)
+        self.overdue.discard(running)
+        error_of(running)       # asyncio would log an error that nobody has looked at
+
+    def signal(self, running: Running, cancelled: Cancellation) -> None:
+        """A thread cannot be cancelled."""
+        if not cancelled.is_set():
+            cancelled.set()
+            if self.is_async:
+                running.cancel()
+
+    def time_out(self, running: Running, cancelled: Cancellation) -> TimedOut:
+        self.signal(running, cancelled)
+        asyncio.get_running_loop().call_later(OVERDUE_SECONDS, self.count_overdue, running)
+        return TimedOut(f"timed out after {self.subscription.timeout:g} s")
+
+    def count_overdue(self, running: Running) -> None:
+        if not running.done():
+            self.overdue.add(running)
+        if len(self.overdue) >= max(self.subscription.concurrency, MAX_OVERDUE):
+            self.context.give_up(RuntimeError(
+                f"{self.group}: {len(self.overdue)} handlers still run after their timeout; "
+                "make them obey the job's signal, job.cancelled"))
+
+
+def end(loan: Loan | None) -> None:
+    if loan:
+        loan.ended = True
+
+
+def error_of(running: Running) -> BaseException | None:
+    try:
+        return running.exception()
+    except asyncio.CancelledError as error:
+        return error

@@ -12,24 +12,28 @@ Call = tuple["concurrent.futures.Future[Any]", Callable[[], Any]]
 
 
 class Threads:
-    """A pool of daemon threads.  ThreadPoolExecutor would wait for a hung handler at exit."""
+    """A pool of daemon threads.  ThreadPoolExecutor would wait for a hung handler at exit.
 
-    def __init__(self, size: int) -> None:
-        self.size = size
+    It grows whenever all threads are busy, which also replaces one that hangs.
+    """
+
+    def __init__(self) -> None:
         self.started = 0
+        self.idle = threading.Semaphore(0)
         self.calls: queue.SimpleQueue[Call | None] = queue.SimpleQueue()
 
     def submit(self, function: Callable[[], T]) -> "concurrent.futures.Future[T]":
         future: concurrent.futures.Future[T] = concurrent.futures.Future()
         context = contextvars.copy_context()
-        self.calls.put((future, lambda: context.run(function)))
-        if self.started < self.size:
-            self.started += 1
+        if not self.idle.acquire(blocking=False):
             threading.Thread(target=self.serve, name="stream-worker", daemon=True).start()
+            self.started += 1
+        future.set_running_or_notify_cancel()
+        self.calls.put((future, lambda: context.run(function)))
         return future
 
-    async def call(self, function: Callable[[], T]) -> T:
-        return await asyncio.wrap_future(self.submit(function))
+    def call(self, function: Callable[[], T]) -> "asyncio.Future[T]":
+        return asyncio.wrap_future(self.submit(function))
 
     def close(self) -> None:
         """The threads end after the calls submitted so far."""
@@ -39,10 +43,12 @@ class Threads:
     def serve(self) -> None:
         while call := self.calls.get():
             future, function = call
-            if not future.set_running_or_notify_cancel():
-                continue
             try:
-                future.set_result(function())
+                try:
+                    result = function()
+                finally:
+                    self.idle.release()     # before the caller can submit its next call
+                future.set_result(result)
             except (StopIteration, SystemExit, KeyboardInterrupt) as error:
                 # A future cannot carry the first, and the others would end the event loop.
                 future.set_exception(RuntimeError(f"the handler raised {error!r}"))

@@ -1,15 +1,33 @@
-"""Each slot reads, handles and acknowledges a batch in one transaction."""
+"""Each slot reads, handles and acknowledges a batch in one transaction.
+
+A job takes three round trips: one begins and reads, one is the handler's, and one commits.  An idle
+queue starts one read.  Each read that leaves entries behind starts two more, while slots are free.
+"""
 
 import asyncio
+import functools
+import math
+from typing import Callable
+
+import psycopg
+from psycopg.pq import TransactionStatus
 
 from ._group import UNFINISHED, Entry
-from ._job import Cancellation
-from ._link import Link
-from ._runner import Report, Runner, Subscription
-from ._threads import Threads
+from ._job import Cancellation, Fatal, Snooze
+from ._link import CANCEL_SECONDS, QUERY_TIMEOUT, Link
+from ._loan import Loan
+from ._runner import Context, Runner, Subscription, error_of
+from ._suspects import Plan
 
 # The server then notices a dropped connection during a handler's statement, too.
-BEGIN = "BEGIN; SET LOCAL client_connection_check_interval = '1s'"
+WATCH_CLIENT = "SET LOCAL client_connection_check_interval = '1s'"
+
+# For a connection that another queue's handler has used.
+RESET = "SET SESSION AUTHORIZATION DEFAULT; RESET ROLE; RESET ALL; DISCARD TEMP"
+
+# The server ends the transaction of a frozen worker this long after its timeout.
+FROZEN_SECONDS = 5
+MAX_MILLISECONDS = 2**31 - 1
 
 # A handler's COMMIT would acknowledge jobs that have not run.  It has to evaluate this cursor
 # first, and fails with the name of the setting.
@@ -17,66 +35,165 @@ FORBID_COMMIT = """DECLARE stream_guard CURSOR WITH HOLD
     FOR SELECT current_setting('a job handler must not COMMIT')"""
 COMMIT = "CLOSE stream_guard; COMMIT"
 
-# Fails for a deferred constraint, and if the handler has swallowed an SQL error.  Before another
-# job, a rollback defers the constraints again.
-CHECK_LAST = "SET CONSTRAINTS ALL IMMEDIATE; RELEASE stream_job"
+# Both fail for a deferred constraint, and if the handler has swallowed an SQL error.  Before
+# another job, a rollback defers the constraints again.
+CHECK_LAST = f"SET CONSTRAINTS ALL IMMEDIATE; {COMMIT}"
 CHECK = """SAVEPOINT stream_check; SET CONSTRAINTS ALL IMMEDIATE; ROLLBACK TO stream_check;
-    RELEASE stream_job"""
+    RELEASE stream_job; {} SAVEPOINT stream_job"""
+
+Hooks = list[tuple[str, Callable[[], object]]]
 
 
-def is_cancelled() -> bool:
-    task = asyncio.current_task()
-    return task is not None and task.cancelling() > 0
+class Conflict(Exception):
+    """The transaction has failed to serialize, which is no job's fault."""
+
+    sqlstate = "40001"
 
 
 class TransactionalRunner(Runner):
-    def __init__(self, conninfo: str, subscription: Subscription, report: Report) -> None:
-        super().__init__(conninfo, subscription, report)
-        self.resumed = asyncio.Event()
+    def __init__(self, context: Context, subscription: Subscription) -> None:
+        super().__init__(context, subscription)
+        self.slots: set[asyncio.Task[None]] = set()
+        self.links: set[Link] = set()
+        self.reading = 0
+        timeout = subscription.timeout
+        self.commit_timeout = timeout and timeout + QUERY_TIMEOUT
+        self.check = CHECK.format(
+            "" if context.extension.is_old else "SELECT stream.undo_settings();")
+        self.opening = WATCH_CLIENT
+        if timeout:
+            limit = min(math.ceil((timeout + FROZEN_SECONDS) * 1000), MAX_MILLISECONDS)
+            self.opening += f"; SET LOCAL idle_in_transaction_session_timeout = {limit}"
+        # undo_settings goes back to the outer savepoint.
+        self.opening += (f"; {{}}; {FORBID_COMMIT}; " +
+                         "SAVEPOINT stream_batch; " * (subscription.batch > 1) +
+                         "SAVEPOINT stream_job")
 
     async def work(self) -> None:
-        async with asyncio.TaskGroup() as slots:
-            for _ in range(self.subscription.concurrency):
-                slots.create_task(self.run_slot())
-
-    def wake(self) -> None:
-        self.resumed.set()
-        self.resumed.clear()
-
-    async def run_slot(self) -> None:
-        thread = Threads(1)
-        db = Link(self.conninfo, None if self.is_async else thread)
         try:
-            await self.repeat(db, lambda: self.consume(db, thread), lambda: self.stopping)
+            while self.slots or not self.stopping:
+                self.changed.clear()
+                while self.reads and self.may_read() and self.has_room():
+                    self.reads -= 1
+                    self.reading += 1
+                    self.slots.add(slot := asyncio.create_task(self.run_slot(self.seat.plan())))
+                    slot.add_done_callback(self.vacate)
+                if not self.reading and self.may_read() and self.has_room():
+                    self.watch()
+                await self.changed.wait()
         finally:
-            thread.close()
+            self.abandon()
 
-    async def consume(self, db: Link, thread: Threads) -> None:
-        await db.query(BEGIN)
-        entries = await self.group.read(db, "xconsume", self.subscription.batch)
-        for i, entry in enumerate(entries):
-            if i > 0 and self.stopping:
-                await self.group.settle(db, [rest.id for rest in entries[i:]], UNFINISHED)
-                break
-            await db.query(f"{FORBID_COMMIT if i == 0 else ''}; SAVEPOINT stream_job")
-            await self.handle(db, thread, entry, CHECK_LAST if entry is entries[-1] else CHECK)
-        await db.query(COMMIT if entries else "COMMIT", timeout=None)
+    def has_room(self) -> bool:
+        return len(self.slots) < self.subscription.concurrency
 
-        if not entries and not self.stopping:
-            self.wanted.set()
-            await self.resumed.wait()
+    def vacate(self, slot: "asyncio.Task[None]") -> None:
+        self.slots.discard(slot)
+        self.changed.set()
 
-    async def handle(self, db: Link, thread: Threads, entry: Entry, check: str) -> None:
-        cancelled = Cancellation()
+    def abandon(self) -> None:
+        for link in self.links:
+            link.close()
+        for slot in self.slots:
+            slot.cancel()
+
+    async def run_slot(self, plan: Plan) -> None:
+        reading, hooks = True, Hooks()
         try:
-            await self.call(entry, cancelled, thread, db.connection)
-            if is_cancelled():      # the handler has swallowed that, and may be half done
-                raise asyncio.CancelledError
-            await db.query(check, timeout=None)
-        except (Exception, asyncio.CancelledError) as error:
-            if is_cancelled():      # and not just a task that the handler awaited
-                cancelled.set()
-                raise asyncio.CancelledError from error
-            self.report(self.group, error, entry.id)
-            await db.query("ROLLBACK TO stream_job; RELEASE stream_job")
-            await self.group.settle(db, [entry.id], self.group.failure(entry, error))
+            async with self.context.connections.own(self.is_async, inline=True) as db:
+                self.links.add(db)
+                try:
+                    entries = await self.begin(db, plan)
+                    self.reading, reading = self.reading - 1, False
+                    self.changed.set()
+                    await self.consume(db, entries, hooks)
+                finally:
+                    self.links.discard(db)
+            self.backoff.reset()
+        except Exception as error:
+            if getattr(error, "sqlstate", None) != Conflict.sqlstate:
+                self.report(error)
+            await self.backoff.sleep()
+        finally:
+            self.reading -= reading
+            self.seat.finish(plan)
+        for id, hook in hooks:
+            try:
+                await self.threads.call(functools.partial(self.run_hook, hook))
+            except Exception as error:
+                self.report(error, id)
+
+    def run_hook(self, hook: Callable[[], object]) -> None:
+        with self.django.in_thread(None):
+            hook()
+
+    async def begin(self, db: Link, plan: Plan) -> list[Entry]:
+        reset = f"{RESET}; " if db.user not in (None, self) else ""
+        delivery = await self.read(db, plan, self.subscription.batch,
+                                   transaction=f"BEGIN; {reset}{self.opening}")
+        if reset:
+            db.connection._adapters = None      # psycopg then copies the global ones again
+        db.user = self
+        self.reads = (min(self.reads + 1, self.subscription.concurrency) if delivery.more
+                      else min(self.reads, 1))
+        return delivery.entries
+
+    async def consume(self, db: Link, entries: list[Entry], committed: Hooks) -> None:
+        """Runs the jobs and commits.  Only then does it add Django's on_commit hooks."""
+        hooks: Hooks = []
+        rest, conflict = list(entries), False
+        while rest and not (self.stopping and len(rest) < len(entries)):
+            entry, loan = rest.pop(0), Loan(db.connection)
+            error = await self.attempt(db, entry, loan, self.check if rest else CHECK_LAST)
+            if error is None:
+                hooks += [(entry.id, hook) for hook in loan.after_commit]
+                continue
+            conflict = loan.conflict and not isinstance(error, (Fatal, Snooze))
+            outcome = UNFINISHED if conflict else self.failure(entry, error)
+            await self.undo(db)
+            await self.settle(db, [entry.id], outcome)
+            if conflict or outcome.pause:
+                break
+            if rest:
+                await db.query("SAVEPOINT stream_job")
+        if rest:
+            await self.settle(db, [entry.id for entry in rest], UNFINISHED)
+        if db.status != TransactionStatus.IDLE:
+            await db.query(COMMIT, timeout=self.commit_timeout)
+        committed += hooks
+        if conflict:
+            raise Conflict
+
+    async def attempt(self, db: Link, entry: Entry, loan: Loan,
+                      check: str) -> BaseException | None:
+        """Returns the job's error.  It raises if the transaction as a whole has failed."""
+        cancelled = Cancellation()
+        running = self.start(entry, cancelled, loan)
+        try:
+            await asyncio.wait([running], timeout=self.subscription.timeout)
+        except asyncio.CancelledError:
+            self.signal(running, cancelled)
+            raise
+        finally:
+            loan.ended = True
+        if not running.done():
+            return self.time_out(running, cancelled)
+        if (error := error_of(running)) is not None or loan.misuse:
+            return loan.misuse if error is None else error
+        try:
+            await db.query(check, timeout=self.commit_timeout)
+        except psycopg.Error as failure:
+            if db.status not in (TransactionStatus.INERROR, TransactionStatus.ACTIVE):
+                raise
+            loan.conflict |= isinstance(failure, psycopg.errors.SerializationFailure)
+            return failure
+        return None
+
+    async def undo(self, db: Link) -> None:
+        try:
+            async with asyncio.timeout(CANCEL_SECONDS):
+                await db.interrupt()
+        except TimeoutError:
+            raise psycopg.OperationalError(
+                f"the handler's statement has not ended in {CANCEL_SECONDS} s") from None
+        await db.query("ROLLBACK TO stream_job; RELEASE stream_job")

@@ -3,21 +3,24 @@
 import asyncio
 import contextlib
 import logging
-import signal
-import threading
-from typing import Any, Callable, Mapping, TypeVar
+from typing import Any, Callable, Coroutine, Mapping, TypeVar
 
 import psycopg
 
+from . import _signals
+from ._connections import Connections
 from ._external import ExternalRunner
-from ._group import Group
+from ._group import Extension
 from ._job import StartupError
-from ._runner import Runner, Subscription
+from ._options import Duration, Policy, seconds
+from ._runner import Context, Runner, Subscription
 from ._transactional import TransactionalRunner
+from ._waiter import MAX_GROUPS, Waiter
 
 # Kubernetes kills a process 30 seconds after SIGTERM.
 STOP_TIMEOUT = 25.0
 RELEASE_TIMEOUT = 2.0
+LEAVE_TIMEOUT = 2.0
 
 Handler = TypeVar("Handler", bound=Callable[[Any], Any])
 OnError = Callable[[BaseException, str | None], object]
@@ -40,40 +43,40 @@ class Worker:
         self._subscriptions: list[Subscription] = []
         self._stopping = asyncio.Event()
         self._stop_requested = False
+        self._failure: BaseException | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
 
     def handler(self, stream: str, group: str, *, concurrency: int = 1,
                 transactional: bool = False, batch: int = 1,
-                policy: Mapping[str, Any] | None = None) -> Callable[[Handler], Handler]:
+                policy: Policy | Mapping[str, Any] | None = None,
+                timeout: Duration | None = None) -> Callable[[Handler], Handler]:
         """Registers a function for the group's jobs.  Returning acknowledges, and raising retries.
 
         transactional commits its writes on job.db and the acknowledgement together, for batch
         jobs at a time.  policy has the options of xgroup_declare; without it, the group must exist.
+        An attempt fails after timeout seconds.
         """
         for name, value in ("concurrency", concurrency), ("batch", batch):
             if not isinstance(value, int) or value < 1:
                 raise ValueError(f"{name} must be a positive integer")
         if batch > 1 and not transactional:
             raise ValueError("batch needs transactional=True")
+        limit = None if timeout is None else seconds("timeout", timeout)
+        if limit == 0:
+            raise ValueError("timeout must be positive")
 
         def register(function: Handler) -> Handler:
             if self._loop:
                 raise RuntimeError("handlers must be registered before the worker starts")
-            self._subscriptions.append(
-                Subscription(stream, group, function, concurrency, transactional, batch, policy))
+            self._subscriptions.append(Subscription(
+                stream, group, function, concurrency, transactional, batch, policy, limit))
             return function
 
         return register
 
     def run(self) -> None:
         """Works until stop() or, in the main thread, until SIGTERM or SIGINT."""
-        async def main() -> None:
-            if threading.current_thread() is threading.main_thread():
-                for number in signal.SIGTERM, signal.SIGINT:
-                    asyncio.get_running_loop().add_signal_handler(number, self.stop)
-            await self.serve()
-
-        asyncio.run(main())
+        _signals.run(self.serve, self.stop)
 
     async def serve(self) -> None:
         """Works in the running event loop until stop() or until it is cancelled.
@@ -83,18 +86,31 @@ class Worker:
         if not self._subscriptions or self._loop:
             raise RuntimeError("a worker needs a handler, and runs only once")
         self._loop = asyncio.get_running_loop()
-        runners = [(TransactionalRunner if each.transactional else ExternalRunner)(
-            self._conninfo, each, self._report) for each in self._subscriptions]
-        await self._open(runners)
-
-        tasks = {asyncio.create_task(runner.run()): runner for runner in runners}
-        for task in tasks:
-            task.add_done_callback(lambda _: self._stopping.set())
+        connections = Connections(self._conninfo)
+        runners: list[Runner] = []
+        tasks: list[asyncio.Task[None]] = []
         try:
-            if not self._stop_requested:
-                await self._stopping.wait()
+            await self._open(connections, runners)
+            tasks += [self._start(runner.work()) for runner in runners]
+            tasks += [self._start(each.run()) for each in {r.context.waiter for r in runners}]
+            tasks.append(self._start(connections.tidy()))
+            try:
+                if not self._stop_requested:
+                    await self._stopping.wait()
+            finally:
+                await self._drain(dict(zip(tasks, runners)))
+                tasks += [asyncio.create_task(leave(runner)) for runner in runners]
+                await asyncio.wait(tasks[-len(runners):], timeout=LEAVE_TIMEOUT)
         finally:
-            await self._drain(tasks)
+            try:
+                await connections.close()
+            finally:
+                for task in tasks:
+                    task.cancel()
+                for runner in runners:
+                    runner.close()
+        if self._failure:
+            raise self._failure
 
     def stop(self) -> None:
         """Makes run() or serve() drain and return.  Any thread may call it."""
@@ -103,34 +119,47 @@ class Worker:
             with contextlib.suppress(RuntimeError):     # the loop is closed
                 self._loop.call_soon_threadsafe(self._stopping.set)
 
-    async def _open(self, runners: list[Runner]) -> None:
+    def _give_up(self, error: BaseException) -> None:
+        self._failure = self._failure or error
+        self._stopping.set()
+
+    def _start(self, loop: Coroutine[Any, Any, None]) -> "asyncio.Task[None]":
+        """The worker cannot go on without any of its loops."""
+        def ended(task: "asyncio.Task[None]") -> None:
+            self._stopping.set()
+            if not task.cancelled() and (error := task.exception()):
+                self._give_up(error)
+
+        task = asyncio.create_task(loop)
+        task.add_done_callback(ended)
+        return task
+
+    async def _open(self, connections: Connections, runners: list[Runner]) -> None:
         try:
-            for runner in runners:
-                await runner.open()
-        except BaseException as error:
-            for runner in runners:
-                runner.waiter.drop()
-            if isinstance(error, psycopg.Error):
-                raise StartupError(str(error)) from error
-            raise
+            async with connections.shared() as db:
+                extension = await Extension.of(db)
+                for number, each in enumerate(self._subscriptions):
+                    if extension.is_old or number % MAX_GROUPS == 0:
+                        context = Context(connections, extension,
+                                          Waiter(connections, extension, self._report),
+                                          self._report, self._give_up)
+                    kind = TransactionalRunner if each.transactional else ExternalRunner
+                    runners.append(kind(context, each))
+                    await runners[-1].open(db)
+                for runner in runners:
+                    await runner.group.enter(db)
+        except psycopg.Error as error:
+            raise StartupError(str(error)) from error
 
     async def _drain(self, tasks: "dict[asyncio.Task[None], Runner]") -> None:
-        try:
-            for runner in tasks.values():
-                runner.drain()
-            _, late = await asyncio.wait(tasks, timeout=self._stop_timeout)
-            for task in late:
-                if not tasks[task].abandon():
-                    task.cancel()
-            await asyncio.wait(tasks, timeout=RELEASE_TIMEOUT)
-        finally:
-            for task in tasks:
-                task.cancel()
-        for task in tasks:
-            if task.done() and not task.cancelled():
-                task.result()
+        for runner in tasks.values():
+            runner.drain()
+        _, late = await asyncio.wait(tasks, timeout=self._stop_timeout)
+        for task in late:
+            tasks[task].abandon()
+        await asyncio.wait(tasks, timeout=RELEASE_TIMEOUT)
 
-    def _report(self, group: Group, error: BaseException, id: str | None) -> None:
+    def _report(self, source: object, error: BaseException, id: str | None) -> None:
         """A callback that raises does not stop the worker."""
         if self._on_error:
             try:
@@ -139,6 +168,13 @@ class Worker:
             except Exception as callback_error:
                 error = callback_error
         if id:
-            log.error("%s, job %s failed", group, id, exc_info=error)
+            log.error("%s, job %s failed", source, id, exc_info=error)
         else:
-            log.error("%s: %s", group, error)
+            log.error("%s: %s", source, error)
+
+
+async def leave(runner: Runner) -> None:
+    """If this fails, the group's consumer_ttl removes the consumer."""
+    with contextlib.suppress(psycopg.Error):
+        async with runner.context.connections.shared() as db:
+            await runner.group.leave(db)

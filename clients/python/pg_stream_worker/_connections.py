@@ -1,0 +1,129 @@
+"""The connections that the queues of a worker share, so that an idle queue needs none."""
+
+import asyncio
+import collections
+import contextlib
+import time
+from typing import AsyncIterator
+
+import psycopg
+from psycopg.pq import TransactionStatus
+
+from ._link import Link
+from ._threads import Threads
+
+IDLE_SECONDS = 10
+TRUSTED_SECONDS = 1     # after that, the server may have ended an idle connection
+
+# More are opened only if all are stuck, so that a blocked statement stops no other's heartbeats.
+SHARED = 3
+MAX_SHARED = 10
+STUCK_SECONDS = 0.5
+
+
+class Connections:
+    def __init__(self, conninfo: str) -> None:
+        self.conninfo = conninfo
+        self.threads = Threads()
+        self.links: set[Link] = set()
+        # By is_async and inline; each link with the time since when, the latest last.
+        self.idle: dict[tuple[bool, bool], list[tuple[Link, float]]] = collections.defaultdict(list)
+        self.sharing = 0
+        self.limit = SHARED
+        self.queue: collections.deque[asyncio.Future[None]] = collections.deque()
+        self.moved = 0.0            # when a shared link was last handed out
+        self.timer: asyncio.TimerHandle | None = None
+        self.closed = False
+
+    def take(self, is_async: bool = True, inline: bool = False) -> Link:
+        if idle := self.idle[is_async, inline]:
+            link, since = idle.pop()
+            if time.monotonic() - since > TRUSTED_SECONDS:
+                link.drop_if_ended()
+            return link
+        link = Link(self.conninfo, self.threads, is_async, inline)
+        link.closed = self.closed
+        self.links.add(link)
+        return link
+
+    def give_back(self, link: Link, error: BaseException | None = None) -> None:
+        """After an error the link may lead to a demoted or silent server, and so may the others."""
+        sqlstate = getattr(error, "sqlstate", None) or ""
+        if link.status == TransactionStatus.IDLE and (not error or sqlstate[:2] in ("40", "42")):
+            self.idle[link.is_async, link.inline].append((link, time.monotonic()))
+            return
+        self.discard(link)
+        if isinstance(error, psycopg.OperationalError) and not sqlstate:
+            self.close_idle(0, keep=False)
+
+    def discard(self, link: Link) -> None:
+        link.close()
+        self.links.discard(link)
+
+    @contextlib.asynccontextmanager
+    async def own(self, is_async: bool = True, inline: bool = False) -> AsyncIterator[Link]:
+        """A link for a transaction or a wait.  There is no limit on those."""
+        link = self.take(is_async, inline)
+        try:
+            yield link
+        except BaseException as error:
+            self.give_back(link, error)
+            raise
+        self.give_back(link)
+
+    @contextlib.asynccontextmanager
+    async def shared(self) -> AsyncIterator[Link]:
+        """A link for a few short statements."""
+        turn = asyncio.get_running_loop().create_future()
+        self.queue.append(turn)
+        self.admit()
+        try:
+            await turn
+            async with self.own() as link:
+                yield link
+        finally:
+            if turn.done() and not turn.cancelled():
+                self.sharing -= 1
+                self.limit = self.limit if self.sharing else SHARED
+                self.admit()
+
+    def admit(self) -> None:
+        def on_timer() -> None:
+            self.timer = None
+            self.admit()
+
+        while self.queue:
+            stuck = time.monotonic() - self.moved >= STUCK_SECONDS
+            if stuck and self.sharing >= self.limit:
+                self.limit = min(self.limit + 1, MAX_SHARED)
+            if self.sharing >= self.limit:
+                loop = asyncio.get_running_loop()
+                self.timer = self.timer or loop.call_later(STUCK_SECONDS, on_timer)
+                return
+            if not (turn := self.queue.popleft()).cancelled():
+                turn.set_result(None)
+                self.sharing += 1
+                self.moved = time.monotonic()
+
+    async def tidy(self) -> None:
+        while True:
+            await asyncio.sleep(1)
+            self.close_idle(IDLE_SECONDS, keep=True)
+
+    def close_idle(self, seconds: float, keep: bool) -> None:
+        """keep leaves one shared link, so that the next job need not wait for a connection."""
+        for (_, inline), idle in self.idle.items():
+            while len(idle) > (keep and not inline) and time.monotonic() - idle[0][1] >= seconds:
+                self.discard(idle.pop(0)[0])
+
+    async def close(self) -> None:
+        """Returns when no statement is running, so that their tasks can be cancelled at once."""
+        self.closed = True
+        self.idle.clear()
+        links = list(self.links)
+        for link in links:
+            self.discard(link)
+        for _ in range(100):
+            if any(link.busy for link in links):
+                await asyncio.sleep(0.005)
+        self.threads.close()

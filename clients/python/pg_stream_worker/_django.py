@@ -1,0 +1,146 @@
+"""Django's connections in a handler.  Nothing here imports Django unless the program has."""
+
+import contextlib
+import importlib
+import logging
+import math
+import sys
+import time
+from typing import Any, ContextManager, Iterator, NamedTuple
+
+import psycopg
+from psycopg.adapt import AdaptersMap
+
+from ._loan import Loan
+
+# Django may use the job's connection in place of its own if both give the same answer.
+IDENTITY = """SELECT current_database()::text, extract(epoch FROM pg_postmaster_start_time())::text,
+    current_user::text, current_setting('search_path'), current_setting('transaction_isolation')"""
+ASPECTS = "database", "server", "role", "search_path", "isolation level"
+
+# A failover between the two answers makes them differ.
+RECHECK_SECONDS = 60
+
+log = logging.getLogger("pg_stream_worker")
+
+
+class Verdict(NamedTuple):
+    """Whether one of Django's databases can join a job's transaction."""
+
+    obstacle: str | None
+    valid_until: float = math.inf
+    adapters: Any = None
+    cursor_factory: Any = None
+
+
+def django_db() -> Any:
+    """The module django.db, if the program uses it."""
+    db = sys.modules.get("django.db")
+    return db if db and sys.modules["django.conf"].settings.configured else None
+
+
+def savepoint(db: Any) -> ContextManager[None] | None:
+    """For a connection of Django, which must know of a rollback."""
+    if not getattr(db, "in_atomic_block", False):
+        return None
+    block: ContextManager[None] = django_db().transaction.atomic(using=db.alias)
+    return block
+
+
+class Django:
+    """What one handler needs."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.verdicts: dict[str, Verdict] = {}
+        self.warned: set[str] = set()
+
+    @contextlib.contextmanager
+    def in_thread(self, loan: Loan | None) -> Iterator[None]:
+        """Treats a job as Django treats a request: only then does it renew its connections."""
+        if not (db := django_db()):
+            yield
+            return
+        db.close_old_connections()
+        try:
+            with contextlib.ExitStack() as joined:
+                for alias in db.connections:
+                    if loan and not self.verdict(db.connections[alias], loan).obstacle:
+                        joined.enter_context(self.join(db, alias, loan))
+                yield
+        finally:
+            db.close_old_connections()
+
+    def before_coroutine(self, loan: Loan | None) -> None:
+        if loan and django_db():
+            self.warn("default", "the handler is a coroutine function")
+
+    async def after_failed_coroutine(self) -> None:
+        """All coroutines share the connections of one thread, so only a broken one is closed."""
+        def close_broken() -> None:
+            for connection in db.connections.all():
+                if connection.errors_occurred and not connection.in_atomic_block:
+                    connection.close_if_unusable_or_obsolete()
+
+        if db := django_db():
+            await importlib.import_module("asgiref.sync").sync_to_async(close_broken)()
+
+    def warn(self, alias: str, obstacle: str) -> None:
+        engine = django_db().connections.databases[alias]["ENGINE"]
+        if alias not in self.warned and engine != "django.db.backends.dummy":
+            self.warned.add(alias)
+            log.warning('%s: Django\'s models do not write to database "%s" in the job\'s '
+                        "transaction, because %s; a retry repeats such writes, so use job.db",
+                        self.name, alias, obstacle)
+
+    def verdict(self, own: Any, loan: Loan) -> Verdict:
+        verdict = self.verdicts.get(own.alias)
+        if verdict is None or verdict.valid_until < time.monotonic():
+            verdict = self.verdicts[own.alias] = compare(own, loan.lend())
+            if verdict.obstacle:
+                self.warn(own.alias, verdict.obstacle)
+        return verdict
+
+    @contextlib.contextmanager
+    def join(self, db: Any, alias: str, loan: Loan) -> Iterator[None]:
+        """Puts a connection in its place that is already within atomic(), on the job's db."""
+        def connect() -> None:
+            handle = joined.connection = loan.lend()
+            handle._adapters = AdaptersMap(self.verdicts[alias].adapters)
+            handle.cursor_factory = self.verdicts[alias].cursor_factory
+            if joined.timezone_name not in (None, handle.info.parameter_status("TimeZone")):
+                handle.execute("SELECT set_config('TimeZone', %s, true)", [joined.timezone_name])
+
+        own = db.connections[alias]
+        joined = db.connections.create_connection(alias)
+        joined.in_atomic_block, joined.autocommit = True, False
+        joined.execute_wrappers = list(own.execute_wrappers)
+        joined.connect, joined.close = connect, lambda: None
+        joined.close_if_unusable_or_obsolete = lambda: None
+        db.connections[alias] = joined
+        try:
+            yield
+        finally:
+            db.connections[alias] = own
+        if joined.needs_rollback:
+            raise db.transaction.TransactionManagementError(
+                "the handler has caught an error that broke the job's transaction; put the "
+                "statement in an atomic() block of its own")
+        loan.after_commit += [hook[1] for hook in joined.run_on_commit]
+
+
+def compare(own: Any, job_db: Any) -> Verdict:
+    if getattr(own, "Database", None) is not psycopg:
+        return Verdict("it does not use psycopg 3, which needs Django 4.2")
+    if own.settings_dict["NAME"] not in ("", job_db.info.dbname):
+        return Verdict("its database differs from the worker's")
+    with own.cursor() as cursor:
+        cursor.execute(IDENTITY)
+        theirs = list(cursor.fetchone())
+    if level := own.connection.isolation_level:
+        theirs[-1] = level.name.lower().replace("_", " ")
+    for aspect, their, our in zip(ASPECTS, theirs, job_db.execute(IDENTITY).fetchone()):
+        if their != our:
+            return Verdict(f"its {aspect} differs from the worker's",
+                           time.monotonic() + RECHECK_SECONDS)
+    return Verdict(None, math.inf, own.connection.adapters, own.connection.cursor_factory)

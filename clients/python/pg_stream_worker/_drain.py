@@ -1,0 +1,113 @@
+"""Running the due jobs in the caller's transaction, for tests."""
+
+import contextlib
+import inspect
+from typing import Any, Callable, Iterator, Mapping
+
+import psycopg
+
+from . import _django, _stacks
+from ._group import DECLARE, PAYLOAD, Entry
+from ._job import AsyncJob, Cancellation, Job, refuse_deferred
+from ._loan import Loan
+from ._options import Policy, to_json
+
+READ = f"""SELECT id::text, deliveries + 1, {PAYLOAD}
+    FROM stream.xconsume(%s, %s, 'drain', count => 1)"""
+BEGIN = "SAVEPOINT stream_drain"
+UNDO = "ROLLBACK TO stream_drain"
+END = "RELEASE stream_drain"
+
+
+def drain(db: Any, stream: str, group: str, handler: Callable[[Job], Any],
+          policy: Policy | Mapping[str, Any] | None = None) -> int:
+    """Runs the due jobs one by one in the transaction that db has open, and returns how many.
+
+    db is a connection as for add(), but no function.  If the handler raises, its job is rolled
+    back and drain raises too.  With a policy, it first declares the group as a worker would.
+    Jobs count as active until the commit, so order_key and max_active limit how many it runs.
+    """
+    query = _stacks.blocking(refuse_function(db), "drain")
+    if inspect.iscoroutinefunction(handler):
+        raise TypeError("drain() cannot run a coroutine function; await drain_async()")
+    if policy is not None:
+        query(*declaration(stream, group, policy))
+    count = 0
+    while True:
+        with _django.savepoint(db) or savepoint(query):
+            if not (rows := query(READ, [stream, group])):
+                return count
+            with lend(Job, stream, group, rows[0], db, driver_connection(db)) as job:
+                refuse_deferred(handler(job))
+        count += 1
+
+
+async def drain_async(db: Any, stream: str, group: str, handler: Callable[[AsyncJob], Any],
+                      policy: Policy | Mapping[str, Any] | None = None) -> int:
+    """drain() for a coroutine function and the connections of add_async()."""
+    query = _stacks.awaiting(refuse_function(db), "drain")
+    if policy is not None:
+        await query(*declaration(stream, group, policy))
+    driver = await db.run_sync(driver_connection) if hasattr(db, "run_sync") else db
+    count = 0
+    while True:
+        await query(BEGIN, [])
+        try:
+            if rows := await query(READ, [stream, group]):
+                with lend(AsyncJob, stream, group, rows[0], db, driver) as job:
+                    await handler(job)
+            await query(END, [])
+        except BaseException:
+            await query(UNDO, [])
+            await query(END, [])
+            raise
+        if not rows:
+            return count
+        count += 1
+
+
+def refuse_function(db: Any) -> Any:
+    if _stacks.is_function(db):
+        raise TypeError("drain needs a connection, not a function")
+    return db
+
+
+def declaration(stream: str, group: str, policy: Mapping[str, Any]) -> tuple[str, list[str]]:
+    return DECLARE.format("stream.worker_defaults()"), [stream, group, to_json(policy)] * 2
+
+
+@contextlib.contextmanager
+def savepoint(query: _stacks.Query) -> Iterator[None]:
+    query(BEGIN, [])
+    try:
+        yield
+        query(END, [])
+    except BaseException:
+        query(UNDO, [])
+        query(END, [])
+        raise
+
+
+def driver_connection(db: Any) -> Any:
+    """What lies below a connection of Django or SQLAlchemy."""
+    if not _stacks.is_sqlalchemy(db):
+        return getattr(db, "connection", db)
+    connection = db.connection() if hasattr(db, "get_bind") else db
+    return connection.connection.driver_connection
+
+
+@contextlib.contextmanager
+def lend(kind: type, stream: str, group: str, row: tuple[Any, ...], db: Any,
+         driver: Any) -> Iterator[Any]:
+    """The job's db is as in a worker.  Only psycopg 3 can be lent; with another driver it is db."""
+    entry = Entry(*row)
+    fits = isinstance(driver, psycopg.Connection if kind is Job else psycopg.AsyncConnection)
+    loan = Loan(driver) if fits else None
+    try:
+        yield kind(entry.id, entry.payload, entry.attempt, Cancellation(),
+                   loan.lend() if loan else db, stream, group)
+        if loan:
+            loan.check()
+    finally:
+        if loan:
+            loan.ended = True

@@ -1,0 +1,116 @@
+"""One connection waits for all idle queues.
+
+A wait cannot take another queue.  So xwake, on another connection, ends it, and the next has both.
+"""
+
+import asyncio
+import contextlib
+import secrets
+from typing import Callable, NamedTuple
+
+import psycopg
+
+from ._backoff import Backoff
+from ._connections import Connections
+from ._group import Extension, Group
+
+MAX_GROUPS = 10_000
+ANSWER_SECONDS = 20
+
+# A woken queue is usually back this soon, and then needs no xwake.
+RETURN_SECONDS = 0.01
+
+
+class Watch(NamedTuple):
+    wake: Callable[[], None]
+    skip_suspects: bool
+
+
+class Waiter:
+    def __init__(self, connections: Connections, extension: Extension,
+                 report: Callable[[object, BaseException, None], None]) -> None:
+        self.connections = connections
+        self.extension = extension
+        self.report = report
+        self.idle: dict[Group, Watch] = {}
+        self.current: dict[Group, Watch] = {}       # what the server is waiting for
+        self.away: set[Group] = set()               # woken by the last wait
+        self.changed = asyncio.Event()
+
+    def watch(self, group: Group, watch: Watch) -> None:
+        """Calls watch.wake once, when the group may have an entry."""
+        self.idle[group] = watch
+        self.away.discard(group)
+        if self.current.get(group) != watch:
+            self.changed.set()
+
+    def forget(self, group: Group) -> None:
+        self.idle.pop(group, None)
+
+    async def run(self) -> None:
+        backoff, reported = Backoff(), None
+        while True:
+            await self.gather()
+            try:
+                ready = await self.wait()
+            except Exception as error:
+                if str(error) != reported:
+                    self.report("the wait for jobs", error, None)
+                reported = str(error)
+                await backoff.sleep()
+                continue
+            backoff, reported = Backoff(), None
+            self.away = {group for group in ready if group in self.idle}
+            for group in list(self.away):
+                self.idle.pop(group).wake()
+
+    async def gather(self) -> None:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(RETURN_SECONDS):
+                while self.away:
+                    self.changed.clear()
+                    await self.changed.wait()
+        self.away.clear()
+        while not self.idle:
+            self.changed.clear()
+            await self.changed.wait()
+
+    async def wait(self) -> list[Group]:
+        """Takes no entry and holds no snapshot, so its connection can be dropped at any moment."""
+        self.current = dict(self.idle)
+        self.changed.clear()
+        groups, token = list(self.current), secrets.randbits(62) + 1
+        ending = asyncio.create_task(self.end_on_change(groups[0], token))
+        try:
+            async with self.connections.own() as db:
+                try:
+                    if self.extension.is_old:
+                        await db.query("CALL stream.xwaitgroup(%s, %s, '5s')", groups[0].me[:2])
+                        return groups
+                    streams, names, consumers = map(list, zip(*(group.me for group in groups)))
+                    skips = [watch.skip_suspects for watch in self.current.values()]
+                    rows = await db.query(
+                        "CALL stream.xwaitgroup_many(%s::text[], %s::text[], '5s', %s::text[], "
+                        "%s::boolean[], %s::bigint)", (streams, names, consumers, skips, token),
+                        ANSWER_SECONDS)
+                    return [groups[position - 1] for position in rows[0][0]]
+                except psycopg.errors.QueryCanceled:
+                    return groups       # a short statement_timeout
+        finally:
+            self.current = {}
+            ending.cancel()
+
+    async def end_on_change(self, group: Group, token: int) -> None:
+        await self.changed.wait()
+        pause = 0.005
+        while not self.extension.is_old and not await asyncio.shield(self.wake(group, token)):
+            await asyncio.sleep(pause)      # the wait has not begun
+            pause *= 2
+
+    async def wake(self, group: Group, token: int) -> bool:
+        """An error needs no report: the wait ends by itself."""
+        with contextlib.suppress(psycopg.Error):
+            async with self.connections.shared() as db:
+                rows = await db.query("SELECT stream.xwake(%s, %s, %s)", (*group.me[:2], token))
+                return bool(rows[0][0])
+        return False

@@ -1,0 +1,305 @@
+"""What a handler can do to its job, with threads and with asyncio."""
+
+import asyncio
+import contextlib
+import itertools
+import threading
+from datetime import timedelta
+from typing import Any
+
+import psycopg
+from pg_stream_worker import Snooze, add, add_many
+from worker_harness import (QUICK, Trial, db, dead, driven, expect, main, pause, rows, test, until,
+                            until_drained, work_off, working, write, written)
+
+KINDS = "threads", "asyncio"
+MODES = False, True
+ENDED = "the job's attempt has ended"
+
+
+@test(kind=KINDS)
+def db_and_its_cursors_end_with_the_attempt(stream: str, kind: str) -> None:
+    kept, refusals = [], []
+
+    def steps(job: Any) -> Any:
+        assert isinstance(job.db, psycopg.Connection if kind == "threads" else
+                          psycopg.AsyncConnection)
+        for old in kept:
+            try:
+                yield write(job, "late", old)
+            except psycopg.InterfaceError as error:
+                refusals.append(str(error))
+        kept[:] = job.db, job.db.cursor()
+        yield write(job, f"{job.group} {job.data}")
+        yield job.db.close()
+        if (job.data, job.attempt) == (1, 1):
+            raise ValueError
+
+    add_many(db, stream, [1, 2])
+    work_off(stream, driven(kind, steps), transactional=True, batch=2)
+    expect.assertEqual(written(stream), ["g 1", "g 2"])
+    expect.assertEqual([ENDED in refusal for refusal in refusals], [True] * 4)
+
+
+@test()
+def the_rest_of_a_failed_gather_writes_nothing(stream: str) -> None:
+    retried = asyncio.Event()
+
+    async def line(job: Any, number: int) -> None:
+        if job.attempt == 1 and number == 1:
+            raise ValueError
+        if job.attempt == 1 and number == 2:
+            await job.db.execute("SELECT pg_sleep(1000)")
+        await retried.wait()
+        await write(job, number)
+
+    async def handler(job: Any) -> None:
+        if job.attempt == 2:
+            retried.set()
+        await asyncio.gather(*(line(job, number) for number in (2, 3, 1)))
+
+    add(db, stream, 1)
+    worker = work_off(stream, handler, transactional=True)
+    expect.assertEqual((written(stream), worker.own_errors()), (["1", "2", "3"], []))
+
+
+@test(kind=KINDS)
+def ending_the_transaction_fails_the_job_even_if_caught(stream: str, kind: str) -> None:
+    ways = ["rollback", "commit", "ROLLBACK", "commit;", "ROLLBACK AND CHAIN", "SELECT; ROLLBACK",
+            "SELECT; COMMIT"]
+
+    def steps(job: Any) -> Any:
+        yield write(job, "before")
+        with contextlib.suppress(psycopg.Error):
+            yield getattr(job.db, job.data)() if job.data.isalpha() and job.data.islower() \
+                else job.db.execute(job.data)
+        with contextlib.suppress(psycopg.Error):
+            yield write(job, "after")
+
+    add_many(db, stream, ways)
+    work_off(stream, driven(kind, steps), transactional=True)
+    expect.assertEqual((written(stream), [way for way, _ in dead(stream)]), ([], ways))
+    for _, error in dead(stream)[:5]:
+        expect.assertIn("a job handler must not", error)
+
+
+@test(kind=KINDS)
+def a_nested_transaction_is_a_savepoint(stream: str, kind: str) -> None:
+    def steps(job: Any) -> Any:
+        for end in "COMMIT", "ROLLBACK":
+            yield job.db.execute("BEGIN")
+            yield write(job, f"text {end}")
+            yield job.db.execute(end)
+        orm = yield job.connect()
+        for end in orm.commit, orm.rollback, orm.close:
+            yield write(job, f"orm {end.__name__}", orm)
+            yield end()
+        yield write(job, "plain")
+        yield orm.rollback()
+        if job.attempt == 1:
+            raise ValueError
+
+    add(db, stream, 1)
+    work_off(stream, driven(kind, steps), transactional=True)
+    expect.assertEqual(written(stream), ["orm commit", "plain", "text COMMIT"])
+
+
+@test()
+def an_orm_cannot_silently_undo_what_db_has_written(stream: str) -> None:
+    def handler(job: Any) -> None:
+        orm = job.connect()
+        orm.execute("SELECT")
+        write(job, 1)
+        with contextlib.suppress(psycopg.Error):
+            orm.rollback()
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertIn("would also undo", dead(stream)[0][1])
+
+
+@test(kind=KINDS)
+def a_setting_does_not_reach_the_next_job_or_queue(stream: str, kind: str) -> None:
+    seen = []
+
+    def steps(job: Any) -> Any:
+        cursor = yield job.db.execute("""SELECT pg_backend_pid(), txid_current(),
+            coalesce(current_setting('app.tenant', true), '') || current_setting('work_mem')""")
+        seen.append((yield cursor.fetchone()))
+        yield job.db.execute("SET LOCAL app.tenant = 'a'; SET work_mem = '77MB'")
+
+    add_many(db, stream, range(3))
+    worker = Trial()
+    for name in stream, f"{stream} 2":
+        worker.handler(name, "g", transactional=True, batch=3, policy={})(driven(kind, steps))
+    with worker:
+        until_drained(stream)
+        until(lambda: rows("SELECT state FROM pg_stat_activity WHERE pid = %s",
+                           seen[0][0]) == ["idle"])
+        add(db, f"{stream} 2", 1)
+        until_drained(f"{stream} 2")
+    _, transactions, settings = map(set, zip(*seen))
+    expect.assertEqual((len(transactions), settings), (2, {*rows("SHOW work_mem")}))
+
+
+@test(kind=KINDS, at=["statement"])
+def a_serialization_failure_costs_no_attempt(stream: str, kind: str, at: str) -> None:
+    attempts = []
+    rival = psycopg.connect(options="-c default_transaction_isolation=serializable")
+
+    def steps(job: Any) -> Any:
+        attempts.append(job.attempt)
+        yield job.db.execute(f"TABLE {stream}")
+        if at == "commit":
+            yield job.db.execute(f"UPDATE {stream} SET n = n + 1 WHERE id = 1")
+        if len(attempts) <= 3:
+            rival.execute(f"TABLE {stream}; UPDATE {stream} SET n = n + 1 WHERE id = 2")
+            rival.commit()
+        if at == "statement":
+            yield job.db.execute(f"UPDATE {stream} SET n = n + 1")
+
+    db.execute(f"CREATE TABLE {stream} AS SELECT id, 0 AS n FROM generate_series(1, 2) id")
+    add(db, stream, 1)
+    with rival:
+        worker = work_off(stream, driven(kind, steps), transactional=True,
+                          conninfo="options='-c default_transaction_isolation=serializable'")
+    expect.assertEqual((attempts, worker.errors, dead(stream)), ([1] * 4, [], []))
+    expect.assertEqual(rows(f"SELECT n FROM {stream} WHERE id = 1"), [1])
+
+
+@test(kind=KINDS, transactional=MODES)
+def a_handler_that_hangs_times_out(stream: str, kind: str, transactional: bool) -> None:
+    """One hangs in a statement, and one ignores its signal and then writes."""
+    over, late, signalled = threading.Event(), [], []
+
+    def steps(job: Any) -> Any:
+        if transactional:
+            yield write(job, job.data)
+        if job.data == 1 and transactional:
+            yield job.db.execute("SELECT pg_sleep(1000)")
+        if job.data in (1, 2):
+            with contextlib.suppress(asyncio.CancelledError):
+                yield pause(kind, over)
+            yield pause(kind, over)
+            signalled.append(job.cancelled.is_set())
+            try:
+                yield write(job, "late")
+            except (psycopg.InterfaceError, AttributeError):
+                late.append(job.data)
+
+    add_many(db, stream, range(1, 7))
+    with working(stream, driven(kind, steps), concurrency=2, timeout="1s",
+                 policy={"max_deliveries": 1}, transactional=transactional) as worker:
+        until_drained(stream)
+        over.set()
+        until(lambda: 2 in late)
+    expect.assertEqual(dead(stream), [(1, "timed out after 1 s"), (2, "timed out after 1 s")])
+    expect.assertEqual(written(stream), list("3456" * transactional))
+    expect.assertEqual([(type(error).__base__, bool(id)) for id, error in worker.errors],
+                       [(TimeoutError, True)] * 2)
+    expect.assertEqual(set(signalled), {True})
+
+
+@test()
+def too_many_overdue_handlers_stop_the_worker(stream: str) -> None:
+    over = threading.Event()
+    add_many(db, stream, range(10))
+    with expect.assertRaisesRegex(RuntimeError, "10 handlers still run after their timeout"):
+        with working(stream, lambda job: over.wait(), concurrency=5, timeout=0.05,
+                     policy={"max_deliveries": 1}) as worker:
+            until(lambda: not worker.thread.is_alive())
+    over.set()
+
+
+@test()
+def the_server_limits_a_transaction_that_has_a_timeout(stream: str) -> None:
+    def handler(job: Any) -> None:
+        write(job, job.db.execute("SHOW idle_in_transaction_session_timeout").fetchone()[0])
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True, timeout=timedelta(seconds=100))
+    expect.assertEqual(written(stream), ["105s"])
+
+
+@test(kind=KINDS, transactional=MODES)
+def snoozing_costs_no_attempt(stream: str, kind: str, transactional: bool) -> None:
+    calls = []
+
+    def steps(job: Any) -> Any:
+        calls.append((job.data, job.attempt))
+        if transactional:
+            yield write(job, job.data)
+        if job.data == "later":
+            raise Snooze("36500 days")
+        if len(calls) <= 11:
+            raise Snooze(0.005)
+
+    add_many(db, stream, ["later", "soon"])
+    with working(stream, driven(kind, steps), transactional=transactional) as worker:
+        until(lambda: rows("SELECT acked FROM stream.groups WHERE stream = %s", stream) == [1])
+    expect.assertEqual((calls, worker.errors), ([("later", 1)] + [("soon", 1)] * 11, []))
+    expect.assertEqual(written(stream), ["soon"] * transactional)
+
+
+@test(kind=KINDS, transactional=MODES)
+def a_pause_holds_the_group_and_keeps_the_order(stream: str, kind: str,
+                                                transactional: bool) -> None:
+    calls = []
+
+    def steps(job: Any) -> None:
+        calls.append((job.data, job.attempt))
+        if len(calls) == 2:
+            raise Snooze("1 hour", pause=True)
+
+    add_many(db, stream, range(4))
+    with working(stream, driven(kind, steps), transactional=transactional,
+                 batch=4 if transactional else 1) as worker:
+        until(lambda: rows("SELECT paused FROM stream.queues WHERE stream = %s", stream) == [True])
+        expect.assertEqual(len(calls), 2)
+        db.execute("SELECT stream.xgroup_declare(%s, 'g', '{\"paused\": false}')", [stream])
+        until_drained(stream)
+    expect.assertEqual((calls, worker.errors), ([(n, 1) for n in (0, 1, 1, 2, 3)], []))
+
+
+@test(transactional=MODES)
+def a_refused_pause_is_reported_and_snoozes(stream: str, transactional: bool) -> None:
+    calls = itertools.count()
+
+    def handler(job: Any) -> None:
+        if next(calls) == 0:
+            raise Snooze(0.01, pause=True)
+
+    role = f"{db.info.dbname}_{stream}"
+    db.execute(f"""CREATE ROLE {role} LOGIN; SELECT stream.xgroup_declare('{stream}', 'g',
+        '{{"retry": "1h"}}'), stream.xgrant('{stream}', 'SELECT, UPDATE', '{role}');
+        REVOKE EXECUTE ON FUNCTION stream.xgroup_declare FROM PUBLIC""")
+    add(db, stream, 1)
+    worker = work_off(stream, handler, conninfo=f"user={role}", policy=None,
+                      transactional=transactional)
+    db.execute("GRANT EXECUTE ON FUNCTION stream.xgroup_declare TO PUBLIC")
+    expect.assertEqual((next(calls), [error.sqlstate for _, error in worker.errors]),
+                       (2, ["42501"]))
+
+
+@test()
+def bad_durations_are_refused(stream: str) -> None:
+    for bad in "30", "soon", "1 fortnight", "", -1, float("nan"), 1e12, timedelta(-1), None, True:
+        expect.assertRaises((ValueError, TypeError), Snooze, bad)
+    expect.assertEqual(Snooze("1h 30min").seconds, 5400)
+    expect.assertRaises(ValueError, Trial().handler, stream, "g", timeout=0)
+
+
+@test(kind=KINDS, transactional=MODES)
+def odd_names_are_quoted(stream: str, kind: str, transactional: bool) -> None:
+    name, jobs = stream + " it's \\ \"%s\" {} $1 €", []
+    worker = Trial()
+    worker.handler(name, name, transactional=transactional, policy=QUICK)(
+        driven(kind, lambda job: jobs.append((job.stream, job.group)) or 1 / (job.attempt - 1) * 0))
+    with worker:
+        until_drained(name)
+        add(db, name, 1)
+        until_drained(name)
+    expect.assertEqual((jobs, worker.own_errors()), ([(name, name)] * 2, []))
+
+
+main()

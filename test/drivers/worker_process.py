@@ -1,0 +1,242 @@
+"""The worker as a process: crashes, child processes, connections and round trips."""
+
+import asyncio
+import contextlib
+import multiprocessing
+import os
+import select
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest.mock
+from typing import Any, Iterator
+
+import pg_stream_worker._waiter
+import psycopg
+from pg_stream_worker import Worker, add, add_many
+from worker_harness import (PATIENCE, Trial, db, dead, driven, expect, main, rows, test, until,
+                            until_drained, work_off, working, write, written)
+
+KINDS = "threads", "asyncio"
+
+
+def program(*arguments: str) -> "subprocess.Popen[bytes]":
+    return subprocess.Popen([sys.executable, __file__, "program", *arguments])
+
+
+def crashing(stream: str, mode: str, limit: str) -> None:
+    """No job of the first run ends before the crash, and later ones outlast the poison job."""
+    worker, started = Worker(), []
+    policy = {"retry": "1s", "backoff": ["10ms"], "max_deliveries": int(limit) or None}
+
+    async def handler(job: Any) -> None:
+        started.append(job.id)
+        while job.attempt == 1 and (len(started) < 6 or job.data != "poison"):
+            await asyncio.sleep(0.01)
+        if job.data == "poison":
+            os._exit(3)
+        await asyncio.sleep(0.05)
+
+    for name in stream, f"{stream} 2":
+        worker.handler(name, "g", concurrency=3, transactional=mode == "transactional",
+                       policy=policy)(handler)
+    worker.run()
+
+
+@test(mode=["default", "transactional"], limit=[2, 0])
+def a_job_that_kills_its_process_dies_alone(stream: str, mode: str, limit: int) -> None:
+    def is_over() -> bool:
+        nonlocal process
+        if process.poll() is not None:
+            process = program("crashing", stream, mode, str(limit))
+        return rows("SELECT sum(acked), sum(parked) FROM stream.groups WHERE stream::text ~ %s",
+                    f"^{stream}( |$)") == [(5, bool(limit))]
+
+    add_many(db, stream, ["poison", 1, 2])
+    add_many(db, f"{stream} 2", [3, 4, 5])
+    process = program("crashing", stream, mode, str(limit))
+    try:
+        until(is_over)
+    finally:
+        process.kill()
+        process.wait()
+    reason = "timed out" if mode == "default" else "connection lost"
+    expect.assertEqual(dead(stream) + dead(f"{stream} 2"), [("poison", reason)] * bool(limit))
+
+
+def forking(stream: str) -> None:
+    worker = Worker()
+
+    @worker.handler(stream, "g", policy={})
+    def handler(job: Any) -> None:
+        child = multiprocessing.get_context("fork").Process(target=threading.Event().wait)
+        child.start()
+        child.terminate()
+        child.join()
+        assert child.exitcode == -15
+
+    worker.run()
+
+
+@test()
+def terminating_a_child_process_leaves_the_worker_alone(stream: str) -> None:
+    add_many(db, stream, range(10))
+    with program("forking", stream) as process:
+        try:
+            until(lambda: process.poll() is not None or
+                  rows("SELECT acked FROM stream.groups WHERE stream = %s", stream) == [10])
+            expect.assertIsNone(process.poll())
+            process.terminate()
+            expect.assertEqual(process.wait(PATIENCE), 0)
+        finally:
+            process.kill()
+
+
+class Relay:
+    """A socket in front of the server.  It counts round trips, and can go silent."""
+
+    def __init__(self, directory: str) -> None:
+        self.conninfo = f"host={directory} port=5432"
+        self.listener = socket.socket(socket.AF_UNIX)
+        self.listener.bind(f"{directory}/.s.PGSQL.5432")
+        self.listener.listen(100)
+        self.opened: list[socket.socket] = []
+        self.silent: set[socket.socket] = set()
+        self.answers = 0
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        while True:
+            near, far = self.listener.accept()[0], socket.socket(socket.AF_UNIX)
+            far.connect(f"{db.info.host}/.s.PGSQL.{db.info.port}")
+            self.opened.append(near)
+            threading.Thread(target=self.forward, args=(near, far), daemon=True).start()
+
+    def forward(self, near: socket.socket, far: socket.socket) -> None:
+        greeting = 1    # the first ReadyForQuery answers no statement
+        with far, contextlib.suppress(OSError):
+            while data := (source := select.select([near, far], [], [])[0][0]).recv(65536):
+                if near in self.silent:
+                    return
+                if source is far and data[-6:-1] == b"Z\0\0\0\5":
+                    self.answers, greeting = self.answers + 1 - greeting, 0
+                (far if source is near else near).sendall(data)
+        if near not in self.silent:
+            near.close()
+
+
+@contextlib.contextmanager
+def relayed() -> Iterator[Relay]:
+    with tempfile.TemporaryDirectory() as directory:
+        yield Relay(directory)
+
+
+def until_waiting(name: str) -> None:
+    until(lambda: rows("""SELECT bool_and(state = 'idle' OR query ~ '^CALL.*_many') AND
+            bool_or(state = 'active' AND wait_event_type = 'Extension')
+        FROM pg_stat_activity WHERE application_name = %s""", name) == [True])
+
+
+@test()
+def connections_that_go_silent_are_replaced(stream: str) -> None:
+    with relayed() as relay, unittest.mock.patch.object(pg_stream_worker._waiter,
+                                                        "ANSWER_SECONDS", 2):
+        add(db, stream, 1)
+        with working(stream, lambda job: write(job, job.data), transactional=True,
+                     conninfo=f"{relay.conninfo} application_name={stream}") as worker:
+            until_drained(stream)
+            until_waiting(stream)
+            relay.silent.update(relay.opened)
+            add(db, stream, 2)
+            until_drained(stream)
+    expect.assertEqual(written(stream), ["1", "2"])
+    expect.assertEqual(set(worker.own_errors()), {"no answer from the server in 2 s"})
+
+
+@test(kind=KINDS)
+def a_transactional_job_takes_three_round_trips_and_a_wait(stream: str, kind: str) -> None:
+    """The slack is for waits that time out, and for the empty reads at a backlog's end."""
+    with relayed() as relay, working(
+            stream, driven(kind, lambda job: (yield write(job, 1))), transactional=True,
+            concurrency=4, conninfo=f"{relay.conninfo} application_name={stream}"):
+        for rounds, jobs, trips in (20, 1, 4), (1, 100, 3):
+            until_waiting(stream)
+            relay.answers = 0
+            for _ in range(rounds):
+                add_many(db, stream, range(jobs))
+                until_drained(stream)
+                until_waiting(stream)
+            expect.assertIn(relay.answers - rounds * jobs * trips, range(-1, 19))
+
+
+@test()
+def idle_queues_share_their_connections_and_leave_no_consumer(stream: str) -> None:
+    count = int(os.environ.get("IDLE_QUEUES", 200))
+    streams, handled = [f"{stream} {number}" for number in range(count)], []
+    consumers = f"SELECT count(*) FROM stream.consumers WHERE stream::text ~ '^{stream} '"
+    with relayed() as relay:
+        worker = Trial(f"{relay.conninfo} application_name={stream}")
+        for number, name in enumerate(streams):
+            worker.handler(name, "g", policy={"backoff": ["1s"]}, concurrency=4,
+                           transactional=number % 2 == 1)(handled.append)
+        with worker:
+            until_waiting(stream)
+            expect.assertEqual((len(relay.opened), rows(consumers)), (1, [count]))
+            for name in streams[:10] + streams[-1:]:
+                add(db, name, 1)
+                until_drained(name)
+            until_waiting(stream)
+            expect.assertLessEqual(rows(
+                "SELECT count(*) FROM pg_stat_activity WHERE application_name = %s", stream)[0], 5)
+    expect.assertEqual((len(handled), worker.errors, rows(consumers)), (11, [], [0]))
+    expect.assertEqual(rows("SELECT options ->> 'consumer_ttl' IS NULL FROM stream.options "
+                            "WHERE stream::text = %s AND grp = 'g'", streams[0]), [False])
+
+
+@test()
+def blocked_or_dropped_queues_do_not_stop_the_others(stream: str) -> None:
+    worker, go, started = Trial(f"application_name={stream}"), threading.Event(), []
+    blocked, gone = [f"{stream} {number}" for number in range(3)], f"{stream} gone"
+    for name in *blocked, gone, stream:
+        worker.handler(name, "g", policy={})(lambda job: started.append(job) or go.wait())
+    for name in blocked:
+        add(db, name, 1)
+    with worker, psycopg.connect() as holder:
+        until(lambda: len(started) == 3)
+        db.execute("SELECT stream.xdrop(%s)", [gone])
+        for name in blocked:
+            holder.execute("SELECT stream.xgroup_setid(%s, 'g', '$')", [name])
+        go.set()
+        until(lambda: rows("SELECT count(*) FROM pg_stat_activity WHERE application_name = %s "
+                           "AND wait_event_type = 'Lock'", stream) == [3])
+        add(db, stream, 1)
+        until_drained(stream)
+        until(worker.own_errors)
+    expect.assertEqual({f'"{gone}" does not exist' in e for e in worker.own_errors()}, {True})
+
+
+@test(transactional=[False, True])
+def it_works_before_the_extension_is_updated(stream: str, transactional: bool) -> None:
+    add_many(db, stream, range(3))
+    with psycopg.connect(autocommit=True) as admin:
+        version, = rows("SELECT extversion FROM pg_extension WHERE extname = 'stream'")
+        new = "xtake", "xwaitgroup_many", "xwake", "xleave", "undo_settings", "worker_defaults"
+        set_version = "UPDATE pg_extension SET extversion = %s WHERE extname = 'stream'"
+        admin.execute(set_version, ["0.4.0"])
+        admin.execute("; ".join(f"ALTER ROUTINE stream.{name} RENAME TO no_{name}" for name in new))
+        try:
+            worker = work_off(stream, lambda job: 1 / (job.attempt - 1),
+                              transactional=transactional, batch=3 if transactional else 1)
+        finally:
+            admin.execute(set_version, [version])
+            admin.execute("; ".join(f"ALTER ROUTINE stream.no_{name} RENAME TO {name}"
+                                    for name in new))
+    expect.assertEqual((len(worker.errors), worker.own_errors(), dead(stream)), (3, [], []))
+
+
+if sys.argv[1:2] == ["program"]:
+    globals()[sys.argv[2]](*sys.argv[3:])
+else:
+    main()

@@ -1,0 +1,31 @@
+# The Python library's own tests, in test/drivers.  Each program has a database, and prints "passed"
+# or "failed" with the name of each test.
+use strict;
+use warnings FATAL => 'all';
+
+use StreamTest;
+use Test::More;
+use Workers qw(install_clients start_program output end_program);
+
+my @parts = qw(handlers process);
+my $node = stream_node('python');
+
+install_clients();
+$node->safe_psql('template1', "CREATE DATABASE $_ TEMPLATE postgres") for @parts;
+
+my %programs = map {
+	($_ => start_program({ PGHOST => $node->host, PGPORT => $node->port, PGDATABASE => $_ },
+		"worker_$_.py"))
+} @parts;
+
+for my $part (@parts)
+{
+	my $status = end_program($programs{$part});
+	my $output = output($programs{$part});
+
+	ok($1 eq 'passed', $2) while $output =~ /^(passed|failed) (.*)/mg;
+	ok($status == 0 && $output =~ /^passed/m && $output !~ /^failed/m, "$part: all has run")
+	  or diag($output);
+}
+
+done_testing();
