@@ -39,6 +39,60 @@ SELECT xrun('r', 'g', '{1-0,2-0,3-0,4-0,7-0}'::streamid[]);
 SELECT id, deliveries FROM generate_series(1, 3) n, xreadgroup('r', 'g', 'w' || n, count => 1);
 SELECT pg_temp.drain('r', 'g');
 
+-- A job that is run goes first, also with turns, priorities or a limit, and is delivered once.
+CREATE PROCEDURE pg_temp.queue(options jsonb) LANGUAGE sql AS $$
+	SELECT xdrop('r');
+	SELECT xgroup_declare('r', 'g', options);
+	SELECT xadd('r', fields('n', n, 'k', n / 5), n || '-0') FROM generate_series(1, 9) n $$;
+CREATE PROCEDURE pg_temp.overtake(options jsonb, INOUT result text DEFAULT '') LANGUAGE plpgsql AS $$
+BEGIN
+	CALL pg_temp.queue(options);
+	COMMIT;
+	PERFORM xnack('r', 'g', 'FAIL', id) FROM xreadgroup('r', 'g', 'w', count => 1);
+	result = xrun('r', 'g', '{6-0,8-0}'::streamid[]) || ' moved:';
+	COMMIT;
+	FOR i IN 1..2 LOOP
+		result = result || (SELECT ' ' || (fields->>'n') FROM xconsume('r', 'g', 'w', count => 1));
+		COMMIT;
+	END LOOP;
+	result = result || ', then ' || (SELECT string_agg(fields->>'n', ' ' ORDER BY id)
+		FROM xjobs('r', 'g'));
+END $$;
+CALL pg_temp.overtake('{}');
+CALL pg_temp.overtake('{"fair_key": "k"}');
+CALL pg_temp.overtake('{"priority_key": "k"}');
+CALL pg_temp.overtake('{"max_active": 1}');
+CALL pg_temp.queue('{}');
+SELECT xrun('r', 'g', '{4-0,9-0}'::streamid[]);
+SELECT state, deliveries, due FROM xjob('r', '9-0');
+SELECT due > '2020-01-01' FROM pending WHERE stream = 'r';
+SELECT pg_temp.drain('r', 'g');
+
+-- A tenant's limit still applies, and the job keeps its head start meanwhile.
+CALL pg_temp.queue('{"fair_key": "k", "max_active_per_key": 1}');
+SELECT id FROM xreadgroup('r', 'g', 'w', count => 2);
+SELECT xrun('r', 'g', '8-0');
+SELECT count(*) FROM xreadgroup('r', 'g', 'w');
+SELECT xack('r', 'g', '{1-0,5-0}'::streamid[]);
+SELECT id FROM xreadgroup('r', 'g', 'w', count => 1);
+
+-- A job whose last attempt has failed runs, although no read has parked it yet.
+CALL pg_temp.queue('{"max_deliveries": 1}');
+SELECT xnack('r', 'g', 'FAIL', id) FROM xreadgroup('r', 'g', 'w', count => 1);
+SELECT xrun('r', 'g', '1-0');
+SELECT id, deliveries FROM xconsume('r', 'g', 'w', count => 1);
+BEGIN;
+SELECT id FROM xconsume('r', 'g', 'w', count => 1);
+ROLLBACK;
+SELECT xrun('r', 'g', '2-0');
+SELECT id, deliveries FROM xconsume('r', 'g', 'w', count => 1);
+SELECT xnack('r', 'g', 'FATAL', id) FROM xreadgroup('r', 'g', 'w', count => 1);
+BEGIN;
+SELECT xrun('r', 'g', '3-0');
+SELECT id, deliveries FROM xconsume('r', 'g', 'w', count => 1);
+COMMIT;
+SELECT dead FROM queues WHERE stream = 'r';
+
 -- Correct.  The other group gets its backlog and nothing else, unless all_groups is set.
 CALL pg_temp.fill();
 SELECT count(xreplace('r', 'g', (n || '-0')::streamid, fields('n', n || 'b')))

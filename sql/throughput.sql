@@ -54,6 +54,7 @@ TABLE counted;
 SELECT finished, failed, dead, failed_in_a_row, latency_seconds / finished BETWEEN 600 AND 720,
 	last_finished >= last_failed, now() - last_received < '1 min'
 FROM progress WHERE stream = 'tp';
+SELECT recent_finished, recent_failed FROM progress WHERE stream = 'tp';
 
 -- A new group of the same name starts at zero.
 SELECT xgroup_destroy('tp', 'g'), xgroup_declare('tp', 'g');

@@ -8,10 +8,13 @@
 #include "api/progress.h"
 #include "view/progress.h"
 
+#define RECENT_MINUTES	5
+
 typedef struct ProgressList
 {
 	ProgressEmit emit;
 	void	   *arg;
+	uint32		recent;			/* the first minute that counts as that */
 } ProgressList;
 
 typedef struct MinuteList
@@ -42,18 +45,23 @@ emit_progress(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 		(int64) p->finished, (int64) p->failed, (int64) p->dead, p->latency_ms
 	};
 	info.failed_in_a_row = (int64) p->failed_in_a_row;
+	for (int i = v.nminutes - 1; i >= 0 && v.minutes[i].minute >= list->recent; i--)
+	{
+		info.recent_finished += v.minutes[i].finished;
+		info.recent_failed += v.minutes[i].failed;
+	}
 	info.last_read = time_or_never(v.last_read);
 	info.last_received = time_or_never(v.last_received);
 	info.last_finished = time_or_never(p->last_finished);
 	info.last_failed = time_or_never(p->last_failed);
-	info.last_missed = time_or_never(p->last_missed);
+	info.last_missed = time_or_never(v.last_missed);
 	list->emit(list->arg, &info);
 }
 
 void
 api_each_progress(const StreamNames *only, ProgressEmit emit, void *arg)
 {
-	ProgressList list = {emit, arg};
+	ProgressList list = {emit, arg, (uint32) (strm_server_ms() / MINUTE_MS) - RECENT_MINUTES};
 
 	api_each_group("view stream.progress", only, emit_progress, &list);
 }

@@ -21,6 +21,8 @@ typedef struct ProgressInfo
 	GroupRef	group;
 	WorkCounts	work;
 	int64		failed_in_a_row;
+	int64		recent_finished;	/* in the last five minutes and the current one */
+	int64		recent_failed;
 	TimestampTz last_read;
 	TimestampTz last_received;
 	TimestampTz last_finished;

@@ -107,7 +107,7 @@ api_run(GroupRef group, const StreamIds *ids, bool all_groups)
 	settle(&r);
 	return repair_end(&r,
 					  r.n > 0 ? redrive(&r.gt, (IdsArg) {r.ids, r.n}, COUNT_ALL, all_groups) : 0,
-					  "They are due already, active, finished or gone.");
+					  "They are active, finished or gone, or must keep their place by order_key.");
 }
 
 int64

@@ -6,7 +6,7 @@
  *	1. pending entries idle for long enough, where the call or the group's
  *	   policy asks for them;
  *	2. what was given back: released records that are due, and entries in the
- *	   gaps below the cursor;
+ *	   gaps below the cursor, but first what xrun has moved ahead (hastened.c);
  *	3. new entries, in a group that delivers in order only below the horizon.
  * What another transaction has in flight or is removing is passed over.  So is
  * what the snapshot does not see: no consumer owns an entry it is not shown.  And so is
@@ -193,8 +193,7 @@ take_record(Collect *c, const SeenRecord *r, int lane)
 	return true;
 }
 
-/* Choose a due record if it is free and its key allows.  False: the batch ends. */
-static bool
+bool
 choose_record(Collect *c, const SeenRecord *r)
 {
 	RecordCheck check = check_record(c, r);
@@ -724,6 +723,12 @@ choose_given_back(Collect *c)
 	Released	next;
 	bool		hint = c->hints && c->g != NULL;
 
+	if (c->registers && c->base != NULL && may_have_hastened(c->g) && !keeps_key_order(c))
+	{
+		choose_hastened(c);
+		if (!wants_more(c))
+			return;
+	}
 	first_released(c, &next);
 	if (c->lanes || c->outage != OUTAGE_NONE)
 	{

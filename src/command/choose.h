@@ -46,6 +46,9 @@ extern RecordCheck check_record(Collect *c, const SeenRecord *r);
 /* Add a free record to the batch.  lane: -1 if it has no key.  False: the batch ends. */
 extern bool take_record(Collect *c, const SeenRecord *r, int lane);
 
+/* Choose a due record if it is free and its key allows.  False: the batch ends. */
+extern bool choose_record(Collect *c, const SeenRecord *r);
+
 /*
  * Choose a live, undelivered entry if it is free, as a run of its own.  False: the batch ends.
  * Unless the entries come in id order, sort_batch must follow.
@@ -55,6 +58,11 @@ extern void sort_batch(Collect *c);
 
 /* A read through the index never visits gaps without entries, so it looks for a few to close. */
 extern void close_empty_gaps(Collect *c, KeyWalk *w);
+
+/* --- hastened.c --- */
+
+/* Choose the records that xrun has moved ahead.  If there are any, the batch ends. */
+extern void choose_hastened(Collect *c);
 
 /* --- fairwalk.c --- */
 

@@ -4,7 +4,7 @@
  *
  * 1. A job without a pending record gets a released one, by a delivery to no consumer.  If that
  *    raises the cursor, the entries that it passes become a gap and are still delivered.
- * 2. The record is removed, or made due.
+ * 2. The record is removed, or marked to go first (hastened.c).
  *
  * A group that delivers in order drops a gap that has no entries.  So step 1 first waits for the
  * transactions that have reserved lower ids: their entries would be lost to the group.
@@ -123,13 +123,29 @@ strm_group_cancel(GroupTarget *gt, const StreamId *ids, int n, bool *done)
 	return named_all(gt, ids, n, &named);
 }
 
+/* The next read would park a job without attempts left, so it starts afresh like a dead one. */
+static Verdict
+decide_hasten(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
+{
+	Verdict		verdict = decide_released(b, id, r, count, arg);
+	GroupPolicy policy;
+
+	overlay_policy(b->base, b->gp, &policy);
+	if (policy.max_deliveries > 0 && *count >= policy.max_deliveries)
+		*count = 0;
+	return verdict;
+}
+
 int64
 strm_group_hasten(GroupTarget *gt, const StreamId *ids, int n, bool *done)
 {
-	Gop			op = {.kind = GOP_SET};
-	Named		named = {.op = &op, .decide = decide_released, .taken = done};
+	Gop			op = {.kind = GOP_SET, .time = PENDING_FIRST};
+	Named		named = {.op = &op, .decide = decide_hasten, .taken = done};
+	GroupPolicy policy;
 
-	make_records(gt, ids, n, true);
+	/* With order_key, a job that has not been tried may have others of its key before it. */
+	(void) strm_group_policy(gt, &policy);
+	make_records(gt, ids, n, policy.options.order_key.len > 0);
 	return named_all(gt, ids, n, &named);
 }
 

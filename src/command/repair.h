@@ -13,7 +13,10 @@
 /* The group will not deliver these waiting or retrying jobs.  Returns how many there were. */
 extern int64 strm_group_cancel(GroupTarget *gt, const StreamId *ids, int n, bool *done);
 
-/* End the backoff or delay of released jobs.  They keep their attempts and their place. */
+/*
+ * Make waiting or retrying jobs due, and move them ahead of the others.  They keep their attempts,
+ * unless none is left.  With order_key they keep their place, and waiting ones are not affected.
+ */
 extern int64 strm_group_hasten(GroupTarget *gt, const StreamId *ids, int n, bool *done);
 
 /* No other group of the stream will deliver these entries, which this transaction has appended. */

@@ -430,6 +430,23 @@ groups_trimmed(const Arena *a, const Stream *s, StreamId bound)
 			}
 }
 
+/* Evicted entries that a group has missed are counted later. */
+void
+group_date_missed(StreamGroup *g, uint64_t now)
+{
+	if (g->missed == g->missed_dated && !(g->uncounted && g->misses))
+		return;
+	g->missed_at = now;
+	g->missed_dated = g->missed;
+}
+
+void
+groups_date_missed(const Arena *a, const Stream *s, uint64_t now)
+{
+	for (StreamGroup *g = groups_step(a, s, NULL); g != NULL; g = groups_step(a, s, g))
+		group_date_missed(g, now);
+}
+
 void
 groups_destroy(Arena *a, Stream *s)
 {

@@ -188,6 +188,7 @@ typedef struct StreamGroup
 	uint64_t	acked;
 	uint64_t	dead;
 	uint64_t	missed;			/* entries trimmed while undelivered or pending */
+	uint64_t	missed_at;		/* ms; none of them was trimmed later.  0: not known */
 	Pending		pending;
 	IdSet		gaps;
 	Rax			consumers;
@@ -197,6 +198,7 @@ typedef struct StreamGroup
 	/* derived */
 	Rax			numbers;
 	Outage		outage;
+	uint64_t	missed_dated;	/* `missed` as it was at missed_at */
 	uint64_t	last_read;		/* ms; the latest Consumer.seen or probe.  Written by readers, too */
 	uint64_t	last_received;	/* the latest Consumer.active, or delivery that is not committed */
 	uint64_t	owed;			/* the lag less Stream.arrived, modulo 2^64: see group_lag */
@@ -216,6 +218,10 @@ extern const char *group_reason(const Arena *a, const StreamGroup *g, StreamId i
 /* When that was, in ms; 0: unknown.  The time is the caller's to set, and is not stored. */
 extern uint64_t group_reason_time(const Arena *a, const StreamGroup *g, StreamId id);
 extern void group_reason_stamp(const Arena *a, StreamGroup *g, StreamId id, uint64_t time);
+
+/* If the group may have missed entries since the last call, note that it was no later than now. */
+extern void group_date_missed(StreamGroup *g, uint64_t now);
+extern void groups_date_missed(const Arena *a, const struct Stream *s, uint64_t now);
 
 /* The next group in order of name (NULL: the first); NULL: no more. */
 extern StreamGroup *group_after(const Arena *a, const struct Stream *s, const char *name, size_t len);

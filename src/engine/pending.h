@@ -18,6 +18,7 @@
 
 #define PENDING_TIME_MAX	((UINT64_C(1) << 48) - 1)
 #define PENDING_NEVER		PENDING_TIME_MAX	/* due time of a record that is parked */
+#define PENDING_FIRST		1	/* due time of a record that goes before all others */
 
 typedef struct PendingRecord
 {

@@ -19,6 +19,9 @@
  * The next count of the lag adds the difference to `missed`. */
 #define GROUP_MISSES	2
 
+/* Group flag: missed_at follows `missed`. */
+#define GROUP_MISSED_AT	4
+
 /* --- writing --- */
 
 typedef struct StateOut
@@ -177,7 +180,8 @@ write_group(StateOut *o, const Arena *a, const Stream *s, const StreamGroup *g)
 	group_policy(a, g, &policy);
 	nmore = policy_write(&policy.options, more);
 	out_name(o, g->name, g->name_len);
-	out_num(o, (g->in_order ? GOP_IN_ORDER : 0) | (g->misses ? GROUP_MISSES : 0), 1);
+	out_num(o, (g->in_order ? GOP_IN_ORDER : 0) | (g->misses ? GROUP_MISSES : 0) |
+			(g->missed_at != 0 ? GROUP_MISSED_AT : 0), 1);
 	write_more(o, more, nmore);
 	out_id(o, g->cursor);
 	out_num(o, (uint64_t) g->entries_read, 8);
@@ -190,6 +194,8 @@ write_group(StateOut *o, const Arena *a, const Stream *s, const StreamGroup *g)
 	out_num(o, g->acked, 8);
 	out_num(o, g->dead, 8);
 	out_num(o, g->missed, 8);
+	if (g->missed_at != 0)
+		out_num(o, g->missed_at, 8);
 	out_num(o, g->next_number, 4);
 
 	out_num(o, g->consumers.nkeys, 4);
@@ -589,7 +595,7 @@ read_group(StateIn *in)
 	StreamGroup *g;
 	uint8_t		flags = (uint8_t) in_num(in, 1);
 
-	create.flags = flags & ~GROUP_MISSES;
+	create.flags = flags & ~(GROUP_MISSES | GROUP_MISSED_AT);
 	more = read_more(in, &nmore);
 	if (!in_check(in, more != NULL && create.flags <= GOP_IN_ORDER && policy_read(&policy.options, more, nmore)) ||
 		!in_had(in, gop_apply(in->a, in->s, &create, in->use)))
@@ -621,6 +627,13 @@ read_group(StateIn *in)
 	g->acked = in_num(in, 8);
 	g->dead = in_num(in, 8);
 	g->missed = in_num(in, 8);
+	if (flags & GROUP_MISSED_AT)
+	{
+		g->missed_at = in_num(in, 8);
+		g->missed_dated = g->missed;
+		if (!in_check(in, g->missed_at != 0 && g->missed_at <= PENDING_TIME_MAX))
+			return;
+	}
 	g->next_number = (uint32_t) in_num(in, 4);
 	if (!in_check(in, g->entries_read >= ENTRIES_READ_DUE && g->retry <= INT64_MAX && g->max_deliveries <= INT64_MAX))
 		return;

@@ -20,12 +20,13 @@ put_progress(void *fcinfo, const ProgressInfo *p)
 		name_datum(p->group.name.name, p->group.name.len),
 		Int64GetDatum(p->work.finished), Int64GetDatum(p->work.failed), Int64GetDatum(p->work.dead),
 		Float8GetDatum(p->work.latency_ms / 1000), Int64GetDatum(p->failed_in_a_row),
+		Int64GetDatum(p->recent_finished), Int64GetDatum(p->recent_failed),
 		TimestampTzGetDatum(p->last_read), TimestampTzGetDatum(p->last_received),
 		TimestampTzGetDatum(p->last_finished), TimestampTzGetDatum(p->last_failed),
 		TimestampTzGetDatum(p->last_missed)
 	};
 	bool		nulls[lengthof(values)] = {
-		[7] = p->last_read == 0, p->last_received == 0, p->last_finished == 0, p->last_failed == 0,
+		[9] = p->last_read == 0, p->last_received == 0, p->last_finished == 0, p->last_failed == 0,
 		p->last_missed == 0
 	};
 

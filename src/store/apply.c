@@ -128,9 +128,8 @@ apply_trim(SharedStream *ss, StreamId bound, uint64 place, bool keep_records)
 {
 	if (sid_is_zero(bound))
 		return;
-	progress_before_trim(ss);
 	(void) stream_trim(&StrmArena, &ss->stream, bound, place, keep_records);
-	progress_after_trim(ss);
+	groups_date_missed(&StrmArena, &ss->stream, strm_server_ms());
 	(void) sid_prev(&bound);
 	strm_flight_forget(ss, STREAMID_MIN, bound);
 }

@@ -103,6 +103,8 @@ typedef struct GroupShare
 	EngHandle	backlog;		/* see backlog.h; 0: none */
 	Rax			released;		/* see released.h; empty: none */
 	uint32		released_steps; /* the cost of the last search in it */
+	IdRange		hastened;		/* covers the records due at PENDING_FIRST, */
+	bool		hastened_known; /* once a read has looked for them (command/hastened.c) */
 	KeyStats	key_stats;
 	Progress	progress;
 	uint16		served_last;	/* the lane whose turn it was (command/fairwalk.c) */

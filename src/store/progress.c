@@ -31,7 +31,6 @@ progress_before(const StreamGroup *group, const Gop *op)
 {
 	return (ProgressMark) {
 		.acked = group->acked, .dead = group->dead, .parked = group->pending.parked,
-		.missed = group->missed,
 		.failed = op->kind == GOP_SET ? failed_attempts(group, op) : 0
 	};
 }
@@ -97,8 +96,8 @@ progress_after(Progress *p, StreamGroup *group, const Gop *op, const ProgressMar
 
 	for (uint32 i = 0; op->kind == GOP_REASON && i < op->nrecords; i++)
 		group_reason_stamp(&StrmArena, group, gop_record(op, i).id, strm_server_ms());
-	if (group->missed > before->missed)
-		p->last_missed = strm_server_ms();
+	if (group->missed != group->missed_dated)
+		group_date_missed(group, strm_server_ms());
 	if (finished == 0 && before->failed == 0 && dead <= 0)
 		return;
 	now = begin_counting(p);
@@ -110,33 +109,6 @@ progress_after(Progress *p, StreamGroup *group, const Gop *op, const ProgressMar
 	{
 		p->dead += (uint64) dead;
 		p->current.dead += (uint32) dead;
-	}
-}
-
-void
-progress_before_trim(SharedStream *ss)
-{
-	AssertLockedExclusive(ss);
-	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
-	{
-		const StreamGroup *group = group_find(&StrmArena, &ss->stream, g->name, g->name_len);
-
-		g->progress.missed_before = group != NULL ? group->missed : 0;
-	}
-}
-
-/* Evicted entries that a group has missed are counted later. */
-void
-progress_after_trim(SharedStream *ss)
-{
-	AssertLockedExclusive(ss);
-	for (GroupShare *g = share_ptr(ss->shares); g != NULL; g = share_ptr(g->next))
-	{
-		const StreamGroup *group = group_find(&StrmArena, &ss->stream, g->name, g->name_len);
-
-		if (group != NULL &&
-			(group->missed > g->progress.missed_before || (group->uncounted && group->misses)))
-			g->progress.last_missed = strm_server_ms();
 	}
 }
 

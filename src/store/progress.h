@@ -20,8 +20,6 @@ typedef struct Progress
 	uint64		failed_in_a_row;
 	uint64		last_finished;	/* by the server's clock; 0: never */
 	uint64		last_failed;
-	uint64		last_missed;	/* when a trim last removed a job */
-	uint64		missed_before;	/* the group's count before the trim that is being applied */
 	GroupMinute current;
 	MinuteLog	minutes;
 
@@ -37,7 +35,6 @@ typedef struct ProgressMark
 	uint64		acked;
 	uint64		dead;
 	uint64		parked;
-	uint64		missed;
 	uint32		failed;
 } ProgressMark;
 
@@ -45,11 +42,6 @@ typedef struct ProgressMark
 extern ProgressMark progress_before(const StreamGroup *group, const Gop *op);
 extern void progress_after(Progress *p, StreamGroup *group, const Gop *op,
 						   const ProgressMark *before);
-
-/* Likewise for a trim, which concerns all groups of the stream. */
-struct SharedStream;
-extern void progress_before_trim(struct SharedStream *ss);
-extern void progress_after_trim(struct SharedStream *ss);
 
 /* Deliveries were rolled back. */
 extern void progress_rolled_back(Progress *p, uint32 attempts);

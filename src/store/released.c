@@ -111,6 +111,11 @@ released_next(GroupShare *g, const StreamGroup *group, const LaneSet *closed, St
 void
 released_applied(GroupShare *g, const StreamGroup *group, const Gop *op)
 {
+	if (op->kind == GOP_SET && op->time == PENDING_FIRST && op->nrecords > 0)
+	{
+		range_include(&g->hastened, gop_record(op, 0).id);
+		range_include(&g->hastened, gop_record(op, op->nrecords - 1).id);
+	}
 	if (g->released.nkeys == 0)
 		return;
 

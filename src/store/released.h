@@ -6,7 +6,7 @@
  * starts out unsorted and moves to its lane once a read has found it blocked.  Ids that are no
  * longer released are removed lazily.  The index may be dropped at any time.
  *
- * All functions but the first two need the stream's exclusive lock.
+ * Functions that change a share need the stream's exclusive lock.
  */
 #ifndef STREAM_RELEASED_H
 #define STREAM_RELEASED_H
@@ -18,6 +18,23 @@ static inline uint64
 released_count(const StreamGroup *group)
 {
 	return group != NULL ? group->pending.released - group->pending.parked : 0;
+}
+
+#define NO_IDS	((IdRange) {STREAMID_MAX, STREAMID_MIN})
+
+static inline void
+range_include(IdRange *range, StreamId id)
+{
+	if (sid_cmp(id, range->lo) < 0)
+		range->lo = id;
+	if (sid_cmp(id, range->hi) > 0)
+		range->hi = id;
+}
+
+static inline bool
+may_have_hastened(const GroupShare *g)
+{
+	return !g->hastened_known || !sid_is_zero(g->hastened.hi);
 }
 
 /* Are there enough released entries to justify an index, and few enough to afford it? */

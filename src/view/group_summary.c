@@ -666,7 +666,7 @@ strm_pending_view(GroupTarget *gt, StreamId from, StreamId to, int64 count,
 
 			*v = (PendingView) {
 				.id = batch[i].id, .owned = batch[i].owned, .time = batch[i].time, .deliveries = batch[i].count,
-				.due = batch[i].owned ? batch[i].waits : Max(batch[i].time, batch[i].waits)
+				.due = batch[i].owned ? batch[i].waits : record_due(&batch[i])
 			};
 			if (batch[i].reason)
 				v->reason = record_reason(gt, gp, v->id, &v->reason_len);

@@ -299,7 +299,7 @@ describe(JobScan *scan, const Job *job, PendingView *view)
 		view->consumer = owner_name(&scan->names, scan->gt, gp, r->number, r->own,
 									&view->consumer_len);
 	if (job->state == JOB_WAITING || job->state == JOB_RETRYING)
-		view->due = Max(r->time, r->waits);
+		view->due = record_due(r);
 	if (r->reason)
 		view->reason = record_reason(scan->gt, gp, r->id, &view->reason_len);
 }

@@ -96,6 +96,13 @@ record_is_parked(const SeenRecord *r)
 	return !r->owned && r->time == PENDING_NEVER;
 }
 
+/* When a released record is due; 0: at once. */
+static inline uint64
+record_due(const SeenRecord *r)
+{
+	return Max(r->time != PENDING_FIRST ? r->time : 0, r->waits);
+}
+
 /*
  * Was it given up with FATAL?  In a group without max_deliveries, that hands an entry to whoever
  * claims explicitly, as in Redis.

@@ -24,6 +24,7 @@ strm_progress_view(GroupTarget *gt, ProgressView *view)
 								  sizeof(GroupMinute), view->minutes);
 	view->last_read = group != NULL ? strm_clock_shown(group->last_read) : 0;
 	view->last_received = group != NULL ? strm_clock_shown(group->last_received) : 0;
+	view->last_missed = group != NULL ? group->missed_at : 0;
 	strm_unlock(ss);
 	return group != NULL;
 }

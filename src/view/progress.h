@@ -12,6 +12,7 @@ typedef struct ProgressView
 	Progress	totals;			/* do not follow its handle */
 	uint64		last_read;		/* by the server's clock; 0: never */
 	uint64		last_received;
+	uint64		last_missed;
 	int			nminutes;
 	GroupMinute minutes[MINUTES_KEPT + 1];
 } ProgressView;

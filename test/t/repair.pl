@@ -61,4 +61,24 @@ is( sql(q{SELECT grp, count(*), sum((fields->>'n')::int), count(DISTINCT id)
 	'after a checkpoint, exactly those jobs are delivered');
 is(sql('SELECT count(*) FROM xcheck()'), 0, 'the stream is sound');
 
+# The group "lost" is never read.  The trim takes no job of "g".
+my $losses = q{SELECT grp, last_missed FROM progress WHERE stream = 't' AND last_missed IS NOT NULL};
+sql(q{
+	SELECT xgroup_declare('t', 'lost');
+	SELECT xadd('t', fields('n', n), n || '-0') FROM generate_series(1, 9) n;
+	SELECT xgroup_create('t', 'g', '2-0');
+	SELECT xrun('t', 'g', '8-0');
+});
+$node->restart;
+sql(q{SELECT xtrim('t', 7)});
+like(sql($losses), qr/^lost\|[^\n]+$/, 'a loss is dated, though nobody has read since startup');
+$node->stop('immediate');
+$node->start;
+like(my $lost = sql($losses), qr/^lost\|[^\n]+$/, 'it is dated after a crash');
+sql('CALL fold()');
+$node->restart;
+is(sql($losses), $lost, 'a checkpoint keeps the time');
+is(sql(q{SELECT string_agg(fields->>'n', ' ') FROM xconsume('t', 'g', 'c', count => 3)}),
+	'8 3 4', 'a job that was run stays ahead');
+
 done_testing();

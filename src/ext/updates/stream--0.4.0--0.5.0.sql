@@ -272,6 +272,7 @@ GRANT SELECT ON stream.throughput TO PUBLIC;
 CREATE FUNCTION stream.progress_rows(
     OUT stream stream.stream, OUT grp text, OUT finished bigint, OUT failed bigint,
     OUT dead bigint, OUT latency_seconds double precision, OUT failed_in_a_row bigint,
+    OUT recent_finished bigint, OUT recent_failed bigint,
     OUT last_read timestamptz, OUT last_received timestamptz, OUT last_finished timestamptz,
     OUT last_failed timestamptz, OUT last_missed timestamptz)
     RETURNS SETOF record
@@ -289,6 +290,9 @@ COMMENT ON COLUMN stream.progress.dead IS 'jobs parked or moved to the dead-lett
 COMMENT ON COLUMN stream.progress.latency_seconds IS
     'time from append to acknowledgement, summed over the finished jobs';
 COMMENT ON COLUMN stream.progress.failed_in_a_row IS 'failed attempts since the last finished job';
+COMMENT ON COLUMN stream.progress.recent_finished IS
+    'jobs acknowledged in the current minute and the five before it';
+COMMENT ON COLUMN stream.progress.recent_failed IS 'attempts that failed in that time';
 COMMENT ON COLUMN stream.progress.last_read IS
     'when a consumer last read, waited or sent a heartbeat';
 COMMENT ON COLUMN stream.progress.last_received IS 'when a consumer last received a job';

@@ -1,0 +1,62 @@
+/*
+ * hastened.c
+ *	  Delivering the jobs that xrun has moved ahead.
+ *
+ * Such a job is a released record that is due at PENDING_FIRST, so the mark is stored and goes
+ * with the next delivery.  The share knows the range of ids that may have it.  A read takes these
+ * records as a batch of their own, before any other released record or undelivered entry.
+ *
+ * To all other steps they are ordinary records.  So one that is passed over here is still delivered
+ * in its turn: after a rollback, or behind too many that are blocked.
+ */
+#include "postgres.h"
+
+#include "command/choose.h"
+#include "store/released.h"
+
+#define PASSED_MAX	1000
+
+/* False: the batch ends. */
+static bool
+choose_one(Collect *c, StreamId id)
+{
+	SeenRecord	r;
+
+	/* A record that must be put aside is left to the ordinary walk, which does that only once. */
+	if (!seen_record(c->gt, c->gp, c->base, c->g, id, &r) || r.owned || r.time != PENDING_FIRST ||
+		r.attempts > 0 || r.waits > c->now || r.count >= c->tries)
+		return true;
+	return choose_record(c, &r);
+}
+
+void
+choose_hastened(Collect *c)
+{
+	static const PendingFilter filter = {.released = true, .released_upto = PENDING_FIRST};
+	IdRange		range = c->g->hastened_known ? c->g->hastened : (IdRange) {.hi = STREAMID_MAX};
+	IdRange		marked = NO_IDS;
+	uint32		before = c->nclaims;
+	uint32		examined = 0;
+	PendingWalk w;
+	PendingRecord r;
+
+	AssertLockedExclusive(c->ss);
+	pending_walk(&w, &StrmArena, &c->base->pending, &filter, range.lo);
+	while (pending_walk_next(&w, &r) && sid_cmp(r.id, range.hi) <= 0)
+	{
+		if (r.time != PENDING_FIRST)
+			continue;
+		range_include(&marked, r.id);
+		if (!wants_more(c) || examined++ - (c->nclaims - before) > PASSED_MAX ||
+			!choose_one(c, r.id))
+		{
+			marked.hi = range.hi;
+			break;
+		}
+	}
+	c->g->hastened = marked;
+	c->g->hastened_known = true;
+
+	/* The ordinary walk would choose them again.  The next batch sees that they are delivered. */
+	c->again = c->again || c->nclaims > before;
+}
