@@ -142,7 +142,6 @@ read_groups(GroupCall *call)
 			else
 				strm_group_read(&d.gt, &spec, &d.list);
 			most = Min(most, d.list.most);
-			d.cursor->locked = d.gt.t.late;
 		}
 		(void) put_given(&d);
 		if (d.list.ndead > 0)

@@ -13,8 +13,6 @@ typedef struct GroupCursor
 	KeyArg		key;
 	const StreamPos *pos;		/* `>` or an id; NULL is `>` */
 
-	bool		locked;			/* result: skipped, since a wait for its lock timed out */
-
 	/* private; zero in a request */
 	bool		history;
 	StreamId	after;			/* if it is the history that is read */

@@ -27,10 +27,6 @@
 #define PREFIX_BYTES	128
 #define TAG_PREFIX		(1 + PREFIX_BYTES)
 
-/* The objsubid of locks on the hash of a name. */
-#define LOCK_CREATE		0
-#define LOCK_RESERVE	1
-
 #define BY_TAG			"redis_keys_pkey"
 #define BY_SCORE		"redis_keys_score"
 #define BY_DEADLINE		"redis_keys_expiry"
@@ -362,13 +358,6 @@ side_lock(const SideTable *table, SideRow *head)
 	return false;
 }
 
-void
-side_reserve(uint32 hash)
-{
-	LockDatabaseObject(strm_table_oid(TABLE_REDIS_KEYS), hash ^ GetUserId(), LOCK_RESERVE,
-					   ExclusiveLock);
-}
-
 static void
 insert_row(const SideTable *table, Datum tag, const SideRow *row)
 {
@@ -410,12 +399,12 @@ side_create(const SideTable *table, const SideRow *head)
 	bool		is_free;
 
 	InitDirtySnapshot(dirty);
-	LockDatabaseObject(relid, hash, LOCK_CREATE, ExclusiveLock);
+	LockDatabaseObject(relid, hash, 0, ExclusiveLock);
 	is_dirty = find(table, 0, &dirty, &other);
 	is_free = !is_dirty && !latest_head(table, &other);
 	if (is_free)
 		insert_row(table, 0, head);
-	UnlockDatabaseObject(relid, hash, LOCK_CREATE, ExclusiveLock);
+	UnlockDatabaseObject(relid, hash, 0, ExclusiveLock);
 	if (is_dirty && TransactionIdIsValid(dirty.xmin))
 		strm_wait_for_open(dirty.xmin);
 	return is_free;

@@ -47,9 +47,6 @@ extern bool side_head(const SideTable *table, SideRow *head);
 /* Lock the latest head row, waiting as patience allows; false if there is none. */
 extern bool side_lock(const SideTable *table, SideRow *head);
 
-/* Lock the hash of a name until the transaction ends.  Only other callers wait for this. */
-extern void side_reserve(uint32 hash);
-
 /* Insert a head row.  False: another transaction got there first, so lock its row. */
 extern bool side_create(const SideTable *table, const SideRow *head);
 
