@@ -2,8 +2,7 @@
  * cmd_side_keys.c
  *	  The commands on strings, hashes and sorted sets, and the release of redis-py's lock.
  *
- * None of them joins a round.  As with streams, only a command that stores something refuses an
- * invalid name.
+ * As with streams, only a command that stores something refuses an invalid name.
  */
 #include "postgres.h"
 
@@ -37,12 +36,26 @@ reply_string_value(RespCall *call, bool found, const SideBytes *value)
 		reply_null(call);
 }
 
+/* Redis has these options, which end with NULL, so they are no syntax error. */
+static void
+refuse_options(const RespCall *call, int i, const char *const *options)
+{
+	for (; *options != NULL && i < call->argc; options++)
+	{
+		if (call_is(call, i, *options))
+			fail("ERR %s %s is not supported", call->command->name, *options);
+	}
+}
+
 /* --- strings --- */
 
 /* SET key value [NX | XX] [EX seconds | PX milliseconds] */
 void
 cmd_set(RespCall *call)
 {
+	static const char *const unsupported[] = {
+		"GET", "KEEPTTL", "EXAT", "PXAT", "IFEQ", "IFNE", "IFDEQ", "IFDNE", NULL
+	};
 	SideCondition condition = SIDE_ALWAYS;
 	int			ttl_at = 0;
 	int64		unit = 0;
@@ -50,6 +63,7 @@ cmd_set(RespCall *call)
 
 	for (int i = 3; i < call->argc; i++)
 	{
+		refuse_options(call, i, unsupported);
 		if (call_is(call, i, "NX") && condition != SIDE_IF_PRESENT)
 			condition = SIDE_IF_MISSING;
 		else if (call_is(call, i, "XX") && condition != SIDE_IF_MISSING)
@@ -200,18 +214,14 @@ call_score_range(const RespCall *call)
 void
 cmd_zadd(RespCall *call)
 {
-	static const char *const unsupported[] = {"XX", "GT", "LT", "CH", "INCR"};
+	static const char *const unsupported[] = {"XX", "GT", "LT", "CH", "INCR", NULL};
 	int			first = 2;
 	int			count;
 	SideMember *members;
 
 	while (first < call->argc && call_is(call, first, "NX"))
 		first++;
-	for (size_t i = 0; i < lengthof(unsupported) && first < call->argc; i++)
-	{
-		if (call_is(call, first, unsupported[i]))
-			fail("ERR ZADD %s is not supported", unsupported[i]);
-	}
+	refuse_options(call, first, unsupported);
 	count = (call->argc - first) / 2;
 	if (count == 0 || (call->argc - first) % 2 != 0)
 		fail_syntax();

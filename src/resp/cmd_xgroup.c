@@ -10,7 +10,7 @@
 static GroupOptions
 parse_group_options(const RespCall *call, bool creates)
 {
-	GroupOptions options = {.entries_read = -1};
+	GroupOptions options = {.entries_read = -1, .in_order = true};
 
 	for (int i = 5; i < call->argc; i++)
 	{

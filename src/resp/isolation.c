@@ -17,6 +17,9 @@
 /* The options of XADD end before this argument. */
 #define XADD_OPTIONS_END	12
 
+/* An earlier deadline counts as a deletion.  Clients that refresh a later one must not wait. */
+#define EXPIRES_SOON_MS		1000
+
 /* A stream whose entries the current block reads. */
 typedef struct ReadKey
 {
@@ -36,6 +39,7 @@ typedef struct KeyRange
 
 static HTAB *read_keys;			/* in the transaction's memory; NULL: there are none */
 static bool has_waited;
+static bool flushes;			/* the block has a FLUSHDB */
 
 static KeyRange
 keys_of(const RespCall *call)
@@ -128,15 +132,22 @@ is_range(const RespCall *call)
 	return call_runs(call, cmd_xrange) || call_runs(call, cmd_xrevrange);
 }
 
+static bool
+reads_entries(const RespCall *call, int i)
+{
+	return is_range(call) || call_has(call, CMD_BLOCKS) || call_runs(call, cmd_dump) ||
+		call_runs(call, cmd_xinfo_stream) || (call_runs(call, cmd_copy) && i == 1);
+}
+
 /* A hold also gets a DEL past busy SQL writers, for whom its block would be repeated forever. */
 static bool
 needs_hold(const RespCall *call, int i, const ReadKey *key)
 {
 	if (key == NULL)
 		return has_waited && call_runs(call, cmd_del);
-	return call_runs(call, cmd_del) || call_runs(call, cmd_rename) ||
+	return flushes || call_runs(call, cmd_del) || call_runs(call, cmd_rename) ||
 		call_runs(call, cmd_renamenx) || call_runs(call, cmd_restore) ||
-		(call_runs(call, cmd_copy) && i == 2);
+		(call_runs(call, cmd_copy) && i == 2) || call_expires_within(call, EXPIRES_SOON_MS);
 }
 
 static void
@@ -155,7 +166,7 @@ wait_for_sql(void *argument)
 			continue;
 		if (is_range(call))
 			(void) api_await_horizon(&(RangeArgs) {name, STREAMID_MIN, STREAMID_MAX, true});
-		else if (needs_hold(call, i, key))
+		if (needs_hold(call, i, key))
 			api_hold(name, key != NULL);
 	}
 	statement_end();
@@ -165,8 +176,8 @@ wait_for_sql(void *argument)
 static bool
 note_use(const RespCall *call, int i)
 {
-	bool		reads = is_range(call) || call_has(call, CMD_BLOCKS);
-	ReadKey    *key = find_read_key(call_raw_key(call, i), reads ? HASH_ENTER : HASH_FIND);
+	HASHACTION	action = reads_entries(call, i) ? HASH_ENTER : HASH_FIND;
+	ReadKey    *key = find_read_key(call_raw_key(call, i), action);
 	bool		waits = needs_hold(call, i, key);
 
 	if (key == NULL)
@@ -180,8 +191,9 @@ note_use(const RespCall *call, int i)
 }
 
 void
-isolation_begin(bool repeated)
+isolation_begin(bool repeated, bool has_flushdb)
 {
+	flushes = has_flushdb;
 	read_keys = NULL;
 	has_waited = repeated;
 }

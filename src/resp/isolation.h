@@ -5,7 +5,8 @@
  * Gates (api/gates.h) order the clients.  SQL takes none, so a block has two more rules, which
  * ensure that it deletes nothing that its own read has missed:
  *
- * 1. If it then deletes or replaces the stream, it holds that exclusively from its start.
+ * 1. If it then deletes or replaces the stream, or has it expire within a second, it holds that
+ *	  exclusively from its start.
  * 2. If it then trims the stream, it spares what SQL has added above the horizon of its first read.
  */
 #ifndef STREAM_RESP_ISOLATION_H
@@ -23,7 +24,7 @@ extern uint64 isolation_stamp(const RespCall *call);
  * Begin a block, and prepare each of its commands before the first runs, which may wait for SQL.
  * repeated: the block has been rolled back after such a wait.
  */
-extern void isolation_begin(bool repeated);
+extern void isolation_begin(bool repeated, bool has_flushdb);
 extern void isolation_prepare(RespCall *call);
 
 /* A command reads a stream's entries up to this horizon; NULL stands for the current one. */

@@ -88,6 +88,28 @@ subtest 'a range waits for a short transaction' => sub {
 	ok($seen, 'and then returns all');
 };
 
+subtest 'a group that a client creates delivers in order' => sub {
+	ask($app, 'XGROUP CREATE ordered g 0 MKSTREAM');
+	make_gap('ordered');
+	is(ask($app, 'XREADGROUP GROUP g c STREAMS ordered >'), 'ordered 1-0 n 1', 'up to a gap');
+	$session->query_safe('COMMIT');
+	is(ask($app, 'XREADGROUP GROUP g c STREAMS ordered >'), 'ordered 2-0 n 2 3-0 n 3', 'then on');
+};
+
+# Send a block that a table lock stops between its read and its removal.  "@" is the key.
+sub stop_block
+{
+	my ($key, $read, $removal) = @_;
+
+	ask($app, "XADD $key 1 n 1", 'SET pause 0');
+	$second->query_safe('RESET ROLE; BEGIN; LOCK stream.redis_keys');
+	my $block = post($app,
+		map { s/@/$key/gr } 'MULTI', $read, 'GET pause', $removal, 'DBSIZE', 'EXEC');
+
+	waiting('relation', 1);
+	return sub { $second->query_safe('COMMIT; SET ROLE app'); $block->() };
+}
+
 subtest 'a block trims only what it has read' => sub {
 	for my $trim ('XTRIM @ MAXLEN 0', 'XTRIM @ MINID 9', 'XADD @ MAXLEN 0 9 n 9',
 		'XTRIM @ MAXLEN 0 ACKED')
@@ -95,20 +117,21 @@ subtest 'a block trims only what it has read' => sub {
 		for my $read ('XRANGE @ - +', 'XREAD STREAMS @ 0')
 		{
 			my $key = "$trim $read" =~ tr/ @/_/dr;
+			my $block = stop_block($key, $read, $trim);
 
-			ask($app, "XADD $key 1 n 1", 'SET pause 0');
-
-			# A table lock stops the block between its read and its trim.
-			$second->query_safe('RESET ROLE; BEGIN; LOCK stream.redis_keys');
-			my $block = post($app,
-				map { s/@/$key/r } 'MULTI', $read, 'GET pause', $trim, 'DBSIZE', 'EXEC');
-
-			waiting('relation', 1);
 			$sql->(add($key, 2));
-			$second->query_safe('COMMIT; SET ROLE app');
 			like($block->(), qr/\b1-0 n 1 0 /, "$read returns the old entry");
 			like(ids($key), qr/^2( 9)?$/, "$trim spares the new one");
 		}
+	}
+	for my $read ('DUMP @', 'COPY @ @.copy', 'XINFO STREAM @ FULL')
+	{
+		my $key = 'trimmed' . $read =~ tr/ @/_/dr;
+		my $block = stop_block($key, $read, 'XTRIM @ MAXLEN 0');
+
+		$sql->(add($key, 2));
+		$block->();
+		is(ids($key), '2', "so does a trim after $read");
 	}
 	is(ask($app,
 			'MULTI', 'XRANGE own - +', 'XADD own 1 n 1', 'XTRIM own MAXLEN 0', 'XLEN own', 'EXEC'),
@@ -140,6 +163,41 @@ subtest 'a block deletes only what it has read' => sub {
 	like($block->(), qr/^0 :0 /, 'nobody creates a stream that it has found missing');
 	$creator->();
 	is(ids('deleted'), '4', 'until it has ended');
+};
+
+subtest 'so does one that reads or deletes in other ways' => sub {
+	my $count = 0;
+
+	for my $case ((map { [ $_, 'DEL @' ] } 'DUMP @', 'COPY @ @.copy', 'XINFO STREAM @ FULL'),
+		map { [ 'XRANGE @ - +', $_ ] } 'EXPIRE @ 0', 'PEXPIREAT @ 5', 'FLUSHDB')
+	{
+		my $key = 'removed' . ++$count;
+		my $block = stop_block($key, @$case);
+		my $writer = background($node, 'SET ROLE app; ' . add($key, 2));
+
+		wait_for {
+			ids($key) eq '1 2' || $session->query_safe(
+				q{SELECT count(*) FROM pg_locks WHERE NOT granted AND locktype = 'transactionid'})
+		} 'the writer';
+		$_->() for $block, $writer;
+		is(ids($key), '2', "@$case");
+	}
+
+	for my $expiry ('PEXPIRE @ 1', 'EXPIRE @ 1')
+	{
+		my $key = 'removed' . ++$count;
+
+		make_gap($key);
+		my $block = post($impatient, map { s/@/$key/r } 'MULTI', 'XRANGE @ - +', $expiry, 'EXEC');
+
+		like($block->(), qr/^-TRYAGAIN/, "$expiry does not pass an open transaction");
+		is(ask($app, 'MULTI', "XRANGE $key - +", "EXPIRE $key 1000", 'EXEC'),
+			'1-0 n 1 :1', 'a later deadline does');
+		$session->query_safe('COMMIT');
+		is(ask($app, map { s/@/$key/r } 'MULTI', 'XRANGE @ - +', $expiry, 'EXEC'),
+			'1-0 n 1 2-0 n 2 3-0 n 3 :1', 'afterwards the block reads all');
+		wait_for { ask($app, "EXISTS $key") eq ':0' } 'the expiry';
+	}
 };
 
 subtest 'a wait for SQL holds up no other client' => sub {

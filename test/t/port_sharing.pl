@@ -205,6 +205,15 @@ subtest 'many clients' => sub {
 		'n' x 10 . 'y' x 50, 'a refused WATCH fails the block of its client');
 };
 
+subtest 'many writers of one side key' => sub {
+	together(\@clients, sub { "ZADD delayed $_[0] job$_[0]" });
+	is(join('', replies(@clients)), ':1' x 60, 'all succeed');
+
+	# Without subtransactions, a row's xmin stands for its commit.
+	cmp_ok($sql->(q{SELECT count(DISTINCT xmin::text) FROM redis_keys WHERE key = 'delayed'}),
+		'<=', 6, 'and share commits');
+};
+
 subtest 'a commit that fails' => sub {
 	port_role($node, 'doomed');
 	$sql->(q{SELECT xcreate('doomed'), xowner('doomed', 'doomed');
@@ -213,6 +222,10 @@ subtest 'a commit that fails' => sub {
 
 	together(\@doomed, sub { ('XADD doomed * a b') x 2 });
 	is((grep { /^-ERR test point/ } replies((@doomed) x 2)), 60, 'gives no client an id');
+	post($doomed[0], ('XADD doomed * a b') x 3);
+	is((grep { /^-ERR test point/ } replies(($doomed[0]) x 3)), 3, 'nor a pipeline');
+	together(\@doomed, sub { ('MULTI', 'XADD doomed * a b', 'EXEC') });
+	is((grep { (replies(($_) x 3))[-1] =~ /^-ERR test point/ } @doomed), 30, 'nor a block');
 	is($sql->(q{SELECT xlen('doomed')}), 0, 'and stores nothing');
 };
 

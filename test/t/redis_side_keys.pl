@@ -108,6 +108,13 @@ subtest 'streams come first' => sub {
 	is(ask($app, 'RENAME l k', 'DEL k', 'EXISTS k'), 'OK, 1, 0', 'DEL deletes both');
 };
 
+subtest 'options that the port lacks' => sub {
+	is(ask($app, "SET lacking v NX $_"), '-ERR SET ' . uc(s/ .*//r) . ' is not supported', $_)
+	  for 'GET', 'keepttl', 'EXAT 1', 'PXAT 1', 'IFEQ a', 'IFNE a', 'IFDEQ a', 'IFDNE a';
+	is(ask($app, 'SET lacking v NONSENSE', 'ZADD lacking GT 1 a', 'EXISTS lacking'),
+		'-ERR syntax error, -ERR ZADD GT is not supported, 0', 'are told from mistakes');
+};
+
 subtest 'limits' => sub {
 	my $large = 'x' x (64 * 1024 * 1024 + 1);
 
