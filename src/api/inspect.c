@@ -586,5 +586,5 @@ api_memory(ArenaStats *stats)
 	(void) api_use_for_view("view stream.memory");
 	arena_stats(&StrmArena, stats);
 	stats->size = strm_memory_size();
-	stats->pages_free -= Min(stats->pages_free, strm_spare_size() / ARENA_PAGE);
+	stats->pages_free -= Min(stats->pages_free, stats->pages_spare);
 }

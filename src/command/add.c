@@ -165,7 +165,8 @@ register_pair(Pend *p, const IdmpKey *key, uint64 now_ms, StreamId *id, Transact
 		*xid = strm_part_waitfor(ss, STRM_PTR(Part, holder));
 		return PAIR_WAIT;
 	}
-	if (rax_insert(&StrmArena, &ss->pairs, key, sizeof(IdmpKey), p->part, NULL, ARENA_NORMAL) != ENG_OK)
+	if (rax_insert(&StrmArena, &ss->pairs, key, sizeof(IdmpKey), p->part, NULL,
+				   strm_pair_use(p->part)) != ENG_OK)
 		return PAIR_NOMEM;
 	STRM_PTR(Part, p->part)->npairs++;
 	return PAIR_NEW;

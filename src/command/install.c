@@ -80,7 +80,8 @@ strm_install_pair(Target *t, const IdmpKey *key, StreamId id)
 	(void) pend_prepare(p, 0);
 	pend_prepare_rare(p);
 	LWLockAcquire(&p->ss->lock, LW_EXCLUSIVE);
-	st = rax_insert(&StrmArena, &p->ss->pairs, key, sizeof(IdmpKey), p->part, NULL, ARENA_NORMAL);
+	st = rax_insert(&StrmArena, &p->ss->pairs, key, sizeof(IdmpKey), p->part, NULL,
+					strm_pair_use(p->part));
 	STRM_PTR(Part, p->part)->npairs += st == ENG_OK;
 	strm_unlock(p->ss);
 	if (st == ENG_OK)

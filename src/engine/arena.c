@@ -43,7 +43,7 @@
 #include <assert.h>
 
 #define ARENA_MAGIC		UINT64_C(0x616e657241787453)
-#define ARENA_LAYOUT	2
+#define ARENA_LAYOUT	3
 
 #define PAGE_NONE		UINT32_MAX
 #define OBJ_NONE		UINT16_MAX
@@ -84,6 +84,7 @@ typedef struct ArenaHead
 	uint32_t	free;			/* free pages */
 	uint32_t	charged;		/* pages set aside for charges */
 	uint32_t	reserve;
+	uint32_t	spare;
 	uint64_t	exact[ARENA_NCLASS];	/* promised by all charges: of just this class */
 	uint64_t	smaller[ARENA_NCLASS];	/* and of this class or any smaller one */
 	uint32_t	bin[NBIN];		/* free runs by length */
@@ -323,17 +324,24 @@ pages_take(ArenaHead *head, uint32_t len)
 	return best;
 }
 
+/* The pages of reserve and spare that this use must leave. */
+static uint64_t
+pages_kept(const ArenaHead *head, ArenaUse use)
+{
+	uint64_t	all = (uint64_t) head->reserve + head->spare;
+	uint64_t	kept = (uint64_t) (use / 2) + (use % 2 != 0 ? head->reserve : 0);
+
+	assert(use != ARENA_CHARGED);
+	return kept < all ? kept : all;
+}
+
 /* May an allocation for this use take so many pages (0: an object of a slab)? */
 static bool
 may_take(const ArenaHead *head, uint64_t pages, ArenaUse use)
 {
-	uint64_t	keep = 0;
-
-	if (use != ARENA_CHARGED)
-		keep = head->charged;
-	if (use == ARENA_NORMAL && pages > 0)
-		keep += head->reserve;
-	return head->free >= keep + pages;
+	if (use == ARENA_CHARGED)
+		return head->free >= pages;
+	return head->free >= head->charged + (pages > 0 ? pages_kept(head, use) + pages : 0);
 }
 
 /* --- blocks --- */
@@ -609,7 +617,8 @@ arena_charge(Arena *a, const ArenaCharge *c, ArenaUse use)
 		return true;
 	arena_lock(a);
 	more = promise(head, c, 1);
-	good = may_take(head, (uint64_t) more, use);	/* asked also where it is none */
+	/* also if it fits into the pages of other charges: it is going to be drawn */
+	good = head->free >= head->charged + (uint64_t) more + pages_kept(head, use);
 	if (good)
 		head->charged += (uint32_t) more;
 	else
@@ -679,6 +688,17 @@ arena_format(void *base, size_t size)
 	return ENG_OK;
 }
 
+void
+arena_keep_spare(Arena *a, size_t size)
+{
+	ArenaHead  *head = head_of(a);
+	size_t		off;
+	uint32_t	npages = pages_for(size, &off);
+
+	assert(npages >= PAGES_MIN && size <= head->size && head->used == 0);
+	head->spare = (head->npages - head->reserve) - (npages - reserve_for(npages));
+}
+
 EngStatus
 arena_open(Arena *a, void *base, void (*lock) (void *), void (*unlock) (void *), void *arg)
 {
@@ -705,6 +725,7 @@ arena_stats(Arena *a, ArenaStats *st)
 	st->pages_free = head->free;
 	st->pages_charged = head->charged;
 	st->pages_reserve = head->reserve;
+	st->pages_spare = head->spare;
 	arena_unlock(a);
 }
 

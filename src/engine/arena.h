@@ -22,6 +22,9 @@
  *      full.  So while it is drawn fewer pages than charged may be free, and
  *      then only allocations on charge are served.
  *   5. A small reserve of pages is kept for work that frees memory.
+ *   6. Further pages can be kept as a spare.  A request gets them only if it
+ *      says how much its owner holds, and leaves as much free.  So the first
+ *      owner that keeps growing gets none, the next one half, and so on.
  *
  * Locking: every function that changes the arena takes the lock it was
  * opened with and releases it before returning.  Block contents are the
@@ -37,12 +40,30 @@
 #define ARENA_PAGE		((size_t) 16384)
 #define ARENA_NCLASS	48		/* at least as many as there are size classes */
 
-typedef enum ArenaUse
+/*
+ * Which free pages a request must leave, besides the charged ones.  Bit 0 stands for the reserve,
+ * and the other bits count further pages, of which no more than reserve and spare apply.
+ */
+typedef int32_t ArenaUse;
+
+#define ARENA_NORMAL	INT32_MAX	/* leaves the spare and the reserve */
+#define ARENA_SPARE		1		/* leaves the reserve */
+#define ARENA_SHRINK	0		/* may use both */
+#define ARENA_CHARGED	(-1)	/* draws on a charge made before */
+
+/* ARENA_SPARE or ARENA_SHRINK, for an owner that holds `held` bytes and must leave as many. */
+static inline ArenaUse
+arena_holding(ArenaUse use, uint64_t held)
 {
-	ARENA_NORMAL,				/* leaves charged pages and the reserve alone */
-	ARENA_SHRINK,				/* may use the reserve, leaves charged pages */
-	ARENA_CHARGED				/* draws on a charge made before */
-} ArenaUse;
+	return held / ARENA_PAGE < INT32_MAX / 2 ? use + 2 * (ArenaUse) (held / ARENA_PAGE) : ARENA_NORMAL;
+}
+
+/* The same without the reserve and the charge, for a block that the caller can do without. */
+static inline ArenaUse
+arena_optional(ArenaUse use)
+{
+	return use == ARENA_CHARGED ? ARENA_SPARE : use | ARENA_SPARE;
+}
 
 /* One process's view of an arena. */
 typedef struct Arena
@@ -69,6 +90,7 @@ typedef struct ArenaStats
 	uint64_t	pages_free;
 	uint64_t	pages_charged;	/* set aside for charges */
 	uint64_t	pages_reserve;
+	uint64_t	pages_spare;
 } ArenaStats;
 
 /* Smallest region that arena_format accepts, in bytes. */
@@ -78,6 +100,9 @@ extern size_t arena_size_min(void);
  * reserve is 1/64 of the pages.  In a small region it is 1/16, up to 64 pages;
  * it is never below 4.  ENG_TOOBIG: size too small. */
 extern EngStatus arena_format(void *base, size_t size);
+
+/* Make a spare of all that the arena has beyond a region of `size` bytes.  Before its first use. */
+extern void arena_keep_spare(Arena *a, size_t size);
 
 /* Attach to a formatted arena.  ENG_CORRUPT: no arena of this layout. */
 extern EngStatus arena_open(Arena *a, void *base,
@@ -108,7 +133,7 @@ extern bool arena_charge_unnote(ArenaCharge *c, size_t size, uint64_t count);
 extern uint64_t arena_charge_bytes(const ArenaCharge *c);
 
 /* Set memory aside for a charge, all or nothing (false: no room).
- * `use` is ARENA_NORMAL or ARENA_SHRINK. */
+ * `use` is not ARENA_CHARGED. */
 extern bool arena_charge(Arena *a, const ArenaCharge *c, ArenaUse use);
 extern void arena_uncharge(Arena *a, const ArenaCharge *c);
 

@@ -285,7 +285,8 @@ keyindex_middle(const Arena *a, const KeyIndex *x, uint32_t lane, KeyItem *item)
 static EngHandle
 allocate(Arena *a, KeyIndex *x, int64_t bytes, int64_t limit)
 {
-	EngHandle	h = x->bytes + bytes <= limit ? arena_alloc(a, (size_t) bytes, ARENA_NORMAL) : 0;
+	ArenaUse	use = arena_holding(ARENA_SPARE, (uint64_t) (x->bytes + bytes));
+	EngHandle	h = x->bytes + bytes <= limit ? arena_alloc(a, (size_t) bytes, use) : 0;
 
 	if (h != 0)
 	{

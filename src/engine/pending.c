@@ -146,11 +146,11 @@ records_alloc(Arena *a, unsigned n, unsigned want, bool wide, ArenaUse use)
 {
 	size_t		need = BLOCK_HEAD + n * record_bytes(wide);
 	size_t		most = BLOCK_HEAD + (want < BLOCK_RECORDS ? want : BLOCK_RECORDS) * record_bytes(wide);
-	EngHandle	h = arena_alloc(a, most > need ? most : need, ARENA_NORMAL);
+	EngHandle	h = arena_alloc(a, most > need ? most : need, arena_optional(use));
 
 	if (h == 0 && most > need)
-		h = arena_alloc(a, need, ARENA_NORMAL);
-	if (h == 0 && use != ARENA_NORMAL)
+		h = arena_alloc(a, need, arena_optional(use));
+	if (h == 0 && use != arena_optional(use))
 		h = arena_alloc(a, wide ? WIDE_BYTES : NARROW_BYTES, use);
 	return h;
 }

@@ -13,7 +13,7 @@
  *      keys.  What was taken is given back if the rest is not to be had.  Then
  *      it changes the stream without any step that can fail.
  *
- * Memory: blocks are first asked for as any caller may ask (ARENA_NORMAL), in
+ * Memory: blocks are first asked for without reserve or charge (arena_optional), in
  * the size that suits.  The charge is drawn on only if that fails, with sizes
  * that stream_charge knows.  A node that more will be added to doubles when it
  * grows; all others fit their contents.
@@ -36,11 +36,11 @@ _Static_assert(NODE_BYTES_MAX <= ARENA_PAGE, "a node of several entries must fit
 static EngHandle
 block_alloc(Arena *a, size_t need, size_t want, size_t charged, ArenaUse use)
 {
-	EngHandle	h = arena_alloc(a, want, ARENA_NORMAL);
+	EngHandle	h = arena_alloc(a, want, arena_optional(use));
 
 	if (h == 0 && want > need)
-		h = arena_alloc(a, need, ARENA_NORMAL);
-	if (h == 0 && use != ARENA_NORMAL && charged >= need)
+		h = arena_alloc(a, need, arena_optional(use));
+	if (h == 0 && use != arena_optional(use) && charged >= need)
 		h = arena_alloc(a, charged, use);
 	return h;
 }
@@ -104,7 +104,7 @@ stream_shrink_node(Arena *a, Stream *s, NodePos *pos)
 
 	if (arena_round(need) < arena_room(a, pos->h))
 	{
-		EngHandle	h = arena_alloc(a, need, ARENA_NORMAL);
+		EngHandle	h = arena_alloc(a, need, ARENA_SPARE);
 
 		if (h != 0)
 			stream_move_node(a, s, pos, h);

@@ -40,7 +40,7 @@ join_with_next(Arena *a, Stream *s, NodePos *pos, const NodePos *next)
 	need = sizeof(StreamNode) + lp_bytes(n->lp) + more;
 	if (need > arena_room(a, pos->h))
 	{
-		EngHandle	h = arena_alloc(a, need, ARENA_NORMAL);
+		EngHandle	h = arena_alloc(a, need, ARENA_SPARE);
 
 		if (h == 0)
 			return false;

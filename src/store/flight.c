@@ -15,6 +15,7 @@
 #include "postgres.h"
 
 #include "store/backlog.h"
+#include "store/memory.h"
 #include "store/share_int.h"
 
 #define PART_BITS		40		/* of a handle, which ends in four zero bits */
@@ -78,8 +79,9 @@ strm_flight_begin(GroupShare *g, StreamId id, EngHandle part, bool taken)
 {
 	/* it may have attempts, or be ours already */
 	Flight		f = flight_of_word(idmap_get(&StrmArena, &g->flight, id));
+	ArenaUse	use = arena_holding(ARENA_SHRINK, STRM_PTR(Part, part)->nflight * FLIGHT_BYTES);
 
-	if (!idmap_set(&StrmArena, &g->flight, id, flight_word(part, taken, f.attempts), ARENA_SHRINK))
+	if (!idmap_set(&StrmArena, &g->flight, id, flight_word(part, taken, f.attempts), use))
 		return false;
 	forget_free(g, &f);
 	g->nflight += f.part == 0;

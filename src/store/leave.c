@@ -71,15 +71,10 @@ leave_until(uint64 wanted)
 {
 	uint64		pages;
 	bool		any = false;
-	EngHandle	h;
 
-	LWLockAcquire(strm_registry_lock(), LW_SHARED);
-	h = StrmRegistry->places;
-	LWLockRelease(strm_registry_lock());
-	/* places are chained for good */
-	for (; h != 0 && pages_free(&pages) < wanted; h = STRM_PTR(SharedStream, h)->next_place)
+	for (SharedStream *ss = strm_next_place(NULL); ss != NULL && pages_free(&pages) < wanted;
+		 ss = strm_next_place(ss))
 	{
-		SharedStream *ss = STRM_PTR(SharedStream, h);
 		uint32		n = LEAVE_NODES;
 
 		while (n == LEAVE_NODES && pages_free(&pages) < wanted)

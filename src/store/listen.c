@@ -40,6 +40,7 @@
 #include "utils/timestamp.h"
 
 #include "store/listen_int.h"
+#include "store/memory.h"
 
 /* A name that sessions of a database are registered for. */
 typedef struct Listened
@@ -181,6 +182,8 @@ static EngHandle
 name_get(Oid dboid, const char *name, uint32 len)
 {
 	EngHandle	h = name_find(dboid, name, len);
+	Size		size = offsetof(Listened, name) + len;
+	ArenaUse	use = strm_session_use(hash_get_num_entries(own) * (size + len));
 	ListenDb   *db;
 	uint8		key[NAME_KEY_MAX];
 	Listened   *l;
@@ -188,10 +191,10 @@ name_get(Oid dboid, const char *name, uint32 len)
 	if (h != 0)
 		return h;
 	db = listen_db_get(dboid);
-	h = arena_alloc(&StrmArena, offsetof(Listened, name) + len, ARENA_NORMAL);
+	h = arena_alloc(&StrmArena, size, use);
 	if (db == NULL || h == 0 ||
 		rax_insert(&StrmArena, &StrmListen->names, key, listen_name_key(key, dboid, name, len), h, NULL,
-				   ARENA_NORMAL) != ENG_OK)
+				   use) != ENG_OK)
 	{
 		if (db != NULL)
 			listen_db_settle(db);

@@ -2,7 +2,8 @@
  * memory.h
  *	  What occupies shared memory, and how a process gets some of it back.
  *
- * All of these lock streams one after the other: the caller must hold no lightweight lock.
+ * Most of these lock streams one after the other.  Unless it says otherwise, the caller must hold
+ * no lightweight lock.
  */
 #ifndef STREAM_MEMORY_H
 #define STREAM_MEMORY_H
@@ -53,15 +54,31 @@ extern bool strm_reports_full(const char *reason, uint32 len);
 
 /* --- spare.c --- */
 
+/* Typical sizes, as in docs/configuration.md. */
+#define PENDING_BYTES	24
+#define FLIGHT_BYTES	48
+#define TOMBSTONE_BYTES	32
+#define PAIR_BYTES		80
+#define CONSUMER_BYTES	160
+#define REASON_BYTES	256
+
 /* An estimate of a stream's memory, or only of what consumers cause.  Lock held. */
 extern uint64 strm_footprint(const SharedStream *ss, bool with_entries);
 
 /*
- * May a commit that adds `growth` bytes to the stream leave only `free` bytes?  The entries do not
- * count against the one commit that releases them; `own` is its Part.  Takes the stream's lock.
+ * The bytes that a commit to the stream must leave free.  The entries do not count against the one
+ * commit that releases them; `own` is its Part.
  */
-extern bool strm_leaves_enough(SharedStream *ss, EngHandle own, uint64 free, uint64 growth,
-							   bool with_entries);
+extern uint64 strm_stream_share(SharedStream *ss, EngHandle own, bool with_entries);
+
+/* The same for a new stream of this role. */
+extern uint64 strm_role_share(Db *db, Oid role);
+
+/* For what a session keeps while it waits or listens; `held` bytes so far.  Under any lock. */
+extern ArenaUse strm_session_use(uint64 held);
+
+/* For one more idempotency key of a transaction's Part.  The stream's lock is held. */
+extern ArenaUse strm_pair_use(EngHandle part);
 
 /* --- leave.c --- */
 

@@ -4,6 +4,7 @@
  */
 #include "postgres.h"
 
+#include "store/memory.h"
 #include "store/store.h"
 
 static uint32
@@ -16,7 +17,8 @@ static void
 grow(MinuteLog *log, Size size)
 {
 	int			room = Min(Max(2 * log->room, 2), MINUTES_KEPT);
-	EngHandle	slots = arena_alloc(&StrmArena, room * size, ARENA_NORMAL);
+	ArenaUse	use = arena_holding(ARENA_SPARE, strm_spare_size() / 2);	/* for all logs together */
+	EngHandle	slots = arena_alloc(&StrmArena, room * size, use);
 
 	if (slots == 0)
 		return;

@@ -10,7 +10,7 @@
 #include "miscadmin.h"
 #include "storage/proc.h"
 
-#include "store/store.h"
+#include "store/memory.h"
 
 EngHandle
 strm_part_new(SharedStream *ss, TransactionId xid)
@@ -92,11 +92,12 @@ bool
 strm_deleting_begin(SharedStream *ss, EngHandle part, StreamId id)
 {
 	Part	   *p = STRM_PTR(Part, part);
+	ArenaUse	use = arena_holding(ARENA_SHRINK, (uint64) p->ndeleting * TOMBSTONE_BYTES);
 	uint8		key[16];
 
 	AssertLockedExclusive(ss);
 	sid_to_key(id, key);
-	if (rax_insert(&StrmArena, &ss->stream.shelf.removed, key, 16, part, NULL, ARENA_SHRINK) != ENG_OK)
+	if (rax_insert(&StrmArena, &ss->stream.shelf.removed, key, 16, part, NULL, use) != ENG_OK)
 		return false;
 	p->ndeleting++;
 	if (sid_cmp(id, p->min_deleting) < 0)

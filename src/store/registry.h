@@ -186,6 +186,9 @@ typedef struct StreamRef
 } StreamRef;
 extern int	strm_registry_list(Db *db, StreamRef **refs);
 
+/* Walks the slots of all databases, free ones included, from NULL to NULL.  No lock is held. */
+extern SharedStream *strm_next_place(const SharedStream *ss);
+
 /* All streams of a database in no order, also those that have no name at the
  * moment or are not made yet.  Of every number below *next_stored_id that was
  * given to a stream, the stream is there or gone. */

@@ -104,6 +104,8 @@ shmem_startup(void)
 	if (arena_open(&StrmArena, region, lock_arena, unlock_arena,
 				   &FixedLocks[LOCK_ARENA].lock) != ENG_OK)
 		elog(FATAL, "shared memory of stream has another layout");
+	if (!found)
+		arena_keep_spare(&StrmArena, strm_memory_size());
 
 	region = ShmemInitStruct("stream recent adds", strm_recent_size(), &found);
 	strm_recent_init(region, found);

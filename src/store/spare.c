@@ -3,20 +3,35 @@
  *	  Keeping one stream from taking the memory that the others need.
  *
  * The arena is larger than stream.memory by the *spare*.  Eviction and backpressure aim to keep
- * that part free.  When they cannot, a commit must leave as much free as its stream occupies, up
- * to the spare.  So a stream that has filled stream.memory gets none of the spare, the next one
- * that keeps growing gets half of it, and small streams go on.  No stream is compared with another.
+ * that part free.  When they cannot, the allocator gives it only to those who leave as much free as
+ * they hold (engine/arena.h).  This file says how much that is:
+ *
+ *	a stream		its footprint, so one that has filled stream.memory gets none of the spare
+ *	a role			the footprints of its streams in a database, which may each be small; but at
+ *					most a quarter of the spare, so that these go on beside a large one
+ *	a session		what it keeps while it waits, times the number of sessions that could do so
+ *	a transaction	its idempotency keys, deliveries (flight.c) or deletions (part.c) in a stream
  */
 #include "postgres.h"
 
+#include "miscadmin.h"
+#include "utils/timestamp.h"
+
 #include "store/memory.h"
 
-/* Typical sizes, as in docs/configuration.md. */
-#define PENDING_BYTES	24
-#define TOMBSTONE_BYTES	32
-#define KEY_BYTES		80
-#define CONSUMER_BYTES	160
-#define REASON_BYTES	256
+#define ROLE_PART		4		/* of the spare */
+#define RECOUNT_MS		1000
+
+/* The footprint of a role's streams, which takes a visit to every stream of the server. */
+typedef struct RoleCount
+{
+	Db		   *db;
+	Oid			role;
+	bool		with_entries;
+	TimestampTz time;
+	uint64		free;			/* at that time */
+	uint64		bytes;
+} RoleCount;
 
 uint64
 strm_footprint(const SharedStream *ss, bool with_entries)
@@ -26,7 +41,8 @@ strm_footprint(const SharedStream *ss, bool with_entries)
 
 	AssertLocked(ss);
 	if (with_entries)
-		bytes += s->bytes + s->nodes.nkeys * sizeof(StreamNode) + s->idmp.npairs * KEY_BYTES;
+		bytes += sizeof(SharedStream) + s->bytes + s->nodes.nkeys * sizeof(StreamNode) +
+			s->idmp.npairs * PAIR_BYTES;
 	for (const StreamGroup *g = group_after(&StrmArena, s, NULL, 0); g != NULL;
 		 g = group_after(&StrmArena, s, g->name, g->name_len))
 		bytes += sizeof(StreamGroup) + g->pending.n * PENDING_BYTES +
@@ -47,17 +63,87 @@ holds_entries(SharedStream *ss, EngHandle own)
 	return sid_cmp(part->min_id, others) < 0;
 }
 
-bool
-strm_leaves_enough(SharedStream *ss, EngHandle own, uint64 free, uint64 growth, bool with_entries)
+/* A stream gets its owner at commit.  Until then it counts for the backend that creates it. */
+static bool
+belongs_to(const SharedStream *ss, const Db *db, Oid role)
 {
-	/* The rest pays for the larger arena's page map and reserve. */
-	uint64		protected = strm_spare_size() / 8 * 7;
-	uint64		footprint;
+	AssertLocked(ss);
+	if (ss->state != SS_LIVE && ss->state != SS_PROVISIONAL)
+		return false;
+	if (STRM_PTR(Db, ss->db) != db)
+		return false;
+	if (ss->state == SS_LIVE)
+		return ss->owner == role;
+	return ss->parts != 0 && STRM_PTR(Part, ss->parts)->pid == MyProcPid;
+}
 
-	if (free >= protected)
-		return true;
+/* Stops counting at `most` bytes. */
+static uint64
+count_role(const Db *db, Oid role, bool with_entries, uint64 most)
+{
+	uint64		bytes = 0;
+
+	for (SharedStream *ss = strm_next_place(NULL); ss != NULL && bytes < most;
+		 ss = strm_next_place(ss))
+	{
+		LWLockAcquire(&ss->lock, LW_SHARED);
+		if (belongs_to(ss, db, role))
+			bytes += strm_footprint(ss, with_entries);
+		strm_unlock(ss);
+	}
+	return Min(bytes, most);
+}
+
+static uint64
+role_share(Db *db, Oid role, bool with_entries)
+{
+	static RoleCount last;
+	uint64		most = strm_spare_size() / ROLE_PART;
+	uint64		free = strm_memory_free();
+	TimestampTz now;
+
+	/* There is no need to count while even the most would leave room. */
+	if (free >= 2 * most)
+		return most;
+	now = GetCurrentTimestamp();
+	if (last.db != db || last.role != role || last.with_entries != with_entries ||
+		free < last.free - last.free / 8 || TimestampDifferenceExceeds(last.time, now, RECOUNT_MS))
+		last = (RoleCount) {db, role, with_entries, now, free, count_role(db, role, with_entries, most)};
+	return last.bytes;
+}
+
+uint64
+strm_role_share(Db *db, Oid role)
+{
+	return role_share(db, role, true);
+}
+
+uint64
+strm_stream_share(SharedStream *ss, EngHandle own, bool with_entries)
+{
+	uint64		of_stream;
+	uint64		of_role;
+	Db		   *db;
+	Oid			owner;
+
 	LWLockAcquire(&ss->lock, LW_SHARED);
-	footprint = strm_footprint(ss, with_entries && !holds_entries(ss, own));
+	with_entries = with_entries && !holds_entries(ss, own);
+	of_stream = strm_footprint(ss, with_entries);
+	db = STRM_PTR(Db, ss->db);
+	owner = ss->owner;
 	strm_unlock(ss);
-	return free >= footprint + growth;
+	of_role = role_share(db, OidIsValid(owner) ? owner : GetUserId(), with_entries);
+	return Max(of_stream, of_role);
+}
+
+ArenaUse
+strm_session_use(uint64 held)
+{
+	return arena_holding(ARENA_SPARE, held * MaxBackends);
+}
+
+ArenaUse
+strm_pair_use(EngHandle part)
+{
+	return arena_holding(ARENA_SPARE, (uint64) STRM_PTR(Part, part)->npairs * PAIR_BYTES);
 }

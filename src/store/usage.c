@@ -18,7 +18,6 @@
 #include "store/blame.h"
 #include "store/memory.h"
 
-#define TOMBSTONE_BYTES	16		/* a low estimate */
 #define PREPARED_HOLDER	(-1)	/* in place of a PID */
 #define FULL_MESSAGE	"shared memory for streams is full"
 #define LATELY_MS		60000	/* for a worker to report the error with xnack */
@@ -116,7 +115,7 @@ count_stream(SharedStream *ss, MemoryUsage *usage)
 
 	stream_each_node(&StrmArena, s, count_node, &nodes);
 	if (ss->folded != s->applied && !sid_is_zero(nodes.save_below) && strm_tidy_due(ss))
-		nodes.savable += s->shelf.removed.nkeys * TOMBSTONE_BYTES;
+		nodes.savable += s->shelf.removed.nkeys * TOMBSTONE_BYTES / 2;	/* a low estimate */
 	usage->savable += nodes.savable;
 	usage->tails += nodes.tail;
 	usage->evictable += nodes.evictable;
@@ -130,15 +129,9 @@ count_stream(SharedStream *ss, MemoryUsage *usage)
 void
 strm_memory_usage(MemoryUsage *usage)
 {
-	EngHandle	h;
-
 	memset(usage, 0, sizeof(*usage));
-	LWLockAcquire(strm_registry_lock(), LW_SHARED);
-	h = StrmRegistry->places;
-	LWLockRelease(strm_registry_lock());
-	for (; h != 0; h = STRM_PTR(SharedStream, h)->next_place)
+	for (SharedStream *ss = strm_next_place(NULL); ss != NULL; ss = strm_next_place(ss))
 	{
-		SharedStream *ss = STRM_PTR(SharedStream, h);
 		Db		   *db = NULL;
 
 		LWLockAcquire(&ss->lock, LW_SHARED);

@@ -54,23 +54,19 @@ strm_wait_woken(void)
 	return false;
 }
 
-#define FEW_LINKS	16
-
 /*
  * A link, with room for a name; 0 if the arena is full.  The first place of a
  * backend may come out of the reserve, so that workers can wait while the memory
- * is full.  How many more there are is the caller's choice, so those may not,
- * nor may many use up the spare.
+ * is full.  How many more there are is the caller's choice, so those may not.
  */
 static EngHandle
 link_new(uint32 len)
 {
-	EngHandle	h = 0;
+	Size		size = offsetof(WaitLink, name) + len;
+	EngHandle	h = arena_alloc(&StrmArena, size,
+								nstanding == 0 ? ARENA_SHRINK : strm_session_use(nstanding * size));
 	WaitLink   *w;
 
-	if (nstanding < FEW_LINKS || strm_memory_free() >= strm_spare_size() / 8 * 7)
-		h = arena_alloc(&StrmArena, offsetof(WaitLink, name) + len,
-						nstanding == 0 ? ARENA_SHRINK : ARENA_NORMAL);
 	if (h == 0)
 		return 0;
 	w = STRM_PTR(WaitLink, h);

@@ -28,11 +28,14 @@ may_deliver_from_reserve(const Pend *p)
 {
 	ArenaStats	st;
 	uint64		kept;
+	uint64		free;
 
 	arena_stats(&StrmArena, &st);
 	kept = st.pages_charged + st.pages_reserve / 2;
-	return st.pages_free > kept &&
-		strm_leaves_enough(p->ss, p->part, (st.pages_free - kept) * ARENA_PAGE, 0, false);
+	if (st.pages_free <= kept)
+		return false;
+	free = st.pages_free - kept;
+	return free >= st.pages_spare || free * ARENA_PAGE >= strm_stream_share(p->ss, p->part, false);
 }
 
 /* May the operation leave tombstones?  The limits cannot change while we have a part. */
@@ -210,21 +213,31 @@ try_build_set(Pend *p, EngHandle tx_record, Size size, ArenaUse use, ArenaCharge
 	return prepare_nodes(p, cs, use);
 }
 
-/*
- * Like try_build_set, within the stream's share of the memory.  The first check keeps a large set
- * from taking the spare even briefly, and the second includes the reservation.
- */
+/* Like try_build_set, but a failure leaves nothing behind.  *charge is what the set would need. */
+static bool
+build_or_nothing(Pend *p, EngHandle tx_record, Size size, ArenaUse use, ArenaCharge *charge)
+{
+	*charge = (ArenaCharge) {0};
+	if (try_build_set(p, tx_record, size, use, charge))
+		return true;
+	if (p->changeset != 0)
+		strm_changeset_free(p->changeset);
+	p->changeset = 0;
+	return false;
+}
+
+/* The stream's share of the spare is worked out only if the rest of the memory is full. */
 static bool
 try_build_share(Pend *p, EngHandle tx_record, Size size, uint64 bytes, ArenaCharge *charge)
 {
-	uint64		free;
+	uint64		held;
 
 	if (is_removal_only(p))
-		return try_build_set(p, tx_record, size, ARENA_SHRINK, charge);
-	free = strm_memory_free();
-	return strm_leaves_enough(p->ss, p->part, free - Min(free, bytes), bytes, true) &&
-		try_build_set(p, tx_record, size, ARENA_NORMAL, charge) &&
-		strm_leaves_enough(p->ss, p->part, strm_memory_free(), bytes, true);
+		return build_or_nothing(p, tx_record, size, ARENA_SHRINK, charge);
+	if (build_or_nothing(p, tx_record, size, ARENA_NORMAL, charge))
+		return true;
+	held = strm_stream_share(p->ss, p->part, true) + bytes;
+	return build_or_nothing(p, tx_record, size, arena_holding(ARENA_SPARE, held), charge);
 }
 
 /* Build the set, reclaiming memory for as long as that helps.  On failure, *needed is
@@ -236,13 +249,10 @@ build_with_reclaim(Pend *p, EngHandle tx_record, Size size, uint64 bytes, uint64
 
 	do
 	{
-		ArenaCharge charge = {0};
+		ArenaCharge charge;
 
 		if (try_build_share(p, tx_record, size, bytes, &charge))
 			return true;
-		if (p->changeset != 0)
-			strm_changeset_free(p->changeset);
-		p->changeset = 0;
 		*needed = bytes + arena_charge_bytes(&charge);
 	} while (*needed < strm_memory_size() && strm_reclaim(&reclaim, *needed));
 	return false;

@@ -80,8 +80,8 @@ for my $f (qq{xread_many($keys, array_fill('0'::streampos, ARRAY[900]), block =>
 			sql(qq{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'r$n' AND wait_event_type = 'Extension'}) eq '1' } 'a reader that waits or is refused';
 	}
 	like(join('', map { $_->('peek') } @readers), qr/over/, "$name: some are refused");
-	# The view leaves out the whole spare, of which a full stream may use an eighth.
-	is(sql('SELECT free + size / 64 > reserve * 0.9 FROM memory'), 't', 'the reserve is left alone');
+	is(sqlstate($node, q{SELECT xadd('other', fields('n', repeat('x', 100000)))}), '',
+		'the reserve is left alone, and so much of the spare that a small stream can append');
 	is(sqlstate($node, q{SELECT xtrim('full', maxlen => (xlen('full') - 1))}), '', 'what frees memory goes on');
 	sql(q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE application_name ~ '^r[0-9]'});
 	like(join('', map { ($_->())[1] } @readers), qr/53200/, 'for want of memory');

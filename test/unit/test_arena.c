@@ -283,6 +283,57 @@ test_fragmented(void)
 
 /* --- uses --- */
 
+/* Takes pages for an owner that starts with `held` of them; returns how many. */
+static uint64_t
+grow(Twin *t, ArenaUse use, uint64_t held)
+{
+	uint64_t	n = 0;
+
+	while (arena_alloc(&t->arena, ARENA_PAGE, arena_holding(use, (held + n) * ARENA_PAGE)) != 0)
+		n++;
+	return n;
+}
+
+static void
+test_spare(void)
+{
+	Twin		t;
+	ArenaStats	plain;
+	ArenaStats	st;
+	ArenaCharge c = {0};
+	uint64_t	n = 0;
+
+	twin_open(&t, 1024 * ARENA_PAGE);
+	plain = stats(&t);
+	twin_close(&t);
+	twin_open(&t, 1152 * ARENA_PAGE);
+	arena_keep_spare(&t.arena, 1024 * ARENA_PAGE);
+	st = stats(&t);
+
+	/* NORMAL gets what it would without a spare, and so does whoever holds that much */
+	while (arena_alloc(&t.arena, ARENA_PAGE, ARENA_NORMAL) != 0)
+		n++;
+	CHECK_EQ(n, plain.pages - plain.pages_reserve);
+	CHECK_EQ(stats(&t).pages_free, st.pages_spare + st.pages_reserve);
+	CHECK_EQ(grow(&t, ARENA_SPARE, n), 0);
+	CHECK_EQ(grow(&t, ARENA_SHRINK, n), 0);
+	CHECK_EQ(arena_alloc(&t.arena, 16, arena_holding(ARENA_SPARE, UINT64_MAX)), 0);
+
+	/* nor does it get a charge, even one that fits into the page of another */
+	arena_charge_exact(&c, 64, 1);
+	CHECK(arena_charge(&t.arena, &c, ARENA_SPARE));
+	CHECK(!arena_charge(&t.arena, &c, ARENA_NORMAL));
+	arena_uncharge(&t.arena, &c);
+
+	/* each further owner gets half of what is left */
+	n = stats(&t).pages_free - st.pages_reserve;
+	CHECK_EQ(grow(&t, ARENA_SPARE, 0), (n + 1) / 2);
+	n = stats(&t).pages_free;
+	CHECK_EQ(grow(&t, ARENA_SHRINK, 0), (n + 1) / 2);
+	CHECK_SOUND(arena_check(&t.arena));
+	twin_close(&t);
+}
+
 static void
 test_uses(void)
 {
@@ -613,6 +664,7 @@ main(void)
 	test_runs();
 	test_fragmented();
 	test_uses();
+	test_spare();
 	test_charge_many();
 	test_charge_worst();
 	test_misuse();

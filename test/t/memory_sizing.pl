@@ -1,0 +1,39 @@
+# The figures of the sizing table in docs/configuration.md are those that stream.memory shows.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('main', conf => "stream.fold_size = 0\nsearch_path = 'public, stream'\n");
+my $page = slurp_file("$ENV{STREAM_TREE}/docs/configuration.md");
+my $n = 5000;
+
+# The statement creates $n of the item, each with $text bytes that the page counts separately.
+sub costs
+{
+	my ($item, $text, $sql) = @_;
+	my ($allowed) = $page =~ /^\| \Q$item\E\b[^|]*\| (\d+) bytes/m or return fail("$item has a figure");
+	my $before = $node->safe_psql('postgres', 'SELECT used FROM memory');
+
+	$node->safe_psql('postgres', $sql);
+	my $each = ($node->safe_psql('postgres', 'SELECT used FROM memory') - $before) / $n - $text;
+
+	return ok($each > $allowed / 2 && $each <= $allowed, "$item takes $each of $allowed bytes");
+}
+
+$node->safe_psql('postgres', qq{
+	SELECT count(xadd('s', fields('n', n), 1000 * n || '-0')) FROM generate_series(1, 3 * $n) n;
+	SELECT xgroup_declare('s', 'g');
+	CALL fold()});
+costs('a pending entry', 0, "SELECT count(*) FROM xreadgroup('s', 'g', 'c', count => $n)");
+costs('a failure reason', 40, q{
+	SELECT count(xnack('s', 'g', 'FAIL', id, reason => rpad(id::text, 40))) FROM xpending('s', 'g')});
+costs('a consumer', 20,
+	"SELECT count(xgroup_createconsumer('s', 'g', rpad(md5(n::text), 20))) FROM generate_series(1, $n) n");
+costs('a tombstone', 0,
+	"SELECT xdel('s', array_agg(1000 * ($n + 2 * n) || '-0')) FROM generate_series(1, $n) n");
+costs('a stream', 0, "SELECT count(xcreate('user:' || n)) FROM generate_series(1, $n) n");
+
+done_testing();
