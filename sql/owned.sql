@@ -1,4 +1,5 @@
--- REASSIGN OWNED moves streams and side keys.  DROP OWNED and DROP ROLE warn of what they leave.
+-- REASSIGN OWNED moves streams and side keys.  DROP OWNED revokes grants; it and DROP ROLE warn
+-- of what they leave.
 SET search_path = public, stream;
 \pset format unaligned
 \pset tuples_only on
@@ -52,6 +53,31 @@ SET ROLE regress_new;
 INSERT INTO customer VALUES (2);
 SELECT xadd('owned-orders', '{"a": 1}', '1-0'), xlen('owned-rows');
 RESET ROLE;
+
+-- DROP OWNED revokes privileges and default privileges, as far as the caller may.
+CREATE ROLE regress_reader;
+GRANT regress_reader TO regress_admin;
+CREATE VIEW granted AS
+	SELECT stream::text, grantee::text FROM stream.grants WHERE stream LIKE 'owned%'
+	UNION ALL SELECT CASE WHEN owner::text LIKE 'regress%' THEN owner::text END, grantee::text
+	FROM default_privilege ORDER BY 1, 2;
+SELECT xgrant('owned-orders', 'ALL', 'regress_reader'), xgrant('owned-orders', 'SELECT', '-'),
+	xgrant('owned-other', 'INSERT', 'regress_reader'), xgrant_default('SELECT', 'regress_reader'),
+	xgrant_default('SELECT', 'regress_reader', 'regress_new'),
+	xgrant_default('SELECT', 'regress_new', 'regress_reader');
+BEGIN;
+SELECT xcreate('owned-late'), xgrant('owned-late', 'UPDATE', 'regress_reader');
+DROP OWNED BY regress_reader;
+TABLE granted;
+ROLLBACK;
+SET ROLE regress_admin;
+DROP OWNED BY regress_reader;
+RESET ROLE;
+TABLE granted;
+DROP OWNED BY regress_reader;
+DROP ROLE regress_reader;
+TABLE granted;
+DROP VIEW granted;
 
 -- Nothing is dropped with a role.
 DROP OWNED BY regress_new, "regress_Old";

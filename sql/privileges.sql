@@ -279,8 +279,7 @@ SELECT * FROM stream.grants WHERE stream = 's' AND privileges = 'SELECT';
 SELECT grantee FROM stream.privilege WHERE privileges = 'SELECT';
 SELECT attempt('p Select', $$SELECT xlen('s')$$);
 SELECT '"p Select"'::regrole::oid AS dropped \gset
--- DROP OWNED keeps grants on streams, and REASSIGN OWNED changes their owner.
-DROP OWNED BY "p Select";
+-- REASSIGN OWNED changes the owner of streams, and DROP ROLE alone leaves grants behind.
 REASSIGN OWNED BY p_owner TO p_stranger;
 SELECT attempt('p Select', $$SELECT xlen('s')$$), attempt('p_owner', $$SELECT xdrop('s')$$), attempt('p_stranger', $$SELECT xdrop('s')$$);
 REASSIGN OWNED BY p_stranger TO p_owner;

@@ -11,6 +11,7 @@
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
@@ -25,10 +26,14 @@
 #include "xact/pend.h"
 
 /* The type stream.role has no casts.  As text, it is a name, or the OID of a dropped role. */
-#define OWNED_BY_ROLE	"owner::text IN (pg_get_userbyid($1)::text, $1::text)"
+#define IS_ROLE			"::text IN (pg_get_userbyid($1)::text, $1::text)"
+#define OWNED_BY_ROLE	"owner" IS_ROLE
 
 #define COUNT_STREAMS	"SELECT count(*) FROM stream.catalog WHERE " OWNED_BY_ROLE
 #define COUNT_SIDE_KEYS	"SELECT count(*) FROM stream.redis_keys WHERE tag = '' AND " OWNED_BY_ROLE
+#define COUNT_GRANTS \
+	"SELECT (SELECT count(*) FROM stream.privilege WHERE grantee" IS_ROLE ") + count(*) " \
+	"FROM stream.default_privilege WHERE grantee" IS_ROLE " OR " OWNED_BY_ROLE
 
 /* Each role has its own names, so a key stays behind if the new owner has one of that name. */
 #define MOVE_SIDE_KEYS \
@@ -161,6 +166,98 @@ api_reassign_owned(const List *roles, Oid new_owner)
 
 /* --- DROP OWNED and DROP ROLE --- */
 
+typedef struct Granted
+{
+	Oid			role;
+	bool		any;			/* may the role have privileges or default privileges? */
+	List	   *streams;		/* all names, as String nodes */
+} Granted;
+
+static void
+count_grants(void *arg)
+{
+	Granted    *granted = arg;
+
+	granted->any = pend_first() != NULL ||
+		pg_strtoint64(query_value(COUNT_GRANTS, granted->role)) > 0;
+}
+
+static void
+list_streams(void *arg)
+{
+	((Granted *) arg)->streams = api_stream_names(strm_use("DROP OWNED", true));
+}
+
+/* Returns the number of streams on which the caller may not revoke. */
+static int64
+revoke_on_streams(Granted *granted)
+{
+	Db		   *db = strm_use("DROP OWNED", true);
+	int64		left = 0;
+
+	query_as_superuser(list_streams, granted);
+	for (int i = 0; i < list_length(granted->streams); i++)
+	{
+		const char *name = strVal(list_nth(granted->streams, i));
+		Target		t;
+
+		CHECK_FOR_INTERRUPTS();
+		if (!strm_open_read(db, name, strlen(name), PRIV_DAMAGED, &t) ||
+			strm_rights_of(t.rights, granted->role) == 0)
+			continue;
+		if (strm_allowed(GetUserId(), t.rights, PRIV_OWNER))
+			strm_regrant(db, name, strlen(name), GRANT_TAKE, granted->role, PRIV_ALL);
+		else
+			left++;
+	}
+	return left;
+}
+
+/* Returns the number of other roles whose default privileges the caller may not change. */
+static int64
+revoke_defaults(Oid role)
+{
+	static Rights own;			/* its array is reused */
+	List	   *owners;
+	int64		left = 0;
+
+	own.n = 0;
+	strm_defaults_read(role, &own);
+	for (uint32 i = 0; i < own.n; i++)
+		strm_default_change(role, own.grant[i].role, 0, PRIV_ALL);
+	owners = strm_default_owners(role);
+	for (int i = 0; i < list_length(owners); i++)
+	{
+		if (has_privs_of_role(GetUserId(), list_nth_oid(owners, i)))
+			strm_default_change(list_nth_oid(owners, i), role, 0, PRIV_ALL);
+		else
+			left++;
+	}
+	return left;
+}
+
+void
+api_revoke_owned(Oid role)
+{
+	Granted		granted = {role};
+	bool		writable;
+
+	if (OidIsValid(get_extension_oid("stream", true)))
+		query_as_superuser(count_grants, &granted);
+	if (!granted.any)
+		return;
+	writable = !api_is_follower() && !fence_is_raised();
+	if (writable && revoke_on_streams(&granted) + revoke_defaults(role) == 0)
+		return;
+	ereport(WARNING,
+			(errcode(ERRCODE_WARNING_PRIVILEGE_NOT_REVOKED),
+			 errmsg("not all privileges of role \"%s\" on streams could be revoked",
+					GetUserNameFromId(role, false)),
+			 writable ? errdetail("Only the owner of a stream can revoke them.") :
+			 errdetail("This database is a follower, or it is fenced."),
+			 errhint("Run DROP OWNED as a superuser, in a database that can change its streams.")));
+}
+
 static void
 warn_left(const char *role_name, Oid database, int64 streams, int64 side_keys)
 {
@@ -185,14 +282,9 @@ static List *
 owned_elsewhere(Oid role)
 {
 	List	   *databases = NIL;
-	EngHandle	h;
 
-	LWLockAcquire(strm_registry_lock(), LW_SHARED);
-	h = StrmRegistry->places;
-	LWLockRelease(strm_registry_lock());
-	for (; h != 0; h = STRM_PTR(SharedStream, h)->next_place)
+	for (SharedStream *ss = strm_next_place(NULL); ss != NULL; ss = strm_next_place(ss))
 	{
-		SharedStream *ss = STRM_PTR(SharedStream, h);
 		Oid			database = MyDatabaseId;
 
 		LWLockAcquire(&ss->lock, LW_SHARED);

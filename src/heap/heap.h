@@ -103,6 +103,9 @@ extern void strm_privilege_write(int64 id, const Rights *r);
 /* Give the default grants of a role's streams in r. */
 extern void strm_defaults_read(Oid owner, Rights *r);
 
+/* The OIDs of the roles whose new streams give this one privileges. */
+extern List *strm_default_owners(Oid grantee);
+
 /* Change them; waits for another transaction that does. */
 extern void strm_default_change(Oid owner, Oid grantee, uint32 give, uint32 take);
 

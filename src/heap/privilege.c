@@ -204,6 +204,26 @@ strm_defaults_read(Oid owner, Rights *r)
 	table_close(rel, NoLock);
 }
 
+List *
+strm_default_owners(Oid grantee)
+{
+	Relation	rel = strm_table_open(TABLE_DEFAULT_PRIVILEGE, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
+	List	   *owners = NIL;
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Oid			of;
+
+		if (default_grant(rel, tuple, &of).role == grantee)
+			owners = lappend_oid(owners, of);
+	}
+	systable_endscan(scan);
+	table_close(rel, NoLock);
+	return owners;
+}
+
 static bool
 defaults_differ(Oid owner, Oid grantee, uint32 give, uint32 take)
 {

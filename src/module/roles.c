@@ -60,8 +60,12 @@ strm_roles_after(const RoleCommand *command)
 		List	   *roles = roleSpecsToIds(((const DropOwnedStmt *) stmt)->roles);
 
 		for (int i = 0; i < list_length(roles); i++)
-			api_warn_of_owned(list_nth_oid(roles, i),
-							  GetUserNameFromId(list_nth_oid(roles, i), false), false);
+		{
+			Oid			role = list_nth_oid(roles, i);
+
+			api_revoke_owned(role);
+			api_warn_of_owned(role, GetUserNameFromId(role, false), false);
+		}
 	}
 	for (int i = 0; i < list_length(command->dropped); i++)
 	{
