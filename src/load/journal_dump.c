@@ -10,6 +10,7 @@
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "utils/acl.h"
+#include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/tuplestore.h"
@@ -42,7 +43,8 @@ is_marker(const Datum *values, const bool *nulls, int32 generation)
 
 /*
  * Add the rows of a journal table to the result.  If it lacks the marker of this generation, it
- * was truncated after the snapshot was taken.
+ * was truncated after the snapshot was taken.  The catalog marker of an earlier restore is outdated
+ * once the streams have been written to.
  */
 static void
 dump_rows(ReturnSetInfo *result, int journal, int32 generation)
@@ -50,6 +52,7 @@ dump_rows(ReturnSetInfo *result, int journal, int32 generation)
 	Relation	rel = strm_table_open(TABLE_JOURNAL(journal), AccessShareLock);
 	TableScanDesc scan = BeginTableScan(rel, GetActiveSnapshot());
 	bool		whole = generation == 0;
+	bool		in_use = journal_in_use();
 	HeapTuple	tuple;
 
 	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
@@ -61,12 +64,32 @@ dump_rows(ReturnSetInfo *result, int journal, int32 generation)
 		for (int i = 0; i < Natts_journal; i++)
 			values[i] = heap_getattr(tuple, i + 1, RelationGetDescr(rel), &nulls[i]);
 		whole = whole || is_marker(values, nulls, generation);
-		tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+		if (!in_use || !is_marker(values, nulls, CATALOG_MARKER))
+			tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
 	}
 	table_endscan(scan);
 	table_close(rel, AccessShareLock);
 	if (!whole)
 		journal_dump_incomplete();
+}
+
+static void
+dump_catalog_marker(ReturnSetInfo *result, int journal)
+{
+	Relation	rel = strm_table_open(TABLE_CATALOG, AccessShareLock);
+	TableScanDesc scan = BeginTableScan(rel, GetActiveSnapshot());
+	bool		nulls[Natts_dump] = {[Anum_journal_num - 1] = true,[Anum_journal_crc - 1] = true};
+	Datum		values[Natts_dump] = {
+		[Anum_journal_piece_set - 1] = Int64GetDatum(0),
+		[Anum_journal_piece - 1] = Int32GetDatum(CATALOG_MARKER),
+		[Anum_journal_bytes - 1] = CStringGetTextDatum(""),
+		[Anum_dump_journal - 1] = Int16GetDatum(journal)
+	};
+
+	if (heap_getnext(scan, ForwardScanDirection) != NULL)
+		tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+	table_endscan(scan);
+	table_close(rel, AccessShareLock);
 }
 
 void
@@ -101,6 +124,7 @@ stream_journal_rows(PG_FUNCTION_ARGS)
 	for (int i = 0; i < 2; i++)
 		if (journal_needed(&whole, i))
 			dump_rows((ReturnSetInfo *) fcinfo->resultinfo, i, whole.generation[i]);
+	dump_catalog_marker((ReturnSetInfo *) fcinfo->resultinfo, journal_needed(&whole, 0) ? 0 : 1);
 	return (Datum) 0;
 }
 

@@ -11,6 +11,9 @@
  *	   that the dump's states need, which feedback protects, and releases their locks.
  *	3. In a restore, the guard trigger redirects each row to its journal table.
  *
+ * Nothing else in a dump tells a catalog that was left out from one whose streams were all dropped.
+ * So if there are streams, step 2 adds a *catalog marker*: a generation marker of no generation.
+ *
  * DISABLE TRIGGER has no effect on that trigger, unless the server has not preloaded the library.
  * Rows that stay in the table for that reason are moved before the first load.
  */
@@ -18,6 +21,8 @@
 #define STREAM_JOURNAL_DUMP_H
 
 #include "heap/heap.h"
+
+#define CATALOG_MARKER	(-1)	/* in place of the generation */
 
 /* Raise 72000: a journal table that the dump needs has been truncated. */
 pg_noreturn extern void journal_dump_incomplete(void);

@@ -44,6 +44,11 @@
 #include "load/load_prepared.h"
 #include "store/listen.h"
 #include "store/prepared.h"
+#include "store/tasks.h"
+
+/* How long a load waits for the next transaction of a restore. */
+#define RESTORE_PAUSE_US	100000
+#define RESTORE_PAUSES		50
 
 /* --- the catalog --- */
 
@@ -236,13 +241,15 @@ load_finish(Loader *ld)
 	pg_atomic_write_u64(&db->next_stream_id, (uint64) ld->max_stream_id + 1);
 }
 
-static void
+/* Returns NULL, or a table that a restore has not filled. */
+static const char *
 load_tables(Db *db, bool finish)
 {
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream load",
 												  ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old = MemoryContextSwitchTo(context);
 	Loader		ld;
+	const char *missing;
 
 	load_begin(&ld, db);
 	load_index_streams(&ld);
@@ -254,11 +261,12 @@ load_tables(Db *db, bool finish)
 	load_catalog(&ld);
 	load_privileges(&ld);
 	load_saved(&ld);
-	load_journal(&ld);
-	if (finish)
+	missing = load_journal(&ld);
+	if (finish && missing == NULL)
 		load_finish(&ld);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);
+	return missing;
 }
 
 bool
@@ -306,15 +314,16 @@ load_raise_too_large(void)
  * stream.memory gives all of it back.  It came out of the reserve, too, which
  * the other databases need.
  */
-static void
+static const char *
 load_or_nothing(Db *db, bool finish)
 {
 	MemoryContext context = CurrentMemoryContext;
+	const char *volatile missing = NULL;
 
 	strm_was_full = false;
 	PG_TRY();
 	{
-		load_tables(db, finish);
+		missing = load_tables(db, finish);
 	}
 	PG_CATCH();
 	{
@@ -331,6 +340,7 @@ load_or_nothing(Db *db, bool finish)
 		load_raise_too_large();
 	}
 	PG_END_TRY();
+	return missing;
 }
 
 /*
@@ -365,22 +375,46 @@ load_publish(Db *db)
 	journal_schedule_tasks(db);
 }
 
+static void
+refuse_if_missing(const char *table)
+{
+	if (table != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("the restored streams lack the data of table \"stream.%s\"", table),
+				 errdetail("The restore is unfinished, or that table was left out."),
+				 errhint("Restore its data. To give up what it holds instead, "
+						 "set stream.repair = on and append to any stream.")));
+}
+
 void
 journal_load(Db *db)
 {
-	load_lock(db);
-	if (pg_atomic_read_u32(&db->load) == LOAD_NONE)
+	for (int pauses = 0;; pauses++)
 	{
-		load_or_nothing(db, true);
-		load_publish(db);
+		const char *missing = NULL;
+		bool		restoring;
+
+		load_lock(db);
+		if (pg_atomic_read_u32(&db->load) == LOAD_NONE &&
+			(missing = load_or_nothing(db, true)) == NULL)
+			load_publish(db);
+		restoring = missing != NULL && strm_restore_running();
+		load_unlock(db);
+		if (!restoring || pauses == RESTORE_PAUSES)
+		{
+			refuse_if_missing(missing);
+			return;
+		}
+		pg_usleep(RESTORE_PAUSE_US);
+		CHECK_FOR_INTERRUPTS();
 	}
-	load_unlock(db);
 }
 
 void
 journal_rehearse_load(Db *db)
 {
-	load_or_nothing(db, false);
+	refuse_if_missing(load_or_nothing(db, false));
 }
 
 void

@@ -72,8 +72,8 @@ extern void load_reserve(Loader *ld, Size bytes);
  * be NULL. */
 extern void load_damaged(SharedStream *ss, const char *table, const ItemPointerData *tid, const char *what);
 
-/* load_journal.c: what has happened since */
-extern void load_journal(Loader *ld);
+/* load_journal.c: what has happened since.  Returns NULL, or a table that a restore has not filled. */
+extern const char *load_journal(Loader *ld);
 
 /* load_saved.c: the states.  What is damaged there makes its stream unusable, and no other. */
 extern void load_saved(Loader *ld);

@@ -13,6 +13,7 @@
 #include "miscadmin.h"
 #include "utils/snapmgr.h"
 
+#include "heap/version.h"
 #include "load/replay.h"
 
 static void
@@ -62,33 +63,32 @@ carry_out(JournalRows *j, const RowRef *ref)
 
 /* --- the whole --- */
 
-/* Each table that the state names must have its generation marker. */
-static bool
-is_complete(const JournalRows *j)
+/* Names a table whose rows the others require, but which has none; or NULL. */
+static const char *
+missing_table(const JournalRows *j)
 {
+	const SavedWhole *whole = &j->ld->whole;
+
+	/* Each journal table that the state names has its generation marker. */
 	for (int i = 0; i < 2; i++)
-		if (j->ld->whole.generation[i] != 0 && !j->marked[i])
-			return false;
-	return true;
+		if (whole->generation[i] != 0 && !j->marked[i])
+			return "journal_dump";
+
+	/* Markers, segments and the second journal table are written only after it names one. */
+	if (whole->generation[0] == 0 && whole->generation[1] == 0 && strm_can_fold() &&
+		(j->any_generation || strm_table_filled(TABLE_JOURNAL_1, false) ||
+		 strm_table_filled(TABLE_SHELF, false)))
+		return "state";
+	if (j->any_stream && hash_get_num_entries(j->ld->known) == 0)
+		return "catalog";
+	return NULL;
 }
 
-/* Once a database has been written to, its streams have gone on from what the restore brought. */
-static void
-refuse_incomplete_restore(const JournalRows *j)
-{
-	if (!is_complete(j) && !strm_repair && !journal_in_use())
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("the restored streams lack their journal"),
-				 errdetail("It has all changes since the last stream checkpoint."),
-				 errhint("Finish the restore, including the data of table stream.journal_dump. To "
-						 "give those changes up, set stream.repair = on and change any stream.")));
-}
-
-void
+const char *
 load_journal(Loader *ld)
 {
 	JournalRows j = {.ld = ld};
+	const char *missing;
 
 	for (int i = 0; i < 2; i++)
 		if (journal_needed(&ld->whole, i))
@@ -98,9 +98,10 @@ load_journal(Loader *ld)
 	for (int i = 0; i < 2; i++)
 		if (j.table[i] != NULL)
 			replay_add_table(&j, i, SnapshotSelf);
-	refuse_incomplete_restore(&j);
+	/* Once a database has been written to, it has gone on from what the restore brought. */
+	missing = strm_repair || journal_in_use() ? NULL : missing_table(&j);
 	replay_sort(&j);
-	for (Size i = 0; i < j.numbered.n; i++)
+	for (Size i = 0; i < j.numbered.n && missing == NULL; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
 		carry_out(&j, &j.numbered.row[i]);
@@ -108,4 +109,5 @@ load_journal(Loader *ld)
 	for (int i = 0; i < 2; i++)
 		if (j.table[i] != NULL)
 			table_close(j.table[i], AccessShareLock);
+	return missing;
 }

@@ -14,6 +14,7 @@
 #include "compat.h"
 #include "heap/compress.h"
 #include "heap/version.h"
+#include "load/journal_dump.h"
 #include "load/replay.h"
 #include "shelf/away.h"
 
@@ -102,6 +103,8 @@ replay_add_row(JournalRows *j, int table, HeapTuple tuple)
 	if (!numbered && ref.piece_set == 0)
 	{
 		j->marked[table] |= ref.piece == ld->whole.generation[table];
+		j->any_generation |= ref.piece > 0;
+		j->any_stream |= ref.piece == CATALOG_MARKER;
 		return;
 	}
 	ref.num = numbered ? DatumGetInt64(values[Anum_journal_num - 1]) : ref.piece_set;
