@@ -66,17 +66,20 @@ SELECT xgrant('owned-orders', 'ALL', 'regress_reader'), xgrant('owned-orders', '
 	xgrant_default('SELECT', 'regress_reader', 'regress_new'),
 	xgrant_default('SELECT', 'regress_new', 'regress_reader');
 BEGIN;
-SELECT xcreate('owned-late'), xgrant('owned-late', 'UPDATE', 'regress_reader');
 DROP OWNED BY regress_reader;
-TABLE granted;
 ROLLBACK;
+TABLE granted;
 SET ROLE regress_admin;
 DROP OWNED BY regress_reader;
 RESET ROLE;
 TABLE granted;
+BEGIN;
+SELECT xcreate('owned-late'), xgrant('owned-late', 'UPDATE', 'regress_reader');
 DROP OWNED BY regress_reader;
 DROP ROLE regress_reader;
+COMMIT;
 TABLE granted;
+SELECT xdrop('owned-late');
 DROP VIEW granted;
 
 -- Nothing is dropped with a role.

@@ -54,7 +54,7 @@ extern bool strm_reports_full(const char *reason, uint32 len);
 
 /* --- spare.c --- */
 
-/* Typical sizes, as in docs/configuration.md. */
+/* Typical sizes. */
 #define PENDING_BYTES	24
 #define FLIGHT_BYTES	48
 #define TOMBSTONE_BYTES	32
