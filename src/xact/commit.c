@@ -386,6 +386,29 @@ void_number(Db *db)
 	LWLockRelease(&db->sequencer);
 }
 
+/*
+ * The merge of an aborted set counts an attempt for each entry that it still has in flight.  So
+ * this comes before the sets are decided, when any process may merge them.
+ */
+static void
+withdraw_deliveries(void)
+{
+	for (Pend *p = pend_first(); p != NULL; p = p->next)
+	{
+		if (p->changeset == 0 || p->ngops == 0)
+			continue;
+		LWLockAcquire(&p->ss->lock, LW_EXCLUSIVE);
+		for (int i = 0; i < p->ngops; i++)
+		{
+			Gop			op;
+
+			(void) gop_read(&op, p->gop_bytes + p->gops[i].offset, p->gop_used - p->gops[i].offset);
+			strm_gop_withdraw(p->ss, &op, p->part);
+		}
+		strm_unlock(p->ss);
+	}
+}
+
 /* Sets are queued: decide them, see to their merge, release the rest. */
 static void
 decide_sets(TxStatus status)
@@ -430,6 +453,8 @@ finish(bool committed)
 	{
 		if (!committed)
 			void_number(numbered);
+		if (!committed && strm_attempts_spared())
+			withdraw_deliveries();
 		decide_sets(committed ? TX_COMMITTED : TX_ABORTED);
 	}
 	else
