@@ -1,32 +1,102 @@
-/** A client or pool of node-postgres. */
-interface Queryable {
-	query(sql: string, values: string[]): Promise<unknown>;
-}
+import { checkOptions, type Duration, interval, milliseconds } from './arguments';
+import { type Connection, isPgClient, runner } from './caller';
 
-/** A Knex instance or transaction. */
-interface Knex {
-	raw(sql: string, values: string[]): PromiseLike<unknown>;
-}
-
-export interface AddOptions {
+export interface AddManyOptions {
 	/** When the job is due.  It gets a new id then. */
 	at?: Date;
+	/** The same, counted from now on the server's clock. */
+	delay?: Duration;
 }
 
-const NOW = 'SELECT stream.xadd($1, stream.pack_text($2))::text AS id';
-const LATER = 'SELECT stream.xschedule($1, stream.pack_text($2), $3)::text AS id';
+export interface AddOptions extends AddManyOptions {
+	/**
+	 * Another add with this key adds nothing: with `at` or `delay` while the job waits for its
+	 * time, and otherwise for the stream's `idmp_duration`, 100 seconds by default.
+	 */
+	key?: string;
+	/** A later add with the same `key` replaces the waiting job instead, which debounces it. */
+	replace?: boolean;
+}
+
+// Some drivers encode a value by the type of its parameter, so all parameters are text.
+const STREAM = '$1::text::stream.stream';
+const ENTRY = 'stream.pack_text($2::text::json)';
+const ENTRIES = 'ARRAY(SELECT stream.pack_text(e) FROM json_array_elements($2::text::json) e)';
+
+// A NULL stands for the default, which the server would otherwise parse twice at every call.
+const xadd = (stream: string, entry: string, producerAndIid = 'NULL,NULL'): string =>
+	`SELECT stream.xadd(${stream},${entry},NULL,NULL,NULL,NULL,NULL,NULL,NULL,` +
+	`${producerAndIid},NULL)::text AS id`;
+
+const ADD = xadd(STREAM, ENTRY);
+const ADD_WITHOUT_CASTS = xadd('$1', 'stream.pack_text($2)');
+
+// A stream remembers only the last keys of each producer, so each key is a producer of its own.
+const ADD_ONCE = xadd(STREAM, ENTRY, "$3::text,'add'");
+
+function toJson(data: unknown): string {
+	const json = JSON.stringify(data) as string | undefined;
+
+	if (json === undefined) throw new TypeError(`a job's data must be JSON, not ${typeof data}`);
+	return json;
+}
+
+/** The due time as an expression with $3, and the value of $3. */
+function dueTime({ at, delay }: AddManyOptions): [string, string] | undefined {
+	if (at != null && delay != null) throw new TypeError('pass at or delay, not both');
+	if (delay != null) {
+		return ['clock_timestamp() + $3::text::interval', interval(milliseconds('delay', delay))];
+	}
+	if (at == null) return undefined;
+	if (typeof at.toISOString !== 'function') throw new TypeError('at must be a Date');
+	return ['$3::text::timestamptz', at.toISOString()];
+}
+
+/** The statement that adds a job, and its values from $3 on. */
+function statement(db: Connection, options: AddOptions): [string, ...string[]] {
+	const { key, replace } = options;
+	const due = dueTime(options);
+
+	if (key != null && (typeof key !== 'string' || key === '')) {
+		throw new TypeError('key must be a string that is not empty');
+	}
+	if (replace && !(key && due)) throw new TypeError('replace needs key, and at or delay');
+	if (!due) return key ? [ADD_ONCE, key] : [isPgClient(db) ? ADD_WITHOUT_CASTS : ADD];
+
+	const call = `SELECT stream.xschedule(${STREAM}, ${ENTRY}, ${due[0]}`;
+	return key
+		? [`${call}, $4::text, ${Boolean(replace)})::text AS id`, due[1], key]
+		: [`${call})::text AS id`, due[1]];
+}
 
 /** Appends `data` as JSON and returns its id.  It joins the transaction that `db` has open. */
 export async function add(
-	db: Queryable | Knex, stream: string, data: unknown, { at }: AddOptions = {},
+	db: Connection, stream: string, data: unknown, options: AddOptions = {},
 ): Promise<string> {
-	const json = JSON.stringify(data) as string | undefined;
-	if (json === undefined) throw new TypeError(`a job's data must be JSON, not ${typeof data}`);
+	checkOptions(options, ['at', 'delay', 'key', 'replace']);
 
-	const sql = at ? LATER : NOW;
-	const values = at ? [stream, json, at.toISOString()] : [stream, json];
-	const result = await ('raw' in db
-		? db.raw(sql.replace(/\$\d/g, '?'), values)
-		: db.query(sql, values));
-	return (result as { rows: [{ id: string }] }).rows[0].id;
+	const [sql, ...values] = statement(db, options);
+	const [row] = await runner(db)<{ id: string }>(sql, [stream, toJson(data), ...values]);
+
+	if (!row) throw new TypeError('the connection has returned no row');
+	return row.id;
+}
+
+/** Appends a job for each element of `list` in one statement, and returns their ids. */
+export async function addMany(
+	db: Connection, stream: string, list: readonly unknown[], options: AddManyOptions = {},
+): Promise<string[]> {
+	checkOptions(options, ['at', 'delay']);
+	if (!Array.isArray(list)) throw new TypeError('the jobs must be an array');
+
+	const run = runner(db);
+	const due = dueTime(options);
+	const values = [stream, `[${Array.from(list, toJson).join()}]`, ...due ? [due[1]] : []];
+	const call = due
+		? `xschedule_many(${STREAM}, ${ENTRIES}, ${due[0]})`
+		: `xadd_many(${STREAM}, ${ENTRIES})`;
+
+	if (list.length === 0) return [];
+	const rows = await run<{ id: string }>(`SELECT id::text FROM stream.${call} id`, values);
+	return rows.map(({ id }) => id);
 }

@@ -1,28 +1,43 @@
-import type { Pool, PoolClient, PoolConfig, QueryConfig } from 'pg';
+import type {
+	Client, ClientConfig, Pool, PoolClient, PoolConfig, QueryConfig, QueryResult,
+} from 'pg';
 
 // A server that fails over may vanish without closing its connections.
 const CONNECT_TIMEOUT_MS = 10_000;
 const QUERY_TIMEOUT_MS = 30_000;
+const IDLE_TIMEOUT_MS = 10_000;
 
-const ignore = (): void => {};
+export const SERIALIZATION_FAILURE = '40001';
+
+export const ignore = (): void => {};
 
 export const sqlstate = (error: unknown): string => String((error as { code?: unknown })?.code);
 
-/** Runs one of the library's statements.  Their columns are text, whatever the type parsers. */
+/**
+ * Runs the library's own SQL, and returns the rows of the first statement that has any.  Their
+ * columns are text, whatever the type parsers.
+ */
 export async function query<Row>(db: PoolClient, text: string, values?: unknown[]): Promise<Row[]> {
 	const config = { text, values, query_timeout: QUERY_TIMEOUT_MS } as QueryConfig;
-	return (await db.query(config)).rows as Row[];
+	const results = [await db.query(config) as QueryResult | QueryResult[]].flat();
+
+	return (results.find(({ rows }) => rows.length > 0)?.rows ?? []) as Row[];
+}
+
+/** What pg has for a cancel request, beyond its declared types. */
+interface Canceller extends Client {
+	connection: Client['connection'] & NodeJS.EventEmitter;
+	cancel(target: object, query: null): void;
 }
 
 /**
- * A worker's own connections, configured like the application's pool.  If they shared that pool,
- * waiting workers would starve the application, and busy handlers the heartbeats.
+ * Connections that are configured like the application's pool, and close when idle.  If they came
+ * from that pool, waiting workers would starve the application, and busy handlers the heartbeats.
  */
 export class Connections {
 	private readonly pool: Pool;
-	private readonly inUse = new Set<AbortController>();
 
-	constructor(template: Pool, max: number) {
+	constructor(template: Pool) {
 		const { options } = template;
 
 		this.pool = new (template.constructor as new (config: PoolConfig) => Pool)({
@@ -31,7 +46,9 @@ export class Connections {
 			...options,
 			password: options.password, // not enumerable
 			connectionTimeoutMillis: options.connectionTimeoutMillis || CONNECT_TIMEOUT_MS,
-			max,
+			idleTimeoutMillis: options.idleTimeoutMillis || IDLE_TIMEOUT_MS,
+			...{ min: 0 }, // of later versions of pg
+			max: Infinity, // the callers have their own limits
 		});
 		this.pool.on('connect', (client) => {
 			client.on('error', ignore);
@@ -45,18 +62,24 @@ export class Connections {
 
 	/**
 	 * Lends a connection, and closes it after an error: it may lead to a demoted server.  If it
-	 * breaks or is dropped, `lost` is aborted and the call rejects without waiting for `action`.
+	 * breaks, or `owner` is aborted, `lost` is aborted and the call rejects without waiting for
+	 * `action`.  That rolls back its transaction.
 	 */
-	async use<T>(action: (db: PoolClient, lost: AbortSignal) => Promise<T>): Promise<T> {
+	async use<T>(
+		owner: AbortSignal, action: (db: PoolClient, lost: AbortSignal) => Promise<T>,
+	): Promise<T> {
+		owner.throwIfAborted();
+
 		const db = await this.pool.connect();
 		const lost = new AbortController();
 		const onError = (error: Error): void => lost.abort(error);
+		const onAbort = (): void => lost.abort(owner.reason);
 		let failed = true;
 
-		this.inUse.add(lost);
 		db.on('error', onError);
+		owner.addEventListener('abort', onAbort);
 		try {
-			if (this.pool.ending) throw new Error('the worker has stopped');
+			owner.throwIfAborted();
 			const result = await new Promise<T>((resolve, reject) => {
 				lost.signal.addEventListener('abort', () => reject(lost.signal.reason as Error));
 				action(db, lost.signal).then(resolve, reject);
@@ -64,15 +87,28 @@ export class Connections {
 			failed = false;
 			return result;
 		} finally {
-			this.inUse.delete(lost);
+			owner.removeEventListener('abort', onAbort);
 			db.off('error', onError);
 			db.release(failed);
 		}
 	}
 
-	/** Drops all connections, which rolls back their transactions. */
+	/** Cancels what `db` is running.  Once this resolves, no later statement can be hit. */
+	async cancel(db: PoolClient): Promise<void> {
+		const { processID, secretKey } = db as unknown as Record<string, unknown>;
+		const canceller = new (db.constructor as new (config: ClientConfig) => Canceller)(
+			this.pool.options);
+		const { connection } = canceller;
+		const timer = setTimeout(() => connection.stream.destroy(), CONNECT_TIMEOUT_MS).unref();
+
+		await new Promise((resolve, reject) => {
+			connection.on('end', resolve).on('error', reject);
+			canceller.cancel({ activeQuery: null, processID, secretKey }, null);
+			(connection.stream as { unref?: () => void }).unref?.();
+		}).finally(() => clearTimeout(timer));
+	}
+
 	close(): void {
 		if (!this.pool.ending) this.pool.end().catch(ignore);
-		for (const lost of this.inUse) lost.abort(new Error('the worker has stopped'));
 	}
 }

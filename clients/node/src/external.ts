@@ -1,9 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { PoolClient } from 'pg';
 
-import { attempt, type Entry, type Failure, payload } from './group';
-import type { Job } from './job';
+import { Attempt } from './attempt';
+import { ignore } from './connections';
+import { type Failure, TimedOut } from './group';
+import { type Job, Snooze } from './job';
 import { type Context, Runner } from './runner';
+import { backOff } from './time';
 
 // Heartbeats also look for a change of the visibility timeout.
 const MAX_HEARTBEAT_MS = 5000;
@@ -11,89 +14,38 @@ const MAX_HEARTBEAT_MS = 5000;
 /** A job from its delivery until the server has its outcome. */
 interface Lease {
 	id: string;
-	/** Why the worker no longer has the job. */
-	lost?: Error;
-	/** Created when the handler asks for its signal, which costs more than the rest of a job. */
-	watcher?: AbortController;
+	attempt: Attempt;
 	/** The visibility timeout began no earlier than this. */
 	renewed: number;
 	outcome?: 'done' | Failure;
 }
 
-function abort(lease: Lease, reason: string): void {
-	lease.lost ??= new Error(reason);
-	lease.watcher?.abort(lease.lost);
-}
-
-class LeasedJob implements Job {
-	// An own property, so that { ...job } has it.  One getter for all jobs keeps V8's fast path.
-	static readonly #signal = {
-		enumerable: true,
-		get(this: LeasedJob): AbortSignal {
-			const lease = this.#lease;
-
-			lease.watcher ??= new AbortController();
-			if (lease.lost) lease.watcher.abort(lease.lost);
-			return lease.watcher.signal;
-		},
-	};
-
-	readonly #lease: Lease;
-	readonly id: string;
-	readonly text: string;
-	readonly data: unknown;
-	readonly attempt: number;
-	declare readonly signal: AbortSignal;
-
-	constructor(entry: Entry, lease: Lease) {
-		this.#lease = lease;
-		this.id = entry.id;
-		this.text = payload(entry);
-		this.data = JSON.parse(this.text);
-		this.attempt = attempt(entry);
-		Object.defineProperty(this, 'signal', LeasedJob.#signal);
-	}
-}
-
 /**
  * Runs handlers outside a transaction.  One loop sends outcomes, heartbeats and reads in turn, so
- * a read never overtakes the outcome of the same entry.  A second connection waits for entries.
+ * a read never overtakes the outcome of the same entry.
  */
 export class ExternalRunner extends Runner {
 	private readonly leases = new Map<string, Lease>();
-	private timeout = 0;
+	private visibilityTimeout = 0;
 	private heartbeatDue = false;
 	private heartbeatTimer?: NodeJS.Timeout;
-	/** False while the second connection waits. */
-	private mayHaveEntries = true;
 	/** False after a read has failed, so that it cannot keep rolling acknowledgements back. */
 	private readsWork = true;
 	private abandoned = false;
-	private wake = (): void => {};
+	private resume = ignore;
 
 	constructor(context: Context, private readonly handler: (job: Job) => unknown) {
 		super(context);
 	}
 
-	override async check(): Promise<void> {
-		const { connections, group } = this.context;
+	override async check(db: PoolClient): Promise<void> {
+		const { group } = this.context;
 
-		this.timeout = await connections.use((db) => group.timeout(db));
-		if (!this.timeout) {
+		this.visibilityTimeout = await group.timeout(db);
+		if (!this.visibilityTimeout) {
 			throw new Error(`${group.toString()} has no visibility timeout, so the jobs of a ` +
 				"crashed worker would never be retried; pass policy: { retry: '1 minute' }");
 		}
-	}
-
-	async run(): Promise<void> {
-		if (this.stopping) return;
-		this.tick();
-		await this.repeat(() => this.step(), () => this.stopping && this.leases.size === 0);
-	}
-
-	override drain(): void {
-		super.drain();
-		this.wake();
 	}
 
 	override abandon(): boolean {
@@ -101,7 +53,7 @@ export class ExternalRunner extends Runner {
 		for (const lease of this.leases.values()) {
 			if (lease.outcome) continue;
 			lease.outcome = { mode: 'SILENT' };
-			abort(lease, 'the worker has stopped');
+			lease.attempt.abort(new Error('the worker has stopped'));
 		}
 		this.wake();
 		return true;
@@ -110,53 +62,73 @@ export class ExternalRunner extends Runner {
 	override close(): void {
 		super.close();
 		clearTimeout(this.heartbeatTimer);
-		this.wake();
+	}
+
+	protected async work(): Promise<void> {
+		const done = (): boolean =>
+			this.closed.aborted || (this.stopping && this.leases.size === 0);
+
+		this.tick();
+		for (let failures = 0; !done();) {
+			try {
+				await this.step();
+				failures = 0;
+			} catch (error) {
+				if (this.closed.aborted) return;
+				this.cannotRead();
+				this.context.report(error);
+				if (!done()) await backOff(++failures);
+			}
+		}
+	}
+
+	protected freeSlots(): number {
+		return this.context.concurrency - this.leases.size;
+	}
+
+	protected wake(): void {
+		this.resume();
 	}
 
 	/** Asks for a heartbeat.  If the last is still outstanding, others may take the jobs over. */
 	private tick(): void {
 		if (this.heartbeatDue) {
 			for (const lease of this.leases.values()) {
-				if (performance.now() - lease.renewed >= this.timeout) this.lose(lease);
+				if (performance.now() - lease.renewed >= this.visibilityTimeout) this.lose(lease);
 			}
 		}
 		this.heartbeatDue = this.leases.size > 0;
 		this.heartbeatTimer = setTimeout(() => this.tick(),
-			Math.min(this.timeout / 3, MAX_HEARTBEAT_MS));
+			Math.min(this.visibilityTimeout / 3, MAX_HEARTBEAT_MS));
 		this.wake();
 	}
 
 	private lose(lease: Lease): void {
-		if (!lease.outcome) abort(lease, `the worker has lost job ${lease.id}`);
+		if (!lease.outcome) lease.attempt.abort(new Error(`the worker has lost job ${lease.id}`));
 	}
 
-	private mayRead(): boolean {
-		return this.mayHaveEntries && !this.stopping;
-	}
-
-	private freeSlots(): number {
-		return this.mayRead() ? this.context.concurrency - this.leases.size : 0;
+	private finished(): Lease[] {
+		return [...this.leases.values()].filter((lease) => lease.outcome);
 	}
 
 	private async step(): Promise<void> {
-		const finished = [...this.leases.values()].filter((lease) => lease.outcome);
-
-		if (finished.length > 0 || this.heartbeatDue || this.freeSlots() > 0) {
-			await this.context.connections.use((db) => this.exchange(db, finished));
+		if (this.heartbeatDue || (this.freeSlots() > 0 && this.mayRead()) || this.finished()[0]) {
+			await this.context.hub.use(this.closed, (db) => this.exchange(db));
 		} else {
-			await new Promise<void>((resolve) => { this.wake = resolve; });
+			await new Promise<void>((resolve) => { this.resume = resolve; });
 		}
 		await nextTurn(); // lets handlers that finish together share a statement
 	}
 
 	/** With a backlog, one statement acknowledges the finished jobs and refills their slots. */
-	private async exchange(db: PoolClient, finished: Lease[]): Promise<void> {
-		const { group } = this.context;
+	private async exchange(db: PoolClient): Promise<void> {
+		const { group, report } = this.context;
+		const finished = this.finished();
 		const done = finished.filter((lease) => lease.outcome === 'done').map(({ id }) => id);
 
 		for (const { id, outcome } of finished) {
 			if (typeof outcome !== 'object') continue;
-			await group.release(db, [id], outcome);
+			await group.release(db, [id], outcome, report);
 			this.leases.delete(id);
 		}
 		if (done.length > 0 && this.mayRead() && this.readsWork && !this.heartbeatDue) {
@@ -165,7 +137,7 @@ export class ExternalRunner extends Runner {
 		if (done.length > 0) await group.acknowledge(db, done);
 		for (const id of done) this.leases.delete(id);
 		if (this.heartbeatDue) await this.heartbeat(db);
-		if (this.freeSlots() > 0) await this.fill(db, []);
+		if (this.freeSlots() > 0 && this.mayRead()) await this.fill(db, []);
 	}
 
 	private async heartbeat(db: PoolClient): Promise<void> {
@@ -179,7 +151,7 @@ export class ExternalRunner extends Runner {
 				if (lost.has(lease.id)) this.lose(lease);
 				else lease.renewed = now;
 			}
-			this.timeout = await group.timeout(db) || this.timeout;
+			this.visibilityTimeout = await group.timeout(db) || this.visibilityTimeout;
 		}
 		this.heartbeatDue = false;
 	}
@@ -188,42 +160,44 @@ export class ExternalRunner extends Runner {
 	private async fill(db: PoolClient, done: string[]): Promise<void> {
 		const renewed = performance.now();
 		const count = this.freeSlots() + done.length;
+		const mode = this.suspects.beforeRead();
 
 		this.readsWork = false;
-		const entries = await this.context.group.read(db, 'xreadgroup', count, done);
+		const batch = await this.context.group.read(db, count, mode, done).catch((error) => {
+			this.cannotRead(mode);
+			throw error;
+		});
 		this.readsWork = true;
+		this.afterRead(mode, batch);
 
 		for (const id of done) this.leases.delete(id);
-		for (const entry of entries) {
-			if (this.leases.has(entry.id)) continue; // timed out in an outage, and came back
-			const lease: Lease = { id: entry.id, renewed };
+		for (const entry of batch.entries) {
+			// It has timed out in an outage and come back, so it has not crashed anything.
+			if (this.leases.has(entry.id)) {
+				if (mode) this.suspects.settled();
+				continue;
+			}
+			const lease: Lease = { id: entry.id, attempt: new Attempt(entry), renewed };
 			this.leases.set(entry.id, lease);
 			if (this.abandoned) lease.outcome = { mode: 'SILENT' };
-			else void this.handle(entry, lease);
-		}
-
-		// With order_key or max_active, the committed acknowledgement may have freed more entries.
-		if (entries.length < count && done.length === 0 && !this.stopping) {
-			this.mayHaveEntries = false;
-			void this.repeat(async () => {
-				await this.wait();
-				this.mayHaveEntries = true;
-				this.wake();
-			}, () => this.mayHaveEntries || this.stopping);
+			else void this.handle(lease, Boolean(mode));
 		}
 	}
 
-	private async handle(entry: Entry, lease: Lease): Promise<void> {
+	private async handle(lease: Lease, suspect: boolean): Promise<void> {
 		const { group, report } = this.context;
+		const { attempt } = lease;
 
 		try {
-			await this.handler(new LeasedJob(entry, lease));
-			lease.watcher?.signal.throwIfAborted(); // a handler that knows may be half done
+			await this.limit(() => this.handler(attempt.job(group.stream, group.name)));
+			attempt.throwIfNoticed();
 			lease.outcome ??= 'done';
 		} catch (error) {
-			if (!lease.outcome) report(error, entry.id);
-			lease.outcome ??= group.failure(entry, error);
+			if (error instanceof TimedOut) attempt.abort(error);
+			if (!lease.outcome && !(error instanceof Snooze)) report(error, lease.id);
+			lease.outcome ??= group.failure(attempt, error);
 		}
+		if (suspect) this.suspects.settled();
 		this.wake();
 	}
 }

@@ -3,81 +3,89 @@ import { hostname } from 'node:os';
 import { inspect } from 'node:util';
 import type { PoolClient } from 'pg';
 
+import { interval } from './arguments';
+import { type Attempt, type Entry, ENTRY_COLUMNS } from './attempt';
 import { query, sqlstate } from './connections';
-import { Fatal, type Policy } from './job';
+import { declare, inspectExtension, type Run } from './declare';
+import { Fatal, type Policy, Snooze } from './job';
+import type { SuspectMode } from './suspects';
 
-const OLDEST_EXTENSION = '0.4.0';
-const QUERY_CANCELED = '57014';
 const UNDEFINED_OBJECT = '42704';
+const INSUFFICIENT_PRIVILEGE = '42501';
 const REASON_LENGTH = 500;
-
-// Without backoff, a job that always fails would be retried in a busy loop, ahead of all others.
-// A new group gets this one.  For an older group that has none, each xnack passes the delay.
-const BACKOFF = ['1s', '10s', '1min'];
-const NEW_GROUP = { retry: '1 minute', backoff: BACKOFF };
 
 // Looking a group's backoff up scans all groups, which is too slow to do for every failure.
 const BACKOFF_CACHE_MS = 1000;
 
 const ACKNOWLEDGE = 'stream.xack_owned($1, $2, $3, $4::text[])';
 
-export interface Entry {
-	id: string;
-	deliveries: string;
-	/** Null if the payload is malformed. */
-	text: string | null;
+/** The result of a read. */
+export interface Batch {
+	entries: Entry[];
+	/** Another read would find something. */
+	more: boolean;
+	/** The fewest deliveries among the suspects that were left out, or 0. */
+	suspect: number;
 }
 
-/** The arguments of `xnack`. */
+/** Without an id, the row only reports a suspect. */
+type Row = (Entry | { id: null }) & { more: string; suspect: string | null };
+
+/** How a job goes back to its group. */
 export interface Failure {
 	mode: 'FAIL' | 'FATAL' | 'SILENT';
 	reason?: string;
 	/** Applies only if the group has no backoff. */
-	delay?: string;
+	backoff?: string;
+	snooze?: Snooze;
 }
-
-export function payload({ text }: Entry): string {
-	if (text !== null) return text;
-	throw new Fatal('the payload is malformed; stream.unpack_text(fields) reports why');
-}
-
-export const attempt = (entry: Entry): number => Number(entry.deliveries) + 1;
 
 /** Ids need no quoting, which node-postgres would do one by one. */
 const idArray = (ids: string[]): string => `{${ids.join()}}`;
 
+function toBatch(rows: Row[]): Batch {
+	return {
+		entries: rows.filter((row) => row.id !== null),
+		more: rows[0]?.more === 'true',
+		suspect: Number(rows[0]?.suspect ?? 0),
+	};
+}
+
 /** The statements of one consumer in one group. */
 export class Group {
-	/** The first three arguments of most calls: stream, group and a unique consumer name. */
+	readonly consumer = `${hostname().slice(0, 32)}:${process.pid}:${randomUUID().slice(0, 8)}`;
+	/** The extension is still 0.4.0, which lacks the calls for workers. */
+	legacy = false;
+	/** The first three arguments of most calls. */
 	private readonly me: [string, string, string];
 	private unicode = true;
+	/**
+	 * Without backoff, a job that always fails would be retried in a busy loop, ahead of all
+	 * others.  If an older group has none, each xnack passes a delay from this list.
+	 */
+	private defaultBackoff: readonly string[] = [];
 	/** The last look at the group's backoff.  A policy that names one has the last word. */
 	private backoff = { missing: false, validUntil: Infinity };
 
 	constructor(readonly stream: string, readonly name: string) {
-		const consumer = `${hostname().slice(0, 32)}:${process.pid}:${randomUUID().slice(0, 8)}`;
-		this.me = [stream, name, consumer];
+		this.me = [stream, name, this.consumer];
 	}
 
 	toString(): string {
 		return `group "${this.name}" of stream "${this.stream}"`;
 	}
 
-	/** Declares the group, and throws if the worker could not use it. */
-	async open(db: PoolClient, transactional: boolean, policy?: Policy): Promise<void> {
-		await this.checkExtension(db);
-		if (policy) {
-			await query(db, `SELECT CASE WHEN stream.xgroup_declare($1, $2, $3)
-				THEN stream.xgroup_declare($1, $2, $4::jsonb || $3) END`,
-			[this.stream, this.name, JSON.stringify(policy), JSON.stringify(NEW_GROUP)]);
-		}
-		try {
-			await query(db, "CALL stream.xwaitgroup($1, $2, '0')", [this.stream, this.name]);
-		} catch (cause) {
-			if (sqlstate(cause) !== UNDEFINED_OBJECT) throw cause;
-			throw new Error(`${this.toString()} does not exist; pass a policy to create it`,
-				{ cause });
-		}
+	/** Declares the group and returns whether it has entries.  Throws if it is unusable. */
+	async open(db: PoolClient, transactional: boolean, policy?: Policy): Promise<boolean> {
+		const run: Run = (sql, values) => query(db, sql, values);
+		const { legacy, unicode, defaults } = await inspectExtension(run);
+
+		this.legacy = legacy;
+		this.unicode = unicode;
+		this.defaultBackoff = defaults.backoff ?? [];
+		if (policy) await declare(run, this.stream, this.name, policy, defaults);
+
+		const ready = await this.probe(db);
 
 		// LIMIT 0 calls nothing, but the server checks EXECUTE.
 		await query(db, `SELECT stream.xack_owned($1, $2, $3, id), stream.xack($1, $2, id),
@@ -92,6 +100,28 @@ export class Group {
 			throw new Error(`this role cannot see whether ${this.toString()} has a backoff; ` +
 				"grant SELECT on the stream, or pass policy: { backoff: ['1s', '10s', '1min'] }");
 		}
+		return ready;
+	}
+
+	private async probe(db: PoolClient): Promise<boolean> {
+		try {
+			const [row] = await query<{ ready: unknown }>(db,
+				"CALL stream.xwaitgroup($1, $2, '0')", [this.stream, this.name]);
+			return row?.ready !== false;
+		} catch (cause) {
+			if (sqlstate(cause) !== UNDEFINED_OBJECT) throw cause;
+			throw new Error(`${this.toString()} does not exist; pass a policy to create it`,
+				{ cause });
+		}
+	}
+
+	/** Creates the consumer and takes nothing, so that an idle worker shows in the views. */
+	async register(db: PoolClient): Promise<void> {
+		await query(db, "SELECT FROM stream.xreadgroup($1, $2, $3, '0', 1)", this.me);
+	}
+
+	async leave(db: PoolClient): Promise<void> {
+		if (!this.legacy) await query(db, 'SELECT stream.xleave($1, $2, $3)', this.me);
 	}
 
 	/** Returns whether the role can see the group's options. */
@@ -105,22 +135,6 @@ export class Group {
 		return row !== undefined;
 	}
 
-	private async checkExtension(db: PoolClient): Promise<void> {
-		const [found] = await query<{ version: string; encoding: string }>(db, `
-			SELECT extversion AS version, current_setting('server_encoding') AS encoding
-			FROM pg_catalog.pg_extension WHERE extname = 'stream'`);
-
-		if (!found) {
-			throw new Error('extension "stream" is not installed in this database; ' +
-				'run CREATE EXTENSION stream');
-		}
-		if (found.version.localeCompare(OLDEST_EXTENSION, 'en', { numeric: true }) < 0) {
-			throw new Error(`extension "stream" is version ${found.version}, but this library ` +
-				`needs ${OLDEST_EXTENSION}; run ALTER EXTENSION stream UPDATE`);
-		}
-		this.unicode = found.encoding === 'UTF8';
-	}
-
 	/** The visibility timeout in milliseconds, or 0. */
 	async timeout(db: PoolClient): Promise<number> {
 		const [row] = await query<{ ms: string | null }>(db, `
@@ -129,26 +143,35 @@ export class Group {
 		return Number(row?.ms ?? 0);
 	}
 
-	/** Takes no entry and holds no snapshot, so its connection can be dropped at any moment. */
-	async wait(db: PoolClient): Promise<void> {
-		try {
-			await query(db, "CALL stream.xwaitgroup($1, $2, '5s')", [this.stream, this.name]);
-		} catch (error) {
-			if (sqlstate(error) !== QUERY_CANCELED) throw error; // a short statement_timeout
+	private readSql(me: string, count: string, suspects: SuspectMode, consume: boolean): string {
+		if (this.legacy) {
+			return `SELECT ${ENTRY_COLUMNS}, 'true' AS more
+				FROM stream.${consume ? 'xconsume' : 'xreadgroup'}(${me}, count => ${count})`;
 		}
+		return `SELECT ${ENTRY_COLUMNS}, more::text, suspect::text
+			FROM stream.xtake(${me}, ${count}, ${suspects}, ${consume})`;
 	}
 
 	/** Acknowledges `done` first, in the same statement. */
-	read(
-		db: PoolClient, call: 'xreadgroup' | 'xconsume', count: number, done: string[] = [],
-	): Promise<Entry[]> {
+	async read(
+		db: PoolClient, count: number, suspects: SuspectMode, done: string[],
+	): Promise<Batch> {
 		const [limit, values] = done.length > 0
 			? [`CASE WHEN ${ACKNOWLEDGE} >= 0 THEN $5::bigint END`, [idArray(done), count]]
 			: ['$4', [count]];
 
-		return query<Entry>(db, `SELECT id::text, deliveries::text,
-				stream.unpack_text(fields, null_on_error => true)::text AS text
-			FROM stream.${call}($1, $2, $3, count => ${limit})`, [...this.me, ...values]);
+		return toBatch(await query(db,
+			this.readSql('$1, $2, $3', limit, suspects, false), [...this.me, ...values]));
+	}
+
+	/** Reads entries that the commit will acknowledge, in one message with other statements. */
+	async consume(
+		db: PoolClient, count: number, suspects: SuspectMode, before: string, after: string,
+	): Promise<Batch> {
+		const me = this.me.map((name) => db.escapeLiteral(String(name))).join(', ');
+
+		return toBatch(await query(db,
+			`${before}; ${this.readSql(me, String(count), suspects, true)}; ${after}`));
 	}
 
 	/** Restarts the visibility timeouts, and returns the ids that this consumer has lost. */
@@ -162,23 +185,61 @@ export class Group {
 		await query(db, `SELECT ${ACKNOWLEDGE}`, [...this.me, idArray(ids)]);
 	}
 
-	async release(db: PoolClient, ids: string[], { mode, reason, delay }: Failure): Promise<void> {
-		if (delay && performance.now() >= this.backoff.validUntil) await this.lookUpBackoff(db);
+	/** If the role may not pause the group, this calls `onRefusal` and postpones only the jobs. */
+	async release(
+		db: PoolClient, ids: string[], { mode, reason, backoff, snooze }: Failure,
+		onRefusal: (error: unknown) => unknown = () => {},
+	): Promise<void> {
+		if (snooze?.pause) {
+			try {
+				return await this.pause(db, ids, snooze.ms);
+			} catch (error) {
+				if (sqlstate(error) !== INSUFFICIENT_PRIVILEGE) throw error;
+				await onRefusal(error);
+			}
+		}
+		if (backoff && performance.now() >= this.backoff.validUntil) await this.lookUpBackoff(db);
+
+		const delay = snooze ? interval(snooze.ms) : this.backoff.missing ? backoff : null;
 		await query(db,
 			'SELECT stream.xnack_owned($1, $2, $3, $4, $5::text[], reason => $6, delay => $7)',
-			[...this.me, mode, ids, reason, this.backoff.missing ? delay : null]);
+			[...this.me, mode, ids, reason, delay]);
+	}
+
+	/** Only if it has released a job, since the declaration would recreate a dropped group. */
+	private async pause(db: PoolClient, ids: string[], ms: number): Promise<void> {
+		await query(db, `SELECT CASE WHEN stream.xnack_owned($1, $2, $3, 'SILENT', $4::text[]) > 0
+			THEN stream.xgroup_declare($1, $2,
+				jsonb_build_object('paused_until', clock_timestamp() + $5::interval)) END`,
+		[...this.me, ids, interval(ms)]);
 	}
 
 	/** Whatever a handler throws, the server must accept the reason. */
-	failure(entry: Entry, error: unknown): Failure {
-		const text = error instanceof Error ? `${error.name}: ${error.message}` : inspect(error);
-		const reason = text.slice(0, REASON_LENGTH).replaceAll('\0', '');
+	failure(attempt: Attempt, error: unknown): Failure {
+		if (error instanceof Snooze) return { mode: 'SILENT', snooze: error };
+
+		const reason = describe(error).slice(0, REASON_LENGTH).replaceAll('\0', '');
 		const fatal = error instanceof Fatal;
+		const backoff = this.defaultBackoff;
 
 		return {
 			mode: fatal ? 'FATAL' : 'FAIL',
-			delay: fatal ? undefined : BACKOFF[Math.min(attempt(entry), BACKOFF.length) - 1],
+			backoff: fatal ? undefined : backoff[Math.min(attempt.number, backoff.length) - 1],
 			reason: this.unicode ? reason : reason.replace(/\P{ASCII}/gu, '?'),
 		};
 	}
+}
+
+/** The error of an attempt that has reached the worker's `timeout`. */
+export class TimedOut extends Error {
+	override name = 'TimeoutError';
+
+	constructor(ms: number) {
+		super(`timed out after ${ms / 1000} s`);
+	}
+}
+
+function describe(error: unknown): string {
+	if (error instanceof TimedOut) return error.message;
+	return error instanceof Error ? `${error.name}: ${error.message}` : inspect(error);
 }

@@ -1,3 +1,8 @@
-export { add, type AddOptions } from './add';
-export { Fatal, type Job, type Policy, type TransactionalJob, type WorkOptions } from './job';
+export { add, addMany, type AddManyOptions, type AddOptions } from './add';
+export type { Duration } from './arguments';
+export type { Connection, QueryFunction } from './caller';
+export { drain, type DrainOptions } from './drain';
+export {
+	Fatal, type Job, type JobDb, type Policy, Snooze, type TransactionalJob, type WorkOptions,
+} from './job';
 export { work, type Worker } from './work';

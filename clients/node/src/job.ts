@@ -1,28 +1,85 @@
 import type { PoolClient } from 'pg';
 
+import { checkOptions, type Duration, milliseconds } from './arguments';
+
 /** Thrown by a handler, it skips the job's remaining attempts. */
 export class Fatal extends Error {
 	override name = 'Fatal';
 }
 
+/** Thrown by a handler, it postpones the job without using up an attempt. */
+export class Snooze extends Error {
+	override name = 'Snooze';
+	readonly ms: number;
+	/** The whole group waits, and the job keeps its place. */
+	readonly pause: boolean;
+
+	constructor(duration: Duration, options: { pause?: boolean } = {}) {
+		super(`the job was postponed by ${duration}`);
+		checkOptions(options, ['pause']);
+		this.ms = milliseconds('the duration of a Snooze', duration);
+		this.pause = Boolean(options.pause);
+	}
+}
+
 export interface Job<Data = unknown> {
 	id: string;
+	stream: string;
+	group: string;
 	data: Data;
 	/** The payload as JSON text, in which numbers are exact. */
 	text: string;
 	/** 1 for the first delivery. */
 	attempt: number;
-	/** Aborted when the worker has lost the job, or when `stop` gives up on it. */
+	/** Aborted at the `timeout`, when the job is lost, or when `stop` gives up on it. */
 	signal: AbortSignal;
 }
 
+/** A client that also passes for a pool of one: `connect` returns the same client. */
+export type JobDb = { connect(): Promise<PoolClient>; end(): Promise<void> } & PoolClient;
+
 export interface TransactionalJob<Data = unknown> extends Job<Data> {
-	/** In the transaction that acknowledges the job.  Do not commit or release it. */
-	db: PoolClient;
+	/** In the transaction that acknowledges the job.  It works until the attempt ends. */
+	db: JobDb;
 }
 
-/** The options of `xgroup_declare`. */
-export type Policy = Record<string, string | number | boolean | null | readonly string[] | object>;
+/** The options of `xgroup_declare`.  Durations need a unit, and null resets an option. */
+export interface Policy {
+	/** Where a new group starts: an id, a time or `$`.  By default at the beginning. */
+	start?: string | Date | null;
+	/** The visibility timeout, after which the jobs of a crashed worker are redelivered. */
+	retry?: string | null;
+	/** The waits before each retry.  The last repeats. */
+	backoff?: readonly string[] | null;
+	/** Spreads each backoff by this fraction, from 0 to 1. */
+	jitter?: number | null;
+	/** Attempts before a job is dead.  By default unlimited. */
+	max_deliveries?: number | null;
+	/** The stream to which dead jobs move. */
+	dead_letter?: string | null;
+	/** If false, a producer's open transaction does not hold up later jobs. */
+	in_order?: boolean | null;
+	/** Jobs with the same value in this field run one at a time, in order. */
+	order_key?: string | null;
+	/** The values of this field take turns. */
+	fair_key?: string | null;
+	/** Jobs with a lower integer in this field go first. */
+	priority_key?: string | null;
+	/** Jobs that run at once in all workers together. */
+	max_active?: number | null;
+	/** The same for each value of `fair_key`. */
+	max_active_per_key?: number | null;
+	/** Deliveries per `rate_period` in all workers together. */
+	rate?: number | null;
+	/** By default `1s`. */
+	rate_period?: string | null;
+	/** Deliveries at once under `rate`. */
+	burst?: number | null;
+	paused?: boolean | null;
+	paused_until?: string | Date | null;
+	/** The idle time after which a consumer is deleted. */
+	consumer_ttl?: string | null;
+}
 
 export interface WorkOptions {
 	/** How many handlers run at once.  Default 1. */
@@ -31,6 +88,8 @@ export interface WorkOptions {
 	transactional?: boolean;
 	/** Jobs per transaction in transactional mode.  Default 1. */
 	batch?: number;
+	/** An attempt fails when its handler has run for this long.  By default there is no limit. */
+	timeout?: Duration;
 	/** Declares the group at startup.  Without it, the group must exist. */
 	policy?: Policy;
 	/** Called with a handler's error and its job's id, or with an error of the worker itself. */

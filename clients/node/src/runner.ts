@@ -1,33 +1,71 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setMaxListeners } from 'node:events';
+import type { PoolClient } from 'pg';
 
-import type { Connections } from './connections';
-import type { Group } from './group';
+import { ignore } from './connections';
+import { type Batch, type Group, TimedOut } from './group';
+import type { Hub } from './hub';
+import { type SuspectMode, Suspects } from './suspects';
+import { within } from './time';
+import type { Sleeper, Waiter } from './waiter';
 
-const FIRST_RETRY_MS = 50;
-const LAST_RETRY_MS = 1000;
+// A handler that obeys its signal ends within this time.
+export const GRACE_MS = 2000;
+
+// Below this number, handlers that run on after their timeout do no harm, whatever the concurrency.
+const FEW_OVERRUNS = 10;
 
 export interface Context {
 	group: Group;
-	connections: Connections;
+	hub: Hub;
 	concurrency: number;
+	/** In milliseconds. */
+	timeout?: number;
 	report: (error: unknown, id?: string) => void;
+	/** The application's `onError`. */
+	listener: unknown;
+	/** Stops the worker with an error. */
+	fail: (error: Error) => void;
 }
 
-/** What the two modes share: waiting for entries, retrying after errors, and stopping. */
+/** What the two modes share: when to read, the time limit of handlers, and stopping. */
 export abstract class Runner {
 	/** No more jobs are started. */
 	protected stopping = false;
-	/** The connections are closed. */
-	protected closed = false;
-	private waiting?: Promise<void>;
+	protected readonly suspects = new Suspects(() => this.freeSlots() > 0, () => this.wake());
+	/** False while the group is in the wait. */
+	protected mayHaveEntries = false;
+	private readonly closing = new AbortController();
+	private readonly sleeper: Sleeper;
+	private waiter?: Waiter;
+	private overruns = 0;
 
-	constructor(protected readonly context: Context) {}
+	constructor(protected readonly context: Context) {
+		const { group, report, listener } = context;
+		const onReady = (): void => {
+			this.mayHaveEntries = true;
+			this.wake();
+		};
+
+		this.sleeper = { group, report, listener, onReady };
+		setMaxListeners(0, this.closed);
+	}
+
+	/** Aborted when the worker gives up its connections. */
+	get closed(): AbortSignal {
+		return this.closing.signal;
+	}
 
 	/** Throws if the group does not suit this mode. */
-	async check(): Promise<void> {}
+	check?(db: PoolClient): Promise<void>;
 
 	/** Resolves once the worker is stopping and its jobs are settled. */
-	abstract run(): Promise<void>;
+	async run(hasEntries: boolean): Promise<void> {
+		if (this.stopping) return;
+		this.waiter = this.context.hub.waiterFor(this.context.group);
+		this.expect(hasEntries);
+		if (!hasEntries) this.suspects.withdraw();
+		await this.work();
+	}
 
 	/** Gives up on the running jobs.  Returns whether `run` is going to release them. */
 	abandon(): boolean {
@@ -36,35 +74,73 @@ export abstract class Runner {
 
 	drain(): void {
 		this.stopping = true;
+		this.waiter?.leave(this.sleeper);
+		this.waiter = undefined;
+		this.suspects.leave();
+		this.wake();
 	}
 
 	close(): void {
-		this.closed = true;
-		this.context.connections.close();
+		this.closing.abort(new Error('the worker has stopped'));
+		this.drain();
+		this.suspects.settled();
 	}
 
-	/** One connection waits for all slots. */
-	protected wait(): Promise<void> {
-		const { connections, group } = this.context;
+	protected abstract work(): Promise<void>;
 
-		return this.waiting ??= connections.use((db) => group.wait(db))
-			.finally(() => { this.waiting = undefined; });
+	protected abstract freeSlots(): number;
+
+	/** Something has changed that may allow a read, or end the work. */
+	protected abstract wake(): void;
+
+	protected mayRead(): boolean {
+		return !this.stopping && !this.suspects.holdsBack &&
+			(this.mayHaveEntries || this.suspects.wantsRead);
 	}
 
-	/** Repeats `step` until `done`, with backoff after errors. */
-	protected async repeat(step: () => Promise<void>, done: () => boolean): Promise<void> {
-		let delay = FIRST_RETRY_MS;
+	/** `mode` is from `suspects.beforeRead`.  If the read fails, call `cannotRead` instead. */
+	protected afterRead(mode: SuspectMode, batch: Batch): void {
+		this.suspects.afterRead(mode, batch.entries.length > 0, batch.suspect);
+		this.expect(batch.more);
+	}
 
-		while (!done() && !this.closed) {
-			try {
-				await step();
-				delay = FIRST_RETRY_MS;
-			} catch (error) {
-				if (this.closed) return;
-				this.context.report(error);
-				if (!done()) await sleep(delay * (1 + Math.random()) / 2);
-				delay = Math.min(delay * 2, LAST_RETRY_MS);
-			}
+	/** After an error, the next read starts afresh. */
+	protected cannotRead(mode: SuspectMode = null): void {
+		this.suspects.withdraw(mode);
+		this.expect(true);
+	}
+
+	/** The wait returns at once if entries have come since the read, so none is missed. */
+	private expect(entries: boolean): void {
+		this.mayHaveEntries = entries;
+		if (entries) this.waiter?.remove(this.sleeper);
+		else this.waiter?.add(this.sleeper, this.suspects.skipped);
+	}
+
+	/** Rejects with `TimedOut` at the time limit, and then ignores the handler's result. */
+	protected limit<T>(handler: () => Promise<T> | T): Promise<T> | T {
+		const { timeout } = this.context;
+
+		if (timeout === undefined) return handler();
+		return new Promise<T>((resolve, reject) => {
+			const timer = setTimeout(() => {
+				reject(new TimedOut(timeout));
+				if (!this.stopping) void this.watchOverrun(result.then(ignore, ignore));
+			}, timeout).unref();
+			const result = new Promise<T>((settle) => settle(handler()));
+
+			void result.then(resolve, reject).finally(() => clearTimeout(timer));
+		});
+	}
+
+	/** Such handlers pile up beyond `concurrency`, and only a restart gets rid of them. */
+	private async watchOverrun(ended: Promise<void>): Promise<void> {
+		if (await within(GRACE_MS, ended)) return;
+		if (++this.overruns >= Math.max(this.context.concurrency, FEW_OVERRUNS)) {
+			this.context.fail(new Error(`${this.overruns} handlers still run after their ` +
+				"timeout; make them obey the job's signal"));
 		}
+		await ended;
+		this.overruns--;
 	}
 }

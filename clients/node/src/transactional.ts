@@ -1,97 +1,260 @@
-import type { PoolClient } from 'pg';
+import type { Pool, PoolClient } from 'pg';
 
-import { query } from './connections';
-import { attempt, type Entry, payload } from './group';
-import type { TransactionalJob } from './job';
-import { type Context, Runner } from './runner';
+import { Attempt, type Entry } from './attempt';
+import { Connections, query, SERIALIZATION_FAILURE, sqlstate } from './connections';
+import { type Batch, type Failure, TimedOut } from './group';
+import { Fatal, Snooze, type TransactionalJob } from './job';
+import { Loan } from './loan';
+import { type Context, GRACE_MS, Runner } from './runner';
+import type { SuspectMode } from './suspects';
+import { backOff, MAX_TIMER_MS, within } from './time';
+
+const NO_TRANSACTION = '25P01';
+const ABORTED_TRANSACTION = '25P02';
+
+// The server ends a frozen worker's transaction this long after the worker should have.
+const FROZEN_MS = 5000;
+
+// Conflicts cost no attempt, so a job that always has one would go unnoticed.
+const SILENT_CONFLICTS = 10;
 
 // The server then notices a dropped connection during a handler's statement, too.
 const BEGIN = "BEGIN; SET LOCAL client_connection_check_interval = '1s'";
 
-// A handler's COMMIT would acknowledge jobs that have not run.  It has to evaluate this cursor
-// first, and fails with the name of the setting.
+// A COMMIT that gets past the loan would acknowledge jobs that have not run.  It has to evaluate
+// this cursor first, and fails with the name of the setting.
 const FORBID_COMMIT = `DECLARE stream_guard CURSOR WITH HOLD
 	FOR SELECT current_setting('a job handler must not COMMIT')`;
 const COMMIT = 'CLOSE stream_guard; COMMIT';
 
 const SAVEPOINT = 'SAVEPOINT stream_job';
+const UNDO_JOB = 'ROLLBACK TO stream_job';
 
 // Fails for a deferred constraint, and if the handler has swallowed an SQL error.  Before another
-// job, a rollback defers the constraints again, and that job's savepoint is set.
-const CHECK_LAST = 'SET CONSTRAINTS ALL IMMEDIATE; RELEASE stream_job';
+// job, a rollback defers the constraints again.
+const CHECK_AND_COMMIT = `SET CONSTRAINTS ALL IMMEDIATE; ${COMMIT}`;
 const CHECK = `SAVEPOINT stream_check; SET CONSTRAINTS ALL IMMEDIATE; ROLLBACK TO stream_check;
-	RELEASE stream_job; ${SAVEPOINT}`;
+	RELEASE stream_job`;
+
+/** One transaction's connection. */
+interface Slot {
+	db: PoolClient;
+	lost: AbortSignal;
+	/** The transaction is over. */
+	ended: boolean;
+	/** The rest of the batch goes back unstarted. */
+	cutShort: boolean;
+	/** The serialization failure that has ended the batch. */
+	conflict?: unknown;
+}
 
 /** Each slot reads, handles and acknowledges a batch in one transaction. */
 export class TransactionalRunner extends Runner {
-	/** Resumes the slots that are waiting for entries. */
-	private readonly idle = new Set<() => void>();
+	/** Not shared with other queues, since a handler may change its session. */
+	private readonly connections: Connections;
+	private busy = 0;
+	private reading = 0;
+	/** How many slots may read at once.  It grows with a backlog, so one job wakes one slot. */
+	private width = 1;
+	private failures = 0;
+	private finish?: () => void;
 
 	constructor(
 		context: Context,
+		pool: Pool,
 		private readonly batch: number,
 		private readonly handler: (job: TransactionalJob) => unknown,
 	) {
 		super(context);
+		this.connections = new Connections(pool);
 	}
 
-	async run(): Promise<void> {
-		await Promise.all(Array.from({ length: this.context.concurrency },
-			() => this.repeat(() => this.step(), () => this.stopping)));
+	override close(): void {
+		super.close();
+		this.connections.close();
 	}
 
-	override drain(): void {
-		super.drain();
-		for (const resume of this.idle) resume();
+	protected work(): Promise<void> {
+		return new Promise((resolve) => {
+			this.finish = resolve;
+			this.wake();
+		});
 	}
 
-	private async step(): Promise<void> {
-		const found = await this.context.connections.use((db, lost) => this.consume(db, lost));
-		if (found || this.stopping) return;
-
-		let resume!: () => void;
-		await new Promise<void>((resolve, reject) => {
-			this.idle.add(resume = resolve);
-			this.wait().then(resolve, reject);
-		}).finally(() => this.idle.delete(resume));
+	protected freeSlots(): number {
+		return this.context.concurrency - this.busy;
 	}
 
-	/** Returns whether there were entries. */
-	private async consume(db: PoolClient, lost: AbortSignal): Promise<boolean> {
-		const { group } = this.context;
+	protected wake(): void {
+		while (this.freeSlots() > 0 && this.reading < this.width && this.mayRead()) {
+			void this.runSlot();
+		}
+		if (this.stopping && this.busy === 0) this.finish?.();
+	}
 
-		await query(db, BEGIN);
-		const entries = await group.read(db, 'xconsume', this.batch);
+	/** After an error it keeps its slot for a while.  If the read has failed, no other reads. */
+	private async runSlot(): Promise<void> {
+		const mode = this.suspects.beforeRead();
+		let entries: Entry[] | undefined;
+		let failed: boolean;
+
+		this.busy++;
+		this.reading++;
+		try {
+			const conflict = await this.connections.use(this.closed, async (db, lost) => {
+				const batch = await this.begin(db, mode);
+
+				lost.throwIfAborted();
+				this.afterRead(mode, batch);
+				({ entries } = batch);
+				this.reading--;
+				this.width = batch.more ? this.width + 1 : 1;
+				this.wake();
+				return this.process({ db, lost, ended: false, cutShort: false }, entries);
+			});
+
+			failed = conflict !== undefined;
+			if (failed && this.failures >= SILENT_CONFLICTS) this.context.report(conflict);
+		} catch (error) {
+			failed = true;
+			this.width = 1;
+			if (!entries) this.cannotRead(mode);
+			if (!this.closed.aborted) this.context.report(error);
+		}
+		this.failures = failed ? this.failures + 1 : 0;
+		if (failed && !this.stopping) await backOff(this.failures);
+		if (!entries) this.reading--;
+		this.busy--;
+		if (mode && entries?.length) this.suspects.settled();
+		this.wake();
+	}
+
+	private begin(db: PoolClient, mode: SuspectMode): Promise<Batch> {
+		const { group, timeout } = this.context;
+		const limit = timeout === undefined ? '' : '; SET LOCAL ' +
+			`idle_in_transaction_session_timeout = ${Math.min(timeout + FROZEN_MS, MAX_TIMER_MS)}`;
+
+		// undo_settings goes back to the innermost savepoint.
+		const savepoints = this.batch > 1 ? `SAVEPOINT stream_batch; ${SAVEPOINT}` : SAVEPOINT;
+		return group.consume(db, this.batch, mode, BEGIN + limit,
+			`${FORBID_COMMIT}; ${savepoints}`);
+	}
+
+	/** Runs the jobs and commits.  Returns the serialization failure, if there was one. */
+	private async process(slot: Slot, entries: Entry[]): Promise<unknown> {
 		for (const [i, entry] of entries.entries()) {
-			if (i > 0 && this.stopping) {
-				await group.release(db, entries.slice(i).map(({ id }) => id), { mode: 'SILENT' });
+			if (slot.cutShort || (i > 0 && this.stopping)) {
+				await this.context.group.release(slot.db, entries.slice(i).map(({ id }) => id),
+					{ mode: 'SILENT' });
 				break;
 			}
-			if (i === 0) await query(db, `${FORBID_COMMIT}; ${SAVEPOINT}`);
-			await this.handle(db, entry, lost, i === entries.length - 1);
+			await this.handle(slot, new Attempt(entry), i === entries.length - 1);
 		}
-		await db.query(entries.length > 0 ? COMMIT : 'COMMIT');
-		return entries.length > 0;
+		if (!slot.ended) await slot.db.query(COMMIT).catch((error) => commitFailed(slot, error));
+		return slot.conflict;
 	}
 
-	private async handle(
-		db: PoolClient, entry: Entry, lost: AbortSignal, last: boolean,
+	private async handle(slot: Slot, attempt: Attempt, last: boolean): Promise<void> {
+		const { group, report } = this.context;
+		const { db, lost } = slot;
+		const loan = new Loan(db);
+		const abort = (reason: unknown): void => {
+			loan.revoke();
+			attempt.abort(reason as Error);
+		};
+		const onLost = (): void => abort(lost.reason);
+
+		lost.throwIfAborted();
+		lost.addEventListener('abort', onLost);
+		try {
+			const job = Object.assign(attempt.job(group.stream, group.name), { db: loan.db });
+
+			await this.limit(() => loan.during(() => this.handler(job)));
+		} catch (error) {
+			lost.throwIfAborted();
+			if (error instanceof TimedOut) abort(error);
+
+			const failure = this.judge(slot, attempt, error, loan.conflict);
+			await (error instanceof TimedOut ? this.interrupt(db, loan) : db.query(UNDO_JOB));
+			return await this.release(slot, attempt, failure, last);
+		} finally {
+			lost.removeEventListener('abort', onLost);
+		}
+		lost.throwIfAborted();
+		loan.onRefusal = (error) => report(error, attempt.entry.id);
+		await this.complete(slot, attempt, loan, last);
+	}
+
+	/** The handler has returned, but the database may still object. */
+	private async complete(slot: Slot, attempt: Attempt, loan: Loan, last: boolean): Promise<void> {
+		const undoSettings = this.context.group.legacy ? '' : 'SELECT stream.undo_settings();';
+
+		try {
+			await slot.db.query(last ? CHECK_AND_COMMIT : `${CHECK}; ${undoSettings} ${SAVEPOINT}`);
+			slot.ended = last;
+		} catch (error) {
+			try {
+				await slot.db.query(UNDO_JOB);
+			} catch (undoError) {
+				if (sqlstate(undoError) !== NO_TRANSACTION) throw error;
+				return commitFailed(slot, error);
+			}
+
+			const cause = sqlstate(error) === ABORTED_TRANSACTION ? loan.lastError ?? error : error;
+			const conflict = sqlstate(cause) === SERIALIZATION_FAILURE;
+			await this.release(slot, attempt, this.judge(slot, attempt, cause, conflict), last);
+		}
+	}
+
+	/** Reports an attempt's error, and says what becomes of the job. */
+	private judge(slot: Slot, attempt: Attempt, error: unknown, conflict: boolean): Failure {
+		const { group, report } = this.context;
+
+		if (error instanceof Snooze) {
+			slot.cutShort = error.pause;
+		} else if (conflict && !(error instanceof Fatal || error instanceof TimedOut)) {
+			// The other jobs would see the same old snapshot.
+			slot.cutShort = true;
+			slot.conflict = error ?? new Error('a job has failed to serialize');
+			return { mode: 'SILENT' };
+		} else {
+			report(error, attempt.entry.id);
+		}
+		return group.failure(attempt, error);
+	}
+
+	/** Cancels the statement of a handler that has timed out, and undoes its writes. */
+	private async interrupt(db: PoolClient, loan: Loan): Promise<void> {
+		const undo = async (): Promise<void> => {
+			while (loan.busy) {
+				await this.connections.cancel(db);
+				await within(GRACE_MS / 10, loan.settle());
+			}
+			await db.query(UNDO_JOB);
+		};
+
+		if (!await within(GRACE_MS, undo())) {
+			throw new Error('a statement has not ended after its job timed out');
+		}
+	}
+
+	/** Releases a job whose writes have been undone. */
+	private async release(
+		slot: Slot, attempt: Attempt, failure: Failure, last: boolean,
 	): Promise<void> {
 		const { group, report } = this.context;
 
-		try {
-			const text = payload(entry);
-			await this.handler({
-				id: entry.id, data: JSON.parse(text), text, attempt: attempt(entry),
-				signal: lost, db,
-			});
-			await db.query(last ? CHECK_LAST : CHECK);
-		} catch (error) {
-			lost.throwIfAborted();
-			report(error, entry.id);
-			await db.query('ROLLBACK TO stream_job; RELEASE stream_job');
-			await group.release(db, [entry.id], group.failure(entry, error));
-			if (!last) await query(db, SAVEPOINT);
-		}
+		await group.release(slot.db, [attempt.entry.id], failure, (refusal) => {
+			report(refusal);
+			return slot.db.query(UNDO_JOB);
+		});
+		if (!last) await query(slot.db, `RELEASE stream_job; ${SAVEPOINT}`);
 	}
+}
+
+/** The server does not count the attempts of a commit that fails to serialize. */
+function commitFailed(slot: Slot, error: unknown): void {
+	if (sqlstate(error) !== SERIALIZATION_FAILURE) throw error;
+	slot.ended = true;
+	slot.conflict = error;
 }

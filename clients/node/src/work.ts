@@ -1,21 +1,26 @@
 import type { Pool } from 'pg';
 
-import { Connections } from './connections';
+import { checkHandler, checkOptions, milliseconds } from './arguments';
+import { ignore } from './connections';
 import { ExternalRunner } from './external';
 import { Group } from './group';
+import { Hub } from './hub';
 import type { Job, TransactionalJob, WorkOptions } from './job';
-import type { Runner } from './runner';
+import type { Context, Runner } from './runner';
+import { MAX_TIMER_MS, within } from './time';
 import { TransactionalRunner } from './transactional';
 
 // Kubernetes kills a process 30 seconds after SIGTERM.
 const STOP_TIMEOUT_MS = 25_000;
 const RELEASE_TIMEOUT_MS = 2000;
-const MAX_TIMER_MS = 2 ** 31 - 1;
-const OPTIONS = ['concurrency', 'transactional', 'batch', 'policy', 'onError'];
+const LEAVE_TIMEOUT_MS = 2000;
+const OPTIONS = ['concurrency', 'transactional', 'batch', 'timeout', 'policy', 'onError'];
 
 export interface Worker {
 	/** Rejects if the worker cannot start.  Unless that is handled, it ends the process. */
 	ready: Promise<void>;
+	/** Resolves when the worker has stopped.  Rejects, likewise, if it has stopped by itself. */
+	stopped: Promise<void>;
 	/** Starts no more jobs, waits up to `timeout` ms for the running ones and releases the rest. */
 	stop(options?: { timeout?: number }): Promise<void>;
 }
@@ -33,43 +38,92 @@ export function work(
 ): Worker {
 	checkArguments(pool, options, handler);
 
-	const { concurrency = 1, transactional = false, batch = 1, policy } = options;
+	const { concurrency = 1, transactional = false, batch = 1, policy, onError } = options;
 	const group = new Group(stream, name);
-	const connections = new Connections(pool, transactional ? concurrency + 1 : 2);
-	const context = { group, connections, concurrency, report: reporter(group, options) };
-	const runner: Runner = transactional
-		? new TransactionalRunner(context, batch, handler)
-		: new ExternalRunner(context, handler as (job: Job) => unknown);
-
-	const started = connections.use((db) => group.open(db, transactional, policy))
-		.then(() => runner.check());
-	const finished = started.then(() => runner.run(), () => {}).finally(() => runner.close());
-	let stopped = false;
-
-	return {
-		ready: started.catch((error) => { if (!stopped) throw error; }),
-		async stop({ timeout = STOP_TIMEOUT_MS } = {}) {
-			stopped = true;
-			runner.drain();
-			if (!await within(timeout, finished) && runner.abandon()) {
-				await within(RELEASE_TIMEOUT_MS, finished);
-			}
-			runner.close();
-		},
+	const context: Context = {
+		group, concurrency, timeout: timeLimit(options), hub: Hub.join(pool),
+		report: reporter(group, options), listener: onError,
+		fail: (error) => life.fail(error),
 	};
+	const runner = transactional
+		? new TransactionalRunner(context, pool, batch, handler)
+		: new ExternalRunner(context, handler as (job: Job) => unknown);
+	const life = new Life(context, runner, transactional, policy);
+
+	return { ready: life.ready, stopped: life.stopped, stop: (how) => life.stop(how?.timeout) };
+}
+
+/** A worker from its startup until it has given back its consumer and connections. */
+class Life {
+	readonly ready: Promise<void>;
+	readonly stopped: Promise<void>;
+	private readonly finished: Promise<void>;
+	private registered = false;
+	private stopping = false;
+	private error?: Error;
+	private closed?: Promise<void>;
+	private onClosed = ignore;
+
+	constructor(
+		private readonly context: Context, private readonly runner: Runner,
+		transactional: boolean, policy: WorkOptions['policy'],
+	) {
+		const { group, hub } = context;
+		const started = hub.use(runner.closed, async (db) => {
+			const hasEntries = await group.open(db, transactional, policy);
+
+			await runner.check?.(db);
+			await group.register(db);
+			this.registered = true;
+			return hasEntries;
+		});
+
+		this.finished = started.then((hasEntries) => runner.run(hasEntries), () => this.close());
+		this.ready = started.then(ignore, (error) => { if (!this.stopping) throw error; });
+		this.stopped = new Promise((resolve, reject) => {
+			this.onClosed = () => this.error ? reject(this.error) : resolve();
+		});
+	}
+
+	async stop(timeout = STOP_TIMEOUT_MS): Promise<void> {
+		this.stopping = true;
+		this.runner.drain();
+		if (!await within(timeout, this.finished) && this.runner.abandon()) {
+			await within(RELEASE_TIMEOUT_MS, this.finished);
+		}
+		await this.close();
+	}
+
+	fail(error: Error): void {
+		if (this.stopping) return;
+		this.error = error;
+		this.context.report(error);
+		void this.stop();
+	}
+
+	private close(): Promise<void> {
+		this.runner.close();
+		return this.closed ??= this.leave().then(() => this.onClosed());
+	}
+
+	/** If the consumer cannot be deleted now, the group's consumer_ttl does that later. */
+	private async leave(): Promise<void> {
+		const { group, hub } = this.context;
+		const late = new AbortController();
+
+		if (this.registered) {
+			await within(LEAVE_TIMEOUT_MS,
+				hub.use(late.signal, (db) => group.leave(db)).catch(ignore));
+		}
+		late.abort();
+		hub.leave();
+	}
 }
 
 function checkArguments(pool: Pool, options: WorkOptions, handler: unknown): void {
 	if (typeof pool?.totalCount !== 'number') throw new TypeError('work() needs a pg.Pool');
-	if (typeof handler !== 'function') {
-		throw new TypeError('the handler must be a function: ' +
-			'work(pool, stream, group, options, handler)');
-	}
-	for (const key of Object.keys(options)) {
-		if (!OPTIONS.includes(key)) {
-			throw new TypeError(`unknown option "${key}"; there are ${OPTIONS.join(', ')}`);
-		}
-	}
+	checkHandler(handler, 'work(pool, stream, group, options, handler)');
+	checkOptions(options, OPTIONS);
 	for (const key of ['concurrency', 'batch'] as const) {
 		const value = options[key] ?? 1;
 		if (!Number.isInteger(value) || value < 1) {
@@ -81,6 +135,14 @@ function checkArguments(pool: Pool, options: WorkOptions, handler: unknown): voi
 	}
 }
 
+function timeLimit({ timeout }: WorkOptions): number | undefined {
+	if (timeout == null) return undefined;
+
+	const ms = milliseconds('timeout', timeout);
+	if (ms < 1 || ms > MAX_TIMER_MS) throw new RangeError('timeout must be from 1 ms to 24 days');
+	return ms;
+}
+
 /** A callback that throws or rejects does not stop the worker. */
 function reporter(group: Group, { onError }: WorkOptions): (error: unknown, id?: string) => void {
 	const log = (error: unknown, id?: string): void =>
@@ -88,14 +150,4 @@ function reporter(group: Group, { onError }: WorkOptions): (error: unknown, id?:
 
 	if (!onError) return log;
 	return (error, id) => void new Promise((resolve) => resolve(onError(error, id))).catch(log);
-}
-
-/** Returns whether the promise settled in time. */
-async function within(ms: number, promise: Promise<void>): Promise<boolean> {
-	let timer: NodeJS.Timeout | undefined;
-	const late = new Promise<boolean>((resolve) => {
-		timer = setTimeout(resolve, Math.min(ms, MAX_TIMER_MS), false);
-	});
-
-	return Promise.race([promise.then(() => true), late]).finally(() => clearTimeout(timer));
 }

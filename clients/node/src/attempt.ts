@@ -1,0 +1,81 @@
+import { Fatal, type Job } from './job';
+
+/** A row of a read. */
+export interface Entry {
+	id: string;
+	deliveries: string;
+	/** Null if the payload is malformed. */
+	text: string | null;
+}
+
+export const ENTRY_COLUMNS = `id::text, deliveries::text,
+	stream.unpack_text(fields, null_on_error => true)::text AS text`;
+
+/** One delivery of a job. */
+export class Attempt {
+	private reason?: Error;
+	/** Created when the handler asks for its signal, which costs more than the rest of a job. */
+	private watcher?: AbortController;
+
+	constructor(readonly entry: Entry) {}
+
+	get number(): number {
+		return Number(this.entry.deliveries) + 1;
+	}
+
+	get signal(): AbortSignal {
+		this.watcher ??= new AbortController();
+		if (this.reason) this.watcher.abort(this.reason);
+		return this.watcher.signal;
+	}
+
+	abort(reason: Error): void {
+		this.reason ??= reason;
+		this.watcher?.abort(this.reason);
+	}
+
+	/** A handler that knows of the abort may have returned half done. */
+	throwIfNoticed(): void {
+		this.watcher?.signal.throwIfAborted();
+	}
+
+	/** What the handler gets.  Throws if the payload is malformed. */
+	job(stream: string, group: string): Job {
+		return new AttemptedJob(this, stream, group);
+	}
+}
+
+class AttemptedJob implements Job {
+	// An own property, so that { ...job } has it.  One getter for all jobs keeps V8's fast path.
+	static readonly #signal = {
+		enumerable: true,
+		get(this: AttemptedJob): AbortSignal {
+			return this.#attempt.signal;
+		},
+		set(this: AttemptedJob, value: AbortSignal): void {
+			Object.defineProperty(this, 'signal', { value, writable: true });
+		},
+		configurable: true,
+	};
+
+	readonly #attempt: Attempt;
+	readonly id: string;
+	readonly text: string;
+	readonly data: unknown;
+	readonly attempt: number;
+	declare readonly signal: AbortSignal;
+
+	constructor(attempt: Attempt, readonly stream: string, readonly group: string) {
+		const { id, text } = attempt.entry;
+
+		if (text === null) {
+			throw new Fatal('the payload is malformed; stream.unpack_text(fields) reports why');
+		}
+		this.#attempt = attempt;
+		this.id = id;
+		this.text = text;
+		this.data = JSON.parse(text);
+		this.attempt = attempt.number;
+		Object.defineProperty(this, 'signal', AttemptedJob.#signal);
+	}
+}

@@ -1,0 +1,68 @@
+import type { ClientBase } from 'pg';
+
+import { checkHandler, checkOptions } from './arguments';
+import { Attempt, type Entry, ENTRY_COLUMNS } from './attempt';
+import { type Connection, isPgClient, runner } from './caller';
+import { ignore, sqlstate } from './connections';
+import { declare, inspectExtension } from './declare';
+import type { Job, Policy, TransactionalJob } from './job';
+import { Loan } from './loan';
+
+const NO_TRANSACTION = '25P01';
+
+const READ = `SELECT ${ENTRY_COLUMNS}
+	FROM stream.xconsume($1::text::stream.stream, $2::text, 'drain', count => 1)`;
+
+export interface DrainOptions {
+	/** Declares the group as a worker would.  Without it, the group must exist. */
+	policy?: Policy;
+}
+
+/**
+ * For tests: runs the group's due jobs in the transaction that `db` has open, and returns how many.
+ * If the handler throws, that job is undone and the error is thrown on.
+ */
+export function drain<Data = unknown>(
+	db: ClientBase, stream: string, group: string,
+	handler: (job: TransactionalJob<Data>) => unknown, options?: DrainOptions): Promise<number>;
+export function drain<Data = unknown, Db extends Connection = Connection>(
+	db: Db, stream: string, group: string,
+	handler: (job: Job<Data> & { db: Db }) => unknown, options?: DrainOptions): Promise<number>;
+export async function drain(
+	db: Connection, stream: string, group: string, handler: (job: never) => unknown,
+	options: DrainOptions = {},
+): Promise<number> {
+	checkHandler(handler, 'drain(db, stream, group, handler)');
+	checkOptions(options, ['policy']);
+
+	const run = runner(db);
+	const savepoint = (): Promise<unknown> => run('SAVEPOINT stream_job').catch((cause) => {
+		if (sqlstate(cause) !== NO_TRANSACTION) throw cause;
+		throw new Error('drain needs a connection with an open transaction', { cause });
+	});
+
+	if (options.policy) {
+		await declare(run, stream, group, options.policy, (await inspectExtension(run)).defaults);
+	}
+	for (let count = 0; ; count++) {
+		let entry: Entry | undefined;
+
+		await savepoint();
+		try {
+			[entry] = await run<Entry>(READ, [stream, group]);
+			if (entry) await handle(db, new Attempt(entry).job(stream, group), handler);
+			await run('RELEASE stream_job');
+		} catch (error) {
+			await run('ROLLBACK TO stream_job').then(() => run('RELEASE stream_job')).catch(ignore);
+			throw error;
+		}
+		if (!entry) return count;
+	}
+}
+
+async function handle(db: Connection, job: Job, handler: (job: never) => unknown): Promise<void> {
+	const loan = isPgClient(db) ? new Loan(db as ClientBase) : undefined;
+	const call = (): unknown => handler(Object.assign(job, { db: loan?.db ?? db }) as never);
+
+	await (loan ? loan.during(call) : call());
+}

@@ -1,0 +1,93 @@
+import type { Pool, PoolClient } from 'pg';
+
+import { Connections } from './connections';
+import type { Group } from './group';
+import { Waiter } from './waiter';
+
+const SHARED_CONNECTIONS = 3;
+
+// Statements that wait for a lock must not hold up the heartbeats of other queues.
+const BLOCKED_MS = 500;
+const MOST_CONNECTIONS = 10;
+
+// The limit of xwaitgroup_many.
+const GROUPS_PER_WAIT = 10_000;
+
+const hubs = new WeakMap<Pool, Hub>();
+
+/** What the workers of one pool share: a connection that waits, and a few for short statements. */
+export class Hub {
+	private readonly connections: Connections;
+	private readonly waiters = new Set<Waiter>();
+	private workers = 0;
+	private inUse = 0;
+	private readonly queue: (() => void)[] = [];
+	private blockedTimer?: NodeJS.Timeout;
+
+	private constructor(private readonly pool: Pool) {
+		this.connections = new Connections(pool);
+	}
+
+	/** Each call needs one of `leave`. */
+	static join(pool: Pool): Hub {
+		const hub = hubs.get(pool) ?? new Hub(pool);
+
+		hubs.set(pool, hub);
+		hub.workers++;
+		return hub;
+	}
+
+	leave(): void {
+		if (--this.workers > 0) return;
+		hubs.delete(this.pool);
+		this.connections.close();
+	}
+
+	/** Returns a waiter that has room for the group.  Each call needs one of its `leave`. */
+	waiterFor(group: Group): Waiter {
+		let waiter = group.legacy
+			? undefined
+			: [...this.waiters].find(({ users }) => users < GROUPS_PER_WAIT);
+
+		if (!waiter) {
+			const created = waiter = new Waiter(this.connections, (owner, action) =>
+				this.use(owner, action), () => this.waiters.delete(created));
+			if (!group.legacy) this.waiters.add(waiter);
+		}
+		waiter.users++;
+		return waiter;
+	}
+
+	/** Like `Connections.use`, but waits for its turn. */
+	async use<T>(owner: AbortSignal, action: (db: PoolClient) => Promise<T>): Promise<T> {
+		if (this.inUse < SHARED_CONNECTIONS) {
+			this.inUse++;
+		} else {
+			await new Promise<void>((resume) => {
+				if (this.queue.push(resume) === 1) this.watchQueue();
+			});
+		}
+		try {
+			return await this.connections.use(owner, action);
+		} finally {
+			this.inUse--;
+			this.admit();
+		}
+	}
+
+	/** Passes a connection on.  After a blockage, the extra ones serve until the queue is empty. */
+	private admit(): void {
+		const resume = this.queue.shift();
+
+		if (resume) this.inUse++;
+		resume?.();
+		this.watchQueue();
+	}
+
+	private watchQueue(): void {
+		clearTimeout(this.blockedTimer);
+		if (this.queue.length > 0 && this.inUse < MOST_CONNECTIONS) {
+			this.blockedTimer = setTimeout(() => this.admit(), BLOCKED_MS).unref();
+		}
+	}
+}

@@ -1,0 +1,92 @@
+// add, addMany and drain.
+import assert from 'node:assert/strict';
+import Knex from 'knex';
+import { add, addMany, drain } from 'pg-stream-worker';
+import { column, pool, stream, test, transaction, value, write, written } from './worker_harness.mjs';
+
+const knex = Knex({ client: 'pg', connection: {} });
+const asFunction = async (sql, values) => (await pool.query(sql, values)).rows;
+const connections = { pool, knex, function: asFunction, 'query with rows': { query: asFunction } };
+
+const due = () => column('SELECT stream.unpack_text(fields) FROM stream.xrange($1)', stream);
+const delayed = () => column(`SELECT stream.unpack_text(fields) || ' in ' ||
+		round(extract(epoch FROM due - now()) / 3600) || ' h'
+	FROM stream.delayed WHERE stream::text = $1 ORDER BY 1`, stream);
+
+for (const [name, db] of Object.entries(connections)) {
+	await test(`${name}: delay, key, replace and addMany`, async () => {
+		const first = await add(db, stream, 'once', { key: 'k' });
+		assert.equal(await add(db, stream, 'twice', { key: 'k' }), first);
+		const list = [{ a: "it's ? $1" }, null, [2], 'x'];
+		const ids = await addMany(db, stream, list);
+		assert.deepEqual(await addMany(db, stream, []), []);
+		assert.deepEqual(await due(), ['once', ...list]);
+		assert.deepEqual(await column('SELECT id::text FROM stream.xrange($1)', stream), [first, ...ids]);
+
+		await add(db, stream, 1, { delay: 3_600_000 });
+		for (const n of [2, 3]) await add(db, stream, n, { delay: `${n}h`, key: 'kept' });
+		for (const n of [4, 5]) await add(db, stream, n, { delay: `${n}h`, key: 'new', replace: true });
+		await addMany(db, stream, [6, 7], { at: new Date(Date.now() + 6 * 3_600_000) });
+		assert.deepEqual(await delayed(), ['1 in 1 h', '2 in 2 h', '5 in 5 h', '6 in 6 h', '7 in 6 h']);
+	});
+}
+
+await test('a key is remembered behind many others', () => transaction(async (client) => {
+	await client.query("SELECT stream.xdeclare($1, '{\"idmp_duration\": \"1h\", \"idmp_maxsize\": 2}')", [stream]);
+	await client.query('COMMIT');
+	for (const key of 'abcdeabcde') await add(client, stream, key, { key });
+	assert.deepEqual(await due(), [...'abcde']);
+}));
+
+await test('bad arguments add nothing', async () => {
+	const at = new Date();
+	const tag = Object.assign(() => assert.fail('called'), { unsafe() {} });
+
+	for (const options of [{ runAt: at }, at, 5000, { at: 5 }, { delay: '5' }, { at, delay: 1 },
+		{ key: 7 }, { key: '' }, { key: 'k', replace: true }, { delay: 1, replace: true }]) {
+		await assert.rejects(add(pool, stream, 1, options), TypeError);
+	}
+	for (const db of [undefined, 'postgres://', {}, { query: {} }, tag]) {
+		await assert.rejects(add(db, stream, 1), /unknown kind/);
+	}
+	await assert.rejects(addMany(pool, stream, [1], { key: 'k' }), /unknown option "key"/);
+	await assert.rejects(addMany(pool, stream, 'ab'), /must be an array/);
+	await assert.rejects(addMany(pool, stream, [1, undefined]), /must be JSON/);
+	assert.equal(await value('SELECT stream.xexists($1)', stream), false);
+});
+
+await test("drain runs the due jobs in the caller's transaction", async () => {
+	await transaction(async (client) => {
+		await addMany(client, stream, [1, 2]);
+		await add(client, stream, 9, { delay: '1h' });
+		assert.equal(await drain(client, stream, 'g', async ({ db, data, group, attempt, signal }) => {
+			assert.deepEqual([group, attempt, signal.aborted], ['g', 1, false]);
+			await db.query(`BEGIN; INSERT INTO written VALUES (${data}); COMMIT`);
+			if (data === 2) await add(db, stream, 3);
+		}, { policy: {} }), 3);
+		assert.equal((await client.query('TABLE written')).rowCount, 3);
+		assert.equal(await drain(client, stream, 'g', assert.fail), 0);
+	});
+	assert.deepEqual([await written(), await due()], [[], []]);
+});
+
+await test('drain undoes a failed job and throws its error', () => transaction(async (client) => {
+	await addMany(client, stream, [1, 2]);
+	await assert.rejects(drain(client, stream, 'g', async ({ db, data }) => {
+		await write(db, data);
+		if (data === 2) await db.query('SELECT 1 / 0');
+	}, { policy: { backoff: null } }), /division by zero/);
+	assert.deepEqual((await client.query('TABLE written')).rows, [{ n: 1 }]);
+	assert.equal(await drain(client, stream, 'g', ({ data }) => assert.equal(data, 2)), 1);
+}));
+
+await test('drain takes other connections, and needs a transaction and a group', async () => {
+	await add(pool, stream, 1);
+	await assert.rejects(drain(pool, stream, 'g', assert.fail), /needs a connection with an open transaction/);
+	await assert.rejects(knex.transaction((trx) => drain(trx, stream, 'g', assert.fail)), /"g".* does not exist/);
+	assert.equal(await knex.transaction((trx) =>
+		drain(trx, stream, 'g', ({ db, data }) => db('written').insert({ n: data }), { policy: {} })), 1);
+	assert.deepEqual(await written(), [1]);
+});
+
+await Promise.all([pool.end(), knex.destroy()]);

@@ -1,0 +1,65 @@
+// A job that kills its process.  This program restarts its worker as a supervisor would.
+import assert from 'node:assert/strict';
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { addMany, work } from 'pg-stream-worker';
+import { column, dead, pool, stream, test, until, value } from './worker_harness.mjs';
+
+const CONCURRENCY = 4;
+
+// A job stays for a while, so that jobs that start together die together.  The first crash waits
+// until all slots are busy.
+if (process.argv[2]) {
+	const { queues, policy } = JSON.parse(process.argv[2]);
+	let running = 0;
+
+	for (const [key, transactional] of queues) {
+		work(pool, key, 'g', { concurrency: CONCURRENCY, transactional, policy, onError() {} },
+			async ({ data, attempt }) => {
+				running++;
+				if (attempt === 1) await until(() => running === CONCURRENCY * queues.length);
+				await sleep(data === 'poison' ? 20 : attempt === 1 ? 60_000 : 100);
+				if (data === 'poison') process.kill(process.pid, 'SIGKILL');
+			});
+	}
+	await once(process, 'disconnect');
+	process.exit();
+}
+
+/** The first queue has the poison, as its first job.  Runs workers until the condition holds. */
+async function supervise(modes, options, condition) {
+	const queues = modes.map((transactional, i) => [`${stream}.${i}`, transactional]);
+	const policy = { retry: '1s', backoff: null, ...options };
+	let worker;
+
+	for (const [i, [key]] of queues.entries()) await addMany(pool, key, [i ? 1 : 'poison', 2, 3, 4]);
+	try {
+		await until(() => {
+			if (!worker?.connected) worker = fork(process.argv[1], [JSON.stringify({ queues, policy })]);
+			return value(`SELECT count(*) = ${queues.length} AND ${condition} FROM stream.queues
+				WHERE stream::text LIKE $1`, `${stream}.%`);
+		});
+	} finally {
+		worker.kill('SIGKILL');
+	}
+	return column('SELECT acked::int FROM stream.groups WHERE stream::text LIKE $1 ORDER BY stream::text',
+		`${stream}.%`);
+}
+
+for (const [transactional, reason] of [[false, 'timed out'], [true, 'connection lost']]) {
+	const mode = transactional ? 'transactional' : 'default';
+
+	await test(`${mode}: a job that kills its process dies alone, with a reason`, async () => {
+		assert.deepEqual(await supervise([transactional, transactional], { max_deliveries: 2 },
+			'sum(waiting + active + retrying) = 0'), [3, 4]);
+		assert.deepEqual(await dead(`${stream}.0`), [`"poison": ${reason}`]);
+	});
+
+	await test(`${mode}: with unlimited attempts, its neighbours in all queues finish`, async () => {
+		assert.deepEqual(await supervise([transactional, !transactional], {},
+			'sum(waiting + active + retrying) = 1'), [3, 4]);
+	});
+}
+
+await pool.end();

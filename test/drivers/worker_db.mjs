@@ -1,0 +1,186 @@
+// The db of a transactional handler.
+import assert from 'node:assert/strict';
+import pg from 'pg';
+import { add, addMany } from 'pg-stream-worker';
+import {
+	column, dead, errors, finished, gate, pool, start, stream, test, until, value, write, written,
+} from './worker_harness.mjs';
+
+/** Runs one job for each handler in one worker. */
+async function run(options, ...handlers) {
+	await addMany(pool, stream, [...handlers.keys()]);
+	await start({ transactional: true, ...options }, (job) => handlers[job.data](job));
+	await finished();
+}
+
+await test('what a failed attempt has left running cannot write', async () => {
+	const retried = gate();
+	let late;
+
+	await run({ policy: { max_deliveries: 2 } }, async ({ db, attempt }) => {
+		if (attempt === 1) {
+			late = retried.then(() => write(db, 1));
+			await Promise.all([late, Promise.reject(new Error('busy'))]);
+		}
+		retried.open();
+		await assert.rejects(late, /attempt has ended/);
+		await write(db, 2);
+	});
+	assert.deepEqual([await written(), errors], [[2], ['busy']]);
+});
+
+await test('a write after success is refused and reported', async () => {
+	let kept;
+
+	await run({}, ({ db }) => { kept = db; });
+	write(kept, 1); // its rejection must not end the process
+	assert.match((await new Promise((done) => kept.query('SELECT', done))).message, /has ended/);
+	assert.throws(() => kept.query(new pg.Query('SELECT')), /has ended/);
+	assert.deepEqual(await written(), []);
+	assert.match(errors[0], /has ended/);
+});
+
+await test('statements that were not awaited belong to the job', async () => {
+	await run({ batch: 2 },
+		({ db }) => void write(db, 1).then(() => write(db, 2)),
+		({ db }) => void write(db, 3).then(() => void db.query('SELECT 1 / 0')));
+	assert.deepEqual([await written(), await dead()], [[1, 2], ['1: error: division by zero']]);
+});
+
+await test('db passes for a client, and release and end do nothing', async () => {
+	await run({}, async ({ db }) => {
+		assert(db instanceof pg.Client);
+		assert.equal(await db.connect(), db);
+		db.release();
+		await db.end();
+		await write(db, 1);
+		await db.query({ name: 'named', text: 'INSERT INTO written VALUES ($1)', values: [2] });
+		await new Promise((done) => db.query('INSERT INTO written VALUES ($1)', [3], done));
+		await new Promise((done) => db.query({ text: 'INSERT INTO written VALUES (4)', callback: done }));
+		await new Promise((done) =>
+			db.query(new pg.Query('INSERT INTO written VALUES (5)')).on('end', done));
+		await add(db, 'next', db.escapeLiteral('x'));
+	});
+	assert.deepEqual([await written(), errors], [[1, 2, 3, 4, 5], []]);
+});
+
+await test('a cursor that is left open is closed', async () => {
+	// The least that pg-cursor does: it keeps the connection until it sends Sync.
+	const cursor = {
+		submit(connection) { this.close = () => connection.sync(); },
+		handleReadyForQuery() {},
+	};
+
+	await run({}, ({ db }) => { db.query(cursor); throw new Error('early'); });
+	assert.deepEqual(await dead(), ['0: Error: early']);
+});
+
+await test('a transaction in the handler is a savepoint', async () => {
+	await run({ batch: 10 },
+		async ({ db }) => {
+			for (const [n, end] of [[1, 'commit'], [2, 'ROLLBACK;'], [3, 'END WORK'], [4, 'abort']]) {
+				await db.query(n % 2 ? 'begin' : '/* a /* b */ */ START TRANSACTION READ WRITE');
+				await write(db, n);
+				await db.query(end);
+			}
+		},
+		async ({ db }) => {
+			await db.query('BEGIN; INSERT INTO written VALUES (5); COMMIT');
+			throw new Error('undone');
+		},
+		async ({ db }) => {
+			await db.query('BEGIN; SELECT 1 / 0; COMMIT').catch(() => db.query('ROLLBACK'));
+			await db.query('BEGIN; SAVEPOINT s; INSERT INTO written VALUES (6); ROLLBACK TO s');
+			await write(db, 7);
+		},
+		({ db }) => db.query('BEGIN ISOLATION LEVEL SERIALIZABLE'),
+		({ db }) => Promise.allSettled([db.query('BEGIN'), db.query('BEGIN')]));
+	assert.deepEqual(await written(), [1, 3, 7]);
+	assert.match((await dead()).join('\n'), /^1: .*undone\n3: .*ISOLATION.*\n4: .*already has a nested/);
+});
+
+await test('keywords in strings, comments and function bodies are left alone', async () => {
+	await run({}, async ({ db }) => {
+		const results = await db.query(`SELECT ';commit' AS "; end", E'\\'; commit', $a$ $$; end $a$;
+			-- ; rollback
+			DO $$ BEGIN NULL; END $$; PREPARE p AS SELECT 1 AS a$b$;
+			CREATE FUNCTION pg_temp.f() RETURNS int BEGIN ATOMIC SELECT CASE WHEN true THEN 1 END; END;
+			BEGIN; INSERT INTO written VALUES (1); ROLLBACK; INSERT INTO written VALUES (2)`);
+		assert.deepEqual(Object.values(results[0].rows[0]), [';commit', ' $$; end ']);
+	});
+	assert.deepEqual([await written(), errors], [[2], []]);
+});
+
+await test("a handler cannot end the job's transaction, even if it hides the error", async () => {
+	const ends = ['ROLLBACK', 'COMMIT', 'SELECT 1; abort; INSERT INTO written VALUES (3)',
+		"PREPARE TRANSACTION 'p'", 'BEGIN; COMMIT AND CHAIN'];
+
+	await run({ batch: 10 }, ...ends.map((sql) => async ({ db }) => {
+		await write(db, 1);
+		await db.query(sql).catch(() => {});
+		await write(db, 2).catch(() => {});
+	}), ({ db }) => write(db, 4));
+	assert.deepEqual(await written(), [4]);
+	assert.deepEqual((await dead()).map((line) => line.replace(/.*must not /, '')),
+		['ROLLBACK', 'COMMIT', 'ROLLBACK', 'COMMIT', 'COMMIT']);
+});
+
+await test('a job that its handler has released is not acknowledged', async () => {
+	await addMany(pool, stream, [1, 2]);
+	await start({ transactional: true }, ({ db, id, data }) => data === 1
+		? db.query("SELECT stream.xnack($1, 'g', 'SILENT', $2, delay => '1h')", [stream, id])
+		: write(db, 2));
+	await until(async () => (await written()).length);
+	assert.deepEqual(await column("SELECT stream.unpack_text(fields) FROM stream.xjobs($1, 'g')", stream), [1]);
+});
+
+await test("a job's settings do not reach the next job of its batch", async () => {
+	const seen = [];
+	const handler = async ({ db }) => {
+		seen.push((await db.query(`SELECT coalesce(current_setting('app.tenant', true), '') AS tenant,
+			current_user = session_user AS own, pg_current_xact_id() AS xid`)).rows[0]);
+		await db.query("SAVEPOINT open; SET LOCAL app.tenant = 'a'; SET LOCAL ROLE pg_monitor");
+	};
+
+	await run({ batch: 3, policy: { max_deliveries: null } }, handler, handler, handler);
+	assert.deepEqual(seen, Array(3).fill({ tenant: '', own: true, xid: seen[0].xid }));
+});
+
+// A job has one attempt, and the first try conflicts with another session.
+for (const [level, where, rival] of [
+	['repeatable\\ read', 'a statement', 'UPDATE counter SET n = n WHERE id = 1'],
+	['serializable', 'a statement', 'UPDATE counter SET n = (SELECT sum(n) FROM counter) WHERE id = 2'],
+	['serializable', 'the commit', 'UPDATE counter SET n = (SELECT sum(n) FROM counter) WHERE id = 2'],
+]) {
+	await test(`a serialization failure in ${where} costs no attempt (${level})`, async () => {
+		const on = new pg.Pool({ options: `-c default_transaction_isolation=${level}` });
+		const attempts = [];
+
+		await pool.query(`DROP TABLE IF EXISTS counter; CREATE TABLE counter(id int, n int);
+			INSERT INTO counter VALUES (1, 0), (2, 0)`);
+		await run({ on }, async ({ db, attempt }) => {
+			const interfere = () => attempts.push(attempt) === 1 && on.query(rival);
+
+			await db.query('SELECT sum(n) FROM counter');
+			if (where === 'a statement') await interfere();
+			await db.query('UPDATE counter SET n = n + 1 WHERE id = 1')
+				.catch((cause) => { throw new Error('wrapped by an ORM', { cause }); });
+			if (where === 'the commit') await interfere();
+		});
+		await on.end();
+		assert.deepEqual([attempts, errors, await value('SELECT n FROM counter WHERE id = 1')],
+			[[1, 1], [], 1]);
+	});
+}
+
+await test('names need no quoting', async () => {
+	const key = `it's "a" \\ %s $1 {,} ü`;
+	let job;
+
+	await start({ key, transactional: true }, (given) => { job = given; });
+	await add(pool, key, 1);
+	await finished(key);
+	assert.deepEqual([job.stream, job.group, errors], [key, 'g', []]);
+});
+
+await pool.end();

@@ -1,0 +1,88 @@
+// What the Node tests of the worker library share.  test/t/workers_node.pl reads their output.
+import assert from 'node:assert/strict';
+import { writeSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect } from 'node:util';
+import pg from 'pg';
+import { work } from 'pg-stream-worker';
+
+const PATIENCE_MS = 120_000;
+
+export const pool = new pg.Pool({ application_name: 'observer' });
+export const never = () => new Promise(() => {});
+
+const workers = [];
+let tests = 0;
+
+/** The stream of the running test.  Its group is g. */
+export let stream;
+/** The messages that its workers have reported. */
+export let errors;
+
+/** The first column of each row. */
+export async function column(sql, ...values) {
+	return (await pool.query({ text: sql, values, rowMode: 'array' })).rows.map(([first]) => first);
+}
+
+export const value = async (...args) => (await column(...args))[0];
+
+export async function until(condition) {
+	for (const start = Date.now(); !await condition(); await sleep(10)) {
+		assert(Date.now() - start < PATIENCE_MS, `gave up on ${condition}; errors: ${errors}`);
+	}
+}
+
+/** A promise with the method `open`. */
+export function gate() {
+	let open;
+
+	return Object.assign(new Promise((resolve) => { open = resolve; }), { open });
+}
+
+/** Starts a worker, which the end of the test stops.  By default a job has one attempt. */
+export async function start({ on = pool, key = stream, policy, ...options }, handler) {
+	const worker = work(on, key, 'g', {
+		policy: policy === null ? undefined : { max_deliveries: 1, backoff: null, ...policy },
+		onError: (error) => errors.push(error?.message), ...options,
+	}, handler);
+
+	workers.push(worker);
+	await worker.ready;
+	return worker;
+}
+
+export const finished = (key = stream) => until(() => value(
+	'SELECT waiting + active + retrying = 0 FROM stream.queues WHERE stream::text = $1', key));
+
+/** The data and error of each dead job. */
+export const dead = (key = stream) => column(`SELECT stream.unpack_text(fields) || ': ' || error
+	FROM stream.xjobs($1, 'g', 'dead') ORDER BY id`, key);
+
+export const write = (db, n) => db.query('INSERT INTO written VALUES ($1)', [n]);
+export const written = () => column('SELECT n FROM written ORDER BY n');
+
+export async function transaction(body) {
+	const client = await pool.connect();
+
+	try {
+		await client.query('BEGIN');
+		return await body(client);
+	} finally {
+		await client.query('ROLLBACK').finally(() => client.release());
+	}
+}
+
+/** Runs a test, unless the environment variable ONLY is a pattern that its name does not match. */
+export async function test(name, body) {
+	if (!new RegExp(process.env.ONLY ?? '').test(name)) return;
+	stream = `s${++tests}`;
+	errors = [];
+	try {
+		await pool.query('CREATE TABLE IF NOT EXISTS written(n int); DELETE FROM written');
+		await body();
+		writeSync(1, `ok ${name}\n`);
+	} catch (error) {
+		writeSync(1, `not ok ${name}\n${inspect(error)}\nerrors: ${inspect(errors)}\n`);
+	}
+	await Promise.all(workers.splice(0).map((worker) => worker.stop({ timeout: 0 })));
+}

@@ -1,0 +1,155 @@
+// timeout and Snooze.
+import assert from 'node:assert/strict';
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import pg from 'pg';
+import { add, addMany, Snooze, work } from 'pg-stream-worker';
+import {
+	column, dead, errors, finished, gate, never, pool, start, stream, test, until, value, write,
+	written,
+} from './worker_harness.mjs';
+
+if (process.argv[2] === 'freeze') {
+	await work(pool, process.argv[3], 'g', { transactional: true, timeout: 1, policy: {} },
+		() => process.kill(process.pid, 'SIGSTOP')).stopped;
+}
+
+// The server takes five seconds, during which the other tests run.
+await add(pool, 'frozen', 1);
+const frozen = fork(process.argv[1], ['freeze', 'frozen']);
+process.on('exit', () => frozen.kill('SIGKILL'));
+
+for (const transactional of [false, true]) {
+	const mode = transactional ? 'transactional' : 'default';
+
+	await test(`${mode}: jobs that hang fail at the timeout, and free their slots`, async () => {
+		const over = gate();
+		const hung = [];
+
+		await addMany(pool, stream, [1, 2, 3, 4, 5, 6]);
+		await start({ transactional, concurrency: 2, timeout: 500, policy: { max_deliveries: 2 } },
+			async ({ db, data, signal }) => {
+				if (data > 2) return;
+				hung.push([signal, over.then(() => db && write(db, -1).catch(() => {}))]);
+				if (db) await write(db, data);
+				await over;
+			});
+		await finished();
+		over.open();
+		await Promise.all(hung.map(([, late]) => late));
+		assert.deepEqual(hung.map(([signal]) => signal.reason.name), Array(4).fill('TimeoutError'));
+		assert.deepEqual([await dead(), await written()],
+			[['1: timed out after 0.5 s', '2: timed out after 0.5 s'], []]);
+	});
+
+	await test(`${mode}: snoozing costs no attempt and is no error`, async () => {
+		const attempts = [];
+
+		await add(pool, stream, 1);
+		await start({ transactional }, async ({ db, attempt }) => {
+			if (db) await write(db, 1);
+			if (attempts.push(attempt) <= 10) throw new Snooze('1ms');
+		});
+		await finished();
+		assert.deepEqual([attempts, errors, await written()],
+			[Array(11).fill(1), [], transactional ? [1] : []]);
+	});
+
+	await test(`${mode}: a snoozed job lets others pass`, async () => {
+		const seen = [];
+
+		await addMany(pool, stream, [1, 2, 3]);
+		await start({ transactional }, ({ data }) => {
+			if (seen.push(data) === 1) throw new Snooze('1 hour');
+		});
+		await until(() => seen.length >= 3);
+		assert.deepEqual(seen, [1, 2, 3]);
+	});
+
+	await test(`${mode}: a pause stops the group and keeps the order`, async () => {
+		const seen = [];
+
+		await addMany(pool, stream, [1, 2, 3]);
+		await start({ transactional, batch: transactional ? 3 : 1, policy: { max_deliveries: 5 } },
+			({ data, attempt }) => {
+				if (seen.push(`${data}/${attempt}`) === 1) throw new Snooze(3_600_000, { pause: true });
+			});
+		await until(() => value(`SELECT (options->>'paused_until')::timestamptz > now() + '50 min'
+			FROM stream.options WHERE stream::text = $1 AND grp = 'g'`, stream));
+		assert.deepEqual(seen, ['1/1']);
+		await pool.query(`SELECT stream.xgroup_declare($1, 'g', '{"paused": false}')`, [stream]);
+		await finished();
+		assert.deepEqual([seen, errors], [['1/1', '1/1', '2/1', '3/1'], []]);
+	});
+
+	await test(`${mode}: a role that may not pause the group postpones its job`, async () => {
+		const attempts = [];
+
+		await pool.query(`DROP ROLE IF EXISTS ${stream}; CREATE ROLE ${stream} LOGIN;
+			SELECT stream.xgroup_declare('${stream}', 'g', '{"retry": "1h", "max_deliveries": 1}');
+			SELECT stream.xgrant('${stream}', 'SELECT, UPDATE', '${stream}');
+			REVOKE EXECUTE ON FUNCTION stream.xgroup_declare FROM PUBLIC`);
+		try {
+			await add(pool, stream, 1);
+			await start({ on: new pg.Pool({ user: stream }), transactional, policy: null },
+				({ attempt }) => {
+					if (attempts.push(attempt) === 1) throw new Snooze(1, { pause: true });
+				});
+			await finished();
+		} finally {
+			await pool.query('GRANT EXECUTE ON FUNCTION stream.xgroup_declare TO PUBLIC');
+		}
+		assert.deepEqual([attempts, errors], [[1, 1], ['permission denied for function xgroup_declare']]);
+	});
+}
+
+await test('the timeout cancels a statement, and the batch goes on', async () => {
+	const transactions = new Set();
+
+	await addMany(pool, stream, [1, 2, 3]);
+	await start({ transactional: true, batch: 3, timeout: '1s', policy: { max_deliveries: 2 } },
+		async ({ db, data, attempt }) => {
+			const { rows } = await db.query('SELECT pg_current_xact_id() AS xid');
+
+			if (attempt === 1) transactions.add(rows[0].xid);
+			await write(db, data);
+			if (data === 2 && attempt === 1) await db.query('SELECT pg_sleep(3600)');
+		});
+	await finished();
+	assert.deepEqual([await written(), transactions.size, errors],
+		[[1, 2, 3], 1, ['timed out after 1 s']]);
+});
+
+await test('a statement that ignores the cancel loses its connection', async () => {
+	await add(pool, stream, 1);
+	await start({ transactional: true, timeout: 100 }, ({ db }) => db.query(`DO $$ BEGIN LOOP
+		BEGIN PERFORM pg_sleep(3600); EXCEPTION WHEN query_canceled THEN END; END LOOP; END $$`));
+	await until(async () => (await dead())[0] === '1: connection lost');
+	assert.deepEqual(errors, ['timed out after 0.1 s', 'a statement has not ended after its job timed out']);
+});
+
+await test('a worker stops once many handlers ignore their timeout', async () => {
+	await addMany(pool, stream, Array(10).fill(0));
+	await assert.rejects((await start({ timeout: 1 }, never)).stopped, /10 handlers still run/);
+});
+
+await test('durations are checked', () => {
+	for (const duration of ['30', 'soon', '1 month', -1, NaN, Infinity, undefined, new Date()]) {
+		assert.throws(() => new Snooze(duration), /duration of a Snooze must be/);
+	}
+	assert.throws(() => new Snooze(1, { paused: true }), /unknown option "paused"/);
+	assert.deepEqual(['1.5s', '2 minutes', '1h', 7].map((d) => new Snooze(d).ms),
+		[1500, 120_000, 3_600_000, 7]);
+	for (const timeout of [0, '5', 2 ** 31]) {
+		assert.throws(() => work(pool, stream, 'g', { timeout }, never), /timeout must be/);
+	}
+});
+
+await test("the server frees a frozen worker's job", async () => {
+	await until(async () => (await column(
+		"SELECT FROM stream.xjobs('frozen', 'g') WHERE state <> 'active' AND deliveries = 1")).length);
+});
+
+frozen.kill('SIGKILL');
+await once(frozen, 'exit');
+await pool.end();
