@@ -19,6 +19,27 @@ CREATE PROCEDURE throttle(paused boolean) LANGUAGE sql AS $$
 	INSERT INTO throttling VALUES (paused);
 $$;
 
+-- Workers change the retry policy from inside their jobs, while others are running.
+CALL subscribe('retuned', 'g');
+CREATE TABLE retunings ();
+CREATE PROCEDURE work_and_retune() LANGUAGE plpgsql AS $$
+DECLARE
+	e record;
+BEGIN
+	FOR e IN SELECT * FROM xconsume('retuned', 'g', me(), upto(10)) LOOP
+		PERFORM settle('retuned', 'g', 'done', e.id, e.fields);
+		IF random() < 0.2 THEN
+			PERFORM xgroup_declare('retuned', 'g', jsonb_build_object('jitter', upto(9) / 10.0,
+				'max_deliveries', 100000 + upto(9), 'backoff', ARRAY[upto(9) || 'ms']));
+			INSERT INTO retunings DEFAULT VALUES;
+		END IF;
+	END LOOP;
+END $$;
+CREATE VIEW covered.retry_policies_change_inside_jobs AS SELECT FROM retunings;
+INSERT INTO action VALUES
+	('producer', 1, $$CALL produce('retuned', 10)$$, 'transaction'),
+	('consumer', 1, 'CALL work_and_retune()', 'transaction');
+
 CREATE PROCEDURE work_or_pause() LANGUAGE plpgsql AS $$
 DECLARE
 	e record;

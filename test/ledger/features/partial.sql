@@ -56,6 +56,25 @@ BEGIN
 	END LOOP;
 END $$;
 
+-- The group has no retry, so only the loop itself can give back the rest of its batch.
+CREATE TABLE loops_that_failed ();
+CREATE PROCEDURE fail_after_commit(grp text) LANGUAGE plpgsql AS $$
+DECLARE
+	e record;
+BEGIN
+	FOR e IN EXECUTE parcel_query(grp) LOOP
+		PERFORM settle('parcels', grp, 'done', e.id, e.fields);
+		IF random() < 0.2 THEN
+			INSERT INTO loops_that_failed DEFAULT VALUES;
+			COMMIT;
+			RAISE 'failed';
+		END IF;
+	END LOOP;
+END $$;
+CREATE VIEW covered.loops_fail_after_a_commit AS SELECT FROM loops_that_failed;
+INSERT INTO action VALUES
+	('consumer', 1, 'CALL fail_after_commit(parcel_group())', 'autocommit', '{P0001}');
+
 -- One session starts a worker, drops its connection while it waits, and then adds a job.
 CALL subscribe('doorbell', 'g');
 CREATE TABLE rung_after_stop (worker text, job bigint);
