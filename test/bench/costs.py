@@ -16,6 +16,8 @@ EVENT = "SELECT payload::text FROM sample.event LIMIT 1"
 DOCUMENTS = "sample.document"
 ADDED = "SELECT entries_added FROM stream.streams WHERE stream = 'q'"
 ROWS = "SELECT count(*) FROM q"
+# What add() of the worker libraries sends, except that the stream's name is a parameter there.
+LIBRARY_ADD = f"SELECT stream.xadd('q',stream.pack_text($1){',NULL' * 10})::text AS id"
 SKEWED = "CASE WHEN n % 3 = 0 THEN 0 ELSE n END"
 
 
@@ -149,8 +151,8 @@ def worker(setup: Script, id_type: str, query: str, done: str, failed: str) -> I
 def working() -> Iterator[Cost]:
     nack = "PERFORM xnack('q', 'g', 'FAIL', o.id, reason => sqlerrm);"
     each = worker(table(BACKLOG), "bigint",
-                  "SELECT id, payload AS fields FROM q ORDER BY id LIMIT 10 FOR UPDATE SKIP LOCKED",
-                  "DELETE FROM q WHERE id = o.id;", "NULL;")
+                  """SELECT ctid, id, payload AS fields FROM q ORDER BY id LIMIT 10
+                     FOR UPDATE SKIP LOCKED""", "DELETE FROM q WHERE ctid = o.ctid;", "NULL;")
     yield Cost("worker_xack", worker(stream(BACKLOG), "streamid", f"SELECT * FROM {read(10)}",
                                      "PERFORM xack('q', 'g', o.id);", nack), "table", each)
     ours = worker(stream(BACKLOG), "streamid", "SELECT * FROM xconsume('q', 'g', me, 10)", "", nack)
@@ -243,15 +245,25 @@ def typed_json() -> Iterator[Cost]:
     added = stream_add("pack_text($1)")
     scanned = Instructions(
         packed, ("SELECT id, unpack_text(fields) FROM xrange('q', count => 1000)",), 3)
-    for column, targets in ("jsonb", {10: 0.47, 100: 0.35}), ("json", {10: 0.66, 100: 0.53}):
+    targets = {"typed_add_jsonb": 1.0, "typed_add_json": 1.0, "library_add_json": 1.25,
+               "typed10_json": 0.6, "typed100_json": 0.45, "typed100_evicted_json": 0.7}
+    for column in "jsonb", "json":
         rows = table(BACKLOG, column=column)
-        yield Cost(f"typed_add_{column}", added, "table", Instructions(
+        insert = Instructions(
             table(1000, column=column), ("INSERT INTO q(payload) VALUES ($1) RETURNING id",),
-            parameter=EVENT, progress=ROWS), 1.0)
+            parameter=EVENT, progress=ROWS)
+        pairs = {"typed_add": (added, insert),
+                 "library_add": (replace(added, script=(LIBRARY_ADD,), prepared=False),
+                                 replace(insert, prepared=False))}
         for batch in 1, 10, 100:
-            script = queues.consume(batch, payload="unpack_text(fields)")
-            yield Cost(f"typed{batch}_{column}", Instructions(packed, script, RUNS[batch]), "table",
-                       Instructions(rows, table_take(batch), RUNS[batch]), targets.get(batch))
+            ours = Instructions(packed, queues.consume(batch, payload="unpack_text(fields)"),
+                                RUNS[batch])
+            theirs = Instructions(rows, table_take(batch), RUNS[batch])
+            pairs[f"typed{batch}"] = ours, theirs
+            if batch > 1:
+                pairs[f"typed{batch}_evicted"] = replace(ours, evicted=True), theirs
+        for work, (ours, theirs) in pairs.items():
+            yield Cost(f"{work}_{column}", ours, "table", theirs, targets.get(f"{work}_{column}"))
         yield Cost(f"typed_range_{column}", scanned,
                    "table", Instructions(rows, ("SELECT * FROM q ORDER BY id LIMIT 1000",), 3))
 
@@ -343,6 +355,9 @@ def cliffs() -> Iterator[Cost]:
             "fields", (*stream(n), f"SELECT xcfgset('q', maxlen => {n})"))),
         "behind_limit": (10_000, behind_limit),
         "parking": (3000, parking),
+        "pending_limit": (5000, lambda n: Instructions(
+            (*stream(n), f"SELECT count(*) FROM {read(0)}"),
+            ("SELECT * FROM stream.pending LIMIT 10",), runs=3, warmup=1)),
         "consumers": (500, lambda n: many(
             "xgroup_createconsumer('q', 'g', 'c' || n)", "consumers", n)),
         "groups": (500, lambda n: many("xgroup_create('q', 'g' || n)", "groups", n)),

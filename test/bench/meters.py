@@ -54,6 +54,7 @@ class Instructions:
     evicted: bool = False
     locked_only: bool = False
     per_run: bool = False
+    prepared: bool = True
 
     def measure(self, label: str) -> float:
         postgres.use(*NO_BACKGROUND_WORK, wrapper=(
@@ -96,7 +97,8 @@ class Instructions:
         received = 0
         for i, statement in enumerate(self.script):
             values = [parameter] if "$1" in statement else []
-            rows = checked(db.pgconn.exec_prepared(b"s%d" % i, values))
+            rows = checked(db.pgconn.exec_prepared(b"s%d" % i, values) if self.prepared
+                           else db.pgconn.exec_params(statement.encode(), values))
             if rows.nfields > 1:
                 received += rows.ntuples
             if i == 0 and len(self.script) > 1 and rows.nfields > 0:

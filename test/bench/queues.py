@@ -73,9 +73,10 @@ def consume(batch: int, consumer: str = "c0", group: str = "g", payload: str = "
 
 
 def table_take(batch: int, name: str = "q") -> Script:
-    ids = f"(SELECT id FROM {name} ORDER BY id LIMIT {batch} FOR UPDATE SKIP LOCKED)"
-    match = ids if batch == 1 else f"ANY(ARRAY{ids})"
-    return (f"DELETE FROM {name} WHERE id = {match} RETURNING id, payload",)
+    """Deleting by ctid spares the table a second index lookup for each row."""
+    rows = f"(SELECT ctid FROM {name} ORDER BY id LIMIT {batch} FOR UPDATE SKIP LOCKED)"
+    match = rows if batch == 1 else f"ANY(ARRAY{rows})"
+    return (f"DELETE FROM {name} WHERE ctid = {match} RETURNING id, payload",)
 
 
 def read_ack(batch: int, consumer: str = "c0", group: str = "g") -> Script:

@@ -16,7 +16,7 @@ SECONDS = float(os.environ.get("SECONDS_EACH", 5))
 CLIENTS = int(os.environ.get("CLIENTS", 8))
 BACKLOG = int(os.environ.get("BACKLOG", 400_000))
 BATCHES = [int(batch) for batch in os.environ.get("BATCHES", "1 10 100 500").split()]
-DURABLE = ("fsync=on", "min_wal_size=2GB", "stream.memory=4GB")     # no backlog is evicted
+DURABLE = ("fsync=on", "min_wal_size=2GB")
 
 Side = Callable[[], int]
 
@@ -51,12 +51,14 @@ def outlasting(run: Callable[[int], int], batch: int, seconds: float = SECONDS) 
 
 
 def drain(setup: Callable[[int], Script], script: Callable[[int], Script], batch: int,
-          clients: int = CLIENTS) -> Side:
+          clients: int = CLIENTS, evicted: bool = False) -> Side:
     """The setup is passed the size of the backlog, and the script the client's number."""
     scripts = [";".join(script(client)) for client in range(clients)]
 
     def run(entries: int) -> int:
         prepare(setup(entries))
+        if evicted:
+            postgres.restart()
         return int(output(program("client"), CONNINFO, SECONDS, 0, *scripts))
     return outlasting(run, batch)
 
@@ -93,12 +95,15 @@ def compare(title: str, sides: dict[str, Side], pairs: Sequence[tuple[str, str]]
 def batches() -> None:
     """All sides return typed JSON and delete what they consume."""
     for batch in BATCHES:
+        typed = partial(
+            drain, lambda entries: (*backlog(entries, "pack_json(payload)"), DELETE_ACKED),
+            lambda c: consume(batch, f"c{c}", payload="unpack_text(fields)"), batch)
         compare(f"batches of {batch} in one transaction, {CLIENTS} clients", {
             "jsonb table": drain(table, lambda c: table_take(batch), batch),
             "json table": drain(partial(table, column="json"), lambda c: table_take(batch), batch),
-            "typed xconsume": drain(
-                lambda entries: (*backlog(entries, "pack_json(payload)"), DELETE_ACKED),
-                lambda c: consume(batch, f"c{c}", payload="unpack_text(fields)"), batch)})
+            "typed xconsume": typed(), "evicted": typed(evicted=True)},
+            [("typed xconsume", "jsonb table"), ("typed xconsume", "json table"),
+             ("evicted", "json table")])
 
 
 def peers() -> None:

@@ -4,82 +4,113 @@ const { Pool } = require('pg');
 
 const MS = 1000 * process.env.SECONDS_EACH;
 const BACKLOG = Number(process.env.BACKLOG);
+const EVENT = JSON.parse(process.env.EVENT);
 const pool = new Pool();
 
 // Each peer can fill its queue, add one job, and start a worker, which returns its stop function.
-function stream(options) {
+// Handlers are passed the job's data and a function that runs a query.
+async function stream(options, retention = {}) {
 	const { add, work } = require(`${process.env.STREAM_CLIENTS}/node`);
+	const declare = () => pool.query("SELECT stream.xdeclare('jobs', $1)", [retention]);
 
+	await declare();
 	return {
-		fill: () => pool.query(`SELECT count(stream.xadd('jobs',
-			stream.pack_text(json_build_object('n', n)))) FROM generate_series(1, $1) n`, [BACKLOG]),
-		clear: () => pool.query("SELECT stream.xdrop('jobs')"),
+		fill: () => pool.query(`SELECT count(stream.xadd('jobs', stream.pack_text($1)))
+			FROM generate_series(1, $2)`, [EVENT, BACKLOG]),
+		clear: () => pool.query("SELECT stream.xdrop('jobs')").then(declare),
 		add: (data) => add(pool, 'jobs', data),
 		async start(handler) {
-			const worker = work(pool, 'jobs', 'g', { ...options, policy: { retry: '1 min' } }, handler);
+			const worker = work(pool, 'jobs', 'g', { ...options, policy: { retry: '1 min' } },
+				({ data, db }) => handler(data, (text, values) => db.query(text, values)));
 			await worker.ready;
 			return () => worker.stop();
 		},
 	};
 }
 
-// A worker of pg-boss polls at most twice a second, so its rate comes from large batches.
-async function pgBoss() {
-	const PgBoss = require('pg-boss');
-	const boss = await new PgBoss({ host: process.env.PGHOST, max: 10 }).start();
+// An idle worker is woken by NOTIFY, and one with a backlog fetches without a pause.  With batches
+// of one, it learns of the backlog from the queue's statistics, which are read at startup.
+async function pgBoss(options) {
+	const { PgBoss } = require('pg-boss');
+	const connect = () => new PgBoss({ host: process.env.PGHOST, useListenNotify: true,
+		supervise: false, schedule: false }).start();
+	let boss = await connect();
 
-	await boss.createQueue('jobs');
+	await boss.createQueue('jobs', { notify: true });
 	return {
 		async fill() {
 			for (let n = 0; n < BACKLOG; n += 10000) {
-				await boss.insert(Array.from({ length: Math.min(10000, BACKLOG - n) },
-					(_, i) => ({ name: 'jobs', data: { n: n + i } })));
+				await boss.insert('jobs', Array(Math.min(10000, BACKLOG - n)).fill({ data: EVENT }));
 			}
+			await boss.supervise();
+			await boss.stop();
+			boss = await connect();
 		},
 		clear: () => pool.query('TRUNCATE pgboss.job'),
 		add: (data) => boss.send('jobs', data),
 		async start(handler) {
-			for (let i = 0; i < 10; i++) {
-				await boss.work('jobs', { batchSize: 2500, pollingIntervalSeconds: 0.5 },
-					async (jobs) => jobs.forEach(handler));
-				await sleep(50); // spreads the polls
-			}
+			const burst = { burstWhenBatchFull: true, burstWhenReadyExceeds: 1 };
+
+			await boss.work('jobs', { ...options, ...burst }, async (jobs, db) => {
+				for (const { data } of jobs) {
+					await handler(data, (text, values) => db.executeSql(text, values));
+				}
+			});
 			return () => boss.offWork('jobs');
 		},
 	};
 }
 
-// With the batching options that its documentation on performance gives.
-async function graphileWorker() {
+async function graphileWorker(concurrency, worker) {
 	const { Logger, makeWorkerUtils, run } = require('graphile-worker');
 	const pgPool = new Pool({ max: 25 }).on('error', () => {})
 		.on('connect', (client) => client.on('error', () => {}));
 	const shared = { pgPool, logger: new Logger(() => () => {}) };
 	const utils = await makeWorkerUtils(shared);
-	const worker = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
 
 	await utils.migrate();
 	return {
 		fill: () => pool.query(`SELECT count(*) FROM graphile_worker.add_jobs(ARRAY(
-			SELECT ('job', json_build_object('n', n), null, null, null, null, null, null)
-				::graphile_worker.job_spec FROM generate_series(1, $1) n))`, [BACKLOG]),
+			SELECT ('job', $1::json, null, null, null, null, null, null)
+				::graphile_worker.job_spec FROM generate_series(1, $2)))`, [EVENT, BACKLOG]),
 		clear: () => pool.query('TRUNCATE graphile_worker._private_jobs'),
 		add: (data) => utils.addJob('job', data),
 		async start(handler) {
-			const runner = await run({ ...shared, concurrency: 24, noHandleSignals: true,
-				crontab: '', taskList: { job: handler }, preset: { worker } });
+			const job = (data) => handler(data, (text, values) => pgPool.query(text, values));
+			const runner = await run({ ...shared, concurrency, noHandleSignals: true,
+				crontab: '', taskList: { job }, preset: { worker } });
 			return () => runner.stop();
 		},
 	};
 }
 
+// graphile-worker deletes a finished job and pg-boss keeps it, so the stream has a row for each.
+// A name with "insert" has a handler that inserts a row, in the job's transaction if there is one.
+const DELETE = { delete_acked: true };
 const peers = {
 	'node': () => stream({ concurrency: 100 }),
-	'node-1000': () => stream({ concurrency: 1000 }), // the peers also hold hundreds of jobs
-	'node-transactional': () => stream({ transactional: true, concurrency: 4, batch: 20 }),
-	'pg-boss': pgBoss,
-	'graphile-worker': graphileWorker,
+	'pg-boss': () => pgBoss({ localConcurrency: 4, batchSize: 1000 }),
+	'node-delete': () => stream({ concurrency: 100 }, DELETE),
+	// With the batching options that its documentation on performance gives.
+	'graphile-worker': () => graphileWorker(24,
+		{ localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }),
+	'node-insert': () => stream({ transactional: true, concurrency: 4 }),
+	'pg-boss-insert': () => pgBoss({ transactional: true, localConcurrency: 4 }),
+	'node-insert-20': () => stream({ transactional: true, concurrency: 4, batch: 20 }),
+	'pg-boss-insert-20': () => pgBoss({ transactional: true, localConcurrency: 4, batchSize: 20 }),
+	'node-delete-insert': () => stream({ transactional: true, concurrency: 4 }, DELETE),
+	'graphile-insert': () => graphileWorker(4, {}),
 };
+const name = process.argv[2];
+
+// Returns a handler that does the work of this peer's jobs, and then reports.
+function handlerThen(report) {
+	if (!name.includes('insert')) return report;
+	return async ({ customer, amount }, query) => {
+		await query('INSERT INTO bill VALUES ($1, $2)', [customer, amount]);
+		report();
+	};
+}
 
 // From the first job to the last one within the time.
 async function rate(peer) {
@@ -87,11 +118,11 @@ async function rate(peer) {
 
 	await peer.fill();
 	await pool.query('VACUUM ANALYZE');
-	const stop = await peer.start(() => {
+	const stop = await peer.start(handlerThen(() => {
 		last = performance.now();
 		first ??= last;
 		count++;
-	});
+	}));
 	while (count < BACKLOG && !(performance.now() - first > MS)) await sleep(20);
 	const result = 1000 * count / (last - first);
 	await stop();
@@ -103,24 +134,24 @@ async function latencies(peer) {
 	const times = [];
 	let arrived;
 
-	await peer.start(() => arrived?.(performance.now()));
-	for (const end = performance.now() + MS; times.length < 2 || performance.now() < end;) {
+	await peer.start(handlerThen(() => arrived?.(performance.now())));
+	for (const end = performance.now() + MS / 2; times.length < 2 || performance.now() < end;) {
 		await sleep(5 + 10 * Math.random());
 		const arrival = new Promise((resolve) => { arrived = resolve; });
 		const start = performance.now();
-		await peer.add({ n: 0 });
+		await peer.add(EVENT);
 		times.push(await arrival - start);
 	}
 	return times.slice(1).sort((a, b) => a - b);
 }
 
 (async () => {
-	const peer = await peers[process.argv[2]]();
+	await pool.query('CREATE TABLE bill(customer text, amount numeric)');
+	const peer = await peers[name]();
 	const jobs = await rate(peer);
 
-	await sleep(1000); // pg-boss stops its workers in the background
 	await peer.clear();
 	const times = await latencies(peer);
-	console.log(`${jobs} ${times[times.length >> 1]} ${times[Math.floor(times.length * 0.99)]}`);
+	console.log(`${jobs} ${times[times.length >> 1]}`);
 	process.exit();
 })();

@@ -1,6 +1,7 @@
 """One round of workers.sh for the Python library, measured as in workers.js."""
 
 import contextlib
+import json
 import os
 import queue
 import random
@@ -13,6 +14,7 @@ from pg_stream_worker import Worker, add
 
 SECONDS = float(os.environ["SECONDS_EACH"])
 BACKLOG = int(os.environ["BACKLOG"])
+EVENT = json.loads(os.environ["EVENT"])
 
 
 @contextlib.contextmanager
@@ -35,8 +37,8 @@ def working(record):
 
 
 def rate(db):
-    db.execute("""SELECT count(stream.xadd('jobs', stream.pack_text(json_build_object('n', n))))
-        FROM generate_series(1, %s::int) n""", [BACKLOG])
+    db.execute("""SELECT count(stream.xadd('jobs', stream.pack_text(%s::json)))
+        FROM generate_series(1, %s::int)""", [json.dumps(EVENT), BACKLOG])
     times = []
     with working(times.append):
         while len(times) < BACKLOG and not (times and time.perf_counter() - times[0] > SECONDS):
@@ -48,15 +50,15 @@ def rate(db):
 def latencies(db):
     arrivals, times = queue.SimpleQueue(), []
     with working(arrivals.put):
-        end = time.perf_counter() + SECONDS
+        end = time.perf_counter() + SECONDS / 2
         while len(times) < 2 or time.perf_counter() < end:
             time.sleep(random.uniform(0.005, 0.015))
             start = time.perf_counter()
-            add(db, "jobs", {"n": 0})
+            add(db, "jobs", EVENT)
             times.append(1000 * (arrivals.get() - start))
     return sorted(times[1:])
 
 
 with psycopg.connect(autocommit=True) as connection:
     jobs, ms = rate(connection), latencies(connection)
-print(jobs, ms[len(ms) // 2], ms[int(len(ms) * 0.99)])
+print(jobs, ms[len(ms) // 2])

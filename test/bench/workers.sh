@@ -1,24 +1,23 @@
 #!/bin/bash
 # Measures the worker libraries beside pg-boss and graphile-worker, in a private copy of the server:
-# no-op jobs per second from a backlog, and the latency from adding a job to its handler.
+# jobs per second from a backlog, and the latency from adding a job to the end of its handler.
+# workers.js describes the Node workers.  pg-boss asks for Node.js 22.12.
 #
-#	SECONDS_EACH=5		the length of each measurement
-#	BACKLOG=n			jobs in the queue, by default 25000 for each second; a run that uses them
-#						up is repeated with more
+#	SECONDS_EACH=5		how long the rate is measured; the latency takes half as long
+#	BACKLOG=n			jobs in the queue, by default 25000 for each second, or 5000 if they insert
+#						a row; a run that uses them up is repeated with more
 #	ROUNDS=3			the median counts
 #	PEERS="a b"			only these workers
-#
-# A backlog that pg-boss fetches in one round of polls, 25000 jobs, overstates its rate.
 set -euo pipefail
 shopt -s inherit_errexit
 PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
 source "$(dirname "$0")/../lib.sh"
 
 export SECONDS_EACH=${SECONDS_EACH:-5}
-BACKLOG=${BACKLOG:-$((SECONDS_EACH * 25000))}
 ROUNDS=${ROUNDS:-3}
-PEERS=${PEERS:-node node-1000 node-transactional threads asyncio pg-boss graphile-worker}
-packages=(pg@8.13.1 pg-boss@10.4.2 graphile-worker@0.17.3)
+PEERS=${PEERS:-node asyncio threads pg-boss node-delete graphile-worker node-insert pg-boss-insert \
+	node-insert-20 pg-boss-insert-20 node-delete-insert graphile-insert}
+packages=(pg@8.13.1 pg-boss@12.40.0 graphile-worker@0.17.3)
 modules=$BUILD/bench-node
 
 "$ROOT/clients/build.sh" node python
@@ -32,14 +31,19 @@ build_and_install
 wipe_dir bench-workers
 RUN=$(run_dir bench-workers)
 trap 'wipe_dir bench-workers' EXIT
-cluster_start "$RUN" "fsync = on" "shared_buffers = '512MB'" "stream.memory = '512MB'" \
+# stream.memory has its default, which test/stream.conf lowers.
+cluster_start "$RUN" "fsync = on" "shared_buffers = '512MB'" "stream.memory = '256MB'" \
 	"max_wal_size = '8GB'" "checkpoint_timeout = '30min'" "log_min_messages = warning" "jit = off"
 
 export PGHOST=$RUN PGDATABASE=bench NODE_PATH=$modules/node_modules STREAM_CLIENTS=$BUILD/clients
 PYTHONPATH=$(echo "$BUILD"/clients/python/*.whl)
 export PYTHONPATH
+# The payload of every job: an event as in payloads.sql.
+export EVENT='{"sku": "SKU-613", "gift": false, "email": "e2a4b6d1@example.com", "amount": 47.29,
+	"status": "paid", "currency": "USD", "customer": "customer-2919", "quantity": 2,
+	"order_id": "c4ca4238-a0b9-2382-0dcc-509a6f75849b", "created_at": "2026-01-01T00:00:17+00:00"}'
 
-# measure PEER: prints jobs per second, and the median and p99 latency in milliseconds.
+# measure PEER: prints jobs per second, and the median latency in milliseconds.
 measure()
 {
 	"$BINDIR/psql" -X -q -d postgres -v ON_ERROR_STOP=1 -c 'SET client_min_messages = warning' \
@@ -59,10 +63,14 @@ summary()
 }
 
 declare -A backlogs
+for peer in $PEERS; do
+	[[ $peer == *insert* ]] && rate=5000 || rate=25000
+	backlogs[$peer]=${BACKLOG:-$((SECONDS_EACH * rate))}
+done
 for ((round = 0; round < ROUNDS; round++)); do
 	for peer in $PEERS; do
 		while :; do
-			backlog=${backlogs[$peer]:-$BACKLOG}
+			backlog=${backlogs[$peer]}
 			result=$(BACKLOG=$backlog measure "$peer")
 			consumed=$((${result%%[. ]*} * SECONDS_EACH))
 			((consumed > backlog * 9 / 10)) || break
@@ -72,10 +80,10 @@ for ((round = 0; round < ROUNDS; round++)); do
 	done
 done
 
-row() { printf '%-20s %-28s %-24s %s\n' "$@"; }
+row() { printf '%-20s %-28s %s\n' "$@"; }
 
 echo "median of $ROUNDS runs of $SECONDS_EACH s"
-row worker jobs/s 'median latency, ms' 'p99 latency, ms'
+row worker jobs/s 'median latency, ms'
 for peer in $PEERS; do
-	row "$peer" "$(summary "$peer" 1 %.0f)" "$(summary "$peer" 2 %.1f)" "$(summary "$peer" 3 %.1f)"
+	row "$peer" "$(summary "$peer" 1 %.0f)" "$(summary "$peer" 2 %.1f)"
 done
