@@ -1,0 +1,37 @@
+#!/bin/bash
+# Makes build/orm, an application with the ORMs and the Node library.  The library is installed as
+# the manual says, from a copy of its folder in which nothing has been built.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+# Later versions need a newer Node.js than Debian 12's.
+prisma=6.19.0
+packages=(pg@8.16.3 knex@3.1.0 kysely@0.27.6 drizzle-orm@0.44.7 postgres@3.4.7 sequelize@6.37.7
+	typeorm@0.3.27 pg-cursor@2.15.3 {prisma,@prisma/client,@prisma/adapter-pg}@"$prisma")
+quiet=(--prefer-offline --no-audit --no-fund --loglevel=error)
+wanted=$(echo "${packages[*]}"; cat test/orm/schema.prisma)
+root=$PWD
+
+if [ "$(cat build/orm/installed 2>/dev/null)" != "$wanted" ]; then
+	rm -rf build/orm
+	mkdir -p build/orm
+	cp test/orm/schema.prisma build/orm
+	(
+		cd build/orm
+		npm install --prefix . --ignore-scripts "${quiet[@]}" "${packages[@]}"
+		# Generating a client runs no engine, but would download one and report to its makers.
+		PRISMA_SCHEMA_ENGINE_BINARY=/bin/true CHECKPOINT_DISABLE=1 \
+			node_modules/.bin/prisma generate --no-hints
+		# The generated client stands alone.
+		rm -r node_modules/{prisma,@prisma/client,effect}
+	)
+	echo "$wanted" >build/orm/installed
+fi
+
+rm -rf build/orm/{app,source}
+mkdir build/orm/{app,source}
+tar -C clients/node -cf - --exclude=node_modules --exclude=dist . | tar -C build/orm/source -xf -
+cd build/orm/app
+npm install --prefix . "${quiet[@]}" pg@8.16.3 ../source
+rm -r ../source/node_modules
+cp "$root/test/orm/orms.mjs" "$root/test/drivers/worker_harness.mjs" .

@@ -1,0 +1,18 @@
+# The Node library with ORMs, in the application that install.sh has made.
+use strict;
+use warnings FATAL => 'all';
+
+use IPC::Run ();
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('orms');
+my $output;
+
+local @ENV{qw(PGHOST PGPORT PGDATABASE)} = ($node->host, $node->port, 'postgres');
+my $exited = IPC::Run::run([ 'node', "$ENV{STREAM_ORM}/app/orms.mjs" ], '>', \$output, '2>&1');
+
+ok(!defined $1, $2) while $output =~ /^(not )?ok (.*)/mg;
+ok($exited && $output =~ /^ok /m && $output !~ /^not ok /m, 'passes and exits') or diag($output);
+
+done_testing();
