@@ -26,7 +26,7 @@ set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 
 SHORT="checks regress isolation pgtap tap-short unit"
-LONG="tap-long lint fuzz demo releases ledger"
+LONG="tap-long lint fuzz demo releases python ledger"
 SERVER_STAGES="assert pg16 pg17 pg18"	# they end the long suite, unless CI_STAGES names others
 FUZZ_TIME=${FUZZ_TIME:-5}
 export SEED=${SEED:-1}
@@ -352,6 +352,25 @@ stage_releases()
 	prepare_run
 	tar -C "$BUILD" -cf - releases | (cd "$RUN" && as_server tar -xf - --no-same-owner)
 	STREAM_RELEASES=$RUN/releases TAP_DIR=test/releases TAP="releases rolling" stage_tap
+}
+
+# The Python library again, with newer database libraries than Debian's.
+stage_python()
+{
+	local -x STREAM_PYTHON
+
+	chosen workers_python || return 0
+	STREAM_PYTHON=$("$ROOT/test/conda-python.sh")
+	case $? in
+		0)
+			prepare_run
+			rm -rf "$RUN"/out/workers{,_python}
+			mkdir -p "$LOG/python"
+			LOG=$LOG/python TAP=${TAP:-workers workers_python} stage_tap
+			;;
+		77) skip_stage python ;;
+		*) fail "python: it could not be installed" ;;
+	esac
 }
 
 # A stage of its own, because its races need all cores.

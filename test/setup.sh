@@ -117,6 +117,7 @@ if [ "$goal" = test ]; then
 	have_cmd python3 || need python3
 	/usr/bin/python3 -c 'import psycopg2' 2>/dev/null || need python3-psycopg2
 	/usr/bin/python3 -c 'import sqlalchemy' 2>/dev/null || need python3-sqlalchemy
+	/usr/bin/python3 -c 'import asyncpg' 2>/dev/null || need python3-asyncpg
 	/usr/bin/python3 -c 'import django' 2>/dev/null || need python3-django
 	/usr/bin/python3 -c 'import redis' 2>/dev/null || need python3-redis
 	for package in php-cli php-redis php-symfony-{messenger,redis-messenger,event-dispatcher}; do

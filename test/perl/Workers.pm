@@ -13,6 +13,7 @@ use StreamTest;
 our @EXPORT_OK = qw(install_clients start_program output await_output end_program);
 
 my ($app, @programs);
+my $python = $ENV{STREAM_PYTHON} // '/usr/bin/python3';
 
 # Installs both packages in a new folder outside the checkout, and returns that.
 sub install_clients
@@ -43,7 +44,7 @@ sub start_program
 	local @ENV{ keys %$env } = values %$env;
 	append_to_file($program->{log}, '');
 	$program->{run} = IPC::Run::start(
-		[ $file =~ /\.py$/ ? '/usr/bin/python3' : 'node', "$app/$file", @arguments ],
+		[ $file =~ /\.py$/ ? $python : 'node', "$app/$file", @arguments ],
 		'<', '/dev/null', '>', $program->{log}, '2>&1');
 	push @programs, $program;
 	return $program;
