@@ -142,7 +142,7 @@ def a_setting_does_not_reach_the_next_job_or_queue(stream: str, kind: str) -> No
     expect.assertEqual((len(transactions), settings), (2, {*rows("SHOW work_mem")}))
 
 
-@test(kind=KINDS, at=["statement"])
+@test(kind=KINDS, at=["statement", "commit"])
 def a_serialization_failure_costs_no_attempt(stream: str, kind: str, at: str) -> None:
     attempts = []
     rival = psycopg.connect(options="-c default_transaction_isolation=serializable")
