@@ -130,15 +130,16 @@ SKIP:
 {
 	skip 'the server has no pg_cron', 3 unless $has_cron;
 	$node->append_conf('postgresql.conf',
-		"shared_preload_libraries = 'stream, pg_cron'\ncron.host = '" . $node->host . "'\n");
+		(recipe('Setting up pg_cron', 'ini'))[0] =~ s/'shop'/'postgres'/r =~
+		  s{/var/run/postgresql}{$node->host}er);
 	$node->restart;
-	ask($node, 'CREATE EXTENSION pg_cron');
+	ask($node, recipe('Setting up pg_cron', 'pgsql'));
 
 	# Jobs run when the server starts, instead of at the next full minute.
 	ask($node, join("\n", 'BEGIN;',
-			recipe('Periodic jobs (cron)', 'sql pg_cron'),
+			recipe('Periodic jobs (cron)', 'pgsql'),
 			recipe('A background worker in SQL', 'sql'),
-			recipe('A background worker in SQL', 'sql pg_cron'),
+			recipe('A background worker in SQL', 'pgsql'),
 			q{SELECT cron.alter_job(jobid, schedule => '@reboot') FROM cron.job; COMMIT}));
 	$node->restart;
 	wait_for { ask($node, q{SELECT stream.xlen('reports')}) } 'the periodic job';

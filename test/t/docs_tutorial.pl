@@ -1,0 +1,50 @@
+# docs/tutorial.md from top to bottom, once in each language.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+use Workers qw(install_clients start_program output end_program);
+
+my $dir = install_clients();
+my $node = stream_node('tutorial');
+
+# Saves the program under a heading, and starts it in the database of its language.
+sub start
+{
+	my ($heading, $name, $language) = @_;
+	my $file = $name . ($language eq 'js' ? '.mjs' : '.py');
+
+	append_to_file("$dir/$file", recipe($heading, $language));
+	return start_program({ PGHOST => $node->host, PGPORT => $node->port, PGDATABASE => $language },
+		$file);
+}
+
+for my $language (qw(js python))
+{
+	my $ask = sub { $node->safe_psql($language, @_) };
+	my $charges = 'SELECT * FROM charge ORDER BY customer';
+	my ($find) = recipe('Find the dead job', 'psql');
+
+	$node->safe_psql('template1', "CREATE DATABASE $language TEMPLATE postgres");
+	$ask->(recipe('Declare the queue', 'sql'));
+
+	my $producer = start('Add jobs', 'add', $language);
+	is(end_program($producer), 0, "$language: the jobs are added") or diag(output($producer));
+
+	my $worker = start('Start a worker', 'cashier', $language);
+	wait_for { $ask->($find) } 'the dead job';
+	like($ask->($find), qr/^\{[^|]*"Bob"[^|]*\}\|.*charge_cents_check/s,
+		"$language: the dead job has its payload and error");
+	is($ask->($charges), 'Ada|1250', "$language: the other one is done");
+
+	$ask->(recipe('Correct it', 'psql'));
+	wait_for { $ask->($charges) =~ /Bob/ } 'the corrected job';
+	is($ask->($charges), "Ada|1250\nBob|500", "$language: each customer is charged once");
+	is($ask->('SELECT waiting + active + retrying + dead FROM stream.queues'),
+		0, "$language: no job is left");
+	end_program($worker, 'TERM');
+}
+
+done_testing();
