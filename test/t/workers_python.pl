@@ -7,7 +7,7 @@ use StreamTest;
 use Test::More;
 use Workers qw(install_clients start_program output end_program);
 
-my @parts = qw(handlers process);
+my @parts = qw(handlers process stacks);
 my $node = stream_node('python');
 
 install_clients();

@@ -6,7 +6,7 @@ import logging
 import math
 import sys
 import time
-from typing import Any, ContextManager, Iterator, NamedTuple
+from typing import Any, Callable, ContextManager, Iterator, NamedTuple
 
 import psycopg
 from psycopg.adapt import AdaptersMap
@@ -103,30 +103,50 @@ class Django:
 
     @contextlib.contextmanager
     def join(self, db: Any, alias: str, loan: Loan) -> Iterator[None]:
-        """Puts a connection in its place that is already within atomic(), on the job's db."""
-        def connect() -> None:
-            handle = joined.connection = loan.lend()
-            handle._adapters = AdaptersMap(self.verdicts[alias].adapters)
-            handle.cursor_factory = self.verdicts[alias].cursor_factory
-            if joined.timezone_name not in (None, handle.info.parameter_status("TimeZone")):
-                handle.execute("SELECT set_config('TimeZone', %s, true)", [joined.timezone_name])
-
         own = db.connections[alias]
         joined = db.connections.create_connection(alias)
-        joined.in_atomic_block, joined.autocommit = True, False
         joined.execute_wrappers = list(own.execute_wrappers)
-        joined.connect, joined.close = connect, lambda: None
-        joined.close_if_unusable_or_obsolete = lambda: None
+        attach(joined, loan, self.verdicts[alias])
         db.connections[alias] = joined
         try:
             yield
         finally:
             db.connections[alias] = own
-        if joined.needs_rollback:
-            raise db.transaction.TransactionManagementError(
-                "the handler has caught an error that broke the job's transaction; put the "
-                "statement in an atomic() block of its own")
-        loan.after_commit += [hook[1] for hook in joined.run_on_commit]
+
+
+def attach(joined: Any, loan: Loan, verdict: Verdict) -> None:
+    """Makes a connection of Django work on the job's, with a savepoint for each transaction.
+
+    Outside atomic() that is each statement, so that a handler can still catch its error and go on.
+    """
+    handle = loan.lend(autocommit=False)
+    handle._adapters, handle.cursor_factory = AdaptersMap(verdict.adapters), verdict.cursor_factory
+
+    def connect() -> None:
+        joined.connection = handle
+        if joined.timezone_name not in (None, handle.info.parameter_status("TimeZone")):
+            loan.lend().execute("SELECT set_config('TimeZone', %s, true)", [joined.timezone_name])
+
+    def execute(run: Callable[..., Any], *arguments: Any) -> Any:
+        if not joined.autocommit:
+            return run(*arguments)
+        handle.commit()     # COPY does not come this way
+        try:
+            result = run(*arguments)
+        except Exception:
+            handle.rollback()
+            raise
+        handle.commit()
+        return result
+
+    def on_commit(hook: Callable[[], object], robust: bool = False) -> None:
+        type(joined).on_commit(joined, lambda: loan.after_commit.append(hook))
+
+    joined.autocommit = True
+    joined.execute_wrappers.insert(0, execute)
+    joined.connect, joined.on_commit = connect, on_commit
+    joined._set_autocommit = lambda _: handle.commit()
+    joined.close = joined.close_if_unusable_or_obsolete = lambda: None
 
 
 def compare(own: Any, job_db: Any) -> Verdict:

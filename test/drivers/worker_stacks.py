@@ -1,0 +1,384 @@
+"""add, add_many, drain and handlers with each database library.  Lines come from the manual."""
+
+import ast
+import asyncio
+import contextlib
+import dataclasses
+import inspect
+import logging
+import os
+import re
+import sys
+import unittest
+import uuid
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from typing import Any, AsyncIterator, Iterator
+
+import asyncpg
+import django
+import django.conf
+import django.db.transaction
+import pg_stream_worker
+import psycopg
+import sqlalchemy.ext.asyncio
+import sqlalchemy.orm
+from pg_stream_worker import (Policy, add, add_async, add_many, add_many_async, drain, drain_async)
+from worker_harness import (QUICK, db, expect, main, rows, test, until_drained, work_off,
+                            working, write, written)
+
+# Debian 12 has older ones, which only know psycopg 2.  The stage "python" must leave nothing out.
+NEW_DJANGO = django.VERSION >= (4, 2)
+NEW_SQLALCHEMY = not sqlalchemy.__version__.startswith("1.")
+assert NEW_DJANGO and NEW_SQLALCHEMY or "STREAM_PYTHON" not in os.environ
+
+ENGINE = {"ENGINE": "django.db.backends.postgresql", "OPTIONS": {"application_name": "django"}}
+django.conf.settings.configure(USE_TZ=True, TIME_ZONE="Asia/Tokyo", DATABASES={
+    "default": {**ENGINE, "NAME": db.info.dbname},
+    "other": {**ENGINE, "NAME": db.info.dbname, "OPTIONS": {"options": "-c search_path=other"}}})
+django.setup()
+db.execute("CREATE TABLE note(id serial, stream text, body jsonb, at timestamptz, "
+           "UNIQUE (stream, body))")
+
+
+class Note(django.db.models.Model):
+    stream = django.db.models.TextField()
+    body = django.db.models.JSONField()
+    at = django.db.models.DateTimeField(default=datetime(2030, 1, 1, tzinfo=timezone.utc))
+
+    class Meta:
+        app_label, db_table = "test", "note"
+
+
+class Undo(Exception):
+    pass
+
+
+class Warnings(logging.Handler):
+    texts: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.texts.append(record.getMessage())
+
+
+logging.getLogger("pg_stream_worker").addHandler(Warnings())
+
+
+def from_manual(stack: str, column: int, **names: Any) -> Any:
+    """Evaluates the code in a cell of the stack's row."""
+    with open(f"{os.environ['STREAM_TREE']}/docs/clients.md") as manual:
+        table = manual.read().split("\n| Python |")[1].split("\n\n")[0]
+    row, = (line for line in table.splitlines() if line.startswith(f"| {stack} |"))
+    code = re.search("`(.*?)`", row.split("|")[column + 1])[1]
+    return eval(compile(code, stack, "eval", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT),
+                {**vars(pg_stream_worker), **names})
+
+
+def payloads(stream: str) -> list[Any]:
+    return rows("SELECT stream.unpack_json(fields) FROM stream.xrange(%s)", stream)
+
+
+def notes(stream: str) -> list[Any]:
+    return rows("SELECT body FROM note WHERE stream = %s ORDER BY id", stream)
+
+
+async def awaited(result: Any) -> Any:
+    return await result if inspect.isawaitable(result) else result
+
+
+@contextlib.contextmanager
+def blocking(stack: str) -> Iterator[tuple[Any, Any]]:
+    """A connection, and what opens a transaction on it."""
+    if stack == "Django":
+        yield django.db.connection, django.db.transaction.atomic
+    elif stack.startswith("SQLAlchemy"):
+        engine = sqlalchemy.create_engine(f"postgresql{'+psycopg' * NEW_SQLALCHEMY}://")
+        with engine.connect() if "Connection" in stack else sqlalchemy.orm.Session(engine) as each:
+            yield each, each.begin
+        engine.dispose()
+    else:
+        with psycopg.connect(autocommit=True, row_factory=psycopg.rows.dict_row) as conn:
+            yield conn, conn.transaction
+
+
+@contextlib.asynccontextmanager
+async def in_loop(stack: str) -> AsyncIterator[tuple[Any, Any]]:
+    if stack == "asyncpg":
+        conn = await asyncpg.connect()
+        await conn.set_type_codec("json", encoder=repr, decoder=str, schema="pg_catalog")
+        yield conn, conn.transaction
+        await conn.close()
+    elif stack.startswith("SQLAlchemy"):
+        driver = "psycopg" if "psycopg" in stack else "asyncpg"
+        engine = sqlalchemy.ext.asyncio.create_async_engine(f"postgresql+{driver}://")
+        async with sqlalchemy.ext.asyncio.AsyncSession(engine) as session:
+            yield session, session.begin
+        await engine.dispose()
+    else:
+        async with await psycopg.AsyncConnection.connect(autocommit=True) as conn:
+            yield conn, conn.transaction
+
+
+BLOCKING = "psycopg 3 or 2", "SQLAlchemy", "SQLAlchemy Connection", "Django"
+AWAITING = ["psycopg 3 with asyncio", "asyncpg", "SQLAlchemy with asyncio",
+            *["SQLAlchemy with asyncio, psycopg"] * NEW_SQLALCHEMY]
+SOON = datetime.now(timezone.utc) + timedelta(hours=1)
+
+
+def check_added(stream: str, ids: list[str]) -> None:
+    expect.assertEqual(payloads("mails"), [{"end": "COMMIT"}])
+    expect.assertEqual(rows("SELECT id::text, stream.unpack_json(fields) FROM stream.xrange(%s)",
+                            stream), list(zip(ids, ["it's %s :a $1", None, [1], 2])))
+    expect.assertEqual(rows("""SELECT stream.unpack_json(fields), dedup_key,
+        due BETWEEN now() + '50min' AND now() + '1h' FROM stream.delayed WHERE stream = %s
+        ORDER BY id""", stream), [(3, "k", True), (4, None, True)])
+    db.execute("SELECT stream.xdrop('mails')")
+
+
+@test(stack=[*BLOCKING, "any other driver"])
+def adding_joins_the_transaction(stream: str, stack: str) -> None:
+    with blocking(stack) as (conn, transaction):
+        for end in "ROLLBACK", "COMMIT":
+            with contextlib.suppress(Undo), transaction():
+                from_manual(stack.removesuffix(" Connection"), 1, conn=conn, session=conn,
+                            django=django, data={"end": end})
+                target = conn if stack in BLOCKING else lambda *args: conn.execute(*args).fetchall()
+                ids = add_many(target, stream, ["it's %s :a $1", None, [1]])
+                ids.append(add(target, stream, 2, key="k"))
+                add(target, stream, 3, key="k", delay=3600, replace=True)
+                add_many(target, stream, [4], at=SOON)
+                if end == "ROLLBACK":
+                    raise Undo
+    check_added(stream, ids)
+
+
+@test(stack=[*AWAITING, "a function"])
+def adding_joins_the_asyncio_transaction(stream: str, stack: str) -> None:
+    async def run() -> None:
+        async def function(sql: str, values: list[str]) -> Any:
+            return await (await conn.execute(sql, values)).fetchall()
+
+        async with in_loop(stack) as (conn, transaction):
+            target = function if stack == "a function" else conn
+            row = AWAITING[0] if stack == "a function" else stack.split(",")[0]
+            expect.assertRaisesRegex(TypeError, "await add_async", add, target, stream, 0)
+            for end in "ROLLBACK", "COMMIT":
+                with contextlib.suppress(Undo):
+                    async with transaction():
+                        await from_manual(row, 1, conn=target, session=target, data={"end": end})
+                        ids = await add_many_async(target, stream, ["it's %s :a $1", None, [1]])
+                        ids.append(await add_async(target, stream, 2, key="k"))
+                        await add_async(target, stream, 3, key="k", delay="1h", replace=True)
+                        await add_many_async(target, stream, [4], at=SOON)
+                        if end == "ROLLBACK":
+                            raise Undo
+        check_added(stream, ids)
+
+    asyncio.run(run())
+
+
+@test()
+def payloads_keep_exact_numbers(stream: str) -> None:
+    @dataclasses.dataclass
+    class Order:
+        amounts: list[Decimal]
+        id: uuid.UUID
+        at: Any
+
+    add(db, stream, Order([Decimal("12345678901234567890.10"), Decimal("-1E-7")], uuid.UUID(int=1),
+                          [datetime(2030, 1, 2, tzinfo=timezone.utc), date(2030, 1, 2)]))
+    expect.assertEqual(
+        rows("SELECT stream.unpack_json(fields)::text FROM stream.xrange(%s)", stream),
+        ['{"at": ["2030-01-02T00:00:00+00:00", "2030-01-02"], '
+         '"id": "00000000-0000-0000-0000-000000000001", '
+         '"amounts": [12345678901234567890.10, -0.0000001]}'])
+
+
+@test()
+def a_key_makes_a_repetition_harmless(stream: str) -> None:
+    ids = [add(db, stream, number, key=f"key {number % 150}") for number in range(300)]
+    expect.assertEqual((ids[:150], payloads(stream)), (ids[150:], list(range(150))))
+    for number, key, replace in (1, "a", False), (2, "a", False), (3, "b", True), (4, "b", True):
+        add(db, stream, number, key=key, delay=timedelta(hours=1), replace=replace)
+    expect.assertEqual(rows("SELECT stream.unpack_json(fields) FROM stream.delayed "
+                            "WHERE stream = %s ORDER BY 1", stream), [1, 4])
+
+
+@test()
+def bad_calls_add_nothing(stream: str) -> None:
+    def refused(function: Any, *args: Any, **options: Any) -> None:
+        with expect.assertRaises((TypeError, ValueError)):
+            asyncio.run(awaited(function(*args, **options)))
+
+    for options in ({"run_at": SOON}, {"at": SOON, "delay": 1}, {"at": "tomorrow"}, {"delay": -1},
+                    {"delay": "60"}, {"key": ""}, {"key": 7}, {"replace": True, "key": "k"},
+                    {"replace": True, "delay": 1}):
+        refused(add, db, stream, 1, **options)
+    for data in Decimal("NaN"), {1, 2}, b"bytes", object():
+        refused(add, db, stream, data)
+        refused(add_many, db, stream, [1, data])
+    for items in "text", {"a": 1}, 5:
+        refused(add_many, db, stream, items)
+    with blocking("SQLAlchemy") as (session, _):
+        for wrong in None, "dbname=x", session.get_bind(), sqlalchemy.orm.sessionmaker():
+            refused(add, wrong, stream, 1)
+        for wrong in None, db, session, django.db.connection:
+            refused(add_async, wrong, stream, 1)
+    expect.assertEqual(add_many(db, stream, []), [])
+    expect.assertEqual(rows("SELECT stream.xexists(%s)", stream), [False])
+
+
+@test()
+def the_type_of_a_policy_has_every_option(stream: str) -> None:
+    with open(f"{os.environ['STREAM_TREE']}/docs/reference/functions.md") as manual:
+        section = manual.read().split("### xgroup_declare")[1].split("###")[0]
+    cells = " ".join(re.findall(r"^\| (`.*?) \|", section, re.MULTILINE))
+    expect.assertEqual(set(re.findall(r"\w+", cells)), set(Policy.__annotations__))
+
+
+@test(stack=BLOCKING)
+def drain_runs_the_due_jobs_in_the_transaction(stream: str, stack: str) -> None:
+    seen = []
+
+    def handler(job: Any) -> None:
+        seen.append((job.stream, job.group, job.data["n"]))
+        if job.data["n"] == 1:
+            add(job.db, stream, {"n": 3})
+        if job.data["n"] == "bad":
+            add(job.db, stream, "undone")
+            raise Undo
+
+    with blocking(stack) as (conn, transaction), contextlib.suppress(Undo), transaction():
+        add_many(conn, stream, [{"n": 1}, {"n": 2}])
+        add(conn, stream, {"n": "later"}, delay=3600)
+        expect.assertEqual(drain(conn, stream, "g", handler, {}), 3)
+        add(conn, stream, {"n": "bad"})
+        expect.assertRaises(Undo, drain, conn, stream, "g", handler)
+        expect.assertEqual(drain(conn, stream, "g", lambda job: None), 1)
+        raise Undo
+    expect.assertEqual(seen, [(stream, "g", n) for n in (1, 2, 3, "bad")])
+    expect.assertEqual(rows("SELECT stream.xexists(%s)", stream), [False])
+
+
+@test(stack=AWAITING)
+def drain_async_does_the_same(stream: str, stack: str) -> None:
+    async def handler(job: Any) -> None:
+        await add_async(job.db, f"{stream} next", job.data)
+        if job.data == "bad":
+            raise Undo
+
+    async def run() -> None:
+        async with in_loop(stack) as (conn, transaction), transaction():
+            await add_many_async(conn, stream, [1, 2])
+            expect.assertEqual(await drain_async(conn, stream, "g", handler, {}), 2)
+            await add_async(conn, stream, "bad")
+            with expect.assertRaises(Undo):
+                await drain_async(conn, stream, "g", handler)
+
+    asyncio.run(run())
+    expect.assertEqual(payloads(f"{stream} next"), [1, 2])
+    expect.assertEqual(rows("SELECT acked FROM stream.groups WHERE stream = %s", stream), [2])
+
+
+@test(stack=["SQLAlchemy", "SQLAlchemy with asyncio"])
+def sqlalchemy_writes_in_the_transaction_of_the_job(stream: str, stack: str) -> None:
+    def use(session: Any, job: Any) -> None:
+        for end in session.commit, session.rollback:
+            session.execute(sqlalchemy.text("INSERT INTO done VALUES (:s, :v)"),
+                            {"s": stream, "v": end.__name__})
+            end()
+        if job.attempt == 1:
+            raise Undo
+
+    def in_thread(job: Any) -> None:
+        write(job, "before")
+        engine = from_manual(stack, 2, job=job, create_engine=sqlalchemy.create_engine)
+        with sqlalchemy.orm.Session(engine) as session:
+            use(session, job)
+
+    async def coroutine(job: Any) -> None:
+        await write(job, "before")
+        engine = from_manual(stack, 2, job=job, **vars(sqlalchemy.ext.asyncio))
+        async with sqlalchemy.ext.asyncio.AsyncSession(engine) as session:
+            await session.run_sync(use, job)
+
+    if not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    add(db, stream, 1)
+    worker = work_off(stream, coroutine if "asyncio" in stack else in_thread, transactional=True)
+    expect.assertEqual((written(stream), [type(error) for _, error in worker.errors]),
+                       (["before", "commit"], [Undo]))
+
+
+@test(kind=["threads", "asyncio"])
+def django_gets_new_connections_after_a_restart(stream: str, kind: str) -> None:
+    from asgiref.sync import sync_to_async
+
+    def handler(job: Any) -> None:
+        Note.objects.create(stream=stream, body=job.data)
+
+    async def coroutine(job: Any) -> None:
+        await sync_to_async(handler)(job)
+
+    with working(stream, handler if kind == "threads" else coroutine,
+                 concurrency=3 if kind == "threads" else 1) as worker:
+        for numbers in range(6), range(6, 12):
+            add_many(db, stream, numbers)
+            until_drained(stream)
+            db.execute("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity "
+                       "WHERE application_name = 'django' AND datname = current_database()")
+    django.db.connection.close()
+    expect.assertEqual((sorted(notes(stream)), len(worker.errors)),
+                       (list(range(12)), kind == "asyncio"))
+
+
+@test()
+def django_writes_in_the_transaction_of_the_job(stream: str) -> None:
+    committed = []
+
+    def handler(job: Any) -> None:
+        django.db.close_old_connections()
+        note = Note.objects.create(stream=stream, body={"job": job.data})
+        django.db.transaction.on_commit(lambda: committed.append((job.data, notes(stream))))
+        add(django.db.connection, f"{stream} next", job.data)
+        with contextlib.suppress(django.db.IntegrityError):
+            Note.objects.create(stream=stream, body={"job": job.data})
+        for body in "undone", "kept":
+            with contextlib.suppress(Undo), django.db.transaction.atomic(durable=True):
+                Note.objects.create(stream=stream, body=body)
+                django.db.transaction.on_commit(lambda body=body: committed.append(body))
+                if body == "undone":
+                    raise Undo
+        read = next(Note.objects.filter(id=note.id).iterator())
+        assert (read.body, read.at) == (note.body, note.at)
+        if job.attempt == 1:
+            raise Undo
+
+    if not NEW_DJANGO:
+        raise unittest.SkipTest("needs Django 4.2")
+    add(db, stream, 1)
+    worker = work_off(stream, handler, transactional=True, conninfo="options='-c TimeZone=CET'")
+    expect.assertEqual([type(error) for _, error in worker.errors], [Undo])
+    expect.assertEqual((notes(stream), payloads(f"{stream} next")), ([{"job": 1}, "kept"], [1]))
+    expect.assertEqual(committed, [(1, [{"job": 1}, "kept"]), "kept"])
+
+
+@test(kind=["threads", "asyncio"])
+def the_worker_says_where_django_cannot_join(stream: str, kind: str) -> None:
+    async def coroutine(job: Any) -> None:
+        pass
+
+    Warnings.texts.clear()
+    add_many(db, stream, [1, 2])
+    work_off(stream, coroutine if kind == "asyncio" else id, transactional=True, policy=QUICK)
+    expect.assertEqual(
+        [re.search('database "(.*)" in .* because (.*?)[,;]', text).groups()
+         for text in Warnings.texts],
+        [("default", "the handler is a coroutine function")] if kind == "asyncio" else
+        [("other", "its search_path differs from the worker's")] if NEW_DJANGO else
+        [(alias, "it does not use psycopg 3") for alias in ("default", "other")])
+
+
+print("# psycopg", psycopg.__version__, "Django", django.__version__, "SQLAlchemy",
+      sqlalchemy.__version__, "Python", sys.version.split()[0])
+main()
