@@ -2,8 +2,11 @@
 SET search_path = public, stream;
 \pset format unaligned
 \pset tuples_only on
-CREATE VIEW sampled AS SELECT DISTINCT tablename FROM pg_stats s
-	WHERE s::text ~ ('Quillon|' || encode('Quillon', 'hex')) ORDER BY 1;
+CREATE VIEW sampled AS SELECT DISTINCT tablename FROM (
+	SELECT tablename, s::text FROM pg_stats s
+	UNION ALL SELECT statistics_name, s::text FROM pg_stats_ext s
+	UNION ALL SELECT statistics_name, s::text FROM pg_stats_ext_exprs s) samples
+	WHERE s ~ ('Quillon|' || encode('Quillon', 'hex')) ORDER BY 1;
 CREATE VIEW remaining AS
 	SELECT name, fields->>'customer' AS customer, count(*)
 	FROM (SELECT name, fields FROM unnest('{e,e-dead,e-deader,e-other}'::text[]) name, xrange(name)
@@ -25,6 +28,8 @@ SELECT count(xschedule('e', fields('customer', c), '2100-01-01', dedup_key => c 
 FROM unnest('{Quillon,Bob}'::text[]) c, generate_series(1, 50) n;
 CREATE TABLE whole(customer text) PARTITION BY LIST (customer);
 CREATE FOREIGN TABLE part PARTITION OF whole DEFAULT SERVER stream OPTIONS (stream 'e');
+CREATE STATISTICS of_part (mcv) ON customer, length(customer) FROM part;
+CREATE STATISTICS of_whole ON (customer || '!') FROM whole;
 CALL fold();
 ANALYZE stream.delay, stream.state, stream.shelf, stream.journal_0, stream.journal_1, whole;
 TABLE sampled;

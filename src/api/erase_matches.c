@@ -13,15 +13,17 @@
  */
 #include "postgres.h"
 
+#include "access/relation.h"
 #include "access/xact.h"
 #include "catalog/heap.h"
 #include "catalog/pg_type.h"
+#include "commands/defrem.h"
 #include "executor/spi.h"
-#include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
+#include "utils/relcache.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
@@ -202,6 +204,25 @@ report(const Erasure *erasure, int64 deleted)
 				 errhint("To erase them too, call stream.erase() on the dead-letter queue.")));
 }
 
+/* Of columns, and those that CREATE STATISTICS defines.  The lock keeps ANALYZE out. */
+static void
+remove_statistics(Oid table)
+{
+	Relation	rel = try_relation_open(table, ShareUpdateExclusiveLock);
+	List	   *extended;
+
+	if (rel == NULL)
+		return;
+	RemoveStatistics(table, 0);
+	extended = RelationGetStatExtList(rel);
+	for (int i = 0; i < list_length(extended); i++)
+	{
+		RemoveStatisticsDataById(list_nth_oid(extended, i), false);
+		RemoveStatisticsDataById(list_nth_oid(extended, i), true);
+	}
+	relation_close(rel, NoLock);
+}
+
 void
 api_erase_matches(Erasure *erasure)
 {
@@ -229,9 +250,6 @@ api_erase_matches(Erasure *erasure)
 
 	run(SAMPLED_TABLES, erasure);
 	for (uint64 i = 0; i < SPI_processed; i++)
-	{
-		LockRelationOid((Oid) result_row(i), ShareUpdateExclusiveLock);
-		RemoveStatistics((Oid) result_row(i), 0);
-	}
+		remove_statistics((Oid) result_row(i));
 	PopActiveSnapshot();
 }

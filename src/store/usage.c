@@ -95,6 +95,13 @@ keep_larger(Occupant *occupant, SharedStream *ss, uint64 bytes)
 	return true;
 }
 
+/* Can the nodes of this live stream be counted? */
+static bool
+is_countable(const SharedStream *ss)
+{
+	return !ss->broken && pg_atomic_read_u32(&STRM_PTR(Db, ss->db)->load) == LOAD_DONE;
+}
+
 /* Returns whether a checkpoint of the stream would free memory. */
 static bool
 count_stream(SharedStream *ss, MemoryUsage *usage)
@@ -110,7 +117,7 @@ count_stream(SharedStream *ss, MemoryUsage *usage)
 		 g = group_after(&StrmArena, s, g->name, g->name_len))
 		usage->pending += g->pending.n;
 	(void) keep_larger(&usage->largest, ss, strm_footprint(ss, true));
-	if (ss->broken || pg_atomic_read_u32(&STRM_PTR(Db, ss->db)->load) != LOAD_DONE)
+	if (!is_countable(ss))
 		return false;
 
 	stream_each_node(&StrmArena, s, count_node, &nodes);
@@ -143,6 +150,31 @@ strm_memory_usage(MemoryUsage *usage)
 		if (db != NULL)
 			usage->databases = list_append_unique_ptr(usage->databases, db);
 	}
+}
+
+/* The end of a sentence on what else the holder of usage->most_held keeps in memory. */
+static const char *
+describe_other_holds(const MemoryUsage *usage)
+{
+	uint64		bytes = 0;
+	uint64		streams = 0;
+
+	for (SharedStream *ss = strm_next_place(NULL); ss != NULL; ss = strm_next_place(ss))
+	{
+		NodeUsage	nodes = {.stream = &ss->stream};
+
+		LWLockAcquire(&ss->lock, LW_SHARED);
+		if (ss->state == SS_LIVE && ss != usage->most_held.ref.ss && is_countable(ss) &&
+			find_holder(ss, &nodes) == usage->holder)
+			stream_each_node(&StrmArena, &ss->stream, count_node, &nodes);
+		strm_unlock(ss);
+		bytes += nodes.held;
+		streams += nodes.held > 0;
+	}
+	if (streams == 0)
+		return "";
+	return psprintf(", and %llu bytes of %llu other stream%s", (unsigned long long) bytes,
+					(unsigned long long) streams, streams == 1 ? "" : "s");
 }
 
 /* Names the stream's database, and the stream too if the current role may know it. */
@@ -217,9 +249,9 @@ strm_raise_full_for(uint64 needed)
 				   "Commit it or roll it back (see stream.activity in that database)");
 	if (most == usage.held)
 		raise_full(&stats,
-				   psprintf("The open transaction of process %d keeps %llu bytes of %s in memory.",
+				   psprintf("The open transaction of process %d keeps %llu bytes of %s in memory%s.",
 							usage.holder, (unsigned long long) usage.most_held.bytes,
-							describe(&usage.most_held)),
+							describe(&usage.most_held), describe_other_holds(&usage)),
 				   "End that transaction (see stream.activity in that database)");
 	if (most == unsaved && strm_fold_size == 0)
 		raise_full(&stats,

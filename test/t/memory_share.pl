@@ -49,7 +49,8 @@ cmp_ok(shop(q{SELECT bytes FROM memory_use WHERE kind = 'held'}), '>', 14 * 2**2
 is( error_in('shop', q{CALL run(2500, $$
 		SELECT add('log', 2000); INSERT INTO customer VALUES (repeat('c', 2000))$$)}),
 	'', 'another database appends five times the spare');
-like((fill('views', ''))[1], qr/is full/, 'a second stream that keeps growing is refused');
+like((fill('views', ''))[1], qr/in memory, and \d{6,} bytes of 1 other stream\./,
+	'a second stream that keeps growing is refused, and counts against the same transaction');
 is(error_in('shop', q{CALL run(100, $$SELECT add('log', 2000)$$)}), '', 'and leaves room as well');
 
 # More than is left, but not the cause.
