@@ -112,13 +112,15 @@ stream_order:
 stream_database:
   query: |
     SELECT current_database() AS datname, (SELECT count(*) FROM stream.streams) AS streams,
-      count(*) AS groups, coalesce(sum(lag), 0) AS lag_entries
+      count(*) AS groups, coalesce(sum(lag), 0) AS lag_entries,
+      pg_total_relation_size('stream.shelf') + pg_total_relation_size('stream.state') AS disk_bytes
     FROM stream.groups
   metrics:
     - datname: {usage: LABEL}
     - streams: {usage: GAUGE, description: "Streams, also those without metrics of their own"}
     - groups: {usage: GAUGE, description: "Consumer groups, likewise"}
     - lag_entries: {usage: GAUGE, description: "Undelivered entries of all groups"}
+    - disk_bytes: {usage: GAUGE, description: "The checkpointed streams on disk, with free space"}
 
 stream_delayed:
   query: |

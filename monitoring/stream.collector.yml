@@ -182,6 +182,12 @@ metrics:
     key_labels: [datname]
     values: [lag_entries]
     query_ref: stream_database
+  - metric_name: stream_database_disk_bytes
+    type: gauge
+    help: "The checkpointed streams on disk, with free space"
+    key_labels: [datname]
+    values: [disk_bytes]
+    query_ref: stream_database
   - metric_name: stream_delayed_overdue_entries
     type: gauge
     help: "Delayed entries that are due and not added"
@@ -388,7 +394,8 @@ queries:
   - query_name: stream_database
     query: |
       SELECT current_database() AS datname, (SELECT count(*) FROM stream.streams) AS streams,
-        count(*) AS groups, coalesce(sum(lag), 0) AS lag_entries
+        count(*) AS groups, coalesce(sum(lag), 0) AS lag_entries,
+        pg_total_relation_size('stream.shelf') + pg_total_relation_size('stream.state') AS disk_bytes
       FROM stream.groups
   - query_name: stream_delayed
     query: |

@@ -104,6 +104,7 @@ like($metrics, qr/^stream_stalled_oldest_seconds\{[^}]*"letters",reason="no cons
 like($metrics, qr/^stream_blocking_prepared_seconds\{[^}]*"carts"[^}]*\} (?!0$)/m,
 	'a transaction in doubt has an age');
 like($metrics, qr/^stream_disk_bytes\{[^}]*"mails"[^}]*\} [1-9]/m, 'a checkpointed stream has a size');
+like($metrics, qr/^stream_database_disk_bytes\{.*\} [1-9]/m, 'and so have the files of all');
 like($metrics, qr/^stream_memory_pinned_bytes\{.*\} [1-9]/m, 'groups pin memory');
 
 # --- sql_exporter -------------------------------------------------------

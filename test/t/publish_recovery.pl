@@ -40,6 +40,46 @@ ask($hub, subscription_to($shop, (recipe('Subscribing', 'subscriber-sql'))[0]));
 ask($hub, (recipe('Recovering from a lost slot', 'once-sql'))[0]);
 is(ask($shop, $problem), 'orders|{orders}|{shop}|', 'and with one');
 
+# --- beside the slots of other readers ---
+
+sub slot
+{
+	my ($name, $plugin) = @_;
+
+	return "SELECT FROM pg_create_logical_replication_slot('$name', '$plugin');";
+}
+
+sub set_enabled
+{
+	my ($name, $enabled) = @_;
+	my $active = "SELECT active FROM pg_replication_slots WHERE slot_name = '$name'";
+	my $streaming = q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^START_REPLICATION'};
+
+	ask($hub, "ALTER SUBSCRIPTION $name " . ($enabled ? 'ENABLE' : 'DISABLE'));
+	wait_for { ask($shop, $enabled ? "$streaming AND query ~ '$name'" : $active) =~ /^[1f]$/ }
+	"the reader of $name";
+	return;
+}
+
+ask($shop, q{
+	CREATE PUBLICATION mails FOR TABLE outbox WHERE (stream = 'mails');
+	SELECT xdeclare('mails', '{"publish": true}')});
+my $mails = q{SELECT slots, problem FROM published WHERE stream = 'mails'};
+
+set_enabled('shop', 1);
+is(ask($shop, $mails), '{}|no slot', 'a reader that asks for another publication does not count');
+is(ask($shop, slot('mails', 'pgoutput') . $mails), '{mails}|', 'an idle slot beside it does');
+set_enabled('shop', 0);
+is(ask($shop, $mails), '{mails,shop}|', 'so does one of two idle slots for two publications');
+is(ask($shop, "SELECT FROM pg_drop_replication_slot('mails'); $mails"), '{shop}|no known slot',
+	'an unrelated idle slot does not hide a lost one');
+is(ask($shop, slot('other', 'test_decoding') . $mails), '{other,shop}|no known slot',
+	'nor does one with another plugin');
+set_enabled('shop', 1);
+is(ask($shop, q{SELECT problem FROM published WHERE stream = 'orders'}), '',
+	'a connected reader counts whatever other publications there are');
+ask($shop, q{DROP PUBLICATION mails; SELECT xdrop('mails'), pg_drop_replication_slot('other')});
+
 # --- a restored dump ---
 
 my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump.sql';

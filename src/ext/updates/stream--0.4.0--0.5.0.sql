@@ -186,7 +186,7 @@ CREATE OR REPLACE VIEW stream.published AS
         WHERE p.pubinsert AND t.schemaname = 'stream' AND t.tablename = 'outbox'),
     -- A slot does not record what it is for.  The command of a connected reader does.
     slot AS MATERIALIZED (
-        SELECT slot_name, plugin,
+        SELECT slot_name, plugin, query ~ '^START_REPLICATION' AS connected,
                pg_catalog.regexp_split_to_array(pg_catalog.btrim(pg_catalog.substring(
                    query, 'publication_names"? +''([^'']*)'''), ' "'), '[ "]*,[ "]*') AS reads
         FROM pg_catalog.pg_replication_slots
@@ -197,19 +197,31 @@ CREATE OR REPLACE VIEW stream.published AS
            CASE WHEN pg_catalog.cardinality(c.publications) = 0
                      AND NOT EXISTS (SELECT FROM slot WHERE plugin <> 'pgoutput')
                     THEN 'no publication'
-                WHEN pg_catalog.cardinality(r.slots) = 0 THEN 'no slot' END AS problem
+                WHEN pg_catalog.cardinality(r.slots) = 0 THEN 'no slot'
+                WHEN pg_catalog.cardinality(c.publications) > 0 AND NOT r.known AND r.idle <= u.unread
+                    THEN 'no known slot' END AS problem
     FROM stream.streams s,
     LATERAL (SELECT ARRAY(SELECT pubname FROM carrier
                           WHERE rowfilter IS NULL OR stream.filter_admits(oid, s.stream::text)
                           ORDER BY 1) AS publications) c,
-    LATERAL (SELECT ARRAY(SELECT slot_name FROM slot
-                          WHERE reads IS NULL OR EXISTS (
-                              SELECT FROM pg_catalog.unnest(reads) name
-                              WHERE ARRAY[name, pg_catalog.lower(name)]::name[] && c.publications)
-                          ORDER BY 1) AS slots) r
+    LATERAL (SELECT coalesce(pg_catalog.array_agg(slot_name ORDER BY slot_name), '{}') AS slots,
+                    pg_catalog.count(*) FILTER (
+                        WHERE reads IS NOT NULL OR connected AND plugin <> 'pgoutput') > 0 AS known,
+                    pg_catalog.count(*) FILTER (WHERE reads IS NULL AND plugin = 'pgoutput') AS idle
+             FROM slot
+             WHERE reads IS NULL OR EXISTS (
+                 SELECT FROM pg_catalog.unnest(reads) name
+                 WHERE ARRAY[name, pg_catalog.lower(name)]::name[] && c.publications)) r,
+    -- Each other publication that no connected reader asks for can account for one idle slot.
+    LATERAL (SELECT pg_catalog.count(*) AS unread FROM pg_catalog.pg_publication
+             WHERE pubname <> ALL (c.publications) AND NOT EXISTS (
+                 SELECT FROM slot, pg_catalog.unnest(reads) name
+                 WHERE pubname IN (name, pg_catalog.lower(name)))) u
     WHERE s.publish;
 COMMENT ON COLUMN stream.published.slots IS
     'usable logical slots of this database, without those whose reader asks for other tables';
+COMMENT ON COLUMN stream.published.problem IS
+    'why its entries reach nobody: no publication, no slot or no known slot; otherwise NULL';
 
 -- Finding out why jobs fail, and repairing those that no consumer holds.
 
