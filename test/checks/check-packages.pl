@@ -118,5 +118,21 @@ find(sub { push @installed, substr($File::Find::name, length $root) if -f }, "$r
 check("@{[sort @installed]}" eq "@{[sort @expected]}",
 	"installed: @{[sort @installed]}\nexpected: @{[sort @expected]}");
 
+# --- the server to build for ----------------------------------------------
+
+chomp(my $bindir = `"$ENV{PG_CONFIG}" --bindir`);
+my $bin = File::Temp->newdir;
+open(my $wrapper, '>', "$bin/pg_config") or die "$bin/pg_config: $!";
+print $wrapper qq{#!/bin/sh\nexec "$bindir/pg_config" "\$@"\n};
+close $wrapper or die "$bin/pg_config: $!";
+chmod 0755, "$bin/pg_config";
+{
+	local $ENV{PATH} = "$bin:$ENV{PATH}";
+	delete local @ENV{qw(PG_CONFIG MAKEFLAGS)};
+	my $chosen = `make -s --eval 'chosen: ; \@echo \$(PG_CONFIG)' chosen`;
+
+	check($chosen eq "$bin/pg_config\n", "make does not use the pg_config in PATH, but $chosen");
+}
+
 print 'ok packages - ', scalar @installed, " files\n" if !$bad;
 exit $bad;

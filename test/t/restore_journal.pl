@@ -70,6 +70,14 @@ is($node->safe_psql(restore('only_public', '-n', 'public'), $installed), 0,
 	'-n leaves the extension out');
 is($node->safe_psql(restore('without', '-N', 'stream'), $installed), 0,
 	'with -N stream, its restore fails');
+$node->safe_psql('postgres', q{CREATE TABLE bill AS SELECT '1-0'::streamid AS id});
+my $tables_only = q{SELECT id, xlen('s') FROM bill};
+is($node->safe_psql(restore('no_data', '--exclude-table-data=stream.*'), $tables_only), '1-0|0',
+	'without the data of its schema, the other tables are restored');
+$node->safe_psql('template1', 'CREATE EXTENSION stream');
+is($node->safe_psql(restore('prepared', '-N', 'stream'), $tables_only), '1-0|0',
+	'and with -N stream, where the extension exists');
+$node->safe_psql('template1', 'DROP EXTENSION stream; DROP SCHEMA stream');
 is($node->safe_psql(restore('named', qw(-n public -n stream -e stream)), $length), 200,
 	'naming its schema and itself brings everything');
 

@@ -7,6 +7,8 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
+bound_wakeups();
+
 my $node = stream_node('wait_many', conf => "stream.memory = '16MB'\nstream.fold_size = 0\nstatement_timeout = '60 s'\n");
 $node->safe_psql('postgres', q{
 	ALTER DATABASE postgres SET search_path = public, stream;
