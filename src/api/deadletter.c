@@ -68,11 +68,22 @@ dead_cmp(const void *a, const void *b)
  * The margin is for what other transactions allocate until then.
  */
 static void
-require_memory(uint64 bytes)
+require_memory(Db *db, KeyArg queue, uint64 bytes)
 {
+	uint64		must_leave = strm_spare_size();
+	uint64		free;
+	Target		t;
+
 	bytes += strm_memory_size() / 64;
 	strm_make_room(bytes);
-	if (strm_memory_free() < bytes)
+	free = strm_memory_free();
+	if (free < bytes + must_leave && strm_open_read(db, queue.name, queue.len, 0, &t))
+	{
+		uint64		share = strm_stream_share(t.ss, 0, true);
+
+		must_leave = Min(must_leave, share);
+	}
+	if (free < bytes + must_leave)
 		strm_raise_full_for(bytes);
 }
 
@@ -104,7 +115,7 @@ move_dead(Db *db, GroupTarget *gt, KeyArg to, bool as_owner, DeadRecord *dead, i
 	}
 	finder_end(&finder);
 	if (moved > 0)
-		require_memory(bytes);
+		require_memory(db, to, bytes);
 	return moved;
 }
 

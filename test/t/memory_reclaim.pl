@@ -103,8 +103,8 @@ for my $key (qw(plain deleting))
 {
 	my $ack = "SELECT xack('$key', 'g', array_agg(id)) FROM xpending('$key', 'g', count => %d);";
 	my (undef, $out, $err) =
-	  $node->psql('main', join('', map { sprintf($ack, $_) } 1, 999, 5000, 6000));
-	is($out, "1\n999\n5000\n6000", "acknowledging with full memory: $key");
+	  $node->psql('main', join('', map { sprintf($ack, $_) } 1, 1999, 4000, 6000));
+	is($out, "1\n1999\n4000\n6000", "acknowledging with full memory: $key");
 	like($err, $key eq 'plain' ? qr/\A\z/ : qr/WARNING: .* not deleted/, "warnings: $key");
 }
 my $state = q{SELECT pending, xlen('deleting') FROM groups WHERE stream = 'deleting'};
