@@ -107,6 +107,8 @@ scenario('a read-only role sees its own streams and changes nothing', async () =
 	assert.equal((await visit('/stream', { stream: 'webhooks' })).status(), 403);
 	await visit('/jobs', { stream: 'orders', grp: 'billing' });
 	await shows(/Your role cannot read the dead jobs/);
+	await click('Overview');
+	await shows(/Dead letters are left out/);
 	await visit('/stream', { stream: 'orders', field: 'order_id', value: '4711' });
 	await shows(/-5\.10[^]*Not searched: your role cannot read them/);
 });
@@ -339,6 +341,18 @@ scenario('a search finds quotes, backslashes, raw bytes and job ids', async () =
 	assert.match(await find('a', 'temp'), /No match[^]*Leave the field empty/);
 });
 
+scenario('the search of a stream finds the errors of retrying and parked jobs', async () => {
+	await db.query(`SELECT stream.xgroup_declare('erring', 'g', '{"backoff": ["1h"]}');
+		SELECT stream.xadd('erring', stream.fields('n', n), n || '-0') FROM generate_series(1, 3) n;
+		SELECT stream.xreadgroup('erring', 'g', 'w');
+		SELECT stream.xnack('erring', 'g', 'FAIL', '1-0', reason => 'gateway timeout'),
+			stream.xnack('erring', 'g', 'FATAL', '2-0', reason => 'gateway broken'),
+			stream.xnack('erring', 'g', 'FATAL', '3-0', reason => 'declined')`);
+	await visit('/stream', { stream: 'erring', value: 'gateway' });
+	await shows(/Retrying jobs of g[^]*1-0[^]*Dead jobs of g[^]*2-0/);
+	assert.equal(await page.locator('td.id').count(), 2);
+});
+
 scenario('a delayed entry is not dated 1970, and an old chart names its year', async () => {
 	await visit('/stream', { stream: 'emails', field: 'reminder', value: '9001' });
 	await shows(/Delayed entries\s+Id\s+Due[^]*in 23 h/);
@@ -563,6 +577,7 @@ scenario('TLS is used and checked as psql does', async () => {
 			[{ PGSSLMODE: 'verify-ca' }, /needs a root certificate/],
 			[{ PGSSLMODE: 'verify-full', PGSSLROOTCERT: TLS_CERT, PGHOST: 'localhost' }, /not match/],
 			[{ PGSSLMODE: 'require', PGSSLROOTCERT: TLS_OTHER_CERT }, /self.signed/],
+			[{ PGUSER: 'viewer' }, /asks for a password/],
 			[{ PGSSLMODE: 'no-verify' }, /not valid/],
 		].map(([env, message]) => assert.rejects(start(env), message)),
 	]);
@@ -668,6 +683,20 @@ scenario('retrying, waiting and delayed jobs are run, corrected and cancelled', 
 	assert.equal(await count('delayed', 'accounts'), '0');
 });
 
+scenario('a waiting job is moved ahead, unless its key forbids that', async () => {
+	await db.query(`
+		SELECT stream.xgroup_declare('urgent', 'g'),
+			stream.xgroup_declare('urgent', 'ordered', '{"order_key": "k"}');
+		SELECT stream.xadd('urgent', stream.fields('k', 1), n || '-0') FROM generate_series(1, 9) n`);
+	for (const [grp, answer, first] of [['g', /Requeued 1 job/, '9-0'],
+		['ordered', /Nothing was moved ahead/, '1-0']]) {
+		await visit('/jobs', { stream: 'urgent', grp, state: 'waiting' });
+		await click('Run now', page.locator('tbody tr').last());
+		await shows(answer);
+		assert.equal(await value("SELECT id FROM stream.xconsume('urgent', $1, 'w', 1)", grp), first);
+	}
+});
+
 scenario('each troubled queue gets its verdict, and the worst come first', async () => {
 	const row = async (name) => (await page.locator('tbody tr', { hasText: `ill-${name} /` })
 		.innerText()).replace(/\s+/g, ' ');
@@ -681,6 +710,8 @@ scenario('each troubled queue gets its verdict, and the worst come first', async
 	assert.match(await row('busy'), /keeping up .* \/ [1-9]/);
 	assert.match(await row('slow'), /slow or stuck/);
 	assert.match(await row('names'), /no consumer No consumer has read for/);
+	assert.match(await row('flaky'), /failing 80% of the attempts .* 80% fail/);
+	assert.match(await row('greedy'), /no progress No job has finished/);
 	assert.equal(await page.locator('tbody .badge.good').count(), 1);
 	assert.match(await page.locator('tbody tr').last().innerText(), /ill-busy/);
 	// The released alerts go by this age, and must not fire for a slow job.

@@ -7,12 +7,13 @@ const worker = new pg.Client();
 async function prepare(db) {
 	await db.query(`
 		SELECT stream.xgroup_declare('ill-' || name, 'g', '{"backoff": ["1h"]}')
-		FROM unnest('{lost,failing,hung,orphan,busy,slow,names}'::text[]) name;
+		FROM unnest('{lost,failing,hung,orphan,busy,slow,names,flaky,greedy}'::text[]) name;
 		SELECT stream.xdeclare('ill-busy', '{"delete_acked": true}');
 		SELECT stream.xreadgroup('ill-names', 'g', 'pod-' || n) FROM generate_series(1, 1001) n;
 		SELECT stream.xadd('ill-' || name, stream.fields('n', n))
 		FROM (VALUES ('lost', 3001), ('failing', 50), ('hung', 50), ('orphan', 1), ('busy', 500),
-			('slow', 2), ('names', 1)) q(name, jobs), generate_series(1, jobs) n`);
+			('slow', 2), ('names', 1), ('flaky', 50), ('greedy', 3)) q(name, jobs),
+			generate_series(1, jobs) n`);
 	await db.query("SELECT stream.xtrim('ill-lost', 100)");
 	await db.query("SELECT * FROM stream.xconsume('ill-lost', 'g', 'w', count => 3000)");
 	await db.query(`SELECT stream.xreadgroup(key, 'g', 'w', count => 1)
@@ -35,6 +36,12 @@ async function ripen(db) {
 		SELECT stream.xextend('ill-slow', 'g', 'w', id) FROM stream.xpending('ill-slow', 'g');
 		SELECT stream.xnack('ill-failing', 'g', 'FAIL', id, reason => 'HTTP 503')
 		FROM stream.xreadgroup('ill-failing', 'g', 'w', count => 50)`);
+	await db.query(`
+		SELECT stream.xnack('ill-greedy', 'g', 'SILENT', id) FROM stream.xreadgroup('ill-greedy', 'g', 'w');
+		SELECT stream.xreadgroup('ill-flaky', 'g', 'w', count => 50);
+		SELECT stream.xnack('ill-flaky', 'g', 'FAIL', id) FROM stream.xrange('ill-flaky', count => 40)`);
+	await db.query(`SELECT stream.xack('ill-flaky', 'g', id)
+		FROM stream.xrevrange('ill-flaky', count => 10)`);
 	return worker.processID;
 }
 

@@ -53,7 +53,10 @@ ssl = on
 ssl_cert_file = '$own.crt'
 ssl_key_file = '$own.key'
 });
-$standby->append_conf('pg_hba.conf', 'hostssl all all 127.0.0.1/32 trust');
+$standby->append_conf('pg_hba.conf', q{
+hostssl all viewer 127.0.0.1/32 scram-sha-256
+hostssl all all 127.0.0.1/32 trust
+});
 $standby->start;
 
 local @ENV{qw(TLS_PORT TLS_CERT TLS_OTHER_CERT)} = ($standby->port, "$own.crt", "$other.crt");

@@ -57,6 +57,9 @@ const onJobs = (ifDead: [call: string, done: string],
 		required(params, 'stream'), required(params, 'grp'), `{${ids.join()}}`));
 	const missed = ids.length - count;
 
+	if (count === 0 && call === 'xrun' && state === 'waiting')
+		throw new Problem(409, 'Nothing was moved ahead.',
+			'A job that is no longer waiting cannot be, nor can one in a queue with order_key.');
 	if (count === 0)
 		throw new Problem(409, `The ${ids.length > 1 ? 'jobs are' : 'job is'} no longer ${state}.`,
 			'A worker or someone else may have got there first.');

@@ -23,6 +23,9 @@ export interface Server {
 // Anyone can attempt a login, so those have a limit of their own.
 const free = { login: 4, session: 16 };
 
+// The driver warns that its next major version will not read ~/.pgpass.
+Object.assign(process, { noDeprecation: true });
+
 // Every value arrives as a string, so that no number passes through a float.
 const types = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
 
@@ -107,6 +110,9 @@ async function connectBy(options: Options, host: string, ssl: Transport,
 		await client.connect();
 	} catch (error) {
 		void client.end();
+		if (/client password must be/.test((error as Error).message))
+			throw new Problem(503, 'The database asks for a password, and none was supplied.',
+				'Set PGPASSWORD, or add it to ~/.pgpass.');
 		throw error;
 	}
 	// Under trust or peer authentication, any password would pass.

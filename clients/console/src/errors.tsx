@@ -20,14 +20,18 @@ export async function errorsCard({ db }: Request, queue: Queue, writable: boolea
 		FROM (SELECT state, error, count(*) AS jobs, min(failed_at) AS first, max(failed_at) AS last
 			FROM stream.xfailures($1, $2) GROUP BY state, error) errors
 		GROUP BY 1, 2 ORDER BY sum(jobs) DESC, 1, 2 LIMIT ${MAX_CAUSES}`, stream, grp));
+	// xfailures skips the dead letters that the role cannot read.
+	const partial = queue.dead !== '0' && undefined === await db.optional(() => db.rows(
+		"SELECT FROM stream.xjobs_range($1, $2, 'dead', '0-1', '0-1')", stream, grp));
 	const time = (ms: string | null) => ms && <Time ms={Number(ms)} now={db.server.now} />;
 	const total = Number(rows?.[0]?.total ?? 0);
 	const back = link('/queue', { stream, grp });
 
-	if (rows?.length === 0) return null;
+	if (rows?.length === 0 && !partial) return null;
 	return (
 		<Card title="Errors by cause">
-			{!rows ? <Empty title="Counting took too long, or is not permitted" /> : <Table
+			{!rows ? <Empty title="Counting took too long, or is not permitted" />
+				: rows.length > 0 && <Table
 				columns={[['Cause', 'wide'], ['State', 'time'], ['Jobs', 'n'], ['First', 'time'],
 					['Last', 'time'], ['', 'end']]}
 				rows={rows.map(({ state, cause, jobs, first, last }) => [
@@ -42,6 +46,7 @@ export async function errorsCard({ db }: Request, queue: Queue, writable: boolea
 						{jobs === '1' ? 'this one' : `these ${number(jobs)}`}
 					</a>,
 				])} />}
+			{rows && partial && <Note>Dead letters are left out: your role cannot read them.</Note>}
 			{total > MAX_CAUSES &&
 				<Note>Showing the {MAX_CAUSES} commonest of {number(total)} causes.</Note>}
 		</Card>

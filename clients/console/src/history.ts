@@ -2,7 +2,7 @@
 import type { Database } from './database.js';
 import { duration } from './format.js';
 import { keyOf, type Queue } from './queue.js';
-import { backlogOf } from './verdict.js';
+import { backlogOf, canDrain, failingShare, isMoving } from './verdict.js';
 
 export const MINUTE = 60_000;
 export const MINUTES = 60;
@@ -72,27 +72,29 @@ export async function loadHistories(db: Database,
 			db.server.now)]));
 }
 
-function trendOf(backlog: number, added: number, removed: number): string | undefined {
+function trendOf(queue: Queue, added: number, removed: number, now: number): string | undefined {
+	const backlog = backlogOf(queue);
+
 	if (backlog === 0) return undefined;
-	if (added === 0 && removed === 0) return 'not moving';
-	if (Math.abs(added - removed) <= 0.05 * added) return 'steady';
-	return added > removed ? 'growing'
+	if (added - removed > 0.05 * added) return 'growing';
+	if (!isMoving(queue, removed, now)) return 'not moving';
+	if (!canDrain(queue, now)) return undefined;
+	return removed - added <= 0.05 * added ? 'steady'
 		: `empty in ${duration(Math.max(backlog / (removed - added) * MINUTE, 1000))}`;
 }
 
-export function ratesOf(minutes: Minute[], now: number): Rates {
+export function ratesOf(queue: Queue, minutes: Minute[], now: number): Rates {
 	// The first minute with a backlog is the one before any activity.
 	const known = minutes.filter((minute) => minute.backlog !== undefined);
 	const recent = known.slice(known.length > 1 ? 1 : 0).slice(-RATE_MINUTES);
 	const elapsed = Math.max((now - (recent[0]?.start ?? now)) / MINUTE, 1);
-	const rate = (name: 'added' | 'finished' | 'failed' | 'dead') =>
+	const rate = (name: 'added' | 'finished' | 'dead') =>
 		recent.reduce((sum, minute) => sum + minute[name], 0) / elapsed;
-	const attempts = rate('finished') + rate('failed');
 
 	return {
 		added: rate('added'),
 		finished: rate('finished'),
-		failing: attempts > 0 ? rate('failed') / attempts : undefined,
-		trend: trendOf(recent.at(-1)?.backlog ?? 0, rate('added'), rate('finished') + rate('dead')),
+		failing: failingShare(queue),
+		trend: trendOf(queue, rate('added'), rate('finished') + rate('dead'), now),
 	};
 }

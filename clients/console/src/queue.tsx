@@ -17,7 +17,8 @@ type Name = Record<'stream' | 'grp', string>;
 
 /** Missing if they took too long or are not permitted.  Times are in milliseconds. */
 type Details = Partial<Record<'delayed' | 'dead' | 'missed' | 'resumes' | 'failed_in_a_row'
-	| 'last_read' | 'last_received' | 'last_finished' | 'last_missed', string | null>>;
+	| 'recent_finished' | 'recent_failed' | 'last_read' | 'last_finished' | 'last_missed',
+	string | null>>;
 
 export interface Queue extends Name, Details,
 	Record<'waiting' | 'active' | 'retrying' | 'oldest', string | null> {
@@ -55,9 +56,9 @@ export async function loadQueues(db: Database, condition: string,
 
 		for (const queue of queues) queue.stalls = stalls && [];
 		for (const stall of stalls ?? []) byKey.get(keyOf(stall))?.stalls?.push(stall);
-		await add(['last_read', 'last_received', 'last_finished', 'last_missed'].map(ms)
-			.concat('failed_in_a_row').join(), 'progress');
 	}
+	await add(db.server.standby ? ms('last_missed') : `failed_in_a_row, recent_finished,
+		recent_failed, ${['last_read', 'last_finished', 'last_missed'].map(ms).join()}`, 'progress');
 	if (queues.some((queue) => queue.paused === 't'))
 		await add(`CASE WHEN (options -> 'paused')::boolean IS NOT TRUE THEN
 			extract(epoch FROM (options ->> 'paused_until')::timestamptz) * 1000 END AS resumes`,
@@ -131,10 +132,10 @@ export function queueFrame({ db, params }: Request, queue: Queue, path: string,
 /** The states in which no worker holds a job, so that it can be changed. */
 export const REPAIRABLE = ['waiting', 'retrying', 'delayed', 'dead'];
 
-/** The words for the two actions on jobs in a state.  A waiting job is due already. */
-export const verbs = (state?: string): { retry?: string; discard: string } =>
-	state === 'dead' ? { retry: 'Retry', discard: 'Discard' }
-		: { retry: state === 'waiting' ? undefined : 'Run now', discard: 'Cancel' };
+/** The words for the two actions on jobs in a state, and for the first on several jobs. */
+export const verbs = (state?: string): Record<'retry' | 'discard' | 'retryMany', string> =>
+	state === 'dead' ? { retry: 'Retry', discard: 'Discard', retryMany: 'Retry' }
+		: { retry: 'Run now', discard: 'Cancel', retryMany: state === 'retrying' ? 'Retry' : 'Run' };
 
 /** job has stream, grp, id, state, and back, the page to return to. */
 export const JobButtons: FC<{ job: Params; editable?: boolean }> = ({ job, editable }) => {
@@ -143,9 +144,9 @@ export const JobButtons: FC<{ job: Params; editable?: boolean }> = ({ job, edita
 
 	return (
 		<div class="buttons">
-			{retry && (job.state === 'delayed'
+			{job.state === 'delayed'
 				? <a class="button" href={confirm('retry')}>{retry}</a>
-				: <Post to={link('/retry', job)}>{retry}</Post>)}
+				: <Post to={link('/retry', job)}>{retry}</Post>}
 			{editable && <a class="button" href={link('/correct', job)}>
 				{job.state === 'dead' ? 'Correct and retry' : 'Correct'}
 			</a>}

@@ -12,6 +12,8 @@ export interface Source {
 	sql: string;
 	values: string[];
 	start: '-' | '+';
+	/** A value is looked for only in the error, because the entries are searched elsewhere. */
+	onlyErrors?: boolean;
 }
 
 export interface Row {
@@ -86,6 +88,7 @@ function matched(source: Source, json: string, raw: boolean): string {
 				WHEN $5::text IS NOT NULL AND $5 <> coalesce(stream.error_cause(error), '')
 					THEN false
 				WHEN $3 = '' AND $4 = '' THEN true
+				WHEN ${source.onlyErrors ?? false} THEN strpos(error, ${value}) > 0
 				WHEN $3 = '' THEN id::text = ${value} OR strpos(text, ${value}) > 0
 					OR strpos(error, ${value}) > 0
 					OR strpos(text, (SELECT substr(left(to_json(${value})::text, -1), 2))) > 0

@@ -1,5 +1,5 @@
 // What is wrong with a queue, worst first.  Nothing is green without a recently finished job.
-import { duration, number, plural, relative } from './format.js';
+import { duration, number, percent, plural, relative } from './format.js';
 import type { Queue, Stall } from './queue.js';
 
 /** From worst to best.  The first two need attention. */
@@ -14,6 +14,9 @@ export interface Finding {
 const MOVING_MS = 60_000;
 const RECENT_MS = 5 * 60_000;
 const LOSS_MS = 24 * 3600_000;
+
+/** Fewer failed attempts than this say nothing about their share. */
+const FEW_FAILURES = 5;
 
 const LIMITS: Record<string, string> = {
 	rate: 'rate limit', max_active: 'concurrency limit', max_active_per_key: 'tenant limit',
@@ -41,7 +44,10 @@ function fromStall({ reason, detail, pid, until }: Stall, queue: Queue, now: num
 			? { tone: 'warn', label: 'slow or stuck', detail }
 			: { tone: 'bad', label: label('stuck'), detail };
 	const harmless = TRANSIENT.includes(reason) && age(queue.last_finished, now) < MOVING_MS;
-	return { tone: harmless ? 'info' : 'bad', label: label(reason), detail };
+	// Other keys move, but this one has probably been waiting behind a job that fails.
+	const lasting = reason === 'blocked key' && queue.retrying !== '0'
+		&& Number(queue.oldest) >= MOVING_MS;
+	return { tone: !harmless ? 'bad' : lasting ? 'warn' : 'info', label: label(reason), detail };
 }
 
 function fromPause({ resumes }: Queue, now: number): Finding {
@@ -67,9 +73,38 @@ function fromProgress(queue: Queue, now: number): Finding {
 			: { tone: 'plain', label: 'idle', detail: quiet === Infinity ? undefined : last };
 	if (quiet < MOVING_MS) return { tone: 'good', label: 'running' };
 	if (queue.failed_in_a_row !== '0') return { tone: 'warn', label: 'retrying', detail: last };
-	return Math.min(Number(queue.oldest), age(queue.last_received, now)) < MOVING_MS
+	// Only a young backlog excuses the lack of a success.  An age of 0 is that of a future id.
+	return Number(queue.oldest) > 0 && Number(queue.oldest) < MOVING_MS
 		? { tone: 'plain', label: 'starting', detail: last }
 		: { tone: 'warn', label: 'no progress', detail: last };
+}
+
+/** The share of the last five minutes' attempts that failed; undefined without attempts. */
+export function failingShare({ recent_failed, recent_finished }: Queue): number | undefined {
+	const attempts = Number(recent_failed) + Number(recent_finished);
+
+	return attempts > 0 ? Number(recent_failed) / attempts : undefined;
+}
+
+function fromFailures(queue: Queue): Finding[] {
+	const share = failingShare(queue) ?? 0;
+	const detail = `${percent(share)} of the attempts in the last five minutes failed.`;
+
+	if (Number(queue.recent_failed) < FEW_FAILURES && share <= 0.5 || share < 0.1) return [];
+	return [Number(queue.recent_failed) >= FEW_FAILURES && share >= 0.5
+		? { tone: 'bad', label: 'failing', detail } : { tone: 'warn', label: 'failures', detail }];
+}
+
+/** A loss of unknown age, as after an upgrade, may be a recent one. */
+function fromLosses({ missed, last_missed }: Queue, now: number): Finding[] {
+	if (missed === '0' || (last_missed && age(last_missed, now) >= LOSS_MS)) return [];
+	if (!missed) return [{ tone: 'warn', label: 'unknown', detail: 'Lost jobs were not counted.' }];
+	return [{
+		tone: last_missed ? 'bad' : 'warn',
+		label: 'lost jobs',
+		detail: `Retention removed ${plural(missed, 'unprocessed job')}, ${last_missed
+			? `the last ${duration(Math.max(age(last_missed, now), 0))} ago` : 'at an unknown time'}.`,
+	}];
 }
 
 const rank = ({ tone }: Finding): number => TONES.indexOf(tone);
@@ -84,18 +119,17 @@ export function findings(queue: Queue, now: number): [Finding, ...Finding[]] {
 		.map((stall) => fromStall(stall, queue, now));
 
 	if (paused) found.unshift(fromPause(queue, now));
-	if (found.length === 0) found.push(fromProgress(queue, now));
-	if (queue.missed !== '0' && age(queue.last_missed, now) < LOSS_MS)
-		found.push({
-			tone: 'bad',
-			label: 'lost jobs',
-			detail: `Retention removed ${plural(queue.missed ?? null, 'unprocessed job')}.`,
-		});
+	// A limit explains why jobs do not start, but not why those that have started do not finish.
+	const progress = fromProgress(queue, now);
+	if (found.length === 0 || (found.every(({ tone }) => tone === 'info')
+		&& needsAttention(rank(progress)) && Number(queue.active) > 0))
+		found.push(progress);
+	found.push(...fromLosses(queue, now));
 	if (Number(queue.dead) > 0)
 		found.push({
-			tone: 'warn', label: 'dead jobs',
-				detail: `${number(queue.dead)} without attempts left.`,
+			tone: 'warn', label: 'dead jobs', detail: `${number(queue.dead)} without attempts left.`,
 		});
+	if (!found.some(({ label }) => label === 'failing')) found.push(...fromFailures(queue));
 	return found.sort((a, b) => rank(a) - rank(b)) as [Finding, ...Finding[]];
 }
 
@@ -103,3 +137,12 @@ export function findings(queue: Queue, now: number): [Finding, ...Finding[]] {
 export const severity = (queue: Queue, now: number): number => rank(findings(queue, now)[0]);
 
 export const needsAttention = (level: number): boolean => level <= TONES.indexOf('warn');
+
+/** False once the next success is overdue at this rate of jobs per minute. */
+export const isMoving = (queue: Queue, perMinute: number, now: number): boolean =>
+	age(queue.last_finished, now) < Math.min(Math.max(10_000, 5 * 60_000 / perMinute), MOVING_MS);
+
+/** The recent rate predicts nothing for jobs that wait for a retry, or for anything but a limit. */
+export const canDrain = (queue: Queue, now: number): boolean =>
+	queue.paused !== 't' && Number(queue.waiting) > 0
+	&& queue.stalls?.every((stall) => fromStall(stall, queue, now).tone === 'info') === true;

@@ -9,7 +9,7 @@ import { isSearch, matchingIds } from '../scan.js';
 function consequence(state: string, discarding: boolean): string {
 	if (discarding) return 'will never be processed by this group. This cannot be undone.';
 	return state === 'dead' ? 'will be delivered again, with a fresh count of attempts.'
-		: 'will be due at once.';
+		: state === 'delayed' ? 'will join the queue at once.' : 'will be delivered next.';
 }
 
 export async function confirmPage(request: Request): Promise<Page> {
@@ -21,7 +21,7 @@ export async function confirmPage(request: Request): Promise<Page> {
 	const back = localPath(params.back);
 	const discarding = required(params, 'action') === 'discard';
 	const ids = await matchingIds(request, stream, grp, state, MAX_BULK);
-	const verb = discarding ? verbs(state).discard : state === 'delayed' ? 'Run' : 'Retry';
+	const verb = verbs(state)[discarding ? 'discard' : 'retryMany'];
 	const question = `${verb} ${plural(ids.length, 'job')}`;
 	const trail: Page['trail'] = [['Queues', '/'], [`${stream} / ${grp}`, back]];
 

@@ -43,8 +43,8 @@ export async function correctPage({ db, params }: Request): Promise<Page> {
 				{others > 0 && <p><label>
 					<input type="checkbox" name="all_groups" required={state === 'delayed'}
 						checked={params.all_groups !== undefined} />
-					Also deliver it to the {plural(others, 'other group')}, even if the original was
-					processed there: {names}{others > 10 && ', …'}
+					Also deliver it to the {plural(others, 'other group')}, in place of the original
+					or, if that was processed, once more: {names}{others > 10 && ', …'}
 				</label></p>}
 				<div class="buttons">
 					<button class="button primary">

@@ -59,7 +59,7 @@ export async function jobsPage(request: Request): Promise<Page> {
 		link('/jobs', { stream, grp, state: name }), name === state,
 	])} />;
 
-	const { retry, discard } = verbs(state);
+	const { retryMany, discard } = verbs(state);
 	const which = searching ? 'all matches' : 'all';
 
 	return queueFrame(request, queue, '/jobs', writable,
@@ -85,9 +85,8 @@ export async function jobsPage(request: Request): Promise<Page> {
 						{searching ? 'Continue searching' : 'Next'}
 					</a>}
 				{repairable && found.rows.length > 0 && <>
-					{retry && <a class="button" href={confirm('retry')}>
-						{state === 'delayed' ? 'Run' : 'Retry'} {which}
-					</a>}
+					{(searching || state !== 'waiting') &&
+						<a class="button" href={confirm('retry')}>{retryMany} {which}</a>}
 					<a class="button danger" href={confirm('discard')}>{discard} {which}</a>
 				</>}
 			</Note>}

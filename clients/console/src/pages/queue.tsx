@@ -11,7 +11,7 @@ import { backlogOf } from '../verdict.js';
 import { workersCard } from '../workers.js';
 
 const Tiles: FC<{ queue: Queue; minutes?: Minute[]; now: number }> = ({ queue, minutes, now }) => {
-	const rates = minutes && ratesOf(minutes, now);
+	const rates = minutes && ratesOf(queue, minutes, now);
 	const alarm = (n?: string | number | null) => Number(n) > 0 ? 'alarm' : undefined;
 
 	return (

@@ -21,8 +21,9 @@ const Count: FC<{ queue: Queue; state: typeof STATES[number] }> = ({ queue, stat
 	);
 };
 
-function flowCells({ oldest }: Queue, minutes: Minute[] | undefined, now: number): Child[] {
-	const rates = minutes && ratesOf(minutes, now);
+function flowCells(queue: Queue, minutes: Minute[] | undefined, now: number): Child[] {
+	const { oldest } = queue;
+	const rates = minutes && ratesOf(queue, minutes, now);
 
 	return [
 		rates ? <>

@@ -1,7 +1,9 @@
 // One stream: its arrivals, its newest entries, and a search.
 import type { Child, FC } from 'hono/jsx';
 import { Chart, loadArrivals, type Position, RANGES } from '../chart.js';
-import { bytes, idTime, isTime, number, plural, relative, timestamp } from '../format.js';
+import {
+	bytes, capitalize, idTime, isTime, number, plural, relative, timestamp,
+} from '../format.js';
 import { Card, Empty, Note, SearchForm, Table, Tabs, Tile, Time } from '../layout.js';
 import { Preview } from '../payload.js';
 import { Problem } from '../problem.js';
@@ -62,17 +64,23 @@ async function arrivalsCard({ db, params }: Request, stream: string, info: Strea
 	);
 }
 
-/** Delayed entries are not in the stream yet, and dead letters may outlive their entries. */
+/** Delayed entries, errors and dead letters are not in the stream. */
 async function searchElsewhere(request: Request, stream: string, groups: Group[]): Promise<Child> {
 	const { db, params: { field, value } } = request;
 	const grp = groups[0]?.grp;
 	const more = (grp: string, state: string) =>
 		link('/jobs', { stream, grp, state, field, value });
+	const place = (grp: string, state: string, onlyErrors: boolean): [string, Source, string] => [
+		`${capitalize(state)} jobs of ${grp}`, { ...jobs(stream, grp, state), onlyErrors },
+		more(grp, state),
+	];
+	const byError = !field?.trim();
 	const places: [string, Source, string?][] = [
 		grp === undefined ? [DELAYED, delayedEntries(stream)]
 			: [DELAYED, jobs(stream, grp, 'delayed'), more(grp, 'delayed')],
-		...groups.filter((group) => group.dead_letter).map(({ grp }): [string, Source, string] =>
-			[`Dead jobs of ${grp}`, jobs(stream, grp, 'dead'), more(grp, 'dead')]),
+		...groups.filter(() => byError).map(({ grp }) => place(grp, 'retrying', true)),
+		...groups.filter((group) => byError || group.dead_letter)
+			.map(({ grp, dead_letter }) => place(grp, 'dead', !dead_letter)),
 	];
 	const cards: Child[] = [];
 	let failed = false;
@@ -100,7 +108,7 @@ async function searchElsewhere(request: Request, stream: string, groups: Group[]
 	return <>
 		{cards}
 		{Number(groups[0]?.total) > groups.length &&
-			<p class="muted">The dead letters of groups that are not shown were not searched.</p>}
+			<p class="muted">The failed jobs of groups that are not shown were not searched.</p>}
 	</>;
 }
 
