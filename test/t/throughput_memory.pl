@@ -1,0 +1,73 @@
+# stream.throughput keeps an hour, and its memory stops growing then.  The server's clock is faked.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my $groups = $ENV{THROUGHPUT_GROUPS} // 200;
+my ($library) = glob('/usr/lib/*/faketime/libfaketime.so.1');
+die 'libfaketime is missing: test/setup.sh test' unless defined $library;
+
+my $file = PostgreSQL::Test::Utils::tempdir() . '/clock';
+my $minute = 0;
+
+sub set_clock
+{
+	append_to_file("$file.new", sprintf('2040-01-01 %02d:%02d:30', $minute / 60, $minute % 60));
+	rename("$file.new", $file) or die $!;
+	return;
+}
+
+set_clock();
+my $node = do {
+	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)}
+	  = ($library, $file, 1, 1);
+	stream_node('main', conf => "search_path = 'public, stream'\nstream.memory = '256MB'\n");
+};
+
+sub sql { return $node->safe_psql('postgres', shift) }
+
+# In each minute, every group finishes one job.  Returns the memory that is used afterwards.
+sub work
+{
+	my ($minutes) = @_;
+
+	for (1 .. $minutes)
+	{
+		$minute++;
+		set_clock();
+		sql(qq{
+			SELECT xadd('s' || n, '{"a": 1}') FROM generate_series(1, $groups / 100) n;
+			DO \$\$ BEGIN FOR s IN 1..$groups / 100 LOOP
+				PERFORM FROM generate_series(1, 100) g, xconsume('s' || s, 'g' || g, 'c');
+				COMMIT;
+			END LOOP; END \$\$});
+	}
+	return sql('CALL fold(); SELECT used FROM memory');
+}
+
+sql(qq{DO \$\$ BEGIN FOR s IN 1..$groups / 100 LOOP
+	PERFORM xgroup_declare('s' || s, 'g' || g) FROM generate_series(1, 100) g;
+	PERFORM xdeclare('s' || s, '{"delete_acked": true}');
+	COMMIT;
+END LOOP; END \$\$});
+
+my ($first, $hour, $later) = (work(1), work(61), work(10));
+note "bytes per group: $_" for map { ($_ - $first) / $groups } $hour, $later;
+cmp_ok(($hour - $first) / $groups, '<', 1700, 'the history of a group is small');
+cmp_ok(($later - $hour) / $groups, '<', 24, 'and does not grow after an hour');
+is( sql(q{SELECT count(*), max(minute) - min(minute), sum(added), sum(finished) FROM throughput}),
+	join('|', 61 * $groups, '01:00:00', 61 * $groups, 61 * $groups),
+	'it has the last hour of every group');
+is(sql('SELECT DISTINCT finished, recent_finished FROM progress'), '72|6', 'the totals go on');
+
+$minute += 30;
+set_clock();
+is( sql(q{SELECT count(*), (SELECT sum(recent_finished) FROM progress) FROM throughput}),
+	31 * $groups . '|0',
+	'old minutes of an idle group drop out');
+
+done_testing();
