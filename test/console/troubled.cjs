@@ -37,9 +37,11 @@ async function ripen(db) {
 		SELECT stream.xnack('ill-failing', 'g', 'FAIL', id, reason => 'HTTP 503')
 		FROM stream.xreadgroup('ill-failing', 'g', 'w', count => 50)`);
 	await db.query(`
-		SELECT stream.xnack('ill-greedy', 'g', 'SILENT', id) FROM stream.xreadgroup('ill-greedy', 'g', 'w');
+		SELECT stream.xnack('ill-greedy', 'g', 'SILENT', id)
+		FROM stream.xreadgroup('ill-greedy', 'g', 'w');
 		SELECT stream.xreadgroup('ill-flaky', 'g', 'w', count => 50);
-		SELECT stream.xnack('ill-flaky', 'g', 'FAIL', id) FROM stream.xrange('ill-flaky', count => 40)`);
+		SELECT stream.xnack('ill-flaky', 'g', 'FAIL', id)
+		FROM stream.xrange('ill-flaky', count => 40)`);
 	await db.query(`SELECT stream.xack('ill-flaky', 'g', id)
 		FROM stream.xrevrange('ill-flaky', count => 10)`);
 	return worker.processID;

@@ -2,7 +2,8 @@
 const path = require('node:path');
 const { pathToFileURL } = require('node:url');
 
-const load = (name) => import(pathToFileURL(path.join(process.env.STREAM_CLIENTS, 'console/dist', name)));
+const load = (name) =>
+	import(pathToFileURL(path.join(process.env.STREAM_CLIENTS, 'console/dist', name)));
 
 const NOW = 100_000 * 60_000 + 59_000;
 const ago = (seconds) => NOW - seconds * 1000;
@@ -10,8 +11,8 @@ const stall = (reason) => ({ stalls: [{ reason, detail: '', pid: null, until: nu
 
 // It has finished 100 jobs in each of the last minutes, and none was added.
 const HEALTHY = {
-	waiting: 500, active: 1, retrying: 0, dead: 0, missed: 0, oldest: 600_000, paused: 'f', stalls: [],
-	failed_in_a_row: 0, recent_finished: 500, recent_failed: 0,
+	waiting: 500, active: 1, retrying: 0, dead: 0, missed: 0, oldest: 600_000, paused: 'f',
+	stalls: [], failed_in_a_row: 0, recent_finished: 500, recent_failed: 0,
 	last_read: ago(1), last_finished: ago(1), last_missed: null,
 };
 const EMPTY = { waiting: 0, active: 0, oldest: null };
@@ -30,12 +31,14 @@ const CASES = [
 	['jobs start but never finish', UNPROVEN, 'warn no progress, not moving'],
 	['ids of the future', { ...UNPROVEN, oldest: 0 }, 'warn no progress, not moving'],
 	['limited', stall('rate'), 'info rate limit, empty in 4 min'],
-	['limited, and never finishing', { ...UNPROVEN, ...stall('rate') }, 'warn no progress, not moving'],
+	['limited, and never finishing', { ...UNPROVEN, ...stall('rate') },
+		'warn no progress, not moving'],
 	['keys take turns', stall('blocked key'), 'info blocked key, empty in 4 min'],
 	['a key waits for a retry', { ...stall('blocked key'), retrying: 1 }, 'warn blocked key'],
 	['a worker died, others go on', stall('busy'), 'warn slow or stuck'],
 	['just stopped', { last_finished: ago(20) }, 'good running, not moving'],
-	['stuck', { ...stall('busy'), last_read: ago(70), last_finished: ago(70) }, 'bad stuck, not moving'],
+	['stuck', { ...stall('busy'), last_read: ago(70), last_finished: ago(70) },
+		'bad stuck, not moving'],
 	['breaker open', stall('circuit breaker'), 'bad circuit breaker'],
 	['just paused', { paused: 't' }, 'warn paused'],
 	['only a backoff is left', { waiting: 0, active: 0, retrying: 1 }, 'good running'],
@@ -55,7 +58,8 @@ async function main() {
 		const queue = JSON.parse(JSON.stringify({ ...HEALTHY, ...facts },
 			(_, value) => typeof value === 'number' ? String(value) : value));
 		const [{ tone, label }] = findings(queue, NOW);
-		const got = [`${tone} ${label}`, ratesOf(queue, minutes, NOW).trend ?? []].flat().join(', ');
+		const { trend } = ratesOf(queue, minutes, NOW);
+		const got = `${tone} ${label}${trend ? `, ${trend}` : ''}`;
 
 		console.log(JSON.stringify({ name, got, expected }));
 	}

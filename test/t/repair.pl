@@ -62,7 +62,8 @@ is( sql(q{SELECT grp, count(*), sum((fields->>'n')::int), count(DISTINCT id)
 is(sql('SELECT count(*) FROM xcheck()'), 0, 'the stream is sound');
 
 # The group "lost" is never read.  The trim takes no job of "g".
-my $losses = q{SELECT grp, last_missed FROM progress WHERE stream = 't' AND last_missed IS NOT NULL};
+my $losses = q{SELECT grp, last_missed FROM progress
+	WHERE stream = 't' AND last_missed IS NOT NULL};
 sql(q{
 	SELECT xgroup_declare('t', 'lost');
 	SELECT xadd('t', fields('n', n), n || '-0') FROM generate_series(1, 9) n;

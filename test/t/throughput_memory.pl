@@ -23,8 +23,8 @@ sub set_clock
 
 set_clock();
 my $node = do {
-	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)}
-	  = ($library, $file, 1, 1);
+	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE)} = ($library, $file);
+	local @ENV{qw(FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)} = (1, 1);
 	stream_node('main', conf => "search_path = 'public, stream'\nstream.memory = '256MB'\n");
 };
 

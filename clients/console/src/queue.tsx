@@ -57,8 +57,9 @@ export async function loadQueues(db: Database, condition: string,
 		for (const queue of queues) queue.stalls = stalls && [];
 		for (const stall of stalls ?? []) byKey.get(keyOf(stall))?.stalls?.push(stall);
 	}
-	await add(db.server.standby ? ms('last_missed') : `failed_in_a_row, recent_finished,
-		recent_failed, ${['last_read', 'last_finished', 'last_missed'].map(ms).join()}`, 'progress');
+	await add(db.server.standby ? ms('last_missed')
+		: `failed_in_a_row, recent_finished, recent_failed,
+			${['last_read', 'last_finished', 'last_missed'].map(ms).join()}`, 'progress');
 	if (queues.some((queue) => queue.paused === 't'))
 		await add(`CASE WHEN (options -> 'paused')::boolean IS NOT TRUE THEN
 			extract(epoch FROM (options ->> 'paused_until')::timestamptz) * 1000 END AS resumes`,
@@ -135,7 +136,9 @@ export const REPAIRABLE = ['waiting', 'retrying', 'delayed', 'dead'];
 /** The words for the two actions on jobs in a state, and for the first on several jobs. */
 export const verbs = (state?: string): Record<'retry' | 'discard' | 'retryMany', string> =>
 	state === 'dead' ? { retry: 'Retry', discard: 'Discard', retryMany: 'Retry' }
-		: { retry: 'Run now', discard: 'Cancel', retryMany: state === 'retrying' ? 'Retry' : 'Run' };
+		: {
+			retry: 'Run now', discard: 'Cancel', retryMany: state === 'retrying' ? 'Retry' : 'Run',
+		};
 
 /** job has stream, grp, id, state, and back, the page to return to. */
 export const JobButtons: FC<{ job: Params; editable?: boolean }> = ({ job, editable }) => {

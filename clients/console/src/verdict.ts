@@ -99,11 +99,13 @@ function fromFailures(queue: Queue): Finding[] {
 function fromLosses({ missed, last_missed }: Queue, now: number): Finding[] {
 	if (missed === '0' || (last_missed && age(last_missed, now) >= LOSS_MS)) return [];
 	if (!missed) return [{ tone: 'warn', label: 'unknown', detail: 'Lost jobs were not counted.' }];
+	const when = last_missed ? `the last ${duration(Math.max(age(last_missed, now), 0))} ago`
+		: 'at an unknown time';
+
 	return [{
 		tone: last_missed ? 'bad' : 'warn',
 		label: 'lost jobs',
-		detail: `Retention removed ${plural(missed, 'unprocessed job')}, ${last_missed
-			? `the last ${duration(Math.max(age(last_missed, now), 0))} ago` : 'at an unknown time'}.`,
+		detail: `Retention removed ${plural(missed, 'unprocessed job')}, ${when}.`,
 	}];
 }
 
@@ -127,7 +129,8 @@ export function findings(queue: Queue, now: number): [Finding, ...Finding[]] {
 	found.push(...fromLosses(queue, now));
 	if (Number(queue.dead) > 0)
 		found.push({
-			tone: 'warn', label: 'dead jobs', detail: `${number(queue.dead)} without attempts left.`,
+			tone: 'warn', label: 'dead jobs',
+			detail: `${number(queue.dead)} without attempts left.`,
 		});
 	if (!found.some(({ label }) => label === 'failing')) found.push(...fromFailures(queue));
 	return found.sort((a, b) => rank(a) - rank(b)) as [Finding, ...Finding[]];
