@@ -33,7 +33,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} holds jobs, and none has started or finished for 30 minutes"
+          summary: "Group {{ $labels.grp }} of {{ $labels.stream }} holds jobs that have not moved for 30 minutes"
           description: "A handler hangs, or its worker has died. stream.stalled has the details."
           see: "docs/troubleshooting.md#jobs-are-stuck"
 

@@ -39,6 +39,16 @@ SELECT count(*) FROM xclaim('stall', 'timeout', 'c', '0', '{1-0}'::streamid[], i
 SELECT * FROM why;
 SELECT xgroup_destroy('stall', 'timeout');
 
+-- A job that is never taken back is reported while others move, until its next heartbeat.
+SELECT xgroup_declare('stall', 'kept');
+SELECT count(*) FROM xreadgroup('stall', 'kept', 'c', count => 2);
+SELECT count(*) FROM xclaim('stall', 'kept', 'c', '0', '{1-0}'::streamid[], idle => '2 h');
+SELECT reason, regexp_replace(detail, '\d{4}', 'N') AS detail, oldest
+FROM stalled WHERE stream = 'stall';
+SELECT xextend('stall', 'kept', 'c', '1-0');
+SELECT * FROM why;
+SELECT xgroup_destroy('stall', 'kept');
+
 -- The circuit breaker, until a job succeeds.
 SELECT xgroup_declare('stall', 'outage', '{"backoff": ["1h"]}');
 SELECT count(xadd('stall', fields('n', n), n || '-0')) FROM generate_series(5, 1010) n;

@@ -63,6 +63,24 @@ first_holder(const GroupShare *share)
 	return first;
 }
 
+/* Without a visibility timeout, the job of a dead consumer stays active while the others move. */
+static void
+check_abandoned(const Movement *m, Stall *stall)
+{
+	PendingFilter quiet = {.owned = true, .owned_upto = m->now - QUIET_MS};
+	PendingWalk w;
+	PendingRecord r;
+
+	if (m->group->retry != 0)
+		return;
+	pending_walk(&w, &StrmArena, &m->group->pending, &quiet, STREAMID_MIN);
+	if (pending_walk_next(&w, &r))
+		snprintf(stall->detail, STALL_DETAIL_SIZE,
+				 "Job " UINT64_FORMAT "-" UINT64_FORMAT " has had no heartbeat for " UINT64_FORMAT
+				 " seconds. Without the option retry, a dead consumer keeps its jobs.",
+				 (uint64) r.id.ms, (uint64) r.id.seq, elapsed(r.time, m->now) / 1000);
+}
+
 /* Heartbeats count as reads but not as movement, so a handler that hangs is found. */
 void
 check_busy(const Movement *m, Stall *stall)
@@ -74,8 +92,13 @@ check_busy(const Movement *m, Stall *stall)
 
 	if (m->share != NULL)
 		still = Min(still, elapsed(m->share->progress.last_finished, strm_server_ms()));
-	if (m->counts->n[JOB_ACTIVE] == 0 || m->group->last_received == 0 || still < QUIET_MS)
+	if (m->counts->n[JOB_ACTIVE] == 0)
 		return;
+	if (m->group->last_received == 0 || still < QUIET_MS)
+	{
+		check_abandoned(m, stall);
+		return;
+	}
 	if (holder != NULL)
 	{
 		snprintf(cause, sizeof(cause), " Transaction %u is still open.", holder->xid);
