@@ -215,6 +215,7 @@ def blocked_or_dropped_queues_do_not_stop_the_others(stream: str) -> None:
         until_drained(stream)
         until(worker.own_errors)
     expect.assertEqual({f'"{gone}" does not exist' in e for e in worker.own_errors()}, {True})
+    expect.assertEqual(rows("SELECT grp FROM stream.consumers WHERE stream = %s", stream), [])
 
 
 @test(transactional=[False, True])

@@ -8,9 +8,8 @@ from ._json import dumps
 from ._options import Duration, interval, seconds
 
 # The server parses the defaults of omitted arguments twice, which costs a fifth of the statement.
-NOW = ("SELECT stream.xadd(%s, stream.pack_text(%s::json), "
-       "NULL, NULL, NULL, NULL, NULL, NULL, NULL, {}, NULL)::text")
-LATER = "SELECT stream.xschedule(%s, stream.pack_text(%s::json), {}, {}, {})::text"
+NOW = "SELECT stream.xadd(%s,stream.pack_text(%s),NULL,NULL,NULL,NULL,NULL,NULL,NULL,{},NULL)::text"
+LATER = "SELECT stream.xschedule(%s, stream.pack_text(%s), {}, {}, {})::text"
 ENTRIES = "ARRAY(SELECT stream.pack_text(e) FROM json_array_elements(%s::json) e)"
 
 Statement = tuple[str, list[str]]
@@ -66,7 +65,7 @@ def for_one(stream: str, data: Any, at: datetime | None, delay: Duration | None,
         return (LATER.format(due[0], "%s" if key else "NULL", replace),
                 [stream, dumps(data), *due[1], *keys])
     # Each key is a producer of its own, since a stream remembers only 100 keys of one producer.
-    return NOW.format("%s, 'add'" if key else "NULL, NULL"), [stream, dumps(data), *keys]
+    return NOW.format("%s,'add'" if key else "NULL,NULL"), [stream, dumps(data), *keys]
 
 
 def for_many(stream: str, items: Iterable[Any], at: datetime | None,

@@ -100,6 +100,11 @@ def id_array(ids: Sequence[str]) -> str:
     return "{" + ",".join(ids) + "}"
 
 
+def names_of(groups: Sequence["Group"]) -> list[list[str]]:
+    """Their streams, names and consumers, as three lists."""
+    return [list(names) for names in zip(*(group.me for group in groups))]
+
+
 class Group:
     def __init__(self, stream: str, name: str, extension: Extension) -> None:
         self.stream = stream
@@ -144,10 +149,6 @@ class Group:
     async def enter(self, db: Link) -> None:
         """Creates the consumer, so that an idle worker shows."""
         await db.query("SELECT FROM stream.xreadgroup(%s, %s, %s, '0', 1)", self.me)
-
-    async def leave(self, db: Link) -> None:
-        if not self.extension.is_old:
-            await db.query("SELECT stream.xleave(%s, %s, %s)", self.me)
 
     async def look_up_backoff(self, db: Link) -> bool:
         """Returns whether the role can see the group's options."""

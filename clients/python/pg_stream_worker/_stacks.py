@@ -90,7 +90,9 @@ def with_function(function: Any, name: str, sql: str, values: Values) -> Rows:
 
 
 def numbered(sql: str, placeholder: str) -> str:
+    """The placeholder makes each value text, which keeps a driver's own JSON codec away from it."""
     numbers = itertools.count(1)
+    sql = sql.replace("pack_text(%s)", "pack_text(%s::json)")
     return re.sub("%s", lambda _: placeholder.format(next(numbers)), sql)
 
 

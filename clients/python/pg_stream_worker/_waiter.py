@@ -12,7 +12,7 @@ import psycopg
 
 from ._backoff import Backoff
 from ._connections import Connections
-from ._group import Extension, Group
+from ._group import Extension, Group, names_of
 
 MAX_GROUPS = 10_000
 ANSWER_SECONDS = 20
@@ -87,11 +87,10 @@ class Waiter:
                     if self.extension.is_old:
                         await db.query("CALL stream.xwaitgroup(%s, %s, '5s')", groups[0].me[:2])
                         return groups
-                    streams, names, consumers = map(list, zip(*(group.me for group in groups)))
                     skips = [watch.skip_suspects for watch in self.current.values()]
                     rows = await db.query(
                         "CALL stream.xwaitgroup_many(%s::text[], %s::text[], '5s', %s::text[], "
-                        "%s::boolean[], %s::bigint)", (streams, names, consumers, skips, token),
+                        "%s::boolean[], %s::bigint)", (*names_of(groups), skips, token),
                         ANSWER_SECONDS)
                     return [groups[position - 1] for position in rows[0][0]]
                 except psycopg.errors.QueryCanceled:

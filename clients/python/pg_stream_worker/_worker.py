@@ -10,7 +10,7 @@ import psycopg
 from . import _signals
 from ._connections import Connections
 from ._external import ExternalRunner
-from ._group import Extension
+from ._group import Extension, Group, names_of
 from ._job import StartupError
 from ._options import Duration, Policy, seconds
 from ._runner import Context, Runner, Subscription
@@ -21,6 +21,8 @@ from ._waiter import MAX_GROUPS, Waiter
 STOP_TIMEOUT = 25.0
 RELEASE_TIMEOUT = 2.0
 LEAVE_TIMEOUT = 2.0
+
+LEAVE_BATCH = 100       # each group needs a lock
 
 Handler = TypeVar("Handler", bound=Callable[[Any], Any])
 OnError = Callable[[BaseException, str | None], object]
@@ -99,8 +101,8 @@ class Worker:
                     await self._stopping.wait()
             finally:
                 await self._drain(dict(zip(tasks, runners)))
-                tasks += [asyncio.create_task(leave(runner)) for runner in runners]
-                await asyncio.wait(tasks[-len(runners):], timeout=LEAVE_TIMEOUT)
+                tasks.append(asyncio.create_task(leave(connections, [r.group for r in runners])))
+                await asyncio.wait(tasks[-1:], timeout=LEAVE_TIMEOUT)
         finally:
             try:
                 await connections.close()
@@ -173,8 +175,11 @@ class Worker:
             log.error("%s: %s", source, error)
 
 
-async def leave(runner: Runner) -> None:
-    """If this fails, the group's consumer_ttl removes the consumer."""
-    with contextlib.suppress(psycopg.Error):
-        async with runner.context.connections.shared() as db:
-            await runner.group.leave(db)
+async def leave(connections: Connections, groups: list[Group]) -> None:
+    """Deletes the worker's consumers.  If this fails, consumer_ttl does."""
+    for start in range(0, 0 if groups[0].extension.is_old else len(groups), LEAVE_BATCH):
+        with contextlib.suppress(psycopg.Error):
+            async with connections.shared() as db:
+                await db.query("""SELECT stream.xleave(key, grp, consumer)
+                    FROM unnest(%s::text[], %s::text[], %s::text[]) u(key, grp, consumer)""",
+                               names_of(groups[start:start + LEAVE_BATCH]))
