@@ -1,5 +1,5 @@
 import { checkOptions, type Duration, interval, milliseconds } from './arguments';
-import { type Connection, isPgClient, runner } from './caller';
+import { type Connection, runner } from './caller';
 
 export interface AddManyOptions {
 	/** When the job is due.  It gets a new id then. */
@@ -61,7 +61,7 @@ function statement(db: Connection, options: AddOptions): [string, ...string[]] {
 		throw new TypeError('key must be a string that is not empty');
 	}
 	if (replace && !(key && due)) throw new TypeError('replace needs key, and at or delay');
-	if (!due) return key ? [ADD_ONCE, key] : [isPgClient(db) ? ADD_WITHOUT_CASTS : ADD];
+	if (!due) return key ? [ADD_ONCE, key] : [typeof db === 'function' ? ADD : ADD_WITHOUT_CASTS];
 
 	const call = `SELECT stream.xschedule(${STREAM}, ${ENTRY}, ${due[0]}`;
 	return key

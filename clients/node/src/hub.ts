@@ -6,12 +6,18 @@ import { Waiter } from './waiter';
 
 const SHARED_CONNECTIONS = 3;
 
-// Statements that wait for a lock must not hold up the heartbeats of other queues.
+// A statement that takes this long no longer counts among them, up to a limit.  It may be waiting
+// for a lock, and must not hold up the heartbeats of other queues.
 const BLOCKED_MS = 500;
 const MOST_CONNECTIONS = 10;
 
 // The limit of xwaitgroup_many.
 const GROUPS_PER_WAIT = 10_000;
+
+/** The use of a shared connection. */
+interface Turn {
+	since: number;
+}
 
 const hubs = new WeakMap<Pool, Hub>();
 
@@ -20,8 +26,8 @@ export class Hub {
 	private readonly connections: Connections;
 	private readonly waiters = new Set<Waiter>();
 	private workers = 0;
-	private inUse = 0;
-	private readonly queue: (() => void)[] = [];
+	private readonly turns = new Set<Turn>();
+	private readonly queue: ((turn: Turn) => void)[] = [];
 	private blockedTimer?: NodeJS.Timeout;
 
 	private constructor(private readonly pool: Pool) {
@@ -60,34 +66,35 @@ export class Hub {
 
 	/** Like `Connections.use`, but waits for its turn. */
 	async use<T>(owner: AbortSignal, action: (db: PoolClient) => Promise<T>): Promise<T> {
-		if (this.inUse < SHARED_CONNECTIONS) {
-			this.inUse++;
-		} else {
-			await new Promise<void>((resume) => {
-				if (this.queue.push(resume) === 1) this.watchQueue();
-			});
-		}
+		const turn = await new Promise<Turn>((resume) => {
+			this.queue.push(resume);
+			this.admit();
+		});
+
 		try {
 			return await this.connections.use(owner, action);
 		} finally {
-			this.inUse--;
+			this.turns.delete(turn);
 			this.admit();
 		}
 	}
 
-	/** Passes a connection on.  After a blockage, the extra ones serve until the queue is empty. */
-	private admit(): void {
-		const resume = this.queue.shift();
+	private hasRoom(): boolean {
+		const now = performance.now();
 
-		if (resume) this.inUse++;
-		resume?.();
-		this.watchQueue();
+		return this.turns.size < SHARED_CONNECTIONS || (this.turns.size < MOST_CONNECTIONS &&
+			[...this.turns].filter(({ since }) => now - since < BLOCKED_MS).length <
+				SHARED_CONNECTIONS);
 	}
 
-	private watchQueue(): void {
-		clearTimeout(this.blockedTimer);
-		if (this.queue.length > 0 && this.inUse < MOST_CONNECTIONS) {
-			this.blockedTimer = setTimeout(() => this.admit(), BLOCKED_MS).unref();
+	private admit(): void {
+		while (this.queue.length > 0 && this.hasRoom()) {
+			const turn = { since: performance.now() };
+
+			this.turns.add(turn);
+			this.queue.shift()?.(turn);
 		}
+		clearTimeout(this.blockedTimer);
+		if (this.queue.length > 0) this.blockedTimer = setTimeout(() => this.admit(), BLOCKED_MS);
 	}
 }
