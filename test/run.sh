@@ -26,7 +26,7 @@ set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 
 SHORT="checks regress isolation pgtap tap-short unit"
-LONG="tap-long lint fuzz demo releases python ledger"
+LONG="tap-long lint fuzz demo releases python orm ledger"
 SERVER_STAGES="assert pg16 pg17 pg18"	# they end the long suite, unless CI_STAGES names others
 FUZZ_TIME=${FUZZ_TIME:-5}
 export SEED=${SEED:-1}
@@ -371,6 +371,21 @@ stage_python()
 		77) skip_stage python ;;
 		*) fail "python: it could not be installed" ;;
 	esac
+}
+
+# The Node library with ORMs, which are too large to install for every run.
+stage_orm()
+{
+	chosen orms || return 0
+	if ! "$ROOT/test/orm/install.sh" >"$LOG/orm-install.log" 2>&1 </dev/null; then
+		tail -n 30 "$LOG/orm-install.log"
+		fail "orm: they could not be installed"
+		return
+	fi
+	prepare_run
+	tar -C "$BUILD" -cf - --exclude='*.map' --exclude='*.d.*ts' orm |
+		(cd "$RUN" && as_server tar -xf - --no-same-owner)
+	STREAM_ORM=$RUN/orm TAP_DIR=test/orm TAP=orms stage_tap
 }
 
 # A stage of its own, because its races need all cores.
