@@ -1,16 +1,42 @@
 // The Node worker of features/workers.sql.  Its arguments are the groups, and it prints its errors.
+const { once } = require('node:events');
 const { Pool } = require('pg');
-const { work } = require(`${process.env.STREAM_CLIENTS}/node`);
+const { Snooze, work } = require(`${process.env.STREAM_CLIENTS}/node`);
 
-const pool = new Pool({ max: 1, connectionTimeoutMillis: 60_000 });
-const onError = (error) => console.log(JSON.stringify([error.code, error.message]));
+const pool = new Pool({ max: 1 });
+const sometimes = (probability) => Math.random() < probability;
 
-const workers = process.argv.slice(2).map((group) => {
-	const mode = group === 'transactional' ? { transactional: true, batch: 3 } : { concurrency: 3 };
+function onError(error) {
+	if (error.name !== 'TimeoutError') console.log(JSON.stringify([error.code, error.message]));
+}
 
-	return work(pool, 'library', group, { ...mode, onError }, ({ id, text, attempt, db }) =>
-		(db ?? pool).query("CALL library_handle($1, 'node', $2, $3, $4)", [group, id, text, attempt]));
-});
+const record = (db, { group, id, text, attempt }) =>
+	db.query("CALL library_handle($1, 'node', $2, $3, $4)", [group, id, text, attempt]);
+
+// If a write that should be undone or refused got through, the ledger would have the job twice.
+async function transactional(job) {
+	const { db } = job;
+
+	if (sometimes(0.05)) {
+		await db.query('BEGIN');
+		await record(db, job).finally(() => db.query('ROLLBACK'));
+	}
+	await record(db, job);
+	if (sometimes(0.05)) {
+		setImmediate(() => record(db, job).catch(() => {}));
+		throw new Snooze(10);
+	}
+}
+
+function external(job) {
+	if (sometimes(0.02)) throw new Snooze(10);
+	return sometimes(0.002) ? once(job.signal, 'abort') : record(pool, job);
+}
+
+const workers = process.argv.slice(2).map((group) => group === 'transactional'
+	? work(pool, 'library', group, { transactional: true, batch: 3, timeout: '1min', onError },
+		transactional)
+	: work(pool, 'library', group, { concurrency: 3, timeout: '3s', onError }, external));
 
 async function stop() {
 	await Promise.all(workers.map((worker) => worker.stop()));
