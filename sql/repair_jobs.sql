@@ -102,6 +102,15 @@ SELECT xreplace('r', 'g', '1-0', fields('n', '1b'));
 SELECT waiting FROM queues WHERE stream = 'r' ORDER BY grp;
 SELECT pg_temp.drain('r', 'g'), pg_temp.drain('r', 'other');
 
+-- With all_groups, a repair also takes the job from the groups in which it still waits.
+CALL pg_temp.fill();
+SELECT count(*) FROM xreadgroup('r', 'other', 'w', count => 2);
+SELECT xnack('r', 'other', 'SILENT', '1-0');
+SELECT xcancel('r', 'g', '{1-0,2-0,3-0,5-0}'::streamid[], all_groups => true);
+SELECT xreplace('r', 'g', '6-0', fields('n', '6b'), all_groups => true) IS NOT NULL;
+SELECT xrun('r', 'g', '8-0', all_groups => true);
+SELECT pg_temp.jobs('r', 'g'), pg_temp.drain('r', 'other');
+
 -- A rollback leaves every job as it was.
 CALL pg_temp.fill();
 BEGIN;
@@ -152,6 +161,25 @@ SELECT grp, state FROM xjob('r', '3-0');
 SELECT pg_temp.drain('r', 'other'), pg_temp.drain('r', 'g');
 SELECT xlen('r'), (SELECT state FROM xjob('r', '1-0') WHERE grp = 'g');
 
+-- Unless all_groups is set.  A call without it still means the released function.
+SELECT xadd('r', fields('n', 4)) IS NOT NULL;
+SELECT pg_temp.drain('r', 'other');
+SELECT xnack('r', 'g', 'FAIL', id) FROM xreadgroup('r', 'g', 'w');
+SELECT xreclaim('r', 'g', '0') IS NOT NULL;
+SELECT xredrive('r', 'g', all_groups => true);
+SELECT pg_temp.drain('r', 'other'), pg_temp.drain('r', 'g');
+CREATE TEMP VIEW released_calls AS SELECT
+	xredrive('r', 'g') a, xredrive('r', 'g', NULL) b, xredrive('r', 'g', '1-0', NULL) c,
+	xredrive('r'::text, 'g', count => 1) d, xredrive('r'::varchar, 'g'::varchar, '1-0'::varchar) e,
+	xredrive('r'::stream, 'g'::name) f, xredrive(grp => 'g'::text, key => 'r') g;
+SELECT count(*) FROM pg_depend d JOIN pg_proc p ON p.oid = d.refobjid AND p.tableoid = d.refclassid
+WHERE proname = 'xredrive' AND pronargs = 5 AND deptype = 'n';
+DROP VIEW released_calls;
+BEGIN;
+REVOKE EXECUTE ON FUNCTION stream.xredrive FROM PUBLIC;
+SELECT has_function_privilege('public', 'xredrive(stream, text, streamids, bigint)', 'EXECUTE');
+ROLLBACK;
+
 -- Nor is a delayed job once it is due.
 SELECT xschedule('r', fields('n', 'due'), '2100-01-01') AS later \gset
 SELECT xrun('r', 'g', :'later', all_groups => true);
@@ -162,4 +190,5 @@ SELECT xdrop('r'), xdrop('r-dead');
 SELECT error_cause(e) FROM unnest(ARRAY[
 	'connect ETIMEDOUT 10.0.3.17:443', 'HTTP 503 after 1200ms', 'no user ada@example.com',
 	'invoice 6f1c2d9e-abcd-4a7e-beef-0123456789ab of cus_9XbT2 at 2026-01-05T10:00:00Z',
-	'card declined', '']) e;
+	'status: 404', 'statusCode=500', 'SQLSTATE[40001]', 'HTTP/1.1 502', '{"status": "429"}',
+	'barcode 4006381333931', 'card declined', '']) e;

@@ -92,9 +92,6 @@ extern void api_autoclaim(GroupRef group, ClaimSpec spec, StreamId start, OptInt
 extern StreamId api_autoclaim_page(GroupRef group, ClaimSpec spec, StreamId start, OptInt limit,
 								   EntrySink *sink);
 
-/* Deliver parked entries and dead letters again; here NULL ids mean all.  Returns how many. */
-extern int64 api_redrive(GroupRef group, const StreamIds *ids, OptInt count);
-
 /* Release idle entries, and dead-letter those delivered too often. */
 extern Reclaimed api_reclaim(GroupRef group, const ReclaimRequest *request);
 

@@ -17,6 +17,7 @@
 #include "api/redrive.h"
 #include "api/repair.h"
 #include "command/repair.h"
+#include "view/jobs.h"
 
 typedef struct Repair
 {
@@ -58,6 +59,42 @@ settle(Repair *r)
 	r->n = left;
 }
 
+typedef int64 (*Mend) (GroupTarget *gt, const StreamId *ids, int n, bool *done);
+
+static bool
+is_active(GroupTarget *gt, StreamId id)
+{
+	JobScan		scan;
+	PendingView view;
+
+	return job_find(&scan, gt, id, &view) && scan.state == JOB_ACTIVE;
+}
+
+/* With all_groups, mend the jobs in the other groups too.  Marks those that any of them had. */
+static void
+mend_elsewhere(Repair *r, Mend mend)
+{
+	GroupView  *views;
+	int			ngroups = r->all_groups && r->n > 0 ? api_groups(r->group.key, &views) : 0;
+
+	for (int g = 0; g < ngroups; g++)
+	{
+		GroupTarget other = {r->gt.t, views[g].name, views[g].len};
+		int			i = 0;
+
+		if ((other.len == r->gt.len && memcmp(other.name, r->gt.name, other.len) == 0) ||
+			mend(&other, r->ids, r->n, r->done) == r->n)
+			continue;
+		while (i < r->n && !is_active(&other, r->ids[i]))
+			i++;
+		if (i < r->n)
+			ereport(NOTICE,
+					(errmsg("some jobs of group \"%.*s\" were skipped",
+							(int) other.len, other.name),
+					 errdetail("They are active there.")));
+	}
+}
+
 static void
 ignore_job(void *arg, const JobInfo *job)
 {
@@ -83,9 +120,40 @@ is_delayed(const Repair *r, StreamId id)
 	return true;
 }
 
-static int64
-repair_end(const Repair *r, int64 dead, const char *skipped)
+typedef int64 (*MendDead) (Repair *r, StreamId *ids, int n);
+
+/* Mend the waiting and retrying jobs.  One that only other groups had may be dead in this one. */
+static void
+mend_queued(Repair *r, Mend mend, MendDead mend_dead)
 {
+	bool	   *own = palloc0(r->n * sizeof(bool));
+	StreamId   *foreign = palloc(r->n * sizeof(StreamId));
+	int			nforeign = 0;
+
+	(void) mend(&r->gt, r->ids, r->n, own);
+	mend_elsewhere(r, mend);
+	for (int i = 0; i < r->n; i++)
+	{
+		if (r->done[i] && !own[i])
+		{
+			if (is_active(&r->gt, r->ids[i]))
+				r->done[i] = false;
+			else
+				foreign[nforeign++] = r->ids[i];
+		}
+		r->done[i] = r->done[i] || own[i];
+	}
+	if (nforeign > 0)
+		(void) mend_dead(r, foreign, nforeign);
+	settle(r);
+}
+
+/* Mend the ids that are left as dead jobs, and return the total. */
+static int64
+repair_end(Repair *r, MendDead mend_dead, const char *skipped)
+{
+	int64		dead = r->n > 0 ? mend_dead(r, r->ids, r->n) : 0;
+
 	if (dead < r->n)
 		ereport(NOTICE,
 				(errmsg("some jobs of group \"%.*s\" were skipped", (int) r->gt.len, r->gt.name),
@@ -94,20 +162,30 @@ repair_end(const Repair *r, int64 dead, const char *skipped)
 	return r->affected + dead;
 }
 
+static int64
+run_dead(Repair *r, StreamId *ids, int n)
+{
+	return redrive(&r->gt, (IdsArg) {ids, n}, COUNT_ALL, r->all_groups);
+}
+
 int64
 api_run(GroupRef group, const StreamIds *ids, bool all_groups)
 {
 	Repair		r = repair_begin("xrun()", group, sorted_ids(ids), 0, all_groups);
 	TimestampTz now = GetCurrentTimestamp();
 
-	(void) strm_group_hasten(&r.gt, r.ids, r.n, r.done);
-	settle(&r);
+	mend_queued(&r, strm_group_hasten, run_dead);
 	for (int i = 0; i < r.n; i++)
 		r.done[i] = is_delayed(&r, r.ids[i]) && api_delay_change(r.ids[i], &now, NULL);
 	settle(&r);
-	return repair_end(&r,
-					  r.n > 0 ? redrive(&r.gt, (IdsArg) {r.ids, r.n}, COUNT_ALL, all_groups) : 0,
+	return repair_end(&r, run_dead,
 					  "They are active, finished or gone, or must keep their place by order_key.");
+}
+
+static int64
+cancel_dead(Repair *r, StreamId *ids, int n)
+{
+	return discard_dead(&r->gt, ids, n);
 }
 
 int64
@@ -115,13 +193,11 @@ api_cancel(GroupRef group, const StreamIds *ids, bool all_groups)
 {
 	Repair		r = repair_begin("xcancel()", group, sorted_ids(ids), 0, all_groups);
 
-	(void) strm_group_cancel(&r.gt, r.ids, r.n, r.done);
-	settle(&r);
+	mend_queued(&r, strm_group_cancel, cancel_dead);
 	for (int i = 0; i < r.n; i++)
 		r.done[i] = is_delayed(&r, r.ids[i]) && api_delay_cancel(r.ids[i]);
 	settle(&r);
-	return repair_end(&r, r.n > 0 ? discard_dead(&r.gt, r.ids, r.n) : 0,
-					  "They are active, finished or gone.");
+	return repair_end(&r, cancel_dead, "They are active, finished or gone.");
 }
 
 StreamId
@@ -142,6 +218,7 @@ api_replace(GroupRef group, StreamId id, const StreamFields *fields, bool all_gr
 						(uint64) id.ms, (uint64) id.seq, (int) r.gt.len, r.gt.name),
 				 errdetail("It is active, finished or gone."),
 				 errhint("Use stream.xjob() to see the state of a job.")));
+	mend_elsewhere(&r, strm_group_cancel);
 	if (api_add(group.key, fields, &options, &added) == ADD_NO_STREAM)
 		strm_raise_missing(group.key.name, group.key.len);
 	strm_group_note_moved(&r.gt, id, id, added);

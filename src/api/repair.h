@@ -2,8 +2,9 @@
  * repair.h
  *	  Running, cancelling and correcting any job that no consumer holds.
  *
- * Each concerns one group.  A delayed job belongs to all groups of its stream, so it is refused
- * (55000) if there are others and all_groups is not set.  All need SELECT and UPDATE; 42704.
+ * Each concerns one group.  With all_groups, it also concerns the others in which the job is
+ * waiting or retrying.  A delayed job belongs to all groups of its stream, so it is refused (55000)
+ * if there are others and all_groups is not set.  All need SELECT and UPDATE; 42704.
  */
 #ifndef STREAM_API_REPAIR_H
 #define STREAM_API_REPAIR_H
@@ -20,5 +21,8 @@ extern int64 api_cancel(GroupRef group, const StreamIds *ids, bool all_groups);
  */
 extern StreamId api_replace(GroupRef group, StreamId id, const StreamFields *fields,
 							bool all_groups);
+
+/* Deliver dead jobs again; NULL ids mean all.  Returns how many.  Needs only UPDATE. */
+extern int64 api_redrive(GroupRef group, const StreamIds *ids, OptInt count, bool all_groups);
 
 #endif							/* STREAM_API_REPAIR_H */

@@ -7,8 +7,8 @@
  * statement is redirected to the successors, which also keeps a REVOKE
  * effective.  The list is closed: a released signature no longer changes.
  *
- * The names xadd_many and xcfgset were unique until 0.3.0 overloaded them.  Without an argument
- * list they still mean the function of 0.2.0, also in ALTER and COMMENT.
+ * The names xadd_many, xcfgset and xredrive were unique until a release overloaded them.  Without
+ * an argument list they still mean the function of 0.2.0, also in ALTER and COMMENT.
  */
 #include "postgres.h"
 
@@ -47,6 +47,7 @@ static const Successor successors[] = {
 	{"xcfgset", NULL, XCFGSET LIMITS},
 	{"xgroup_set", XGROUP_SET, XGROUP_SET ",interval[],boolean" TEXT},
 	{"xnack", XNACK, XNACK TEXT},
+	{"xredrive", NULL, KEY TEXT ",stream.streamids,bigint"},
 };
 
 static bool

@@ -170,8 +170,17 @@ CREATE FUNCTION stream.xredrive(
     key stream.stream, grp text, ids stream.streamids DEFAULT NULL, count bigint DEFAULT NULL)
     RETURNS bigint
     AS 'MODULE_PATHNAME', 'stream_xredrive' LANGUAGE C VOLATILE PARALLEL UNSAFE;
-COMMENT ON FUNCTION stream.xredrive IS
+COMMENT ON FUNCTION stream.xredrive(stream.stream, text, stream.streamids, bigint) IS
     'Requeues a group''s parked entries and dead letters and returns how many.';
+
+-- grp is not of type text, so that a call without all_groups prefers the released function.
+CREATE FUNCTION stream.xredrive(
+    key stream.stream, grp stream.stream, ids stream.streamids DEFAULT NULL,
+    count bigint DEFAULT NULL, all_groups boolean DEFAULT false)
+    RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_xredrive_0_5' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xredrive(stream.stream, stream.stream, stream.streamids, bigint, boolean)
+    IS 'Requeues a group''s parked entries and dead letters and returns how many.';
 
 CREATE FUNCTION stream.xdiscard(key stream.stream, grp text, ids stream.streamids) RETURNS bigint
     AS 'MODULE_PATHNAME', 'stream_xdiscard' LANGUAGE C VOLATILE PARALLEL UNSAFE;

@@ -13,7 +13,9 @@ CREATE FUNCTION stream.error_cause(error text) RETURNS text
         pg_catalog.regexp_replace(error COLLATE pg_catalog."C",
             '[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[[:alnum:]._+-]+@[[:alnum:].-]+',
             '#', 'g'),
-        '(?<!HTTP |status |code |SQLSTATE )\m(?=\w*\d)\w+([.:/-]\d\w*)*', '#', 'g');
+        '\m(?=\w*\d)'
+        '(?!(?<=(?:HTTP|HTTP/\d|HTTP/\d\.\d|status|code|SQLSTATE)[ :=("''[]{1,4})\w{1,5}\M)'
+        '\w+([.:/-]\d\w*)*', '#', 'gi');
 COMMENT ON FUNCTION stream.error_cause IS
     'Masks the numbers, ids and addresses in an error message, for grouping.';
 

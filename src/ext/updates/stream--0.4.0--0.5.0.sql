@@ -238,9 +238,20 @@ CREATE FUNCTION stream.error_cause(error text) RETURNS text
         pg_catalog.regexp_replace(error COLLATE pg_catalog."C",
             '[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[[:alnum:]._+-]+@[[:alnum:].-]+',
             '#', 'g'),
-        '(?<!HTTP |status |code |SQLSTATE )\m(?=\w*\d)\w+([.:/-]\d\w*)*', '#', 'g');
+        '\m(?=\w*\d)'
+        '(?!(?<=(?:HTTP|HTTP/\d|HTTP/\d\.\d|status|code|SQLSTATE)[ :=("''[]{1,4})\w{1,5}\M)'
+        '\w+([.:/-]\d\w*)*', '#', 'gi');
 COMMENT ON FUNCTION stream.error_cause IS
     'Masks the numbers, ids and addresses in an error message, for grouping.';
+
+-- grp is not of type text, so that a call without all_groups prefers the released function.
+CREATE FUNCTION stream.xredrive(
+    key stream.stream, grp stream.stream, ids stream.streamids DEFAULT NULL,
+    count bigint DEFAULT NULL, all_groups boolean DEFAULT false)
+    RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_xredrive_0_5' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xredrive(stream.stream, stream.stream, stream.streamids, bigint, boolean)
+    IS 'Requeues a group''s parked entries and dead letters and returns how many.';
 
 CREATE FUNCTION stream.xrun(
     key stream.stream, grp text, ids stream.streamids, all_groups boolean DEFAULT false)

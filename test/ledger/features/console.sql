@@ -14,7 +14,7 @@ DECLARE
 	retried bigint;
 BEGIN
 	COMMIT;
-	retried = xredrive('console', 'g', ids);
+	retried = xredrive('console', 'g', ids, all_groups => random() < 0.5);
 	ASSERT retried <= cardinality(ids), 'xredrive took jobs that were not confirmed';
 	INSERT INTO bulk_retry VALUES (retried);
 END $$;

@@ -4,6 +4,7 @@
 CALL subscribe('mended', 'g');
 CALL subscribe('mended', 'bystander');
 SELECT xgroup_set('mended', 'g', backoff => '{200ms}');
+SELECT xgroup_declare('mended', 'bystander', '{"fair_key": "key", "max_active_per_key": 3}');
 
 CREATE TABLE mending (kind text);
 
@@ -32,6 +33,20 @@ BEGIN
 	INSERT INTO mending VALUES (kind);
 END $$;
 
+-- Moves the newest jobs ahead in both groups, and withdraws a new one from both.
+CREATE PROCEDURE mend_everywhere() LANGUAGE plpgsql AS $$
+DECLARE
+	f streamfields = new_jobs('mended', 1);
+	added streamid;
+BEGIN
+	PERFORM xrun('mended', 'g', array_agg(id), all_groups => true)
+	FROM xrevrange('mended', count => upto(20));
+	added = xadd('mended', f);
+	ASSERT xcancel('mended', 'g', added, all_groups => true) = 1, 'xcancel missed a new job';
+	PERFORM settle('mended', grp, 'cancelled', added, f) FROM unnest('{g,bystander}'::text[]) grp;
+	INSERT INTO mending VALUES ('everywhere');
+END $$;
+
 -- A minute never has more than the running total.
 CREATE PROCEDURE check_throughput() LANGUAGE plpgsql AS $$
 DECLARE
@@ -49,7 +64,8 @@ INSERT INTO action VALUES
 	('consumer', 1, $$CALL consume('mended', 'bystander', 30)$$, 'transaction', '{}'),
 	('admin', 2, $$CALL mend('waiting')$$, 'transaction', '{55000}'),
 	('admin', 2, $$CALL mend('retrying')$$, 'transaction', '{55000}'),
+	('admin', 1, 'CALL mend_everywhere()', 'transaction', '{}'),
 	('admin', 1, 'CALL check_throughput()', 'autocommit', '{}');
 
 CREATE VIEW covered.jobs_are_run_cancelled_and_corrected AS
-	SELECT FROM mending HAVING count(DISTINCT kind) = 3;
+	SELECT FROM mending HAVING count(DISTINCT kind) = 4;
