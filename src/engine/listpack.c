@@ -100,7 +100,7 @@ parse_int(const char *s, size_t len, int64_t *v)
 	uint64_t	u;
 	size_t		i;
 
-	if (len == 0 || len > 20)
+	if (len == 0 || len > LP_INT_DIGITS)
 		return false;
 	neg = s[0] == '-';
 	i = neg ? 1 : 0;
@@ -354,13 +354,11 @@ lp_elem_bytes_long(const uint8_t *p)
 }
 
 uint8_t *
-lp_prev(const uint8_t *lp, const uint8_t *p)
+lp_before(const uint8_t *p)
 {
 	size_t		len = 0;
 	int			shift = 0;
 
-	if (p == lp + LP_HDR_SIZE)
-		return NULL;
 	p--;
 	while (*p & 0x80)
 	{
@@ -370,6 +368,12 @@ lp_prev(const uint8_t *lp, const uint8_t *p)
 	}
 	len |= (size_t) *p << shift;
 	return (uint8_t *) p - len;
+}
+
+uint8_t *
+lp_prev(const uint8_t *lp, const uint8_t *p)
+{
+	return p == lp + LP_HDR_SIZE ? NULL : lp_before(p);
 }
 
 /* The number at p; false for a string. */

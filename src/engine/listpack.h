@@ -24,6 +24,7 @@
 #define LP_EOF			0xFF
 #define LP_BYTES_MAX	((size_t) 1 << 30)
 #define LP_COUNT_UNKNOWN 65535
+#define LP_INT_DIGITS	20		/* the longest text of an integer, with its sign */
 
 /* An element as read: its text, wherever that is. */
 typedef struct LpValue
@@ -83,6 +84,7 @@ lp_next(const uint8_t *p)
 	return (uint8_t *) p + lp_elem_bytes(p);
 }
 extern uint8_t *lp_prev(const uint8_t *lp, const uint8_t *p);
+extern uint8_t *lp_before(const uint8_t *p);	/* the same if p is not the first */
 
 /* The length of a short string, whose text starts at p + 1; above LP_SHORT_MAX for all else. */
 #define LP_SHORT_MAX	63
@@ -124,11 +126,17 @@ extern size_t lp_check_elem_long(const uint8_t *p, const uint8_t *end, bool cano
 static inline size_t
 lp_check_elem(const uint8_t *p, const uint8_t *end, bool canonical)
 {
-	if (end - p >= 2 && *p < 0x80)
+	size_t		len;
+
+	if (end - p < 2)
+		return 0;
+	if (*p < 0x80)
 		return p[1] == 1 ? 2 : 0;	/* 0 to 127 */
-	/* A short string that cannot be a number: only its backlen can be wrong. */
-	if (end - p >= LP_SHORT_MAX + 2 && lp_short_len(p) <= LP_SHORT_MAX && p[1] > '9')
-		return p[lp_short_len(p) + 1] == lp_short_len(p) + 1 ? lp_short_len(p) + 2 : 0;
+	/* A short string that cannot be an integer: only its backlen can be wrong. */
+	len = lp_short_len(p);
+	if (len <= LP_SHORT_MAX && (size_t) (end - p) >= len + 2 &&
+		(p[1] > '9' || len > LP_INT_DIGITS || (len > 0 && p[len] > '9')))
+		return p[len + 1] == len + 1 ? len + 2 : 0;
 	return lp_check_elem_long(p, end, canonical);
 }
 

@@ -15,7 +15,7 @@ typedef struct Cursor
 	uint32_t	count;			/* elements */
 } Cursor;
 
-static bool
+static inline bool
 check_elem(Cursor *c)
 {
 	size_t		n = lp_check_elem(c->p, c->end, true);
@@ -28,21 +28,25 @@ check_elem(Cursor *c)
 static bool
 check_elems(Cursor *c, int64_t n)
 {
+	Cursor		at = *c;		/* a copy stays in registers */
+
 	while (n-- > 0)
 	{
-		if (!check_elem(c))
+		if (!check_elem(&at))
 			return false;
 	}
+	*c = at;
 	return true;
 }
 
 /* An integer from lo to hi. */
-static bool
+static inline bool
 check_int(Cursor *c, int64_t lo, int64_t hi, int64_t *v)
 {
 	const uint8_t *p = c->p;
 
-	return check_elem(c) && lp_is_int(p, v) && *v >= lo && *v <= hi;
+	*v = *p;					/* right for 0 to 127 */
+	return check_elem(c) && (*p < 0x80 || lp_is_int(p, v)) && *v >= lo && *v <= hi;
 }
 
 /* A count in its fixed width. */

@@ -27,6 +27,8 @@ removed_set(Arena *a, Shelf *f, StreamId id, uint64_t value, ArenaUse use)
 {
 	uint8_t		key[16];
 
+	if (mark_is(value) && sid_cmp(id, f->marks_upto) > 0)
+		f->marks_upto = id;
 	sid_to_key(id, key);
 	return rax_insert(a, &f->removed, key, sizeof(key), value, NULL, use);
 }
@@ -99,7 +101,8 @@ shelf_mark_around(const Arena *a, const Shelf *f, StreamId id, Mark *m)
 	StreamId	key;
 	uint64_t	value;
 
-	if (f->removed.nkeys == 0 || !removed_seek(a, f, RAX_LE, id, &key, &value) || !mark_is(value))
+	if (f->removed.nkeys == 0 || sid_cmp(id, f->marks_upto) > 0 ||
+		!removed_seek(a, f, RAX_LE, id, &key, &value) || !mark_is(value))
 		return false;
 	if (value == MARK_LAST)
 		return sid_cmp(key, id) == 0 && shelf_mark_upto(a, f, id, m);
@@ -508,11 +511,14 @@ shelf_cut_row(uint8_t *lp, StreamId master, StreamId upto)
 void
 shelf_drop_removed(const Arena *a, const Shelf *f, uint8_t *lp, StreamId master)
 {
-	StreamId	last = node_last(lp, master);
+	StreamId	last;
 	StreamId	from = master;
 	Mark		m;
 
 	(void) node_delete_below(lp, master, f->trimmed);
+	if (sid_cmp(master, f->marks_upto) > 0)
+		return;
+	last = node_last(lp, master);
 	if (!shelf_mark_around(a, f, master, &m) && !shelf_mark_from(a, f, master, last, &m))
 		return;
 	do
@@ -540,6 +546,8 @@ shelf_check(const Arena *a, const Shelf *f)
 			continue;
 		if (sid_cmp(id, shelf_upto(f)) > 0)
 			return "a mark lies above what is on the shelf";
+		if (sid_cmp(id, f->marks_upto) > 0)
+			return "a mark lies above the highest that was set";
 		if ((value == MARK_LAST) != inside)
 			return "a joined mark has no end, or no beginning";
 		inside = (value & MARK_KIND) == MARK_FIRST;

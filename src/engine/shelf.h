@@ -54,6 +54,7 @@ typedef struct Shelf
 	uint64_t	away_place;		/* of the next id */
 	uint64_t	away_live;		/* living entries up to the away id, */
 	uint64_t	away_marked;	/* and marked ones that are not trimmed */
+	StreamId	marks_upto;		/* no mark lies above, so a queue's head needs no lookup */
 } Shelf;
 
 /* The last id whose removal leaves a mark. */

@@ -186,11 +186,18 @@ stream_dels_below(const StreamDel *dels, uint32_t n, StreamId id)
 	return lo;
 }
 
-/* An open transaction may have registered the same deletion. */
-static bool
-register_once(Arena *a, Shelf *f, StreamId id)
+/* The tombstone replaces the registration, if an open transaction is deleting the entry too. */
+static EngStatus
+delete_evicted(Arena *a, Stream *s, StreamId id)
 {
-	return shelf_registered(a, f, id) || shelf_register(a, f, id, ARENA_CHARGED) == ENG_OK;
+	Mark		m;
+
+	if (shelf_mark_around(a, &s->shelf, id, &m))
+		return ENG_OK;
+	if (shelf_delete(a, &s->shelf, id, ARENA_CHARGED) == ENG_NOMEM)
+		return ENG_NOMEM;
+	update_first(a, s, id);
+	return ENG_OK;
 }
 
 /*
@@ -287,17 +294,19 @@ stream_del_unreferenced(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
 {
 	for (uint32_t i = 0; i < n;)
 	{
-		uint32_t	done = delete_oldest(a, s, ids + i, n - i);
+		uint32_t	done;
 
+		if (shelf_is_away(&s->shelf, ids[i]))
+		{
+			if (delete_evicted(a, s, ids[i++]) != ENG_OK)
+				return ENG_NOMEM;
+			continue;
+		}
+		done = delete_oldest(a, s, ids + i, n - i);
 		if (done == 0)
 			done = delete_from_node(a, s, ids + i, n - i);
-		/* Evicted entries have no node. */
 		if (done == 0 && stream_remains(a, s, ids[i]))
-		{
-			if (!register_once(a, &s->shelf, ids[i]))
-				return ENG_NOMEM;
-			(void) delete_entry(a, s, ids[i], STREAM_DEL_TRIM);
-		}
+			return ENG_NOMEM;	/* for its tombstone */
 		i += done > 0 ? done : 1;
 	}
 	return ENG_OK;

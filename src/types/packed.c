@@ -255,6 +255,20 @@ compare_names(const void *a, const void *b)
 	return strcmp(lfirst((const ListCell *) a), lfirst((const ListCell *) b));
 }
 
+/* Finds the marker like fields_find, but first tries the last field, where pack_json puts it. */
+static const uint8 *
+find_marker(const NodeEntry *e)
+{
+	if (!e->same_fields)
+	{
+		const uint8 *value = lp_before(e->fields_end);
+
+		if (lp_equal(lp_before(value), PACKED_NAME, strlen(PACKED_NAME)))
+			return value;
+	}
+	return fields_find(e, PACKED_NAME, strlen(PACKED_NAME));
+}
+
 bool
 packing_read(const NodeEntry *e, Packing *p)
 {
@@ -262,7 +276,7 @@ packing_read(const NodeEntry *e, Packing *p)
 	JsonSemAction actions = {.semstate = &m};
 	LpValue		v;
 
-	*p = (Packing) {.marker = fields_find(e, PACKED_NAME, strlen(PACKED_NAME))};
+	*p = (Packing) {.marker = find_marker(e)};
 	if (p->marker == NULL)
 		return false;
 	lp_get(p->marker, &v);
@@ -285,7 +299,7 @@ packed_is_string(const Packing *p, const char *name, size_t len, const LpValue *
 {
 	ListCell	key;
 
-	if (!looks_like_json(v->str, v->len))
+	if (!v->is_int && !looks_like_json(v->str, v->len))
 		return true;
 	if (p->strings == NIL)
 		return false;

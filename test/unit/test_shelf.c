@@ -291,6 +291,9 @@ finish_entries(Model *m, Disk *d)
 	}
 	delete_acked(A(m), &m->s, ids, n);
 	CHECK(!shelf_registered(A(m), &m->s.shelf, ids[n / 2]));
+	/* Entries that are gone already must not be counted again. */
+	if (unit_one_in(5))
+		delete_acked(A(m), &m->s, ids, n);
 	for (uint32_t i = 0; i < n; i++)
 	{
 		at = model_at(m, ids[i]);
