@@ -4,15 +4,16 @@
 # stream operations.  A round runs the load, lets the consumers drain the queues and checks that
 # ledger.  A dump taken under load is restored, drained and checked in the same way, and so is
 # a follower.  Every other round kills server processes, and cuts the follower off under load.  The
-# rounds without kills switch over to it under load, and find what a restart would hide.  A last
-# round fails over to one standby after another, while dashboards read there.  The last standby is
-# dumped, and that dump is checked too.
+# rounds without kills switch over to it under load, and find what a restart would hide.  In the
+# next round one stream fills the memory beside the others.  A last round fails over to one standby
+# after another, while dashboards read there.  The last standby is dumped, and that dump is checked.
 #
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load before the last round
 #	LEDGER_DATABASES=n	1 to 3; one alone covers the features in a third of the time
 #	FAILOVERS=n			promotions in the last round
-#	LEDGER_FEATURES="a b"	only these files of features/; include groups, monitoring and standby
+#	LEDGER_FEATURES="a b"	only these files of features/; include groups, monitoring and standby,
+#						and flood for that round
 #	SEED=n				seeds the choices of every session, though not their interleaving
 #
 # schema.sql explains how to add a feature.
@@ -48,9 +49,10 @@ my @databases = head($ENV{LEDGER_DATABASES} // 3, sort keys %omitted);
 $omitted{failover} = ['redis'];
 
 my $dir = "$ENV{STREAM_TREE}/test/ledger";
-my @features = map { glob("$dir/features/$_.sql") } split ' ', $ENV{LEDGER_FEATURES} // '*';
+my @wanted = split ' ', $ENV{LEDGER_FEATURES} // '* flood';
+my @features = map { glob("$dir/features/$_.sql") } grep { $_ ne 'flood' } @wanted;
 my $temp = PostgreSQL::Test::Utils::tempdir();
-my $seconds = $ENV{LEDGER_SECONDS} // 60;
+my $seconds = $ENV{LEDGER_SECONDS} // 120;
 my $seed = random_seed();
 my %counts;
 
@@ -70,7 +72,8 @@ jit = off
 my $evict = "stream.test_point = 'leave'\n";
 
 $conf .= $evict if @databases == 1;
-my $redis_databases = join(',', @databases, 'restored', 'followed', 'failover');
+my $redis_databases = join(',', @databases, qw(restored followed failover flooded neighbour));
+my $owners = 'CREATE ROLE owner_a; CREATE ROLE owner_b';
 
 sub ledger_node
 {
@@ -82,7 +85,7 @@ stream.redis_address = '127.0.0.1'
 stream.redis_database = '$redis_databases'
 });
 
-	$new->safe_psql('postgres', q{
+	$new->safe_psql('postgres', $owners . q{;
 		CREATE ROLE redis_user LOGIN PASSWORD 'secret';
 		CREATE ROLE redis_impatient LOGIN PASSWORD 'secret' IN ROLE redis_user;
 		ALTER ROLE redis_impatient SET lock_timeout = '50ms'});
@@ -102,9 +105,9 @@ sub query
 
 sub create_database
 {
-	my ($database) = @_;
+	my ($database, @chosen) = @_;
 	my %skip = map { ("$dir/features/$_.sql" => 1) } @{ $omitted{$database} };
-	my @files = ("$dir/schema.sql", "$dir/checks.sql", @features);
+	my @files = ("$dir/schema.sql", "$dir/checks.sql", @chosen ? @chosen : @features);
 
 	query('postgres', "CREATE DATABASE $database");
 	query($database, join('', map { "\\i '$_'\n" } grep { !$skip{$_} } @files));
@@ -382,7 +385,8 @@ sub switch_over
 	catch_up($source, $follower) for 1 .. 2;
 	run_in($source, q{UPDATE outage SET ended = 'infinity'; CALL stream.fence()});
 	wait_for { run_in($follower, 'SELECT ready FROM stream.following') eq 't' } 'the fence';
-	run_in($follower, 'ALTER SUBSCRIPTION followed DISABLE; CALL stream.promote()');
+	run_in($follower, rand() < 0.5 ? 'ALTER SUBSCRIPTION followed DISABLE' : 'DROP SUBSCRIPTION followed');
+	run_in($follower, 'CALL stream.promote()');
 	is(run_in($follower, $jobs), run_in($source, $jobs), "$label: the switchover loses no job");
 	run_in($source, 'CALL stream.unfence(); UPDATE outage SET ended = now()');
 	$counts{switchovers}++;
@@ -399,7 +403,7 @@ sub check_follower
 {
 	my ($source, $label) = @_;
 
-	run_in($follower, 'DROP SUBSCRIPTION followed');
+	run_in($follower, 'DROP SUBSCRIPTION IF EXISTS followed');
 	copy_sequences($source, $follower);
 	$node = $follower->[0];
 	local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
@@ -461,6 +465,40 @@ sub run_round
 	none("$label: no background work fails",
 		grep { !/ 25006 .* fenced database/ } background_errors($node, $log_offset));
 	check_memory($label);
+	return;
+}
+
+# The other streams have only the spare.  These features commit little enough at a time for that.
+sub run_flood
+{
+	my @beside = map { "$dir/features/$_.sql" } qw(groups retries ordering prepared owners);
+	my @checked = qw(flooded neighbour);
+	my $log_offset = -s $node->logfile;
+	my $append = q{SELECT xadd('flood', f) FROM new_jobs('flood', 1, 50000) f};
+	my $outcomes = 'SELECT count(*) FROM outcome';
+
+	query('postgres', 'CREATE ROLE flooder');
+	create_database('flooded', @beside, "$dir/flood.sql");
+	create_database('neighbour', @beside);
+	my $holder = $node->background_psql('flooded');
+
+	$holder->query_safe("BEGIN; $append");
+	my $clients = start_clients(@checked);
+
+	ok(eventually(sub { sqlstate($node, $append, dbname => 'flooded') eq '53200' }),
+		'flood: one stream fills the memory');
+	for my $database (@checked)
+	{
+		my $before = query($database, $outcomes);
+
+		ok(eventually(sub { query($database, $outcomes) > $before + 500 }),
+			"flood, $database: the other streams go on");
+	}
+	check_coverage($clients, 'flood', @checked);
+	$holder->query_safe('COMMIT');
+	$holder->quit;
+	drain_and_check($clients, 'flood', @checked);
+	none('flood: no background work fails', background_errors($node, $log_offset));
 	return;
 }
 
@@ -564,6 +602,7 @@ hot_standby_feedback = on
 wal_keep_size = '128MB'
 });
 	local $ENV{PGPORT} = $node->port;
+	query('postgres', $owners);
 	create_database('failover');
 
 	# Each new standby copies the whole ledger, so a long series runs under a lighter load.
@@ -623,6 +662,10 @@ for my $round (1 .. $rounds)
 		last;
 	}
 	last if $round >= 2 && !Test::More->builder->is_passing;
+}
+if (Test::More->builder->is_passing && grep { $_ eq 'flood' } @wanted)
+{
+	eval { run_flood(); 1 } or fail("the flood completes: $@");
 }
 if (Test::More->builder->is_passing)
 {

@@ -25,10 +25,24 @@ BEGIN
 	INSERT INTO erasure SELECT unnest(jobs);
 END $$;
 
+-- The one call that finds a job wherever it is.
+CREATE PROCEDURE erase_one() LANGUAGE plpgsql AS $$
+DECLARE
+	finished text = (SELECT max(job) FROM outcome WHERE queue = 'erased');
+BEGIN
+	PERFORM set_config('lock_timeout', '3s', false);
+	IF finished IS NOT NULL THEN
+		CALL stream.erase('erased', '{job}', finished);
+		ASSERT NOT EXISTS (SELECT FROM xrange('erased') WHERE fields->>'job' = finished),
+			'an erased job is still there';
+	END IF;
+END $$;
+
 INSERT INTO client VALUES ('eraser', 'produce', 1, 1500);
 INSERT INTO action VALUES
 	('producer', 1, $$CALL produce('erased', 30)$$, 'transaction', '{}'),
 	('consumer', 1, $$CALL consume('erased', 'g', 30, 0.5)$$, 'transaction', '{}'),
-	('eraser', 1, 'CALL erase_finished()', 'autocommit', '{55P03}');
+	('eraser', 1, 'CALL erase_one()', 'autocommit', '{55P03}'),
+	('eraser', 2, 'CALL erase_finished()', 'autocommit', '{55P03}');
 
 CREATE VIEW covered.jobs_are_erased AS SELECT FROM erasure;
