@@ -137,6 +137,36 @@ await test('blocked statements do not hold up other queues', async () => {
 	});
 });
 
+await test('a queue whose suspect has gone elsewhere does not keep the turn', async () => {
+	const [first, second] = [`${stream}.1`, `${stream}.2`];
+	const options = { transactional: true, policy: { max_deliveries: 5 } };
+	const interrupt = async (key) => {
+		await pool.query("SELECT stream.xgroup_declare($1, 'g')", [key]);
+		await addMany(pool, key, [1, 2]);
+		await transaction((db) => db.query("SELECT stream.xreadgroup($1, 'g', 'c', count => 1)", [key]));
+	};
+	let busy = false;
+
+	// Another consumer is faster than the read that asks for the suspect.
+	class Client extends pg.Client {
+		async query(config, ...rest) {
+			if (/xtake\(.*, 1, true\)/.test(config.text)) {
+				await pool.query("SELECT stream.xconsume($1, 'g', 'rival', 1)", [first]);
+			}
+			return super.query(config, ...rest);
+		}
+	}
+	await interrupt(first);
+	await start({ ...options, key: first, on: new pg.Pool({ Client }) }, ({ data }) => {
+		busy = data === 2;
+		return never();
+	});
+	await until(() => busy);
+	await interrupt(second);
+	await start({ ...options, key: second }, () => {});
+	await finished(second);
+});
+
 for (const transactional of [false, true]) {
 	const mode = transactional ? 'transactional' : 'default';
 

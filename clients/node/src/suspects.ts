@@ -22,6 +22,7 @@ let holder: Suspects | undefined;
 /** One queue's part in that protocol. */
 export class Suspects {
 	private running = false;
+	private missed = false;
 	private left = false;
 
 	constructor(private readonly hasFreeSlot: () => boolean, private readonly wake: () => void) {
@@ -32,9 +33,9 @@ export class Suspects {
 		return this.running || claims.has(this);
 	}
 
-	/** It keeps its slots free until the other queues have claimed. */
+	/** It keeps its slots free until the other queues have claimed, and for step 4. */
 	get holdsBack(): boolean {
-		return starting.size > 0 && claims.has(this);
+		return this.missed || (starting.size > 0 && claims.has(this));
 	}
 
 	/** It has to read even if no other job is waiting. */
@@ -54,7 +55,10 @@ export class Suspects {
 	}
 
 	afterRead(mode: SuspectMode, delivered: boolean, claim: number): void {
-		if (mode && !delivered) setTimeout(() => this.settled(), MISSED_MS);
+		if (mode && !delivered) {
+			this.missed = true;
+			setTimeout(() => this.settled(), MISSED_MS);
+		}
 		if (mode === null && !this.running) this.setClaim(claim);
 		else Suspects.offerTurn();
 	}
@@ -66,7 +70,7 @@ export class Suspects {
 	}
 
 	settled(): void {
-		this.running = false;
+		this.running = this.missed = false;
 		if (this.left) this.withdraw();
 		else this.wake();
 	}
