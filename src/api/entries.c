@@ -98,34 +98,20 @@ no_results(int n)
 
 /* --- entries of ids --- */
 
-/* So many entries are passed over before a new lookup: about a node. */
-#define FINDER_SKIP		100
-
-/* Move on to the first entry at or after id; false: it is too far away. */
-static bool
-advance(EntryFinder *f, StreamId id)
-{
-	for (int n = 0; n <= FINDER_SKIP; n++)
-	{
-		if (!f->has || sid_cmp(f->e.id, id) >= 0)
-			return true;
-		f->has = reader_next(f->reader, &f->e);
-	}
-	return false;
-}
-
 const NodeEntry *
 finder_get(EntryFinder *f, StreamId id, StreamId hi, int64 want)
 {
 	bool		ahead = f->reader != NULL && sid_cmp(f->at, id) <= 0 && sid_cmp(id, f->hi) <= 0;
 
-	if (!ahead || !advance(f, id))
+	if (!ahead)
 	{
 		finder_end(f);
 		f->reader = reader_open(f->t, id, hi, false, want);
 		f->hi = hi;
 		f->has = reader_next(f->reader, &f->e);
 	}
+	else if (f->has && sid_cmp(f->e.id, id) < 0)
+		f->has = reader_next_from(f->reader, id, &f->e);
 	f->at = id;
 	return f->has && sid_cmp(f->e.id, id) == 0 ? &f->e : NULL;
 }

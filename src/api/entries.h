@@ -39,9 +39,9 @@ extern bool next_round(IdRounds *r);	/* false: that was the last */
 extern int32 *no_results(int n);
 
 /*
- * Entries found by id, one after another.  Ids that follow each other closely
- * are read in one go; for one that is far from the one before, reading begins
- * again.
+ * Entries found by id, one after another.  Ascending ids are read in one go, and
+ * the nodes between them are skipped.  For an id below the one before, reading
+ * begins again.
  */
 typedef struct EntryFinder
 {

@@ -290,6 +290,7 @@ typedef struct Deliver
 	Apply	   *ap;
 	Consumer   *c;
 	AliveWalk	live;
+	CountWalk	count;
 	uint32_t	at;				/* the next record */
 	uint64_t	in_run;			/* live entries of the run under way */
 	uint64_t	alive;			/* so many living entries were delivered, */
@@ -346,6 +347,29 @@ count_away(Deliver *d, const GopRun *run, StreamId last)
 	return undelivered;
 }
 
+/* The usual case with turns and priorities, in few steps.  False: the run is not within one gap. */
+static bool
+fill_within_gap(Deliver *d, StreamId lo, StreamId hi)
+{
+	Arena	   *a = d->ap->a;
+	StreamGroup *g = d->ap->g;
+	StreamId	gap_lo;
+	StreamId	gap_hi;
+	uint64_t	n;
+
+	if (!idset_range(a, &g->gaps, lo, &gap_lo, &gap_hi) || sid_cmp(hi, gap_hi) > 0)
+		return false;
+	n = count_range(&d->count, lo, hi);
+	d->in_run += n;
+	g->owed -= n;
+	idset_cut(a, &g->gaps, gap_lo, gap_hi, lo, hi);
+	if (sid_cmp(gap_lo, lo) < 0)
+		group_drop_empty_gap(a, d->ap->s, g, gap_lo, STREAMID_MIN);
+	if (sid_cmp(hi, gap_hi) < 0 && !count_finds_more(&d->count, gap_hi))
+		group_drop_empty_gap(a, d->ap->s, g, gap_hi, STREAMID_MIN);
+	return true;
+}
+
 /* The ids of the run are in no gap any more. */
 static void
 deliver_fill(Deliver *d, const GopRun *run)
@@ -362,6 +386,8 @@ deliver_fill(Deliver *d, const GopRun *run)
 	d->in_run = 0;
 	if (shelf_any_away(&d->ap->s->shelf, lo, run->last))
 		g->owed -= count_away(d, run, sid_cmp(away, run->last) < 0 ? away : run->last);
+	if (sid_cmp(run->last, g->cursor) <= 0 && fill_within_gap(d, lo, run->last))
+		return;
 	n = stream_count(a, d->ap->s, lo, run->last);
 	d->in_run += n;
 	/* nearly always it lies above the cursor, and all of it was undelivered */
@@ -428,7 +454,7 @@ deliver(Apply *ap)
 {
 	const Stream *s = ap->s;
 	StreamGroup *g = ap->g;
-	Deliver		d = {.ap = ap, .live = {.a = ap->a, .s = ap->s}};
+	Deliver		d = {.ap = ap, .live = {.a = ap->a, .s = ap->s}, .count = {.a = ap->a, .s = ap->s}};
 
 	d.c = ap->op->flags & GOP_DEAD ? NULL : op_consumer(ap);
 	for (uint32_t i = 0; i < ap->op->nruns; i++)

@@ -153,6 +153,23 @@ idset_remove(Arena *a, IdSet *s, StreamId lo, StreamId hi, ArenaUse use)
 }
 
 void
+idset_cut(Arena *a, IdSet *s, StreamId range_lo, StreamId range_hi, StreamId lo, StreamId hi)
+{
+	bool		keeps_start = sid_cmp(range_lo, lo) < 0;
+	bool		keeps_end = sid_cmp(hi, range_hi) < 0;
+	bool		has_past = sid_next(&hi);
+
+	if (keeps_start)
+		(void) bound_insert(a, s, lo, false, ARENA_CHARGED);
+	if (keeps_end)
+		(void) bound_insert(a, s, hi, true, ARENA_CHARGED);
+	if (!keeps_start)
+		bound_remove(a, s, lo);
+	if (!keeps_end && has_past)
+		bound_remove(a, s, hi);
+}
+
+void
 idset_drop(Arena *a, IdSet *s, StreamId id)
 {
 	StreamId	bound;

@@ -26,6 +26,10 @@ extern EngStatus idset_add(Arena *a, IdSet *s, StreamId lo, StreamId hi, ArenaUs
 extern EngStatus idset_remove(Arena *a, IdSet *s, StreamId lo, StreamId hi, ArenaUse use);
 extern void idset_charge(ArenaCharge *c, uint32_t n);	/* n of these */
 
+/* As idset_remove, for ids within the range that idset_range has just found.  Needs a charge. */
+extern void idset_cut(Arena *a, IdSet *s, StreamId range_lo, StreamId range_hi, StreamId lo,
+					  StreamId hi);
+
 /* Take out the whole range that `id` is in, if it is in one; never fails. */
 extern void idset_drop(Arena *a, IdSet *s, StreamId id);
 

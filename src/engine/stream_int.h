@@ -45,6 +45,21 @@ typedef struct AliveWalk
 
 extern bool is_alive(AliveWalk *w, StreamId id);
 
+/* Counts the entries of ascending ranges.  Begin with a and s, the rest zero. */
+typedef struct CountWalk
+{
+	const Arena *a;
+	const Stream *s;
+	const StreamNode *node;		/* in which the last range ended; NULL: not known */
+	NodeIter	it;				/* behind that range */
+} CountWalk;
+
+/* As stream_count. */
+extern uint64_t count_range(CountWalk *w, StreamId start, StreamId stop);
+
+/* Is there a live entry between that range and `upto`?  False: there is none, or it is not known. */
+extern bool count_finds_more(const CountWalk *w, StreamId upto);
+
 /* Put a node in its place, wherever that is.  ENG_CORRUPT: another is there, or
  * nothing of it is alive. */
 extern EngStatus stream_place_node(Arena *a, Stream *s, StreamId master, const uint8_t *lp, uint64_t before,

@@ -70,6 +70,35 @@ stream_count(const Arena *a, const Stream *s, StreamId start, StreamId stop)
 	return n;
 }
 
+uint64_t
+count_range(CountWalk *w, StreamId start, StreamId stop)
+{
+	NodePos		pos;
+
+	if (w->node == NULL || sid_cmp(stop, w->node->last) >= 0)
+	{
+		w->node = NULL;
+		if (!node_from(w->a, w->s, start, &pos) || sid_cmp(stop, pos.n->last) >= 0)
+			return stream_count(w->a, w->s, start, stop);
+		w->node = pos.n;
+		node_iter(&w->it, pos.n->lp, pos.master, false, false);
+	}
+	(void) node_skip_below(&w->it, start);
+	(void) sid_next(&stop);
+	return node_skip_below(&w->it, stop);
+}
+
+bool
+count_finds_more(const CountWalk *w, StreamId upto)
+{
+	NodeIter	it = w->it;
+	NodeEntry	e;
+
+	return w->node != NULL &&
+		((w->node->dead == 0 && sid_cmp(w->node->last, upto) <= 0) ||
+		 (node_next(&it, &e) && sid_cmp(e.id, upto) <= 0));
+}
+
 /* The first live entry of a node that is not below id, or reverse the last
  * not above it. */
 static bool
