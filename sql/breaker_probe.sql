@@ -35,15 +35,46 @@ BEGIN
 	END LOOP;
 END $$;
 
--- The sound job is the newest.
+-- The sound job is the newest, or arrives while the breaker is open.  It needs no probe.
 CALL pg_temp.start('{}');
 CALL pg_temp.add('down', 3000);
 CALL pg_temp.add('sound', 1);
 CALL pg_temp.work(9, NULL, NULL, NULL);
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 3000);
+CALL pg_temp.work(0, NULL, NULL, NULL);
+CALL xwaitgroup('brk', 'g', '1ms');
+CALL pg_temp.add('sound', 1);
+CALL pg_temp.add('down', 30);
+CALL xwaitgroup('brk', 'g', '1ms');
+CALL pg_temp.work(0, NULL, NULL, NULL);
+
+-- Failing arrivals use up these trials.
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 1000);
+DO $$
+DECLARE
+	sound boolean;
+	n int;
+BEGIN
+	FOR i IN 1..50 LOOP
+		CALL pg_temp.work(0, sound, n, n);
+		CALL pg_temp.add('down', 2);
+		COMMIT;
+	END LOOP;
+END $$;
+SELECT retrying, waiting FROM queues WHERE stream = 'brk';
+
+-- The sound job is among the newest.
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 3000);
+CALL pg_temp.add('sound', 1);
+CALL pg_temp.add('down', 20);
+CALL pg_temp.work(9, NULL, NULL, NULL);
 
 -- The sound jobs are next in line, or in the middle of the backlog.
 CALL pg_temp.start('{}');
-CALL pg_temp.add('down', 1000);
+CALL pg_temp.add('down', 1005);
 CALL pg_temp.add('sound', 1);
 CALL pg_temp.add('down', 2000);
 CALL pg_temp.work(9, NULL, NULL, NULL);
@@ -64,13 +95,13 @@ END $$;
 CALL pg_temp.start('{"priority_key": "n"}');
 CALL pg_temp.add('down', 3000);
 CALL pg_temp.add('sound', 1);
+CALL pg_temp.add('down', 20);
 CALL pg_temp.work(9, NULL, NULL, NULL);
 CALL pg_temp.start('{"fair_key": "tenant"}');
 CALL pg_temp.add('down', 3000);
 CALL pg_temp.work(0, NULL, NULL, NULL);
 CALL pg_temp.add('sound', 1);
 CALL pg_temp.add('down', 100);
-SELECT xnack('brk', 'g', 'SILENT', '1000-0', delay => '1d');
 CALL pg_temp.work(0, NULL, NULL, NULL);
 CALL pg_temp.start('{"order_key": "n"}');
 CALL pg_temp.add('down', 1500);
@@ -90,10 +121,28 @@ BEGIN
 	RAISE NOTICE 'probes: %, within their batches: %', probes, started BETWEEN 9 AND 9 * 20;
 END $$;
 
--- The same for a consumer that fails by rolling back, and retries at once.
+-- A consumer that fails by rolling back gets each trial alone.
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 3000);
+CALL pg_temp.add('sound', 1);
+CALL pg_temp.add('down', 1);
+DO $$
+DECLARE
+	got text;
+BEGIN
+	FOR i IN 1..20 LOOP
+		SELECT string_agg(fields->>'tenant', ' ') INTO got FROM xconsume('brk', 'g', 'c', count => 100);
+		EXIT WHEN got = 'sound';
+		ROLLBACK;
+	END LOOP;
+	RAISE NOTICE 'last batch: %', got;
+END $$;
+
+-- Its probes find a sound job, too, if it retries at once.
 CALL pg_temp.start('{"backoff": ["1ms", "1h"]}');
 CALL pg_temp.add('down', 3000);
 CALL pg_temp.add('sound', 1);
+CALL pg_temp.add('down', 20);
 DO $$
 DECLARE
 	sound boolean;
@@ -106,5 +155,5 @@ BEGIN
 	END LOOP;
 END $$;
 SELECT waiting >= 1800 FROM queues WHERE stream = 'brk';
-SELECT state FROM xjobs_range('brk', 'g', 'retrying', '3001-0');
+SELECT state FROM xjobs_range('brk', 'g', 'retrying', '3001-0', '3001-0');
 SELECT xdrop('brk');

@@ -88,6 +88,15 @@ SELECT pg_temp.read(1);
 SELECT xgroup_declare('ten', 'g', '{"fair_key": "k", "max_active_per_key": 6}');
 SELECT pg_temp.read(100);
 
+-- The limit stalls a group only if a job of that key could start.
+CALL pg_temp.start('{"fair_key": "k", "max_active_per_key": 2}');
+SELECT pg_temp.add('a', 3), pg_temp.read(10);
+SELECT xnack('ten', 'g', 'FAIL', '1-0', delay => '1h');
+SELECT pg_temp.read(10), pg_temp.add('b', 1);
+TABLE stalls;
+SELECT xnack('ten', 'g', 'FAIL', '1-0', delay => '0');
+TABLE stalls;
+
 -- The retries of one key do not keep back those of another.
 CALL pg_temp.start('{"fair_key": "k"}');
 SELECT pg_temp.add('a', 500), pg_temp.add('b', 5);
@@ -104,12 +113,19 @@ SELECT fields->>'k' <> :'first' FROM xconsume('ten', 'g', 'c', count => 1);
 SELECT fields->>'k' = :'first' FROM xconsume('ten', 'g', 'c', count => 1);
 SELECT pg_temp.read(10);
 
--- Of a long backlog, xgroup_keys examines the start and estimates the rest from the index.
+-- xgroup_keys counts a long backlog.  Once a read has indexed it, all but the start is estimated.
 CALL pg_temp.start('{"fair_key": "k"}');
 SELECT pg_temp.add('a', 10100), pg_temp.add('b', 12000);
 SELECT * FROM xgroup_keys('ten', 'g');
 SELECT pg_temp.read(2);
 SELECT key, round(waiting, -2), active, exact FROM xgroup_keys('ten', 'g');
+SELECT pg_temp.add('c', 5000);
+SELECT * FROM xgroup_keys('ten', 'g');
+-- Keys that merely share a bucket are not made into one busy key.
+CALL pg_temp.start('{"fair_key": "k"}');
+SELECT count(xadd('ten', fields('k', n))) FROM generate_series(1, 15000) n;
+SELECT count(pg_temp.read(1));
+SELECT max(waiting), bool_or(exact) FROM xgroup_keys('ten', 'g');
 
 -- It needs SELECT, shows any value as text, and has no rows for a group without a key.
 CALL pg_temp.start('{"fair_key": "k"}');

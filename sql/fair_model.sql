@@ -145,4 +145,30 @@ CALL pg_temp.histories('{"fair_key": "k", "max_active_per_key": 3}', 3);
 CALL pg_temp.histories('{"fair_key": "k", "order_key": "k"}', 2);
 CALL pg_temp.histories('{"priority_key": "p"}', 5);
 SELECT count(*) > 2000 FROM tally;
+
+-- 20 consumers on a simulated clock, whose tick is 10 ms.  A slow job takes 1 s, a fast one a tick.
+CREATE TEMP TABLE running (id streamid, k text, until int);
+CREATE TEMP TABLE busy (tick int, k text, consumers int);
+CREATE PROCEDURE pg_temp.simulate(first int, last int) LANGUAGE plpgsql AS $$
+BEGIN
+	FOR tick IN first..last LOOP
+		WITH ended AS (DELETE FROM running WHERE until <= tick RETURNING id)
+		INSERT INTO tally SELECT xack('fair', 'g', array_agg(id)) FROM ended HAVING count(*) > 0;
+		COMMIT;
+		INSERT INTO running
+		SELECT id, fields->>'k', tick + CASE fields->>'k' WHEN 'slow' THEN 100 ELSE 1 END
+		FROM generate_series(1, 20 - (SELECT count(*) FROM running)) i,
+			xreadgroup('fair', 'g', 'c' || i, count => 1);
+		INSERT INTO busy SELECT tick, k, count(*) FROM running GROUP BY k;
+		COMMIT;
+	END LOOP;
+END $$;
+SELECT xdrop('fair'), xgroup_declare('fair', 'g', '{"fair_key": "k"}');
+SELECT count(xadd('fair', '{"k": "slow"}')) FROM generate_series(1, 1000);
+CALL pg_temp.simulate(0, 0);
+TABLE busy;
+-- No job is interrupted, so the shares count from when the first ones have ended.
+SELECT count(xadd('fair', '{"k": "fast"}')) FROM generate_series(1, 6000);
+CALL pg_temp.simulate(100, 399);
+SELECT k, sum(consumers) / (20 * 300.0) BETWEEN 0.4 AND 0.6 FROM busy WHERE tick > 0 GROUP BY k ORDER BY k;
 SELECT xdrop('fair');

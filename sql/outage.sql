@@ -15,8 +15,8 @@ CALL consume('fails', 'FAIL');
 CALL consume('defers', 'SILENT', '1h');
 TABLE counts;
 SELECT xgroup_destroy('o', 'defers');
--- when the newest failed entry is due, one batch probes
-SELECT xnack('o', 'fails', 'FAIL', '1000-0', delay => '0');
+-- the next entry and the last three were tried; when the newest is due, one batch probes
+SELECT xnack('o', 'fails', 'FAIL', '3000-0', delay => '0');
 CALL consume('fails', 'FAIL');
 TABLE counts;
 -- an entry that was released and then rolled back counts once

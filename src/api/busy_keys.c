@@ -4,7 +4,8 @@
  *
  * The oldest jobs of each state are counted by value.  If more are waiting, the group's index says
  * how many are in each lane, and they are put down to the key in the middle of that lane.  So the
- * time is bounded, and a flood shows wherever it lies in the backlog.
+ * time is bounded, and a flood shows wherever it lies in the backlog.  If no read has indexed the
+ * backlog, as when the consumers are down, more of the waiting jobs are counted.
  */
 #include "postgres.h"
 
@@ -20,7 +21,11 @@
 #include "view/walk.h"
 
 #define EXAMINED_MAX	10000	/* jobs in each state */
+#define UNINDEXED_MAX	250000	/* waiting jobs, without an index */
 #define ESTIMATED_MAX	100		/* lanes */
+
+/* A shorter rest may be other keys of the lane, or delivered jobs that are still in the index. */
+#define REST_MIN		100
 #define VALUE_BYTES_MAX 256		/* longer values are shown cut */
 
 typedef struct Tally
@@ -34,6 +39,7 @@ typedef struct Census
 	GroupTarget gt;
 	OrderKey	key;
 	HTAB	   *tallies;
+	int64		most[JOB_DEAD]; /* to be examined */
 	int64		examined[JOB_DEAD];
 	int64		in_lane[KEYLESS_LANE + 1];	/* waiting jobs among them */
 } Census;
@@ -80,7 +86,7 @@ count_job(void *arg, const JobInfo *job)
 	NodeEntry	e;
 	int			lane;
 
-	if (++census->examined[job->state] > EXAMINED_MAX || job->fields == NULL)
+	if (++census->examined[job->state] > census->most[job->state] || job->fields == NULL)
 		return;
 	e = fields_as_entry(job->fields);
 	key_of(census, &e)->jobs[job->state]++;
@@ -100,26 +106,56 @@ rank_lane(LaneRest *rests, int *n, LaneRest rest)
 	*n = Min(*n + 1, ESTIMATED_MAX);
 }
 
+/* The group's index, if it is for the key.  Lock held. */
+static const KeyIndex *
+index_of(const Census *census)
+{
+	const GroupShare *g = strm_share(census->gt.t.ss, census->gt.name, census->gt.len, false);
+
+	return backlog_of(g) != NULL && order_key_equal(&g->lanes_key, &census->key)
+		? &backlog_of(g)->index : NULL;
+}
+
+/* Does the index have at least nine in ten of the waiting jobs? */
+static bool
+is_indexed(const Census *census)
+{
+	const GroupTarget *gt = &census->gt;
+	const StreamGroup *group;
+	const KeyIndex *x;
+	uint64		indexed = 0;
+	bool		result;
+
+	if (!strm_lock(gt->t.ss, gt->t.id, LW_SHARED))
+		return false;
+	group = group_find(&StrmArena, &gt->t.ss->stream, gt->name, gt->len);
+	x = index_of(census);
+	for (int lane = 0; x != NULL && (lane = laneset_next(&x->active, lane)) >= 0; lane++)
+		indexed += keyindex_lane(&StrmArena, x, lane)->nitems;
+	result = group != NULL && !group->uncounted &&
+		indexed >= group_lag(&gt->t.ss->stream, group) / 10 * 9;
+	strm_unlock(gt->t.ss);
+	return result;
+}
+
 /* Fill in up to ESTIMATED_MAX lanes; there must be room for one more. */
 static int
 longest_lanes(const Census *census, LaneRest *rests)
 {
 	const GroupTarget *gt = &census->gt;
-	const GroupShare *g;
 	const KeyIndex *x;
 	int			n = 0;
 
 	if (!strm_lock(gt->t.ss, gt->t.id, LW_SHARED))
 		return 0;
-	g = strm_share(gt->t.ss, gt->name, gt->len, false);
-	if (backlog_of(g) != NULL && order_key_equal(&g->lanes_key, &census->key))
+	x = index_of(census);
+	if (x != NULL)
 	{
-		x = &backlog_of(g)->index;
 		for (int lane = 0; (lane = laneset_next(&x->active, lane)) >= 0; lane++)
 		{
 			int64		jobs = keyindex_lane(&StrmArena, x, lane)->nitems - census->in_lane[lane];
 
-			if (jobs > 0)
+			if (jobs >= REST_MIN)
 				rank_lane(rests, &n, (LaneRest) {lane, jobs});
 		}
 		for (int i = 0; i < n; i++)
@@ -175,13 +211,14 @@ busy_cmp(const void *a, const void *b)
 }
 
 static void
-count_jobs(Census *census, GroupRef group)
+count_jobs(Census *census, GroupRef group, JobState state, int64 most)
 {
 	JobListing	listing = {
-		.group = group, .count = EXAMINED_MAX + 1, .range = {STREAMID_MIN, STREAMID_MAX},
-		.states = JOB_BIT(JOB_WAITING) | JOB_BIT(JOB_ACTIVE) | JOB_BIT(JOB_RETRYING)
+		.group = group, .count = most + 1, .range = {STREAMID_MIN, STREAMID_MAX},
+		.states = JOB_BIT(state)
 	};
 
+	census->most[state] = most;
 	while (!listing.ended)
 		api_jobs_page(&listing, COUNT_ALL, count_job, census);
 }
@@ -207,10 +244,13 @@ api_busy_keys(GroupRef group, OptInt count)
 		return busy;
 	census->tallies = hash_create("stream busy keys", 256, &ctl,
 								  HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
-	count_jobs(census, group);
 	for (JobState state = JOB_WAITING; state < JOB_DEAD; state++)
-		busy.exact = busy.exact && census->examined[state] <= EXAMINED_MAX;
-	if (census->examined[JOB_WAITING] > EXAMINED_MAX)
+	{
+		count_jobs(census, group, state,
+				   state == JOB_WAITING && !is_indexed(census) ? UNINDEXED_MAX : EXAMINED_MAX);
+		busy.exact = busy.exact && census->examined[state] <= census->most[state];
+	}
+	if (census->examined[JOB_WAITING] > census->most[JOB_WAITING])
 		estimate_rest(census);
 
 	busy.keys = palloc(hash_get_num_entries(census->tallies) * sizeof(BusyKey));

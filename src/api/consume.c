@@ -149,7 +149,7 @@ read_groups(GroupCall *call)
 			bury_dead(call->db, &d.gt, d.list.dead, d.list.ndead);
 			call->buried = true;
 		}
-		call->buried = call->buried || d.list.purged;
+		call->buried = call->buried || d.list.must_commit;
 		if (d.list.item != NULL)
 			pfree(d.list.item);
 	}

@@ -2,9 +2,13 @@
  * breaker.c
  *	  What a read delivers while the group's circuit breaker is tripped (engine/outage.c).
  *
- * While the breaker is open, only entries that have failed before are delivered.  When it lets a
- * batch of new ones probe for recovery, the oldest are the worst sample: they most likely belong
- * to the tenant whose jobs have tripped it.  So the probes take, in rotation,
+ * While the breaker is open, entries that have failed before are delivered, and a limited number
+ * of new ones as trials, so that a sound tenant need not wait for the next probe.  With fair_key,
+ * each lane has its own trials.  Otherwise they go to the entries that are newer than all that have
+ * been tried.
+ *
+ * When the breaker lets a batch probe for recovery, the oldest entries are the worst sample: they
+ * most likely belong to the tenant whose jobs have tripped it.  So the probes take, in rotation,
  *
  *	1. the newest entries, where the jobs of other tenants arrive;
  *	2. the next ones in the group's usual order;
@@ -18,9 +22,14 @@
 #include "common/hashfn.h"
 
 #include "command/choose.h"
+#include "store/key_health.h"
 #include "view/walk.h"
 
 #define NEWEST_MAX	1000
+
+/* For each lane during an outage, or without fair_key for the group between two probes. */
+#define TRIALS_MAX	32
+#define BURST_END	3
 
 /* All batches of a call belong to one probe. */
 static uint32
@@ -33,21 +42,56 @@ void
 check_outage(Collect *c)
 {
 	static const OutageRead rotation[] = {PROBE_NEWEST, PROBE_NEXT, PROBE_ANYWHERE};
+	bool		fair = c->order_key.uses & KEY_FAIR;
 
 	if (!strm_breaker_tripped(c->g, c->base))
 	{
-		if (c->registers)
-			c->g->probes = 0;
+		if (!c->registers)
+			return;
+		c->g->probes = c->g->trials = 0;
+		c->g->trial_skips = false;
+		if (fair)
+			key_health_end_trials(c->g);
 	}
-	else if (strm_breaker_open(c->g, c->base, c->now))
+	else if (strm_breaker_open(c->g, c->base, c->now) && (c->lanes || !fair))
 	{
 		c->outage = OUTAGE_OPEN;
 		c->covered = STREAMID_MAX;
 	}
-	else if (!c->registers || c->base == NULL || c->call->probed || (c->order_key.uses & KEY_FAIR))
+	else if (!c->registers || c->base == NULL || c->call->probed || fair)
 		c->outage = PROBE_NEXT;
 	else
 		c->outage = rotation[probe_number(c) % lengthof(rotation)];
+}
+
+/*
+ * The failures of a lane are those of rollbacks, which the caller has met in its queue, and its
+ * trials.  Those count only while xnack has the breaker tripped, since any success ends that.
+ */
+bool
+lane_has_trial(Collect *c, uint32 lane, uint32 rolled_back, uint32 nlanes)
+{
+	const KeyHealth *health = key_health_of(c->g);
+	uint32		failures = rolled_back;
+
+	if (group_is_failing(c->base, FAILED_MAX))
+	{
+		if (c->registers && key_health_trials(c->g) == NULL)
+			return false;
+		if (health != NULL && health->trials != 0)
+			failures += STRM_PTR(uint8, health->trials)[lane];
+	}
+	return failures == 0 || failures < Min(FAILED_MAX / nlanes, TRIALS_MAX);
+}
+
+void
+note_lane_trial(Collect *c, uint32 lane)
+{
+	uint8	   *trials = group_is_failing(c->base, FAILED_MAX) ? key_health_trials(c->g) : NULL;
+
+	AssertLockedExclusive(c->ss);
+	if (trials != NULL && trials[lane] < TRIALS_MAX)
+		trials[lane]++;
 }
 
 static bool
@@ -104,6 +148,21 @@ anywhere(const Collect *c)
 	return at;
 }
 
+/* Choose one undelivered entry, unless it is gone.  False: the batch ends. */
+static bool
+choose_id(Collect *c, StreamId id, bool is_due)
+{
+	KeyItem		item = {id, id};
+	int			lane = -1;
+
+	if (is_due && !live_has(c->ss, c->p, id))
+		return true;
+	if (is_due && c->lanes)
+		lane = lane_of(c, c->p, id);
+	(void) sid_prev(&item.after);
+	return !away_missing() && choose_item(c, &item, lane);
+}
+
 /* Choose among the undelivered entries up to this id whose delivery has been rolled back. */
 static void
 choose_tried(Collect *c, StreamId upto)
@@ -113,21 +172,59 @@ choose_tried(Collect *c, StreamId upto)
 	while (c->g != NULL && wants_more(c) && sid_next(&id) && strm_flight_next(c->g, id, &id) &&
 		   sid_cmp(id, upto) <= 0)
 	{
-		KeyItem		item = {id, id};
 		Flight		f;
-		int			lane = -1;
 
 		(void) strm_flight_get(c->g, id, &f);
 		if (being_delivered(c, id, &f) || !overlay_undelivered(c->gp, c->base, id))
 			continue;
-		if (f.due <= c->now && !live_has(c->ss, c->p, id))
-			continue;
-		if (f.due <= c->now && c->lanes)
-			lane = lane_of(c, c->p, id);
-		(void) sid_prev(&item.after);
-		if (away_missing() || !choose_item(c, &item, lane))
+		if (!choose_id(c, id, f.due <= c->now))
 			return;
 	}
+}
+
+/* The first entry above `tried`, or with `skips` the first of the last BURST_END. */
+static bool
+next_trial(Collect *c, StreamId tried, bool skips, StreamId *id, bool *is_burst)
+{
+	StreamId	end = c->limit;
+	StreamId	at = c->limit;
+	LiveWalk	w;
+	int			n = 0;
+
+	for (; n <= BURST_END && merged_last_upto(c->ss, at, &at) && sid_cmp(at, tried) > 0; n++)
+	{
+		if (n < BURST_END)
+			end = at;
+		(void) sid_prev(&at);
+	}
+	*is_burst = n > BURST_END;
+	if (n == 0 || !sid_next(&tried))
+		return false;
+	live_walk(&w, c->ss, c->p, skips ? end : tried);
+	return live_next(&w, id) && sid_cmp(*id, c->limit) <= 0;
+}
+
+/*
+ * Try one entry that is newer than all that have been tried.  It goes alone, or it could be rolled
+ * back with another.  Of a burst, only the first and the last entries are tried.
+ */
+static void
+choose_trial(Collect *c)
+{
+	GroupShare *g = c->g;
+	StreamId	tried = g != NULL ? strm_flight_last(g) : STREAMID_MIN;
+	StreamId	id;
+	bool		skips = g != NULL && g->trial_skips;
+	bool		is_burst;
+
+	if (sid_cmp(c->base->cursor, tried) > 0)
+		tried = c->base->cursor;
+	if ((g != NULL && g->trials >= TRIALS_MAX) || !next_trial(c, tried, skips, &id, &is_burst) ||
+		!is_untried(c, id) || !choose_id(c, id, true) || chosen(c) == 0 || !c->registers)
+		return;
+	g->trials++;
+	g->trial_skips = is_burst && !skips;
+	end_call(c);
 }
 
 void
@@ -138,6 +235,9 @@ choose_in_outage(Collect *c, Released *released)
 	if (c->outage != OUTAGE_OPEN)
 		c->covered = c->outage == PROBE_NEWEST ? before_newest(c) : anywhere(c);
 	choose_tried(c, c->covered);
+	if (c->outage == OUTAGE_OPEN && c->call->given + chosen(c) == 0 && c->base != NULL &&
+		!keeps_key_order(c) && wants_more(c))
+		choose_trial(c);
 }
 
 void
@@ -146,18 +246,21 @@ note_first_attempts(Collect *c)
 	bool		starts = false;
 
 	AssertLockedExclusive(c->ss);
+	if (c->outage == OUTAGE_OPEN)
+		return;
 	for (uint32 i = 0; i < c->nfresh; i++)
 		if (c->fresh[i].before == 0)
 		{
 			c->g->newest_try = c->fresh[i].record.id;
 			starts = true;
 		}
-	if (c->outage == OUTAGE_NONE || c->outage == OUTAGE_OPEN)
+	if (c->outage == OUTAGE_NONE)
 		return;
 	if (starts)
 	{
 		c->g->probes += !c->call->probe_counted;
 		c->call->probe_counted = true;
+		c->g->trials = 0;
 	}
 	else if (c->outage != PROBE_NEXT && wants_more(c))
 		c->again = c->call->probed = true;	/* it found nothing there: go on as usual */

@@ -12,8 +12,8 @@
  * what the snapshot does not see: no consumer owns an entry it is not shown.  And so is
  * what waits after a failure; a read that gets something writes it down (aside.c).
  *
- * With fair_key or priority_key, fairwalk.c decides the order of 2. and 3. instead, and during an
- * outage breaker.c does.
+ * With fair_key or priority_key, fairwalk.c decides the order of 2. and 3. instead, with fair_key
+ * mostly that of 1. as well, and during an outage breaker.c does.
  *
  * An orphan is a pending record whose entry was trimmed or deleted with KEEPREF.  The read that
  * would have delivered it purges it instead.
@@ -190,6 +190,8 @@ take_record(Collect *c, const SeenRecord *r, int lane)
 		strm_flight_set_aside(c->g, r->id, false);
 	deliver_again(c, ch, r);
 	c->nclaims++;
+	if (c->lanes)
+		note_joined(c, queue_of(lane));
 	return true;
 }
 
@@ -218,7 +220,7 @@ choose_record(Collect *c, const SeenRecord *r)
 	/* An entry that has timed out keeps its slot. */
 	if (r->owned || !lane_is_full(c, lane))
 		return take_record(c, r, lane);
-	c->record_lane = lane >= 0 ? lane : KEYLESS_LANE;
+	c->record_lane = (int) queue_of(lane);
 	return true;
 }
 
@@ -239,21 +241,39 @@ any_record(const Collect *c, const SeenWalk *w, uint64 oldest, uint64 upto)
 	return w->with_own || (c->base != NULL && oldest <= upto) || (c->gp != NULL && c->gp->released);
 }
 
+/* False: no record is idle for long enough. */
+static inline bool
+begin_idle_walk(Collect *c, StreamId from)
+{
+	uint64		upto;
+
+	if (c->idle == PG_UINT64_MAX || c->now < c->idle || c->call->idle_done)
+		return false;
+	upto = c->now - c->idle;
+	if (!any_record(c, &c->call->idle_walk, c->base ? c->base->pending.oldest_owned : 0, upto))
+		return false;
+	c->call->idle_walk.filter.base = (PendingFilter) {.owned = true, .owned_upto = upto};
+	/* what this call has claimed is not idle, though by the clock it may be */
+	seen_walk_begin(&c->call->idle_walk, from);
+	return true;
+}
+
+void
+first_timed_out(Collect *c, Released *next)
+{
+	next->walk = &c->call->idle_walk;
+	next->skips = false;
+	next->has = begin_idle_walk(c, c->call->timeouts_from) && seen_walk_next(next->walk, &next->r);
+}
+
 static void
 choose_idle(Collect *c)
 {
-	uint64		upto;
 	SeenRecord	r;
 	bool		any = false;
 
-	if (c->idle == PG_UINT64_MAX || c->now < c->idle || c->call->idle_done)
+	if (!begin_idle_walk(c, c->call->idle_from))
 		return;
-	upto = c->now - c->idle;
-	if (!any_record(c, &c->call->idle_walk, c->base ? c->base->pending.oldest_owned : 0, upto))
-		return;
-	c->call->idle_walk.filter.base = (PendingFilter) {.owned = true, .owned_upto = upto};
-	/* what this call has claimed is not idle, though by the clock it may be */
-	seen_walk_begin(&c->call->idle_walk, c->call->idle_from);
 	while (chosen(c) < c->want && !parks_enough(c))
 	{
 		if (!seen_walk_next(&c->call->idle_walk, &r))
@@ -270,6 +290,13 @@ choose_idle(Collect *c)
 	c->nidle = c->nclaims;
 	note_isolated(c);
 	c->stale = c->stale || !any;
+}
+
+/* With order_key, an entry that has timed out has its key to itself, so it crowds out nobody. */
+static bool
+idle_may_take_turns(const Collect *c)
+{
+	return c->lanes && c->order_key.uses == KEY_FAIR && c->registers && c->spec->claim < 0;
 }
 
 /* --- entries to be delivered --- */
@@ -468,7 +495,12 @@ choose_entry(Collect *c, Pass *s, StreamId id, int lane, bool counted)
 	}
 	if ((c->lanes && !hold_lane(c, lane, id)) || (!ours && !put_in_flight(c, id, counted)))
 		return false;
-	c->keyless += lane < 0;
+	if (c->lanes)
+	{
+		c->keyless += lane < 0;
+		ch->lane = (uint16) queue_of(lane);
+		note_joined(c, ch->lane);
+	}
 	add_to_run(c, s, id);
 	return true;
 }
@@ -572,6 +604,7 @@ first_released(Collect *c, Released *next)
 	SeenWalk   *w = &c->call->free_walk;
 
 	next->has = false;
+	next->walk = w;
 	w->filter.fatal = c->spec->claims_fatal && c->tries == PG_UINT64_MAX;
 	if (!any_record(c, w, c->base ? c->base->pending.oldest_released : 0, c->now) &&
 		!(w->filter.fatal && c->base != NULL && c->base->pending.parked > 0))
@@ -618,7 +651,7 @@ close_lane(Collect *c, Released *next, bool blocked)
 void
 next_released(Collect *c, Released *next)
 {
-	next->has = !parks_enough(c) && seen_walk_next(&c->call->free_walk, &next->r);
+	next->has = !parks_enough(c) && seen_walk_next(next->walk, &next->r);
 }
 
 void
@@ -703,8 +736,12 @@ choose_out_of_order(Collect *c, Released *released)
 {
 	bool		samples = c->outage == PROBE_NEWEST || c->outage == PROBE_ANYWHERE;
 	bool		fifo = c->order_key.uses & KEY_FIFO;
-	bool		turns = (c->order_key.uses & (KEY_FAIR | KEY_PRIORITY)) || samples;
+	bool		turns = (c->order_key.uses & KEY_PRIORITY) || samples;
 
+	if (c->lanes && (c->order_key.uses & KEY_FAIR) && choose_in_turns(c, released))
+		return;
+	if (c->idle_in_turns && wants_more(c))
+		choose_idle(c);
 	if (c->outage == OUTAGE_OPEN || (samples && !fifo))
 		choose_in_outage(c, released);
 	if (!c->lanes || !sid_is_zero(c->covered) || !wants_more(c))
@@ -825,7 +862,8 @@ choose_all(Collect *c)
 	if (!c->registers && !c->lanes)
 		choose_new(c);
 	skip_isolated(c);
-	if (wants_more(c))
+	c->idle_in_turns = idle_may_take_turns(c);
+	if (!c->idle_in_turns && wants_more(c))
 		choose_idle(c);
 	if (wants_more(c))
 		choose_given_back(c);
@@ -850,7 +888,9 @@ choose_allowed(Collect *c, const PolicyOptions *options)
 	/* With a limit on takeovers there are no slots. */
 	c->want = (uint32) Min(total, a.takeovers);
 	skip_isolated(c);
-	if (wants_more(c))
+	/* Turns do not tell takeovers from the entries that need a slot. */
+	c->idle_in_turns = a.slots >= c->want && idle_may_take_turns(c);
+	if (!c->idle_in_turns && wants_more(c))
 		choose_idle(c);
 	if (a.slots < c->want)
 		c->want = Min(c->want, chosen(c) + (uint32) a.slots);
@@ -910,6 +950,8 @@ collect_given(Collect *c)
 		pending_tighten(&StrmArena, &c->base->pending);
 	if (c->lanes && c->exclusive)
 		count_key_use(c);
+	if (c->lanes && c->registers && (c->order_key.uses & KEY_FAIR))
+		mark_first_attempts(c);
 	if (c->registers && policy.options.backoff.n > 0)
 		note_first_attempts(c);
 	c->yields = c->scanned && !proclist_is_empty(&c->ss->lock.waiters);

@@ -17,15 +17,26 @@ wants_more(const Collect *c)
 	return !c->full && !c->again && chosen(c) < c->want && !away_missing();
 }
 
-/* The next released record that is due. */
+/* The call delivers no more than it has chosen. */
+static inline void
+end_call(Collect *c)
+{
+	c->want = chosen(c);
+	c->call->most = c->spec->given + c->call->given + chosen(c);
+}
+
+/* The next released record that is due, or the next that has timed out. */
 typedef struct Released
 {
 	bool		has;
 	SeenRecord	r;
+	SeenWalk   *walk;
 	bool		skips;			/* may use the index, for which: */
 	uint32		blocked;		/* records found blocked since the last skip */
 	LaneSet		closed;			/* lanes whose further records must wait */
 } Released;
+
+extern void first_timed_out(Collect *c, Released *next);
 
 /* Move on to the next record.  skip_released also leaves out the rest of this one's lane. */
 extern void next_released(Collect *c, Released *next);
@@ -72,12 +83,36 @@ extern void choose_hastened(Collect *c);
  */
 extern bool choose_in_turns(Collect *c, Released *released);
 
+/* --- quarantine.c --- */
+
+extern bool is_quarantined(const Collect *c, uint32 lane);
+extern bool any_quarantined(const Collect *c);
+
+/* May the call deliver an entry of this lane beside those that it has chosen? */
+extern bool may_join_batch(const Collect *c, uint32 lane);
+
+/* The batch is complete: prepare for its rollback or commit. */
+extern void mark_first_attempts(Collect *c);
+
+/* The call has chosen an entry or record of this lane. */
+static inline void
+note_joined(Collect *c, uint32 lane)
+{
+	if (c->call->nlanes == 0)
+		c->call->first_lane = lane;
+	c->call->nlanes = c->call->nlanes == 2 || lane != c->call->first_lane ? 2 : 1;
+}
+
 /* --- breaker.c --- */
 
 /* Set c->outage, in a group with backoff. */
 extern void check_outage(Collect *c);
 
-/* Choose released records, and the entries up to c->covered that have failed before. */
+/* While the breaker is open: may a new entry of this lane start?  nlanes have entries waiting. */
+extern bool lane_has_trial(Collect *c, uint32 lane, uint32 rolled_back, uint32 nlanes);
+extern void note_lane_trial(Collect *c, uint32 lane);
+
+/* Choose released records, the entries up to c->covered that have failed before, or trials. */
 extern void choose_in_outage(Collect *c, Released *released);
 
 /* The batch is complete: tell the breaker which entries it starts. */

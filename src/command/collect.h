@@ -17,6 +17,7 @@ typedef struct Chosen
 	bool		was_ours;		/* in flight by us already */
 	bool		acked;			/* a record that does not stay */
 	uint8		flags;			/* of an entry: of its GOP_DELIVER */
+	uint16		lane;			/* of an entry, with fair_key */
 } Chosen;
 
 /* What a read may deliver while the circuit breaker is tripped (breaker.c). */
@@ -35,6 +36,8 @@ typedef struct Call
 	uint64		now;
 	StreamId	idle_from;		/* where to go on among idle records, */
 	StreamId	released_from;	/* and among released ones */
+	StreamId	timeouts_from;	/* as idle_from, where they take turns */
+	StreamId	isolated;		/* as the share had it */
 	bool		idle_done;
 	bool		rotated;		/* it has called skip_isolated, */
 	bool		skips_idle;		/* which left out some idle records */
@@ -47,9 +50,13 @@ typedef struct Call
 	bool		again;			/* Collect.again of the last batch */
 	bool		tried_index;	/* it has created the group's index, or failed to */
 	bool		by_id;			/* it has given up on turns and priorities */
-	uint32		scattered;		/* runs that it has chosen by turns or priorities */
+	bool		scattered;		/* it has chosen by turns or priorities */
+	bool		lacks_room;		/* the transaction may choose no more that way (scatter.c) */
 	bool		probed;			/* its probe of an outage has found nothing */
 	bool		probe_counted;	/* it has started entries, and counts in GroupShare.probes */
+	uint32		nlanes;			/* of its entries, with fair_key; 2: several */
+	uint32		first_lane;
+	bool		owes_turn;		/* it has passed a queue that could not join its batch */
 	StreamId	index_to;		/* entries up to here are indexed before any takes its turn */
 	LaneSet		busy;			/* lanes in which it has met an entry in flight */
 	LaneSet		left_behind;	/* lanes in which it has passed a blocked, released record */
@@ -101,6 +108,7 @@ typedef struct Collect
 	OutageRead	outage;
 	OrderKey	order_key;		/* as policy_key returns it */
 	uint32		per_key;		/* max_active_per_key, if the lanes are known */
+	bool		idle_in_turns;	/* entries that have timed out do not go first */
 	bool		none_active;	/* the group had no active entry before this batch */
 	bool		yields;			/* it has scanned while others were waiting for the lock */
 	bool		lanes;			/* it has one, and the lanes are known */
@@ -130,6 +138,13 @@ static inline bool
 keeps_key_order(const Collect *c)
 {
 	return (c->order_key.uses & KEY_FIFO) != 0;
+}
+
+/* Entries without a key, whose lane is -1, have a queue of their own. */
+static inline uint32
+queue_of(int lane)
+{
+	return lane >= 0 ? (uint32) lane : KEYLESS_LANE;
 }
 
 /* --- choose.c --- */
@@ -166,6 +181,15 @@ extern bool lane_taken(Collect *c, int lane, StreamId id, bool fresh);
 extern bool hold_lane(Collect *c, int lane, StreamId id);
 extern void block_lane(Collect *c, int lane);
 extern void count_key_use(const Collect *c);
+
+/* --- scatter.c --- */
+
+/* How many more runs the transaction may choose by turns or priorities.  It must have an id. */
+extern uint32 scatter_room(void);
+extern void scatter_note(const GopRun *runs, uint32 nruns);
+
+/* Say why a read has returned nothing.  No lock held. */
+extern void scatter_warn(const GroupTarget *gt);
 
 /* --- key_load.c --- */
 

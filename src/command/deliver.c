@@ -535,14 +535,16 @@ strm_group_read(GroupTarget *gt, const ReadSpec *spec, GivenList *out)
 		CHECK_FOR_INTERRUPTS();
 	}
 	/* A batch chosen by turns, priorities or a probe is in id order, but not their sequence. */
-	if ((call.scattered > 0 || call.probe_counted) && batches > 1 && spec->more == NULL)
+	if ((call.scattered || call.probe_counted) && batches > 1 && spec->more == NULL)
 		qsort(out->item + before, out->n - before, sizeof(Given), given_cmp);
 	away_forget();
 	call_free(&call);
 	strm_dead_names(gt, out->dead, out->ndead);
 	if ((gp = gpend_find(gt->t.pend, gt->name, gt->len)) != NULL)
 		gp->satisfied = out->n - before == spec->count;
-	out->purged = call.purged > 0;
+	if (call.lacks_room && out->n == before)
+		scatter_warn(gt);
+	out->must_commit = call.purged > 0 || call.lacks_room;
 	out->most = call.most < spec->given + spec->count ? call.most : PG_INT64_MAX;
 	/* the consumer asked all the same */
 	if (!looked && out->n == before)

@@ -37,7 +37,7 @@ typedef struct GivenList
 	int64		most;			/* so many may be given by the whole call: some of them have failed */
 	DeadRecord *dead;			/* met on the way, and parked */
 	int			ndead;
-	bool		purged;			/* the read removed records whose entries are gone */
+	bool		must_commit;	/* the read has purged records, or reached a limit: do not wait */
 } GivenList;
 
 typedef struct ReadSpec

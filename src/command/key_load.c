@@ -41,9 +41,19 @@ tidy_holds(Collect *c)
 	if (c->order_key.uses & KEY_FAIR)
 		needed += 2 * most_active(c) + c->g->nfailed;
 	if (!keeps_key_order(c) && most_active(c) == 0)
+	{
 		rax_clear(&StrmArena, &c->g->lanes, NULL, NULL);
+		c->g->holds_deleted = false;
+	}
 	else if (c->g->lanes.nkeys > needed + (keeps_key_order(c) ? 2 * LANES : SPARE_HOLDS))
 		strm_lanes_tidy(c->g, c->base);
+}
+
+static bool
+may_hold_back_keys(const Collect *c, const PolicyOptions *options)
+{
+	return keeps_key_order(c) || options->max_active_per_key != 0 ||
+		((c->order_key.uses & KEY_FAIR) && strm_breaker_tripped(c->g, c->base));
 }
 
 bool
@@ -54,7 +64,7 @@ begin_keys(Collect *c, const PolicyOptions *options)
 	c->lanes = false;
 
 	/* A probe only asks whether there is any entry, which neither turns nor priorities change. */
-	if (!c->registers && !(c->order_key.uses & KEY_FIFO) && options->max_active_per_key == 0)
+	if (!c->registers && !may_hold_back_keys(c, options))
 		return true;
 	if (!know_lanes(c))
 		return false;
@@ -101,5 +111,5 @@ bool
 lane_is_full(Collect *c, int lane)
 {
 	return c->per_key != 0 &&
-		lane_load(c, lane >= 0 ? lane : KEYLESS_LANE, c->per_key) == c->per_key;
+		lane_load(c, queue_of(lane), c->per_key) == c->per_key;
 }

@@ -244,7 +244,7 @@ keywalk_refill(KeyWalk *w, uint32 lane)
 
 /* --- candidates --- */
 
-/* Like merged_exists, but successive candidates in one node share a pass over it. */
+/* Like merged_exists, for an id from the index.  Candidates in one node share a pass over it. */
 bool
 keywalk_is_live(KeyWalk *w, StreamId id)
 {
@@ -253,6 +253,8 @@ keywalk_is_live(KeyWalk *w, StreamId id)
 
 	if (sid_cmp(id, s->shelf.away) <= 0)
 		return merged_exists(w->c->ss, id);
+	if (sid_cmp(id, w->backlog->removed_upto) > 0)
+		return true;
 	if (sid_cmp(id, w->node_at) <= 0 || sid_cmp(id, w->node_last) > 0)
 	{
 		StreamId	master;
@@ -393,7 +395,7 @@ visit_deferred(KeyWalk *w, Candidate *next)
 {
 	*next = w->deferred[0];
 	memmove(w->deferred, w->deferred + 1, --w->ndeferred * sizeof(Candidate));
-	return keywalk_is_live(w, next->item.id);
+	return merged_exists(w->c->ss, next->item.id);
 }
 
 static bool

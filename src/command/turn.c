@@ -72,7 +72,7 @@ skip_isolated(Collect *c)
 	if (sid_is_zero(c->g->isolated))
 		return;
 	call->skips_idle = true;
-	call->idle_from = c->g->isolated;
+	call->idle_from = call->isolated = c->g->isolated;
 	call->idle_done = !sid_next(&call->idle_from);
 	c->g->isolated = STREAMID_MIN;
 }
@@ -92,7 +92,7 @@ return_to_isolated(Collect *c)
 	if (!call->skips_idle || call->given + chosen(c) > 0 || c->again || away_missing())
 		return;
 	call->skips_idle = call->idle_done = false;
-	call->idle_from = STREAMID_MIN;
+	call->idle_from = call->timeouts_from = STREAMID_MIN;
 	c->again = true;
 }
 
@@ -190,7 +190,7 @@ hold_lane(Collect *c, int lane, StreamId id)
 {
 	c->free_lane = -1;
 	if (c->registers && (c->order_key.uses & KEY_FAIR))
-		lane_load_add(c, lane >= 0 ? lane : KEYLESS_LANE, id);
+		lane_load_add(c, queue_of(lane), id);
 	if (!c->lanes || !c->registers || c->base == NULL || lane < 0 || !keeps_key_order(c))
 		return add_hold(c, lane, id);
 	c->full = c->full || !strm_lane_take(c->g, c->base, (uint32) lane, id);

@@ -168,6 +168,8 @@ backlog_removed(GroupShare *g, StreamId lo, StreamId hi)
 
 	if (b == NULL)
 		return;
+	if (sid_cmp(hi, b->removed_upto) > 0)
+		b->removed_upto = hi;
 	sid_to_key(lo, key);
 	while (b->blockers.nkeys > 0 &&
 		   rax_seek(&StrmArena, &b->blockers, RAX_GE, key, 16, key, NULL, &lane) &&

@@ -15,6 +15,7 @@ typedef struct Backlog
 {
 	KeyIndex	index;
 	int64		accounted;		/* bytes included in the server-wide total */
+	StreamId	removed_upto;	/* no undelivered entry above this has been removed */
 	StreamId	sweep_from;		/* where the search for empty gaps continues */
 
 	/* Reads skip a sleeping lane until the pending entry that blocks it changes. */

@@ -7,14 +7,18 @@
  * rollback changes the word in place, so it needs no memory.  A word with attempts stays until a
  * delivery commits or the entry is deleted.
  *
- *		| attempts | aside | purge | free | taken | part / 16, or if free: due, ms since 2020 |
- *		|       20 |     1 |     1 |    1 |     1 |                                        40 |
+ *		| attempts | mark | aside | purge | free | taken | part / 16, or if free: due, ms since 2020 |
+ *		|       19 |    1 |     1 |     1 |    1 |     1 |                                        40 |
+ *
+ * A marked word (strm_flight_mark) has no attempts, and in their place 2 * lane + spared.
  *
  * All functions need the stream's lock, exclusive for changes.  None waits.
  */
 #include "postgres.h"
 
 #include "store/backlog.h"
+#include "store/key_health.h"
+#include "store/lanes.h"
 #include "store/memory.h"
 #include "store/share_int.h"
 
@@ -24,7 +28,8 @@
 #define FREE_BIT		(UINT64CONST(1) << (PART_BITS + 1)) /* the low bits are a time */
 #define PURGE_BIT		(UINT64CONST(1) << (PART_BITS + 2))
 #define ASIDE_BIT		(UINT64CONST(1) << (PART_BITS + 3))
-#define ATTEMPTS_SHIFT	(PART_BITS + 4)
+#define MARK_BIT		(UINT64CONST(1) << (PART_BITS + 4))
+#define ATTEMPTS_SHIFT	(PART_BITS + 5)
 #define ATTEMPTS_MAX	((UINT64CONST(1) << (64 - ATTEMPTS_SHIFT)) - 1)
 #define DUE_FROM		UINT64CONST(1577836800000)	/* 2020, so it is good until 2054 */
 
@@ -54,7 +59,7 @@ flight_of_word(uint64 word)
 		.taken = (word & TAKEN_BIT) != 0,
 		.purges = (word & PURGE_BIT) != 0,
 		.aside = (word & ASIDE_BIT) != 0,
-		.attempts = (uint32) (word >> ATTEMPTS_SHIFT)
+		.attempts = word & MARK_BIT ? 0 : (uint32) (word >> ATTEMPTS_SHIFT)
 	};
 }
 
@@ -130,12 +135,36 @@ strm_flight_purge(GroupShare *g, StreamId id, EngHandle part)
 	return true;
 }
 
+void
+strm_flight_mark(GroupShare *g, StreamId id, uint32 lane, bool spared)
+{
+	uint64		word = idmap_get(&StrmArena, &g->flight, id);
+
+	Assert(flight_of_word(word).part != 0);
+	if (word >> ATTEMPTS_SHIFT == 0)
+		set_bit(g, id, MARK_BIT | (uint64) (2 * lane + spared) << ATTEMPTS_SHIFT);
+}
+
 typedef enum FlightEnd
 {
 	FLIGHT_DONE,				/* what was to happen has */
 	FLIGHT_BACK,				/* has not; it was no delivery */
 	FLIGHT_FAILED				/* a delivery was rolled back */
 } FlightEnd;
+
+/* Act on the mark of a word whose flight ends.  Returns how it ends. */
+static FlightEnd
+follow_mark(GroupShare *g, uint64 word, FlightEnd how)
+{
+	KeyHealth  *health = key_health_of(g);
+	uint32		mark = (uint32) (word >> ATTEMPTS_SHIFT);
+	bool		spared = mark % 2 != 0;
+
+	if (health == NULL || how != (spared ? FLIGHT_FAILED : FLIGHT_DONE))
+		return how;
+	key_health_quarantine(health, mark / 2, spared);
+	return spared ? FLIGHT_BACK : how;
+}
 
 /* No more in flight; does nothing if it is not in flight with this part.  due: when an
  * entry with attempts is free again. */
@@ -147,6 +176,8 @@ flight_end(GroupShare *g, StreamId id, EngHandle part, FlightEnd how, uint64 due
 
 	if (word == 0 || f.part != part)
 		return;
+	if (word & MARK_BIT)
+		how = follow_mark(g, word, how);
 	g->nflight--;
 	g->any_aside &= g->nflight > 0;
 	STRM_PTR(Part, part)->nflight--;
@@ -280,6 +311,7 @@ strm_flight_forget_deleted(SharedStream *ss, const StreamDel *dels, uint32 n)
 	{
 		StreamId	id;
 
+		strm_lanes_deleted(g, dels, n);
 		for (uint32 i = 0; i < n && g->backlog != 0; i++)
 			backlog_removed(g, dels[i].id, dels[i].id);
 		for (uint32 i = 0; i < n && g->flight.nkeys > 0 && strm_flight_next(g, dels[i].id, &id);)

@@ -19,6 +19,7 @@
 #include "postgres.h"
 
 #include "store/backlog.h"
+#include "store/key_health.h"
 #include "store/lanes.h"
 #include "store/released.h"
 
@@ -232,7 +233,26 @@ strm_lane_take(GroupShare *g, const StreamGroup *group, uint32 lane, StreamId id
 	return strm_lane_hold(g, lane, id);
 }
 
-/* An entry keeps its slot for as long as it has an owner, who may still be at work. */
+void
+strm_lanes_deleted(GroupShare *g, const StreamDel *dels, uint32 n)
+{
+	for (uint32 i = 0; i < n && g->lanes.nkeys > 0 && !g->holds_deleted; i++)
+		g->holds_deleted = (dels[i].flags & STREAM_DEL_KEEPREF) != 0;
+}
+
+static bool
+was_deleted(const GroupShare *g, StreamId id)
+{
+	const Stream *s = &STRM_PTR(SharedStream, g->stream)->stream;
+
+	return g->holds_deleted && sid_cmp(id, s->shelf.trimmed) >= 0 &&
+		!stream_remains(&StrmArena, s, id);
+}
+
+/*
+ * An entry keeps its slot for as long as it has an owner, who may still be at work, even if it is
+ * trimmed.  Deleting it by id gives the job up.
+ */
 bool
 strm_lane_is_active(const GroupShare *g, const StreamGroup *group, StreamId id)
 {
@@ -242,7 +262,8 @@ strm_lane_is_active(const GroupShare *g, const StreamGroup *group, StreamId id)
 	(void) strm_flight_get(g, id, &f);
 	if (f.part != 0 && !f.aside && !f.purges)
 		return true;
-	return group != NULL && pending_get(&StrmArena, &group->pending, id, &r) && r.consumer != 0;
+	return group != NULL && pending_get(&StrmArena, &group->pending, id, &r) && r.consumer != 0 &&
+		!was_deleted(g, id);
 }
 
 uint32
@@ -268,13 +289,14 @@ strm_lane_load(GroupShare *g, const StreamGroup *group, uint32 lane, uint32 most
 #define LOADED_HOLDS_MAX	20000
 
 uint32
-strm_lanes_loaded(GroupShare *g, const StreamGroup *group, uint32 load)
+strm_lanes_loaded(GroupShare *g, const StreamGroup *group, uint32 load, LaneSet *lanes)
 {
 	uint8		key[LANE_KEY_BYTES] = {0};
 	int			lane = -1;
 	uint32		active = 0;
 	uint32		loaded = 0;
 
+	memset(lanes, 0, sizeof(*lanes));
 	for (int n = 0; n < LOADED_HOLDS_MAX &&
 		 rax_seek(&StrmArena, &g->lanes, RAX_GT, key, sizeof(key), key, NULL, NULL); n++)
 	{
@@ -282,7 +304,10 @@ strm_lanes_loaded(GroupShare *g, const StreamGroup *group, uint32 load)
 			active = 0;
 		lane = key[0] << 8 | key[1];
 		if (strm_lane_is_active(g, group, sid_from_key(key + 2)) && ++active == load)
+		{
+			laneset_add(lanes, (uint32) lane);
 			loaded++;
+		}
 	}
 	return loaded;
 }
@@ -292,10 +317,11 @@ strm_lanes_forget(GroupShare *g)
 {
 	backlog_drop(g);
 	released_drop(g);
+	key_health_drop(g);
 	g->key_stats = (KeyStats) {0};
 	rax_clear(&StrmArena, &g->lanes, NULL, NULL);
 	g->lanes_key.len = 0;
-	g->lacks_index = false;
+	g->lacks_index = g->holds_deleted = false;
 }
 
 void

@@ -5,6 +5,7 @@
 #ifndef STREAM_LANES_H
 #define STREAM_LANES_H
 
+#include "engine/keyindex.h"
 #include "store/store.h"
 
 #define LANE_KEY_BYTES	18		/* lane, most significant byte first, and id */
@@ -38,9 +39,13 @@ extern bool strm_lane_take(GroupShare *g, const StreamGroup *group, uint32 lane,
 extern uint32 strm_lane_load(GroupShare *g, const StreamGroup *group, uint32 lane, uint32 most,
 							 bool tidies);
 
+/* These deletions have been merged. */
+extern void strm_lanes_deleted(GroupShare *g, const StreamDel *dels, uint32 n);
+
 extern bool strm_lane_is_active(const GroupShare *g, const StreamGroup *group, StreamId id);
 
-/* How many lanes have this many active entries.  It examines a limited number of holds. */
-extern uint32 strm_lanes_loaded(GroupShare *g, const StreamGroup *group, uint32 load);
+/* Find and count the lanes with this many active entries.  It examines a limited number of holds. */
+extern uint32 strm_lanes_loaded(GroupShare *g, const StreamGroup *group, uint32 load,
+								LaneSet *lanes);
 
 #endif							/* STREAM_LANES_H */

@@ -100,17 +100,21 @@ typedef struct GroupShare
 	uint64		next_due;		/* no such entry is due before; may be too low */
 	Rax			lanes;			/* lane and id of entries that are out, or were (lanes.c) */
 	OrderKey	lanes_key;		/* by this key all that are out are there; length 0: not known */
+	bool		holds_deleted;	/* some of them may be deleted, and still pending */
 	EngHandle	backlog;		/* see backlog.h; 0: none */
 	Rax			released;		/* see released.h; empty: none */
 	uint32		released_steps; /* the cost of the last search in it */
 	IdRange		hastened;		/* covers the records due at PENDING_FIRST, */
 	bool		hastened_known; /* once a read has looked for them (command/hastened.c) */
+	EngHandle	health;			/* see key_health.h; 0: none */
 	KeyStats	key_stats;
 	Progress	progress;
 	uint16		served_last;	/* the lane whose turn it was (command/fairwalk.c) */
 	bool		lacks_index;	/* the last read had no memory for it, and went by id */
 	bool		lacks_gaps;		/* the last read had too many gaps, and went by id */
 	uint32		probes;			/* reads that have probed an outage (command/breaker.c) */
+	uint32		trials;			/* entries started since the last of them */
+	bool		trial_skips;	/* the next one skips to the end of a burst */
 	StreamId	newest_try;		/* with backoff: the entry whose first delivery began last */
 	Bucket		bucket;			/* of the rate limit (allowance.c), */
 	bool		bucket_lost;	/* unless it is unused since the database was loaded */
@@ -255,6 +259,12 @@ extern bool strm_flight_aside(GroupShare *g, StreamId id, EngHandle part, bool t
 
 /* The part that has the entry in flight releases it unused, or works with it again. */
 extern void strm_flight_set_aside(GroupShare *g, StreamId id, bool aside);
+
+/*
+ * The part has just begun the entry's first attempt.  spared: a rollback quarantines the lane
+ * instead of counting an attempt.  Otherwise a commit ends the lane's quarantine.
+ */
+extern void strm_flight_mark(GroupShare *g, StreamId id, uint32 lane, bool spared);
 
 /* Entries lo..hi are gone: forget attempts at them, in all groups. */
 extern void strm_flight_forget(SharedStream *ss, StreamId lo, StreamId hi);

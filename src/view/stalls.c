@@ -183,17 +183,6 @@ check_max_active(Inquiry *q)
 /* --- turns and priorities --- */
 
 static void
-check_max_active_per_key(Inquiry *q)
-{
-	uint32		limit = q->v->options.max_active_per_key;
-	uint32		keys = q->share != NULL ? strm_lanes_loaded(q->share, q->group, limit) : 0;
-
-	if (keys > 0)
-		NOTE(q, STALL_MAX_ACTIVE_PER_KEY, "Keys at their limit of %u active jobs: %u.",
-			 limit, keys);
-}
-
-static void
 check_id_order(Inquiry *q)
 {
 	const char *option = q->v->options.fair_key.len > 0 ? "fair_key" : "priority_key";
@@ -208,7 +197,7 @@ check_id_order(Inquiry *q)
 			 option);
 }
 
-/* --- per-key FIFO --- */
+/* --- keys --- */
 
 /* The search for the entry that blocks the oldest waiting job.  It resumes after a fetch. */
 typedef struct KeySearch
@@ -223,10 +212,11 @@ typedef struct KeySearch
 static bool
 next_entry(const Inquiry *q, StreamId from, StreamId *id, int *lane)
 {
+	OrderKey	key = policy_key(&q->v->options);
 	LiveWalk	w;
 
 	live_walk(&w, q->ss, NULL, from);
-	w.order_key = &q->v->options.order_key;
+	w.order_key = &key;
 	w.lane = -1;
 	if (!live_next(&w, id))
 		return false;
@@ -317,14 +307,62 @@ search_key(Inquiry *q, KeySearch *s)
 	}
 }
 
+/* The first entry from `from` on that may be undelivered or a due retry.  *waits: it is. */
+static bool
+next_ready(const Inquiry *q, StreamId from, StreamId *id, int *lane, bool *waits)
+{
+	const PendingFilter due = {.released = true, .released_upto = q->now};
+	StreamId	lo = STREAMID_MAX;
+	StreamId	hi;
+	PendingWalk w;
+	PendingRecord r;
+	Flight		flight;
+	bool		has_retry;
+
+	(void) group_owes_next(&StrmArena, q->group, from, &lo, &hi);
+	pending_walk(&w, &StrmArena, &q->group->pending, &due, from);
+	has_retry = pending_walk_next(&w, &r) && sid_cmp(r.id, lo) <= 0;
+	if (!next_entry(q, has_retry ? r.id : lo, id, lane))
+		return false;
+	(void) strm_flight_get(q->share, *id, &flight);
+	*waits = flight.part == 0 && flight.due <= q->now &&
+		((has_retry && sid_cmp(*id, r.id) == 0) || group_owes(&StrmArena, q->group, *id));
+	return true;
+}
+
+/* Does one of the oldest jobs that could start belong to a key at max_active_per_key? */
 static void
-check_keys(Inquiry *q)
+search_full_key(Inquiry *q, KeySearch *s)
+{
+	uint32		limit = q->v->options.max_active_per_key;
+	LaneSet		full;
+	uint32		keys = q->share != NULL ? strm_lanes_loaded(q->share, q->group, limit, &full) : 0;
+	bool		waits;
+
+	while (keys > 0 && s->examined++ < EXAMINED_MAX &&
+		   next_ready(q, s->from, &s->waiting, &s->lane, &waits))
+	{
+		if (waits && laneset_has(&full, s->lane >= 0 ? s->lane : KEYLESS_LANE))
+		{
+			NOTE(q, STALL_MAX_ACTIVE_PER_KEY, "Keys at their limit of %u active jobs: %u.",
+				 limit, keys);
+			return;
+		}
+		s->from = s->waiting;
+		if (!sid_next(&s->from))
+			return;
+	}
+}
+
+/* Run a search under the lock, and again whenever it has needed an evicted row. */
+static void
+check_keys(Inquiry *q, void (*search) (Inquiry *q, KeySearch *s))
 {
 	KeySearch	s = {.lane = -1};
 
 	while (lock_group(q))
 	{
-		search_key(q, &s);
+		search(q, &s);
 		strm_unlock(q->ss);
 		away_passed();
 		if (away_try_fetch(1) != AWAY_FETCHED)
@@ -370,11 +408,11 @@ strm_group_stalls(GroupTarget *gt, const GroupView *v, const JobCounts *counts, 
 		check_rate(&q);
 	if (v->options.max_active != 0)
 		check_max_active(&q);
-	if (v->options.max_active_per_key != 0)
-		check_max_active_per_key(&q);
 	if (v->options.fair_key.len > 0 || v->options.priority_key.len > 0)
 		check_id_order(&q);
 	strm_unlock(q.ss);
+	if (v->options.max_active_per_key != 0)
+		check_keys(&q, search_full_key);
 	if (v->options.order_key.len > 0)
-		check_keys(&q);
+		check_keys(&q, search_key);
 }

@@ -120,6 +120,14 @@ sql(q{SELECT xdrop('s'); SELECT xgroup_declare('s', 'g', '{"priority_key": "p"}'
 add(40_000, q{'k'}, 'n % 2');
 like(sql('CALL work(1, 10000); SELECT count(*) FROM done'), qr/^\d\d$/,
 	'a read takes no more scattered entries than its commit has memory for');
+my (undef, $taken, $warning) = $node->psql('postgres', q{
+	BEGIN;
+	INSERT INTO done SELECT id FROM generate_series(1, 100) i, xreadgroup('s', 'g', 'c', count => 50 + 0 * i);
+	SELECT count(*) FROM xreadgroup('s', 'g', 'c', count => 1, block => '0');
+	COMMIT;
+	SELECT xack('s', 'g', array_agg(id)) FROM xpending('s', 'g')});
+is($taken, "0\n85", 'nor do many reads of a transaction, and a blocking one does not wait then');
+like($warning, qr/WARNING: +transaction cannot read more entries/, 'an empty read says why');
 my $reads = 0;
 sql('CALL work(10, 100)') until id_order() || ++$reads > 40;
 like(id_order(), qr/overtaken.*priority_key/, 'a group with too many gaps says so');
@@ -129,6 +137,10 @@ is(sql('SELECT count(*) FROM done'), 40_000, 'it loses nothing');
 add(10, q{'k'});
 add(1, q{'urgent'}, 1);
 is(read_keys('g', 1) . id_order(), 'urgent', 'and follows priorities again once it has drained');
+
+add(1000, q{'k'});
+is(sql(q{SELECT count(*) FROM generate_series(1, 500) i,
+	xconsume('s', 'g', 'c', count => 1 + 0 * i)}), 500, 'consecutive entries are one run, across reads');
 
 # --- no memory for the index ---
 
