@@ -39,6 +39,7 @@ def db_and_its_cursors_end_with_the_attempt(stream: str, kind: str) -> None:
     work_off(stream, driven(kind, steps), transactional=True, batch=2)
     expect.assertEqual(written(stream), ["g 1", "g 2"])
     expect.assertEqual([ENDED in refusal for refusal in refusals], [True] * 4)
+    expect.assertRaisesRegex(psycopg.InterfaceError, ENDED, kept[0].cursor)
 
 
 @test()

@@ -105,6 +105,11 @@ class Handle:
         if not self._loan.ended:
             self._loan.connection.cancel()
 
+    def _check_connection_ok(self) -> None:
+        """The refusal is the same whether or not the real connection has been closed since."""
+        self._loan.check()
+        self._loan.connection._check_connection_ok()
+
     def _should_cancel(self) -> bool:
         return not self._loan.ended and bool(self._loan.connection._should_cancel())
 
