@@ -176,7 +176,7 @@ class Session(threading.Thread):
             elif action["mode"] == "abandoned":
                 self.abandon(statement)
             elif action["mode"] == "library":
-                self.library_workers.supervise()
+                getattr(self.library_workers, statement)()
             elif action["mode"] == "redis":
                 getattr(self.redis_client, statement)()
             else:

@@ -1,6 +1,7 @@
 """Supervises the workers of features/workers.sql for one session of clients.py."""
 
 import asyncio
+import contextlib
 import glob
 import json
 import os
@@ -15,6 +16,12 @@ SOCKET = ".s.PGSQL.5432"
 PLANNED = "P0001"
 LOST_CONNECTION = re.compile(r"None|E[A-Z]+|08...|57P0.|25006")
 RESTART_PROBABILITY = 0.01
+NEW_JOBS = "SELECT unpack_json(f) FROM new_jobs('library', batch('library', 4, 50)) f"
+
+# One job in this many snoozes, or hangs until its timeout, when a worker first sees it.
+SNOOZES = 7
+HANGS = 31
+HANG_SECONDS = 1
 
 
 class LibraryWorkers:
@@ -39,6 +46,19 @@ class LibraryWorkers:
             self.session.random.choice([self.node.kill, self.node.stdin.close, self.python.stop])()
             self.session.report.count("restarted library workers")
         self.session.stopping.wait(0.3)
+
+    def produce(self) -> None:
+        """Adds jobs through the Python library, in the transaction that enters them."""
+        find_library()
+        from pg_stream_worker import add, add_many
+
+        connection = self.session.connection
+        with connection, connection.cursor() as cursor:
+            cursor.execute(NEW_JOBS)
+            jobs = [job for job, in cursor]
+            for job in jobs[:1] * 2:
+                add(connection, "library", job, key=f"job {job['job']}")
+            add_many(connection, "library", jobs[1:])
 
     def stop(self) -> None:
         if self.threads:
@@ -77,10 +97,9 @@ class LibraryWorkers:
         return run
 
     def start_python(self, groups: list[str]):
-        sys.path.extend(set(glob.glob(f"{os.environ['STREAM_CLIENTS']}/python/*.whl"))
-                        - set(sys.path))
+        find_library()
         import psycopg
-        from pg_stream_worker import StartupError, Worker
+        from pg_stream_worker import Snooze, StartupError, Worker
 
         conninfo = (f"dbname={self.session.database} application_name={self.session.name}/python "
                     "target_session_attrs=primary")
@@ -88,12 +107,31 @@ class LibraryWorkers:
         def on_error(error, id=None) -> None:
             if isinstance(error, psycopg.Error):
                 self.report("python", error.sqlstate, str(error))
+            elif isinstance(error, TimeoutError):
+                self.session.report.count("library jobs that timed out")
             elif not isinstance(error, asyncio.CancelledError):     # a lost job
                 self.report("python", type(error).__name__, str(error))
 
+        seen, earlier = set(), []
+
+        def is_first(job, period: int) -> bool:
+            mark = job.group, job.id, period
+            return int(job.data["job"]) % period == 0 and not (mark in seen or seen.add(mark))
+
+        def snooze(job) -> None:
+            """After the writes, which count twice unless they are rolled back."""
+            if is_first(job, SNOOZES):
+                self.session.report.count("library jobs that snoozed")
+                raise Snooze(0.01)
+
         def in_thread(job) -> None:
             if hasattr(job, "db"):
-                job.db.execute(HANDLE, arguments("transactional", "threads", job))
+                for db, values in earlier:      # a late write would count twice
+                    with contextlib.suppress(psycopg.InterfaceError):
+                        db.execute(HANDLE, values)
+                earlier[:] = [(job.db, arguments("transactional", "threads", job))]
+                job.db.execute(HANDLE, earlier[0][1])
+                snooze(job)
             else:
                 with psycopg.connect(conninfo) as db:
                     db.execute(HANDLE, arguments("external", "threads", job))
@@ -101,7 +139,11 @@ class LibraryWorkers:
         async def in_loop(job) -> None:
             if hasattr(job, "db"):
                 await job.db.execute(HANDLE, arguments("transactional", "asyncio", job))
+                snooze(job)
             else:
+                snooze(job)
+                if is_first(job, HANGS):
+                    await asyncio.Event().wait()
                 async with await psycopg.AsyncConnection.connect(conninfo) as db:
                     await db.execute(HANDLE, arguments("external", "asyncio", job))
 
@@ -109,7 +151,9 @@ class LibraryWorkers:
         for group in groups:
             mode = {"transactional": True, "batch": 3} if group == "transactional" else {}
             for handler in in_thread, in_loop:
-                worker.handler("library", group, **mode)(handler)
+                hangs = handler is in_loop and not mode
+                worker.handler("library", group, timeout=HANG_SECONDS if hangs else 600,
+                               **mode)(handler)
 
         def run() -> None:
             try:
@@ -118,6 +162,10 @@ class LibraryWorkers:
                 on_error(error.__cause__ or error)
 
         return run
+
+
+def find_library() -> None:
+    sys.path.extend(set(glob.glob(f"{os.environ['STREAM_CLIENTS']}/python/*.whl")) - set(sys.path))
 
 
 def arguments(group: str, worker: str, job) -> tuple:

@@ -51,6 +51,7 @@ CREATE VIEW checks.libraries_back_off_where_the_group_does_not AS
 INSERT INTO client VALUES ('library', 'consume', 1, 10);
 INSERT INTO action VALUES ('producer', 1,
 	$$SELECT xadd('library', f) FROM new_jobs('library', batch('library', 8, 50)) f$$);
+INSERT INTO action VALUES ('producer', 1, 'produce', 'library');
 INSERT INTO action VALUES ('library', 1, 'supervise', 'library');
 
 -- Node takes nearly all of a trickle, so the others get a backlog until each has had its share.
