@@ -352,17 +352,35 @@ class RedisClient:
         self.query("INSERT INTO redis_paged SELECT unnest(%s::streamid[])",
                    [entry_id for entry_id, _ in page or []])
 
-    def drain(self) -> None:
-        attempt, key = uuid.uuid4().hex, "redis.buffer"
+    def spool(self) -> None:
+        ticket = uuid.uuid4().hex
+        connection = self.random.choice([self.crowd[0], self.impatient[0]])
+        options = () if connection is self.crowd[0] else ("NOMKSTREAM",)
+        with Calls() as calls:
+            calls.send(connection, ("XADD", "redis.spool", *options, "*", "ticket", ticket))
+            if calls.refusable_reply(connection):
+                self.query("INSERT INTO redis_buffered VALUES (%s)", ticket)
+
+    def read_and_remove(self, command: str, key: str, *options) -> tuple[int, int]:
+        """Returns how many entries the block has read, and the reply to its removal."""
+        attempt = uuid.uuid4().hex
         self.query("INSERT INTO redis_draining VALUES (%s)", attempt)
-        entries, trimmed = self.call_any_role(
-            ("MULTI",), ("XRANGE", key, "-", "+"), ("XTRIM", key, "MAXLEN", 0),
-            ("EXEC",)) or ([], 0)
-        if trimmed != len(entries):
-            raise WrongReply(f"a block has read {len(entries)} entries and trimmed {trimmed}")
-        tickets = [items[1] for _, items in entries]
+        entries, removed = self.call_any_role(
+            ("MULTI",), ("XRANGE", key, "-", "+"), (command, key, *options), ("EXEC",)) or ([], 0)
         self.query("""WITH done AS (DELETE FROM redis_draining WHERE attempt = %s)
-                      INSERT INTO redis_drained SELECT unnest(%s::text[])""", attempt, tickets)
+                      INSERT INTO redis_drained SELECT unnest(%s::text[]), %s""",
+                   attempt, [items[1] for _, items in entries], key)
+        return len(entries), removed
+
+    def drain(self) -> None:
+        read, trimmed = self.read_and_remove("XTRIM", "redis.buffer", "MAXLEN", 0)
+        if trimmed != read:
+            raise WrongReply(f"a block has read {read} entries and trimmed {trimmed}")
+
+    def drain_by_del(self) -> None:
+        read, deleted = self.read_and_remove("DEL", "redis.spool")
+        if deleted != (read > 0):
+            raise WrongReply(f"a block has read {read} entries and deleted {deleted} streams")
 
     def hold_lock(self) -> None:
         """The lock has no timeout.  After a kill, its holder recognizes it by the token."""

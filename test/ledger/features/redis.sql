@@ -63,10 +63,17 @@ CREATE VIEW covered.redis_scan AS
 CREATE VIEW checks."SCAN returns every stream that exists throughout" AS
 	SELECT * FROM redis_scan WHERE NOT lasting <@ returned;
 
--- SQL transactions and Redis clients of two roles add to two streams.  One is read in pages.  The
--- other is drained by blocks that read it and then trim it.
+-- SQL transactions and Redis clients of two roles add to three streams.  One is read in pages.  The
+-- others are drained by blocks that read them and then trim or delete them.  Only redis_user creates
+-- the deleted one again, so that all keep their privileges.
 SELECT xcreate(key), xowner(key, 'redis_user') FROM unnest('{redis.paged,redis.buffer}'::text[]) key;
 CREATE TABLE redis_buffered (ticket text);
+CREATE PROCEDURE spool_ticket(ticket text) LANGUAGE sql SECURITY DEFINER AS $$
+	SELECT xadd('redis.spool', fields('ticket', ticket));
+	INSERT INTO redis_buffered VALUES (ticket);
+$$;
+ALTER PROCEDURE spool_ticket OWNER TO redis_user;
+GRANT INSERT ON redis_buffered TO redis_user;
 CREATE PROCEDURE share_ticket(ticket text) LANGUAGE sql AS $$
 	SELECT xadd('redis.buffer', fields('ticket', ticket)), xadd('redis.paged', fields('ticket', ticket));
 	INSERT INTO redis_buffered VALUES (ticket);
@@ -79,10 +86,12 @@ CREATE VIEW checks."a pager skips no entry" AS
 
 -- A kill can take the reply of a block.  So the clients also compare what they read and trimmed.
 CREATE TABLE redis_draining (attempt text PRIMARY KEY);
-CREATE TABLE redis_drained (ticket text);
-CREATE VIEW covered.redis_drained AS SELECT FROM redis_drained;
+CREATE TABLE redis_drained (ticket text, key text);
+CREATE VIEW covered.redis_drained AS SELECT FROM redis_drained WHERE key = 'redis.buffer';
+CREATE VIEW covered.redis_deleted AS SELECT FROM redis_drained WHERE key = 'redis.spool';
 CREATE VIEW redis_tickets AS
-	TABLE redis_drained UNION ALL SELECT fields->>'ticket' FROM xrange('redis.buffer');
+	SELECT ticket FROM redis_drained UNION ALL
+	SELECT fields->>'ticket' FROM unnest('{redis.buffer,redis.spool}'::text[]) key, xrange(key);
 CREATE VIEW checks."an entry is drained once" AS
 	SELECT ticket FROM redis_tickets GROUP BY 1 HAVING count(*) > 1;
 CREATE VIEW checks."a block deletes only what it has read" AS
@@ -125,6 +134,7 @@ INSERT INTO client VALUES ('redis', 'consume', 2, 10), ('redis_crowd', 'produce'
 INSERT INTO action VALUES
 	('redis_sharing', 3, 'CALL share_ticket(gen_random_uuid()::text)'),
 	('producer', 1, 'CALL share_ticket(gen_random_uuid()::text)'),
+	('redis_sharing', 3, 'CALL spool_ticket(gen_random_uuid()::text)'),
 	('producer', 2, $$CALL produce('redis', 20)$$),
 	('consumer', 1, $$CALL consume('redis', 'relay', 100, key => 'redis.relayed')$$),
 	('producer', 1, $$SELECT xadd('blocks', f) FROM new_jobs('blocks', batch('blocks', 30, 60)) f$$),
@@ -136,5 +146,6 @@ INSERT INTO action (client, weight, statement, mode) VALUES
 	('redis_side', 3, 'pop', 'redis'),
 	('redis_blocks', 1, 'relay_together', 'redis'), ('redis_blocks', 1, 'relay_under_lock', 'redis'),
 	('redis_sharing', 2, 'share', 'redis'), ('redis_sharing', 2, 'drain', 'redis'),
-	('redis_pager', 1, 'page', 'redis'),
+	('redis_sharing', 1, 'spool', 'redis'),
+	('redis_pager', 2, 'page', 'redis'), ('redis_pager', 1, 'drain_by_del', 'redis'),
 	('redis_reader', 1, 'read_from_end', 'redis'), ('redis_reader', 1, 'scan', 'redis');
