@@ -24,6 +24,7 @@
 
 static uint64 wanted[WORDS];
 static bool pinned;
+static bool stubborn;			/* it keeps its gates during a wait that has a limit */
 static bool released;			/* for a wait, and not taken again */
 
 void
@@ -45,7 +46,7 @@ void
 api_gates_forget(void)
 {
 	memset(wanted, 0, sizeof(wanted));
-	pinned = released = false;
+	pinned = stubborn = released = false;
 	strm_wait_aside = NULL;
 }
 
@@ -77,6 +78,7 @@ static void
 wait_aside(TransactionId xid)
 {
 	(void) api_gates_wait(xid, 0);
+	api_gates_resume();
 }
 
 void
@@ -90,9 +92,10 @@ api_gates_take(void)
 }
 
 void
-api_gates_pin(void)
+api_gates_pin(bool repeated)
 {
 	pinned = true;
+	stubborn = repeated;
 }
 
 bool
@@ -111,7 +114,7 @@ api_gates_wait(TransactionId xid, TimestampTz until)
 	strm_wait_aside = NULL;
 	PG_TRY();
 	{
-		if (TransactionIdIsInProgress(xid))
+		if (!(stubborn && until != 0) && TransactionIdIsInProgress(xid))
 		{
 			strm_check_patience(xid);
 			if (!released)
@@ -125,17 +128,21 @@ api_gates_wait(TransactionId xid, TimestampTz until)
 		strm_wait_aside = wait_aside;
 	}
 	PG_END_TRY();
+	return ended;
+}
 
+void
+api_gates_resume(void)
+{
 	if (api_gates_broken())
 	{
 		strm_spare_attempts();
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("the block had to wait for transaction %u", xid)));
+				 errmsg("the block had to wait for a transaction")));
 	}
 	if (released)
 		api_gates_take();
-	return ended;
 }
 
 uint64

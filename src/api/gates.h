@@ -9,7 +9,8 @@
  * 1. A transaction takes all its gates when it begins, in ascending order, and keeps them until it
  *	  ends.  So waits for gates cannot deadlock.
  * 2. It releases them while it waits for an open transaction, which may last.  If it is *pinned*,
- *	  it must not go on after that, and the wait ends with a transient error.
+ *	  it must not go on after that, and the wait ends with a transient error.  When it is then
+ *	  repeated, it keeps them during waits that have a limit, or busy writers would starve it.
  * 3. A read of entries can do without: its snapshot hides what is added meanwhile.  Removals ignore
  *	  snapshots, so it compares api_removal_stamp before its snapshot and after the read.
  *
@@ -32,13 +33,14 @@ extern void api_gates_forget(void);
 /* Take the wanted gates.  The transaction must not hold any. */
 extern void api_gates_take(void);
 
-extern void api_gates_pin(void);
+extern void api_gates_pin(bool repeated);
 
 /* Has a pinned transaction released its gates?  It must then be rolled back. */
 extern bool api_gates_broken(void);
 
-/* Wait for an open transaction as in rule 2.  False: `until` has come first. */
+/* Wait for an open transaction as in rule 2, and then resume.  False: `until` has come first. */
 extern bool api_gates_wait(TransactionId xid, TimestampTz until);
+extern void api_gates_resume(void);
 
 /* Changes when entries of the stream are removed, or the name comes to mean another stream. */
 extern uint64 api_removal_stamp(KeyArg key);

@@ -14,6 +14,7 @@
 #include "api/gates.h"
 #include "api/horizon.h"
 #include "standby/standby.h"
+#include "xact/pend.h"
 
 #define WAIT_MS			1000
 #define OUTLASTED_MAX	16
@@ -24,13 +25,13 @@ static uint32 outlasted_count;
 
 /* Returns false, with only cursor_hi set, if no open transaction can be in the way. */
 static bool
-view_horizon(KeyArg key, uint32 need, Target *t, View *v)
+view_horizon(KeyArg key, Target *t, View *v)
 {
 	Db		   *db = strm_use("xrange()", false);
 
 	if (standby_active(db))
 		v->cursor_hi = STREAMID_MAX;
-	else if (strm_open_read(db, key.name, key.len, need, t) && view_take(t, v))
+	else if (strm_open_read(db, key.name, key.len, PRIV_ANY, t) && view_take(t, v))
 		return true;
 	else
 		v->cursor_hi = STREAMID_MIN;
@@ -43,7 +44,7 @@ api_horizon(KeyArg key)
 	Target		t;
 	View		v;
 
-	(void) view_horizon(key, PRIV_ANY, &t, &v);
+	(void) view_horizon(key, &t, &v);
 	return v.cursor_hi;
 }
 
@@ -52,6 +53,7 @@ static bool
 wait_briefly(TransactionId xid)
 {
 	TimestampTz until = TimestampTzPlusMilliseconds(GetCurrentStatementStartTimestamp(), WAIT_MS);
+	bool		ended;
 
 	if (!TransactionIdIsValid(xid))
 		return GetCurrentTimestamp() < until;
@@ -62,26 +64,30 @@ wait_briefly(TransactionId xid)
 	}
 	if (LockTimeout > 0)
 		until = Min(until, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), LockTimeout - 1));
-	if (api_gates_wait(xid, until))
-		return true;
-	outlasted[outlasted_count++ % OUTLASTED_MAX] = xid;
-	return false;
+	ended = api_gates_wait(xid, until);
+	if (!ended)
+		outlasted[outlasted_count++ % OUTLASTED_MAX] = xid;
+	api_gates_resume();
+	return ended;
 }
 
 StreamId
-api_await_horizon(const RangeArgs *range)
+api_await_horizon(const RangeArgs *range, bool only_own)
 {
 	StreamId	goal = range->hi;	/* never rises, so later writers cannot prolong the wait */
 	bool		waits = true;
 	Target		t;
 	View		v;
 
-	while (view_horizon(range->key, PRIV_SELECT, &t, &v) && waits)
+	while (view_horizon(range->key, &t, &v) && waits)
 	{
 		TransactionId xid = InvalidTransactionId;
+		StreamId	last = v.last_id;
 
-		if (sid_cmp(v.last_id, goal) < 0)
-			goal = v.last_id;
+		if (only_own && (t.pend == NULL || !pend_last_id(t.pend, &last)))
+			break;
+		if (sid_cmp(last, goal) < 0)
+			goal = last;
 		if (sid_cmp(goal, v.cursor_hi) <= 0 || sid_cmp(goal, range->lo) < 0 ||
 			(!range->reverse && view_count(&t, range->lo, v.cursor_hi) >= (uint64) range->count))
 			break;

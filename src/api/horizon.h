@@ -14,11 +14,12 @@
 extern StreamId api_horizon(KeyArg key);
 
 /*
- * The same, but if it hides committed entries that the range could return, first wait for the
+ * The same, but if it hides entries that the range could return, first wait for the
  * transactions below them.  That replaces the active snapshot.  The wait ends a second after the
  * statement began, or just before lock_timeout, and is not repeated for the same transaction.
+ * With only_own, it waits only if entries of this transaction are hidden.
  */
-extern StreamId api_await_horizon(const RangeArgs *range);
+extern StreamId api_await_horizon(const RangeArgs *range, bool only_own);
 
 /*
  * Hold a stream exclusively until the transaction ends, as its owner.  With even_missing, nobody

@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "api/group_admin.h"
+#include "resp/isolation.h"
 #include "resp/reply.h"
 
 static GroupOptions
@@ -26,19 +27,22 @@ parse_group_options(const RespCall *call, bool creates)
 	return options;
 }
 
+/* "$" stops before an open transaction, and the group would get older entries above that. */
 static StreamPos
-parse_group_cursor(const RespCall *call)
+resolve_position(const RespCall *call)
 {
-	if (call_is(call, 4, "$"))
-		return (StreamPos) {.kind = POS_LAST};
-	return (StreamPos) {.id = call_id(call, 4), .kind = POS_ID};
+	if (!call_is(call, 4, "$"))
+		return (StreamPos) {.id = call_id(call, 4), .kind = POS_ID};
+	if (!call->in_exec && !call->hurried)
+		isolation_await_end(call_key(call, 2));
+	return (StreamPos) {.kind = POS_LAST};
 }
 
 void
 cmd_xgroup_create(RespCall *call)
 {
 	GroupOptions options = parse_group_options(call, true);
-	StreamPos	pos = parse_group_cursor(call);
+	StreamPos	pos = resolve_position(call);
 
 	options.pos = &pos;
 	(void) api_group_create(call_group(call, 2), &options);
@@ -54,7 +58,7 @@ cmd_xgroup_setid(RespCall *call)
 	if (call_is(call, 4, "+"))
 		pos.kind = POS_MAX;
 	else if (!call_is(call, 4, "-"))
-		pos = parse_group_cursor(call);
+		pos = resolve_position(call);
 	api_group_setid(call_group(call, 2), pos, options.entries_read);
 	reply_status(call, "OK");
 }

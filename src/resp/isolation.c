@@ -24,7 +24,7 @@
 typedef struct ReadKey
 {
 	uint64		hash;			/* of its name */
-	bool		awaited;		/* a range has waited for its horizon */
+	bool		awaited;		/* a command has waited for its horizon */
 	bool		trimmed;		/* by a later command */
 	bool		replaced;
 	bool		has_horizon;
@@ -104,6 +104,28 @@ isolation_stamp(const RespCall *call)
 	return stamp;
 }
 
+/* --- the horizon --- */
+
+static bool
+is_range(const RespCall *call)
+{
+	return call_runs(call, cmd_xrange) || call_runs(call, cmd_xrevrange);
+}
+
+bool
+isolation_awaits(const RespCall *call)
+{
+	if (call_runs(call, cmd_xgroup_create) || call_runs(call, cmd_xgroup_setid))
+		return call_is(call, 4, "$");
+	return is_range(call);
+}
+
+void
+isolation_await_end(KeyArg key)
+{
+	(void) api_await_horizon(&(RangeArgs) {key, STREAMID_MIN, STREAMID_MAX, true}, false);
+}
+
 /* --- blocks --- */
 
 static ReadKey *
@@ -124,12 +146,6 @@ find_read_key(KeyArg key, HASHACTION action)
 	if (entry != NULL && !found)
 		*entry = (ReadKey) {.hash = hash};
 	return entry;
-}
-
-static bool
-is_range(const RespCall *call)
-{
-	return call_runs(call, cmd_xrange) || call_runs(call, cmd_xrevrange);
 }
 
 static bool
@@ -164,8 +180,8 @@ wait_for_sql(void *argument)
 
 		if (!call_can_exist(call, i))
 			continue;
-		if (is_range(call))
-			(void) api_await_horizon(&(RangeArgs) {name, STREAMID_MIN, STREAMID_MAX, true});
+		if (isolation_awaits(call))
+			isolation_await_end(name);
 		if (needs_hold(call, i, key))
 			api_hold(name, key != NULL);
 	}
@@ -178,16 +194,16 @@ note_use(const RespCall *call, int i)
 {
 	HASHACTION	action = reads_entries(call, i) ? HASH_ENTER : HASH_FIND;
 	ReadKey    *key = find_read_key(call_raw_key(call, i), action);
-	bool		waits = needs_hold(call, i, key);
+	bool		holds = needs_hold(call, i, key);
+	bool		awaits = isolation_awaits(call) && (key == NULL || !key->awaited);
 
 	if (key == NULL)
-		return waits;
-	key->replaced |= waits;
+		return holds || awaits;
+	key->replaced |= holds;
 	key->trimmed |= call_runs(call, cmd_xtrim) ||
 		(call_runs(call, cmd_xadd) && xadd_has(call, "MAXLEN", "MINID"));
-	waits |= is_range(call) && !key->awaited;
-	key->awaited |= is_range(call);
-	return waits;
+	key->awaited |= awaits;
+	return holds || awaits;
 }
 
 void

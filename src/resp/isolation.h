@@ -20,6 +20,12 @@ extern void isolation_want(const RespCall *call, int gates);
 /* For a plain read outside a block, the combined api_removal_stamp of its keys.  Otherwise 0. */
 extern uint64 isolation_stamp(const RespCall *call);
 
+/* Does the command first wait up to a second for the horizon (api/horizon.h) of its stream? */
+extern bool isolation_awaits(const RespCall *call);
+
+/* Wait like that until the horizon is at the stream's end. */
+extern void isolation_await_end(KeyArg key);
+
 /*
  * Begin a block, and prepare each of its commands before the first runs, which may wait for SQL.
  * repeated: the block has been rolled back after such a wait.

@@ -69,23 +69,82 @@ subtest 'a range beside an open transaction' => sub {
 	is(ask($app, 'XRANGE paged (1 +'), '2-0 n 2 3-0 n 3', 'the next page skips nothing');
 };
 
-subtest 'a range waits for a short transaction' => sub {
-	my $attempts = 0;
+my $WAITS = 'SELECT count(*) FROM pg_locks WHERE NOT granted';
+my $attempts = 0;
 
-	# On a slow machine the second can pass before the commit.
-	my $seen = wait_for {
+# Do the commands wait for the session, which has added entry 2 to the key "@", so that they or a
+# command after its commit end with this reply?  On a slow machine the second can pass before the
+# commit, so this tries a few times.
+sub waits_briefly
+{
+	my ($before, $commands, $expected, $after) = @_;
+
+	for (1 .. 10)
+	{
 		my $key = 'short' . ++$attempts;
 
-		make_gap($key);
-		my $range = post($app, "XRANGE $key - +");
+		ask($app, "XGROUP CREATE $key old 0 MKSTREAM", "XADD $key 1 n 1");
+		$session->query_safe('BEGIN; ' . add($key, 2));
+		ask($other, $before =~ s/@/$key/r);
+		my $reply = post($app, map { s/@/$key/r } @$commands);
 
-		wait_for {
-			$app->readable || $second->query_safe('SELECT count(*) FROM pg_locks WHERE NOT granted')
-		} 'its wait';
+		wait_for { $app->readable || $second->query_safe($WAITS) } 'its wait';
 		$session->query_safe('COMMIT');
-		$range->() eq '1-0 n 1 2-0 n 2 3-0 n 3'
-	} 'a range that has waited';
-	ok($seen, 'and then returns all');
+		my $last = $reply->();
+
+		$last = ask($app, $after =~ s/@/$key/r) if $after;
+		return 1 if $last eq $expected;
+	}
+	return 0;
+}
+
+subtest 'a short transaction is waited for' => sub {
+	my ($add, $all) = ('XADD @ 3 n 3', '1-0 n 1 2-0 n 2 3-0 n 3');
+
+	ok(waits_briefly($add, ['XRANGE @ - +'], $all), 'by a range');
+	ok(waits_briefly('PING', [ 'MULTI', $add, 'XRANGE @ - +', 'EXEC' ], "3-0 $all"),
+		'by a block that reads its own entry');
+	for my $group ('CREATE @ g', 'SETID @ old')
+	{
+		my $read = 'XREADGROUP GROUP ' . ($group =~ s/.* //r) . ' c STREAMS @ >';
+
+		ok(waits_briefly($add, ["XGROUP $group \$"], '*-1', $read), "by XGROUP $group \$");
+		ok(waits_briefly($add, [ 'MULTI', "XGROUP $group \$", 'EXEC' ], '*-1', $read),
+			'also in a block');
+	}
+};
+
+subtest 'a block that reads its own entry' => sub {
+	my @block = ('MULTI', 'XADD mine * n mine', 'XREVRANGE mine + - COUNT 1', 'EXEC');
+	my $begin = q{BEGIN; SELECT xadd('mine', '*', 'n', 'sql')};
+
+	ask($app, 'XADD mine 1 n 1');
+	$session->query_safe($begin);
+	like(ask($app, @block), qr/^\d+-\d+ 1-0 n 1$/, 'does not hang behind a long transaction');
+	$session->query_safe('ROLLBACK');
+
+	# At any time one of two sessions has an entry open.  The older commits when the block waits.
+	my @writers = ($session, $second);
+	my ($commits, $found);
+
+	for (1 .. 10)
+	{
+		$writers[0]->query_safe($begin);
+		my $reply = post($app, @block);
+
+		for ($commits = 0;; $commits++)
+		{
+			wait_for { $app->readable || $writers[1]->query_safe($WAITS) } 'its wait';
+			last if $app->readable;
+			$writers[1]->query_safe($begin);
+			$writers[0]->query_safe('COMMIT');
+			@writers = reverse @writers;
+		}
+		$writers[0]->query_safe('COMMIT');
+		last if $found = $reply->() =~ /^(\S+) \1 n mine$/;
+	}
+	ok($found, 'finds it beside busy writers');
+	cmp_ok($commits, '<=', 10, 'who do not starve it');
 };
 
 subtest 'a group that a client creates delivers in order' => sub {
