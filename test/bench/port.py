@@ -19,7 +19,7 @@ WORKERS = 1000
 CROWDS = 50, 500
 JOBS = 100
 READERS = 1000
-WARMUP = 1                      # seconds, in which the port starts its backends
+WARMUP = 0.5                    # seconds, in which the port starts its backends
 
 Server = Callable[[int], ContextManager[int]]
 
@@ -49,7 +49,10 @@ class Client(Redis):
 def our_port(entries: int) -> Iterator[int]:
     """Like redis(): this many events wait for group g of stream q."""
     role = """DO $$ BEGIN IF to_regrole('bench') IS NULL THEN
-        CREATE ROLE bench LOGIN PASSWORD 'bench'; GRANT EXECUTE ON PROCEDURE redis_serve TO bench;
+        CREATE ROLE bench LOGIN PASSWORD 'bench';
+        CREATE ROLE second LOGIN PASSWORD 'second' IN ROLE bench;
+        GRANT EXECUTE ON PROCEDURE redis_serve TO bench;
+        GRANT INSERT ON stream.streams TO bench;
         END IF; END $$"""
     prepare((role, *backlog(entries), "SELECT xowner('q', 'bench')"),
             ("max_connections=100", "stream.redis_user=bench", f"stream.redis_port={STREAM_PORT}",
@@ -68,16 +71,18 @@ def redis_port(entries: int) -> Iterator[int]:
     with our_port(0), redis(entries) as client:
         port = free_port()
         client.call("CONFIG", "SET", "bind", "127.0.0.1", "port", port)
+        client.call("ACL", "SETUSER", "second", "on", ">second", "~*", "+@all")
         yield port
 
 
 SERVERS: dict[str, Server] = {"redis": redis_port, "stream": our_port}
 
 
-def run_load(server: Server, clients: int, work: tuple[object, ...], entries: int = 0) -> int:
+def run_load(server: Server, clients: int, work: tuple[object, ...], entries: int = 0,
+             options: tuple[str, ...] = ()) -> int:
     """redis_client.c describes the work."""
     with server(entries) as port:
-        return int(output(program("redis_client"), port, clients, WARMUP, SECONDS, *work))
+        return int(output(program("redis_client"), *options, port, clients, WARMUP, SECONDS, *work))
 
 
 @contextmanager
@@ -92,15 +97,25 @@ def add() -> None:
     with our_port(0), connect() as db:
         event = db.value("""SELECT string_agg(key || ' ' || value, ' ')
             FROM jsonb_each_text((SELECT payload FROM sample.event LIMIT 1))""")
-    for clients, pipeline, target in *((n, 1, 1.0) for n in (CLIENTS, *CROWDS)), (CLIENTS, 16, 0.8):
-        compare(f"Redis port: XADD, {clients} clients, pipelines of {pipeline} (target {target})",
-                {name: partial(run_load, server, clients, ("repeat", pipeline, f"XADD q * {event}"))
+
+    def row(title: str, clients: int, key: str = "q", pipeline: int = 1,
+            options: tuple[str, ...] = ()) -> None:
+        work = ("repeat", pipeline, f"XADD {key} * {event}")
+        compare(f"Redis port: XADD, {clients} clients{title}",
+                {name: partial(run_load, server, clients, work, options=options)
                  for name, server in SERVERS.items()})
+
+    row(" (target 0.9)", 1)
+    for clients in CLIENTS, *CROWDS:
+        row(" (target 1.1)", clients)
+    row(", 1,000 keys", CROWDS[0], key="{key}")
+    row(" of two roles", CROWDS[0], options=("-u", "second"))
+    row(", pipelines of 16 (target 0.8)", CLIENTS, pipeline=16)
 
 
 def consume() -> None:
-    runs = [*((n, 1, 2, 1.0) for n in CROWDS), (CLIENTS, 10, 2, 1.3),
-            *((n, 10, 2, 1.5) for n in CROWDS), (CLIENTS, 10, 1, 1.3)]
+    runs = [*((n, 1, 2, 1.1) for n in (1, CLIENTS, *CROWDS)),
+            *((n, 10, 2, 1.4) for n in (CLIENTS, *CROWDS)), (CLIENTS, 10, 1, 1.3)]
     for clients, count, trips, target in runs:
         how = "then acknowledge" if trips == 2 else "XACK pipelined with the next read"
         compare(f"Redis port: read {count}, {how}, {clients} clients (target {target})",
@@ -206,8 +221,6 @@ def server_pid(client: Client) -> int:
 
 def run_readers(server: Server) -> dict[str, float]:
     with connect_to(server, 0) as (port, producer), ExitStack() as stack:
-        with connect() as db:
-            db.run("GRANT INSERT ON stream.streams TO bench")
         readers = [Client(port) for _ in range(READERS)]
 
         def deliver(n: int) -> None:

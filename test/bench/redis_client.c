@@ -4,7 +4,8 @@
  *
  *	redis_client ADDRESS CLIENTS WARMUP SECONDS repeat JOBS COMMAND...
  *		Each client sends the commands JOBS times in one pipeline, and waits for the replies.
- *		Words are separated by spaces, and the word {} stands for an id that is new in each job.
+ *		Words are separated by spaces.  The word {} stands for an id that is new in each job, and
+ *		{key} for one of 1,000 keys at random.
  *	redis_client ADDRESS CLIENTS WARMUP SECONDS consume COUNT TRIPS
  *		Each client reads COUNT entries of stream q in group g and acknowledges them.  With one
  *		round trip, XACK is pipelined with the next read.  With two, the read waits for its reply.
@@ -12,6 +13,8 @@
  * ADDRESS is the path of a Unix socket, or a TCP port of 127.0.0.1.  All clients log in, work for
  * WARMUP seconds, and are then timed for SECONDS.  The jobs or entries per second are printed.  If
  * the stream runs out of entries, the run ends and the rate includes the warm-up.
+ *
+ * With "-u USER" before ADDRESS, every second client logs in as USER, whose password is the same.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -27,6 +30,7 @@
 #include <unistd.h>
 
 #define MAX_CLIENTS 1000
+#define KEYS 1000
 #define MAX_DEPTH 8
 #define ID_DEPTH 4				/* streams, stream, entries, entry */
 #define READ_SIZE 65536
@@ -116,10 +120,18 @@ put_command(const char *words, const char *id)
 	while (count-- > 0)
 	{
 		size_t		length = strcspn(words, " ");
-		bool		is_id = length == 2 && strncmp(words, "{}", 2) == 0;
+		const char *value = NULL;
+		char		key[32];
 
-		put_header('$', is_id ? strlen(id) : length);
-		append(&request, is_id ? id : words, is_id ? strlen(id) : length);
+		if (length == 2 && strncmp(words, "{}", length) == 0)
+			value = id;
+		else if (length == 5 && strncmp(words, "{key}", length) == 0)
+		{
+			snprintf(key, sizeof(key), "key%ld", random() % KEYS);
+			value = key;
+		}
+		put_header('$', value != NULL ? strlen(value) : length);
+		append(&request, value != NULL ? value : words, value != NULL ? strlen(value) : length);
 		append(&request, "\r\n", 2);
 		words += length + 1;
 	}
@@ -139,17 +151,17 @@ send_request(Client *client, int replies)
 	client->replies = replies;
 }
 
-/* A request without ids is encoded only once. */
+/* A request without placeholders is encoded only once. */
 static void
 send_jobs(Client *client)
 {
 	static long jobs;
 	static int	replies;
-	static bool has_ids = true;
+	static bool varies = true;
 
-	if (has_ids)
+	if (varies)
 	{
-		has_ids = false;
+		varies = false;
 		request.length = 0;
 		replies = 0;
 		for (int job = 0; job < batch; job++)
@@ -160,7 +172,7 @@ send_jobs(Client *client)
 			for (char **command = commands; *command != NULL; command++, replies++)
 			{
 				put_command(*command, id);
-				has_ids |= strstr(*command, "{}") != NULL;
+				varies |= strstr(*command, "{}") != NULL || strstr(*command, "{key}") != NULL;
 			}
 		}
 	}
@@ -281,14 +293,16 @@ connect_to(const char *address)
 
 /* A command on the stream completes the login. */
 static void
-log_in(Client *client, const char *address, int poller)
+log_in(Client *client, const char *address, const char *user, int poller)
 {
 	struct epoll_event event = {.events = EPOLLIN, .data.ptr = client};
 
 	client->socket = connect_to(address);
 	request.length = 0;
+	if (user != NULL)
+		put_command("AUTH {} {}", user);
 	put_command("XLEN q", "");
-	send_request(client, 1);
+	send_request(client, 1 + (user != NULL));
 	await_replies(client);
 	if (epoll_ctl(poller, EPOLL_CTL_ADD, client->socket, &event) != 0)
 		die(strerror(errno));
@@ -342,16 +356,23 @@ int
 main(int argc, char **argv)
 {
 	int			poller = epoll_create1(0);
-	int			count = argc < 8 ? 0 : (int) strtol(argv[2], NULL, 10);
+	const char *user = argc > 2 && strcmp(argv[1], "-u") == 0 ? argv[2] : NULL;
+	int			count;
 
+	if (user != NULL)
+	{
+		argc -= 2;
+		argv += 2;
+	}
+	count = argc < 8 ? 0 : (int) strtol(argv[2], NULL, 10);
 	if (count < 1 || count > MAX_CLIENTS)
-		die("usage: redis_client ADDRESS CLIENTS WARMUP SECONDS repeat|consume ...");
+		die("usage: redis_client [-u USER] ADDRESS CLIENTS WARMUP SECONDS repeat|consume ...");
 	consuming = strcmp(argv[5], "consume") == 0;
 	batch = (int) strtol(argv[6], NULL, 10);
 	trips = (int) strtol(argv[7], NULL, 10);
 	commands = argv + 7;
 	for (int i = 0; i < count; i++)
-		log_in(&clients[i], argv[1], poller);
+		log_in(&clients[i], argv[1], i % 2 == 1 ? user : NULL, poller);
 	printf("%.0f\n", measure(poller, count, strtod(argv[3], NULL), strtod(argv[4], NULL)));
 	for (int i = 0; i < count; i++)
 		await_replies(&clients[i]);
