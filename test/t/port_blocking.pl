@@ -6,6 +6,8 @@ use RedisPort;
 use StreamTest;
 use Test::More;
 
+bound_wakeups();
+
 my ($node, $port) = port_node('blocking', conf => q{
 	max_connections = 16
 	superuser_reserved_connections = 6

@@ -8,6 +8,8 @@ use RedisPort;
 use StreamTest;
 use Test::More;
 
+bound_wakeups();
+
 my ($node, $port) = port_node('primary', streaming => 1, conf => q{
 	search_path = 'public, stream'
 	stream.redis_backends = 1
@@ -103,6 +105,14 @@ wait_for { my $names = $consumers->(); $seen{ $names =~ s/ ?idle//r } = 1; $name
 is(join('|', keys %seen), 'c1 c2 c3 c4 c5', 'blocked readers count as consumers');
 $_->disconnect for @present;
 $parked -= @present;
+
+$sql->(q{SELECT xgroup_declare('held', 'g', '{"paused": true}'), xadd('held', '{"a": 1}')});
+my $stalled = q{SELECT count(*) FROM stalled WHERE stream = 'held' AND reason = 'no consumer'};
+is($sql->($stalled), 1, 'a group without readers has no consumer');
+$reader = park('XREADGROUP GROUP g c BLOCK 0 STREAMS held >');
+is($sql->($stalled), 0, 'one with a blocked reader has');
+$reader->disconnect;
+$parked--;
 
 $node->backup('base');
 $node->safe_psql('postgres', 'ALTER ROLE app NOLOGIN');
