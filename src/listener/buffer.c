@@ -78,10 +78,10 @@ buffer_reserve(Buffer *buffer, size_t length)
 
 	if (buffer->failed || buffer_held(buffer) + length <= buffer->capacity)
 		return !buffer->failed;
-	if (capacity < BUFFER_LARGE)
-		grown.block = allocate(capacity);
-	else if (is_available(capacity + MEMORY_KEPT))
+	if (capacity < BUFFER_LARGE || is_available(capacity + MEMORY_KEPT))
 		grown.block = malloc(capacity);
+	if (grown.block == NULL && capacity < BUFFER_LARGE)
+		log_fatal("Redis listener is out of memory");
 	if (grown.block == NULL)
 	{
 		buffer->failed = true;

@@ -43,6 +43,8 @@ unit_scan(Client *client)
 
 		if (status == RESP_INCOMPLETE)
 			return unit->open && unit->size > unit->queued;
+		if (unit->size == 0)
+			unit->first = status == RESP_COMPLETE ? unit->parser : (RespParser) {0};
 		unit->size += status == RESP_COMPLETE ? unit->parser.size : left;
 		if (status == RESP_MALFORMED)
 			unit->open = false;
@@ -58,16 +60,11 @@ unit_scan(Client *client)
 	return true;
 }
 
-/* The name of the first command; empty if that is malformed. */
+/* After unit_scan, the name of the first command; empty if that is malformed. */
 RespArg
 unit_name(const Client *client)
 {
-	RespParser	parser = {0};
-
-	if (resp_scan(&parser, client->input.data, client->input.length,
-				  RESP_LIMITS_LOGGED_IN) != RESP_COMPLETE)
-		parser.argc = 0;
-	return name_of(&parser, client->input.data);
+	return name_of(&client->unit.first, client->input.data);
 }
 
 /* Of an open block, a turn gets only what is new, after another MULTI. */

@@ -233,7 +233,8 @@ check_privileges(Oid procedure)
 		return "the role is no longer a member of the one in its setting \"role\"";
 	if (!SearchSysCacheExists1(PROCOID, ObjectIdGetDatum(procedure)) ||
 		ProcedureAclCheck(procedure, session, ACL_EXECUTE) != ACLCHECK_OK ||
-		ProcedureAclCheck(procedure, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
+		(GetUserId() != session &&
+		 ProcedureAclCheck(procedure, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK))
 		return "the role lacks EXECUTE on stream.redis_serve";
 	return NULL;
 }

@@ -107,8 +107,24 @@ reply_int(RespCall *call, int64 value)
 void
 reply_bulk(RespCall *call, const char *data, Size len)
 {
-	append_header(call, '$', (int64) len);
-	append_line(call, data, len);
+	StringInfo	out = &call->session->output;
+	char	   *at = reserve(out, RESP_HEADER_MAX + len + 2);
+
+	/* Most names and values are short. */
+	if (len < 100)
+	{
+		*at++ = '$';
+		if (len >= 10)
+			*at++ = (char) ('0' + len / 10);
+		*at++ = (char) ('0' + len % 10);
+		*at++ = '\r';
+		*at++ = '\n';
+	}
+	else
+		at += resp_write_header(at, '$', (int64) len);
+	memcpy(at, data, len);
+	memcpy(at + len, "\r\n", 2);
+	out->len = (int) (at + len + 2 - out->data);
 }
 
 void

@@ -41,7 +41,7 @@ round_serve(const TurnStart *start, const char *inputs, TurnEnd *end)
 	uint32	   *answered = palloc(start->round_clients * sizeof(uint32));
 	BatchResult result = {0};
 
-	if (!end->on_standby && channel_begin())
+	if (!end->on_standby && channel_begin(start))
 		result = batch_run(session, start->round_writes, clients, (int) start->round_clients);
 	pgstat_report_activity(STATE_IDLE, NULL);
 	for (int i = 0; i < result.clients; i++)

@@ -72,9 +72,8 @@ resp_write_header(char *out, char type, int64_t value)
 	return len;
 }
 
-/* Read the line "*n" or "$n" at *at, and move past it. */
 static RespStatus
-read_header(const char *input, size_t len, size_t *at, int64_t *value)
+read_long_header(const char *input, size_t len, size_t *at, int64_t *value)
 {
 	size_t		start = *at + 1;
 	size_t		end = start;
@@ -90,6 +89,24 @@ read_header(const char *input, size_t len, size_t *at, int64_t *value)
 		!resp_arg_int((RespArg) {input + start, (uint32_t) (end - start)}, value))
 		return RESP_MALFORMED;
 	*at = end + 2;
+	return RESP_COMPLETE;
+}
+
+/* Read the line "*n" or "$n" at *at, and move past it.  Most have one or two digits. */
+static inline RespStatus
+read_header(const char *input, size_t len, size_t *at, int64_t *value)
+{
+	const unsigned char *digit = (const unsigned char *) input + *at + 1;
+	unsigned	number;
+
+	if (len - *at < sizeof("$12\r\n") - 1 || (number = *digit++ - '0') > 9)
+		return read_long_header(input, len, at, value);
+	if (number > 0 && *digit >= '0' && *digit <= '9')
+		number = number * 10 + (*digit++ - '0');
+	if (digit[0] != '\r' || digit[1] != '\n')
+		return read_long_header(input, len, at, value);
+	*at = (size_t) ((const char *) digit + 2 - input);
+	*value = number;
 	return RESP_COMPLETE;
 }
 

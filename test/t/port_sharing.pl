@@ -303,6 +303,27 @@ subtest 'between rounds' => sub {
 	is($add->(), 60, 'a cancel request fails no command');
 	$sql->("SELECT pg_terminate_backend(pid, 180000) FROM pg_stat_activity WHERE $idle");
 	is($add->(), 60, 'nor does the end of a backend');
+
+	# Turns within a second share a CALL, so most of these are sent in the middle of one.
+	port_role($node, 'lone');
+	my $lone = RedisPort->login($port, 'lone');
+
+	for my $n (1 .. 3)
+	{
+		my $pid;
+
+		wait_for {
+			$pid = $sql->(q{SELECT max(pid) FROM pg_stat_activity WHERE usename = 'lone'});
+			$lone->call('PING') for 1, 2;
+			(eval { slurp_file("/proc/$pid/stat") } // '') =~ /^\d+ .*\) S/
+		} 'a backend that sleeps';
+		stop_process($pid);
+		post($lone, "XADD lone $n a b");
+		$client->call('PING') for 1, 2;
+		kill($_, $pid) for qw(TERM CONT);
+		is(flat($lone->reply), "$n-0", 'even if the listener has just sent it a command');
+		wait_for { activity("pid = $pid") == 0 } 'its exit';
+	}
 };
 
 subtest 'TLS' => sub {
