@@ -67,6 +67,22 @@ $producer->call(qw(XADD jobs 61-1 n 1));
 is(ids($live->reply), '61-1', 'dead readers take nothing');
 ok(expect_blocked(0), 'and are forgotten');
 
+# This one dies while a new backend logs it in, which has to read the locked catalog.
+my $late = worker('jobs', 'late');
+expect_blocked(1);
+my $catalog = $node->background_psql('postgres');
+my $logins = q{FROM pg_locks WHERE relation = 'pg_extension'::regclass AND NOT granted};
+$catalog->query_safe(q{SELECT stream.xlen('jobs'); BEGIN; LOCK pg_extension;
+	SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'});
+wait_for { $catalog->query_safe("SELECT count(*) $logins") } 'its login';
+$late->disconnect;
+RedisPort->connect($port)->call('QUIT') for 1, 2;    # the listener has seen that
+$catalog->query_safe(q{SELECT stream.xadd('jobs', '61-2', 'n', '1'); COMMIT});
+$catalog->quit;
+expect_blocked(0);
+is(ids($producer->call(qw(XREADGROUP GROUP g live STREAMS jobs >))), '61-2',
+	'nor does one that dies during a login');
+
 # --- many readers of many streams -------------------------------------------
 
 my @holders = map { reader('app', qw(XREAD BLOCK 0 STREAMS quiet $)) } 1 .. 3;
