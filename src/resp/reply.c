@@ -123,7 +123,8 @@ reply_bulk(RespCall *call, const char *data, Size len)
 	else
 		at += resp_write_header(at, '$', (int64) len);
 	memcpy(at, data, len);
-	memcpy(at + len, "\r\n", 2);
+	at[len] = '\r';
+	at[len + 1] = '\n';
 	out->len = (int) (at + len + 2 - out->data);
 }
 

@@ -356,11 +356,12 @@ int
 main(int argc, char **argv)
 {
 	int			poller = epoll_create1(0);
-	const char *user = argc > 2 && strcmp(argv[1], "-u") == 0 ? argv[2] : NULL;
+	const char *user = NULL;
 	int			count;
 
-	if (user != NULL)
+	if (argc > 2 && strcmp(argv[1], "-u") == 0)
 	{
+		user = argv[2];
 		argc -= 2;
 		argv += 2;
 	}
