@@ -273,7 +273,8 @@ warn_left(const char *role_name, Oid database, int64 streams, int64 side_keys)
 			 streams > 0 ? errdetail_plural("%lld stream has no other owner.",
 											"%lld streams have no other owner.",
 											streams, (long long) streams) : 0,
-			 errhint("Use REASSIGN OWNED there before DROP ROLE. Afterwards, a superuser can %s%s%s.",
+			 errhint("Use REASSIGN OWNED there before DROP ROLE. Afterwards, a superuser can "
+					 "%s%s%s.",
 					 streams > 0 ? "reassign streams with stream.xowner()" : "",
 					 streams > 0 && side_keys > 0 ? ", and " : "",
 					 side_keys > 0 ? "change table stream.redis_keys with stream.repair on" : "")));

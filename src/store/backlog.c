@@ -43,8 +43,11 @@ backlog_create(GroupShare *g)
 {
 	Assert(g->backlog == 0);
 	if (index_room() >= (int64) sizeof(Backlog))
-		g->backlog = arena_alloc(&StrmArena, sizeof(Backlog),
-								 arena_holding(ARENA_SPARE, pg_atomic_read_u64(strm_backlog_bytes())));
+	{
+		uint64		held = pg_atomic_read_u64(strm_backlog_bytes());
+
+		g->backlog = arena_alloc(&StrmArena, sizeof(Backlog), arena_holding(ARENA_SPARE, held));
+	}
 	if (g->backlog == 0)
 		return false;
 	memset(STRM_PTR(Backlog, g->backlog), 0, sizeof(Backlog));

@@ -17,7 +17,7 @@ static void
 grow(MinuteLog *log, Size size)
 {
 	int			room = Min(Max(2 * log->room, 2), MINUTES_KEPT);
-	ArenaUse	use = arena_holding(ARENA_SPARE, strm_spare_size() / 2);	/* for all logs together */
+	ArenaUse	use = arena_holding(ARENA_SPARE, strm_spare_size() / 2);	/* for all logs */
 	EngHandle	slots = arena_alloc(&StrmArena, room * size, use);
 
 	if (slots == 0)

@@ -108,7 +108,11 @@ role_share(Db *db, Oid role, bool with_entries)
 	now = GetCurrentTimestamp();
 	if (last.db != db || last.role != role || last.with_entries != with_entries ||
 		free < last.free - last.free / 8 || TimestampDifferenceExceeds(last.time, now, RECOUNT_MS))
-		last = (RoleCount) {db, role, with_entries, now, free, count_role(db, role, with_entries, most)};
+	{
+		uint64		bytes = count_role(db, role, with_entries, most);
+
+		last = (RoleCount) {db, role, with_entries, now, free, bytes};
+	}
 	return last.bytes;
 }
 

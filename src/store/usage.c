@@ -249,7 +249,8 @@ strm_raise_full_for(uint64 needed)
 				   "Commit it or roll it back (see stream.activity in that database)");
 	if (most == usage.held)
 		raise_full(&stats,
-				   psprintf("The open transaction of process %d keeps %llu bytes of %s in memory%s.",
+				   psprintf("The open transaction of process %d keeps %llu bytes of %s "
+							"in memory%s.",
 							usage.holder, (unsigned long long) usage.most_held.bytes,
 							describe(&usage.most_held), describe_other_holds(&usage)),
 				   "End that transaction (see stream.activity in that database)");

@@ -385,7 +385,8 @@ sub switch_over
 	catch_up($source, $follower) for 1 .. 2;
 	run_in($source, q{UPDATE outage SET ended = 'infinity'; CALL stream.fence()});
 	wait_for { run_in($follower, 'SELECT ready FROM stream.following') eq 't' } 'the fence';
-	run_in($follower, rand() < 0.5 ? 'ALTER SUBSCRIPTION followed DISABLE' : 'DROP SUBSCRIPTION followed');
+	run_in($follower,
+		rand() < 0.5 ? 'ALTER SUBSCRIPTION followed DISABLE' : 'DROP SUBSCRIPTION followed');
 	run_in($follower, 'CALL stream.promote()');
 	is(run_in($follower, $jobs), run_in($source, $jobs), "$label: the switchover loses no job");
 	run_in($source, 'CALL stream.unfence(); UPDATE outage SET ended = now()');

@@ -14,7 +14,8 @@ my $n = 5000;
 sub costs
 {
 	my ($item, $text, $sql) = @_;
-	my ($allowed) = $page =~ /^\| \Q$item\E\b[^|]*\| (\d+) bytes/m or return fail("$item has a figure");
+	my ($allowed) = $page =~ /^\| \Q$item\E\b[^|]*\| (\d+) bytes/m
+	  or return fail("$item has a figure");
 	my $before = $node->safe_psql('postgres', 'SELECT used FROM memory');
 
 	$node->safe_psql('postgres', $sql);
@@ -29,9 +30,11 @@ $node->safe_psql('postgres', qq{
 	CALL fold()});
 costs('a pending entry', 0, "SELECT count(*) FROM xreadgroup('s', 'g', 'c', count => $n)");
 costs('a failure reason', 40, q{
-	SELECT count(xnack('s', 'g', 'FAIL', id, reason => rpad(id::text, 40))) FROM xpending('s', 'g')});
-costs('a consumer', 20,
-	"SELECT count(xgroup_createconsumer('s', 'g', rpad(md5(n::text), 20))) FROM generate_series(1, $n) n");
+	SELECT count(xnack('s', 'g', 'FAIL', id, reason => rpad(id::text, 40)))
+	FROM xpending('s', 'g')});
+costs('a consumer', 20, qq{
+	SELECT count(xgroup_createconsumer('s', 'g', rpad(md5(n::text), 20)))
+	FROM generate_series(1, $n) n});
 costs('a tombstone', 0,
 	"SELECT xdel('s', array_agg(1000 * ($n + 2 * n) || '-0')) FROM generate_series(1, $n) n");
 costs('a stream', 0, "SELECT count(xcreate('user:' || n)) FROM generate_series(1, $n) n");

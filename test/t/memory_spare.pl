@@ -70,12 +70,14 @@ is(sqlstate($node, qq{SET ROLE tenant; CALL run(100000, \$\$
 	SELECT xgroup_declare('s$_.' || \$1 || '.' || n, 'g') FROM generate_series(1, $_) n\$\$)}),
 	'53200', "a role creates streams $_ at a time until it is refused") for 50, 1;
 others_work('many streams');
-is(sqlstate($node, q{SET ROLE tenant; SELECT xdrop(stream) FROM streams WHERE stream LIKE 's50.1.%'}),
+is(sqlstate($node, q{
+	SET ROLE tenant; SELECT xdrop(stream) FROM streams WHERE stream LIKE 's50.1.%'}),
 	'', 'the role can drop them');
 
 my $streams = $node->safe_psql('postgres', 'SELECT count(*) FROM streams');
 
 $node->restart;
-is($node->safe_psql('postgres', 'SELECT count(*) FROM streams'), $streams, 'all of them load again');
+is($node->safe_psql('postgres', 'SELECT count(*) FROM streams'), $streams,
+	'all of them load again');
 
 done_testing();
