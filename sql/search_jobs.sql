@@ -112,6 +112,19 @@ EXECUTE search(fields('n', '\xff00'::bytea)->>'n');
 EXECUTE search(NULL);
 SELECT count(*) FROM xrange('paged', count => 1000) WHERE fields->>'n' = '1500';
 
+\echo -- So it does among overtaken jobs, and after changes in the same transaction.
+SELECT xcancel('paged', 'g', '{1700-0,1999-0}'::streamid[]), xrun('paged', 'g', '1800-0');
+CREATE FUNCTION pg_temp.find(n text) RETURNS SETOF streamid LANGUAGE plpgsql AS $$ BEGIN
+	RETURN QUERY SELECT id FROM xjobs_range('paged', 'g', 'waiting') WHERE fields->>'n' = n;
+END $$;
+PREPARE sweep AS
+	SELECT count(*), sum(n) FROM generate_series(1601, 2010) n, pg_temp.find(n::text);
+EXECUTE sweep;
+BEGIN;
+SELECT xreplace('paged', 'g', '1900-0', fields('n', 2010)) IS NOT NULL;
+EXECUTE sweep;
+ROLLBACK;
+
 \echo -- A query does not meet the jobs that it appends itself.
 SELECT count(*) FROM (SELECT xadd('paged', fields) FROM xjobs_range('paged', 'g', 'waiting')
 	WHERE id > '900-0' LIMIT (SELECT 5000)) copies;

@@ -175,6 +175,7 @@ typedef struct EntryJobs
 	const JobList *list;
 	JobScan		scan;
 	EntryFinder finder;
+	Reader	   *candidates;		/* see skip_to_value */
 	FieldsBuf	buf;
 } EntryJobs;
 
@@ -235,16 +236,52 @@ list_backlog(JobList *list, EntryJobs *jobs, int64 count)
 	return n;
 }
 
+/*
+ * In a search, move the scan past the nodes that lack the value.  The reader stays open for the
+ * next call.  False: no node is left that may have it.
+ */
+static bool
+skip_to_value(JobList *list, EntryJobs *jobs)
+{
+	StreamId	from = jobs->scan.after;
+	NodeEntry	e;
+
+	if (!sid_next(&from))
+		return false;
+	if (jobs->candidates == NULL)
+		jobs->candidates = open_reader(list, &list->gt.t, from, jobs->scan.stop);
+	do
+	{
+		CHECK_FOR_INTERRUPTS();
+		if (!reader_next(jobs->candidates, &e))
+			return false;
+	} while (sid_cmp(e.id, from) < 0);
+	jobs->scan.after = e.id;
+	(void) sid_prev(&jobs->scan.after);
+	return true;
+}
+
+/* Skipping searches the rest of the stream, which does not pay for fewer waiting jobs than this. */
+#define SKIP_AFTER	50
+
 static int64
 list_entries(JobList *list, JobState state, JobRange range, int64 count)
 {
 	EntryJobs	jobs = {.list = list, .finder.t = &list->gt.t};
+	bool		searches = list->value != NULL && state == JOB_WAITING;
 	JobInfo		job;
 	int64		n = 0;
 
 	job_scan_begin(&jobs.scan, &list->gt, state, range);
-	for (; n < count && !jobs.scan.rest_waits && next_entry_job(&jobs, &job); n++)
+	for (; n < count && !jobs.scan.rest_waits; n++)
+	{
+		if ((searches && n >= SKIP_AFTER && !skip_to_value(list, &jobs)) ||
+			!next_entry_job(&jobs, &job))
+			break;
 		list->emit(list->arg, &job);
+	}
+	if (jobs.candidates != NULL)
+		reader_close(jobs.candidates);
 	if (n < count && jobs.scan.rest_waits)
 		n += list_backlog(list, &jobs, count - n);
 	finder_end(&jobs.finder);

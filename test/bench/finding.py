@@ -39,9 +39,10 @@ def searching() -> Iterator[Cost]:
     theirs = once(table(0, ORDERS), SEARCH.format("q", "payload"))
     yield Cost("find_order", ours, "table", theirs, 0.2)
     yield Cost("find_evicted", replace(ours, evicted=True), "table", theirs, 1.1)
-    yield Cost("find_waiting",
-               once(ours.setup, SEARCH.format("xjobs_range('q', 'g', 'waiting')", "fields")),
-               "xrange", ours, 1.1)
+    waiting = SEARCH.format("xjobs_range('q', 'g', 'waiting')", "fields")
+    overtaken = (*ours.setup, "SELECT xrun('q', 'g', xtail('q'))")
+    yield Cost("find_waiting", once(ours.setup, waiting), "xrange", ours, 1.1)
+    yield Cost("find_overtaken", once(overtaken, waiting), "xrange", ours)
     yield Cost("find_dead", once(dead_letters(ENTRIES), """
         SELECT xreplace('q', 'g', (fields->>'dead-id')::streamid, '{"order": 0}'), true
         FROM xrevrange('dead', count => 1)"""), "all read", once(
