@@ -54,6 +54,18 @@ bound_remove(Arena *a, IdSet *s, StreamId id)
 	rax_remove(a, &s->bounds, key, sizeof(key), NULL);
 }
 
+/* Move a bound in place, if the tree allows.  No other may lie between. */
+static bool
+bound_move(Arena *a, IdSet *s, StreamId from, StreamId to)
+{
+	uint8_t		key[16];
+	uint8_t		new_key[16];
+
+	sid_to_key(from, key);
+	sid_to_key(to, new_key);
+	return rax_rekey(a, &s->bounds, key, new_key, sizeof(key));
+}
+
 bool
 idset_has(const Arena *a, const IdSet *s, StreamId id)
 {
@@ -159,6 +171,8 @@ idset_cut(Arena *a, IdSet *s, StreamId range_lo, StreamId range_hi, StreamId lo,
 	bool		keeps_end = sid_cmp(hi, range_hi) < 0;
 	bool		has_past = sid_next(&hi);
 
+	if (!keeps_start && keeps_end && bound_move(a, s, lo, hi))
+		return;
 	if (keeps_start)
 		(void) bound_insert(a, s, lo, false, ARENA_CHARGED);
 	if (keeps_end)

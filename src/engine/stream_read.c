@@ -108,6 +108,8 @@ first_in_node(const NodePos *pos, StreamId id, bool reverse, StreamId *found)
 	NodeEntry	e;
 
 	node_iter(&it, pos->n->lp, pos->master, reverse, false);
+	if (!reverse)
+		(void) node_skip_below(&it, id);
 	while (node_next(&it, &e))
 	{
 		int			cmp = sid_cmp(e.id, id);

@@ -141,8 +141,10 @@ strm_flight_mark(GroupShare *g, StreamId id, uint32 lane, bool spared)
 	uint64		word = idmap_get(&StrmArena, &g->flight, id);
 
 	Assert(flight_of_word(word).part != 0);
-	if (word >> ATTEMPTS_SHIFT == 0)
-		set_bit(g, id, MARK_BIT | (uint64) (2 * lane + spared) << ATTEMPTS_SHIFT);
+	if (word >> ATTEMPTS_SHIFT != 0)
+		return;
+	word |= MARK_BIT | (uint64) (2 * lane + spared) << ATTEMPTS_SHIFT;
+	(void) idmap_set(&StrmArena, &g->flight, id, word, ARENA_SHRINK);
 }
 
 typedef enum FlightEnd

@@ -459,6 +459,13 @@ test_shapes(void)
 		put(&t, &r, "xabcz", 4);
 		CHECK_STR(shape(&t, &r), "[x]->([Aa]){\"BCD\"->() \"bc\"->[dz]{() ()}}");
 
+		/* an edge to a leaf changes in place, but does not pass its neighbour */
+		CHECK(!rax_rekey(&t.arena, &r, "xabcd", "xabcz", 5));
+		CHECK(!rax_rekey(&t.arena, &r, "xabcz", "xabca", 5));
+		CHECK(rax_rekey(&t.arena, &r, "xabcd", "xabcy", 5));
+		CHECK_STR(shape(&t, &r), "[x]->([Aa]){\"BCD\"->() \"bc\"->[yz]{() ()}}");
+		CHECK(rax_rekey(&t.arena, &r, "xabcy", "xabcd", 5));
+
 		/* joining stops at a key */
 		CHECK(rax_remove(&t.arena, &r, "xABCD", 5, NULL));
 		CHECK_STR(shape(&t, &r), "[x]->(\"abc\")->[dz]{() ()}");
