@@ -190,6 +190,11 @@ bench:
 	@test/setup.sh bench
 	@test/bench/bench.sh $(BENCH)
 
+## make docs           the manual as a site in build/site; `mkdocs serve` shows it, with search
+docs:
+	@test/setup.sh docs
+	mkdocs build --strict
+
 ## make picture        draws docs/dashboard.svg from four minutes of load
 picture:
 	@test/setup.sh test
@@ -241,6 +246,9 @@ check-docs:
 	@test/checks/check-docs.pl
 	@monitoring/generate.pl --check
 
+check-site: docs
+	@test/checks/check-site.pl
+
 check-packages: all
 	@test/checks/check-packages.pl
 
@@ -251,4 +259,4 @@ stop-private:
 
 .PHONY: help demo demo-cluster demo-stop test test-all test-quick try lint soak package test-package test-upgrade test-patroni unit fuzz bench picture sizes indent check-indent check-all \
 	check-engine check-layers check-symbols check-waits check-packages check-docs check-calls stop-private \
-	install-listener uninstall-listener console screenshot
+	install-listener uninstall-listener console screenshot docs check-site

@@ -101,7 +101,7 @@ stage_checks()
 {
 	local check
 	for check in check-engine check-layers check-symbols check-waits check-packages check-docs \
-		check-calls
+		check-site check-calls
 	do
 		run_check $check
 	done

@@ -5,6 +5,7 @@
 #	test/setup.sh demo		and redis-cli
 #	test/setup.sh console	only Node.js and npm
 #	test/setup.sh font		only the font of the console's screenshot
+#	test/setup.sh docs		only mkdocs
 #	test/setup.sh lint		and the linters
 #	test/setup.sh test		and what the tests need; --compile builds the extension meanwhile
 #	test/setup.sh bench		and what the benchmark compares with
@@ -105,6 +106,7 @@ if [ "$goal" = test ]; then
 	have_cmd openssl || need openssl
 	have_cmd chromium || need chromium
 	have_cmd git || need git
+	have_cmd mkdocs || need mkdocs
 	need_extension pgtap pgtap
 	[ "$pg" -ge 19 ] || have_file "$bindir/../lib/wal2json.so" || need "postgresql-$pg-wal2json"
 	/usr/bin/python3 -c 'import redis' 2>/dev/null || need python3-redis
@@ -146,6 +148,9 @@ if [ "$goal" = console ]; then
 	wanted=()
 	have_cmd node || need nodejs
 	have_cmd npm || need npm
+elif [ "$goal" = docs ]; then
+	wanted=()
+	have_cmd mkdocs || need mkdocs
 elif [ "$goal" = font ]; then
 	wanted=()
 	have_pkg fonts-inter || need fonts-inter

@@ -23,18 +23,18 @@ for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/*.md})
 # Effects that the pages describe but do not show.
 is( $node->safe_psql(
 		'retries', q{
-		SELECT id, deliveries, stream.xlen('orders-dead')
-		FROM stream.xreadgroup('orders', 'billing', 'worker-1')}),
+		SELECT id, deliveries, stream.xlen('refunds-dead')
+		FROM stream.xreadgroup('refunds', 'billing', 'worker-1')}),
 	'1-0|0|0',
 	'a redriven entry has left the dead-letter queue and has a fresh delivery count');
 
 $node->safe_psql('retries', q{
-	SELECT stream.xclaim('orders', 'billing', 'worker-1', '0', '1-0',
+	SELECT stream.xclaim('refunds', 'billing', 'worker-1', '0', '1-0',
 		idle => '1 hour', justid => true)});
 $node->safe_psql('retries', (recipe('Visibility timeout', 'sql'))[0]);
 is( $node->safe_psql(
 		'retries', q{
-		SELECT id FROM stream.xreadgroup('orders', 'billing', 'worker-2');
+		SELECT id FROM stream.xreadgroup('refunds', 'billing', 'worker-2');
 		SELECT consumer, deliveries FROM stream.pending}),
 	'worker-1|1',
 	'extending the visibility timeout keeps the owner and the delivery count');

@@ -26,19 +26,19 @@ $node->safe_psql('postgres', q{
 	ALTER DATABASE postgres SET search_path = "$user", public, stream;
 });
 $node->safe_psql('postgres', q{
-	SELECT count(xadd('orders', fields('number', n), n || '-0')) FROM generate_series(1, 5) n;
-	SELECT xgroup_create('orders', 'billing'), xgroup_create('orders', 'letters');
-	SELECT count(*) FROM xreadgroup('orders', 'billing', 'gone', count => 3);
-	SELECT count(*) FROM xreadgroup('orders', 'letters', 'gone', count => 3);
+	SELECT count(xadd('refunds', fields('number', n), n || '-0')) FROM generate_series(1, 5) n;
+	SELECT xgroup_create('refunds', 'billing'), xgroup_create('refunds', 'letters');
+	SELECT count(*) FROM xreadgroup('refunds', 'billing', 'gone', count => 3);
+	SELECT count(*) FROM xreadgroup('refunds', 'letters', 'gone', count => 3);
 	-- 1-0: abandoned an hour ago; 2-0: for the fifth time; 3-0: still at work
-	SELECT count(*) FROM xclaim('orders', 'billing', 'gone', '0', '1-0', idle => '1 hour', retrycount => 1);
-	SELECT count(*) FROM xclaim('orders', 'billing', 'gone', '0', '2-0', idle => '1 hour', retrycount => 5);
+	SELECT count(*) FROM xclaim('refunds', 'billing', 'gone', '0', '1-0', idle => '1 hour', retrycount => 1);
+	SELECT count(*) FROM xclaim('refunds', 'billing', 'gone', '0', '2-0', idle => '1 hour', retrycount => 5);
 });
-$node->safe_psql('postgres', $_) for recipe('Retry policy', 'sql'), recipe('Reclaiming with pg_cron', 'sql pg_cron');
-$node->safe_psql('postgres', q{SELECT xgroup_set('orders', 'billing', dead_letter => 'orders-dead')});
+$node->safe_psql('postgres', $_) for recipe('Retry policy', 'sql'), recipe('Reclaiming with pg_cron', 'pgsql');
+$node->safe_psql('postgres', q{SELECT xgroup_set('refunds', 'billing', dead_letter => 'refunds-dead')});
 is($node->safe_psql('postgres', q{SELECT jobname, schedule, active FROM cron.job ORDER BY jobid}),
 	"reclaim|* * * * *|t\nreclaim letters|* * * * *|t", 'the jobs are scheduled');
-is($node->safe_psql('postgres', q{SELECT pending FROM xpending_summary('orders', 'billing')}), '3', 'nothing has come back');
+is($node->safe_psql('postgres', q{SELECT pending FROM xpending_summary('refunds', 'billing')}), '3', 'nothing has come back');
 
 # Starts the server again and waits for the jobs; returns what became of them.
 sub run_jobs
@@ -55,24 +55,24 @@ sub run_jobs
 $node->safe_psql('postgres', q{SELECT cron.alter_job(jobid, schedule => '@reboot') FROM cron.job});
 is(run_jobs(), "reclaim|succeeded|SELECT 1\nreclaim letters|succeeded|SELECT 1", 'the jobs have run');
 
-is($node->safe_psql('postgres', q{SELECT id, consumer FROM xpending('orders', 'billing') WHERE consumer <> ''}), '3-0|gone', 'what is at work stays');
-is($node->safe_psql('postgres', q{SELECT name, released, dead FROM xinfo_groups('orders') ORDER BY name}),
+is($node->safe_psql('postgres', q{SELECT id, consumer FROM xpending('refunds', 'billing') WHERE consumer <> ''}), '3-0|gone', 'what is at work stays');
+is($node->safe_psql('postgres', q{SELECT name, released, dead FROM xinfo_groups('refunds') ORDER BY name}),
 	"billing|1|1\nletters|0|0", 'one is released, one dead');
-is($node->safe_psql('postgres', q{SELECT id, fields->>'number', deliveries FROM xreadgroup('orders', 'billing', 'next', count => 2)}),
+is($node->safe_psql('postgres', q{SELECT id, fields->>'number', deliveries FROM xreadgroup('refunds', 'billing', 'next', count => 2)}),
 	"1-0|1|1", 'the next reader gets what was abandoned, alone');
-is($node->safe_psql('postgres', q{SELECT fields FROM xrange('orders-dead')}),
-	'{"number": "2", "dead-stream": "orders", "dead-group": "billing", "dead-id": "2-0", "dead-deliveries": "5", "dead-consumer": "gone"}',
+is($node->safe_psql('postgres', q{SELECT fields FROM xrange('refunds-dead')}),
+	'{"number": "2", "dead-stream": "refunds", "dead-group": "billing", "dead-id": "2-0", "dead-deliveries": "5", "dead-consumer": "gone"}',
 	'the dead letter has its history');
-is($node->safe_psql('postgres', q{SELECT xack('orders', 'billing', '2-0')}), '0', 'and is pending no more');
+is($node->safe_psql('postgres', q{SELECT xack('refunds', 'billing', '2-0')}), '0', 'and is pending no more');
 
 # The second job's group has no policy; and what the first has done is not done again.
 $node->safe_psql('postgres', q{
-	SELECT count(*) FROM xclaim('orders', 'letters', 'gone', '0', '2-0', idle => '1 hour', retrycount => 5);
-	SELECT count(*) FROM xclaim('orders', 'letters', 'gone', '0', '3-0', idle => '1 hour', retrycount => 4)});
+	SELECT count(*) FROM xclaim('refunds', 'letters', 'gone', '0', '2-0', idle => '1 hour', retrycount => 5);
+	SELECT count(*) FROM xclaim('refunds', 'letters', 'gone', '0', '3-0', idle => '1 hour', retrycount => 4)});
 is(run_jobs(), "reclaim|succeeded|SELECT 1\nreclaim letters|succeeded|SELECT 1", 'the jobs have run again');
-is($node->safe_psql('postgres', q{SELECT name, released, dead FROM xinfo_groups('orders') ORDER BY name}),
+is($node->safe_psql('postgres', q{SELECT name, released, dead FROM xinfo_groups('refunds') ORDER BY name}),
 	"billing|0|1\nletters|1|1", 'each in its group');
-is($node->safe_psql('postgres', q{SELECT fields->>'dead-group', fields->>'dead-id' FROM xrange('orders-dead')}), "billing|2-0\nletters|2-0",
+is($node->safe_psql('postgres', q{SELECT fields->>'dead-group', fields->>'dead-id' FROM xrange('refunds-dead')}), "billing|2-0\nletters|2-0",
 	'a dead letter is one once');
 
 done_testing();

@@ -1,0 +1,67 @@
+# The manual as a site: `make docs`.  The sections are those of docs/README.md.
+site_name: stream
+site_dir: build/site
+use_directory_urls: false
+theme:
+  name: mkdocs
+  highlightjs: false  # it would be loaded from another host
+
+nav:
+  - Home: README.md
+  - Start:
+      - install.md
+      - tutorial.md
+      - concepts.md
+  - Build:
+      - producing.md
+      - reading.md
+      - consumer-groups.md
+      - retries.md
+      - retention.md
+      - clients.md
+      - drivers.md
+      - patterns.md
+      - tables.md
+  - Redis:
+      - redis-setup.md
+      - redis.md
+      - migrating.md
+  - Operate:
+      - configuration.md
+      - security.md
+      - console.md
+      - monitoring.md
+      - dashboards.md
+      - troubleshooting.md
+      - backup.md
+      - replication.md
+      - upgrading.md
+  - Several servers:
+      - scaling.md
+      - following.md
+      - publishing.md
+      - resending.md
+      - two-phase-commit.md
+  - Reference:
+      - reference/functions.md
+      - reference/views.md
+      - reference/types.md
+      - reference/errors.md
+      - guarantees.md
+      - limits.md
+      - tested.md
+      - performance.md
+      - benchmarks.md
+  - Contribute:
+      - development.md
+      - releasing.md
+      - Internals:
+          - internals/overview.md
+          - internals/commit.md
+          - internals/storage.md
+          - internals/groups.md
+          - internals/waiting.md
+          - internals/formats.md
+          - internals/dump.md
+          - internals/standby.md
+          - internals/redis-port.md

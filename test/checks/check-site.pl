@@ -1,0 +1,44 @@
+#!/usr/bin/perl
+# Finds what a strict build of the site lets through: pages that the menu or the index lacks,
+# links to missing anchors, and code blocks that came out as running text.
+use strict;
+use warnings FATAL => 'all';
+
+use File::Basename qw(dirname);
+use FindBin;
+
+chdir "$FindBin::Bin/../.." or die "chdir: $!\n";
+
+sub slurp
+{
+	my ($path) = @_;
+
+	open(my $in, '<', $path) or die "$path: $!\n";
+	my $text = do { local $/ = undef; <$in> };
+	close($in);
+	return $text;
+}
+
+my ($menu, $index) = map { slurp($_) } qw(mkdocs.yml docs/README.md);
+my @problems;
+
+for my $page (map { s{^docs/}{}r } glob 'docs/*.md docs/*/*.md')
+{
+	my $path = 'build/site/' . ($page =~ s/README/index/r =~ s/md$/html/r);
+	my $html = slurp($path);
+
+	push @problems, "$page: not in the menu" if $menu !~ / \Q$page\E$/m;
+	push @problems, "$page: not in the index"
+	  if $page !~ m{^(?:README|internals/)} && index($index, "($page)") < 0;
+	push @problems, "$page: a code block is running text" if $html =~ /```|<code>[\w-]+ \w+\n[A-Z]/;
+	while ($html =~ /<a href="([^":#]*)#([^"]+)"/g)
+	{
+		my ($file, $anchor) = ($1, $2);
+		my $target = $file eq '' ? $html : slurp(dirname($path) . "/$file");
+
+		push @problems, "$page: broken link $file#$anchor" if index($target, qq{id="$anchor"}) < 0;
+	}
+}
+
+die join("\n", @problems), "\n" if @problems;
+print "ok documentation site\n";
