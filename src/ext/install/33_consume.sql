@@ -12,7 +12,7 @@ CREATE FUNCTION stream.xgroup_create(
     RETURNS boolean
     AS 'MODULE_PATHNAME', 'stream_xgroup_create' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xgroup_create IS
-    'Creates a consumer group that delivers the entries after a position.';
+    'Superseded by xgroup_declare: creates a consumer group that delivers the entries after a position.';
 
 CREATE FUNCTION stream.xreadgroup(
     key stream.stream, grp text, consumer text, pos stream.streampos DEFAULT '>',
@@ -107,7 +107,8 @@ CREATE FUNCTION stream.xjobs(
     RETURNS TABLE (state text, id stream.streamid, fields stream.streamfields, deliveries bigint,
                    consumer text, due timestamptz, error text)
     AS 'MODULE_PATHNAME', 'stream_xjobs' LANGUAGE C VOLATILE PARALLEL RESTRICTED ROWS 100;
-COMMENT ON FUNCTION stream.xjobs IS 'Lists the jobs of a group by state, with their last error.';
+COMMENT ON FUNCTION stream.xjobs IS
+    'Superseded for searching by xjob and xjobs_range: lists the jobs of a group by state, with their last error.';
 
 CREATE FUNCTION stream.xjobs_range(
     key stream.stream, grp text, state text, start stream.streampos DEFAULT '-',

@@ -341,6 +341,29 @@ COMMENT ON COLUMN stream.stalled.reason IS 'why they do not move, such as no con
 COMMENT ON COLUMN stream.stalled.oldest IS
     'age of the oldest waiting, active or retrying job; NULL for busy';
 
+COMMENT ON FUNCTION stream.xgroup_create(stream.stream, text, stream.streampos, boolean, bigint,
+        boolean, boolean) IS
+    'Superseded by xgroup_declare: creates a consumer group that delivers the entries after a position.';
+COMMENT ON FUNCTION stream.xjobs(stream.stream, text, text, bigint) IS
+    'Superseded for searching by xjob and xjobs_range: lists the jobs of a group by state, with their last error.';
+COMMENT ON FUNCTION stream.xgroup_set(stream.stream, text, interval, bigint, text, boolean,
+        interval[], boolean, text) IS
+    'Superseded by xgroup_declare: sets a group''s retry policy and ordering, or pauses it.';
+COMMENT ON FUNCTION stream.xgroup_set_consumer_ttl(stream.stream, text, interval) IS
+    'Superseded by xgroup_declare: sets the idle time after which consumers without pending entries are deleted.';
+COMMENT ON FUNCTION stream.xcreate(stream.stream, boolean) IS
+    'Superseded by xdeclare: creates an empty stream and returns whether it is new.';
+COMMENT ON FUNCTION stream.xdump(stream.stream, text) IS
+    'Superseded by xexport, except for Redis: serializes a stream and its groups in the format of Redis.';
+COMMENT ON FUNCTION stream.xrestore(stream.stream, bytea, boolean, interval) IS
+    'Superseded by ximport, except for Redis: creates a stream from the result of xdump or DUMP.';
+COMMENT ON FUNCTION stream.xcfgset(stream.stream, interval, bigint, bigint, bigint, bigint,
+        interval, bigint, text, boolean) IS
+    'Superseded by xdeclare: changes a stream''s retention, deduplication and node settings.';
+COMMENT ON FUNCTION stream.xcfgset(stream.stream, stream.switch, bigint, bigint, bigint, bigint,
+        interval, bigint, text, boolean, interval) IS
+    'Superseded by xdeclare: changes a stream''s retention, deduplication and node settings.';
+
 -- ALTER DEFAULT PRIVILEGES applies to our relations too.  Access to the internal tables bypasses
 -- the privileges of streams, and a trigger on one of our views would run as whoever writes to it.
 -- Such grants are revoked on the relations that this transaction created.  On older relations they
