@@ -3,6 +3,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use Encode ();
+use List::Util qw(uniq);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
@@ -37,6 +38,13 @@ is($node->safe_psql('postgres', q{SELECT maxage, refs FROM stream.streams WHERE 
 my ($procedure) = recipe('A worker in SQL', 'sql');
 $node->safe_psql('postgres', $procedure =~ s/make_bills/few_bills/r =~ s/1\.\.10000/1..3/r =~ s/'5s'/'1ms'/r);
 is(sqlstate($node, q{SET statement_timeout = '60s'; CALL few_bills('ada')}), '', 'the worker in SQL returns');
+
+# A reader follows its links, and stays in the same database.  The queries of the troubleshooting
+# page are for streams with problems.
+for my $page (uniq $readme =~ m{\]\((docs/[\w-]+\.md)}g)
+{
+	check_page($node, $page, 'postgres') if $page ne 'docs/troubleshooting.md';
+}
 
 my @lines = split /\n/, $readme;
 cmp_ok(scalar @lines, '<', 150, 'it is read in five minutes');
