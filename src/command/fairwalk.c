@@ -326,6 +326,7 @@ find_retry(FairWalk *w, RetryQueue *q)
 {
 	Collect    *c = w->c;
 	Released   *next = q->next;
+	StreamId   *resume = q->number == RETRIES ? &c->call->released_from : &c->call->timeouts_from;
 
 	while (next->has && wants_more(c) && may_look_further(w, q))
 	{
@@ -334,7 +335,7 @@ find_retry(FairWalk *w, RetryQueue *q)
 
 		/* The next batch of the call goes on from here, unless a record was left behind. */
 		if (q->looked_ahead == 0)
-			*(q->number == RETRIES ? &c->call->released_from : &c->call->timeouts_from) = retry.r.id;
+			*resume = retry.r.id;
 		check = check_record(c, &retry.r);
 		if (check == RECORD_FREE && (c->order_key.uses & KEY_FAIR))
 			retry.lane = lane_of(c, c->p, retry.r.id);
@@ -365,9 +366,9 @@ pick_retry(FairWalk *w, RetryQueue *q, uint32 share, const LaneSet *served, Retr
 	{
 		uint32		lane = queue_of(q->kept[i].lane);
 		bool		may_start = may_retry(w, q, q->kept[i].lane);
+		bool		had_turn = served != NULL && laneset_has(served, lane);
 
-		if (may_start &&
-			((served != NULL && laneset_has(served, lane)) || !within_share(w, q->number, lane, share)))
+		if (may_start && (had_turn || !within_share(w, q->number, lane, share)))
 		{
 			i++;
 			continue;
@@ -532,7 +533,8 @@ order_is_moot(const Collect *c, bool any_due)
 	lag = group_lag(&c->ss->stream, c->base);
 	return lag == 0 ||
 		(lag <= c->g->ntaken + takes - chosen(c) && c->g->nfailed == 0 && !any_quarantined(c) &&
-		 c->outage != OUTAGE_OPEN && released_count(c->base) == 0 && (c->gp == NULL || !c->gp->released));
+		 c->outage != OUTAGE_OPEN && released_count(c->base) == 0 &&
+		 (c->gp == NULL || !c->gp->released));
 }
 
 /* Does the read need the index, and can it have one?  May end the batch to get the lock for it. */
@@ -575,7 +577,7 @@ served_last(const FairWalk *w)
 	return w->c->g->served_last;
 }
 
-/* Fill the batch, but end the call before the transaction has more runs than its commit could reserve. */
+/* Fill the batch, but end the call when the transaction may choose no more runs. */
 static void
 take_within_memory(FairWalk *w)
 {
@@ -597,7 +599,8 @@ take_within_memory(FairWalk *w)
 		note_isolated(c);
 
 	/* What is left would be chosen by id, whatever its lane. */
-	if (call->nlanes > 0 && (call->owes_turn || is_quarantined(c, call->first_lane)) && wants_more(c))
+	if (call->nlanes > 0 && (call->owes_turn || is_quarantined(c, call->first_lane)) &&
+		wants_more(c))
 		end_call(c);
 	call->scattered = true;
 	scatter_note(c->runs, c->nruns);

@@ -7,8 +7,8 @@
  * rollback changes the word in place, so it needs no memory.  A word with attempts stays until a
  * delivery commits or the entry is deleted.
  *
- *		| attempts | mark | aside | purge | free | taken | part / 16, or if free: due, ms since 2020 |
- *		|       19 |    1 |     1 |     1 |    1 |     1 |                                        40 |
+ *	| attempts | mark | aside | purge | free | taken | part / 16, or if free: due, ms since 2020 |
+ *	|       19 |    1 |     1 |     1 |    1 |     1 |                                        40 |
  *
  * A marked word (strm_flight_mark) has no attempts, and in their place 2 * lane + spared.
  *

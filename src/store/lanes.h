@@ -44,7 +44,7 @@ extern void strm_lanes_deleted(GroupShare *g, const StreamDel *dels, uint32 n);
 
 extern bool strm_lane_is_active(const GroupShare *g, const StreamGroup *group, StreamId id);
 
-/* Find and count the lanes with this many active entries.  It examines a limited number of holds. */
+/* Find and count the lanes with this many active entries, among a limited number of holds. */
 extern uint32 strm_lanes_loaded(GroupShare *g, const StreamGroup *group, uint32 load,
 								LaneSet *lanes);
 

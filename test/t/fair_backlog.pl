@@ -122,7 +122,8 @@ like(sql('CALL work(1, 10000); SELECT count(*) FROM done'), qr/^\d\d$/,
 	'a read takes no more scattered entries than its commit has memory for');
 my (undef, $taken, $warning) = $node->psql('postgres', q{
 	BEGIN;
-	INSERT INTO done SELECT id FROM generate_series(1, 100) i, xreadgroup('s', 'g', 'c', count => 50 + 0 * i);
+	INSERT INTO done SELECT id FROM generate_series(1, 100) i,
+		xreadgroup('s', 'g', 'c', count => 50 + 0 * i);
 	SELECT count(*) FROM xreadgroup('s', 'g', 'c', count => 1, block => '0');
 	COMMIT;
 	SELECT xack('s', 'g', array_agg(id)) FROM xpending('s', 'g')});
@@ -140,7 +141,8 @@ is(read_keys('g', 1) . id_order(), 'urgent', 'and follows priorities again once 
 
 add(1000, q{'k'});
 is(sql(q{SELECT count(*) FROM generate_series(1, 500) i,
-	xconsume('s', 'g', 'c', count => 1 + 0 * i)}), 500, 'consecutive entries are one run, across reads');
+	xconsume('s', 'g', 'c', count => 1 + 0 * i)}), 500,
+	'consecutive entries are one run, across reads');
 
 # --- no memory for the index ---
 
