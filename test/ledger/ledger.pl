@@ -474,9 +474,13 @@ sub run_flood
 {
 	my @beside = map { "$dir/features/$_.sql" } qw(groups retries ordering prepared owners);
 	my @checked = qw(flooded neighbour);
-	my $log_offset = -s $node->logfile;
 	my $append = q{SELECT xadd('flood', f) FROM new_jobs('flood', 1, 50000) f};
 	my $outcomes = 'SELECT count(*) FROM outcome';
+
+	# The spare must hold what all their consumers reserve when they commit at the same moment.
+	$node->append_conf('postgresql.conf', "stream.memory = '32MB'");
+	$node->restart;
+	my $log_offset = -s $node->logfile;
 
 	query('postgres', 'CREATE ROLE flooder');
 	create_database('flooded', @beside, "$dir/flood.sql");
