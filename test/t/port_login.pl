@@ -214,14 +214,15 @@ my @changes = (
 	'DROP OWNED BY %1$s; DROP ROLE %1$s',);
 my @cases;
 
+# If DROP OWNED revoked this, a read that had just been admitted would get NOPERM instead.
+$superuser->(q{SELECT stream.xgrant('work', 'UPDATE', '-')});
+
 for my $i (0 .. $#changes)
 {
 	my $role = "changing$i";
 
 	port_role($node, $role);
-	$superuser->(qq{
-		GRANT CONNECT ON DATABASE postgres TO $role;
-		SELECT stream.xgrant('work', 'UPDATE', '$role')});
+	$superuser->("GRANT CONNECT ON DATABASE postgres TO $role");
 	my %case = map { $_ => RedisPort->login($port, $role, from => '127.0.0.2') }
 	  qw(idle busy multi blocked);
 	$case{multi}->call('MULTI');
