@@ -12,6 +12,7 @@ from pg_stream_worker import Snooze, add, add_many
 from worker_harness import (QUICK, Trial, db, dead, driven, expect, main, pause, rows, test, until,
                             until_drained, work_off, working, write, written)
 
+HANG = "SELECT FROM stream.xread('never', '0', block => '1 h')"
 KINDS = "threads", "asyncio"
 MODES = False, True
 ENDED = "the job's attempt has ended"
@@ -50,7 +51,7 @@ def the_rest_of_a_failed_gather_writes_nothing(stream: str) -> None:
         if job.attempt == 1 and number == 1:
             raise ValueError
         if job.attempt == 1 and number == 2:
-            await job.db.execute("SELECT pg_sleep(1000)")
+            await job.db.execute(HANG)
         await retried.wait()
         await write(job, number)
 
@@ -177,7 +178,7 @@ def a_handler_that_hangs_times_out(stream: str, kind: str, transactional: bool) 
         if transactional:
             yield write(job, job.data)
         if job.data == 1 and transactional:
-            yield job.db.execute("SELECT pg_sleep(1000)")
+            yield job.db.execute(HANG)
         if job.data in (1, 2):
             with contextlib.suppress(asyncio.CancelledError):
                 yield pause(kind, over)

@@ -14,6 +14,7 @@ from typing import Any, Callable, Iterator
 import psycopg
 from pg_stream_worker import Worker
 
+POLL_SECONDS = 0.02
 PATIENCE = float(os.environ.get("PG_TEST_TIMEOUT_DEFAULT", 180))
 QUICK = {"backoff": ["10ms"], "max_deliveries": 2}
 
@@ -34,7 +35,7 @@ def until(condition: Callable[[], Any]) -> None:
     deadline = time.monotonic() + PATIENCE
     while not condition():
         assert time.monotonic() < deadline, "the condition has not come true"
-        time.sleep(0.02)
+        threading.Event().wait(POLL_SECONDS)
 
 
 def until_drained(*streams: str) -> None:
@@ -82,8 +83,8 @@ def driven(kind: str, steps: Callable[[Any], Any]) -> Callable[[Any], Any]:
 def pause(kind: str, event: threading.Event) -> Any:
     """To be yielded: waits for the event."""
     async def poll() -> None:
-        while not event.is_set():
-            await asyncio.sleep(0.01)
+        while not await asyncio.to_thread(event.wait, POLL_SECONDS):
+            pass
 
     return poll() if kind == "asyncio" else event.wait()
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import hashlib
 import multiprocessing
 import os
 import select
@@ -28,16 +29,18 @@ def program(*arguments: str) -> "subprocess.Popen[bytes]":
 
 def crashing(stream: str, mode: str, limit: str) -> None:
     """No job of the first run ends before the crash, and later ones outlast the poison job."""
-    worker, started = Worker(), []
+    worker, started, all_started = Worker(), [], asyncio.Event()
     policy = {"retry": "1s", "backoff": ["10ms"], "max_deliveries": int(limit) or None}
 
     async def handler(job: Any) -> None:
         started.append(job.id)
-        while job.attempt == 1 and (len(started) < 6 or job.data != "poison"):
-            await asyncio.sleep(0.01)
+        if len(started) >= 6:
+            all_started.set()
+        if job.attempt == 1:
+            await (all_started if job.data == "poison" else asyncio.Event()).wait()
         if job.data == "poison":
             os._exit(3)
-        await asyncio.sleep(0.05)
+        await asyncio.to_thread(hashlib.pbkdf2_hmac, "sha256", b"", b"", 100_000)
 
     for name in stream, f"{stream} 2":
         worker.handler(name, "g", concurrency=3, transactional=mode == "transactional",
