@@ -85,6 +85,9 @@ for my $damage (
 		qr/state \(\d+,\d+\)\|a piece is missing or its checksum is wrong/ ],
 	[ 'half of the state', "UPDATE stream.state SET bytes = substr(bytes, 1, length(bytes) / 2) WHERE stream_id = $s",
 		qr/state \(\d+,\d+\)\|a piece is missing or its checksum is wrong/ ],
+	[ 'a state that is cut off, with the right checksum',
+		"UPDATE stream.state SET bytes = decode('01', 'hex'), crc = x'A016D052'::int WHERE stream_id = $s",
+		qr/state \(\d+,\d+\)\|the state is malformed or of another version/ ],
 	[ 'the state is gone', "DELETE FROM stream.state WHERE stream_id = $s", qr/state\|the stream has no state/ ])
 {
 	my ($what, $sql, $told) = @$damage;

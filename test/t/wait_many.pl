@@ -47,6 +47,24 @@ for my $f (sort keys %read)
 	is(sqlstate($node, q{SELECT xadd('other', fields('n', 1))}), '', 'others can add');
 }
 
+# xwaitgroup_many ends when one of its groups gets an entry, or when its token is used.
+sql(q{SELECT xgroup_declare(k, 'g') FROM unnest('{first,second}'::text[]) k});
+for my $case (
+	[ q{SELECT xwake('first', 'g', 7)}, '{}', 'xwake' ],
+	[ q{SELECT xadd('second', fields('n', 1))}, '{2}', 'an append' ])
+{
+	my ($statement, $ready, $what) = @$case;
+	my $reader = background($node,
+		q{CALL xwaitgroup_many('{first,second}', '{g,g}', '1 h', token => 7)});
+
+	wait_for {
+		sql(q{SELECT count(*) FROM pg_stat_activity
+			WHERE wait_event_type = 'Extension' AND query LIKE 'CALL xwaitgroup_many%'}) eq '1'
+	} 'the reader';
+	sql($statement);
+	is(($reader->())[0], $ready, "xwaitgroup_many: woken by $what");
+}
+
 # Of the positions of a repeated name the lowest counts, wherever it stands.
 for my $after ('{5-0,9-0}', '{9-0,5-0}')
 {
