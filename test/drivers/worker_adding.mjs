@@ -38,6 +38,25 @@ await test('a key is remembered behind many others', () => transaction(async (cl
 	assert.deepEqual(await due(), [...'abcde']);
 }));
 
+await test('a key holds when the due time has already come', async () => {
+	for (const options of [{ delay: 0 }, { delay: 0 }, { at: new Date(0) }, {}]) {
+		await add(pool, stream, 1, { key: 'k', ...options });
+	}
+	assert.deepEqual([await due(), await delayed()], [[1], []]);
+});
+
+await test('drain runs delayed jobs once they are due', () => transaction(async (client) => {
+	const seen = [];
+	const run = () => drain(client, stream, 'g', ({ data }) => seen.push(data), { policy: {} });
+
+	await add(client, stream, 3, { delay: '1h' });
+	await add(client, stream, 2, { delay: 0 });
+	await add(client, stream, 1, { at: new Date(0) });
+	assert.deepEqual([await run(), seen], [2, [1, 2]]);
+	await client.query('UPDATE stream.delayed SET due = now() WHERE stream = $1', [stream]);
+	assert.deepEqual([await run(), await run(), seen], [1, 0, [1, 2, 3]]);
+}));
+
 await test('bad arguments add nothing', async () => {
 	const at = new Date();
 	const tag = Object.assign(() => assert.fail('called'), { unsafe() {} });

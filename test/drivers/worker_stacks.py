@@ -205,6 +205,14 @@ def a_key_makes_a_repetition_harmless(stream: str) -> None:
 
 
 @test()
+def a_key_holds_when_the_due_time_has_come(stream: str) -> None:
+    for options in {"delay": 0}, {"delay": 0}, {"at": datetime.now(timezone.utc)}, {}:
+        add(db, stream, 1, key="k", **options)
+    expect.assertEqual(payloads(stream), [1])
+    expect.assertEqual(rows("SELECT id FROM stream.delayed WHERE stream = %s", stream), [])
+
+
+@test()
 def bad_calls_add_nothing(stream: str) -> None:
     def refused(function: Any, *args: Any, **options: Any) -> None:
         with expect.assertRaises((TypeError, ValueError)):
@@ -255,6 +263,8 @@ def drain_runs_the_due_jobs_in_the_transaction(stream: str, stack: str) -> None:
         add(conn, stream, {"n": "bad"})
         expect.assertRaises(Undo, drain, conn, stream, "g", handler)
         expect.assertEqual(drain(conn, stream, "g", lambda job: None), 1)
+        add(conn, stream, {"n": "due"}, delay=0)
+        expect.assertEqual(drain(conn, stream, "g", lambda job: None), 1)
         raise Undo
     expect.assertEqual(seen, [(stream, "g", n) for n in (1, 2, 3, "bad")])
     expect.assertEqual(rows("SELECT stream.xexists(%s)", stream), [False])
@@ -271,13 +281,15 @@ def drain_async_does_the_same(stream: str, stack: str) -> None:
         async with in_loop(stack) as (conn, transaction), transaction():
             await add_many_async(conn, stream, [1, 2])
             expect.assertEqual(await drain_async(conn, stream, "g", handler, {}), 2)
+            await add_async(conn, stream, "due", delay=0)
+            expect.assertEqual(await drain_async(conn, stream, "g", handler), 1)
             await add_async(conn, stream, "bad")
             with expect.assertRaises(Undo):
                 await drain_async(conn, stream, "g", handler)
 
     asyncio.run(run())
-    expect.assertEqual(payloads(f"{stream} next"), [1, 2])
-    expect.assertEqual(rows("SELECT acked FROM stream.groups WHERE stream = %s", stream), [2])
+    expect.assertEqual(payloads(f"{stream} next"), [1, 2, "due"])
+    expect.assertEqual(rows("SELECT acked FROM stream.groups WHERE stream = %s", stream), [3])
 
 
 @test(stack=["SQLAlchemy", "SQLAlchemy with asyncio"])

@@ -10,8 +10,8 @@ export interface AddManyOptions {
 
 export interface AddOptions extends AddManyOptions {
 	/**
-	 * Another add with this key adds nothing: with `at` or `delay` while the job waits for its
-	 * time, and otherwise for the stream's `idmp_duration`, 100 seconds by default.
+	 * Another add with this key adds nothing: for a delayed job until it is due, and otherwise for
+	 * the stream's `idmp_duration`, 100 seconds by default.  The two kinds have separate keys.
 	 */
 	key?: string;
 	/** A later add with the same `key` replaces the waiting job instead, which debounces it. */
@@ -52,6 +52,9 @@ function dueTime({ at, delay }: AddManyOptions): [string, string] | undefined {
 	return ['$3::text::timestamptz', at.toISOString()];
 }
 
+const isDue = ({ at, delay }: AddManyOptions): boolean =>
+	delay != null ? milliseconds('delay', delay) === 0 : Number(at) <= Date.now();
+
 /** The statement that adds a job, and its values from $3 on. */
 function statement(db: Connection, options: AddOptions): [string, ...string[]] {
 	const { key, replace } = options;
@@ -61,7 +64,10 @@ function statement(db: Connection, options: AddOptions): [string, ...string[]] {
 		throw new TypeError('key must be a string that is not empty');
 	}
 	if (replace && !(key && due)) throw new TypeError('replace needs key, and at or delay');
-	if (!due) return key ? [ADD_ONCE, key] : [typeof db === 'function' ? ADD : ADD_WITHOUT_CASTS];
+
+	// A delayed job gives its key up when it is due, so one that is due already is not delayed.
+	if (key && !replace && (!due || isDue(options))) return [ADD_ONCE, key];
+	if (!due) return [typeof db === 'function' ? ADD : ADD_WITHOUT_CASTS];
 
 	const call = `SELECT stream.xschedule(${STREAM}, ${ENTRY}, ${due[0]}`;
 	return key

@@ -13,6 +13,11 @@ const NO_TRANSACTION = '25P01';
 const READ = `SELECT ${ENTRY_COLUMNS}
 	FROM stream.xconsume($1::text::stream.stream, $2::text, 'drain', count => 1)`;
 
+// The server appends a delayed job only after its transaction has committed.
+const APPEND_DUE = `WITH due AS (DELETE FROM stream.delayed
+		WHERE stream = $1::text::stream.stream AND due <= clock_timestamp() RETURNING *)
+	SELECT stream.xadd(stream, fields)::text AS id FROM due ORDER BY due, due.id`;
+
 export interface DrainOptions {
 	/** Declares the group as a worker would.  Without it, the group must exist. */
 	policy?: Policy;
@@ -36,6 +41,7 @@ export async function drain(
 	checkOptions(options, ['policy']);
 
 	const run = runner(db);
+	const read = (): Promise<Entry[]> => run(READ, [stream, group]);
 	const savepoint = (): Promise<unknown> => run('SAVEPOINT stream_job').catch((cause) => {
 		if (sqlstate(cause) !== NO_TRANSACTION) throw cause;
 		throw new Error('drain needs a connection with an open transaction', { cause });
@@ -49,7 +55,8 @@ export async function drain(
 
 		await savepoint();
 		try {
-			[entry] = await run<Entry>(READ, [stream, group]);
+			[entry] = await read();
+			if (!entry && (await run(APPEND_DUE, [stream])).length > 0) [entry] = await read();
 			if (entry) await handle(db, new Attempt(entry).job(stream, group), handler);
 			await run('RELEASE stream_job');
 		} catch (error) {

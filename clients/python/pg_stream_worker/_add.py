@@ -1,6 +1,6 @@
 """Appending jobs in the caller's transaction."""
 
-from datetime import datetime
+from datetime import datetime, timezone
 from typing import Any, Iterable, Mapping
 
 from . import _stacks
@@ -61,7 +61,8 @@ def for_one(stream: str, data: Any, at: datetime | None, delay: Duration | None,
         raise TypeError("replace must be True or False, and needs a key, and at or delay")
 
     keys = [key] if key else []
-    if due:
+    # A delayed job gives its key up when it is due, so one that is due already is not delayed.
+    if due and (replace or not key or not is_due(at, delay)):
         return (LATER.format(due[0], "%s" if key else "NULL", replace),
                 [stream, dumps(data), *due[1], *keys])
     # Each key is a producer of its own, since a stream remembers only 100 keys of one producer.
@@ -79,6 +80,10 @@ def for_many(stream: str, items: Iterable[Any], at: datetime | None,
     if due:
         return f"SELECT stream.xschedule_many(%s, {ENTRIES}, {due[0]})::text", values + due[1]
     return f"SELECT stream.xadd_many(%s, {ENTRIES})::text", values
+
+
+def is_due(at: datetime | None, delay: Duration | None) -> bool:
+    return at <= datetime.now(timezone.utc) if at else seconds("delay", delay or 0) == 0
 
 
 def due_time(at: datetime | None, delay: Duration | None) -> Statement | None:

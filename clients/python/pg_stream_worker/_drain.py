@@ -14,6 +14,10 @@ from ._options import Policy, to_json
 
 READ = f"""SELECT id::text, deliveries + 1, {PAYLOAD}
     FROM stream.xconsume(%s, %s, 'drain', count => 1)"""
+# The server appends a delayed job only after its transaction has committed.
+APPEND_DUE = """WITH due AS (DELETE FROM stream.delayed
+        WHERE stream = %s::stream.stream AND due <= clock_timestamp() RETURNING *)
+    SELECT stream.xadd(stream, fields)::text FROM due ORDER BY due, due.id"""
 BEGIN = "SAVEPOINT stream_drain"
 UNDO = "ROLLBACK TO stream_drain"
 END = "RELEASE stream_drain"
@@ -35,7 +39,10 @@ def drain(db: Any, stream: str, group: str, handler: Callable[[Job], Any],
     count = 0
     while True:
         with _django.savepoint(db) or savepoint(query):
-            if not (rows := query(READ, [stream, group])):
+            rows = query(READ, [stream, group])
+            if not rows and query(APPEND_DUE, [stream]):
+                rows = query(READ, [stream, group])
+            if not rows:
                 return count
             with lend(Job, stream, group, rows[0], db, driver_connection(db)) as job:
                 refuse_deferred(handler(job))
@@ -53,7 +60,10 @@ async def drain_async(db: Any, stream: str, group: str, handler: Callable[[Async
     while True:
         await query(BEGIN, [])
         try:
-            if rows := await query(READ, [stream, group]):
+            rows = await query(READ, [stream, group])
+            if not rows and await query(APPEND_DUE, [stream]):
+                rows = await query(READ, [stream, group])
+            if rows:
                 with lend(AsyncJob, stream, group, rows[0], db, driver) as job:
                     await handler(job)
             await query(END, [])
