@@ -173,6 +173,21 @@ for (const [level, where, rival] of [
 	});
 }
 
+await test('a job that never serializes lets others pass, and is reported', async () => {
+	const [id] = await addMany(pool, stream, [1, 2, 3]);
+	const attempts = new Set();
+	const reported = new Set();
+
+	await start({ transactional: true, batch: 2, onError: (error, of) => reported.add(of) },
+		({ db, data, attempt }) => {
+			attempts.add(attempt);
+			return data > 1 ? write(db, data) : db.query("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$");
+		});
+	await until(async () => (await written()).length === 2);
+	await until(() => value("SELECT error ~ '40001' FROM stream.xjob($1, $2)", stream, id));
+	assert.deepEqual([[...attempts], [...reported], await dead()], [[1], [id], []]);
+});
+
 await test('names need no quoting', async () => {
 	const key = `it's "a" \\ %s $1 {,} ü`;
 	let job;

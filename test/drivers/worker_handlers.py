@@ -169,6 +169,24 @@ def a_serialization_failure_costs_no_attempt(stream: str, kind: str, at: str) ->
     expect.assertEqual(rows(f"SELECT n FROM {stream} WHERE id = 1"), [1])
 
 
+@test(kind=KINDS)
+def a_job_that_never_serializes_lets_others_pass(stream: str, kind: str) -> None:
+    attempts = set()
+
+    def steps(job: Any) -> Any:
+        attempts.add(job.attempt)
+        if job.data == 1:
+            yield job.db.execute("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")
+        yield write(job, job.data)
+
+    first, *_ = add_many(db, stream, [1, 2, 3])
+    with working(stream, driven(kind, steps), transactional=True, batch=2) as worker:
+        until(lambda: written(stream) == ["2", "3"])
+        until(lambda: rows("SELECT error ~ '40001' FROM stream.xjob(%s, %s)", stream, first)[0])
+    expect.assertEqual((attempts, {id for id, _ in worker.errors}, dead(stream)),
+                       ({1}, {first}, []))
+
+
 @test(kind=KINDS, transactional=MODES)
 def a_handler_that_hangs_times_out(stream: str, kind: str, transactional: bool) -> None:
     """One hangs in a statement, and one ignores its signal and then writes."""

@@ -1,6 +1,7 @@
 import type { Pool, PoolClient } from 'pg';
 
 import { Attempt, type Entry } from './attempt';
+import { Conflicts } from './conflicts';
 import { Connections, query, SERIALIZATION_FAILURE, sqlstate } from './connections';
 import { type Batch, type Failure, TimedOut } from './group';
 import { Fatal, Snooze, type TransactionalJob } from './job';
@@ -14,9 +15,6 @@ const ABORTED_TRANSACTION = '25P02';
 
 // The server ends a frozen worker's transaction this long after the worker should have.
 const FROZEN_MS = 5000;
-
-// Conflicts cost no attempt, so a job that always has one would go unnoticed.
-const SILENT_CONFLICTS = 10;
 
 // The server then notices a dropped connection during a handler's statement, too.
 const BEGIN = "BEGIN; SET LOCAL client_connection_check_interval = '1s'";
@@ -44,14 +42,15 @@ interface Slot {
 	ended: boolean;
 	/** The rest of the batch goes back unstarted. */
 	cutShort: boolean;
-	/** The serialization failure that has ended the batch. */
-	conflict?: unknown;
+	/** A serialization failure has ended the batch, and its jobs are due again at once. */
+	conflict?: boolean;
 }
 
 /** Each slot reads, handles and acknowledges a batch in one transaction. */
 export class TransactionalRunner extends Runner {
 	/** Not shared with other queues, since a handler may change its session. */
 	private readonly connections: Connections;
+	private readonly conflicts = new Conflicts();
 	private busy = 0;
 	private reading = 0;
 	/** How many slots may read at once.  It grows with a backlog, so one job wakes one slot. */
@@ -101,7 +100,7 @@ export class TransactionalRunner extends Runner {
 		this.busy++;
 		this.reading++;
 		try {
-			const conflict = await this.connections.use(this.closed, async (db, lost) => {
+			failed = await this.connections.use(this.closed, async (db, lost) => {
 				const batch = await this.begin(db, mode);
 
 				lost.throwIfAborted();
@@ -112,9 +111,6 @@ export class TransactionalRunner extends Runner {
 				this.wake();
 				return this.process({ db, lost, ended: false, cutShort: false }, entries);
 			});
-
-			failed = conflict !== undefined;
-			if (failed && this.failures >= SILENT_CONFLICTS) this.context.report(conflict);
 		} catch (error) {
 			failed = true;
 			this.width = 1;
@@ -140,8 +136,8 @@ export class TransactionalRunner extends Runner {
 			`${FORBID_COMMIT}; ${savepoints}`);
 	}
 
-	/** Runs the jobs and commits.  Returns the serialization failure, if there was one. */
-	private async process(slot: Slot, entries: Entry[]): Promise<unknown> {
+	/** Runs the jobs and commits.  Returns whether there was a conflict. */
+	private async process(slot: Slot, entries: Entry[]): Promise<boolean> {
 		for (const [i, entry] of entries.entries()) {
 			if (slot.cutShort || (i > 0 && this.stopping)) {
 				await this.context.group.release(slot.db, entries.slice(i).map(({ id }) => id),
@@ -151,7 +147,7 @@ export class TransactionalRunner extends Runner {
 			await this.handle(slot, new Attempt(entry), i === entries.length - 1);
 		}
 		if (!slot.ended) await slot.db.query(COMMIT).catch((error) => commitFailed(slot, error));
-		return slot.conflict;
+		return slot.conflict ?? false;
 	}
 
 	private async handle(slot: Slot, attempt: Attempt, last: boolean): Promise<void> {
@@ -213,10 +209,16 @@ export class TransactionalRunner extends Runner {
 		if (error instanceof Snooze) {
 			slot.cutShort = error.pause;
 		} else if (conflict && !(error instanceof Fatal || error instanceof TimedOut)) {
-			// The other jobs would see the same old snapshot.
-			slot.cutShort = true;
-			slot.conflict = error ?? new Error('a job has failed to serialize');
-			return { mode: 'SILENT' };
+			const delay = this.conflicts.add(attempt.entry.id);
+
+			slot.cutShort = true; // the other jobs would see the same old snapshot
+			slot.conflict = delay === 0;
+			if (slot.conflict) return { mode: 'SILENT' };
+			report(error, attempt.entry.id);
+			return {
+				mode: 'SILENT', reason: group.failure(attempt, error).reason,
+				snooze: new Snooze(delay),
+			};
 		} else {
 			report(error, attempt.entry.id);
 		}
@@ -256,5 +258,5 @@ export class TransactionalRunner extends Runner {
 function commitFailed(slot: Slot, error: unknown): void {
 	if (sqlstate(error) !== SERIALIZATION_FAILURE) throw error;
 	slot.ended = true;
-	slot.conflict = error;
+	slot.conflict = true;
 }

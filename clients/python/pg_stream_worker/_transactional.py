@@ -12,10 +12,12 @@ from typing import Callable
 import psycopg
 from psycopg.pq import TransactionStatus
 
-from ._group import UNFINISHED, Entry
+from ._conflicts import Conflicts
+from ._group import UNFINISHED, Entry, Outcome
 from ._job import Cancellation, Fatal, Snooze
 from ._link import CANCEL_SECONDS, QUERY_TIMEOUT, Link
 from ._loan import Loan
+from ._options import interval
 from ._runner import Context, Runner, Subscription, error_of
 from ._suspects import Plan
 
@@ -55,6 +57,7 @@ class TransactionalRunner(Runner):
         super().__init__(context, subscription)
         self.slots: set[asyncio.Task[None]] = set()
         self.links: set[Link] = set()
+        self.conflicts = Conflicts()
         self.reading = 0
         timeout = subscription.timeout
         self.commit_timeout = timeout and timeout + QUERY_TIMEOUT
@@ -149,7 +152,7 @@ class TransactionalRunner(Runner):
                 hooks += [(entry.id, hook) for hook in loan.after_commit]
                 continue
             conflict = loan.conflict and not isinstance(error, (Fatal, Snooze))
-            outcome = UNFINISHED if conflict else self.failure(entry, error)
+            outcome = (self.conflict if conflict else self.failure)(entry, error)
             await self.undo(db)
             await self.settle(db, [entry.id], outcome)
             if conflict or outcome.pause:
@@ -161,8 +164,13 @@ class TransactionalRunner(Runner):
         if db.status != TransactionStatus.IDLE:
             await db.query(COMMIT, timeout=self.commit_timeout)
         committed += hooks
-        if conflict:
+        if conflict and outcome == UNFINISHED:
             raise Conflict
+
+    def conflict(self, entry: Entry, error: BaseException) -> Outcome:
+        if not (delay := self.conflicts.add(entry.id)):
+            return UNFINISHED
+        return Outcome("SILENT", self.failure(entry, error).reason, interval(delay))
 
     async def attempt(self, db: Link, entry: Entry, loan: Loan,
                       check: str) -> BaseException | None:
