@@ -235,6 +235,9 @@ choose_in_outage(Collect *c, Released *released)
 	if (c->outage != OUTAGE_OPEN)
 		c->covered = c->outage == PROBE_NEWEST ? before_newest(c) : anywhere(c);
 	choose_tried(c, c->covered);
+	/* A retry shrinks the batch, which must still reach the newest entry. */
+	if (c->outage == PROBE_NEWEST && wants_more(c))
+		c->covered = before_newest(c);
 	if (c->outage == OUTAGE_OPEN && c->call->given + chosen(c) == 0 && c->base != NULL &&
 		!keeps_key_order(c) && wants_more(c))
 		choose_trial(c);
