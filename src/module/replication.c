@@ -44,8 +44,8 @@ warn_published(const char *publication)
 			 errdetail("A subscriber that lacks these tables stops replicating at the first write "
 					   "to a stream. One that has them discards their rows, unless it has called "
 					   "stream.follow()."),
-			 errhint("Install the same version of the extension on each subscriber, or publish "
-					 "FOR TABLES IN SCHEMA instead of FOR ALL TABLES.")));
+			 errhint("Install the same version of the extension on each subscriber. To leave the "
+					 "streams out, publish FOR TABLES IN SCHEMA instead of FOR ALL TABLES.")));
 }
 
 /* Called by the install and update scripts. */
