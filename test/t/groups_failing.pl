@@ -38,15 +38,16 @@ sub sql { return $node->safe_psql('postgres', @_) }
 sql(q{
 	SELECT count(xadd('jobs', fields('n', n), n || '-0')) FROM generate_series(1, 20000) n;
 	SELECT xgroup_create('jobs', 'g'), xgroup_set('jobs', 'g', backoff => '{1 hour}')});
-is(sql(q{CALL work('jobs', 1000, 100)}), 10, 'the outage ends with the tenth batch');
-is(sql(q{SELECT failing, lag, pending FROM stream.groups}), '1000|20000|0', 'a thousand entries were touched, and are shown');
-is(sql(q{SELECT count(*), min(deliveries), max(deliveries), bool_and(due > now()) FROM stream.pending}), '1000|1|1|t', 'one by one');
+is(sql(q{CALL work('jobs', 1000, 100)}), 14,
+	'the outage ends with the tenth batch, and trials of the next and the last three entries');
+is(sql(q{SELECT failing, lag, pending FROM stream.groups}), '1004|20000|0', 'a thousand entries were touched, and are shown');
+is(sql(q{SELECT count(*), min(deliveries), max(deliveries), bool_and(due > now()) FROM stream.pending}), '1004|1|1|t', 'one by one');
 sql('DROP TABLE outage');
 is(sql(q{CALL work('jobs', 1000, 100); SELECT count(*) FROM done}), "0\n0", 'until their time has come nothing new is handed out');
 sql(q{SELECT xgroup_set('jobs', 'g', backoff => '{1 ms}')});
 
 # Their hour is not over; a nack says when they are free.
-is(sql(q{SELECT xnack('jobs', 'g', 'FAIL', ARRAY(SELECT id FROM stream.pending)::streamids, force => true)}), 1000, 'somebody gives them back');
+is(sql(q{SELECT xnack('jobs', 'g', 'FAIL', ARRAY(SELECT id FROM stream.pending)::streamids, force => true)}), 1004, 'somebody gives them back');
 sql(q{CALL work('jobs', 10000, 100)});
 is(sql(q{SELECT count(*), count(DISTINCT id) FROM done}), '20000|20000', 'all are done, each once');
 is(sql(q{SELECT failing, lag, pending FROM stream.groups}), '0|0|0', 'and nothing fails');
