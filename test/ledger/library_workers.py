@@ -144,8 +144,12 @@ class LibraryWorkers:
                 snooze(job)
                 if is_first(job, HANGS):
                     await asyncio.Event().wait()
-                async with await psycopg.AsyncConnection.connect(conninfo) as db:
+                # The timeout can cancel the statement, after which psycopg cannot roll back.
+                db = await psycopg.AsyncConnection.connect(conninfo, autocommit=True)
+                try:
                     await db.execute(HANDLE, arguments("external", "asyncio", job))
+                finally:
+                    await db.close()
 
         worker = self.python = Worker(conninfo, on_error=on_error)
         for group in groups:
