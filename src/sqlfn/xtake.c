@@ -81,7 +81,10 @@ take_consuming(FunctionCallInfo fcinfo, Take *take, TakeSink *sink)
 	return n;
 }
 
-/* xtake(key, grp, consumer, count, suspects, consume): key, id, fields, deliveries, more, suspect */
+/*
+ * xtake(key, grp, consumer, count, suspects, consume):
+ * key, id, fields, deliveries, more, suspect
+ */
 PG_FUNCTION_INFO_V1(stream_xtake);
 Datum
 stream_xtake(PG_FUNCTION_ARGS)
