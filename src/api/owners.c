@@ -171,6 +171,7 @@ typedef struct Granted
 	Oid			role;
 	bool		any;			/* may the role have privileges or default privileges? */
 	List	   *streams;		/* all names, as String nodes */
+	MemoryContext context;		/* for them; that of the query does not outlast it */
 } Granted;
 
 static void
@@ -185,7 +186,11 @@ count_grants(void *arg)
 static void
 list_streams(void *arg)
 {
-	((Granted *) arg)->streams = api_stream_names(strm_use("DROP OWNED", true));
+	Granted    *granted = arg;
+	MemoryContext spi = MemoryContextSwitchTo(granted->context);
+
+	granted->streams = api_stream_names(strm_use("DROP OWNED", true));
+	MemoryContextSwitchTo(spi);
 }
 
 /* Returns the number of streams on which the caller may not revoke. */
@@ -239,7 +244,7 @@ revoke_defaults(Oid role)
 void
 api_revoke_owned(Oid role)
 {
-	Granted		granted = {role};
+	Granted		granted = {.role = role, .context = CurrentMemoryContext};
 	bool		writable;
 
 	if (OidIsValid(get_extension_oid("stream", true)))
