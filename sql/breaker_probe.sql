@@ -142,7 +142,7 @@ END $$;
 CALL pg_temp.start('{"backoff": ["1ms", "1h"]}');
 CALL pg_temp.add('down', 3000);
 CALL pg_temp.add('sound', 1);
-CALL pg_temp.add('down', 20);
+CALL pg_temp.add('down', 3);
 DO $$
 DECLARE
 	sound boolean;

@@ -57,9 +57,11 @@ TABLE breaker;
 -- If all tenants fail, it still protects the backlog.
 CALL pg_temp.start('{"backoff": ["1h"]}');
 SELECT count(xadd('ff', fields('k', n % 200))) FROM generate_series(1, 5000) n;
-SELECT count(*) FROM xreadgroup('ff', 'g', 'c', count => 1000);
+SELECT count(*) FROM xreadgroup('ff', 'g', 'c', count => 500);
+SELECT count(*) FROM xreadgroup('ff', 'g', 'c', count => 500);
 SELECT pg_temp.fail_all();
-SELECT count(*) BETWEEN 900 AND 1000 FROM xreadgroup('ff', 'g', 'c', count => 5000);
+SELECT count(*) FROM xreadgroup('ff', 'g', 'c', count => 500);
+SELECT count(*) BETWEEN 400 AND 500 FROM xreadgroup('ff', 'g', 'c', count => 5000);
 SELECT pg_temp.read(1000), * FROM breaker;
 
 -- Rollbacks have opened it.

@@ -56,6 +56,7 @@ typedef struct Call
 	bool		probe_counted;	/* it has started entries, and counts in GroupShare.probes */
 	uint32		nlanes;			/* of its entries, with fair_key; 2: several */
 	uint32		first_lane;
+	bool		keeps_lane;		/* no other lane may join it (quarantine.c) */
 	bool		owes_turn;		/* it has passed a queue that could not join its batch */
 	StreamId	index_to;		/* entries up to here are indexed before any takes its turn */
 	LaneSet		busy;			/* lanes in which it has met an entry in flight */

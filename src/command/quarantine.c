@@ -39,6 +39,8 @@ may_join_batch(const Collect *c, uint32 lane)
 {
 	const Call *call = c->call;
 
+	if (call->keeps_lane)
+		return lane == call->first_lane;
 	return !any_quarantined(c) || call->nlanes == 0 || lane == call->first_lane ||
 		!(is_quarantined(c, lane) || is_quarantined(c, call->first_lane));
 }
@@ -47,6 +49,9 @@ void
 mark_first_attempts(Collect *c)
 {
 	AssertLockedExclusive(c->ss);
+
+	/* These entries get no mark, so a lane that the breaker holds back must not join them later. */
+	c->call->keeps_lane |= c->outage == OUTAGE_OPEN && c->call->nlanes == 1;
 	if (c->call->nlanes > 1 ? key_health_get(c->g) == NULL : !any_quarantined(c))
 		return;
 	for (uint32 i = 0; i < c->nfresh; i++)
