@@ -7,6 +7,8 @@ SET synchronous_commit = off;
 CREATE TEMP TABLE job (id streamid PRIMARY KEY, k text, priority int, state text, failed boolean);
 -- The queues that were served while this key had jobs waiting and none active.
 CREATE TEMP TABLE served (k text, queue text, PRIMARY KEY (k, queue));
+-- Keys of a mixed batch that was rolled back.  They are read alone until a first attempt commits.
+CREATE TEMP TABLE quarantine (k text);
 CREATE TEMP TABLE tally (what text);
 CREATE TEMP VIEW per_key AS
 	SELECT k, count(*) FILTER (WHERE state = 'active') AS active,
@@ -39,7 +41,7 @@ DECLARE
 	chosen job = (SELECT j FROM job j WHERE id = got[1]);
 BEGIN
 	ASSERT cardinality(got) = least(wanted, ready) OR
-		(cardinality(got) > 0 AND EXISTS (SELECT FROM job WHERE failed)),
+		(cardinality(got) > 0 AND EXISTS (SELECT FROM job WHERE failed OR k IN (TABLE quarantine))),
 		'a consumer idles beside a job that may start';
 	ASSERT NOT EXISTS (
 		SELECT FROM job WHERE state = 'active' OR id = ANY (got) GROUP BY k
@@ -87,7 +89,7 @@ DECLARE
 	wanted int;
 	got streamid[];
 BEGIN
-	TRUNCATE job, served;
+	TRUNCATE job, served, quarantine;
 	PERFORM xdrop('fair'), xgroup_declare('fair', 'g', options);
 	FOR step IN 1..steps LOOP
 		COMMIT;
@@ -110,8 +112,12 @@ BEGIN
 			IF random() < 0.05 THEN
 				ROLLBACK;
 				UPDATE job SET failed = true WHERE id = ANY (got);
+				INSERT INTO quarantine SELECT unnest(array_agg(k)) FROM job WHERE id = ANY (got)
+				HAVING count(DISTINCT k) > 1;
 				DELETE FROM served;
 			ELSE
+				DELETE FROM quarantine WHERE k IN (
+					SELECT k FROM job WHERE id = ANY (got) AND state = 'waiting' AND NOT failed);
 				UPDATE job SET state = 'active' WHERE id = ANY (got);
 				INSERT INTO tally SELECT 'delivery' FROM unnest(got);
 			END IF;
