@@ -9,6 +9,7 @@
 #include "access/xact.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "storage/bufmgr.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -32,19 +33,63 @@ dump_table(void)
 	return get_relname_relid("journal_dump", strm_schema_oid());
 }
 
+/* --- table markers --- */
+
+/* Dumps store the positions: the first table has generation -1. */
+static const OwnTable marked_tables[] = {
+	TABLE_CATALOG, TABLE_DELAY, TABLE_PREPARED, TABLE_REDIS_KEYS
+};
+
+#define NMARKED		((int) lengthof(marked_tables))
+
+uint32
+journal_dump_marker_bit(int32 generation)
+{
+	return generation < 0 && generation >= -NMARKED ? 1U << (-1 - generation) : 0;
+}
+
+/*
+ * Except for the catalog, a table can be emptied without a write to any stream, as by cancelling a
+ * delayed entry.  But VACUUM does not truncate it, so it then has pages or has been rewritten.
+ */
+static bool
+was_filled(OwnTable table)
+{
+	Relation	rel;
+	bool		filled;
+
+	if (table == TABLE_CATALOG)
+		return strm_table_filled(table, false);
+	rel = strm_table_open(table, AccessShareLock);
+	filled = RelationGetNumberOfBlocks(rel) > 0 ||
+		rel->rd_rel->relfilenode != RelationGetRelid(rel);
+	table_close(rel, AccessShareLock);
+	return filled;
+}
+
+const char *
+journal_dump_left_out(uint32 markers)
+{
+	for (int i = 0; i < NMARKED; i++)
+		if ((markers & (1U << i)) && !was_filled(marked_tables[i]))
+			return get_rel_name(strm_table_oid(marked_tables[i]));
+	return NULL;
+}
+
 /* --- dumping --- */
 
-static bool
-is_marker(const Datum *values, const bool *nulls, int32 generation)
+/* The generation of a marker, or 0 for other rows. */
+static int32
+marker_generation(const Datum *values, const bool *nulls)
 {
-	return nulls[Anum_journal_num - 1] && DatumGetInt64(values[Anum_journal_piece_set - 1]) == 0 &&
-		DatumGetInt32(values[Anum_journal_piece - 1]) == generation;
+	return nulls[Anum_journal_num - 1] && DatumGetInt64(values[Anum_journal_piece_set - 1]) == 0
+		? DatumGetInt32(values[Anum_journal_piece - 1]) : 0;
 }
 
 /*
  * Add the rows of a journal table to the result.  If it lacks the marker of this generation, it
- * was truncated after the snapshot was taken.  The catalog marker of an earlier restore is outdated
- * once the streams have been written to.
+ * was truncated after the snapshot was taken.  A table marker of an earlier restore is passed on
+ * only while the load still fails for it.
  */
 static void
 dump_rows(ReturnSetInfo *result, int journal, int32 generation)
@@ -59,12 +104,14 @@ dump_rows(ReturnSetInfo *result, int journal, int32 generation)
 	{
 		Datum		values[Natts_dump] = {[Anum_dump_journal - 1] = Int16GetDatum(journal)};
 		bool		nulls[Natts_dump] = {false};
+		uint32		table_marker;
 
 		CHECK_FOR_INTERRUPTS();
 		for (int i = 0; i < Natts_journal; i++)
 			values[i] = heap_getattr(tuple, i + 1, RelationGetDescr(rel), &nulls[i]);
-		whole = whole || is_marker(values, nulls, generation);
-		if (!in_use || !is_marker(values, nulls, CATALOG_MARKER))
+		whole = whole || marker_generation(values, nulls) == generation;
+		table_marker = journal_dump_marker_bit(marker_generation(values, nulls));
+		if (table_marker == 0 || (!in_use && journal_dump_left_out(table_marker) != NULL))
 			tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
 	}
 	table_endscan(scan);
@@ -74,14 +121,14 @@ dump_rows(ReturnSetInfo *result, int journal, int32 generation)
 }
 
 static void
-dump_catalog_marker(ReturnSetInfo *result, int journal)
+dump_table_marker(ReturnSetInfo *result, int journal, int position)
 {
-	Relation	rel = strm_table_open(TABLE_CATALOG, AccessShareLock);
+	Relation	rel = strm_table_open(marked_tables[position], AccessShareLock);
 	TableScanDesc scan = BeginTableScan(rel, GetActiveSnapshot());
 	bool		nulls[Natts_dump] = {[Anum_journal_num - 1] = true,[Anum_journal_crc - 1] = true};
 	Datum		values[Natts_dump] = {
 		[Anum_journal_piece_set - 1] = Int64GetDatum(0),
-		[Anum_journal_piece - 1] = Int32GetDatum(CATALOG_MARKER),
+		[Anum_journal_piece - 1] = Int32GetDatum(-1 - position),
 		[Anum_journal_bytes - 1] = CStringGetTextDatum(""),
 		[Anum_dump_journal - 1] = Int16GetDatum(journal)
 	};
@@ -110,6 +157,7 @@ PG_FUNCTION_INFO_V1(stream_journal_rows);
 Datum
 stream_journal_rows(PG_FUNCTION_ARGS)
 {
+	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	SavedWhole	whole = {0};
 
 	for (int i = 0; i < 2; i++)
@@ -123,8 +171,9 @@ stream_journal_rows(PG_FUNCTION_ARGS)
 	InitMaterializedSRF(fcinfo, 0);
 	for (int i = 0; i < 2; i++)
 		if (journal_needed(&whole, i))
-			dump_rows((ReturnSetInfo *) fcinfo->resultinfo, i, whole.generation[i]);
-	dump_catalog_marker((ReturnSetInfo *) fcinfo->resultinfo, journal_needed(&whole, 0) ? 0 : 1);
+			dump_rows(result, i, whole.generation[i]);
+	for (int i = 0; i < NMARKED; i++)
+		dump_table_marker(result, journal_needed(&whole, 0) ? 0 : 1, i);
 	return (Datum) 0;
 }
 

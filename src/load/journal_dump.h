@@ -11,18 +11,23 @@
  *	   that the dump's states need, which feedback protects, and releases their locks.
  *	3. In a restore, the guard trigger redirects each row to its journal table.
  *
- * Nothing else in a dump tells a catalog that was left out from one whose streams were all dropped.
- * So if there are streams, step 2 adds a *catalog marker*: a generation marker of no generation.
- *
  * DISABLE TRIGGER has no effect on that trigger, unless the server has not preloaded the library.
  * Rows that stay in the table for that reason are moved before the first load.
+ *
+ * For the catalog and some other tables, nothing else in a dump tells one that was left out from an
+ * empty one.  So step 2 adds a *table marker* for each that has rows: a marker with a negative
+ * generation.
  */
 #ifndef STREAM_JOURNAL_DUMP_H
 #define STREAM_JOURNAL_DUMP_H
 
 #include "heap/heap.h"
 
-#define CATALOG_MARKER	(-1)	/* in place of the generation */
+/* The bit that stands for the table marker with this generation, or 0 for any other marker. */
+extern uint32 journal_dump_marker_bit(int32 generation);
+
+/* Of the tables with these markers, the name of one that the restore has not filled; or NULL. */
+extern const char *journal_dump_left_out(uint32 markers);
 
 /* Raise 72000: a journal table that the dump needs has been truncated. */
 pg_noreturn extern void journal_dump_incomplete(void);

@@ -14,6 +14,7 @@
 #include "utils/snapmgr.h"
 
 #include "heap/version.h"
+#include "load/journal_dump.h"
 #include "load/replay.h"
 
 static void
@@ -79,9 +80,7 @@ missing_table(const JournalRows *j)
 		(j->any_generation || strm_table_filled(TABLE_JOURNAL_1, false) ||
 		 strm_table_filled(TABLE_SHELF, false)))
 		return "state";
-	if (j->any_stream && hash_get_num_entries(j->ld->known) == 0)
-		return "catalog";
-	return NULL;
+	return journal_dump_left_out(j->table_markers);
 }
 
 const char *

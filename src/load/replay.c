@@ -104,7 +104,7 @@ replay_add_row(JournalRows *j, int table, HeapTuple tuple)
 	{
 		j->marked[table] |= ref.piece == ld->whole.generation[table];
 		j->any_generation |= ref.piece > 0;
-		j->any_stream |= ref.piece == CATALOG_MARKER;
+		j->table_markers |= journal_dump_marker_bit(ref.piece);
 		return;
 	}
 	ref.num = numbered ? DatumGetInt64(values[Anum_journal_num - 1]) : ref.piece_set;

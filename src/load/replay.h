@@ -42,7 +42,7 @@ typedef struct JournalRows
 	const IdSet *skip;			/* and those in this set, as ids 0-number; may be NULL */
 	bool		marked[2];		/* the table has the generation marker that the state names */
 	bool		any_generation; /* a table has the marker of some generation */
-	bool		any_stream;		/* a table has a catalog marker (journal_dump.h) */
+	uint32		table_markers;	/* see journal_dump.h */
 	RowRefs		numbered;
 	RowRefs		pieces;
 } JournalRows;

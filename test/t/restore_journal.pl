@@ -1,5 +1,5 @@
-# A restore without the journal, the state or the catalog fails at its first use.  What pg_dump -n
-# and -N leave out.
+# A restore without one of the tables that hold entries or keys fails at its first use.  What
+# pg_dump -n and -N leave out.
 use strict;
 use warnings FATAL => 'all';
 
@@ -63,6 +63,44 @@ $source = 'postgres';
 $source = restore('emptied');
 $node->safe_psql($source, q{SELECT xdrop('s')});
 is($node->safe_psql(restore('empty'), $length), 0, 'but not one whose streams were all dropped');
+$source = 'postgres';
+
+# A prepared transaction's changes stay in their table if they cannot be moved to the journal.
+$source = restore('busy');
+$node->safe_psql($source, q{
+	SET stream.repair = on;
+	INSERT INTO redis_keys (owner, origin, type, key, tag, member, value)
+	VALUES (current_user::text::stream.role, 0, 's', 'k', '', '', 'v');
+	RESET stream.repair;
+	SELECT xadd('s', '{"n": "late"}', delay => '1 day')});
+$node->append_conf('postgresql.conf', q{stream.test_point = 'error:finish-deleted'});
+$node->restart;
+$node->psql($source,
+	q{BEGIN; SELECT xadd('s', '{"n": 201}'); PREPARE TRANSACTION 'p'; COMMIT PREPARED 'p'});
+my @tables = qw(delay prepared redis_keys);
+restore("no_$_", '-T', "stream.$_") for @tables;
+for my $table (@tables)
+{
+	like(($node->psql("no_$table", $length))[2], qr/lack the data of table "stream.$table"/,
+		"without $table");
+	restore("no_$table", '--data-only', "--table=stream.$table");
+	is($node->safe_psql("no_$table", "$length, count(*) FROM delayed"), '201|1',
+		'which can be restored afterwards');
+}
+$node->append_conf('postgresql.conf', q{stream.test_point = ''});
+$node->restart;
+
+$node->safe_psql($source, 'CALL fold()');
+$node->safe_psql(restore('cancelled'), 'DELETE FROM delayed; VACUUM delay');
+$node->safe_psql(restore('rewritten'), 'DELETE FROM delayed; VACUUM FULL delay');
+$node->restart;
+for my $name (qw(cancelled rewritten))
+{
+	$source = $name;
+	is($node->safe_psql($name, "$length, count(*) FROM in_use"), '201|0',
+		"$name: a table that was emptied before any stream was written to");
+	is($node->safe_psql(restore("${name}_again"), $length), 201, 'and a dump of that');
+}
 $source = 'postgres';
 
 my $installed = q{SELECT count(*) FROM pg_extension WHERE extname = 'stream'};
