@@ -9,7 +9,8 @@
  *
  *	1. this server has replayed the publisher's timeline, and was promoted since it started;
  *	2. it has not written the tables (worker/launcher.c holds background work back);
- *	3. the slot starts no later than the replay ended, and no table is to be copied.
+ *	3. the slot starts no later than the replay ended, and no table is to be copied;
+ *	4. the publication filters none of our tables.
  *
  * Any other copy is *stale*.  It is recognized by the time in stream.in_use, which no dump carries.
  */
@@ -57,6 +58,8 @@ shares_streams(Oid subscription, bool otherwise)
 static const char *
 find_gap(Db *db, Oid subscription, const PublisherIdentity *publisher, XLogRecPtr replayed)
 {
+	const char *filter;
+
 	if (pg_atomic_read_u32(&db->changed_here) != 0)
 		return "Its streams have been changed or checkpointed since its promotion.";
 	if (publisher->slot_start == InvalidXLogRecPtr || publisher->slot_start > replayed)
@@ -64,7 +67,8 @@ find_gap(Db *db, Oid subscription, const PublisherIdentity *publisher, XLogRecPt
 	if (query_value("SELECT srrelid FROM pg_subscription_rel "
 					"WHERE srsubid = $1 AND srsubstate <> 'r'", subscription) != NULL)
 		return "The subscription has copy_data = true.";
-	return NULL;
+	(void) publisher_filter(subscription, &filter);
+	return filter;
 }
 
 static void

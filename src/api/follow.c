@@ -11,6 +11,7 @@
 #include "access/xlog.h"
 #include "catalog/pg_subscription.h"
 #include "catalog/pg_subscription_rel.h"
+#include "commands/defrem.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "pgstat.h"
@@ -35,16 +36,12 @@
 
 #define POLL_MS		5
 
-/* A follower needs what a dump has, with the journal in its own tables, and the encoding. */
-#define FOLLOWED_TABLES \
-	"(SELECT c.oid FROM pg_extension e JOIN pg_class c ON c.oid = ANY (e.extconfig) " \
-	"WHERE e.extname = 'stream' AND c.relkind = 'r' AND c.relname <> 'journal_dump' " \
-	"UNION SELECT unnest('{stream.journal_0,stream.journal_1,stream.encoding}'::regclass[])::oid)"
-
 #define ANY_SUBSCRIPTION \
 	"SELECT srsubid FROM pg_subscription_rel WHERE srrelid IN " FOLLOWED_TABLES " ORDER BY 1"
 
 #define START_OVER	"Start over in a new database."
+
+#define FILTERED_BEFORE	"Its publication has left out changes to streams."
 
 #define CATCH_UP \
 	"CALL stream.fence() on the publisher, and enable the subscription until stream.following " \
@@ -183,6 +180,12 @@ api_check_skip(Oid subscription)
 }
 
 static void
+write_state(const Follower *state)
+{
+	follower_write(strm_db_get(MyDatabaseId, strm_catalog_oid()), state);
+}
+
+static void
 refuse_promotion(const char *detail, const char *hint)
 {
 	if (detail != NULL)
@@ -303,13 +306,35 @@ warn_unchecked(const char *failure)
 			 errhint("Keep the old database until you know that nothing is missing.")));
 }
 
+/* Correcting the publication does not bring back what it has left out, so the verdict is stored. */
+static void
+refuse_for_good(const char *filter)
+{
+	Follower	state = follower_state();
+
+	state.behind = true;
+	PushActiveSnapshot(GetTransactionSnapshot());
+	write_state(&state);
+	PopActiveSnapshot();
+	SPI_commit();
+	refuse_promotion(filter, BEHIND_HINT);
+}
+
 /* Refuses a follower that lacks changes to streams, if its publisher can tell. */
 static void
 check_with_publisher(Oid subscription)
 {
 	PublisherReport publisher;
-	const char *failure = publisher_ask(subscription, &publisher);
+	const char *filter;
+	const char *failure;
 
+	if (follower_state().behind)
+		refuse_promotion(FILTERED_BEFORE, BEHIND_HINT);
+	failure = publisher_filter(subscription, &filter);
+	if (filter != NULL)
+		refuse_for_good(filter);
+	if (failure == NULL)
+		failure = publisher_ask(subscription, &publisher);
 	if (failure != NULL)
 	{
 		warn_unchecked(failure);
@@ -391,9 +416,53 @@ api_subscribes_to_streams(Oid subscription)
 }
 
 static void
-write_state(const Follower *state)
+refuse_filter(const char *filter)
 {
-	follower_write(strm_db_get(MyDatabaseId, strm_catalog_oid()), state);
+	if (filter != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("a follower needs all changes to the tables of extension \"stream\""),
+				 errdetail_internal("%s", filter),
+				 errhint("Publish FOR ALL TABLES, without the option \"publish\".")));
+}
+
+static bool
+takes_rows(void)
+{
+	Follower	state = follower_state();
+
+	return state.following && !state.stale;
+}
+
+/* The server may refuse other roles before it connects.  Promotion checks their subscriptions. */
+void
+api_check_new_subscription(const CreateSubscriptionStmt *stmt)
+{
+	for (int i = 0; i < list_length(stmt->options); i++)
+	{
+		DefElem    *option = list_nth(stmt->options, i);
+
+		if (strcmp(option->defname, "connect") == 0 && !defGetBoolean(option))
+			return;
+	}
+	if (superuser() && !XactReadOnly && takes_rows())
+		refuse_filter(publisher_filter_before(stmt->conninfo, stmt->publication));
+}
+
+static void
+check_publications(void *subscription)
+{
+	const char *filter;
+
+	(void) publisher_filter(*(Oid *) subscription, &filter);
+	refuse_filter(filter);
+}
+
+void
+api_check_publications(Oid subscription)
+{
+	if (takes_rows() && api_subscribes_to_streams(subscription))
+		query_as_superuser(check_publications, &subscription);
 }
 
 static void
@@ -422,6 +491,20 @@ is_copy_complete(Oid subscription)
 	return true;
 }
 
+/* NULL if nothing is, or the publisher does not answer. */
+static const char *
+ask_what_is_missing(Oid subscription)
+{
+	PublisherReport publisher;
+	const char *filter;
+
+	if (publisher_filter(subscription, &filter) != NULL || filter != NULL)
+		return filter;
+	if (publisher_ask(subscription, &publisher) != NULL)
+		return NULL;
+	return missing_changes(subscription, &publisher);
+}
+
 /* A worker that is still running can only bring the copy further. */
 static void
 detach(void *arg)
@@ -430,7 +513,6 @@ detach(void *arg)
 	Follower	state = follower_state();
 	bool		has_rows = state.copied || OidIsValid(state.subscription);
 	const char *missing;
-	PublisherReport publisher;
 
 	if (!state.following || state.stale || state.mixed ||
 		(OidIsValid(state.subscription) && state.subscription != subscription))
@@ -438,9 +520,9 @@ detach(void *arg)
 	state.detached = is_copy_complete(subscription);
 	if (!state.detached && !has_rows)
 		return;
-	missing = query_value(ORIGIN_NONE, subscription);
-	if (state.detached && missing == NULL && publisher_ask(subscription, &publisher) == NULL)
-		missing = missing_changes(subscription, &publisher);
+	missing = state.behind ? FILTERED_BEFORE : query_value(ORIGIN_NONE, subscription);
+	if (state.detached && missing == NULL)
+		missing = ask_what_is_missing(subscription);
 	state.behind = missing != NULL;
 	state.copied = false;
 	state.subscription = has_rows ? subscription : InvalidOid;

@@ -6,6 +6,7 @@
 #define STREAM_API_FOLLOW_H
 
 #include "access/xlogdefs.h"
+#include "nodes/parsenodes.h"
 
 #include "api/api.h"
 
@@ -26,6 +27,13 @@ extern bool api_is_follower(void);
 
 /* Raises 55000 if skipping a transaction of this subscription could lose changes of streams. */
 extern void api_check_skip(Oid subscription);
+
+/*
+ * On a follower, these raise 55000 if the publications filter the extension's tables: before
+ * CREATE SUBSCRIPTION, whose slot no rollback would drop, and after a change of the publications.
+ */
+extern void api_check_new_subscription(const CreateSubscriptionStmt *stmt);
+extern void api_check_publications(Oid subscription);
 
 /* For the utility hook.  Does the subscription include any of the extension's own tables? */
 extern bool api_subscribes_to_streams(Oid subscription);

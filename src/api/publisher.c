@@ -10,6 +10,7 @@
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "storage/latch.h"
+#include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/pg_lsn.h"
 #include "utils/timeout.h"
@@ -36,6 +37,21 @@
 	SLOT_POSITION " FROM pg_control_system(), pg_database d WHERE datname = current_database()"
 
 #define FIRST_USE_QUERY	"SELECT coalesce(min(since), 'infinity') FROM stream.in_use"
+
+/*
+ * Publications add up, so each kind of change needs one that sends all of it.  Truncations are not
+ * needed.  The arguments are the publications, and a condition on t.oid for the tables to examine.
+ */
+#define FILTER_QUERY \
+	"WITH sent AS MATERIALIZED (SELECT c.oid, pubinsert, pubupdate, pubdelete, " \
+	"rowfilter IS NULL AND attnames @> ARRAY(SELECT attname FROM pg_attribute " \
+	"WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS whole " \
+	"FROM pg_publication JOIN pg_publication_tables USING (pubname) JOIN pg_class c " \
+	"ON relname = tablename AND relnamespace = 'stream'::regnamespace " \
+	"WHERE schemaname = 'stream' AND pubname = ANY (%s::name[])) " \
+	"SELECT coalesce(min(t.oid::regclass::text COLLATE \"C\"), '') FROM " FOLLOWED_TABLES " t " \
+	"WHERE %s AND (SELECT bool_or(pubinsert) AND bool_or(pubupdate) AND bool_or(pubdelete) " \
+	"FROM sent WHERE sent.oid = t.oid AND whole) IS NOT TRUE"
 
 #define MAX_COLUMNS		4
 
@@ -117,17 +133,10 @@ run_request_with_timeout(void *arg)
 }
 
 static const char *
-ask(Oid subscription, Request *request)
+send_request(Request *request)
 {
 	ErrorData  *error;
 
-	request->conninfo = query_value("SELECT subconninfo FROM pg_subscription WHERE oid = $1",
-									subscription);
-	/* The column is new in PostgreSQL 16. */
-	request->needs_password =
-		query_value("SELECT true FROM pg_subscription s JOIN pg_roles r ON r.oid = subowner "
-					"WHERE s.oid = $1 AND to_jsonb(s) ->> 'subpasswordrequired' = 'true' "
-					"AND NOT rolsuper", subscription) != NULL;
 	load_file("libpqwalreceiver", false);
 	timed_out = false;
 	error = strm_try(run_request_with_timeout, request);
@@ -140,6 +149,19 @@ ask(Oid subscription, Request *request)
 	if (error->sqlerrcode == ERRCODE_QUERY_CANCELED)
 		ReThrowError(error);
 	return pchomp(error->message);
+}
+
+static const char *
+ask(Oid subscription, Request *request)
+{
+	request->conninfo = query_value("SELECT subconninfo FROM pg_subscription WHERE oid = $1",
+									subscription);
+	/* The column is new in PostgreSQL 16. */
+	request->needs_password =
+		query_value("SELECT true FROM pg_subscription s JOIN pg_roles r ON r.oid = subowner "
+					"WHERE s.oid = $1 AND to_jsonb(s) ->> 'subpasswordrequired' = 'true' "
+					"AND NOT rolsuper", subscription) != NULL;
+	return send_request(request);
 }
 
 static const char *
@@ -190,4 +212,46 @@ publisher_first_use(Oid subscription, TimestampTz *since)
 	if (failure == NULL)
 		*since = DatumGetTimestampTz(request.values[0]);
 	return failure;
+}
+
+static const char *
+describe_filter(const Request *answered)
+{
+	const char *table = TextDatumGetCString(answered->values[0]);
+
+	if (table[0] == '\0')
+		return NULL;
+	return psprintf("The publication leaves out rows, columns or kinds of changes "
+					"of table \"%s\".", table);
+}
+
+const char *
+publisher_filter(Oid subscription, const char **filter)
+{
+	const char *publications = query_value("SELECT quote_literal(subpublications) "
+										   "FROM pg_subscription WHERE oid = $1", subscription);
+	const char *subscribed =
+		query_value("SELECT format('t.oid::regclass::text = ANY (%L)', "
+					"array_agg(srrelid::regclass)) FROM pg_subscription_rel "
+					"WHERE srsubid = $1 AND srrelid IN " FOLLOWED_TABLES, subscription);
+	Request		request = {psprintf(FILTER_QUERY, publications, subscribed), 1, {TEXTOID}};
+	const char *failure = ask(subscription, &request);
+
+	*filter = failure == NULL ? describe_filter(&request) : NULL;
+	return failure;
+}
+
+const char *
+publisher_filter_before(const char *conninfo, const List *publications)
+{
+	Request		request = {.ncolumns = 1, .types = {TEXTOID}, .conninfo = conninfo};
+	StringInfoData names;
+
+	initStringInfo(&names);
+	for (int i = 0; i < list_length(publications); i++)
+		appendStringInfo(&names, "%s%s", i == 0 ? "ARRAY[" : ", ",
+						 quote_literal_cstr(strVal(list_nth(publications, i))));
+	appendStringInfoChar(&names, ']');
+	request.query = psprintf(FILTER_QUERY, names.data, "t.oid IN (SELECT oid FROM sent)");
+	return send_request(&request) == NULL ? describe_filter(&request) : NULL;
 }

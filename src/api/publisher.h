@@ -7,6 +7,13 @@
 
 #include "access/xlogdefs.h"
 #include "datatype/timestamp.h"
+#include "nodes/pg_list.h"
+
+/* A follower needs what a dump has, with the journal in its own tables, and the encoding. */
+#define FOLLOWED_TABLES \
+	"(SELECT c.oid FROM pg_extension e JOIN pg_class c ON c.oid = ANY (e.extconfig) " \
+	"WHERE e.extname = 'stream' AND c.relkind = 'r' AND c.relname <> 'journal_dump' " \
+	"UNION SELECT unnest('{stream.journal_0,stream.journal_1,stream.encoding}'::regclass[])::oid)"
 
 typedef struct PublisherReport
 {
@@ -30,6 +37,15 @@ typedef struct PublisherIdentity
  */
 extern const char *publisher_ask(Oid subscription, PublisherReport *report);
 extern const char *publisher_identify(Oid subscription, PublisherIdentity *identity);
+
+/*
+ * *filter says which of the subscription's FOLLOWED_TABLES it does not get with all rows, columns,
+ * inserts, updates and deletes.  It is NULL if there is none, or no answer.
+ */
+extern const char *publisher_filter(Oid subscription, const char **filter);
+
+/* The same for a subscription that a superuser is about to create.  Returns the filter. */
+extern const char *publisher_filter_before(const char *conninfo, const List *publications);
 
 /* The earliest time in its stream.in_use, or infinity.  This needs SELECT on that table. */
 extern const char *publisher_first_use(Oid subscription, TimestampTz *since);

@@ -14,8 +14,8 @@ typedef struct Follower
 	bool		mixed;			/* rows have arrived from more than one */
 	bool		copied;			/* it began as a physical copy, and needed no initial one */
 	bool		stale;			/* a copy that cannot follow; rows are discarded */
-	bool		detached;		/* the subscription was dropped after a complete initial copy, */
-	bool		behind;			/* and changes may have been missing then */
+	bool		detached;		/* the subscription was dropped after a complete initial copy */
+	bool		behind;			/* changes were missing then, or the publication has filtered */
 } Follower;
 
 #define FOLLOWER_STALE_HINT \

@@ -139,6 +139,10 @@ subscription_changed(const Node *stmt, bool had_streams)
 	api_start_receiving(oid, alter != NULL &&
 						(alter->kind == ALTER_SUBSCRIPTION_SET_PUBLICATION ||
 						 alter->kind == ALTER_SUBSCRIPTION_ADD_PUBLICATION));
+	if (alter != NULL && alter->kind != ALTER_SUBSCRIPTION_OPTIONS &&
+		alter->kind != ALTER_SUBSCRIPTION_CONNECTION && alter->kind != ALTER_SUBSCRIPTION_ENABLED &&
+		alter->kind != ALTER_SUBSCRIPTION_SKIP)
+		api_check_publications(oid);
 	if (!had_streams && OidIsValid(subscription_of_streams(name)))
 		api_subscription_added(oid);
 }
@@ -159,6 +163,8 @@ run_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
 	if (IsA(stmt, CreatePublicationStmt) && ((const CreatePublicationStmt *) stmt)->for_all_tables)
 		publication = ((const CreatePublicationStmt *) stmt)->pubname;
 
+	if (IsA(stmt, CreateSubscriptionStmt) && OidIsValid(get_extension_oid("stream", true)))
+		api_check_new_subscription((const CreateSubscriptionStmt *) stmt);
 	if (IsA(stmt, AlterSubscriptionStmt))
 	{
 		const AlterSubscriptionStmt *alter = (const AlterSubscriptionStmt *) stmt;

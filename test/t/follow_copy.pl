@@ -11,7 +11,7 @@ use Test::More;
 my $old = stream_node('old', streaming => 1,
 	conf => replication_conf() . "search_path = 'public, stream'\n");
 my $conninfo = $old->connstr;
-my @databases = qw(sound unused changed folded late recopied restarted);
+my @databases = qw(sound unused changed folded late recopied filtered restarted);
 
 $old->safe_psql('template1', q{
 	CREATE EXTENSION stream;
@@ -85,7 +85,9 @@ becomes_stale('changed', 'false', 'changed or checkpointed');
 becomes_stale('folded', 'false', 'changed or checkpointed');
 becomes_stale('late', 'false', 'slot starts after');
 becomes_stale('recopied', 'true', 'copy_data = true');
-$new->safe_psql($_, "DROP SUBSCRIPTION $_") for qw(folded late recopied);
+$old->safe_psql('filtered', q{ALTER PUBLICATION everything SET (publish = 'insert')});
+becomes_stale('filtered', 'false', 'leaves out rows, columns or kinds');
+$new->safe_psql($_, "DROP SUBSCRIPTION $_") for qw(folded late recopied filtered);
 $new->restart;
 becomes_stale('restarted', 'false', 'since the last restart');
 
