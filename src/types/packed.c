@@ -8,15 +8,6 @@
 
 #include "engine/json_scan.h"
 
-static bool
-looks_like_json(const char *s, size_t len)
-{
-	if (len == 0)
-		return false;
-	return s[0] == '{' || s[0] == '[' || (s[0] <= '9' && json_is_number(s, len)) ||
-		(len == 4 && memcmp(s, "true", 4) == 0) || (len == 5 && memcmp(s, "false", 5) == 0);
-}
-
 /* --- writing --- */
 
 static void
@@ -269,22 +260,17 @@ find_marker(const NodeEntry *e)
 	return fields_find(e, PACKED_NAME, strlen(PACKED_NAME));
 }
 
-bool
-packing_read(const NodeEntry *e, Packing *p)
+static pg_noinline bool
+parse_marker(Packing *p)
 {
 	MarkerParse m = {.packing = p};
 	JsonSemAction actions = {.semstate = &m};
 	LpValue		v;
 
-	*p = (Packing) {.marker = find_marker(e)};
-	if (p->marker == NULL)
-		return false;
 	lp_get(p->marker, &v);
 	p->object = v.len > 0 && v.str[0] == '{';
 	if (!p->object)
 		return parses(&v, &actions);
-	if (v.len == 2 && v.str[1] == '}')
-		return true;
 	actions.object_field_start = on_name;
 	actions.scalar = on_type;
 	if (!parses(&v, &actions) || m.members != list_length(p->nulls) + list_length(p->strings))
@@ -292,6 +278,16 @@ packing_read(const NodeEntry *e, Packing *p)
 	if (p->strings != NIL)
 		qsort(p->strings->elements, p->strings->length, sizeof(ListCell), compare_names);
 	return true;
+}
+
+bool
+packing_read(const NodeEntry *e, Packing *p)
+{
+	*p = (Packing) {.marker = find_marker(e)};
+	if (p->marker == NULL)
+		return false;
+	p->object = lp_equal(p->marker, "{}", 2);
+	return p->object || parse_marker(p);
 }
 
 bool

@@ -14,6 +14,8 @@
 
 #include "types/fieldpath.h"
 
+#include "engine/json_scan.h"
+
 #define PACKED_NAME		"$json"
 
 /* JSON nested deeper than this is left to the server's parser. */
@@ -21,11 +23,16 @@
 
 /* --- packed.c --- */
 
-/* A quick test that most strings fail. */
+/* Is a value with this text read as JSON, unless the marker says otherwise? */
 static inline bool
-may_begin_json(char c)
+looks_like_json(const char *s, size_t len)
 {
-	return (c >= '-' && c <= '9') || c == '{' || c == '[' || c == 't' || c == 'f';
+	if (len == 0)
+		return false;
+	if (s[0] <= '9')
+		return s[len - 1] <= '9' && json_is_number(s, len);
+	return s[0] == '{' || s[0] == '[' ||
+		(len == 4 && memcmp(s, "true", 4) == 0) || (len == 5 && memcmp(s, "false", 5) == 0);
 }
 
 /* A parsed marker. */

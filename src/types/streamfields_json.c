@@ -348,7 +348,7 @@ static inline char *
 put_escaped(char *to, unsigned char c)
 {
 	static const char letter[256] = {
-		['"'] = '"', ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r',
+		['"'] = '"',['\\'] = '\\',['\b'] = 'b',['\f'] = 'f',['\n'] = 'n',['\r'] = 'r',
 		['\t'] = 't'
 	};
 
@@ -433,33 +433,40 @@ append_stand_in(StringInfo out, const LpValue *v)
 	appendStringInfoString(out, "\"}");
 }
 
-/* Sets the high bit of each byte that needs an escape or is not ASCII, and perhaps of others. */
-static inline uint64
-any_special(uint64 w)
+typedef signed char Chars16 __attribute__((vector_size(16), aligned(1), may_alias));
+typedef uint64 Words2 __attribute__((vector_size(16)));
+
+/* Copies 16 bytes, and flags those that need an escape or, being negative, are not ASCII. */
+static inline Chars16
+copy_16(char *to, const char *s)
 {
+	Chars16		c = *(const Chars16 *) s;
+
+	*(Chars16 *) to = c;
 	/* XOR with 2 swaps the quote and the space, so one comparison finds quotes and controls. */
-	return (((w ^ EACH(2)) - EACH(0x21)) | ((w ^ EACH('\\')) - EACH(1)) | w) & EACH(0x80);
+	return ((c ^ 2) < 0x21) | (c == '\\');
 }
 
-/* Returns false unless the string is plain ASCII.  Reads and writes up to len + 8 bytes. */
+/* The bytes that copy_plain reads and writes for a string. */
+#define PLAIN_SPAN(len) (((len) | 15) + 1)
+
+/* Returns false unless the string is plain ASCII. */
 static inline bool
 copy_plain(char *to, const char *s, size_t len)
 {
-	static const char mask[16] = "\xff\xff\xff\xff\xff\xff\xff\xff";
-	uint64		special = 0;
-	size_t		i = 0;
+	static const char mask[32] = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff";
+	size_t		i = len & ~(size_t) 15;
+	Chars16		special = copy_16(to + i, s + i) & *(const Chars16 *) (mask + 16 - len % 16);
 
-	for (; i + 8 < len; i += 8)
+	while (i > 0)
 	{
-		special |= any_special(load8(s + i));
-		memcpy(to + i, s + i, 8);
+		i -= 16;
+		special |= copy_16(to + i, s + i);
 	}
-	special |= any_special(load8(s + i)) & load8(mask + 8 - (len - i));
-	memcpy(to + i, s + i, 8);
-	return special == 0;
+	return (((Words2) special)[0] | ((Words2) special)[1]) == 0;
 }
 
-#define ELEMENT_ROOM	(1 + LP_SHORT_MAX + 8)
+#define ELEMENT_ROOM	(1 + PLAIN_SPAN(LP_SHORT_MAX) + 4)
 
 static pg_noinline char *
 put_any_element(StringInfo out, char *to, const uint8_t *p, bool is_name)
@@ -487,16 +494,16 @@ put_element(StringInfo out, char *to, const uint8_t *p, const uint8_t *end, bool
 {
 	const char *s = (const char *) p + 1;
 	size_t		len = lp_short_len(p);
-	char		padded[LP_SHORT_MAX + 8];
+	char		padded[LP_SHORT_MAX + 16];
 	int64_t		num;
 
 	*to = '"';
 	if (likely(len <= LP_SHORT_MAX))
 	{
 		/* The listpack may end a page, so nothing after it may be read. */
-		if (unlikely((size_t) ((const char *) end - s) < len + 8))
+		if (unlikely((size_t) ((const char *) end - s) < PLAIN_SPAN(len)))
 		{
-			memset(padded + len, 0, 8);
+			memset(padded + len, 0, 16);
 			s = memcpy(padded, s, len);
 		}
 		if (unlikely(!copy_plain(to + 1, s, len) || (is_name && s[0] == '$' && s[1] == 'b')))
@@ -531,43 +538,64 @@ streamfields_to_json(const StreamFields *f, StringInfo out)
 	put_end(out, to - 1);
 }
 
-/* Like put_element, but never a stand-in: NULL if it is not text.  Eight more bytes must follow. */
-static pg_attribute_always_inline char *
-put_text(StringInfo out, char *to, const uint8_t *p, bool is_name)
+/* Like put_any_element, but never a stand-in: NULL if it is not text. */
+static pg_noinline char *
+put_any_text(StringInfo out, char *to, const uint8_t *p, bool is_name)
 {
-	size_t		len = lp_short_len(p);
 	LpValue		v;
 
-	to = put_reserve(out, to, ELEMENT_ROOM);
-	*to = '"';
-	if (likely(len <= LP_SHORT_MAX && copy_plain(to + 1, (const char *) p + 1, len)))
-	{
-		memcpy(to + 1 + len, is_name ? "\": " : "\", ", 4);
-		return to + 1 + len + 3;
-	}
 	lp_get(p, &v);
 	if (!fields_is_text(&v))
 		return NULL;
 	put_end(out, to);
 	fields_append_string(out, v.str, v.len);
 	appendBinaryStringInfo(out, is_name ? ": " : ", ", 2);
-	return out->data + out->len;
+	return put_reserve(out, out->data + out->len, ELEMENT_ROOM);
 }
 
-/* Writes a member's value with its JSON type.  NULL: it is malformed. */
-static inline char *
-put_typed(StringInfo out, char *to, const Packing *packing, const uint8_t *name,
-		  const uint8_t *value)
+/* The same, quickly for a short plain string.  `end` and the room are as for put_element. */
+static pg_attribute_always_inline char *
+put_text(StringInfo out, char *to, const uint8_t *p, const uint8_t *end, bool is_name)
 {
+	const char *s = (const char *) p + 1;
+	size_t		len = lp_short_len(p);
+
+	*to = '"';
+	/* The first call compiles to a copy without a loop. */
+	if (likely(len < 16 ? end - p > 16 && copy_plain(to + 1, s, len)
+			   : len <= LP_SHORT_MAX && (size_t) (end - p) > PLAIN_SPAN(len) &&
+			   copy_plain(to + 1, s, len)))
+	{
+		memcpy(to + 1 + len, is_name ? "\": " : "\", ", 4);
+		return to + 1 + len + 3;
+	}
+	return put_any_text(out, to, p, is_name);
+}
+
+/* Is the member's value JSON, rather than a string? */
+static inline bool
+is_typed(const Packing *packing, const uint8_t *name, const uint8_t *value)
+{
+	size_t		len = lp_short_len(value);
 	LpValue		n;
 	LpValue		v;
 
-	if (lp_short_len(value) <= LP_SHORT_MAX && !may_begin_json((char) value[1]))
-		return put_text(out, to, value, false);
+	if (len <= LP_SHORT_MAX && !looks_like_json((const char *) value + 1, len))
+		return false;
+	if (packing->strings == NIL && (len <= LP_SHORT_MAX || *value < 0x80))
+		return true;
 	lp_get(name, &n);
 	lp_get(value, &v);
-	if (packed_is_string(packing, n.str, n.len, &v))
-		return put_text(out, to, value, false);
+	return !packed_is_string(packing, n.str, n.len, &v);
+}
+
+/* Writes a value that is JSON, and its separator.  NULL: it is malformed. */
+static inline char *
+put_json(StringInfo out, char *to, const uint8_t *value)
+{
+	LpValue		v;
+
+	lp_get(value, &v);
 	if ((v.str[0] == '{' || v.str[0] == '[') && !value_is_nested(&v))
 		return NULL;
 	to = put_reserve(out, to, (int) v.len + 2);
@@ -580,9 +608,11 @@ bool
 packed_to_json(const StreamFields *f, const Packing *packing, StringInfo out)
 {
 	const uint8_t *p = lp_first(streamfields_lp(f));
+	const uint8_t *end = streamfields_lp(f) + streamfields_bytes(f);
+	const uint8_t *marker = packing->marker;
 	char	   *to;
 
-	if (!packing->object || !lp_at_end(lp_next(packing->marker)))
+	if (!packing->object || !lp_at_end(lp_next(marker)))
 		return false;
 	appendStringInfoCharMacro(out, '{');
 	for (int i = 0; i < list_length(packing->nulls); i++)
@@ -593,10 +623,16 @@ packed_to_json(const StreamFields *f, const Packing *packing, StringInfo out)
 		appendStringInfoString(out, ": null, ");
 	}
 	to = out->data + out->len;
-	for (const uint8_t *value; (value = lp_next(p)) != packing->marker; p = lp_next(value))
-		if ((to = put_text(out, to, p, true)) == NULL ||
-			(to = put_typed(out, to, packing, p, value)) == NULL)
+	for (const uint8_t *value; (value = lp_next(p)) != marker; p = lp_next(value))
+	{
+		to = put_text(out, put_reserve(out, to, 2 * ELEMENT_ROOM), p, end, true);
+		if (to == NULL)
 			return false;
+		to = is_typed(packing, p, value) ? put_json(out, to, value)
+			: put_text(out, to, value, end, false);
+		if (to == NULL)
+			return false;
+	}
 	put_end(out, to[-1] == '{' ? to : to - 2);
 	appendStringInfoCharMacro(out, '}');
 	return true;
