@@ -148,6 +148,7 @@ void
 call_begin(CallScan *s, EState *estate, int nexprs)
 {
 	List	   *exprs = ((CustomScan *) s->css.ss.ps.plan)->custom_exprs;
+	ListCell   *lc;
 
 	s->call = linitial_node(FuncExpr, exprs);
 	s->params = executor_params((Node *) s->call);
@@ -155,7 +156,13 @@ call_begin(CallScan *s, EState *estate, int nexprs)
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, get_func_name(s->call->funcid));
 	fmgr_info(s->call->funcid, &s->function);
 	fmgr_info_set_expr((Node *) s->call, &s->function);
-	s->args = ExecInitExprList(s->call->args, &s->css.ss.ps);
+	s->args = NIL;
+	foreach(lc, s->call->args)
+	{
+		void	   *arg = lfirst(lc);
+
+		s->args = lappend(s->args, IsA(arg, Const) ? arg : ExecInitExpr(arg, &s->css.ss.ps));
+	}
 	s->exprs = ExecInitExprList(list_truncate(list_copy_tail(exprs, 1), nexprs), &s->css.ss.ps);
 	s->context = AllocSetContextCreate(estate->es_query_cxt, "stream scan", ALLOCSET_DEFAULT_SIZES);
 }
@@ -169,8 +176,12 @@ call_evaluate(CallScan *s, FunctionCallInfo fcinfo)
 	foreach(lc, s->args)
 	{
 		NullableDatum *arg = &fcinfo->args[foreach_current_index(lc)];
+		const Const *constant = lfirst(lc);
 
-		arg->value = ExecEvalExpr(lfirst(lc), s->css.ss.ps.ps_ExprContext, &arg->isnull);
+		if (IsA(constant, Const))
+			*arg = (NullableDatum) {constant->constvalue, constant->constisnull};
+		else
+			arg->value = ExecEvalExpr(lfirst(lc), s->css.ss.ps.ps_ExprContext, &arg->isnull);
 	}
 }
 

@@ -47,7 +47,7 @@ typedef struct CallScan
 	FuncExpr   *call;
 	Bitmapset  *params;			/* that its arguments depend on, and that change while it runs */
 	List	   *exprs;			/* of ExprState: those after the call */
-	List	   *args;			/* likewise */
+	List	   *args;			/* likewise, but a Const stands for itself */
 	FmgrInfo	function;
 	MemoryContext context;		/* emptied when it is called anew */
 } CallScan;

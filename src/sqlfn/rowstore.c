@@ -83,31 +83,60 @@ keep_value(RowStore *s, Form_pg_attribute att, Datum value)
 	return PointerGetDatum(memcpy(room_for(s, size), DatumGetPointer(value), size));
 }
 
+static pg_noinline void
+grow(RowStore *s)
+{
+	int			natts = s->rsinfo.setDesc->natts;
+	Size		cap = s->cap == 0 ? 16 : 2 * (Size) s->cap;
+	Datum	   *v = MemoryContextAllocHuge(s->context, cap * natts * sizeof(Datum));
+	bool	   *b = MemoryContextAllocHuge(s->context, cap * natts * sizeof(bool));
+
+	s->values = memcpy(v, s->values, (Size) s->n * natts * sizeof(Datum));
+	s->nulls = memcpy(b, s->nulls, (Size) s->n * natts * sizeof(bool));
+	s->cap = (int) cap;
+}
+
+static inline RowPlace
+add_row(RowStore *s)
+{
+	int			natts = s->rsinfo.setDesc->natts;
+	Size		at = (Size) s->n * natts;
+
+	if (s->n == s->cap)
+		grow(s);
+	s->bytes += natts * (sizeof(Datum) + sizeof(bool));
+	s->n++;
+	return (RowPlace) {s->values + at, s->nulls + at};
+}
+
 static void
 keep_row(RowStore *s, const Datum *values, const bool *nulls)
 {
 	TupleDesc	desc = s->rsinfo.setDesc;
-	Size		at = (Size) s->n * desc->natts;
+	RowPlace	row = add_row(s);
 
-	if (s->n == s->cap)
-	{
-		Size		cap = s->cap == 0 ? 16 : 2 * (Size) s->cap;
-		Datum	   *v = MemoryContextAllocHuge(s->context, cap * desc->natts * sizeof(Datum));
-		bool	   *b = MemoryContextAllocHuge(s->context, cap * desc->natts * sizeof(bool));
-
-		memcpy(v, s->values, at * sizeof(Datum));
-		memcpy(b, s->nulls, at * sizeof(bool));
-		s->values = v;
-		s->nulls = b;
-		s->cap = (int) cap;
-	}
 	for (int i = 0; i < desc->natts; i++)
 	{
-		s->nulls[at + i] = nulls[i];
-		s->values[at + i] = nulls[i] ? (Datum) 0 : keep_value(s, TupleDescAttr(desc, i), values[i]);
+		row.nulls[i] = nulls[i];
+		row.values[i] = nulls[i] ? (Datum) 0 : keep_value(s, TupleDescAttr(desc, i), values[i]);
 	}
-	s->bytes += desc->natts * (sizeof(Datum) + sizeof(bool));
-	s->n++;
+}
+
+static inline bool
+keeps_in_memory(const RowStore *s)
+{
+	return s->more == NULL && s->bytes < (Size) work_mem * 1024;
+}
+
+void *
+rowstore_place(ReturnSetInfo *rsinfo, Size bytes, RowPlace *row)
+{
+	RowStore   *s = (RowStore *) rsinfo;
+
+	if ((rsinfo->allowedModes & SFRM_KEPT) == 0 || !keeps_in_memory(s))
+		return NULL;
+	*row = add_row(s);
+	return room_for(s, bytes);
 }
 
 void
@@ -120,7 +149,7 @@ rowstore_put(ReturnSetInfo *rsinfo, const Datum *values, const bool *nulls)
 		tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, unconstify(Datum *, values), unconstify(bool *, nulls));
 		return;
 	}
-	if (s->more == NULL && s->bytes < (Size) work_mem * 1024)
+	if (keeps_in_memory(s))
 	{
 		keep_row(s, values, nulls);
 		return;

@@ -36,6 +36,19 @@ typedef struct RowStore
 extern void rowstore_begin(FunctionCallInfo fcinfo);
 extern void rowstore_put(ReturnSetInfo *rsinfo, const Datum *values, const bool *nulls);
 
+/* The columns of a row in memory. */
+typedef struct RowPlace
+{
+	Datum	   *values;
+	bool	   *nulls;
+} RowPlace;
+
+/*
+ * Adds a row that the caller fills in, which saves copying it.  Returns `bytes` of aligned memory
+ * for what its values point to, or NULL if the row must go through rowstore_put.
+ */
+extern void *rowstore_place(ReturnSetInfo *rsinfo, Size bytes, RowPlace *row);
+
 /* If the rows go into a RowStore, have it count how many of them are read. */
 extern void rowstore_count(ReturnSetInfo *rsinfo, int *furthest);
 
