@@ -344,7 +344,7 @@ gop_acknowledges(const Gop *ack, const Gop *delivery, uint32_t from)
 		memcmp(ack->group, delivery->group, ack->group_len) != 0)
 		return false;
 	for (uint32_t i = 0; i < ack->nrecords; i++)
-		if (sid_cmp(gop_record(ack, i).id, gop_record(delivery, from + i).id) != 0)
+		if (sid_cmp(gop_record_id(ack, i), gop_record_id(delivery, from + i)) != 0)
 			return false;
 	return true;
 }
@@ -371,6 +371,8 @@ wide_counts(const Gop *g)
 {
 	uint32_t	n = 0;
 
+	if (g->flags & GOP_ONE_COUNT)
+		return pending_count_is_wide(g->count) ? g->nrecords : 0;
 	for (uint32_t i = 0; i < g->nrecords; i++)
 		n += pending_count_is_wide(gop_record(g, i).count);
 	return n;

@@ -31,6 +31,7 @@ typedef struct Apply
 	const Gop  *op;
 	StreamGroup *g;
 	EngStatus	st;				/* ENG_NOMEM: a run did not keep its promise, see insert_records */
+	bool		all_live;		/* a delivery has found the entries of all its records */
 } Apply;
 
 static inline uint64_t
@@ -332,7 +333,7 @@ count_away(Deliver *d, const GopRun *run, StreamId last)
 
 	for (uint32_t i = 0; i < run->n; i++)
 	{
-		StreamId	rec = gop_record(d->ap->op, d->at + i).id;
+		StreamId	rec = gop_record_id(d->ap->op, d->at + i);
 
 		if (sid_cmp(rec, last) > 0)
 			break;
@@ -465,6 +466,7 @@ deliver(Apply *ap)
 		deliver_fill(&d, &run);
 		deliver_records(&d, &run);
 	}
+	ap->all_live = d.alive == ap->op->nrecords;
 	if (d.alive > 0)
 		group_set_read(s, g);
 	if (ap->op->flags & GOP_DEAD && ap->op->flags & GOP_NOACK)
@@ -567,11 +569,13 @@ delete_done(Apply *ap)
 	{
 		StreamId	ids[DELETE_BATCH];
 		uint32_t	n = 0;
+		uint32_t	dropped;
 
 		while (n < DELETE_BATCH && i < op->nrecords)
-			ids[n++] = gop_record(op, i++).id;
+			ids[n++] = gop_record_id(op, i++);
 		n = stream_keep_unreferenced(ap->a, ap->s, ids, n);
-		if (stream_del_unreferenced(ap->a, ap->s, ids, n) != ENG_OK)
+		dropped = ap->all_live ? stream_del_oldest_nodes(ap->a, ap->s, ids, n) : 0;
+		if (stream_del_unreferenced(ap->a, ap->s, ids + dropped, n - dropped) != ENG_OK)
 			ap->st = ENG_NOMEM;
 	}
 }

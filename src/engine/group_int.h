@@ -48,6 +48,13 @@ extern size_t reasons_copy(const Arena *a, const StreamGroup *g, uint8_t *out, s
 /* Free all that belongs to a group, and itself. */
 extern void group_free(Arena *a, StreamGroup *g);
 
+/* The id of gop_record, which is cheaper where nothing else is needed. */
+static inline StreamId
+gop_record_id(const Gop *op, uint32_t i)
+{
+	return get_sid(op->records + (size_t) i * op->record_bytes);
+}
+
 static inline void
 number_to_key(uint32_t number, uint8_t key[4])
 {

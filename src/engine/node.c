@@ -59,17 +59,15 @@ grow_header(uint8_t *node, size_t bytes, uint32_t more)
 static inline int64_t
 take_int(const uint8_t **p)
 {
-	int64_t		v;
+	const uint8_t *at = *p;
 
-	if (**p < 0x80)
+	if (__builtin_expect(*at < 0x80, 1))
 	{
-		v = **p;
-		*p += 2;
-		return v;
+		*p = at + 2;
+		return *at;
 	}
-	v = lp_get_int(*p);
-	*p = lp_next(*p);
-	return v;
+	*p = lp_next(at);
+	return lp_get_int(at);
 }
 
 /* Step over n elements, which are not the last of their node. */
@@ -79,16 +77,12 @@ skip_elements(const uint8_t *from, uint32_t n)
 	const uint8_t *p = from;
 
 	/* This stalls at a long element, whose size is 0 in the table, so one check is enough. */
-	for (uint32_t i = n / 2; i > 0; i--)
-	{
+#pragma GCC unroll 8
+	for (uint32_t i = n; i > 0; i--)
 		p += lp_bytes_by_first[*p];
-		p += lp_bytes_by_first[*p];
-	}
-	if (lp_bytes_by_first[*p] != 0)
-		n %= 2;
-	else
-		p = from;
-	while (n-- > 0)
+	if (__builtin_expect(lp_bytes_by_first[*p] != 0, 1))
+		return p;
+	for (p = from; n > 0; n--)
 		p = lp_next(p);
 	return p;
 }
@@ -352,7 +346,8 @@ node_iter(NodeIter *it, const uint8_t *node, StreamId master, bool reverse, bool
 }
 
 /* Read an entry up to its first value. */
-static inline void
+static inline __attribute__((always_inline))
+void
 entry_head(const NodeIter *it, const uint8_t *p, NodeEntry *e)
 {
 	int64_t		flags;
@@ -395,7 +390,8 @@ next_forward(NodeIter *it, NodeEntry *e)
 	return true;
 }
 
-static inline bool
+static __attribute__((noinline))
+bool
 next_reverse(NodeIter *it, NodeEntry *e)
 {
 	const uint8_t *p = it->p;
@@ -465,24 +461,29 @@ node_fields_write(const NodeEntry *e, uint8_t *fields)
 	{
 		const uint8_t *f = e->names;
 		const uint8_t *v = e->values;
+		const uint8_t *end = e->fields_end;
 
-		for (uint32_t i = 0; i < e->nfields; i++)
+		while (v < end)
 		{
-			size_t		nf = lp_elem_bytes(f);
-			size_t		nv = lp_elem_bytes(v);
+			size_t		nf = lp_bytes_by_first[*f];
+			size_t		nv = lp_bytes_by_first[*v];
 
 			/*
 			 * Copies of a fixed size need no call.  They stay inside both buffers: the names
 			 * precede the values in the node, and the remaining values overwrite the excess.
 			 */
-			if ((nf | nv) < 32 && e->fields_end - v >= 32)
+			if (((nf - 1) | (nv - 1)) < 32 && end - v >= 32)
 			{
 				memcpy(p, f, 32);
 				memcpy(p + nf, v, 32);
 				p += nf + nv;
 			}
 			else
+			{
+				nf = lp_elem_bytes(f);
+				nv = lp_elem_bytes(v);
 				p = put_bytes(put_bytes(p, f, nf), v, nv);
+			}
 			f += nf;
 			v += nv;
 		}

@@ -200,6 +200,16 @@ delete_evicted(Arena *a, Stream *s, StreamId id)
 	return ENG_OK;
 }
 
+/* No entry is left up to `last`. */
+static void
+trim_past(Arena *a, Shelf *f, StreamId last)
+{
+	StreamId	bound = sid_cmp(last, shelf_upto(f)) < 0 ? last : shelf_upto(f);
+
+	(void) sid_next(&bound);
+	shelf_trim(a, f, bound);
+}
+
 /*
  * Deletes the leading ids that are the stream's oldest entries and lie in one node, and returns
  * their number.  A queue does this all the time, so it avoids the work of a deletion elsewhere:
@@ -212,8 +222,7 @@ static uint32_t
 delete_oldest(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
 {
 	Shelf	   *f = &s->shelf;
-	StreamId	upto = shelf_upto(f);
-	bool		saved = sid_cmp(ids[0], upto) <= 0;
+	bool		saved = sid_cmp(ids[0], shelf_upto(f)) <= 0;
 	NodePos		pos;
 	NodeIter	it;
 	NodeEntry	e;
@@ -248,12 +257,34 @@ delete_oldest(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
 			stream_compact_node(s, &pos);
 	}
 	if (saved)
-	{
-		StreamId	bound = sid_cmp(ids[done - 1], upto) < 0 ? ids[done - 1] : upto;
+		trim_past(a, f, ids[done - 1]);
+	return done;
+}
 
-		(void) sid_next(&bound);
-		shelf_trim(a, f, bound);
+uint32_t
+stream_del_oldest_nodes(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
+{
+	Shelf	   *f = &s->shelf;
+	StreamId	from = s->first_id;
+	uint32_t	done = 0;
+	NodePos		pos;
+
+	if (n == 0 || f->away_live > 0 || sid_cmp(ids[0], from) != 0 ||
+		shelf_registered_from(a, f, &from, ids[n - 1]))
+		return 0;
+	/* If as many ids lie in the node as it has entries, they are those entries. */
+	while (done < n && node_seek(a, s, RAX_FIRST, STREAMID_MIN, &pos) && pos.n->live <= n - done &&
+		   sid_cmp(ids[done + pos.n->live - 1], pos.n->last) <= 0)
+	{
+		done += pos.n->live;
+		s->length -= pos.n->live;
+		stream_drop_node(a, s, &pos);
 	}
+	if (done == 0)
+		return 0;
+	stream_find_first(a, s);
+	if (sid_cmp(ids[0], shelf_upto(f)) <= 0)
+		trim_past(a, f, ids[done - 1]);
 	return done;
 }
 

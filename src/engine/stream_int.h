@@ -68,6 +68,12 @@ extern EngStatus stream_place_node(Arena *a, Stream *s, StreamId master, const u
 /* Set first_id right, after entries from the old one on have gone. */
 extern void stream_find_first(const Arena *a, Stream *s);
 
+/*
+ * Like stream_del_unreferenced, for ids that are known to be live, and only as far as they make up
+ * the oldest nodes.  Those are freed without being read.  Returns the number of ids deleted.
+ */
+extern uint32_t stream_del_oldest_nodes(Arena *a, Stream *s, const StreamId *ids, uint32_t n);
+
 /* Free a node; its entries are counted by the caller. */
 extern void stream_drop_node(Arena *a, Stream *s, const NodePos *pos);
 
