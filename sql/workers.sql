@@ -14,7 +14,7 @@ SELECT count(*) FROM xclaim('w', 'g', 'c', '0', '2-0', idle => '2h', retrycount 
 SELECT xnack('w', 'g', 'FAIL', '3-0', reason => 'no such customer');
 
 -- A read stops at suspects and reports the fewest deliveries, or skips them.
-SELECT id, deliveries, more, suspect FROM xtake('w', 'g', 'c');
+SELECT id, deliveries, more, suspect, alone FROM xtake('w', 'g', 'c');
 SELECT id, deliveries, more, suspect FROM xtake('w', 'g', 'c', suspects => 0);
 
 -- A wait can ignore them too.  A missing stream or group is ready, since its read would fail.
@@ -33,6 +33,9 @@ SELECT xnack('w', 'g', 'FAIL', '2-0', reason => 'an earlier error');
 BEGIN;
 SELECT id FROM xreadgroup('w', 'g', 'c', claim => '3h');
 ROLLBACK;
+BEGIN;
+SELECT id FROM xtake('w', 'g', 'c', suspects => 2);
+ROLLBACK;
 SELECT id FROM xtake('w', 'g', 'c');
 SELECT id, error FROM xjobs('w', 'g', 'dead');
 
@@ -50,6 +53,48 @@ SELECT xnack('k', 'backoff', 'FAIL', '1-0', delay => '0');
 SELECT id, suspect FROM xtake('k', 'backoff', 'c');
 SELECT id FROM xtake('k', 'keyed', 'c', suspects => 0);
 SELECT id FROM xtake('k', 'keyed', 'c', suspects => 1);
+
+-- An interrupted last attempt is repeated under the same number, and alone.  Only then is it fatal.
+SELECT xgroup_declare('last', 'g', '{"retry": "1h", "max_deliveries": 1}');
+SELECT count(xadd('last', n || '-0', 'n', n::text)) FROM generate_series(1, 3) n;
+SELECT id FROM generate_series(1, 3) n, xtake('last', 'g', 'c', n);
+SELECT count(*) FROM xclaim('last', 'g', 'c', '0', '{1-0,2-0,3-0}'::text[], idle => '2h',
+	retrycount => 1);
+SELECT id, suspect, alone FROM xtake('last', 'g', 'c');
+SELECT id, deliveries FROM xtake('last', 'g', 'c', suspects => 1);
+SELECT count(*) FROM xclaim('last', 'g', 'c', '0', '1-0', idle => '2h', retrycount => 1);
+SELECT id, deliveries FROM xtake('last', 'g', 'c', suspects => 1);
+SELECT xnack('last', 'g', 'SILENT', '2-0', delay => '1h');
+SELECT id, deliveries FROM xtake('last', 'g', 'c', suspects => 1);
+SELECT xnack('last', 'g', 'FAIL', '3-0');
+SELECT id, suspect FROM xtake('last', 'g', 'c');
+SELECT id, state, deliveries, error FROM xjobs('last', 'g') ORDER BY id;
+
+-- The same for a rollback, after an ordinary failure.
+SELECT xgroup_declare('last', 'rollback', '{"max_deliveries": 2}');
+SELECT id FROM xtake('last', 'rollback', 'c');
+SELECT xnack('last', 'rollback', 'FAIL', '{1-0,2-0}'::text[], reason => 'failed'),
+	xack('last', 'rollback', '3-0');
+BEGIN;
+SELECT id FROM xtake('last', 'rollback', 'c', consume => true);
+SELECT id FROM xtake('last', 'rollback', 'c', consume => true);
+ROLLBACK;
+CALL xwaitgroup_many('{last,last}', '{rollback,rollback}', '0', skip_suspects => '{t,f}');
+SELECT id, suspect, alone FROM xtake('last', 'rollback', 'c', consume => true);
+BEGIN;
+SELECT id, deliveries FROM xtake('last', 'rollback', 'c', suspects => 1, consume => true);
+ROLLBACK;
+SELECT id, deliveries FROM xtake('last', 'rollback', 'c', suspects => 1, consume => true);
+SELECT id, state, error FROM xjobs('last', 'rollback') ORDER BY id;
+
+-- Other reads do not run an attempt alone, so they do not repeat one.
+SELECT xgroup_declare('last', 'plain', '{"max_deliveries": 1}');
+BEGIN;
+SELECT id FROM xtake('last', 'plain', 'c');
+ROLLBACK;
+SELECT id FROM xreadgroup('last', 'plain', 'c');
+SELECT id, state FROM xjobs('last', 'plain', 'dead');
+SELECT xdrop('last');
 
 -- With consume, the commit acknowledges the rows that were fetched and not released.
 SELECT xgroup_declare('c', 'g');

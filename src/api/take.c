@@ -87,7 +87,7 @@ api_take(Take *take, EntrySink *sink)
 	int64		limit = not_negative(take->suspects, "suspects", -1);
 	Suspects	suspects = {
 		.mode = limit < 0 ? SUSPECTS_REPORT : limit == 0 ? SUSPECTS_SKIP : SUSPECTS_TAKE,
-		.max_deliveries = (uint64) Max(limit, 0)
+		.max_deliveries = (uint64) Max(limit, 0), .auto_ack = take->auto_ack
 	};
 	ReadSpec	spec = {
 		.consumer = take->consumer.name, .consumer_len = take->consumer.len,
@@ -107,6 +107,7 @@ api_take(Take *take, EntrySink *sink)
 	if (suspects.nnoted > 0)
 		strm_dead_names(&gt, list.dead, list.ndead);
 	take->suspect = suspects.fewest;
+	take->alone = suspects.alone;
 	take->more = list.n > 0 && has_more(&gt, limit < 0 ? SUSPECTS_REPORT : SUSPECTS_SKIP);
 	n = put_entries(&gt, &list, sink);
 	if (list.ndead > 0)

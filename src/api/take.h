@@ -18,6 +18,7 @@ typedef struct Take
 	/* results, which are set before the sink gets an entry */
 	bool		more;			/* another read would find something */
 	uint64		suspect;		/* fewest deliveries among the suspects left out; 0: none */
+	bool		alone;			/* that one must run with no other job beside it */
 } Take;
 
 /* A read of `>` that treats suspects (command/suspects.h) apart.  Returns the number of entries. */

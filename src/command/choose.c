@@ -65,6 +65,17 @@ put_in_flight(Collect *c, StreamId id, bool counted)
 
 /* --- 1. and the records of 2. --- */
 
+/* An entry that repeats its last attempt (suspects.h) gets that attempt's number again. */
+static inline void
+limit_attempt(const Collect *c, Chosen *ch)
+{
+	if (unlikely(ch->before >= c->tries))
+	{
+		ch->before = c->tries - 1;
+		ch->record.count = c->tries;
+	}
+}
+
 /* Does what is read with noack stay pending?  Only what `claim` asks for. */
 static bool
 stays_pending(const Collect *c, const SeenRecord *r)
@@ -189,6 +200,7 @@ take_record(Collect *c, const SeenRecord *r, int lane)
 	if (ch->was_ours && c->registers)
 		strm_flight_set_aside(c->g, r->id, false);
 	deliver_again(c, ch, r);
+	limit_attempt(c, ch);
 	c->nclaims++;
 	if (c->lanes)
 		note_joined(c, queue_of(lane));
@@ -501,6 +513,7 @@ choose_entry(Collect *c, Pass *s, StreamId id, int lane, bool counted)
 		ch->lane = (uint16) queue_of(lane);
 		note_joined(c, ch->lane);
 	}
+	limit_attempt(c, ch);
 	add_to_run(c, s, id);
 	return true;
 }

@@ -3,8 +3,9 @@
  *	  Keeping the entries that may have killed their worker out of ordinary reads.
  *
  * A timeout shows in the pending record and a rollback in the in-flight word.  Both marks vanish
- * when the entry becomes a released record, so from then on its reason tells.  A released entry
- * that was attempted and has no reason is a suspect too: nothing says that its worker survived.
+ * when the entry's next delivery or its backoff commits, so from then on its reason tells.  A
+ * released entry that was attempted and has no reason is a suspect too: nothing says that its worker
+ * survived.
  */
 #include "postgres.h"
 
@@ -31,11 +32,24 @@ is_reason(Interruption cause, const char *text, uint32 len)
 	return len == strlen(reasons[cause]) && memcmp(text, reasons[cause], len) == 0;
 }
 
+static const char *
+reason_of(const Collect *c, const SeenRecord *r, uint32 *len)
+{
+	return r != NULL && c->base != NULL ? group_reason(&StrmArena, c->base, r->id, len) : NULL;
+}
+
+static bool
+tells_of_interruption(const char *text, uint32 len)
+{
+	return text != NULL &&
+		(is_reason(INTERRUPTED_TIMEOUT, text, len) || is_reason(INTERRUPTED_ROLLBACK, text, len));
+}
+
 static bool
 is_suspect(const Collect *c, const Flight *f, const SeenRecord *r)
 {
+	uint32		len = 0;
 	const char *text;
-	uint32		len;
 
 	/* What this transaction has released itself has an outcome. */
 	if (f->part != 0)
@@ -44,13 +58,24 @@ is_suspect(const Collect *c, const Flight *f, const SeenRecord *r)
 		return true;
 	if (r == NULL || r->count == 0 || c->base == NULL)
 		return false;
-	text = group_reason(&StrmArena, c->base, r->id, &len);
-	return text == NULL ||
-		is_reason(INTERRUPTED_TIMEOUT, text, len) || is_reason(INTERRUPTED_ROLLBACK, text, len);
+	text = reason_of(c, r, &len);
+	return text == NULL || tells_of_interruption(text, len);
 }
 
 bool
-suspects_withhold(Collect *c, const Flight *f, uint64 count, const SeenRecord *r)
+suspects_pardon(const Collect *c, const Flight *f, uint64 count, const SeenRecord *r)
+{
+	uint32		interruptions = f->attempts + (r != NULL && r->owned);
+	uint32		len = 0;
+	const char *text = reason_of(c, r, &len);
+
+	AssertLocked(c->ss);
+	return count == c->tries && f->part == 0 && interruptions == 1 &&
+		!tells_of_interruption(text, len);
+}
+
+bool
+suspects_withhold(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenRecord *r)
 {
 	Suspects   *s = c->spec->suspects;
 
@@ -68,10 +93,15 @@ suspects_withhold(Collect *c, const Flight *f, uint64 count, const SeenRecord *r
 		c->want = chosen(c);
 		return true;
 	}
-	count = Max(count, 1);
+	count = Max(Min(count, c->tries - 1), 1);
 	if (s->mode == SUSPECTS_TAKE && count <= s->max_deliveries)
+	{
+		if (!s->auto_ack)
+			suspects_note(c, id, f, r);
 		return false;
+	}
 	s->fewest = s->fewest == 0 ? count : Min(s->fewest, count);
+	s->alone = s->fewest >= c->tries - 1;
 	return true;
 }
 
@@ -100,7 +130,7 @@ explain(GroupTarget *gt, const StreamId *ids, int n, const char *reason)
 	{
 		Flight		f;
 
-		if (strm_flight_get(b.g, ids[i], &f) && f.part == b.p->part && f.aside)
+		if (strm_flight_get(b.g, ids[i], &f) && f.part == b.p->part)
 			(void) batch_put(&b, ids[i], 0, TAKE, true, false);
 	}
 	batch_unlock(&b);

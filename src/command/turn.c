@@ -117,10 +117,11 @@ bool
 put_aside(Collect *c, StreamId id, const Flight *f, uint64 count, const SeenRecord *r, StreamId after,
 		  bool counted)
 {
-	bool		dead = count >= c->tries;
+	bool		dead = count >= c->tries &&
+		!(c->spec->suspects != NULL && suspects_pardon(c, f, count, r));
 
 	if (!dead && f->due <= c->now)
-		return c->spec->suspects != NULL && suspects_withhold(c, f, count, r);
+		return c->spec->suspects != NULL && suspects_withhold(c, id, f, count, r);
 	/* what we have in flight is not free to be put aside */
 	if (f->part != 0)
 		return true;

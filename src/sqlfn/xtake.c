@@ -28,10 +28,10 @@ put_taken(EntrySink *sink, int key, const NodeEntry *entry, const Given *given)
 	TakeSink   *s = (TakeSink *) sink;
 	Datum		values[] = {
 		s->rows.keys[0], 0, 0, 0, BoolGetDatum(s->take->more),
-		Int64GetDatum((int64) s->take->suspect)
+		Int64GetDatum((int64) s->take->suspect), BoolGetDatum(s->take->alone)
 	};
 	bool		nulls[] = {
-		false, entry == NULL, entry == NULL, entry == NULL, false, s->take->suspect == 0
+		false, entry == NULL, entry == NULL, entry == NULL, false, s->take->suspect == 0, false
 	};
 
 	if (entry != NULL)
@@ -83,7 +83,7 @@ take_consuming(FunctionCallInfo fcinfo, Take *take, TakeSink *sink)
 
 /*
  * xtake(key, grp, consumer, count, suspects, consume):
- * key, id, fields, deliveries, more, suspect
+ * key, id, fields, deliveries, more, suspect, alone
  */
 PG_FUNCTION_INFO_V1(stream_xtake);
 Datum

@@ -3,23 +3,26 @@ import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { addMany, work } from 'pg-stream-worker';
-import { column, dead, pool, stream, test, until, value } from './worker_harness.mjs';
+import { add, addMany, work } from 'pg-stream-worker';
+import {
+	column, dead, errors, finished, pool, start, stream, test, transaction, until, value,
+} from './worker_harness.mjs';
 
 const CONCURRENCY = 4;
 
 // A job stays for a while, so that jobs that start together die together.  The first crash waits
 // until all slots are busy.
 if (process.argv[2]) {
-	const { queues, policy } = JSON.parse(process.argv[2]);
+	const { queues, policy, first } = JSON.parse(process.argv[2]);
 	let running = 0;
 
 	for (const [key, transactional] of queues) {
 		work(pool, key, 'g', { concurrency: CONCURRENCY, transactional, policy, onError() {} },
 			async ({ data, attempt }) => {
 				running++;
-				if (attempt === 1) await until(() => running === CONCURRENCY * queues.length);
-				await sleep(data === 'poison' ? 20 : attempt === 1 ? 60_000 : 100);
+				assert(attempt <= (policy.max_deliveries ?? Infinity));
+				if (first) await until(() => running === CONCURRENCY * queues.length);
+				await sleep(data === 'poison' ? 20 : first ? 60_000 : 100);
 				if (data === 'poison') process.kill(process.pid, 'SIGKILL');
 			});
 	}
@@ -36,7 +39,9 @@ async function supervise(modes, options, condition) {
 	for (const [i, [key]] of queues.entries()) await addMany(pool, key, [i ? 1 : 'poison', 2, 3, 4]);
 	try {
 		await until(() => {
-			if (!worker?.connected) worker = fork(process.argv[1], [JSON.stringify({ queues, policy })]);
+			if (!worker?.connected) {
+				worker = fork(process.argv[1], [JSON.stringify({ queues, policy, first: !worker })]);
+			}
 			return value(`SELECT count(*) = ${queues.length} AND ${condition} FROM stream.queues
 				WHERE stream::text LIKE $1`, `${stream}.%`);
 		});
@@ -50,10 +55,43 @@ async function supervise(modes, options, condition) {
 for (const [transactional, reason] of [[false, 'timed out'], [true, 'connection lost']]) {
 	const mode = transactional ? 'transactional' : 'default';
 
-	await test(`${mode}: a job that kills its process dies alone, with a reason`, async () => {
-		assert.deepEqual(await supervise([transactional, transactional], { max_deliveries: 2 },
-			'sum(waiting + active + retrying) = 0'), [3, 4]);
-		assert.deepEqual(await dead(`${stream}.0`), [`"poison": ${reason}`]);
+	for (const limit of [1, 2]) {
+		await test(`${mode}: a job that kills its process dies alone (${limit} attempts)`, async () => {
+			assert.deepEqual(await supervise([transactional, transactional],
+				{ max_deliveries: limit }, 'sum(waiting + active + retrying) = 0'), [3, 4]);
+			assert.deepEqual(await dead(`${stream}.0`), [`"poison": ${reason}`]);
+		});
+	}
+
+	// The other queue always has a job running, unless it is held back.
+	await test(`${mode}: a suspect's last attempt runs alone, between other jobs`, async () => {
+		const busy = `${stream}.busy`;
+		const running = new Set();
+		const company = [];
+		let others = 0;
+
+		await add(pool, busy, 0);
+		await start({ key: busy, transactional: !transactional, concurrency: 2 }, async ({ id }) => {
+			running.add(id);
+			others++;
+			await add(pool, busy, 0);
+			await sleep(100);
+			running.delete(id);
+		});
+		await addMany(pool, stream, [1, 2, 3]);
+		await pool.query("SELECT stream.xgroup_declare($1, 'g', $2)", [stream, { retry: '1h' }]);
+		await transaction((client) => client.query("SELECT stream.xtake($1, 'g', 'crashed')", [stream]));
+		await start({ transactional, concurrency: 3 }, async () => {
+			const [before, beside] = [others, running.size];
+
+			await sleep(150);
+			company.push(beside + others - before);
+		});
+		await finished();
+		assert.deepEqual([company, await dead(), errors], [[0, 0, 0], [], []]);
+
+		const soFar = others;
+		await until(() => others > soFar);
 	});
 
 	await test(`${mode}: with unlimited attempts, its neighbours in all queues finish`, async () => {

@@ -173,19 +173,29 @@ for (const [level, where, rival] of [
 	});
 }
 
-await test('a job that never serializes lets others pass, and is reported', async () => {
+await test('a job that never serializes lets others pass, is reported, and dies', async () => {
 	const [id] = await addMany(pool, stream, [1, 2, 3]);
-	const attempts = new Set();
+	const attempts = [];
 	const reported = new Set();
 
 	await start({ transactional: true, batch: 2, onError: (error, of) => reported.add(of) },
 		({ db, data, attempt }) => {
-			attempts.add(attempt);
+			if (data === 1) attempts.push(attempt);
 			return data > 1 ? write(db, data) : db.query("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$");
 		});
 	await until(async () => (await written()).length === 2);
 	await until(() => value("SELECT error ~ '40001' FROM stream.xjob($1, $2)", stream, id));
-	assert.deepEqual([[...attempts], [...reported], await dead()], [[1], [id], []]);
+	assert.deepEqual(await dead(), []);
+
+	// This spares the test the delays.
+	await until(async () => {
+		await pool.query("SELECT stream.xrun($1, 'g', $2::text[])", [stream, [id]]);
+		return attempts.length >= 19;
+	});
+	await finished();
+	assert.deepEqual([attempts, [...reported], await dead()],
+		[Array(20).fill(1), [id], ['1: error: 40001']]);
+	assert.equal(await value('SELECT sum(failed)::int FROM stream.throughput WHERE stream = $1', stream), 1);
 });
 
 await test('names need no quoting', async () => {

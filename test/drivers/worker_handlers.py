@@ -4,9 +4,11 @@ import asyncio
 import contextlib
 import itertools
 import threading
+import unittest.mock
 from datetime import timedelta
 from typing import Any
 
+import pg_stream_worker._conflicts
 import psycopg
 from pg_stream_worker import Snooze, add, add_many
 from worker_harness import (QUICK, Trial, db, dead, driven, expect, main, pause, rows, test, until,
@@ -171,20 +173,22 @@ def a_serialization_failure_costs_no_attempt(stream: str, kind: str, at: str) ->
 
 @test(kind=KINDS)
 def a_job_that_never_serializes_lets_others_pass(stream: str, kind: str) -> None:
-    attempts = set()
+    attempts = []
 
     def steps(job: Any) -> Any:
-        attempts.add(job.attempt)
         if job.data == 1:
+            attempts.append(job.attempt)
             yield job.db.execute("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")
         yield write(job, job.data)
 
     first, *_ = add_many(db, stream, [1, 2, 3])
-    with working(stream, driven(kind, steps), transactional=True, batch=2) as worker:
-        until(lambda: written(stream) == ["2", "3"])
-        until(lambda: rows("SELECT error ~ '40001' FROM stream.xjob(%s, %s)", stream, first)[0])
-    expect.assertEqual((attempts, {id for id, _ in worker.errors}, dead(stream)),
-                       ({1}, {first}, []))
+    with unittest.mock.patch.object(pg_stream_worker._conflicts, "LAST_DELAY", 0.01):
+        worker = work_off(stream, driven(kind, steps), transactional=True, batch=2)
+    expect.assertEqual((attempts, {id for id, _ in worker.errors}, written(stream)),
+                       ([1] * 20 + [2] * 20, {first}, ["2", "3"]))
+    expect.assertEqual([(data, "40001" in error) for data, error in dead(stream)], [(1, True)])
+    expect.assertEqual(rows("SELECT sum(failed) FROM stream.throughput WHERE stream = %s", stream),
+                       [2])
 
 
 @test(kind=KINDS, transactional=MODES)

@@ -14,6 +14,7 @@ import threading
 import unittest.mock
 from typing import Any, Iterator
 
+import pg_stream_worker._suspects
 import pg_stream_worker._waiter
 import psycopg
 from pg_stream_worker import Worker, add, add_many
@@ -27,7 +28,7 @@ def program(*arguments: str) -> "subprocess.Popen[bytes]":
     return subprocess.Popen([sys.executable, __file__, "program", *arguments])
 
 
-def crashing(stream: str, mode: str, limit: str) -> None:
+def crashing(stream: str, mode: str, limit: str, run: str) -> None:
     """No job of the first run ends before the crash, and later ones outlast the poison job."""
     worker, started, all_started = Worker(), [], asyncio.Event()
     policy = {"retry": "1s", "backoff": ["10ms"], "max_deliveries": int(limit) or None}
@@ -36,7 +37,8 @@ def crashing(stream: str, mode: str, limit: str) -> None:
         started.append(job.id)
         if len(started) >= 6:
             all_started.set()
-        if job.attempt == 1:
+        assert job.attempt <= (int(limit) or job.attempt)
+        if run == "first":
             await (all_started if job.data == "poison" else asyncio.Event()).wait()
         if job.data == "poison":
             os._exit(3)
@@ -48,18 +50,18 @@ def crashing(stream: str, mode: str, limit: str) -> None:
     worker.run()
 
 
-@test(mode=["default", "transactional"], limit=[2, 0])
+@test(mode=["default", "transactional"], limit=[1, 2, 0])
 def a_job_that_kills_its_process_dies_alone(stream: str, mode: str, limit: int) -> None:
     def is_over() -> bool:
         nonlocal process
         if process.poll() is not None:
-            process = program("crashing", stream, mode, str(limit))
+            process = program("crashing", stream, mode, str(limit), "later")
         return rows("SELECT sum(acked), sum(parked) FROM stream.groups WHERE stream::text ~ %s",
                     f"^{stream}( |$)") == [(5, bool(limit))]
 
     add_many(db, stream, ["poison", 1, 2])
     add_many(db, f"{stream} 2", [3, 4, 5])
-    process = program("crashing", stream, mode, str(limit))
+    process = program("crashing", stream, mode, str(limit), "first")
     try:
         until(is_over)
     finally:
@@ -67,6 +69,62 @@ def a_job_that_kills_its_process_dies_alone(stream: str, mode: str, limit: int) 
         process.wait()
     reason = "timed out" if mode == "default" else "connection lost"
     expect.assertEqual(dead(stream) + dead(f"{stream} 2"), [("poison", reason)] * bool(limit))
+
+
+def add_suspects(stream: str, count: int) -> None:
+    add_many(db, stream, range(count))
+    db.execute("SELECT stream.xgroup_declare(%s, 'g', %s)", [stream, '{"retry": "1h"}'])
+    with db.transaction(force_rollback=True):
+        db.execute("SELECT stream.xtake(%s, 'g', 'crashed')", [stream])
+
+
+@test(kind=KINDS, transactional=[False, True])
+def a_last_attempt_runs_alone_between_other_jobs(stream: str, kind: str,
+                                                 transactional: bool) -> None:
+    """Another worker of the process always has a job running, unless it is held back."""
+    busy, started, ended, company = f"{stream} busy", [], [], []
+    wait = asyncio.sleep if kind == "asyncio" else threading.Event().wait
+
+    def other(job: Any) -> None:
+        started.append(job.id)
+        add(db, busy, 0)
+        threading.Event().wait(0.1)
+        ended.append(job.id)
+
+    def suspect(job: Any) -> Any:
+        before = len(ended)
+        yield wait(0.15)
+        company.append(len(started) - before)
+
+    add_suspects(stream, 3)
+    add(db, busy, 0)
+    with working(busy, other, concurrency=2, transactional=not transactional):
+        until(lambda: started)
+        work_off(stream, driven(kind, suspect), transactional=transactional, concurrency=3,
+                 policy={"max_deliveries": 1})
+        so_far = len(started)
+        until(lambda: len(started) > so_far)
+    expect.assertEqual((company, dead(stream)), ([0, 0, 0], []))
+
+
+@test()
+def a_long_job_and_a_long_last_attempt_stop_no_others(stream: str) -> None:
+    other, go, started = f"{stream} other", threading.Event(), []
+
+    def handler(job: Any) -> None:
+        started.append(job.stream)
+        go.wait()
+
+    add_suspects(stream, 1)
+    add(db, other, 1)
+    with unittest.mock.patch.object(pg_stream_worker._suspects, "PATIENCE_SECONDS", 0.3), \
+            working(other, handler, concurrency=2):
+        until(lambda: started)
+        with working(stream, handler, policy={"max_deliveries": 1}):
+            until(lambda: stream in started)
+            add(db, other, 2)
+            until(lambda: len(started) == 3)
+            go.set()
 
 
 def forking(stream: str) -> None:

@@ -125,7 +125,9 @@ await test('a statement that ignores the cancel loses its connection', async () 
 	await start({ transactional: true, timeout: 100 }, ({ db }) => db.query(`DO $$ BEGIN LOOP
 		BEGIN PERFORM pg_sleep(3600); EXCEPTION WHEN query_canceled THEN END; END LOOP; END $$`));
 	await until(async () => (await dead())[0] === '1: connection lost');
-	assert.deepEqual(errors, ['timed out after 0.1 s', 'a statement has not ended after its job timed out']);
+	// The server cannot tell that from a neighbour's crash, so the attempt is repeated alone.
+	const once = ['timed out after 0.1 s', 'a statement has not ended after its job timed out'];
+	assert.deepEqual(errors, [...once, ...once]);
 });
 
 await test('a worker stops once many handlers ignore their timeout', async () => {

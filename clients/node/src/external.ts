@@ -15,6 +15,8 @@ const MAX_HEARTBEAT_MS = 5000;
 interface Lease {
 	id: string;
 	attempt: Attempt;
+	suspect: boolean;
+	started: number;
 	/** The visibility timeout began no earlier than this. */
 	renewed: number;
 	outcome?: 'done' | Failure;
@@ -31,6 +33,7 @@ export class ExternalRunner extends Runner {
 	private heartbeatTimer?: NodeJS.Timeout;
 	/** False after a read has failed, so that it cannot keep rolling acknowledgements back. */
 	private readsWork = true;
+	private readingSince = -Infinity;
 	private abandoned = false;
 	private resume = ignore;
 
@@ -86,6 +89,11 @@ export class ExternalRunner extends Runner {
 		return this.context.concurrency - this.leases.size;
 	}
 
+	protected newestStart(): number {
+		return [...this.leases.values()].reduce((newest, { started }) => Math.max(newest, started),
+			this.readingSince);
+	}
+
 	protected wake(): void {
 		this.resume();
 	}
@@ -105,6 +113,14 @@ export class ExternalRunner extends Runner {
 
 	private lose(lease: Lease): void {
 		if (!lease.outcome) lease.attempt.abort(new Error(`the worker has lost job ${lease.id}`));
+	}
+
+	/** The server has the outcomes of these jobs.  Until then a crash would interrupt them. */
+	private vacate(ids: string[]): void {
+		for (const id of ids) {
+			if (this.leases.get(id)?.suspect) this.suspects.settled();
+			this.leases.delete(id);
+		}
 	}
 
 	private finished(): Lease[] {
@@ -129,13 +145,13 @@ export class ExternalRunner extends Runner {
 		for (const { id, outcome } of finished) {
 			if (typeof outcome !== 'object') continue;
 			await group.release(db, [id], outcome, report);
-			this.leases.delete(id);
+			this.vacate([id]);
 		}
 		if (done.length > 0 && this.mayRead() && this.readsWork && !this.heartbeatDue) {
 			return this.fill(db, done);
 		}
 		if (done.length > 0) await group.acknowledge(db, done);
-		for (const id of done) this.leases.delete(id);
+		this.vacate(done);
 		if (this.heartbeatDue) await this.heartbeat(db);
 		if (this.freeSlots() > 0 && this.mayRead()) await this.fill(db, []);
 	}
@@ -158,7 +174,7 @@ export class ExternalRunner extends Runner {
 
 	/** Reads no more entries than can start at once: the rest would time out unstarted. */
 	private async fill(db: PoolClient, done: string[]): Promise<void> {
-		const renewed = performance.now();
+		const now = this.readingSince = performance.now();
 		const count = this.freeSlots() + done.length;
 		const mode = this.suspects.beforeRead();
 
@@ -166,25 +182,28 @@ export class ExternalRunner extends Runner {
 		const batch = await this.context.group.read(db, count, mode, done).catch((error) => {
 			this.cannotRead(mode);
 			throw error;
-		});
+		}).finally(() => { this.readingSince = -Infinity; });
 		this.readsWork = true;
 		this.afterRead(mode, batch);
 
-		for (const id of done) this.leases.delete(id);
+		this.vacate(done);
 		for (const entry of batch.entries) {
 			// It has timed out in an outage and come back, so it has not crashed anything.
 			if (this.leases.has(entry.id)) {
 				if (mode) this.suspects.settled();
 				continue;
 			}
-			const lease: Lease = { id: entry.id, attempt: new Attempt(entry), renewed };
+			const lease: Lease = {
+				id: entry.id, attempt: new Attempt(entry), suspect: Boolean(mode),
+				started: now, renewed: now,
+			};
 			this.leases.set(entry.id, lease);
 			if (this.abandoned) lease.outcome = { mode: 'SILENT' };
-			else void this.handle(lease, Boolean(mode));
+			else void this.handle(lease);
 		}
 	}
 
-	private async handle(lease: Lease, suspect: boolean): Promise<void> {
+	private async handle(lease: Lease): Promise<void> {
 		const { group, report } = this.context;
 		const { attempt } = lease;
 
@@ -197,7 +216,6 @@ export class ExternalRunner extends Runner {
 			if (!lease.outcome && !(error instanceof Snooze)) report(error, lease.id);
 			lease.outcome ??= group.failure(attempt, error);
 		}
-		if (suspect) this.suspects.settled();
 		this.wake();
 	}
 }

@@ -8,7 +8,7 @@ import { type Attempt, type Entry, ENTRY_COLUMNS } from './attempt';
 import { query, sqlstate } from './connections';
 import { declare, inspectExtension, type Run } from './declare';
 import { Fatal, type Policy, Snooze } from './job';
-import type { SuspectMode } from './suspects';
+import type { Claim, SuspectMode } from './suspects';
 
 const UNDEFINED_OBJECT = '42704';
 const INSUFFICIENT_PRIVILEGE = '42501';
@@ -24,12 +24,12 @@ export interface Batch {
 	entries: Entry[];
 	/** Another read would find something. */
 	more: boolean;
-	/** The fewest deliveries among the suspects that were left out, or 0. */
-	suspect: number;
+	/** The best of the suspects that were left out. */
+	suspect?: Claim;
 }
 
 /** Without an id, the row only reports a suspect. */
-type Row = (Entry | { id: null }) & { more: string; suspect: string | null };
+type Row = (Entry | { id: null }) & { more: string; suspect: string | null; alone: string };
 
 /** How a job goes back to its group. */
 export interface Failure {
@@ -44,10 +44,12 @@ export interface Failure {
 const idArray = (ids: string[]): string => `{${ids.join()}}`;
 
 function toBatch(rows: Row[]): Batch {
+	const { more, suspect, alone } = rows[0] ?? {};
+
 	return {
 		entries: rows.filter((row) => row.id !== null),
-		more: rows[0]?.more === 'true',
-		suspect: Number(rows[0]?.suspect ?? 0),
+		more: more === 'true',
+		suspect: suspect ? { deliveries: Number(suspect), alone: alone === 'true' } : undefined,
 	};
 }
 
@@ -148,7 +150,7 @@ export class Group {
 			return `SELECT ${ENTRY_COLUMNS}, 'true' AS more
 				FROM stream.${consume ? 'xconsume' : 'xreadgroup'}(${me}, count => ${count})`;
 		}
-		return `SELECT ${ENTRY_COLUMNS}, more::text, suspect::text
+		return `SELECT ${ENTRY_COLUMNS}, more::text, suspect::text, alone::text
 			FROM stream.xtake(${me}, ${count}, ${suspects}, ${consume})`;
 	}
 

@@ -31,7 +31,11 @@ export interface Context {
 export abstract class Runner {
 	/** No more jobs are started. */
 	protected stopping = false;
-	protected readonly suspects = new Suspects(() => this.freeSlots() > 0, () => this.wake());
+	protected readonly suspects = new Suspects({
+		hasFreeSlot: () => this.freeSlots() > 0,
+		newestStart: () => this.newestStart(),
+		wake: () => this.wake(),
+	});
 	/** False while the group is in the wait. */
 	protected mayHaveEntries = false;
 	private readonly closing = new AbortController();
@@ -83,12 +87,15 @@ export abstract class Runner {
 	close(): void {
 		this.closing.abort(new Error('the worker has stopped'));
 		this.drain();
-		this.suspects.settled();
+		this.suspects.close();
 	}
 
 	protected abstract work(): Promise<void>;
 
 	protected abstract freeSlots(): number;
+
+	/** When the newest of its running reads and jobs began, or -Infinity. */
+	protected abstract newestStart(): number;
 
 	/** Something has changed that may allow a read, or end the work. */
 	protected abstract wake(): void;

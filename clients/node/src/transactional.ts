@@ -4,7 +4,7 @@ import { Attempt, type Entry } from './attempt';
 import { Conflicts } from './conflicts';
 import { Connections, query, SERIALIZATION_FAILURE, sqlstate } from './connections';
 import { type Batch, type Failure, TimedOut } from './group';
-import { Fatal, Snooze, type TransactionalJob } from './job';
+import { Snooze, type TransactionalJob } from './job';
 import { Loan } from './loan';
 import { type Context, GRACE_MS, Runner } from './runner';
 import type { SuspectMode } from './suspects';
@@ -51,7 +51,8 @@ export class TransactionalRunner extends Runner {
 	/** Not shared with other queues, since a handler may change its session. */
 	private readonly connections: Connections;
 	private readonly conflicts = new Conflicts();
-	private busy = 0;
+	/** When each of the slots in use began. */
+	private readonly busy = new Set<{ since: number }>();
 	private reading = 0;
 	/** How many slots may read at once.  It grows with a backlog, so one job wakes one slot. */
 	private width = 1;
@@ -81,23 +82,28 @@ export class TransactionalRunner extends Runner {
 	}
 
 	protected freeSlots(): number {
-		return this.context.concurrency - this.busy;
+		return this.context.concurrency - this.busy.size;
+	}
+
+	protected newestStart(): number {
+		return [...this.busy].at(-1)?.since ?? -Infinity;
 	}
 
 	protected wake(): void {
 		while (this.freeSlots() > 0 && this.reading < this.width && this.mayRead()) {
 			void this.runSlot();
 		}
-		if (this.stopping && this.busy === 0) this.finish?.();
+		if (this.stopping && this.busy.size === 0) this.finish?.();
 	}
 
 	/** After an error it keeps its slot for a while.  If the read has failed, no other reads. */
 	private async runSlot(): Promise<void> {
 		const mode = this.suspects.beforeRead();
+		const use = { since: performance.now() };
 		let entries: Entry[] | undefined;
 		let failed: boolean;
 
-		this.busy++;
+		this.busy.add(use);
 		this.reading++;
 		try {
 			failed = await this.connections.use(this.closed, async (db, lost) => {
@@ -120,7 +126,7 @@ export class TransactionalRunner extends Runner {
 		this.failures = failed ? this.failures + 1 : 0;
 		if (failed && !this.stopping) await backOff(this.failures);
 		if (!entries) this.reading--;
-		this.busy--;
+		this.busy.delete(use);
 		if (mode && entries?.length) this.suspects.settled();
 		this.wake();
 	}
@@ -205,24 +211,21 @@ export class TransactionalRunner extends Runner {
 	/** Reports an attempt's error, and says what becomes of the job. */
 	private judge(slot: Slot, attempt: Attempt, error: unknown, conflict: boolean): Failure {
 		const { group, report } = this.context;
+		const { id } = attempt.entry;
+		const failure = group.failure(attempt, error);
+		let delay: number | undefined;
 
-		if (error instanceof Snooze) {
-			slot.cutShort = error.pause;
-		} else if (conflict && !(error instanceof Fatal || error instanceof TimedOut)) {
-			const delay = this.conflicts.add(attempt.entry.id);
-
-			slot.cutShort = true; // the other jobs would see the same old snapshot
-			slot.conflict = delay === 0;
-			if (slot.conflict) return { mode: 'SILENT' };
-			report(error, attempt.entry.id);
-			return {
-				mode: 'SILENT', reason: group.failure(attempt, error).reason,
-				snooze: new Snooze(delay),
-			};
+		if (conflict && failure.mode === 'FAIL' && !(error instanceof TimedOut)) {
+			delay = this.conflicts.add(id);
 		} else {
-			report(error, attempt.entry.id);
+			this.conflicts.forget(id);
 		}
-		return group.failure(attempt, error);
+		// After a conflict, the other jobs would see the same old snapshot.
+		slot.cutShort = conflict || Boolean(failure.snooze?.pause);
+		slot.conflict = delay === 0;
+		if (slot.conflict) return { mode: 'SILENT' };
+		if (!failure.snooze) report(error, id);
+		return delay ? { mode: 'SILENT', reason: failure.reason, snooze: new Snooze(delay) } : failure;
 	}
 
 	/** Cancels the statement of a handler that has timed out, and undoes its writes. */

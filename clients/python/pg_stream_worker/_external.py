@@ -5,6 +5,7 @@ same entry.
 """
 
 import asyncio
+import math
 import time
 from dataclasses import dataclass, field
 
@@ -24,6 +25,7 @@ class Lease:
 
     entry: Entry
     plan: Plan
+    started: float
     renewed: float      # the visibility timeout began no earlier than this
     cancelled: Cancellation = field(default_factory=Cancellation)
     running: Running | None = None
@@ -39,6 +41,7 @@ class ExternalRunner(Runner):
         self.heartbeat_due = False
         # False after a read has failed, so that it cannot keep rolling acknowledgements back.
         self.reads_work = True
+        self.reading_since = -math.inf
         self.abandoned = False
 
     async def open(self, db: Link) -> None:
@@ -66,6 +69,9 @@ class ExternalRunner(Runner):
 
     def has_room(self) -> bool:
         return len(self.leases) < self.subscription.concurrency
+
+    def newest_start(self) -> float:
+        return max([self.reading_since, *(lease.started for lease in list(self.leases.values()))])
 
     def wants_entries(self) -> bool:
         return self.reads > 0 and self.may_read() and self.has_room()
@@ -153,15 +159,17 @@ class ExternalRunner(Runner):
         for id in done:
             self.seat.finish(self.leases[id].plan)
         now, plan = time.monotonic(), self.seat.plan()
-        self.reads, self.reads_work = 0, False
-        delivery = await self.read(db, plan, count, done)
-        self.reads_work = True
-
-        self.vacate(done)
-        # One that is still here has timed out in an outage, and has come back.
-        entries = [entry for entry in delivery.entries if entry.id not in self.leases]
-        for entry in entries:
-            self.begin(Lease(entry, plan, now))
+        self.reads, self.reads_work, self.reading_since = 0, False, now
+        try:
+            delivery = await self.read(db, plan, count, done)
+            self.reads_work = True
+            self.vacate(done)
+            # One that is still here has timed out in an outage, and has come back.
+            entries = [entry for entry in delivery.entries if entry.id not in self.leases]
+            for entry in entries:
+                self.begin(Lease(entry, plan, now, now))
+        finally:
+            self.reading_since = -math.inf
         if not entries:
             self.seat.finish(plan)
 

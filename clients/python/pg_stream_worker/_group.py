@@ -16,6 +16,7 @@ from psycopg.pq import TransactionStatus
 from ._job import Fatal, Snooze, StartupError
 from ._link import Link
 from ._options import interval, to_json
+from ._suspects import Claim
 
 OLDEST_EXTENSION = "0.4.0"
 REASON_LENGTH = 500
@@ -74,7 +75,7 @@ class Entry(NamedTuple):
 class Delivery(NamedTuple):
     entries: list[Entry]
     more: bool
-    suspect: int | None
+    suspect: Claim | None
 
 
 class Outcome(NamedTuple):
@@ -175,15 +176,16 @@ class Group:
         consume = transaction is not None
         name = "xconsume" if consume else "xreadgroup"
         if self.extension.is_old:
-            source = f"true, NULL FROM stream.{name}(%s, %s, %s, count => {limit})"
+            source = f"true, NULL, NULL FROM stream.{name}(%s, %s, %s, count => {limit})"
         else:       # the alias shows in pg_stat_activity which kind of read it is
-            source = f"""more, suspect FROM stream.xtake(%s, %s, %s, {limit},
+            source = f"""more, suspect, alone FROM stream.xtake(%s, %s, %s, {limit},
                 {"NULL" if suspects is None else suspects}, {consume}) AS {name}"""
         sql = f"SELECT id::text, deliveries, {PAYLOAD}, {source}"
         rows = await db.query((transaction or "{}").format(sql),
                               (*self.me, *self.me, id_array(done)) if done else self.me)
-        entries = [Entry(id, deliveries + 1, text) for id, deliveries, text, _, _ in rows if id]
-        return Delivery(entries, *rows[0][3:]) if rows else Delivery([], False, None)
+        entries = [Entry(id, deliveries + 1, text) for id, deliveries, text, *_ in rows if id]
+        more, suspect, alone = rows[0][3:] if rows else (False, None, False)
+        return Delivery(entries, more, Claim(suspect, alone) if suspect else None)
 
     async def extend(self, db: Link, ids: list[str]) -> set[str]:
         """Restarts the visibility timeouts, and returns the ids that this consumer has lost."""

@@ -57,7 +57,7 @@ class Runner:
         self.threads = Threads()
         self.django = Django(str(self.group))
         self.backoff = Backoff()
-        self.seat = Seat(lambda: self.has_room() and not self.stopping, self.wake)
+        self.seat = Seat(self)
         self.stopping = False                   # no more jobs are started
         self.reads = 0                          # how many are expected to find something
         self.changed = asyncio.Event()
@@ -78,16 +78,21 @@ class Runner:
     def has_room(self) -> bool:
         raise NotImplementedError
 
+    def newest_start(self) -> float:
+        """When the newest of its running reads and jobs began, or -inf.  For any thread."""
+        raise NotImplementedError
+
     def abandon(self) -> None:
         """Gives up on the running jobs, so that work() returns."""
         raise NotImplementedError
 
     def drain(self) -> None:
         self.stopping = True
+        self.seat.leave()
         self.wake()
 
     def close(self) -> None:
-        self.seat.withdraw()
+        self.seat.close()
         for running in self.running:
             running.cancel()
         self.threads.close()

@@ -7,13 +7,14 @@ queue starts one read.  Each read that leaves entries behind starts two more, wh
 import asyncio
 import functools
 import math
+import time
 from typing import Callable
 
 import psycopg
 from psycopg.pq import TransactionStatus
 
 from ._conflicts import Conflicts
-from ._group import UNFINISHED, Entry, Outcome
+from ._group import UNFINISHED, Entry, Outcome, TimedOut
 from ._job import Cancellation, Fatal, Snooze
 from ._link import CANCEL_SECONDS, QUERY_TIMEOUT, Link
 from ._loan import Loan
@@ -55,7 +56,7 @@ class Conflict(Exception):
 class TransactionalRunner(Runner):
     def __init__(self, context: Context, subscription: Subscription) -> None:
         super().__init__(context, subscription)
-        self.slots: set[asyncio.Task[None]] = set()
+        self.slots: dict[asyncio.Task[None], float] = {}    # when each began
         self.links: set[Link] = set()
         self.conflicts = Conflicts()
         self.reading = 0
@@ -79,7 +80,8 @@ class TransactionalRunner(Runner):
                 while self.reads and self.may_read() and self.has_room():
                     self.reads -= 1
                     self.reading += 1
-                    self.slots.add(slot := asyncio.create_task(self.run_slot(self.seat.plan())))
+                    slot = asyncio.create_task(self.run_slot(self.seat.plan()))
+                    self.slots[slot] = time.monotonic()
                     slot.add_done_callback(self.vacate)
                 if not self.reading and self.may_read() and self.has_room():
                     self.watch()
@@ -90,8 +92,11 @@ class TransactionalRunner(Runner):
     def has_room(self) -> bool:
         return len(self.slots) < self.subscription.concurrency
 
+    def newest_start(self) -> float:
+        return max(list(self.slots.values()), default=-math.inf)
+
     def vacate(self, slot: "asyncio.Task[None]") -> None:
-        self.slots.discard(slot)
+        del self.slots[slot]
         self.changed.set()
 
     def abandon(self) -> None:
@@ -151,8 +156,8 @@ class TransactionalRunner(Runner):
             if error is None:
                 hooks += [(entry.id, hook) for hook in loan.after_commit]
                 continue
-            conflict = loan.conflict and not isinstance(error, (Fatal, Snooze))
-            outcome = (self.conflict if conflict else self.failure)(entry, error)
+            conflict = loan.conflict
+            outcome = self.judge(entry, error, conflict)
             await self.undo(db)
             await self.settle(db, [entry.id], outcome)
             if conflict or outcome.pause:
@@ -167,10 +172,15 @@ class TransactionalRunner(Runner):
         if conflict and outcome == UNFINISHED:
             raise Conflict
 
-    def conflict(self, entry: Entry, error: BaseException) -> Outcome:
-        if not (delay := self.conflicts.add(entry.id)):
+    def judge(self, entry: Entry, error: BaseException, conflict: bool) -> Outcome:
+        """Reports an attempt's error, and says what becomes of the job."""
+        if not conflict or isinstance(error, (Fatal, Snooze, TimedOut)):
+            self.conflicts.forget(entry.id)
+            return self.failure(entry, error)
+        if (delay := self.conflicts.add(entry.id)) == 0:
             return UNFINISHED
-        return Outcome("SILENT", self.failure(entry, error).reason, interval(delay))
+        failure = self.failure(entry, error)
+        return failure if delay is None else Outcome("SILENT", failure.reason, interval(delay))
 
     async def attempt(self, db: Link, entry: Entry, loan: Loan,
                       check: str) -> BaseException | None:

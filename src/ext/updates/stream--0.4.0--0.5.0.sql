@@ -61,7 +61,7 @@ CREATE FUNCTION stream.xtake(
     key stream.stream, grp text, consumer text, count bigint DEFAULT 100,
     suspects bigint DEFAULT NULL, consume boolean DEFAULT false)
     RETURNS TABLE (key stream.stream, id stream.streamid, fields stream.streamfields,
-                   deliveries bigint, more boolean, suspect bigint)
+                   deliveries bigint, more boolean, suspect bigint, alone boolean)
     AS 'MODULE_PATHNAME', 'stream_xtake' LANGUAGE C VOLATILE PARALLEL UNSAFE ROWS 100;
 COMMENT ON FUNCTION stream.xtake IS
     'Delivers entries to a worker process, and sets apart those that may have crashed one.';
