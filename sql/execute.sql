@@ -27,6 +27,7 @@ INSERT INTO route VALUES
 	('stalled_rows', '{group_rows,queue_rows}', $$stalled_rows()$$),
 	('stream_details', '{streams_rows}', $$stream_details()$$),
 	('xack_owned', '{xack}', $$xack_owned('s', 'g', 'c', '1-0')$$),
+	('xadd_once', '{xadd}', $$xadd_once('s', '{"n": 3}', 'k')$$),
 	('xadd_0_1', '{xadd}', $$xadd_0_1('s', '{"n": 3}')$$),
 	('xadd_many', '{stream_xadd_many}',
 		$$xadd_many('s', '{}', NULL, true, NULL, NULL, false, 'DELREF'::text)$$),
@@ -73,6 +74,7 @@ INSERT INTO route VALUES
 -- Further calls of those functions, whose options need more.
 CREATE TEMP TABLE variant(LIKE route);
 INSERT INTO variant VALUES
+	('xadd_once', '{xadd,xschedule}', $$xadd_once('s', '{"n": 3}', 'k', '2100-01-01')$$),
 	('xcopy', '{xrange,xpending,xadd,xgroup_create,xdrop}', $$xcopy('s', 'old', replace => true)$$),
 	('xdeclare', '{xcreate,xcfgset}', $$xdeclare('s', '{"maxlen": 5}')$$),
 	('xdeclare', '{xcreate,xexpireat,xdrop}', $$xdeclare('s', '{"expires_at": "2100-01-01"}')$$),

@@ -20,11 +20,11 @@
 #include "api/common.h"
 #include "api/delay.h"
 #include "api/inspect.h"
+#include "api/job_key.h"
 #include "heap/delay_keys.h"
 #include "load/load.h"
 #include "types/streamid.h"
 
-#define DEDUP_KEY_MAX	512
 #define PAIR_PREFIX		"iid:"
 #define PAIR_PREFIX_LEN (sizeof(PAIR_PREFIX) - 1)
 #define PAIR_HEX_LEN	(2 * sizeof(IdmpKey))
@@ -188,7 +188,7 @@ is_idempotency_key(const char *dedup_key)
 {
 	IdmpKey		unused;
 
-	return idempotency_key_of(dedup_key, &unused);
+	return idempotency_key_of(dedup_key, &unused) || is_job_key(dedup_key);
 }
 
 static Statement

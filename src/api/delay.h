@@ -16,6 +16,8 @@
 
 /* --- delay.c: scheduling and changing --- */
 
+#define DEDUP_KEY_MAX	512
+
 typedef struct DelayOptions
 {
 	TimestampTz due;

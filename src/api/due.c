@@ -17,6 +17,7 @@
 
 #include "api/common.h"
 #include "api/delay.h"
+#include "api/job_key.h"
 #include "heap/delay_keys.h"
 #include "load/background.h"
 #include "store/preserve.h"
@@ -113,10 +114,26 @@ take_row(Batch *batch, int i, DelayPayload *payload)
 	return false;
 }
 
+/* False: the stream is missing. */
+static bool
+add_payload(Db *db, KeyArg key, const DelayPayload *payload)
+{
+	static const StreamPos automatic = {.kind = POS_AUTO};
+	const uint8 *fields = streamfields_lp((StreamFields *) payload->fields);
+	IdmpKey		pair;
+	StreamId	id;
+	bool		repeated;
+
+	if (is_job_key(payload->dedup_key))
+		return add_due_job(db, key, fields, payload->dedup_key);
+	return add_entry(db, key, false, &automatic, fields,
+					 idempotency_key_of(payload->dedup_key, &pair) ? &pair : NULL,
+					 NULL, &id, &repeated);
+}
+
 static void
 add_rows(void *arg)
 {
-	static const StreamPos automatic = {.kind = POS_AUTO};
 	Batch	   *batch = arg;
 	KeyArg		key = {batch->target.name, batch->target.len};
 	Target		added_to;
@@ -124,15 +141,8 @@ add_rows(void *arg)
 	for (int i = 0; i < batch->nrows; i++)
 	{
 		DelayPayload payload;
-		IdmpKey		pair;
-		StreamId	id;
-		bool		repeated;
 
-		if (take_row(batch, i, &payload) &&
-			!add_entry(batch->db, key, false, &automatic,
-					   streamfields_lp((StreamFields *) payload.fields),
-					   idempotency_key_of(payload.dedup_key, &pair) ? &pair : NULL,
-					   NULL, &id, &repeated))
+		if (take_row(batch, i, &payload) && !add_payload(batch->db, key, &payload))
 			raise_held(&batch->target);
 	}
 	/* Before the first add, but not after it, another stream could have taken the name. */

@@ -21,6 +21,7 @@
 #include "command/command.h"
 #include "command/deadline.h"
 #include "command/lock.h"
+#include "command/pair.h"
 #include "journal/journal.h"
 #include "store/patience.h"
 
@@ -138,15 +139,14 @@ typedef enum PairVerdict
 } PairVerdict;
 
 /*
- * Look for the pair, and register it if it is new.  A pair older than the
- * duration counts as forgotten: the merge of the new entry will forget it.
- * Its age is measured by the id that this entry would get.
+ * A pair older than the duration counts as forgotten: the merge of the new entry will forget it.
+ * Its age is measured by the id that this entry would get.  forgotten: at any age.
  */
 static PairVerdict
-register_pair(Pend *p, const IdmpKey *key, uint64 now_ms, StreamId *id, TransactionId *xid)
+find_pair(Pend *p, const IdmpKey *key, uint64 now_ms, bool forgotten, StreamId *id,
+		  TransactionId *xid)
 {
 	SharedStream *ss = p->ss;
-	bool		forgotten = false;
 	bool		registered;
 	uint64		holder;
 
@@ -165,7 +165,39 @@ register_pair(Pend *p, const IdmpKey *key, uint64 now_ms, StreamId *id, Transact
 		*xid = strm_part_waitfor(ss, STRM_PTR(Part, holder));
 		return PAIR_WAIT;
 	}
-	if (rax_insert(&StrmArena, &ss->pairs, key, sizeof(IdmpKey), p->part, NULL,
+	return PAIR_NEW;
+}
+
+PairState
+strm_find_pair(Target *t, const IdmpKey *pair, StreamId *id, TransactionId *xid)
+{
+	uint64		now_ms = ms_from_timestamptz(GetCurrentTimestamp());
+	Pend	   *p = t->pend;
+	PairVerdict pv;
+
+	(void) pend_prepare(p, 0);
+	if (!strm_op_lock(t, p, GetActiveSnapshot()))
+	{
+		(void) strm_drop_expired(t->db, t->name, t->len);
+		return PAIR_IS_UNDECIDED;
+	}
+	pv = find_pair(p, pair, now_ms, false, id, xid);
+	p->ss->duplicates += pv == PAIR_REPEATED;
+	pend_let_go(p);
+	strm_unlock(p->ss);
+	return pv == PAIR_REPEATED ? PAIR_IS_TAKEN : pv == PAIR_WAIT ? PAIR_IS_UNDECIDED : PAIR_IS_FREE;
+}
+
+/* Look for the pair, and register it if it is new. */
+static PairVerdict
+register_pair(Pend *p, const IdmpKey *key, uint64 now_ms, bool renews, StreamId *id,
+			  TransactionId *xid)
+{
+	PairVerdict pv = find_pair(p, key, now_ms, renews, id, xid);
+
+	if (pv != PAIR_NEW)
+		return pv;
+	if (rax_insert(&StrmArena, &p->ss->pairs, key, sizeof(IdmpKey), p->part, NULL,
 				   strm_pair_use(p->part)) != ENG_OK)
 		return PAIR_NOMEM;
 	STRM_PTR(Part, p->part)->npairs++;
@@ -215,9 +247,9 @@ may_exceed_limits(const Pend *p, uint64 now_ms)
 		(s->limits.maxlen > 0 && stream_length(s) + p->nentries > s->limits.maxlen);
 }
 
-bool
-strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pair,
-		 bool make, StreamId *id, bool *repeated)
+static pg_attribute_always_inline bool
+add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pair, bool renews,
+	bool make, StreamId *id, bool *repeated)
 {
 	uint64		now_ms = pos->kind == POS_AUTO ? ms_from_timestamptz(GetCurrentTimestamp()) : 0;
 	Snapshot	snap = pos->kind == POS_AUTO && pair == NULL ? NULL : GetActiveSnapshot();
@@ -247,7 +279,12 @@ strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pa
 			continue;
 		}
 		if (pair != NULL)
-			pv = register_pair(p, pair, now_ms, id, &xid);
+			pv = register_pair(p, pair, now_ms, renews, id, &xid);
+		if (renews && (pv == PAIR_REPEATED || pv == PAIR_WAIT))
+		{
+			pair = NULL;
+			pv = PAIR_AGAIN;
+		}
 		v = pv == PAIR_NEW || pv == PAIR_AGAIN ? reserve(p, pos, now_ms, id, &new_run, &limit, &xid) : WAIT;
 		if (pv == PAIR_NEW && v != RESERVED)
 			unregister_pair(p, pair);
@@ -283,4 +320,21 @@ strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pa
 				raise_exhausted(t);
 		}
 	}
+}
+
+bool
+strm_add(Target *t, const StreamPos *pos, const uint8 *fields, const IdmpKey *pair,
+		 bool make, StreamId *id, bool *repeated)
+{
+	return add(t, pos, fields, pair, false, make, id, repeated);
+}
+
+bool
+strm_add_renewing(Target *t, const uint8 *fields, const IdmpKey *pair)
+{
+	static const StreamPos automatic = {.kind = POS_AUTO};
+	StreamId	id;
+	bool		repeated;
+
+	return add(t, &automatic, fields, pair, true, false, &id, &repeated);
 }

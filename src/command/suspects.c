@@ -4,8 +4,8 @@
  *
  * A timeout shows in the pending record and a rollback in the in-flight word.  Both marks vanish
  * when the entry's next delivery or its backoff commits, so from then on its reason tells.  A
- * released entry that was attempted and has no reason is a suspect too: nothing says that its worker
- * survived.
+ * released entry that was attempted and has no reason is a suspect too: nothing says that its
+ * worker survived.
  */
 #include "postgres.h"
 
@@ -27,29 +27,31 @@ interruption(const Flight *f, const SeenRecord *r)
 }
 
 static bool
-is_reason(Interruption cause, const char *text, uint32 len)
+is_reason(Interruption cause, const char *error, uint32 len)
 {
-	return len == strlen(reasons[cause]) && memcmp(text, reasons[cause], len) == 0;
+	return len == strlen(reasons[cause]) && memcmp(error, reasons[cause], len) == 0;
 }
 
 static const char *
 reason_of(const Collect *c, const SeenRecord *r, uint32 *len)
 {
-	return r != NULL && c->base != NULL ? group_reason(&StrmArena, c->base, r->id, len) : NULL;
+	if (r == NULL || c->base == NULL)
+		return NULL;
+	return group_reason(&StrmArena, c->base, r->id, len);
 }
 
 static bool
-tells_of_interruption(const char *text, uint32 len)
+tells_of_interruption(const char *error, uint32 len)
 {
-	return text != NULL &&
-		(is_reason(INTERRUPTED_TIMEOUT, text, len) || is_reason(INTERRUPTED_ROLLBACK, text, len));
+	return error != NULL &&
+		(is_reason(INTERRUPTED_TIMEOUT, error, len) || is_reason(INTERRUPTED_ROLLBACK, error, len));
 }
 
 static bool
 is_suspect(const Collect *c, const Flight *f, const SeenRecord *r)
 {
 	uint32		len = 0;
-	const char *text;
+	const char *error;
 
 	/* What this transaction has released itself has an outcome. */
 	if (f->part != 0)
@@ -58,8 +60,8 @@ is_suspect(const Collect *c, const Flight *f, const SeenRecord *r)
 		return true;
 	if (r == NULL || r->count == 0 || c->base == NULL)
 		return false;
-	text = reason_of(c, r, &len);
-	return text == NULL || tells_of_interruption(text, len);
+	error = reason_of(c, r, &len);
+	return error == NULL || tells_of_interruption(error, len);
 }
 
 bool
@@ -67,11 +69,11 @@ suspects_pardon(const Collect *c, const Flight *f, uint64 count, const SeenRecor
 {
 	uint32		interruptions = f->attempts + (r != NULL && r->owned);
 	uint32		len = 0;
-	const char *text = reason_of(c, r, &len);
+	const char *error = reason_of(c, r, &len);
 
 	AssertLocked(c->ss);
 	return count == c->tries && f->part == 0 && interruptions == 1 &&
-		!tells_of_interruption(text, len);
+		!tells_of_interruption(error, len);
 }
 
 bool

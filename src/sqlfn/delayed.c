@@ -1,6 +1,6 @@
 /*
  * delayed.c
- *	  xschedule, xschedule_many and the view stream.delayed.
+ *	  xschedule, xschedule_many, xadd_once and the view stream.delayed.
  */
 #include "postgres.h"
 
@@ -14,6 +14,7 @@
 #include "utils/timestamp.h"
 
 #include "api/delay.h"
+#include "api/job_key.h"
 #include "api/produce.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
@@ -87,6 +88,30 @@ stream_xschedule_many(PG_FUNCTION_ARGS)
 		tuplestore_putvalues(rsinfo->setResult, rsinfo->setDesc, &value, &isnull);
 	}
 	return (Datum) 0;
+}
+
+/* xadd_once(key, fields, job_key, at, replace) */
+PG_FUNCTION_INFO_V1(stream_xadd_once);
+Datum
+stream_xadd_once(PG_FUNCTION_ARGS)
+{
+	KeyedJob	job = {.stream = arg_key(fcinfo, 0), .due = DT_NOBEGIN};
+
+	require_execute("xadd", "stream_xadd");
+	arg_not_null(fcinfo, 1, "fields");
+	arg_not_null(fcinfo, 2, "job_key");
+	job.fields = PG_GETARG_STREAMFIELDS(1);
+	job.key = text_to_cstring(PG_GETARG_TEXT_PP(2));
+	job.replace = arg_bool(fcinfo, 4, false);
+	if (!PG_ARGISNULL(3))
+	{
+		StreamPos	at = streampos_of_time(PG_GETARG_TIMESTAMPTZ(3));
+
+		require_execute("xschedule", "stream_xschedule");
+		api_check_time(&at);
+		job.due = PG_GETARG_TIMESTAMPTZ(3);
+	}
+	PG_RETURN_STREAMID(api_add_once(&job));
 }
 
 /* --- the view --- */

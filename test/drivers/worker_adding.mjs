@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import Knex from 'knex';
 import { add, addMany, drain } from 'pg-stream-worker';
-import { column, pool, stream, test, transaction, value, write, written } from './worker_harness.mjs';
+import { column, pool, stream, test, transaction, until, value, write, written } from './worker_harness.mjs';
 
 const knex = Knex({ client: 'pg', connection: {} });
 const asFunction = async (sql, values) => (await pool.query(sql, values)).rows;
@@ -39,10 +39,33 @@ await test('a key is remembered behind many others', () => transaction(async (cl
 }));
 
 await test('a key holds when the due time has already come', async () => {
-	for (const options of [{ delay: 0 }, { delay: 0 }, { at: new Date(0) }, {}]) {
+	for (const options of [{ delay: 0 }, { delay: 0 }, { at: new Date(0) }, {}, { delay: '1h' }]) {
 		await add(pool, stream, 1, { key: 'k', ...options });
 	}
 	assert.deepEqual([await due(), await delayed()], [[1], []]);
+});
+
+await test('a key holds between concurrent transactions, delayed or not', async () => {
+	for (const end of ['COMMIT', 'ROLLBACK']) {
+		for (const [first, second] of [[0, 0], [0, '1h'], ['1h', 0], ['1h', '1h']]) {
+			const key = `${end} ${first} ${second}`;
+
+			await add(pool, stream, 'the stream exists', { key: 'first' });
+			await transaction(async (client) => {
+				const id = await add(client, stream, key, { key, delay: first });
+				const repeated = add(pool, stream, key, { key, delay: second });
+
+				await until(() => value(`SELECT count(*) = 1 FROM pg_stat_activity
+					WHERE datname = current_database() AND wait_event_type = 'Lock'`));
+				assert.equal(await add(client, stream, key, { key, delay: second }), id);
+				await client.query(end);
+				assert.equal(await repeated === id, end === 'COMMIT', key);
+			});
+		}
+	}
+	await Promise.all(Array.from({ length: 400 }, (_, n) =>
+		add(pool, stream, n, { key: `raced ${n >> 2}`, delay: n % 2 ? '1h' : 0 })));
+	assert.equal((await due()).length + (await delayed()).length, 1 + 8 + 100);
 });
 
 await test('drain runs delayed jobs once they are due', () => transaction(async (client) => {

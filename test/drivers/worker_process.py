@@ -18,8 +18,8 @@ import pg_stream_worker._suspects
 import pg_stream_worker._waiter
 import psycopg
 from pg_stream_worker import Worker, add, add_many
-from worker_harness import (PATIENCE, Trial, db, dead, driven, expect, main, rows, test, until,
-                            until_drained, work_off, working, write, written)
+from worker_harness import (PATIENCE, Trial, db, dead, driven, expect, main, pause, rows, test,
+                            until, until_drained, work_off, working, write, written)
 
 KINDS = "threads", "asyncio"
 
@@ -83,7 +83,6 @@ def a_last_attempt_runs_alone_between_other_jobs(stream: str, kind: str,
                                                  transactional: bool) -> None:
     """Another worker of the process always has a job running, unless it is held back."""
     busy, started, ended, company = f"{stream} busy", [], [], []
-    wait = asyncio.sleep if kind == "asyncio" else threading.Event().wait
 
     def other(job: Any) -> None:
         started.append(job.id)
@@ -93,7 +92,8 @@ def a_last_attempt_runs_alone_between_other_jobs(stream: str, kind: str,
 
     def suspect(job: Any) -> Any:
         before = len(ended)
-        yield wait(0.15)
+        threading.Timer(0.15, (over := threading.Event()).set).start()
+        yield pause(kind, over)
         company.append(len(started) - before)
 
     add_suspects(stream, 3)

@@ -131,7 +131,7 @@ def check_added(stream: str, ids: list[str]) -> None:
                             stream), list(zip(ids, ["it's %s :a $1", None, [1], 2])))
     expect.assertEqual(rows("""SELECT stream.unpack_json(fields), dedup_key,
         due BETWEEN now() + '50min' AND now() + '1h' FROM stream.delayed WHERE stream = %s
-        ORDER BY id""", stream), [(3, "k", True), (4, None, True)])
+        ORDER BY id""", stream), [(3, "stream.key:k", True), (4, None, True)])
     db.execute("SELECT stream.xdrop('mails')")
 
 
@@ -206,7 +206,7 @@ def a_key_makes_a_repetition_harmless(stream: str) -> None:
 
 @test()
 def a_key_holds_when_the_due_time_has_come(stream: str) -> None:
-    for options in {"delay": 0}, {"delay": 0}, {"at": datetime.now(timezone.utc)}, {}:
+    for options in {"delay": 0}, {"delay": 0}, {"at": datetime.now(timezone.utc)}, {}, {"delay": 9}:
         add(db, stream, 1, key="k", **options)
     expect.assertEqual(payloads(stream), [1])
     expect.assertEqual(rows("SELECT id FROM stream.delayed WHERE stream = %s", stream), [])

@@ -56,8 +56,9 @@ class LibraryWorkers:
         with connection, connection.cursor() as cursor:
             cursor.execute(NEW_JOBS)
             jobs = [job for job, in cursor]
-            for job in jobs[:1] * 2:
-                add(connection, "library", job, key=f"job {job['job']}")
+            for job in jobs[:1] * 3:
+                add(connection, "library", job, key=f"job {job['job']}",
+                    delay=self.session.random.choice([None, 0, 0.05]))
             add_many(connection, "library", jobs[1:])
 
     def stop(self) -> None:

@@ -10,11 +10,11 @@ export interface AddManyOptions {
 
 export interface AddOptions extends AddManyOptions {
 	/**
-	 * Another add with this key adds nothing: for a delayed job until it is due, and otherwise for
-	 * the stream's `idmp_duration`, 100 seconds by default.  The two kinds have separate keys.
+	 * Another add with this key adds nothing while the job is delayed, and from then on for the
+	 * stream's `idmp_duration`, 100 seconds by default.
 	 */
 	key?: string;
-	/** A later add with the same `key` replaces the waiting job instead, which debounces it. */
+	/** A later add with the same `key` replaces the delayed job, or adds one if none is left. */
 	replace?: boolean;
 }
 
@@ -24,15 +24,11 @@ const ENTRY = 'stream.pack_text($2::text::json)';
 const ENTRIES = 'ARRAY(SELECT stream.pack_text(e) FROM json_array_elements($2::text::json) e)';
 
 // A NULL stands for the default, which the server would otherwise parse twice at every call.
-const xadd = (stream: string, entry: string, producerAndIid = 'NULL,NULL'): string =>
-	`SELECT stream.xadd(${stream},${entry},NULL,NULL,NULL,NULL,NULL,NULL,NULL,` +
-	`${producerAndIid},NULL)::text AS id`;
+const xadd = (stream: string, entry: string): string =>
+	`SELECT stream.xadd(${stream},${entry}${',NULL'.repeat(10)})::text AS id`;
 
 const ADD = xadd(STREAM, ENTRY);
 const ADD_WITHOUT_CASTS = xadd('$1', 'stream.pack_text($2)');
-
-// A stream remembers only the last keys of each producer, so each key is a producer of its own.
-const ADD_ONCE = xadd(STREAM, ENTRY, "$3::text,'add'");
 
 function toJson(data: unknown): string {
 	const json = JSON.stringify(data) as string | undefined;
@@ -52,9 +48,6 @@ function dueTime({ at, delay }: AddManyOptions): [string, string] | undefined {
 	return ['$3::text::timestamptz', at.toISOString()];
 }
 
-const isDue = ({ at, delay }: AddManyOptions): boolean =>
-	delay != null ? milliseconds('delay', delay) === 0 : Number(at) <= Date.now();
-
 /** The statement that adds a job, and its values from $3 on. */
 function statement(db: Connection, options: AddOptions): [string, ...string[]] {
 	const { key, replace } = options;
@@ -65,14 +58,14 @@ function statement(db: Connection, options: AddOptions): [string, ...string[]] {
 	}
 	if (replace && !(key && due)) throw new TypeError('replace needs key, and at or delay');
 
-	// A delayed job gives its key up when it is due, so one that is due already is not delayed.
-	if (key && !replace && (!due || isDue(options))) return [ADD_ONCE, key];
-	if (!due) return [typeof db === 'function' ? ADD : ADD_WITHOUT_CASTS];
+	if (key) {
+		const rest = due ? `$4::text, ${due[0]}, ${Boolean(replace)}` : '$3::text, NULL, NULL';
 
-	const call = `SELECT stream.xschedule(${STREAM}, ${ENTRY}, ${due[0]}`;
-	return key
-		? [`${call}, $4::text, ${Boolean(replace)})::text AS id`, due[1], key]
-		: [`${call})::text AS id`, due[1]];
+		return [`SELECT stream.xadd_once(${STREAM}, ${ENTRY}, ${rest})::text AS id`,
+			...due ? [due[1]] : [], key];
+	}
+	if (due) return [`SELECT stream.xschedule(${STREAM}, ${ENTRY}, ${due[0]})::text AS id`, due[1]];
+	return [typeof db === 'function' ? ADD : ADD_WITHOUT_CASTS];
 }
 
 /** Appends `data` as JSON and returns its id.  It joins the transaction that `db` has open. */

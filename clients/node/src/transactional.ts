@@ -225,7 +225,8 @@ export class TransactionalRunner extends Runner {
 		slot.conflict = delay === 0;
 		if (slot.conflict) return { mode: 'SILENT' };
 		if (!failure.snooze) report(error, id);
-		return delay ? { mode: 'SILENT', reason: failure.reason, snooze: new Snooze(delay) } : failure;
+		if (delay === undefined) return failure;
+		return { mode: 'SILENT', reason: failure.reason, snooze: new Snooze(delay) };
 	}
 
 	/** Cancels the statement of a handler that has timed out, and undoes its writes. */

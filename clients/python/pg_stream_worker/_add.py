@@ -1,6 +1,6 @@
 """Appending jobs in the caller's transaction."""
 
-from datetime import datetime, timezone
+from datetime import datetime
 from typing import Any, Iterable, Mapping
 
 from . import _stacks
@@ -8,8 +8,9 @@ from ._json import dumps
 from ._options import Duration, interval, seconds
 
 # The server parses the defaults of omitted arguments twice, which costs a fifth of the statement.
-NOW = "SELECT stream.xadd(%s,stream.pack_text(%s),NULL,NULL,NULL,NULL,NULL,NULL,NULL,{},NULL)::text"
-LATER = "SELECT stream.xschedule(%s, stream.pack_text(%s), {}, {}, {})::text"
+NOW = f"SELECT stream.xadd(%s,stream.pack_text(%s){',NULL' * 10})::text"
+LATER = "SELECT stream.xschedule(%s, stream.pack_text(%s), {})::text"
+ONCE = "SELECT stream.xadd_once(%s, stream.pack_text(%s), %s, {}, {})::text"
 ENTRIES = "ARRAY(SELECT stream.pack_text(e) FROM json_array_elements(%s::json) e)"
 
 Statement = tuple[str, list[str]]
@@ -60,13 +61,11 @@ def for_one(stream: str, data: Any, at: datetime | None, delay: Duration | None,
     if not isinstance(replace, bool) or replace and not (key and due):
         raise TypeError("replace must be True or False, and needs a key, and at or delay")
 
-    keys = [key] if key else []
-    # A delayed job gives its key up when it is due, so one that is due already is not delayed.
-    if due and (replace or not key or not is_due(at, delay)):
-        return (LATER.format(due[0], "%s" if key else "NULL", replace),
-                [stream, dumps(data), *due[1], *keys])
-    # Each key is a producer of its own, since a stream remembers only 100 keys of one producer.
-    return NOW.format("%s,'add'" if key else "NULL,NULL"), [stream, dumps(data), *keys]
+    values = [stream, dumps(data)]
+    if key:
+        time, times = due or ("NULL", [])
+        return ONCE.format(time, replace), [*values, key, *times]
+    return (LATER.format(due[0]), values + due[1]) if due else (NOW, values)
 
 
 def for_many(stream: str, items: Iterable[Any], at: datetime | None,
@@ -80,10 +79,6 @@ def for_many(stream: str, items: Iterable[Any], at: datetime | None,
     if due:
         return f"SELECT stream.xschedule_many(%s, {ENTRIES}, {due[0]})::text", values + due[1]
     return f"SELECT stream.xadd_many(%s, {ENTRIES})::text", values
-
-
-def is_due(at: datetime | None, delay: Duration | None) -> bool:
-    return at <= datetime.now(timezone.utc) if at else seconds("delay", delay or 0) == 0
 
 
 def due_time(at: datetime | None, delay: Duration | None) -> Statement | None:

@@ -57,6 +57,14 @@ COMMENT ON COLUMN stream.order_keys.throttled IS
 
 -- Calls for writing a worker.
 
+CREATE FUNCTION stream.xadd_once(
+    key stream.stream, fields stream.streamfields, job_key text, at timestamptz DEFAULT NULL,
+    replace boolean DEFAULT false)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd_once' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd_once IS
+    'Appends or schedules an entry unless its key is in use, and returns its id.';
+
 CREATE FUNCTION stream.xtake(
     key stream.stream, grp text, consumer text, count bigint DEFAULT 100,
     suspects bigint DEFAULT NULL, consume boolean DEFAULT false)
@@ -101,7 +109,7 @@ COMMENT ON FUNCTION stream.worker_defaults IS
 -- Each checks EXECUTE on the older function that it stands for, or touches no stream.  Released
 -- workers must keep running in a database whose default privileges withhold new functions.
 GRANT EXECUTE ON ROUTINE stream.xtake, stream.xwaitgroup_many, stream.xwake, stream.xleave,
-    stream.undo_settings, stream.worker_defaults TO PUBLIC;
+    stream.undo_settings, stream.worker_defaults, stream.xadd_once TO PUBLIC;
 
 CREATE FUNCTION stream.memory_use_rows(OUT kind text, OUT bytes bigint)
     RETURNS SETOF record ROWS 4

@@ -1,0 +1,23 @@
+/*
+ * pair.h
+ *	  Idempotency keys outside an ordinary add.  The target is opened with strm_open_add.
+ */
+#ifndef STREAM_COMMAND_PAIR_H
+#define STREAM_COMMAND_PAIR_H
+
+#include "command/command.h"
+
+typedef enum PairState
+{
+	PAIR_IS_FREE,
+	PAIR_IS_TAKEN,				/* *id is its entry */
+	PAIR_IS_UNDECIDED			/* ask again, after waiting for *xid if that is valid */
+} PairState;
+
+/* What strm_add would find.  Does not wait for a transaction that is adding the pair. */
+extern PairState strm_find_pair(Target *t, const IdmpKey *pair, StreamId *id, TransactionId *xid);
+
+/* Append in any case.  The entry takes the pair over, unless an open transaction is adding it. */
+extern bool strm_add_renewing(Target *t, const uint8 *fields, const IdmpKey *pair);
+
+#endif							/* STREAM_COMMAND_PAIR_H */
