@@ -9,20 +9,12 @@ use Cwd qw(abs_path);
 use File::Basename qw(dirname);
 use File::Find qw(find);
 use FindBin;
+use lib "$FindBin::Bin/../perl";
+use Slurp qw(slurp);
 
 chdir "$FindBin::Bin/../.." or die "chdir: $!\n";
 
 my (@problems, %links);
-
-sub slurp
-{
-	my ($path) = @_;
-
-	open(my $in, '<', $path) or die "$path: $!\n";
-	my $text = do { local $/ = undef; <$in> };
-	close($in);
-	return $text;
-}
 
 sub prose
 {

@@ -9,7 +9,10 @@ use warnings;
 use File::Basename;
 use File::Find;
 use File::Temp;
+use FindBin;
+use lib "$FindBin::Bin/../perl";
 use JSON::PP;
+use Slurp qw(slurp);
 
 chdir dirname(__FILE__) . '/../..' or die "$!";
 
@@ -20,7 +23,6 @@ sub check
 	print "$what\n" if !$ok;
 	$bad ||= !$ok;
 }
-sub slurp { local (@ARGV, $/) = @_; return scalar <>; }
 
 my ($version) = slurp('stream.control') =~ /^default_version = '(.*)'/m;
 

@@ -6,18 +6,10 @@ use warnings FATAL => 'all';
 
 use File::Basename qw(dirname);
 use FindBin;
+use lib "$FindBin::Bin/../perl";
+use Slurp qw(slurp);
 
 chdir "$FindBin::Bin/../.." or die "chdir: $!\n";
-
-sub slurp
-{
-	my ($path) = @_;
-
-	open(my $in, '<', $path) or die "$path: $!\n";
-	my $text = do { local $/ = undef; <$in> };
-	close($in);
-	return $text;
-}
 
 my ($menu, $index) = map { slurp($_) } qw(mkdocs.yml docs/README.md);
 my @problems;
