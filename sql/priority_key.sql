@@ -23,6 +23,16 @@ SELECT xnack('prio', 'g', 'FAIL', '2-0');
 SELECT count(xadd('prio', fields('p', p))) FROM unnest('{1,0,-1}'::int[]) p;
 SELECT pg_temp.read(4);
 
+-- After a rollback, a read cannot take all that waits.  The urgent entry still goes first.
+SELECT xdrop('prio');
+SELECT xgroup_declare('prio', 'g', '{"priority_key": "p"}');
+SELECT count(xadd('prio', '{"p": 5}', n || '-0')) FROM generate_series(1, 4) n;
+BEGIN;
+SELECT count(*) FROM xconsume('prio', 'g', 'c', count => 6);
+ROLLBACK;
+SELECT xadd('prio', '{"p": 1}', '5-0');
+SELECT id FROM xconsume('prio', 'g', 'c', count => 6);
+
 -- A batch has the most urgent entries, in id order.  The rate limit covers all priorities.
 SELECT xdrop('prio');
 SELECT xgroup_declare('prio', 'g', '{"priority_key": "job.p", "rate": 3, "rate_period": "1d", "burst": 3}');

@@ -17,7 +17,7 @@ use Time::HiRes ();
 our @EXPORT = qw(
   stream_node wait_for wait_back kill_process background switches start_again sqlstate logical_state recipe check_page
   start_load stop_load check_load random_seed
-  change_streams full_state bound_wakeups
+  change_streams full_state bound_wakeups compile_library
 );
 
 # The superuser's name, whoever runs the servers.
@@ -344,7 +344,7 @@ sub common
 # shows an answer, that must come.  Returns how many blocks there were.
 sub check_page
 {
-	my ($node, $page, $dbname) = @_;
+	my ($node, $page, $dbname, %unshown) = @_;
 	my $text = slurp_file("$ENV{STREAM_TREE}/$page");
 	my $n = 0;
 
@@ -355,6 +355,8 @@ sub check_page
 		local $ENV{PGOPTIONS} = '-c search_path=public';
 		my ($out, $err);
 
+		# %unshown has outputs that the page leaves out, by the beginning of their query.
+		$want //= delete $unshown{$_} for grep { index($sql, $_) == 0 } keys %unshown;
 		IPC::Run::run([ 'psql', '-Xq', '-P', 'footer=off', '-v', 'ON_ERROR_STOP=1', '-d', $node->connstr($dbname) ],
 			'<', \$sql, '>', \$out, '2>', \$err);
 		if (defined $want)
@@ -367,7 +369,21 @@ sub check_page
 		}
 		$n++;
 	}
+	fail("$page has no query without output that begins: $_") for sort keys %unshown;
 	return $n;
+}
+
+# Builds test/data/NAME.c, and returns the path of the library.
+sub compile_library
+{
+	my ($name) = @_;
+	my $library = PostgreSQL::Test::Utils::tempdir() . "/$name.so";
+	my ($headers, $cc, $flags) =
+	  map { (run_command([ 'pg_config', "--$_" ]))[0] } qw(includedir-server cc cppflags);
+
+	system_or_bail(split(' ', "$cc $flags"), '-shared', '-fPIC', "-I$headers", '-o', $library,
+		"$ENV{STREAM_TREE}/test/data/$name.c");
+	return $library;
 }
 
 # A seed for srand, printed, so that a run can be repeated: SEED=n.

@@ -47,7 +47,57 @@ query(q{SELECT xadd('events', '{"n":1}', now() + interval '1 year'), xadd('event
 # What is saved now leaves a journal that the open transaction keeps.
 query('CALL stream.fold()');
 
-cmp_ok(check_page($node, 'docs/troubleshooting.md', 'postgres'), '>=', 15, 'the page has queries');
+# Outputs that the page leaves out.
+my %unshown = (
+	q{SELECT stream, grp, lag,} => <<'END',
+   stream    |   grp   | lag |   lag_time   | consumers
+-------------+---------+-----+--------------+-----------
+ orders      | letters |  12 | 01:00:02.314 |         1
+ orders      | billing |   6 | 01:00:02.314 |         2
+ orders-dead | repair  |   0 | 00:00:00     |         0
+END
+	q{SELECT stream, grp, pid,} => <<'END',
+   stream    |  grp   |  pid  | usename  | application_name
+-------------+--------+-------+----------+------------------
+ orders      |        | 31474 | postgres | follower
+ orders-dead | repair | 31479 | postgres | repair
+END
+	q{SELECT grp, consumer, pending} => <<'END',
+   grp   | consumer | pending |   idle
+---------+----------+---------+----------
+ billing | anna     |       1 | 00:00:02
+ billing | bert     |       3 | 00:00:02
+ letters | dora     |       0 | 00:00:02
+END
+	q{SELECT entries, since FROM} => <<'END',
+ entries | since
+---------+-------
+       0 |
+END
+	q{SELECT pg_size_pretty(size)} => <<'END',
+ size  |    used
+-------+------------
+ 64 MB | 3328 bytes
+END
+	q{SELECT pg_size_pretty(unsaved_bytes)} => <<'END',
+ unsaved | failed_at | error
+---------+-----------+-------
+ 0 bytes |           |
+END
+	q{SELECT held_by FROM stream.folds;} => <<'END',
+                         held_by
+----------------------------------------------------------
+ a snapshot or a transaction is older than the last round
+END
+	q{SELECT pid, usename, application_name} => <<'END',
+ pid  | usename | application_name |        state        |   age
+------+---------+------------------+---------------------+----------
+ 3823 | app     | shop             | idle in transaction | 00:00:02
+END
+);
+
+cmp_ok(check_page($node, 'docs/troubleshooting.md', 'postgres', %unshown), '>=', 15,
+	'the page has queries');
 is(query(q{SELECT length, clock_ahead FROM stream.streams WHERE stream = 'events'}),
 	'2|00:00:00', 'the repair resets the clock and keeps the entries');
 

@@ -163,6 +163,14 @@ subtest 'the system refuses the listener more memory' => sub {
 
 	$writer->send('ECHO', 'x' x (160 * $MB));
 	is($writer->reply, '', 'so is a command that does not fit');
+
+	system_or_bail('prlimit', "--pid=$listener", '--as=' . (listener_bytes('VmSize') + 30 * $MB));
+	my $reader = RedisPort->login($port);
+
+	$offset = -s $node->logfile;
+	$reader->write_bytes(encode_command(range(40)) . encode_command('PING'));
+	is($reader->reply, '', 'a reply that does not fit is not skipped: its client is closed');
+	is(closings($offset, 'no memory for its commands or replies'), 1, 'and no other');
 	is($client->call('PING') . listener_pid($node), "$PONG$listener", 'all else goes on');
 };
 

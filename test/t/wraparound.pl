@@ -8,13 +8,7 @@ use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my $library = PostgreSQL::Test::Utils::tempdir() . '/skip_xids.so';
-my ($headers, $cc, $flags) =
-  map { (run_command([ 'pg_config', "--$_" ]))[0] } qw(includedir-server cc cppflags);
-
-system_or_bail(split(' ', "$cc $flags"), '-shared', '-fPIC', "-I$headers", '-o', $library,
-	"$ENV{STREAM_TREE}/test/data/skip_xids.c");
-
+my $library = compile_library('skip_xids');
 my $node = primary_node('main');
 my $add = q{SELECT count(xadd('s', fields('p', md5(n::text)))) FROM generate_series(1, 5000) n};
 
