@@ -1,5 +1,6 @@
 -- The worker libraries, which library_workers.py runs: Node, and Python with threads and asyncio.
--- They compete for the jobs of the same groups.  Some jobs fail on their first attempt.
+-- They compete for the jobs of the same groups.  Some jobs fail on their first attempt, and some
+-- fail to serialize.
 
 -- This group has no backoff, so the libraries delay a failed job by a second themselves.
 CALL subscribe('library', 'transactional');
@@ -31,7 +32,9 @@ BEGIN
 	IF FOUND OR grp = 'transactional' THEN
 		PERFORM settle('library', grp, 'done', id, f);
 	END IF;
-	IF attempt = 1 AND (f->>'job')::bigint % 5 = 0 THEN
+	IF grp = 'transactional' AND random() < 0.03 THEN
+		RAISE serialization_failure;
+	ELSIF attempt = 1 AND (f->>'job')::bigint % 5 = 0 THEN
 		RAISE 'a planned failure in % at %', worker, extract(epoch FROM clock_timestamp());
 	ELSIF attempt > 1 AND grp = 'transactional' THEN
 		CALL note_retry(id);
