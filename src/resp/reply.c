@@ -110,18 +110,7 @@ reply_bulk(RespCall *call, const char *data, Size len)
 	StringInfo	out = &call->session->output;
 	char	   *at = reserve(out, RESP_HEADER_MAX + len + 2);
 
-	/* Most names and values are short. */
-	if (len < 100)
-	{
-		*at++ = '$';
-		if (len >= 10)
-			*at++ = (char) ('0' + len / 10);
-		*at++ = (char) ('0' + len % 10);
-		*at++ = '\r';
-		*at++ = '\n';
-	}
-	else
-		at += resp_write_header(at, '$', (int64) len);
+	at += resp_write_header(at, '$', (int64) len);
 	memcpy(at, data, len);
 	at[len] = '\r';
 	at[len + 1] = '\n';

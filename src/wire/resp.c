@@ -52,19 +52,21 @@ resp_arg_is(RespArg arg, const char *keyword)
 size_t
 resp_write_header(char *out, char type, int64_t value)
 {
-	char		digits[20];
+	char		digits[20] = {0};
 	uint64_t	magnitude = value < 0 ? -(uint64_t) value : (uint64_t) value;
 	size_t		ndigits = 0;
 	size_t		len = 0;
 
-	do
-	{
-		digits[ndigits++] = (char) ('0' + magnitude % 10);
-		magnitude /= 10;
-	} while (magnitude != 0);
 	out[len++] = type;
 	if (value < 0)
 		out[len++] = '-';
+
+	/* Most numbers have one or two digits, and need no loop. */
+	for (; magnitude >= 100; magnitude /= 10)
+		digits[ndigits++] = (char) ('0' + magnitude % 10);
+	if (magnitude >= 10)
+		out[len++] = (char) ('0' + magnitude / 10);
+	out[len++] = (char) ('0' + magnitude % 10);
 	while (ndigits > 0)
 		out[len++] = digits[--ndigits];
 	out[len++] = '\r';
