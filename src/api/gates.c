@@ -20,6 +20,7 @@
 
 /* All are exclusive, so this also bounds a database's entries in the server's lock table. */
 #define GATES	1024
+#define PER_KEY	3
 #define WORDS	(GATES / 64)
 
 static uint64 wanted[WORDS];
@@ -31,9 +32,9 @@ void
 api_gates_want(KeyArg key, int gates)
 {
 	uint32		hash = hash_bytes((const unsigned char *) key.name, (int) key.len);
-	uint32		first = hash % (GATES / 2) * 2;
 
-	wanted[first / 64] |= (uint64) gates << (first % 64);
+	for (uint32 gate = hash % (GATES / PER_KEY) * PER_KEY; gates != 0; gate++, gates >>= 1)
+		wanted[gate / 64] |= (uint64) (gates & 1) << (gate % 64);
 }
 
 void

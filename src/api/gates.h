@@ -2,9 +2,10 @@
  * gates.h
  *	  Locks with which the clients of a front end take turns at a key, whatever their roles.
  *
- * A key hashes to two *gates*, one for its entries and one for its groups, so that producers and
- * consumers do not wait for each other's WAL flushes.  A gate is an exclusive lock of the server.
- * SQL takes none.
+ * A key hashes to three *gates*, so that appends, deliveries of new entries and acknowledgements do
+ * not wait for each other's WAL flushes.  The last two commute, unless the entry is the same, and
+ * then the engine has the acknowledgement wait.  A gate is an exclusive lock of the server.  SQL
+ * takes none.
  *
  * 1. A transaction takes all its gates when it begins, in ascending order, and keeps them until it
  *	  ends.  So waits for gates cannot deadlock.
@@ -22,8 +23,10 @@
 #include "api/api.h"
 
 #define GATE_ENTRIES	0x1
-#define GATE_GROUPS		0x2
-#define GATE_BOTH		(GATE_ENTRIES | GATE_GROUPS)
+#define GATE_DELIVERIES	0x2
+#define GATE_ACKS		0x4
+#define GATE_GROUPS		(GATE_DELIVERIES | GATE_ACKS)
+#define GATE_ALL		(GATE_ENTRIES | GATE_GROUPS)
 
 /* Note gates for this transaction and the following ones, until api_gates_forget. */
 extern void api_gates_want(KeyArg key, int gates);

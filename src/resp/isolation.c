@@ -75,6 +75,33 @@ xadd_has(const RespCall *call, const char *option, const char *other)
 
 /* --- gates --- */
 
+static bool
+reads_only_new(const RespCall *call)
+{
+	ReadOutline read = read_outline(call);
+
+	for (int i = read.first_key + read.nkeys; read.nkeys > 0 && i < call->argc; i++)
+	{
+		if (!call_is(call, i, ">"))
+			return false;
+	}
+	return !read.has_claim;
+}
+
+static int
+gates_of(const RespCall *call)
+{
+	if (call_runs(call, cmd_xadd) && !xadd_has(call, "ACKED", "DELREF"))
+		return GATE_ENTRIES;
+	if (call_runs(call, cmd_xack))
+		return GATE_ACKS;
+	if (call_runs(call, cmd_xreadgroup) && reads_only_new(call))
+		return GATE_DELIVERIES;
+	if (call_has(call, CMD_GROUPS_ONLY))
+		return GATE_GROUPS;
+	return call_has(call, CMD_PLAIN_READ) ? 0 : GATE_ALL;
+}
+
 void
 isolation_want(const RespCall *call, int gates)
 {
@@ -82,12 +109,7 @@ isolation_want(const RespCall *call, int gates)
 
 	if (call->command->run == cmd_flushdb)
 		api_gates_want_all();
-	if (call_has(call, CMD_GROUPS_ONLY))
-		gates |= GATE_GROUPS;
-	else if (call->command->run == cmd_xadd && !xadd_has(call, "ACKED", "DELREF"))
-		gates |= GATE_ENTRIES;
-	else if (!call_has(call, CMD_PLAIN_READ))
-		gates = GATE_BOTH;
+	gates |= gates_of(call);
 	for (int i = keys.first; gates != 0 && i < keys.end; i++)
 		api_gates_want(call_raw_key(call, i), gates);
 }

@@ -15,6 +15,6 @@
 #define CMD_PLAIN_READ	0x80	/* only reads entries or a side key, and can do without gates */
 #define CMD_DELIVERS	0x100	/* its rollback leaves a trace: a failed attempt */
 #define CMD_RELEASES	0x200	/* its commit may release entries that wait for their order key */
-#define CMD_GROUPS_ONLY	0x400	/* needs only the gate of its stream's groups */
+#define CMD_GROUPS_ONLY	0x400	/* needs at most the gates of its stream's groups */
 
 #endif							/* STREAM_WIRE_COMMAND_FLAGS_H */

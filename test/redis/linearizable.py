@@ -138,13 +138,26 @@ class Generator:
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.values = (f"v{n}" for n in itertools.count())
-        self.delivered = ["0-1"]
+        self.ids = ["0-1"]      # that were added or delivered; an XACK may overtake the delivery
         # docs/redis.md lists the race of XREADGROUP with a trimming XADD as a difference.
-        self.has_groups = self.random.random() < 0.5
+        self.has_groups = self.random.random() < 0.6
+        self.only_consumes = self.has_groups and self.random.random() < 0.5
+
+    def first_request(self):
+        """Gives the consumers a backlog."""
+        key = STREAMS[0]
+        commands = [["XGROUP", "CREATE", key, "g", 0, "MKSTREAM"],
+                    *(["XADD", key, "*", "v", next(self.values)] for _ in range(8))]
+        return Operation(commands if self.only_consumes else [], True)
 
     def command(self):
-        key, pick = self.random.choice(STREAMS), self.random.choice
+        pick = self.random.choice
+        key = STREAMS[0] if self.only_consumes else pick(STREAMS)
         add = ["XADD", key, "*", "v", next(self.values)]
+        read = ["XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", key, ">"]
+        ack = ["XACK", key, "g", pick(self.ids[-9:])]
+        if self.only_consumes:
+            return pick([read, read, ack, ack, ack, add, ["XLEN", key], ["XPENDING", key, "g"]])
         choices = [
             add, add, add, ["XLEN", key], ["XRANGE", key, "-", "+"],
             ["XREVRANGE", key, "+", "-", "COUNT", 1], ["XTRIM", key, "MAXLEN", pick([0, 1])],
@@ -152,9 +165,8 @@ class Generator:
             pick([["DEL", key], ["EXISTS", key]]),
             pick([["SET", STRING, next(self.values)], ["GET", STRING], ["GETDEL", STRING]])]
         if self.has_groups:
-            read = ["XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", key, ">"]
-            choices += [read, read, ["XGROUP", "CREATE", key, "g", 0, "MKSTREAM"],
-                        ["XACK", key, "g", pick(self.delivered[-3:])], ["XPENDING", key, "g"]]
+            choices += [read, read, ["XGROUP", "CREATE", key, "g", 0, "MKSTREAM"], ack,
+                        ["XPENDING", key, "g"]]
         else:
             choices += [[*add[:2], "MAXLEN", pick([1, 2]), *add[2:]]] * 2
         return pick(choices)
@@ -170,7 +182,8 @@ class Generator:
             *([self.command() for _ in range(size)] for size in (2, 3, 4))])
 
     def request(self):
-        return [Operation(self.block(), True) if self.random.random() < 0.3
+        blocks = 0 if self.only_consumes else 0.3
+        return [Operation(self.block(), True) if self.random.random() < blocks
                 else Operation([self.command()], False)
                 for _ in range(self.random.choice([1, 1, 2, 3]))]
 
@@ -200,7 +213,9 @@ def receive(connection, operation, generator):
     operation.replies = list(reply) if operation.is_block else [reply]
     for command, result in zip(operation.commands, operation.replies):
         if command[0] == "XREADGROUP" and isinstance(result, tuple):
-            generator.delivered.append("%d-%d" % result[0][1][0][0])
+            generator.ids.append("%d-%d" % result[0][1][0][0])
+        elif command[0] == "XADD" and result[0].isdigit():
+            generator.ids.append(result)
 
 
 def record(connections, seed):
@@ -211,6 +226,11 @@ def record(connections, seed):
     left = [REQUESTS] * len(connections)
     connections[0].send_command("DEL", *STREAMS, STRING)
     connections[0].read_response()
+    first = generator.first_request()
+    send(connections[0], [first], next(clock))
+    receive(connections[0], first, generator)
+    first.received = next(clock)
+    history[0].append(first)
     while any(left) or any(unanswered):
         for n, connection in enumerate(connections):
             if left[n] and not unanswered[n]:

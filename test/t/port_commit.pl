@@ -38,6 +38,34 @@ is($client->reply, '', 'nor does a server that shuts down');
 $node->start;
 wait_port($port);
 
+# Only what could see an unconfirmed acknowledgement waits for it.
+{
+	my $worker = RedisPort->login($port);
+	my @seeing = (
+		[qw(XREADGROUP GROUP g c COUNT 1 STREAMS jobs 0)],
+		[qw(XREADGROUP GROUP g c COUNT 1 CLAIM 0 STREAMS jobs >)],
+		[qw(XPENDING jobs g)],
+		[qw(XACK jobs g 1-0)]);
+
+	$worker->call(qw(XGROUP CREATE jobs g 0 MKSTREAM));
+	$worker->call('XADD', 'jobs', "$_-0", 'a', 1) for 1 .. 2;
+	$worker->call(qw(XREADGROUP GROUP g c COUNT 1 STREAMS jobs >));
+	$sql->('GRANT app TO careful');
+	$client = RedisPort->login($port, 'careful');
+	$client->send(qw(XACK jobs g 1-0));
+	$node->poll_query_until('postgres', "SELECT count(*) = 1 $unconfirmed") or die;
+	like($worker->call(qw(XREADGROUP GROUP g c COUNT 1 STREAMS jobs >)),
+		qr/\n2-0\r/, 'new entries are delivered while an XACK waits for the standby');
+
+	port_role($node, 'hasty');
+	$sql->(q{GRANT app TO hasty; ALTER ROLE hasty SET lock_timeout = '50ms'});
+	$worker = RedisPort->login($port, 'hasty');
+	like($worker->call(@$_), qr/^-TRYAGAIN/, "@$_ waits for it") for @seeing;
+	$sql->("SELECT pg_cancel_backend(pid) $unconfirmed");
+	is($client->reply, ":1\r\n", 'the XACK is answered after its wait');
+	$worker->call(qw(DEL jobs));
+}
+
 # --- a backlog that is too large for one commit ---
 
 $client = RedisPort->login($port);
