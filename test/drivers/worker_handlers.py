@@ -191,6 +191,24 @@ def a_job_that_never_serializes_lets_others_pass(stream: str, kind: str) -> None
                        [2])
 
 
+@test()
+def other_failures_count_between_serialization_failures(stream: str) -> None:
+    """The second run conflicts too, but then times out."""
+    attempts = []
+
+    def handler(job: Any) -> None:
+        attempts.append(job.attempt)
+        with contextlib.suppress(psycopg.errors.SerializationFailure):
+            job.db.execute("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")
+        if len(attempts) == 2:
+            job.cancelled.wait()
+
+    add(db, stream, 1)
+    with unittest.mock.patch.object(pg_stream_worker._conflicts, "PER_ATTEMPT", 3):
+        work_off(stream, handler, transactional=True, timeout=2)
+    expect.assertEqual(attempts, [1, 1, 2, 2, 2])
+
+
 @test(kind=KINDS, transactional=MODES)
 def a_handler_that_hangs_times_out(stream: str, kind: str, transactional: bool) -> None:
     """One hangs in a statement, and one ignores its signal and then writes."""

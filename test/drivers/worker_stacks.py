@@ -237,6 +237,19 @@ def bad_calls_add_nothing(stream: str) -> None:
 
 
 @test()
+def drain_undoes_a_failed_job_and_leaves_the_transaction_usable(stream: str) -> None:
+    def handler(job: Any) -> None:
+        write(job, job.data)
+        job.db.execute("SELECT 1 / %s", [job.data])
+
+    add_many(db, stream, [1, 0])
+    with db.transaction():
+        with expect.assertRaises(psycopg.errors.DivisionByZero):
+            drain(db, stream, "g", handler, policy={})
+    expect.assertEqual(written(stream), ["1"])
+
+
+@test()
 def the_type_of_a_policy_has_every_option(stream: str) -> None:
     with open(f"{os.environ['STREAM_TREE']}/docs/reference/functions.md") as manual:
         section = manual.read().split("### xgroup_declare")[1].split("###")[0]
@@ -342,6 +355,25 @@ def django_gets_new_connections_after_a_restart(stream: str, kind: str) -> None:
     django.db.connection.close()
     expect.assertEqual((sorted(notes(stream)), len(worker.errors)),
                        (list(range(12)), kind == "asyncio"))
+
+
+@test()
+def django_drops_a_connection_that_has_expired_between_jobs(stream: str) -> None:
+    connections = []
+
+    def handler(job: Any) -> None:
+        Note.objects.create(stream=stream, body=job.data)
+        connections.append(django.db.connections["default"])
+        connections[-1].close_at = None     # as with CONN_MAX_AGE
+
+    with working(stream, handler) as worker:
+        for number in range(2):
+            add(db, stream, number)
+            until_drained(stream)
+            connections[-1].close_at = 0
+            db.execute("SELECT pg_terminate_backend(%s, 60000)",
+                       [connections[-1].connection.info.backend_pid])
+    expect.assertEqual((sorted(notes(stream)), worker.errors), ([0, 1], []))
 
 
 @test()

@@ -17,7 +17,8 @@ plan skip_all => 'the server is built without SSL'
 my @kinds = qw(node threads asyncio);
 my $dir = install_clients();
 
-system_or_bail(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -days 2 -nodes),
+system_or_bail(
+	qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -days 2 -nodes),
 	-subj => '/CN=server', -keyout => "$dir/server.key", -out => "$dir/server.crt");
 
 my $node = stream_node('workers_cancel', conf => qq{
@@ -79,7 +80,8 @@ for my $route (sort keys %routes)
 			{ PGHOST => $host, PGPORT => $port, PGDATABASE => 'postgres', PGSSLMODE => $tls },
 			$kind eq 'node' ? 'worker_scenarios.mjs' : 'worker_scenarios.py',
 			encode_json({
-				kind => $kind, streams => { $stream => $options }, stop_timeout => 600, refusals => []
+				kind => $kind, streams => { $stream => $options },
+				stop_timeout => 600, refusals => []
 			}));
 	}
 	for my $kind (@kinds)
@@ -88,7 +90,8 @@ for my $route (sort keys %routes)
 
 		wait_for {
 			$node->safe_psql('postgres',
-				"SELECT waiting + active + retrying FROM stream.queues WHERE stream = '$stream'") eq '0'
+				"SELECT waiting + active + retrying FROM stream.queues WHERE stream = '$stream'")
+			  eq '0'
 		} "the jobs of $stream";
 		is($node->safe_psql('postgres', "SELECT error FROM stream.xjobs('$stream', 'g', 'dead')"),
 			'timed out after 2 s', "$stream: the job times out");
