@@ -131,7 +131,8 @@ DECLARE
 	got text;
 BEGIN
 	FOR i IN 1..20 LOOP
-		SELECT string_agg(fields->>'tenant', ' ') INTO got FROM xconsume('brk', 'g', 'c', count => 100);
+		SELECT string_agg(fields->>'tenant', ' ') INTO got
+			FROM xconsume('brk', 'g', 'c', count => 100);
 		EXIT WHEN got = 'sound';
 		ROLLBACK;
 	END LOOP;

@@ -4,7 +4,8 @@ SET search_path = public, stream;
 \pset tuples_only on
 \set VERBOSITY terse
 SELECT xdeclare('typed');
-CREATE FUNCTION declared(grp text, option text, value text) RETURNS text LANGUAGE plpgsql AS $$ BEGIN
+CREATE FUNCTION declared(grp text, option text, value text) RETURNS text
+LANGUAGE plpgsql AS $$ BEGIN
 	IF grp IS NULL THEN
 		PERFORM xdeclare('typed', jsonb_build_object(option, value));
 	ELSE

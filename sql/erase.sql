@@ -14,12 +14,14 @@ CREATE VIEW remaining AS
 	GROUP BY 1, 2 ORDER BY name COLLATE "C", 2;
 CREATE PROCEDURE bury(name text) LANGUAGE plpgsql AS $$
 BEGIN
-	PERFORM xnack(name, 'g', 'FATAL', id, reason => 'Quillon is unknown') FROM xreadgroup(name, 'g', 'c');
+	PERFORM xnack(name, 'g', 'FATAL', id, reason => 'Quillon is unknown')
+		FROM xreadgroup(name, 'g', 'c');
 	COMMIT;
 	PERFORM xreadgroup(name, 'g', 'c');
 END $$;
 
-SELECT count(xgroup_declare(key, 'g', jsonb_build_object('max_deliveries', 1, 'dead_letter', queue)))
+SELECT count(xgroup_declare(key, 'g',
+	jsonb_build_object('max_deliveries', 1, 'dead_letter', queue)))
 FROM (VALUES ('e', 'e-dead'), ('e-other', 'e-dead'), ('e-dead', 'e-deader')) g(key, queue);
 SELECT count(xadd('e', fields('customer', c))) FROM unnest('{Quillon,Quillon,Bob}'::text[]) c;
 CALL bury('e');

@@ -11,7 +11,8 @@ CREATE PROCEDURE pg_temp.add(k text, n int) LANGUAGE sql AS $$
 CREATE FUNCTION pg_temp.read(size int, reads int = 1) RETURNS text LANGUAGE sql AS $$
 	SELECT string_agg(k || ':' || count, ' ' ORDER BY k) FROM (
 		SELECT fields->>'k' k, count(*)
-		FROM generate_series(1, reads) i, xreadgroup('ff', 'g', 'c' || i, count => size) GROUP BY 1) r $$;
+		FROM generate_series(1, reads) i,
+			xreadgroup('ff', 'g', 'c' || i, count => size) GROUP BY 1) r $$;
 CREATE FUNCTION pg_temp.fail_all(delay interval = NULL) RETURNS bigint LANGUAGE sql AS $$
 	SELECT xnack('ff', 'g', 'FAIL', array_agg(id), delay => delay)
 	FROM xpending('ff', 'g', count => 100000) WHERE consumer IS NOT NULL $$;
@@ -23,7 +24,8 @@ CREATE TEMP TABLE done (k text, earlier_attempts bigint);
 CREATE PROCEDURE pg_temp.work(size int) LANGUAGE plpgsql AS $$
 BEGIN
 	FOR i IN 1..1000 LOOP
-		INSERT INTO done SELECT fields->>'k', deliveries FROM xconsume('ff', 'g', 'c', count => size);
+		INSERT INTO done SELECT fields->>'k', deliveries
+			FROM xconsume('ff', 'g', 'c', count => size);
 		IF NOT FOUND THEN
 			RETURN;
 		ELSIF EXISTS (SELECT FROM done WHERE k = 'down') THEN
@@ -79,7 +81,8 @@ SELECT count(*), max(earlier_attempts) FROM done;
 CREATE PROCEDURE pg_temp.mix(options jsonb) LANGUAGE sql AS $$
 	TRUNCATE done;
 	CALL pg_temp.start(options);
-	SELECT xadd('ff', fields('k', CASE n % 6 WHEN 0 THEN 'down' WHEN 1 THEN NULL ELSE 't' || n % 6 END, 'n', n))
+	SELECT xadd('ff', fields('k',
+		CASE n % 6 WHEN 0 THEN 'down' WHEN 1 THEN NULL ELSE 't' || n % 6 END, 'n', n))
 	FROM generate_series(1, 120) n $$;
 CALL pg_temp.mix('{"backoff": ["1h"], "max_deliveries": 3}');
 CALL pg_temp.work(10);
@@ -105,9 +108,11 @@ CALL pg_temp.add('b', 50);
 BEGIN;
 SELECT pg_temp.read(4);
 ROLLBACK;
-SELECT count(DISTINCT fields->>'k'), count(*), max(deliveries) FROM xconsume('ff', 'g', 'c', count => 4);
+SELECT count(DISTINCT fields->>'k'), count(*), max(deliveries)
+FROM xconsume('ff', 'g', 'c', count => 4);
 BEGIN;
-SELECT count(DISTINCT fields->>'k'), count(*), max(deliveries) FROM xconsume('ff', 'g', 'c', count => 4);
+SELECT count(DISTINCT fields->>'k'), count(*), max(deliveries)
+FROM xconsume('ff', 'g', 'c', count => 4);
 ROLLBACK;
 SELECT retrying FROM queues WHERE stream = 'ff';
 SELECT count(*) FROM generate_series(1, 10) i, xconsume('ff', 'g', 'c' || i, count => 2);
@@ -141,7 +146,8 @@ CALL pg_temp.next(8, NULL);
 
 CREATE FUNCTION pg_temp.time_out() RETURNS bigint LANGUAGE sql AS $$
 	SELECT count(*) FROM xclaim('ff', 'g', 'gone', '0',
-		ARRAY(SELECT id FROM xpending('ff', 'g', count => 100000)), idle => '2h', justid => true) $$;
+		ARRAY(SELECT id FROM xpending('ff', 'g', count => 100000)), idle => '2h',
+			justid => true) $$;
 CALL pg_temp.floods('{"retry": "1h"}');
 SELECT pg_temp.read(1000), pg_temp.time_out();
 CALL pg_temp.next(10, NULL);

@@ -37,7 +37,8 @@ SELECT pg_temp.read(10);
 SELECT pg_temp.add('b', 50), pg_temp.add(NULL, 50);
 SELECT pg_temp.read(20);
 SELECT pg_temp.read(30);
-SELECT order_key, with_key, without_key, index_bytes > 0, throttled FROM order_keys WHERE stream = 'ten';
+SELECT order_key, with_key, without_key, index_bytes > 0, throttled FROM order_keys
+WHERE stream = 'ten';
 SELECT * FROM xgroup_keys('ten', 'g');
 SELECT key FROM xgroup_keys('ten', 'g', 1);
 SELECT key FROM xgroup_keys('ten', 'g', 0);
@@ -129,7 +130,8 @@ SELECT max(waiting), bool_or(exact) FROM xgroup_keys('ten', 'g');
 
 -- It needs SELECT, shows any value as text, and has no rows for a group without a key.
 CALL pg_temp.start('{"fair_key": "k"}');
-SELECT count(xadd('ten', f)) FROM (VALUES (fields('k', '\x00ff'::bytea)), (fields('k', repeat('x', 999)))) v(f);
+SELECT count(xadd('ten', f)) FROM (VALUES (fields('k', '\x00ff'::bytea)),
+	(fields('k', repeat('x', 999)))) v(f);
 SELECT left(key, 6), length(key) FROM xgroup_keys('ten', 'g');
 CREATE ROLE regress_tenant;
 SET ROLE regress_tenant;

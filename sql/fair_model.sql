@@ -30,7 +30,8 @@ BEGIN
 	DELETE FROM served WHERE k = chosen.k;
 	ASSERT NOT EXISTS (SELECT FROM served WHERE queue = turn),
 		'a queue is served twice ahead of a key that runs nothing';
-	INSERT INTO served SELECT k, turn FROM per_key WHERE waiting > 0 AND active = 0 AND k <> chosen.k;
+	INSERT INTO served SELECT k, turn FROM per_key
+		WHERE waiting > 0 AND active = 0 AND k <> chosen.k;
 END $$;
 
 CREATE PROCEDURE pg_temp.check_fair(got streamid[], wanted int, cap int, fifo boolean)
@@ -45,7 +46,8 @@ BEGIN
 		'a consumer idles beside a job that may start';
 	ASSERT NOT EXISTS (
 		SELECT FROM job WHERE state = 'active' OR id = ANY (got) GROUP BY k
-		HAVING count(*) > CASE WHEN fifo AND k <> '' THEN 1 ELSE cap END), 'a key exceeds its limit';
+		HAVING count(*) > CASE WHEN fifo AND k <> '' THEN 1 ELSE cap END),
+			'a key exceeds its limit';
 	ASSERT NOT EXISTS (
 		SELECT FROM job a JOIN job b USING (k)
 		WHERE a.id = ANY (got) AND a.state = 'waiting' AND b.id < a.id AND b.id <> ALL (got) AND
@@ -176,5 +178,6 @@ TABLE busy;
 -- No job is interrupted, so the shares count from when the first ones have ended.
 SELECT count(xadd('fair', '{"k": "fast"}')) FROM generate_series(1, 6000);
 CALL pg_temp.simulate(100, 399);
-SELECT k, sum(consumers) / (20 * 300.0) BETWEEN 0.4 AND 0.6 FROM busy WHERE tick > 0 GROUP BY k ORDER BY k;
+SELECT k, sum(consumers) / (20 * 300.0) BETWEEN 0.4 AND 0.6 FROM busy WHERE tick > 0 GROUP BY k
+ORDER BY k;
 SELECT xdrop('fair');

@@ -8,14 +8,16 @@ CREATE ROLE regress_new;
 CREATE ROLE regress_admin IN ROLE "regress_Old", regress_new;
 GRANT INSERT ON streams TO "regress_Old";
 CREATE VIEW owners AS SELECT stream, owner FROM streams WHERE stream LIKE 'owned%' ORDER BY 1;
-CREATE VIEW side AS SELECT owner::text, encode(key, 'escape') AS key, encode(value, 'escape') AS value
+CREATE VIEW side AS SELECT owner::text, encode(key, 'escape') AS key,
+	encode(value, 'escape') AS value
 	FROM redis_keys ORDER BY 2, 3;
 CREATE TABLE customer(id int);
 ALTER TABLE customer OWNER TO "regress_Old";
 SELECT xcreate('owned-other');
 
 SET ROLE "regress_Old";
-CREATE TRIGGER capture AFTER INSERT ON customer FOR EACH ROW EXECUTE FUNCTION xcapture('owned-rows');
+CREATE TRIGGER capture AFTER INSERT ON customer
+FOR EACH ROW EXECUTE FUNCTION xcapture('owned-rows');
 INSERT INTO customer VALUES (1);
 SELECT xcreate('owned-orders');
 RESET ROLE;

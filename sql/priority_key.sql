@@ -3,7 +3,8 @@ SET search_path = public, stream;
 \pset format unaligned
 \pset tuples_only on
 CREATE FUNCTION pg_temp.read(n int) RETURNS SETOF text LANGUAGE sql AS $$
-	SELECT (SELECT coalesce(fields->>'p', 'none') FROM xreadgroup('prio', 'g', 'c' || i, count => 1))
+	SELECT (SELECT coalesce(fields->>'p', 'none')
+		FROM xreadgroup('prio', 'g', 'c' || i, count => 1))
 	FROM generate_series(1, n) i $$;
 
 SELECT xgroup_declare('prio', 'g', '{"priority_key": "p", "order_key": "p"}');
@@ -35,7 +36,8 @@ SELECT id FROM xconsume('prio', 'g', 'c', count => 6);
 
 -- A batch has the most urgent entries, in id order.  The rate limit covers all priorities.
 SELECT xdrop('prio');
-SELECT xgroup_declare('prio', 'g', '{"priority_key": "job.p", "rate": 3, "rate_period": "1d", "burst": 3}');
+SELECT xgroup_declare('prio', 'g',
+	'{"priority_key": "job.p", "rate": 3, "rate_period": "1d", "burst": 3}');
 SELECT count(xadd('prio', '{"job": {"p": 5}}', n || '-0')) FROM generate_series(1, 3000) n;
 SELECT xadd('prio', '{"job": {"p": 2}}', '3001-0'), xadd('prio', '{"job": {"p": 1}}', '3002-0');
 SELECT id FROM xreadgroup('prio', 'g', 'c', count => 10);

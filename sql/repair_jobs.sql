@@ -44,7 +44,8 @@ CREATE PROCEDURE pg_temp.queue(options jsonb) LANGUAGE sql AS $$
 	SELECT xdrop('r');
 	SELECT xgroup_declare('r', 'g', options);
 	SELECT xadd('r', fields('n', n, 'k', n / 5), n || '-0') FROM generate_series(1, 9) n $$;
-CREATE PROCEDURE pg_temp.overtake(options jsonb, INOUT result text DEFAULT '') LANGUAGE plpgsql AS $$
+CREATE PROCEDURE pg_temp.overtake(options jsonb, INOUT result text DEFAULT '')
+LANGUAGE plpgsql AS $$
 BEGIN
 	CALL pg_temp.queue(options);
 	COMMIT;

@@ -26,7 +26,8 @@ SELECT count(*) FROM xreadgroup('tp', 'g', 'w', count => 2, noack => true);
 SELECT array_agg(id) AS ids FROM xreadgroup('tp', 'g', 'w', count => 4) \gset
 SELECT xack('tp', 'g', :'ids'::streamid[]);
 TABLE counted;
-SELECT bool_and(latency BETWEEN '10 min' AND '12 min'), bool_and(minute = date_trunc('minute', minute))
+SELECT bool_and(latency BETWEEN '10 min' AND '12 min'),
+	bool_and(minute = date_trunc('minute', minute))
 FROM throughput WHERE stream = 'tp';
 
 -- A heartbeat and a silent release are no failures.  A release, a rollback and a timeout are.

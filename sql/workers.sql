@@ -134,7 +134,8 @@ SET work_mem = '77MB';
 SET LOCAL ROLE regress_tenant;
 RELEASE job;
 SELECT undo_settings();
-SELECT current_setting('app.tenant'), current_setting('work_mem') = '77MB', current_user = session_user;
+SELECT current_setting('app.tenant'), current_setting('work_mem') = '77MB',
+	current_user = session_user;
 COMMIT;
 SELECT xcount('w', '6-0'), current_setting('app.tenant');
 

@@ -20,7 +20,8 @@ function stream(key, policy) {
 			FROM generate_series(1, $2) n`, [key, FLOOD]),
 		add: (data) => add(pool, key, data),
 		async start(handler) {
-			const worker = work(pool, key, 'g', { concurrency: SLOTS, policy }, (job) => handler(job.data));
+			const worker = work(pool, key, 'g', { concurrency: SLOTS, policy },
+				(job) => handler(job.data));
 			await worker.ready;
 			return () => worker.stop();
 		},
@@ -42,7 +43,8 @@ async function pgBoss() {
 		add: (data) => boss.send('jobs', data, { group: { id: data.tenant } }),
 		async start(handler) {
 			for (let i = 0; i < SLOTS; i++) {
-				await boss.work('jobs', { groupConcurrency: PER_TENANT, pollingIntervalSeconds: 0.5 },
+				await boss.work('jobs',
+					{ groupConcurrency: PER_TENANT, pollingIntervalSeconds: 0.5 },
 					([job]) => handler(job.data));
 				await sleep(500 / SLOTS); // spreads the polls
 			}
@@ -98,10 +100,12 @@ async function measure(side) {
 function draw(results) {
 	const x = (second) => (70 + 500 * second / SECONDS).toFixed(1);
 	const y = (ms) => (234 - 50 * Math.log10(Math.min(Math.max(ms, 1), 1e4))).toFixed(1);
-	const text = (left, top, words, more = '') => `<text x="${left}" y="${top}"${more}>${words}</text>`;
+	const text = (left, top, words, more = '') =>
+		`<text x="${left}" y="${top}"${more}>${words}</text>`;
 	const dot = (left, top, colour, hollow) => `<circle cx="${left}" cy="${top}" r="2.5" ` +
 		`stroke="${colour}" fill="${hollow ? '#fff' : colour}"/>`;
-	const title = `Wait of other tenants' jobs behind a flood of ${FLOOD.toLocaleString('en')} (log scale)`;
+	const title = `Wait of other tenants' jobs behind a flood of `
+		+ `${FLOOD.toLocaleString('en')} (log scale)`;
 
 	return [
 		'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 840 276" width="840" height="276" ' +

@@ -40,7 +40,8 @@ async function pgBoss(options) {
 	return {
 		async fill() {
 			for (let n = 0; n < BACKLOG; n += 10000) {
-				await boss.insert('jobs', Array(Math.min(10000, BACKLOG - n)).fill({ data: EVENT }));
+				await boss.insert('jobs',
+					Array(Math.min(10000, BACKLOG - n)).fill({ data: EVENT }));
 			}
 			await boss.supervise();
 			await boss.stop();

@@ -176,7 +176,8 @@ scenario('order 4711 is found, corrected and billed', async () => {
 	assert.match(await value(`SELECT fields->>'customer'
 		FROM stream.xrevrange('orders', count => 1)`), /^\{"id": \d+, "country": "\w+"\}$/);
 	assert.match(shared.output(), /"role":"oncall","action":"correct","stream":"orders".*Replaced/);
-	assert.match(shared.output(), /"role":"oncall","action":"login","address":"[\d.]+","failed":401/);
+	assert.match(shared.output(),
+		/"role":"oncall","action":"login","address":"[\d.]+","failed":401/);
 	assert.match(shared.output(), /"role":"oncall","action":"login",.*Logged in/);
 	assert.doesNotMatch(shared.output(), /secret|9007199254740993/);
 });
@@ -575,7 +576,8 @@ scenario('TLS is used and checked as psql does', async () => {
 		...[
 			[{ PGSSLMODE: 'disable' }, /no encryption/],
 			[{ PGSSLMODE: 'verify-ca' }, /needs a root certificate/],
-			[{ PGSSLMODE: 'verify-full', PGSSLROOTCERT: TLS_CERT, PGHOST: 'localhost' }, /not match/],
+			[{ PGSSLMODE: 'verify-full', PGSSLROOTCERT: TLS_CERT, PGHOST: 'localhost' },
+				/not match/],
 			[{ PGSSLMODE: 'require', PGSSLROOTCERT: TLS_OTHER_CERT }, /self.signed/],
 			[{ PGUSER: 'viewer' }, /asks for a password/],
 			[{ PGSSLMODE: 'no-verify' }, /not valid/],
@@ -590,8 +592,10 @@ scenario('the commonest error is found, and only its jobs are retried', async ()
 		FROM stream.xpending('hooks', 'g') WHERE consumer IS NOT NULL AND ${where}`);
 
 	await db.query(`
-		SELECT stream.xgroup_declare('hooks', 'g', '{"max_deliveries": 9, "dead_letter": "hooks-dead"}');
-		SELECT stream.xadd('hooks', stream.fields('n', n), n || '-0') FROM generate_series(1, 101) n;
+		SELECT stream.xgroup_declare('hooks', 'g',
+			'{"max_deliveries": 9, "dead_letter": "hooks-dead"}');
+		SELECT stream.xadd('hooks', stream.fields('n', n), n || '-0')
+			FROM generate_series(1, 101) n;
 		SELECT stream.xreadgroup('hooks', 'g', 'w', count => 101)`);
 	await fail("'connect ETIMEDOUT 10.0.0.' || id", "id > '16-0'");
 	await fail("'card declined'", "id > '1-0'");
@@ -652,7 +656,8 @@ scenario('retrying, waiting and delayed jobs are run, corrected and cancelled', 
 		FROM stream.xconsume('accounts', $1, 'w')`, grp);
 
 	await db.query(`
-		SELECT stream.xgroup_declare('accounts', 'g', '{"order_key": "account", "backoff": ["1h"]}'),
+		SELECT stream.xgroup_declare('accounts', 'g',
+			'{"order_key": "account", "backoff": ["1h"]}'),
 			stream.xgroup_declare('accounts', 'other');
 		SELECT stream.xadd('accounts', stream.pack_json(jsonb_build_object('account', 7, 'n', n)))
 		FROM generate_series(1, 3) n;
@@ -687,13 +692,15 @@ scenario('a waiting job is moved ahead, unless its key forbids that', async () =
 	await db.query(`
 		SELECT stream.xgroup_declare('urgent', 'g'),
 			stream.xgroup_declare('urgent', 'ordered', '{"order_key": "k"}');
-		SELECT stream.xadd('urgent', stream.fields('k', 1), n || '-0') FROM generate_series(1, 9) n`);
+		SELECT stream.xadd('urgent', stream.fields('k', 1), n || '-0')
+			FROM generate_series(1, 9) n`);
 	for (const [grp, answer, first] of [['g', /Requeued 1 job/, '9-0'],
 		['ordered', /Nothing was moved ahead/, '1-0']]) {
 		await visit('/jobs', { stream: 'urgent', grp, state: 'waiting' });
 		await click('Run now', page.locator('tbody tr').last());
 		await shows(answer);
-		assert.equal(await value("SELECT id FROM stream.xconsume('urgent', $1, 'w', 1)", grp), first);
+		assert.equal(await value("SELECT id FROM stream.xconsume('urgent', $1, 'w', 1)", grp),
+			first);
 	}
 });
 

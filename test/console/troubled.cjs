@@ -25,7 +25,8 @@ async function prepare(db) {
 // Waits for that minute, and returns the process id of the worker that hangs.
 async function ripen(db) {
 	while ((await db.query(
-		"SELECT FROM stream.stalled WHERE stream = 'ill-hung' AND reason = 'busy'")).rowCount === 0) {
+		"SELECT FROM stream.stalled WHERE stream = 'ill-hung' AND reason = 'busy'"
+	)).rowCount === 0) {
 		const { rows: [{ late }] } = await db.query(`SELECT now() - last_received > '70s' AS late
 			FROM stream.progress WHERE stream = 'ill-hung'`);
 		if (late !== false) throw new Error('the worker that hangs is not reported');

@@ -23,7 +23,8 @@ const knex = Knex({ client: 'pg', connection: {} });
 const kysely = new Kysely({ dialect: new PostgresDialect({ pool }) });
 const prisma = new PrismaClient({ adapter: new PrismaPg({}) });
 const postgresJs = postgres();
-const sequelize = new Sequelize({ dialect: 'postgres', host, port, username, database, logging: false });
+const sequelize = new Sequelize({ dialect: 'postgres', host, port, username, database,
+	logging: false });
 const typeorm = await new DataSource({ type: 'postgres' }).initialize();
 const invoice = pgTable('invoice', { cents: integer() });
 
@@ -69,8 +70,10 @@ for (const [library, inTransaction] of Object.entries(transactions)) {
 		}), /undo/);
 		assert.equal(await value('SELECT stream.xexists($1)', stream), false);
 		await inTransaction(addAll);
-		assert.deepEqual(await column('SELECT id::text FROM stream.xrange($1)', stream), ids.slice(4));
-		assert.equal(await value('SELECT count(*)::int FROM stream.delayed WHERE stream = $1', stream), 2);
+		assert.deepEqual(await column('SELECT id::text FROM stream.xrange($1)', stream),
+			ids.slice(4));
+		assert.equal(await value('SELECT count(*)::int FROM stream.delayed WHERE stream = $1',
+			stream), 2);
 
 		const seen = [];
 		await inTransaction((variables) => drain(fromManual(library, 1, variables), stream, 'g',
@@ -96,7 +99,8 @@ const handlers = {
 			knex.transaction((trx) => trx('invoice').insert(data).then(end), { connection: db }),
 	},
 	Kysely: {
-		write: (db, data) => fromManual('Kysely', 2, { db }).insertInto('invoice').values(data).execute(),
+		write: (db, data) => fromManual('Kysely', 2, { db })
+			.insertInto('invoice').values(data).execute(),
 		nested: (db, data, end) => fromManual('Kysely', 2, { db }).transaction()
 			.execute((trx) => trx.insertInto('invoice').values(data).execute().then(end)),
 	},
@@ -113,7 +117,8 @@ for (const [library, { write, nested }] of Object.entries(handlers)) {
 
 		await pool.query('DROP TABLE IF EXISTS invoice; CREATE TABLE invoice(cents int)');
 		await addMany(pool, stream, jobs);
-		await start({ transactional: true, concurrency: 4, batch: 2, policy: { max_deliveries: 3 } },
+		await start({ transactional: true, concurrency: 4, batch: 2,
+			policy: { max_deliveries: 3 } },
 			async ({ db, data, attempt }) => {
 				await write(db, { cents: 2 * data });
 				await nested(db, { cents: 2 * data + 1 }, () => {});

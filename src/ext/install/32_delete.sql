@@ -27,5 +27,6 @@ REVOKE EXECUTE ON PROCEDURE stream.compact FROM PUBLIC;
 CREATE PROCEDURE stream.erase(key stream.stream, path text[], value text)
     AS 'MODULE_PATHNAME', 'stream_erase' LANGUAGE C;
 COMMENT ON PROCEDURE stream.erase IS
-    'Erases the entries that have a value, also delayed and dead ones, from storage and later dumps.';
+    'Erases the entries that have a value, also delayed and dead ones, from '
+    'storage and later dumps.';
 REVOKE EXECUTE ON PROCEDURE stream.erase FROM PUBLIC;

@@ -13,7 +13,8 @@ CREATE FUNCTION stream.xgroup_set_consumer_ttl(key stream.stream, grp text, ttl 
     RETURNS void
     AS 'MODULE_PATHNAME', 'stream_xgroup_set_consumer_ttl' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xgroup_set_consumer_ttl IS
-    'Superseded by xgroup_declare: sets the idle time after which consumers without pending entries are deleted.';
+    'Superseded by xgroup_declare: sets the idle time after which consumers '
+    'without pending entries are deleted.';
 
 CREATE FUNCTION stream.xgroup_setid(
     key stream.stream, grp text, pos stream.streampos, entries_read bigint DEFAULT NULL)

@@ -52,7 +52,8 @@ COMMENT ON FUNCTION stream.ximport IS 'Creates a stream from the result of xexpo
 CREATE FUNCTION stream.xdump(key stream.stream, version text DEFAULT '8.8') RETURNS bytea
     AS 'MODULE_PATHNAME', 'stream_xdump' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.xdump IS
-    'Superseded by xexport, except for Redis: serializes a stream and its groups in the format of Redis.';
+    'Superseded by xexport, except for Redis: serializes a stream and its '
+    'groups in the format of Redis.';
 
 CREATE FUNCTION stream.xrestore(
     key stream.stream, payload bytea, replace boolean DEFAULT false, ttl interval DEFAULT NULL)

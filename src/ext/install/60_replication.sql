@@ -120,7 +120,8 @@ CREATE VIEW stream.following AS
                 WHEN w.pid IS NULL THEN 'stopped' WHEN t.copied < t.total THEN 'copying'
                 ELSE 'streaming' END AS state,
            t.total AS tables, t.copied AS tables_copied, f.applied_lsn, w.last_message,
-           (t.total > 0 AND t.copied = t.total OR flag.detached) AND NOT flag.stale AND NOT flag.behind
+           (t.total > 0 AND t.copied = t.total OR flag.detached) AND NOT flag.stale
+               AND NOT flag.behind
                AND EXISTS (SELECT FROM stream.fence WHERE end_lsn <> '0/0') AS ready
     FROM stream.following_rows() f
     LEFT JOIN pg_catalog.pg_subscription s ON s.oid = f.subid,
@@ -180,13 +181,15 @@ CREATE VIEW stream.published AS
         FROM pg_catalog.pg_replication_slots
         LEFT JOIN pg_catalog.pg_stat_activity ON pid = active_pid AND backend_type = 'walsender'
         WHERE database = pg_catalog.current_database() AND wal_status IS DISTINCT FROM 'lost'
-            AND (pg_catalog.substring(query, 'add-tables"? +''([^'']*)''') ~ 'outbox|[*]') IS NOT FALSE)
+            AND (pg_catalog.substring(query, 'add-tables"? +''([^'']*)''')
+                 ~ 'outbox|[*]') IS NOT FALSE)
     SELECT s.stream, c.publications, r.slots,
            CASE WHEN pg_catalog.cardinality(c.publications) = 0
                      AND NOT EXISTS (SELECT FROM slot WHERE plugin <> 'pgoutput')
                     THEN 'no publication'
                 WHEN pg_catalog.cardinality(r.slots) = 0 THEN 'no slot'
-                WHEN pg_catalog.cardinality(c.publications) > 0 AND NOT r.known AND r.idle <= u.unread
+                WHEN pg_catalog.cardinality(c.publications) > 0 AND NOT r.known
+                    AND r.idle <= u.unread
                     THEN 'no known slot' END AS problem
     FROM stream.streams s,
     LATERAL (SELECT ARRAY(SELECT pubname FROM carrier

@@ -52,7 +52,8 @@ CREATE PROCEDURE check_throughput() LANGUAGE plpgsql AS $$
 DECLARE
 	recent numeric = (SELECT sum(finished) FROM throughput WHERE stream = 'mended' AND grp = 'g');
 BEGIN
-	ASSERT coalesce(recent, 0) <= (SELECT finished FROM progress WHERE stream = 'mended' AND grp = 'g'),
+	ASSERT coalesce(recent, 0) <= (SELECT finished FROM progress
+		WHERE stream = 'mended' AND grp = 'g'),
 		'stream.throughput exceeds stream.progress';
 	PERFORM error_cause(error) FROM xfailures('mended', 'g');
 END $$;

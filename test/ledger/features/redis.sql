@@ -64,9 +64,10 @@ CREATE VIEW checks."SCAN returns every stream that exists throughout" AS
 	SELECT * FROM redis_scan WHERE NOT lasting <@ returned;
 
 -- SQL transactions and Redis clients of two roles add to three streams.  One is read in pages.  The
--- others are drained by blocks that read them and then trim or delete them.  Only redis_user creates
--- the deleted one again, so that all keep their privileges.
-SELECT xcreate(key), xowner(key, 'redis_user') FROM unnest('{redis.paged,redis.buffer}'::text[]) key;
+-- others are drained by blocks that read them and then trim or delete them.  Only redis_user
+-- creates the deleted one again, so that all keep their privileges.
+SELECT xcreate(key), xowner(key, 'redis_user')
+FROM unnest('{redis.paged,redis.buffer}'::text[]) key;
 CREATE TABLE redis_buffered (ticket text);
 CREATE PROCEDURE spool_ticket(ticket text) LANGUAGE sql SECURITY DEFINER AS $$
 	SELECT xadd('redis.spool', fields('ticket', ticket));
@@ -75,7 +76,8 @@ $$;
 ALTER PROCEDURE spool_ticket OWNER TO redis_user;
 GRANT INSERT ON redis_buffered TO redis_user;
 CREATE PROCEDURE share_ticket(ticket text) LANGUAGE sql AS $$
-	SELECT xadd('redis.buffer', fields('ticket', ticket)), xadd('redis.paged', fields('ticket', ticket));
+	SELECT xadd('redis.buffer', fields('ticket', ticket)),
+		xadd('redis.paged', fields('ticket', ticket));
 	INSERT INTO redis_buffered VALUES (ticket);
 $$;
 CREATE TABLE redis_paged (id streamid PRIMARY KEY);
