@@ -11,6 +11,13 @@
 
 #define RECORD_BYTES_MAX	50
 
+/*
+ * Times are stored relative to the oldest.  Among many records that is rounded down, so that their
+ * bytes do not all change when the oldest one does, and a checkpoint need not write them again.
+ */
+#define ROUND_FROM	4096		/* records */
+#define ROUND_MS	(UINT64_C(1) << 20)
+
 /* Only the used part of the block is copied. */
 typedef struct BlockCopy
 {
@@ -125,6 +132,8 @@ pending_encode(const uint8_t *copy, size_t size, uint8_t *out, size_t cap)
 	size_t		used = 16;
 	uint64_t	before = 0;
 
+	if (n >= ROUND_FROM)
+		oldest -= oldest % ROUND_MS;
 	if (used <= cap)
 		put_num(put_num(out, n, 8), oldest, 8);
 	for (const uint8_t *p = copy; p < copy + size;)

@@ -29,13 +29,17 @@ typedef struct Copy
 static void
 check_state_row(Pass *pass, PassTable table, HeapTuple row, void *arg)
 {
+	TupleDesc	desc = RelationGetDescr(pass->table[table]);
 	bool		isnull;
-	int64		id = DatumGetInt64(heap_getattr(row, Anum_state_stream_id,
-												RelationGetDescr(pass->table[table]), &isnull));
+	int64		id = DatumGetInt64(heap_getattr(row, Anum_state_stream_id, desc, &isnull));
+	int32		piece = DatumGetInt32(heap_getattr(row, Anum_state_piece, desc, &isnull));
+	TransactionId xid = HeapTupleHeaderGetRawXmin(row->t_data);
 	Replica    *replica = replica_find(pass->standby, id);
 
 	pass->ld.max_stream_id = Max(pass->ld.max_stream_id, id);
-	if (replica == NULL || replica->state_xid == HeapTupleHeaderGetRawXmin(row->t_data))
+	/* Any piece but the first may have stayed from an earlier state (shelf/save.c). */
+	if (replica == NULL || replica->state_xid == xid ||
+		(piece > 0 && TransactionIdPrecedes(xid, replica->state_xid)))
 		return;
 	replica->stale = true;
 	replica_visit(pass, replica);
@@ -90,8 +94,11 @@ read_pieces(Pass *pass, Copy *copy, StatePieces *pieces)
 		EngStatus	status = ENG_OK;
 
 		heap_deform_tuple(row, RelationGetDescr(table), values, nulls);
-		copy->state_xid = HeapTupleHeaderGetRawXmin(row->t_data);
-		copy->state_full_xid = TransactionIdIsNormal(xid) ? strm_full_xid(xid) : 0;
+		if (pieces->n == 0)
+		{
+			copy->state_xid = HeapTupleHeaderGetRawXmin(row->t_data);
+			copy->state_full_xid = TransactionIdIsNormal(xid) ? strm_full_xid(xid) : 0;
+		}
 		load_state_piece(&pass->ld, pieces, row, values);
 		if (DatumGetInt32(values[Anum_state_piece - 1]) < 0)
 			status = add_holds(&copy->ss, values);

@@ -1,4 +1,5 @@
-"""How long a stream checkpoint blocks an append while a group has many pending entries."""
+"""How long a stream checkpoint blocks an append while a group has many pending entries,
+and what it writes when ten of them have changed."""
 
 import os
 import time
@@ -14,9 +15,11 @@ STEP = 100_000                  # entries in a transaction
 ADD = "SELECT xadd('q', fields('n', 0))"
 
 
-def checkpoint(producer: Session, admin: Session) -> tuple[float, float, float]:
+def checkpoint(producer: Session, admin: Session, pending: int) -> tuple[float, float, float]:
     """The longest append and the checkpoint in ms, and the WAL in MB."""
-    producer.run(ADD)
+    producer.run(ADD, f"""SELECT xack('q', 'g', array_agg(id)) FROM (
+        SELECT id, row_number() OVER () - 1 AS n FROM stream.pending) p
+        WHERE n % {pending // 10} = 0""")
     wal, longest = producer.value(WAL), 0.0
     start = time.monotonic()
     admin.pgconn.send_query(b"CALL fold()")
@@ -43,9 +46,9 @@ def stall() -> None:
                 admin.run(f"""SELECT count(xadd('q', fields('n', n)))
                               FROM generate_series(1, {min(missing, STEP)}) n""",
                           f"SELECT count(*) FROM {read(min(missing, STEP))}", "CALL fold()")
-            rounds = [checkpoint(producer, admin) for _ in range(ROUNDS)]
+            rounds = [checkpoint(producer, admin, pending) for _ in range(ROUNDS)]
             print(f"\nstream checkpoint with {pending:,} pending entries, without fsync, "
                   f"median of {ROUNDS}")
             for name, values in zip(("longest append, ms", "checkpoint, ms", "WAL, MB"),
                                     zip(*rounds)):
-                print(f"  {name:24}{median(values):10.1f}   {spread(values, '.1f')}")
+                print(f"  {name:24}{median(values):10.2f}   {spread(values, '.2f')}")
