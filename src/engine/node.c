@@ -472,10 +472,16 @@ node_fields_write(const NodeEntry *e, uint8_t *fields)
 			 * Copies of a fixed size need no call.  They stay inside both buffers: the names
 			 * precede the values in the node, and the remaining values overwrite the excess.
 			 */
-			if (((nf - 1) | (nv - 1)) < 32 && end - v >= 32)
+			if (__builtin_expect(nf - 1 < 16 && nv - 1 < 16 && end - v >= 16, 1))
+			{
+				memcpy(p, f, 16);
+				memcpy(p + nf, v, 16);
+				p += nf + nv;
+			}
+			else if (nf - 1 < 32 && nv - 1 < 48 && end - v >= 48)
 			{
 				memcpy(p, f, 32);
-				memcpy(p + nf, v, 32);
+				memcpy(p + nf, v, 48);
 				p += nf + nv;
 			}
 			else

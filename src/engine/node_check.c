@@ -25,14 +25,32 @@ check_elem(Cursor *c)
 	return n != 0;
 }
 
+/* False if the text is surely no integer.  A decimal number is told by its point. */
+static inline bool
+may_be_digits(const uint8_t *s, size_t len)
+{
+	return len <= LP_INT_DIGITS && s[len - 1] <= '9' && (len < 3 || s[len - 3] != '.');
+}
+
 static bool
 check_elems(Cursor *c, int64_t n)
 {
 	Cursor		at = *c;		/* a copy stays in registers */
 
+	/* A node has fewer than 2^30 bytes, so it ends before the count can overflow. */
+	at.count += (uint32_t) n;
 	while (n-- > 0)
 	{
-		if (!check_elem(&at))
+		const uint8_t *p = at.p;
+		size_t		bytes = lp_short_len(p) + 2;
+
+		/* A short string that ends before the node does, and that cannot be an integer. */
+		if (bytes - 3 < LP_SHORT_MAX && bytes <= (size_t) (at.end - p) &&
+			p[bytes - 1] == bytes - 1 && (p[1] > '9' || !may_be_digits(p + 1, bytes - 2)))
+			at.p += bytes;
+		else if ((bytes = lp_check_elem(p, at.end, true)) != 0)
+			at.p += bytes;
+		else
 			return false;
 	}
 	*c = at;

@@ -151,7 +151,8 @@ call_begin(CallScan *s, EState *estate, int nexprs)
 	ListCell   *lc;
 
 	s->call = linitial_node(FuncExpr, exprs);
-	s->params = executor_params((Node *) s->call);
+	s->params = NULL;
+	call_depends_on(s, (Node *) s->call);
 	if (ProcedureAclCheck(s->call->funcid, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, get_func_name(s->call->funcid));
 	fmgr_info(s->call->funcid, &s->function);
@@ -196,7 +197,9 @@ call_explain(CallScan *s, List *context, ExplainState *es)
 void
 call_depends_on(CallScan *s, Node *expr)
 {
-	s->params = bms_join(s->params, executor_params(expr));
+	/* Most statements have no such parameters at all. */
+	if (s->css.ss.ps.state->es_param_exec_vals != NULL)
+		s->params = bms_join(s->params, executor_params(expr));
 }
 
 /*

@@ -17,6 +17,7 @@
 #include "engine/json_scan.h"
 
 #define PACKED_NAME		"$json"
+#define PACKED_NAME_BYTES	(1 + strlen(PACKED_NAME) + 1)	/* as a listpack element */
 
 /* JSON nested deeper than this is left to the server's parser. */
 #define SIMPLE_DEPTH	32

@@ -553,23 +553,29 @@ put_any_text(StringInfo out, char *to, const uint8_t *p, bool is_name)
 	return put_reserve(out, out->data + out->len, ELEMENT_ROOM);
 }
 
-/* The same, quickly for a short plain string.  `end` and the room are as for put_element. */
+/*
+ * The same, quickly for a short plain string.  It also steps *p over the element.  `end` and the
+ * room are as for put_element.
+ */
 static pg_attribute_always_inline char *
-put_text(StringInfo out, char *to, const uint8_t *p, const uint8_t *end, bool is_name)
+put_text(StringInfo out, char *to, const uint8_t **p, const uint8_t *end, bool is_name)
 {
-	const char *s = (const char *) p + 1;
-	size_t		len = lp_short_len(p);
+	const uint8_t *at = *p;
+	const char *s = (const char *) at + 1;
+	size_t		len = lp_short_len(at);
 
 	*to = '"';
 	/* The first call compiles to a copy without a loop. */
-	if (likely(len < 16 ? end - p > 16 && copy_plain(to + 1, s, len)
-			   : len <= LP_SHORT_MAX && (size_t) (end - p) > PLAIN_SPAN(len) &&
-			   copy_plain(to + 1, s, len)))
+	if (likely(len < 16) ? likely(at < end - 16 && copy_plain(to + 1, s, len))
+		: len <= LP_SHORT_MAX && (size_t) (end - at) > PLAIN_SPAN(len) &&
+		copy_plain(to + 1, s, len))
 	{
 		memcpy(to + 1 + len, is_name ? "\": " : "\", ", 4);
+		*p = at + len + 2;
 		return to + 1 + len + 3;
 	}
-	return put_any_text(out, to, p, is_name);
+	*p = lp_next(at);
+	return put_any_text(out, to, at, is_name);
 }
 
 /* Is the member's value JSON, rather than a string? */
@@ -609,10 +615,10 @@ packed_to_json(const StreamFields *f, const Packing *packing, StringInfo out)
 {
 	const uint8_t *p = lp_first(streamfields_lp(f));
 	const uint8_t *end = streamfields_lp(f) + streamfields_bytes(f);
-	const uint8_t *marker = packing->marker;
+	const uint8_t *marker_name = packing->marker - PACKED_NAME_BYTES;
 	char	   *to;
 
-	if (!packing->object || !lp_at_end(lp_next(marker)))
+	if (!packing->object || !lp_at_end(lp_next(packing->marker)))
 		return false;
 	appendStringInfoCharMacro(out, '{');
 	for (int i = 0; i < list_length(packing->nulls); i++)
@@ -623,14 +629,21 @@ packed_to_json(const StreamFields *f, const Packing *packing, StringInfo out)
 		appendStringInfoString(out, ": null, ");
 	}
 	to = out->data + out->len;
-	for (const uint8_t *value; (value = lp_next(p)) != marker; p = lp_next(value))
+	while (p != marker_name)
 	{
-		to = put_text(out, put_reserve(out, to, 2 * ELEMENT_ROOM), p, end, true);
-		if (to == NULL)
+		const uint8_t *name = p;
+
+		to = put_text(out, put_reserve(out, to, 2 * ELEMENT_ROOM), &p, end, true);
+		if (unlikely(to == NULL))
 			return false;
-		to = is_typed(packing, p, value) ? put_json(out, to, value)
-			: put_text(out, to, value, end, false);
-		if (to == NULL)
+		if (is_typed(packing, name, p))
+		{
+			to = put_json(out, to, p);
+			p = lp_next(p);
+		}
+		else
+			to = put_text(out, to, &p, end, false);
+		if (unlikely(to == NULL))
 			return false;
 	}
 	put_end(out, to[-1] == '{' ? to : to - 2);
