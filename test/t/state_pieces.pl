@@ -65,7 +65,7 @@ add_pending(80_000);
 is(checkpoint('the first state'), 1, 'all of it is written');
 
 for my $change (
-	[ 'the oldest and some others are acknowledged', sub { ack('1, 10'); ack('99, 80000, 20000') } ],
+	[ 'the oldest and others are acknowledged', sub { ack('1, 10'); ack('99, 80000, 20000') } ],
 	[ 'records grow', sub { claim('30000, 32000') } ],
 	[ 'records change in place', sub { claim('30000, 32000') } ],
 	[ 'entries are delivered', sub { add_pending(1000) } ],

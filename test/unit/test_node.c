@@ -509,6 +509,31 @@ test_many_elements(void)
 	free(f);
 }
 
+/* An integer that is stored as a string would not equal its canonical form. */
+static void
+test_integer_as_string(void)
+{
+	static const char digits[] = "-1234567890123456789";
+
+	for (size_t len = 2; len <= LP_INT_DIGITS; len++)
+	{
+		char		value[LP_INT_DIGITS + 1] = {0};
+		uint8_t		node[100];
+		uint8_t    *f;
+		NodeEntry	e;
+
+		memset(value, 'x', len);
+		f = GEN("f", value);
+		node_create(node, f);
+		CHECK(node_find(node, STREAMID_MAX, STREAMID_MAX, &e));
+		memcpy(node + (e.values - node) + 1, digits, len);
+		CHECK(!node_validate(node, node_bytes(node), STREAMID_MAX));
+		node[e.values - node + 1] = '0';
+		CHECK(node_validate(node, node_bytes(node), STREAMID_MAX));
+		free(f);
+	}
+}
+
 static void
 test_ids(void)
 {
@@ -650,6 +675,7 @@ main(void)
 	test_example();
 	test_many_elements();
 	test_ids();
+	test_integer_as_string();
 	test_broken();
 	for (int i = unit_scale(150); i > 0; i--)
 	{
