@@ -45,13 +45,12 @@ check_elems(Cursor *c, int64_t n)
 		size_t		bytes = lp_short_len(p) + 2;
 
 		/* A short string that ends before the node does, and that cannot be an integer. */
-		if (bytes - 3 < LP_SHORT_MAX && bytes <= (size_t) (at.end - p) &&
-			p[bytes - 1] == bytes - 1 && (p[1] > '9' || !may_be_digits(p + 1, bytes - 2)))
-			at.p += bytes;
-		else if ((bytes = lp_check_elem(p, at.end, true)) != 0)
-			at.p += bytes;
-		else
+		bool		plain = bytes - 3 < LP_SHORT_MAX && bytes <= (size_t) (at.end - p) &&
+			p[bytes - 1] == bytes - 1 && (p[1] > '9' || !may_be_digits(p + 1, bytes - 2));
+
+		if (!plain && (bytes = lp_check_elem(p, at.end, true)) == 0)
 			return false;
+		at.p += bytes;
 	}
 	*c = at;
 	return true;

@@ -8,6 +8,7 @@
 #include "unit.h"
 #include "stream_model.h"
 #include "reload.h"
+#include "stream_int.h"
 
 #define MEGABYTE	((size_t) 1024 * 1024)
 
@@ -270,6 +271,7 @@ finish_entries(Model *m, Disk *d)
 	size_t		at = unit_one_in(4) ? unit_below(m->count) : 0;
 	uint64_t	marks = m->s.shelf.removed.nkeys;
 	bool		oldest = m->s.shelf.away_live == 0;
+	uint32_t	dropped;
 	uint32_t	n;
 
 	for (size_t left = unit_between(1, 40); left > 0 && at < m->count; left--, at++)
@@ -289,7 +291,9 @@ finish_entries(Model *m, Disk *d)
 		CHECK_EQ(stream_del_register(A(m), &m->s, ids[n / 2], 0, ARENA_NORMAL), ENG_OK);
 		oldest = false;
 	}
-	delete_acked(A(m), &m->s, ids, n);
+	/* A delivery knows that its entries are live. */
+	dropped = unit_one_in(2) ? stream_del_oldest_nodes(A(m), &m->s, ids, n) : 0;
+	delete_acked(A(m), &m->s, ids + dropped, n - dropped);
 	CHECK(!shelf_registered(A(m), &m->s.shelf, ids[n / 2]));
 	/* Entries that are gone already must not be counted again. */
 	if (unit_one_in(5))
