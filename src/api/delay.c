@@ -21,6 +21,7 @@
 #include "api/delay.h"
 #include "api/inspect.h"
 #include "api/job_key.h"
+#include "api/query.h"
 #include "heap/delay_keys.h"
 #include "load/load.h"
 #include "types/streamid.h"
@@ -216,6 +217,34 @@ insert_statement(const char *dedup_key, bool replace)
 	return replace ? STMT_INSERT_OR_REPLACE : STMT_INSERT_OR_KEEP;
 }
 
+/* Starting from the clock also avoids the ids of finished entries, which clients may still hold. */
+static void
+set_sequence(void *arg)
+{
+	(void) query_value("SELECT setval('stream.delay_id', "
+					   "greatest(split_part(max(id)::text, '-', 2)::bigint, "
+					   "(extract(epoch FROM clock_timestamp()) * 1000000)::bigint)) "
+					   "FROM stream.delay", InvalidOid);
+}
+
+void
+api_skip_delay_ids(void)
+{
+	query_as_superuser(set_sequence, NULL);
+}
+
+/* Rows that precede the first id were restored without the sequence, as from a follower's dump. */
+static StreamId
+next_id(void)
+{
+	StreamId	id = delay_next_id();
+
+	if (id.seq > 1 || !strm_table_filled(TABLE_DELAY, false))
+		return id;
+	api_skip_delay_ids();
+	return delay_next_id();
+}
+
 /* Insert the first row with this key.  False: another transaction was faster. */
 static bool
 insert_if_free(RowChange *change, DelayKey key)
@@ -224,7 +253,7 @@ insert_if_free(RowChange *change, DelayKey key)
 	KeyedRow	row;
 
 	insert.statement = STMT_INSERT_OR_KEEP;
-	insert.id = change->id = delay_next_id();
+	insert.id = change->id = next_id();
 	delay_key_lock(change->rel, key);
 	if (delay_key_find(change->rel, key, &row) == KEY_FREE)
 		change_row(&insert);
@@ -240,7 +269,7 @@ meet_row(RowChange *change, DelayKey key, KeyState state, const KeyedRow *row)
 
 	if (replace && state == KEY_COMMITTED)
 	{
-		change->id = delay_next_id();
+		change->id = next_id();
 		change_row(change);
 		return true;
 	}
@@ -312,7 +341,7 @@ api_delay(KeyArg key, const StreamFields *fields, const DelayOptions *options, S
 		schedule_with_key(&change);
 	else
 	{
-		change.id = delay_next_id();
+		change.id = next_id();
 		change_row(&change);
 	}
 	table_close(change.rel, NoLock);

@@ -81,4 +81,7 @@ extern void api_due_skip(DuePass *pass, ErrorData *error);
 /* A pass in the caller's transaction; failures are warnings.  Returns DuePass.next. */
 extern TimestampTz api_add_due(int64 limit);
 
+/* Sets the sequence of delayed entries beyond the ids that came from another database. */
+extern void api_skip_delay_ids(void);
+
 #endif							/* STREAM_API_DELAY_H */

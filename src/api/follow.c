@@ -27,6 +27,7 @@
 #include "utils/syscache.h"
 
 #include "api/copied.h"
+#include "api/delay.h"
 #include "api/follow.h"
 #include "api/publisher.h"
 #include "api/query.h"
@@ -120,14 +121,6 @@ static const Obstacle late_obstacles[] = {
 		"Publish all rows and all kinds of changes. " START_OVER
 	}
 };
-
-/*
- * Sequences are not replicated.  Starting from the clock also keeps clear of the ids that the
- * publisher has finished with, which clients may still hold.
- */
-#define SET_DELAY_ID \
-	"SELECT setval('stream.delay_id', greatest(split_part(max(id)::text, '-', 2)::bigint, " \
-	"(extract(epoch FROM clock_timestamp()) * 1000000)::bigint)) FROM stream.delay"
 
 Db *
 api_open_as_superuser(const char *command)
@@ -389,7 +382,7 @@ api_promote(bool force)
 		check_detached(&state, force);
 	else
 		check_subscribed(force);
-	(void) query_value(SET_DELAY_ID, InvalidOid);
+	api_skip_delay_ids();		/* sequences are not replicated */
 
 	PushActiveSnapshot(GetTransactionSnapshot());
 	follower_end(db);

@@ -91,6 +91,14 @@ $node->append_conf('postgresql.conf', q{stream.test_point = ''});
 $node->restart;
 
 $node->safe_psql($source, 'CALL fold()');
+$node->safe_psql('postgres', 'CREATE ROLE producer');
+is( $node->safe_psql(restore('no_sequence', '-T', 'stream.delay_id'), q{
+		SELECT FROM xgrant('s', 'INSERT', 'producer');
+		SET ROLE producer;
+		SELECT FROM xschedule('s', '{"n": "later"}', now() + '2 days');
+		RESET ROLE;
+		SELECT string_agg(fields->>'n', ' ' ORDER BY id) FROM delayed}),
+	'late later', 'without their sequence, new delayed entries get ids above the restored ones');
 $node->safe_psql(restore('cancelled'), 'DELETE FROM delayed; VACUUM delay');
 $node->safe_psql(restore('rewritten'), 'DELETE FROM delayed; VACUUM FULL delay');
 $node->restart;
