@@ -24,6 +24,7 @@
 #define WORDS	(GATES / 64)
 
 static uint64 wanted[WORDS];
+static uint32 last_tried;
 static bool pinned;
 static bool stubborn;			/* it keeps its gates during a wait that has a limit */
 static bool released;			/* for a wait, and not taken again */
@@ -64,8 +65,8 @@ set_gates(bool take)
 		{
 			LOCKTAG		tag;
 
-			SET_LOCKTAG_OBJECT(tag, MyDatabaseId, InvalidOid,
-							   word * 64 + pg_rightmost_one_pos64(left), 0);
+			last_tried = word * 64 + pg_rightmost_one_pos64(left);
+			SET_LOCKTAG_OBJECT(tag, MyDatabaseId, InvalidOid, last_tried, 0);
 			if (take)
 				(void) LockAcquire(&tag, ExclusiveLock, false, false);
 			else
@@ -90,6 +91,12 @@ api_gates_take(void)
 	set_gates(true);
 	released = false;
 	strm_wait_aside = wait_aside;
+}
+
+bool
+api_gates_want_busy(void)
+{
+	return (wanted[last_tried / 64] >> (last_tried % 64) & 1) != 0;
 }
 
 void

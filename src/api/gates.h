@@ -36,6 +36,9 @@ extern void api_gates_forget(void);
 /* Take the wanted gates.  The transaction must not hold any. */
 extern void api_gates_take(void);
 
+/* After that has failed: is the gate for which it waited among the wanted ones? */
+extern bool api_gates_want_busy(void);
+
 extern void api_gates_pin(bool repeated);
 
 /* Has a pinned transaction released its gates?  It must then be rolled back. */

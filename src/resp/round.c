@@ -42,14 +42,14 @@ round_serve(const TurnStart *start, const char *inputs, TurnEnd *end)
 	BatchResult result = {0};
 
 	if (!end->on_standby && channel_begin(start))
-		result = batch_run(session, start->round_writes, clients, (int) start->round_clients);
+		result = batch_run(session, start->round_kind, clients, (int) start->round_clients);
 	pgstat_report_activity(STATE_IDLE, NULL);
 	for (int i = 0; i < result.clients; i++)
 	{
 		int			from = i > 0 ? clients[i - 1].output_end : 0;
 
 		channel_put_reply(session->output.data + from, clients[i].output_end - from);
-		answered[i] = clients[i].answered;
+		answered[i] = clients[i].held ? ANSWER_HELD : (uint32) clients[i].answered;
 	}
 	end->outcome = TURN_ANSWERED;
 	end->round_answers = result.clients;

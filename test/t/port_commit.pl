@@ -66,6 +66,31 @@ wait_port($port);
 	$worker->call(qw(DEL jobs));
 }
 
+# Writers that wait for such a commit hold up no other key of their role.
+{
+	my @held = map { RedisPort->login($port) } 1 .. 8;
+	my $gated = q{SELECT count(*) FROM pg_locks WHERE locktype = 'object' AND NOT granted};
+
+	$client = RedisPort->login($port, 'careful');
+	$held[0]->call(qw(XADD shared * a 0));
+	$client->send(qw(XADD shared * a 1));
+	$node->poll_query_until('postgres', "SELECT count(*) = 1 $unconfirmed") or die;
+	for my $n (1 .. 2)
+	{
+		$held[ $n - 1 ]->send(qw(XADD shared * a 2));
+		$node->poll_query_until('postgres', $gated, $n) or die;
+	}
+	my $other = RedisPort->login($port);
+
+	$_->send(qw(XADD shared * a 3)) for @held[ 2 .. 7 ];
+	is($other->call('XADD', 'apart', "$_-0", 'a', 1), "\$3\r\n$_-0\r\n", 'another key is written')
+	  for 1 .. 2;
+	$sql->("SELECT pg_cancel_backend(pid) $unconfirmed");
+	is(scalar(grep { $_->reply =~ /^\$\d+/ } $client, @held), 9, 'the others are answered later');
+	is($other->call(qw(XLEN shared)), ":10\r\n", 'and have run once');
+	$other->call(qw(DEL shared apart));
+}
+
 # --- a backlog that is too large for one commit ---
 
 $client = RedisPort->login($port);
