@@ -40,7 +40,7 @@
 
 /*
  * Publications add up, so each kind of change needs one that sends all of it.  Truncations are not
- * needed.  The arguments are the publications, and a condition on t.oid for the tables to examine.
+ * needed.  The arguments are the publications, and a condition for requiring the tables at all.
  */
 #define FILTER_QUERY \
 	"WITH sent AS MATERIALIZED (SELECT c.oid, pubinsert, pubupdate, pubdelete, " \
@@ -230,11 +230,7 @@ publisher_filter(Oid subscription, const char **filter)
 {
 	const char *publications = query_value("SELECT quote_literal(subpublications) "
 										   "FROM pg_subscription WHERE oid = $1", subscription);
-	const char *subscribed =
-		query_value("SELECT format('t.oid::regclass::text = ANY (%L)', "
-					"array_agg(srrelid::regclass)) FROM pg_subscription_rel "
-					"WHERE srsubid = $1 AND srrelid IN " FOLLOWED_TABLES, subscription);
-	Request		request = {psprintf(FILTER_QUERY, publications, subscribed), 1, {TEXTOID}};
+	Request		request = {psprintf(FILTER_QUERY, publications, "true"), 1, {TEXTOID}};
 	const char *failure = ask(subscription, &request);
 
 	*filter = failure == NULL ? describe_filter(&request) : NULL;
@@ -252,6 +248,7 @@ publisher_filter_before(const char *conninfo, const List *publications)
 		appendStringInfo(&names, "%s%s", i == 0 ? "ARRAY[" : ", ",
 						 quote_literal_cstr(strVal(list_nth(publications, i))));
 	appendStringInfoChar(&names, ']');
-	request.query = psprintf(FILTER_QUERY, names.data, "t.oid IN (SELECT oid FROM sent)");
+	request.query = psprintf(FILTER_QUERY, names.data,
+							 "EXISTS (SELECT FROM sent WHERE oid IN " FOLLOWED_TABLES ")");
 	return send_request(&request) == NULL ? describe_filter(&request) : NULL;
 }

@@ -39,12 +39,12 @@ extern const char *publisher_ask(Oid subscription, PublisherReport *report);
 extern const char *publisher_identify(Oid subscription, PublisherIdentity *identity);
 
 /*
- * *filter says which of the subscription's FOLLOWED_TABLES it does not get with all rows, columns,
+ * *filter says which of FOLLOWED_TABLES the subscription does not get with all rows, columns,
  * inserts, updates and deletes.  It is NULL if there is none, or no answer.
  */
 extern const char *publisher_filter(Oid subscription, const char **filter);
 
-/* The same for a subscription that a superuser is about to create.  Returns the filter. */
+/* The filter of a subscription that a superuser is about to create, if it has any such table. */
 extern const char *publisher_filter_before(const char *conninfo, const List *publications);
 
 /* The earliest time in its stream.in_use, or infinity.  This needs SELECT on that table. */

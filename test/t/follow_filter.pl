@@ -43,6 +43,7 @@ run_in($source, qq{
 	CREATE PUBLICATION no_insert FOR ALL TABLES WITH (publish = 'update, delete');
 	CREATE PUBLICATION no_update FOR TABLES IN SCHEMA stream WITH (publish = 'insert, delete');
 	CREATE PUBLICATION no_delete FOR ALL TABLES WITH (publish = 'insert, update, truncate');
+	CREATE PUBLICATION some_tables FOR TABLE $others;
 	CREATE PUBLICATION some_rows FOR TABLE $others, delay WHERE (stream_id = 7);
 	CREATE PUBLICATION some_columns FOR TABLE $others, delay (id, due, stream_id, fields);
 	CREATE PUBLICATION "it's enough" FOR TABLE $others, delay, orders WHERE (n > 0)
@@ -55,6 +56,7 @@ for my $case (
 	[ 'no_insert', 'catalog' ],
 	[ 'no_update', 'catalog' ],
 	[ 'no_delete', 'catalog' ],
+	[ 'some_tables', 'delay' ],
 	[ 'some_rows', 'delay' ],
 	[ 'some_columns', 'delay' ],
 	[ 'some_rows, no_delete', 'delay' ])

@@ -60,8 +60,7 @@ is(run_in($empty, q{SELECT xlen('s')}), 2, 'a publisher without streams can be f
 run_in($source, q{
 	SELECT count(xadd('s', fields('n', n))) FROM generate_series(1, 500) n;
 	CALL fold();
-	SELECT xadd('s', '{"n": 501}');
-	CREATE PUBLICATION part FOR TABLE catalog, journal_0, journal_1});
+	SELECT xadd('s', '{"n": 501}')});
 
 # --- follow() ---
 
@@ -105,8 +104,11 @@ refuses($copy, 'BEGIN; CALL promote()', qr/25001/, 'promote() in a transaction')
 # --- promote() ---
 
 stays_follower($copy, qr/55000.*No subscription/s, 'without a subscription');
-subscribe($source, $copy, publication => 'part', with => 'enabled = false, two_phase = true');
-stays_follower($copy, qr/55000.*not part of the subscription/s, 'a partial publication');
+subscribe($source, $copy, with => 'enabled = false, two_phase = true');
+
+# As when an update of the extension has added a table, and the subscription was not refreshed.
+run_in($copy, q{DELETE FROM pg_subscription_rel WHERE srrelid = 'shelf'::regclass});
+stays_follower($copy, qr/55000.*not part of the subscription/s, 'a partial subscription');
 run_in($copy, 'DROP SUBSCRIPTION copy');
 subscribe($source, $copy, with => 'enabled = false, two_phase = true, binary = true');
 stays_follower($copy, qr/55000.*initial copy .* has not finished/s, 'an unfinished copy');
