@@ -37,7 +37,8 @@ dump_table(void)
 
 /* Dumps store the positions: the first table has generation -1. */
 static const OwnTable marked_tables[] = {
-	TABLE_CATALOG, TABLE_DELAY, TABLE_PREPARED, TABLE_REDIS_KEYS
+	TABLE_CATALOG, TABLE_DELAY, TABLE_PREPARED, TABLE_REDIS_KEYS, TABLE_PRIVILEGE,
+	TABLE_DEFAULT_PRIVILEGE
 };
 
 #define NMARKED		((int) lengthof(marked_tables))

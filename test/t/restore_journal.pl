@@ -1,5 +1,5 @@
-# A restore without one of the tables that hold entries or keys fails at its first use.  What
-# pg_dump -n and -N leave out.
+# A restore without one of the tables of the extension fails at its first use.  What pg_dump
+# -n and -N leave out.
 use strict;
 use warnings FATAL => 'all';
 
@@ -72,12 +72,13 @@ $node->safe_psql($source, q{
 	INSERT INTO redis_keys (owner, origin, type, key, tag, member, value)
 	VALUES (current_user::text::stream.role, 0, 's', 'k', '', '', 'v');
 	RESET stream.repair;
+	SELECT xgrant('s', 'SELECT', 'pg_monitor'), xgrant_default('SELECT', 'pg_monitor');
 	SELECT xadd('s', '{"n": "late"}', delay => '1 day')});
 $node->append_conf('postgresql.conf', q{stream.test_point = 'error:finish-deleted'});
 $node->restart;
 $node->psql($source,
 	q{BEGIN; SELECT xadd('s', '{"n": 201}'); PREPARE TRANSACTION 'p'; COMMIT PREPARED 'p'});
-my @tables = qw(delay prepared redis_keys);
+my @tables = qw(delay prepared redis_keys privilege default_privilege);
 restore("no_$_", '-T', "stream.$_") for @tables;
 for my $table (@tables)
 {
