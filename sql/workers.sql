@@ -57,7 +57,7 @@ SELECT id FROM xtake('k', 'keyed', 'c', suspects => 1);
 -- An interrupted last attempt is repeated under the same number, and alone.  Only then is it fatal.
 SELECT xgroup_declare('last', 'g', '{"retry": "1h", "max_deliveries": 1}');
 SELECT count(xadd('last', n || '-0', 'n', n::text)) FROM generate_series(1, 3) n;
-SELECT id FROM generate_series(1, 3) n, xtake('last', 'g', 'c', n);
+SELECT id FROM xtake('last', 'g', 'c');
 SELECT count(*) FROM xclaim('last', 'g', 'c', '0', '{1-0,2-0,3-0}'::text[], idle => '2h',
 	retrycount => 1);
 SELECT id, suspect, alone FROM xtake('last', 'g', 'c');
@@ -90,7 +90,7 @@ SELECT id, state, error FROM xjobs('last', 'rollback') ORDER BY id;
 -- Other reads do not run an attempt alone, so they do not repeat one.
 SELECT xgroup_declare('last', 'plain', '{"max_deliveries": 1}');
 BEGIN;
-SELECT id FROM xtake('last', 'plain', 'c');
+SELECT id FROM xtake('last', 'plain', 'c', consume => true);
 ROLLBACK;
 SELECT id FROM xreadgroup('last', 'plain', 'c');
 SELECT id, state FROM xjobs('last', 'plain', 'dead');

@@ -22,6 +22,13 @@
 /* Most entries that count for this: `count => 0` asks for all. */
 #define ALONG_MAX	1000
 
+/* A worker runs such entries side by side however it reads them, and reports each one's outcome. */
+static bool
+fail_apart(const Collect *c)
+{
+	return c->spec->suspects != NULL && !c->spec->suspects->auto_ack;
+}
+
 /*
  * After each failure an entry comes with half as many others.  So what fails is soon alone, and a
  * conflict costs few transactions more.  The last attempt is always made with the entry alone: what
@@ -37,7 +44,7 @@ goes_along(Collect *c, uint64 before, uint64 failures)
 	int64		given = before_it + chosen(c);
 	int64		most = Min(c->spec->given + c->spec->count, ALONG_MAX) >> Min(failures, 10);
 
-	if (before + 1 >= c->tries)
+	if (before + 1 >= c->tries && !fail_apart(c))
 		most = 1;
 	else if (failures == 0)
 		return true;

@@ -25,7 +25,8 @@ export interface DrainOptions {
 
 /**
  * For tests: runs the group's due jobs in the transaction that `db` has open, and returns how many.
- * If the handler throws, that job is undone and the error is thrown on.
+ * If the handler throws, that job is undone and the error is thrown on.  The group's limits apply,
+ * such as `rate` and `max_active`, and jobs are active until the commit.
  */
 export function drain<Data = unknown>(
 	db: ClientBase, stream: string, group: string,

@@ -29,7 +29,7 @@ def drain(db: Any, stream: str, group: str, handler: Callable[[Job], Any],
 
     db is a connection as for add(), but no function.  If the handler raises, its job is rolled
     back and drain raises too.  With a policy, it first declares the group as a worker would.
-    Jobs count as active until the commit, so order_key and max_active limit how many it runs.
+    The group's limits apply, such as rate and max_active, and jobs are active until the commit.
     """
     query = _stacks.blocking(refuse_function(db), "drain")
     if inspect.iscoroutinefunction(handler):
