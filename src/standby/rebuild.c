@@ -38,8 +38,7 @@ check_state_row(Pass *pass, PassTable table, HeapTuple row, void *arg)
 
 	pass->ld.max_stream_id = Max(pass->ld.max_stream_id, id);
 	/* Any piece but the first may have stayed from an earlier state (shelf/save.c). */
-	if (replica == NULL || replica->state_xid == xid ||
-		(piece > 0 && TransactionIdPrecedes(xid, replica->state_xid)))
+	if (replica == NULL || replica->state_xid == xid || piece > 0)
 		return;
 	replica->stale = true;
 	replica_visit(pass, replica);
