@@ -55,14 +55,14 @@ SELECT id FROM xtake('k', 'keyed', 'c', suspects => 0);
 SELECT id FROM xtake('k', 'keyed', 'c', suspects => 1);
 
 -- An interrupted last attempt is repeated under the same number, and alone.  Only then is it fatal.
-SELECT xgroup_declare('last', 'g', '{"retry": "1h", "max_deliveries": 1}');
+SELECT xgroup_declare('last', 'g', '{"retry": "1h", "max_deliveries": 2}');
 SELECT count(xadd('last', n || '-0', 'n', n::text)) FROM generate_series(1, 3) n;
 SELECT id FROM xtake('last', 'g', 'c');
 SELECT count(*) FROM xclaim('last', 'g', 'c', '0', '{1-0,2-0,3-0}'::text[], idle => '2h',
-	retrycount => 1);
+	retrycount => 2);
 SELECT id, suspect, alone FROM xtake('last', 'g', 'c');
 SELECT id, deliveries FROM xtake('last', 'g', 'c', suspects => 1);
-SELECT count(*) FROM xclaim('last', 'g', 'c', '0', '1-0', idle => '2h', retrycount => 1);
+SELECT count(*) FROM xclaim('last', 'g', 'c', '0', '1-0', idle => '2h', retrycount => 2);
 SELECT id, deliveries FROM xtake('last', 'g', 'c', suspects => 1);
 SELECT xnack('last', 'g', 'SILENT', '2-0', delay => '1h');
 SELECT id, deliveries FROM xtake('last', 'g', 'c', suspects => 1);
@@ -70,7 +70,14 @@ SELECT xnack('last', 'g', 'FAIL', '3-0');
 SELECT id, suspect FROM xtake('last', 'g', 'c');
 SELECT id, state, deliveries, error FROM xjobs('last', 'g') ORDER BY id;
 
--- The same for a rollback, after an ordinary failure.
+-- An only attempt that has timed out may have had its effect, and is not repeated.
+SELECT xgroup_declare('last', 'once', '{"retry": "1h", "max_deliveries": 1}');
+SELECT id FROM xtake('last', 'once', 'c');
+SELECT count(*) FROM xclaim('last', 'once', 'c', '0', '1-0', idle => '2h', retrycount => 1);
+SELECT id FROM xtake('last', 'once', 'c', suspects => 1);
+SELECT id, error FROM xjobs('last', 'once', 'dead');
+
+-- A rollback is repeated too, here after an ordinary failure.
 SELECT xgroup_declare('last', 'rollback', '{"max_deliveries": 2}');
 SELECT id FROM xtake('last', 'rollback', 'c');
 SELECT xnack('last', 'rollback', 'FAIL', '{1-0,2-0}'::text[], reason => 'failed'),

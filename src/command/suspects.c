@@ -72,6 +72,10 @@ suspects_pardon(const Collect *c, const Flight *f, uint64 count, const SeenRecor
 	const char *error = reason_of(c, r, &len);
 
 	AssertLocked(c->ss);
+
+	/* With a single attempt, a handler need not be idempotent.  Only a rollback undoes it. */
+	if (c->tries == 1 && f->attempts == 0)
+		return false;
 	return count == c->tries && f->part == 0 && interruptions == 1 &&
 		!tells_of_interruption(error, len);
 }

@@ -8,7 +8,8 @@
  * wait, because a crash would cost that one an attempt too.  So the read leaves suspects out.
  *
  * A suspect's last attempt must run with no other job beside it.  An entry whose last attempt was
- * interrupted is thus dead only if it was a suspect already.  Otherwise it repeats that attempt.
+ * interrupted is thus dead only if it was a suspect already.  Otherwise it repeats that attempt,
+ * unless that was its only one and was not rolled back.
  */
 #ifndef STREAM_COMMAND_SUSPECTS_H
 #define STREAM_COMMAND_SUSPECTS_H

@@ -55,7 +55,14 @@ async function supervise(modes, options, condition) {
 for (const [transactional, reason] of [[false, 'timed out'], [true, 'connection lost']]) {
 	const mode = transactional ? 'transactional' : 'default';
 
-	for (const limit of [1, 2]) {
+	if (!transactional) {
+		await test('default: with a single attempt, no job runs again after a crash', async () => {
+			assert.deepEqual(await supervise([false, false],
+				{ max_deliveries: 1 }, 'sum(waiting + active + retrying) = 0'), [0, 0]);
+			assert.equal((await dead(`${stream}.1`)).length, 4);
+		});
+	}
+	for (const limit of transactional ? [1, 2] : [2]) {
 		await test(`${mode}: a job that kills its process dies alone (${limit} attempts)`, async () => {
 			assert.deepEqual(await supervise([transactional, transactional],
 				{ max_deliveries: limit }, 'sum(waiting + active + retrying) = 0'), [3, 4]);
