@@ -60,6 +60,10 @@ my %routes = (
 	'through PgBouncer' => [ $dir, $pooler ],
 	'through PgBouncer over TLS' => [ '127.0.0.1', $pooler ]);
 
+my $lock = 'SELECT pg_advisory_xact_lock(1)';
+my $holder = $node->background_psql('postgres');
+
+$holder->query_safe("BEGIN; $lock");
 for my $route (sort keys %routes)
 {
 	my ($host, $port) = @{ $routes{$route} };
@@ -74,7 +78,7 @@ for my $route (sort keys %routes)
 		};
 
 		$node->safe_psql('postgres', "SELECT stream.xadd('$stream', stream.pack_text('$_'))")
-		  for encode_json({ name => 'hangs', action => 'sql', sql => 'SELECT pg_sleep(3600)' }),
+		  for encode_json({ name => 'hangs', action => 'sql', sql => $lock }),
 		  encode_json({ name => $stream, action => 'echo' });
 		$workers{$kind} = start_program(
 			{ PGHOST => $host, PGPORT => $port, PGDATABASE => 'postgres', PGSSLMODE => $tls },
@@ -102,4 +106,5 @@ for my $route (sort keys %routes)
 	}
 }
 
+$holder->quit;
 done_testing();
