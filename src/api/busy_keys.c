@@ -256,7 +256,7 @@ api_busy_keys(GroupRef group, OptInt count)
 	busy.keys = palloc(hash_get_num_entries(census->tallies) * sizeof(BusyKey));
 	hash_seq_init(&seq, census->tallies);
 	while ((tally = hash_seq_search(&seq)) != NULL)
-		busy.keys[busy.n++] = tally->key;
+		APPEND(busy.keys, busy.n, hash_get_num_entries(census->tallies)) = tally->key;
 	hash_destroy(census->tallies);
 	qsort(busy.keys, busy.n, sizeof(BusyKey), busy_cmp);
 	busy.n = (int) Min(busy.n, most);

@@ -43,7 +43,7 @@ claim_all(GroupTarget *gt, IdRounds *r, const ClaimSpec *spec, GivenList *list)
 	list->n = 0;
 	given_room(list, n);
 	for (int i = 0; i < n; i++)
-		list->item[list->n++] = asked[i].given;
+		APPEND(list->item, list->n, list->cap) = asked[i].given;
 	pfree(asked);
 }
 

@@ -85,7 +85,7 @@ take_gaps(GroupTarget *gt, StreamId cursor)
 			if (list.n == list.cap)
 				list.ids = repalloc_huge(list.ids, (list.cap *= 2) * sizeof(StreamId));
 			if (left_undelivered(gt, gp, e.id))
-				list.ids[list.n++] = e.id;
+				APPEND(list.ids, list.n, list.cap) = e.id;
 		}
 		reader_close(reader);
 		CHECK_FOR_INTERRUPTS();
@@ -151,7 +151,7 @@ take_group(GroupTarget *gt, const GroupView *view, DumpGroup *g)
 	{
 		int			cmp = i == n ? 1 : gap == gaps.n ? -1 : sid_cmp(pending[i].id, gaps.ids[gap]);
 
-		g->records[g->nrecords++] = cmp <= 0 ? record_of(g, &pending[i++])
+		APPEND(g->records, g->nrecords, n + gaps.n) = cmp <= 0 ? record_of(g, &pending[i++])
 			: (DumpRecord) {.id = gaps.ids[gap], .owner = DUMP_RELEASED};
 		gap += cmp >= 0;
 	}
@@ -191,7 +191,7 @@ collect_pair(void *arg, const IdmpKey *key, StreamId id)
 
 	if (list->n == list->cap)
 		return false;
-	list->pairs[list->n++] = (SetPair) {id, *key};
+	APPEND(list->pairs, list->n, list->cap) = (SetPair) {id, *key};
 	return true;
 }
 
@@ -238,7 +238,7 @@ collect_pairs(Target *t, Size committed)
 	}
 	list.n = kept;
 	for (int i = 0; i < nown; i++)
-		list.pairs[list.n++] = p->pairs[i].pair;
+		APPEND(list.pairs, list.n, committed + nown) = p->pairs[i].pair;
 	return list;
 }
 
@@ -251,7 +251,7 @@ take_pairs(Target *t, const View *v, DumpInfo *info)
 	info->pairs = new_array(list.n, sizeof(DumpPair));
 	for (const SetPair *pair = list.pairs; pair < list.pairs + list.n; pair++)
 		if (sid_cmp(pair->id, v->last_id) <= 0)
-			info->pairs[info->npairs++] = (DumpPair) {
+			APPEND(info->pairs, info->npairs, list.n) = (DumpPair) {
 				digest_text(pair->key.producer), digest_text(pair->key.iid), pair->id
 			};
 	info->idmp_duration = v->idmp_duration;

@@ -104,9 +104,9 @@ blank_removed(const SavedNode *row, const uint8 *rest)
 			node_fields_write(&e, fields);
 		node_append(node, row->id, e.id, fields);
 	}
-	Assert(node_bytes(node) <= node_bytes(row->lp));
-	Assert(node_live(node) == node_live(row->lp));
-	Assert(node_validate(node, node_bytes(node), row->id));
+	StrmAssert(node_bytes(node) <= node_bytes(row->lp));
+	StrmAssert(node_live(node) == node_live(row->lp));
+	StrmAssert(node_validate(node, node_bytes(node), row->id));
 	return node;
 }
 

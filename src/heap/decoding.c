@@ -14,13 +14,14 @@
 #include "replication/slot.h"
 
 #include "heap/decoding.h"
+#include "invariant.h"
 
 static bool
 is_being_created(ReplicationSlot *slot)
 {
 	bool		result;
 
-	Assert(LWLockHeldByMe(ReplicationSlotControlLock));
+	StrmAssert(LWLockHeldByMe(ReplicationSlotControlLock));
 	if (!slot->in_use)
 		return false;
 	SpinLockAcquire(&slot->mutex);

@@ -44,7 +44,7 @@ arg_view_names(FunctionCallInfo fcinfo)
 		const text *name = nulls[i] ? NULL : DatumGetTextPP(elems[i]);
 
 		if (name != NULL && VARSIZE_ANY_EXHDR(name) <= STREAM_NAME_MAX)
-			names->keys[names->n++] = (KeyArg) {VARDATA_ANY(name), VARSIZE_ANY_EXHDR(name)};
+			APPEND(names->keys, names->n, n) = (KeyArg) {VARDATA_ANY(name), VARSIZE_ANY_EXHDR(name)};
 	}
 	return names;
 }
@@ -65,7 +65,7 @@ put_columns(FunctionCallInfo fcinfo, const Datum *values, const bool *nulls, int
 	ReturnSetInfo *rsinfo = (ReturnSetInfo *) fcinfo->resultinfo;
 
 	/* the install script of an older version may know fewer columns */
-	Assert(rsinfo->setDesc->natts <= n);
+	StrmAssert(rsinfo->setDesc->natts <= n);
 	rowstore_put(rsinfo, values, nulls);
 }
 

@@ -11,6 +11,7 @@
 #include "utils/memutils.h"
 
 #include "compat.h"
+#include "invariant.h"
 #include "sqlfn/rowstore.h"
 
 #define SFRM_KEPT		0x10000 /* in ReturnSetInfo.allowedModes: it is that of a RowStore */
@@ -41,7 +42,7 @@ rowstore_scroll(RowStore *s)
 {
 	MemoryContext before = MemoryContextSwitchTo(s->context);
 
-	Assert(s->n == 0 && s->more == NULL);
+	StrmAssert(s->n == 0 && s->more == NULL);
 	s->more = tuplestore_begin_heap(true, false, work_mem);
 	MemoryContextSwitchTo(before);
 }

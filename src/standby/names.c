@@ -56,7 +56,7 @@ add_id(Changes *changes, int64 stored_id)
 		changes->capacity *= 2;
 		changes->ids = repalloc_huge(changes->ids, changes->capacity * sizeof(int64));
 	}
-	changes->ids[changes->n++] = stored_id;
+	APPEND(changes->ids, changes->n, changes->capacity) = stored_id;
 }
 
 /* In both tables the stream's number comes first. */

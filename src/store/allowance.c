@@ -45,7 +45,7 @@ strm_allowance_spend(const Limited *l, uint64 deliveries)
 {
 	if (l->options->rate.rate == 0 || deliveries == 0)
 		return;
-	Assert(LWLockHeldByMeInMode((LWLock *) &l->ss->lock, LW_EXCLUSIVE));
+	StrmAssert(LWLockHeldByMeInMode((LWLock *) &l->ss->lock, LW_EXCLUSIVE));
 	l->share->bucket = bucket_of(l);
 	l->share->bucket_lost = false;
 	bucket_take(&l->share->bucket, &l->options->rate, strm_now_us(), deliveries);

@@ -38,7 +38,7 @@ strm_wake_proc(int procno)
 	if (noted[procno])
 		return;
 	noted[procno] = true;
-	list[nlist++] = procno;
+	APPEND(list, nlist, ProcGlobal->allProcCount) = procno;
 }
 
 void

@@ -40,7 +40,7 @@ typedef struct PreparedCopy
 static Prepared *
 element(EngHandle h)
 {
-	Assert(LWLockHeldByMe(strm_prepared_lock()));
+	StrmAssert(LWLockHeldByMe(strm_prepared_lock()));
 	return h != 0 ? STRM_PTR(Prepared, h) : NULL;
 }
 
@@ -79,7 +79,7 @@ link_to(EngHandle h)
 {
 	EngHandle  *link = &strm_prepared_list()->first;
 
-	Assert(LWLockHeldByMeInMode(strm_prepared_lock(), LW_EXCLUSIVE));
+	StrmAssert(LWLockHeldByMeInMode(strm_prepared_lock(), LW_EXCLUSIVE));
 	while (*link != h)
 		link = &element(*link)->next;
 	return link;
@@ -97,7 +97,7 @@ unlink_element(Prepared *pr)
 static void
 set_unjournaled(Prepared *pr, uint64 number)
 {
-	Assert(LWLockHeldByMeInMode(strm_prepared_lock(), LW_EXCLUSIVE) && pr->number == 0);
+	StrmAssert(LWLockHeldByMeInMode(strm_prepared_lock(), LW_EXCLUSIVE) && pr->number == 0);
 	pr->number = number;
 	pg_atomic_fetch_add_u32(&strm_prepared_list()->unjournaled, 1);
 }
@@ -187,7 +187,7 @@ strm_prepared_create(Db *db, const PreparedInfo *info, int max_sets)
 	pr = STRM_PTR(Prepared, h);
 	*pr = (Prepared) {
 		.self = h, .db = (EngHandle) ((char *) db - StrmArena.base), .tx = tx, .info = *info,
-		.state = PREPARED_BUILDING
+		.state = PREPARED_BUILDING, .max_sets = max_sets
 	};
 	LWLockAcquire(strm_prepared_lock(), LW_EXCLUSIVE);
 	pr->serial = ++strm_prepared_list()->last_serial;
@@ -203,7 +203,7 @@ strm_prepared_adopt(Prepared *pr, SharedStream *ss, EngHandle set)
 	Part	   *part = STRM_PTR(Part, STRM_PTR(ChangeSet, set)->part);
 
 	AssertLockedExclusive(ss);
-	pr->sets[pr->nsets++] = (PreparedSet) {ss->self, ss->id, set};
+	APPEND(pr->sets, pr->nsets, pr->max_sets) = (PreparedSet) {ss->self, ss->id, set};
 	pg_atomic_fetch_add_u32(&STRM_PTR(TxRecord, pr->tx)->refs, 1);
 	part->prepared = set;
 	part->holder = pr->info.xid;
@@ -220,7 +220,7 @@ strm_prepared_adopt_applied(Prepared *pr, SharedStream *ss, uint64 number)
 	LWLockAcquire(&ss->lock, LW_EXCLUSIVE);
 	ss->stream.applied = number;
 	LWLockAcquire(strm_prepared_lock(), LW_EXCLUSIVE);
-	pr->sets[pr->nsets++] = (PreparedSet) {ss->self, ss->id, 0};
+	APPEND(pr->sets, pr->nsets, pr->max_sets) = (PreparedSet) {ss->self, ss->id, 0};
 	if (pr->number == 0)
 		set_unjournaled(pr, number);
 	LWLockRelease(strm_prepared_lock());
@@ -411,7 +411,7 @@ needs_worker(const PreparedCopy *copy)
 static void
 queue_sets(Prepared *pr, uint64 number, TimestampTz now)
 {
-	Assert(LWLockHeldByMeInMode(&db_of(pr)->sequencer, LW_EXCLUSIVE));
+	StrmAssert(LWLockHeldByMeInMode(&db_of(pr)->sequencer, LW_EXCLUSIVE));
 	for (int i = 0; i < pr->nsets; i++)
 		strm_changeset_queue(STRM_PTR(SharedStream, pr->sets[i].stream), pr->sets[i].set, number,
 							 now);

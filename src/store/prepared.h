@@ -81,6 +81,7 @@ typedef struct Prepared
 	bool		journaled;		/* it has a payload for the journal, not just delayed entries */
 	bool		queued;
 	int			nsets;
+	int			max_sets;
 	PreparedSet sets[FLEXIBLE_ARRAY_MEMBER];
 } Prepared;
 

@@ -66,7 +66,7 @@ strm_rights_give(Rights *r, Oid role, uint32 mask)
 			return;
 		}
 	strm_rights_room(r, r->n + 1);
-	r->grant[r->n++] = (StreamGrant) {role, mask};
+	APPEND(r->grant, r->n, r->cap) = (StreamGrant) {role, mask};
 }
 
 void

@@ -16,4 +16,10 @@ share_ptr(EngHandle h)
 extern void strm_hints_lower(GroupShare *g, StreamId id);
 extern void strm_flight_prune(GroupShare *g, StreamId lo, StreamId hi, const StreamGroup *group);
 
+/*
+ * End what the part still has in flight.  Only an error between putting a job in flight and
+ * recording the operation leaves any.
+ */
+extern void strm_flight_abandon(SharedStream *ss, EngHandle part);
+
 #endif							/* STREAM_SHARE_INT_H */

@@ -12,6 +12,7 @@
 
 #include "engine/group.h"
 #include "engine/stream.h"
+#include "invariant.h"
 
 /* The place of one stream: shared_stream.h. */
 typedef struct SharedStream SharedStream;

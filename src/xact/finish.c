@@ -66,7 +66,7 @@ strm_finish(uint64 serial)
 	Db		   *db = strm_db_get(MyDatabaseId, strm_catalog_oid());
 	Prepared   *pr;
 
-	Assert(finishing == NIL && !IsSubTransaction());
+	StrmAssert(finishing == NIL && !IsSubTransaction());
 	/* Readers wait for a claimed element, so wait for the journal's lock before. */
 	LockRelationOid(strm_table_oid(TABLE_JOURNAL(pg_atomic_read_u32(&db->journal))),
 					RowExclusiveLock);
