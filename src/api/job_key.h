@@ -6,6 +6,7 @@
 #define STREAM_API_JOB_KEY_H
 
 #include "api/api.h"
+#include "command/pair.h"
 
 typedef struct KeyedJob
 {
@@ -24,5 +25,8 @@ extern bool is_job_key(const char *dedup_key);
 
 /* Append a delayed entry that has such a dedup_key.  False: the stream is missing. */
 extern bool add_due_job(Db *db, KeyArg stream, const uint8 *fields, const char *dedup_key);
+
+/* The keys that the entries with these sorted ids still have.  Returns how many there are. */
+extern int	job_keys_of(Target *t, const StreamId *ids, int n, SetPair **keys);
 
 #endif							/* STREAM_API_JOB_KEY_H */

@@ -20,4 +20,13 @@ extern PairState strm_find_pair(Target *t, const IdmpKey *pair, StreamId *id, Tr
 /* Append in any case.  The entry takes the pair over, unless an open transaction is adding it. */
 extern bool strm_add_renewing(Target *t, const uint8 *fields, const IdmpKey *pair);
 
+/* The pairs with this iid whose entries are among the sorted ids.  Returns how many there are. */
+extern int	strm_pairs_of(Target *t, const uint8 *iid, const StreamId *ids, int n, SetPair **pairs);
+
+/*
+ * Forget the pair at commit, unless it has another entry by now or another transaction is adding
+ * it.  Until then, others still find it taken.
+ */
+extern void strm_forget_pair(Target *t, const SetPair *pair);
+
 #endif							/* STREAM_COMMAND_PAIR_H */

@@ -10,7 +10,9 @@ COMMENT ON FUNCTION stream.xfailures IS
 CREATE FUNCTION stream.error_cause(error text) RETURNS text
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN pg_catalog.regexp_replace(
-        pg_catalog.regexp_replace(error COLLATE pg_catalog."C",
+        pg_catalog.regexp_replace(
+            pg_catalog.regexp_replace(error COLLATE pg_catalog."C",
+                '\n(DETAIL|HINT|CONTEXT|STACK):.*', ''),
             '[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[[:alnum:]._+-]+@[[:alnum:].-]+',
             '#', 'g'),
         '\m(?=\w*\d)'
