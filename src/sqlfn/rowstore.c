@@ -92,8 +92,13 @@ grow(RowStore *s)
 	Datum	   *v = MemoryContextAllocHuge(s->context, cap * natts * sizeof(Datum));
 	bool	   *b = MemoryContextAllocHuge(s->context, cap * natts * sizeof(bool));
 
-	s->values = memcpy(v, s->values, (Size) s->n * natts * sizeof(Datum));
-	s->nulls = memcpy(b, s->nulls, (Size) s->n * natts * sizeof(bool));
+	if (s->n > 0)
+	{
+		memcpy(v, s->values, (Size) s->n * natts * sizeof(Datum));
+		memcpy(b, s->nulls, (Size) s->n * natts * sizeof(bool));
+	}
+	s->values = v;
+	s->nulls = b;
 	s->cap = (int) cap;
 }
 
