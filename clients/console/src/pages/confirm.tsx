@@ -1,5 +1,5 @@
 // Counts the jobs that are about to be retried or discarded, remembers them, and asks first.
-import { countOtherGroups, MAX_BULK, rememberJobs, stateOf } from '../actions.js';
+import { countOtherGroups, isScheduled, MAX_BULK, rememberJobs, stateOf } from '../actions.js';
 import { number, plural } from '../format.js';
 import { Card, Empty } from '../layout.js';
 import { verbs } from '../queue.js';
@@ -32,7 +32,8 @@ export async function confirmPage(request: Request): Promise<Page> {
 				<Empty title={`No such ${state} jobs`}><a href={back}>Go back</a></Empty>
 			</Card>,
 		};
-	const others = state === 'delayed' ? await countOtherGroups(db, stream, grp) : 0;
+	const others = state === 'delayed' && ids.some(isScheduled)
+		? await countOtherGroups(db, stream, grp) : 0;
 	const action = link(discarding ? '/discard' : '/retry', {
 		stream, grp, id, state, back,
 		jobs: rememberJobs(request, ids), all_groups: others > 0 ? '1' : undefined,
