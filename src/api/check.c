@@ -19,6 +19,7 @@
 #include "load/load.h"
 #include "shelf/away.h"
 #include "shelf/save.h"
+#include "store/due.h"
 
 typedef struct Check
 {
@@ -84,6 +85,8 @@ check_stream(Check *c, Target *t, int64 complete)
 		return;
 	problem = t->ss->broken ? "the stream was found corrupt and is refused; see the server's log"
 		: stream_check(&StrmArena, &t->ss->stream);
+	if (problem == NULL)
+		problem = due_check(t->ss);
 	*saved = (SavedCheck) {
 		.stream_id = t->ss->stored_id, .has_state = t->ss->has_state ||
 t->ss->stored_id <= complete,

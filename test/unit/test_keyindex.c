@@ -72,6 +72,7 @@ check_lane(uint32_t lane, uint64_t remove_percent)
 static void
 check_all(void)
 {
+	const uint16_t *order = keyindex_order(&twin.arena, &x);
 	uint32_t	active = 0;
 
 	for (int i = 0; i < NLANES; i++)
@@ -81,8 +82,8 @@ check_all(void)
 	}
 	CHECK_EQ(x.norder, active);
 	for (uint32_t i = 1; i < x.norder; i++)
-		CHECK(sid_cmp(keyindex_lane(&twin.arena, &x, x.order[i - 1])->head,
-					  keyindex_lane(&twin.arena, &x, x.order[i])->head) <= 0);
+		CHECK(sid_cmp(keyindex_lane(&twin.arena, &x, order[i - 1])->head,
+					  keyindex_lane(&twin.arena, &x, order[i])->head) <= 0);
 }
 
 static void
