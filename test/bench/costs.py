@@ -208,6 +208,14 @@ def keyed(option: str, entries: int, key: str) -> Instructions:
         take(10), 50, warmup=20)
 
 
+def retrying(option: str, entries: int) -> Instructions:
+    """As keyed with 100 values, after every entry has failed once."""
+    *load, declare = keyed(option, entries, "n % 100").setup
+    return Instructions(
+        (*load, f"SELECT xnack('q', 'g', 'FAIL', array_agg(id)) FROM {read(0)}", declare),
+        take(10), 50, warmup=20)
+
+
 def scheduling() -> Iterator[Cost]:
     plain = replace(keyed("fair_key", 10_000, "n % 100"), setup=stream(
         10_000, "payload || jsonb_build_object('customer', n % 100)"))
@@ -348,6 +356,8 @@ def cliffs() -> Iterator[Cost]:
                                                warmup=1)),
         "fair": (10_000, lambda n: keyed("fair_key", n, "n % 100")),
         "priority": (10_000, lambda n: keyed("priority_key", n, "n % 100")),
+        "fair_retries": (10_000, lambda n: retrying("fair_key", n)),
+        "priority_retries": (10_000, lambda n: retrying("priority_key", n)),
         "old_snapshot": (2000, lambda n: Instructions(
             (*stream(0), DELETE_ACKED), (stream(10)[1], *queues.consume(100) * 2), runs=50,
             warmup=n // 10, old_snapshot=True)),

@@ -151,11 +151,12 @@ sub drain
 
 	# All windows from the start of one read to the end of another.
 	is($node->safe_psql('postgres', qq{
-		SELECT count(*) FROM (SELECT DISTINCT asked FROM ledger WHERE key = '$key') a, LATERAL (
+		SELECT asked, got, deliveries
+		FROM (SELECT DISTINCT asked FROM ledger WHERE key = '$key') a, LATERAL (
 			SELECT got, count(*) OVER (ORDER BY got) AS deliveries FROM ledger
 			WHERE key = '$key' AND asked >= a.asked) w
-		WHERE deliveries > $rate * (got - a.asked) + $burst}),
-		0, "$key: no window exceeds the rate");
+		WHERE deliveries > $rate * (got - a.asked) + $burst ORDER BY got - asked LIMIT 5}),
+		'', "$key: no window exceeds the rate");
 
 	# A committed delivery can end early: by its timeout, or by a former owner's XACK.
 	cmp_ok($node->safe_psql('postgres', qq{
