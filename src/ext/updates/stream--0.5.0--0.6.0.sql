@@ -22,3 +22,6 @@ CREATE OR REPLACE FUNCTION stream.error_cause(error text) RETURNS text
         '\m(?=\w*\d)'
         '(?!(?<=(?:HTTP|HTTP/\d|HTTP/\d\.\d|status|code|SQLSTATE)[ :=("''[]{1,4})\w{1,5}\M)'
         '\w+([.:/-]\d\w*)*', '#', 'gi');
+
+COMMENT ON COLUMN stream.queues.delayed IS
+    'jobs that are scheduled and not yet in the stream, or snoozed before their first attempt';
