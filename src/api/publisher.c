@@ -38,6 +38,9 @@
 
 #define FIRST_USE_QUERY	"SELECT coalesce(min(since), 'infinity') FROM stream.in_use"
 
+/* The function is new in 0.6.0, and needs no privilege on the extension's tables. */
+#define STORED_IDENTITY_QUERY	"SELECT coalesce(encode(stream.stored_identity(), 'hex'), '')"
+
 /*
  * Publications add up, so each kind of change needs one that sends all of it.  Truncations are not
  * needed.  The arguments are the publications, and a condition for requiring the tables at all.
@@ -211,6 +214,17 @@ publisher_first_use(Oid subscription, TimestampTz *since)
 
 	if (failure == NULL)
 		*since = DatumGetTimestampTz(request.values[0]);
+	return failure;
+}
+
+const char *
+publisher_stored_identity(Oid subscription, const char **identity)
+{
+	Request		request = {STORED_IDENTITY_QUERY, 1, {TEXTOID}};
+	const char *failure = ask(subscription, &request);
+
+	if (failure == NULL)
+		*identity = TextDatumGetCString(request.values[0]);
 	return failure;
 }
 

@@ -50,4 +50,7 @@ extern const char *publisher_filter_before(const char *conninfo, const List *pub
 /* The earliest time in its stream.in_use, or infinity.  This needs SELECT on that table. */
 extern const char *publisher_first_use(Oid subscription, TimestampTz *since);
 
+/* The identity of its streams (load/identity.h) in hexadecimal, or an empty string. */
+extern const char *publisher_stored_identity(Oid subscription, const char **identity);
+
 #endif							/* STREAM_API_PUBLISHER_H */

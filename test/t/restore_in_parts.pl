@@ -46,7 +46,7 @@ for my $triggers ('with', 'without')
 		my (undef, $err) = restore($db, '--exit-on-error', '--data-only', $triggers eq 'without' ? '--disable-triggers' : (), '-t', $table);
 		is($err, '', "$triggers triggers: $table after a look");
 		is(sqlstate($node, $_, dbname => $db),
-			$table =~ /^(journal_dump|state|catalog)$/ ? 'XX001' : '', "then $_")
+			$table =~ /^(journal_dump|state|catalog|privilege)$/ ? 'XX001' : '', "then $_")
 		  for $look, 'CALL stream.fold()';
 	}
 	is(seen($db), $whole, "$triggers triggers: all is there");

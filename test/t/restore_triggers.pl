@@ -90,10 +90,13 @@ wait_for { sqlstate($unloaded, q{SELECT stream.xlen('s')}) eq '' } 'a worker to 
 is(logical_state($unloaded), $state, 'all streams are there');
 $unloaded->stop;
 
-# So rows of another server's streams are passed over.
+# So rows of another server's streams are passed over.  A restored database counts as a stale copy
+# of that server until it is forced open.
 my $connstr = $node->connstr('postgres');
 $node->safe_psql('postgres', 'CREATE TABLE t(n int); INSERT INTO t VALUES (1); CREATE PUBLICATION everything FOR ALL TABLES');
 $other->safe_psql('postgres', "CREATE SUBSCRIPTION sub CONNECTION \$\$$connstr\$\$ PUBLICATION everything WITH (copy_data = false)");
+is(sqlstate($other, q{SELECT stream.xlen('s')}), '55000', 'a restored subscriber refuses its streams');
+$other->safe_psql('postgres', 'CALL stream.force_promote()');
 $node->safe_psql('postgres', q{BEGIN; INSERT INTO t VALUES (2); SELECT stream.xadd('s', '{"n":101}', '101-0'); COMMIT});
 $node->wait_for_catchup('sub');
 is($other->safe_psql('postgres', 'SELECT sum(n) FROM t'), 2, 'a table is replicated');

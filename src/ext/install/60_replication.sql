@@ -64,6 +64,14 @@ CREATE TRIGGER guard_truncate BEFORE TRUNCATE ON stream.encoding
     FOR EACH STATEMENT EXECUTE FUNCTION stream.guard();
 ALTER TABLE stream.encoding ENABLE ALWAYS TRIGGER guard, ENABLE ALWAYS TRIGGER guard_truncate;
 
+-- See src/load/identity.h.  A subscription's role may lack privileges on the tables.
+CREATE FUNCTION stream.stored_identity() RETURNS bytea
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    AS 'SELECT bytes FROM stream.state WHERE stream_id = -3';
+COMMENT ON FUNCTION stream.stored_identity IS
+    'internal: tells a subscriber whether its streams are a copy of these';
+GRANT EXECUTE ON FUNCTION stream.stored_identity TO PUBLIC;
+
 CREATE PROCEDURE stream.follow() LANGUAGE C AS 'MODULE_PATHNAME', 'stream_follow';
 COMMENT ON PROCEDURE stream.follow IS
     'Makes this database keep the streams that a subscription delivers.';

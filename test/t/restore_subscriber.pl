@@ -1,0 +1,88 @@
+# A restored dump that subscribes to its source refuses its streams.  Unrelated ones stay usable.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Utils;
+use Replication qw(replication_conf);
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('main', conf => replication_conf() . "search_path = 'public, stream'\n");
+my $file = PostgreSQL::Test::Utils::tempdir() . '/dump.sql';
+my $add = q{SELECT count(xadd('orders', fields('n', n))) FROM generate_series(1, 100) n};
+my $length = q{SELECT xlen('orders')};
+
+sub create
+{
+	my ($name, $sql, $template) = @_;
+
+	$node->safe_psql('template1', "CREATE DATABASE $name TEMPLATE " . ($template // 'template0'));
+	$node->safe_psql($name, $sql);
+	return $name;
+}
+
+sub restore
+{
+	my ($source, $name, @options) = @_;
+
+	system_or_bail('pg_dump', "--file=$file", @options, $node->connstr($source));
+	return create($name, "\\i '$file'");
+}
+
+# Returns the messages.  The verdict is reached before any row arrives, so no worker is needed.
+sub subscribe
+{
+	my ($source, $name, $role) = @_;
+	my $connection = $node->connstr . " dbname=$source user=" . ($role // 'postgres');
+
+	return ($node->psql($name, "CREATE SUBSCRIPTION $name CONNECTION '$connection'
+		PUBLICATION everything
+		WITH (slot_name = NONE, create_slot = false, copy_data = false, enabled = false)"))[2];
+}
+
+sub is_stale
+{
+	my ($source, $name, $what, $role) = @_;
+
+	like(subscribe($source, $name, $role), qr/WARNING: .* stale copy/, "$what is recognized");
+	like(($node->psql($name, $length))[2], qr/stale copy.*HINT.*follow\(\).*force_promote/s,
+		'and refuses its streams');
+	return;
+}
+
+$node->safe_psql('postgres', q{
+	CREATE PUBLICATION everything FOR ALL TABLES;
+	CREATE ROLE replicator LOGIN REPLICATION});
+create('old', $add, 'postgres');
+is_stale('old', restore('old', 'moved'), 'a restored dump');
+is($node->safe_psql('moved', 'SELECT state FROM following'), 'stale', 'the view says so');
+$node->safe_psql('moved', 'DROP SUBSCRIPTION moved');
+$node->restart;
+is(sqlstate($node, $length, dbname => 'moved'), '55000', 'also after the cutover and a restart');
+is($node->safe_psql('moved', "CALL force_promote(); $length"), 100, 'until it is forced');
+
+$node->safe_psql($_, "CALL fold(); $add; CALL fold()") for 'old', restore('old', 'written');
+is_stale('old', restore('written', 'grandchild'), 'a dump of a restored dump');
+is_stale('old', 'written', 'one that was written to and checkpointed');
+is_stale('old', restore('old', 'unprivileged'), 'one whose role cannot read tables', 'replicator');
+
+create('sibling', $add, 'postgres');
+restore('old', 'schema_only', '--schema-only');
+$node->safe_psql('schema_only', $add);
+for my $name (qw(sibling schema_only))
+{
+	like(subscribe('old', $name), qr/WARNING: .* discards the streams/, "$name: is only warned");
+	is($node->safe_psql($name, $length), 100, 'and keeps its streams');
+}
+
+# What 0.5.0 has stored: streams in use, without an identity.
+create('earlier', "$add; SET stream.repair = on; DELETE FROM state WHERE stream_id = -3",
+	'postgres');
+is_stale('earlier', create('cloned', '', 'earlier'), 'a physical copy without an identity');
+isnt($node->safe_psql('cloned', 'CALL force_promote(); SELECT stored_identity()'), '',
+	'gets one at its promotion');
+like(subscribe('earlier', restore('earlier', 'old_dump')), qr/WARNING: .* discards the streams/,
+	'a dump without one is only warned');
+is($node->safe_psql('old_dump', $length), 100, 'and opens');
+
+done_testing();
