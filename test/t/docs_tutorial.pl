@@ -1,4 +1,4 @@
-# docs/tutorial.md from top to bottom, once in each language.
+# docs/tutorial.md from top to bottom, once in each language, as the ordinary owner of a database.
 use strict;
 use warnings FATAL => 'all';
 
@@ -10,6 +10,8 @@ use Workers qw(install_clients start_program output end_program);
 my $dir = install_clients();
 my $node = stream_node('tutorial');
 
+$node->safe_psql('postgres', 'CREATE ROLE app LOGIN; GRANT INSERT ON stream.streams TO app');
+
 # Saves the program under a heading, and starts it in the database of its language.
 sub start
 {
@@ -17,17 +19,18 @@ sub start
 	my $file = $name . ($language eq 'js' ? '.mjs' : '.py');
 
 	append_to_file("$dir/$file", recipe($heading, $language));
-	return start_program({ PGHOST => $node->host, PGPORT => $node->port, PGDATABASE => $language },
+	return start_program(
+		{ PGHOST => $node->host, PGPORT => $node->port, PGDATABASE => $language, PGUSER => 'app' },
 		$file);
 }
 
 for my $language (qw(js python))
 {
-	my $ask = sub { $node->safe_psql($language, @_) };
+	my $ask = sub { $node->safe_psql($language, "SET ROLE app;\n$_[0]") };
 	my $charges = 'SELECT * FROM charge ORDER BY customer';
 	my ($find) = recipe('Find the dead job', 'psql');
 
-	$node->safe_psql('template1', "CREATE DATABASE $language TEMPLATE postgres");
+	$node->safe_psql('template1', "CREATE DATABASE $language TEMPLATE postgres OWNER app");
 	$ask->(recipe('Declare the queue', 'sql'));
 
 	my $producer = start('Add jobs', 'add', $language);

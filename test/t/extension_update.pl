@@ -163,4 +163,29 @@ $node->safe_psql('granted', q{
 $node->command_like([ 'pg_dump', '--role=dumper', '-d', $node->connstr('granted') ],
 	qr/^GRANT SELECT ON TABLE stream\.journal_dump TO dumper;/m, 'a backup role keeps working');
 
+# --- 0.6.0: the owner's schema dumps, and the identity of streams that are in use
+
+my @updated = qw(owned twin following);
+query('CREATE ROLE app; CREATE DATABASE owned OWNER app');
+$node->safe_psql('owned', q{
+	CREATE EXTENSION stream VERSION '0.1.0';
+	ALTER EXTENSION stream UPDATE TO '0.5.0';
+	GRANT SELECT ON stream.delay_id TO dumper;
+	SELECT stream.xadd('s', '{"n": 1}');
+	SET stream.repair = on;
+	DELETE FROM stream.state WHERE stream_id = -3});
+query("CREATE DATABASE $_ TEMPLATE owned") for qw(twin following);
+$node->safe_psql('following', 'SET stream.repair = on; INSERT INTO stream.follower VALUES (0)');
+my %identity = map {
+	$_ => $node->safe_psql($_, 'ALTER EXTENSION stream UPDATE; SELECT stream.stored_identity()')
+} @updated;
+like($identity{owned}, qr/^\\x[0-9a-f]{16}$/, 'the update gives streams in use an identity');
+is($identity{twin}, $identity{owned}, 'the same one in a physical copy');
+is($identity{following}, '', 'but none in a follower, which receives that row');
+my ($schema, $errors) =
+  run_command([ 'pg_dump', '--role=app', '--schema-only', '-d', $node->connstr('owned') ]);
+is($errors, '', 'the owner of an updated database dumps its schema');
+is(join("\n", $schema =~ /^(?:GRANT|REVOKE) .*delay_id.*/mg),
+	'GRANT SELECT ON SEQUENCE stream.delay_id TO dumper;', 'with just the grants that users made');
+
 done_testing();

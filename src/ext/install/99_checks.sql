@@ -26,6 +26,8 @@ BEGIN
             pg_catalog.aclexplode(c.relacl) a
         WHERE e.extname = 'stream' AND a.grantee <> c.relowner
             AND (c.relkind <> 'v' OR a.privilege_type = 'TRIGGER')
+            AND (c.relname, a.grantee::regrole::text, a.privilege_type)
+                <> ('delay_id', 'pg_database_owner', 'SELECT')
         ORDER BY 1
     LOOP
         IF is_new THEN
