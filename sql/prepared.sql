@@ -16,8 +16,10 @@ SELECT array(SELECT id FROM xrange('tp')) AS range, array(SELECT id FROM xread('
 SELECT state, gid, pid, usename = current_user AS own, xact_age >= '0' AS aged, reserved, min_id, in_flight
 FROM stream.activity WHERE stream = 'tp';
 SET lock_timeout = '10ms';
+\set SHOW_CONTEXT never
 SELECT xdel('tp', '1-0');
 SELECT xdrop('tp');
+\set SHOW_CONTEXT errors
 RESET lock_timeout;
 COMMIT PREPARED 'stream one';
 SELECT array(SELECT id FROM xread('tp', '0')) AS cursor;

@@ -11,6 +11,7 @@
 #include "funcapi.h"
 #include "nodes/parsenodes.h"
 #include "utils/pg_lsn.h"
+#include "utils/tuplestore.h"
 
 #include "api/fence.h"
 #include "api/follow.h"

@@ -78,7 +78,7 @@ compare_block(Pass *pass, BlockKey key, Changes *changes)
 	BlockRows  *now = palloc0(BLOCK_ROWS_SIZE(MaxHeapTuplesPerPage));
 	const BlockRows *before = NULL;
 	Size		known = changes->n;
-	uint64		handle;
+	uint64_t	handle;
 
 	now->key = key;
 	blocks_read(pass, key.table, key.block, note_row, now);
@@ -103,7 +103,7 @@ static void
 remember_block(StandbyDb *standby, const BlockRows *rows)
 {
 	EngHandle	handle = arena_alloc(&StrmArena, BLOCK_ROWS_SIZE(rows->n), ARENA_SHRINK);
-	uint64		old = 0;
+	uint64_t	old = 0;
 
 	if (handle == 0)
 		strm_raise_full();

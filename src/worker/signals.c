@@ -32,7 +32,8 @@ say(const Signal *s)
 	char		id[64];
 
 	strm_channel(s->name, s->len, channel);
-	snprintf(id, sizeof(id), UINT64_FORMAT "-" UINT64_FORMAT, s->newest.ms, s->newest.seq);
+	snprintf(id, sizeof(id), UINT64_FORMAT "-" UINT64_FORMAT, (uint64) s->newest.ms,
+			 (uint64) s->newest.seq);
 	Async_Notify(channel, id);
 }
 
