@@ -31,7 +31,7 @@ as_owner(q{
 my $test_case = q{
 	SELECT FROM xgroup_declare('orders', 'g', '{"max_deliveries": 1, "dead_letter": "dead"}');
 	SELECT FROM xadd('orders', '{"n": 1}', '1-0');
-	SELECT FROM xadd('orders', '{"n": 2}', '2-0', producer => 'p', iid => 'same');
+	SELECT FROM xadd('orders', '{"n": 2}', producer => 'p', iid => 'same');
 	SELECT FROM xadd('orders', '{"n": 3}', delay => '1 day');
 	SELECT FROM xreadgroup('orders', 'g', 'w', count => 1) r, xnack('orders', 'g', 'FATAL', r.id);
 	SELECT FROM xreadgroup('orders', 'g', 'w');
