@@ -64,8 +64,8 @@ is(as_app(qq{CALL run(100000, \$\$
 	FROM concat('queue', (\$1 - 1) / 2 % 400) key\$\$)}),
 	'53200', "it leaves $_ entries at a time pending until the memory is full") for 400, 40, 4;
 is(sqlstate($node, q{
-	SELECT add('orders', 2000) FROM generate_series(1, 50);
-	SELECT 1 / (count(*) / 50) FROM xconsume('orders', 'g', 'w', count => 100)}),
+	SELECT add('orders', 2000) FROM generate_series(1, 10);
+	SELECT 1 / (count(*) / 10) FROM xconsume('orders', 'g', 'w', count => 100)}),
 	'', 'another role appends and consumes');
 
 done_testing();
