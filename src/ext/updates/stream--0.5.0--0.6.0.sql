@@ -25,3 +25,33 @@ CREATE OR REPLACE FUNCTION stream.error_cause(error text) RETURNS text
 
 COMMENT ON COLUMN stream.queues.delayed IS
     'jobs that are scheduled and not yet in the stream, or snoozed before their first attempt';
+CREATE FUNCTION stream.stored_identity() RETURNS bytea
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    AS 'SELECT bytes FROM stream.state WHERE stream_id = -3';
+COMMENT ON FUNCTION stream.stored_identity IS
+    'internal: tells a subscriber whether its streams are a copy of these';
+GRANT EXECUTE ON FUNCTION stream.stored_identity TO PUBLIC;
+
+-- Streams that are in use get their identity now.  Physical copies that are updated separately
+-- derive the same one, and a follower receives its publisher's.
+SET LOCAL stream.repair = on;
+INSERT INTO stream.state (stream_id, piece, crc, bytes)
+    SELECT -3, 0, 0, pg_catalog.timestamptz_send(since) FROM stream.in_use
+    WHERE stream.stored_identity() IS NULL AND NOT EXISTS (SELECT FROM stream.follower)
+    ORDER BY since LIMIT 1;
+SET LOCAL stream.repair = off;
+
+-- GRANT SELECT ON stream.delay_id TO pg_database_owner.  That command would also record the grants
+-- of users as initial privileges, which hides them from pg_dump.
+UPDATE pg_catalog.pg_class
+SET relacl = coalesce(relacl, pg_catalog.acldefault('s', relowner))
+    || pg_catalog.makeaclitem('pg_database_owner'::regrole, relowner, 'SELECT', false)
+WHERE oid = 'stream.delay_id'::regclass
+    AND NOT EXISTS (SELECT FROM pg_catalog.aclexplode(relacl)
+                    WHERE grantee = 'pg_database_owner'::regrole);
+DELETE FROM pg_catalog.pg_init_privs
+WHERE classoid = 'pg_catalog.pg_class'::regclass AND objoid = 'stream.delay_id'::regclass;
+INSERT INTO pg_catalog.pg_init_privs (objoid, classoid, objsubid, privtype, initprivs)
+    SELECT oid, tableoid, 0, 'e', pg_catalog.acldefault('s', relowner)
+        || pg_catalog.makeaclitem('pg_database_owner'::regrole, relowner, 'SELECT', false)
+    FROM pg_catalog.pg_class WHERE oid = 'stream.delay_id'::regclass;
