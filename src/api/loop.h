@@ -8,6 +8,9 @@
 #include "api/api.h"
 #include "store/loop_consumer.h"
 
+/* Run work that was put off until a commit as the role that has read, whoever is current now. */
+extern void api_loop_run_as(Oid role, void (*work) (void *arg), void *arg);
+
 /*
  * Acknowledge entries of a loop consumer, or release them as failed.  40001 if one to acknowledge
  * has been taken from it.  These functions do nothing if the group is gone.

@@ -14,7 +14,7 @@ extern Datum stream_xjobs_range(PG_FUNCTION_ARGS);
 
 /*
  * Check EXECUTE and read the arguments of either function.  Returns the snapshot to list under,
- * which is not registered.
+ * which the caller must unregister.
  */
 extern Snapshot jobs_args(FunctionCallInfo fcinfo, JobListing *listing);
 

@@ -4,12 +4,16 @@
 No layer filters or multiplies rows, so each job must be seen exactly once: by the query, or by a
 later read as a first attempt.  A query that stops early above a buffer may be refused instead.  One
 that has a count and itself sorts may drop jobs, with a warning that gives their number.
+
+In some trials a producer commits jobs, together with the rows that they are joined to, while the
+statement waits for a job or has taken its snapshot and not yet read.
 """
 import argparse
 import collections
 import random
 import re
 import sys
+import threading
 
 import psycopg2
 
@@ -20,19 +24,37 @@ SETUP = f"""
     SET jit = off;
     CREATE TEMP TABLE done(id streamid);
     CREATE TEMP TABLE heartbeat AS SELECT 0 AS n;
-    CREATE TEMP TABLE few AS SELECT (n || '-0')::streamid AS id FROM generate_series(1, {JOBS}) n;
-    CREATE TEMP TABLE many AS
+    CREATE UNLOGGED TABLE few AS
+        SELECT (n || '-0')::streamid AS id FROM generate_series(1, {JOBS}) n;
+    CREATE UNLOGGED TABLE many AS
         SELECT (n || '-0')::streamid AS id, repeat('x', 50) AS pad FROM generate_series(1, 2500) n;
     ALTER TABLE many ADD PRIMARY KEY (id);
     CREATE TEMP TABLE one AS SELECT 1;
+    CREATE FUNCTION pg_temp.gate() RETURNS boolean
+        RETURN pg_advisory_xact_lock_shared(1) IS NOT NULL;
     ANALYZE few, many, one"""
 
+# Only the first %(early)s jobs and their rows exist when the statement starts.
 REFILL = f"""
     DELETE FROM done;
     DEALLOCATE ALL;
+    DELETE FROM few WHERE id > (%(early)s || '-0')::streamid;
+    DELETE FROM many WHERE id > (%(early)s || '-0')::streamid AND id <= '{JOBS}-0';
     SELECT xdrop('jobs');
-    SELECT xadd('jobs', fields('n', n), n || '-0') FROM generate_series(1, {JOBS}) n;
+    SELECT xadd('jobs', fields('n', n), n || '-0') FROM generate_series(1, %(early)s) n;
     SELECT xgroup_declare('jobs', 'g')"""
+
+PRODUCE = f"""
+    WITH job AS (SELECT stream.xadd('jobs', stream.fields('n', n), n || '-0') AS id
+                 FROM generate_series(%(early)s + 1, {JOBS}) n),
+    rows AS (INSERT INTO few TABLE job)
+    INSERT INTO many SELECT id, repeat('x', 50) FROM job"""
+
+IS_WAITING = """
+    SELECT FROM pg_stat_activity
+    WHERE pid = %s AND (wait_event = 'advisory' OR wait_event_type = 'Extension')"""
+
+LEVELS = ["read committed", "repeatable read", "serializable"]
 
 CALLS = ["xconsume('jobs', 'g', 'w'{})", "xconsume('jobs', 'g', 'w' || random(){})",
          "xreadgroup('jobs', 'g', 'w', noack => true{})"]
@@ -49,24 +71,36 @@ SORTS = ["SELECT id FROM ({}) s ORDER BY id DESC", "SELECT DISTINCT id FROM ({})
 WRAPPERS = ["LANGUAGE sql AS $f$ {} $f$", "LANGUAGE plpgsql AS $f$ BEGIN RETURN QUERY {}; END $f$",
             """LANGUAGE plpgsql AS $f$ DECLARE job streamid; BEGIN
                FOR job IN {} LOOP RAISE DEBUG 'job'; RETURN NEXT job; END LOOP; END $f$"""]
+GATE = "SELECT id FROM ({}) s WHERE (SELECT pg_temp.gate())"
 WRITE = "WITH beat AS (INSERT INTO heartbeat VALUES (1)) SELECT id FROM ({}) s"
 SWITCHES = ["enable_hashjoin", "enable_mergejoin", "enable_nestloop", "enable_hashagg",
             "enable_material", "enable_indexscan"]
 
 
 class Query:
-    """A random query, and what is known about it."""
+    """A random query, and what is known about it.  race is None, "waits" or "runs"."""
 
-    def __init__(self, rnd, cursor):
+    def __init__(self, rnd, cursor, race):
         self.count = rnd.choice([None, 1, 4, 10])
         self.batch = self.rows = self.count or JOBS
         self.buffers = self.sorts = False
         self.may_refuse = self.may_warn = False
-        call = rnd.choice(CALLS).format(f", count => {self.count}" if self.count else "")
-        self.text = rnd.choice(SOURCES).format(call)
+        # A call in a select list may be repeated, and would then wait for ever.
+        self.in_from = race == "waits"
+        options = f", count => {self.count}" if self.count else ""
+        call = rnd.choice(CALLS).format(options + (", block => '0'" if race == "waits" else ""))
+        self.text = rnd.choice(SOURCES[:-1] if self.in_from else SOURCES).format(call)
         self.functions = []
-        for _ in range(rnd.randrange(4)):
-            self.add_layer(rnd, cursor)
+        layers = rnd.randrange(4)
+        gate = rnd.randint(0, layers) if race == "runs" else None
+        for layer in range(layers + 1):
+            if layer > 0:
+                self.add_layer(rnd, cursor)
+            if layer == gate:
+                self.text = GATE.format(self.text)
+
+    def reads_table(self):
+        return re.search(r"\b(few|many|one)\b", " ".join([self.text, *self.functions])) is not None
 
     def add_layer(self, rnd, cursor):
         kind = rnd.choice(["stream", "limit", "join", "join", "sort", "wrapper"])
@@ -80,7 +114,8 @@ class Query:
             self.functions.append(f"CREATE OR REPLACE FUNCTION {name} RETURNS SETOF streamid "
                                   + rnd.choice(WRAPPERS).format(body))
             cursor.execute(self.functions[-1])
-            self.text = rnd.choice(["SELECT id FROM {} id", "SELECT {} AS id"]).format(name)
+            forms = ["SELECT id FROM {} id", "SELECT {} AS id"]
+            self.text = rnd.choice(forms[:1] if self.in_from else forms).format(name)
         else:
             layers = {"stream": STREAMING, "join": JOINS, "sort": SORTS}[kind]
             self.text = rnd.choice(layers).format(self.text)
@@ -140,41 +175,77 @@ def ids(cursor, sql):
     return [row[0] for row in cursor]
 
 
-def trial(rnd, connection, totals):
+class Producer(threading.Thread):
+    """Commits the late jobs as soon as the worker waits, for a job or at the gate."""
+
+    def __init__(self, connection, worker, early):
+        super().__init__()
+        self.cursor, self.pid, self.early = connection.cursor(), worker.get_backend_pid(), early
+        self.statement_ended = threading.Event()
+        self.in_time = False
+        self.cursor.execute("SELECT pg_advisory_lock(1)")
+        self.start()
+
+    def run(self):
+        while not self.in_time and not self.statement_ended.wait(0.001):
+            self.cursor.execute(IS_WAITING, [self.pid])
+            self.in_time = self.cursor.rowcount > 0
+        self.cursor.execute(PRODUCE, {"early": self.early})
+        self.cursor.execute("SELECT pg_advisory_unlock(1)")
+
+    def finish(self):
+        self.statement_ended.set()
+        self.join()
+        return self.in_time
+
+
+def trial(rnd, connection, second, totals):
     cursor = connection.cursor()
-    cursor.execute(REFILL)
+    race = rnd.choice([None, None, None, "waits", "runs"])
+    early = {None: JOBS, "waits": 0, "runs": rnd.randrange(1, JOBS)}[race]
+    # Only READ COMMITTED may wait.
+    level = LEVELS[0] if race == "waits" else rnd.choice(LEVELS)
+    cursor.execute(REFILL, {"early": early})
     if rnd.random() < 0.3:
         cursor.execute("SELECT xnack('jobs', 'g', 'SILENT', id)"
                        " FROM xreadgroup('jobs', 'g', 'w', count => %s)", [rnd.randint(1, JOBS)])
     settings = "".join(f"SET {name} = {rnd.random() < 0.6};" for name in SWITCHES)
     settings += f"SET work_mem = '{rnd.choice(['64kB', '4MB'])}';"
+    settings += f"SET default_transaction_isolation = '{level}';"
     cursor.execute(settings)
-    query = Query(rnd, cursor)
+    query = Query(rnd, cursor, race)
     before, sql = statement(rnd, query)
     if before:
         cursor.execute(before)
     del connection.notices[:]
     refused = False
+    producer = Producer(second, connection, early) if race else None
     try:
         cursor.execute(sql)
     except psycopg2.errors.FeatureNotSupported:
         refused = True
+    finally:
+        raced = producer is not None and producer.finish()
     warned = re.search(r"acknowledges (\d+) entries", "".join(connection.notices))
     cursor.execute("RESET ALL; SET search_path = public, stream; SET jit = off")
 
-    seen = ids(cursor, "SELECT id FROM done")
+    seen = ids(cursor, "SELECT id FROM done WHERE id IS NOT NULL")
     left = ids(cursor, "SELECT id FROM xreadgroup('jobs', 'g', 'next') WHERE deliveries = 0")
     lost = JOBS - len(set(seen + left))
+    gets_all = race is None or (race == "waits" and not query.reads_table())
     problems = {
         "saw a job twice": len(set(seen + left)) < len(seen + left),
         f"lost {lost} jobs": lost > 0 and not (
             warned and not refused and int(warned.group(1)) == JOBS - len(left)),
         "was refused": refused and not query.may_refuse,
         "warned": warned and not query.may_warn,
-        f"saw {len(seen)} jobs, not {query.rows}": not refused and len(seen) != query.rows,
+        f"saw {len(seen)} jobs, not {query.rows}":
+            gets_all and not refused and len(seen) != query.rows,
     }
     totals.update(trials=1, refused=refused, warned=bool(warned), ordinary=not query.may_refuse,
                   partial=not refused and len(seen) < query.batch)
+    if raced and not refused and query.reads_table():
+        totals.update([f"{race} in {level}"])
     for problem in (name for name, found in problems.items() if found):
         print(f"{problem}:", settings, *query.functions, before, sql, sep="\n  ")
         totals.update(failed=1)
@@ -186,14 +257,16 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--trials", type=int, default=1000)
     args = parser.parse_args()
-    connection = psycopg2.connect(args.dsn)
-    connection.autocommit = True
+    connection, second = psycopg2.connect(args.dsn), psycopg2.connect(args.dsn)
+    connection.autocommit = second.autocommit = True
     connection.cursor().execute(SETUP)
     rnd, totals = random.Random(args.seed), collections.Counter()
     while totals["trials"] < args.trials and totals["failed"] < 5:
-        trial(rnd, connection, totals)
+        trial(rnd, connection, second, totals)
+    connection.cursor().execute("DROP TABLE few, many")
     print(dict(totals))
-    covered = all(totals[kind] for kind in ("refused", "warned", "ordinary", "partial"))
+    races = [f"waits in {LEVELS[0]}", *(f"runs in {level}" for level in LEVELS)]
+    covered = all(totals[kind] for kind in ("refused", "warned", "ordinary", "partial", *races))
     return 0 if covered and not totals["failed"] else 1
 
 
