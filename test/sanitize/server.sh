@@ -23,10 +23,11 @@ C
 options=detect_leaks=0:detect_stack_use_after_return=0:abort_on_error=1:disable_coredump=1
 options+=:quarantine_size_mb=16:malloc_context_size=0
 cat >"$postgres" <<WRAPPER
-#!/bin/sh
+#!/bin/bash
 export LD_PRELOAD='$(gcc -print-file-name=libasan.so):$postgres.first.so'
 export ASAN_OPTIONS=$options:\$ASAN_OPTIONS UBSAN_OPTIONS=print_stacktrace=1
-exec '$postgres.real' "\$@"
+# pg_ctl restart runs what the server takes for its own path.
+exec -a '$postgres' '$postgres.real' "\$@"
 WRAPPER
 chmod 755 "$postgres"
 echo "$pg_config"

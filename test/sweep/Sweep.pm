@@ -42,6 +42,7 @@ sub start_sweep
 		jit = off});
 	$node->safe_psql('postgres', q{
 		GRANT CREATE ON SCHEMA public TO app;
+		GRANT USAGE ON FOREIGN SERVER stream TO app;
 		GRANT SELECT ON stream.catalog TO app;
 		GRANT EXECUTE ON PROCEDURE compact, erase, upkeep TO app});
 	sql(slurp_file("$ENV{STREAM_TREE}/test/sweep/schema.sql"));
@@ -64,12 +65,13 @@ sub sql_text
 	my ($key, $n) = @$case{qw(key size)};
 	my %words = (
 		key => sub { "'$key'" },
+		table => sub { $key },
 		n => sub { $n },
 		ids => sub { "'{" . join(',', @{ $case->{ids} }) . "}'::streamid[]" },
 		names => sub { "names('$key', $n)" },
 		pairs => sub { "ARRAY(SELECT 'f' || i FROM generate_series(1, 2 * $n) i)" });
 
-	return $text =~ s/(?<![:\w]):(key|n|ids|names|pairs)\b/$words{$1}->()/ger;
+	return $text =~ s/(?<![:\w]):(key|table|n|ids|names|pairs)\b/$words{$1}->()/ger;
 }
 
 sub names

@@ -4,7 +4,8 @@
 #
 #	:key	the stream					:n		the size
 #	:ids	the ids of the chosen jobs	:names	n names that begin with the stream's
-#	:pairs	n times a number and a name	:zeros	n times 0; :news has >
+#	:pairs	n pairs of words			:zeros	n times 0; :news has >
+#	:table	a name for a table			:dump	the result of DUMP
 #
 # Port commands are separated by semicolons, and sent as a pipeline; "n* COMMAND" repeats one.
 #
@@ -106,6 +107,8 @@ my $time_out = q{
 my %timed_out = (only => 1, alone => 1, before => $time_out);
 my $delete_acked = q{
 	SELECT xgroup_destroy(:key, 'other'), xdeclare(:key, '{"delete_acked": true}')};
+my %table = (before => q{CREATE FOREIGN TABLE :table(id streamid, job text, chosen boolean)
+	SERVER stream});
 
 my @on_jobs = (
 	# Reading entries
@@ -118,6 +121,7 @@ my @on_jobs = (
 	{ sql => q{SELECT xcount(:key)}, %length },
 	{ sql => q{SELECT jsonb_array_length(xinfo_stream_full(:key, 0)->'entries')}, %length,
 		on => { same(qw(active retrying)) } },
+	{ sql => q{SELECT job FROM :table WHERE chosen}, %range, %table },
 	{ port => 'XRANGE :key - +', %range },
 	{ port => 'XREVRANGE :key + - COUNT :n', %range },
 	{ port => 'XREAD COUNT :n STREAMS :key 0', %range },
@@ -130,6 +134,10 @@ my @on_jobs = (
 	{ sql => q{SELECT xtrim(:key, minid => '999999-0', refs => 'ACKED')}, %trim,
 		on => { finished => 'deleted', letter => 'orphan' },
 		before => q{SELECT xgroup_destroy(:key, 'other')} },
+	{ sql => q{DELETE FROM :table WHERE chosen}, %table, gives => '', only => 1,
+		on => { to('deleted', qw(waiting active)) } },
+	{ sql => q{DELETE FROM delayed WHERE stream = :key}, gives => '', only => 1, plain => 1,
+		on => { delayed => 'deleted' } },
 	{ sql => q{CALL erase(:key, '{chosen}', 't')}, gives => '', only => 1, alone => 1,
 		on => { to('deleted', qw(waiting active letter delayed)) } },
 	{ sql => q{CALL compact(:key)}, %range, gives => '', alone => 1 },
@@ -153,6 +161,8 @@ my @on_jobs = (
 	{ sql => q{SELECT job(id, fields) FROM xconsume(:key, 'g', 'new', :n)}, %consume },
 	{ sql => q{SELECT job(id, fields) FROM xtake(:key, 'g', 'new', :n) WHERE id IS NOT NULL},
 		%read },
+	{ sql => q{SELECT job(id, fields) FROM xtake(:key, 'g', 'new', :n, consume => true)
+		WHERE id IS NOT NULL}, %consume, only => 1 },
 	{ sql => q{BEGIN; SELECT count(*) > 0 FROM xconsume(:key, 'g', 'new', :n); ROLLBACK},
 		on => { same(@ready) }, only => 1, gives => 't' },
 	{ port => 'XREADGROUP GROUP g new COUNT :n STREAMS :key >', %read },
@@ -286,6 +296,14 @@ my @on_others = (
 		SELECT count(*) - 1 FROM xconsume(:key, 'g', 'new', 0); COMMIT}, %added },
 	{ sql => q{SELECT count(*) FROM xschedule_many(:key, entries(:n), now() + '1 day', :names)},
 		%scheduled },
+	{ sql => q{SELECT count(xcoalesce(:key, '{"a": "b"}', k, now() + '1 day'))
+		FROM unnest(:names) k}, %scheduled },
+	{ sql => q{SELECT count(*) - :n FROM xadd_many(:key, entries(2 * :n), maxlen => :n)}, %added },
+	{ sql => q{INSERT INTO :table(job) SELECT unnest(:names)}, %added, gives => '',
+		before => "$one_entry; $table{before}" },
+	{ sql => q{INSERT INTO :table SELECT unnest(:names)}, %added, gives => '', before => qq{
+		$one_entry; CREATE TABLE :table(name text);
+		CREATE TRIGGER t AFTER INSERT ON :table FOR EACH ROW EXECUTE FUNCTION xcapture(:key)} },
 	{ port => 'n* XADD :key * a b', %added, gives => 'id count' },
 	{ port => 'MULTI; n* XADD :key * a b; EXEC', %added, gives => 'id count' },
 
@@ -314,6 +332,8 @@ my @on_others = (
 	{ sql => q{SELECT count(DISTINCT key) FROM xreadgroup_many(:names, 'g', 'new')}, %streams },
 	{ sql => q{CALL xwaitgroup_many(:names, array_fill('g'::text, ARRAY[:n]), '1 minute') \gset
 		SELECT cardinality(:'ready'::int[])}, %streams, limit => 10000 },
+	{ sql => q{SELECT sum(waiting) FROM queues WHERE starts_with(stream::text, :key || ':')},
+		%streams, alone => 1 },
 	{ port => 'XREAD STREAMS :names :zeros', %streams, gives => 'id count' },
 	{ port => 'XREADGROUP GROUP g new STREAMS :names :news', %streams, gives => 'id count' },
 	{ port => 'EXISTS :names; TOUCH :names', %streams, gives => ':n :n' },

@@ -35,8 +35,9 @@ my %GOALS = (
 		my ($case) = @_;
 
 		return $case->{size} == 350 ? 'row state' : () if !$case->{acts};
-		return 'row size', grep { /size/ } @PAIRS if $case->{size} == 1;
-		return 'row size', map { "size $_" } grep { !/size/ } @PAIRS if $case->{size} == 20000;
+		return 'row size layout', 'row size restart'
+		  if $case->{size} == 20000 && ($case->{row}{sql} // $case->{row}{port}) =~ /:ids/;
+		return 'row size' if $case->{size} == 1 || $case->{size} == 20000;
 		return map { "row $_" } @PAIRS;
 	},
 	full => sub { return "row @DIMENSIONS" });
