@@ -265,9 +265,7 @@ my @on_jobs = (
 		on => { same('active') }, plain => 1 });
 
 my $one_entry = q{SELECT xadd(:key, '{"a": "b"}', '1-0'), xgroup_declare(:key, 'g')};
-my %streams = (before => q{
-	SELECT count(xgroup_declare(k, 'g')), count(xadd(k, '{"a": "b"}', '1-0'))
-	FROM unnest(:names) k});
+my %streams = (before => q{CALL build_streams(:names)});
 my %consumers = (before => qq{$one_entry;
 	SELECT count(xgroup_createconsumer(:key, 'g', c)) FROM unnest(:names) c});
 my %groups = (before => qq{$one_entry;

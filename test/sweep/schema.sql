@@ -145,6 +145,15 @@ END $$;
 CREATE FUNCTION names(prefix text, n int) RETURNS text[] LANGUAGE sql
 RETURN ARRAY(SELECT prefix || ':' || i FROM generate_series(1, n) i);
 
+-- Streams with a group and an entry.  One transaction would lack the memory to create 20,000.
+CREATE PROCEDURE build_streams(keys text[]) LANGUAGE plpgsql AS $$
+BEGIN
+	FOR i IN 1..cardinality(keys) BY 1000 LOOP
+		PERFORM xgroup_declare(k, 'g'), xadd(k, '{"a": "b"}', '1-0') FROM unnest(keys[i:i + 999]) k;
+		COMMIT;
+	END LOOP;
+END $$;
+
 CREATE FUNCTION entries(n int) RETURNS streamfields[] LANGUAGE sql
 RETURN ARRAY(SELECT fields('n', i) FROM generate_series(1, n) i);
 
