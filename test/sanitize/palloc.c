@@ -22,7 +22,7 @@
 /* GetMemoryChunkSpace counts a header of at most this size. */
 #define HEADER		16
 
-/* NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names. */
+/* NOLINTBEGIN(*-reserved-identifier): the linker chooses these names. */
 #define WRAP(type, name, arguments) \
 	extern type __real_##name arguments; \
 	extern type __wrap_##name arguments; \
@@ -105,4 +105,4 @@ WRAP(Size, GetMemoryChunkSpace, (void *chunk))
 	return padding == NULL ? space : (Size) (padding - (char *) chunk) + HEADER;
 }
 
-/* NOLINTEND(bugprone-reserved-identifier) */
+/* NOLINTEND(*-reserved-identifier) */

@@ -101,8 +101,8 @@ my %cancel = (%discard, to('finished', qw(waiting retrying due)));
 my %run = (%redrive, to('due', qw(waiting retrying due)));
 
 my $time_out = q{
-	SELECT count(*) FROM xautoclaim(:key, 'g', 'old', '0', count => :n, justid => true) a,
-		xclaim(:key, 'g', 'old', '0', a.id, idle => '2 hours', justid => true);
+	SELECT count(*) FROM xclaim(:key, 'g', 'old', '0', ARRAY(SELECT id FROM xpending(:key, 'g')),
+		idle => '2 hours', justid => true);
 	SELECT xgroup_declare(:key, 'g', '{"retry": "1 hour"}')};
 my %timed_out = (only => 1, alone => 1, before => $time_out);
 my $delete_acked = q{
@@ -196,6 +196,8 @@ my @on_jobs = (
 	{ sql => q{SELECT result FROM xackdel(:key, 'g', :ids)}, %ackdel },
 	{ sql => q{SELECT xnack(:key, 'g', 'FAIL', :ids, retrycount => 1, delay => '1 day',
 		reason => 'again')}, on => { to('retrying', @pending) } },
+	{ sql => q{SELECT xnack(:key, 'g', 'FAIL', :ids)}, on => { active => 'retrying' }, only => 1,
+		before => q{SELECT xgroup_declare(:key, 'g', '{"backoff": ["1 day"], "jitter": 0.2}')} },
 	{ sql => q{SELECT xnack_0_1(:key, 'g', 'SILENT', :ids)}, on => { active => 'due' }, only => 1 },
 	{ sql => q{SELECT xnack_owned(:key, 'g', 'old', 'FATAL', :ids)}, on => { active => 'parked' } },
 	{ port => 'XACK :key g :ids', %ack },
@@ -212,7 +214,8 @@ my @on_jobs = (
 		on => { to('withdrawn', qw(waiting retrying)), delayed => 'deleted' } },
 	{ sql => q{BEGIN; SAVEPOINT s; SELECT xcancel(:key, 'g', :ids); ROLLBACK TO s; COMMIT},
 		on => { same(qw(waiting letter)) }, only => 1 },
-	{ sql => q{SELECT xrun(:key, 'g', :ids)}, on => \%run, except => 'delayed' },
+	{ sql => q{SELECT xrun(:key, 'g', :ids)}, on => \%run, except => 'delayed',
+		in => { order_key => { on => { %redrive, to('due', qw(retrying due)) } } } },
 	{ sql => q{SELECT xrun(:key, 'g', :ids, all_groups => true)}, only => 1,
 		on => { delayed => 'waiting' } },
 	{ sql => q{SELECT count(xreplace(:key, 'g', id, fields('job', id, 'chosen', true)))

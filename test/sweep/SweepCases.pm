@@ -68,7 +68,7 @@ sub all_cases
 		my $differences = $call->{in} && $call->{in}{ $case->{kind} };
 
 		$case->{call} = $differences ? { %$call, %$differences } : $call;
-		$case->{acts} = !$on || exists $on->{ $case->{state} };
+		$case->{acts} = !$on || exists $case->{call}{on}{ $case->{state} };
 	}
 	return @cases;
 }
