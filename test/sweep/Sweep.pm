@@ -352,7 +352,7 @@ sub run_batch
 	for my $case (@cases)
 	{
 		ok(!$case->{error}, $case->{name}) or diag($case->{error});
-		note(sprintf('took %.3f s', $case->{seconds}));
+		printf("took %.3f s\n", $case->{seconds});    # only to the file's own log
 	}
 	return;
 }
