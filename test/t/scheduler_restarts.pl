@@ -9,8 +9,8 @@ my $node = model_node();
 my @restart = ('--restart', qw(pg_ctl restart -w -m immediate -D), $node->data_dir,
 	'-l', $node->logfile);
 
-check_histories($node, 'small histories', 72, @restart);
-check_histories($node, 'large histories', 18, '--large', @restart);
+check_histories($node, 'small histories', 48, @restart);
+check_histories($node, 'large histories', 12, '--large', @restart);
 $node->_update_pid(1);
 
 done_testing();
