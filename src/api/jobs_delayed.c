@@ -10,19 +10,23 @@
 #include "access/table.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
+#include "optimizer/cost.h"
+#include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
+#include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
 #include "api/common.h"
 #include "api/jobs_delayed.h"
-#include "heap/heap.h"
+#include "heap/delay_table.h"
+#include "heap/rows.h"
 
 #define ROWS_AT_ONCE	100
 
 /* OFFSET 0 keeps the planner from walking an index over all streams for the sake of its order. */
 #define QUERY(condition, order) \
-	"SELECT * FROM (SELECT id, due, fields FROM stream.delay " \
+	"SELECT * FROM (SELECT id, due, stream_id, fields FROM stream.delay " \
 	"WHERE stream_id OPERATOR(pg_catalog.=) $1 " condition " OFFSET 0) d " \
 	"ORDER BY " order " LIMIT $2"
 
@@ -43,6 +47,27 @@ connect_spi(void)
 		elog(ERROR, "SPI_connect failed");
 }
 
+static void
+set_for_query(const char *name, const char *value)
+{
+	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0,
+							 false);
+}
+
+void
+query_delay_table(Relation rel, void (*work) (void *arg), void *arg)
+{
+	int			level = NewGUCNestLevel();
+
+	set_for_query("enable_seqscan", "off");
+	if (!enable_indexscan)
+		set_for_query("enable_indexscan", "on");
+	if (!enable_tidscan)
+		set_for_query("enable_tidscan", "on");
+	run_as(rel->rd_rel->relowner, work, arg);
+	AtEOXact_GUC(true, level);
+}
+
 void
 delayed_check_view(void)
 {
@@ -61,8 +86,6 @@ query_text(const DelayedQuery *query)
 		return QUERY("", "due, id");
 	if (range == NULL)
 		return QUERY("AND (due, id) OPERATOR(pg_catalog.>) ($5, $3)", "due, id");
-	if (sid_cmp(range->start, range->stop) == 0)
-		return QUERY("AND id OPERATOR(pg_catalog.=) $3", "id");
 	return QUERY("AND id OPERATOR(pg_catalog.>=) $3 AND id OPERATOR(pg_catalog.<=) $4", "id");
 }
 
@@ -88,20 +111,33 @@ emit_row(HeapTuple row, TupleDesc desc, JobEmit emit, void *arg)
 	bool		isnull;
 	JobInfo		job = {.state = JOB_DELAYED};
 
-	job.id = *(StreamId *) DatumGetPointer(SPI_getbinval(row, desc, 1, &isnull));
-	job.due = DatumGetTimestampTz(SPI_getbinval(row, desc, 2, &isnull));
-	job.fields = DatumGetStreamFieldsP(SPI_getbinval(row, desc, 3, &isnull));
+	job.id = *(StreamId *) DatumGetPointer(SPI_getbinval(row, desc, Anum_delay_id, &isnull));
+	job.due = DatumGetTimestampTz(SPI_getbinval(row, desc, Anum_delay_due, &isnull));
+	job.fields = DatumGetStreamFieldsP(SPI_getbinval(row, desc, Anum_delay_fields, &isnull));
 	emit(arg, &job);
 }
 
-int64
-delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after, int64 count,
-			 JobEmit emit, void *arg)
+/* All indexes look alike to the planner when the statistics say that there are no rows. */
+static bool
+emit_by_id(Relation rel, int64 stream_id, StreamId id, JobEmit emit, void *arg)
 {
-	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
-	DelayedQuery query = {
-		t->stored_id, count, range, after, SPI_gettypeid(RelationGetDescr(rel), 1)
-	};
+	HeapTuple	row = delay_find(rel, id, GetActiveSnapshot());
+	TupleDesc	desc = RelationGetDescr(rel);
+	bool		isnull;
+	bool		found;
+
+	if (row == NULL)
+		return false;
+	found = DatumGetInt64(SPI_getbinval(row, desc, Anum_delay_stream_id, &isnull)) == stream_id;
+	if (found)
+		emit_row(row, desc, emit, arg);
+	heap_freetuple(row);
+	return found;
+}
+
+static int64
+emit_by_query(Relation rel, DelayedQuery query, JobEmit emit, void *arg)
+{
 	MemoryContext row_context;
 	uint64		fetched;
 	int64		n = 0;
@@ -109,7 +145,7 @@ delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after, int64
 	connect_spi();
 	row_context = AllocSetContextCreate(CurrentMemoryContext, "stream delayed job",
 										ALLOCSET_DEFAULT_SIZES);
-	run_as(rel->rd_rel->relowner, open_cursor, &query);
+	query_delay_table(rel, open_cursor, &query);
 	do
 	{
 		SPITupleTable *rows;
@@ -130,6 +166,23 @@ delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after, int64
 	} while (fetched == ROWS_AT_ONCE);
 	SPI_cursor_close(query.cursor);
 	SPI_finish();
+	return n;
+}
+
+int64
+delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after, int64 count,
+			 JobEmit emit, void *arg)
+{
+	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
+	DelayedQuery query = {
+		t->stored_id, count, range, after, SPI_gettypeid(RelationGetDescr(rel), Anum_delay_id)
+	};
+	int64		n;
+
+	if (range != NULL && sid_cmp(range->start, range->stop) == 0)
+		n = count > 0 && emit_by_id(rel, t->stored_id, range->start, emit, arg);
+	else
+		n = emit_by_query(rel, query, emit, arg);
 	table_close(rel, NoLock);
 	return n;
 }
@@ -165,7 +218,7 @@ delayed_count(int64 stream_id)
 	int64		n = stream_id;
 
 	connect_spi();
-	run_as(rel->rd_rel->relowner, count_rows, &n);
+	query_delay_table(rel, count_rows, &n);
 	SPI_finish();
 	table_close(rel, NoLock);
 	return n;

@@ -5,6 +5,8 @@
 #ifndef STREAM_API_JOBS_DELAYED_H
 #define STREAM_API_JOBS_DELAYED_H
 
+#include "utils/relcache.h"
+
 #include "api/jobs.h"
 
 /* Raise 42501 unless the caller may read the view stream.delayed. */
@@ -20,5 +22,11 @@ extern int64 delayed_jobs(const Target *t, const JobRange *range, const JobInfo 
 
 /* The number of delayed entries of a stream, by its number in stream.catalog. */
 extern int64 delayed_count(int64 stream_id);
+
+/*
+ * Run `work` as the owner of stream.delay, and keep the planner from scanning the table in full.
+ * Its statistics are often those of a drained queue: many pages and no rows.
+ */
+extern void query_delay_table(Relation rel, void (*work) (void *arg), void *arg);
 
 #endif							/* STREAM_API_JOBS_DELAYED_H */
