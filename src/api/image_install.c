@@ -186,15 +186,115 @@ install_records(GroupTarget *gt, const DumpGroup *g, Size n, uint64 now)
 	pfree(records);
 }
 
+static int
+compare_ids(const void *a, const void *b)
+{
+	return sid_cmp(*(const StreamId *) a, *(const StreamId *) b);
+}
+
+static bool
+is_waiting(const WaitingEntries *w, StreamId id)
+{
+	return bsearch(&id, w->ids, w->n, sizeof(StreamId), compare_ids) != NULL;
+}
+
+/*
+ * Take the waiting entries out of the group's records, and return them; NULL: it has no such list.
+ * The list is not trusted: only a released record that was never delivered can be waiting.
+ */
+static WaitingEntries *
+separate_waiting(DumpGroup *g, const List *waiting)
+{
+	const WaitingEntries *given = NULL;
+	WaitingEntries *w;
+	ListCell   *cell;
+	Size		kept = 0;
+
+	foreach(cell, waiting)
+	{
+		const WaitingEntries *each = lfirst(cell);
+
+		if (names_cmp(each->group.bytes, each->group.len, g->name.bytes, g->name.len) == 0)
+			given = each;
+	}
+	if (given == NULL || sid_cmp(given->last_delivered, g->cursor) > 0)
+		return NULL;
+	w = palloc(sizeof(WaitingEntries));
+	*w = (WaitingEntries) {g->name, given->last_delivered};
+	w->ids = palloc_extended(Max(g->nrecords, 1) * sizeof(StreamId), MCXT_ALLOC_HUGE);
+	for (const DumpRecord *r = g->records; r < g->records + g->nrecords; r++)
+	{
+		if (r->owner == DUMP_RELEASED && r->deliveries == 0 && !sid_is_zero(r->id) &&
+			sid_cmp(r->id, g->cursor) <= 0 && sid_cmp(r->id, w->last_delivered) != 0 &&
+			is_waiting(given, r->id))
+			w->ids[w->n++] = r->id;
+		else
+			g->records[kept++] = *r;
+	}
+	g->nrecords = kept;
+	return w;
+}
+
+/* Skip the entries in (after, cursor] that are not waiting.  The others become gaps. */
+static void
+install_skips(GroupTarget *gt, const WaitingEntries *w, StreamId after, StreamId cursor)
+{
+	Skips		skips = {.gt = gt, .after = after};
+	Reader	   *reader;
+	NodeEntry	e;
+
+	if (!sid_next(&after))
+		return;
+	reader = reader_open(&gt->t, after, cursor, false, 0);
+	while (reader_next(reader, &e))
+	{
+		CHECK_FOR_INTERRUPTS();
+		strm_install_entry(&skips, e.id, is_waiting(w, e.id));
+	}
+	reader_close(reader);
+	strm_install_skips(&skips);
+}
+
+/*
+ * Create the group below its first waiting entry, and move it on from there.  Each skipped entry
+ * counts as read once more, so entries_read starts lower by all that lie between.
+ */
+static void
+create_with_gaps(GroupTarget *gt, const DumpGroup *g, const WaitingEntries *w)
+{
+	StreamPos	start = {.kind = POS_ID, .id = w->last_delivered};
+	StreamId	last_gap = STREAMID_MIN;
+	StreamId	first;
+	int64		between = 0;
+
+	for (Size i = 0; i < w->n && sid_cmp(w->ids[i], w->last_delivered) < 0; i++)
+		last_gap = w->ids[i];
+	if (!sid_is_zero(last_gap))
+	{
+		start.id = w->ids[0];
+		(void) sid_prev(&start.id);
+	}
+	first = start.id;
+	if (sid_next(&first))
+		between = (int64) view_count(&gt->t, first, g->cursor);
+	(void) strm_group_create(gt, &start, Max(g->entries_read - between, -1), true, false);
+	if (!sid_is_zero(last_gap))
+		strm_install_delivered(gt, last_gap, w->last_delivered);
+	install_skips(gt, w, start.id, g->cursor);
+}
+
 /* A time of delivery or activity in the future would advance the clock of all groups. */
 static void
-install_group(Target *t, const DumpInfo *info, const DumpGroup *g)
+install_group(Target *t, const DumpInfo *info, const DumpGroup *g, const WaitingEntries *w)
 {
 	GroupTarget gt = {*t, g->name.bytes, (uint32) g->name.len};
 	StreamPos	cursor = {.kind = POS_ID, .id = g->cursor};
 	uint64		now = strm_now_ms();
 
-	(void) strm_group_create(&gt, &cursor, g->entries_read, true, false);
+	if (w != NULL)
+		create_with_gaps(&gt, g, w);
+	else
+		(void) strm_group_create(&gt, &cursor, g->entries_read, true, false);
 	for (const DumpConsumer *c = g->consumers; c < g->consumers + g->nconsumers; c++)
 		strm_install_consumer(&gt, consumer_name(c), Min(c->seen, now), Min(c->active, now));
 	install_records(&gt, g, records_to_keep(info, g), now);
@@ -203,12 +303,21 @@ install_group(Target *t, const DumpInfo *info, const DumpGroup *g)
 /* --- the whole --- */
 
 void
-image_install(Target *t, const DumpInfo *info, EntrySource *entries, const StreamHeader *settings)
+image_install(Target *t, DumpInfo *info, const List *waiting, EntrySource *entries,
+			  const StreamHeader *settings)
 {
 	StreamHeader header = *settings;
 	StreamId   *ids;
-	int			nids = pending_ids(info, &ids);
+	WaitingEntries **of_group = palloc_extended(Max(info->ngroups, 1) * sizeof(WaitingEntries *),
+												MCXT_ALLOC_HUGE);
+	int			nids;
 
+	for (Size i = 0; i < info->ngroups; i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		of_group[i] = separate_waiting(&info->groups[i], waiting);
+	}
+	nids = pending_ids(info, &ids);
 	header.last_id = header.max_deleted_id = STREAMID_MIN;
 	header.entries_added = 0;
 	strm_install_header(t, &header);
@@ -222,7 +331,7 @@ image_install(Target *t, const DumpInfo *info, EntrySource *entries, const Strea
 	for (Size i = 0; i < info->ngroups; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
-		install_group(t, info, &info->groups[i]);
+		install_group(t, info, &info->groups[i], of_group[i]);
 	}
 	if (nids == 0)
 		return;

@@ -132,13 +132,14 @@ record_of(const DumpGroup *g, const PendingView *v)
 
 /* A payload has no gaps, so their entries become released ones that were never delivered. */
 static bool
-take_group(GroupTarget *gt, const GroupView *view, DumpGroup *g)
+take_group(GroupTarget *gt, const GroupView *view, DumpGroup *g, List **waiting)
 {
 	IdList		gaps = take_gaps(gt, view->cursor);
 	PendingView *pending;
 	int			n = strm_pending_view(gt, STREAMID_MIN, STREAMID_MAX, PG_INT32_MAX, NULL, 0,
 									  false, 0, &pending);
 	Size		gap = 0;
+	Size		nwaiting = 0;
 
 	if (n < 0)
 		return false;
@@ -153,7 +154,16 @@ take_group(GroupTarget *gt, const GroupView *view, DumpGroup *g)
 
 		APPEND(g->records, g->nrecords, n + gaps.n) = cmp <= 0 ? record_of(g, &pending[i++])
 			: (DumpRecord) {.id = gaps.ids[gap], .owner = DUMP_RELEASED};
+		if (cmp > 0)
+			gaps.ids[nwaiting++] = gaps.ids[gap];
 		gap += cmp >= 0;
+	}
+	if (nwaiting > 0 || sid_cmp(view->last_delivered, view->cursor) < 0)
+	{
+		WaitingEntries *w = palloc(sizeof(WaitingEntries));
+
+		*w = (WaitingEntries) {g->name, view->last_delivered, gaps.ids, nwaiting};
+		*waiting = lappend(*waiting, w);
 	}
 	if (pending != NULL)
 		pfree(pending);
@@ -161,7 +171,7 @@ take_group(GroupTarget *gt, const GroupView *view, DumpGroup *g)
 }
 
 static void
-take_groups(Target *t, DumpInfo *info)
+take_groups(Target *t, DumpInfo *info, List **waiting)
 {
 	GroupView  *views;
 	int			n = strm_groups_view(t, &views);
@@ -171,7 +181,7 @@ take_groups(Target *t, DumpInfo *info)
 	{
 		GroupTarget gt = {*t, views[i].name, views[i].len};
 
-		info->ngroups += take_group(&gt, &views[i], &info->groups[info->ngroups]);
+		info->ngroups += take_group(&gt, &views[i], &info->groups[info->ngroups], waiting);
 	}
 }
 
@@ -292,7 +302,8 @@ image_take(Target *t, Image *image)
 	DumpInfo   *info = &image->info;
 
 	*info = (DumpInfo) {0};
-	take_groups(t, info);
+	image->waiting = NIL;
+	take_groups(t, info, &image->waiting);
 	if (!view_take(t, &image->view))
 		return false;
 	info->last_id = image->view.last_id;

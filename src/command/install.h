@@ -22,6 +22,24 @@ extern void strm_install_pair(Target *t, const IdmpKey *key, StreamId id);
 /* active: 0 if it never received an entry. */
 extern void strm_install_consumer(GroupTarget *gt, Owner name, uint64 seen, uint64 active);
 
+/* Move a new group's last_delivered_id to `last`.  The entries up to `after` stay waiting. */
+extern void strm_install_delivered(GroupTarget *gt, StreamId after, StreamId last);
+
+/* Entries that a new group is to skip.  `after` begins as the id at which it was created. */
+typedef struct Skips
+{
+	GroupTarget *gt;
+	StreamId	after;			/* the last entry so far */
+	uint32		nruns;
+	uint32		nrecords;
+	GopRun		runs[PENDING_BATCH];
+	GopRecord	records[PENDING_BATCH];
+} Skips;
+
+/* Name every entry above that id, in order, up to the last one to skip.  Then record the rest. */
+extern void strm_install_entry(Skips *skips, StreamId id, bool waiting);
+extern void strm_install_skips(Skips *skips);
+
 /* Make existing entries pending, in rising order and without an owner. */
 extern void strm_install_pending(GroupTarget *gt, const PendingRecord *records, Size n);
 
