@@ -128,17 +128,24 @@ hash_element(const uint8 *p)
 }
 
 bool
-letter_sender(const NodeEntry *e, LetterSender *sender)
+letter_job(const NodeEntry *e, LetterSender *sender, StreamId *id)
 {
 	StreamFields *all = entry_fields(e);
 	Trailer		t;
-	StreamId	id;
-	bool		is_letter = find_trailer(streamfields_lp(all), &t) && parse_id(&t, &id);
+	bool		is_letter = find_trailer(streamfields_lp(all), &t) && parse_id(&t, id);
 
 	if (is_letter)
 		*sender = (LetterSender) {hash_element(lp_next(t.start)), hash_element(t.group)};
 	pfree(all);
 	return is_letter;
+}
+
+bool
+letter_sender(const NodeEntry *e, LetterSender *sender)
+{
+	StreamId	id;
+
+	return letter_job(e, sender, &id);
 }
 
 bool

@@ -7,6 +7,7 @@ from fnmatch import fnmatch
 import cluster
 import costs
 import finding
+import repairs
 import port
 import rates
 import stall
@@ -17,7 +18,8 @@ from servers import RESULTS, pg_config, postgres, version
 
 PEERS = ("redis", "pgq", "pgmq")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
-          "storage": list(costs.storage()), "finding": list(finding.finding())}
+          "storage": list(costs.storage()), "finding": list(finding.finding()),
+          "repairs": list(repairs.repairs())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
          "port_consume": port.consume, "port_crowd": port.crowd,

@@ -47,6 +47,24 @@ BEGIN
 	INSERT INTO mending VALUES ('everywhere');
 END $$;
 
+-- No repair moves the last_delivered_id of "idle", which is never read, or changes its counters.
+SELECT xdeclare('mended:idle', '{"delete_acked": true}');
+SELECT xgroup_declare('mended:idle', grp) FROM unnest('{g,idle}'::text[]) grp;
+
+CREATE PROCEDURE mend_beside_idle() LANGUAGE plpgsql AS $$
+DECLARE
+	added streamid[] = ARRAY(
+		SELECT xadd('mended:idle', fields('n', n)) FROM generate_series(1, upto(30)) n);
+BEGIN
+	PERFORM xcancel('mended:idle', 'g', xreplace('mended:idle', 'g', added[1], fields('n', 0)));
+	PERFORM xcancel('mended:idle', 'g', added, all_groups => true);
+	INSERT INTO mending VALUES ('idle');
+END $$;
+
+CREATE VIEW checks.repairs_move_no_cursor AS
+	SELECT * FROM xinfo_groups('mended:idle')
+	WHERE last_delivered_id <> '0-0' OR delivered > 0 OR lag > 0 OR pending > 0;
+
 -- A minute never has more than the running total.
 CREATE PROCEDURE check_throughput() LANGUAGE plpgsql AS $$
 DECLARE
@@ -66,7 +84,8 @@ INSERT INTO action VALUES
 	('admin', 2, $$CALL mend('waiting')$$, 'transaction', '{55000}'),
 	('admin', 2, $$CALL mend('retrying')$$, 'transaction', '{55000}'),
 	('admin', 1, 'CALL mend_everywhere()', 'transaction', '{}'),
+	('admin', 1, 'CALL mend_beside_idle()', 'transaction', '{}'),
 	('admin', 1, 'CALL check_throughput()', 'autocommit', '{}');
 
 CREATE VIEW covered.jobs_are_run_cancelled_and_corrected AS
-	SELECT FROM mending HAVING count(DISTINCT kind) = 4;
+	SELECT FROM mending HAVING count(DISTINCT kind) = 5;

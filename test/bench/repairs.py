@@ -1,0 +1,60 @@
+"""Repairs and other calls on many jobs in one transaction, beside three other groups.
+
+Each row compares the instructions per job, commit included, with those at a tenth the size.
+"""
+
+from typing import Callable, Iterator
+
+from costs import Cost
+from meters import Instructions
+from queues import Script
+
+SIZE = 1000
+EVERY_OTHER = "FROM xrange('q') WHERE fields->>'k' = '0'"
+KILL = ("SELECT xnack('q', 'g', 'FATAL', array_agg(id)) FROM xreadgroup('q', 'g', 'c', count => 0)",
+        "SELECT xreclaim('q', 'g', '0', count => 1000000)")
+
+
+def once(jobs: int, statement: str, *setup: str) -> Instructions:
+    groups: Script = (
+        """SELECT xgroup_declare('q', 'g', '{"max_deliveries": 5, "dead_letter": "dead"}')""",
+        "SELECT xgroup_declare('q', 'other' || n) FROM generate_series(1, 3) n",
+        f"SELECT count(xadd('q', fields('k', n % 2))) FROM generate_series(1, {jobs}) n",
+        "CREATE TABLE done(jobs bigint)")
+    return Instructions((*groups, *setup), (f"INSERT INTO done {statement}",), runs=1, warmup=0,
+                        progress="SELECT coalesce(sum(jobs), 0)::bigint FROM done")
+
+
+def drained_table(jobs: int) -> Script:
+    """Delayed jobs, while the statistics of their table say that it is empty."""
+    schedule = f"""SELECT count(xschedule('q', fields('n', n), '2999-01-01'))
+        FROM generate_series(1, {jobs}) n"""
+    return schedule, "DELETE FROM stream.delayed", "VACUUM ANALYZE stream.delay", schedule
+
+
+def repairs() -> Iterator[Cost]:
+    dead = "FROM xjobs_range('q', 'g', 'dead')"
+    workloads: dict[str, Callable[[int], Instructions]] = {
+        "cancel": lambda n: once(
+            n, f"SELECT xcancel('q', 'g', array_agg(id), all_groups => true) {EVERY_OTHER}"),
+        "run": lambda n: once(n, f"SELECT xrun('q', 'g', array_agg(id)) {EVERY_OTHER}"),
+        "redrive": lambda n: once(n, "SELECT xredrive('q', 'g')", *KILL, "SELECT xtrim('q', 0)"),
+        "cancel_delayed": lambda n: once(
+            1, """SELECT xcancel('q', 'g', array_agg(id), all_groups => true)
+                FROM xjobs_range('q', 'g', 'delayed')""", *drained_table(n)),
+        "cancel_each": lambda n: once(
+            n, f"SELECT sum(xcancel('q', 'g', id, all_groups => true)) {EVERY_OTHER}"),
+        "replace_each": lambda n: once(
+            n, f"SELECT count(xreplace('q', 'g', id, fields('k', 2))) {EVERY_OTHER}"),
+        "replace_dead_each": lambda n: once(
+            n, f"SELECT count(xreplace('q', 'g', id, fields('k', 2))) {dead}", *KILL),
+        "redrive_each": lambda n: once(n, f"SELECT sum(xredrive('q', 'g', id)) {dead}", *KILL),
+        "read_each": lambda n: once(
+            n, f"""SELECT count(*) FROM generate_series(1, {n}) i,
+                xreadgroup('q', 'g', 'c', count => least(i, 1))""",
+            *KILL, "SELECT xredrive('q', 'g')"),
+        "maxlen_each": lambda n: once(
+            10 * n, f"""SELECT count(xadd('q', fields('k', n), maxlen => {10 * n}))
+                FROM generate_series(1, {10 * n}) n""")}
+    for name, workload in workloads.items():
+        yield Cost(f"growth_{name}", workload(10 * SIZE), f"at {SIZE}", workload(SIZE), 1.5)
