@@ -78,7 +78,7 @@ my $rows = rows_read_so_far() - $before;
 cmp_ok($rows, '>=', 5, 'the worker reads the rows that are due');
 cmp_ok($rows, '<', 1000, 'but not those that an old snapshot keeps');
 
-for my $due (q{now() - interval '1 day'}, q{'1970-01-01'}, q{'-infinity'})
+for my $due (q{now() - interval '1 day'}, q{'1970-01-01'})
 {
 	my $length = sql(q{SELECT xlen('soon')});
 

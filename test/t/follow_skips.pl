@@ -14,9 +14,9 @@ my $source = [ $node, 'postgres' ];
 my $follower = [ stream_node('follower', conf => $conf, extension => 0), 'copy' ];
 my $state = q{SELECT key, name, last_delivered_id, entries_read, lag, pending
 	FROM unnest('{saved,journaled}'::text[]) key, xinfo_groups(key) ORDER BY 1, 2};
-my $drain = q{SELECT key, grp, string_agg(fields->>'n', ' ')
-	FROM unnest('{saved,journaled}'::text[]) key, unnest('{g,other}'::text[]) grp,
-		xconsume(key, grp, 'c', count => 20) GROUP BY 1, 2 ORDER BY 1, 2};
+my $drain = q{SELECT s, grp, string_agg(fields->>'n', ' ')
+	FROM unnest('{saved,journaled}'::text[]) s, unnest('{g,other}'::text[]) grp,
+		xconsume(s, grp, 'c', count => 20) GROUP BY 1, 2 ORDER BY 1, 2};
 
 $node->backup('base');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
