@@ -3,29 +3,29 @@ SET search_path = public, stream;
 
 -- Repairs and keys, once in a checkpoint and once only in the journal.  0.5.0 records a repair as a
 -- delivery, which moves the cursor of each group concerned.
-CREATE PROCEDURE repair(key text) LANGUAGE plpgsql AS $$
+CREATE PROCEDURE repair(q text) LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM xgroup_declare(key, 'g',
-            jsonb_build_object('max_deliveries', 5, 'dead_letter', key || '-dead')),
-        xgroup_declare(key, 'other'),
-        xgroup_declare(key, 'fair', '{"fair_key": "tenant", "max_active_per_key": 50}'),
-        xgroup_declare(key, 'priority', '{"priority_key": "p"}');
-    PERFORM xadd(key, fields('n', n, 'tenant', n / 40, 'p', n % 3), n || '-0')
+    PERFORM xgroup_declare(q, 'g',
+            jsonb_build_object('max_deliveries', 5, 'dead_letter', q || '-dead')),
+        xgroup_declare(q, 'other'),
+        xgroup_declare(q, 'fair', '{"fair_key": "tenant", "max_active_per_key": 50}'),
+        xgroup_declare(q, 'priority', '{"priority_key": "p"}');
+    PERFORM xadd(q, fields('n', n, 'tenant', n / 40, 'p', n % 3), n || '-0')
     FROM generate_series(1, 120) n;
     COMMIT;
-    PERFORM FROM unnest('{fair,priority}'::text[]) grp, xconsume(key, grp, 'c', count => 20);
-    PERFORM FROM unnest('{fair,priority}'::text[]) grp, xreadgroup(key, grp, 'c', count => 5);
-    PERFORM xnack(key, 'g', 'FATAL', array_agg(id)) FROM xreadgroup(key, 'g', 'c', count => 4);
+    PERFORM FROM unnest('{fair,priority}'::text[]) grp, xconsume(q, grp, 'c', count => 20);
+    PERFORM FROM unnest('{fair,priority}'::text[]) grp, xreadgroup(q, grp, 'c', count => 5);
+    PERFORM xnack(q, 'g', 'FATAL', array_agg(id)) FROM xreadgroup(q, 'g', 'c', count => 4);
     COMMIT;
-    PERFORM xreclaim(key, 'g', '1 hour');
-    PERFORM xdel(key, '1-0');
+    PERFORM xreclaim(q, 'g', '1 hour');
+    PERFORM xdel(q, '1-0');
     COMMIT;
-    PERFORM xcancel(key, 'g', array_agg(id)) FROM xrange(key, '10-0', '60-0')
+    PERFORM xcancel(q, 'g', array_agg(id)) FROM xrange(q, '10-0', '60-0')
     WHERE fields->>'p' = '1';
-    PERFORM xrun(key, 'g', '{70-0,80-0}'), xcancel(key, 'g', '110-0', all_groups => true);
-    PERFORM xreplace(key, 'g', '90-0', fields('n', 'corrected')), xredrive(key, 'g', '{1-0,2-0}');
-    PERFORM xdiscard(key, 'g', '3-0');
-    INSERT INTO keys VALUES (key);
+    PERFORM xrun(q, 'g', '{70-0,80-0}'), xcancel(q, 'g', '110-0', all_groups => true);
+    PERFORM xreplace(q, 'g', '90-0', fields('n', 'corrected')), xredrive(q, 'g', '{1-0,2-0}');
+    PERFORM xdiscard(q, 'g', '3-0');
+    INSERT INTO keys VALUES (q);
 END $$;
 
 CALL repair('repaired');

@@ -31,8 +31,9 @@ sub wait_length
 # A worker has reported its statistics when it has exited.
 sub rows_read_so_far
 {
-	wait_for { sql(q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'stream worker'}) == 0 }
-	'the workers to exit';
+	my $workers = q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'stream worker'};
+
+	wait_for { sql($workers) == 0 } 'the workers to exit';
 	return sql("SELECT sum(pg_stat_get_tuples_returned(oid)) FROM $relations");
 }
 

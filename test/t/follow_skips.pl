@@ -33,7 +33,8 @@ for my $key (qw(saved journaled))
 		$source, qq{
 		SELECT xgroup_declare('$key', 'g'), xgroup_declare('$key', 'other');
 		SELECT xadd('$key', fields('n', n), n || '-0') FROM generate_series(1, 6) n;
-		SELECT count(*) FROM unnest('{g,other}'::text[]) grp, xconsume('$key', grp, 'c', count => 1);
+		SELECT count(*) FROM unnest('{g,other}'::text[]) grp,
+			xconsume('$key', grp, 'c', count => 1);
 		BEGIN; SELECT xadd('$key', fields('n', 'late')); PREPARE TRANSACTION 'late';
 		SELECT xcancel('$key', 'g', '3-0'), xrun('$key', 'g', '6-0'),
 			xreplace('$key', 'g', '4-0', fields('n', 'new'));
