@@ -227,7 +227,7 @@ separate_waiting(DumpGroup *g, const List *waiting)
 		if (r->owner == DUMP_RELEASED && r->deliveries == 0 && !sid_is_zero(r->id) &&
 			sid_cmp(r->id, g->cursor) <= 0 && sid_cmp(r->id, w->last_delivered) != 0 &&
 			is_waiting(given, r->id))
-			w->ids[w->n++] = r->id;
+			APPEND(w->ids, w->n, g->nrecords) = r->id;
 		else
 			g->records[kept++] = *r;
 	}
