@@ -41,6 +41,8 @@
 /* The function is new in 0.6.0, and needs no privilege on the extension's tables. */
 #define STORED_IDENTITY_QUERY	"SELECT coalesce(encode(stream.stored_identity(), 'hex'), '')"
 
+#define STREAMS_QUERY	"SELECT array(SELECT ARRAY[id::text, name]::text FROM stream.catalog)::text"
+
 /*
  * Publications add up, so each kind of change needs one that sends all of it.  Truncations are not
  * needed.  The arguments are the publications, and a condition for requiring the tables at all.
@@ -217,15 +219,27 @@ publisher_first_use(Oid subscription, TimestampTz *since)
 	return failure;
 }
 
-const char *
-publisher_stored_identity(Oid subscription, const char **identity)
+static const char *
+ask_text(Oid subscription, const char *query, const char **answer)
 {
-	Request		request = {STORED_IDENTITY_QUERY, 1, {TEXTOID}};
+	Request		request = {query, 1, {TEXTOID}};
 	const char *failure = ask(subscription, &request);
 
 	if (failure == NULL)
-		*identity = TextDatumGetCString(request.values[0]);
+		*answer = TextDatumGetCString(request.values[0]);
 	return failure;
+}
+
+const char *
+publisher_stored_identity(Oid subscription, const char **identity)
+{
+	return ask_text(subscription, STORED_IDENTITY_QUERY, identity);
+}
+
+const char *
+publisher_streams(Oid subscription, const char **streams)
+{
+	return ask_text(subscription, STREAMS_QUERY, streams);
 }
 
 static const char *

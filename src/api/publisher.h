@@ -53,4 +53,7 @@ extern const char *publisher_first_use(Oid subscription, TimestampTz *since);
 /* The identity of its streams (load/identity.h) in hexadecimal, or an empty string. */
 extern const char *publisher_stored_identity(Oid subscription, const char **identity);
 
+/* An array literal with "{id,name}" for each stream.  This needs SELECT on stream.catalog. */
+extern const char *publisher_streams(Oid subscription, const char **streams);
+
 #endif							/* STREAM_API_PUBLISHER_H */

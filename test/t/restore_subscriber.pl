@@ -50,6 +50,15 @@ sub is_stale
 	return;
 }
 
+sub is_kept
+{
+	my ($source, $name, $what) = @_;
+
+	like(subscribe($source, $name), qr/WARNING: .* discards the streams/, "$what is only warned");
+	is($node->safe_psql($name, $length), 100, 'and keeps its streams');
+	return;
+}
+
 $node->safe_psql('postgres', q{
 	CREATE PUBLICATION everything FOR ALL TABLES;
 	CREATE ROLE replicator LOGIN REPLICATION});
@@ -69,20 +78,27 @@ is_stale('old', restore('old', 'unprivileged'), 'one whose role cannot read tabl
 create('sibling', $add, 'postgres');
 restore('old', 'schema_only', '--schema-only');
 $node->safe_psql('schema_only', $add);
-for my $name (qw(sibling schema_only))
-{
-	like(subscribe('old', $name), qr/WARNING: .* discards the streams/, "$name: is only warned");
-	is($node->safe_psql($name, $length), 100, 'and keeps its streams');
-}
+is_kept('old', 'sibling', 'a clone of the same empty template');
+is_kept('old', 'schema_only', 'a restored schema');
+is_kept('old', restore('sibling', 'namesake'), 'a dump of another database with the same names');
 
 # What 0.5.0 has stored: streams in use, without an identity.
-create('earlier', "$add; SET stream.repair = on; DELETE FROM state WHERE stream_id = -3",
-	'postgres');
+my $forget_identity = 'SET stream.repair = on; DELETE FROM state WHERE stream_id = -3';
+
+create('earlier', "$add; $forget_identity", 'postgres');
 is_stale('earlier', create('cloned', '', 'earlier'), 'a physical copy without an identity');
 isnt($node->safe_psql('cloned', 'CALL force_promote(); SELECT stored_identity()'), '',
 	'gets one at its promotion');
-like(subscribe('earlier', restore('earlier', 'old_dump')), qr/WARNING: .* discards the streams/,
-	'a dump without one is only warned');
-is($node->safe_psql('old_dump', $length), 100, 'and opens');
+is_stale('earlier', restore('earlier', 'old_dump'), 'a dump without an identity');
+is($node->safe_psql('old_dump', "CALL force_promote(); $length"), 100, 'until it is forced');
+is_stale('earlier', restore('earlier', 'unchecked'), 'one that cannot be compared', 'replicator');
+
+create('unrelated', q{SELECT xcreate('it''s {"a", \b}')}, 'postgres');
+is_kept('unrelated', restore('earlier', 'other_names'), 'one whose streams the publisher lacks');
+$node->safe_psql('unrelated', $forget_identity);
+is_stale('unrelated', restore('unrelated', 'odd_names'), 'one with names that need quoting');
+
+$node->safe_psql('old', 'REVOKE EXECUTE ON FUNCTION stored_identity FROM PUBLIC');
+is_stale('old', restore('old', 'denied'), 'a dump whose source denies it', 'replicator');
 
 done_testing();
