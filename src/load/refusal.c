@@ -76,6 +76,8 @@ describe_first_writer(void)
 	char	   *oldest = NULL;
 
 	strm_catalog_walk(0, take_name, &oldest);
+	if (oldest == NULL && journal_in_use())
+		return "This database has had streams, though all have been dropped.";
 	if (oldest == NULL)
 		return psprintf(IN_USE "%s", describe_capture(NULL));
 	return psprintf(IN_USE " The oldest is \"%s\".%s", oldest, describe_capture(oldest));
@@ -85,8 +87,8 @@ void
 refuse_outside_write(const TriggerData *data)
 {
 	const char *detail = IN_USE;
-	const char *hint = "Leave schema \"stream\" out. To reset the streams between tests, run "
-		"SELECT stream.xdrop(stream) FROM stream.streams.";
+	const char *hint = "Leave schema \"stream\" out. To reset the streams between tests, their "
+		"owner can run SELECT stream.xdrop(stream) FROM stream.streams.";
 
 	if (TRIGGER_FIRED_BY_INSERT(data->tg_event))
 	{
