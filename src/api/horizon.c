@@ -104,6 +104,20 @@ api_await_horizon(const RangeArgs *range, bool only_own)
 	return v.cursor_hi;
 }
 
+bool
+api_committed_above(KeyArg key, StreamId id)
+{
+	Target		t;
+	bool		above;
+
+	if (!strm_open_read(strm_use("XGROUP", true), key.name, key.len, 0, &t) ||
+		!strm_lock(t.ss, t.id, LW_SHARED))
+		return false;
+	above = sid_cmp(t.ss->stream.last_id, id) > 0;
+	strm_unlock(t.ss);
+	return above;
+}
+
 void
 api_hold(KeyArg key, bool even_missing)
 {

@@ -21,6 +21,9 @@ extern StreamId api_horizon(KeyArg key);
  */
 extern StreamId api_await_horizon(const RangeArgs *range, bool only_own);
 
+/* Has any transaction committed an id above this one, whether or not the snapshot shows it? */
+extern bool api_committed_above(KeyArg key, StreamId id);
+
 /*
  * Hold a stream exclusively until the transaction ends, as its owner.  With even_missing, nobody
  * else can create it either.

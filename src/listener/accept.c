@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "listener/listener.h"
-#include "listener/log.h"
 #include "listener/settings.h"
 
 #define SOCKETS_MAX			64

@@ -17,7 +17,7 @@
 
 TAILQ_HEAD(RoleList, Role);
 
-static struct RoleList roles = TAILQ_HEAD_INITIALIZER(roles);
+static struct RoleList roles;
 static Quota server;
 static Quota *databases;
 

@@ -9,7 +9,6 @@
 #include "api/expiry.h"
 #include "api/fetch.h"
 #include "api/transfer.h"
-#include "resp/isolation.h"
 #include "resp/reply.h"
 
 /* "DUMP key [VERSION version]"; the option is ours. */
@@ -20,7 +19,6 @@ cmd_dump(RespCall *call)
 
 	if (call->argc != 2 && (call->argc != 4 || !call_is(call, 2, "VERSION")))
 		fail_arity(call);
-	isolation_note_read(call, call_key(call, 1), NULL);
 	payload = api_dump(call_key(call, 1), call->argc == 4 ? call_shown(call, 3) : NULL);
 	if (payload != NULL)
 		reply_bulk(call, VARDATA_ANY(payload), VARSIZE_ANY_EXHDR(payload));
@@ -73,6 +71,5 @@ cmd_copy(RespCall *call)
 	}
 	if (key_equal(from, to))
 		fail("ERR source and destination objects are the same");
-	isolation_note_read(call, from, NULL);
 	reply_int(call, api_copy(from, to, replace));
 }

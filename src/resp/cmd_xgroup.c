@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "api/group_admin.h"
+#include "api/horizon.h"
 #include "resp/isolation.h"
 #include "resp/reply.h"
 
@@ -31,8 +32,12 @@ parse_group_options(const RespCall *call, bool creates)
 static StreamPos
 resolve_position(const RespCall *call)
 {
+	const StreamId *seen = isolation_seen(call, call_raw_key(call, 2));
+
 	if (!call_is(call, 4, "$"))
 		return (StreamPos) {.id = call_id(call, 4), .kind = POS_ID};
+	if (seen != NULL && api_committed_above(call_key(call, 2), *seen))
+		return (StreamPos) {.id = *seen, .kind = POS_ID};
 	if (!call->in_exec && !call->hurried)
 		isolation_await_end(call_key(call, 2));
 	return (StreamPos) {.kind = POS_LAST};

@@ -12,6 +12,7 @@
 #include "api/gates.h"
 #include "api/horizon.h"
 #include "resp/isolation.h"
+#include "resp/lock_watch.h"
 #include "resp/transaction.h"
 
 /* The options of XADD end before this argument. */
@@ -25,7 +26,7 @@ typedef struct ReadKey
 {
 	uint64		hash;			/* of its name */
 	bool		awaited;		/* a command has waited for its horizon */
-	bool		trimmed;		/* by a later command */
+	bool		bounded;		/* a later command stops at the horizon of the read */
 	bool		replaced;
 	bool		has_horizon;
 	StreamId	horizon;
@@ -108,10 +109,18 @@ isolation_want(const RespCall *call, int gates)
 	KeyRange	keys = keys_of(call);
 
 	if (call->command->run == cmd_flushdb)
-		api_gates_want_all();
+		api_gates_want_owned();
 	gates |= gates_of(call);
 	for (int i = keys.first; gates != 0 && i < keys.end; i++)
 		api_gates_want(call_raw_key(call, i), gates);
+}
+
+uint64
+isolation_busy_gate(const ErrorData *error)
+{
+	if (api_error_kind(error) == API_CANCELED && lock_watch_cancelled())
+		return api_gates_failed(false);
+	return api_error_kind(error) == API_TRANSIENT ? api_gates_failed(true) : 0;
 }
 
 uint64
@@ -170,11 +179,19 @@ find_read_key(KeyArg key, HASHACTION action)
 	return entry;
 }
 
-static bool
-reads_entries(const RespCall *call, int i)
+/* What the command does to the entries of the key at argument i. */
+static EntryUse
+use_of(const RespCall *call, int i)
 {
-	return is_range(call) || call_has(call, CMD_BLOCKS) || call_runs(call, cmd_dump) ||
-		call_runs(call, cmd_xinfo_stream) || (call_runs(call, cmd_copy) && i == 1);
+	EntryUse	use = call->command->entries;
+
+	if (use == ENTRIES_COPIED)
+		return i == call->command->first_key ? ENTRIES_READ : ENTRIES_DROPPED;
+	if (use == ENTRIES_EXPIRED)
+		return call_expires_within(call, EXPIRES_SOON_MS) ? ENTRIES_DROPPED : ENTRIES_IGNORED;
+	if (use == ENTRIES_ADDED)
+		return xadd_has(call, "MAXLEN", "MINID") ? ENTRIES_BOUNDED : ENTRIES_IGNORED;
+	return use;
 }
 
 /* A hold also gets a DEL past busy SQL writers, for whom its block would be repeated forever. */
@@ -183,9 +200,7 @@ needs_hold(const RespCall *call, int i, const ReadKey *key)
 {
 	if (key == NULL)
 		return has_waited && call_runs(call, cmd_del);
-	return flushes || call_runs(call, cmd_del) || call_runs(call, cmd_rename) ||
-		call_runs(call, cmd_renamenx) || call_runs(call, cmd_restore) ||
-		(call_runs(call, cmd_copy) && i == 2) || call_expires_within(call, EXPIRES_SOON_MS);
+	return flushes || use_of(call, i) == ENTRIES_DROPPED;
 }
 
 static void
@@ -214,7 +229,7 @@ wait_for_sql(void *argument)
 static bool
 note_use(const RespCall *call, int i)
 {
-	HASHACTION	action = reads_entries(call, i) ? HASH_ENTER : HASH_FIND;
+	HASHACTION	action = use_of(call, i) == ENTRIES_READ ? HASH_ENTER : HASH_FIND;
 	ReadKey    *key = find_read_key(call_raw_key(call, i), action);
 	bool		holds = needs_hold(call, i, key);
 	bool		awaits = isolation_awaits(call) && (key == NULL || !key->awaited);
@@ -222,8 +237,7 @@ note_use(const RespCall *call, int i)
 	if (key == NULL)
 		return holds || awaits;
 	key->replaced |= holds;
-	key->trimmed |= call_runs(call, cmd_xtrim) ||
-		(call_runs(call, cmd_xadd) && xadd_has(call, "MAXLEN", "MINID"));
+	key->bounded |= use_of(call, i) == ENTRIES_BOUNDED;
 	key->awaited |= awaits;
 	return holds || awaits;
 }
@@ -258,10 +272,23 @@ isolation_note_read(const RespCall *call, KeyArg key, const StreamId *horizon)
 {
 	ReadKey    *read = call->in_exec ? find_read_key(key, HASH_FIND) : NULL;
 
-	if (read == NULL || !read->trimmed || read->replaced || read->has_horizon)
+	if (read == NULL || !read->bounded || read->replaced || read->has_horizon)
 		return;
 	read->horizon = horizon != NULL ? *horizon : api_horizon(key);
 	read->has_horizon = true;
+}
+
+/* A range finds its own horizon, since its wait replaces the snapshot. */
+void
+isolation_note_reads(const RespCall *call)
+{
+	KeyRange	keys = call->in_exec && read_keys != NULL ? keys_of(call) : (KeyRange) {0, 0};
+
+	for (int i = keys.first; i < keys.end; i++)
+	{
+		if (use_of(call, i) == ENTRIES_READ && !is_range(call) && call_can_exist(call, i))
+			isolation_note_read(call, call_raw_key(call, i), NULL);
+	}
 }
 
 const StreamId *

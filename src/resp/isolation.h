@@ -7,7 +7,8 @@
  *
  * 1. If it then deletes or replaces the stream, or has it expire within a second, it holds that
  *	  exclusively from its start.
- * 2. If it then trims the stream, it spares what SQL has added above the horizon of its first read.
+ * 2. If it then trims the stream, or sets a group to "$", it stops at the horizon of its first read
+ *	  if SQL has added entries above that.
  */
 #ifndef STREAM_RESP_ISOLATION_H
 #define STREAM_RESP_ISOLATION_H
@@ -16,6 +17,9 @@
 
 /* Note the gates of a valid command: those of its kind, and these. */
 extern void isolation_want(const RespCall *call, int gates);
+
+/* If the error only means that the client has to wait in the listener: for which gate.  Else 0. */
+extern uint64 isolation_busy_gate(const ErrorData *error);
 
 /* For a plain read outside a block, the combined api_removal_stamp of its keys.  Otherwise 0. */
 extern uint64 isolation_stamp(const RespCall *call);
@@ -33,10 +37,13 @@ extern void isolation_await_end(KeyArg key);
 extern void isolation_begin(bool repeated, bool has_flushdb);
 extern void isolation_prepare(RespCall *call);
 
+/* Before each command. */
+extern void isolation_note_reads(const RespCall *call);
+
 /* A command reads a stream's entries up to this horizon; NULL stands for the current one. */
 extern void isolation_note_read(const RespCall *call, KeyArg key, const StreamId *horizon);
 
-/* TrimSpec.seen for a command that trims the stream. */
+/* The horizon of rule 2, or NULL. */
 extern const StreamId *isolation_seen(const RespCall *call, KeyArg key);
 
 #endif							/* STREAM_RESP_ISOLATION_H */

@@ -19,6 +19,7 @@ char	   *strm_redis_database;
 char	   *strm_redis_user;
 int			strm_redis_backends;
 
+static int	redis_buffers;
 static char *redis_client;
 
 List *
@@ -91,6 +92,11 @@ strm_port_init(void)
 							"0 means half of max_connections.",
 							&strm_redis_backends, 0, 0, 10000,
 							PGC_POSTMASTER, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("stream.redis_buffers",
+							"Maximum memory for the commands and replies of all Redis clients.",
+							"Beyond it, the client that holds most is closed.",
+							&redis_buffers, 2048, 16, INT_MAX / 1024,
+							PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);
 
 	/* The login hook reads it from the startup packet, before settings are processed. */
 	DefineCustomStringVariable("stream.redis_client",
@@ -101,6 +107,12 @@ strm_port_init(void)
 
 	if (strm_redis_port != 0 && !IsBinaryUpgrade)
 	{
+#ifndef __linux__
+		ereport(FATAL,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("the Redis port is only supported on Linux"),
+				 errhint("Set stream.redis_port to 0, or run the server in a Linux container.")));
+#endif
 		admission_init();
 		strm_doorbells_enable();
 		supervisor_register();

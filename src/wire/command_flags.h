@@ -17,4 +17,16 @@
 #define CMD_RELEASES	0x200	/* its commit may release entries that wait for their order key */
 #define CMD_GROUPS_ONLY	0x400	/* needs at most the gates of its stream's groups */
 
+/* What a command does to the entries of its streams, for the rules of resp/isolation.h. */
+typedef enum EntryUse
+{
+	ENTRIES_IGNORED,			/* or it names those that it affects */
+	ENTRIES_READ,				/* its reply returns or counts them */
+	ENTRIES_BOUNDED,			/* it trims them, or puts a group after them */
+	ENTRIES_DROPPED,			/* all of them, or it replaces the stream */
+	ENTRIES_ADDED,				/* bounded if it has a trimming option */
+	ENTRIES_EXPIRED,			/* dropped if the deadline is near */
+	ENTRIES_COPIED				/* read at its first key, and dropped at the second */
+} EntryUse;
+
 #endif							/* STREAM_WIRE_COMMAND_FLAGS_H */

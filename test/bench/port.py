@@ -1,9 +1,11 @@
 """The Redis port beside a Redis that syncs every write.  Both get the same clients, over TCP."""
 
+import random
 import resource
 import selectors
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
@@ -19,6 +21,9 @@ WORKERS = 1000
 CROWDS = 50, 500
 JOBS = 100
 READERS = 1000
+ROLES = 8
+CUSTOMERS = 200                 # streams of each role
+PIPELINE = 50
 WARMUP = 0.5                    # seconds, in which the port starts its backends
 
 Server = Callable[[int], ContextManager[int]]
@@ -111,6 +116,54 @@ def add() -> None:
     row(", 1,000 keys", CROWDS[0], key="{key}")
     row(" of two roles", CROWDS[0], options=("-u", "second"))
     row(", pipelines of 16 (target 0.8)", CLIENTS, pipeline=16)
+
+
+def run_role(role: str, keys: int) -> float:
+    def send(customers: list[int]) -> None:
+        client.send("\r\n".join(f"XADD {role}:{n} MAXLEN 10 * n 1" for n in customers))
+        for _ in customers:
+            client.reply()
+
+    def send_for(seconds: float) -> float:
+        began, sent = time.monotonic(), 0
+        while time.monotonic() < began + seconds:
+            send(random.sample(range(CUSTOMERS), keys) * (PIPELINE // keys))
+            sent += PIPELINE
+        return sent / (time.monotonic() - began)
+
+    client = Client(STREAM_PORT)
+    client.call("AUTH", role, role)
+    send(list(range(CUSTOMERS)))
+    send_for(WARMUP)
+    rate = send_for(SECONDS)
+    client.close()
+    return rate
+
+
+def run_roles(keys: int, flush_ms: int) -> int:
+    names = [f"tenant{n}" for n in range(ROLES)]
+    with our_port(0), connect() as db, ThreadPoolExecutor(ROLES) as threads:
+        for role in names:
+            db.run(f"DROP ROLE IF EXISTS {role}",
+                   f"CREATE ROLE {role} LOGIN PASSWORD '{role}'",
+                   f"GRANT EXECUTE ON PROCEDURE redis_serve TO {role}",
+                   f"GRANT INSERT ON stream.streams TO {role}",
+                   f"ALTER ROLE {role} SET commit_delay = {flush_ms * 1000}",
+                   f"ALTER ROLE {role} SET commit_siblings = 0")
+        rate = sum(threads.map(partial(run_role, keys=keys), names))
+        db.run("SELECT xdrop(stream) FROM stream.streams WHERE stream LIKE 'tenant%'",
+               "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity "
+               "WHERE usename LIKE 'tenant%'",
+               f"DROP OWNED BY {', '.join(names)}", f"DROP ROLE {', '.join(names)}")
+        return int(rate)
+
+
+def roles() -> None:
+    """commit_delay stands for a slow flush, which roles share unless they wait for each other."""
+    for flush_ms, title in (30, "flushes of 30 ms (target 0.8)"), (0, "no added delay"):
+        compare(f"Redis port: {ROLES} roles, pipelines of {PIPELINE} XADD, {title}",
+                {"one key": partial(run_roles, 1, flush_ms),
+                 f"{PIPELINE} keys": partial(run_roles, PIPELINE, flush_ms)})
 
 
 def consume() -> None:

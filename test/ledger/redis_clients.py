@@ -13,6 +13,7 @@ SLOW_EVERY = 10
 RELAYS = 12
 IMPATIENT_EVERY = 4
 READERS = 6
+WIDE = 300          # keys, more than a transaction locks one by one
 SCANNED = 20        # names that scan() creates and drops
 
 
@@ -344,6 +345,22 @@ class RedisClient:
         adds = [("XADD", key, "*", "ticket", ticket) for key in ("redis.paged", "redis.buffer")]
         if self.call_any_role(("MULTI",), *adds, ("EXEC",)):
             self.query("INSERT INTO redis_buffered VALUES (%s)", ticket)
+
+    def count_widely(self) -> None:
+        """The other role's XADD is sent while a block of many keys counts the same stream."""
+        add, count = ("XADD", "redis.wide", "*", "n", 1), ("XLEN", "redis.wide")
+        others = [("EXISTS", f"wide:{n}") for n in range(WIDE)]
+        with Calls() as calls:
+            calls.send(self.crowd[0], ("MULTI",), count, *others, add, count, ("EXEC",))
+            calls.send(self.impatient[0], ("MEMORY", "USAGE", "redis.wide"), *[add] * 3)
+            before, *_, after = calls.reply(self.crowd[0])
+            calls.refusable_reply(self.impatient[0])
+        self.query("INSERT INTO redis_counted VALUES (%s)", after - before)
+
+    def cap(self) -> None:
+        if self.call_any_role(("XADD", "redis.capped", "MAXLEN", 1, "*", "n", 1)):
+            newest = self.redis.xrevrange("redis.capped", count=1)
+            self.query("INSERT INTO redis_capped VALUES (%s)", len(newest))
 
     def page(self) -> None:
         [(last,)] = self.query("SELECT coalesce(max(id), '0-0')::text FROM redis_paged")

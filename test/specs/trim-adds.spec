@@ -1,5 +1,6 @@
 # The race: a trim while others are adding.  It is resolved at the call: what others
-# have taken and not committed stays, whichever of them commits first.
+# have taken and not committed stays, whichever of them commits first.  maxlen counts only the
+# entries below those.
 
 setup
 {

@@ -175,7 +175,8 @@ subtest 'the system refuses the listener more memory' => sub {
 };
 
 subtest 'the listener reaches its own limit' => sub {
-	$node->append_conf('postgresql.conf', q{stream.test_point = 'port-small-memory'});
+	is($node->safe_psql('postgres', 'SHOW stream.redis_buffers'), '2GB', 'the default');
+	$node->append_conf('postgresql.conf', q{stream.redis_buffers = '64MB'});
 	$node->restart;
 	wait_port($port);
 	my @readers = map { slow_reader(range($_)) } 10, 30, 20, 15;

@@ -183,7 +183,7 @@ subtest 'a block trims only what it has read' => sub {
 			like(ids($key), qr/^2( 9)?$/, "$trim spares the new one");
 		}
 	}
-	for my $read ('DUMP @', 'COPY @ @.copy', 'XINFO STREAM @ FULL')
+	for my $read ('DUMP @', 'COPY @ @.copy', 'XINFO STREAM @ FULL', 'XLEN @')
 	{
 		my $key = 'trimmed' . $read =~ tr/ @/_/dr;
 		my $block = stop_block($key, $read, 'XTRIM @ MAXLEN 0');
@@ -200,6 +200,46 @@ subtest 'a block trims only what it has read' => sub {
 		'1-0 n 1 :1', 'an open transaction does not hold it up');
 	$session->query_safe('COMMIT');
 	is(ids('drained'), '2 3', 'and loses nothing');
+};
+
+subtest 'a block starts a group where its read has ended' => sub {
+	for my $group ('CREATE @ g', 'SETID @ g')
+	{
+		for my $read ('XREVRANGE @ + - COUNT 1', 'XLEN @')
+		{
+			my $key = "$group $read" =~ tr/ @/_/dr;
+
+			ask($app, "XGROUP CREATE $key g 0 MKSTREAM") if $group =~ /SETID/;
+			my $block = stop_block($key, $read, "XGROUP $group \$");
+
+			$sql->(add($key, 2));
+			$block->();
+			is(ask($app, "XREADGROUP GROUP g c STREAMS $key >"), "$key 2-0 n 2", "$read, $group");
+		}
+	}
+	is(ask($app, 'MULTI', 'XLEN after', 'XADD after 1 n 1', 'XGROUP CREATE after g $', 'EXEC',
+			'XREADGROUP GROUP g c STREAMS after >'),
+		'*-1', 'or after its own entries');
+};
+
+subtest 'a capped stream beside an open transaction' => sub {
+	my %adds = (
+		exact => sub { ask($app, "XADD exact MAXLEN 2 $_[0] n $_[0]") },
+		acked => sub { ask($app, "XADD acked MAXLEN 2 ACKED $_[0] n $_[0]") },
+		trim => sub { ask($app, "XADD trim $_[0] n $_[0]", 'XTRIM trim MAXLEN 2') },
+		sql => sub { $session->query_safe(add('sql', $_[0]) . q{, xtrim('sql', maxlen => 2)}) });
+
+	ask($app, 'XGROUP CREATE acked g 99 MKSTREAM');
+	for my $key (sort keys %adds)
+	{
+		ask($app, map { "XADD $key $_ n $_" } 1 .. 3);
+		$second->query_safe('BEGIN; ' . add($key, 4));
+		$adds{$key}->($_) for 5 .. 8;
+		is(ask($impatient, "XRANGE $key - +"), '2-0 n 2 3-0 n 3', "keeps what a reader sees: $key");
+		$second->query_safe('COMMIT');
+		$adds{$key}->(9);
+		is(ids($key), '8 9', 'and is trimmed afterwards');
+	}
 };
 
 subtest 'a block deletes only what it has read' => sub {
@@ -228,6 +268,7 @@ subtest 'so does one that reads or deletes in other ways' => sub {
 	my $count = 0;
 
 	for my $case ((map { [ $_, 'DEL @' ] } 'DUMP @', 'COPY @ @.copy', 'XINFO STREAM @ FULL'),
+		(map { [ $_, 'UNLINK @' ] } 'XLEN @', 'XINFO GROUPS @', 'MEMORY USAGE @'),
 		map { [ 'XRANGE @ - +', $_ ] } 'EXPIRE @ 0', 'PEXPIREAT @ 5', 'FLUSHDB')
 	{
 		my $key = 'removed' . ++$count;
@@ -295,7 +336,7 @@ subtest 'a commit that hangs' => sub {
 	my @readers = map { RedisPort->login($port) } 1 .. 12;
 	my @reads = map { post($_, 'XREADGROUP GROUP g c COUNT 1 BLOCK 1 STREAMS hung >') } @readers;
 
-	wait_for { $app->info('blocked_clients') > 0 } 'readers that make room in the pool';
+	wait_for { $second->query_safe($WAITS) > 1 } 'the writer and the readers';
 	is(ask($app, 'XLEN hung'), ':20', 'plain reads go on');
 	is((grep { $_->readable } $other, @readers), 0, 'writers and group reads of its key wait');
 	$node->safe_psql('postgres',

@@ -94,8 +94,8 @@ subtest 'a pipeline of 100 jobs' => sub {
 		[ 'XACK w g ID', $read, 'XREAD STREAMS w ID' ],
 		[ 'XADD v ID a b', 'XREADGROUP GROUP g c STREAMS v >', 'XNACK v g FAIL IDS 1 ID' ],
 		[ 'XDEL v ID', 'XDELEX v ACKED IDS 1 ID' ],
-		[ 'XADD a:ID * a b', 'COPY a:ID b:ID', 'RENAME b:ID c:ID', 'DEL a:ID' ],
-		[ 'XADD c:ID * a b', 'EXPIREAT c:ID 9000000000', 'EXPIRETIME c:ID', 'UNLINK c:ID' ]);
+		[ 'XADD a:ID * a b', 'COPY a:ID b:ID', 'DEL a:ID', 'RENAME b:ID a:ID' ],
+		[ 'XADD a:ID * a b', 'EXPIREAT a:ID 9000000000', 'EXPIRETIME a:ID', 'UNLINK a:ID' ]);
 
 	pipeline(map { "XGROUP CREATE $_ g 0 MKSTREAM" } qw(p v w));
 	$sql->(q{SELECT xgroup_set('w', 'g', retry => '1 hour')});

@@ -55,6 +55,36 @@ is((grep { $one->reply eq "\$100000\r\n$large\r\n" } 1 .. 300), 300,
 	'a client may send a long pipeline before it reads');
 is($one->reply . $one->reply, "$OK$PONG", 'with a command for the listener behind it');
 
+# --- a turn takes all complete commands ---
+
+port_role($node, 'counted');
+$sql->(q{ALTER ROLE counted SET log_min_messages = debug1});
+my $counted = RedisPort->login($port, 'counted');
+my $offset = -s $node->logfile;
+my @job = ('MEMORY USAGE none', 'XLEN none', 'MULTI', 'OBJECT ENCODING none', 'EXEC');
+
+$counted->write_bytes(join('', map { "$_\r\n" } (@job) x 500));
+is(join('', map { $counted->reply } (@job) x 500), "\$-1\r\n:0\r\n$OK+QUEUED\r\n*1\r\n\$-1\r\n" x 500,
+	'commands that join no batch are answered in order');
+my $turns = () = slurp_file($node->logfile, $offset) =~ /Redis turn for client/g;
+ok($turns > 0 && $turns < 100, "and share turns ($turns)");
+
+$two->write_bytes("DBSIZE\r\nMULTI\r\nPING\r\nEX");
+is($two->reply . $two->reply . $two->reply, ":1\r\n$OK+QUEUED\r\n", 'half a block follows one');
+$two->write_bytes("EC\r\nDBSIZE\r\nXREAD BLOCK 0 STREAMS s \$\r\nECHO behind\r\n");
+is($two->reply . $two->reply, "*1\r\n$PONG:1\r\n", 'a blocked read holds back no earlier reply');
+wait_for { $one->info('blocked_clients') } 'the read';
+$one->call(qw(XADD s 1-2 a 1));
+like($two->reply . $two->reply, qr/\n1-2\r.*\nbehind\r\n\z/s, 'and loses no later command');
+$one->call(qw(XDEL s 1-2));
+
+my $locker = $node->background_psql('postgres');
+$locker->query_safe(q{BEGIN; SELECT stream.xdrop('s')});
+$two->write_bytes("CLIENT GETNAME\r\nXTRIM s MAXLEN 9\r\n");
+is($two->reply, "\$-1\r\n", 'nor does a command that waits for SQL');
+$locker->quit;
+is($two->reply, ":0\r\n", 'which is answered afterwards');
+
 my @clients = map { RedisPort->login($port, $_ % 4 ? 'app' : 'other') } 1 .. 12;
 for my $i (0 .. $#clients)
 {

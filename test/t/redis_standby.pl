@@ -3,6 +3,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
 use RedisPort;
 use StreamTest;
 use Test::More;
@@ -17,7 +18,7 @@ $writer->call(qw(XGROUP CREATE s g 0));
 $writer->call(qw(XREADGROUP GROUP g c STREAMS s >));
 $primary->backup('base');
 $standby->init_from_backup($primary, 'base', has_streaming => 1);
-$standby->append_conf('postgresql.conf', "stream.redis_port = $port");
+$standby->append_conf('postgresql.conf', "stream.redis_port = $port\nlog_min_messages = debug1");
 $standby->start;
 wait_port($port);
 
@@ -37,6 +38,14 @@ for my $write ('XADD s * n 1', 'XREADGROUP GROUP g c STREAMS s 0', 'XACK s g 1',
 is($client->info('role'), 'slave', 'INFO names the role');
 like($client->call('ROLE'), qr/^slave\r$/m, 'ROLE too');
 like($client->call('HELLO'), qr/^replica\r$/m, 'and HELLO');
+
+my $offset = -s $standby->logfile;
+
+$client->write_bytes("XLEN s\r\nMULTI\r\nXLEN s\r\nEXEC\r\n" x 500);
+is(join('', map { $client->reply } 1 .. 2000), ":1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n" x 500,
+	'a pipeline is answered');
+my $turns = () = slurp_file($standby->logfile, $offset) =~ /Redis turn for client/g;
+ok($turns > 0 && $turns < 100, "in few turns ($turns)");
 
 my $reader = RedisPort->login($port);
 

@@ -100,6 +100,18 @@ CREATE VIEW checks."a block deletes only what it has read" AS
 	SELECT * FROM (TABLE redis_buffered EXCEPT TABLE redis_tickets) lost
 	WHERE NOT EXISTS (TABLE redis_draining);
 
+-- A block of many keys adds one entry between two counts.  A stream of one entry is never empty,
+-- although SQL transactions add to it.
+SELECT xcreate(key), xowner(key, 'redis_user'), xadd(key, fields('n', '0'))
+FROM unnest('{redis.wide,redis.capped}'::text[]) key;
+CREATE TABLE redis_counted (growth int);
+CREATE TABLE redis_capped (shown int);
+CREATE VIEW covered.redis_counted AS SELECT FROM redis_counted;
+CREATE VIEW covered.redis_capped AS SELECT FROM redis_capped;
+CREATE VIEW checks."a block of many keys is isolated" AS
+	SELECT * FROM redis_counted WHERE growth <> 1;
+CREATE VIEW checks."a capped stream shows an entry" AS SELECT * FROM redis_capped WHERE shown <> 1;
+
 -- Side keys.  The holder of a lock enters its name here, and removes it before the release.
 CREATE TABLE redis_lock AS SELECT NULL::text AS holder, 0 AS entered, 0 AS intruded;
 CREATE PROCEDURE enter_lock(who text) LANGUAGE sql AS $$
@@ -137,6 +149,7 @@ INSERT INTO action VALUES
 	('redis_sharing', 3, 'CALL share_ticket(gen_random_uuid()::text)'),
 	('producer', 1, 'CALL share_ticket(gen_random_uuid()::text)'),
 	('redis_sharing', 3, 'CALL spool_ticket(gen_random_uuid()::text)'),
+	('producer', 1, $$SELECT xadd('redis.capped', fields('n', '1'))$$),
 	('producer', 2, $$CALL produce('redis', 20)$$),
 	('consumer', 1, $$CALL consume('redis', 'relay', 100, key => 'redis.relayed')$$),
 	('producer', 1, $$SELECT xadd('blocks', f) FROM new_jobs('blocks', batch('blocks', 30, 60)) f$$),
@@ -148,6 +161,7 @@ INSERT INTO action (client, weight, statement, mode) VALUES
 	('redis_side', 3, 'pop', 'redis'),
 	('redis_blocks', 1, 'relay_together', 'redis'), ('redis_blocks', 1, 'relay_under_lock', 'redis'),
 	('redis_sharing', 2, 'share', 'redis'), ('redis_sharing', 2, 'drain', 'redis'),
-	('redis_sharing', 1, 'spool', 'redis'),
+	('redis_sharing', 1, 'spool', 'redis'), ('redis_sharing', 1, 'count_widely', 'redis'),
+	('redis_sharing', 1, 'cap', 'redis'),
 	('redis_pager', 2, 'page', 'redis'), ('redis_pager', 1, 'drain_by_del', 'redis'),
 	('redis_reader', 1, 'read_from_end', 'redis'), ('redis_reader', 1, 'scan', 'redis');
