@@ -3,8 +3,8 @@
  *	  The roles that a transaction with too many keys for their own gates has to keep out.
  *
  * A role may use a stream if it has the privileges of a *principal*: the owner or a grantee.  A
- * stream that is missing can be shared only if its creator is the current role or a login role whose
- * privileges that has, so these are always principals.  Side keys belong to one role.
+ * stream that is missing can be shared only if its creator is the current role or a login role
+ * whose privileges that has, so these are always principals.  Side keys belong to one role.
  */
 #include "postgres.h"
 
@@ -77,7 +77,7 @@ stream_principals(const StringInfoData *keys, bool all_owned)
 	return principals;
 }
 
-/* Returns all roles, and adds those to the principals whose new streams the current role can use. */
+/* Returns all roles.  Those whose new streams the current role can use become principals. */
 static List *
 scan_roles(List **principals)
 {

@@ -1,7 +1,7 @@
 /*
  * list.h
- *	  Intrusive doubly linked lists, with the names of sys/queue.h, which musl lacks.  All zero is an
- *	  empty list.  The macros evaluate their arguments more than once.
+ *	  Intrusive doubly linked lists, with the names of sys/queue.h, which musl lacks.  All zero is
+ *	  an empty list.  The macros evaluate their arguments more than once.
  */
 #ifndef STREAM_LISTENER_LIST_H
 #define STREAM_LISTENER_LIST_H

@@ -81,7 +81,7 @@ subtest 'a pipeline of many keys' => sub {
 	unlike($end->(), $ERROR, 'and is answered');
 
 	$end = hang('careful', adds('own', 1 .. 300));
-	is($sql->("SELECT count(*) $GATES"), 257, 'a batch ends at 256 gates, besides that of its role');
+	is($sql->("SELECT count(*) $GATES"), 257, 'a batch ends at 256 gates and its role\'s');
 	unlike($end->(), $ERROR, 'and the next one has the rest');
 };
 
@@ -128,7 +128,8 @@ subtest 'clients that wait' => sub {
 
 	wait_for {
 		$sql->(qq{SELECT count(*) $GATES AND NOT granted AND (objid, objsubid) IN (
-			SELECT objid, objsubid $GATES AND objsubid > 0 AND pid IN (SELECT pid ${\ hanging('slow')}))
+			SELECT objid, objsubid $GATES AND objsubid > 0
+				AND pid IN (SELECT pid ${\ hanging('slow')}))
 			AND waitstart < clock_timestamp() - interval '200ms'})
 	} 'a long wait for another commit';
 	$other_end->();

@@ -64,7 +64,8 @@ my $offset = -s $node->logfile;
 my @job = ('MEMORY USAGE none', 'XLEN none', 'MULTI', 'OBJECT ENCODING none', 'EXEC');
 
 $counted->write_bytes(join('', map { "$_\r\n" } (@job) x 500));
-is(join('', map { $counted->reply } (@job) x 500), "\$-1\r\n:0\r\n$OK+QUEUED\r\n*1\r\n\$-1\r\n" x 500,
+is(join('', map { $counted->reply } (@job) x 500),
+	"\$-1\r\n:0\r\n$OK+QUEUED\r\n*1\r\n\$-1\r\n" x 500,
 	'commands that join no batch are answered in order');
 my $turns = () = slurp_file($node->logfile, $offset) =~ /Redis turn for client/g;
 ok($turns > 0 && $turns < 100, "and share turns ($turns)");
