@@ -79,6 +79,10 @@ $one->call(qw(XADD s 1-2 a 1));
 like($two->reply . $two->reply, qr/\n1-2\r.*\nbehind\r\n\z/s, 'and loses no later command');
 $one->call(qw(XDEL s 1-2));
 
+$two->write_bytes(' ' x 20000 . "\r\nMULTI\r\nPING\r\n");
+is($two->reply . $two->reply . $two->call('EXEC'), "$OK+QUEUED\r\n*1\r\n$PONG",
+	'an open block may follow a long empty line');
+
 my $locker = $node->background_psql('postgres');
 $locker->query_safe(q{BEGIN; SELECT stream.xdrop('s')});
 $two->write_bytes("CLIENT GETNAME\r\nXTRIM s MAXLEN 9\r\n");
