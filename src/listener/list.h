@@ -1,6 +1,6 @@
 /*
  * list.h
- *	  Intrusive doubly linked lists, with the names of sys/queue.h, which musl lacks.  All zero is
+ *	  Intrusive doubly linked lists, named like BSD's tail queues, which musl lacks.  All zero is
  *	  an empty list.  The macros evaluate their arguments more than once.
  */
 #ifndef STREAM_LISTENER_LIST_H

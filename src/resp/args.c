@@ -18,6 +18,17 @@ call_shown(const RespCall *call, int i)
 	return pnstrdup(call->argv[i].data, Min(call->argv[i].len, SHOWN_MAX));
 }
 
+bool
+call_mentions(const RespCall *call, const char *keyword)
+{
+	for (int i = 1; i < call->argc; i++)
+	{
+		if (call_is(call, i, keyword))
+			return true;
+	}
+	return false;
+}
+
 /* SQL shows names as text, so they must be valid text. */
 static KeyArg
 verified(KeyArg name)

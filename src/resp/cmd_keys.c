@@ -191,58 +191,29 @@ cmd_renamenx(RespCall *call)
 
 /* --- listing --- */
 
-typedef struct Listed
+/* The streams that the role may read. */
+static List *
+all_streams(const char *command)
 {
-	RespArg		name;
-	uint64		number;			/* in stream.catalog */
-} Listed;
+	int64		cursor = 0;
 
-static int
-listed_cmp(const void *a, const void *b)
-{
-	const Listed *x = a;
-	const Listed *y = b;
-
-	return (x->number > y->number) - (x->number < y->number);
-}
-
-/* The streams that the role may read, in order of creation. */
-static int
-list_streams(const char *command, Listed **streams)
-{
-	Db		   *db = api_use(command, false);
-	List	   *names = api_stream_names(db);
-	ListCell   *cell;
-	int			count = 0;
-
-	*streams = palloc(list_length(names) * sizeof(Listed));
-	foreach(cell, names)
-	{
-		const char *name = strVal(lfirst(cell));
-		uint32		len = (uint32) strlen(name);
-		Target		stream;
-		bool		readable;
-
-		CHECK_FOR_INTERRUPTS();
-		if (api_find(db, (KeyArg) {name, len}, &stream, &readable) && readable)
-			(*streams)[count++] = (Listed) {{name, len}, (uint64) stream.stored_id};
-	}
-	qsort(*streams, count, sizeof(Listed), listed_cmp);
-	return count;
+	return api_stream_page(api_use(command, false), &cursor, COUNT_ALL);
 }
 
 static void
-reply_matching(RespCall *call, const Listed *streams, int count, RespArg pattern)
+reply_matching(RespCall *call, const List *names, RespArg pattern)
 {
 	int			position = reply_position(call);
 	int			matches = 0;
 
-	for (int i = 0; i < count; i++)
+	for (int i = 0; i < list_length(names); i++)
 	{
+		const char *name = strVal(list_nth(names, i));
+
 		CHECK_FOR_INTERRUPTS();
-		if (!glob_matches(pattern, streams[i].name))
+		if (!glob_matches(pattern, (RespArg) {name, (uint32) strlen(name)}))
 			continue;
-		reply_bulk(call, streams[i].name.data, streams[i].name.len);
+		reply_string(call, name);
 		matches++;
 	}
 	reply_array_at(call, position, matches);
@@ -251,18 +222,13 @@ reply_matching(RespCall *call, const Listed *streams, int count, RespArg pattern
 void
 cmd_dbsize(RespCall *call)
 {
-	Listed	   *streams;
-
-	reply_int(call, list_streams("DBSIZE", &streams));
+	reply_int(call, list_length(all_streams("DBSIZE")));
 }
 
 void
 cmd_keys(RespCall *call)
 {
-	Listed	   *streams;
-	int			count = list_streams("KEYS", &streams);
-
-	reply_matching(call, streams, count, call_pattern(call, 1));
+	reply_matching(call, all_streams("KEYS"), call_pattern(call, 1));
 }
 
 typedef struct ScanArgs
@@ -306,15 +272,8 @@ cmd_scan(RespCall *call)
 	Db		   *db = api_use("SCAN", false);
 	int64		cursor = args.other_type ? 0 : (int64) Min(args.cursor, (uint64) PG_INT64_MAX);
 	List	   *names = args.other_type ? NIL : api_stream_page(db, &cursor, args.count);
-	Listed	   *streams = palloc0(list_length(names) * sizeof(Listed));
 
-	for (int i = 0; i < list_length(names); i++)
-	{
-		const char *name = strVal(list_nth(names, i));
-
-		streams[i].name = (RespArg) {name, (uint32) strlen(name)};
-	}
 	reply_array(call, 2);
 	reply_string(call, psprintf(INT64_FORMAT, cursor));
-	reply_matching(call, streams, list_length(names), args.pattern);
+	reply_matching(call, names, args.pattern);
 }

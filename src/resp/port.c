@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
+#include "postmaster/interrupt.h"
 #include "utils/guc.h"
 #include "utils/varlena.h"
 
@@ -28,6 +29,16 @@ port_split_list(const char *setting)
 	List	   *items;
 
 	return SplitGUCList(pstrdup(setting), ',', &items) ? items : NIL;
+}
+
+bool
+port_reload_settings(void)
+{
+	if (!ConfigReloadPending)
+		return false;
+	ConfigReloadPending = false;
+	ProcessConfigFile(PGC_SIGHUP);
+	return true;
 }
 
 static bool

@@ -19,4 +19,7 @@ extern void strm_port_init(void);
 /* The items of a comma-separated setting, palloc'd; NIL if it is malformed. */
 extern List *port_split_list(const char *setting);
 
+/* Act on a pending reload, as the server does between statements.  False: there is none. */
+extern bool port_reload_settings(void);
+
 #endif							/* STREAM_RESP_PORT_H */

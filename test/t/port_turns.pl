@@ -82,6 +82,9 @@ $one->call(qw(XDEL s 1-2));
 $two->write_bytes(' ' x 20000 . "\r\nMULTI\r\nPING\r\n");
 is($two->reply . $two->reply . $two->call('EXEC'), "$OK+QUEUED\r\n*1\r\n$PONG",
 	'an open block may follow a long empty line');
+$two->write_bytes("MULTI\r\n\r\nDBSIZE\r\nMULTI\r\n*0\r\nPING\r\nEXEC\r\n");
+like(join('', map { $two->reply } 1 .. 5), qr/nested\r\n\+QUEUED\r\n\*2\r\n:1\r\n\+PONG\r\n\z/,
+	'EXEC skips empty commands and a nested MULTI');
 
 my $locker = $node->background_psql('postgres');
 $locker->query_safe(q{BEGIN; SELECT stream.xdrop('s')});
