@@ -22,7 +22,7 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "repairs": list(repairs.repairs())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
-         "port_consume": port.consume, "port_crowd": port.crowd,
+         "port_consume": port.consume, "port_crowd": port.crowd, "port_roles": port.roles,
          "port_mixed": port.mixed, "port_readers": port.separate_readers,
          "stall": stall.stall, "shards": cluster.shards, "follower": cluster.follower,
          "standby_add": standby.add, "standby_range": standby.ranges,
