@@ -38,6 +38,65 @@ SELECT xdel('sch', '1-1');
 SELECT id FROM xclaim('sch', 'g', 'c', '0', '1-2');
 SELECT xdrop('sch');
 
+-- Nor does it take over several jobs of a key, which were started before the group had order_key.
+SELECT xgroup_declare('sch', 'g');
+SELECT pg_temp.add('sch', 'a', 3), pg_temp.add('sch', 'b', 2);
+SELECT count(*) FROM xreadgroup('sch', 'g', 'stopped');
+SELECT xgroup_declare('sch', 'g', '{"order_key": "k"}');
+SELECT string_agg(id::text, ' ') FROM xautoclaim('sch', 'g', 'c', '0');
+SELECT xack('sch', 'g', '1-0');
+SELECT string_agg(id::text, ' ') FROM xclaim('sch', 'g', 'c', '0', '{1-1,1-2,1-4}');
+SELECT xdrop('sch');
+
+-- xwaitgroup knows which keys are taken before any read has used a new key.
+SELECT xgroup_declare('sch', 'g');
+SELECT pg_temp.add('sch', 'a', 2);
+SELECT id FROM xreadgroup('sch', 'g', 'c', count => 1);
+SELECT xgroup_declare('sch', 'g', '{"order_key": "k"}');
+CALL xwaitgroup('sch', 'g', '1ms');
+SELECT xgroup_declare('sch', 'g', '{"order_key": null, "fair_key": "k", "max_active_per_key": 1}');
+CALL xwaitgroup('sch', 'g', '1ms');
+SELECT xack('sch', 'g', '1-0');
+CALL xwaitgroup('sch', 'g', '1ms');
+SELECT xdrop('sch');
+
+-- A read delivers the retry behind more exhausted jobs than it parks, however those have ended.
+CREATE PROCEDURE pg_temp.flood(options jsonb, idle interval) LANGUAGE plpgsql AS $$
+DECLARE
+	ids streamid[];
+BEGIN
+	PERFORM xgroup_declare('sch', 'g', '{"max_deliveries": 5, "retry": "1h"}');
+	PERFORM count(xadd('sch', fields('k', n, 'p', 1), n || '-0')) FROM generate_series(1, 2501) n;
+	ids = ARRAY(SELECT id FROM xreadgroup('sch', 'g', 'c', count => 2501));
+	PERFORM count(*) FROM xclaim('sch', 'g', 'c', '0', ids[:2500], retrycount => 5);
+	PERFORM count(*) FROM xclaim('sch', 'g', 'c', '0', ids, idle => idle, justid => true);
+	PERFORM xnack('sch', 'g', 'FAIL', ids) WHERE idle IS NULL;
+	COMMIT;
+	PERFORM xgroup_declare('sch', 'g', options);
+	COMMIT;
+	RAISE NOTICE '%: %', options, ARRAY(SELECT id FROM xreadgroup('sch', 'g', 'c'));
+	COMMIT;
+	PERFORM xdrop('sch');
+END $$;
+SELECT format('CALL pg_temp.flood(%L, %L)', options, idle)
+FROM unnest('{NULL,2h}'::interval[]) idle,
+	unnest(ARRAY['{}', '{"order_key": "k"}', '{"fair_key": "k"}', '{"priority_key": "p"}']) options
+\gexec
+
+-- A worker that has lost the race for a suspect searches only a little.  The next one is reported.
+SELECT xgroup_declare('sch', 'g');
+SELECT pg_temp.add('sch', 'a', 502);
+SELECT count(*) FROM xreadgroup('sch', 'g', 'c', count => 502);
+SELECT xnack('sch', 'g', 'FAIL', '{1-0,1-501}', reason => 'timed out');
+SELECT xnack('sch', 'g', 'FAIL', array_agg(id), reason => '503') FROM xjobs('sch', 'g', 'active');
+SELECT id, suspect FROM xtake('sch', 'g', 'winner');
+SELECT id, suspect FROM xtake('sch', 'g', 'loser');
+SELECT id FROM xtake('sch', 'g', 'winner', suspects => 1);
+SELECT count(id) FROM xtake('sch', 'g', 'loser', suspects => 1);
+SELECT count(id), max(suspect) FROM xtake('sch', 'g', 'loser', 1000);
+SELECT id FROM xtake('sch', 'g', 'loser', suspects => 1);
+SELECT xdrop('sch');
+
 -- Rule 2.  A job keeps its priority among thousands, whether it has failed or was handed back.
 SELECT xgroup_declare('sch', 'g', '{"priority_key": "k"}');
 SELECT pg_temp.add('sch', '5', 2500), pg_temp.add('sch', '-5', 1);
@@ -53,6 +112,8 @@ SELECT id, suspect FROM xtake('sch', 'g', 'c');
 SELECT examined FROM order_keys WHERE stream = 'sch' \gset
 SELECT fields FROM xtake('sch', 'g', 'c', suspects => 1);
 SELECT examined - :examined < 10 FROM order_keys WHERE stream = 'sch';
+SELECT count(id) FROM xtake('sch', 'g', 'loser', suspects => 1);
+SELECT examined - :examined < 200 FROM order_keys WHERE stream = 'sch';
 
 -- xcheck notices a retry that reads would never find.
 SELECT count(*) FROM xcheck('sch');
