@@ -23,8 +23,10 @@ setup
 	CREATE FUNCTION as_array() RETURNS int[] LANGUAGE plpgsql AS 'BEGIN RETURN ARRAY(TABLE job); END';
 	CREATE FUNCTION next_job() RETURNS int LANGUAGE plpgsql AS $$ DECLARE n int; BEGIN
 		SELECT id INTO n FROM job; RETURN n; END $$;
-	CREATE FUNCTION worker() RETURNS int LANGUAGE plpgsql AS $$ DECLARE n int; sum int = 0; BEGIN
-		FOR n IN TABLE job LOOP sum = sum + n; END LOOP; RETURN sum; END $$;
+	CREATE FUNCTION worker() RETURNS boolean LANGUAGE plpgsql AS $$ DECLARE n int; sum int = 0; BEGIN
+		FOR n IN TABLE job LOOP sum = sum + n; END LOOP; RETURN sum = 3; END $$;
+	CREATE FUNCTION collector() RETURNS int[] LANGUAGE plpgsql AS $$ DECLARE n int; a int[]; BEGIN
+		FOR n IN TABLE job LOOP a = a || n; END LOOP; RETURN a; END $$;
 	CREATE FUNCTION performer() RETURNS boolean LANGUAGE plpgsql
 		AS 'BEGIN PERFORM FROM job; RETURN FOUND; END';
 	CREATE FUNCTION with_own() RETURNS SETOF int LANGUAGE sql AS 'CALL buy(3); TABLE job';
@@ -35,7 +37,7 @@ teardown
 {
 	SELECT stream.xdrop('orders');
 	DROP ROUTINE buy, gate, in_sql, in_loop, delivered, taken, entries, as_array, next_job, worker,
-		performer, with_own, from_cursor;
+		collector, performer, with_own, from_cursor;
 	DROP VIEW job;
 	DROP TABLE purchase;
 }
@@ -52,6 +54,7 @@ step delivered { SELECT id, p FROM delivered() id LEFT JOIN purchase p USING (id
 step taken { SELECT id, p FROM taken() id LEFT JOIN purchase p USING (id) WHERE (SELECT gate()); }
 step entries { SELECT id, p FROM entries() id LEFT JOIN purchase p USING (id) WHERE (SELECT gate()); }
 step as_array { SELECT id, p FROM unnest(as_array()) id LEFT JOIN purchase p USING (id) WHERE (SELECT gate()); }
+step collected { SELECT id, p FROM unnest(collector()) id LEFT JOIN purchase p USING (id) WHERE (SELECT gate()); }
 step one_by_one { SELECT next_job(), next_job(), count(*) FROM purchase HAVING (SELECT gate()); }
 step own { SELECT id, p FROM with_own() id LEFT JOIN purchase p USING (id) WHERE (SELECT gate()); }
 step listed { SELECT count(*) FROM stream.xjobs('orders', 'g', 'waiting') WHERE (SELECT gate()); }
@@ -69,6 +72,7 @@ permutation close delivered buy rest
 permutation close taken buy rest
 permutation close entries buy
 permutation close as_array buy rest
+permutation close collected buy rest
 permutation close one_by_one buy rest
 permutation close listed buy
 permutation close listed_whole buy

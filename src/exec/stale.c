@@ -1,0 +1,84 @@
+/*
+ * stale.c
+ *	  Whether a statement's snapshot misses changes to a table that the active snapshot sees.
+ *
+ * Each row version is tested under both snapshots.  Neither lets vacuum remove a version that it
+ * sees, and a page that is marked all-visible is the same for both.
+ */
+#include "postgres.h"
+
+#include "access/heapam.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/visibilitymap.h"
+#include "miscadmin.h"
+#include "storage/bufmgr.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+#include "exec/stale.h"
+
+static bool
+page_differs(Relation rel, BlockNumber block, Snapshot old, Snapshot now)
+{
+	Buffer		buffer = ReadBuffer(rel, block);
+	Page		page = BufferGetPage(buffer);
+	bool		differs = false;
+
+	LockBuffer(buffer, BUFFER_LOCK_SHARE);
+	for (OffsetNumber at = PageGetMaxOffsetNumber(page); at >= FirstOffsetNumber && !differs; at--)
+	{
+		ItemId		item = PageGetItemId(page, at);
+		HeapTupleData row = {.t_len = ItemIdGetLength(item), .t_tableOid = RelationGetRelid(rel)};
+
+		if (!ItemIdIsNormal(item))
+			continue;
+		row.t_data = (HeapTupleHeader) PageGetItem(page, item);
+		ItemPointerSet(&row.t_self, block, at);
+		differs = HeapTupleSatisfiesVisibility(&row, old, buffer) !=
+			HeapTupleSatisfiesVisibility(&row, now, buffer);
+	}
+	UnlockReleaseBuffer(buffer);
+	return differs;
+}
+
+/* Goes backward, because new rows are most often at the end. */
+static Staleness
+heap_staleness(Relation rel, Snapshot old, int *pages)
+{
+	SnapshotData now = *GetActiveSnapshot();
+	Buffer		map = InvalidBuffer;
+	Staleness	result = STALE_NO;
+
+	/* The transaction's own later writes are hidden from the statement either way. */
+	now.curcid = old->curcid;
+	for (BlockNumber n = RelationGetNumberOfBlocks(rel); n > 0 && result == STALE_NO; n--)
+	{
+		CHECK_FOR_INTERRUPTS();
+		if (VM_ALL_VISIBLE(rel, n - 1, &map))
+			continue;
+		if ((*pages)-- <= 0)
+			result = STALE_UNKNOWN;
+		else if (page_differs(rel, n - 1, old, &now))
+			result = STALE_YES;
+	}
+	if (BufferIsValid(map))
+		ReleaseBuffer(map);
+	return result;
+}
+
+Staleness
+table_staleness(Oid table, Snapshot old, int *pages)
+{
+	Relation	rel = table_open(table, NoLock);
+	Staleness	result = STALE_UNKNOWN;
+
+	/* A plan lists the partitions that it reads. */
+	if (rel->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)
+		result = STALE_NO;
+	else if (rel->rd_rel->relkind != RELKIND_SEQUENCE &&
+			 rel->rd_tableam == GetHeapamTableAmRoutine())
+		result = heap_staleness(rel, old, pages);
+	table_close(rel, NoLock);
+	return result;
+}

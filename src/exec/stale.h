@@ -1,0 +1,21 @@
+/*
+ * stale.h
+ *	  Whether a statement's snapshot misses changes to a table that the active snapshot sees.
+ */
+#ifndef STREAM_STALE_H
+#define STREAM_STALE_H
+
+#include "utils/snapshot.h"
+
+/* In rising order of severity. */
+typedef enum Staleness
+{
+	STALE_NO,
+	STALE_UNKNOWN,
+	STALE_YES
+} Staleness;
+
+/* The caller has locked the table.  Reads at most *pages of it, and subtracts them. */
+extern Staleness table_staleness(Oid table, Snapshot old, int *pages);
+
+#endif							/* STREAM_STALE_H */
