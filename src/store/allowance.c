@@ -7,6 +7,9 @@
  *
  * The token bucket is transient.  The deliveries before a restart or failover are not all known,
  * so a group's bucket counts as empty at the moment when its database became writable.
+ *
+ * It goes by the monotonic clock.  The groups' clock jumps ahead with the server's, and by a
+ * millisecond when it first meets a rounding, and each jump would yield tokens.
  */
 #include "postgres.h"
 
@@ -37,7 +40,7 @@ strm_rate_tokens(const Limited *l)
 {
 	Bucket		bucket = bucket_of(l);
 
-	return bucket_tokens(&bucket, &l->options->rate, strm_now_us());
+	return bucket_tokens(&bucket, &l->options->rate, strm_monotonic_us());
 }
 
 void
@@ -48,7 +51,7 @@ strm_allowance_spend(const Limited *l, uint64 deliveries)
 	StrmAssert(LWLockHeldByMeInMode((LWLock *) &l->ss->lock, LW_EXCLUSIVE));
 	l->share->bucket = bucket_of(l);
 	l->share->bucket_lost = false;
-	bucket_take(&l->share->bucket, &l->options->rate, strm_now_us(), deliveries);
+	bucket_take(&l->share->bucket, &l->options->rate, strm_monotonic_us(), deliveries);
 }
 
 uint64
@@ -61,8 +64,10 @@ strm_allowance_due(const Limited *l)
 	if (l->options->rate.rate != 0)
 	{
 		Bucket		bucket = bucket_of(l);
+		uint64		ready = bucket_ready_at(&bucket, &l->options->rate);
 
-		due = Max(due, (bucket_ready_at(&bucket, &l->options->rate) + 999) / 1000);
+		if (ready != 0)
+			due = Max(due, strm_clock_at(ready));
 	}
 	return due;
 }

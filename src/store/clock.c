@@ -82,10 +82,10 @@ strm_now_ms(void)
 }
 
 uint64
-strm_now_us(void)
+strm_clock_at(uint64 monotonic_us)
 {
 	(void) strm_now_ms();		/* updates the distance */
-	return strm_monotonic_us() + pg_atomic_read_u64(&StrmRegistry->clock) * 1000;
+	return (monotonic_us + 999) / 1000 + pg_atomic_read_u64(&StrmRegistry->clock);
 }
 
 void

@@ -38,8 +38,8 @@ extern bool strm_was_full;		/* it was raised; reset by the caller that wants to 
 
 /* clock.c: the time of groups, in ms since 1970 */
 extern uint64 strm_now_ms(void);
-extern uint64 strm_now_us(void);	/* the same clock in microseconds */
 extern uint64 strm_monotonic_us(void);	/* CLOCK_MONOTONIC itself */
+extern uint64 strm_clock_at(uint64 monotonic_us);	/* the time of groups then, rounded up */
 extern void strm_clock_passed(uint64 ms);	/* this time has been: now is no earlier */
 extern uint64 strm_server_ms(void); /* the server's clock, which may be set back */
 extern uint64 strm_clock_ahead(void);	/* how far it is ahead of the server's clock */

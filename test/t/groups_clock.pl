@@ -55,4 +55,13 @@ is($node->safe_psql('postgres', q{
 ok($node->poll_query_until('postgres', q{SELECT count(*) = 0 FROM stream.catalog WHERE name = 'over'}),
 	'at which the worker drops a stream');
 
+$node->safe_psql('postgres', q{
+	SELECT stream.xgroup_declare('rated', 'g', '{"rate": 1, "rate_period": "1h"}');
+	SELECT count(stream.xadd('rated', '{"n":1}')) FROM generate_series(1, 2)});
+my $read = q{SELECT count(*) FROM stream.xreadgroup('rated', 'g', 'c')};
+is($node->safe_psql('postgres', $read), 1, 'a group uses up its rate');
+$set->('+5h');
+wait_for { $ahead->() eq 't' } 'the clock that is put forward';
+is($node->safe_psql('postgres', $read), 0, 'a clock that jumps ahead yields no tokens');
+
 done_testing();
