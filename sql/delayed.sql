@@ -18,7 +18,12 @@ SELECT waiting(), xadd('none', '{"a":1}', mkstream => false, delay => '1 min');
 DELETE FROM delayed WHERE stream = 'd' AND fields->>'n' = '2';
 UPDATE delayed SET due = due + interval '1 day' WHERE stream = 'd' AND fields->>'n' = '3' RETURNING fields;
 SELECT waiting();
+-- With few rows, the plan would depend on when autovacuum has last run.
+BEGIN;
+SELECT count(xadd('d', '{"n":0}', delay => '1 day')) FROM generate_series(1, 2000);
+ANALYZE stream.delay;
 EXPLAIN (COSTS off) SELECT due FROM delayed WHERE id = '0-1';
+ROLLBACK;
 -- the time has come: in its order, with ids of that time
 BEGIN;	-- so that the worker keeps out of it
 UPDATE delayed SET due = now() - (fields->>'n')::int * interval '1 min' WHERE stream = 'd' AND fields->>'n' <> '3';
