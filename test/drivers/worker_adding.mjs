@@ -27,7 +27,9 @@ for (const [name, db] of Object.entries(connections)) {
 		for (const n of [2, 3]) await add(db, stream, n, { delay: `${n}h`, key: 'kept' });
 		for (const n of [4, 5]) await add(db, stream, n, { delay: `${n}h`, key: 'new', replace: true });
 		await addMany(db, stream, [6, 7], { at: new Date(Date.now() + 6 * 3_600_000) });
-		assert.deepEqual(await delayed(), ['1 in 1 h', '2 in 2 h', '5 in 5 h', '6 in 6 h', '7 in 6 h']);
+		for (const n of [8, 9]) await add(db, stream, n, { delay: `${n}h`, coalesce: 'last' });
+		assert.deepEqual(await delayed(),
+			['1 in 1 h', '2 in 2 h', '5 in 5 h', '6 in 6 h', '7 in 6 h', '9 in 8 h']);
 	});
 }
 
@@ -68,6 +70,53 @@ await test('a key holds between concurrent transactions, delayed or not', async 
 	assert.equal((await due()).length + (await delayed()).length, 1 + 8 + 100);
 });
 
+await test('coalesce runs a job while callers always overlap, and after the last', async () => {
+	const clients = [await pool.connect(), await pool.connect()];
+	const edit = async (n) => {
+		await clients[n % 2].query('BEGIN');
+		await add(clients[n % 2], stream, n, { coalesce: 'k', delay: 100 });
+	};
+	let n = 0;
+
+	await add(pool, stream, -1, { coalesce: 'k', delay: 100 });
+	await edit(0);
+	try {
+		await until(async () => {
+			const next = edit(++n);
+			let added = false;
+
+			next.then(() => { added = true; }, () => {});
+			await until(async () => added || await value(`SELECT count(*) = 1 FROM pg_stat_activity
+				WHERE datname = current_database() AND wait_event_type = 'Lock'`));
+			await clients[(n - 1) % 2].query('COMMIT');
+			await next;
+			return (await due()).length >= 3;
+		});
+		await clients[n % 2].query('COMMIT');
+	} finally {
+		for (const client of clients) client.release(true);
+	}
+	await until(async () => (await delayed()).length === 0);
+	const jobs = await due();
+	assert.deepEqual([jobs, jobs.at(-1)], [[...new Set(jobs)].sort((a, b) => a - b), n]);
+});
+
+await test('drain works beside another open test, or says why not', async () => {
+	for (const in_order of [false, true]) {
+		await pool.query("SELECT stream.xgroup_declare($1, 'g', $2)", [stream, { in_order }]);
+		await transaction((first) => transaction(async (second) => {
+			const run = (db, own) => drain(db, stream, 'g', ({ data }) => assert.equal(data, own));
+
+			await add(first, stream, 1);
+			assert.equal(await run(second), 0);
+			await add(second, stream, 2);
+			if (in_order) await assert.rejects(run(second, 2), /in parallel.*in_order: false/);
+			else assert.equal(await run(second, 2), 1);
+			assert.equal(await run(first, 1), 1);
+		}));
+	}
+});
+
 await test('drain runs delayed jobs once they are due', () => transaction(async (client) => {
 	const seen = [];
 	const run = () => drain(client, stream, 'g', ({ data }) => seen.push(data), { policy: {} });
@@ -85,7 +134,8 @@ await test('bad arguments add nothing', async () => {
 	const tag = Object.assign(() => assert.fail('called'), { unsafe() {} });
 
 	for (const options of [{ runAt: at }, at, 5000, { at: 5 }, { delay: '5' }, { at, delay: 1 },
-		{ key: 7 }, { key: '' }, { key: 'k', replace: true }, { delay: 1, replace: true }]) {
+		{ key: 7 }, { key: '' }, { key: 'k', replace: true }, { delay: 1, replace: true },
+		{ coalesce: true }, { coalesce: '' }, { coalesce: 'k', key: 'k' }]) {
 		await assert.rejects(add(pool, stream, 1, options), TypeError);
 	}
 	for (const db of [undefined, 'postgres://', {}, { query: {} }, tag]) {

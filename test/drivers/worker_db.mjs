@@ -1,5 +1,6 @@
 // The db of a transactional handler.
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import pg from 'pg';
 import { add, addMany } from 'pg-stream-worker';
 import {
@@ -44,13 +45,13 @@ await test('statements that were not awaited belong to the job', async () => {
 	await run({ batch: 2 },
 		({ db }) => void write(db, 1).then(() => write(db, 2)),
 		({ db }) => void write(db, 3).then(() => void db.query('SELECT 1 / 0')));
-	assert.deepEqual([await written(), await dead()], [[1, 2], ['1: error: division by zero']]);
+	assert.deepEqual([await written(), await dead()], [[1, 2], ['1: error: division by zero (SQLSTATE 22012)']]);
 });
 
 await test('db passes for a client, and release and end do nothing', async () => {
 	await run({}, async ({ db }) => {
 		assert(db instanceof pg.Client);
-		assert.equal(await db.connect(), db);
+		assert(await db.connect() instanceof pg.Client);
 		db.release();
 		await db.end();
 		await write(db, 1);
@@ -97,6 +98,58 @@ await test('a transaction in the handler is a savepoint', async () => {
 		({ db }) => Promise.allSettled([db.query('BEGIN'), db.query('BEGIN')]));
 	assert.deepEqual(await written(), [1, 3, 7]);
 	assert.match((await dead()).join('\n'), /^1: .*undone\n3: .*ISOLATION.*\n4: .*already has a nested/);
+});
+
+// worker_handlers.py runs the same table.  A step is a connection, and a statement or a number to
+// write.  Without `written`, the attempt must fail although the handler catches every error.
+for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', import.meta.url)))) {
+	await test(`isolation: ${scenario.name}`, async () => {
+		await run({}, async ({ db }) => {
+			const handles = { db, a: await db.connect(), b: await db.connect() };
+
+			for (const [, name, sql] of scenario.steps.matchAll(/(\w+) ([^,]+)/g)) {
+				await (Number(sql) ? write(handles[name], sql) : handles[name].query(sql)).catch(() => {});
+			}
+		});
+		assert.deepEqual([await written(), errors.map((error) => /would also undo/.test(error))],
+			scenario.written ? [scenario.written, []] : [[], [true]]);
+	});
+}
+
+await test('statements reach pg one at a time and in order', async () => {
+	let running = 0;
+	let most = 0;
+
+	class Client extends pg.Client {
+		query(...args) {
+			most = Math.max(most, /written/.test(args[0]) ? ++running : 0);
+			return super.query(...args).finally(() => { running = 0; });
+		}
+	}
+	await run({ on: new pg.Pool({ Client }) }, ({ db }) => Promise.all([1, 2, 3].map(() =>
+		db.query('INSERT INTO written SELECT count(*) FROM written'))));
+	assert.deepEqual([await written(), most], [[0, 1, 2], 1]);
+});
+
+await test('the first line of an error has its causes and no row, whatever the length', async () => {
+	const refused = Object.assign(new Error('connect 10.0.0.1:80'), { code: 'ECONNREFUSED' });
+	const endless = new Error('€'.repeat(600), { cause: new Error('root\nmore') });
+	const violate = ({ db, data }) => db.query('INSERT INTO positive VALUES ($1, -1)', ['abc'.repeat(data + 1)]);
+
+	endless.cause.cause = endless;
+	await pool.query('CREATE TABLE positive(name text, n int CHECK (n > 0))');
+	await run({}, violate, violate,
+		() => { throw new TypeError('fetch failed', { cause: new AggregateError([refused], 'all') }); },
+		() => { throw endless; });
+
+	const stored = await column("SELECT error FROM stream.xjobs($1, 'g', 'dead') ORDER BY id", stream);
+	assert.match(stored[0], /^error: .*"positive_n_check" \(SQLSTATE 23514\)\nDETAIL: .*\(abc, -1\)\.\nSTACK: /);
+	assert.match(stored[2], /\nSTACK: [^,]*worker_db\.mjs:\d+/);
+	assert.deepEqual(await column(`SELECT DISTINCT stream.error_cause(error) COLLATE "C"
+		FROM stream.xjobs($1, 'g', 'dead') ORDER BY 1`, stream), [
+		`Error: ${'€'.repeat(71)}; caused by Error: root`,
+		'TypeError: fetch failed; caused by AggregateError: all; caused by Error: connect # (code ECONNREFUSED)',
+		stored[0].split('\n')[0]]);
 });
 
 await test('keywords in strings, comments and function bodies are left alone', async () => {
@@ -194,7 +247,7 @@ await test('a job that never serializes lets others pass, is reported, and dies'
 	});
 	await finished();
 	assert.deepEqual([attempts, [...reported], await dead()],
-		[Array(20).fill(1), [id], ['1: error: 40001']]);
+		[Array(20).fill(1), [id], ['1: error: 40001 (SQLSTATE 40001)']]);
 	assert.equal(await value('SELECT sum(failed)::int FROM stream.throughput WHERE stream = $1', stream), 1);
 });
 

@@ -1,16 +1,20 @@
 """What a handler can do to its job, with threads and with asyncio."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import itertools
+import json
+import os
 import threading
 import unittest.mock
 from datetime import timedelta
 from typing import Any
 
 import pg_stream_worker._conflicts
+import pg_stream_worker._loan
 import psycopg
-from pg_stream_worker import Snooze, add, add_many
+from pg_stream_worker import Snooze, StartupError, add, add_many
 from worker_harness import (QUICK, Trial, db, dead, driven, expect, main, pause, rows, test, until,
                             until_drained, work_off, working, write, written)
 
@@ -120,6 +124,95 @@ def an_orm_cannot_silently_undo_what_db_has_written(stream: str) -> None:
     add(db, stream, 1)
     work_off(stream, handler, transactional=True)
     expect.assertIn("would also undo", dead(stream)[0][1])
+
+
+with open(f"{os.path.dirname(__file__)}/worker_isolation.json") as table:
+    SCENARIOS = {scenario["name"]: scenario for scenario in json.load(table)}
+
+
+@test(kind=KINDS, name=SCENARIOS)
+def isolation(stream: str, kind: str, name: str) -> None:
+    """worker_db.mjs explains the table.  Each connection is used by a thread or task of its own."""
+    threads = {name: concurrent.futures.ThreadPoolExecutor(1) for name in ("db", "a", "b")}
+
+    def steps(job: Any) -> Any:
+        handles = {"db": job.db, "a": (yield job.connect()), "b": (yield job.connect())}
+        for step in SCENARIOS[name]["steps"].split(", "):
+            who, sql = step.split(" ", 1)
+            call = (write, job, sql, handles[who]) if sql.isdigit() else (handles[who].execute, sql)
+            with contextlib.suppress(psycopg.Error):
+                result = threads[who].submit(*call).result()
+                yield asyncio.ensure_future(result) if kind == "asyncio" else result
+
+    add(db, stream, 1)
+    worker = work_off(stream, driven(kind, steps), transactional=True, policy={"max_deliveries": 1})
+    expected = [str(number) for number in SCENARIOS[name].get("written", [])]
+    expect.assertEqual((written(stream), ["would also undo" in str(e) for _, e in worker.errors]),
+                       (expected, [] if expected else [True]))
+
+
+@test(way=["rollback", "text", "block"])
+def a_write_that_waits_for_the_connection_is_not_undone(stream: str, way: str) -> None:
+    async def handler(job: Any) -> None:
+        orm = job.db if way == "block" else await job.connect()
+        other = await job.connect() if way == "block" else job.db
+        with contextlib.suppress(psycopg.Error):
+            async with orm.transaction(force_rollback=True) if way == "block" else \
+                    contextlib.nullcontext():
+                beside = asyncio.create_task(write(job, 1, other))
+                await orm.execute("SELECT FROM generate_series(1, 200000)")
+                if way != "block":
+                    await (orm.rollback() if way == "rollback" else orm.execute("ROLLBACK"))
+        await beside
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertIn((written(stream), ["would also undo" in error for _, error in dead(stream)]),
+                    [(["1"], []), ([], [True])])
+
+
+@test()
+def a_savepoint_undoes_what_its_own_thread_writes_through_an_orm(stream: str) -> None:
+    def handler(job: Any) -> None:
+        with job.db.transaction(force_rollback=True):
+            write(job, 1, orm := job.connect())
+            orm.commit()
+        write(job, 2)
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual(written(stream), ["2"])
+
+
+@test()
+def an_unknown_psycopg_is_refused_in_transactional_mode(stream: str) -> None:
+    expect.assertEqual(pg_stream_worker._loan.missing({psycopg.Connection: "lock _gone"}), ["_gone"])
+    add(db, stream, 1)
+    with unittest.mock.patch.object(pg_stream_worker._loan, "MISSING", ["_gone"]):
+        worker = Trial()
+        worker.handler(stream, "g", transactional=True, policy={})(id)
+        expect.assertRaisesRegex(StartupError, "lacks _gone", worker.run)
+        work_off(stream, id)
+
+
+@test()
+def the_first_line_of_an_error_has_its_causes_and_no_row(stream: str) -> None:
+    def handler(job: Any) -> None:
+        if job.data == "long":
+            raise ValueError("€" * 600) from KeyError("root")
+        try:
+            job.db.execute(f"INSERT INTO {stream} VALUES (%s, -1)", [job.data])
+        except psycopg.Error as error:
+            raise ExceptionGroup("billing", [error]) from None
+
+    db.execute(f"CREATE TABLE {stream}(name text, n int CONSTRAINT positive CHECK (n > 0))")
+    add_many(db, stream, ["north", "south", "long"])
+    work_off(stream, handler, transactional=True)
+    causes, errors = zip(*rows("SELECT stream.error_cause(error), error "
+                               "FROM stream.xjobs(%s, 'g', 'dead') ORDER BY id", stream))
+    expect.assertEqual(causes[1:], (causes[0], f"ValueError: {'€' * 69}; caused by KeyError: 'root'"))
+    expect.assertRegex(errors[0], r'^ExceptionGroup: .*; caused by .*"positive" \(SQLSTATE 23514\)\n'
+                       r"DETAIL: .*\(north, -1\)\.\nSTACK: handler \(worker_handlers.py:\d+\)")
 
 
 @test(kind=KINDS)
@@ -301,6 +394,36 @@ def a_pause_holds_the_group_and_keeps_the_order(stream: str, kind: str,
         db.execute("SELECT stream.xgroup_declare(%s, 'g', '{\"paused\": false}')", [stream])
         until_drained(stream)
     expect.assertEqual((calls, worker.errors), ([(n, 1) for n in (0, 1, 1, 2, 3)], []))
+
+
+@test(transactional=MODES)
+def jobs_only_lengthen_a_pause_even_at_the_same_moment(stream: str, transactional: bool) -> None:
+    together = threading.Barrier(6, lambda: started.set())
+    started = threading.Event()
+
+    def handler(job: Any) -> None:
+        together.wait()
+        raise Snooze(f"{job.data}h", pause=True)
+
+    add_many(db, stream, [1, 1, 1, 9, 1, 1])
+    with working(stream, handler, transactional=transactional, concurrency=6):
+        until(started.is_set)
+    expect.assertEqual(rows("""SELECT (options ->> 'paused_until')::timestamptz > now() + '8h'
+        FROM stream.options WHERE stream = %s AND grp = 'g'""", stream), [True])
+
+
+@test()
+def an_initial_policy_leaves_the_changes_of_an_operator(stream: str) -> None:
+    initial = {"start": "$", "rate": 5, "max_deliveries": 3, "in_order": False}
+    limits = """SELECT options -> 'rate', options -> 'max_deliveries', options -> 'in_order'
+        FROM stream.options WHERE stream = %s AND grp = 'g'"""
+    handled: list[Any] = []
+    add(db, stream, "before the start")
+    work_off(stream, handled.append, policy=None, initial_policy=initial)
+    expect.assertEqual(rows(limits, stream), [(5, 3, False)])
+    rows("SELECT stream.xgroup_declare(%s, 'g', %s)", stream, '{"rate": 1, "in_order": true}')
+    work_off(stream, handled.append, policy={"max_deliveries": 4}, initial_policy=initial)
+    expect.assertEqual((rows(limits, stream), handled), ([(1, 4, None)], []))
 
 
 @test(transactional=MODES)

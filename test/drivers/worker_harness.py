@@ -44,7 +44,7 @@ def until_drained(*streams: str) -> None:
 
 
 def dead(stream: str) -> list[Any]:
-    return rows("""SELECT stream.unpack_json(fields), error
+    return rows("""SELECT stream.unpack_json(fields), split_part(error, E'\\n', 1)
         FROM stream.xjobs(%s, 'g', 'dead') ORDER BY id""", stream)
 
 

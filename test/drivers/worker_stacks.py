@@ -24,8 +24,8 @@ import psycopg
 import sqlalchemy.ext.asyncio
 import sqlalchemy.orm
 from pg_stream_worker import (Policy, add, add_async, add_many, add_many_async, drain, drain_async)
-from worker_harness import (QUICK, db, expect, main, rows, test, until_drained, work_off,
-                            working, write, written)
+from worker_harness import (QUICK, db, dead, expect, main, rows, test, until, until_drained,
+                            work_off, working, write, written)
 
 # Debian 12 has older ones, which only know psycopg 2.  The stage "python" must leave nothing out.
 NEW_DJANGO = django.VERSION >= (4, 2)
@@ -35,7 +35,8 @@ assert NEW_DJANGO and NEW_SQLALCHEMY or "STREAM_PYTHON" not in os.environ
 ENGINE = {"ENGINE": "django.db.backends.postgresql", "OPTIONS": {"application_name": "django"}}
 django.conf.settings.configure(USE_TZ=True, TIME_ZONE="Asia/Tokyo", DATABASES={
     "default": {**ENGINE, "NAME": db.info.dbname},
-    "other": {**ENGINE, "NAME": db.info.dbname, "OPTIONS": {"options": "-c search_path=other"}}})
+    "other": {**ENGINE, "NAME": db.info.dbname, "OPTIONS": {"options": "-c search_path=other"}},
+    "down": {**ENGINE, "NAME": db.info.dbname, "HOST": os.path.dirname(__file__), "PORT": 1}})
 django.setup()
 db.execute("CREATE TABLE note(id serial, stream text, body jsonb, at timestamptz, "
            "UNIQUE (stream, body))")
@@ -131,7 +132,7 @@ def check_added(stream: str, ids: list[str]) -> None:
                             stream), list(zip(ids, ["it's %s :a $1", None, [1], 2])))
     expect.assertEqual(rows("""SELECT stream.unpack_json(fields), dedup_key,
         due BETWEEN now() + '50min' AND now() + '1h' FROM stream.delayed WHERE stream = %s
-        ORDER BY id""", stream), [(3, "stream.key:k", True), (4, None, True)])
+        ORDER BY id""", stream), [(3, "stream.key:k", True), (4, None, True), (6, "c", True)])
     db.execute("SELECT stream.xdrop('mails')")
 
 
@@ -147,6 +148,8 @@ def adding_joins_the_transaction(stream: str, stack: str) -> None:
                 ids.append(add(target, stream, 2, key="k"))
                 add(target, stream, 3, key="k", delay=3600, replace=True)
                 add_many(target, stream, [4], at=SOON)
+                for number, delay in (5, "1h"), (6, "9h"):
+                    add(target, stream, number, coalesce="c", delay=delay)
                 if end == "ROLLBACK":
                     raise Undo
     check_added(stream, ids)
@@ -170,6 +173,8 @@ def adding_joins_the_asyncio_transaction(stream: str, stack: str) -> None:
                         ids.append(await add_async(target, stream, 2, key="k"))
                         await add_async(target, stream, 3, key="k", delay="1h", replace=True)
                         await add_many_async(target, stream, [4], at=SOON)
+                        for number, delay in (5, "1h"), (6, "9h"):
+                            await add_async(target, stream, number, coalesce="c", delay=delay)
                         if end == "ROLLBACK":
                             raise Undo
         check_added(stream, ids)
@@ -220,7 +225,8 @@ def bad_calls_add_nothing(stream: str) -> None:
 
     for options in ({"run_at": SOON}, {"at": SOON, "delay": 1}, {"at": "tomorrow"}, {"delay": -1},
                     {"delay": "60"}, {"key": ""}, {"key": 7}, {"replace": True, "key": "k"},
-                    {"replace": True, "delay": 1}):
+                    {"replace": True, "delay": 1}, {"coalesce": True}, {"coalesce": ""},
+                    {"coalesce": "k", "key": "k"}):
         refused(add, db, stream, 1, **options)
     for data in Decimal("NaN"), {1, 2}, b"bytes", object():
         refused(add, db, stream, data)
@@ -247,6 +253,31 @@ def drain_undoes_a_failed_job_and_leaves_the_transaction_usable(stream: str) -> 
         with expect.assertRaises(psycopg.errors.DivisionByZero):
             drain(db, stream, "g", handler, policy={})
     expect.assertEqual(written(stream), ["1"])
+
+
+@test(in_order=[False, True], is_async=[False, True])
+def drain_works_beside_another_open_test_or_says_why_not(stream: str, in_order: bool,
+                                                         is_async: bool) -> None:
+    async def second() -> int:
+        async def handler(job: Any) -> None:
+            assert job.data == 2
+
+        if is_async:
+            async with in_loop("psycopg") as (conn, transaction), transaction():
+                await add_async(conn, stream, 2)
+                return await drain_async(conn, stream, "g", handler)
+        with db.transaction():
+            add(db, stream, 2)
+            return drain(db, stream, "g", id)
+
+    rows("SELECT stream.xgroup_declare(%s, 'g', jsonb_build_object('in_order', %s))", stream, in_order)
+    with psycopg.connect() as first:
+        add(first, stream, 1)
+        if in_order:
+            expect.assertRaisesRegex(RuntimeError, "in_order: false", asyncio.run, second())
+        else:
+            expect.assertEqual(asyncio.run(second()), 1)
+        expect.assertEqual(drain(first, stream, "g", id), 1)
 
 
 @test()
@@ -305,34 +336,40 @@ def drain_async_does_the_same(stream: str, stack: str) -> None:
     expect.assertEqual(rows("SELECT acked FROM stream.groups WHERE stream = %s", stream), [3])
 
 
-@test(stack=["SQLAlchemy", "SQLAlchemy with asyncio"])
-def sqlalchemy_writes_in_the_transaction_of_the_job(stream: str, stack: str) -> None:
+@test(stack=["SQLAlchemy", "SQLAlchemy with asyncio"], engines=["one", "one for each job"])
+def sqlalchemy_writes_in_the_transaction_of_the_job(stream: str, stack: str, engines: str) -> None:
     def use(session: Any, job: Any) -> None:
+        notice_handlers.add(len(job.db._notice_handlers))
         for end in session.commit, session.rollback:
             session.execute(sqlalchemy.text("INSERT INTO done VALUES (:s, :v)"),
-                            {"s": stream, "v": end.__name__})
+                            {"s": stream, "v": f"{end.__name__} {job.data}"})
             end()
         if job.attempt == 1:
             raise Undo
 
     def in_thread(job: Any) -> None:
         write(job, "before")
-        engine = from_manual(stack, 2, job=job, create_engine=sqlalchemy.create_engine)
+        engine = shared or sqlalchemy.create_engine(url, creator=job.connect)
         with sqlalchemy.orm.Session(engine) as session:
             use(session, job)
 
     async def coroutine(job: Any) -> None:
         await write(job, "before")
-        engine = from_manual(stack, 2, job=job, **vars(sqlalchemy.ext.asyncio))
+        engine = shared or sqlalchemy.ext.asyncio.create_async_engine(url,
+                                                                      async_creator=job.connect)
         async with sqlalchemy.ext.asyncio.AsyncSession(engine) as session:
             await session.run_sync(use, job)
 
     if not NEW_SQLALCHEMY:
         raise unittest.SkipTest("needs SQLAlchemy 2")
-    add(db, stream, 1)
-    worker = work_off(stream, coroutine if "asyncio" in stack else in_thread, transactional=True)
+    url, notice_handlers = "postgresql+psycopg://", set()
+    shared = from_manual(stack, 2) if engines == "one" else None
+    add_many(db, stream, range(9))
+    worker = work_off(stream, coroutine if "asyncio" in stack else in_thread, transactional=True,
+                      concurrency=3)
+    expect.assertEqual(notice_handlers, {0})
     expect.assertEqual((written(stream), [type(error) for _, error in worker.errors]),
-                       (["before", "commit"], [Undo]))
+                       (["before"] * 9 + [f"commit {n}" for n in range(9)], [Undo] * 9))
 
 
 @test(kind=["threads", "asyncio"])
@@ -407,20 +444,47 @@ def django_writes_in_the_transaction_of_the_job(stream: str) -> None:
     expect.assertEqual(committed, [(1, [{"job": 1}, "kept"]), "kept"])
 
 
+@test()
+def a_database_that_is_down_costs_no_attempt(stream: str) -> None:
+    """Until it has answered, the worker cannot tell whether a job would need to connect to it."""
+    def handler(job: Any) -> None:
+        attempts.append((job.data, job.attempt))
+        with contextlib.suppress(*[django.db.OperationalError] * (job.data == "caught")):
+            if job.data != "unused":
+                Note.objects.using("down").count()
+        Note.objects.create(stream=stream, body=job.data)
+
+    if not NEW_DJANGO:
+        raise unittest.SkipTest("needs Django 4.2")
+    attempts: list[tuple[str, int]] = []
+    add_many(db, stream, ["unused", "caught", "needed"])
+    with working(stream, handler, transactional=True, policy={"max_deliveries": 1}) as worker:
+        until(lambda: attempts.count(("needed", 1)) >= 2 or dead(stream))
+    expect.assertEqual((notes(stream), dead(stream)), (["unused", "caught"], []))
+    expect.assertEqual({type(error) for _, error in worker.errors}, {django.db.OperationalError})
+
+
 @test(kind=["threads", "asyncio"])
 def the_worker_says_where_django_cannot_join(stream: str, kind: str) -> None:
     async def coroutine(job: Any) -> None:
         pass
 
+    def handler(job: Any) -> None:
+        with django.db.transaction.atomic("other"), django.db.connections["other"].cursor() as cursor:
+            cursor.execute("SHOW search_path")
+            paths.append(cursor.fetchone()[0])
+
+    paths: list[str] = []
     Warnings.texts.clear()
     add_many(db, stream, [1, 2])
-    work_off(stream, coroutine if kind == "asyncio" else id, transactional=True, policy=QUICK)
+    work_off(stream, coroutine if kind == "asyncio" else handler, transactional=True, policy=QUICK)
+    expect.assertEqual(paths, ["other"] * 2 * (kind == "threads"))
     expect.assertEqual(
         [re.search('database "(.*)" in .* because (.*?)[,;]', text).groups()
          for text in Warnings.texts],
         [("default", "the handler is a coroutine function")] if kind == "asyncio" else
         [("other", "its search_path differs from the worker's")] if NEW_DJANGO else
-        [(alias, "it does not use psycopg 3") for alias in ("default", "other")])
+        [(alias, "it does not use psycopg 3") for alias in ("default", "other", "down")])
 
 
 print("# psycopg", psycopg.__version__, "Django", django.__version__, "SQLAlchemy",

@@ -82,6 +82,21 @@ for (const transactional of [false, true]) {
 		assert.deepEqual([seen, errors], [['1/1', '1/1', '2/1', '3/1'], []]);
 	});
 
+	await test(`${mode}: jobs only lengthen a pause, even at the same moment`, async () => {
+		const all = gate();
+		let running = 0;
+
+		await addMany(pool, stream, [1, 1, 1, 9, 1, 1]);
+		await start({ transactional, concurrency: 6, policy: { max_deliveries: 5 } }, async ({ data }) => {
+			await (++running < 6 ? all : all.open());
+			throw new Snooze(`${data}h`, { pause: true });
+		});
+		await all;
+		await until(() => value('SELECT active = 0 FROM stream.queues WHERE stream::text = $1', stream));
+		assert.equal(await value(`SELECT (options->>'paused_until')::timestamptz > now() + '8h'
+			FROM stream.options WHERE stream::text = $1 AND grp = 'g'`, stream), true);
+	});
+
 	await test(`${mode}: a role that may not pause the group postpones its job`, async () => {
 		const attempts = [];
 

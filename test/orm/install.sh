@@ -1,12 +1,12 @@
 #!/bin/bash
 # Makes build/orm, an application with the ORMs and the Node library.  The library is installed as
-# the manual says, from a copy of its folder in which nothing has been built.
+# the manual says, from a tarball in the application's folder.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 # Later versions need a newer Node.js than Debian 12's.
 prisma=6.19.0
-packages=(pg@8.16.3 knex@3.1.0 kysely@0.27.6 drizzle-orm@0.44.7 postgres@3.4.7 sequelize@6.37.7
+packages=(pg@8.23.1 knex@3.1.0 kysely@0.27.6 drizzle-orm@0.44.7 postgres@3.4.7 sequelize@6.37.7
 	typeorm@0.3.27 pg-cursor@2.15.3 {prisma,@prisma/client,@prisma/adapter-pg}@"$prisma")
 quiet=(--prefer-offline --no-audit --no-fund --loglevel=error)
 wanted=$(echo "${packages[*]}"; cat test/orm/schema.prisma)
@@ -28,10 +28,16 @@ if [ "$(cat build/orm/installed 2>/dev/null)" != "$wanted" ]; then
 	echo "$wanted" >build/orm/installed
 fi
 
-rm -rf build/orm/{app,source}
-mkdir build/orm/{app,source}
-tar -C clients/node -cf - --exclude=node_modules --exclude=dist . | tar -C build/orm/source -xf -
+clients/build.sh node
+rm -rf build/orm/app
+mkdir build/orm/app
 cd build/orm/app
-npm install --prefix . "${quiet[@]}" pg@8.16.3 ../source
-rm -r ../source/node_modules
-cp "$root/test/orm/orms.mjs" "$root/test/drivers/worker_harness.mjs" .
+cp "$root"/build/packages/pg-stream-worker-*.tgz "$root"/test/orm/{orms.mjs,*.ts} \
+	"$root/test/drivers/worker_harness.mjs" .
+npm install --prefix . "${quiet[@]}" pg@8.23.1 @types/pg@8.11.15 @types/node@18.19.130 ./*.tgz
+
+# One at a time, because the map of the queues holds for a whole program.
+for program in *.ts; do
+	"$root/clients/node/node_modules/.bin/tsc" --strict --noEmit --skipLibCheck --module node16 \
+		--target es2022 --types node "$program"
+done

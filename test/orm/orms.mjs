@@ -13,11 +13,14 @@ import { QueryTypes, Sequelize } from 'sequelize';
 import { DataSource } from 'typeorm';
 import { PrismaClient } from '../prisma/index.js';
 import {
-	column, dead, errors, finished, pool, start, stream, test, transaction, value,
+	column, dead, errors, finished, gate, pool, start, stream, test, transaction, value,
 } from './worker_harness.mjs';
 
 const manual = readFileSync(`${process.env.STREAM_TREE}/docs/clients.md`, 'utf8');
 const { PGHOST: host, PGPORT: port, PGUSER: username, PGDATABASE: database } = process.env;
+
+const warnings = [];
+process.on('warning', ({ message }) => warnings.push(message));
 
 const knex = Knex({ client: 'pg', connection: {} });
 const kysely = new Kysely({ dialect: new PostgresDialect({ pool }) });
@@ -130,6 +133,36 @@ for (const [library, { write, nested }] of Object.entries(handlers)) {
 			[jobs.flatMap((n) => [2 * n, 2 * n + 1]), Array(4).fill('busy')]);
 	});
 }
+
+for (const library of ['Kysely', 'Drizzle']) {
+	await test(`${library}: a caught rollback does not lose the write beside it`, async () => {
+		const { write, nested } = handlers[library];
+
+		await addMany(pool, stream, [1]);
+		await start({ transactional: true }, async ({ db }) => {
+			const [begun, written] = [gate(), gate()];
+
+			await Promise.all([
+				nested(db, { cents: 0 }, async () => {
+					begun.open();
+					await written;
+					throw new Error('the coupon has expired');
+				}).catch(() => {}),
+				begun.then(() => write(db, { cents: 1 })).then(written.open)]);
+		});
+		await finished();
+		assert.match((await dead()).join(), /would also undo/);
+	});
+}
+
+await test('pg calls nothing deprecated that the library does', async () => {
+	await addMany(pool, stream, ['1', 'pg_sleep(3600)']);
+	await start({ transactional: true, timeout: '3s' }, ({ db, data }) => Promise.all([
+		db.query('SELECT'), db.query('SELECT'), db.query(new Cursor('SELECT')).read(9),
+		db.query(`SELECT ${data}`)]));
+	await finished();
+	assert.deepEqual([warnings, errors], [[], ['timed out after 3 s']]);
+});
 
 await test('pg-cursor works in a handler, even if it is left open', async () => {
 	await addMany(pool, stream, [1, 100, 1]);

@@ -8,7 +8,7 @@ use Test::More;
 use Workers qw(install_clients start_program output end_program);
 
 my $node = stream_node('workers_node');
-my @names = qw(db time crash queues adding);
+my @names = qw(db time crash queues adding turn);
 
 install_clients();
 $node->safe_psql('template1', "CREATE DATABASE node_$_ TEMPLATE postgres") for @names;

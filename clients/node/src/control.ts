@@ -1,8 +1,8 @@
-// Finds the statements that begin or end a transaction in a handler's SQL.
+// Finds the statements that begin or end a transaction, or concern a savepoint, in a handler's SQL.
 
 export interface Control {
-	kind: 'BEGIN' | 'COMMIT' | 'ROLLBACK' | 'PREPARE';
-	/** What follows the keywords, such as an isolation level or AND CHAIN. */
+	kind: 'BEGIN' | 'COMMIT' | 'ROLLBACK' | 'PREPARE' | 'SAVEPOINT' | 'ROLLBACK TO';
+	/** What follows the keywords, such as an isolation level, AND CHAIN or a savepoint's name. */
 	rest: string;
 	/** Its place in the text, without the semicolon. */
 	start: number;
@@ -15,10 +15,11 @@ interface Token {
 	end: number;
 }
 
-const KEYWORD = /\b(begin|start|commit|end|rollback|abort|prepare)\b/i;
+const KEYWORD = /\b(begin|start|commit|end|rollback|abort|prepare|savepoint)\b/i;
 const KINDS = new Map<string, Control['kind']>([
 	['BEGIN', 'BEGIN'], ['START', 'BEGIN'], ['COMMIT', 'COMMIT'], ['END', 'COMMIT'],
 	['ROLLBACK', 'ROLLBACK'], ['ABORT', 'ROLLBACK'], ['PREPARE', 'PREPARE'],
+	['SAVEPOINT', 'SAVEPOINT'],
 ]);
 
 const LETTER = 'a-z_\\u0080-\\uffff';
@@ -95,9 +96,11 @@ export function findControls(sql: string): Control[] {
 		const words = others.map(({ word }) => word);
 		if (kind === 'PREPARE' && words[0] !== 'TRANSACTION') continue;
 		if (words[0] === 'TRANSACTION' || words[0] === 'WORK') words.shift();
-		if (words[0] === 'TO' || words[0] === 'PREPARED') continue;
+		if (words[0] === 'PREPARED') continue;
+		const to = words[0] === 'TO';
 		found.push({
-			kind, rest: words.join(' ').replace('AND NO CHAIN', ''),
+			kind: to ? 'ROLLBACK TO' : kind,
+			rest: words.slice(to ? -1 : 0).join(' ').replace(/AND NO CHAIN|"/g, ''),
 			start: first.start, end: (others.at(-1) ?? first).end,
 		});
 	}

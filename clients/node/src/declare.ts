@@ -42,14 +42,14 @@ export async function inspectExtension(run: Run): Promise<Extension> {
 	return { legacy, unicode: found.encoding === 'UTF8', defaults };
 }
 
-/** Applies the policy, and if the group is new, the defaults that the policy does not name. */
+/** Applies `policy`, and if the group is new, whatever that does not name of `initial`. */
 export async function declare(
-	run: Run, stream: string, group: string, policy: Policy, defaults: Policy,
+	run: Run, stream: string, group: string, policy: Policy, initial: Policy,
 ): Promise<void> {
 	const call = (options: string): string =>
 		`stream.xgroup_declare($1::text::stream.stream, $2::text, ${options})`;
 
 	await run(`SELECT CASE WHEN ${call('$3::text::jsonb')}
 		THEN ${call('$4::text::jsonb || $3::text::jsonb')} END AS created`,
-	[stream, group, JSON.stringify(policy), JSON.stringify(defaults)]);
+	[stream, group, JSON.stringify({ start: initial.start, ...policy }), JSON.stringify(initial)]);
 }

@@ -3,6 +3,7 @@ export type { Duration } from './arguments';
 export type { Connection, QueryFunction } from './caller';
 export { drain, type DrainOptions } from './drain';
 export {
-	Fatal, type Job, type JobDb, type Policy, Snooze, type TransactionalJob, type WorkOptions,
+	Fatal, type Job, type JobDb, type Policy, type Queues, Snooze, type TransactionalJob,
+	type WorkOptions,
 } from './job';
 export { work, type Worker } from './work';

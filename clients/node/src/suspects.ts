@@ -1,19 +1,21 @@
-// A suspect is a job whose last attempt ended without an outcome, as a crash does.
-// Two that ran side by side would die together at every attempt.  So the process runs one at a
-// time, whatever their queues, and the one with the fewest deliveries first: a job that keeps
-// crashing then cannot stay ahead of its victims.
+// A suspect is a job that was interrupted twice in a row, or in its last attempt; xtake sets those
+// apart.  Two that ran side by side would die together every time, so the process runs one at a
+// time, whatever their queues.
 //
 // 1. An ordinary read stops at suspects and reports their fewest deliveries: the queue's claim.
-// 2. The best claimant with a free slot takes the turn, and reads one suspect.
-// 3. Until that has its outcome, the holder and all claimants skip suspects.
-// 4. The holder makes an ordinary read again, to renew its claim, and gives up the turn.
+//    From then on the queue skips suspects.
+// 2. Once every queue has made its first read, the smallest claim gets the turn.  A job that keeps
+//    crashing thus cannot stay ahead of its victims.
+// 3. The holder reads one suspect.  After the outcome, an ordinary read renews its claim.
+// 4. That ends the turn, as does its time limit.
 //
-// Another crash in its last attempt kills a suspect, so that attempt runs alone: from step 2 on no
-// queue reads, and the holder first waits for the running jobs.  Afterwards the other jobs get as
-// much time as the attempt took.
+// Another crash in its last attempt kills a suspect, so during that turn no other read starts, and
+// the holder first waits for the running jobs.  Afterwards the others get as much time as it took.
 
 /** The argument `suspects` of xtake: null reports them, 0 skips them, and more takes one. */
-export type SuspectMode = number | null;
+export interface Plan {
+	suspects: number | null;
+}
 
 /** What xtake reports of the next suspect. */
 export interface Claim {
@@ -22,23 +24,22 @@ export interface Claim {
 }
 
 export interface Queue {
-	hasFreeSlot(): boolean;
 	/** When the newest of its running reads and jobs began, or -Infinity. */
 	newestStart(): number;
 	wake(): void;
+	/** Makes it read, even if it expects no entries. */
+	reread(): void;
 }
-
-// A suspect that is reported but not delivered must not keep the worker spinning.
-const MISSED_MS = 50;
 
 // A job that has run for this long holds no other back, or one that hangs would stop the process.
 const PATIENCE_MS = 30_000;
 const POLL_MS = 20;
 
-/** An attempt that runs alone. */
-interface Solo {
-	deliveries: number;
-	phase: 'clearing' | 'ready' | 'running';
+interface Turn {
+	holder: Suspects;
+	plan: Plan;
+	alone: boolean;
+	phase: 'clearing' | 'ready' | 'running' | 'renewing';
 	/** When it was ready. */
 	since?: number;
 	timer?: NodeJS.Timeout;
@@ -48,159 +49,125 @@ const queues = new Set<Queue>();
 /** The queues that have not yet had the chance to claim. */
 const starting = new Set<Suspects>();
 const claims = new Map<Suspects, Claim>();
-let holder: Suspects | undefined;
-/** The holder's. */
-let solo: Solo | undefined;
-/** The other jobs have their time after a solo. */
+let turn: Turn | undefined;
+/** The other jobs have their time after a last attempt. */
 let resting = false;
 
 function wakeAll(): void {
 	for (const queue of queues) queueMicrotask(() => queue.wake());
 }
 
+function offerTurn(): void {
+	if (turn || starting.size > 0 || claims.size === 0) return;
+	const [holder, { deliveries, alone }] = [...claims].reduce((best, next) =>
+		next[1].deliveries < best[1].deliveries ? next : best);
+
+	if (!(alone && resting)) {
+		turn = { holder, plan: { suspects: deliveries }, alone, phase: 'clearing' };
+		clear(turn);
+	}
+	wakeAll();
+}
+
+/** Waits for the running jobs if the suspect must be alone, and starts the time limit. */
+function clear(mine: Turn): void {
+	const now = performance.now();
+
+	if (mine.alone && [...queues].some((queue) => now - queue.newestStart() < PATIENCE_MS)) {
+		mine.timer = setTimeout(clear, POLL_MS, mine);
+		return;
+	}
+	mine.phase = 'ready';
+	mine.since = now;
+	mine.timer = setTimeout(() => {
+		mine.holder.withdraw(mine.plan);
+		mine.holder.queue.reread();
+	}, PATIENCE_MS);
+	queueMicrotask(() => mine.holder.queue.wake());
+}
+
+function endTurn({ alone, since, timer }: Turn): void {
+	clearTimeout(timer);
+	turn = undefined;
+	if (!alone) return;
+	resting = true;
+	setTimeout(() => {
+		resting = false;
+		offerTurn();
+	}, since ? performance.now() - since : 0).unref();
+	wakeAll();
+}
+
 /** One queue's part in that protocol. */
 export class Suspects {
-	/** It has the turn, and is not yet at step 4. */
-	private running = false;
-	private missed = false;
 	private left = false;
 
-	constructor(private readonly queue: Queue) {
+	constructor(readonly queue: Queue) {
 		queues.add(queue);
 		starting.add(this);
 	}
 
-	get skipped(): boolean {
-		return this.running || claims.has(this);
+	private get turn(): Turn | undefined {
+		return turn?.holder === this ? turn : undefined;
 	}
 
-	/** It keeps its slots free until the other queues have claimed, for step 4, and for a solo. */
+	get skipped(): boolean {
+		return Boolean(this.turn) || claims.has(this);
+	}
+
+	/** It keeps its slots free until the other queues have claimed, and during a last attempt. */
 	get holdsBack(): boolean {
-		if (solo && !(holder === this && this.wantsRead)) return true;
-		return this.missed || (starting.size > 0 && claims.has(this));
+		return !this.wantsRead && (Boolean(turn?.alone) || (starting.size > 0 && claims.has(this)));
 	}
 
 	/** It has to read even if no other job is waiting. */
 	get wantsRead(): boolean {
-		if (holder === this) return !this.running || solo?.phase === 'ready';
-		return this.bestClaim()?.alone === false;
+		return this.turn?.phase === 'ready' || this.turn?.phase === 'renewing';
 	}
 
-	/** Must be followed by `afterRead`, and if that has delivered a suspect, by `settled`. */
-	beforeRead(): SuspectMode {
-		if (holder === this && solo?.phase === 'ready') {
-			solo.phase = 'running';
-			return solo.deliveries;
+	/** For a read that is about to be sent.  `afterRead` and `settled`, or `withdraw`, follow. */
+	plan(): Plan {
+		if (this.turn?.phase === 'ready') {
+			this.turn.phase = 'running';
+			return this.turn.plan;
 		}
-
-		const claim = this.bestClaim();
-		if (!claim || claim.alone) return this.skipped ? 0 : null;
-		this.takeTurn();
-		return claim.deliveries;
+		return { suspects: this.skipped && !this.wantsRead ? 0 : null };
 	}
 
-	afterRead(mode: SuspectMode, delivered: boolean, claim?: Claim): void {
-		if (mode && !delivered) {
-			this.missed = true;
-			setTimeout(() => this.settled(), MISSED_MS);
-		}
-		if (mode === null && !this.running) this.setClaim(claim);
-		else Suspects.offerTurn();
+	afterRead(plan: Plan, claim?: Claim): void {
+		if (plan.suspects === null) this.setClaim(claim, this.turn?.phase === 'renewing');
 	}
 
-	/** A queue that is idle, or cannot read, must not hold up the others. */
-	withdraw(mode: SuspectMode = null): void {
-		if (mode) this.running = false;
-		this.setClaim();
-	}
-
-	/** The server has the suspect's outcome. */
-	settled(): void {
-		this.running = this.missed = false;
+	/** The server has the outcomes of that read's jobs, or there were none. */
+	settled(plan: Plan): void {
+		if (turn?.plan !== plan) return;
+		turn.phase = 'renewing';
 		if (this.left) this.withdraw();
 		else this.queue.wake();
+	}
+
+	/** A queue that is idle or cannot read holds up no other.  A running suspect keeps its turn. */
+	withdraw(plan?: Plan): void {
+		this.setClaim(undefined, turn?.phase !== 'running' || turn.plan === plan);
 	}
 
 	/** The queue reads no more. */
 	leave(): void {
 		this.left = true;
-		if (holder === this && solo && solo.phase !== 'running') this.running = false;
 		this.withdraw();
 	}
 
 	/** It has left, and given up its jobs. */
 	close(): void {
 		queues.delete(this.queue);
-		this.settled();
+		this.setClaim(undefined, true);
 	}
 
-	private setClaim(claim?: Claim): void {
-		starting.delete(this);
+	private setClaim(claim: Claim | undefined, endsTurn: boolean): void {
+		if (starting.delete(this) && starting.size === 0) wakeAll();
 		if (claim && !this.left) claims.set(this, claim);
 		else claims.delete(this);
-		if (holder === this && !this.running) {
-			holder = undefined;
-			Suspects.endSolo();
-		}
-		Suspects.offerTurn();
-	}
-
-	/** Its claim, if it may take the turn. */
-	private bestClaim(): Claim | undefined {
-		const mine = claims.get(this);
-
-		if (!mine || holder || starting.size > 0) return undefined;
-		return [...claims].some(([other, { deliveries }]) =>
-			deliveries < mine.deliveries && other.queue.hasFreeSlot()) ? undefined : mine;
-	}
-
-	private takeTurn(): void {
-		claims.delete(this);
-		holder = this; // eslint-disable-line @typescript-eslint/no-this-alias
-		this.running = true;
-	}
-
-	private beginSolo({ deliveries }: Claim): void {
-		const mine: Solo = solo = { deliveries, phase: 'clearing' };
-		const poll = (): void => {
-			const now = performance.now();
-
-			if ([...queues].some((queue) => now - queue.newestStart() < PATIENCE_MS)) {
-				mine.timer = setTimeout(poll, POLL_MS);
-				return;
-			}
-			mine.phase = 'ready';
-			mine.since = now;
-			mine.timer = setTimeout(() => {
-				if (mine.phase === 'ready') this.withdraw(deliveries); // all its slots hang
-				else Suspects.endSolo();
-			}, PATIENCE_MS);
-			this.queue.wake();
-		};
-
-		this.takeTurn();
-		mine.timer = setTimeout(poll);
-	}
-
-	private static endSolo(): void {
-		if (!solo) return;
-		const now = performance.now();
-
-		clearTimeout(solo.timer);
-		resting = true;
-		setTimeout(() => {
-			resting = false;
-			Suspects.offerTurn();
-		}, now - (solo.since ?? now)).unref();
-		solo = undefined;
-		wakeAll();
-	}
-
-	private static offerTurn(): void {
-		if (starting.size > 0) return;
-		for (const [claimant, claim] of claims) {
-			if (claim.alone && !resting && claimant.bestClaim()) claimant.beginSolo(claim);
-			queueMicrotask(() => claimant.queue.wake());
-		}
+		if (this.turn && endsTurn) endTurn(this.turn);
+		offerTurn();
 	}
 }

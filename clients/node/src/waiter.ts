@@ -11,6 +11,7 @@ const QUERY_CANCELED = '57014';
 // A queue that was woken usually comes back after one read.  Waiting for it saves an xwake.
 const COMEBACK_MS = 10;
 const FIRST_WAKE_RETRY_MS = 5;
+const END_MS = 2000;
 
 export interface Sleeper {
 	group: Group;
@@ -41,13 +42,15 @@ export class Waiter {
 	private readonly closing = new AbortController();
 	private current?: Wait;
 	private resume = ignore;
+	private left = false;
+	private readonly ended: Promise<void>;
 
 	constructor(
 		private readonly connections: Connections,
 		private readonly useShared: Use,
 		private readonly onClose: () => void,
 	) {
-		void this.run();
+		this.ended = this.run();
 	}
 
 	add(sleeper: Sleeper, skipsSuspects: boolean): void {
@@ -64,12 +67,17 @@ export class Waiter {
 		this.cameBack(sleeper);
 	}
 
-	leave(sleeper: Sleeper): void {
+	/** The last one ends the wait, since the server would log a dropped connection as FATAL. */
+	async leave(sleeper: Sleeper): Promise<void> {
 		this.remove(sleeper);
 		if (--this.users > 0) return;
-		this.closing.abort(new Error('the worker has stopped'));
+		this.left = true;
 		this.resume();
 		this.onClose();
+		if (!sleeper.group.legacy) {
+			await within(END_MS, Promise.all([this.current && this.end(this.current), this.ended]));
+		}
+		this.closing.abort(new Error('the worker has stopped'));
 	}
 
 	private cameBack(sleeper: Sleeper): void {
@@ -82,9 +90,7 @@ export class Waiter {
 	}
 
 	private async run(): Promise<void> {
-		const { signal } = this.closing;
-
-		for (let failures = 0; !signal.aborted;) {
+		for (let failures = 0; !this.left;) {
 			if (this.sleepers.size === 0) {
 				this.woken.clear();
 				await this.resumed();
@@ -93,11 +99,11 @@ export class Waiter {
 			if (this.woken.size > 0) await within(COMEBACK_MS, this.resumed());
 			this.woken.clear();
 			try {
-				await this.connections.use(signal, (db) => this.wait(db));
+				await this.connections.use(this.closing.signal, (db) => this.wait(db));
 				failures = 0;
 			} catch (error) {
 				this.current = undefined;
-				if (signal.aborted) return;
+				if (this.left) return;
 				this.report(error);
 				await backOff(++failures);
 			}

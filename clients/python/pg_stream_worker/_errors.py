@@ -1,0 +1,54 @@
+"""The text that a job's error is stored as."""
+
+import os
+import re
+import traceback
+
+# The server keeps the end of a longer reason, which would lose the first line.
+REASON_BYTES = 500
+FIRST_LINE_BYTES = 440
+MOST_CAUSES = 4
+FRAMES = 3
+
+
+class TimedOut(TimeoutError):
+    """A handler has exceeded its timeout."""
+
+
+def clip(text: str, size: int) -> str:
+    return text.encode(errors="replace")[:size].decode(errors="ignore")
+
+
+def causes(error: BaseException) -> list[BaseException]:
+    chain = [error]
+    for each in chain:
+        cause = each.__cause__ if each.__suppress_context__ else each.__context__
+        for other in cause, *(each.exceptions if isinstance(each, BaseExceptionGroup) else ()):
+            if other is not None and other not in chain and len(chain) < MOST_CAUSES:
+                chain.append(other)
+    return chain
+
+
+def lines(error: BaseException) -> list[str]:
+    """The first line of one cause, and its other lines.  A SyntaxError's source is left out."""
+    text = "".join(part for part in traceback.format_exception_only(error) if part[0] != " ")
+    first, *rest = re.split(r"\s*\n\s*(?:DETAIL: +)?", re.sub(r"^(\S+: )\s+", r"\1", text.strip()))
+    for label, name in ("SQLSTATE", "sqlstate"), ("SQLSTATE", "pgcode"), ("code", "code"):
+        if isinstance(code := getattr(error, name, None), (str, int)):
+            return [f"{first} ({label} {code})", *rest]
+    return [first, *rest]
+
+
+def describe(error: BaseException) -> str:
+    """The causes and their codes on the first line, by which errors are grouped, then details."""
+    if isinstance(error, TimedOut):
+        return str(error)
+    chain = [lines(each) for each in causes(error)]
+    text = "; caused by ".join(clip(each[0], FIRST_LINE_BYTES // len(chain)) for each in chain)
+    if details := " ".join(dict.fromkeys(line for each in chain for line in each[1:])):
+        text += f"\nDETAIL: {clip(details, REASON_BYTES // 2)}"
+    if frames := list(traceback.walk_tb(error.__traceback__))[:-FRAMES - 1:-1]:
+        text += "\nSTACK: " + ", ".join(
+            f"{frame.f_code.co_name} ({os.path.basename(frame.f_code.co_filename)}:{line})"
+            for frame, line in frames)
+    return re.sub(r"\n\w*$|\0", "", clip(text, REASON_BYTES))

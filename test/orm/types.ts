@@ -1,0 +1,30 @@
+// Must compile: a map of the queues checks add, work and drain.
+import type { Pool, PoolClient } from 'pg';
+import { add, addMany, drain, type Job, work } from 'pg-stream-worker';
+
+declare module 'pg-stream-worker' {
+	interface Queues {
+		mails: { to: string };
+		[shard: `sync-${string}`]: number;
+	}
+}
+
+declare const pool: Pool;
+declare const client: PoolClient;
+
+void add(pool, 'mails', { to: 'Ada' });
+void addMany(pool, 'sync-7', [1, 2]);
+work(pool, 'mails', 'g', {}, ({ data }) => data.to.length);
+work(pool, 'sync-7', 'g', { transactional: true }, ({ data, db }) => db.query('', [data + 1]));
+void drain(client, 'mails', 'g', ({ data }) => data.to.length);
+
+// @ts-expect-error: the wrong payload
+void add(pool, 'mails', { to: 1 });
+// @ts-expect-error: another queue's payload
+void addMany(pool, 'mails', [1]);
+// @ts-expect-error: an unknown queue
+void add(pool, 'mials', { to: 'Ada' });
+// @ts-expect-error: an unknown member
+work(pool, 'mails', 'g', {}, ({ data }) => data.from);
+// @ts-expect-error: another queue's handler
+work(pool, 'mails', 'g', {}, (job: Job<number>) => job.data);
