@@ -7,7 +7,8 @@
 #	BACKLOG=n			jobs in the queue, by default 25000 for each second, or 5000 if they insert
 #						a row; a run that uses them up is repeated with more
 #	ROUNDS=3			the median counts
-#	PEERS="a b"			only these workers
+#	PEERS="a b"			only these workers; "recovery" times a restart after kill -9 beside
+#						the libraries of 0.4.0, which needs the git history
 set -euo pipefail
 shopt -s inherit_errexit
 PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
@@ -16,7 +17,10 @@ source "$(dirname "$0")/../lib.sh"
 export SECONDS_EACH=${SECONDS_EACH:-5}
 ROUNDS=${ROUNDS:-3}
 PEERS=${PEERS:-node asyncio threads pg-boss node-delete graphile-worker node-insert pg-boss-insert \
-	node-insert-20 pg-boss-insert-20 node-delete-insert graphile-insert}
+	node-insert-20 pg-boss-insert-20 node-delete-insert graphile-insert recovery}
+recovery=
+[[ $PEERS != *recovery* ]] || recovery=yes
+PEERS=${PEERS/recovery/}
 packages=(pg@8.13.1 pg-boss@12.40.0 graphile-worker@0.17.3)
 modules=$BUILD/bench-node
 
@@ -80,10 +84,43 @@ for ((round = 0; round < ROUNDS; round++)); do
 	done
 done
 
-row() { printf '%-20s %-28s %s\n' "$@"; }
+row() { printf '%-22s %-28s %s\n' "$@"; }
 
-echo "median of $ROUNDS runs of $SECONDS_EACH s"
-row worker jobs/s 'median latency, ms'
+if [[ $PEERS == *[a-z]* ]]; then
+	echo "median of $ROUNDS runs of $SECONDS_EACH s"
+	row worker jobs/s 'median latency, ms'
+fi
 for peer in $PEERS; do
 	row "$peer" "$(summary "$peer" 1 %.0f)" "$(summary "$peer" 2 %.1f)"
+done
+
+[ -n "$recovery" ] || exit 0
+
+# Each folder has one version of both libraries.
+old=$modules/0.4.0 new=$modules/current
+rm -rf "$old" "$new"
+mkdir -p "$old" "$new"
+git -C "$ROOT" archive "$(awk '$1 == "0.4.0" { print $2 }' "$ROOT/test/releases/list")" clients |
+	tar -C "$old" -xf - --strip-components=1
+ln -s "$ROOT/clients/node/node_modules" "$old/node/node_modules"
+"$old/node/node_modules/.bin/tsc" -p "$old/node"
+ln -s node "$old/pg-stream-worker"
+ln -s "$BUILD/clients/node" "$new/pg-stream-worker"
+ln -s "$PYTHONPATH" "$new/python"
+"$BINDIR/psql" -X -q -d postgres -v ON_ERROR_STOP=1 -c 'CREATE EXTENSION stream'
+
+echo "seconds from kill -9 until 12 jobs of 3 s are done, median of $ROUNDS runs; target: 1.5 x"
+row worker 0.4.0 now
+for kind in node threads asyncio; do
+	for mode in default transactional; do
+		rm -f "$RUN"/{0.4.0,current}.results
+		for ((round = 0; round < ROUNDS; round++)); do
+			for library in "$old" "$new"; do
+				PGDATABASE=postgres NODE_PATH=$library:$NODE_PATH PYTHONPATH=$library/python \
+					/usr/bin/python3 -B "$ROOT/test/bench/recovery.py" $kind $mode \
+					>>"$RUN/${library##*/}.results"
+			done
+		done
+		row "$kind $mode" "$(summary 0.4.0 1 %.1f)" "$(summary current 1 %.1f)"
+	done
 done

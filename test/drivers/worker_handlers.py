@@ -186,7 +186,7 @@ def a_savepoint_undoes_what_its_own_thread_writes_through_an_orm(stream: str) ->
 
 @test()
 def an_unknown_psycopg_is_refused_in_transactional_mode(stream: str) -> None:
-    expect.assertEqual(pg_stream_worker._loan.missing({psycopg.Connection: "lock _gone"}), ["_gone"])
+    assert pg_stream_worker._loan.missing({psycopg.Connection: "lock _gone"}) == ["_gone"]
     add(db, stream, 1)
     with unittest.mock.patch.object(pg_stream_worker._loan, "MISSING", ["_gone"]):
         worker = Trial()
@@ -210,8 +210,10 @@ def the_first_line_of_an_error_has_its_causes_and_no_row(stream: str) -> None:
     work_off(stream, handler, transactional=True)
     causes, errors = zip(*rows("SELECT stream.error_cause(error), error "
                                "FROM stream.xjobs(%s, 'g', 'dead') ORDER BY id", stream))
-    expect.assertEqual(causes[1:], (causes[0], f"ValueError: {'€' * 69}; caused by KeyError: 'root'"))
-    expect.assertRegex(errors[0], r'^ExceptionGroup: .*; caused by .*"positive" \(SQLSTATE 23514\)\n'
+    expect.assertEqual(causes[1:],
+                       (causes[0], f"ValueError: {'€' * 69}; caused by KeyError: 'root'"))
+    expect.assertRegex(errors[0],
+                       r'^ExceptionGroup: .*; caused by .*"positive" \(SQLSTATE 23514\)\n'
                        r"DETAIL: .*\(north, -1\)\.\nSTACK: handler \(worker_handlers.py:\d+\)")
 
 

@@ -270,7 +270,8 @@ def drain_works_beside_another_open_test_or_says_why_not(stream: str, in_order: 
             add(db, stream, 2)
             return drain(db, stream, "g", id)
 
-    rows("SELECT stream.xgroup_declare(%s, 'g', jsonb_build_object('in_order', %s))", stream, in_order)
+    rows("SELECT stream.xgroup_declare(%s, 'g', jsonb_build_object('in_order', %s))",
+         stream, in_order)
     with psycopg.connect() as first:
         add(first, stream, 1)
         if in_order:
@@ -459,7 +460,7 @@ def a_database_that_is_down_costs_no_attempt(stream: str) -> None:
     attempts: list[tuple[str, int]] = []
     add_many(db, stream, ["unused", "caught", "needed"])
     with working(stream, handler, transactional=True, policy={"max_deliveries": 1}) as worker:
-        until(lambda: attempts.count(("needed", 1)) >= 2 or dead(stream))
+        until(lambda: attempts.count(("needed", 1)) >= 2 or attempts and dead(stream))
     expect.assertEqual((notes(stream), dead(stream)), (["unused", "caught"], []))
     expect.assertEqual({type(error) for _, error in worker.errors}, {django.db.OperationalError})
 
@@ -470,7 +471,8 @@ def the_worker_says_where_django_cannot_join(stream: str, kind: str) -> None:
         pass
 
     def handler(job: Any) -> None:
-        with django.db.transaction.atomic("other"), django.db.connections["other"].cursor() as cursor:
+        other = django.db.connections["other"]
+        with django.db.transaction.atomic("other"), other.cursor() as cursor:
             cursor.execute("SHOW search_path")
             paths.append(cursor.fetchone()[0])
 

@@ -18,8 +18,10 @@ async function transactional(job) {
 	const { db } = job;
 
 	if (sometimes(0.05)) {
-		await db.query('BEGIN');
-		await record(db, job).finally(() => db.query('ROLLBACK'));
+		const own = sometimes(0.5) ? db : await db.connect();
+
+		await own.query('BEGIN');
+		await record(own, job).finally(() => own.query('ROLLBACK'));
 	}
 	await record(db, job);
 	if (sometimes(0.05)) {

@@ -123,7 +123,7 @@ class LibraryWorkers:
             """After the writes, which count twice unless they are rolled back."""
             if is_first(job, SNOOZES):
                 self.session.report.count("library jobs that snoozed")
-                raise Snooze(0.01)
+                raise Snooze(0.01, pause=int(job.data["job"]) % SNOOZES**2 == 0)
 
         def in_thread(job) -> None:
             if hasattr(job, "db"):

@@ -31,7 +31,8 @@ def causes(error: BaseException) -> list[BaseException]:
 
 def lines(error: BaseException) -> list[str]:
     """The first line of one cause, and its other lines.  A SyntaxError's source is left out."""
-    text = "".join(part for part in traceback.format_exception_only(error) if part[0] != " ")
+    parts = traceback.format_exception_only(type(error), error)
+    text = "".join(part for part in parts if not part.startswith(" "))
     first, *rest = re.split(r"\s*\n\s*(?:DETAIL: +)?", re.sub(r"^(\S+: )\s+", r"\1", text.strip()))
     for label, name in ("SQLSTATE", "sqlstate"), ("SQLSTATE", "pgcode"), ("code", "code"):
         if isinstance(code := getattr(error, name, None), (str, int)):

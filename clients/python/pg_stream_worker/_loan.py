@@ -52,7 +52,7 @@ MISSING = missing(PRIVATE)
 
 def check_psycopg() -> None:
     if MISSING:
-        raise StartupError(f"transactional handlers do not work with psycopg {psycopg.__version__}, "
+        raise StartupError(f"transactional mode does not work with psycopg {psycopg.__version__}, "
                            f"which lacks {', '.join(MISSING)}; update pg-stream-worker")
 
 

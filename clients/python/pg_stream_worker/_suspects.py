@@ -141,7 +141,9 @@ class Seat:
         """The jobs of that read have their outcome, or there were none."""
         if (turn := self.turn) and turn.plan is plan:
             turn.phase = "renewing"
-            (self.withdraw if self.left else self.queue.wake)()
+            if self.left:
+                self.withdraw()
+            self.queue.wake()
 
     def withdraw(self, plan: Plan | None = None) -> None:
         """A queue that is idle or cannot read holds up no other.  A running suspect goes on."""
