@@ -79,12 +79,18 @@ cached_function(const char *name, const char *symbol)
 	return oid;
 }
 
-void
-require_execute(const char *name, const char *symbol)
+bool
+may_execute(const char *name, const char *symbol)
 {
 	Oid			released = cached_function(name, symbol);
 
-	if (!OidIsValid(released) ||
-		ProcedureAclCheck(released, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
+	return OidIsValid(released) &&
+		ProcedureAclCheck(released, GetUserId(), ACL_EXECUTE) == ACLCHECK_OK;
+}
+
+void
+require_execute(const char *name, const char *symbol)
+{
+	if (!may_execute(name, symbol))
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, name);
 }

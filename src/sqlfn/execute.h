@@ -11,4 +11,7 @@
  */
 extern void require_execute(const char *name, const char *symbol);
 
+/* The same test, without the error. */
+extern bool may_execute(const char *name, const char *symbol);
+
 #endif							/* STREAM_EXECUTE_H */

@@ -116,6 +116,48 @@ for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', 
 	});
 }
 
+// Such a rollback loses nothing, unless a function that the statement calls may write.
+for (const [sql, harmless] of [
+	['SELECT count(*), random() FROM written WHERE n IN (1, 2)', true],
+	['INSERT INTO written VALUES (1 / 0)', true],
+	['WITH w AS (INSERT INTO written VALUES (1) RETURNING n) TABLE w', false],
+	['SELECT 1; TRUNCATE written', false],
+	["SELECT stream.XADD ('beside', 'a', 'b')", false],
+	["SELECT pg_notify('beside', '')", false],
+]) {
+	await test(`a rollback over ${sql} ${harmless ? 'is allowed' : 'fails'}`, async () => {
+		const around = (begin, rollback, outer, inner) => async ({ db }) => {
+			const handles = [db, await db.connect(), await db.connect()];
+
+			await handles[outer].query(begin);
+			await handles[inner].query(sql).catch(() => {});
+			await handles[outer].query(rollback);
+			await write(db, 7);
+		};
+
+		await run({}, around('BEGIN', 'ROLLBACK', 1, 0), around('BEGIN', 'ROLLBACK', 1, 2),
+			around('SAVEPOINT s', 'ROLLBACK TO s', 0, 1));
+		assert.deepEqual([await written(), errors.map((error) => /would also undo/.test(error))],
+			harmless ? [[7, 7, 7], []] : [[], [true, true, true]]);
+	});
+}
+
+await test('a savepoint is found on any handle, and behind a released one of its name', async () => {
+	await run({},
+		async ({ db }) => {
+			for (const sql of ['INSERT INTO written VALUES (1)', 'SAVEPOINT s', 'ROLLBACK TO s']) {
+				await (await db.connect()).query(sql);
+			}
+		},
+		async ({ db }) => {
+			await db.query('SAVEPOINT s');
+			await write(await db.connect(), 2);
+			await db.query('SAVEPOINT s; RELEASE SAVEPOINT s; ROLLBACK TO s');
+		});
+	assert.deepEqual(await written(), [1]);
+	assert.match((await dead()).join('\n'), /^1: .*would also undo[^\n]*$/);
+});
+
 await test('statements reach pg one at a time and in order', async () => {
 	let running = 0;
 	let most = 0;
@@ -192,7 +234,7 @@ await test("a job's settings do not reach the next job of its batch", async () =
 	const handler = async ({ db }) => {
 		seen.push((await db.query(`SELECT coalesce(current_setting('app.tenant', true), '') AS tenant,
 			current_user = session_user AS own, pg_current_xact_id() AS xid`)).rows[0]);
-		await db.query("SAVEPOINT open; SET LOCAL app.tenant = 'a'; SET LOCAL ROLE pg_monitor");
+		await db.query("SAVEPOINT open; SET LOCAL app.tenant = 'a'; SET LOCAL ROLE pg_database_owner");
 	};
 
 	await run({ batch: 3, policy: { max_deliveries: null } }, handler, handler, handler);

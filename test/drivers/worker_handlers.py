@@ -11,12 +11,11 @@ import unittest.mock
 from datetime import timedelta
 from typing import Any
 
-import pg_stream_worker._conflicts
 import pg_stream_worker._loan
 import psycopg
 from pg_stream_worker import Snooze, StartupError, add, add_many
-from worker_harness import (QUICK, Trial, db, dead, driven, expect, main, pause, rows, test, until,
-                            until_drained, work_off, working, write, written)
+from worker_harness import (QUICK, Trial, administer, db, dead, driven, expect, main, pause, rows,
+                            test, until, until_drained, work_off, working, write, written)
 
 HANG = "SELECT FROM stream.xread('never', '0', block => '1 h')"
 KINDS = "threads", "asyncio"
@@ -266,6 +265,20 @@ def a_serialization_failure_costs_no_attempt(stream: str, kind: str, at: str) ->
     expect.assertEqual(rows(f"SELECT n FROM {stream} WHERE id = 1"), [1])
 
 
+def hurry(stream: str, id: str, handler: Any, **options: Any) -> Trial:
+    """Works the stream off, and spares the test that job's delays."""
+    def has_died() -> bool:
+        rows("SELECT stream.xrun(%s, grp, %s) FROM stream.xjob(%s, %s) WHERE error ~ 'in a row'",
+             stream, id, stream, id)
+        return bool(dead(stream))
+
+    with working(stream, handler, transactional=True, **options) as worker:
+        until(lambda: rows("SELECT 1 FROM stream.groups WHERE stream = %s", stream))
+        until(has_died)
+        until_drained(stream)
+    return worker
+
+
 @test(kind=KINDS)
 def a_job_that_never_serializes_lets_others_pass(stream: str, kind: str) -> None:
     attempts = []
@@ -277,8 +290,7 @@ def a_job_that_never_serializes_lets_others_pass(stream: str, kind: str) -> None
         yield write(job, job.data)
 
     first, *_ = add_many(db, stream, [1, 2, 3])
-    with unittest.mock.patch.object(pg_stream_worker._conflicts, "LAST_DELAY", 0.01):
-        worker = work_off(stream, driven(kind, steps), transactional=True, batch=2)
+    worker = hurry(stream, first, driven(kind, steps), batch=2)
     expect.assertEqual((attempts, {id for id, _ in worker.errors}, written(stream)),
                        ([1] * 20 + [2] * 20, {first}, ["2", "3"]))
     expect.assertEqual([(data, "40001" in error) for data, error in dead(stream)], [(1, True)])
@@ -298,10 +310,8 @@ def other_failures_count_between_serialization_failures(stream: str) -> None:
         if len(attempts) == 2:
             job.cancelled.wait()
 
-    add(db, stream, 1)
-    with unittest.mock.patch.object(pg_stream_worker._conflicts, "PER_ATTEMPT", 3):
-        work_off(stream, handler, transactional=True, timeout=2)
-    expect.assertEqual(attempts, [1, 1, 2, 2, 2])
+    hurry(stream, add(db, stream, 1), handler, timeout=2)
+    expect.assertEqual(attempts, [1, 1] + [2] * 20)
 
 
 @test(kind=KINDS, transactional=MODES)
@@ -437,15 +447,16 @@ def a_refused_pause_is_reported_and_snoozes(stream: str, transactional: bool) ->
             raise Snooze(0.01, pause=True)
 
     role = f"{db.info.dbname}_{stream}"
-    db.execute(f"""CREATE ROLE {role} LOGIN; SELECT stream.xgroup_declare('{stream}', 'g',
-        '{{"retry": "1h"}}'), stream.xgrant('{stream}', 'SELECT, UPDATE', '{role}');
-        REVOKE EXECUTE ON FUNCTION stream.xgroup_declare FROM PUBLIC""")
+    administer(f"CREATE ROLE {role} LOGIN")
+    db.execute(f"""SELECT stream.xgroup_declare('{stream}', 'g', '{{"retry": "1h"}}'),
+        stream.xgrant('{stream}', 'UPDATE', '{role}')""")
+    administer("REVOKE EXECUTE ON FUNCTION stream.xgroup_declare FROM PUBLIC")
     add(db, stream, 1)
     worker = work_off(stream, handler, conninfo=f"user={role}", policy=None,
                       transactional=transactional)
-    db.execute("GRANT EXECUTE ON FUNCTION stream.xgroup_declare TO PUBLIC")
-    expect.assertEqual((next(calls), [error.sqlstate for _, error in worker.errors]),
-                       (2, ["42501"]))
+    administer("GRANT EXECUTE ON FUNCTION stream.xgroup_declare TO PUBLIC")
+    expect.assertEqual((next(calls), [type(error) for _, error in worker.errors]),
+                       (2, [PermissionError]))
 
 
 @test()

@@ -31,6 +31,12 @@ def rows(sql: str, *values: Any) -> list[Any]:
     return [row[0] if len(row) == 1 else row for row in found]
 
 
+def administer(sql: str) -> None:
+    """Runs statements as a superuser."""
+    with psycopg.connect(user=os.environ.get("ADMIN"), autocommit=True) as admin:
+        admin.execute(sql)
+
+
 def until(condition: Callable[[], Any]) -> None:
     deadline = time.monotonic() + PATIENCE
     while not condition():

@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import pg from 'pg';
 import { add, addMany, Snooze, work } from 'pg-stream-worker';
 import {
-	column, dead, errors, finished, gate, never, pool, start, stream, test, until, value, write,
-	written,
+	administer, column, dead, errors, finished, gate, never, pool, start, stream, test, until, value,
+	write, written,
 } from './worker_harness.mjs';
 
 if (process.argv[2] === 'freeze') {
@@ -100,9 +100,11 @@ for (const transactional of [false, true]) {
 	await test(`${mode}: a role that may not pause the group postpones its job`, async () => {
 		const attempts = [];
 
-		await pool.query(`DROP ROLE IF EXISTS ${stream}; CREATE ROLE ${stream} LOGIN;
+		await administer(`DROP ROLE IF EXISTS ${stream}; CREATE ROLE ${stream} LOGIN;
+			SET ROLE ${process.env.PGUSER};
 			SELECT stream.xgroup_declare('${stream}', 'g', '{"retry": "1h", "max_deliveries": 1}');
 			SELECT stream.xgrant('${stream}', 'SELECT, UPDATE', '${stream}');
+			RESET ROLE;
 			REVOKE EXECUTE ON FUNCTION stream.xgroup_declare FROM PUBLIC`);
 		try {
 			await add(pool, stream, 1);
@@ -112,9 +114,10 @@ for (const transactional of [false, true]) {
 				});
 			await finished();
 		} finally {
-			await pool.query('GRANT EXECUTE ON FUNCTION stream.xgroup_declare TO PUBLIC');
+			await administer('GRANT EXECUTE ON FUNCTION stream.xgroup_declare TO PUBLIC');
 		}
-		assert.deepEqual([attempts, errors], [[1, 1], ['permission denied for function xgroup_declare']]);
+		assert.deepEqual([attempts, errors],
+			[[1, 1], [`permission denied to pause group "g" of stream "${stream}"; only the job waits`]]);
 	});
 }
 

@@ -35,6 +35,8 @@ cd build/orm/app
 cp "$root"/build/packages/pg-stream-worker-*.tgz "$root"/test/orm/{orms.mjs,*.ts} \
 	"$root/test/drivers/worker_harness.mjs" .
 npm install --prefix . "${quiet[@]}" pg@8.23.1 @types/pg@8.11.15 @types/node@18.19.130 ./*.tgz
+# As in a real application, the ORMs and the worker share one copy of pg.
+rm -r node_modules/pg
 
 # One at a time, because the map of the queues holds for a whole program.
 for program in *.ts; do

@@ -5,11 +5,13 @@ use warnings FATAL => 'all';
 use IPC::Run ();
 use StreamTest;
 use Test::More;
+use Workers qw(owned_database);
 
 my $node = stream_node('orms');
+my $env = owned_database($node, 'orms');
 my $output;
 
-local @ENV{qw(PGHOST PGPORT PGDATABASE)} = ($node->host, $node->port, 'postgres');
+local @ENV{ keys %$env } = values %$env;
 my $exited = IPC::Run::run([ 'node', "$ENV{STREAM_ORM}/app/orms.mjs" ], '>', \$output, '2>&1');
 
 ok(!defined $1, $2) while $output =~ /^(not )?ok (.*)/mg;

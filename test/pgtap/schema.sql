@@ -37,7 +37,7 @@ WHERE set_config('search_path', 'public, pg_catalog', true) IS NOT NULL ORDER BY
 SET search_path = public, stream, pg_catalog;
 
 -- Writes, reads that may wait and xcheck, which has subtransactions, forbid a parallel plan, other reads stay in its leader; nothing is stable or immutable that looks at a stream.
-SELECT is(p.proparallel::text || p.provolatile::text, CASE WHEN p.proname ~ '^(xadd|xadd_many|xadd_once|xcoalesce|xschedule|xschedule_many|xdel|xtrim|xcreate|xdeclare|xdrop|xrename|xexpire|xexpireat|xpersist|xrestore|ximport|xcopy|xsetid|xcfgset|xwait|xwaitgroup(_many)?|xwake|xtake|xleave|xread|xread_many|xread(group)?_bounded|xgrant|xrevoke|xowner|xgrant_default|xrevoke_default|xlisten|xunlisten|xgroup_(?!keys)\w+|xreadgroup|xreadgroup_many|xconsume|xextend|xn?ack_owned|xack|xackdel|xnack|xdelex|xclaim|xautoclaim|xreclaim|xreclaim_all|xredrive|xdiscard|xreplace|xcancel|xrun|xcheck|xcapture)(_0_1)?$' THEN 'uv' ELSE 'rv' END,
+SELECT is(p.proparallel::text || p.provolatile::text, CASE WHEN p.proname ~ '^(xadd|xadd_many|xadd_once|xcoalesce|xschedule|xschedule_many|xdel|xtrim|xcreate|xdeclare|xdrop|xrename|xexpire|xexpireat|xpersist|xrestore|ximport|xcopy|xsetid|xcfgset|xwait|xwaitgroup(_many)?|xwake|xtake|xjoin|xfail|xpause|xleave|xread|xread_many|xread(group)?_bounded|xgrant|xrevoke|xowner|xgrant_default|xrevoke_default|xlisten|xunlisten|xgroup_(?!keys)\w+|xreadgroup|xreadgroup_many|xconsume|xextend|xn?ack_owned|xack|xackdel|xnack|xdelex|xclaim|xautoclaim|xreclaim|xreclaim_all|xredrive|xdiscard|xreplace|xcancel|xrun|xcheck|xcapture)(_0_1)?$' THEN 'uv' ELSE 'rv' END,
 	format('%s is marked right', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_support$' ORDER BY p.oid;
 

@@ -1,7 +1,7 @@
 // Finds the statements that begin or end a transaction, or concern a savepoint, in a handler's SQL.
 
 export interface Control {
-	kind: 'BEGIN' | 'COMMIT' | 'ROLLBACK' | 'PREPARE' | 'SAVEPOINT' | 'ROLLBACK TO';
+	kind: 'BEGIN' | 'COMMIT' | 'ROLLBACK' | 'PREPARE' | 'SAVEPOINT' | 'RELEASE' | 'ROLLBACK TO';
 	/** What follows the keywords, such as an isolation level, AND CHAIN or a savepoint's name. */
 	rest: string;
 	/** Its place in the text, without the semicolon. */
@@ -15,11 +15,11 @@ interface Token {
 	end: number;
 }
 
-const KEYWORD = /\b(begin|start|commit|end|rollback|abort|prepare|savepoint)\b/i;
+const KEYWORD = /\b(begin|start|commit|end|rollback|abort|prepare|savepoint|release)\b/i;
 const KINDS = new Map<string, Control['kind']>([
 	['BEGIN', 'BEGIN'], ['START', 'BEGIN'], ['COMMIT', 'COMMIT'], ['END', 'COMMIT'],
 	['ROLLBACK', 'ROLLBACK'], ['ABORT', 'ROLLBACK'], ['PREPARE', 'PREPARE'],
-	['SAVEPOINT', 'SAVEPOINT'],
+	['SAVEPOINT', 'SAVEPOINT'], ['RELEASE', 'RELEASE'],
 ]);
 
 const LETTER = 'a-z_\\u0080-\\uffff';
@@ -85,6 +85,9 @@ function* statements(sql: string): Generator<Token[]> {
 	yield statement;
 }
 
+export const isTransactionControl = ({ kind }: Control): boolean =>
+	!['SAVEPOINT', 'RELEASE', 'ROLLBACK TO'].includes(kind);
+
 export function findControls(sql: string): Control[] {
 	const found: Control[] = [];
 
@@ -98,9 +101,10 @@ export function findControls(sql: string): Control[] {
 		if (words[0] === 'TRANSACTION' || words[0] === 'WORK') words.shift();
 		if (words[0] === 'PREPARED') continue;
 		const to = words[0] === 'TO';
+		if (to || kind === 'RELEASE') words.splice(0, words.length - 1);
 		found.push({
 			kind: to ? 'ROLLBACK TO' : kind,
-			rest: words.slice(to ? -1 : 0).join(' ').replace(/AND NO CHAIN|"/g, ''),
+			rest: words.join(' ').replace(/AND NO CHAIN|"/g, ''),
 			start: first.start, end: (others.at(-1) ?? first).end,
 		});
 	}

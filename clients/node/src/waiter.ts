@@ -74,9 +74,7 @@ export class Waiter {
 		this.left = true;
 		this.resume();
 		this.onClose();
-		if (!sleeper.group.legacy) {
-			await within(END_MS, Promise.all([this.current && this.end(this.current), this.ended]));
-		}
+		await within(END_MS, Promise.all([this.current && this.end(this.current), this.ended]));
 		this.closing.abort(new Error('the worker has stopped'));
 	}
 
@@ -163,13 +161,6 @@ export class Waiter {
 async function waitForAny(
 	db: PoolClient, groups: Group[], skipSuspects: boolean[], token: number,
 ): Promise<number[]> {
-	const [first] = groups;
-
-	if (first?.legacy) {
-		await query(db, "CALL stream.xwaitgroup($1, $2, '5s')", [first.stream, first.name]);
-		return [1];
-	}
-
 	const [row] = await query<{ ready: number[] | string }>(db,
 		"CALL stream.xwaitgroup_many($1, $2, '5s', $3, $4, $5)", [
 			groups.map(({ stream }) => stream), groups.map(({ name }) => name),

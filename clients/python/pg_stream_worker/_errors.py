@@ -1,8 +1,10 @@
-"""The text that a job's error is stored as."""
+"""The text that a job's error is stored as, and the error for an old extension."""
 
+import contextlib
 import os
 import re
 import traceback
+from typing import Iterator
 
 # The server keeps the end of a longer reason, which would lose the first line.
 REASON_BYTES = 500
@@ -53,3 +55,15 @@ def describe(error: BaseException) -> str:
             f"{frame.f_code.co_name} ({os.path.basename(frame.f_code.co_filename)}:{line})"
             for frame, line in frames)
     return re.sub(r"\n\w*$|\0", "", clip(text, REASON_BYTES))
+
+
+@contextlib.contextmanager
+def needs(what: str, version: str, kind: type[Exception] = RuntimeError) -> Iterator[None]:
+    """Names the version, if a statement fails for an undefined function or schema."""
+    try:
+        yield
+    except Exception as error:
+        if not re.search("SQLSTATE (42883|3F000)", describe(error)):
+            raise
+        raise kind(f'{what} needs version {version} or later of extension "stream"; run '
+                   "CREATE EXTENSION stream, or ALTER EXTENSION stream UPDATE") from error

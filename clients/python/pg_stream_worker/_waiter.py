@@ -12,7 +12,7 @@ import psycopg
 
 from ._backoff import Backoff
 from ._connections import Connections
-from ._group import Extension, Group, names_of
+from ._group import Group, names_of
 
 MAX_GROUPS = 10_000
 ANSWER_SECONDS = 20
@@ -27,10 +27,9 @@ class Watch(NamedTuple):
 
 
 class Waiter:
-    def __init__(self, connections: Connections, extension: Extension,
+    def __init__(self, connections: Connections,
                  report: Callable[[object, BaseException, None], None]) -> None:
         self.connections = connections
-        self.extension = extension
         self.report = report
         self.idle: dict[Group, Watch] = {}
         self.current: dict[Group, Watch] = {}       # what the server is waiting for
@@ -84,9 +83,6 @@ class Waiter:
         try:
             async with self.connections.own() as db:
                 try:
-                    if self.extension.is_old:
-                        await db.query("CALL stream.xwaitgroup(%s, %s, '5s')", groups[0].me[:2])
-                        return groups
                     skips = [watch.skip_suspects for watch in self.current.values()]
                     rows = await db.query(
                         "CALL stream.xwaitgroup_many(%s::text[], %s::text[], '5s', %s::text[], "
@@ -102,7 +98,7 @@ class Waiter:
     async def end_on_change(self, group: Group, token: int) -> None:
         await self.changed.wait()
         pause = 0.005
-        while not self.extension.is_old and not await asyncio.shield(self.wake(group, token)):
+        while not await asyncio.shield(self.wake(group, token)):
             await asyncio.sleep(pause)      # the wait has not begun
             pause *= 2
 
