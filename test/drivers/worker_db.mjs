@@ -122,7 +122,7 @@ for (const [sql, harmless] of [
 	['INSERT INTO written VALUES (1 / 0)', true],
 	['WITH w AS (INSERT INTO written VALUES (1) RETURNING n) TABLE w', false],
 	['SELECT 1; TRUNCATE written', false],
-	["SELECT stream.XADD ('beside', 'a', 'b')", false],
+	["SELECT stream.XADD ('beside', stream.pack_text('1'))", false],
 	["SELECT pg_notify('beside', '')", false],
 ]) {
 	await test(`a rollback over ${sql} ${harmless ? 'is allowed' : 'fails'}`, async () => {

@@ -266,10 +266,11 @@ def a_serialization_failure_costs_no_attempt(stream: str, kind: str, at: str) ->
 
 
 def hurry(stream: str, id: str, handler: Any, **options: Any) -> Trial:
-    """Works the stream off, and spares the test that job's delays."""
+    """Works the stream off, and spares the test most of that job's delays."""
     def has_died() -> bool:
-        rows("SELECT stream.xrun(%s, grp, %s) FROM stream.xjob(%s, %s) WHERE error ~ 'in a row'",
-             stream, id, stream, id)
+        # Near the twentieth failure, xrun could come too late and revive the job.
+        rows("SELECT stream.xrun(%s, grp, %s) FROM stream.xjob(%s, %s) "
+             "WHERE error ~ 'in a row: ([5-9]|1[0-7])$'", stream, id, stream, id)
         return bool(dead(stream))
 
     with working(stream, handler, transactional=True, **options) as worker:
@@ -449,7 +450,7 @@ def a_refused_pause_is_reported_and_snoozes(stream: str, transactional: bool) ->
     role = f"{db.info.dbname}_{stream}"
     administer(f"CREATE ROLE {role} LOGIN")
     db.execute(f"""SELECT stream.xgroup_declare('{stream}', 'g', '{{"retry": "1h"}}'),
-        stream.xgrant('{stream}', 'UPDATE', '{role}')""")
+        stream.xgrant('{stream}', '{"UPDATE" if transactional else "SELECT, UPDATE"}', '{role}')""")
     administer("REVOKE EXECUTE ON FUNCTION stream.xgroup_declare FROM PUBLIC")
     add(db, stream, 1)
     worker = work_off(stream, handler, conninfo=f"user={role}", policy=None,
