@@ -11,6 +11,30 @@ COMMENT ON FUNCTION stream.xcoalesce IS
     'Schedules an entry, or replaces the fields of the delayed entry that has its key.';
 GRANT EXECUTE ON FUNCTION stream.xcoalesce TO PUBLIC;
 
+CREATE FUNCTION stream.xjoin(
+    key stream.stream, grp text, consumer text, policy jsonb DEFAULT NULL,
+    initial_policy jsonb DEFAULT NULL, consume boolean DEFAULT false)
+    RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_xjoin' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xjoin IS
+    'Declares the group of a worker, checks its privileges and creates its consumer.';
+
+CREATE FUNCTION stream.xfail(
+    key stream.stream, grp text, consumer text, id stream.streamid, reason text,
+    conflict boolean DEFAULT false, default_backoff boolean DEFAULT true)
+    RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_xfail' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xfail IS
+    'Releases a failed job so that it cannot be retried in a busy loop.';
+
+CREATE FUNCTION stream.xpause(
+    key stream.stream, grp text, consumer text, id stream.streamid, duration interval)
+    RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_xpause' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xpause IS
+    'Releases a job without counting its attempt, and pauses its group for at least a duration.';
+GRANT EXECUTE ON FUNCTION stream.xjoin, stream.xfail, stream.xpause TO PUBLIC;
+
 CREATE OR REPLACE FUNCTION stream.error_cause(error text) RETURNS text
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN pg_catalog.regexp_replace(
