@@ -24,7 +24,7 @@ case ${1:-} in
 		for data in "$BUILD"/*/data; do
 			if [ -d "$data" ]; then wipe_dir "$(basename "$(dirname "$data")")"; fi
 		done
-		for server in server assert pg16 pg17 pg18 python; do wipe_dir $server; done
+		for server in server assert pg16 pg17 pg18 pg19 arm64 python; do wipe_dir $server; done
 		;;
 	*)
 		die "usage: $0 start NAME [SETTING...] | stop NAME | wipe"
