@@ -2,7 +2,7 @@
 -- They compete for the jobs of the same groups.  Some jobs fail on their first attempt, and some
 -- fail to serialize.
 
--- This group has no backoff, so the libraries delay a failed job by a second themselves.
+-- This group has no backoff, so a failed job gets the default one, a second.
 CALL subscribe('library', 'transactional');
 
 -- A handler's effect is a row here.  A failover can lose that, unlike a real external effect.
