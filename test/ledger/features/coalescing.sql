@@ -29,8 +29,9 @@ INSERT INTO action VALUES
 		SELECT (fields->>'document')::int, (fields->>'edit')::bigint
 		FROM xconsume('sync', 'g', me(), count => 100)$$, 'transaction');
 
--- One session adds a job under a key and cancels it in turn.  Nobody consumes these.
-SELECT xdeclare('rekeyed', '{"maxlen": 100}'), xgroup_create('rekeyed', 'g');
+-- One session adds a job under a key and cancels it in turn.  Nobody consumes these, so the group is
+-- paused: the last job may stay.
+SELECT xdeclare('rekeyed', '{"maxlen": 100}'), xgroup_declare('rekeyed', 'g', '{"paused": true}');
 CREATE TABLE rekeyed (id streamid PRIMARY KEY, cancelled boolean NOT NULL DEFAULT false);
 
 -- If the key were still taken, the id would violate the primary key.
