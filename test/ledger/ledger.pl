@@ -544,7 +544,9 @@ sub dump_standby
 	eventually(sub { query('postgres', 'SELECT count(backend_xmin) FROM pg_stat_replication') })
 	  or die 'the standby sends no feedback';
 	replay($node, $standby);
-	system_or_bail('pg_dump', '--format=directory', '--jobs=2', '--compress=0',
+
+	# Not in parallel: a standby of PostgreSQL 15.18 exports snapshots without the running xids.
+	system_or_bail('pg_dump', '--format=directory', '--compress=0',
 		"--file=$temp/standby", $standby->connstr('failover'));
 	$counts{'standby dumps'}++;
 	return;
