@@ -64,13 +64,15 @@ sub psql
 		'-p', "$port{a},$port{b}", '-d', "dbname=postgres target_session_attrs=$role");
 }
 
-# The empty string if there is no such server now.
+# The empty string if there is no such server now.  psql then exits before it could read a pipe.
 sub ask
 {
 	my ($role, $sql) = @_;
 	my ($out, $err) = ('', '');
 
-	IPC::Run::run([ psql($role) ], '<', \$sql, '>', \$out, '2>', \$err);
+	unlink "$dir/ask.sql";
+	append_to_file("$dir/ask.sql", $sql);
+	IPC::Run::run([ psql($role), '-f', "$dir/ask.sql" ], '>', \$out, '2>', \$err);
 	chomp $out;
 	return $out;
 }
