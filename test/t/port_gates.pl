@@ -92,10 +92,15 @@ subtest 'a block of many keys' => sub {
 	unlike(ask($_, adds("$_.apart", 1 .. 20)), $ERROR, "spares $_") for qw(stranger guest);
 	like(ask('member', adds($_, 1)), $WAITS, "keeps a member of the owner from ${_}1")
 	  for qw(own new);
+	unlike(ask('stranger', 'MULTI', adds('apart', 1 .. 300), 'EXEC', 'FLUSHDB'), $ERROR,
+		'spares the wide commands of a stranger');
+	like(ask('member', 'DEL ' . join(' ', 'own1', map { "none$_" } 1 .. 300)), $WAITS,
+		'but not those of a member');
 	unlike($end->(), $ERROR, 'and is answered');
 
 	$end = hang('careful', 'MULTI', adds('own', 1 .. 300), 'EXEC');
 	like(ask('guest', adds('own', 300)), $WAITS, 'it keeps out a grantee of its last key');
+	like(ask('guest', 'EXISTS ' . join(' ', map { "own$_" } 1 .. 300)), $WAITS, 'even a wide one');
 	$end->();
 	$sql->(q{SELECT xgrant('own2', 'INSERT', '-')});
 	$end = hang('careful', 'MULTI', adds('own', 1 .. 299), 'EXEC');
