@@ -119,7 +119,9 @@ for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', 
 // Such a rollback loses nothing, unless a function that the statement calls may write.
 for (const [sql, harmless] of [
 	['SELECT count(*), random() FROM written WHERE n IN (1, 2)', true],
+	[`/* a comment */ SELECT 'insert into x; y' AS "update" FROM written FOR UPDATE;`, true],
 	['INSERT INTO written VALUES (1 / 0)', true],
+	['WITH w AS (UPDATE written SET n = 1) SELECT', false],
 	['WITH w AS (INSERT INTO written VALUES (1) RETURNING n) TABLE w', false],
 	['SELECT 1; TRUNCATE written', false],
 	["SELECT stream.XADD ('beside', stream.pack_text('1'))", false],
@@ -192,6 +194,13 @@ await test('the first line of an error has its causes and no row, whatever the l
 		`Error: ${'€'.repeat(71)}; caused by Error: root`,
 		'TypeError: fetch failed; caused by AggregateError: all; caused by Error: connect # (code ECONNREFUSED)',
 		stored[0].split('\n')[0]]);
+});
+
+await test('a long message keeps its end and its code', async () => {
+	const error = new Error(`insert ${'($1), '.repeat(500)} - duplicate key`);
+
+	await run({}, () => { throw Object.assign(error, { code: '23505', severity: 'ERROR' }); });
+	assert.match((await dead()).join(), /^0: Error: insert .* - duplicate key \(SQLSTATE 23505\)$/);
 });
 
 await test('keywords in strings, comments and function bodies are left alone', async () => {

@@ -98,8 +98,8 @@ await test("an ORM's own transaction object is refused, and adds nothing", async
 const handlers = {
 	Knex: {
 		write: (db, data) => fromManual('Knex', 2, { db, data }),
-		nested: (db, data, end) =>
-			knex.transaction((trx) => trx('invoice').insert(data).then(end), { connection: db }),
+		nested: async (db, data, end) => knex.transaction(
+			(trx) => trx('invoice').insert(data).then(end), { connection: await db.connect() }),
 	},
 	Kysely: {
 		write: (db, data) => fromManual('Kysely', 2, { db })
@@ -134,7 +134,7 @@ for (const [library, { write, nested }] of Object.entries(handlers)) {
 	});
 }
 
-for (const library of ['Kysely', 'Drizzle']) {
+for (const library of Object.keys(handlers)) {
 	await test(`${library}: a caught rollback does not lose the write beside it`, async () => {
 		const { write, nested } = handlers[library];
 
