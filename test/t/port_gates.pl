@@ -85,6 +85,15 @@ subtest 'a pipeline of many keys' => sub {
 	unlike($end->(), $ERROR, 'and the next one has the rest');
 };
 
+subtest 'the first read of a new backend' => sub {
+	port_role($node, 'newcomer', 'IN ROLE careful');
+	$sql->(q{ALTER ROLE newcomer SET lock_timeout = '20ms'});
+	my $end = hang('careful', adds('own', 300));
+
+	like(post(RedisPort->login($port, 'newcomer'), 'XLEN own300')->(), qr/^:2\r/, 'takes no gate');
+	$end->();
+};
+
 subtest 'a block of many keys' => sub {
 	my $end = hang('careful', 'MULTI', adds('own', 1 .. 299), adds('new', 1), 'EXEC');
 
