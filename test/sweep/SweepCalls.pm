@@ -256,7 +256,11 @@ my @on_jobs = (
 	# Copies, which replace their source
 	{ sql => q{SELECT ximport(:key, xexport(:key), replace => true)}, %whole, gives => '' },
 	{ sql => q{SELECT xrestore(:key, xdump(:key), replace => true)}, %whole, gives => '',
-		on => { same(qw(waiting active finished)) }, plain => 1 },
+		on => { same(qw(active finished)) }, plain => 1 },
+
+	# xdump warns of waiting jobs between finished ones.  The port's RESTORE below tries those.
+	{ sql => q{SELECT xrestore(:key, xdump(:key), replace => true)}, %whole, gives => '',
+		on => { same('waiting') }, rest => 'waiting', plain => 1 },
 	{ sql => q{SELECT xcopy(:key, :key || ':copy') AND xdrop(:key);
 		SELECT xrename(:key || ':copy', :key)}, %whole, gives => 't',
 		on => { same(qw(waiting active due finished)) } },

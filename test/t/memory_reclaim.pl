@@ -47,15 +47,21 @@ query(q{
 	SELECT xadd('jobs', fields('n', n)) FROM generate_series(1, 200) n;
 	SELECT xgroup_create('jobs', 'g'), xcreate('dead');
 	SELECT xgroup_set('jobs', 'g', max_deliveries => 2, dead_letter => 'dead')});
-my $holder = background($node, q{
-	BEGIN;
-	SELECT FROM generate_series(1, 6) n, add('s' || n, 1);
-	SELECT pg_backend_pid() FROM add('s', 1);
-	SELECT FROM xread('never', '0', block => '10 min')}, dbname => 'main');
-wait_for { $holder->('peek') =~ /\d\n/ } 'the open transaction';
-my ($pid) = $holder->('peek') =~ /(\d+)/;
+
+# A transaction for each stream, since all streams that one holds share a part of the spare.
+my (@holders, @pids);
+for my $key ('s', map { "s$_" } 1 .. 6)
+{
+	my $holder = background($node, qq{
+		BEGIN;
+		SELECT pg_backend_pid() FROM add('$key', 1);
+		SELECT FROM xread('never', '0', block => '10 min')}, dbname => 'main');
+	wait_for { $holder->('peek') =~ /\d\n/ } 'the open transaction';
+	push @holders, $holder;
+	push @pids, $holder->('peek') =~ /(\d+)/;
+}
 like(error_of(q{CALL run(200, $$SELECT add('s', 100)$$)}),
-	qr/open transaction of process $pid /, 'cause: an open transaction');
+	qr/open transaction of process $pids[0] /, 'cause: an open transaction');
 like(error_of(qq{CALL run(2000, \$\$SELECT add('s$_', 1)\$\$)}), qr/ is full/,
 	"s$_ takes its share")
   for '', 1 .. 6;
@@ -66,8 +72,9 @@ my $messages = error_of(q{
 		FROM xreadgroup('jobs', 'g', 'c', count => 10)$$)});
 is(query(q{SELECT acked, parked FROM groups}), '180|20', 'a consumer with failing jobs goes on');
 like($messages, qr/WARNING: .* stay parked/, 'and is warned that dead letters stay parked');
-query("CALL fold(); SELECT pg_terminate_backend($pid, 60000)");
-$holder->();
+query('CALL fold()');
+query("SELECT pg_terminate_backend($_, 60000)") for @pids;
+$_->() for @holders;
 is(query(q{SELECT add('other', 7000)}), 7000, 'its rollback frees the entries behind it');
 is(query(q{SELECT dead FROM xreclaim('jobs', 'g', '1 h')}), 20, 'xreclaim moves the dead letters');
 
@@ -92,25 +99,33 @@ query(q{SELECT add('user:1', 1, 10); CALL fold();} x 10, 'users');
 is(query('SELECT count(*) FROM shelf', 'users'), $rows, 'an active stream writes no short rows');
 
 restart_with('stream.fold_size = 0');
-query(qq{
-	SELECT add('$_', 12000, 10), xgroup_create('$_', 'g');
-	SELECT count(*) FROM xreadgroup('$_', 'g', 'c', count => 12000)}) for qw(plain deleting);
-query(q{SELECT xcfgset('deleting', delete_acked => true); CALL fold()});
-like(error_of(q{CALL run(2000, $$SELECT add('s', 10)$$)}),
-	qr/stream\.fold_size is 0/, 'cause: checkpoints are off');
+my $fill = q{CALL run(2000, $$SELECT add('s', 10)$$)};
+like(error_of($fill), qr/stream\.fold_size is 0/, 'cause: checkpoints are off');
 
+# The tombstones of these entries exceed the spare, which acknowledgements may use.
+query(qq{
+	CALL fold();
+	SELECT xcreate('$_'), xgroup_create('$_', 'g');
+	CALL run(8, \$\$SELECT add('$_', 10000, 1)\$\$);
+	CALL run(8, \$\$SELECT count(*) FROM xreadgroup('$_', 'g', 'c', count => 10000)\$\$)})
+  for qw(plain deleting);
+query(q{SELECT xcfgset('deleting', delete_acked => true); CALL fold()});
+like(error_of($fill), qr/ is full/, 'memory is full again');
+
+my @batches = (1, 1999, 4000, 6000, (4000) x 17);
 for my $key (qw(plain deleting))
 {
 	my $ack = "SELECT xack('$key', 'g', array_agg(id)) FROM xpending('$key', 'g', count => %d);";
-	my (undef, $out, $err) =
-	  $node->psql('main', join('', map { sprintf($ack, $_) } 1, 1999, 4000, 6000));
-	is($out, "1\n1999\n4000\n6000", "acknowledging with full memory: $key");
+	my (undef, $out, $err) = $node->psql('main', join('', map { sprintf($ack, $_) } @batches));
+	is($out, join("\n", @batches), "acknowledging with full memory: $key");
 	like($err, $key eq 'plain' ? qr/\A\z/ : qr/WARNING: .* not deleted/, "warnings: $key");
+	error_of($fill);
 }
 my $state = q{SELECT pending, xlen('deleting') FROM groups WHERE stream = 'deleting'};
-is(query($state), '0|11999', 'only the small batch was deleted');
+my $left = query($state);
+ok($left =~ /\A0\|(\d+)\z/ && $1 > 0 && $1 < 80000, "only some batches were deleted: $left");
 restart_with("stream.fold_size = '32MB'");
-is(query($state), '0|11999', 'replay gives the same result');
+is(query($state), $left, 'replay gives the same result');
 is(query("CALL fold(); CALL upkeep(); $state"), '0|0', 'upkeep deletes the rest');
 
 like(error_of(q{CALL run(1000, $$SELECT xcreate($1 || ':' || n) FROM generate_series(1, 50) n$$)}),

@@ -97,8 +97,9 @@ backlog(1000, '0');
 sql(q{SELECT xgroup_set('s', 'g', order_key => '', max_deliveries => 5);
 	SELECT xnack('s', 'g', CASE WHEN id < '999-0' THEN 'FATAL' ELSE 'FAIL' END, id)
 	FROM xreadgroup('s', 'g', 'c', count => 999)});
-is(sql($read), '1000-0', 'new entries are delivered while many await parking');
-is(sql("$read;" x 9) =~ s/\s//gr, '999-0', 'and the retry behind them once they are parked');
+is(sql($read), '999-0 1000-0', 'a retry and a new entry are delivered while many await parking');
+is(sql("$read;" x 9) =~ s/\s//gr, '', 'the next reads deliver none of those');
+is(sql(q{SELECT parked FROM groups WHERE stream = 's'}), 998, 'but park them');
 
 # One key is stuck, and every delivery of another key leaves a gap.
 backlog(40_000, 'CASE WHEN n % 2 = 1 THEN -1 END');
