@@ -7,6 +7,9 @@
 
 #include "command/command.h"
 
+/* A pair is forgotten by giving it this id, which has always expired. */
+#define FORGOTTEN_ID	((StreamId) {0, 1})
+
 typedef enum PairState
 {
 	PAIR_IS_FREE,
@@ -20,8 +23,11 @@ extern PairState strm_find_pair(Target *t, const IdmpKey *pair, StreamId *id, Tr
 /* Append in any case.  The entry takes the pair over, unless an open transaction is adding it. */
 extern bool strm_add_renewing(Target *t, const uint8 *fields, const IdmpKey *pair);
 
-/* The pairs with this iid whose entries are among the sorted ids.  Returns how many there are. */
-extern int	strm_pairs_of(Target *t, const uint8 *iid, const StreamId *ids, int n, SetPair **pairs);
+/*
+ * The pairs whose entries are among the sorted ids, some of which may be out of date.  Returns how
+ * many there are.
+ */
+extern int	strm_pairs_of(Target *t, const StreamId *ids, int n, SetPair **pairs);
 
 /*
  * Forget the pair at commit, unless it has another entry by now or another transaction is adding

@@ -44,6 +44,10 @@ def repairs() -> Iterator[Cost]:
                 FROM xjobs_range('q', 'g', 'delayed')""", *drained_table(n)),
         "cancel_each": lambda n: once(
             n, f"SELECT sum(xcancel('q', 'g', id, all_groups => true)) {EVERY_OTHER}"),
+        "cancel_keyed_each": lambda n: once(
+            0, "SELECT sum(xcancel('q', 'g', id)) FROM xrange('q')",
+            f"""SELECT count(xadd_once('q', fields('k', n), n::text))
+                FROM generate_series(1, {n}) n"""),
         "replace_each": lambda n: once(
             n, f"SELECT count(xreplace('q', 'g', id, fields('k', 2))) {EVERY_OTHER}"),
         "replace_dead_each": lambda n: once(
