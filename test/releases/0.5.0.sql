@@ -47,3 +47,11 @@ CREATE FUNCTION import_repaired() RETURNS SETOF text LANGUAGE sql AS $$
     SELECT format('%s %s %s %s', name, last_delivered_id, lag, pending)
     FROM stream.xinfo_groups('repaired-again') $$;
 CREATE VIEW answers.repaired_import AS SELECT import_repaired();
+
+-- An index on error_cause must agree with the function, whose result later releases have changed.
+CREATE TABLE logged_errors AS SELECT E'no such customer\nDETAIL:  north' AS error;
+CREATE INDEX ON logged_errors (error_cause(error));
+CREATE FUNCTION find_error() RETURNS bigint LANGUAGE sql SET enable_seqscan = off AS $$
+    SELECT count(*) FROM public.logged_errors
+    WHERE stream.error_cause(error) = stream.error_cause(E'no such customer\nDETAIL:  north') $$;
+CREATE VIEW answers.error_found AS SELECT find_error();

@@ -47,6 +47,21 @@ CREATE OR REPLACE FUNCTION stream.error_cause(error text) RETURNS text
         '(?!(?<=(?:HTTP|HTTP/\d|HTTP/\d\.\d|status|code|SQLSTATE)[ :=("''[]{1,4})\w{1,5}\M)'
         '\w+([.:/-]\d\w*)*', '#', 'gi');
 
+-- Its result has changed for errors with details.
+DO $$
+DECLARE
+    stale regclass;
+BEGIN
+    FOR stale IN
+        SELECT DISTINCT c.oid FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_class c ON c.oid = objid
+        WHERE classid = 'pg_catalog.pg_class'::regclass AND relkind = 'i' AND relpersistence <> 't'
+            AND refclassid = 'pg_catalog.pg_proc'::regclass
+            AND refobjid = 'stream.error_cause(text)'::regprocedure
+    LOOP
+        EXECUTE pg_catalog.format('REINDEX INDEX %s', stale);
+    END LOOP;
+END $$;
+
 COMMENT ON COLUMN stream.queues.delayed IS
     'jobs that are scheduled and not yet in the stream, or snoozed before their first attempt';
 CREATE FUNCTION stream.stored_identity() RETURNS bytea
