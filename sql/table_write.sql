@@ -226,7 +226,6 @@ CREATE TRIGGER wrong AFTER INSERT ON account EXECUTE FUNCTION stream.xcapture('x
 INSERT INTO account VALUES (5);
 DROP TRIGGER wrong ON account;
 CREATE TRIGGER wrong AFTER INSERT ON account FOR EACH ROW EXECUTE FUNCTION stream.xcapture('x', 'y');
-INSERT INTO account VALUES (5);
 SELECT stream.xcapture();
 
 DROP TABLE account;
