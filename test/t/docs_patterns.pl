@@ -93,7 +93,7 @@ is(ask($node, q{SELECT string_agg(fields->>'version', ' ') FROM stream.xrange('h
 	join(' ', 1 .. 10), 'versions are in order, without gaps');
 is(sqlstate($node, q{SELECT append_event('new', 3, '{}')}), '40001', 'a future version fails');
 
-# --- importing, tailing and exporting ---
+# --- tailing and exporting ---
 
 ask($node, q{SELECT stream.xadd('events', stream.pack_text('{"old": true}'))});
 my $tail = background($node,
@@ -103,11 +103,7 @@ wait_for { ask($node, q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^WI
 
 my @events =
   (q{{"s": "a \"quote\", a \\\\ and a\nline"}}, '[1, null]', '{"n": 1.50, "zip": "007"}');
-append_to_file("$directory/events.jsonl", join("\n", @events) . "\n\n");
-is(scalar(grep { $_->() } map { shell('Importing JSON Lines') } 1 .. $CLIENTS),
-	$CLIENTS, 'concurrent imports succeed');
-append_to_file("$directory/events.jsonl", "{broken\n");
-ok(!shell('Importing JSON Lines')->(), 'an invalid line fails the file');
+together(join('', map { "SELECT stream.xadd('events', stream.pack_text('$_'));\n" } @events));
 
 my $ids = ask($node, q{SELECT id FROM stream.xrange('events') OFFSET 1});
 my ($last) = $ids =~ /(\S+)\z/;
@@ -122,7 +118,7 @@ $open->quit;
 is_deeply(
 	[ sort(split /\n/, slurp_file("$directory/export.jsonl")) ],
 	[ sort('{"old": true}', (@events) x $CLIENTS) ],
-	'and returns the imported lines');
+	'and returns each message');
 
 # --- pg_cron ---
 

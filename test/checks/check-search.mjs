@@ -1,0 +1,39 @@
+// Runs the built site's own search, and checks that each guide is the first hit for its subject.
+import { readdirSync, readFileSync } from 'node:fs';
+import { createContext, runInContext } from 'node:vm';
+
+const subjects = {
+	webhooks: ['webhook', 'webhooks'],
+	testing: ['test', 'testing'],
+	importing: ['import', 'CSV', 'import JSON Lines', 'BOM'],
+	deploying: ['deploy', 'deployment', 'deploy console'],
+	progress: ['progress', 'job progress'],
+};
+
+const root = new URL('../../', import.meta.url);
+const read = (file) => readFileSync(new URL(`build/site/search/${file}`, root), 'utf8');
+
+// As much of a web worker as the search needs.
+const worker = createContext({
+	console: { log() {} },
+	postMessage() {},
+	importScripts: (...files) => files.forEach((file) => runInContext(read(file), worker)),
+});
+
+worker.importScripts('worker.js');
+worker.onJSONLoaded.call({ responseText: read('search_index.json') });
+
+const problems = readdirSync(new URL('docs/guides', root)).flatMap((file) => {
+	const guide = file.replace(/\.md$/, '');
+
+	if (!subjects[guide]) return [`${file}: no subject to search for`];
+	return subjects[guide]
+		.map((query) => [query, worker.search(query)[0]?.location])
+		.filter(([, first]) => !first?.startsWith(`guides/${guide}.html`))
+		.map(([query, first]) => `${file}: a search for "${query}" finds ${first} first`);
+});
+
+if (problems.length > 0) {
+	console.error(problems.join('\n'));
+	process.exit(1);
+}

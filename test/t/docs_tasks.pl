@@ -1,0 +1,200 @@
+# Runs the program of each page in docs/guides, as printed and with an ordinary role.
+use strict;
+use warnings FATAL => 'all';
+
+use Digest::SHA qw(hmac_sha256_hex);
+use File::Basename qw(basename);
+use IPC::Run ();
+use JSON::PP qw(decode_json);
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+use Workers qw(install_clients owned_database start_program output await_output end_program);
+
+my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.queues';
+
+my $dir = install_clients();
+my $node = stream_node('tasks');
+my ($guide, $env, %unused);
+
+for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/guides/*.md})
+{
+	my $text = slurp_file($path);
+
+	push @{ $unused{ basename($path, '.md') }{$1} }, $2 while $text =~ /^```(\w+)\n(.*?)^```$/msg;
+}
+
+# The guide's next example in a language.
+sub example
+{
+	my ($language) = @_;
+
+	return shift @{ $unused{$guide}{$language} } // die "$guide has no further $language";
+}
+
+sub ask { return $node->safe_psql($guide, "SET ROLE app;\n$_[0]") }
+
+sub follow
+{
+	($guide, my $steps) = @_;
+	$env = owned_database($node, $guide);
+	return subtest $guide => $steps;
+}
+
+follow webhooks => sub {
+	my $receiver = start_program({}, 'worker_receiver.mjs');
+
+	await_output($receiver, qr/^port \d+\n/);
+	my ($port) = output($receiver) =~ /^port (\d+)/;
+	my $requests = sub {
+		return grep { $_->{path} eq $_[0] }
+		  map { decode_json($_) } output($receiver) =~ /^(\{.*)\n/mg;
+	};
+
+	ask(example('sql'));
+	ask(example('sql') =~ s/:8080/:$port/r);
+	ask(qq{
+		INSERT INTO endpoint SELECT t, 'http://127.0.0.1:$port/' || t, 's'
+		FROM unnest('{slow,flaky,gone}'::text[]) t;
+		SELECT stream.xadd('webhooks', stream.fields('tenant', t))
+		FROM unnest(array_fill('slow'::text, '{200}') || '{flaky,gone,nobody}') t});
+
+	# However slow the machine, no request of the slow tenant times out.
+	append_to_file("$dir/webhooks.mjs", example('js') =~ s/timeout: '15s'/timeout: '1h'/r);
+	my $sender = start_program($env, 'webhooks.mjs');
+
+	wait_for { $requests->('/flaky') == 2 && $requests->('/hooks') } 'a retry';
+	my ($hook) = $requests->('/hooks');
+	is_deeply(decode_json($hook->{body}),
+		{ tenant => 'acme', event => 'invoice.paid', invoice => 42 },
+		'the webhook has its payload');
+	is($hook->{signature}, hmac_sha256_hex($hook->{body}, 'a long random secret'), 'and is signed');
+	my ($first, $second) = $requests->('/flaky');
+	is($second->{key}, $first->{key}, 'a retry has the same idempotency key');
+
+	wait_for { ask(q{SELECT stream.xlen('webhooks-dead')}) == 2 } 'the dead jobs';
+	like(ask(example('sql')), qr/^(?=.*HTTP 410)(?=.*has no endpoint)/s, 'they show their errors');
+	ask(qq{
+		UPDATE endpoint SET url = 'http://127.0.0.1:$port/back' WHERE tenant = 'gone';
+		INSERT INTO endpoint VALUES ('nobody', 'http://127.0.0.1:$port/back', 's')});
+	is(ask(example('sql')), 2, 'both are resent');
+
+	$receiver->{run}->signal('HUP');
+	wait_for { ask($UNFINISHED) == 0 } 'the rest';
+	is(scalar($requests->('/back')), 2, 'and arrive');
+	is((sort { $b <=> $a } map { $_->{open} } $requests->('/slow'))[0],
+		5, 'the slow tenant had five requests at a time');
+	is(end_program($sender, 'TERM'), 0, 'the sender shuts down');
+	end_program($receiver, 'TERM');
+};
+
+follow testing => sub {
+	ask(example('sql'));
+	append_to_file("$dir/test_signup.py", example('python'));
+	for my $run (map { start_program($env, 'test_signup.py') } 1, 2)
+	{
+		end_program($run);
+		like(output($run), qr/^Ran 4 tests.*^OK$/ms, 'the tests pass beside another run');
+	}
+	is(ask(q{SELECT stream.xlen('signups'), count(*) FROM stream.delayed}),
+		'0|0', 'no job stays');
+};
+
+follow importing => sub {
+	my $bom = "\xEF\xBB\xBF";
+	my $import = sub {
+		my ($name, $content) = @_;
+		local @ENV{ keys %$env } = values %$env;
+
+		append_to_file("$dir/$name", $content) if defined $content;
+		my $ok = IPC::Run::run([ 'sh', "$dir/import.sh", "$dir/$name" ], '>&', \my $out);
+		return $ok ? $out =~ s/\n\z//r : "failed: $out";
+	};
+	my ($csv, $list) = (example('csv'), example('sql'));
+	my $take = sub { ask("$list DO \$\$ BEGIN PERFORM stream.xtrim('contacts', 0); END \$\$") };
+	my @lines =
+	  (q{{"s": "a \"quote\", a \\\\ and a\nline"}}, '[1, null]', '{"n": 1.50, "zip": "007"}');
+
+	append_to_file("$dir/import.sh", example('sh'));
+	is($import->('plain.csv', $csv), 2, 'CSV is imported');
+	check_page($node, 'docs/guides/importing.md', $guide);
+	my $jobs = $take->();
+	$import->('excel.csv', $bom . $csv =~ s/\n/\r\n/gr);
+	is($take->(), $jobs, 'also with a BOM and Windows line ends');
+
+	$import->('plain.jsonl', join("\n", @lines) . "\n\n");
+	is($take->(), join("\n", @lines), 'JSON Lines arrive unchanged, in order');
+	$import->('windows.jsonl', $bom . join("\r\n", @lines));
+	is($take->(), join("\n", @lines), 'also with a BOM and Windows line ends');
+
+	like($import->('broken.jsonl', "{}\n{broken\n"), qr/^failed.*line 2/s, 'an invalid line fails');
+	like($import->('swapped.csv', $csv =~ s/email,name/name,email/r), qr/^failed.*mismatch/,
+		'so do other columns');
+	like($import->('missing.jsonl'), qr/^failed/, 'and a missing file');
+	is($take->(), '', 'without adding a job');
+};
+
+follow progress => sub {
+	ask(example('sql'));
+	append_to_file("$dir/reports.py", example('python'));
+	append_to_file("$dir/printing.py", <<~'END');
+		import psycopg
+		def render_page(page):
+		    with psycopg.connect() as conn:
+		        conn.execute('SELECT pg_advisory_lock(%s)', (page,))
+		    return f'p{page}'
+		END
+	my ($poll, $printer) = (example('sql'), $node->background_psql($guide));
+
+	$printer->query_safe('SELECT pg_advisory_lock(2)');
+	my $worker = start_program($env, 'reports.py');
+	wait_for { ask($poll) =~ /^50/ } 'half of the report';
+	is(ask($poll), '50||active|', 'a running job shows its progress');
+	$printer->quit;
+	wait_for { ask($poll) =~ /finished/ } 'the report';
+	is(ask($poll), '100|p0p1p2p3|finished|', 'a finished one its result');
+	end_program($worker, 'TERM');
+};
+
+follow deploying => sub {
+	my $admin = sub { $node->safe_psql($guide, $_[0]) };
+	my $unit = example('systemd');
+	my %unit_env = map { split /=/ } split ' ', ($unit =~ /^Environment=(.*)/m)[0];
+	my ($file) = $unit =~ m{^ExecStart=/usr/bin/env node /srv/mailer/(\S+)$}m;
+
+	$admin->(example('sql'));
+	append_to_file("$dir/$file", example('js'));
+	append_to_file("$dir/mail.mjs", <<~'END');
+		import { once } from 'node:events';
+		export async function sendMail({ to }) {
+			const stopping = once(process, 'SIGTERM');
+			console.log('sending to', to);
+			await stopping;
+		}
+		END
+	$admin->(q{SELECT stream.xadd('mails', '{"to": "Ada"}')});
+	my $worker = start_program({ %$env, PGUSER => $unit_env{PGUSER} }, $file);
+	await_output($worker, qr/sending to Ada/);
+	is(end_program($worker, 'TERM'), 0, "the worker runs and stops with its unit's role");
+	is($admin->($UNFINISHED), 0, 'and finishes its job first');
+
+	$admin->(example('sql') . q{SELECT stream.xadd('mails', '{"to": "Bob"}')});
+	is( $admin->(q{
+			SET ROLE on_call;
+			SELECT count(stream.xreplace('mails', 'senders', id, '{"to": "Rob"}'))
+			FROM stream.xjobs_range('mails', 'senders', 'waiting')}),
+		1, 'whoever is on call can correct a job');
+
+  SKIP:
+	{
+		skip 'systemd is not installed', 1 unless -x '/usr/bin/systemd-analyze';
+		append_to_file("$dir/mailer\@.service", $unit);
+		my $ok =
+		  IPC::Run::run([ qw(systemd-analyze verify), "$dir/mailer\@1.service" ], '>&', \my $out);
+		ok($ok && $out !~ /mailer/, 'systemd accepts the unit') or diag($out);
+	}
+};
+
+is_deeply([ map { @$_ } map { values %$_ } values %unused ], [], 'every example has been run');
+
+done_testing();
