@@ -42,7 +42,9 @@ sub follow
 }
 
 follow webhooks => sub {
-	my $receiver = start_program({}, 'worker_receiver.mjs');
+	append_to_file("$dir/receiver.mjs",
+		slurp_file("$ENV{STREAM_TREE}/test/data/webhook_receiver.mjs"));
+	my $receiver = start_program({}, 'receiver.mjs');
 
 	await_output($receiver, qr/^port \d+\n/);
 	my ($port) = output($receiver) =~ /^port (\d+)/;
