@@ -24,8 +24,13 @@ extern bool json_is_number(const char *s, size_t len);
 extern bool json_find_path(JsonSpan *json, const char *path, size_t len);
 
 /*
- * A strict reader for JSON that contains no escapes.  Each function skips leading white space and
- * advances *json.  A backslash counts as a syntax error.
+ * Returns the text up to the next comma, colon or closing bracket outside strings and nested
+ * values, and advances *json to that delimiter.  In valid JSON this is one name or value.
+ */
+extern JsonSpan json_skip_item(JsonSpan *json);
+
+/*
+ * A strict reader.  Each function skips leading white space and advances *json.
  */
 static inline bool
 json_is_space(char c)
@@ -50,10 +55,44 @@ json_accept(JsonSpan *json, char c)
 	return true;
 }
 
-/* A member's name, without its quotes, and the colon. */
-extern bool json_read_name(JsonSpan *json, JsonSpan *name);
+/* What the reader has come across.  The caller decides whether it can handle these. */
+#define JSON_HAS_ESCAPE			0x1
+#define JSON_HAS_WIDE_ESCAPE	0x2 /* one for a character beyond ASCII */
+#define JSON_HAS_EXTREME_NUMBER	0x4 /* with an exponent, or longer than JSON_NUMBER_MAX */
 
-/* A value as written, with any quotes.  Fails if it nests more than `depth` levels. */
-extern bool json_read_value(JsonSpan *json, JsonSpan *value, int depth);
+#define JSON_NUMBER_MAX	1000
+
+/*
+ * A member's name as written, without its quotes, and the colon.  Flags are added to *found.  As in
+ * jsonb, \u0000 and half a surrogate pair are errors.
+ */
+extern bool json_scan_name(JsonSpan *json, JsonSpan *name, unsigned *found);
+
+/* The same for a value, with any quotes.  Fails if it nests more than `depth` levels. */
+extern bool json_scan_value(JsonSpan *json, JsonSpan *value, int depth, unsigned *found);
+
+/* The same two for callers that use the text as it is: an escape counts as a syntax error. */
+static inline bool
+json_read_name(JsonSpan *json, JsonSpan *name)
+{
+	unsigned	found = 0;
+
+	return json_scan_name(json, name, &found) && (found & JSON_HAS_ESCAPE) == 0;
+}
+
+static inline bool
+json_read_value(JsonSpan *json, JsonSpan *value, int depth)
+{
+	unsigned	found = 0;
+
+	return json_scan_value(json, value, depth, &found) && (found & JSON_HAS_ESCAPE) == 0;
+}
+
+/*
+ * Copies text that the reader has accepted to `out`, which has room for escaped.len bytes, and
+ * decodes its escapes to UTF-8.  With stays_json, the escapes that JSON requires are kept and
+ * spelled as jsonb prints them, so that a string has only one spelling.
+ */
+extern JsonSpan json_unescape(JsonSpan escaped, bool stays_json, char *out);
 
 #endif							/* STREAM_JSON_SCAN_H */

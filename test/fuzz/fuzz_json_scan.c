@@ -68,6 +68,47 @@ read_strictly(JsonSpan input)
 	MUST(json_is_number(value.str, value.len) || !json_read_value(&cut, &value, 8));
 }
 
+static JsonSpan
+unescaped(JsonSpan text, bool stays_json)
+{
+	char	   *out = malloc(text.len);
+
+	MUST(out != NULL);
+	return json_unescape(text, stays_json, out);
+}
+
+static bool
+same(JsonSpan a, JsonSpan b)
+{
+	return a.len == b.len && memcmp(a.str, b.str, a.len) == 0;
+}
+
+/* Respelling a value keeps it valid and keeps its characters, and a second time changes nothing. */
+static void
+respell(JsonSpan input)
+{
+	JsonSpan	lenient = input;
+	JsonSpan	value;
+	JsonSpan	copies[4];
+	unsigned	found = 0;
+
+	if (!json_scan_value(&input, &value, 8, &found))
+		return;
+	MUST(((found & JSON_HAS_ESCAPE) != 0) == (memchr(value.str, '\\', value.len) != NULL));
+	MUST(!json_at_end(&input) || same(json_skip_item(&lenient), value));
+	copies[0] = unescaped(value, true);
+	copies[1] = unescaped(copies[0], true);
+	copies[2] = unescaped(value, false);
+	copies[3] = unescaped(copies[0], false);
+	MUST(same(copies[0], copies[1]) && same(copies[2], copies[3]));
+	input = copies[0];
+	found = 0;
+	MUST(json_scan_value(&input, &value, 8, &found) && input.len == 0);
+	MUST((found & JSON_HAS_WIDE_ESCAPE) == 0);
+	for (int i = 0; i < 4; i++)
+		free((char *) copies[i].str);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -82,6 +123,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		if (json_is_number(text.str, text.len))
 			MUST(text.str[text.len - 1] >= '0' && text.str[text.len - 1] <= '9');
 		read_strictly(text);
+		respell(text);
 		find_embedded(text.str, text.len);
 	}
 	return 0;

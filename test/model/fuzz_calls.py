@@ -257,6 +257,17 @@ class Fuzzer:
                          "SELECT * FROM stream.xreclaim('%s', 'g', '0', 3, 'dead')",
                          "SELECT * FROM stream.xrange('%s', count => 5)", "SELECT stream.xinfo_stream('%s')"]) % r.choice("abcde")
 
+    def compare_appends(self):
+        """xadd_json stores what pack_text gives, and refuses what that refuses."""
+        message = self.quote(self.json())
+        return ("DO $d$DECLARE i stream.streamid; f stream.streamfields; j jsonb; BEGIN "
+                "BEGIN j = {0}::text::jsonb; f = stream.pack_text({0}::text::json); EXCEPTION WHEN data_exception THEN NULL; END; "
+                "BEGIN i = stream.xadd_json('compared', {0}); EXCEPTION WHEN data_exception THEN NULL; END; "
+                "IF (i IS NULL) <> (j IS NULL) OR EXISTS (SELECT FROM stream.xrange('compared', coalesce(i, '0-0'), coalesce(i, '0-0')) "
+                "WHERE fields::text <> f::text OR stream.unpack_json(fields) <> j) "
+                "THEN RAISE 'xadd_json differs from pack_text' USING ERRCODE = 'XX000'; END IF; "
+                "PERFORM stream.xtrim('compared', maxlen => 0); END$d$").format(message)
+
     def binary(self):
         """Random bytes as the binary form of the types."""
         r = self.r
@@ -286,6 +297,8 @@ class Fuzzer:
     def statement(self):
         r = self.r
         k = r.random()
+        if k < 0.03:
+            return self.compare_appends()
         if k < 0.6:
             return self.call()
         if k < 0.7:

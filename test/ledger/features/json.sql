@@ -6,6 +6,7 @@ SELECT xgroup_set('json', 'g', max_deliveries => 5, dead_letter => 'json:dead');
 
 CREATE FUNCTION document(job bigint) RETURNS jsonb RETURN jsonb_build_object(
 	'job', job, 'size', 20, 'payload', payload(job, 20), 'text', job::text, 'none', NULL,
+	'escapes', E'a\n"b"',
 	'nested', jsonb_build_array(job / 7.0, job % 2 = 0, '{}'::jsonb, 'null'));
 
 CREATE FUNCTION settle_json(kind text, id streamid, f streamfields) RETURNS streamid
@@ -23,6 +24,11 @@ INSERT INTO action VALUES
 		FROM new_jobs('json', batch('json', 20)) f$$),
 	('producer', 1, $$SELECT xadd('json', pack_text(document((f->>'job')::bigint)::json))
 		FROM new_jobs('json', batch('json', 20)) f$$),
+	('producer', 1, $$SELECT xadd_json('json', document((f->>'job')::bigint)::text)
+		FROM new_jobs('json', batch('json', 20)) f$$),
+	('producer', 1, $$SELECT xadd_json_many('json', (
+		SELECT coalesce(jsonb_agg(document((f->>'job')::bigint)), '[]')::text
+		FROM new_jobs('json', batch('json', 20)) f))$$),
 	('consumer', 1, $$SELECT CASE WHEN random() < 0.05 THEN xnack('json', 'g', 'FATAL', id)
 			ELSE xack('json', 'g', settle_json('done', id, fields)) END
 		FROM xreadgroup('json', 'g', me())$$),
