@@ -293,6 +293,8 @@ my @on_others = (
 		false::legacy_boolean, 'DELREF'::legacy_text, NULL::bigint)}, %added },
 	{ sql => q{SELECT count(*) FROM xadd_many(:key, entries(:n), producer => 'p', iids => :names)},
 		%added },
+	{ sql => q{SELECT count(DISTINCT id) FROM xadd_json_many(:key,
+		(SELECT json_agg(json_build_object('n', n))::text FROM unnest(:names) n)) id}, %added },
 	{ sql => q{SELECT count(xadd(:key, e)) FROM unnest(entries(:n)) e}, %added },
 	{ sql => q{SELECT count(xadd_once(:key, '{"a": "b"}', k)) FROM unnest(:names) k}, %added },
 	{ sql => q{WITH i AS (INSERT INTO append(key, fields) SELECT :key, unnest(entries(:n))

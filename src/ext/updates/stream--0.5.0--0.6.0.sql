@@ -3,6 +3,19 @@
 -- In 0.1.0, ordinary roles could have functions in schema stream.  Keep those out of the lookup.
 SET LOCAL search_path = pg_catalog, pg_temp;
 
+CREATE FUNCTION stream.xadd_json(key stream.stream, message text)
+    RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd_json' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd_json IS 'Appends a message given as JSON text and returns its id.';
+GRANT EXECUTE ON FUNCTION stream.xadd_json TO PUBLIC;
+
+CREATE FUNCTION stream.xadd_json_many(key stream.stream, messages text)
+    RETURNS SETOF stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd_json_many' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd_json_many IS
+    'Appends each element of a JSON array and returns their ids in input order.';
+GRANT EXECUTE ON FUNCTION stream.xadd_json_many TO PUBLIC;
+
 CREATE FUNCTION stream.xcoalesce(
     key stream.stream, fields stream.streamfields, dedup_key text, at timestamptz DEFAULT NULL)
     RETURNS stream.streamid
