@@ -17,6 +17,7 @@ typedef struct CaptureOptions
  * Reads a trigger's arguments.  Reports an unknown option at elevel, and also, if there is any
  * option, a column whose name the entry needs for itself.
  */
-extern CaptureOptions capture_read_options(Relation table, char *const *args, int nargs, int elevel);
+extern CaptureOptions capture_read_options(Relation table, char *const *args, int nargs,
+										   int elevel);
 
 #endif							/* STREAM_CAPTURE_OPTIONS_H */

@@ -84,7 +84,8 @@ sub create_item
 			home int REFERENCES shelf ON DELETE SET NULL, version bigint)
 		@{[ $partitioned ? "PARTITION BY HASH (id); $partitions" : ';' ]}
 		CREATE TRIGGER early BEFORE $on_change interfering();
-		CREATE TRIGGER number BEFORE INSERT OR UPDATE ON item FOR EACH ROW EXECUTE FUNCTION number();
+		CREATE TRIGGER number BEFORE INSERT OR UPDATE ON item
+			FOR EACH ROW EXECUTE FUNCTION number();
 		CREATE TRIGGER a AFTER $on_change interfering();
 		CREATE TRIGGER m AFTER $on_change xcapture('typed', 'json', 'old');
 		CREATE TRIGGER n AFTER $on_change interfering();
