@@ -39,6 +39,7 @@ typedef struct PolicyChange
 	const OrderKey *fair_key;	/* NULL: as it is */
 	OptInt		max_active_per_key; /* up to RATE_MAX; 0: no limit */
 	const OrderKey *priority_key;	/* NULL: as it is */
+	OptInt		target;			/* ms */
 } PolicyChange;
 
 /* False if the group exists and if_not_exists is set. */

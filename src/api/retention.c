@@ -49,6 +49,7 @@ api_trim(KeyArg key, const TrimSpec *trim)
 {
 	Db		   *db = strm_use("xtrim()", true);
 	Target		t;
+	TrimSpec	purge;
 
 	if (trim == NULL)
 		ereport(ERROR,
@@ -56,7 +57,9 @@ api_trim(KeyArg key, const TrimSpec *trim)
 				 errmsg("xtrim needs maxlen or minid")));
 	if (!strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
 		return 0;
-	return (int64) strm_trim(&t, trim, true);
+	purge = *trim;
+	purge.purge = true;
+	return (int64) strm_trim(&t, &purge, true);
 }
 
 int64

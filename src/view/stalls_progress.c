@@ -8,9 +8,6 @@
 
 #include "view/stalls_progress.h"
 
-/* After this long without a read, consumers are taken to be gone; without a job, to be busy. */
-#define QUIET_MS			60000
-
 /* A group is failing after this many failed attempts without a success in between. */
 #define FAILING_ATTEMPTS	5
 

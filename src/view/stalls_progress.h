@@ -7,6 +7,9 @@
 
 #include "view/stalls.h"
 
+/* After this long without a read, consumers are taken to be gone; without a job, to be busy. */
+#define QUIET_MS			60000
+
 /* What strm_group_stalls knows of a group while it holds the stream's lock. */
 typedef struct Movement
 {

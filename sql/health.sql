@@ -1,0 +1,105 @@
+-- stream.health.  Open transactions, restarts and random queues are in test/t/health.pl.
+SET search_path = public, stream;
+CREATE TEMP VIEW verdict AS
+	SELECT substr(stream, 3) AS queue, status, reason, date_trunc('hour', age) AS age, target
+	FROM health WHERE stream LIKE 'h-%' ORDER BY 1;
+
+-- A queue with one job of this age.
+CREATE PROCEDURE pg_temp.queue(name text, age interval, options jsonb DEFAULT '{}') AS $$
+	SELECT xgroup_declare('h-' || name, 'g', options);
+	SELECT xadd('h-' || name, now() - age, '{"k": 1}');
+$$ LANGUAGE sql;
+CREATE PROCEDURE pg_temp.attempt(name text, mode text, delay interval DEFAULT NULL) AS $$
+	SELECT xnack('h-' || name, 'g', mode, id, delay => delay)
+	FROM xreadgroup('h-' || name, 'g', 'c', count => 1);
+$$ LANGUAGE sql;
+CREATE PROCEDURE pg_temp.clear() AS $$
+	SELECT xdrop(stream) FROM streams WHERE stream LIKE 'h-%';
+$$ LANGUAGE sql;
+
+-- The age decides, and a known cause only names the reason.
+SELECT xgroup_declare('h-empty', 'g');
+CALL pg_temp.queue('cron', '4 min');
+CALL pg_temp.queue('daily', '6 h', '{"target": "1 day"}');
+CALL pg_temp.queue('unread', '6 min');
+CALL pg_temp.queue('paused', '6 h', '{"paused": true}');
+CALL pg_temp.queue('future', '-1 day');
+CALL pg_temp.queue('behind', '6 h');
+SELECT count(*) FROM xreadgroup('h-behind', 'g', 'c');
+CALL pg_temp.queue('rate', '6 h', '{"rate": 1, "rate_period": "1 day"}');
+SELECT xadd('h-rate', now() - interval '5 h', '{"k": 1}') IS NOT NULL;
+SELECT count(*) FROM xconsume('h-rate', 'g', 'c');
+TABLE verdict;
+SELECT detail FROM health WHERE stream = 'h-behind';
+CALL pg_temp.clear();
+
+-- A heartbeat does not hide a handler that hangs.
+CALL pg_temp.queue('hung', '3 h');
+SELECT id AS hung FROM xreadgroup('h-hung', 'g', 'c') \gset
+SELECT count(*) FROM xclaim('h-hung', 'g', 'other', '0', ARRAY[:'hung']::streamid[], idle => '2 h');
+SELECT xextend('h-hung', 'g', 'other', :'hung');
+SELECT xextend('h-hung', 'g', 'other', :'hung');
+SELECT reason, replace(detail, :'hung', 'ID') AS detail FROM health WHERE stream = 'h-hung';
+CALL pg_temp.clear();
+
+-- A job counts from when it is due again, also once it is active.
+CALL pg_temp.queue('snoozed', '6 h');
+CALL pg_temp.attempt('snoozed', 'SILENT', '1 day');
+CALL pg_temp.queue('snoozed after failures', '6 h');
+CALL pg_temp.attempt('snoozed after failures', 'FAIL');
+CALL pg_temp.attempt('snoozed after failures', 'FAIL');
+CALL pg_temp.attempt('snoozed after failures', 'SILENT', '1 day');
+CALL pg_temp.queue('backs off', '6 h', '{"backoff": ["1h"]}');
+CALL pg_temp.attempt('backs off', 'FAIL');
+CALL pg_temp.queue('rolled back', '6 h', '{"backoff": ["1h"]}');
+BEGIN;
+SELECT count(*) FROM xconsume('h-rolled back', 'g', 'c');
+ROLLBACK;
+CALL pg_temp.queue('handed back', '6 h');
+CALL pg_temp.attempt('handed back', 'SILENT');
+CALL pg_temp.queue('woken', '6 h');
+CALL pg_temp.attempt('woken', 'SILENT', '1 ms');
+SELECT count(*) FROM xreadgroup('h-woken', 'g', 'c', block => '1 min');
+CALL pg_temp.queue('failing', '6 h');
+CALL pg_temp.attempt('failing', 'FAIL');
+CALL pg_temp.attempt('failing', 'FAIL', '1 h');
+TABLE verdict;
+CALL pg_temp.clear();
+
+-- Dead jobs count until they are redriven, which starts their time again.
+CALL pg_temp.queue('parked', '6 h');
+CALL pg_temp.attempt('parked', 'FATAL');
+CALL pg_temp.queue('letter', '6 h', '{"max_deliveries": 1, "dead_letter": "h-dlq"}');
+CALL pg_temp.attempt('letter', 'FAIL');
+SELECT count(*) FROM xreadgroup('h-letter', 'g', 'c');
+TABLE verdict;
+SELECT xredrive('h-parked', 'g'), xredrive('h-letter', 'g');
+TABLE verdict;
+CALL pg_temp.clear();
+
+-- Retention loses jobs; a purge does not, and does not hide an earlier loss.
+CALL pg_temp.queue('purged', '6 h');
+SELECT xtrim('h-purged', 0);
+CALL pg_temp.queue('lost', '6 h');
+SELECT xadd('h-lost', '{"k": 2}', maxlen => 1) IS NOT NULL;
+SELECT xtrim('h-lost', 0);
+TABLE verdict;
+CALL pg_temp.clear();
+
+-- The option.
+SELECT xgroup_declare('h-option', 'g', '{"target": "90s"}');
+SELECT options FROM options WHERE stream = 'h-option' AND grp = 'g';
+SELECT xgroup_declare('h-option', 'g', '{"target": "0s"}');
+SELECT xgroup_declare('h-option', 'g', '{"target": "9000 years"}');
+SELECT xgroup_declare('h-option', 'g', '{"target": null}');
+SELECT options FROM options WHERE stream = 'h-option' AND grp = 'g';
+
+-- A role sees only the streams that it can read.
+CREATE ROLE regress_health;
+GRANT SELECT ON verdict TO regress_health;
+SET ROLE regress_health;
+TABLE verdict;
+RESET ROLE;
+DROP OWNED BY regress_health;
+DROP ROLE regress_health;
+CALL pg_temp.clear();

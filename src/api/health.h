@@ -1,0 +1,26 @@
+/*
+ * health.h
+ *	  The rows of the view stream.health.
+ */
+#ifndef STREAM_API_HEALTH_H
+#define STREAM_API_HEALTH_H
+
+#include "api/inspect.h"
+
+typedef struct HealthInfo
+{
+	GroupRef	group;
+	const char *status;
+	const char *reason;			/* NULL: the queue is ok */
+	const char *detail;			/* likewise */
+	int64		age;			/* ms; -1: no job is due, or it is not known */
+	int64		target;
+} HealthInfo;
+
+/* Called with no lock held; the arguments are valid during the call. */
+typedef void (*HealthEmit) (void *arg, const HealthInfo *health);
+
+/* The groups that api_each_group shows. */
+extern void api_each_health(const StreamNames *only, HealthEmit emit, void *arg);
+
+#endif							/* STREAM_API_HEALTH_H */
