@@ -82,6 +82,18 @@ stream_jobs:
     - dead_total: {usage: COUNTER, description: "Jobs parked or moved to the dead-letter queue"}
     - latency_seconds_total: {usage: COUNTER, description: "Time from append to acknowledgement of all finished jobs"}
 
+stream_health:
+  query: |
+    SELECT current_database() AS datname, stream, grp, status, reason, 1 AS problem
+    FROM stream.health WHERE status <> 'ok' ORDER BY status, stream, grp LIMIT 500
+  metrics:
+    - datname: {usage: LABEL}
+    - stream: {usage: LABEL}
+    - grp: {usage: LABEL}
+    - status: {usage: LABEL}
+    - reason: {usage: LABEL}
+    - problem: {usage: GAUGE, description: "1 for each group that is not ok in stream.health"}
+
 stream_stalled:
   query: |
     SELECT current_database() AS datname, stream, grp, reason,

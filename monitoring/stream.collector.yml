@@ -140,6 +140,12 @@ metrics:
     key_labels: [datname, stream, grp]
     values: [latency_seconds_total]
     query_ref: stream_jobs
+  - metric_name: stream_health_problem
+    type: gauge
+    help: "1 for each group that is not ok in stream.health"
+    key_labels: [datname, stream, grp, status, reason]
+    values: [problem]
+    query_ref: stream_health
   - metric_name: stream_stalled_oldest_seconds
     type: gauge
     help: "Age of the oldest job; the label says why jobs wait"
@@ -379,6 +385,10 @@ queries:
       FROM (SELECT *, row_number() OVER (PARTITION BY failed_in_a_row > 0
         ORDER BY finished DESC, stream, grp) FROM stream.progress) p
       WHERE row_number <= 250
+  - query_name: stream_health
+    query: |
+      SELECT current_database() AS datname, stream, grp, status, reason, 1 AS problem
+      FROM stream.health WHERE status <> 'ok' ORDER BY status, stream, grp LIMIT 500
   - query_name: stream_stalled
     query: |
       SELECT current_database() AS datname, stream, grp, reason,

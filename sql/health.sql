@@ -23,7 +23,7 @@ CALL pg_temp.queue('cron', '4 min');
 CALL pg_temp.queue('daily', '6 h', '{"target": "1 day"}');
 CALL pg_temp.queue('unread', '6 min');
 CALL pg_temp.queue('paused', '6 h', '{"paused": true}');
-CALL pg_temp.queue('future', '-1 day');
+SELECT xgroup_declare('h-future', 'g'), xadd('h-future', '{"k": 1}', '99999999999999-0');
 CALL pg_temp.queue('behind', '6 h');
 SELECT count(*) FROM xreadgroup('h-behind', 'g', 'c');
 CALL pg_temp.queue('rate', '6 h', '{"rate": 1, "rate_period": "1 day"}');

@@ -115,6 +115,15 @@ def lifecycle() -> Iterator[Cost]:
                "table", Instructions(table(2000), theirs, runs=1, warmup=2))
 
 
+def health() -> Iterator[Cost]:
+    """5,000 queues that are all late, so that the view looks for the cause of each."""
+    setup = ("""SELECT count(xgroup_declare('q' || n, 'g')), count(xadd('q' || n, now() - interval
+                '1 h', fields('n', n))) FROM generate_series(1, 5000) n""",)
+    ours, theirs = (Instructions(setup, (f"SELECT count(v) FROM stream.{view} v",), runs=1,
+                                 warmup=1, per_run=True) for view in ("health", "queues"))
+    yield Cost("health", ours, "queues", theirs, 2)
+
+
 def acknowledging() -> Iterator[Cost]:
     targets = {"pgmq10": 0.15, "redis10": 0.55, "pgq500": 0.85}
     for batch, runs in RUNS.items():

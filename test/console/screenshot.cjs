@@ -20,6 +20,7 @@ async function main(folder) {
 
 		await page.goto(url);
 		await save('queues');
+		await follow('orders / billing');
 		await follow('orders');
 		await save('stream');
 		await follow('billing');

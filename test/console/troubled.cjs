@@ -6,15 +6,19 @@ const worker = new pg.Client();
 
 async function prepare(db) {
 	await db.query(`
-		SELECT stream.xgroup_declare('ill-' || name, 'g', '{"backoff": ["1h"]}')
-		FROM unnest('{lost,failing,hung,orphan,busy,slow,names,flaky,greedy}'::text[]) name;
+		SELECT stream.xgroup_declare('ill-' || name, 'g',
+			'{"backoff": ["1h"], "target": "45s"}')
+		FROM unnest('{lost,purged,failing,hung,orphan,busy,slow,names,flaky,greedy}'::text[]) name;
 		SELECT stream.xdeclare('ill-busy', '{"delete_acked": true}');
 		SELECT stream.xreadgroup('ill-names', 'g', 'pod-' || n) FROM generate_series(1, 1001) n;
 		SELECT stream.xadd('ill-' || name, stream.fields('n', n))
 		FROM (VALUES ('lost', 3001), ('failing', 50), ('hung', 50), ('orphan', 1), ('busy', 500),
-			('slow', 2), ('names', 1), ('flaky', 50), ('greedy', 3)) q(name, jobs),
+			('slow', 2), ('names', 1), ('flaky', 50), ('greedy', 3), ('purged', 9)) q(name, jobs),
 			generate_series(1, jobs) n`);
-	await db.query("SELECT stream.xtrim('ill-lost', 100)");
+	await db.query(`SELECT stream.xadd('ill-lost', '{"n": 0}', maxlen => 101),
+		stream.xtrim('ill-purged', 0);
+		SELECT stream.xnack('ill-failing', 'g', 'FAIL', id, reason => 'HTTP 503')
+		FROM stream.xreadgroup('ill-failing', 'g', 'w', count => 50)`);
 	await db.query("SELECT * FROM stream.xconsume('ill-lost', 'g', 'w', count => 3000)");
 	await db.query(`SELECT stream.xreadgroup(key, 'g', 'w', count => 1)
 		FROM unnest('{ill-orphan,ill-slow}'::text[]) key`);
@@ -34,9 +38,7 @@ async function ripen(db) {
 	}
 	await db.query(`
 		SELECT * FROM stream.xconsume('ill-busy', 'g', 'w', count => 500);
-		SELECT stream.xextend('ill-slow', 'g', 'w', id) FROM stream.xpending('ill-slow', 'g');
-		SELECT stream.xnack('ill-failing', 'g', 'FAIL', id, reason => 'HTTP 503')
-		FROM stream.xreadgroup('ill-failing', 'g', 'w', count => 50)`);
+		SELECT stream.xextend('ill-slow', 'g', 'w', id) FROM stream.xpending('ill-slow', 'g')`);
 	await db.query(`
 		SELECT stream.xnack('ill-greedy', 'g', 'SILENT', id)
 		FROM stream.xreadgroup('ill-greedy', 'g', 'w');

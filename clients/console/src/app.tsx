@@ -120,9 +120,33 @@ async function act(c: Context<Env>, config: Config, action: Action): Promise<Res
 	}
 }
 
-export function createApp(config: Config): Hono<Env> {
-	const app = new Hono<Env>();
+/** The routes and pages know only paths without the prefix.  It is added to each response. */
+function addPrefix(app: Hono<Env>, prefix: string): void {
+	app.use(async (c, next) => {
+		await next();
+		const location = c.res.headers.get('Location');
 
+		if (location) c.header('Location', prefix + location);
+		// Quotes in text and in values are escaped, so this matches only our own attributes.
+		if (c.res.headers.get('Content-Type')?.startsWith('text/html'))
+			c.res = new Response(
+				(await c.res.text()).replace(/ (href|action|src)="\//g, ` $1="${prefix}/`), c.res);
+	});
+}
+
+function pathOf(url: string, prefix: string): string {
+	const { pathname } = new URL(url);
+
+	return `${pathname}/`.startsWith(`${prefix}/`) ? pathname.slice(prefix.length) || '/'
+		: pathname;
+}
+
+export function createApp(config: Config): Hono<Env> {
+	const app = new Hono<Env>({ getPath: (request) => pathOf(request.url, config.prefix) });
+
+	// A load balancer has no session, and may use any host name.
+	app.get('/healthz', (c) => c.text('ok\n', 200, { 'Cache-Control': 'no-store' }));
+	if (config.prefix) addPrefix(app, config.prefix);
 	addGuards(app, config);
 	for (const [path, type, file] of ASSETS) {
 		const content = readFileSync(file, 'utf8');

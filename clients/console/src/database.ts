@@ -164,10 +164,10 @@ async function begin(client: pg.Client, options: Options, write: boolean): Promi
 			extract(epoch FROM now()) * 1000 AS now,
 			pg_is_in_recovery() AS standby,
 			current_setting('default_transaction_read_only') AS "readOnly",
-			to_regclass('stream.throughput') IS NOT NULL AS installed`);
+			to_regclass('stream.health') IS NOT NULL AS installed`);
 
 	if (row?.installed !== 't')
-		throw new Problem(503, `Database "${row?.database}" does not have stream 0.5.0 or later.`,
+		throw new Problem(503, `Database "${row?.database}" does not have stream 0.6.0 or later.`,
 			'Check PGDATABASE, or run CREATE EXTENSION stream or ALTER EXTENSION stream UPDATE.');
 	return {
 		role: row.role,

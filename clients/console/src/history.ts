@@ -1,8 +1,7 @@
 // The last hour of a queue, minute by minute, and the rates and trend that follow from it.
 import type { Database } from './database.js';
 import { duration } from './format.js';
-import { keyOf, type Queue } from './queue.js';
-import { backlogOf, canDrain, failingShare, isMoving } from './verdict.js';
+import { backlogOf, keyOf, type Queue } from './queue.js';
 
 export const MINUTE = 60_000;
 export const MINUTES = 60;
@@ -72,13 +71,26 @@ export async function loadHistories(db: Database,
 			db.server.now)]));
 }
 
+/** The share of the last five minutes' attempts that failed; undefined without attempts. */
+function failingShare({ recent_failed, recent_finished }: Queue): number | undefined {
+	const attempts = Number(recent_failed) + Number(recent_finished);
+
+	return attempts > 0 ? Number(recent_failed) / attempts : undefined;
+}
+
+/** False once the next success is overdue at this rate of jobs per minute. */
+const isMoving = (queue: Queue, perMinute: number, now: number): boolean =>
+	now - Number(queue.last_finished ?? 0)
+		< Math.min(Math.max(10_000, 5 * MINUTE / perMinute), MINUTE);
+
 function trendOf(queue: Queue, added: number, removed: number, now: number): string | undefined {
 	const backlog = backlogOf(queue);
 
 	if (backlog === 0) return undefined;
 	if (added - removed > 0.05 * added) return 'growing';
 	if (!isMoving(queue, removed, now)) return 'not moving';
-	if (!canDrain(queue, now)) return undefined;
+	// The recent rate predicts nothing for jobs that wait for a retry.
+	if (queue.paused === 't' || !Number(queue.waiting)) return undefined;
 	return removed - added <= 0.05 * added ? 'steady'
 		: `empty in ${duration(Math.max(backlog / (removed - added) * MINUTE, 1000))}`;
 }

@@ -44,6 +44,7 @@ export function addLogin(app: Hono<Env>, config: Config): void {
 	// Browsers share cookies between the ports of a host.
 	const cookie = config.origin ? 'stream_console' : `stream_console_${config.port}`;
 	const secure = config.shared || config.origin?.startsWith('https:');
+	const path = config.prefix || '/';
 
 	setInterval(() => {
 		for (const [token, session] of sessions) if (isIdle(session)) sessions.delete(token);
@@ -57,7 +58,7 @@ export function addLogin(app: Hono<Env>, config: Config): void {
 		if (sessions.size >= MAX_SESSIONS) sessions.delete(oldest);
 		sessions.set(token, { login, lastUsed: Date.now(), counted: new Map() });
 		// Lax lets a link from a chat keep the session.  Every POST is checked for its origin.
-		setCookie(c, cookie, token, { httpOnly: true, sameSite: 'Lax', secure });
+		setCookie(c, cookie, token, { httpOnly: true, sameSite: 'Lax', secure, path });
 		logLogin(c, login?.user, { result: 'Logged in.' });
 		return c.redirect(localPath(c.req.query('next')), 303);
 	}
@@ -93,7 +94,7 @@ export function addLogin(app: Hono<Env>, config: Config): void {
 
 	app.post('/logout', (c) => {
 		sessions.delete(getCookie(c, cookie) ?? '');
-		deleteCookie(c, cookie, { secure });
+		deleteCookie(c, cookie, { secure, path });
 		return c.redirect('/login', 303);
 	});
 
@@ -101,8 +102,8 @@ export function addLogin(app: Hono<Env>, config: Config): void {
 		const session = sessions.get(getCookie(c, cookie) ?? '');
 
 		if (!session || isIdle(session)) {
-			const { pathname, search } = new URL(c.req.url);
-			const wanted = c.req.method === 'GET' ? pathname + search : '/';
+			const { search } = new URL(c.req.url);
+			const wanted = c.req.method === 'GET' ? c.req.path + search : '/';
 			return c.redirect(link('/login', { next: wanted === '/' ? undefined : wanted }), 303);
 		}
 		session.lastUsed = Date.now();

@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
 import { createApp } from './app.js';
 import { transaction } from './database.js';
+import { applyDatabaseUrl } from './database-url.js';
 import { isLoopback, parseOptions, USAGE } from './options.js';
 import { describe } from './problem.js';
 
@@ -14,6 +15,7 @@ async function main(): Promise<void> {
 	const options = parseOptions(process.argv.slice(2));
 	if (options.help) return console.log(USAGE);
 
+	applyDatabaseUrl(process.env);
 	// The driver would ignore these and connect to another server than psql does.
 	for (const name of ['PGSERVICE', 'PGHOSTADDR'])
 		if (process.env[name]) throw new Error(`${name} is not supported; set PGHOST instead`);
@@ -31,7 +33,8 @@ async function main(): Promise<void> {
 	const token = options.shared ? undefined : randomBytes(24).toString('hex');
 	const listener = getRequestListener(createApp({ ...options, port, origins, token }).fetch);
 	server.on('request', (request, response) => void listener(request, response));
-	console.log(`The console is at ${origins[0]}/${token ? `login?token=${token}` : ''}`);
+	const login = token ? `login?token=${token}` : '';
+	console.log(`The console is at ${origins[0]}${options.prefix}/${login}`);
 
 	// As the first process of a container, Node.js would ignore these signals.
 	for (const signal of ['SIGINT', 'SIGTERM'])

@@ -4,12 +4,12 @@ import { parseArgs } from 'node:util';
 export const USAGE = `Usage: stream-console [OPTION...]
 
 A web console for the stream extension of PostgreSQL.  PGHOST, PGPORT, PGDATABASE, PGUSER,
-PGPASSWORD and the PGSSL… variables name the database, as for psql.
+PGPASSWORD and the PGSSL… variables name the database, as for psql.  So does DATABASE_URL.
 
   --host ADDRESS     address to listen on (127.0.0.1)
   --port NUMBER      port to listen on (5480); 0 picks a free one
   --shared           let each user log in with a PostgreSQL role and its password
-  --origin URL       the console's public address, behind a proxy that provides TLS
+  --origin URL       the console's public address behind a TLS proxy; it may have a path
   --idle SECONDS     idle time after which a user is logged out (3600)
   --timeout SECONDS  statement timeout (5)
   --scan NUMBER      entries that a search examines before it offers to continue (1000000)
@@ -21,6 +21,8 @@ export interface Options {
 	port: number;
 	shared: boolean;
 	origin?: string;
+	/** The path of the public address without a final slash, or empty. */
+	prefix: string;
 	idleMs: number;
 	timeoutMs: number;
 	scanLimit: number;
@@ -35,13 +37,13 @@ function integer(name: string, text: string, min: number, max: number): number {
 	return Number(text);
 }
 
-function parseOrigin(text: string): string {
-	if (!/^https?:\/\/[^/?#@\s]+\/?$/.test(text))
-		throw new Error('--origin must be a URL without a path, as in https://queues.example.org');
+function parseOrigin(text: string): URL {
+	if (!/^https?:\/\/[^/?#@\\\s]+(\/\w[\w.-]*)*\/?$/.test(text))
+		throw new Error('--origin must be a URL such as https://ops.example.org/queues');
 	const url = new URL(text);
 	if (url.protocol !== 'https:' && !isLoopback(url.hostname))
 		throw new Error('--origin must use https, or passwords would be sent in the clear');
-	return url.origin;
+	return url;
 }
 
 export function parseOptions(args: string[]): Options {
@@ -55,6 +57,7 @@ export function parseOptions(args: string[]): Options {
 		},
 	});
 	const host = values.host ?? '127.0.0.1';
+	const url = values.origin === undefined ? undefined : parseOrigin(values.origin);
 
 	if (!isLoopback(host) && values.origin === undefined)
 		throw new Error('--host beyond loopback needs --origin, the address of your TLS proxy');
@@ -63,7 +66,8 @@ export function parseOptions(args: string[]): Options {
 		host,
 		port: integer('port', values.port ?? '5480', 0, 65535),
 		shared: values.shared ?? false,
-		origin: values.origin === undefined ? undefined : parseOrigin(values.origin),
+		origin: url?.origin,
+		prefix: url?.pathname.replace(/\/$/, '') ?? '',
 		idleMs: 1000 * integer('idle', values.idle ?? '3600', 1, 31_536_000),
 		timeoutMs: 1000 * integer('timeout', values.timeout ?? '5', 1, 3600),
 		scanLimit: integer('scan', values.scan ?? '1000000', 100, 1e9),

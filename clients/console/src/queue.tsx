@@ -1,30 +1,38 @@
 // A queue is a stream and one of its consumer groups.  Several pages show its state and buttons.
 import type { FC } from 'hono/jsx';
 import type { Database } from './database.js';
+import { relative } from './format.js';
 import { Badge, Post, Tabs } from './layout.js';
 import { Problem } from './problem.js';
 import { link, type Page, type Params, type Request, required } from './request.js';
-import { findings } from './verdict.js';
 
 export const STATES = ['waiting', 'active', 'retrying', 'delayed', 'dead'] as const;
-
-export interface Stall extends Record<'pid' | 'until', string | null> {
-	reason: string;
-	detail: string;
-}
 
 type Name = Record<'stream' | 'grp', string>;
 
 /** Missing if they took too long or are not permitted.  Times are in milliseconds. */
-type Details = Partial<Record<'delayed' | 'dead' | 'missed' | 'resumes' | 'failed_in_a_row'
-	| 'recent_finished' | 'recent_failed' | 'last_read' | 'last_finished' | 'last_missed',
-	string | null>>;
+type Details = Partial<Record<'delayed' | 'dead' | 'missed' | 'resumes' | 'recent_finished'
+	| 'recent_failed' | 'last_finished' | 'status' | 'reason' | 'detail' | 'age', string | null>>;
 
 export interface Queue extends Name, Details,
-	Record<'waiting' | 'active' | 'retrying' | 'oldest', string | null> {
+	Record<'waiting' | 'active' | 'retrying', string | null> {
 	paused: string;
-	stalls?: Stall[];
 }
+
+/** The statuses of stream.health from worst to best, and their colours. */
+const TONES: Record<string, string> = {
+	critical: 'bad', unknown: 'warn', warning: 'warn', ok: 'good',
+};
+
+const statusOf = (queue: Queue): string => queue.status ?? 'unknown';
+
+/** Lower is worse. */
+export const severity = (queue: Queue): number => Object.keys(TONES).indexOf(statusOf(queue));
+
+export const needsAttention = (queue: Queue): boolean => statusOf(queue) !== 'ok';
+
+export const backlogOf = (queue: Queue): number =>
+	Number(queue.waiting) + Number(queue.active) + Number(queue.retrying);
 
 export const keyOf = ({ stream, grp }: Name): string => `${stream}\0${grp}`;
 
@@ -35,8 +43,7 @@ export async function loadQueues(db: Database, condition: string,
 	...values: string[]): Promise<{ queues: Queue[]; complete: boolean }> {
 	const select = <Row,>(columns: string, view: string) => db.rows<Row & Name>(
 		`SELECT stream, grp, ${columns} FROM stream.${view} WHERE ${condition}`, ...values);
-	const queues = await select<Queue>(`waiting, active, retrying, paused, ${ms('oldest')}`,
-		'queues');
+	const queues = await select<Queue>('waiting, active, retrying, paused', 'queues');
 	const byKey = new Map(queues.map((queue) => [keyOf(queue), queue]));
 	let complete = true;
 	const optional = async <Row,>(columns: string, view: string) => {
@@ -50,16 +57,10 @@ export async function loadQueues(db: Database, condition: string,
 			Object.assign(byKey.get(keyOf(row)) ?? {}, row);
 	};
 
-	// A standby sees neither the primary's readers nor its progress.
-	if (!db.server.standby) {
-		const stalls = await optional<Stall>(`reason, detail, pid, ${ms('until')}`, 'stalled');
-
-		for (const queue of queues) queue.stalls = stalls && [];
-		for (const stall of stalls ?? []) byKey.get(keyOf(stall))?.stalls?.push(stall);
-	}
-	await add(db.server.standby ? ms('last_missed')
-		: `failed_in_a_row, recent_finished, recent_failed,
-			${['last_read', 'last_finished', 'last_missed'].map(ms).join()}`, 'progress');
+	await add(`status, reason, detail, ${ms('age')}`, 'health');
+	// A standby does not see the primary's progress.
+	if (!db.server.standby)
+		await add(`recent_finished, recent_failed, ${ms('last_finished')}`, 'progress');
 	if (queues.some((queue) => queue.paused === 't'))
 		await add(`CASE WHEN (options -> 'paused')::boolean IS NOT TRUE THEN
 			extract(epoch FROM (options ->> 'paused_until')::timestamptz) * 1000 END AS resumes`,
@@ -80,20 +81,18 @@ export async function loadQueue({ db, params }: Request): Promise<Queue> {
 	return queue;
 }
 
-export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => {
-	const [{ tone, label, detail }, ...rest] = findings(queue, now);
-	const others = rest.filter((finding) => finding.tone !== 'good' && finding.tone !== 'plain');
+function pauseText({ resumes }: Queue, now: number): string {
+	return resumes ? `Paused; resumes by itself ${relative(Math.max(Number(resumes), now), now)}.`
+		: 'Paused until it is resumed.';
+}
 
-	return (
-		<div class="verdict">
-			<Badge tone={tone}>{label}</Badge>
-			<small class="detail">
-				{detail}
-				{others.length > 0 && ` Also: ${others.map((other) => other.label).join('; ')}.`}
-			</small>
-		</div>
-	);
-};
+export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => (
+	<div class="verdict">
+		<Badge tone={TONES[statusOf(queue)]}>{queue.reason ?? statusOf(queue)}</Badge>
+		{queue.detail && <small class="detail">{queue.detail}</small>}
+		{queue.paused === 't' && <small class="detail">{pauseText(queue, now)}</small>}
+	</div>
+);
 
 export const PauseButtons: FC<{ queue: Queue; back: string }> = ({ queue, back }) => {
 	const { stream, grp, paused, resumes } = queue;

@@ -6,7 +6,7 @@ import { link, required } from './request.js';
 export interface Setting {
 	name: string;
 	label: string;
-	kind: 'integer' | 'duration' | 'durations' | 'choice';
+	kind: 'integer' | 'bytes' | 'duration' | 'durations' | 'choice';
 	/** For a choice, its values as JSON and their labels, the default first.  Else an example. */
 	choices?: [json: string, text: string][];
 	example?: string;
@@ -18,6 +18,7 @@ export const LIMITS: Setting[] = [
 	{ name: 'rate', label: 'Rate limit', kind: 'integer', example: 'none' },
 	{ name: 'rate_period', label: 'Per', kind: 'duration', example: '1s' },
 	{ name: 'burst', label: 'Burst', kind: 'integer', example: 'default' },
+	{ name: 'target', label: 'Late after', kind: 'duration', example: '5min' },
 	{ name: 'max_active', label: 'Active jobs at most', kind: 'integer', example: 'no limit' },
 	{
 		name: 'max_active_per_key', label: 'Active jobs per tenant', kind: 'integer',
@@ -34,7 +35,7 @@ export const RETRIES: Setting[] = [
 export const RETENTION: Setting[] = [
 	{ name: 'maxlen', label: 'Entries at most', kind: 'integer', example: 'no limit' },
 	{ name: 'maxage', label: 'Maximum age', kind: 'duration', example: 'such as 7 days' },
-	{ name: 'maxbytes', label: 'Bytes at most', kind: 'integer', example: 'no limit' },
+	{ name: 'maxbytes', label: 'Bytes at most', kind: 'bytes', example: 'such as 1GB' },
 	{
 		name: 'refs', label: 'Beyond these limits', kind: 'choice',
 		choices: [['', 'Delete any entry'], ['"ACKED"', 'Keep unfinished jobs']],
@@ -45,12 +46,28 @@ export const RETENTION: Setting[] = [
 	},
 ];
 
+/** In powers of 1024, as in PostgreSQL. */
+const UNITS = ['b', 'kb', 'mb', 'gb', 'tb'];
+
+/** Digits, which may be grouped by commas, and for bytes a unit. */
+function toNumber(text: string, kind: Setting['kind']): bigint | undefined {
+	const [, digits, unit] = /^(\d{1,18}|\d{1,3}(?:,\d{3}){1,5}) ?([a-z]*)$/i.exec(text) ?? [];
+	const power = !unit ? 0 : kind === 'bytes' ? UNITS.indexOf(unit.toLowerCase()) : -1;
+
+	return digits && power >= 0 ? BigInt(digits.replaceAll(',', '')) * 1024n ** BigInt(power)
+		: undefined;
+}
+
 /** The JSON text of a value from the form.  An empty one resets the option. */
-function toJson({ label, kind, choices }: Setting, text: string): string {
+function toJson({ name, label, kind, choices }: Setting, text: string): string {
 	if (text === '') return 'null';
+	// The server reads "m" as minutes, which would delete what was meant to stay for months.
+	if (name === 'maxage' && /\d\s*m(?![a-z])/i.test(text))
+		throw new Problem(400, `"${label}" is ambiguous.`, 'Write "min" or "months".');
 	if (kind === 'duration') return JSON.stringify(text);
 	if (kind === 'durations') return JSON.stringify(text.split(',').map((part) => part.trim()));
-	if (kind === 'integer' && /^\d{1,18}$/.test(text)) return String(BigInt(text));
+	const number = choices ? undefined : toNumber(text, kind);
+	if (number !== undefined) return String(number);
 	if (choices?.some(([json]) => json === text)) return text;
 	throw new Problem(400,
 		`"${label}" must be ${choices ? 'one of its choices' : 'a whole number'}.`);

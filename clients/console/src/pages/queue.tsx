@@ -5,9 +5,8 @@ import { compact, duration, latency, number, percent } from '../format.js';
 import { loadHistories, type Minute, ratesOf } from '../history.js';
 import { HistoryChart } from '../history-chart.js';
 import { Card, Note, Table, Tile } from '../layout.js';
-import { keyOf, loadQueue, type Queue, queueFrame } from '../queue.js';
+import { backlogOf, keyOf, loadQueue, type Queue, queueFrame } from '../queue.js';
 import type { Page, Request } from '../request.js';
-import { backlogOf } from '../verdict.js';
 import { workersCard } from '../workers.js';
 
 const Tiles: FC<{ queue: Queue; minutes?: Minute[]; now: number }> = ({ queue, minutes, now }) => {
@@ -19,7 +18,7 @@ const Tiles: FC<{ queue: Queue; minutes?: Minute[]; now: number }> = ({ queue, m
 			<Tile label="Backlog" value={queue.waiting ? number(backlogOf(queue)) : '?'}>
 				{rates?.trend}
 			</Tile>
-			<Tile label="Oldest job" value={queue.oldest ? duration(Number(queue.oldest)) : '–'} />
+			<Tile label="Oldest job" value={queue.age ? duration(Number(queue.age)) : '–'} />
 			<Tile label="In / out"
 				value={rates ? `${compact(rates.added)} / ${compact(rates.finished)}` : '?'}>
 				jobs per minute
@@ -29,9 +28,7 @@ const Tiles: FC<{ queue: Queue; minutes?: Minute[]; now: number }> = ({ queue, m
 				of attempts
 			</Tile>
 			<Tile label="Dead" tone={alarm(queue.dead)} value={number(queue.dead)} />
-			<Tile label="Lost" tone={alarm(queue.missed)} value={number(queue.missed)}>
-				to retention
-			</Tile>
+			<Tile label="Trimmed" value={number(queue.missed)}>before they finished</Tile>
 		</dl>
 	);
 };
@@ -57,20 +54,20 @@ const Charts: FC<{ minutes: Minute[] }> = ({ minutes }) => (
 );
 
 async function tenantsCard({ db }: Request, { stream, grp }: Queue): Promise<Child> {
-	type Row = Record<'waiting' | 'active', string> & { key: string | null };
+	type Row = Record<'waiting' | 'active' | 'exact', string> & { key: string | null };
 	const field = await db.optional(() => db.value(`
 		SELECT coalesce(options ->> 'fair_key', options ->> 'order_key')
 		FROM stream.options WHERE stream = $1::text AND grp = $2`, stream, grp));
 	const rows = field === undefined ? undefined : await db.optional(() => db.rows<Row>(
-		'SELECT left(key, 200) AS key, waiting, active FROM stream.xgroup_keys($1, $2, 10)',
+		'SELECT left(key, 200) AS key, waiting, active, exact FROM stream.xgroup_keys($1, $2, 10)',
 		stream, grp));
 
 	return rows?.[0] && (
 		<Card title="Busiest tenants">
 			<Table columns={[[field ?? '', 'wide'], ['Waiting', 'n'], ['Active', 'n']]}
-				rows={rows.map(({ key, waiting, active }) => [
+				rows={rows.map(({ key, waiting, active, exact }) => [
 					key === null ? <span class="muted">without this field</span> : <bdi>{key}</bdi>,
-					number(waiting), number(active),
+					`${exact === 't' ? '' : 'at least '}${number(waiting)}`, number(active),
 				])} />
 		</Card>
 	);

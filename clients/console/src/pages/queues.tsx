@@ -6,9 +6,10 @@ import { Sparkline } from '../history-chart.js';
 import {
 	Card, Empty, NameFilter, Note, offsetOf, PAGE_ROWS, Pager, Table, Tabs, Tile,
 } from '../layout.js';
-import { keyOf, loadQueues, PauseButtons, type Queue, STATES, Verdict } from '../queue.js';
+import {
+	keyOf, loadQueues, needsAttention, PauseButtons, type Queue, severity, STATES, Verdict,
+} from '../queue.js';
 import { link, type Page, type Request } from '../request.js';
-import { needsAttention, severity } from '../verdict.js';
 
 const NONE = <span class="muted">–</span>;
 
@@ -22,7 +23,7 @@ const Count: FC<{ queue: Queue; state: typeof STATES[number] }> = ({ queue, stat
 };
 
 function flowCells(queue: Queue, minutes: Minute[] | undefined, now: number): Child[] {
-	const { oldest } = queue;
+	const { age } = queue;
 	const rates = minutes && ratesOf(queue, minutes, now);
 
 	return [
@@ -33,7 +34,7 @@ function flowCells(queue: Queue, minutes: Minute[] | undefined, now: number): Ch
 		<>
 			{minutes && <Sparkline minutes={minutes} />}
 			<small class="detail">{rates?.trend}</small>
-			{oldest !== null && <small class="detail">oldest {duration(Number(oldest))}</small>}
+			{age && <small class="detail">oldest {duration(Number(age))}</small>}
 		</>,
 	];
 }
@@ -49,20 +50,17 @@ function total(queues: Queue[], name: typeof STATES[number] | 'missed'): string 
 async function tiles({ db }: Request, queues: Queue[]): Promise<Child> {
 	const [memory] = await db.optional(() =>
 		db.rows<Record<'used' | 'size', string>>('SELECT used, size FROM stream.memory')) ?? [];
-	const alarm = (name: 'dead' | 'missed') =>
-		queues.some((queue) => Number(queue[name]) > 0) ? 'alarm' : undefined;
+	const alarm = queues.some((queue) => Number(queue.dead) > 0) ? 'alarm' : undefined;
 
 	return (
 		<dl class="tiles">
 			<Tile label="Waiting" value={total(queues, 'waiting')}>not yet tried</Tile>
 			<Tile label="Active" value={total(queues, 'active')}>being processed</Tile>
 			<Tile label="Retrying" value={total(queues, 'retrying')}>have failed</Tile>
-			<Tile label="Dead" tone={alarm('dead')} value={total(queues, 'dead')}>
+			<Tile label="Dead" tone={alarm} value={total(queues, 'dead')}>
 				no attempts left
 			</Tile>
-			<Tile label="Lost" tone={alarm('missed')} value={total(queues, 'missed')}>
-				to retention
-			</Tile>
+			<Tile label="Trimmed" value={total(queues, 'missed')}>before they finished</Tile>
 			{memory && <Tile label="Stream memory" value={bytes(memory.used)}>
 				<progress value={memory.used} max={Number(memory.size)} aria-label="Used" />
 				of {bytes(memory.size)}
@@ -85,11 +83,11 @@ async function queuesTable({ db, params }: Request, queues: Queue[]): Promise<Ch
 			return [
 				<>
 					<span class="name">
-						<a href={link('/stream', { stream })}><bdi>{stream}</bdi></a>
-						<span class="muted"> / </span>
-						<a href={link('/queue', { stream, grp })}><bdi>{grp}</bdi></a>
+						<a href={link('/queue', { stream, grp })}>
+							<bdi>{stream}</bdi><span class="muted"> / </span><bdi>{grp}</bdi>
+						</a>
 					</span>
-					{Number(missed) > 0 && <small class="detail bad">{number(missed)} lost</small>}
+					{Number(missed) > 0 && <small class="detail">{number(missed)} trimmed</small>}
 				</>,
 				<Verdict queue={queue} now={now} />,
 				...STATES.map((state) => <Count queue={queue} state={state} />),
@@ -104,12 +102,10 @@ export async function queuesPage(request: Request): Promise<Page> {
 	const { name, show, refresh } = params;
 	const { queues, complete } = await loadQueues(db,
 		"strpos(lower(stream || ' / ' || grp), lower($1)) > 0", name ?? '');
-	const ranked = queues.map((queue) => ({ queue, level: severity(queue, db.server.now) }))
-		.sort((a, b) => a.level - b.level
-			|| Number(Number(b.queue.dead) > 0) - Number(Number(a.queue.dead) > 0)
-			|| Number(b.queue.oldest ?? -1) - Number(a.queue.oldest ?? -1));
-	const troubled = ranked.filter(({ level }) => needsAttention(level));
-	const listed = (show === 'attention' ? troubled : ranked).map(({ queue }) => queue);
+	const ranked = queues.sort((a, b) =>
+		severity(a) - severity(b) || Number(b.age ?? -1) - Number(a.age ?? -1));
+	const troubled = ranked.filter(needsAttention);
+	const listed = show === 'attention' ? troubled : ranked;
 	const rows = listed.slice(offsetOf(params), offsetOf(params) + PAGE_ROWS);
 
 	const tabs = <Tabs label="Queues" tabs={[
