@@ -120,7 +120,8 @@ def health() -> Iterator[Cost]:
     setup = ("""SELECT count(xgroup_declare('q' || n, 'g')), count(xadd('q' || n, now() - interval
                 '1 h', fields('n', n))) FROM generate_series(1, 5000) n""",)
     ours, theirs = (Instructions(setup, (f"SELECT count(v) FROM stream.{view} v",), runs=1,
-                                 warmup=1, per_run=True) for view in ("health", "queues"))
+                                 warmup=1, per_run=True, progress="SELECT txid_current()")
+                    for view in ("health", "queues"))
     yield Cost("health", ours, "queues", theirs, 2)
 
 
@@ -286,7 +287,7 @@ def typed_json() -> Iterator[Cost]:
 
 
 def instructions() -> Iterator[Cost]:
-    for part in (producing, taking, consuming, lifecycle, acknowledging, working, scanning,
+    for part in (producing, taking, consuming, lifecycle, health, acknowledging, working, scanning,
                  ordering, scheduling, exact_json, typed_json):
         yield from part()
 
