@@ -48,6 +48,25 @@ COMMENT ON FUNCTION stream.xpause IS
     'Releases a job without counting its attempt, and pauses its group for at least a duration.';
 GRANT EXECUTE ON FUNCTION stream.xjoin, stream.xfail, stream.xpause TO PUBLIC;
 
+CREATE FUNCTION stream.health_rows(
+    OUT stream stream.stream, OUT grp text, OUT status text, OUT reason text, OUT detail text,
+    OUT age interval, OUT target interval)
+    RETURNS SETOF record ROWS 10
+    AS 'MODULE_PATHNAME', 'stream_health_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.health_rows IS 'internal: the rows of stream.health';
+GRANT EXECUTE ON FUNCTION stream.health_rows TO PUBLIC;
+
+CREATE VIEW stream.health AS SELECT * FROM stream.health_rows();
+COMMENT ON VIEW stream.health IS 'Whether each consumer group is healthy, and if not, why.';
+COMMENT ON COLUMN stream.health.stream IS 'name of the stream';
+COMMENT ON COLUMN stream.health.grp IS 'name of the consumer group';
+COMMENT ON COLUMN stream.health.status IS 'ok, warning, critical or unknown';
+COMMENT ON COLUMN stream.health.reason IS 'the cause, such as falling behind; NULL if it is ok';
+COMMENT ON COLUMN stream.health.detail IS 'a description for people';
+COMMENT ON COLUMN stream.health.age IS 'how long the oldest unfinished job has been due';
+COMMENT ON COLUMN stream.health.target IS 'the age beyond which the group is late';
+GRANT SELECT ON stream.health TO PUBLIC;
+
 CREATE OR REPLACE FUNCTION stream.error_cause(error text) RETURNS text
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN pg_catalog.regexp_replace(
@@ -107,3 +126,40 @@ INSERT INTO pg_catalog.pg_init_privs (objoid, classoid, objsubid, privtype, init
     SELECT oid, tableoid, 0, 'e', pg_catalog.acldefault('s', relowner)
         || pg_catalog.makeaclitem('pg_database_owner'::regrole, relowner, 'SELECT', false)
     FROM pg_catalog.pg_class WHERE oid = 'stream.delay_id'::regclass;
+
+-- ALTER DEFAULT PRIVILEGES applies to our relations too.  Access to the internal tables bypasses
+-- the privileges of streams, and a trigger on one of our views would run as whoever writes to it.
+-- Such grants are revoked on the relations that this transaction created.  On older relations they
+-- may be deliberate, as for a backup role, so an update only reports them.
+DO $$
+DECLARE
+    command text;
+    is_new boolean;
+    remaining text;
+BEGIN
+    FOR command, is_new IN
+        SELECT DISTINCT pg_catalog.format('REVOKE %s ON stream.%I FROM %s;',
+                   CASE c.relkind WHEN 'v' THEN 'TRIGGER' ELSE 'ALL' END, c.relname,
+                   CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END),
+               d.xmin = e.xmin
+        FROM pg_catalog.pg_extension e
+        JOIN pg_catalog.pg_depend d ON d.refobjid = e.oid AND d.deptype = 'e'
+        JOIN pg_catalog.pg_class c ON c.oid = d.objid AND c.tableoid = d.classid,
+            pg_catalog.aclexplode(c.relacl) a
+        WHERE e.extname = 'stream' AND a.grantee <> c.relowner
+            AND (c.relkind <> 'v' OR a.privilege_type = 'TRIGGER')
+            AND (c.relname, a.grantee::regrole::text, a.privilege_type)
+                <> ('delay_id', 'pg_database_owner', 'SELECT')
+        ORDER BY 1
+    LOOP
+        IF is_new THEN
+            EXECUTE command;
+        ELSE
+            remaining := pg_catalog.concat_ws(' ', remaining, command);
+        END IF;
+    END LOOP;
+    IF remaining IS NOT NULL THEN
+        RAISE WARNING 'grants on relations of extension "stream" bypass the privileges of streams'
+            USING HINT = 'Unless they are intended, run: ' || remaining;
+    END IF;
+END $$;
