@@ -93,6 +93,18 @@ is_stale('earlier', restore('earlier', 'old_dump'), 'a dump without an identity'
 is($node->safe_psql('old_dump', "CALL force_promote(); $length"), 100, 'until it is forced');
 is_stale('earlier', restore('earlier', 'unchecked'), 'one that cannot be compared', 'replicator');
 
+# A delayed job that comes due does not make the streams a database's own.  A client's write does.
+create('scheduling', "$add; SELECT xadd('orders', fields('n', 0), delay => '1 day')", 'postgres');
+$node->safe_psql('scheduling', $forget_identity);
+system_or_bail('pg_dump', "--file=$file", $node->connstr('scheduling'));
+my $overdue = slurp_file($file) =~ s/^(COPY stream\.delay .*\n\S+\t)\d{4}/${1}2001/mr;
+append_to_file("$file.overdue", $overdue);
+create('came_due', "\\i '$file.overdue'");
+wait_for { $node->safe_psql('came_due', $length) == 101 } 'the delayed job';
+is_stale('scheduling', 'came_due', 'one whose delayed job has come due');
+$node->safe_psql(restore('earlier', 'adopted'), q{SELECT xgroup_create('orders', 'g')});
+is_kept('earlier', 'adopted', 'one that a client has written to');
+
 create('unrelated', q{SELECT xcreate('it''s {"a", \b}')}, 'postgres');
 is_kept('unrelated', restore('earlier', 'other_names'), 'one whose streams the publisher lacks');
 $node->safe_psql('unrelated', $forget_identity);
