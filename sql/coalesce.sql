@@ -14,7 +14,7 @@ SELECT xcoalesce('c', '{"n": 2}', 'a', now() + '2h') = :'first';
 SELECT count(DISTINCT xcoalesce('c', jsonb_build_object('n', n), 'b', now() + n * interval '1h'))
 FROM generate_series(3, 1000) n;
 BEGIN;
-SELECT xcoalesce('c', '{"n": "undone"}', 'a') = :'first';
+SELECT xcoalesce('c', '{"n": "undone"}', 'a', now()) = :'first';
 ROLLBACK;
 TABLE waiting;
 
@@ -31,16 +31,17 @@ SELECT xcancel('c', 'g', :'first');
 SELECT xcoalesce('c', '{"n": "again"}', 'a', now() + '4h') = :'first';
 TABLE waiting;
 
-SELECT xcoalesce('c', NULL, 'a');
-SELECT xcoalesce('c', '{"n": 1}', NULL);
-SELECT xcoalesce('c', '{"n": 1}', repeat('k', 513));
+SELECT xcoalesce('c', NULL, 'a', now());
+SELECT xcoalesce('c', '{"n": 1}', NULL, now());
+SELECT xcoalesce('c', '{"n": 1}', repeat('k', 513), now());
+SELECT xcoalesce('c', '{"n": 1}', 'a', NULL);
 SELECT xcoalesce('c', '{"n": 1}', 'a', 'infinity');
 
 -- It replaces fields, so it needs DELETE.
 CREATE ROLE regress_producer;
 SELECT xgrant('c', 'INSERT', 'regress_producer');
 SET ROLE regress_producer;
-SELECT xcoalesce('c', '{"n": 1}', 'a');
+SELECT xcoalesce('c', '{"n": 1}', 'a', now());
 RESET ROLE;
 
 -- xcancel frees the key of a waiting, retrying or dead job, but not of an active or finished one.

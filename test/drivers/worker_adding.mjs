@@ -135,7 +135,7 @@ await test('bad arguments add nothing', async () => {
 
 	for (const options of [{ runAt: at }, at, 5000, { at: 5 }, { delay: '5' }, { at, delay: 1 },
 		{ key: 7 }, { key: '' }, { key: 'k', replace: true }, { delay: 1, replace: true },
-		{ coalesce: true }, { coalesce: '' }, { coalesce: 'k', key: 'k' }]) {
+		{ coalesce: true }, { coalesce: '' }, { coalesce: 'k', key: 'k' }, { coalesce: 'k' }]) {
 		await assert.rejects(add(pool, stream, 1, options), TypeError);
 	}
 	for (const db of [undefined, 'postgres://', {}, { query: {} }, tag]) {

@@ -4,7 +4,7 @@
 SET LOCAL search_path = pg_catalog, pg_temp;
 
 CREATE FUNCTION stream.xcoalesce(
-    key stream.stream, fields stream.streamfields, dedup_key text, at timestamptz DEFAULT NULL)
+    key stream.stream, fields stream.streamfields, dedup_key text, at timestamptz)
     RETURNS stream.streamid
     AS 'MODULE_PATHNAME', 'stream_xcoalesce' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xcoalesce IS
