@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
 import itertools
 import json
 import os
@@ -115,7 +116,7 @@ def a_nested_transaction_is_a_savepoint(stream: str, kind: str) -> None:
 def an_orm_cannot_silently_undo_what_db_has_written(stream: str) -> None:
     def handler(job: Any) -> None:
         orm = job.connect()
-        orm.execute("SELECT")
+        write(job, 0, orm)
         write(job, 1)
         with contextlib.suppress(psycopg.Error):
             orm.rollback()
@@ -131,17 +132,19 @@ with open(f"{os.path.dirname(__file__)}/worker_isolation.json") as table:
 
 @test(kind=KINDS, name=SCENARIOS)
 def isolation(stream: str, kind: str, name: str) -> None:
-    """worker_db.mjs explains the table.  Each connection is used by a thread or task of its own."""
-    threads = {name: concurrent.futures.ThreadPoolExecutor(1) for name in ("db", "a", "b")}
+    """worker_db.mjs explains the table."""
+    tasks = {beside: (concurrent.futures.ThreadPoolExecutor(1), contextvars.Context())
+             for beside in (False, True)}
 
     def steps(job: Any) -> Any:
         handles = {"db": job.db, "a": (yield job.connect()), "b": (yield job.connect())}
         for step in SCENARIOS[name]["steps"].split(", "):
-            who, sql = step.split(" ", 1)
+            who, sql = step.lstrip("~").split(" ", 1)
+            thread, context = tasks[step[0] == "~"]
             call = (write, job, sql, handles[who]) if sql.isdigit() else (handles[who].execute, sql)
             with contextlib.suppress(psycopg.Error):
-                result = threads[who].submit(*call).result()
-                yield asyncio.ensure_future(result) if kind == "asyncio" else result
+                result = thread.submit(*call).result()
+                yield asyncio.create_task(result, context=context) if kind == "asyncio" else result
 
     add(db, stream, 1)
     worker = work_off(stream, driven(kind, steps), transactional=True, policy={"max_deliveries": 1})
@@ -159,7 +162,7 @@ def a_write_that_waits_for_the_connection_is_not_undone(stream: str, way: str) -
             async with orm.transaction(force_rollback=True) if way == "block" else \
                     contextlib.nullcontext():
                 beside = asyncio.create_task(write(job, 1, other))
-                await orm.execute("SELECT FROM generate_series(1, 200000)")
+                await orm.execute("SET LOCAL jit = off; SELECT FROM generate_series(1, 200000)")
                 if way != "block":
                     await (orm.rollback() if way == "rollback" else orm.execute("ROLLBACK"))
         await beside
@@ -171,16 +174,52 @@ def a_write_that_waits_for_the_connection_is_not_undone(stream: str, way: str) -
 
 
 @test()
-def a_savepoint_undoes_what_its_own_thread_writes_through_an_orm(stream: str) -> None:
+def a_block_on_db_cannot_silently_undo_what_an_orm_has_committed(stream: str) -> None:
     def handler(job: Any) -> None:
-        with job.db.transaction(force_rollback=True):
+        with contextlib.suppress(Exception), job.db.transaction():
             write(job, 1, orm := job.connect())
             orm.commit()
-        write(job, 2)
+            raise ValueError
 
     add(db, stream, 1)
     work_off(stream, handler, transactional=True)
-    expect.assertEqual(written(stream), ["2"])
+    expect.assertIn("would also undo", dead(stream)[0][1])
+
+
+@test(started=["inside", "beside"])
+def a_block_owns_only_the_tasks_that_it_has_started(stream: str, started: str) -> None:
+    async def handler(job: Any) -> None:
+        async def other() -> None:
+            await begun.wait()
+            await write(job, 1)
+
+        begun = asyncio.Event()
+        task = asyncio.create_task(other()) if started == "beside" else None
+        with contextlib.suppress(Exception):
+            async with job.db.transaction():
+                begun.set()
+                await asyncio.gather(task or other())
+                raise ValueError
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((written(stream), ["would also undo" in error for _, error in dead(stream)]),
+                       ([], [True] * (started == "beside")))
+
+
+@test(kind=KINDS)
+def closing_a_handle_that_has_only_read_undoes_nothing(stream: str, kind: str) -> None:
+    def steps(job: Any) -> Any:
+        readers = [(yield job.connect()), (yield job.connect()), (yield job.connect())]
+        for reader in readers:
+            yield reader.execute("SELECT count(*) FROM done WHERE value IN ('delete')")
+        yield write(job, 1)
+        for number in 0, 2, 1:
+            yield readers[number].close()
+
+    add(db, stream, 1)
+    work_off(stream, driven(kind, steps), transactional=True)
+    expect.assertEqual((written(stream), dead(stream)), (["1"], []))
 
 
 @test()

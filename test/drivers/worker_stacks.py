@@ -226,7 +226,7 @@ def bad_calls_add_nothing(stream: str) -> None:
     for options in ({"run_at": SOON}, {"at": SOON, "delay": 1}, {"at": "tomorrow"}, {"delay": -1},
                     {"delay": "60"}, {"key": ""}, {"key": 7}, {"replace": True, "key": "k"},
                     {"replace": True, "delay": 1}, {"coalesce": True}, {"coalesce": ""},
-                    {"coalesce": "k", "key": "k"}):
+                    {"coalesce": "k", "key": "k"}, {"coalesce": "k"}):
         refused(add, db, stream, 1, **options)
     for data in Decimal("NaN"), {1, 2}, b"bytes", object():
         refused(add, db, stream, data)
@@ -446,8 +446,7 @@ def django_writes_in_the_transaction_of_the_job(stream: str) -> None:
 
 
 @test()
-def a_database_that_is_down_costs_no_attempt(stream: str) -> None:
-    """Until it has answered, the worker cannot tell whether a job would need to connect to it."""
+def a_database_that_is_down_fails_only_the_jobs_that_need_it(stream: str) -> None:
     def handler(job: Any) -> None:
         attempts.append((job.data, job.attempt))
         with contextlib.suppress(*[django.db.OperationalError] * (job.data == "caught")):
@@ -460,9 +459,45 @@ def a_database_that_is_down_costs_no_attempt(stream: str) -> None:
     attempts: list[tuple[str, int]] = []
     add_many(db, stream, ["unused", "caught", "needed"])
     with working(stream, handler, transactional=True, policy={"max_deliveries": 1}) as worker:
-        until(lambda: attempts.count(("needed", 1)) >= 2 or attempts and dead(stream))
-    expect.assertEqual((notes(stream), dead(stream)), (["unused", "caught"], []))
+        until(lambda: len(attempts) > 3 or attempts and dead(stream))
+    expect.assertEqual((notes(stream), [data for data, _ in dead(stream)], len(attempts)),
+                       (["unused", "caught"], ["needed"], 3))
     expect.assertEqual({type(error) for _, error in worker.errors}, {django.db.OperationalError})
+
+
+@test(sql=["SELECT count(*) FROM done", "INSERT INTO done VALUES ('beside', '')"])
+def an_inner_atomic_block_may_undo_a_read_on_db_but_no_write(stream: str, sql: str) -> None:
+    def handler(job: Any) -> None:
+        with django.db.transaction.atomic():
+            Note.objects.create(stream=stream, body="kept")
+            with contextlib.suppress(Undo), django.db.transaction.atomic():
+                Note.objects.create(stream=stream, body="undone")
+                job.db.execute(sql)
+                raise Undo
+
+    if not NEW_DJANGO:
+        raise unittest.SkipTest("needs Django 4.2")
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((notes(stream), ["would also undo" in error for _, error in dead(stream)]),
+                       (["kept"], []) if "SELECT" in sql else ([], [True]))
+
+
+@test()
+def sessions_that_only_read_may_overlap(stream: str) -> None:
+    def handler(job: Any) -> None:
+        with sqlalchemy.orm.Session(engine) as outer:
+            outer.execute(count)
+            with sqlalchemy.orm.Session(engine) as inner:
+                inner.execute(count)
+            write(job, 1)
+
+    if not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    engine, count = pg_stream_worker.job_engine(), sqlalchemy.text("SELECT count(*) FROM done")
+    add(db, stream, 1)
+    expect.assertEqual((work_off(stream, handler, transactional=True).errors, written(stream)),
+                       ([], ["1"]))
 
 
 @test(kind=["threads", "asyncio"])

@@ -5,36 +5,36 @@ that psycopg sends, also for a cursor, COPY or a pipeline, passes through its wa
 once the attempt has ended.  A transaction that the handler opens becomes a savepoint.
 """
 
-import asyncio
 import contextlib
 import contextvars
 import importlib
 import re
-import threading
-from dataclasses import dataclass
-from typing import Any, Callable, Generator, Iterator
+from typing import Any, Callable, Generator, Iterator, cast
 
-import psycopg
+import psycopg.sql
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
+from ._history import UNKNOWN, History, Step, may_write
 from ._job import StartupError
 
 BEGIN = re.compile(r"\s*(BEGIN(\s+WORK|\s+TRANSACTION)?|START\s+TRANSACTION)[\s;]*", re.I)
 END = re.compile(r"\s*(?:(COMMIT|END)|ROLLBACK|ABORT)(\s+WORK|\s+TRANSACTION)?"
                  r"(\s+AND(\s+NO)?\s+CHAIN)?[\s;]*", re.I)
-SAVEPOINT = re.compile(r'\s*(SAVEPOINT|RELEASE|ROLLBACK)\b.*\s"?(\w+)"?[\s;]*', re.I)
+SAVEPOINT = re.compile(r'\s*(SAVEPOINT|RELEASE|ROLLBACK)\b[\w\s]*\s("[^"]+"|\w+)[\s;]*', re.I)
 
 ENDED = "the job's attempt has ended, so its db cannot be used"
 NOT_YOURS = ("a job handler must not {}; for a nested transaction use job.db.transaction(), and "
              "give an ORM job.connect")
-SHARED = ("rolling this transaction back would also undo what the handler has run beside it on "
-          "job.db; commit it, or end it first")
+SHARED = ("rolling this transaction back would also undo what the handler has written beside it "
+          "on job.db; commit it, or end it first")
 
 # The private members of psycopg that handles rely on.
 PRIVATE = {psycopg.Connection: "_adapters _autocommit _check_connection_ok _exec_command lock wait "
                                "_notice_handlers _notify_handlers _num_transactions _start_query",
            psycopg.Cursor: "_execute_gen"}
+
+Commands = Generator[Any, Any, None]
 
 current: contextvars.ContextVar["Loan | None"] = contextvars.ContextVar("loan", default=None)
 
@@ -60,7 +60,8 @@ def job_engine(*, is_async: bool = False, **options: Any) -> Any:
     """An engine of SQLAlchemy 2 that works in the transaction of whichever job uses it."""
     def connect() -> Any:
         if not (loan := current.get()):
-            raise RuntimeError("job_engine() works only in a transactional handler")
+            raise RuntimeError("job_engine() works only in a transactional handler's own thread; "
+                               "in another, use create_engine(..., creator=job.connect)")
         return loan.lend(autocommit=False)
 
     async def connect_async() -> Any:
@@ -75,15 +76,6 @@ def job_engine(*, is_async: bool = False, **options: Any) -> Any:
         "postgresql+psycopg://", creator=connect, **options)
 
 
-@dataclass
-class Nested:
-    """A transaction or savepoint that a handle has opened."""
-
-    savepoint: str
-    task: object = None     # this one may use other handles in it
-    shared: bool = False    # another handle has run a statement in it
-
-
 class Loan:
     """One attempt's use of a connection."""
 
@@ -92,10 +84,9 @@ class Loan:
         self.connection = connection
         self.ended = False
         self.misuse: Exception | None = None    # it fails the attempt, even if it is caught
-        self.nested: dict[tuple[Handle, str], Nested] = {}      # a transaction's name is empty
+        self.history = History()
         self.savepoints = 0
         self.conflict = False                   # a statement has failed to serialize
-        self.probe_error: Exception | None = None   # the library's own, raised in the handler
         self.after_commit: list[Callable[[], object]] = []
         self.handlers = [(each, list(each))
                          for each in (connection._notice_handlers, connection._notify_handlers)]
@@ -115,6 +106,10 @@ class Loan:
             _adapters=self.connection.adapters, row_factory=tuple_row,
             cursor_factory=AsyncLentCursor if is_async else LentCursor)
         return handle
+
+    @property
+    def aborted(self) -> bool:
+        return bool(self.connection.pgconn.transaction_status == TransactionStatus.INERROR)
 
     def check(self) -> None:
         if self.ended:
@@ -138,30 +133,12 @@ class Loan:
             if self.connection.pgconn.transaction_status == TransactionStatus.IDLE:
                 self.refuse(NOT_YOURS.format("COMMIT or ROLLBACK"))
 
-    def begin(self, handle: "Handle") -> str:
-        self.savepoints += 1
-        nested = self.nested[handle, ""] = Nested(f"stream_nested_{self.savepoints}")
-        return f"SAVEPOINT {nested.savepoint}"
-
-    def end(self, handle: "Handle", commit: bool) -> list[str]:
-        """The statements that stand for the handle's COMMIT or ROLLBACK.  Needs the lock."""
-        nested = self.nested.pop((handle, ""), None)
-        if nested is None and not handle._autocommit:
-            return []
-        self.check()
-        if nested is None:
-            raise self.refuse(NOT_YOURS.format("COMMIT" if commit else "ROLLBACK"))
-        if nested.shared and not commit:
-            raise self.refuse(SHARED)
-        if nested.shared:       # RELEASE would take the later savepoints of other handles with it
-            return ["SELECT"]
-        return [f"ROLLBACK TO {nested.savepoint}"] * (not commit) + [f"RELEASE {nested.savepoint}"]
-
 
 class Handle:
     _loan: Loan
     _autocommit: bool
-    _ending = False     # the next statement stands for COMMIT or ROLLBACK
+    _nested: Step | None = None     # the savepoint that stands for its transaction
+    _sql = UNKNOWN                  # the statement that is about to start
 
     def __del__(self) -> None:
         """The real connection stays open."""
@@ -178,57 +155,92 @@ class Handle:
     def _should_cancel(self) -> bool:
         return not self._loan.ended and bool(self._loan.connection._should_cancel())
 
-    def _start_query(self) -> Generator[Any, Any, None]:
+    def _start_query(self) -> Commands:
         """psycopg runs this before each statement, to begin a transaction if there is none."""
-        for (owner, _), nested in self._loan.nested.items():
-            nested.shared |= owner is not self and nested.task != self._task()
-        ending, self._ending = self._ending, False
-        if not (self._autocommit or self._is_nested() or ending):
-            yield from self._run([self._loan.begin(self)])
+        sql, self._sql, loan = self._sql, UNKNOWN, self._loan
+        if end := END.fullmatch(sql):
+            yield from self._finish(commit=bool(end[1]))
+            return
+        if (begins := BEGIN.fullmatch(sql)) and self._nested:
+            raise loan.refuse("the job's db already has a nested transaction")
+        if begins or not (self._autocommit or self._nested):
+            loan.savepoints += 1
+            self._nested = loan.history.enter(self, f"stream_nested_{loan.savepoints}")
+            yield from self._run(f"SAVEPOINT {self._nested.savepoint}")
+        yield from self._follow("" if begins else sql)
 
-    def _run(self, statements: list[str]) -> Generator[Any, Any, None]:
-        for statement in statements:
-            yield from getattr(super(), "_exec_command")(statement)
+    def _run(self, command: Any, *args: Any, **kwargs: Any) -> Any:
+        return getattr(super(), "_exec_command")(command, *args, **kwargs)
 
     def _exec_command(self, command: Any, *args: Any, **kwargs: Any) -> Any:
-        """The savepoints of transaction() come this way."""
-        self._follow(command.decode(errors="replace") if isinstance(command, bytes) else "")
-        return (yield from getattr(super(), "_exec_command")(command, *args, **kwargs))
+        """The savepoints of transaction() come this way, and a named cursor's FETCH."""
+        if SAVEPOINT.fullmatch(sql := self._text(command)):
+            yield from self._follow(sql)
+        return (yield from self._run(command, *args, **kwargs))
 
-    def _follow(self, query: str) -> None:
-        if match := SAVEPOINT.fullmatch(query):
-            verb, key, nested = match[1].upper(), (self, match[2].lower()), self._loan.nested
-            if verb == "SAVEPOINT":
-                nested[key] = Nested(match[2], self._task())
-            elif verb == "RELEASE":
-                nested.pop(key, None)
-            elif key in nested and nested[key].shared:
+    def _text(self, query: Any) -> str:
+        if isinstance(query, psycopg.sql.Composable):
+            query = query.as_bytes(cast(Any, self))
+        if isinstance(query, bytes):
+            query = query.decode(errors="replace")
+        return query if isinstance(query, str) else UNKNOWN
+
+    def _follow(self, sql: str) -> Commands:
+        history = self._loan.history
+        if not (match := SAVEPOINT.fullmatch(sql)):
+            if history:
+                history.append(Step(self, sql))
+            return
+        verb, name = match[1].upper(), match[2].strip('"') if '"' in match[2] else match[2].lower()
+        if verb == "ROLLBACK" and (start := history.find(name)):
+            yield from self._undo(start)
+        elif verb == "SAVEPOINT" and not self._loan.aborted:
+            history.enter(self, name)
+        elif not self._loan.aborted and (start := history.find(name)):
+            history.release(start)
+
+    def _undo(self, start: Step) -> Commands:
+        """Precedes a ROLLBACK TO, and refuses it if it costs another its write or transaction."""
+        if others := self._loan.history.undo(start, self):
+            yield from self._run(f'ROLLBACK TO "{start.savepoint}"')    # ends an aborted state
+            if any(step is step.handle._nested for step in others) or (
+                    yield from may_write(others, self._run)):
                 raise self._loan.refuse(SHARED)
 
-    def _is_nested(self) -> bool:
-        return (self, "") in self._loan.nested
+    def _finish(self, commit: bool) -> Commands:
+        """Stands for the handle's COMMIT or ROLLBACK."""
+        start, self._nested, history = self._nested, None, self._loan.history
+        if not start:
+            if self._autocommit:
+                raise self._loan.refuse(NOT_YOURS.format("COMMIT" if commit else "ROLLBACK"))
+            return
+        if not (name := start.savepoint) and not commit:
+            raise self._loan.refuse(SHARED)     # another's RELEASE has taken its savepoint
+        if not commit:
+            yield from self._undo(start)
+            yield from self._run(f"ROLLBACK TO {name}")
+        # RELEASE would take the later savepoints of other handles with it.
+        if not name or any(step.savepoint and step.handle is not self
+                           for step in history.since(start)):
+            start.savepoint = ""
+            yield from self._run("SELECT")
+        else:
+            history.release(start)
+            yield from self._run(f"RELEASE {name}")
 
-    def _task(self) -> object:
-        return asyncio.current_task() if isinstance(self, AsyncLent) else threading.get_ident()
+    def _end_gen(self, commit: bool) -> Commands:
+        """An ORM rolls back a session that has only read, which need not undo others' writes."""
+        start = self._nested
+        if start and start.savepoint and not (commit or self._autocommit or self._loan.aborted):
+            steps = self._loan.history.since(start)
+            own = [step for step in steps if step.handle is self]
+            commit = len(own) < len(steps) and not (yield from may_write(own, self._run))
+        yield from self._finish(commit)
 
     def add_notice_handler(self, callback: Any) -> None:
         """All handles share them, and SQLAlchemy adds the same to each."""
         if not self._loan.ended and callback not in self._loan.connection._notice_handlers:
             self._loan.connection.add_notice_handler(callback)
-
-    def _translate(self, query: Any) -> Any:
-        if not isinstance(query, str):
-            return query
-        if BEGIN.fullmatch(query):
-            self._loan.check()
-            if self._is_nested():
-                raise self._loan.refuse("the job's db already has a nested transaction")
-            return self._loan.begin(self) if self._autocommit else ""
-        if end := END.fullmatch(query):
-            statements, self._ending = self._loan.end(self, commit=bool(end[1])), True
-            return "; ".join(statements)
-        self._follow(query)
-        return query
 
 
 class Lent(Handle, psycopg.Connection[Any]):
@@ -243,13 +255,13 @@ class Lent(Handle, psycopg.Connection[Any]):
         self._end(commit=False)
 
     def close(self) -> None:
-        if self._is_nested() and not self._loan.ended:
+        if self._nested and not self._loan.ended:
             self.rollback()
 
     def _end(self, commit: bool) -> None:
         with self.lock:
-            if statements := self._loan.end(self, commit):
-                self.wait(self._run(statements))
+            if self._nested or self._autocommit:
+                self.wait(self._end_gen(commit))
 
 
 class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
@@ -264,20 +276,21 @@ class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
         await self._end(commit=False)
 
     async def close(self) -> None:
-        if self._is_nested() and not self._loan.ended:
+        if self._nested and not self._loan.ended:
             await self.rollback()
 
     async def _end(self, commit: bool) -> None:
         async with self.lock:
-            if statements := self._loan.end(self, commit):
-                await self.wait(self._run(statements))
+            if self._nested or self._autocommit:
+                await self.wait(self._end_gen(commit))
 
 
 class Translating:
     def _execute_gen(self: Any, query: Any, *args: Any, **kwargs: Any) -> Any:
         """It runs under the lock, so no statement gets between a check and its ROLLBACK."""
+        sql = self.connection._sql = self.connection._text(query)
         yield from getattr(super(), "_execute_gen")(
-            self.connection._translate(query), *args, **kwargs)
+            "" if BEGIN.fullmatch(sql) or END.fullmatch(sql) else query, *args, **kwargs)
 
 
 class LentCursor(Translating, psycopg.Cursor[Any]):
