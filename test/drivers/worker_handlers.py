@@ -174,16 +174,16 @@ def a_write_that_waits_for_the_connection_is_not_undone(stream: str, way: str) -
 
 
 @test()
-def a_block_on_db_cannot_silently_undo_what_an_orm_has_committed(stream: str) -> None:
+def a_savepoint_undoes_what_its_own_thread_writes_through_an_orm(stream: str) -> None:
     def handler(job: Any) -> None:
-        with contextlib.suppress(Exception), job.db.transaction():
+        with job.db.transaction(force_rollback=True):
             write(job, 1, orm := job.connect())
             orm.commit()
-            raise ValueError
+        write(job, 2)
 
     add(db, stream, 1)
     work_off(stream, handler, transactional=True)
-    expect.assertIn("would also undo", dead(stream)[0][1])
+    expect.assertEqual(written(stream), ["2"])
 
 
 @test(started=["inside", "beside"])

@@ -466,7 +466,7 @@ def a_database_that_is_down_fails_only_the_jobs_that_need_it(stream: str) -> Non
 
 
 @test(sql=["SELECT count(*) FROM done", "INSERT INTO done VALUES ('beside', '')"])
-def an_inner_atomic_block_may_undo_a_read_on_db_but_no_write(stream: str, sql: str) -> None:
+def an_inner_atomic_block_undoes_what_it_has_run_on_db(stream: str, sql: str) -> None:
     def handler(job: Any) -> None:
         with django.db.transaction.atomic():
             Note.objects.create(stream=stream, body="kept")
@@ -479,8 +479,7 @@ def an_inner_atomic_block_may_undo_a_read_on_db_but_no_write(stream: str, sql: s
         raise unittest.SkipTest("needs Django 4.2")
     add(db, stream, 1)
     work_off(stream, handler, transactional=True)
-    expect.assertEqual((notes(stream), ["would also undo" in error for _, error in dead(stream)]),
-                       (["kept"], []) if "SELECT" in sql else ([], [True]))
+    expect.assertEqual((notes(stream), written("beside"), dead(stream)), (["kept"], [], []))
 
 
 @test()

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 UNKNOWN = "?"       # the text of a statement that does not pass through execute()
+NESTED = "stream_nested_"       # begins the name of a savepoint that stands for a transaction
 
 # The keywords of a statement that can write only through a function.
 READ = re.compile(r"[\s(]*((SELECT|WITH|SHOW|TABLE|VALUES)\b[^;]*)?[\s;]*", re.I)
@@ -51,11 +52,13 @@ class History(list[Step]):
             self.clear()
 
     def undo(self, start: Step, handle: Any) -> list[Step]:
-        """Returns the steps of other handles, and of other tasks than the savepoint's."""
+        """Returns the steps of other tasks, and for a whole transaction, of other handles."""
         undone, is_ours = self.since(start), start in entered.get()
         del self[len(self) - len(undone):]
+        covers_task = start.handle is handle and not start.savepoint.startswith(NESTED)
         return [step for step in undone
-                if step.handle is not handle or is_ours and start not in step.within]
+                if (is_ours and start not in step.within if step.handle is handle
+                    else not (covers_task and start in step.within))]
 
 
 def may_write(steps: list[Step], run: Any) -> Any:

@@ -15,7 +15,7 @@ import psycopg.sql
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
-from ._history import UNKNOWN, History, Step, may_write
+from ._history import NESTED, UNKNOWN, History, Step, may_write
 from ._job import StartupError
 
 BEGIN = re.compile(r"\s*(BEGIN(\s+WORK|\s+TRANSACTION)?|START\s+TRANSACTION)[\s;]*", re.I)
@@ -165,7 +165,7 @@ class Handle:
             raise loan.refuse("the job's db already has a nested transaction")
         if begins or not (self._autocommit or self._nested):
             loan.savepoints += 1
-            self._nested = loan.history.enter(self, f"stream_nested_{loan.savepoints}")
+            self._nested = loan.history.enter(self, f"{NESTED}{loan.savepoints}")
             yield from self._run(f"SAVEPOINT {self._nested.savepoint}")
         yield from self._follow("" if begins else sql)
 
