@@ -17,7 +17,7 @@ COMMENT ON FUNCTION stream.xadd_json_many IS
 GRANT EXECUTE ON FUNCTION stream.xadd_json_many TO PUBLIC;
 
 CREATE FUNCTION stream.xcoalesce(
-    key stream.stream, fields stream.streamfields, dedup_key text, at timestamptz DEFAULT NULL)
+    key stream.stream, fields stream.streamfields, dedup_key text, at timestamptz)
     RETURNS stream.streamid
     AS 'MODULE_PATHNAME', 'stream_xcoalesce' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xcoalesce IS
