@@ -62,7 +62,9 @@ BEGIN
 	END IF;
 	RETURN pg_temp.pick(pg_temp.string(), pg_temp.string(), 'null', 'false', '-1.50', '2E+2');
 END $$;
-CREATE TEMP TABLE sample AS SELECT n, pg_temp.value(3) AS message, NULL::jsonb AS value
+CREATE TEMP TABLE sample AS
+SELECT n, pg_temp.value(CASE WHEN n % 10 = 0 THEN 0 ELSE 3 END) AS message,
+	NULL::jsonb AS value
 FROM generate_series(1, 3000) n;
 CREATE INDEX ON sample(n);
 
@@ -115,4 +117,9 @@ SELECT string_agg(s, E'\n') FILTER (WHERE pack_text(j::json)->>'k' <> pack_json(
 FROM (SELECT pg_temp.string() FROM generate_series(1, 500)) r(s), format('{"k": [%s]}', s) j
 WHERE s !~ '\\(u0000|ud83d(?!\\uDE)|ude00|u12|u00g|x)|\t'
 	AND (getdatabaseencoding() = 'UTF8' OR s !~ '\\u(?!00[0-7])');
+
+-- The input function of streamfields decodes a string with the same code.
+SELECT string_agg(message, E'\n') FILTER (WHERE
+	format('{"k": %s}', message)::streamfields->>'k' <> value #>> '{}'), count(*) > 10
+FROM valid, jsonb_typeof(value) type WHERE type = 'string';
 SELECT xdrop('json-one'), xdrop('json-second'), xdrop('json-all');
