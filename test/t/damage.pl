@@ -167,8 +167,9 @@ $node->safe_psql('postgres', q{
 is(check(), '', 'all is well');
 $node->safe_psql('postgres', "UPDATE stream.shelf SET before = before + 1000 WHERE $newest");
 like(check(), qr/^s\|stream\.shelf \(\d+,\d+\)\|it counts more than was saved$/, 'a row counts too much');
-$node->safe_psql('postgres', q{
-	UPDATE stream.shelf SET crc = crc + 1 WHERE id = (SELECT max(id) FROM stream.shelf WHERE length(bytes) < 8000)});
+$node->safe_psql('postgres', qq{
+	UPDATE stream.shelf SET crc = crc + 1 WHERE stream_id <> $s
+		AND id = (SELECT max(id) FROM stream.shelf WHERE stream_id <> $s AND length(bytes) < 8000)});
 
 # Cut off the file of a table or its TOAST table, which is in no buffer.
 sub cut_off
