@@ -34,6 +34,16 @@ def collect(profile: Path, label: str) -> int:
     return int(total[1])
 
 
+def calls_of(function: str, profile: Path) -> int:
+    """A profile gives a function's name once, and its number from then on."""
+    text = profile.read_text()
+    named = re.search(rf"^c?fn=(\(\d+\)) {function}$", text, re.MULTILINE)
+    if not named:
+        raise SystemExit(f"{profile.name}: {function} was never called")
+    calls = re.findall(rf"^cfn={re.escape(named[1])}.*\ncalls=(\d+)", text, re.MULTILINE)
+    return sum(map(int, calls))
+
+
 def checked(result: pq.abc.PGresult) -> pq.abc.PGresult:
     if result.status not in (pq.ExecStatus.COMMAND_OK, pq.ExecStatus.TUPLES_OK):
         raise SystemExit(result.error_message.decode())
@@ -55,6 +65,7 @@ class Instructions:
     locked_only: bool = False
     per_run: bool = False
     prepared: bool = True
+    calls: str = ""             # count the calls of this C function instead
 
     def measure(self, label: str) -> float:
         postgres.use(*NO_BACKGROUND_WORK, wrapper=(
@@ -73,6 +84,8 @@ class Instructions:
                 stack.enter_context(connect()).hold_snapshot()
             entries = self.profile(db)
             total = collect(RUN / f"profile.{db.info.backend_pid}.1", label)
+        if self.calls:
+            total = calls_of(self.calls, RESULTS / f"{label}.callgrind")
         if entries < self.runs:
             raise SystemExit(f"{label}: only {entries} entries in {self.runs} runs")
         return total / (self.runs if self.per_run else entries)
@@ -101,7 +114,7 @@ class Instructions:
                            else db.pgconn.exec_params(statement.encode(), values))
             if rows.nfields > 1:
                 received += rows.ntuples
-            if i == 0 and len(self.script) > 1 and rows.nfields > 0:
+            if i == 0 and len(self.script) > 1 and rows.nfields > 0 and not self.parameter:
                 parameter = b"{%b}" % b",".join(rows.get_value(r, 0) for r in range(rows.ntuples))
         return received
 
@@ -151,4 +164,24 @@ class Bytes:
             return float(used / db.value(f"SELECT count(*) FROM {self.source}"))
 
 
-Meter = Instructions | RedisInstructions | Bytes
+@dataclass(frozen=True)
+class Wal:
+    """Bytes of WAL per entry for one run of a workload, in which no page is logged whole."""
+
+    work: Instructions
+
+    def measure(self, label: str) -> float:
+        position = "SELECT pg_current_wal_insert_lsn() - '0/0'"
+        postgres.use(*NO_BACKGROUND_WORK, "full_page_writes=off")
+        with connect() as db:
+            db.reset()
+            db.run(*self.work.setup)
+            for i, statement in enumerate(self.work.script):
+                checked(db.pgconn.prepare(b"s%d" % i, statement.encode()))
+            parameter = db.value(self.work.parameter).encode()
+            before = db.value(position)
+            entries = self.work.run(db, parameter)
+            return float((db.value(position) - before) / entries)
+
+
+Meter = Instructions | RedisInstructions | Bytes | Wal

@@ -1,13 +1,13 @@
 -- The payloads of compare.sh.  Reads test/data/earthquakes.csv from standard input.
 CREATE SCHEMA sample;
 
--- An order of ten fields, about 265 bytes of JSON.
+-- An order of ten fields, about 265 bytes of JSON, with one accent and one line break.
 CREATE TABLE sample.event AS
 SELECT n, payload, payload::stream.streamfields AS fields
 FROM generate_series(1, 1000) n, jsonb_build_object(
     'order_id', md5(n::text)::uuid,
     'customer', 'customer-' || n * 7919 % 5000,
-    'email', left(md5('email' || n), 8) || '@example.com',
+    'address', left(md5('street' || n), 8) || E' 7\nZ\u00fcrich',
     'amount', round(n * 104729 % 50000 / 100.0, 2),
     'currency', ('{EUR,USD,GBP}'::text[])[1 + n % 3],
     'quantity', 1 + n % 7,

@@ -43,7 +43,7 @@ export PGHOST=$RUN PGDATABASE=bench NODE_PATH=$modules/node_modules STREAM_CLIEN
 PYTHONPATH=$(echo "$BUILD"/clients/python/*.whl)
 export PYTHONPATH
 # The payload of every job: an event as in payloads.sql.
-export EVENT='{"sku": "SKU-613", "gift": false, "email": "e2a4b6d1@example.com", "amount": 47.29,
+export EVENT='{"sku": "SKU-613", "gift": false, "address": "e2a4b6d1 7\nZürich", "amount": 47.29,
 	"status": "paid", "currency": "USD", "customer": "customer-2919", "quantity": 2,
 	"order_id": "c4ca4238-a0b9-2382-0dcc-509a6f75849b", "created_at": "2026-01-01T00:00:17+00:00"}'
 
