@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Callable, Iterator
 
 import queues
-from meters import Bytes, Instructions, Meter, RedisInstructions
+from meters import Bytes, Instructions, Meter, RedisInstructions, Wal
 from queues import DELETE_ACKED, Script, read, stream, table, table_take, take
 
 BACKLOG = 10_000
@@ -16,8 +16,11 @@ EVENT = "SELECT payload::text FROM sample.event LIMIT 1"
 DOCUMENTS = "sample.document"
 ADDED = "SELECT entries_added FROM stream.streams WHERE stream = 'q'"
 ROWS = "SELECT count(*) FROM q"
-# What add() of the worker libraries sends, except that the stream's name is a parameter there.
-LIBRARY_ADD = f"SELECT stream.xadd('q',stream.pack_text($1){',NULL' * 10})::text AS id"
+EVENTS = "SELECT json_agg(payload)::text FROM sample.events(100)"
+# What the worker libraries send, except that the stream's name is a parameter there.
+LIBRARY_ADD = "SELECT stream.xadd_json('q',$1)::text AS id"
+LIBRARY_ADD_MANY = "SELECT stream.xadd_json_many('q',$1)::text AS id"
+INSERT_MANY = "INSERT INTO q(payload) SELECT * FROM {}_array_elements($1) RETURNING id"
 SKEWED = "CASE WHEN n % 3 = 0 THEN 0 ELSE n END"
 
 
@@ -226,6 +229,15 @@ def retrying(option: str, entries: int) -> Instructions:
         take(10), 50, warmup=20)
 
 
+def tenants(name: str, count: int, each: int, batch: int, evicted: bool) -> Cost:
+    """One tenant after another has appended its events, which are consumed and deleted."""
+    load = stream(count * each, f"payload || jsonb_build_object('customer', (n - 1) / {each})")
+    plain = Instructions((*load, DELETE_ACKED), queues.consume(batch), 2000 // batch,
+                         warmup=count // batch + 7, evicted=evicted)
+    declare = """SELECT xgroup_declare('q', 'g', '{"fair_key": "customer"}')"""
+    return Cost(name, replace(plain, setup=(*plain.setup, declare)), "plain", plain)
+
+
 def scheduling() -> Iterator[Cost]:
     plain = replace(keyed("fair_key", 10_000, "n % 100"), setup=stream(
         10_000, "payload || jsonb_build_object('customer', n % 100)"))
@@ -234,6 +246,10 @@ def scheduling() -> Iterator[Cost]:
                               ("priority_mixed", "priority_key", "n % 100"),
                               ("priority_floods", "priority_key", "100 - n / 100")):
         yield Cost(name, keyed(option, 10_000, key), "plain", plain, 1.5)
+    for batch in 10, 100:
+        yield tenants(f"fair_delete{batch}", 900, 20, batch, evicted=False)
+    for count in 600, 2000:
+        yield replace(tenants(f"fair_evicted{count}", count, 40, 100, evicted=True), target=5)
 
 
 def exact_json() -> Iterator[Cost]:
@@ -257,20 +273,58 @@ def exact_json() -> Iterator[Cost]:
             yield Cost(f"json_{way}_{shape}", ours, "cast", cast, 1.25)
 
 
+def in_batches(work: Instructions, statement: str) -> Instructions:
+    return replace(work, script=(statement,), parameter=EVENTS, runs=20, prepared=False)
+
+
+def whole_life(column: str, checkpoint: bool = True) -> tuple[Instructions, Instructions]:
+    """2,000 events are appended and consumed in batches of 100, with the background work.
+
+    With checkpoint, the consumers are so far behind that the events are checkpointed first.
+    """
+    ours = (*("SELECT xadd_json_many('q', $1)",) * 20, *(("CALL fold()",) if checkpoint else ()),
+            *queues.consume(100, payload="unpack_text(fields)") * 20, "CALL fold()",
+            "VACUUM stream.shelf")
+    theirs = (*(INSERT_MANY.format(column),) * 20, *table_take(100) * 20, "VACUUM q")
+    return (Instructions((*stream(0), DELETE_ACKED), ours, 1, warmup=2, parameter=EVENTS),
+            Instructions(table(0, column=column), theirs, 1, warmup=2, parameter=EVENTS))
+
+
+def locking() -> Iterator[Cost]:
+    """How often locks are taken, not instructions."""
+    one = replace(stream_add("$1::streamfields"), per_run=True, calls="strm_op_lock")
+    batch = replace(one, runs=5, script=(
+        "SELECT xadd_many('q', array_fill($1::streamfields, '{250}'))",))
+    yield Cost("locks_add250", batch, "one entry", one, 10)
+    job = Instructions((*stream(0), DELETE_ACKED),
+                       ("SELECT xadd_json('q', $1)", *queues.consume(1)),
+                       parameter=EVENT, calls="lock_arena")
+    yield Cost("locks_arena", job, "append", replace(one, calls="lock_arena"))
+
+
 def typed_json() -> Iterator[Cost]:
     """The calls of the README.  Both sides return typed JSON and delete what they consume."""
     packed = (*stream(BACKLOG, "pack_json(payload)"), DELETE_ACKED)
-    added = stream_add("pack_text($1)")
+    added = replace(stream_add(""), script=("SELECT xadd_json('q', $1)",))
+    document = f"SELECT jsonb_set(payload, '{{event}}', '\"a\\nb\"')::text FROM {DOCUMENTS} LIMIT 1"
     scanned = Instructions(
         packed, ("SELECT id, unpack_text(fields) FROM xrange('q', count => 1000)",), 3)
-    targets = {"typed_add_jsonb": 1.0, "typed_add_json": 1.0, "library_add_json": 1.25,
+    targets = {"typed_add_jsonb": 1.0, "typed_add_json": 0.9, "typed_document_json": 1.1,
+               "library_add_json": 0.8, "library_many_json": 0.6, "typed_life_json": 0.6,
                "typed10_json": 0.6, "typed100_json": 0.45, "typed100_evicted_json": 0.7}
     for column in "jsonb", "json":
         rows = table(BACKLOG, column=column)
         insert = Instructions(
             table(1000, column=column), ("INSERT INTO q(payload) VALUES ($1) RETURNING id",),
             parameter=EVENT, progress=ROWS)
-        pairs = {"typed_add": (added, insert),
+        insert_many = INSERT_MANY.format(column)
+        lz4 = (*insert.setup, "ALTER TABLE q ALTER payload SET COMPRESSION lz4")
+        pairs = {"typed_life": whole_life(column),
+                 "typed_add": (added, insert),
+                 "typed_document": (replace(added, parameter=document, runs=20),
+                                    replace(insert, setup=lz4, parameter=document, runs=20)),
+                 "library_many": (in_batches(added, LIBRARY_ADD_MANY),
+                                  in_batches(insert, insert_many)),
                  "library_add": (replace(added, script=(LIBRARY_ADD,), prepared=False),
                                  replace(insert, prepared=False))}
         for batch in 1, 10, 100:
@@ -288,7 +342,7 @@ def typed_json() -> Iterator[Cost]:
 
 def instructions() -> Iterator[Cost]:
     for part in (producing, taking, consuming, lifecycle, health, acknowledging, working, scanning,
-                 ordering, scheduling, exact_json, typed_json):
+                 ordering, scheduling, exact_json, typed_json, locking):
         yield from part()
 
 
@@ -304,6 +358,9 @@ def storage() -> Iterator[Cost]:
         ours = Bytes(stream(0), "PERFORM xadd('q', message)", source, meter)
         theirs = Bytes(table(0), "INSERT INTO q(payload) VALUES (message)", source, meter)
         yield Cost(name, ours, "table", theirs, target)
+    for name, checkpoint in ("wal_life", False), ("wal_life_behind", True):
+        in_stream, in_table = whole_life("json", checkpoint)
+        yield Cost(name, Wal(in_stream), "table", Wal(in_table))
 
 
 def parking(entries: int) -> Instructions:
