@@ -64,6 +64,8 @@ CALL pg_temp.queue('failing', '6 h');
 CALL pg_temp.attempt('failing', 'FAIL');
 CALL pg_temp.attempt('failing', 'FAIL', '1 h');
 TABLE verdict;
+SELECT DISTINCT ON (stream) stream, jobs FROM backlog WHERE stream LIKE 'h-%'
+ORDER BY stream, minute DESC;
 CALL pg_temp.clear();
 
 -- Dead jobs count until they are redriven, which starts their time again.

@@ -1,6 +1,6 @@
 /*
  * progress.c
- *	  The rows of the views stream.progress and stream.throughput.
+ *	  The rows of the views stream.progress, stream.throughput and stream.backlog.
  */
 #include "postgres.h"
 
@@ -125,4 +125,39 @@ api_each_minute(const StreamNames *only, MinuteEmit emit, void *arg)
 
 	api_each_group(what, only, emit_group_minutes, &list);
 	(void) api_each_stream(only, emit_stream_minutes, &list);
+}
+
+typedef struct BacklogList
+{
+	BacklogEmit emit;
+	void	   *arg;
+} BacklogList;
+
+static void
+emit_backlogs(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
+{
+	const BacklogList *list = arg;
+	GroupRef	group = {{gt->t.name, gt->t.len}, {gt->name, gt->len}};
+	BacklogMinute slots[MINUTES_KEPT + 1];
+	int			n = strm_backlog_minutes(gt, slots);
+	uint32		last = (uint32) (strm_server_ms() / MINUTE_MS);
+	int			i = 0;
+
+	if (n == 0)
+		return;
+	for (uint32 minute = Max(slots[0].minute, last - MINUTES_KEPT); minute <= last; minute++)
+	{
+		while (i + 1 < n && slots[i + 1].minute <= minute)
+			i++;
+		list->emit(list->arg, group, timestamptz_from_ms((uint64) minute * MINUTE_MS),
+				   slots[i].jobs);
+	}
+}
+
+void
+api_each_backlog(const StreamNames *only, BacklogEmit emit, void *arg)
+{
+	BacklogList list = {emit, arg};
+
+	api_each_group("view stream.backlog", only, emit_backlogs, &list);
 }

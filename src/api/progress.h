@@ -1,6 +1,6 @@
 /*
  * progress.h
- *	  The rows of the views stream.progress and stream.throughput.
+ *	  The rows of the views stream.progress, stream.throughput and stream.backlog.
  */
 #ifndef STREAM_API_PROGRESS_H
 #define STREAM_API_PROGRESS_H
@@ -41,9 +41,11 @@ typedef struct MinuteInfo
 /* Called with no lock held; the arguments are valid during the call. */
 typedef void (*ProgressEmit) (void *arg, const ProgressInfo *progress);
 typedef void (*MinuteEmit) (void *arg, const MinuteInfo *minute);
+typedef void (*BacklogEmit) (void *arg, GroupRef group, TimestampTz minute, int64 jobs);
 
 /* The groups that api_each_group shows. */
 extern void api_each_progress(const StreamNames *only, ProgressEmit emit, void *arg);
 extern void api_each_minute(const StreamNames *only, MinuteEmit emit, void *arg);
+extern void api_each_backlog(const StreamNames *only, BacklogEmit emit, void *arg);
 
 #endif							/* STREAM_API_PROGRESS_H */

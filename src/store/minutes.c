@@ -31,8 +31,8 @@ grow(MinuteLog *log, Size size)
 	log->room = (uint16) room;
 }
 
-static void
-append(MinuteLog *log, const void *slot, Size size, uint32 now)
+void
+minutes_append(MinuteLog *log, const void *slot, Size size, uint32 now)
 {
 	char	   *slots;
 
@@ -58,7 +58,7 @@ minutes_advance(MinuteLog *log, void *current, Size size, uint64 now_ms)
 	if (now < minute_of(current))
 		log->n = 0;
 	else if (minute_of(current) != 0)
-		append(log, current, size, now);
+		minutes_append(log, current, size, now);
 	memset(current, 0, size);
 	*(uint32 *) current = now;
 }

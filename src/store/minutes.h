@@ -30,6 +30,13 @@ typedef struct GroupMinute
 	double		latency_ms;		/* the sum over the finished jobs */
 } GroupMinute;
 
+/* The backlog at the end of this minute, and of each until the next slot. */
+typedef struct BacklogMinute
+{
+	uint32		minute;
+	int64		jobs;			/* -1: not known */
+} BacklogMinute;
+
 typedef struct MinuteLog
 {
 	EngHandle	slots;			/* oldest first; 0: none */
@@ -39,6 +46,9 @@ typedef struct MinuteLog
 
 /* Make `current`, a slot of this size, the one for the server time now_ms.  Cannot fail. */
 extern void minutes_advance(MinuteLog *log, void *current, Size size, uint64 now_ms);
+
+/* Append a slot that lies before the minute `now`.  Cannot fail. */
+extern void minutes_append(MinuteLog *log, const void *slot, Size size, uint32 now);
 
 /* Copy the log and `current` into room for MINUTES_KEPT + 1 slots; returns how many. */
 extern int	minutes_copy(const MinuteLog *log, const void *current, Size size, void *out);

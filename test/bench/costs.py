@@ -120,10 +120,10 @@ def lifecycle() -> Iterator[Cost]:
 
 def health() -> Iterator[Cost]:
     """5,000 queues that are all late, so that the view looks for the cause of each."""
-    setup = ("""SELECT count(xgroup_declare('q' || n, 'g')), count(xadd('q' || n, now() - interval
-                '1 h', fields('n', n))) FROM generate_series(1, 5000) n""",)
-    ours, theirs = (Instructions(setup, (f"SELECT count(v) FROM stream.{view} v",), runs=1,
-                                 warmup=1, per_run=True, progress="SELECT txid_current()")
+    setup = ("""SELECT count(xgroup_declare('q' || n, 'g')),
+                    count(xadd('q' || n, now() - interval '1 h', fields('n', n)))
+                FROM generate_series(1, 5000) n""",)
+    ours, theirs = (Instructions(setup, (f"TABLE stream.{view}",), runs=1, warmup=1)
                     for view in ("health", "queues"))
     yield Cost("health", ours, "queues", theirs, 2)
 

@@ -68,4 +68,15 @@ ok(IPC::Run::run([ 'node', "$here/scenarios.cjs" ], '>', \$out, '2>', \$err), 'a
   or diag($err);
 is($_->{error}, undef, $_->{name}) for map { JSON::PP->new->decode($_) } split /\n/, $out;
 
+SKIP:
+{
+	skip 'systemd is not installed', 1 unless -x '/usr/bin/systemd-analyze';
+	my $unit = $node->basedir . '/stream-console.service';
+
+	append_to_file($unit, slurp_file("$ENV{STREAM_TREE}/docs/console.md") =~ /```systemd\n([^`]*)/);
+	ok(IPC::Run::run([ qw(systemd-analyze verify), $unit ], '>&', \$out) && $out !~ /stream-console/,
+		'systemd accepts the unit in the manual')
+	  or diag($out);
+}
+
 done_testing();

@@ -17,7 +17,7 @@ export interface Minute {
 	dead: number;
 	/** In milliseconds. */
 	latency?: number;
-	/** At the end of the minute; undefined before the first activity that is known. */
+	/** At the end of the minute; undefined if it was not recorded. */
 	backlog?: number;
 }
 
@@ -30,15 +30,12 @@ export interface Rates {
 	trend?: string;
 }
 
-type Row = Record<'stream' | 'grp' | 'start' | 'added' | 'finished' | 'failed' | 'dead', string>
-	& { latency: string | null };
+type Row = Record<'stream' | 'grp' | 'start', string>
+	& Record<'added' | 'finished' | 'failed' | 'dead' | 'latency' | 'backlog', string | null>;
 
-/** The backlog is worked back from the present one. */
-function minutesOf(queue: Queue, rows: Row[], now: number): Minute[] {
+function minutesOf(rows: Row[], now: number): Minute[] {
 	const byStart = new Map(rows.map((row) => [Number(row.start), row]));
-	const first = Math.min(...byStart.keys()) - MINUTE;
 	const minutes: Minute[] = [];
-	let backlog = backlogOf(queue);
 
 	for (let i = 0; i < MINUTES; i++) {
 		const start = (Math.floor(now / MINUTE) - i) * MINUTE;
@@ -49,9 +46,8 @@ function minutesOf(queue: Queue, rows: Row[], now: number): Minute[] {
 		minutes.unshift({
 			start, added, finished, failed, dead,
 			latency: row?.latency ? Number(row.latency) : undefined,
-			backlog: start >= first || i === 0 ? backlog : undefined,
+			backlog: row?.backlog ? Number(row.backlog) : undefined,
 		});
-		backlog = Math.max(backlog - added + finished + dead, 0);
 	}
 	return minutes;
 }
@@ -61,12 +57,14 @@ export async function loadHistories(db: Database,
 	queues: Queue[]): Promise<Map<string, Minute[]> | undefined> {
 	const rows = db.server.standby ? undefined : await db.optional(() => db.rows<Row>(`
 		SELECT stream, grp, extract(epoch FROM minute) * 1000 AS start, added, finished, failed,
-			dead, extract(epoch FROM latency) * 1000 AS latency
-		FROM stream.throughput WHERE stream = ANY ($1::text[])
-			AND (stream::text, grp) IN (SELECT * FROM unnest($1::text[], $2::text[]))`,
+			dead, extract(epoch FROM latency) * 1000 AS latency, jobs AS backlog
+		FROM (SELECT * FROM stream.throughput WHERE stream = ANY ($1::text[])) t
+		FULL JOIN (SELECT * FROM stream.backlog WHERE stream = ANY ($1::text[])) b
+			USING (stream, grp, minute)
+		WHERE (stream::text, grp) IN (SELECT * FROM unnest($1::text[], $2::text[]))`,
 	queues.map((queue) => queue.stream), queues.map((queue) => queue.grp)));
 
-	return rows && new Map(queues.map((queue) => [keyOf(queue), minutesOf(queue,
+	return rows && new Map(queues.map((queue) => [keyOf(queue), minutesOf(
 		rows.filter((row) => row.stream === queue.stream && row.grp === queue.grp),
 			db.server.now)]));
 }
@@ -96,9 +94,8 @@ function trendOf(queue: Queue, added: number, removed: number, now: number): str
 }
 
 export function ratesOf(queue: Queue, minutes: Minute[], now: number): Rates {
-	// The first minute with a backlog is the one before any activity.
-	const known = minutes.filter((minute) => minute.backlog !== undefined);
-	const recent = known.slice(known.length > 1 ? 1 : 0).slice(-RATE_MINUTES);
+	const first = minutes.findIndex((minute) => minute.added + minute.finished + minute.failed > 0);
+	const recent = minutes.slice(Math.max(first, 0)).slice(-RATE_MINUTES);
 	const elapsed = Math.max((now - (recent[0]?.start ?? now)) / MINUTE, 1);
 	const rate = (name: 'added' | 'finished' | 'dead') =>
 		recent.reduce((sum, minute) => sum + minute[name], 0) / elapsed;

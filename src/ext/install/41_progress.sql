@@ -54,3 +54,18 @@ COMMENT ON COLUMN stream.progress.last_finished IS 'when a job was last acknowle
 COMMENT ON COLUMN stream.progress.last_failed IS 'when an attempt last failed';
 COMMENT ON COLUMN stream.progress.last_missed IS 'when a trim last removed an unfinished job';
 GRANT SELECT ON stream.progress TO PUBLIC;
+
+CREATE FUNCTION stream.backlog_rows(
+    OUT stream stream.stream, OUT grp text, OUT minute timestamptz, OUT jobs bigint)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'stream_backlog_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.backlog_rows IS 'internal: the rows of stream.backlog';
+GRANT EXECUTE ON FUNCTION stream.backlog_rows TO PUBLIC;
+
+CREATE VIEW stream.backlog AS SELECT * FROM stream.backlog_rows();
+COMMENT ON VIEW stream.backlog IS 'The backlog of each group in each minute of the last hour.';
+COMMENT ON COLUMN stream.backlog.stream IS 'name of the stream';
+COMMENT ON COLUMN stream.backlog.grp IS 'name of the consumer group';
+COMMENT ON COLUMN stream.backlog.minute IS 'start of the minute';
+COMMENT ON COLUMN stream.backlog.jobs IS 'waiting, active and retrying jobs at its end, or now';
+GRANT SELECT ON stream.backlog TO PUBLIC;

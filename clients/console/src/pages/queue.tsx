@@ -46,10 +46,7 @@ const Charts: FC<{ minutes: Minute[] }> = ({ minutes }) => (
 			<HistoryChart title="Latency" minutes={minutes} format={latency}
 				series={[{ name: 'mean', tone: 'accent', value: (minute) => minute.latency }]} />
 		</div>
-		<Note>
-			Per minute, for up to an hour; the last minute is still running. Earlier backlogs are
-			estimated from the jobs added and finished.
-		</Note>
+		<Note>Per minute, for up to an hour; the last minute is still running.</Note>
 	</Card>
 );
 

@@ -1,0 +1,80 @@
+/*
+ * backlog_history.c
+ *	  The backlog of each group at the end of each minute, for stream.backlog.
+ */
+#include "postgres.h"
+
+#include "store/backlog_history.h"
+
+static uint64
+count_snoozed(const Pending *pending)
+{
+	static const PendingFilter released = {.released = true, .released_upto = PENDING_NEVER - 1};
+	uint64		left = pending->released - pending->parked - pending->failed;
+	uint64		now = left > 0 ? strm_now_ms() : 0;
+	uint64		snoozed = 0;
+	PendingWalk w;
+	PendingRecord r;
+
+	pending_walk(&w, &StrmArena, pending, &released, STREAMID_MIN);
+	while (left > 0 && pending_walk_next(&w, &r))
+	{
+		left -= r.count == 0;
+		snoozed += r.count == 0 && r.time > now;
+	}
+	return snoozed;
+}
+
+int64
+backlog_jobs(const SharedStream *ss, const StreamGroup *group)
+{
+	const Pending *pending = &group->pending;
+
+	if (group->uncounted)
+		return -1;
+	return (int64) (group_lag(&ss->stream, group) + pending->n - pending->parked -
+					count_snoozed(pending));
+}
+
+/* A group that nobody has used since startup has no share, and gets one only from free memory. */
+static GroupShare *
+share_for_history(SharedStream *ss, const StreamGroup *group)
+{
+	GroupShare *share = strm_share(ss, group->name, group->name_len, false);
+	ArenaStats	stats;
+
+	if (share != NULL)
+		return share;
+	arena_stats(&StrmArena, &stats);
+	return stats.pages_free > stats.pages_charged + stats.pages_reserve + stats.pages_spare + 1
+		? strm_share(ss, group->name, group->name_len, true) : NULL;
+}
+
+static void
+record(MinuteLog *log, BacklogMinute slot, uint32 now)
+{
+	if (now <= slot.minute)
+		log->n = 0;				/* the clock was set back */
+	else if (log->n == 0 || STRM_PTR(BacklogMinute, log->slots)[log->n - 1].jobs != slot.jobs)
+		minutes_append(log, &slot, sizeof(slot), now);
+}
+
+void
+backlog_history_record(SharedStream *ss)
+{
+	uint32		now = (uint32) (strm_server_ms() / MINUTE_MS);
+	uint32		last = ss->changed_minute != 0 ? ss->changed_minute : now - 1;
+
+	AssertLockedExclusive(ss);
+	if (now == last)
+		return;
+	ss->changed_minute = now;
+	for (const StreamGroup *g = group_after(&StrmArena, &ss->stream, NULL, 0); g != NULL;
+		 g = group_after(&StrmArena, &ss->stream, g->name, g->name_len))
+	{
+		GroupShare *share = share_for_history(ss, g);
+
+		if (share != NULL)
+			record(&share->progress.backlogs, (BacklogMinute) {last, backlog_jobs(ss, g)}, now);
+	}
+}
