@@ -34,8 +34,9 @@ SELECT detail FROM health WHERE stream = 'h-behind';
 CALL pg_temp.clear();
 
 -- A heartbeat does not hide a handler that hangs.
-CALL pg_temp.queue('hung', '3 h');
-SELECT id AS hung FROM xreadgroup('h-hung', 'g', 'c') \gset
+SELECT xgroup_declare('h-hung', 'g') AND count(xadd('h-hung', now() - interval '3 h', '{"k": 1}')) = 2
+	AS filled FROM generate_series(1, 2) \gset
+SELECT id AS hung FROM xreadgroup('h-hung', 'g', 'c', count => 1) \gset
 SELECT count(*) FROM xclaim('h-hung', 'g', 'other', '0', ARRAY[:'hung']::streamid[], idle => '2 h');
 SELECT xextend('h-hung', 'g', 'other', :'hung');
 SELECT xextend('h-hung', 'g', 'other', :'hung');

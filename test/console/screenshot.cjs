@@ -21,7 +21,7 @@ async function main(folder) {
 		await page.goto(url);
 		await save('queues');
 		await follow('orders / billing');
-		await follow('orders');
+		await page.locator('.trail a').last().click();
 		await save('stream');
 		await follow('billing');
 		await save('queue');
