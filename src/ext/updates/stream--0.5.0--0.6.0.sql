@@ -67,6 +67,21 @@ COMMENT ON COLUMN stream.health.age IS 'how long the oldest unfinished job has b
 COMMENT ON COLUMN stream.health.target IS 'the age beyond which the group is late';
 GRANT SELECT ON stream.health TO PUBLIC;
 
+CREATE FUNCTION stream.backlog_rows(
+    OUT stream stream.stream, OUT grp text, OUT minute timestamptz, OUT jobs bigint)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'stream_backlog_rows' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.backlog_rows IS 'internal: the rows of stream.backlog';
+GRANT EXECUTE ON FUNCTION stream.backlog_rows TO PUBLIC;
+
+CREATE VIEW stream.backlog AS SELECT * FROM stream.backlog_rows();
+COMMENT ON VIEW stream.backlog IS 'The backlog of each group in each minute of the last hour.';
+COMMENT ON COLUMN stream.backlog.stream IS 'name of the stream';
+COMMENT ON COLUMN stream.backlog.grp IS 'name of the consumer group';
+COMMENT ON COLUMN stream.backlog.minute IS 'start of the minute';
+COMMENT ON COLUMN stream.backlog.jobs IS 'waiting, active and retrying jobs at its end, or now';
+GRANT SELECT ON stream.backlog TO PUBLIC;
+
 CREATE OR REPLACE FUNCTION stream.error_cause(error text) RETURNS text
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN pg_catalog.regexp_replace(
@@ -130,7 +145,8 @@ INSERT INTO pg_catalog.pg_init_privs (objoid, classoid, objsubid, privtype, init
 -- ALTER DEFAULT PRIVILEGES applies to our relations too.  Access to the internal tables bypasses
 -- the privileges of streams, and a trigger on one of our views would run as whoever writes to it.
 -- Such grants are revoked on the relations that this transaction created.  On older relations they
--- may be deliberate, as for a backup role, so an update only reports them.
+-- may be deliberate, as for a backup role, so an update only reports them.  Earlier scripts can
+-- run in the same transaction, and have dealt with their own tables.
 DO $$
 DECLARE
     command text;
@@ -141,7 +157,7 @@ BEGIN
         SELECT DISTINCT pg_catalog.format('REVOKE %s ON stream.%I FROM %s;',
                    CASE c.relkind WHEN 'v' THEN 'TRIGGER' ELSE 'ALL' END, c.relname,
                    CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END),
-               d.xmin = e.xmin
+               d.xmin = e.xmin AND (c.relkind = 'v' OR c.relname = 'handler')
         FROM pg_catalog.pg_extension e
         JOIN pg_catalog.pg_depend d ON d.refobjid = e.oid AND d.deptype = 'e'
         JOIN pg_catalog.pg_class c ON c.oid = d.objid AND c.tableoid = d.classid,
