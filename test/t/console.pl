@@ -74,9 +74,8 @@ SKIP:
 	my $unit = $node->basedir . '/stream-console.service';
 
 	append_to_file($unit, slurp_file("$ENV{STREAM_TREE}/docs/console.md") =~ /```systemd\n([^`]*)/);
-	ok(IPC::Run::run([ qw(systemd-analyze verify), $unit ], '>&', \$out) && $out !~ /stream-console/,
-		'systemd accepts the unit in the manual')
-	  or diag($out);
+	my $ok = IPC::Run::run([ qw(systemd-analyze verify), $unit ], '>&', \$out);
+	ok($ok && $out !~ /stream-console/, 'systemd accepts the unit in the manual') or diag($out);
 }
 
 done_testing();

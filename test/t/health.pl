@@ -44,16 +44,17 @@ for my $queue (map { "q$_" } 100 .. 499)
 	my $group = "'$queue', 'g'";
 	my @due = @ages[ $read .. $#ages ];
 	my $dead = 0;
+	my $options = qq({"target": "${target}h 30min"$keys[rand @keys]});
 
-	$script .= qq{SELECT xgroup_declare($group, '{"target": "${target}h 30min"$keys[rand @keys]}');};
+	$script .= "SELECT xgroup_declare($group, '$options');";
 	$script .= "SELECT xadd('$queue', now() - interval '$_ h', fields('k', 1));" for @ages;
 	$script .= "SELECT xreadgroup($group, 'c', count => $read);" if $read > 0;
 	for my $i (0 .. $read - 1)
 	{
 		my ($call, $is_due, $dies) = @{ $fates[ rand @fates ] };
 
-		$script .= 'SELECT ' . sprintf($call, $group) . " FROM xrange('$queue') OFFSET $i LIMIT 1;"
-		  =~ s/FROM (.*);/FROM (SELECT id FROM $1) job;/r;
+		$script .= sprintf("SELECT $call FROM (SELECT id FROM xrange(%s) OFFSET %d LIMIT 1) job;",
+			$group, "'$queue'", $i);
 		push @due, $ages[$i] if $is_due;
 		$dead ||= $dies;
 	}
