@@ -41,6 +41,7 @@ SELECT count(*) FROM xclaim('h-hung', 'g', 'other', '0', ARRAY[:'hung']::streami
 SELECT xextend('h-hung', 'g', 'other', :'hung');
 SELECT xextend('h-hung', 'g', 'other', :'hung');
 SELECT reason, replace(detail, :'hung', 'ID') AS detail FROM health WHERE stream = 'h-hung';
+SELECT date_trunc('hour', held_for('h-hung', 'g', id)) FROM xrange('h-hung');
 CALL pg_temp.clear();
 
 -- A job counts from when it is due again, also once it is active.

@@ -23,4 +23,7 @@ typedef void (*HealthEmit) (void *arg, const HealthInfo *health);
 /* The groups that api_each_group shows. */
 extern void api_each_health(const StreamNames *only, HealthEmit emit, void *arg);
 
+/* As strm_held_for.  Needs SELECT; 42704. */
+extern int64 api_held_for(GroupRef group, StreamId id);
+
 #endif							/* STREAM_API_HEALTH_H */

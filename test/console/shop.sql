@@ -22,7 +22,8 @@ SELECT stream.xgroup_declare('orders', 'billing',
 SELECT stream.xcreate('orders-dead');
 SELECT stream.xgroup_declare('orders', 'shipping'), stream.xgroup_declare('orders', 'analytics');
 SELECT stream.xgroup_declare('emails', 'senders', '{"retry": "5 min", "backoff": ["10 min"]}');
-SELECT stream.xgroup_declare('webhooks', 'delivery', '{"retry": "5 min", "backoff": ["10 min"]}');
+SELECT stream.xgroup_declare('webhooks', 'delivery',
+	'{"retry": "5 min", "backoff": ["10 min"], "target": "1 min"}');
 SELECT stream.xgroup_declare('thumbnails', 'resizers', '{"target": "10s"}');
 
 SELECT setseed(0.5);

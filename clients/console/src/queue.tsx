@@ -90,7 +90,8 @@ export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => (
 	<div class="verdict">
 		<Badge tone={TONES[statusOf(queue)]}>{queue.reason ?? statusOf(queue)}</Badge>
 		{queue.detail && <small class="detail">{queue.detail}</small>}
-		{queue.paused === 't' && <small class="detail">{pauseText(queue, now)}</small>}
+		{queue.paused === 't' && (queue.resumes || queue.reason !== 'paused') &&
+			<small class="detail">{pauseText(queue, now)}</small>}
 	</div>
 );
 

@@ -15,11 +15,10 @@ type Session = Record<'in_flight', string>
 const ago = (ms: string | null): string => ms === null ? 'never' : `${duration(Number(ms))} ago`;
 
 export async function workersCard({ db }: Request, { stream, grp }: Queue): Promise<Child> {
-	// A heartbeat resets a job's idle time, but not the time since its consumer received one.
 	const consumers = await db.optional(() => db.rows<Consumer>(`
 		SELECT c.consumer, pending, total, oldest.id, extract(epoch FROM c.idle) * 1000 AS idle,
 			extract(epoch FROM inactive) * 1000 AS inactive,
-			extract(epoch FROM greatest(oldest.idle, inactive)) * 1000 AS held
+			extract(epoch FROM stream.held_for($1::text, $2, oldest.id)) * 1000 AS held
 		FROM (SELECT *, count(*) OVER () AS total FROM stream.consumers
 			WHERE stream = $1::text AND grp = $2
 			ORDER BY pending > 0 DESC, idle LIMIT ${MAX_WORKERS}) c
