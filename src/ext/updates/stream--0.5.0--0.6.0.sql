@@ -67,6 +67,11 @@ COMMENT ON COLUMN stream.health.age IS 'how long the oldest unfinished job has b
 COMMENT ON COLUMN stream.health.target IS 'the age beyond which the group is late';
 GRANT SELECT ON stream.health TO PUBLIC;
 
+CREATE FUNCTION stream.held_for(key stream.stream, grp text, id stream.streamid) RETURNS interval
+    AS 'MODULE_PATHNAME', 'stream_held_for' LANGUAGE C VOLATILE STRICT PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.held_for IS 'internal: the time since a job was delivered';
+GRANT EXECUTE ON FUNCTION stream.held_for TO PUBLIC;
+
 CREATE FUNCTION stream.backlog_rows(
     OUT stream stream.stream, OUT grp text, OUT minute timestamptz, OUT jobs bigint)
     RETURNS SETOF record
