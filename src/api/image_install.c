@@ -186,16 +186,10 @@ install_records(GroupTarget *gt, const DumpGroup *g, Size n, uint64 now)
 	pfree(records);
 }
 
-static int
-compare_ids(const void *a, const void *b)
-{
-	return sid_cmp(*(const StreamId *) a, *(const StreamId *) b);
-}
-
 static bool
 is_waiting(const WaitingEntries *w, StreamId id)
 {
-	return bsearch(&id, w->ids, w->n, sizeof(StreamId), compare_ids) != NULL;
+	return bsearch(&id, w->ids, w->n, sizeof(StreamId), sid_sort_cmp) != NULL;
 }
 
 /*

@@ -21,14 +21,7 @@ typedef struct PairsById
 	SetPair		pairs[FLEXIBLE_ARRAY_MEMBER];
 } PairsById;
 
-/* This also compares pairs, which begin with their ids. */
-static int
-compare_ids(const void *a, const void *b)
-{
-	return sid_cmp(*(const StreamId *) a, *(const StreamId *) b);
-}
-
-StaticAssertDecl(offsetof(SetPair, id) == 0, "compare_ids takes pairs");
+StaticAssertDecl(offsetof(SetPair, id) == 0, "pairs are sorted as ids");
 
 static bool
 copy_pair(void *arg, const IdmpKey *key, StreamId id)
@@ -75,7 +68,7 @@ merged_pairs(Target *t, StreamId upto)
 
 		strm_unlock(t->ss);
 		if (copied)
-			qsort(copy->pairs, copy->n, sizeof(SetPair), compare_ids);
+			qsort(copy->pairs, copy->n, sizeof(SetPair), sid_sort_cmp);
 		if (serves || copied)
 			return copy;
 
@@ -105,13 +98,13 @@ strm_pairs_of(Target *t, const StreamId *ids, int n, SetPair **pairs)
 		const SetPair *pair = &p->pairs[i].pair;
 
 		if (sid_cmp(pair->id, FORGOTTEN_ID) != 0 &&
-			bsearch(pair, ids, n, sizeof(StreamId), compare_ids) != NULL)
+			bsearch(pair, ids, n, sizeof(StreamId), sid_sort_cmp) != NULL)
 			APPEND(*pairs, found, n) = *pair;
 	}
 	for (int i = 0; merged != NULL && i < n && found < n; i++)
 	{
 		const SetPair *pair = bsearch(&ids[i], merged->pairs, merged->n, sizeof(SetPair),
-									  compare_ids);
+									  sid_sort_cmp);
 
 		if (pair != NULL && sid_cmp(pair->id, FORGOTTEN_ID) != 0)
 			APPEND(*pairs, found, n) = *pair;
