@@ -113,19 +113,21 @@ query(q{SELECT xcfgset('deleting', delete_acked => true); CALL fold()});
 like(error_of($fill), qr/ is full/, 'memory is full again');
 
 my @batches = (1, 1999, 4000, 6000, (4000) x 17);
+my $spared = 0;
 for my $key (qw(plain deleting))
 {
-	my $ack = "SELECT xack('$key', 'g', array_agg(id)) FROM xpending('$key', 'g', count => %d);";
+	my $ack = "SELECT xack('$key', 'g', array_agg(id)) FROM xpending('$key', 'g', count => %d);\n";
 	my (undef, $out, $err) = $node->psql('main', join('', map { sprintf($ack, $_) } @batches));
 	is($out, join("\n", @batches), "acknowledging with full memory: $key");
 	like($err, $key eq 'plain' ? qr/\A\z/ : qr/WARNING: .* not deleted/, "warnings: $key");
+	$spared += $batches[ $_ - 1 ] for $err =~ /:(\d+): WARNING: .* not deleted/g;
 	error_of($fill);
 }
 my $state = q{SELECT pending, xlen('deleting') FROM groups WHERE stream = 'deleting'};
-my $left = query($state);
-ok($left =~ /\A0\|(\d+)\z/ && $1 > 0 && $1 < 80000, "only some batches were deleted: $left");
+cmp_ok($spared, '<', 80000, 'some batches were deleted');
+is(query($state), "0|$spared", 'and exactly those with a warning were not');
 restart_with("stream.fold_size = '32MB'");
-is(query($state), $left, 'replay gives the same result');
+is(query($state), "0|$spared", 'replay gives the same result');
 is(query("CALL fold(); CALL upkeep(); $state"), '0|0', 'upkeep deletes the rest');
 
 like(error_of(q{CALL run(1000, $$SELECT xcreate($1 || ':' || n) FROM generate_series(1, 50) n$$)}),

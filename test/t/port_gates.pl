@@ -90,7 +90,9 @@ subtest 'the first read of a new backend' => sub {
 	$sql->(q{ALTER ROLE newcomer SET lock_timeout = '20ms'});
 	my $end = hang('careful', adds('own', 300));
 
-	like(post(RedisPort->login($port, 'newcomer'), 'XLEN own300')->(), qr/^:2\r/, 'takes no gate');
+	# A command of more than 1 MB joins no batch, which would load the database before it.
+	my @read = (qw(XREVRANGE own300 + -), qw(COUNT 1) x 100_000);
+	like(RedisPort->login($port, 'newcomer')->call(@read), qr/\A\*1\r/, 'takes no gate');
 	$end->();
 };
 
