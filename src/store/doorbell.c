@@ -18,12 +18,17 @@
 typedef struct Doorbells
 {
 	pg_atomic_uint32 collector; /* its process number + 1; 0: none yet */
-	pg_atomic_uint32 ever_armed;	/* until then, a change need not hash its stream's name */
 	pg_atomic_uint32 armed[WORDS];
 	pg_atomic_uint32 rung[WORDS];
 } Doorbells;
 
-static Doorbells *doorbells;
+typedef struct DoorbellsShared
+{
+	pg_atomic_uint32 ever_armed;	/* until then, a change need not hash its stream's name */
+	Doorbells	sets[DOORBELL_SETS];
+} DoorbellsShared;
+
+static DoorbellsShared *shared;
 static shmem_request_hook_type previous_request;
 static shmem_startup_hook_type previous_startup;
 
@@ -32,7 +37,7 @@ request_memory(void)
 {
 	if (previous_request != NULL)
 		previous_request();
-	RequestAddinShmemSpace(sizeof(Doorbells));
+	RequestAddinShmemSpace(sizeof(DoorbellsShared));
 }
 
 static void
@@ -43,11 +48,14 @@ attach_memory(void)
 	if (previous_startup != NULL)
 		previous_startup();
 	LWLockAcquire(AddinShmemInitLock, LW_EXCLUSIVE);
-	doorbells = ShmemInitStruct("stream doorbells", sizeof(Doorbells), &found);
+	shared = ShmemInitStruct("stream doorbells", sizeof(DoorbellsShared), &found);
 	if (!found)
+		pg_atomic_init_u32(&shared->ever_armed, 0);
+	for (int set = 0; set < DOORBELL_SETS && !found; set++)
 	{
+		Doorbells  *doorbells = &shared->sets[set];
+
 		pg_atomic_init_u32(&doorbells->collector, 0);
-		pg_atomic_init_u32(&doorbells->ever_armed, 0);
 		for (int i = 0; i < WORDS; i++)
 		{
 			pg_atomic_init_u32(&doorbells->armed[i], 0);
@@ -85,10 +93,25 @@ strm_doorbell_of(const char *name, uint32 len)
 }
 
 void
-strm_doorbell_arm(uint16 doorbell)
+strm_doorbell_arm(DoorbellSet set, uint16 doorbell)
 {
-	pg_atomic_write_u32(&doorbells->ever_armed, 1);
-	(void) pg_atomic_fetch_or_u32(&doorbells->armed[doorbell / WORD_BITS], bit_of(doorbell));
+	pg_atomic_write_u32(&shared->ever_armed, 1);
+	(void) pg_atomic_fetch_or_u32(&shared->sets[set].armed[doorbell / WORD_BITS], bit_of(doorbell));
+}
+
+static void
+ring_if_armed(Doorbells *doorbells, uint16 doorbell)
+{
+	pg_atomic_uint32 *armed = &doorbells->armed[doorbell / WORD_BITS];
+	uint32		collector;
+
+	if ((pg_atomic_read_u32(armed) & bit_of(doorbell)) == 0)
+		return;
+	(void) pg_atomic_fetch_and_u32(armed, ~bit_of(doorbell));
+	(void) pg_atomic_fetch_or_u32(&doorbells->rung[doorbell / WORD_BITS], bit_of(doorbell));
+	collector = pg_atomic_read_u32(&doorbells->collector);
+	if (collector != 0)
+		strm_wake_proc((int) collector - 1);
 }
 
 /*
@@ -99,32 +122,26 @@ void
 strm_doorbell_ring(SharedStream *ss)
 {
 	uint16		doorbell;
-	pg_atomic_uint32 *armed;
-	uint32		collector;
 
 	AssertLocked(ss);
-	if (doorbells == NULL || pg_atomic_read_u32(&doorbells->ever_armed) == 0 || ss->name == 0)
+	if (pg_atomic_read_u32(&shared->ever_armed) == 0 || ss->name == 0)
 		return;
 	doorbell = hash_stream(STRM_PTR(Db, ss->db)->dboid, STRM_PTR(char, ss->name), ss->name_len);
-	armed = &doorbells->armed[doorbell / WORD_BITS];
-	if ((pg_atomic_read_u32(armed) & bit_of(doorbell)) == 0)
-		return;
-	(void) pg_atomic_fetch_and_u32(armed, ~bit_of(doorbell));
-	(void) pg_atomic_fetch_or_u32(&doorbells->rung[doorbell / WORD_BITS], bit_of(doorbell));
-	collector = pg_atomic_read_u32(&doorbells->collector);
-	if (collector != 0)
-		strm_wake_proc((int) collector - 1);
+	for (int set = 0; set < DOORBELL_SETS; set++)
+		ring_if_armed(&shared->sets[set], doorbell);
 }
 
 void
-strm_doorbells_subscribe(void)
+strm_doorbells_subscribe(DoorbellSet set)
 {
-	(void) pg_atomic_exchange_u32(&doorbells->collector, MyProcNo() + 1);
+	(void) pg_atomic_exchange_u32(&shared->sets[set].collector, MyProcNo() + 1);
 }
 
 void
-strm_doorbells_collect(void (*visit) (uint16 doorbell))
+strm_doorbells_collect(DoorbellSet set, void (*visit) (uint16 doorbell))
 {
+	Doorbells  *doorbells = &shared->sets[set];
+
 	for (int word = 0; word < WORDS; word++)
 	{
 		uint32		rung;

@@ -1,6 +1,6 @@
 /*
  * doorbell.h
- *	  Wake-ups for readers that wait without a backend, in the listener of the Redis port.
+ *	  Wake-ups for readers that wait without a backend: in the Redis listener, and idle handlers.
  *
  * The database and name of a stream hash to a *doorbell*, whether or not the stream exists.
  *
@@ -18,20 +18,28 @@
 
 #define DOORBELL_COUNT	(PG_UINT16_MAX + 1)
 
-/* Call this from _PG_init if doorbells will be used.  Otherwise they take no memory or time. */
+/* Each collecting process has its own doorbells. */
+typedef enum DoorbellSet
+{
+	DOORBELLS_PORT,
+	DOORBELLS_HANDLERS,
+	DOORBELL_SETS
+} DoorbellSet;
+
+/* From _PG_init.  Until one is armed, doorbells take no time. */
 extern void strm_doorbells_enable(void);
 
 /* For a stream of the current database. */
 extern uint16 strm_doorbell_of(const char *name, uint32 len);
-extern void strm_doorbell_arm(uint16 doorbell);
+extern void strm_doorbell_arm(DoorbellSet set, uint16 doorbell);
 
 /* Needs the stream's lock; strm_wake_flush must follow its release. */
 extern void strm_doorbell_ring(SharedStream *ss);
 
 /* Have this process's latch set by every ring. */
-extern void strm_doorbells_subscribe(void);
+extern void strm_doorbells_subscribe(DoorbellSet set);
 
 /* Call visit for each doorbell that has rung since the last call. */
-extern void strm_doorbells_collect(void (*visit) (uint16 doorbell));
+extern void strm_doorbells_collect(DoorbellSet set, void (*visit) (uint16 doorbell));
 
 #endif							/* STREAM_DOORBELL_H */

@@ -1,0 +1,236 @@
+# Handlers beside failing, hanging and crashing jobs: every sound job is done once, at attempt 1.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('main', conf => "deadlock_timeout = '50ms'");
+
+sub sql { my ($text) = @_; return $node->safe_psql('postgres', "SET ROLE app; $text") }
+sub root { my ($text) = @_; return $node->safe_psql('postgres', $text) }
+
+sub until_true
+{
+	my ($query) = @_;
+	return wait_for { (eval { root($query) } // '') eq 't' } $query, 50;
+}
+
+sub drained
+{
+	my ($key) = @_;
+	return until_true(
+		"SELECT waiting + active + retrying + delayed = 0 FROM stream.queues WHERE stream = '$key'");
+}
+
+# Jobs 1 to $n.  $kind is an expression of n.
+sub add
+{
+	my ($key, $n, $kind) = @_;
+	return sql(
+		qq{SELECT count(stream.xadd('$key', stream.fields('n', n, 'k', n % 3, 'kind', $kind)))
+		FROM generate_series(1, $n) n});
+}
+
+sub done
+{
+	my ($key) = @_;
+	return root("SELECT count(*), count(DISTINCT n), max(attempt) FROM done WHERE queue = '$key'");
+}
+
+sub dead
+{
+	my ($key) = @_;
+	return root(
+		qq{SELECT fields->>'kind', split_part(error, E'\\n', 1), count(*)
+		FROM stream.xjobs_range('$key', 'g', 'dead') GROUP BY 1, 2 ORDER BY 1, 2});
+}
+
+my $PROCESSES = q{FROM pg_stat_activity WHERE backend_type = 'stream handler'};
+
+root(
+	q{CREATE ROLE app LOGIN;
+	GRANT CREATE ON SCHEMA public TO app;
+	GRANT INSERT ON stream.streams TO app;
+	GRANT EXECUTE ON FUNCTION stream.xhandle TO app});
+sql(<<'SQL');
+CREATE TABLE done(queue text, n int, attempt bigint, k int, place serial);
+CREATE TABLE parent(n int PRIMARY KEY);
+CREATE TABLE child(n int REFERENCES parent DEFERRABLE INITIALLY DEFERRED);
+CREATE TABLE total(queue text PRIMARY KEY, jobs bigint);
+CREATE TABLE wake(at timestamptz);
+CREATE FUNCTION one(job stream.job) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	INSERT INTO done
+	VALUES (job.stream, (job.fields->>'n')::int, job.attempt, (job.fields->>'k')::int);
+	CASE job.fields->>'kind'
+		WHEN 'error' THEN RAISE 'no such customer';
+		WHEN 'flaky' THEN IF job.attempt = 1 THEN RAISE 'not yet'; END IF;
+		WHEN 'fatal' THEN PERFORM stream.fatal('hopeless');
+		WHEN 'deferred' THEN INSERT INTO child VALUES (1);
+		WHEN 'snooze' THEN IF NOT EXISTS (TABLE wake) THEN PERFORM stream.snooze('50ms'); END IF;
+		WHEN 'hang' THEN PERFORM pg_sleep(1000);
+		WHEN 'temp' THEN CREATE TEMP TABLE scratch() ON COMMIT DROP;
+		WHEN 'locks' THEN
+			PERFORM pg_advisory_xact_lock(7, (job.fields->>'k')::int), pg_sleep(0.002);
+			PERFORM pg_advisory_xact_lock(7, ((job.fields->>'k')::int + 1) % 3);
+		WHEN 'setting' THEN
+			ASSERT current_setting('work_mem') <> '77kB';
+			SET work_mem = '77kB';
+		ELSE
+	END CASE;
+END $$;
+CREATE FUNCTION many(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
+	SELECT one(j) FROM unnest(jobs) j $$;
+CREATE FUNCTION roll_up(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
+	INSERT INTO total AS t VALUES (jobs[1].stream, cardinality(jobs))
+	ON CONFLICT (queue) DO UPDATE SET jobs = t.jobs + excluded.jobs $$;
+SQL
+
+# --- outcomes ---
+
+my $mixed = q{CASE n % 500 WHEN 11 THEN 'error' WHEN 12 THEN 'fatal' WHEN 140 THEN 'deferred'
+	WHEN 270 THEN 'snooze' WHEN 300 THEN 'setting' ELSE 'sound' END};
+my $policy = q{'{"max_deliveries": 2, "backoff": ["10ms"]}'};
+my $errors = <<'TEXT' =~ s/\n\z//r;
+deferred|insert or update on table "child" violates foreign key constraint "child_n_fkey"|4
+error|no such customer|4
+fatal|hopeless|4
+TEXT
+
+for my $function (qw(one many))
+{
+	sql(qq{TRUNCATE wake; SELECT stream.xgroup_declare('$function', 'g', $policy);
+		SELECT stream.xhandle('$function', 'g', '$function', '{"workers": 2}')});
+	add($function, 2000, $function eq 'one' ? $mixed : $mixed =~ s/'setting'/'sound'/r);
+	until_true("SELECT count(*) = 1984 FROM done WHERE queue = '$function'");
+	sql('INSERT INTO wake VALUES (now())');
+	drained($function);
+	is(done($function), '1988|1988|1', "$function: sound and snoozed jobs are done at attempt 1");
+	is(dead($function), $errors, "$function: dead jobs have their own errors");
+}
+
+sql("SELECT stream.xgroup_declare('call', 'g', '{\"max_deliveries\": 1}')");
+add('call', 2000, $mixed);
+is(sql(q{SET client_min_messages = error; CALL stream.work('call', 'g', 'one', idle => '10ms')}),
+	'1988|12', 'work() counts its jobs');
+is(dead('call'), $errors, 'and has the same outcomes');
+is(sqlstate($node, q{BEGIN; CALL stream.work('call', 'g', 'one')}), '25001', 'it must commit');
+
+for my $kind (qw(temp setting locks))
+{
+	sql("SELECT stream.xhandle('$kind', 'g', 'one', '{\"workers\": 2}')");
+	add($kind, 60, "'$kind'::text");
+	drained($kind);
+	is(done($kind), '60|60|1', "$kind: no job is charged for what another has done");
+}
+
+for my $function (qw(one many))
+{
+	sql(qq{SELECT stream.xgroup_declare('hang_$function', 'g', '{"max_deliveries": 1}');
+		SELECT stream.xhandle('hang_$function', 'g', '$function', '{"timeout": "1s"}')});
+	add("hang_$function", 3, q{CASE n WHEN 3 THEN 'hang' ELSE 'sound' END});
+}
+for my $key (qw(hang_one hang_many))
+{
+	drained($key);
+	is(done($key) . ' ' . dead($key), '2|2|1 hang|timed out after 1000 ms|1', "$key times out");
+}
+
+sql(q{SELECT stream.xgroup_declare('keyed', 'g', '{"order_key": "k", "backoff": ["20ms"]}');
+	SELECT stream.xhandle('keyed', 'g', 'one', '{"workers": 2}')});
+add('keyed', 600, q{CASE n % 50 WHEN 0 THEN 'flaky' ELSE 'sound' END});
+drained('keyed');
+is( root(
+		q{SELECT count(*), count(*) FILTER (WHERE n < before)
+		FROM (SELECT n, lag(n) OVER (PARTITION BY k ORDER BY place) AS before
+			FROM done WHERE queue = 'keyed') d}),
+	'600|0',
+	'retries keep the order of each key');
+
+# --- changing a handler ---
+
+sql(q{SELECT stream.xhandle('swap', 'g', 'one')});
+add('swap', 1, q{'sound'::text});
+drained('swap');
+sql(q{BEGIN; SELECT stream.xhandle('swap', 'g', 'roll_up'), stream.xadd('swap', '{"n": 2}'); END});
+drained('swap');
+is(done('swap') . ' ' . root('TABLE total'), '1|1|1 swap|1', 'a new handler gets the next job');
+
+sql(q{ALTER FUNCTION roll_up RENAME TO away; SELECT stream.xadd('swap', '{"n": 3}')});
+until_true(q{SELECT state = 'failing' FROM stream.handlers WHERE stream = 'swap'});
+is( sql(q{SELECT reason, detail FROM stream.stalled WHERE stream = 'swap'}),
+	'handler|The handler is failing: function public.roll_up(stream.job) does not exist.',
+	'a missing function stalls the queue');
+sql('ALTER FUNCTION away RENAME TO roll_up');
+drained('swap');
+is(root('TABLE total'), 'swap|2', 'until it is back');
+
+# --- processes ---
+
+sql(q{SELECT stream.xhandle('swap', 'g', NULL), stream.xadd('swap', '{"n": 4}');
+	SELECT stream.xgroup_declare('paused', 'g', '{"paused": true}');
+	SELECT stream.xhandle('paused', 'g', 'one'), stream.xadd('paused', '{"n": 1}');
+	SELECT stream.xgroup_declare('later', 'g', '{"order_key": "k", "backoff": ["1h"]}');
+	SELECT stream.xhandle('later', 'g', 'one')});
+add('later', 4, q{CASE n WHEN 1 THEN 'flaky' ELSE 'sound' END});
+until_true(q{SELECT count(*) = 2 FROM done WHERE queue = 'later'});
+until_true("SELECT count(*) = 0 $PROCESSES");
+pass('a paused group, a blocked key and a later retry keep no process');
+is(root('TABLE total'), 'swap|2', 'a removed handler gets no job');
+sql(q{SELECT stream.xgroup_declare('paused', 'g', '{"paused": false}');
+	SELECT stream.xnack('later', 'g', 'SILENT', id, delay => '300ms')
+	FROM stream.xpending('later', 'g')});
+drained($_) for qw(paused later);
+like(done('later'), qr/^4\|4\|/, 'a retry that comes due starts one');
+
+# Each of these jobs adds the next, so the backlogs never end.
+sql(q{CREATE FUNCTION again(job stream.job) RETURNS void LANGUAGE sql AS
+		'SELECT stream.xadd(job.stream, job.fields, maxlen => 10), pg_sleep(0.005)';
+	SELECT stream.xhandle(s, 'g', 'again'), stream.xadd(s, '{"n": 1}'), stream.xadd(s, '{"n": 2}')
+	FROM unnest('{loop1,loop2,loop3}'::text[]) s;
+	SELECT stream.xschedule('paused', '{"n": 2}', now() + '100ms')});
+until_true(q{SELECT count(*) = 2 FROM done WHERE queue = 'paused'});
+pass('backlogs starve neither a delayed entry nor another handler');
+sql(q{SELECT stream.xhandle(stream, grp, NULL) FROM stream.handlers WHERE handler ~ 'again'});
+
+root('CREATE DATABASE other');
+$node->safe_psql(
+	'other', q{CREATE EXTENSION stream;
+	CREATE FUNCTION hang(stream.job) RETURNS void LANGUAGE sql AS 'SELECT pg_sleep(1000)';
+	SELECT stream.xhandle(s, 'g', 'hang'), stream.xadd(s, '{"n": 1}') FROM unnest('{a,b}'::text[]) s});
+until_true("SELECT count(*) = 2 $PROCESSES AND datname = 'other' AND wait_event = 'PgSleep'");
+sql(q{SELECT stream.xschedule('paused', '{"n": 3}', now() + '10ms')});
+until_true(q{SELECT detail ~ 'is waiting' FROM stream.stalled WHERE stream = 'paused'});
+root('DROP DATABASE other');
+drained('paused');
+is(done('paused'), '3|3|1', 'hanging handlers delay neither xschedule nor DROP DATABASE');
+
+# --- crashes ---
+
+my $running = "SELECT pid $PROCESSES AND wait_event = 'PgSleep'";
+
+for my $function (qw(one many))
+{
+	my $key = "crash_$function";
+	my $crashes = 0;
+
+	sql("SELECT stream.xhandle('$key', 'g', '$function')");
+	add($key, 300, q{CASE n WHEN 200 THEN 'hang' ELSE 'sound' END});
+	wait_for
+	{
+		my $pid = root($running);
+
+		$crashes++ if $pid && kill_process($node, $pid);
+		$crashes > 3 || done($key) =~ /^299/ && dead($key) ne '';
+	}
+	'the job dies';
+	is($crashes, $function eq 'one' ? 2 : 3, "$key: the crashes end");
+	is( done($key) . ' ' . dead($key),
+		'299|299|1 hang|the server crashed twice while this job ran|1',
+		'and that job dies alone');
+}
+
+done_testing();
