@@ -13,15 +13,13 @@ use Workers qw(install_clients start_program end_program);
 my $node = stream_node('main', extension => 0);
 my $readme = slurp_file("$ENV{STREAM_TREE}/README.md");
 
-is(check_page($node, 'README.md', 'postgres'), 3, 'the example, the worker and its setup ran');
+is(check_page($node, 'README.md', 'postgres'), 3, 'the handler, the read and the options ran');
 
 # The worker that it shows works, and what it takes is billed once.
-my @workers = map { background($node, "CALL make_bills('$_')", go_on => 1) } 'ada', 'bob';
 $node->safe_psql('postgres', q{SELECT count(stream.xadd('orders', stream.fields('customer', 'Eve', 'amount', n))) FROM generate_series(1, 50) n});
 wait_for { $node->safe_psql('postgres', q{SELECT lag + pending + in_flight FROM stream.groups WHERE grp = 'billing'}) eq '0' } 'the bills';
 is($node->safe_psql('postgres', 'SELECT count(*), count(DISTINCT id), sum(amount) FROM bill'), '51|51|1287.5', 'each order makes one bill');
-$node->safe_psql('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'CALL make_bills%'});
-$_->() for @workers;
+$node->safe_psql('postgres', q{SELECT stream.xhandle('orders', 'billing', NULL)});
 
 append_to_file(install_clients() . '/readme.mjs', $readme =~ /^```js\n(.*?)^```/ms);
 my $library = start_program({ PGHOST => $node->host, PGPORT => $node->port, PGDATABASE => 'postgres' },

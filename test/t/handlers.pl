@@ -181,10 +181,10 @@ until_true("SELECT count(*) = 0 $PROCESSES");
 pass('a paused group, a blocked key and a later retry keep no process');
 is(root('TABLE total'), 'swap|2', 'a removed handler gets no job');
 sql(q{SELECT stream.xgroup_declare('paused', 'g', '{"paused": false}');
-	SELECT stream.xnack('later', 'g', 'SILENT', id, delay => '300ms')
+	SELECT stream.xnack('later', 'g', 'FAIL', id, delay => '300ms')
 	FROM stream.xpending('later', 'g')});
 drained($_) for qw(paused later);
-like(done('later'), qr/^4\|4\|/, 'a retry that comes due starts one');
+is(done('later'), '4|4|2', 'a retry that comes due starts one');
 
 # Each of these jobs adds the next, so the backlogs never end.
 sql(q{CREATE FUNCTION again(job stream.job) RETURNS void LANGUAGE sql AS
