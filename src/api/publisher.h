@@ -9,10 +9,14 @@
 #include "datatype/timestamp.h"
 #include "nodes/pg_list.h"
 
-/* A follower needs what a dump has, with the journal in its own tables, and the encoding. */
+/*
+ * A follower needs what a dump has, with the journal in its own tables, and the encoding.  Handlers
+ * are optional: they arrive turned off, and a publication from before 0.6.0 may not list them.
+ */
 #define FOLLOWED_TABLES \
 	"(SELECT c.oid FROM pg_extension e JOIN pg_class c ON c.oid = ANY (e.extconfig) " \
-	"WHERE e.extname = 'stream' AND c.relkind = 'r' AND c.relname <> 'journal_dump' " \
+	"WHERE e.extname = 'stream' AND c.relkind = 'r' " \
+	"AND c.relname NOT IN ('journal_dump', 'handler') " \
 	"UNION SELECT unnest('{stream.journal_0,stream.journal_1,stream.encoding}'::regclass[])::oid)"
 
 typedef struct PublisherReport
