@@ -125,7 +125,6 @@ strm_port_init(void)
 				 errhint("Set stream.redis_port to 0, or run the server in a Linux container.")));
 #endif
 		admission_init();
-		strm_doorbells_enable();
 		supervisor_register();
 	}
 }
