@@ -8,6 +8,10 @@ const subjects = {
 	importing: ['import', 'CSV', 'import JSON Lines', 'BOM'],
 	deploying: ['deploy', 'deployment', 'deploy console'],
 	progress: ['progress', 'job progress'],
+	'from-redis': ['migrate', 'migrate from Redis'],
+	dashboards: ['dashboard', 'Grafana'],
+	sharding: ['shard', 'sharding'],
+	resending: ['resend'],
 };
 
 const root = new URL('../../', import.meta.url);

@@ -13,15 +13,25 @@ use Workers qw(install_clients owned_database start_program output await_output 
 
 my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.queues';
 
+# The guides and sections whose examples another file runs.
+my %OWN_TEST = (
+	dashboards => 'docs_dashboards.pl',
+	resending => 'publish_recovery.pl',
+	sharding => 'shards.pl',
+	'Exporting JSON Lines' => 'docs_patterns.pl',
+	'Resetting streams between tests' => 'owner_routines.pl');
+
 my $dir = install_clients();
 my $node = stream_node('tasks');
 my ($guide, $env, %unused);
 
 for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/guides/*.md})
 {
-	my $text = slurp_file($path);
+	my ($name, $text) = (basename($path, '.md'), slurp_file($path));
 
-	push @{ $unused{ basename($path, '.md') }{$1} }, $2 while $text =~ /^```(\w+)\n(.*?)^```$/msg;
+	next if $OWN_TEST{$name};
+	$text =~ s/^## \Q$_\E\n.*?(?=^## |\z)//ms for keys %OWN_TEST;
+	push @{ $unused{$name}{$1} }, $2 while $text =~ /^```(\w+)\n(.*?)^```$/msg;
 }
 
 # The guide's next example in a language.
@@ -134,6 +144,12 @@ follow importing => sub {
 		'so do other columns');
 	like($import->('missing.jsonl'), qr/^failed/, 'and a missing file');
 	is($take->(), '', 'without adding a job');
+
+	local @ENV{ keys %$env } = values %$env;
+	my @runs =
+	  map { IPC::Run::start([ 'sh', "$dir/import.sh", "$dir/plain.jsonl" ], '>', \my $out) } 1 .. 4;
+	is(scalar(grep { $_->finish } @runs), 4, 'concurrent imports succeed');
+	is_deeply([ sort split /\n/, $take->() ], [ sort((@lines) x 4) ], 'and each adds all its jobs');
 };
 
 follow progress => sub {

@@ -1,4 +1,4 @@
-# Runs the recipes of docs/scaling.md on a router and two shards, and moves one shard.
+# Runs the recipes of docs/guides/sharding.md on a router and two shards, and moves one shard.
 use strict;
 use warnings FATAL => 'all';
 

@@ -1,7 +1,7 @@
 /*
  * test_listpack.c
  *	  The listpack: every encoding and every size of backlen at its limits, the
- *	  examples of docs/internals/formats.md, lists at random against an array of strings,
+ *	  examples in bytes, lists at random against an array of strings,
  *	  and what the checking reader must refuse.
  */
 #include "listpack.h"
@@ -132,7 +132,7 @@ test_int32(void)
 	}
 }
 
-/* --- the examples of docs/internals/formats.md --- */
+/* --- the examples in bytes --- */
 
 static void
 check_bytes(const uint8_t *lp, const uint8_t *want, size_t size)

@@ -1,6 +1,6 @@
 /*
  * test_node.c
- *	  Nodes: the example of docs/internals/formats.md, every function against an array of
+ *	  Nodes: the example of src/engine/node.h, every function against an array of
  *	  entries, and what the checking reader must refuse.
  *
  * Blocks have exactly the bytes that the size functions say, so that the
@@ -392,7 +392,7 @@ test_split(void)
 	model_free(&m);
 }
 
-/* --- the example of docs/internals/formats.md --- */
+/* --- the example of src/engine/node.h --- */
 
 static void
 test_example(void)

@@ -98,7 +98,7 @@ check_unused(void)
 
 /* --- the example --- */
 
-/* Of docs/internals/formats.md. */
+/* 1-0 (deleted) and 2-0 are checkpointed.  The group has delivered 4-0, but not 2-0 and 3-0. */
 static const uint8_t example[] = {
 	0x01,
 	0x00,
