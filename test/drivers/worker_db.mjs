@@ -1,7 +1,6 @@
 // The db of a transactional handler.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { add, addMany } from 'pg-stream-worker';
 import {
@@ -103,54 +102,33 @@ await test('a transaction in the handler is a savepoint', async () => {
 
 // worker_handlers.py runs the same table.  A step is a connection, and a statement or a number to
 // write.  Without `written`, the attempt must fail although the handler catches every error.
-// A second task, which starts with the first, runs the steps that begin with ~.
+// `python` replaces it there, where a savepoint is shared between job.db and an ORM.
 for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', import.meta.url)))) {
 	await test(`isolation: ${scenario.name}`, async () => {
 		await run({}, async ({ db }) => {
 			const handles = { db, a: await db.connect(), b: await db.connect() };
-			const steps = [...scenario.steps.matchAll(/(~?)(\w+) ([^,]+)/g)];
-			const turns = steps.map(() => gate());
 
-			turns[0].open();
-			await Promise.all(['', '~'].map(async (me) => {
-				for (const [i, [, task, name, sql]] of steps.entries()) {
-					if (task !== me) continue;
-					await turns[i];
-					await (Number(sql) ? write(handles[name], sql) : handles[name].query(sql)).catch(() => {});
-					setImmediate(() => turns[i + 1]?.open());
-				}
-			}));
+			for (const [, name, sql] of scenario.steps.matchAll(/(\w+) ([^,]+)/g)) {
+				await (Number(sql) ? write(handles[name], sql) : handles[name].query(sql)).catch(() => {});
+			}
 		});
 		assert.deepEqual([await written(), errors.map((error) => /would also undo/.test(error))],
 			scenario.written ? [scenario.written, []] : [[], [true]]);
 	});
 }
 
-await test('a transaction owns the writes of whatever it awaits or starts', async () => {
-	const begin = async (db) => { await sleep(0); await db.query('BEGIN'); await db.query('SELECT'); };
-	const bodies = [
-		(db) => Promise.all([write(db, 1), sleep(0).then(() => write(db, 1))]),
-		(db) => pool.query('SELECT').then(() => write(db, 1)),
-		(db) => new Promise((done) => setTimeout(() =>
-			db.query('SELECT', () => db.query('INSERT INTO written VALUES (1)', done)))),
-		(db) => void write(db, 1)];
+await test('a rollback undoes what any task has run on its handle, as on a connection', async () => {
+	await run({}, async ({ db }) => {
+		const begun = gate();
+		const older = begun.then(() => pool.query('SELECT')).then(() => write(db, 1));
 
-	await run({ concurrency: 4 }, ...bodies.map((body) => async ({ db }) => {
-		await begin(db);
-		await body(db);
-		await db.query('ROLLBACK');
-		void db.query('BEGIN');
-		await body(db);
+		await db.query('BEGIN');
+		await pool.query('SELECT').then(begun.open);
+		await Promise.all([older, new Promise((done) => pool.query('SELECT', () => done(write(db, 1))))]);
 		await db.query('ROLLBACK');
 		await write(db, 2);
-	}));
-	assert.deepEqual([await written(), errors], [[2, 2, 2, 2], []]);
-});
-
-await test('a task that starts right after BEGIN was sent is not part of it', async () => {
-	await run({}, ({ db }) => Promise.all([
-		db.query('BEGIN').then(() => db.query('ROLLBACK')).catch(() => {}), write(db, 1)]));
-	assert.match((await dead()).join(), /would also undo/);
+	});
+	assert.deepEqual([await written(), errors], [[2], []]);
 });
 
 // Such a rollback loses nothing, unless a function that the statement calls may write.

@@ -3,7 +3,6 @@
 import asyncio
 import concurrent.futures
 import contextlib
-import contextvars
 import itertools
 import json
 import os
@@ -133,38 +132,29 @@ with open(f"{os.path.dirname(__file__)}/worker_isolation.json") as table:
 @test(kind=KINDS, name=SCENARIOS)
 def isolation(stream: str, kind: str, name: str) -> None:
     """worker_db.mjs explains the table."""
-    tasks = {beside: (concurrent.futures.ThreadPoolExecutor(1), contextvars.Context())
-             for beside in (False, True)}
-
     def steps(job: Any) -> Any:
         handles = {"db": job.db, "a": (yield job.connect()), "b": (yield job.connect())}
         for step in SCENARIOS[name]["steps"].split(", "):
-            who, sql = step.lstrip("~").split(" ", 1)
-            thread, context = tasks[step[0] == "~"]
-            call = (write, job, sql, handles[who]) if sql.isdigit() else (handles[who].execute, sql)
+            who, sql = step.split(" ", 1)
             with contextlib.suppress(psycopg.Error):
-                result = thread.submit(*call).result()
-                yield asyncio.create_task(result, context=context) if kind == "asyncio" else result
+                yield write(job, sql, handles[who]) if sql.isdigit() else handles[who].execute(sql)
 
     add(db, stream, 1)
     worker = work_off(stream, driven(kind, steps), transactional=True, policy={"max_deliveries": 1})
-    expected = [str(number) for number in SCENARIOS[name].get("written", [])]
+    expected = [str(number) for number in SCENARIOS[name].get("python")
+                or SCENARIOS[name].get("written", [])]
     expect.assertEqual((written(stream), ["would also undo" in str(e) for _, e in worker.errors]),
                        (expected, [] if expected else [True]))
 
 
-@test(way=["rollback", "text", "block"])
+@test(way=["rollback", "text"])
 def a_write_that_waits_for_the_connection_is_not_undone(stream: str, way: str) -> None:
     async def handler(job: Any) -> None:
-        orm = job.db if way == "block" else await job.connect()
-        other = await job.connect() if way == "block" else job.db
+        orm = await job.connect()
         with contextlib.suppress(psycopg.Error):
-            async with orm.transaction(force_rollback=True) if way == "block" else \
-                    contextlib.nullcontext():
-                beside = asyncio.create_task(write(job, 1, other))
-                await orm.execute("SET LOCAL jit = off; SELECT FROM generate_series(1, 200000)")
-                if way != "block":
-                    await (orm.rollback() if way == "rollback" else orm.execute("ROLLBACK"))
+            beside = asyncio.create_task(write(job, 1))
+            await orm.execute("SET LOCAL jit = off; SELECT FROM generate_series(1, 200000)")
+            await (orm.rollback() if way == "rollback" else orm.execute("ROLLBACK"))
         await beside
 
     add(db, stream, 1)
@@ -173,38 +163,38 @@ def a_write_that_waits_for_the_connection_is_not_undone(stream: str, way: str) -
                     [(["1"], []), ([], [True])])
 
 
-@test()
-def a_savepoint_undoes_what_its_own_thread_writes_through_an_orm(stream: str) -> None:
+@test(on=["db", "orm"])
+def a_block_undoes_what_a_thread_pool_has_written_in_it(stream: str, on: str) -> None:
     def handler(job: Any) -> None:
+        handle = job.db if on == "db" else job.connect()
         with job.db.transaction(force_rollback=True):
-            write(job, 1, orm := job.connect())
-            orm.commit()
-        write(job, 2)
+            with concurrent.futures.ThreadPoolExecutor(2) as pool:
+                list(pool.map(lambda number: write(job, number, handle), range(3)))
+            if on == "orm":
+                handle.commit()
+        write(job, "kept")
 
     add(db, stream, 1)
     work_off(stream, handler, transactional=True)
-    expect.assertEqual(written(stream), ["2"])
+    expect.assertEqual(written(stream), ["kept"])
 
 
-@test(started=["inside", "beside"])
-def a_block_owns_only_the_tasks_that_it_has_started(stream: str, started: str) -> None:
+@test()
+def a_block_undoes_what_an_older_task_has_written_in_it(stream: str) -> None:
     async def handler(job: Any) -> None:
-        async def other() -> None:
-            await begun.wait()
-            await write(job, 1)
+        async def consume() -> None:
+            await write(job, await queue.get())
 
-        begun = asyncio.Event()
-        task = asyncio.create_task(other()) if started == "beside" else None
-        with contextlib.suppress(Exception):
-            async with job.db.transaction():
-                begun.set()
-                await asyncio.gather(task or other())
-                raise ValueError
+        queue: asyncio.Queue[str] = asyncio.Queue()
+        consumer = asyncio.create_task(consume())
+        async with job.db.transaction(force_rollback=True):
+            queue.put_nowait("undone")
+            await consumer
+        await write(job, "kept")
 
     add(db, stream, 1)
     work_off(stream, handler, transactional=True)
-    expect.assertEqual((written(stream), ["would also undo" in error for _, error in dead(stream)]),
-                       ([], [True] * (started == "beside")))
+    expect.assertEqual(written(stream), ["kept"])
 
 
 @test(kind=KINDS)

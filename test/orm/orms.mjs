@@ -1,7 +1,6 @@
 // Each library's row in docs/clients.md, evaluated as it stands there.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable } from 'drizzle-orm/pg-core';
@@ -115,14 +114,6 @@ const handlers = {
 	},
 };
 
-// These run everything on one handle.  With a second copy of pg, Drizzle takes db for a client.
-const asClient = (db) => ({ query: db.query });
-
-handlers['Knex on db itself'] = { ...handlers.Knex, nested: (db, data, end) =>
-	knex.transaction((trx) => trx('invoice').insert(data).then(end), { connection: db }) };
-handlers['Drizzle on a client'] = { ...handlers.Drizzle, nested: (db, data, end) =>
-	drizzle({ client: asClient(db) }).transaction((tx) => tx.insert(invoice).values(data).then(end)) };
-
 for (const [library, { write, nested }] of Object.entries(handlers)) {
 	await test(`${library}: a handler's writes commit once, with its job`, async () => {
 		const jobs = Array.from({ length: 20 }, (_, n) => n);
@@ -153,7 +144,6 @@ for (const library of Object.keys(handlers)) {
 
 			await Promise.all([
 				nested(db, { cents: 0 }, async () => {
-					await nextTurn();
 					begun.open();
 					await written;
 					throw new Error('the coupon has expired');

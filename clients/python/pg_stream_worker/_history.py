@@ -1,9 +1,8 @@
 """What a job's handles have run in savepoints, so that a rollback undoes nobody else's writes."""
 
-import contextvars
 import itertools
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 UNKNOWN = "?"       # the text of a statement that does not pass through execute()
@@ -18,25 +17,19 @@ CALL = re.compile(r'([\w$]+)"?\s*\(')
 WRITING_FUNCTION = """SELECT FROM pg_catalog.pg_proc WHERE lower(proname) = ANY ('{{{}}}')
     AND provolatile = 'v' AND (proparallel = 'u' OR proname = 'pg_notify')"""
 
-# The savepoints that this task or thread has set.  A task inherits those of its creator.
-entered: contextvars.ContextVar[tuple["Step", ...]] = contextvars.ContextVar("entered", default=())
-
 
 @dataclass(eq=False)
 class Step:
     handle: Any
     sql: str = ""
     savepoint: str = ""     # it has set this savepoint, which still exists
-    within: tuple["Step", ...] = field(default_factory=entered.get, repr=False)
 
 
 class History(list[Step]):
     """The steps since the first savepoint, unless they have been rolled back."""
 
     def enter(self, handle: Any, savepoint: str) -> Step:
-        within = tuple(step for step in entered.get() if step.savepoint)
-        self.append(step := Step(handle, "", savepoint, within))
-        entered.set((*within, step))
+        self.append(step := Step(handle, "", savepoint))
         return step
 
     def find(self, savepoint: str) -> Step | None:
@@ -52,13 +45,17 @@ class History(list[Step]):
             self.clear()
 
     def undo(self, start: Step, handle: Any) -> list[Step]:
-        """Returns the steps of other tasks, and for a whole transaction, of other handles."""
-        undone, is_ours = self.since(start), start in entered.get()
+        """Returns the steps that were not the handle's to undo.
+
+        job.db, the handle with autocommit, is the connection that an ORM borrows.  So its
+        savepoints cover the ORM's statements, and the ORM's savepoints cover its own.
+        """
+        undone = self.since(start)
         del self[len(self) - len(undone):]
-        covers_task = start.handle is handle and not start.savepoint.startswith(NESTED)
-        return [step for step in undone
-                if (is_ours and start not in step.within if step.handle is handle
-                    else not (covers_task and start in step.within))]
+        covers = start.handle is handle and not start.savepoint.startswith(NESTED)
+        return [step for step in undone if step.handle is not handle and (
+            step is step.handle._nested
+            or not (covers and (handle._autocommit or step.handle._autocommit)))]
 
 
 def may_write(steps: list[Step], run: Any) -> Any:

@@ -36,6 +36,7 @@ class Policy(TypedDict, total=False):
     paused: bool | None
     paused_until: str | datetime | None
     consumer_ttl: str | timedelta | None
+    target: str | timedelta | None
 
 
 def seconds(name: str, duration: Duration) -> float:
