@@ -21,6 +21,7 @@
 #include "utils/memutils.h"
 
 #include "load/background.h"
+#include "load/identity.h"
 #include "store/tasks.h"
 #include "xact/pend.h"
 #include "xact/prepare.h"
@@ -46,11 +47,14 @@ static void
 move_to_journal(Prepared *pr, Relation rel)
 {
 	JournalWriter writer;
+	Db		   *db = STRM_PTR(Db, pr->db);
 	uint64		number;
 
-	journal_begin(&writer, STRM_PTR(Db, pr->db));
+	journal_begin(&writer, db);
 	if (first_write)
 		journal_mark_in_use();
+	if (!pg_atomic_read_u32(&db->identified))
+		identity_store(db);
 	prepared_table_take(rel, pr->info.key, pr->npieces, &writer.sink);
 	journal_seal(&writer);
 	TEST_POINT("finish-deleted");

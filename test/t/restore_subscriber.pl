@@ -52,10 +52,10 @@ sub is_stale
 
 sub is_kept
 {
-	my ($source, $name, $what) = @_;
+	my ($source, $name, $what, $entries) = @_;
 
 	like(subscribe($source, $name), qr/WARNING: .* discards the streams/, "$what is only warned");
-	is($node->safe_psql($name, $length), 100, 'and keeps its streams');
+	is($node->safe_psql($name, $length), $entries // 100, 'and keeps its streams');
 	return;
 }
 
@@ -102,6 +102,10 @@ append_to_file("$file.overdue", $overdue);
 create('came_due', "\\i '$file.overdue'");
 wait_for { $node->safe_psql('came_due', $length) == 101 } 'the delayed job';
 is_stale('scheduling', 'came_due', 'one whose delayed job has come due');
+create('went_live', "\\i '$file.overdue'");
+wait_for { $node->safe_psql('went_live', $length) == 101 } 'the delayed job';
+$node->safe_psql('went_live', q{SELECT xgroup_create('orders', 'g')});
+is_kept('scheduling', 'went_live', 'one that a client has written to after that', 101);
 $node->safe_psql(restore('earlier', 'adopted'), q{SELECT xgroup_create('orders', 'g')});
 is_kept('earlier', 'adopted', 'one that a client has written to');
 
