@@ -4,6 +4,8 @@ import { createContext, runInContext } from 'node:vm';
 
 const subjects = {
 	webhooks: ['webhook', 'webhooks'],
+	rollup: ['rollup', 'rollups', 'materialized view'],
+	'after-commit': ['after commit', 'asynchronous trigger'],
 	testing: ['test', 'testing'],
 	importing: ['import', 'CSV', 'import JSON Lines', 'BOM'],
 	deploying: ['deploy', 'deployment', 'deploy console'],

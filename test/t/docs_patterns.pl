@@ -49,40 +49,39 @@ ask($node, $setup);
 my $enqueue = join('', map { "SELECT 'k$_' WHERE enqueue_unique('k$_');\n" } 1 .. 9);
 my @keys = map { "k$_" } 1 .. 9;
 is_deeply([ sort(together($enqueue)) ], \@keys, 'each key is enqueued once');
-is_deeply([ sort(together($work x 9)) ], \@keys, 'each job is done once');
+ask($node, $work);
+wait_for { ask($node, q{SELECT lag + pending + in_flight FROM stream.groups}) == 0 } 'the handler';
+is(ask($node, q{SELECT acked FROM stream.groups}), 9, 'each job is done once');
+ask($node, q{SELECT stream.xgroup_declare('syncs', 'workers', '{"paused": true}')});
 is_deeply([ sort(together($enqueue)) ], \@keys, 'and can then be enqueued again');
 
 # --- job results ---
 
 my $results = 'Job results (request and reply)';
 ask($node, (recipe($results, 'sql'))[0]);
-my @workers = map {
-	background($node, qq{
-		DO \$\$ BEGIN
-			WHILE (SELECT acked FROM stream.groups WHERE stream = 'squares') < $CLIENTS LOOP
-				CALL square('w$_');
-				COMMIT;
-			END LOOP;
-		END \$\$})
-} 1, 2;
 is_deeply([ together((recipe($results, 'psql'))[0]) ], [ map { $_**2 } 1 .. $CLIENTS ],
 	'each caller gets its own result');
-is(join('', map { $_->() } @workers), '', 'the workers have no errors');
+is(ask($node, q{SELECT failed FROM stream.progress WHERE stream = 'squares'}), 0, 'no job fails');
 is(ask($node, q{SELECT count(expires_at) FROM stream.streams WHERE stream LIKE 'result:%'}),
 	$CLIENTS, 'results expire');
 
 # --- fan-in ---
 
 ask($node, (recipe('Fan-in (run a job when a batch has finished)', 'sql'))[0]);
+ask($node, q{
+	CREATE SEQUENCE updates;
+	ALTER TABLE batch ADD CHECK (remaining <> 250 OR nextval('updates') > 2)});
 ask($node, q{CALL start_batch('a', 15); CALL start_batch('b', 1); CALL start_batch('c', 8)});
-my $finish = "CALL finish_page('w');\n";
-is_deeply([ together("BEGIN; $finish ROLLBACK;" . $finish x 30) ],
-	[], 'workers finish pages, and roll some back');
+together(q{CALL start_batch('d' || :n, 500)});
+wait_for { ask($node, q{SELECT lag + pending FROM stream.groups WHERE stream = 'pages'}) == 0 }
+'the handlers';
+is(ask($node, q{SELECT sum(failed) > 0 FROM stream.progress WHERE stream = 'pages'}),
+	't', 'some pages have failed and were retried');
 is( ask($node, q{
 		SELECT string_agg(fields->>'batch', '' ORDER BY fields->>'batch'),
 			(SELECT sum(abs(remaining)) FROM batch)
 		FROM stream.xrange('finished-batches')}),
-	'abc|0', 'each batch finishes once');
+	'abcd1d2d3d4|0', 'each batch finishes once');
 
 # --- expected version ---
 
@@ -124,7 +123,7 @@ is_deeply(
 
 SKIP:
 {
-	skip 'the server has no pg_cron', 3 unless $has_cron;
+	skip 'the server has no pg_cron', 1 unless $has_cron;
 	$node->append_conf('postgresql.conf',
 		(recipe('Setting up pg_cron', 'ini'))[0] =~ s/'shop'/'postgres'/r =~
 		  s{/var/run/postgresql}{$node->host}er);
@@ -134,8 +133,6 @@ SKIP:
 	# Jobs run when the server starts, instead of at the next full minute.
 	ask($node, join("\n", 'BEGIN;',
 			recipe('Periodic jobs (cron)', 'pgsql'),
-			recipe('A background worker in SQL', 'sql'),
-			recipe('A background worker in SQL', 'pgsql'),
 			q{SELECT cron.alter_job(jobid, schedule => '@reboot') FROM cron.job; COMMIT}));
 	$node->restart;
 	wait_for { ask($node, q{SELECT stream.xlen('reports')}) } 'the periodic job';
@@ -143,19 +140,6 @@ SKIP:
 	is( ask($node, q{
 			SELECT count(*) - count(DISTINCT fields->>'day') FROM stream.xrange('reports')}),
 		0, 'a periodic job is appended once a day');
-
-	my $running = q{SELECT count(*) FROM pg_stat_activity WHERE query ~ '^CALL count'};
-	wait_for { ask($node, $running) == 2 } 'both workers';
-	ask($node, q{ALTER TABLE page_view ADD CHECK (url <> 'bad')});
-	together(q{SELECT stream.xadd('clicks', stream.fields('url', :n || '/' || i))
-		FROM generate_series(1, 50) i});
-	ask($node, q{SELECT stream.xadd('clicks', '{"url": "bad"}')});
-	my $failed = q{SELECT max(error) FROM stream.xjobs('clicks', 'counters')};
-	wait_for { ask($node, 'SELECT count(*) FROM page_view') >= 50 * $CLIENTS } 'the clicks';
-	is(ask($node, 'SELECT count(*), count(DISTINCT url) FROM page_view'),
-		join('|', (50 * $CLIENTS) x 2), 'resident workers process each entry once');
-	wait_for { ask($node, $failed) } 'the failure';
-	like(ask($node, $failed), qr/violates check constraint/, 'and record failures');
 }
 
 done_testing();

@@ -23,13 +23,14 @@ my %OWN_TEST = (
 
 my $dir = install_clients();
 my $node = stream_node('tasks');
-my ($guide, $env, %unused);
+my ($guide, $env, %unused, %text);
 
 for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/guides/*.md})
 {
 	my ($name, $text) = (basename($path, '.md'), slurp_file($path));
 
 	next if $OWN_TEST{$name};
+	$text{$name} = $text;
 	$text =~ s/^## \Q$_\E\n.*?(?=^## |\z)//ms for keys %OWN_TEST;
 	push @{ $unused{$name}{$1} }, $2 while $text =~ /^```(\w+)\n(.*?)^```$/msg;
 }
@@ -42,12 +43,12 @@ sub example
 	return shift @{ $unused{$guide}{$language} } // die "$guide has no further $language";
 }
 
-sub ask { return $node->safe_psql($guide, "SET ROLE app;\n$_[0]") }
+sub ask { return $node->safe_psql($env->{PGDATABASE}, "SET ROLE app;\n$_[0]") }
 
 sub follow
 {
 	($guide, my $steps) = @_;
-	$env = owned_database($node, $guide);
+	$env = owned_database($node, $guide =~ tr/-/_/r);
 	return subtest $guide => $steps;
 }
 
@@ -98,6 +99,57 @@ follow webhooks => sub {
 		5, 'the slow tenant had five requests at a time');
 	is(end_program($sender, 'TERM'), 0, 'the sender shuts down');
 	end_program($receiver, 'TERM');
+};
+
+# Runs the next SQL example until it prints what the page shows below it.
+sub await_example
+{
+	my $sql = example('sql');
+	my ($shown) = $text{$guide} =~ /\Q$sql\E```\n```\n(.*?)^```$/ms;
+	my $want = $shown =~ s/^.*\n-[-+]*\n|^\n//mgr =~ s/ *\| */|/gr =~ s/^ +|\n\z//mgr;
+	my $got;
+
+	eval { wait_for { ($got = ask($sql)) eq $want } 'the output that is shown' } or note($@);
+	return is($got, $want, 'the result is as shown');
+}
+
+sub allow_handlers
+{
+	return $node->safe_psql($env->{PGDATABASE},
+		'GRANT EXECUTE ON FUNCTION stream.xhandle TO app');
+}
+
+follow rollup => sub {
+	my $differences = q{
+		WITH kept AS (SELECT * FROM shop_total WHERE (sales, cents) <> (0, 0)),
+		real AS (SELECT shop, count(*), sum(cents) FROM sale GROUP BY 1)
+		(TABLE kept EXCEPT TABLE real) UNION ALL (TABLE real EXCEPT TABLE kept)};
+
+	allow_handlers();
+	ask(example('sql')) for 1 .. 5;
+	await_example();
+	for my $change (
+		q{INSERT INTO sale(shop, cents) SELECT 'Zoë ' || i % 7, i FROM generate_series(1, 3000) i;
+		  BEGIN; DELETE FROM sale; ROLLBACK;
+		  UPDATE sale SET shop = 'Oslo', cents = -cents WHERE id % 3 = 0;
+		  DELETE FROM sale WHERE id % 5 = 0},
+		q{TRUNCATE sale; INSERT INTO sale(shop, cents) VALUES ('Rome', 1)})
+	{
+		ask($change);
+		wait_for { ask(q{SELECT stream.xlen('sale-changes')}) == 0 } 'the handler';
+		is(ask($differences), '', 'the totals follow ' . $change =~ s/ .*//sr);
+	}
+};
+
+follow 'after-commit' => sub {
+	allow_handlers();
+	ask(example('sql')) for 1 .. 2;
+	await_example();
+	wait_for { ask(q{SELECT stream.xlen('payments-dead')}) } 'the dead letter';
+	ask('BEGIN; UPDATE purchase SET paid = false; UPDATE purchase SET paid = true; ROLLBACK');
+	ask(example('sql'));
+	wait_for { ask($UNFINISHED) == 0 } 'the second invoice';
+	is(ask('TABLE invoice ORDER BY 1'), "1|1000|250\n2|2000|440", 'each payment has one invoice');
 };
 
 follow testing => sub {
@@ -175,7 +227,7 @@ follow progress => sub {
 };
 
 follow deploying => sub {
-	my $admin = sub { $node->safe_psql($guide, $_[0]) };
+	my $admin = sub { $node->safe_psql($env->{PGDATABASE}, $_[0]) };
 	my $unit = example('systemd');
 	my %unit_env = map { split /=/ } split ' ', ($unit =~ /^Environment=(.*)/m)[0];
 	my ($file) = $unit =~ m{^ExecStart=/usr/bin/env node /srv/mailer/(\S+)$}m;
