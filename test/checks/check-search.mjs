@@ -5,7 +5,7 @@ import { createContext, runInContext } from 'node:vm';
 const subjects = {
 	webhooks: ['webhook', 'webhooks'],
 	rollup: ['rollup', 'rollups', 'materialized view'],
-	'after-commit': ['after commit', 'asynchronous trigger'],
+	'after-commit': ['after commit', 'work after a commit', 'asynchronous trigger'],
 	testing: ['test', 'testing'],
 	importing: ['import', 'CSV', 'import JSON Lines', 'BOM'],
 	deploying: ['deploy', 'deployment', 'deploy console'],
@@ -13,6 +13,8 @@ const subjects = {
 	'from-redis': ['migrate', 'migrate from Redis'],
 	dashboards: ['dashboard', 'Grafana'],
 	sharding: ['shard', 'sharding'],
+	orms: ['ORM'],
+	repairing: ['repair corrupt data'],
 	resending: ['resend'],
 };
 

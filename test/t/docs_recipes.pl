@@ -254,8 +254,8 @@ is(query(q{SELECT stream.xadd('mails', '{"a":1}', producer => 'p', iid => n::tex
 
 # --- models of ORMs -------------------------------------------------------
 
-query($_) for recipe('ORMs', 'sql');
-my ($sqlalchemy, $django) = recipe('ORMs', 'python');
+query($_) for recipe('Add jobs through an ORM', 'sql');
+my ($sqlalchemy, $django) = recipe('Add jobs through an ORM', 'python');
 
 # Django finds models in the package of an application.
 mkdir "$dir/shop";

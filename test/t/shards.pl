@@ -174,4 +174,9 @@ work_off();
 check_bills(2700, 'and its group continues where it was');
 is(on('router', 'SELECT sum(lag + pending) FROM all_groups'), 0, 'nothing is left');
 
+on($_, manual('A worker on each shard')) for @shards;
+on('router', 'INSERT INTO events(tenant, n) SELECT n % 20, n FROM generate_series(2701, 2800) n');
+wait_for { on('router', 'SELECT sum(lag + pending) FROM all_groups') == 0 } 'the handlers';
+check_bills(2800, "the manual's handlers take over");
+
 done_testing();
