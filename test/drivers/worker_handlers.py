@@ -202,7 +202,8 @@ def closing_a_handle_that_has_only_read_undoes_nothing(stream: str, kind: str) -
     def steps(job: Any) -> Any:
         readers = [(yield job.connect()), (yield job.connect()), (yield job.connect())]
         for reader in readers:
-            yield reader.execute("SELECT count(*) FROM done WHERE value IN ('delete')")
+            cursor = reader.cursor("named") if reader is readers[1] else reader
+            yield cursor.execute("SELECT count(*) FROM done WHERE value IN ('delete')")
         yield write(job, 1)
         for number in 0, 2, 1:
             yield readers[number].close()

@@ -499,6 +499,28 @@ def sessions_that_only_read_may_overlap(stream: str) -> None:
                        ([], ["1"]))
 
 
+@test(source=["generate_series(0, 3)", "generate_series(0, 3), lo_create(0)"])
+def a_server_side_reader_may_overlap_sessions_that_write(stream: str, source: str) -> None:
+    def handler(job: Any) -> None:
+        with sqlalchemy.orm.Session(engine) as reader:
+            for number in reader.scalars(numbers):
+                with contextlib.suppress(Undo), sqlalchemy.orm.Session(engine) as writer:
+                    writer.execute(insert, {"stream": stream, "value": str(number)})
+                    if number % 2:
+                        raise Undo
+                    writer.commit()
+
+    if not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    engine = pg_stream_worker.job_engine()
+    numbers = sqlalchemy.text(f"SELECT * FROM {source}").execution_options(yield_per=1)
+    insert = sqlalchemy.text("INSERT INTO done VALUES (:stream, :value)")
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((written(stream), ["would also undo" in error for _, error in dead(stream)]),
+                       ([], [True]) if "lo_create" in source else (["0", "2"], []))
+
+
 @test(kind=["threads", "asyncio"])
 def the_worker_says_where_django_cannot_join(stream: str, kind: str) -> None:
     async def coroutine(job: Any) -> None:

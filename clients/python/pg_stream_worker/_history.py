@@ -28,10 +28,6 @@ class Step:
 class History(list[Step]):
     """The steps since the first savepoint, unless they have been rolled back."""
 
-    def enter(self, handle: Any, savepoint: str) -> Step:
-        self.append(step := Step(handle, "", savepoint))
-        return step
-
     def find(self, savepoint: str) -> Step | None:
         return next((step for step in reversed(self) if step.savepoint == savepoint), None)
 

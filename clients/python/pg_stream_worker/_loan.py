@@ -7,6 +7,7 @@ once the attempt has ended.  A transaction that the handler opens becomes a save
 
 import contextlib
 import contextvars
+import functools
 import importlib
 import re
 from typing import Any, Callable, Generator, Iterator, cast
@@ -17,6 +18,7 @@ from psycopg.rows import tuple_row
 
 from ._history import NESTED, UNKNOWN, History, Step, may_write
 from ._job import StartupError
+from ._threads import resolved
 
 BEGIN = re.compile(r"\s*(BEGIN(\s+WORK|\s+TRANSACTION)?|START\s+TRANSACTION)[\s;]*", re.I)
 END = re.compile(r"\s*(?:(COMMIT|END)|ROLLBACK|ABORT)(\s+WORK|\s+TRANSACTION)?"
@@ -64,16 +66,26 @@ def job_engine(*, is_async: bool = False, **options: Any) -> Any:
                                "in another, use create_engine(..., creator=job.connect)")
         return loan.lend(autocommit=False)
 
-    async def connect_async() -> Any:
-        return connect()
-
     # A pool would give one job's connection to another.
     options["poolclass"] = importlib.import_module("sqlalchemy").NullPool
     if is_async:
         return importlib.import_module("sqlalchemy.ext.asyncio").create_async_engine(
-            "postgresql+psycopg://", async_creator=connect_async, **options)
+            "postgresql+psycopg://", async_creator=lambda: resolved(connect()), **options)
     return importlib.import_module("sqlalchemy").create_engine(
         "postgresql+psycopg://", creator=connect, **options)
+
+
+@contextlib.contextmanager
+def lending(loan: "Loan | None") -> Iterator[Any]:
+    """Yields the job's db, if it has one, and ends the loan with the block."""
+    outer = current.set(loan)
+    try:
+        yield loan and loan.lend()
+    finally:
+        with contextlib.suppress(ValueError):   # an abandoned task is collected elsewhere
+            current.reset(outer)
+        if loan:
+            loan.close()
 
 
 class Loan:
@@ -104,7 +116,8 @@ class Loan:
         vars(handle).update(
             vars(self.connection), _loan=self, _autocommit=autocommit, _num_transactions=0,
             _adapters=self.connection.adapters, row_factory=tuple_row,
-            cursor_factory=AsyncLentCursor if is_async else LentCursor)
+            cursor_factory=translating(psycopg.AsyncCursor if is_async else psycopg.Cursor),
+            server_cursor_factory=translating(self.connection.server_cursor_factory))
         return handle
 
     @property
@@ -165,7 +178,8 @@ class Handle:
             raise loan.refuse("the job's db already has a nested transaction")
         if begins or not (self._autocommit or self._nested):
             loan.savepoints += 1
-            self._nested = loan.history.enter(self, f"{NESTED}{loan.savepoints}")
+            self._nested = Step(self, savepoint=f"{NESTED}{loan.savepoints}")
+            loan.history.append(self._nested)
             yield from self._run(f"SAVEPOINT {self._nested.savepoint}")
         yield from self._follow("" if begins else sql)
 
@@ -195,7 +209,7 @@ class Handle:
         if verb == "ROLLBACK" and (start := history.find(name)):
             yield from self._undo(start)
         elif verb == "SAVEPOINT" and not self._loan.aborted:
-            history.enter(self, name)
+            history.append(Step(self, savepoint=name))
         elif not self._loan.aborted and (start := history.find(name)):
             history.release(start)
 
@@ -237,6 +251,12 @@ class Handle:
             commit = len(own) < len(steps) and not (yield from may_write(own, self._run))
         yield from self._finish(commit)
 
+    def commit(self: Any) -> Any:
+        return self._end(commit=True)
+
+    def rollback(self: Any) -> Any:
+        return self._end(commit=False)
+
     def add_notice_handler(self, callback: Any) -> None:
         """All handles share them, and SQLAlchemy adds the same to each."""
         if not self._loan.ended and callback not in self._loan.connection._notice_handlers:
@@ -247,12 +267,6 @@ class Lent(Handle, psycopg.Connection[Any]):
     def wait(self, *args: Any, **kwargs: Any) -> Any:
         with self._loan.use():
             return super().wait(*args, **kwargs)
-
-    def commit(self) -> None:
-        self._end(commit=True)
-
-    def rollback(self) -> None:
-        self._end(commit=False)
 
     def close(self) -> None:
         if self._nested and not self._loan.ended:
@@ -268,12 +282,6 @@ class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
     async def wait(self, *args: Any, **kwargs: Any) -> Any:
         with self._loan.use():
             return await super().wait(*args, **kwargs)
-
-    async def commit(self) -> None:
-        await self._end(commit=True)
-
-    async def rollback(self) -> None:
-        await self._end(commit=False)
 
     async def close(self) -> None:
         if self._nested and not self._loan.ended:
@@ -292,10 +300,12 @@ class Translating:
         yield from getattr(super(), "_execute_gen")(
             "" if BEGIN.fullmatch(sql) or END.fullmatch(sql) else query, *args, **kwargs)
 
+    def _declare_gen(self: Any, query: Any, *args: Any, **kwargs: Any) -> Any:
+        """A named cursor writes only if its query does."""
+        self.connection._sql = self.connection._text(query)
+        yield from getattr(super(), "_declare_gen")(query, *args, **kwargs)
 
-class LentCursor(Translating, psycopg.Cursor[Any]):
-    pass
 
-
-class AsyncLentCursor(Translating, psycopg.AsyncCursor[Any]):
-    pass
+@functools.cache
+def translating(cursor: type) -> type:
+    return type(cursor.__name__, (Translating, cursor), {})

@@ -39,6 +39,7 @@ class Plan(NamedTuple):
 
 class Queue(Protocol):
     changed: asyncio.Event
+    stopping: bool      # it reads no more
 
     def newest_start(self) -> float:
         """When the newest of its running reads and jobs began, or -inf.  For any thread."""
@@ -60,9 +61,6 @@ class Gate:
     """Workers in several threads share it, so changes need the lock."""
 
     def __init__(self) -> None:
-        self.reset()
-
-    def reset(self) -> None:
         self.lock = threading.RLock()
         self.seats: set[Seat] = set()
         self.unread: set[Seat] = set()
@@ -97,7 +95,7 @@ class Gate:
 
 gate = Gate()
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=gate.reset)
+    os.register_at_fork(after_in_child=lambda: Gate.__init__(gate))
 
 
 class Seat:
@@ -106,7 +104,6 @@ class Seat:
     def __init__(self, queue: Queue) -> None:
         self.queue = queue
         self.loop = asyncio.get_running_loop()
-        self.left = False
         with gate.lock:
             gate.seats.add(self)
             gate.unread.add(self)
@@ -141,7 +138,7 @@ class Seat:
         """The jobs of that read have their outcome, or there were none."""
         if (turn := self.turn) and turn.plan is plan:
             turn.phase = "renewing"
-            if self.left:
+            if self.queue.stopping:
                 self.withdraw()
             self.queue.wake()
 
@@ -149,14 +146,8 @@ class Seat:
         """A queue that is idle or cannot read holds up no other.  A running suspect goes on."""
         self.set_claim(None, lambda turn: turn.phase != "running" or turn.plan is plan)
 
-    def leave(self) -> None:
-        """The queue reads no more."""
-        self.left = True
-        self.withdraw()
-
     def close(self) -> None:
         """It has given up its jobs."""
-        self.left = True
         with gate.lock:
             gate.seats.discard(self)
             self.set_claim(None, lambda turn: True)
@@ -166,7 +157,7 @@ class Seat:
             if gate.unread == {self}:
                 gate.notify()
             gate.unread.discard(self)
-            if claim and not self.left:
+            if claim and not self.queue.stopping:
                 gate.claims[self] = claim
             else:
                 gate.claims.pop(self, None)

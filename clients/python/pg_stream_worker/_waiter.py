@@ -10,8 +10,7 @@ from typing import Callable, NamedTuple
 
 import psycopg
 
-from ._backoff import Backoff
-from ._connections import Connections
+from ._connections import Connections, back_off
 from ._group import Group, names_of
 
 MAX_GROUPS = 10_000
@@ -28,7 +27,7 @@ class Watch(NamedTuple):
 
 class Waiter:
     def __init__(self, connections: Connections,
-                 report: Callable[[object, BaseException, None], None]) -> None:
+                 report: Callable[[object, BaseException, str | None], None]) -> None:
         self.connections = connections
         self.report = report
         self.idle: dict[Group, Watch] = {}
@@ -47,7 +46,7 @@ class Waiter:
         self.idle.pop(group, None)
 
     async def run(self) -> None:
-        backoff, reported = Backoff(), None
+        failures, reported = 0, None
         while True:
             await self.gather()
             try:
@@ -56,9 +55,9 @@ class Waiter:
                 if str(error) != reported:
                     self.report("the wait for jobs", error, None)
                 reported = str(error)
-                await backoff.sleep()
+                await back_off(failures := failures + 1)
                 continue
-            backoff, reported = Backoff(), None
+            failures, reported = 0, None
             self.away = {group for group in ready if group in self.idle}
             for group in list(self.away):
                 self.idle.pop(group).wake()
