@@ -19,6 +19,9 @@ await add(pool, 'frozen', 1);
 const frozen = fork(process.argv[1], ['freeze', 'frozen']);
 process.on('exit', () => frozen.kill('SIGKILL'));
 
+// A test below revokes xgroup_declare, which that worker needs to start.
+await until(() => value("SELECT true FROM stream.groups WHERE stream::text = 'frozen'"));
+
 for (const transactional of [false, true]) {
 	const mode = transactional ? 'transactional' : 'default';
 
@@ -50,7 +53,6 @@ for (const transactional of [false, true]) {
 			if (db) await write(db, 1);
 			if (attempts.push(attempt) <= 10) throw new Snooze('1ms');
 		});
-		await until(() => attempts.length > 10); // finished() does not wait for a snoozed job
 		await finished();
 		assert.deepEqual([attempts, errors, await written()],
 			[Array(11).fill(1), [], transactional ? [1] : []]);
