@@ -37,6 +37,26 @@ SELECT xschedule('k', fields('n', 'other'), now() + '1h', 'k') IS NOT NULL;
 SELECT xadd_once('k', fields('n', 'kept'), 'k') IS NOT NULL;
 SELECT fields->>'n' FROM xrange('k');
 
+-- A transaction finds each of many keys of its own, also after a rollback to a savepoint.
+SELECT xgroup_declare('many', 'g'), xgroup_declare('many', 'h');
+BEGIN;
+CREATE TEMP TABLE added AS
+SELECT n, xadd_once('many', fields('n', n), 'k' || n) AS id FROM generate_series(1, 2000) n;
+SAVEPOINT a;
+SELECT sum(xcancel('many', 'g', id)), count(xadd_once('many', fields('n', n), 'undone' || n))
+FROM added;
+ROLLBACK TO a;
+SELECT sum(xcancel('many', 'g', id)) FROM added WHERE n % 4 = 0;
+SELECT count(*), bool_and(n % 4 = 0) FROM added
+WHERE xadd_once('many', fields('n', n), 'k' || n) <> id;
+
+-- The keys have new jobs by now, so they stay taken.
+SELECT sum(xcancel('many', 'h', id)) FROM added WHERE n % 4 = 0;
+COMMIT;
+SELECT count(xadd_once('many', fields('n', n), 'k' || n)) FROM added;
+SELECT xlen('many');
+SELECT xdrop('many');
+
 -- Bad input.
 SELECT xadd_once('k', fields('n', '1'), '');
 SELECT xadd_once('k', fields('n', '1'), NULL);

@@ -1,4 +1,4 @@
--- What a repair skips stays skipped after a move forward, and it warns before it displaces jobs.
+-- What a repair skips stays skipped after a move forward, and what it appends displaces no job.
 SET search_path = public, stream;
 SET client_min_messages = warning;
 \set VERBOSITY terse
@@ -60,33 +60,90 @@ CREATE FUNCTION lags(key text) RETURNS text LANGUAGE sql AS $$
 	SELECT string_agg(format('%s: lag %s, missed %s', grp, lag, missed), '; ' ORDER BY grp)
 	FROM groups WHERE stream = key::stream $$;
 
-CALL crowd('len', '{"maxlen": 1000}');
-SELECT xredrive('len', 'g', count => 100);
-SELECT lags('len');
+-- One statement for each job, and so one trim that removes whole nodes.
+CREATE PROCEDURE produce(queue text, jobs int) LANGUAGE plpgsql AS $$
+BEGIN
+	FOR n IN 1..jobs LOOP
+		PERFORM xadd(queue, fields('n', 2000 + n, 'p', 0));
+		COMMIT;
+	END LOOP;
+END $$;
+SET synchronous_commit = off;
 
--- One warning in a transaction, which may still roll back.
+-- The copies do not count, neither at once nor when others append.
+CALL crowd('len', '{"maxlen": 1000}');
 BEGIN;
-SELECT xredrive('len', 'g', count => 1);
 SELECT xredrive('len', 'g');
 ROLLBACK;
 BEGIN;
+SAVEPOINT a;
+SELECT xredrive('len', 'g', count => 50);
+ROLLBACK TO a;
+SELECT xredrive('len', 'g', count => 400);
+COMMIT;
+SELECT sum(xrun('len', 'g', id)) FROM xjobs_range('len', 'g', 'dead');
 SELECT count(xreplace('len', 'g', (n || '-0')::streamid, fields('n', 0)))
 FROM generate_series(1501, 1800) n;
-ROLLBACK;
-SELECT lags('len'), xlen('len-dead');
-SELECT count(*) FROM unnest('{g,other}'::text[]) grp, xconsume('len', grp, 'c', count => 500);
-SELECT xredrive('len', 'g');
-SELECT lags('len');
+CALL produce('len', 100);
+SELECT lags('len'), xlen('len'), xlen('len-dead');
+
+-- A copy of the stream has the same room.
+SELECT xcopy('len', 'copy');
+SELECT count(xadd('copy', fields('n', n))) FROM generate_series(1, 150) n;
+SELECT lags('copy');
+
+-- New jobs still push out old ones, and the room ends with the last copy.
+SELECT count(xadd('len', fields('n', n))) FROM generate_series(1, 150) n;
+SELECT lags('len'), xlen('len');
+CALL produce('len', 2000);
+SELECT xlen('len') BETWEEN 1000 AND 1100;
+
+-- Finished jobs get no room, so repairs alone do not make a drained stream grow.
+CALL crowd('drained', '{"maxlen": 1000}');
+SELECT xredrive('drained', 'g');
+SELECT count(*) FROM unnest('{g,other}'::text[]) grp, xconsume('drained', grp, 'c', count => 0);
+CALL produce('drained', 1);
+SELECT lags('drained'), xlen('drained') BETWEEN 1000 AND 1100;
+
+-- A repair does not remove what the producers have left above the limit.
+CALL crowd('over', '{"maxlen": 1000}');
+CALL produce('over', 150);
+SELECT xredrive('over', 'g');
+SELECT lags('over');
 
 CALL crowd('bytes', '{"maxbytes": 20000}');
-SELECT xredrive('bytes', 'g', count => 10);
-SELECT lags('bytes');
 SELECT xredrive('bytes', 'g');
+CALL produce('bytes', 10);
+SELECT lags('bytes');
+SELECT count(xadd('bytes', fields('n', n, 'pad', repeat('x', 1000)))) FROM generate_series(1, 99) n;
+CALL produce('bytes', 2);
+SELECT xlen('bytes') < 30;
 
-CALL crowd('spared', '{"maxlen": 1000, "refs": "ACKED"}');
-SELECT xredrive('spared', 'g');
-SELECT lags('spared'), (SELECT count(*) FROM xcheck());
+-- Replacing one group's dead jobs leaves those of another, which "ACKED" does not protect.
+CREATE PROCEDURE park(queue text, limits jsonb) LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM xgroup_declare(queue, 'g'), xgroup_declare(queue, 'other'), xdeclare(queue, limits),
+		fill(queue, 1, 1000);
+	COMMIT;
+	PERFORM xnack(queue, grp, 'FATAL', array_agg(id))
+	FROM unnest('{g,other}'::text[]) grp, xreadgroup(queue, grp, 'c', count => 0) GROUP BY grp;
+	COMMIT;
+	PERFORM xreplace(queue, 'g', (n || '-0')::streamid, fields('n', 0))
+	FROM generate_series(601, 1000) n;
+END $$;
+CALL park('parked', '{"maxlen": 1000}');
+CALL park('spared', '{"maxlen": 1000, "refs": "ACKED"}');
+SELECT stream, grp, dead, waiting FROM queues WHERE stream IN ('parked', 'spared') ORDER BY 1, 2;
 
-SELECT count(xdrop(name))
-FROM unnest('{s,len,len-dead,bytes,bytes-dead,spared,spared-dead}'::text[]) name;
-DROP ROUTINE fill, state, drain, crowd, lags;
+-- The room also ends after the last id was lowered.
+SELECT count(xdel('parked', id)) FROM xrange('parked', '1001-0');
+SELECT xsetid('parked', last_id, max_deleted_id => '1-0') FROM streams WHERE stream = 'parked';
+SELECT xsetid('parked', '1000-0');
+SELECT fill('parked', 1001, 3000);
+SELECT fill('parked', 3001, 3200);
+SELECT xlen('parked') <= 1100, (SELECT count(*) FROM xcheck());
+
+SELECT count(xdrop(name || suffix))
+FROM unnest('{s,len,copy,drained,over,bytes,parked,spared}'::text[]) name,
+	unnest('{"",-dead}'::text[]) suffix;
+DROP ROUTINE fill, state, drain, crowd, lags, produce, park;

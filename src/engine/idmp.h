@@ -10,11 +10,10 @@
  *	   from a good hash: the trees rely on it for their shape.
  *	2. A producer's pairs form a line in the order of adding; beyond
  *	   `maxsize` the oldest is forgotten.
- *	3. All pairs of the stream form another such line.  Adding a pair whose
- *	   entry has the time t forgets the pairs at its head with times at or
- *	   below t - duration.  No clock is read: replay forgets the same pairs.
- *	   A pair that has outlived the duration behind a younger one is still
- *	   here, and it is for the caller to compare times (idmp_expired).
+ *	3. All pairs of the stream are also in a tree by the id of their entry.  Adding a pair
+ *	   whose entry has the time t forgets those with times at or below t - duration.  No clock
+ *	   is read: replay forgets the same pairs.  A pair may thus outlive the duration, and it
+ *	   is for the caller to compare times (idmp_expired).
  *	4. Pairs of a producer, and producers, are found through digital search
  *	   trees.  These are binary trees whose links are in the objects, branching
  *	   at each depth on that bit of the digest.  Linking and unlinking takes no
@@ -26,7 +25,7 @@
 #ifndef STREAM_IDMP_H
 #define STREAM_IDMP_H
 
-#include "arena.h"
+#include "idtree.h"
 
 #define IDMP_DIGEST				16
 
@@ -48,8 +47,7 @@ typedef struct Idmp
 	uint32_t	duration;		/* seconds */
 	uint32_t	maxsize;
 	uint64_t	added;			/* pairs of all time */
-	EngHandle	first;			/* line of all pairs, oldest first */
-	EngHandle	last;
+	IdTree		by_id;			/* all pairs */
 	/* derived */
 	EngHandle	producers;		/* root of their tree */
 	uint64_t	nproducers;
@@ -60,6 +58,12 @@ extern void idmp_init(Idmp *d);
 
 /* The id of the entry that a pair made. */
 extern bool idmp_find(const Arena *a, const Idmp *d, const IdmpKey *key, StreamId *id);
+
+/*
+ * The pairs of an entry, one for each call; *at is 0 at first.  False: there are no more.  An entry
+ * has several only if its id was used again.
+ */
+extern bool idmp_next_of(const Arena *a, const Idmp *d, StreamId id, EngHandle *at, IdmpKey *key);
 
 /* Is a pair of this id too old beside an entry with the time `ms`? */
 static inline bool
@@ -74,7 +78,7 @@ idmp_expired(uint32_t duration, StreamId id, uint64_t ms)
 extern void idmp_charge(ArenaCharge *c, uint32_t n);
 
 /* Remember a pair, and forget what is too old or too many.  A pair that is
- * here already gets the new id and goes to the end of its lines.  ENG_EXISTS:
+ * here already gets the new id and goes to the end of its line.  ENG_EXISTS:
  * it is here with this id.  ENG_NOMEM only without a charge; nothing changed
  * in both cases. */
 extern EngStatus idmp_add(Arena *a, Idmp *d, const IdmpKey *key, StreamId id, ArenaUse use);
@@ -88,7 +92,7 @@ extern void idmp_configure(Arena *a, Idmp *d, uint32_t duration, uint32_t maxsiz
 
 extern void idmp_clear(Arena *a, Idmp *d);	/* forget all pairs */
 
-/* All pairs, oldest first: fn returns false to stop. */
+/* All pairs, those of each producer in the order of its line: fn returns false to stop. */
 extern void idmp_each(const Arena *a, const Idmp *d,
 					  bool (*fn) (void *arg, const IdmpKey *key, StreamId id), void *arg);
 

@@ -32,6 +32,18 @@ def drained_table(jobs: int) -> Script:
     return schedule, "DELETE FROM stream.delayed", "VACUUM ANALYZE stream.delay", schedule
 
 
+def keyed(jobs: int) -> str:
+    return f"""SELECT count(xadd_once('q', fields('k', n), n::text))
+        FROM generate_series(1, {jobs}) n"""
+
+
+def cancel_alone(keys: int) -> Instructions:
+    """One cancellation in its own transaction, in a stream that remembers so many keys."""
+    setup = ("SELECT xgroup_declare('q', 'g')", keyed(keys))
+    return Instructions(setup, ("SELECT xcancel('q', 'g', id) FROM xjobs_range('q', 'g', 'waiting',"
+                                " count => 1)",), runs=20, per_run=True)
+
+
 def repairs() -> Iterator[Cost]:
     dead = "FROM xjobs_range('q', 'g', 'dead')"
     workloads: dict[str, Callable[[int], Instructions]] = {
@@ -46,7 +58,10 @@ def repairs() -> Iterator[Cost]:
             n, f"SELECT sum(xcancel('q', 'g', id, all_groups => true)) {EVERY_OTHER}"),
         "cancel_keyed_each": lambda n: once(
             0, "SELECT sum(xcancel('q', 'g', id)) FROM xrange('q')",
-            f"""SELECT count(xadd_once('q', fields('k', n), n::text))
+            keyed(n)),
+        "cancel_keyed_alone": cancel_alone,
+        "add_cancel_each": lambda n: once(
+            0, f"""SELECT sum(xcancel('q', 'g', xadd_once('q', fields('k', n), n::text)))
                 FROM generate_series(1, {n}) n"""),
         "replace_each": lambda n: once(
             n, f"SELECT count(xreplace('q', 'g', id, fields('k', 2))) {EVERY_OTHER}"),

@@ -136,7 +136,8 @@ made(Input *in)
 		[GOP_SET] = GOP_FORCE | GOP_ACTIVE | GOP_ONE_COUNT | GOP_TIMES,
 		[GOP_ACK] = GOP_DEAD, [GOP_SETID] = GOP_KEEP, [GOP_REASON] = 0,
 		[GOP_PAUSE] = GOP_PAUSED, [GOP_PAUSE_UNTIL] = 0, [GOP_LIMIT] = GOP_WHICH_LIMIT,
-		[GOP_FAILURES] = GOP_SETS_MAX | GOP_SETS_BACKOFF | GOP_SETS_JITTER
+		[GOP_FAILURES] = GOP_SETS_MAX | GOP_SETS_BACKOFF | GOP_SETS_JITTER,
+		[GOP_HEADROOM] = GOP_ONE_COUNT
 	};
 	static const uint64_t counts[] = {0, 1, 2, 65534, 65535, 70000, INT64_MAX, 1};
 	static GopRun runs[RECORDS_MAX];
@@ -147,7 +148,7 @@ made(Input *in)
 	StreamId	id = next_id(in);
 	size_t		size;
 	uint8_t    *bytes;
-	Gop			g = {.kind = what % GOP_FAILURES + 1};
+	Gop			g = {.kind = what % GOP_HEADROOM + 1};
 
 	g.flags = next_byte(in);
 	if (!(who & 32))

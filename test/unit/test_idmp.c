@@ -124,8 +124,9 @@ model_add(Model *m, const IdmpKey *key, StreamId id)
 	}
 	m->item[m->count++] = (Known) {*key, id};
 	m->added++;
-	while (idmp_expired(m->d.duration, m->item[0].id, id.ms))
-		model_drop(m, 0);
+	for (size_t i = m->count; i-- > 0;)
+		if (idmp_expired(m->d.duration, m->item[i].id, id.ms))
+			model_drop(m, i);
 	for (size_t i = 0; i < m->count; i++)
 		same += memcmp(m->item[i].key.producer, key->producer, IDMP_DIGEST) == 0;
 	for (size_t i = 0; i < m->count && same > m->d.maxsize;)
@@ -141,31 +142,35 @@ model_add(Model *m, const IdmpKey *key, StreamId id)
 typedef struct Walk
 {
 	Model	   *m;
-	size_t		at;
+	size_t		n;
+	size_t		before;			/* in the model: the last pair */
 } Walk;
 
 static bool
 same_as_model(void *arg, const IdmpKey *key, StreamId id)
 {
 	Walk	   *w = arg;
+	Model	   *m = w->m;
+	size_t		at = model_find(m, key);
 
-	CHECK(w->at < w->m->count);
-	CHECK_MEM(key, &w->m->item[w->at].key, sizeof(IdmpKey));
-	CHECK(sid_cmp(id, w->m->item[w->at].id) == 0);
-	w->at++;
+	CHECK(at < m->count);
+	CHECK(sid_cmp(id, m->item[at].id) == 0);
+	if (w->n++ > 0 && memcmp(key->producer, m->item[w->before].key.producer, IDMP_DIGEST) == 0)
+		CHECK(at > w->before);
+	w->before = at;
 	return true;
 }
 
 static void
 check(Model *m)
 {
-	Walk		w = {m, 0};
+	Walk		w = {m, 0, 0};
 
 	CHECK_SOUND(idmp_check(A(m), &m->d));
 	CHECK_EQ(m->d.npairs, m->count);
 	CHECK_EQ(m->d.added, m->added);
 	idmp_each(A(m), &m->d, same_as_model, &w);
-	CHECK_EQ(w.at, m->count);
+	CHECK_EQ(w.n, m->count);
 }
 
 static void
@@ -178,6 +183,21 @@ check_find(Model *m)
 	CHECK_EQ(idmp_find(A(m), &m->d, &key, &id), at < m->count);
 	if (at < m->count)
 		CHECK(sid_cmp(id, m->item[at].id) == 0);
+}
+
+static void
+check_pairs_of(Model *m, StreamId id)
+{
+	EngHandle	at = 0;
+	IdmpKey		key;
+	size_t		expected = 0;
+	size_t		found = 0;
+
+	for (size_t i = 0; i < m->count; i++)
+		expected += sid_cmp(m->item[i].id, id) == 0;
+	for (; idmp_next_of(A(m), &m->d, id, &at, &key); found++)
+		CHECK(model_find(m, &key) < m->count && sid_cmp(m->item[model_find(m, &key)].id, id) == 0);
+	CHECK_EQ(found, expected);
 }
 
 /* Ids mostly rise, now and then by much, and sometimes come late. */
@@ -206,9 +226,13 @@ test_random(void)
 
 		if (same)
 			id = m.item[at].id;
+		else if (at == m.count && m.count > 0 && unit_one_in(5))
+			id = m.item[unit_below(m.count)].id;	/* an id that was used again */
+		check_pairs_of(&m, id);
 		CHECK_EQ(idmp_add(A(&m), &m.d, &key, id, ARENA_NORMAL), same ? ENG_EXISTS : ENG_OK);
 		model_add(&m, &key, id);
 		check_find(&m);
+		check_pairs_of(&m, id);
 		if (unit_one_in(100))
 		{
 			check(&m);

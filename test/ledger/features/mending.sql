@@ -6,6 +6,9 @@ CALL subscribe('mended', 'bystander');
 SELECT xgroup_set('mended', 'g', backoff => '{200ms}');
 SELECT xgroup_declare('mended', 'bystander', '{"fair_key": "key", "max_active_per_key": 3}');
 
+-- Never reached, but every replacement records its headroom.
+SELECT xdeclare('mended', '{"maxlen": 100000000}');
+
 CREATE TABLE mending (kind text);
 
 CREATE PROCEDURE mend(state text) LANGUAGE plpgsql AS $$
