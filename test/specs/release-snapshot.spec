@@ -37,6 +37,10 @@ step pause { SELECT FROM stream.xgroup_declare('letters', 'g', jsonb_build_objec
 step resume { SELECT FROM stream.xgroup_declare('letters', 'g', jsonb_build_object('paused', false)); COMMIT; }
 step recreate { SELECT FROM stream.xgroup_destroy('letters', 'g'); SELECT FROM stream.xgroup_declare('letters', 'g'); COMMIT; }
 step dismiss { SELECT FROM stream.xgroup_delconsumer('letters', 'g', 'w', release => true); COMMIT; }
+step shorten { SELECT FROM stream.xgroup_declare('letters', 'g', jsonb_build_object('retry', '1 ms')); COMMIT; }
+step due { CALL stream.xwaitgroup('letters', 'g'); }
+step away { SELECT FROM stream.xrename('letters', 'drafts'); }
+step back { SELECT FROM stream.xrename('drafts', 'letters'); COMMIT; }
 
 session worker
 step snapshot { BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT; }
@@ -47,11 +51,13 @@ permutation release1 snapshot release2 read commit read
 permutation bury move snapshot redrive read commit read
 permutation postpone snapshot run read commit read
 permutation snapshot all_new dismiss read commit read
+permutation snapshot all_new shorten due read commit read
 
 # These concern the whole group.
 permutation ack snapshot all_new rewind read commit read
 permutation release1 pause snapshot all_new resume read commit read
 permutation snapshot all_new recreate read commit read
+permutation release1 away snapshot all_new back read commit read
 
 # More commits than the group remembers one by one.
 permutation snapshot release1 release2 release3 release4 release5 release6 read commit read
