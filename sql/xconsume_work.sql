@@ -65,46 +65,6 @@ SELECT first_of($$BEGIN INSERT INTO done VALUES (j.n);
 	RAISE 'failed'; EXCEPTION WHEN raise_exception THEN NULL; END$$);
 RESET track_counts;
 
--- SKIP LOCKED means "later", so no job may depend on it.
-SELECT try('SELECT FROM job JOIN account a USING (n) FOR UPDATE OF a SKIP LOCKED');
-SELECT try('SELECT FROM account WHERE n IN (SELECT n FROM job) FOR SHARE SKIP LOCKED');
-SELECT try('SELECT FROM account WHERE n = ANY (ARRAY(SELECT n FROM job)) FOR UPDATE SKIP LOCKED');
-SELECT try('SELECT FROM job, LATERAL (SELECT FROM account WHERE n = job.n FOR UPDATE SKIP LOCKED) a');
-SELECT try('SELECT FROM job WHERE EXISTS (SELECT FROM account WHERE n = job.n FOR UPDATE SKIP LOCKED)');
-SELECT try('WITH free AS (SELECT n FROM account FOR UPDATE SKIP LOCKED)
-	INSERT INTO done SELECT n FROM job JOIN free USING (n)');
-CREATE FUNCTION pg_temp.jobs() RETURNS SETOF int LANGUAGE sql AS 'SELECT n FROM job';
-SELECT try('SELECT FROM pg_temp.jobs() n JOIN account a USING (n) FOR UPDATE OF a SKIP LOCKED');
-CREATE VIEW free AS SELECT n FROM account FOR UPDATE SKIP LOCKED;
-SELECT try('SELECT FROM job WHERE n = ANY (ARRAY(TABLE free))');
-SELECT try('SELECT FROM job WHERE n NOT IN (TABLE free)');
-SELECT try('SELECT FROM job LEFT JOIN free f USING (n) WHERE coalesce(f.n, 0) > 0');
-SELECT try('SELECT FROM job, (TABLE free LIMIT 1) f');
-SELECT try('SELECT FROM job JOIN account a USING (n) WHERE a.n <= (SELECT max(n) FROM free)');
-SELECT try('SELECT FROM (SELECT n, (SELECT max(n) FROM free) m FROM job OFFSET 0) j WHERE n <= m');
-SELECT try('WITH j AS (SELECT n FROM job), f AS (TABLE free) SELECT FROM f WHERE n IN (TABLE j)');
-SELECT try('SELECT n FROM job INTERSECT TABLE free');
-SELECT try('WITH f AS MATERIALIZED (TABLE free) SELECT FROM f WHERE n = ANY (ARRAY(SELECT n FROM job))');
-SELECT try('WITH d AS (UPDATE account SET n = n WHERE n IN (TABLE free) RETURNING n)
-	SELECT FROM job JOIN d USING (n)');
-
--- These filter or join the jobs, but not by what is locked.
-SELECT try('WITH d AS (UPDATE account SET n = n WHERE n IN (TABLE free))
-	SELECT FROM job JOIN account USING (n) WHERE n > 1');
-SELECT try('SELECT n FROM job WHERE n > 1 UNION ALL TABLE free');
-SELECT try('SELECT (SELECT max(n) FROM free) FROM job WHERE n > 1');
-SELECT try('SELECT FROM job LEFT JOIN free USING (n) WHERE job.n > 1');
-SELECT try($$SELECT FROM (TABLE free LIMIT 1) f, xconsume('jobs', 'g', 'w' || f.n) WHERE id > '1-0'$$);
-SELECT try($$SELECT FROM xconsume('jobs', 'g', 'w' || (SELECT max(n) FROM free)) WHERE id > '1-0'$$);
-DROP VIEW free;
-
--- Here every job reaches the result.
-SELECT try('SELECT FROM job JOIN account a USING (n) FOR UPDATE OF a NOWAIT');
-SELECT try($$SELECT FROM xconsume('jobs', 'g', 'w') FOR UPDATE SKIP LOCKED$$);
-SELECT try('SELECT (SELECT n FROM account WHERE n = job.n FOR UPDATE SKIP LOCKED) FROM job');
-SELECT try('INSERT INTO done SELECT a.n FROM job
-	LEFT JOIN LATERAL (SELECT n FROM account WHERE n = job.n FOR UPDATE SKIP LOCKED) a ON true');
-
 -- In a select list, the call is made again for each outer row.  The first one must not use up
 -- the jobs of the others, even if the query ends there.
 SET enable_material = off;

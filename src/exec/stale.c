@@ -13,6 +13,7 @@
 #include "access/visibilitymap.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
@@ -70,8 +71,13 @@ heap_staleness(Relation rel, Snapshot old, int *pages)
 Staleness
 table_staleness(Oid table, Snapshot old, int *pages)
 {
-	Relation	rel = table_open(table, NoLock);
 	Staleness	result = STALE_UNKNOWN;
+	Relation	rel;
+
+	/* A function's locks end with a rolled-back subtransaction.  Do not wait for them again. */
+	if (!ConditionalLockRelationOid(table, AccessShareLock) ||
+		(rel = try_table_open(table, NoLock)) == NULL)
+		return result;
 
 	/* A plan lists the partitions that it reads. */
 	if (rel->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)

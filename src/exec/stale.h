@@ -15,7 +15,7 @@ typedef enum Staleness
 	STALE_YES
 } Staleness;
 
-/* The caller has locked the table.  Reads at most *pages of it, and subtracts them. */
+/* Reads at most *pages of the table, and subtracts them. */
 extern Staleness table_staleness(Oid table, Snapshot old, int *pages);
 
 #endif							/* STREAM_STALE_H */
