@@ -382,6 +382,28 @@ def redriven(entries: int) -> Instructions:
         order, "SELECT xredrive('q', 'g')"), take(10), 50)
 
 
+def leftovers(entries: int, statement: str, released: bool = False) -> Instructions:
+    """Drains jobs of ten keys that were all delivered before the group had order_key."""
+    *load, order, _ = ordered(entries, "n % 10").setup
+    end = "xnack('q', 'g', 'FAIL', array_agg(id))" if released else "count(*)"
+    return Instructions(
+        (*load, f"SELECT {end} FROM {read(0, 'stopped')}", order,
+         "SELECT xgroup_set('q', 'g', retry => '1 ms')"),
+        (f"SELECT id, xack('q', 'g', id) FROM {statement}",), runs=50)
+
+
+def beside_suspects(suspects: int, options: str) -> Instructions:
+    """Takes of new jobs, once a round of turns has met this many suspects of other tenants."""
+    return Instructions((
+        *stream(suspects, "payload || jsonb_build_object('customer', n % 5)"),
+        f"""SELECT count(*) FROM xclaim('q', 'g', 'stopped', '0', ARRAY(SELECT id FROM {read(0)}),
+            idle => '2 h')""",
+        stream(1000, "payload || jsonb_build_object('customer', 5 + n % 100)")[1],
+        f"""SELECT xgroup_declare('q', 'g',
+            '{{"fair_key": "customer", "retry": "1h"{options}}}')"""),
+        ("SELECT id, fields FROM xtake('q', 'g', 'c0', 10, 0, true)",), runs=50, warmup=20)
+
+
 def many(call: str, view: str, size: int) -> Instructions:
     return Instructions((*stream(1), f"SELECT {call} FROM generate_series(0, 0) n"),
                         (f"SELECT count({call}) FROM generate_series(1, {size}) n",),
@@ -411,6 +433,7 @@ def cliffs() -> Iterator[Cost]:
 
     fail = f"SELECT xnack('q', 'g', 'FAIL', id) FROM {read(1)}"
     peek = f"SELECT count(*) FROM {read(10)}"
+    claim = "xautoclaim('q', 'g', 'c0', '0')"
     workloads: dict[str, tuple[int, Callable[[int], Instructions]]] = {
         "order_few": (2000, few),
         "order_hot": (2000, lambda n: ordered(n + 1000, f"greatest(n, {n})")),
@@ -421,6 +444,11 @@ def cliffs() -> Iterator[Cost]:
         "order_redrive": (2000, redriven),
         "order_drain": (600, lambda n: replace(ordered(n, SKEWED), evicted=True, runs=n // 3 - 1,
                                                warmup=1)),
+        "order_claims": (1000, lambda n: leftovers(n, claim)),
+        "order_released": (1000, lambda n: leftovers(n, claim, released=True)),
+        "order_timeouts": (1000, lambda n: leftovers(n, read(100))),
+        "suspects": (1000, lambda n: beside_suspects(n, "")),
+        "suspects_limited": (1000, lambda n: beside_suspects(n, ', "max_active_per_key": 20')),
         "fair": (10_000, lambda n: keyed("fair_key", n, "n % 100")),
         "priority": (10_000, lambda n: keyed("priority_key", n, "n % 100")),
         "fair_retries": (10_000, lambda n: retrying("fair_key", n)),
