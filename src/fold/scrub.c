@@ -118,7 +118,7 @@ scrubbed_row(SharedStream *ss, const SavedNode *row)
 	uint8	   *rest = memcpy(palloc_extended(size, MCXT_ALLOC_HUGE), row->lp, size);
 
 	LWLockAcquire(&ss->lock, LW_SHARED);
-	shelf_drop_removed(&StrmArena, &ss->stream.shelf, rest, row->id);
+	shelf_drop_removed(&StrmArena, &ss->stream.shelf, rest, row->id, STREAMID_MIN);
 	strm_unlock(ss);
 	if (node_live(rest) == 0)
 		return NULL;

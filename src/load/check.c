@@ -183,7 +183,7 @@ shelf_row(SavedCheck *c, HeapTuple tuple, const Datum *values, void *arg)
 		problem = check_place(c, id, lp, (uint64) DatumGetInt64(values[Anum_shelf_before - 1]),
 							  (uint64) DatumGetInt64(values[Anum_shelf_bytes_before - 1]));
 		if (c->state_sound)
-			shelf_drop_removed(&c->arena, &c->stream.shelf, lp, id);
+			shelf_drop_removed(&c->arena, &c->stream.shelf, lp, id, STREAMID_MIN);
 		c->met += node_live(lp);
 	}
 	if (problem == NULL)

@@ -9,22 +9,7 @@
 #ifndef STREAM_KEPT_H
 #define STREAM_KEPT_H
 
-#include "store/store.h"
-
-/* A row, and the ids up to the next one. */
-typedef struct KeptRow
-{
-	int64		id;				/* SharedStream.id */
-	uint32		as_of;			/* how often marks were joined, or the last id lowered, by then */
-	StreamId	from;			/* least id that belongs here */
-	StreamId	upto;
-	uint64		before;			/* place of `from`, */
-	uint64		behind;			/* and of the id after `upto` */
-	uint8	   *lp;				/* palloc'd; NULL: nothing alive is there */
-	Size		bytes;
-	uint64		bytes_before;	/* as stored; only valid with lp */
-	bool		fits;			/* with the marks */
-} KeptRow;
+#include "store/row_cache.h"
 
 /* The row that has the id; NULL: it was not read.  Valid until the next change here. */
 extern KeptRow *kept_at(int64 id, uint32 as_of, StreamId at);

@@ -56,7 +56,7 @@ live_bytes(const Shelf *shelf, const uint8 *lp, StreamId master)
 			shelf_mark_around(&StrmArena, shelf, id, &mark) ? 0 : bytes;
 	}
 	memcpy(copy, lp, bytes);
-	shelf_drop_removed(&StrmArena, shelf, copy, master);
+	shelf_drop_removed(&StrmArena, shelf, copy, master, STREAMID_MIN);
 	if (node_live(copy) == 0)
 		return 0;
 	return node_dead(copy) > 0 ? node_compact_size(copy) : bytes;

@@ -622,7 +622,7 @@ leave(Model *m, const Disk *d)
 		NodeIter	it;
 		NodeEntry	e;
 
-		shelf_drop_removed(A(m), &m->s.shelf, lp, d->row[r].master);
+		shelf_drop_removed(A(m), &m->s.shelf, lp, d->row[r].master, STREAMID_MIN);
 		node_iter(&it, lp, d->row[r].master, false, false);
 		while (node_next(&it, &e) && sid_cmp(e.id, m->s.shelf.away) <= 0)
 			check_entry(&e, &m->item[i++]);

@@ -1,0 +1,82 @@
+# A group with fair_key keeps the evicted rows that it works through in shared memory.
+use strict;
+use warnings FATAL => 'all';
+
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('shared',
+	conf => "search_path = 'public, stream'\nstream.fold_size = 0\nautovacuum = off\n");
+my ($tenants, $each) = (300, 40);
+my $jobs = $tenants * $each;
+
+# Each call has a new session, and so no rows of its own.
+sub sql { return $node->safe_psql('postgres', shift) }
+sub cached { return sql(q{SELECT bytes FROM memory_use WHERE kind = 'cached'}) }
+
+# Returns the number of jobs, and how often the segment table was searched for them.
+sub consume
+{
+	my ($count) = @_;
+
+	return sql(qq{
+		BEGIN;
+		WITH jobs AS (INSERT INTO done SELECT id, fields FROM xconsume('s', 'g', 'c', $count)
+			RETURNING 1) SELECT count(*) FROM jobs;
+		SELECT pg_stat_get_xact_numscans('stream.shelf_pkey'::regclass);
+		COMMIT}) =~ s/\n/ /r;
+}
+
+# One tenant after another has appended its jobs, and the group has served a round.
+sub fill
+{
+	sql(qq{
+		SELECT xdrop('s'); TRUNCATE done;
+		SELECT xgroup_declare('s', 'g', '{"fair_key": "k"}');
+		SELECT count(xadd('s', fields('k', n / $each, 'body', repeat(md5((n + 1)::text), 6)),
+			n + 1 || '-0')) FROM generate_series(0, $jobs - 1) n;
+		CALL fold()});
+	$node->restart;
+	consume($tenants);
+	return;
+}
+
+sql('CREATE TABLE done(id streamid, fields streamfields)');
+fill();
+my ($consumed, $searches) = split / /, consume(3 * $tenants);
+is($consumed, 3 * $tenants, 'another session takes three more rounds');
+cmp_ok($searches, '<', $tenants / 3, 'and fetches only the rows that tenants move on to');
+cmp_ok(cached(), '>', 1_000_000, 'they count as cached');
+
+# Entries that are removed meanwhile stay in the cached rows.
+my $removed = sql(q{
+	SELECT xdel('s', ARRAY(SELECT id FROM xrange('s', '1001', '9000') WHERE id NOT IN (
+		SELECT id FROM done) AND split_part(id::text, '-', 1)::int % 40 BETWEEN 5 AND 25))});
+is(sql(q{SELECT count(*) FROM xrange('s')}), $jobs - $removed, 'a range leaves them out');
+is(sql(q{SELECT count(*) FROM xrevrange('s')}), $jobs - $removed, 'also backwards');
+consume(3 * $tenants);
+sql('CALL fold()');
+consume(3 * $tenants);
+is(sql(q{SELECT count(*) FROM xcheck()}), 0, 'the stream is sound after a checkpoint');
+
+cmp_ok(cached(), '>', 1_000_000, 'the rows are cached again');
+sql(q{SET stream.test_point = 'leave-all'; CALL fold()});
+is(cached(), 0, 'eviction frees them');
+
+consume($jobs / 2);
+consume($jobs);
+is( sql(q{SELECT count(*), count(DISTINCT id), count(x.id) FROM done
+		LEFT JOIN xrange('s') x USING (id)
+		WHERE done.fields->>'body' = repeat(md5(split_part(id::text, '-', 1)), 6)}),
+	join('|', ($jobs - $removed) x 3), 'each remaining job is delivered once, with its own fields');
+is(cached(), 0, 'a drained group keeps no rows');
+
+fill();
+sql(q{SELECT xgroup_destroy('s', 'g')});
+is(cached(), 0, 'nor does one that is destroyed');
+
+fill();
+sql(q{SELECT xdrop('s')});
+cmp_ok(sql('SELECT used FROM memory'), '<', 100_000, 'nor a dropped stream');
+
+done_testing();
