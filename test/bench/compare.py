@@ -7,6 +7,7 @@ from fnmatch import fnmatch
 import cluster
 import costs
 import finding
+import handlers
 import repairs
 import port
 import rates
@@ -19,14 +20,15 @@ from servers import RESULTS, pg_config, postgres, version
 PEERS = ("redis", "pgq", "pgmq")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
           "storage": list(costs.storage()), "finding": list(finding.finding()),
-          "repairs": list(repairs.repairs())}
+          "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
          "port_consume": port.consume, "port_crowd": port.crowd, "port_roles": port.roles,
          "port_mixed": port.mixed, "port_readers": port.separate_readers,
          "stall": stall.stall, "shards": cluster.shards, "follower": cluster.follower,
          "standby_add": standby.add, "standby_range": standby.ranges,
-         "standby_wakeup": standby.wakeup, "standby_promotion": standby.promotion}
+         "standby_wakeup": standby.wakeup, "standby_promotion": standby.promotion,
+         "handler_start": handlers.start, "handler_memory": handlers.memory}
 measured: dict[Meter, float] = {}
 
 

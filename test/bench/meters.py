@@ -6,6 +6,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
+from typing import Protocol
 
 from psycopg import pq
 
@@ -184,4 +185,5 @@ class Wal:
             return float((db.value(position) - before) / entries)
 
 
-Meter = Instructions | RedisInstructions | Bytes | Wal
+class Meter(Protocol):
+    def measure(self, label: str) -> float: ...

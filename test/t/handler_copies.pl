@@ -45,7 +45,7 @@ sub copy_of
 my ($RUNS, $OFF) = ('f|1', 't|0');
 
 sql($node, q{
-	CREATE TABLE seen(id text, grp text);
+	CREATE TABLE seen(id stream.streamid, grp text);
 	CREATE FUNCTION note(job stream.job) RETURNS void LANGUAGE sql AS
 		'INSERT INTO seen VALUES (job.id, job.grp)';
 	SELECT stream.xhandle('q', g, 'note') FROM unnest('{old,new}'::text[]) g});

@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use IPC::Run ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
@@ -168,9 +169,26 @@ sql('ALTER FUNCTION away RENAME TO roll_up');
 drained('swap');
 is(root('TABLE total'), 'swap|2', 'until it is back');
 
+sql(q{CREATE OR REPLACE FUNCTION roll_up(jobs stream.job[]) RETURNS void LANGUAGE sql AS
+		'UPDATE total SET queue = ''replaced'' ';
+	SELECT stream.xadd('swap', '{"n": 4}')});
+drained('swap');
+is(root('TABLE total'), 'replaced|2', 'replaced code gets the next job');
+
+sql(q{CREATE FUNCTION shrink() RETURNS trigger LANGUAGE plpgsql AS
+		'BEGIN SET work_mem = 77; RETURN NULL; END';
+	CREATE CONSTRAINT TRIGGER shrink AFTER INSERT ON done INITIALLY DEFERRED
+		FOR EACH ROW WHEN (NEW.queue = 'late') EXECUTE FUNCTION shrink();
+	SELECT stream.xgroup_declare('late', 'g', '{"max_deliveries": 1}');
+	SELECT stream.xhandle('late', 'g', 'one', '{"batch": 1}')});
+add('late', 3, q{'setting'::text});
+drained('late');
+is(done('late'), '3|3|1', 'what a deferred trigger has set is undone too');
+sql('DROP TRIGGER shrink ON done');
+
 # --- processes ---
 
-sql(q{SELECT stream.xhandle('swap', 'g', NULL), stream.xadd('swap', '{"n": 4}');
+sql(q{SELECT stream.xhandle('swap', 'g', NULL), stream.xadd('swap', '{"n": 5}');
 	SELECT stream.xgroup_declare('paused', 'g', '{"paused": true}');
 	SELECT stream.xhandle('paused', 'g', 'one'), stream.xadd('paused', '{"n": 1}');
 	SELECT stream.xgroup_declare('later', 'g', '{"order_key": "k", "backoff": ["1h"]}');
@@ -179,7 +197,8 @@ add('later', 4, q{CASE n WHEN 1 THEN 'flaky' ELSE 'sound' END});
 until_true(q{SELECT count(*) = 2 FROM done WHERE queue = 'later'});
 until_true("SELECT count(*) = 0 $PROCESSES");
 pass('a paused group, a blocked key and a later retry keep no process');
-is(root('TABLE total'), 'swap|2', 'a removed handler gets no job');
+is(root(q{SELECT waiting FROM stream.queues WHERE stream = 'swap'}),
+	1, 'a removed handler gets no job');
 sql(q{SELECT stream.xgroup_declare('paused', 'g', '{"paused": false}');
 	SELECT stream.xnack('later', 'g', 'FAIL', id, delay => '300ms')
 	FROM stream.xpending('later', 'g')});
@@ -195,6 +214,15 @@ sql(q{CREATE FUNCTION again(job stream.job) RETURNS void LANGUAGE sql AS
 until_true(q{SELECT count(*) = 2 FROM done WHERE queue = 'paused'});
 pass('backlogs starve neither a delayed entry nor another handler');
 sql(q{SELECT stream.xhandle(stream, grp, NULL) FROM stream.handlers WHERE handler ~ 'again'});
+
+my $WORKING = q{FROM pg_stat_activity WHERE query LIKE 'CALL stream.work%'};
+my $client = IPC::Run::start(
+	[ 'psql', '-X', '-c', q{CALL stream.work('loop1', 'g', 'again', idle => '1h')},
+		'-d', $node->connstr('postgres') ]);
+until_true("SELECT count(*) = 1 $WORKING AND wait_event = 'PgSleep'");
+$client->kill_kill;
+until_true("SELECT count(*) = 0 $WORKING");
+pass('work() ends with its client, in spite of a backlog');
 
 root('CREATE DATABASE other');
 $node->safe_psql(
