@@ -78,7 +78,7 @@ map_marks(void)
 	if (map == MAP_FAILED)
 		ereport(LOG,
 				(errcode_for_file_access(), errmsg("could not map file \"%s\": %m", MARKS_FILE),
-				 errdetail("A job whose handler crashes the server will be retried without limit.")));
+				 errdetail("A job whose handler crashes the server is retried without limit.")));
 	if (fd >= 0)
 		close(fd);
 	return map != MAP_FAILED ? map : NULL;
@@ -132,7 +132,8 @@ crash_marks_attach(int slot)
 void
 crash_marks_group(GroupRef group)
 {
-	uint64		hash = hash_bytes_extended((const uint8 *) group.key.name, group.key.len, MyDatabaseId);
+	uint64		hash = hash_bytes_extended((const uint8 *) group.key.name, group.key.len,
+										   MyDatabaseId);
 
 	my_group = hash_bytes_extended((const uint8 *) group.name.name, group.name.len, hash) | 1;
 }

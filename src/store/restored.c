@@ -24,7 +24,7 @@ may_exist(const char *path)
 	return access(path, F_OK) == 0 || errno != ENOENT;
 }
 
-/* A standby also starts from a base backup.  It takes the primary's place unless it has a target. */
+/* A standby also starts from a base backup, but is no restore unless it has a recovery target. */
 static bool
 is_restoring(void)
 {

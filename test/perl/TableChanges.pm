@@ -1,6 +1,6 @@
 # Random changes to the captured table item, from nested triggers, cascades and savepoints.
 #
-# Each row version has its own number.  The streams are "typed", with JSON and old rows, and "plain".
+# Each row version has its own number.  The stream "typed" has JSON and old rows; "plain" does not.
 package TableChanges;
 
 use strict;

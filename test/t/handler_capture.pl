@@ -83,7 +83,7 @@ sub check
 	my $entries = sql(q{SELECT xlen('typed')});
 
 	wait_for { sql('SELECT sum(waiting + active + retrying) FROM queues') == 0 } 'the handlers';
-	is(sql('TABLE copy ORDER BY id'), sql('TABLE item ORDER BY id'), "$what: the copy is the table");
+	is(sql('TABLE copy ORDER BY id'), sql('TABLE item ORDER BY id'), "$what: the copy is exact");
 	is( sql('SELECT * FROM rollup WHERE items <> 0 OR versions <> 0 ORDER BY bin'),
 		sql('SELECT bin, count(*), sum(version) FROM item GROUP BY bin ORDER BY bin'),
 		"$what: the rollup is exact");

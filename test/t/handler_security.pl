@@ -50,7 +50,8 @@ BEGIN
 		escaped := true;
 	EXCEPTION WHEN insufficient_privilege THEN
 	END;
-	INSERT INTO seen VALUES (current_user || ' ' || session_user, current_setting('work_mem'), escaped);
+	INSERT INTO seen
+	VALUES (current_user || ' ' || session_user, current_setting('work_mem'), escaped);
 END $$;
 CREATE FUNCTION counts(stream.job) RETURNS int LANGUAGE sql AS 'SELECT 1';
 SET ROLE stranger;
@@ -107,7 +108,11 @@ is(refused('writer', q{UPDATE stream.handler SET login = 10}), '55000', 'SQL can
 
 my $n = 1;
 for (
-	[ 'ALTER FUNCTION probe OWNER TO postgres', 'another owner', 'ALTER FUNCTION probe OWNER TO app' ],
+	[
+		'ALTER FUNCTION probe OWNER TO postgres',
+		'another owner',
+		'ALTER FUNCTION probe OWNER TO app'
+	],
 	[ 'ALTER ROLE app NOLOGIN', 'log in', 'ALTER ROLE app LOGIN' ],
 	[
 		'REVOKE EXECUTE ON FUNCTION probe FROM PUBLIC, app',
@@ -147,7 +152,8 @@ sql(q{CREATE PUBLICATION everything FOR ALL TABLES;
 	SELECT pg_create_logical_replication_slot('shop', 'pgoutput')});
 my $publisher = $node->connstr('shop') =~ s/'/''/gr;
 sql(qq{CALL stream.follow();
-	CREATE SUBSCRIPTION shop CONNECTION '$publisher' PUBLICATION everything WITH (create_slot = off)},
+	CREATE SUBSCRIPTION shop CONNECTION '$publisher' PUBLICATION everything
+	WITH (create_slot = off)},
 	'follower');
 until_true('SELECT count(*) = 1 FROM stream.handlers', 'follower');
 is(sql('SELECT database FROM stream.handler', $_), 0, "$_: the row has no database")

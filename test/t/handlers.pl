@@ -23,7 +23,8 @@ sub drained
 {
 	my ($key) = @_;
 	return until_true(
-		"SELECT waiting + active + retrying + delayed = 0 FROM stream.queues WHERE stream = '$key'");
+		"SELECT waiting + active + retrying + delayed = 0 FROM stream.queues
+		WHERE stream = '$key'");
 }
 
 # Jobs 1 to $n.  $kind is an expression of n.
@@ -228,7 +229,8 @@ root('CREATE DATABASE other');
 $node->safe_psql(
 	'other', q{CREATE EXTENSION stream;
 	CREATE FUNCTION hang(stream.job) RETURNS void LANGUAGE sql AS 'SELECT pg_sleep(1000)';
-	SELECT stream.xhandle(s, 'g', 'hang'), stream.xadd(s, '{"n": 1}') FROM unnest('{a,b}'::text[]) s});
+	SELECT stream.xhandle(s, 'g', 'hang'), stream.xadd(s, '{"n": 1}')
+	FROM unnest('{a,b}'::text[]) s});
 until_true("SELECT count(*) = 2 $PROCESSES AND datname = 'other' AND wait_event = 'PgSleep'");
 sql(q{SELECT stream.xschedule('paused', '{"n": 3}', now() + '10ms')});
 until_true(q{SELECT detail ~ 'is waiting' FROM stream.stalled WHERE stream = 'paused'});
