@@ -4,6 +4,7 @@ use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
+use Replication qw(wait_copied);
 use StreamTest;
 use Test::More;
 
@@ -155,7 +156,9 @@ sql(qq{CALL stream.follow();
 	CREATE SUBSCRIPTION shop CONNECTION '$publisher' PUBLICATION everything
 	WITH (create_slot = off)},
 	'follower');
-until_true('SELECT count(*) = 1 FROM stream.handlers', 'follower');
+
+# On one server, DROP SUBSCRIPTION would deadlock with an initial copy that is creating its slot.
+wait_copied([ $node, 'follower' ]);
 is(sql('SELECT database FROM stream.handler', $_), 0, "$_: the row has no database")
   for qw(restored follower);
 sql('DROP SUBSCRIPTION shop', 'follower');
