@@ -164,6 +164,7 @@ CREATE TABLE stream.handler (
     batch integer NOT NULL,
     workers integer NOT NULL,
     timeout_ms integer NOT NULL,
+    declared timestamptz NOT NULL,
     database oid NOT NULL,
     owner oid NOT NULL,
     login oid NOT NULL,
@@ -171,7 +172,7 @@ CREATE TABLE stream.handler (
 ) USING heap WITH (vacuum_truncate = off);
 COMMENT ON TABLE stream.handler IS 'declared handlers; not to be written by hand: see xhandle';
 SELECT pg_catalog.pg_extension_config_dump('stream.handler', $$WHERE false UNION ALL
-    SELECT stream, grp, schema, function, role, batch, workers, timeout_ms,
+    SELECT stream, grp, schema, function, role, batch, workers, timeout_ms, declared,
         0::pg_catalog.oid, 0::pg_catalog.oid, 0::pg_catalog.oid
     FROM stream.handler$$);
 
