@@ -106,11 +106,37 @@ CREATE TEMP TABLE returned AS SELECT * FROM xadd_json_many('json-all',
 	(SELECT '[' || string_agg(message, ', ' ORDER BY n) || ']' FROM valid)) WITH ORDINALITY r(id, n);
 SELECT count(*) = (SELECT count(*) FROM valid) AS complete,
 	string_agg(message, E'\n') FILTER (WHERE unpack_json(one.fields) <> value
-		OR unpack_text(one.fields)::jsonb <> value OR NOT one.fields *= pack_text(message::json)
+		OR unpack_text(one.fields)::jsonb <> value
+		OR (strpos(message, '\') = 0 AND NOT one.fields *= pack_text(message::json))
 		OR NOT one.fields *= many.fields OR many.id <> returned.id) AS different
 FROM valid JOIN returned USING (n)
 JOIN xrange('json-one') WITH ORDINALITY one(id, fields, n) USING (n)
 JOIN xrange('json-all') WITH ORDINALITY many(id, fields, n) USING (n);
+
+-- With an escape, pack_text gives the bytes of pack_json.  Automatic idempotency ids rest on that.
+SELECT string_agg(message, E'\n') FILTER (WHERE NOT pack_text(message::json) *= pack_json(message::jsonb)),
+	count(*) > 1000
+FROM (SELECT message FROM valid UNION ALL
+	SELECT format('{"t":"\n","v":%s}', v) FROM unnest(ARRAY['-0', '[-0.00,-0.01,-10,0]', '[1e2]',
+		'{"bb":1,"c":{ },"\u0061":[ ],"b":{"z":null,"y":true}}', '{"a":1,"b":2,"\u0061":3}',
+		'"7","n":null,"a":"true"', repeat('[', 40) || repeat(']', 40)]) v UNION ALL
+	SELECT format('{"t":"\n","v":{%s}}', string_agg(format('"%s":1', n), ',' ORDER BY n DESC))
+	FROM unnest('{64,65}'::int[]) width, generate_series(1, width) n GROUP BY width) m
+WHERE strpos(message, '\') > 0;
+SELECT xadd('json-one', pack_text('{"l":[1,2],"t":"\n"}'), producer => 'p') AS first \gset
+SELECT :'first' = xadd('json-one', '{"l": "[1, 2]", "t": "\n", "$json": "{}"}', producer => 'p');
+DO $$
+DECLARE
+	m text;
+BEGIN
+	FOR m IN SELECT message FROM sample WHERE value IS NULL LOOP
+		BEGIN
+			PERFORM pack_text(m::json);
+			RAISE WARNING 'pack_text accepted %', m;
+		EXCEPTION WHEN data_exception OR feature_not_supported THEN
+		END;
+	END LOOP;
+END $$;
 
 -- A nested key has one spelling, whichever way it was packed.
 SELECT string_agg(s, E'\n') FILTER (WHERE pack_text(j::json)->>'k' <> pack_json(j::jsonb)->>'k')
