@@ -36,18 +36,33 @@ check_columns(Relation table, int elevel)
 	}
 }
 
+/* Returns false if there is no such option. */
+static bool
+set_option(CaptureOptions *options, const char *name)
+{
+	if (strcmp(name, "json") == 0)
+		options->json = true;
+	else if (strcmp(name, "old") == 0)
+		options->old = true;
+	else
+		return false;
+	return true;
+}
+
 CaptureOptions
 capture_read_options(Relation table, char *const *args, int nargs, int elevel)
 {
 	CaptureOptions options = {0};
 
+	/* A single argument has always been a stream's name, whatever it says. */
+	if (nargs > 1 && set_option(&options, args[0]))
+		ereport(elevel,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("xcapture option \"%s\" is in the place of the stream's name", args[0]),
+				 errhint("Name the stream first, as in xcapture('changes', 'json', 'old').")));
 	for (int i = 1; i < nargs; i++)
 	{
-		if (strcmp(args[i], "json") == 0)
-			options.json = true;
-		else if (strcmp(args[i], "old") == 0)
-			options.old = true;
-		else
+		if (!set_option(&options, args[i]))
 			ereport(elevel,
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 					 errmsg("unrecognized xcapture option \"%s\"", args[i]),

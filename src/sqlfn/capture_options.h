@@ -14,8 +14,8 @@ typedef struct CaptureOptions
 } CaptureOptions;
 
 /*
- * Reads a trigger's arguments.  Reports an unknown option at elevel, and also, if there is any
- * option, a column whose name the entry needs for itself.
+ * Reads a trigger's arguments.  Reports an unknown or misplaced option at elevel, and also, if
+ * there is any option, a column whose name the entry needs for itself.
  */
 extern CaptureOptions capture_read_options(Relation table, char *const *args, int nargs,
 										   int elevel);
