@@ -58,6 +58,9 @@ UPDATE raw SET doc = '[1e-16384]', p = (1, '"\\u0000"');
 SELECT e->'doc', e->'p', e->'tg_old' FROM xrange('opt-raw'), unpack_json(fields) e;
 INSERT INTO raw VALUES ('[1e131071, -1.5e-16382]');
 SELECT jsonb_typeof(unpack_json(fields)->'doc') FROM xrevrange('opt-raw', count => 1);
+ALTER TABLE raw ADD docs json[];
+INSERT INTO raw(docs) VALUES (ARRAY['"\u0000"'::json]);
+SELECT unpack_json(fields)->'docs' FROM xrevrange('opt-raw', count => 1);
 
 -- Generated columns have their values, also those that PostgreSQL 18 does not store.
 SELECT CASE WHEN current_setting('server_version_num')::int >= 180000

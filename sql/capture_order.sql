@@ -96,6 +96,53 @@ CREATE TRIGGER a AFTER INSERT ON big FOR EACH ROW WHEN (NEW.id = 1)
 INSERT INTO big VALUES (1, 1), (4294967296, 2);
 SELECT changes();
 
+-- A BEFORE trigger moves the key's row away, and the new row is locked before its event fires.
+CREATE TRIGGER a BEFORE INSERT ON t FOR EACH ROW
+	EXECUTE FUNCTION run('UPDATE t SET id = 20 WHERE id = $1');
+CREATE TRIGGER b AFTER INSERT ON t FOR EACH ROW
+	EXECUTE FUNCTION run('SELECT FROM t WHERE id = $1 FOR UPDATE');
+INSERT INTO t VALUES (1, 9);
+SELECT changes();
+DROP TRIGGER a ON t;
+DROP TRIGGER b ON t;
+
+-- The update of an older row does not wait.
+CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW
+	EXECUTE FUNCTION run('UPDATE t SET v = 1 WHERE id = 20');
+INSERT INTO t VALUES (21);
+SELECT changes();
+DROP TRIGGER a ON t;
+
+-- A change goes on waiting past a rolled back DELETE, and past the TRUNCATE of another table.
+CREATE TRIGGER z AFTER INSERT ON t FOR EACH ROW WHEN (NEW.id = 22) EXECUTE FUNCTION run(
+	'UPDATE t SET v = 1 WHERE id = 24', $$CALL undone('DELETE FROM t WHERE id = 23')$$,
+	'TRUNCATE decimals');
+INSERT INTO t VALUES (22), (23), (24);
+SELECT changes();
+DROP TRIGGER z ON t;
+
+-- An equal key in another table does not end the wait either.
+CREATE TABLE twin(id int PRIMARY KEY, v text DEFAULT 'twin');
+CALL capture('twin');
+CREATE TRIGGER z AFTER INSERT ON t FOR EACH ROW WHEN (NEW.id = 25)
+	EXECUTE FUNCTION run('DELETE FROM twin');
+WITH last AS (INSERT INTO twin VALUES (26)) INSERT INTO t VALUES (25), (26);
+SELECT changes();
+DROP TRIGGER z ON t;
+
+-- A waiting entry is appended as the table's owner.
+CREATE TRIGGER a AFTER INSERT ON t FOR EACH ROW
+	EXECUTE FUNCTION run('UPDATE t SET v = 1 WHERE id = $1');
+RESET ROLE;
+CREATE ROLE regress_capture_writer;
+GRANT USAGE ON SCHEMA ordered TO regress_capture_writer;
+GRANT SELECT, INSERT, UPDATE ON t TO regress_capture_writer;
+SET ROLE regress_capture_writer;
+INSERT INTO t VALUES (27);
+SET ROLE regress_capture_order;
+SELECT changes();
+DROP TRIGGER a ON t;
+
 -- A deleted row is inserted again, in a table without a key.
 CREATE TABLE keyless(id int);
 CALL capture('keyless');
@@ -115,6 +162,17 @@ CREATE TRIGGER z AFTER DELETE ON parent FOR EACH ROW WHEN (OLD.id = 1)
 	EXECUTE FUNCTION run('UPDATE child SET v = 3 WHERE id = 1',
 		'UPDATE child SET id = 4 WHERE id = 2');
 DELETE FROM parent WHERE id < 3;
+SELECT changes();
+
+-- The action moves its row to another partition, where a trigger then changes it.
+CREATE TABLE moved(id int REFERENCES parent ON UPDATE CASCADE, v int) PARTITION BY LIST (id);
+CREATE TABLE moved_from PARTITION OF moved FOR VALUES IN (5);
+CREATE TABLE moved_to PARTITION OF moved FOR VALUES IN (6);
+INSERT INTO parent VALUES (5);
+INSERT INTO moved VALUES (5, 0);
+CALL capture('moved');
+CREATE TRIGGER zz AFTER UPDATE ON parent FOR EACH ROW EXECUTE FUNCTION run('UPDATE moved SET v = 1');
+UPDATE parent SET id = 6 WHERE id = 5;
 SELECT changes();
 
 -- COPY into partitions, whose trigger has another search path.
@@ -168,7 +226,14 @@ GROUP BY ops;
 CREATE CONSTRAINT TRIGGER late AFTER INSERT ON parts INITIALLY DEFERRED FOR EACH ROW
 	EXECUTE FUNCTION xcapture('ordered');
 
+-- If it fires in a subtransaction that is rolled back, no waiting entry is lost with it.
+CREATE TRIGGER zz AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION run(
+	'UPDATE t SET v = 1 WHERE id = $1', 'INSERT INTO parts VALUES (30)',
+	$$CALL undone('SET CONSTRAINTS ALL IMMEDIATE')$$);
+INSERT INTO t VALUES (28);
+SELECT fields->>'tg_op' FROM xrange('ordered') WHERE fields->>'id' = '28';
+
 RESET ROLE;
 SELECT xdrop('ordered');
-DROP OWNED BY regress_capture_order CASCADE;
-DROP ROLE regress_capture_order;
+DROP OWNED BY regress_capture_order, regress_capture_writer CASCADE;
+DROP ROLE regress_capture_order, regress_capture_writer;
