@@ -108,7 +108,7 @@ SELECT lags('drained'), xlen('drained') BETWEEN 1000 AND 1100;
 -- A repair does not remove what the producers have left above the limit.
 CALL crowd('over', '{"maxlen": 1000}');
 CALL produce('over', 150);
-SELECT xredrive('over', 'g');
+SELECT xredrive('over', 'g', count => 510);
 SELECT lags('over');
 
 CALL crowd('bytes', '{"maxbytes": 20000}');
