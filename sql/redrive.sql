@@ -72,4 +72,4 @@ SELECT work('qa') IS NULL, parked, failing FROM groups WHERE stream = 'qa';
 SELECT xredrive('qa', 'g'), work('qa');
 SELECT xdrop('qa'), xdrop('dlq');
 DROP ROLE redriver;
-DROP ROUTINE queue, bury, work;
+DROP ROUTINE queue, bury, work(text);
