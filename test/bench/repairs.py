@@ -40,8 +40,9 @@ def keyed(jobs: int) -> str:
 def cancel_alone(keys: int) -> Instructions:
     """One cancellation in its own transaction, in a stream that remembers so many keys."""
     setup = ("SELECT xgroup_declare('q', 'g')", keyed(keys))
-    return Instructions(setup, ("SELECT xcancel('q', 'g', id) FROM xjobs_range('q', 'g', 'waiting',"
-                                " count => 1)",), runs=20, per_run=True)
+    cancel = "SELECT xcancel('q', 'g', id) FROM xjobs_range('q', 'g', 'waiting', count => 1)"
+    return Instructions(setup, (cancel,), runs=20,
+                        progress=f"SELECT {keys} - lag FROM xinfo_groups('q')")
 
 
 def repairs() -> Iterator[Cost]:
