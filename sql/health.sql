@@ -70,6 +70,47 @@ SELECT DISTINCT ON (stream) stream, jobs FROM backlog WHERE stream LIKE 'h-%'
 ORDER BY stream, minute DESC;
 CALL pg_temp.clear();
 
+-- A job that is snoozed after failures is delayed in every view, until it is due or fails again.
+CREATE TEMP VIEW counts AS
+	SELECT substr(stream, 3) AS queue, waiting, retrying, delayed, oldest IS NOT NULL AS has_oldest,
+		failing, (SELECT jobs FROM backlog b WHERE b.stream = q.stream ORDER BY minute DESC LIMIT 1),
+		ARRAY(SELECT state FROM xjobs(stream, 'g')) AS states,
+		(SELECT count(*) FROM xjobs_range(stream, 'g', 'delayed')) AS listed,
+		ARRAY(SELECT reason FROM stalled s WHERE s.stream = q.stream) AS stalls
+	FROM queues q JOIN groups USING (stream, grp) WHERE stream LIKE 'h-%' ORDER BY 1;
+CALL pg_temp.queue('polls', '6 h');
+CALL pg_temp.attempt('polls', 'FAIL');
+BEGIN;
+SELECT xnack('h-polls', 'g', 'SILENT', id, delay => '1 day') FROM xconsume('h-polls', 'g', 'c');
+TABLE counts;
+COMMIT;
+SELECT xleave('h-polls', 'g', 'c');
+CALL pg_temp.queue('again', '6 h');
+CALL pg_temp.attempt('again', 'FAIL');
+CALL pg_temp.attempt('again', 'SILENT', '1 day');
+TABLE counts;
+SELECT xrun('h-polls', 'g', array_agg(id)) FROM xrange('h-polls');
+SELECT xnack('h-again', 'g', 'FAIL', id, delay => '1 day') FROM xrange('h-again');
+TABLE counts;
+CALL pg_temp.clear();
+
+-- A job that has timed out is not held, and a late retry is blamed on the failures.
+CALL pg_temp.queue('died', '6 h', '{"retry": "1 min"}');
+SELECT count(*) FROM xreadgroup('h-died', 'g', 'c') r,
+	xclaim('h-died', 'g', 'other', '0', ARRAY[r.id], idle => '2 h');
+CALL pg_temp.queue('tenant', '6 h');
+CALL pg_temp.attempt('tenant', 'FAIL');
+CALL pg_temp.attempt('tenant', 'FAIL', '1 day');
+SELECT xadd('h-tenant', now() - interval '5 h', '{"k": 1}') IS NOT NULL;
+CALL pg_temp.attempt('tenant', 'FAIL');
+SELECT reason <> 'hung handler' FROM health WHERE stream = 'h-died';
+SELECT reason FROM health WHERE stream = 'h-tenant';
+CALL pg_temp.clear();
+CALL pg_temp.queue('almost', '5 h 59 min');
+CALL pg_temp.attempt('almost', 'SILENT');
+SELECT detail FROM health WHERE stream = 'h-almost';
+CALL pg_temp.clear();
+
 -- Dead jobs count until they are redriven, which starts their time again.
 CALL pg_temp.queue('parked', '6 h');
 CALL pg_temp.attempt('parked', 'FATAL');
@@ -87,6 +128,15 @@ SELECT xtrim('h-purged', 0);
 CALL pg_temp.queue('lost', '6 h');
 SELECT xadd('h-lost', '{"k": 2}', maxlen => 1) IS NOT NULL;
 SELECT xtrim('h-lost', 0);
+CALL pg_temp.queue('trimmed by age', '6 h');
+SELECT xtrim('h-trimmed by age', minid => now() - interval '1 h');
+CALL pg_temp.queue('trimmed by length', '6 h');
+SELECT xadd('h-trimmed by length', '{"k": 2}') IS NOT NULL;
+SELECT xtrim('h-trimmed by length', 1);
+CALL pg_temp.queue('deleted', '6 h');
+CREATE FOREIGN TABLE health_jobs(id streamid) SERVER stream OPTIONS (stream 'h-deleted');
+DELETE FROM health_jobs;
+DROP FOREIGN TABLE health_jobs;
 TABLE verdict;
 CALL pg_temp.clear();
 

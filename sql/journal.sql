@@ -56,7 +56,12 @@ SELECT xtrim('journal', minid => '258-6', refs => 'KEEPREF');
 COMMIT;
 SELECT encode(substr(bytes, 14, 1), 'hex') AS parts,
 	encode(substr(bytes, 15, 16), 'hex') AS trim_keep,
-	encode(substr(bytes, 31, 4), 'hex') AS purge, encode(substr(bytes, 35, 4), 'hex') AS operations
+	encode(substr(bytes, 31, 4), 'hex') AS operations
+FROM journal_0 WHERE num IS NOT NULL ORDER BY num DESC LIMIT 1 \gx
+
+-- A trim to no entries is marked as a purge.
+SELECT xtrim('journal', 0);
+SELECT encode(substr(bytes, 14, 1), 'hex') AS parts, encode(substr(bytes, 31), 'hex') AS purge
 FROM journal_0 WHERE num IS NOT NULL ORDER BY num DESC LIMIT 1 \gx
 
 -- Over one row: pieces without a number, then the numbered rest.

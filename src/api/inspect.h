@@ -46,6 +46,7 @@ typedef struct StreamNames
 typedef void (*StreamEmit) (void *arg, const StreamInfo *info);
 typedef void (*GrantEmit) (void *arg, KeyArg key, Oid grantee, const char *privileges);
 typedef void (*ActorEmit) (void *arg, GroupRef where, const Actor *actor);
+typedef void (*UnusableEmit) (void *arg, KeyArg key, bool corrupt);
 typedef void (*GroupEmit) (void *arg, GroupTarget *gt, const GroupView *v, uint64 now);
 
 /* The streams that the caller may read; all for members of pg_monitor.  The first returns how many
@@ -54,6 +55,10 @@ extern int	api_each_stream(const StreamNames *only, StreamEmit emit, void *arg);
 extern void api_each_grant(const StreamNames *only, GrantEmit emit, void *arg);
 extern void api_each_actor(ActorEmit emit, void *arg);
 extern void api_each_group(const char *what, const StreamNames *only, GroupEmit emit, void *arg);
+
+/* The streams that api_each_group leaves out: corrupt, or too large for this standby's memory. */
+extern void api_each_unusable(const char *what, const StreamNames *only, UnusableEmit emit,
+							  void *arg);
 
 /* XINFO.  These need SELECT; a missing stream or group is 42704.  *t is open for view.h. */
 extern void api_stream_info(const char *command, KeyArg key, Target *t, View *v);

@@ -58,7 +58,7 @@ api_trim(KeyArg key, const TrimSpec *trim)
 	if (!strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
 		return 0;
 	purge = *trim;
-	purge.purge = true;
+	purge.purge = trim->by_len && trim->maxlen == 0;
 	return (int64) strm_trim(&t, &purge, true);
 }
 

@@ -20,8 +20,8 @@ typedef struct StallInfo
 /* Called with no lock held; the arguments are valid during the call. */
 typedef void (*StallEmit) (void *arg, const StallInfo *stall);
 
-/* Each reason of one group, which api_each_group has opened. */
-extern void api_group_stalls(GroupTarget *gt, StallEmit emit, void *arg);
+/* Each reason of one group, which api_each_group has opened.  handlers is from api_handlers. */
+extern void api_group_stalls(GroupTarget *gt, List *handlers, StallEmit emit, void *arg);
 
 /* Each reason of each group that api_each_group shows. */
 extern void api_each_stall(const StreamNames *only, StallEmit emit, void *arg);

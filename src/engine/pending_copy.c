@@ -150,7 +150,7 @@ pending_encode(const uint8_t *copy, size_t size, uint8_t *out, size_t cap)
 			block_get(&c.block, i, &r);
 			to = put_varint(to, r.id.ms - before);
 			to = put_varint(to, r.id.seq);
-			to = put_varint(to, r.consumer);
+			to = put_varint(to, r.snoozed ? PENDING_SNOOZED : r.consumer);
 			to = put_varint(to, r.time - oldest);
 			to = put_varint(to, r.count << 1 | (c.gone[i / 8] >> i % 8 & 1));
 			before = r.id.ms;

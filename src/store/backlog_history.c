@@ -10,7 +10,7 @@ static uint64
 count_snoozed(const Pending *pending)
 {
 	static const PendingFilter released = {.released = true, .released_upto = PENDING_NEVER - 1};
-	uint64		left = pending->released - pending->parked - pending->failed;
+	uint64		left = pending->released - pending->parked - pending->failed + pending->snoozed;
 	uint64		now = left > 0 ? strm_now_ms() : 0;
 	uint64		snoozed = 0;
 	PendingWalk w;
@@ -19,8 +19,10 @@ count_snoozed(const Pending *pending)
 	pending_walk(&w, &StrmArena, pending, &released, STREAMID_MIN);
 	while (left > 0 && pending_walk_next(&w, &r))
 	{
-		left -= r.count == 0;
-		snoozed += r.count == 0 && r.time > now;
+		bool		handed_back = r.count == 0 || r.snoozed;
+
+		left -= handed_back;
+		snoozed += handed_back && r.time > now;
 	}
 	return snoozed;
 }

@@ -49,4 +49,4 @@ async function newPage(browser, options = {}) {
 	return page;
 }
 
-module.exports = { startConsole, startBrowser, newPage, patience };
+module.exports = { command, startConsole, startBrowser, newPage, patience };

@@ -44,4 +44,4 @@ async function startNginx() {
 	return { base: `http://127.0.0.1:${front}/queues`, port };
 }
 
-module.exports = { startNginx };
+module.exports = { freePorts, startNginx };

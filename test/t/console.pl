@@ -19,6 +19,20 @@ $node->safe_psql('postgres', slurp_file("$here/shop.sql") . q{
 	CREATE ROLE trusted LOGIN PASSWORD 'secret';
 	SELECT stream.xgrant('orders', 'SELECT', 'viewer'), stream.xgrant('emails', 'SELECT', 'viewer');
 });
+$node->safe_psql('postgres', "CREATE DATABASE $_") for qw(outdated damaged);
+$node->safe_psql(
+	'outdated', q{
+	CREATE EXTENSION stream;
+	ALTER EXTENSION stream DROP VIEW stream.health;
+	DROP VIEW stream.health;
+	UPDATE pg_extension SET extversion = '0.5.0' WHERE extname = 'stream'});
+$node->safe_psql(
+	'damaged', q{
+	CREATE EXTENSION stream;
+	SELECT stream.xgroup_declare('invoices', 'g');
+	CALL stream.fold();
+	SET stream.repair = on;
+	DELETE FROM stream.state WHERE stream_id > 0});
 unlink $node->data_dir . '/pg_hba.conf';
 $node->append_conf('pg_hba.conf', q{
 local all oncall,viewer scram-sha-256

@@ -1,4 +1,4 @@
-# stream.health with random queues, open transactions, restarts, a standby and no worker process.
+# stream.health with random queues, open transactions, crashes, a standby, handlers and corruption.
 use strict;
 use warnings FATAL => 'all';
 
@@ -112,10 +112,28 @@ query(q{
 	FROM unnest('{purged,lost}'::text[]) key;
 	SELECT xadd('lost', fields('n', 2), maxlen => 1);
 	SELECT xtrim('purged', 0), xtrim('lost', 0)});
+query(q{
+	SELECT xgroup_declare(key, 'g'), xadd(key, now() - interval '1 h', fields('n', 1))
+	FROM unnest('{redriven,snoozed,paused}'::text[]) key;
+	SELECT xgroup_declare('paused', 'g', '{"paused": true}');
+	SELECT xnack('redriven', 'g', 'FATAL', id) FROM xreadgroup('redriven', 'g', 'c');
+	SELECT xredrive('redriven', 'g');
+	SELECT xnack('snoozed', 'g', 'FAIL', id) FROM xreadgroup('snoozed', 'g', 'c');
+	SELECT xnack('snoozed', 'g', 'FAIL', id) FROM xreadgroup('snoozed', 'g', 'c');
+	SELECT xnack('snoozed', 'g', 'SILENT', id, delay => '1 d')
+	FROM xreadgroup('snoozed', 'g', 'c')});
+
+my $snoozed = q{SELECT status, retrying, delayed, failing FROM stream.health
+	JOIN stream.queues USING (stream, grp) JOIN stream.groups USING (stream, grp)
+	WHERE stream = 'snoozed'};
+
 for my $source ('the journal', 'a checkpoint')
 {
 	query('CALL fold()') if $source eq 'a checkpoint';
-	$node->restart;
+	$node->stop('immediate');
+	$node->start;
+	like(verdict('redriven'), qr/^critical/, "loading $source does not make a job younger");
+	is(query($snoozed), 'ok|0|1|0', "a snooze after failures survives in $source");
 	is(verdict('purged') . ', ' . verdict('lost'),
 		'ok, critical lost jobs', "a purge differs from a loss in $source");
 	is_deeply([ split /\n/, query($verdicts) ], \@expected, "ages and targets survive in $source");
@@ -127,7 +145,68 @@ $standby->init_from_backup($node, 'base', has_streaming => 1);
 $standby->start;
 is_deeply([ split /\n/, $standby->safe_psql('postgres', $verdicts) ],
 	\@expected, 'a standby agrees');
+is($standby->safe_psql('postgres', $snoozed), 'ok|0|1|0', 'also about a snooze');
+is($standby->safe_psql('postgres', q{SELECT reason FROM stream.health WHERE stream = 'paused'}),
+	'paused', 'and knows of a pause');
 $standby->stop;
+
+# --- handlers ---
+
+query(q{
+	CREATE ROLE runner LOGIN;
+	CREATE FUNCTION handle(job job) RETURNS void LANGUAGE sql AS 'SELECT';
+	SELECT xgroup_declare(key, 'g'), xgrant(key, 'ALL', 'runner')
+	FROM unnest('{live,off,refused}'::text[]) key;
+	SELECT xgroup_declare('live', 'g', '{"in_order": false, "retry": "1 day"}');
+	SELECT xhandle('live', 'g', 'handle'), xhandle('off', 'g', 'handle'),
+		xhandle('refused', 'g', 'handle', '{"role": "runner"}');
+	ALTER ROLE runner NOLOGIN;
+	SET stream.repair = on;
+	UPDATE stream.handler SET database = 0 WHERE stream = 'off'});
+$node->restart;
+is(verdict('off'), 'ok', 'a queue without jobs needs no handler');
+query(q{SELECT xadd(key, now() - interval '1 h', fields('n', 1))
+	FROM unnest('{off,refused}'::text[]) key});
+
+sub blames_handler
+{
+	my ($name, $state) = @_;
+
+	return ok(
+		$node->poll_query_until(
+			'postgres', qq{SELECT status = 'critical' AND reason = 'handler'
+			AND detail LIKE 'The handler is $state: %' FROM stream.health WHERE stream = '$name'}),
+		"a handler that is $state is the reason");
+}
+
+blames_handler('off', 'off');
+blames_handler('refused', 'failing');
+
+# The group has had no consumer, and the job is not there for the handler yet.
+$worker = $node->background_psql('postgres');
+$worker->query_safe(q{BEGIN; SELECT stream.xadd('live', now() - interval '1 h', '{"n": 1}')});
+is($worker->query_safe(q{SELECT reason FROM stream.health WHERE stream = 'live'}),
+	'falling behind', 'a live handler is a consumer');
+$worker->query_safe('ROLLBACK');
+$worker->quit;
+
+# --- streams that cannot be read ---
+
+query(q{
+	SELECT xgroup_declare(key, 'g') FROM unnest('{no state,bad row}'::text[]) key;
+	SELECT count(xadd('bad row', fields('n', md5(n::text)))) FROM generate_series(1, 5000) n});
+query('CALL fold()');
+query(q{
+	SET stream.repair = on;
+	DELETE FROM state WHERE stream_id = (SELECT id FROM catalog WHERE name = 'no state');
+	UPDATE shelf SET bytes = set_byte(bytes, 50, get_byte(bytes, 50) # 1)
+	WHERE stream_id = (SELECT id FROM catalog WHERE name = 'bad row')});
+$node->restart;
+is(verdict('bad row'), 'unknown corrupt', 'jobs that cannot be read are not ok');
+is( query(q{SELECT grp IS NULL, status, reason FROM health WHERE stream = 'no state'}),
+	't|critical|corrupt', 'a stream whose groups cannot be read has a row');
+is(query(q{SET ROLE runner; SELECT count(*) FROM health WHERE reason = 'corrupt'}),
+	0, 'for those who may read it');
 
 # --- delayed jobs that nobody appends ---
 
@@ -138,5 +217,7 @@ ok( $node->poll_query_until(
 		'postgres', q{SELECT status = 'warning' AND reason = 'background work' AND age >= '5 s'
 		FROM stream.health WHERE stream = 'later'}),
 	'background work that is stuck is reported within the target');
+query(q{SELECT xadd('live', now() - interval '1 h', fields('n', 1))});
+blames_handler('live', 'waiting');
 
 done_testing();

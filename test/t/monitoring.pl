@@ -99,7 +99,7 @@ for (
 	like($metrics, qr/^$name\{[^}]*\Q$label\E[^}]*\} $value$/m, $_);
 }
 
-like($metrics, qr/^stream_health_problem\{[^}]*"sender",reason="dead jobs"/m,
+like($metrics, qr/^stream_health_problem\{[^}]*"sender",reason="lost jobs"/m,
 	'a queue that is not healthy is reported with its reason');
 like($metrics, qr/^stream_stalled_oldest_seconds\{[^}]*"letters",reason="no consumer"/m,
 	'a stalled group is reported with its reason');

@@ -108,6 +108,8 @@ ask($primary, "$large; CALL make(1)");
 replay($primary, $standby);
 is(sqlstate($standby, q{SELECT xlen('large')}), '53200', 'a stream that does not fit is refused');
 is(answer($old, 'FETCH ALL FROM c'), '53200', 'also in the middle of a scan');
+is(ask($standby, q{SELECT status, reason FROM health WHERE stream = 'large'}),
+	'unknown|not loaded', 'and stream.health says so');
 answer($old, 'ROLLBACK');
 is(ask($standby, $both), '6|6|6', 'the others go on');
 is(ask($standby, 'SELECT stream FROM streams'), 's', 'views leave it out');

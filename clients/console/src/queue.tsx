@@ -12,11 +12,21 @@ type Name = Record<'stream' | 'grp', string>;
 
 /** Missing if they took too long or are not permitted.  Times are in milliseconds. */
 type Details = Partial<Record<'delayed' | 'dead' | 'missed' | 'resumes' | 'recent_finished'
-	| 'recent_failed' | 'last_finished' | 'status' | 'reason' | 'detail' | 'age', string | null>>;
+	| 'recent_failed' | 'last_finished' | 'status' | 'reason' | 'detail' | 'age'
+	| 'handler' | 'handler_state' | 'handler_error', string | null>>;
 
 export interface Queue extends Name, Details,
 	Record<'waiting' | 'active' | 'retrying', string | null> {
 	paused: string;
+}
+
+/** A row of stream.health for a stream whose queues cannot be listed. */
+export type Unusable = Details & { stream: string };
+
+interface Loaded {
+	queues: Queue[];
+	unusable: Unusable[];
+	complete: boolean;
 }
 
 /** The statuses of stream.health from worst to best, and their colours. */
@@ -24,7 +34,7 @@ const TONES: Record<string, string> = {
 	critical: 'bad', unknown: 'warn', warning: 'warn', ok: 'good',
 };
 
-const statusOf = (queue: Queue): string => queue.status ?? 'unknown';
+const statusOf = (queue: Details): string => queue.status ?? 'unknown';
 
 /** Lower is worse. */
 export const severity = (queue: Queue): number => Object.keys(TONES).indexOf(statusOf(queue));
@@ -40,7 +50,7 @@ const ms = (column: string): string => `extract(epoch FROM ${column}) * 1000 AS 
 
 /** The queues that meet an SQL condition.  complete is false if some details are missing. */
 export async function loadQueues(db: Database, condition: string,
-	...values: string[]): Promise<{ queues: Queue[]; complete: boolean }> {
+	...values: string[]): Promise<Loaded> {
 	const select = <Row,>(columns: string, view: string) => db.rows<Row & Name>(
 		`SELECT stream, grp, ${columns} FROM stream.${view} WHERE ${condition}`, ...values);
 	const queues = await select<Queue>('waiting, active, retrying, paused', 'queues');
@@ -53,11 +63,14 @@ export async function loadQueues(db: Database, condition: string,
 		return rows;
 	};
 	const add = async (columns: string, view: string) => {
-		for (const row of await optional<Details>(columns, view) ?? [])
-			Object.assign(byKey.get(keyOf(row)) ?? {}, row);
+		const rows = await optional<Details>(columns, view) ?? [];
+
+		for (const row of rows) Object.assign(byKey.get(keyOf(row)) ?? {}, row);
+		return rows;
 	};
 
-	await add(`status, reason, detail, ${ms('age')}`, 'health');
+	const verdicts = await add(`status, reason, detail, ${ms('age')}`, 'health');
+	await add('handler, state AS handler_state, error AS handler_error', 'handlers');
 	// A standby does not see the primary's progress.
 	if (!db.server.standby)
 		await add(`recent_finished, recent_failed, ${ms('last_finished')}`, 'progress');
@@ -67,7 +80,7 @@ export async function loadQueues(db: Database, condition: string,
 		'options');
 	await add('missed', 'groups');
 	await add('delayed, dead', 'queues');
-	return { queues, complete };
+	return { queues, unusable: verdicts.filter(({ grp }) => grp === null), complete };
 }
 
 /** The queue that a request names. */
@@ -86,10 +99,22 @@ function pauseText({ resumes }: Queue, now: number): string {
 		: 'Paused until it is resumed.';
 }
 
+export const Status: FC<{ of: Details }> = ({ of }) => <>
+	<Badge tone={TONES[statusOf(of)]}>{of.reason ?? statusOf(of)}</Badge>
+	{of.detail && <small class="detail">{of.detail}</small>}
+</>;
+
+/** If the handler is the queue's reason, the verdict has its error already. */
+function handlerText({ handler, handler_state, handler_error, reason }: Queue): string {
+	const why = handler_error && reason !== 'handler' ? `: ${handler_error}` : '';
+
+	return `Handler ${handler} (${handler_state}${why})`;
+}
+
 export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => (
 	<div class="verdict">
-		<Badge tone={TONES[statusOf(queue)]}>{queue.reason ?? statusOf(queue)}</Badge>
-		{queue.detail && <small class="detail">{queue.detail}</small>}
+		<Status of={queue} />
+		{queue.handler && <small class="detail">{handlerText(queue)}</small>}
 		{queue.paused === 't' && (queue.resumes || queue.reason !== 'paused') &&
 			<small class="detail">{pauseText(queue, now)}</small>}
 	</div>

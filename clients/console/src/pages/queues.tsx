@@ -7,7 +7,8 @@ import {
 	Card, Empty, NameFilter, Note, offsetOf, PAGE_ROWS, Pager, Table, Tabs, Tile,
 } from '../layout.js';
 import {
-	keyOf, loadQueues, needsAttention, PauseButtons, type Queue, severity, STATES, Verdict,
+	keyOf, loadQueues, needsAttention, PauseButtons, type Queue, severity, STATES, Status,
+	type Unusable, Verdict,
 } from '../queue.js';
 import { link, type Page, type Request } from '../request.js';
 
@@ -97,11 +98,23 @@ async function queuesTable({ db, params }: Request, queues: Queue[]): Promise<Ch
 		})} />;
 }
 
+const UnusableStreams: FC<{ streams: Unusable[] }> = ({ streams }) => (
+	<Card title="Streams that cannot be used">
+		<Table columns={[['Stream', 'wide'], ['Status', 'wide']]}
+			rows={streams.slice(0, PAGE_ROWS).map((row) =>
+				[<bdi>{row.stream}</bdi>, <div class="verdict"><Status of={row} /></div>])} />
+		<Note>
+			Their queues are missing below.
+			{streams.length > PAGE_ROWS && ` Showing ${PAGE_ROWS} of ${number(streams.length)}.`}
+		</Note>
+	</Card>
+);
+
 export async function queuesPage(request: Request): Promise<Page> {
 	const { db, params } = request;
 	const { name, show, refresh } = params;
-	const { queues, complete } = await loadQueues(db,
-		"strpos(lower(stream || ' / ' || grp), lower($1)) > 0", name ?? '');
+	const { queues, unusable, complete } = await loadQueues(db,
+		"strpos(lower(concat_ws(' / ', stream, grp)), lower($1)) > 0", name ?? '');
 	const ranked = queues.sort((a, b) =>
 		severity(a) - severity(b) || Number(b.age ?? -1) - Number(a.age ?? -1));
 	const troubled = ranked.filter(needsAttention);
@@ -124,6 +137,7 @@ export async function queuesPage(request: Request): Promise<Page> {
 		title: 'Queues',
 		body: <>
 			{await tiles(request, queues)}
+			{unusable.length > 0 && <UnusableStreams streams={unusable} />}
 			<Card tools={<>{tabs}<NameFilter name={name} keep={{ show, refresh }} /></>}>
 				{rows.length > 0 ? <div class="dense">{await queuesTable(request, rows)}</div>
 					: empty}
