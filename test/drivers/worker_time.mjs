@@ -50,6 +50,7 @@ for (const transactional of [false, true]) {
 			if (db) await write(db, 1);
 			if (attempts.push(attempt) <= 10) throw new Snooze('1ms');
 		});
+		await until(() => attempts.length > 10); // finished() does not wait for a snoozed job
 		await finished();
 		assert.deepEqual([attempts, errors, await written()],
 			[Array(11).fill(1), [], transactional ? [1] : []]);
