@@ -25,6 +25,15 @@ sub closings
 	return scalar(() = slurp_file($node->logfile, $offset) =~ /closing Redis client .*$reason/g);
 }
 
+# The supervisor writes the listener's log, so a line can appear after the connection has closed.
+sub closed_one
+{
+	my ($offset, $reason, $name) = @_;
+
+	wait_for { closings($offset, $reason) } $name;
+	return is(closings($offset, $reason), 1, $name);
+}
+
 sub listener_bytes
 {
 	my ($field) = @_;
@@ -157,7 +166,7 @@ subtest 'the system refuses the listener more memory' => sub {
 	my @readers = map { slow_reader(range($_)) } 10, 40, 20, 30;
 
 	is(join(' ', map { megabytes($_) } @readers), '10 0 20 30', 'the largest reply is given up');
-	is(closings($offset, 'short of memory'), 1, 'which is logged');
+	closed_one($offset, 'short of memory', 'which is logged');
 
 	my $writer = RedisPort->login($port);
 
@@ -170,7 +179,7 @@ subtest 'the system refuses the listener more memory' => sub {
 	$offset = -s $node->logfile;
 	$reader->write_bytes(encode_command(range(40)) . encode_command('PING'));
 	is($reader->reply, '', 'a reply that does not fit is not skipped: its client is closed');
-	is(closings($offset, 'no memory for its commands or replies'), 1, 'and no other');
+	closed_one($offset, 'no memory for its commands or replies', 'and no other');
 	is($client->call('PING') . listener_pid($node), "$PONG$listener", 'all else goes on');
 };
 
