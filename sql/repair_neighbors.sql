@@ -1,4 +1,4 @@
--- What a repair skips stays skipped after a move forward, and what it appends displaces no job.
+-- What a repair skips stays skipped after a move forward, and it warns before it displaces jobs.
 SET search_path = public, stream;
 SET client_min_messages = warning;
 \set VERBOSITY terse
@@ -61,19 +61,27 @@ CREATE FUNCTION lags(key text) RETURNS text LANGUAGE sql AS $$
 	FROM groups WHERE stream = key::stream $$;
 
 CALL crowd('len', '{"maxlen": 1000}');
-SELECT xredrive('len', 'g');
 SELECT xredrive('len', 'g', count => 100);
+SELECT lags('len');
+
+-- One warning in a transaction, which may still roll back.
+BEGIN;
 SELECT xredrive('len', 'g', count => 1);
-SELECT xreplace('len', 'g', '1500-0', fields('n', 0));
+SELECT xredrive('len', 'g');
+ROLLBACK;
+BEGIN;
+SELECT count(xreplace('len', 'g', (n || '-0')::streamid, fields('n', 0)))
+FROM generate_series(1501, 1800) n;
+ROLLBACK;
 SELECT lags('len'), xlen('len-dead');
 SELECT count(*) FROM unnest('{g,other}'::text[]) grp, xconsume('len', grp, 'c', count => 500);
 SELECT xredrive('len', 'g');
 SELECT lags('len');
 
 CALL crowd('bytes', '{"maxbytes": 20000}');
-SELECT xredrive('bytes', 'g');
 SELECT xredrive('bytes', 'g', count => 10);
 SELECT lags('bytes');
+SELECT xredrive('bytes', 'g');
 
 CALL crowd('spared', '{"maxlen": 1000, "refs": "ACKED"}');
 SELECT xredrive('spared', 'g');
