@@ -1,0 +1,124 @@
+# The same seeded histories give the same rows, errors and states on the last release and on this
+# one: through SQL, the Redis port and both libraries.  The programs in histories/ print them.
+use strict;
+use warnings FATAL => 'all';
+
+use IPC::Run ();
+use JSON::PP qw(encode_json);
+use List::Util qw(first max);
+use PostgreSQL::Test::Utils;
+use RedisPort;
+use StreamTest;
+use Test::More;
+use Workers qw(install_clients);
+
+my $HISTORIES = $ENV{HISTORIES} // 30;
+my $here = "$ENV{STREAM_TREE}/test/releases";
+my $last = "$ENV{STREAM_RELEASES}/" . (slurp_file("$here/list") =~ /^(\d\S*)/mg)[-1];
+my $copy = PostgreSQL::Test::Utils::tempdir();
+my %dir = map { $_ => (run_command([ 'pg_config', "--$_" ]))[0] } qw(bindir pkglibdir sharedir);
+
+# A history leaves out only what the changelog lists as corrected, and marks the place.
+my %corrected = (
+	'claims' => 'Claims could run several jobs of one `order_key` at once',
+	'many repairs' => 'of about 350 jobs or more crashed the server',
+	"other groups' cursors" => 'A repair moved the `last_delivered_id` of other groups');
+my $changelog = slurp_file("$ENV{STREAM_TREE}/CHANGELOG.md") =~ s/\s+/ /gr;
+
+for my $name (slurp_file("$here/histories/calls.py") =~ /# corrected: (.*)/g)
+{
+	ok($corrected{$name} && index($changelog, $corrected{$name}) >= 0, "the changelog has: $name");
+}
+
+system_or_bail(
+	"tar -C / -cf - .$dir{bindir} .$dir{pkglibdir} .$dir{sharedir} | tar -C $copy -xf -");
+unlink glob "$copy$dir{pkglibdir}/stream[._-]* $copy$dir{sharedir}/extension/stream[.-]*";
+system_or_bail('cp', glob("$last/pkglibdir/stream[._-]*"), "$copy$dir{pkglibdir}");
+system_or_bail('cp', glob("$last/sharedir/extension/stream[.-]*"), "$copy$dir{sharedir}/extension");
+
+# Background retention would act at different moments on the two.
+my @conf = (conf => 'stream.max_workers = 0');
+my @old = port_node('old', @conf, install_path => "$copy$dir{bindir}" =~ s{/bin$}{}r);
+my @new = port_node('new', @conf);
+my $version = q{SELECT extversion FROM pg_extension WHERE extname = 'stream'};
+
+isnt($old[0]->safe_psql('postgres', $version), $new[0]->safe_psql('postgres', $version),
+	'the servers run two releases');
+
+# Runs a program as an ordinary role in an empty database, and returns its histories.
+sub histories
+{
+	my ($node, @command) = @_;
+	my ($out, $err);
+
+	$node->safe_psql('postgres', q{
+		SET client_min_messages = error;
+		SELECT stream.xdrop(stream) FROM stream.streams;
+		DROP TABLE IF EXISTS written;
+		CREATE TABLE written (stream text, n int);
+		GRANT ALL ON written TO app});
+	local @ENV{qw(PGHOST PGPORT PGDATABASE PGUSER PYTHONUTF8)} =
+	  ($node->host, $node->port, 'postgres', 'app', 1);
+	IPC::Run::run(\@command, '>', \$out, '2>', \$err, IPC::Run::timeout(600))
+	  or die "@command has failed: $err";
+	append_to_file("$PostgreSQL::Test::Utils::log_path/" . $node->name . '.histories', $out);
+	return [ split /^history /m, $out =~ s/\Ahistory //r ];
+}
+
+sub agree
+{
+	my ($what, $before, $after) = @_;
+
+	is(scalar @$after, scalar @$before, "$what: as many histories");
+	for my $i (0 .. $#$before)
+	{
+		my @want = split /\n/, $before->[$i];
+		my @got = split /\n/, $after->[$i] // '';
+		my $at = first { ($want[$_] // '') ne ($got[$_] // '') } 0 .. max($#want, $#got);
+
+		next if ok(!defined $at, "$what: history $want[0]");
+		my @steps = grep { !/^ / } @want[ 0 .. $at - 1 ];
+
+		diag(join "\n", map { substr($_, 0, 400) } @steps[ max($#steps - 3, 0) .. $#steps ],
+			'before: ' . ($want[$at] // ''), 'now:    ' . ($got[$at] // ''));
+	}
+	return;
+}
+
+my @seeds = (random_seed() % 1_000_000 * $HISTORIES, $HISTORIES);
+
+agree('calls',
+	map { histories($_->[0], '/usr/bin/python3', "$here/histories/calls.py", $_->[1], @seeds) }
+	  \@old, \@new);
+
+srand(random_seed());
+my @outcomes = qw(ok ok ok ok fail fail snooze fatal);
+my @jobs = map {
+	{
+		n => $_, text => "Jos\x{e9} \"$_\"\n\x{1F600}", nested => { list => [ 1.5, undef, '1' ] },
+		outcomes => [ (map { $outcomes[ rand @outcomes ] } 1 .. 5), 'ok' ]
+	}
+} 0 .. 299;
+my $plan = "$copy/plan.json";
+
+append_to_file($plan,
+	encode_json({ jobs => \@jobs, policy => { max_deliveries => 3, backoff => ['1ms'] } }));
+
+my $app = install_clients();
+my %programs = (
+	Node => sub { ('node', "$here/histories/library.mjs", $plan, $_[0]) },
+	Python => sub {
+		('env', "PYTHONPATH=$_[0]", '/usr/bin/python3', "$here/histories/library.py", $plan)
+	});
+my %current = (Node => "$app/node_modules/pg-stream-worker", Python => $app);
+
+for my $name (sort keys %programs)
+{
+	my @released = $programs{$name}->("$last/clients/" . lc $name);
+	my $before = histories($old[0], @released);
+
+	agree($name, $before, histories($new[0], $programs{$name}->($current{$name})));
+	agree("$name, not updated", $before, histories($new[0], @released));
+}
+
+done_testing();
