@@ -29,7 +29,7 @@ BEGIN
 		WHEN 'flaky' THEN IF job.attempt = 1 THEN RAISE 'not yet'; END IF;
 		WHEN 'hopeless' THEN RAISE 'never';
 		WHEN 'deferred' THEN INSERT INTO child VALUES (1);
-		WHEN 'slow' THEN PERFORM pg_sleep(0.001);
+		WHEN 'slow' THEN PERFORM count(*) FROM generate_series(1, 8000);
 		ELSE
 	END CASE;
 END $$;

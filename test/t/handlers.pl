@@ -73,10 +73,11 @@ BEGIN
 		WHEN 'fatal' THEN PERFORM stream.fatal('hopeless');
 		WHEN 'deferred' THEN INSERT INTO child VALUES (1);
 		WHEN 'snooze' THEN IF NOT EXISTS (TABLE wake) THEN PERFORM stream.snooze('50ms'); END IF;
-		WHEN 'hang' THEN PERFORM pg_sleep(1000);
+		WHEN 'hang' THEN SET application_name = 'hung'; LOOP END LOOP;
 		WHEN 'temp' THEN CREATE TEMP TABLE scratch() ON COMMIT DROP;
 		WHEN 'locks' THEN
-			PERFORM pg_advisory_xact_lock(7, (job.fields->>'k')::int), pg_sleep(0.002);
+			PERFORM pg_advisory_xact_lock(7, (job.fields->>'k')::int);
+			PERFORM count(*) FROM generate_series(1, 15000);
 			PERFORM pg_advisory_xact_lock(7, ((job.fields->>'k')::int + 1) % 3);
 		WHEN 'setting' THEN
 			ASSERT current_setting('work_mem') <> '77kB';
@@ -208,7 +209,8 @@ is(done('later'), '4|4|2', 'a retry that comes due starts one');
 
 # Each of these jobs adds the next, so the backlogs never end.
 sql(q{CREATE FUNCTION again(job stream.job) RETURNS void LANGUAGE sql AS
-		'SELECT stream.xadd(job.stream, job.fields, maxlen => 10), pg_sleep(0.005)';
+		'SELECT stream.xadd(job.stream, job.fields, maxlen => 10);
+		 SET application_name = busy; SELECT count(*) FROM generate_series(1, 40000)';
 	SELECT stream.xhandle(s, 'g', 'again'), stream.xadd(s, '{"n": 1}'), stream.xadd(s, '{"n": 2}')
 	FROM unnest('{loop1,loop2,loop3}'::text[]) s;
 	SELECT stream.xschedule('paused', '{"n": 2}', now() + '100ms')});
@@ -220,7 +222,7 @@ my $WORKING = q{FROM pg_stat_activity WHERE query LIKE 'CALL stream.work%'};
 my $client = IPC::Run::start(
 	[ 'psql', '-X', '-c', q{CALL stream.work('loop1', 'g', 'again', idle => '1h')},
 		'-d', $node->connstr('postgres') ]);
-until_true("SELECT count(*) = 1 $WORKING AND wait_event = 'PgSleep'");
+until_true("SELECT count(*) = 1 $WORKING AND application_name = 'busy'");
 $client->kill_kill;
 until_true("SELECT count(*) = 0 $WORKING");
 pass('work() ends with its client, in spite of a backlog');
@@ -228,10 +230,11 @@ pass('work() ends with its client, in spite of a backlog');
 root('CREATE DATABASE other');
 $node->safe_psql(
 	'other', q{CREATE EXTENSION stream;
-	CREATE FUNCTION hang(stream.job) RETURNS void LANGUAGE sql AS 'SELECT pg_sleep(1000)';
+	CREATE FUNCTION hang(stream.job) RETURNS void LANGUAGE plpgsql
+		AS 'BEGIN SET application_name = hung; LOOP END LOOP; END';
 	SELECT stream.xhandle(s, 'g', 'hang'), stream.xadd(s, '{"n": 1}')
 	FROM unnest('{a,b}'::text[]) s});
-until_true("SELECT count(*) = 2 $PROCESSES AND datname = 'other' AND wait_event = 'PgSleep'");
+until_true("SELECT count(*) = 2 $PROCESSES AND datname = 'other' AND application_name = 'hung'");
 sql(q{SELECT stream.xschedule('paused', '{"n": 3}', now() + '10ms')});
 until_true(q{SELECT detail ~ 'is waiting' FROM stream.stalled WHERE stream = 'paused'});
 root('DROP DATABASE other');
@@ -240,7 +243,7 @@ is(done('paused'), '3|3|1', 'hanging handlers delay neither xschedule nor DROP D
 
 # --- crashes ---
 
-my $running = "SELECT pid $PROCESSES AND wait_event = 'PgSleep'";
+my $running = "SELECT pid $PROCESSES AND application_name = 'hung'";
 
 for my $function (qw(one many))
 {
