@@ -91,6 +91,9 @@ SELECT lags('len'), xlen('len'), xlen('len-dead');
 SELECT xcopy('len', 'copy');
 SELECT count(xadd('copy', fields('n', n))) FROM generate_series(1, 150) n;
 SELECT lags('copy');
+SELECT ximport('imported', xexport('len'));
+SELECT count(xadd('imported', fields('n', n))) FROM generate_series(1, 150) n;
+SELECT lags('imported') = lags('copy');
 
 -- New jobs still push out old ones, and the room ends with the last copy.
 SELECT count(xadd('len', fields('n', n))) FROM generate_series(1, 150) n;
