@@ -139,6 +139,11 @@ for my $source ('the journal', 'a checkpoint')
 	is_deeply([ split /\n/, query($verdicts) ], \@expected, "ages and targets survive in $source");
 }
 
+query(q{
+	SELECT xgroup_declare('replayed', 'g'), xadd('replayed', now() - interval '1 h', fields('n', 1));
+	CALL fold();
+	SELECT xnack('replayed', 'g', 'FATAL', id) FROM xreadgroup('replayed', 'g', 'c');
+	SELECT xredrive('replayed', 'g')});
 $node->backup('base');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
 $standby->init_from_backup($node, 'base', has_streaming => 1);
@@ -148,6 +153,8 @@ is_deeply([ split /\n/, $standby->safe_psql('postgres', $verdicts) ],
 is($standby->safe_psql('postgres', $snoozed), 'ok|0|1|0', 'also about a snooze');
 is($standby->safe_psql('postgres', q{SELECT reason FROM stream.health WHERE stream = 'paused'}),
 	'paused', 'and knows of a pause');
+is($standby->safe_psql('postgres', q{SELECT status FROM stream.health WHERE stream = 'replayed'}),
+	'critical', 'replaying a redrive does not make a job younger');
 $standby->stop;
 
 # --- handlers ---
