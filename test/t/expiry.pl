@@ -22,6 +22,9 @@ sub wait_dropped
 # --- the worker ---
 
 query(q{SELECT xcreate('stays')});
+
+# The slot of a dropped stream is kept for the next one, so the slots are made beforehand.
+query("SELECT count($_('job:' || n)) FROM generate_series(1, 1000) n") for qw(xcreate xdrop);
 my $used = query('SELECT used FROM memory');
 query(q{
 	SELECT count(xadd('job:' || n, fields('v', repeat('v', 2000))))
@@ -30,7 +33,7 @@ query(q{
 	FROM generate_series(1, 1000) n});
 ok(wait_dropped($node, 'job:%'), 'the worker drops expired streams');
 is(query('SELECT count(*) FROM delay'), 0, 'with their delayed entries');
-cmp_ok(query('SELECT used FROM memory') - $used, '<', 1000 * 1000, 'and frees their entries');
+cmp_ok(query('SELECT used FROM memory') - $used, '<', 500 * 1000, 'and frees their entries');
 
 # --- a transaction that is open at the deadline ---
 
