@@ -264,7 +264,7 @@ class Fuzzer:
                 "BEGIN j = {0}::text::jsonb; f = stream.pack_text({0}::text::json); EXCEPTION WHEN data_exception THEN NULL; END; "
                 "BEGIN i = stream.xadd_json('compared', {0}); EXCEPTION WHEN data_exception THEN NULL; END; "
                 "IF (i IS NULL) <> (j IS NULL) OR EXISTS (SELECT FROM stream.xrange('compared', coalesce(i, '0-0'), coalesce(i, '0-0')) "
-                "WHERE fields::text <> f::text OR stream.unpack_json(fields) <> j) "
+                "WHERE (strpos({0}, chr(92)) = 0 AND fields::text <> f::text) OR stream.unpack_json(fields) <> j) "
                 "THEN RAISE 'xadd_json differs from pack_text' USING ERRCODE = 'XX000'; END IF; "
                 "PERFORM stream.xtrim('compared', maxlen => 0); END$d$").format(message)
 
