@@ -140,7 +140,8 @@ for my $source ('the journal', 'a checkpoint')
 }
 
 query(q{
-	SELECT xgroup_declare('replayed', 'g'), xadd('replayed', now() - interval '1 h', fields('n', 1));
+	SELECT xgroup_declare('replayed', 'g');
+	SELECT xadd('replayed', now() - interval '1 h', fields('n', 1));
 	CALL fold();
 	SELECT xnack('replayed', 'g', 'FATAL', id) FROM xreadgroup('replayed', 'g', 'c');
 	SELECT xredrive('replayed', 'g')});

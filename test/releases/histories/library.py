@@ -14,8 +14,10 @@ from pg_stream_worker import Fatal, Snooze, Worker, add, add_many
 
 RESULT = """
     SELECT 'written', n, NULL FROM written WHERE stream = %(s)s UNION ALL
-    SELECT state, (fields->>'n')::int, deliveries FROM stream.xjobs(%(s)s::text, 'g') ORDER BY 1, 2"""
-UNFINISHED = 'SELECT waiting + active + retrying + delayed FROM stream.queues WHERE stream = %s::text'
+    SELECT state, (fields->>'n')::int, deliveries FROM stream.xjobs(%(s)s::text, 'g')
+    ORDER BY 1, 2"""
+UNFINISHED = """
+    SELECT waiting + active + retrying + delayed FROM stream.queues WHERE stream = %s::text"""
 WRITE = 'INSERT INTO written VALUES (%s, %s)'
 
 
@@ -28,7 +30,8 @@ async def run(connection, stream, plan, transactional, threads):
         assert job.data == plan['jobs'][n]
         outcome = job.data['outcomes'][len(calls[n]) - 1]
         if outcome != 'ok':
-            raise {'fail': ValueError('no'), 'fatal': Fatal('never'), 'snooze': Snooze(0.001)}[outcome]
+            errors = {'fail': ValueError('no'), 'fatal': Fatal('never'), 'snooze': Snooze(0.001)}
+            raise errors[outcome]
 
     def in_thread(job):
         if transactional:
