@@ -34,7 +34,7 @@ use Time::HiRes qw(sleep time);
 
 my $MAX_ROUND_SECONDS = 300;
 my $PATIENCE = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 180;
-my $EMPTY_STREAM_BYTES = 2048;
+my $EMPTY_STREAM_BYTES = 3200;    # a trimmed stream with one plain group that has been used
 
 # libpq prints this if the backend is ended during a connection attempt.  The client reports that.
 my $SHUTDOWN_NOTICE =
