@@ -94,6 +94,7 @@ SELECT lags('copy');
 SELECT ximport('imported', xexport('len'));
 SELECT count(xadd('imported', fields('n', n))) FROM generate_series(1, 150) n;
 SELECT lags('imported') = lags('copy');
+SELECT xdrop('imported');
 
 -- New jobs still push out old ones, and the room ends with the last copy.
 SELECT count(xadd('len', fields('n', n))) FROM generate_series(1, 150) n;
