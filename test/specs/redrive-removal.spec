@@ -1,5 +1,5 @@
-# An entry is redriven in place while another transaction would remove it.  The job must
-# be delivered, or counted as missed if an unconditional trim takes it.
+# A dead letter is redriven while another transaction would remove its original.  The job must
+# be delivered, or counted as missed if a later xtrim takes it.  No redrive waits for a trim.
 
 setup
 {
@@ -16,12 +16,17 @@ teardown
 session s1
 step b1 { BEGIN; }
 step redrive { SELECT stream.xredrive('jobs', 'g'); }
+step run { SELECT stream.xrun('jobs', 'g', '1-0'); }
+step queues { SELECT grp, waiting, dead FROM stream.queues WHERE stream = 'jobs' ORDER BY grp; }
 step c1 { COMMIT; }
 step result { SELECT missed, ARRAY(SELECT fields->>'n' FROM stream.xreadgroup('jobs', 'g', 'c')) FROM stream.groups WHERE stream = 'jobs' AND grp = 'g'; }
 
 session s2
 step delete_acked { SELECT stream.xcfgset('jobs', delete_acked => true); }
 step maxlen { SELECT stream.xcfgset('jobs', maxlen => 1, node_max_entries => 1, refs => 'ACKED'); }
+step cap { SELECT stream.xcfgset('jobs', maxlen => 200); }
+step flood { SELECT count(stream.xadd('jobs', stream.fields('n', 0))) FROM generate_series(1, 200); }
+step r2 { ROLLBACK; }
 step b2 { BEGIN; }
 step ack { SELECT stream.xack('jobs', 'h', id) FROM stream.xreadgroup('jobs', 'h', 'c'); }
 step noack { SELECT count(*) FROM stream.xreadgroup('jobs', 'h', 'c', noack => true); }
@@ -35,3 +40,5 @@ permutation delete_acked b1 redrive noack c1 noack result
 permutation ack maxlen b1 redrive add c1 result
 permutation ack maxlen b2 add redrive c2 result
 permutation b1 redrive trim c1 result
+permutation ack cap b2 flood redrive c2 queues
+permutation ack cap b2 flood run r2 queues result
