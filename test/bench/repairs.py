@@ -3,11 +3,13 @@
 Each row compares the instructions per job, commit included, with those at a tenth the size.
 """
 
+from dataclasses import dataclass
 from typing import Callable, Iterator
 
 from costs import Cost
 from meters import Instructions
 from queues import Script
+from servers import Session, connect
 
 SIZE = 1000
 EVERY_OTHER = "FROM xrange('q') WHERE fields->>'k' = '0'"
@@ -45,6 +47,27 @@ def cancel_alone(keys: int) -> Instructions:
                         progress=f"SELECT {keys} - lag FROM xinfo_groups('q')")
 
 
+@dataclass(frozen=True)
+class BesideProducer(Instructions):
+    """A producer has committed so often since the script's snapshot, and is appending again."""
+
+    commits: int = 0
+
+    def profile(self, db: Session) -> int:
+        add = "xadd('q', fields('k', 1))"
+        db.hold_snapshot()
+        with connect() as producer:
+            producer.run(f"DO $$ BEGIN FOR n IN 1..{self.commits} LOOP PERFORM {add}; COMMIT; "
+                         "END LOOP; END $$", "BEGIN", f"SELECT {add}")
+            return super().profile(db)
+
+
+def cancel_beside_producer(jobs: int) -> Instructions:
+    alone = once(jobs, f"SELECT sum(xcancel('q', 'g', id)) {EVERY_OTHER}")
+    return BesideProducer(alone.setup, (*alone.script, "COMMIT"), runs=1, warmup=0,
+                          progress=alone.progress, commits=jobs // 10)
+
+
 def repairs() -> Iterator[Cost]:
     dead = "FROM xjobs_range('q', 'g', 'dead')"
     workloads: dict[str, Callable[[int], Instructions]] = {
@@ -57,6 +80,7 @@ def repairs() -> Iterator[Cost]:
                 FROM xjobs_range('q', 'g', 'delayed')""", *drained_table(n)),
         "cancel_each": lambda n: once(
             n, f"SELECT sum(xcancel('q', 'g', id, all_groups => true)) {EVERY_OTHER}"),
+        "cancel_producer_each": cancel_beside_producer,
         "cancel_keyed_each": lambda n: once(
             0, "SELECT sum(xcancel('q', 'g', id)) FROM xrange('q')",
             keyed(n)),
