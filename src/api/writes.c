@@ -33,3 +33,9 @@ api_group_operations(void)
 		n += p->ngops;
 	return n;
 }
+
+uint64
+api_stream_operations(void)
+{
+	return pend_operations();
+}

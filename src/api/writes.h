@@ -11,4 +11,7 @@ extern int64 api_rows_written(void);
 /* Deliveries, acknowledgements, releases and the like. */
 extern int64 api_group_operations(void);
 
+/* Grows with any change of a stream that the session begins.  No rollback lowers this one. */
+extern uint64 api_stream_operations(void);
+
 #endif							/* STREAM_API_WRITES_H */
