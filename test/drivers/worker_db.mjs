@@ -131,12 +131,13 @@ await test('a rollback undoes what any task has run on its handle, as on a conne
 	assert.deepEqual([await written(), errors], [[2], []]);
 });
 
-// Such a rollback loses nothing, unless a function that the statement calls may write.
+// Such a rollback loses nothing, unless the statement has written.
 for (const [sql, harmless] of [
 	['SELECT count(*), random() FROM written WHERE n IN (1, 2)', true],
 	[`/* a comment */ SELECT 'insert into x; y' AS "update" FROM written FOR UPDATE;`, true],
 	['INSERT INTO written VALUES (1 / 0)', true],
-	['WITH w AS (UPDATE written SET n = 1) SELECT', false],
+	['WITH w AS (UPDATE written SET n = 1 WHERE n < 0) SELECT', true],
+	['INSERT INTO written VALUES (1); SAVEPOINT t; ROLLBACK TO t', false],
 	['WITH w AS (INSERT INTO written VALUES (1) RETURNING n) TABLE w', false],
 	['SELECT 1; TRUNCATE written', false],
 	["SELECT stream.XADD ('beside', stream.pack_text('1'))", false],
@@ -158,6 +159,19 @@ for (const [sql, harmless] of [
 			harmless ? [[7, 7, 7], []] : [[], [true, true, true]]);
 	});
 }
+
+await test('a rollback over a cursor fails only if that has written', async () => {
+	await run({}, ...['random()', 'lo_create(0)'].map((call) => async ({ db, data }) => {
+		const other = await db.connect();
+
+		await other.query('BEGIN');
+		db.query(new pg.Query(`SELECT ${call}`));
+		await other.query('ROLLBACK');
+		await write(db, data);
+	}));
+	assert.deepEqual(await written(), [0]);
+	assert.match((await dead()).join('\n'), /^1: .*would also undo[^\n]*$/);
+});
 
 await test('a savepoint is found on any handle, and behind a released one of its name', async () => {
 	await run({},

@@ -213,6 +213,70 @@ def closing_a_handle_that_has_only_read_undoes_nothing(stream: str, kind: str) -
     expect.assertEqual((written(stream), dead(stream)), (["1"], []))
 
 
+@test(kind=KINDS, beside=["SELECT", "INSERT INTO done VALUES ('', '')"])
+def closing_a_handle_never_keeps_its_hidden_write(stream: str, kind: str, beside: str) -> None:
+    def steps(job: Any) -> Any:
+        yield job.db.execute(f"""CREATE FUNCTION pg_temp.f() RETURNS int LANGUAGE sql
+            AS $$ INSERT INTO done VALUES ('{stream}', 'hidden') RETURNING 1 $$;
+            CREATE TEMP VIEW v AS SELECT pg_temp.f()""")
+        orm = yield job.connect()
+        yield orm.execute("TABLE v")
+        yield job.db.execute(beside)
+        yield orm.close()
+
+    add(db, stream, 1)
+    work_off(stream, driven(kind, steps), transactional=True, policy={"max_deliveries": 1})
+    expect.assertEqual((written(stream), ["would also undo" in error for _, error in dead(stream)]),
+                       ([], [] if beside == "SELECT" else [True]))
+
+
+@test()
+def closing_a_handle_undoes_its_setting(stream: str) -> None:
+    def handler(job: Any) -> None:
+        orm = job.connect()
+        orm.execute("SELECT set_config('app.tenant', '7', true)")
+        job.db.execute("SELECT")
+        orm.close()
+        write(job, job.db.execute("SELECT current_setting('app.tenant')").fetchone()[0])
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual(written(stream), [""])
+
+
+@test(reader=["closes", "writes"])
+def a_pipeline_is_a_write_and_the_read_before_it_is_not(stream: str, reader: str) -> None:
+    def handler(job: Any) -> None:
+        orm = job.connect()
+        orm.execute("SELECT")
+        job.db.cursor().executemany("INSERT INTO done VALUES (%s, %s)", [(stream, "1")] * 2)
+        if reader == "writes":
+            write(job, 2, orm)
+        orm.close()
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((written(stream), ["would also undo" in error for _, error in dead(stream)]),
+                       (["1", "1"], []) if reader == "closes" else ([], [True]))
+
+
+@test()
+def blocks_that_do_not_nest_fail_the_attempt_even_if_caught(stream: str) -> None:
+    async def handler(job: Any) -> None:
+        async def block(number: int) -> None:
+            async with job.db.transaction():
+                await write(job, number)
+                if number == 1:
+                    raise ValueError
+
+        await asyncio.gather(*map(block, range(3)), return_exceptions=True)
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((written(stream), ["overlapped" in error for _, error in dead(stream)]),
+                       ([], [True]))
+
+
 @test()
 def an_unknown_psycopg_is_refused_in_transactional_mode(stream: str) -> None:
     assert pg_stream_worker._loan.missing({psycopg.Connection: "lock _gone"}) == ["_gone"]

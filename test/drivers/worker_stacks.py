@@ -255,6 +255,15 @@ def drain_undoes_a_failed_job_and_leaves_the_transaction_usable(stream: str) -> 
     expect.assertEqual(written(stream), ["1"])
 
 
+@test()
+def drain_raises_the_stop_iteration_of_a_handler(stream: str) -> None:
+    add(db, stream, [])
+    with db.transaction():
+        with expect.assertRaises(StopIteration):
+            drain(db, stream, "g", lambda job: next(iter(job.data)), policy={})
+        expect.assertEqual(drain(db, stream, "g", id), 1)
+
+
 @test(in_order=[False, True], is_async=[False, True])
 def drain_works_beside_another_open_test_or_says_why_not(stream: str, in_order: bool,
                                                          is_async: bool) -> None:

@@ -16,15 +16,11 @@ const UNITS: [RegExp, number][] = [
 /** Milliseconds, or a number with a unit, such as `'30s'` or `'5 minutes'`. */
 export type Duration = number | string;
 
-function parse(text: string): number {
-	const [, amount, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z]+)$/.exec(text) ?? [];
-
-	return Number(amount) * (UNITS.find(([names]) => names.test(unit))?.[1] ?? NaN);
-}
-
 /** Durations are checked here, since an outcome that the server refuses could never be sent. */
 export function milliseconds(name: string, duration: Duration): number {
-	const ms = typeof duration === 'string' ? parse(duration) : duration;
+	const [, amount, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z]+)$/.exec(String(duration)) ?? [];
+	const ms = typeof duration !== 'string' ? duration
+		: Number(amount) * (UNITS.find(([names]) => names.test(unit))?.[1] ?? NaN);
 
 	if (typeof ms !== 'number' || Number.isNaN(ms)) {
 		throw new TypeError(`${name} must be milliseconds or a string such as '30s', ` +

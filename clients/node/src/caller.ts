@@ -1,14 +1,10 @@
 // The connections that the application passes to add, addMany and drain.
 
 /** A client or pool of node-postgres, or a TypeORM manager. */
-interface Queryable {
-	query(sql: string, values: string[]): Promise<unknown>;
-}
+type Queryable = { query(sql: string, values: string[]): Promise<unknown> };
 
 /** A Knex instance or transaction. */
-interface Knex {
-	raw(sql: string, values: string[]): PromiseLike<unknown>;
-}
+type Knex = { raw(sql: string, values: string[]): PromiseLike<unknown> };
 
 /** Runs a statement with the parameters $1, $2 and so on, and returns its rows or `{ rows }`. */
 export type QueryFunction = (sql: string, values: string[]) => PromiseLike<unknown>;

@@ -8,6 +8,7 @@ const QUERY_TIMEOUT_MS = 30_000;
 const IDLE_TIMEOUT_MS = 10_000;
 
 export const SERIALIZATION_FAILURE = '40001';
+export const NO_TRANSACTION = '25P01';
 
 export const ignore = (): void => {};
 

@@ -66,7 +66,7 @@ function* tokens(sql: string): Generator<Token> {
 }
 
 /** The semicolons between a function's BEGIN ATOMIC and its END do not end the statement. */
-export function* statements(sql: string): Generator<Token[]> {
+function* statements(sql: string): Generator<Token[]> {
 	let statement: Token[] = [];
 	let inBody = false;
 

@@ -113,18 +113,20 @@ export class Waiter {
 		const list = [...sleepers.keys()];
 		const groups = list.map(({ group }) => group);
 		const token = randomInt(1, 2 ** 48);
-		let ready: number[] = [];
+		let rows: { ready: number[] | string }[] = [];
 
 		if (list.length === 0) return;
 		this.current = { sleepers, token, ending: false };
 		try {
-			ready = await waitForAny(db, groups, [...sleepers.values()], token);
+			rows = await query(db, "CALL stream.xwaitgroup_many($1, $2, '5s', $3, $4, $5)", [
+				groups.map(({ stream }) => stream), groups.map(({ name }) => name),
+				groups.map(({ consumer }) => consumer), [...sleepers.values()], token]);
 		} catch (error) {
 			if (sqlstate(error) !== QUERY_CANCELED) throw error; // a short statement_timeout
 		}
 		this.current = undefined;
-		for (const position of ready) {
-			const sleeper = list[position - 1];
+		for (const position of String(rows[0]?.ready).match(/\d+/g) ?? []) {
+			const sleeper = list[Number(position) - 1];
 
 			if (!sleeper || !this.sleepers.delete(sleeper)) continue;
 			this.woken.add(sleeper);
@@ -155,15 +157,4 @@ export class Waiter {
 
 		for (const sleeper of byListener.values()) sleeper.report(error);
 	}
-}
-
-/** Returns the positions of the groups that are ready, from 1. */
-async function waitForAny(
-	db: PoolClient, groups: Group[], skipSuspects: boolean[], token: number,
-): Promise<number[]> {
-	const [row] = await query<{ ready: number[] | string }>(db,
-		"CALL stream.xwaitgroup_many($1, $2, '5s', $3, $4, $5)", [
-			groups.map(({ stream }) => stream), groups.map(({ name }) => name),
-			groups.map(({ consumer }) => consumer), skipSuspects, token]);
-	return String(row?.ready).match(/\d+/g)?.map(Number) ?? [];
 }

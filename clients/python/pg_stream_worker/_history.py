@@ -1,66 +1,65 @@
-"""What a job's handles have run in savepoints, so that a rollback undoes nobody else's writes."""
+"""A job's savepoints and who has written in them, so that a rollback undoes nobody else's."""
 
-import itertools
-import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
-UNKNOWN = "?"       # the text of a statement that does not pass through execute()
 NESTED = "stream_nested_"       # begins the name of a savepoint that stands for a transaction
-
-# The keywords of a statement that can write only through a function.
-READ = re.compile(r"[\s(]*((SELECT|WITH|SHOW|TABLE|VALUES)\b[^;]*)?[\s;]*", re.I)
-WRITE = re.compile(r"\b(INSERT|(?<!FOR )(?<!KEY )UPDATE|DELETE|MERGE|INTO)\b", re.I)
-QUOTED = re.compile(r"""--.*|/\*[\s\S]*?\*/|\bE'(\\.|[^'])*'|'[^']*'|"[^"]*"|"""
-                    r"(\$\w*\$)[\s\S]*?\2", re.I)
-CALL = re.compile(r'([\w$]+)"?\s*\(')
-WRITING_FUNCTION = """SELECT FROM pg_catalog.pg_proc WHERE lower(proname) = ANY ('{{{}}}')
-    AND provolatile = 'v' AND (proparallel = 'u' OR proname = 'pg_notify')"""
 
 
 @dataclass(eq=False)
-class Step:
-    handle: Any
-    sql: str = ""
-    savepoint: str = ""     # it has set this savepoint, which still exists
+class Savepoint:
+    owner: Any
+    name: str
+    shared: bool = False    # another handle has run a statement since
+    writers: set[Any] = field(default_factory=set)      # after it, and before the next
 
 
-class History(list[Step]):
-    """The steps since the first savepoint, unless they have been rolled back."""
+class History(list[Savepoint]):
+    """One handle runs between two results of write_mark().  Unless they are equal, it wrote."""
 
-    def find(self, savepoint: str) -> Step | None:
-        return next((step for step in reversed(self) if step.savepoint == savepoint), None)
+    mark: bytes | None = None
+    active: Any = None      # the handle that has run a statement since the mark
 
-    def since(self, start: Step) -> list[Step]:
-        return list(itertools.takewhile(lambda step: step is not start, reversed(self)))
+    def since(self, name: str) -> list[Savepoint]:
+        """The newest savepoint of that name, and those after it."""
+        return next((self[at:] for at in reversed(range(len(self))) if self[at].name == name), [])
 
-    def release(self, start: Step) -> None:
-        for step in start, *self.since(start):
-            step.savepoint = ""
-        if not any(step.savepoint for step in self):
-            self.clear()
+    def note(self, mark: bytes | None) -> None:
+        if self and self.active and (mark is None or mark != self.mark):
+            self[-1].writers.add(self.active)
+        self.mark, self.active = mark, None
 
-    def undo(self, start: Step, handle: Any) -> list[Step]:
-        """Returns the steps that were not the handle's to undo.
+    def run(self, handle: Any, pipelined: bool) -> None:
+        if self.active not in (None, handle):
+            self.note(None)
+        self.active = handle
+        if pipelined:
+            self.note(None)
+        for each in self:
+            each.shared |= each.owner is not handle
+
+    def needs_mark(self, handle: Any) -> bool:
+        """Before it runs a statement.  A handle that has the connection to itself needs none."""
+        return bool(self and (self.active or not self.mark)) and (
+            self.active not in (None, handle) or any(each.owner is not handle for each in self))
+
+    def release(self, ended: list[Savepoint]) -> None:
+        if ended and (at := self.index(ended[0])):
+            self[at - 1].writers.update(*(each.writers for each in ended))
+        self[:] = (each for each in self if each not in ended)
+
+    def undo(self, name: str, handle: Any) -> bool:
+        """Returns whether that costs another handle a write or its open transaction.
 
         job.db, the handle with autocommit, is the connection that an ORM borrows.  So its
         savepoints cover the ORM's statements, and the ORM's savepoints cover its own.
         """
-        undone = self.since(start)
-        del self[len(self) - len(undone):]
-        covers = start.handle is handle and not start.savepoint.startswith(NESTED)
-        return [step for step in undone if step.handle is not handle and (
-            step is step.handle._nested
-            or not (covers and (handle._autocommit or step.handle._autocommit)))]
-
-
-def may_write(steps: list[Step], run: Any) -> Any:
-    """A generator for psycopg's wait(), like run, which sends a command."""
-    texts = {step.sql for step in steps}
-    if any(not READ.fullmatch(bare := QUOTED.sub(" ", text)) or WRITE.search(bare)
-           for text in texts):
-        return True
-    if not (calls := {f'"{name}"' for text in texts for name in CALL.findall(text.lower())}):
-        return False
-    result = yield from run(WRITING_FUNCTION.format(",".join(calls)))
-    return result is None or result.ntuples > 0     # a pipeline has no result yet
+        start = (undone := self.since(name))[0]
+        if self.active is start.owner:      # any other has a mark before its last, failed statement
+            self.note(None)
+        covers = start.owner is handle and not name.startswith(NESTED)
+        lost = any(each.owner is not handle and each is each.owner._nested for each in undone[1:])
+        for other in {other for each in undone for other in each.writers} - {handle}:
+            lost |= not (covers and (handle._autocommit or other._autocommit))
+        self[-len(undone):], start.writers, self.active = [start], set(), None
+        return lost

@@ -16,7 +16,7 @@ import psycopg.sql
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
-from ._history import NESTED, UNKNOWN, History, Step, may_write
+from ._history import NESTED, History, Savepoint
 from ._job import StartupError
 from ._threads import resolved
 
@@ -30,6 +30,7 @@ NOT_YOURS = ("a job handler must not {}; for a nested transaction use job.db.tra
              "give an ORM job.connect")
 SHARED = ("rolling this transaction back would also undo what the handler has written beside it "
           "on job.db; commit it, or end it first")
+OVERLAP = "transaction() blocks have overlapped on one connection; run them one after another"
 
 # The private members of psycopg that handles rely on.
 PRIVATE = {psycopg.Connection: "_adapters _autocommit _check_connection_ok _exec_command lock wait "
@@ -116,13 +117,8 @@ class Loan:
         vars(handle).update(
             vars(self.connection), _loan=self, _autocommit=autocommit, _num_transactions=0,
             _adapters=self.connection.adapters, row_factory=tuple_row,
-            cursor_factory=translating(psycopg.AsyncCursor if is_async else psycopg.Cursor),
-            server_cursor_factory=translating(self.connection.server_cursor_factory))
+            cursor_factory=translating(psycopg.AsyncCursor if is_async else psycopg.Cursor))
         return handle
-
-    @property
-    def aborted(self) -> bool:
-        return bool(self.connection.pgconn.transaction_status == TransactionStatus.INERROR)
 
     def check(self) -> None:
         if self.ended:
@@ -142,16 +138,21 @@ class Loan:
         except psycopg.errors.SerializationFailure:
             self.conflict = True
             raise
+        except psycopg.transaction.OutOfOrderTransactionNesting:
+            self.refuse(OVERLAP)
+            raise
         finally:        # a longer statement may have hidden a ROLLBACK
             if self.connection.pgconn.transaction_status == TransactionStatus.IDLE:
                 self.refuse(NOT_YOURS.format("COMMIT or ROLLBACK"))
 
 
 class Handle:
+    pgconn: Any
     _loan: Loan
     _autocommit: bool
-    _nested: Step | None = None     # the savepoint that stands for its transaction
-    _sql = UNKNOWN                  # the statement that is about to start
+    _nested: Savepoint | None = None    # it stands for the handle's transaction
+    _sql = ""                           # the statement that is about to start
+    _status = property(lambda self: self.pgconn.transaction_status)
 
     def __del__(self) -> None:
         """The real connection stays open."""
@@ -170,26 +171,40 @@ class Handle:
 
     def _start_query(self) -> Commands:
         """psycopg runs this before each statement, to begin a transaction if there is none."""
-        sql, self._sql, loan = self._sql, UNKNOWN, self._loan
+        sql, self._sql, loan = self._sql, "", self._loan
         if end := END.fullmatch(sql):
-            yield from self._finish(commit=bool(end[1]))
-            return
+            return (yield from self._finish(commit=bool(end[1])))
         if (begins := BEGIN.fullmatch(sql)) and self._nested:
             raise loan.refuse("the job's db already has a nested transaction")
         if begins or not (self._autocommit or self._nested):
             loan.savepoints += 1
-            self._nested = Step(self, savepoint=f"{NESTED}{loan.savepoints}")
+            yield from self._mark(f"SAVEPOINT {NESTED}{loan.savepoints}")
+            self._nested = Savepoint(self, f"{NESTED}{loan.savepoints}")
             loan.history.append(self._nested)
-            yield from self._run(f"SAVEPOINT {self._nested.savepoint}")
-        yield from self._follow("" if begins else sql)
+        yield from self._follow(sql)
+
+    def _watched(self, commands: Any) -> Any:
+        """Precedes whatever psycopg sends, so also the start of a pipeline."""
+        if self._loan.history.needs_mark(self) and self._status == TransactionStatus.INTRANS:
+            yield from self._mark()
+        return (yield from commands)
+
+    def _mark(self, command: str = "") -> Any:
+        """Asks the server if the active handle has written.  command shares the round trip."""
+        if self.pgconn.pipeline_status:     # it would have no result yet
+            self._loan.history.note(None)
+            return (yield from self._run(command or "SELECT"))
+        cursor: Any = psycopg.Cursor(self._loan.connection)     # ours may be starting a pipeline
+        yield from cursor._execute_gen(f"{command}; SELECT stream.write_mark()", prepare=False)
+        cursor.nextset()
+        self._loan.history.note(cursor.pgresult.get_value(0, 0))
 
     def _run(self, command: Any, *args: Any, **kwargs: Any) -> Any:
         return getattr(super(), "_exec_command")(command, *args, **kwargs)
 
     def _exec_command(self, command: Any, *args: Any, **kwargs: Any) -> Any:
         """The savepoints of transaction() come this way, and a named cursor's FETCH."""
-        if SAVEPOINT.fullmatch(sql := self._text(command)):
-            yield from self._follow(sql)
+        yield from self._follow(self._text(command))
         return (yield from self._run(command, *args, **kwargs))
 
     def _text(self, query: Any) -> str:
@@ -197,29 +212,31 @@ class Handle:
             query = query.as_bytes(cast(Any, self))
         if isinstance(query, bytes):
             query = query.decode(errors="replace")
-        return query if isinstance(query, str) else UNKNOWN
+        return query if isinstance(query, str) else ""
 
     def _follow(self, sql: str) -> Commands:
-        history = self._loan.history
+        history, aborted = self._loan.history, self._status == TransactionStatus.INERROR
         if not (match := SAVEPOINT.fullmatch(sql)):
-            if history:
-                history.append(Step(self, sql))
+            if not aborted:
+                history.run(self, pipelined=bool(self.pgconn.pipeline_status))
             return
         verb, name = match[1].upper(), match[2].strip('"') if '"' in match[2] else match[2].lower()
-        if verb == "ROLLBACK" and (start := history.find(name)):
-            yield from self._undo(start)
-        elif verb == "SAVEPOINT" and not self._loan.aborted:
-            history.append(Step(self, savepoint=name))
-        elif not self._loan.aborted and (start := history.find(name)):
-            history.release(start)
+        if verb == "ROLLBACK" and history.since(name):
+            yield from self._undo(name)
+        elif verb == "RELEASE" and not aborted:
+            history.release(history.since(name))
+        elif verb == "SAVEPOINT" and not aborted:
+            if history:
+                yield from self._mark()
+            else:
+                history.note(None)
+            history.append(Savepoint(self, name))
 
-    def _undo(self, start: Step) -> Commands:
-        """Precedes a ROLLBACK TO, and refuses it if it costs another its write or transaction."""
-        if others := self._loan.history.undo(start, self):
-            yield from self._run(f'ROLLBACK TO "{start.savepoint}"')    # ends an aborted state
-            if any(step is step.handle._nested for step in others) or (
-                    yield from may_write(others, self._run)):
-                raise self._loan.refuse(SHARED)
+    def _undo(self, name: str) -> Commands:
+        """Rolls back, and fails the attempt if that costs another its write or transaction."""
+        if self._loan.history.undo(name, self):
+            raise self._loan.refuse(SHARED)
+        yield from self._mark(f'ROLLBACK TO "{name}"')
 
     def _finish(self, commit: bool) -> Commands:
         """Stands for the handle's COMMIT or ROLLBACK."""
@@ -228,27 +245,22 @@ class Handle:
             if self._autocommit:
                 raise self._loan.refuse(NOT_YOURS.format("COMMIT" if commit else "ROLLBACK"))
             return
-        if not (name := start.savepoint) and not commit:
+        if not commit and start not in history:
             raise self._loan.refuse(SHARED)     # another's RELEASE has taken its savepoint
         if not commit:
-            yield from self._undo(start)
-            yield from self._run(f"ROLLBACK TO {name}")
+            yield from self._undo(start.name)
         # RELEASE would take the later savepoints of other handles with it.
-        if not name or any(step.savepoint and step.handle is not self
-                           for step in history.since(start)):
-            start.savepoint = ""
-            yield from self._run("SELECT")
-        else:
-            history.release(start)
-            yield from self._run(f"RELEASE {name}")
+        alone = (ended := history.since(start.name)) and all(each.owner is self for each in ended)
+        history.release(ended if alone else ended[:1])
+        yield from self._run(f"RELEASE {start.name}" if alone else "SELECT")
 
     def _end_gen(self, commit: bool) -> Commands:
         """An ORM rolls back a session that has only read, which need not undo others' writes."""
-        start = self._nested
-        if start and start.savepoint and not (commit or self._autocommit or self._loan.aborted):
-            steps = self._loan.history.since(start)
-            own = [step for step in steps if step.handle is self]
-            commit = len(own) < len(steps) and not (yield from may_write(own, self._run))
+        ended = self._loan.history.since(self._nested.name) if self._nested else []
+        if ended and ended[0].shared and not (
+                commit or self._autocommit or self._status == TransactionStatus.INERROR):
+            yield from self._mark()
+            commit = not any(self in each.writers for each in ended)
         yield from self._finish(commit)
 
     def commit(self: Any) -> Any:
@@ -264,9 +276,9 @@ class Handle:
 
 
 class Lent(Handle, psycopg.Connection[Any]):
-    def wait(self, *args: Any, **kwargs: Any) -> Any:
+    def wait(self, gen: Any, *args: Any, **kwargs: Any) -> Any:
         with self._loan.use():
-            return super().wait(*args, **kwargs)
+            return super().wait(self._watched(gen), *args, **kwargs)
 
     def close(self) -> None:
         if self._nested and not self._loan.ended:
@@ -279,9 +291,9 @@ class Lent(Handle, psycopg.Connection[Any]):
 
 
 class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
-    async def wait(self, *args: Any, **kwargs: Any) -> Any:
+    async def wait(self, gen: Any, *args: Any, **kwargs: Any) -> Any:
         with self._loan.use():
-            return await super().wait(*args, **kwargs)
+            return await super().wait(self._watched(gen), *args, **kwargs)
 
     async def close(self) -> None:
         if self._nested and not self._loan.ended:
@@ -299,11 +311,6 @@ class Translating:
         sql = self.connection._sql = self.connection._text(query)
         yield from getattr(super(), "_execute_gen")(
             "" if BEGIN.fullmatch(sql) or END.fullmatch(sql) else query, *args, **kwargs)
-
-    def _declare_gen(self: Any, query: Any, *args: Any, **kwargs: Any) -> Any:
-        """A named cursor writes only if its query does."""
-        self.connection._sql = self.connection._text(query)
-        yield from getattr(super(), "_declare_gen")(query, *args, **kwargs)
 
 
 @functools.cache

@@ -42,9 +42,6 @@ class Waiter:
         if self.current.get(group) != watch:
             self.changed.set()
 
-    def forget(self, group: Group) -> None:
-        self.idle.pop(group, None)
-
     async def run(self) -> None:
         failures, reported = 0, None
         while True:
