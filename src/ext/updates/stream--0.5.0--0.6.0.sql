@@ -46,7 +46,12 @@ CREATE FUNCTION stream.xpause(
     AS 'MODULE_PATHNAME', 'stream_xpause' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xpause IS
     'Releases a job without counting its attempt, and pauses its group for at least a duration.';
-GRANT EXECUTE ON FUNCTION stream.xjoin, stream.xfail, stream.xpause TO PUBLIC;
+
+CREATE FUNCTION stream.write_mark() RETURNS text
+    AS 'MODULE_PATHNAME', 'stream_write_mark' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.write_mark IS
+    'Returns a value that changes when the transaction writes.';
+GRANT EXECUTE ON FUNCTION stream.xjoin, stream.xfail, stream.xpause, stream.write_mark TO PUBLIC;
 
 CREATE FUNCTION stream.health_rows(
     OUT stream stream.stream, OUT grp text, OUT status text, OUT reason text, OUT detail text,
