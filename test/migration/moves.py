@@ -8,6 +8,8 @@ import io
 import itertools
 import os
 import random
+import re
+import shlex
 import subprocess
 import sys
 import time
@@ -331,15 +333,40 @@ class Moves(unittest.TestCase):
             self.assert_script(REDIS_URL, PORT_URL, key, "--finish", says="starting over")
             self.assertEqual(state(port, key), state(old, key))
 
-    def test_pipe_of_the_manual(self):
-        change(old, self.key, self.rng, 50)
-        subprocess.run(
-            f"""redis-cli -s {SOCKET} -D '' --raw DUMP {self.key} |
-                    redis-cli --no-auth-warning -u {PORT_URL} -x RESTORE {self.key} 0
-                redis-cli --no-auth-warning -u {PORT_URL} -D '' --raw DUMP {self.key} \\
-                    VERSION {DUMP_VERSION} | redis-cli -s {SOCKET} -n 1 -x RESTORE {self.key} 0""",
-            shell=True, check=True, stdout=subprocess.DEVNULL)
-        self.assertEqual(state(back, self.key), state(old, self.key))
+    def test_commands_of_the_manual(self):
+        """Runs the guide's examples as printed, apart from the addresses and Redis' version."""
+        tree, keys = os.environ["STREAM_TREE"], ("orders", "invoices")
+        with open(f"{tree}/docs/guides/from-redis.md", encoding="utf-8") as page:
+            command, pipes, paged = re.findall(r"^```\w+\n(.*?)^```$", page.read(), re.M | re.S)
+
+        def shell(text):
+            for printed, ours in [("redis://old:6379", shlex.quote(REDIS_URL)),
+                                  ("redis://app:secret@pghost:6379", PORT_URL),
+                                  ("-u $REDIS", f"-s {SOCKET}"), ("$PG", PORT_URL),
+                                  ("VERSION 7.0", f"VERSION {DUMP_VERSION}"),
+                                  ("tools/", f"{sys.executable} {tree}/tools/")]:
+                text = text.replace(printed, ours)
+            run = subprocess.run(["sh", "-ec", text], capture_output=True, text=True)
+            self.assertEqual(run.returncode, 0, run.stderr)
+
+        for key in keys:
+            change(old, key, self.rng, 50)
+        old(*shlex.split(command.replace("pghost 6379", f"127.0.0.1 {PORT}")))
+        for key in keys:
+            self.assertEqual(state(port, key), state(old, key))
+
+        port("DEL", *keys)
+        shell(paged)
+        for key in keys:
+            self.assertEqual(state(port, key), state(old, key, False))
+
+        port("DEL", *keys)
+        there, home = pipes.splitlines()
+        original = state(old, "orders")
+        shell(there)
+        old("DEL", *keys)
+        shell(home)
+        self.assertEqual(state(old, "orders"), original)
 
     def test_empty_stream(self):
         change(old, self.key, self.rng, 0)

@@ -16,7 +16,9 @@ my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.que
 # The guides and sections whose examples another file runs.
 my %OWN_TEST = (
 	dashboards => 'docs_dashboards.pl',
+	'from-redis' => 'migration.pl',
 	orms => 'docs_recipes.pl',
+	repairing => 'docs_repairing.pl',
 	resending => 'publish_recovery.pl',
 	sharding => 'shards.pl',
 	'Exporting JSON Lines' => 'docs_patterns.pl',
