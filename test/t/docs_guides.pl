@@ -21,6 +21,16 @@ for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/*.md})
 }
 
 # Effects that the pages describe but do not show.
+ok( $node->poll_query_until(
+		'consumer-groups', q{SELECT count(*) = 1 FROM done WHERE grp = 'audit'}),
+	'the handler of a new subscriber gets the replayed order');
+is( $node->safe_psql(
+		$_, q{
+		SELECT stream, grp FROM stream.groups WHERE consumers = 0
+		EXCEPT SELECT stream, grp FROM stream.handlers}),
+	'',
+	"every group of $_ has a consumer or handler") for qw(consumer-groups retries);
+
 is( $node->safe_psql(
 		'retries', q{
 		SELECT id, deliveries, stream.xlen('refunds-dead')

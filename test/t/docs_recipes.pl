@@ -220,7 +220,7 @@ for (['', 0, ''], [', force => true', 1, "$ordered.5"])
 
 # --- jobs without order, urgent jobs, jobs only once ----------------------
 
-query((recipe('Unordered delivery', 'sql'))[0]);
+query((recipe('Unordered delivery', 'sql'))[0] =~ s/'billing'/'thanks'/r);
 query(q{SELECT stream.xgroup_create('orders', 'strict', '$'), stream.xgroup_setid('orders', 'thanks', '$')});
 my $open = background($node, qq{BEGIN; $add SELECT count(*) FROM stream.xread('go', '0', block => '3 minutes'); COMMIT});
 
