@@ -9,18 +9,15 @@ use warnings FATAL => 'all';
 use ExtensionCatalog qw(catalog);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
+use ServerCopy;
 use StreamTest;
 use Test::More;
 
 my $here = "$ENV{STREAM_TREE}/test/releases";
 my @releases = slurp_file("$here/list") =~ /^(\d\S*)/mg;
 my $dumps = PostgreSQL::Test::Utils::tempdir();
-my $copy = PostgreSQL::Test::Utils::tempdir();
-my %dir = map { $_ => (run_command([ 'pg_config', "--$_" ]))[0] } qw(bindir pkglibdir sharedir);
+my $copy = ServerCopy->new;
 my $node;
-
-system_or_bail(
-	"tar -C / -cf - .$dir{bindir} .$dir{pkglibdir} .$dir{sharedir} | tar -C $copy -xf -");
 
 # What 0.1.0 had and now exists in another form.  sql/legacy.sql tests these calls.
 my $replaced_operator = qr/^operator stream\.([<=>]+|\?)\(stream\.stream(id|fields),/;
@@ -33,16 +30,6 @@ my $replaced_function = join('|',
 	'xcfgset(stream.stream,interval,bigint,bigint,bigint)',
 	'xgroup_set(stream.stream,text,interval,bigint,text,boolean)',
 	'xnack(stream.stream,text,text,stream.streamids,bigint,boolean,interval)');
-
-sub install
-{
-	my ($pkglibdir, $sharedir) = @_;
-
-	unlink glob "$copy$dir{pkglibdir}/stream.* $copy$dir{sharedir}/extension/stream[.-]*";
-	system_or_bail('cp', glob("$pkglibdir/stream.*"), "$copy$dir{pkglibdir}");
-	system_or_bail('cp', glob("$sharedir/extension/stream[.-]*"), "$copy$dir{sharedir}/extension");
-	return;
-}
 
 sub query
 {
@@ -273,15 +260,15 @@ for my $script (glob "$ENV{STREAM_RELEASES}/$releases[-1]/sharedir/extension/str
 {
 	my $name = $script =~ s{.*/}{}r;
 
-	ok(slurp_file("$dir{sharedir}/extension/$name") eq slurp_file($script), "$name is as released");
+	ok(slurp_file($copy->extension_dir . "/$name") eq slurp_file($script), "$name is as released");
 }
 
 for my $release (@releases)
 {
-	install(map { "$ENV{STREAM_RELEASES}/$release/$_" } qw(pkglibdir sharedir));
+	$copy->install($release);
 	$node = stream_node(
 		"release_$release",
-		install_path => "$copy$dir{bindir}" =~ s{/bin$}{}r,
+		install_path => $copy->install_path,
 		extension => 0);
 	query('postgres', "CREATE ROLE $_") for qw(maker reader stranger);
 	my @databases = fill('installed', $release);
@@ -289,7 +276,7 @@ for my $release (@releases)
 	# 0.2.0 supported a later install script that also bears the number 0.1.0.
 	if ($release eq '0.2.0')
 	{
-		system_or_bail('cp', "$here/../data/stream--0.1.0.sql", "$copy$dir{sharedir}/extension");
+		system_or_bail('cp', "$here/../data/stream--0.1.0.sql", $copy->extension_dir);
 		query('postgres', 'CREATE DATABASE repairs');
 		query('repairs', slurp_file("$here/repairs.sql"));
 		push @databases, fill('later_script', '0.1.0'),
@@ -306,7 +293,7 @@ for my $release (@releases)
 		PREPARE TRANSACTION 'across'}) if $prepares;
 	$node->stop;
 
-	install(@dir{qw(pkglibdir sharedir)});
+	$copy->install;
 	$node->start;
 	query('postgres', 'CREATE EXTENSION stream');
 	check_prepared($release) if $prepares;

@@ -2,29 +2,16 @@
 use strict;
 use warnings FATAL => 'all';
 
-use PostgreSQL::Test::Utils;
+use ServerCopy;
 use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my $old = "$ENV{STREAM_RELEASES}/0.2.0";
-my $copy = PostgreSQL::Test::Utils::tempdir();
-my %dir = map { $_ => (run_command([ 'pg_config', "--$_" ]))[0] } qw(bindir pkglibdir sharedir);
+# For the primary.  The standby runs from the original.
+my $copy = ServerCopy->new;
 
-# Into the primary's copy of the server.  The standby runs from the original.
-sub install
-{
-	my ($pkglibdir, $sharedir) = @_;
-
-	system_or_bail('cp', glob("$pkglibdir/stream.*"), "$copy$dir{pkglibdir}");
-	system_or_bail('cp', glob("$sharedir/extension/stream[.-]*"), "$copy$dir{sharedir}/extension");
-	return;
-}
-
-system_or_bail(
-	"tar -C / -cf - .$dir{bindir} .$dir{pkglibdir} .$dir{sharedir} | tar -C $copy -xf -");
-install("$old/pkglibdir", "$old/sharedir");
-my $primary = primary_node('primary', install_path => "$copy$dir{bindir}" =~ s{/bin$}{}r);
+$copy->install('0.2.0');
+my $primary = primary_node('primary', install_path => $copy->install_path);
 my $version = q{SELECT extversion FROM pg_extension WHERE extname = 'stream'};
 my $cursor = q{SELECT string_agg(fields->>'n', ' ') FROM xread('s', '0')};
 my $contents = q{
@@ -55,7 +42,7 @@ is(ask($standby, q{SELECT xlen('s')}), 5, 'a late commit arrives');
 is(answer($reader, 'FETCH ALL FROM c; COMMIT'), "3\n3\n1", 'but not in a scan that began earlier');
 
 $primary->stop;
-install(@dir{qw(pkglibdir sharedir)});
+$copy->install;
 $primary->start;
 $holder = session($primary, q{BEGIN; SELECT xadd('s', '{"n":4}')});
 ask($primary, q{SELECT xadd('s', '{"n":5}')});
