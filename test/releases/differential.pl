@@ -8,21 +8,25 @@ use JSON::PP qw(encode_json);
 use List::Util qw(first max);
 use PostgreSQL::Test::Utils;
 use RedisPort;
+use ServerCopy;
 use StreamTest;
 use Test::More;
 use Workers qw(install_clients);
 
-my $HISTORIES = $ENV{HISTORIES} // 30;
+my $HISTORIES = $ENV{HISTORIES} // 48;
 my $here = "$ENV{STREAM_TREE}/test/releases";
-my $last = "$ENV{STREAM_RELEASES}/" . (slurp_file("$here/list") =~ /^(\d\S*)/mg)[-1];
-my $copy = PostgreSQL::Test::Utils::tempdir();
-my %dir = map { $_ => (run_command([ 'pg_config', "--$_" ]))[0] } qw(bindir pkglibdir sharedir);
+my $release = (slurp_file("$here/list") =~ /^(\d\S*)/mg)[-1];
+my $copy = ServerCopy->new;
 
 # A history leaves out only what the changelog lists as corrected, and marks the place.
 my %corrected = (
+	'attempts of other tenants' => "handed back could lose an attempt to another tenant's",
 	'claims' => 'Claims could run several jobs of one `order_key` at once',
+	'long reads' => 'A transaction can read any number of jobs with `fair_key`',
 	'many repairs' => 'of about 350 jobs or more crashed the server',
-	"other groups' cursors" => 'A repair moved the `last_delivered_id` of other groups');
+	"other groups' cursors" => 'A repair moved the `last_delivered_id` of other groups',
+	'snoozed jobs' => 'A snoozed job counted as `waiting`',
+	'the order of retries' => 'A job keeps its priority and tenant when it is retried');
 my $changelog = slurp_file("$ENV{STREAM_TREE}/CHANGELOG.md") =~ s/\s+/ /gr;
 
 for my $name (slurp_file("$here/histories/calls.py") =~ /# corrected: (.*)/g)
@@ -30,15 +34,11 @@ for my $name (slurp_file("$here/histories/calls.py") =~ /# corrected: (.*)/g)
 	ok($corrected{$name} && index($changelog, $corrected{$name}) >= 0, "the changelog has: $name");
 }
 
-system_or_bail(
-	"tar -C / -cf - .$dir{bindir} .$dir{pkglibdir} .$dir{sharedir} | tar -C $copy -xf -");
-unlink glob "$copy$dir{pkglibdir}/stream[._-]* $copy$dir{sharedir}/extension/stream[.-]*";
-system_or_bail('cp', glob("$last/pkglibdir/stream[._-]*"), "$copy$dir{pkglibdir}");
-system_or_bail('cp', glob("$last/sharedir/extension/stream[.-]*"), "$copy$dir{sharedir}/extension");
+$copy->install($release);
 
-# Background retention would act at different moments on the two.
-my @conf = (conf => 'stream.max_workers = 0');
-my @old = port_node('old', @conf, install_path => "$copy$dir{bindir}" =~ s{/bin$}{}r);
+# Background retention would act at different moments on the two.  The memory is the default.
+my @conf = (conf => "stream.max_workers = 0\nstream.memory = '256MB'");
+my @old = port_node('old', @conf, install_path => $copy->install_path);
 my @new = port_node('new', @conf);
 my $version = q{SELECT extversion FROM pg_extension WHERE extname = 'stream'};
 
@@ -96,13 +96,31 @@ my @outcomes = qw(ok ok ok ok fail fail snooze fatal);
 my @jobs = map {
 	{
 		n => $_, text => "Jos\x{e9} \"$_\"\n\x{1F600}", nested => { list => [ 1.5, undef, '1' ] },
+		k => int(rand(3)) * int(rand(3)), p => int(rand(7)) - 3,
 		outcomes => [ (map { $outcomes[ rand @outcomes ] } 1 .. 5), 'ok' ]
 	}
 } 0 .. 299;
-my $plan = "$copy/plan.json";
+my $plan = PostgreSQL::Test::Utils::tempdir() . '/plan.json';
+my @failing = @jobs[ 0 .. 39 ];
+my @succeeding = map { +{ %$_, outcomes => ['ok'] } } @failing;
 
-append_to_file($plan,
-	encode_json({ jobs => \@jobs, policy => { max_deliveries => 3, backoff => ['1ms'] } }));
+sub run
+{
+	my ($name, $jobs, $concurrency, %policy) = @_;
+
+	return {
+		name => $name, jobs => $jobs, concurrency => $concurrency,
+		policy => { max_deliveries => 3, backoff => ['1ms'], %policy }
+	};
+}
+
+# With a concurrency of 1, the order of the jobs is compared too.
+append_to_file($plan, encode_json([
+	run('plain', \@jobs, 4),
+	run('tenants', \@failing, 4, fair_key => 'k', max_active_per_key => 2),
+	run('priorities', \@failing, 4, priority_key => 'p'),
+	run('turns', \@succeeding, 1, fair_key => 'k'),
+	run('urgency', \@succeeding, 1, priority_key => 'p') ]));
 
 my $app = install_clients();
 my %programs = (
@@ -114,7 +132,7 @@ my %current = (Node => "$app/node_modules/pg-stream-worker", Python => $app);
 
 for my $name (sort keys %programs)
 {
-	my @released = $programs{$name}->("$last/clients/" . lc $name);
+	my @released = $programs{$name}->("$ENV{STREAM_RELEASES}/$release/clients/" . lc $name);
 	my $before = histories($old[0], @released);
 
 	agree($name, $before, histories($new[0], $programs{$name}->($current{$name})));

@@ -1,7 +1,8 @@
 """Prints seeded histories of SQL calls and port commands, each with its result and the state.
 
 Only the interface of the last release is used, and no result depends on the clock.  Ids begin far
-in the future, so that automatic ones are consecutive.
+in the future, so that automatic ones are consecutive.  In half of the histories, the groups have a
+fair_key or priority_key.
 
 Usage: calls.py REDIS-PORT FIRST-SEED HISTORIES
 """
@@ -17,8 +18,14 @@ STEPS = 80
 POLICIES = [
     {}, {'in_order': False}, {'retry': '1h'}, {'max_deliveries': 2}, {'backoff': ['1h']},
     {'max_deliveries': 2, 'dead_letter': True}, {'max_active': 7}, {'order_key': 'k'}]
+SCHEDULES = [
+    {'fair_key': 'k'}, {'fair_key': 'k', 'max_active_per_key': 2},
+    {'fair_key': 'k', 'order_key': 'k'}, {'priority_key': 'p'}, {'priority_key': 'p'}]
+PRIORITIES = [-3000, -1, 0, 0, 1, 2, 2047, 3000, '1', 1.5, 'high', None]
 RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'}]
 TEXTS = ['plain', 'José', 'a "quote"', 'two\nlines', "it's", '\\', '😀', '', '007']
+READ = 'SELECT id, deliveries FROM {}(%(s)s, %(g)s, %(c)s, count => %(n)s)'
+COUNTS = 'SELECT pending, parked, dead FROM groups WHERE stream = %(s)s AND grp = %(g)s'
 STATE = """
     PREPARE state(text, bool) AS
     SELECT ('stream', stream, length, first_id, last_id, max_deleted_id, entries_added)::text
@@ -38,9 +45,11 @@ class History:
         self.random = random.Random(seed)
         self.cursor, self.port = cursor, port
         self.stream, self.dead = f's{seed}', f's{seed}-dead'
-        self.keyed = set()
-        self.in_transaction = self.repaired = False
+        self.policies = {}
+        self.retried, self.snoozed = set(), set()
+        self.in_transaction = self.must_commit = self.repaired = False
         self.repairs = seed % 2 == 0
+        self.schedules = seed % 4 >= 2
         self.added = 0
 
     def query(self, text, **values):
@@ -70,7 +79,8 @@ class History:
         return self.random.choice(choices)
 
     def count(self):
-        return self.pick(1, 1, 2, 3, 5, 10, 40, self.pick(120, 350, 1001))
+        most = 120 if self.schedules else self.pick(120, 350, 1001)    # corrected: long reads
+        return self.pick(1, 1, 2, 3, 5, 10, 40, most)
 
     def id(self):
         return f'{BASE}-{self.random.randint(1, self.added + 1)}'
@@ -89,6 +99,7 @@ class History:
         self.added += 1
         return json.dumps({
             'n': self.added, 'k': self.random.randint(1, 6), 'text': self.pick(*TEXTS),
+            'p': self.pick(*PRIORITIES),
             'more': self.pick(None, True, 1.5, [1, self.pick(*TEXTS)], {'b': 1, 'a': 'é'})
         }, ensure_ascii=self.pick(True, False))
 
@@ -100,8 +111,10 @@ class History:
             policy = dict(self.pick(*POLICIES))
             if 'dead_letter' in policy:
                 policy['dead_letter'] = self.dead
-            if 'order_key' in policy:
-                self.keyed.add(group)
+            if self.schedules:
+                policy.pop('order_key', None)
+                policy.update(self.pick(*SCHEDULES))
+            self.policies[group] = policy
             self.sql('SELECT xgroup_declare(%(s)s, %(g)s, %(o)s)', g=group, o=json.dumps(policy))
 
     def sql_add(self, _group, _consumer):
@@ -117,10 +130,39 @@ class History:
             self.sql('SELECT xadd(%(s)s, ' + ('%(m)s)' if kind == 'plain' else 'pack_text(%(m)s))'),
                      m=self.message())
 
+    def order_is_promised(self, group):
+        """Not while a job awaits its retry.  With fair_key, a retry shifts all later turns too."""
+        if not self.schedules:
+            return True
+        if 'priority_key' in self.policies[group]:
+            return group not in self.awaiting_retries()     # corrected: the order of retries
+        return group not in self.retried
+
+    def awaiting_retries(self):
+        return {row[0] for row in self.query(
+            'SELECT grp FROM groups WHERE stream = %(s)s AND released > 0')}
+
+    def drain(self, call, group, consumer):
+        """Takes every job that is ready, so that their order makes no difference."""
+        if self.policies[group].keys() & {'max_active', 'max_active_per_key', 'order_key'}:
+            if self.in_transaction:     # only a commit makes room for the next job
+                return
+            call = 'xconsume'
+        if 'fair_key' in self.policies[group] and group in self.awaiting_retries():
+            self.must_commit = self.in_transaction      # corrected: attempts of other tenants
+        jobs, before = [], None
+        # A read that only parks exhausted jobs is empty too.
+        while (state := (len(jobs), self.query(COUNTS, g=group))) != before:
+            before = state
+            jobs += self.query(READ.format(call), g=group, c=consumer, n=0)
+        print('drain', call, group, consumer, '=>', sorted(jobs))
+
     def sql_read(self, group, consumer):
         call = self.pick('xreadgroup', 'xreadgroup', 'xreadgroup', 'xconsume')
-        self.sql(f'SELECT id, deliveries FROM {call}(%(s)s, %(g)s, %(c)s, count => %(n)s)',
-                 g=group, c=consumer, n=self.count())
+        if not self.order_is_promised(group):
+            self.drain(call, group, consumer)
+            return
+        self.sql(READ.format(call), g=group, c=consumer, n=self.count())
 
     def sql_range(self, group, _consumer):
         self.sql(self.pick(
@@ -130,19 +172,31 @@ class History:
             'SELECT grp, deliveries, consumer, error FROM xjob(%(s)s, %(id)s) ORDER BY 1',
             "SELECT id, deliveries, error FROM xjobs(%(s)s, %(g)s, 'dead')"), id=self.id(), g=group)
 
+    def sql_keys(self, group, _consumer):
+        if group in self.snoozed:   # corrected: snoozed jobs
+            self.sql('SELECT key, active FROM xgroup_keys(%(s)s, %(g)s) '
+                     'WHERE active > 0 ORDER BY key', g=group)
+        else:
+            self.sql('SELECT * FROM xgroup_keys(%(s)s, %(g)s) ORDER BY key', g=group)
+
     def sql_finish(self, group, consumer):
-        self.sql(self.pick(
+        call = self.pick(
             'SELECT xack(%(s)s, %(g)s, %(ids)s::streamid[])',
             'SELECT xack_owned(%(s)s, %(g)s, %(c)s, %(ids)s::streamid[])',
             'SELECT * FROM xackdel(%(s)s, %(g)s, %(ids)s::streamid[], %(refs)s)',
             "SELECT xnack(%(s)s, %(g)s, %(mode)s, %(ids)s::streamid[], reason => 'no')",
             "SELECT xnack(%(s)s, %(g)s, %(mode)s, %(ids)s::streamid[], delay => '1h')",
-            'SELECT xnack_owned(%(s)s, %(g)s, %(c)s, %(mode)s, %(ids)s::streamid[])'),
-            g=group, c=consumer, ids=self.ids(group), mode=self.pick('FAIL', 'SILENT', 'FATAL'),
-            refs=self.pick('DELREF', 'KEEPREF', 'ACKED'))
+            'SELECT xnack_owned(%(s)s, %(g)s, %(c)s, %(mode)s, %(ids)s::streamid[])')
+        if self.repaired:   # corrected: other groups' cursors
+            call = call.replace('* FROM xackdel', 'id, sign(result) FROM xackdel')
+        mode = self.pick('FAIL', 'SILENT', 'FATAL')
+        if 'delay' in call and mode == 'SILENT':
+            self.snoozed.add(group)
+        self.sql(call, g=group, c=consumer, ids=self.ids(group), mode=mode,
+                 refs=self.pick('DELREF', 'KEEPREF', 'ACKED'))
 
     def sql_claim(self, group, consumer):
-        if group in self.keyed:     # corrected: claims
+        if 'order_key' in self.policies[group]:     # corrected: claims
             return
         self.sql(self.pick(
             "SELECT id FROM xclaim(%(s)s, %(g)s, %(c)s, '0', %(ids)s::streamid[])",
@@ -172,7 +226,12 @@ class History:
             g=group, ids=self.ids(group, 100))     # corrected: many repairs
 
     def transaction(self, _group, _consumer):
-        self.sql(self.pick('COMMIT', 'COMMIT', 'ROLLBACK') if self.in_transaction else 'BEGIN')
+        command = self.pick('COMMIT', 'COMMIT', 'ROLLBACK') if self.in_transaction else 'BEGIN'
+        if self.must_commit:
+            command, self.must_commit = 'COMMIT', False
+        if command == 'ROLLBACK':
+            self.retried.update(self.policies)
+        self.sql(command)
         self.in_transaction = not self.in_transaction
 
     def redis(self, group, consumer):
@@ -180,8 +239,9 @@ class History:
             return
         stream, ids = self.stream, self.ids(group, 40)
         self.added += 1
-        self.command(*self.pick(
-            ['XADD', stream, '*', 'k', self.random.randint(1, 6), 'text', self.pick(*TEXTS)],
+        command = self.pick(
+            ['XADD', stream, '*', 'k', self.random.randint(1, 6), 'text', self.pick(*TEXTS),
+             'p', self.random.randint(-2, 2)],
             ['XADD', stream, 'MAXLEN', 500, '*', 'k', 1],
             ['XADD', stream, self.id(), 'k', 1],
             ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 3, 'STREAMS', stream, '>'],
@@ -190,14 +250,19 @@ class History:
             ['XACK', stream, group, *ids],
             ['XDEL', stream, *ids[:3]],
             ['XPENDING', stream, group],
-            ['XLEN', stream]))
+            ['XLEN', stream])
+        if command[-1] != '>' or self.order_is_promised(group):
+            self.command(*command)
 
     def run(self):
         steps = [self.sql_add, self.sql_read, self.sql_finish, self.redis] * 3 + [
-            self.sql_range, self.sql_claim, self.sql_remove, self.sql_repair, self.transaction]
+            self.sql_range, self.sql_keys, self.sql_claim, self.sql_remove, self.sql_repair,
+            self.transaction]
         self.begin()
         for _ in range(STEPS):
             self.pick(*steps)(self.pick(*'ab'), self.pick('ann', 'bob'))
+            if self.schedules:
+                self.retried |= self.awaiting_retries()
             # corrected: other groups' cursors
             for row, in self.query('EXECUTE state(%(s)s, %(cursors)s)', cursors=not self.repaired):
                 print('  ', row)

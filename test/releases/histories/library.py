@@ -1,4 +1,4 @@
-"""Prints what the Python library makes of a plan: each job's outcomes, attempt by attempt.
+"""Prints what the Python library makes of some plans: each job's outcomes, attempt by attempt.
 
 Only the interface of the last release is used.
 
@@ -6,6 +6,7 @@ Usage: library.py PLAN-FILE
 """
 import asyncio
 import collections
+import itertools
 import json
 import sys
 
@@ -22,11 +23,12 @@ WRITE = 'INSERT INTO written VALUES (%s, %s)'
 
 
 async def run(connection, stream, plan, transactional, threads):
-    calls = collections.defaultdict(list)
+    calls, order = collections.defaultdict(list), []
 
     def act(job):
         n = job.data['n']
         calls[n].append(job.attempt)
+        order.append(n)
         assert job.data == plan['jobs'][n]
         outcome = job.data['outcomes'][len(calls[n]) - 1]
         if outcome != 'ok':
@@ -48,25 +50,26 @@ async def run(connection, stream, plan, transactional, threads):
             add(connection, stream, job)
         add_many(connection, stream, plan['jobs'][20:])
     worker = Worker(on_error=lambda *_: None)
-    worker.handler(stream, 'g', policy=plan['policy'], transactional=transactional, concurrency=4)(
-        in_thread if threads else in_loop)
+    worker.handler(stream, 'g', policy=plan['policy'], transactional=transactional,
+                   concurrency=plan['concurrency'])(in_thread if threads else in_loop)
     serving = asyncio.create_task(worker.serve())
     while not serving.done() and connection.execute(UNFINISHED, [stream]).fetchone() != (0,):
         await asyncio.wait([serving], timeout=0.02)
     worker.stop()
     await serving
     print('history', stream)
+    if plan['concurrency'] == 1:
+        print('order', *order)
     for row in sorted(calls.items()) + connection.execute(RESULT, {'s': stream}).fetchall():
         print(*row)
 
 
 def main(file):
     with open(file, encoding='utf-8') as text, psycopg.connect(autocommit=True) as connection:
-        plan = json.load(text)
-        for transactional in False, True:
-            for threads in False, True:
-                stream = f'python, transactional {transactional}, threads {threads}'
-                asyncio.run(run(connection, stream, plan, transactional, threads))
+        plans = json.load(text)
+        for plan, transactional, threads in itertools.product(plans, (False, True), (False, True)):
+            stream = f'python, {plan["name"]}, transactional {transactional}, threads {threads}'
+            asyncio.run(run(connection, stream, plan, transactional, threads))
 
 
 main(sys.argv[1])
