@@ -11,16 +11,18 @@ import handlers
 import repairs
 import port
 import rates
+import release
 import stall
 import standby
 import steady
 from meters import Meter
 from servers import RESULTS, pg_config, postgres, version
 
-PEERS = ("redis", "pgq", "pgmq")
+PEERS = ("redis", "pgq", "pgmq", "release")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
           "storage": list(costs.storage()), "finding": list(finding.finding()),
-          "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions())}
+          "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
+          "release": list(release.release())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
          "port_consume": port.consume, "port_crowd": port.crowd, "port_roles": port.roles,

@@ -15,13 +15,7 @@ build_and_install
 wipe_dir compare
 RUN=$(run_dir compare)
 trap 'wipe_dir compare' EXIT
-# stream.memory has its default, which test/stream.conf lowers.
-cluster_start "$RUN" "shared_buffers = '512MB'" "stream.memory = '256MB'" "max_wal_size = '8GB'" \
-	"checkpoint_timeout = '30min'" "log_min_messages = warning" "jit = off" \
-	"search_path = 'public, stream'"
-"$BINDIR/psql" -X -q -h "$RUN" -v ON_ERROR_STOP=1 -c 'CREATE EXTENSION stream' \
-	-f "$ROOT/test/bench/payloads.sql" postgres <"$ROOT/test/data/earthquakes.csv"
-cluster_stop "$RUN"
 
 export RUN PG_CONFIG SERVER_USER
+"$ROOT/test/bench/create-cluster.sh" "$RUN"
 /usr/bin/python3 -B -u "$ROOT/test/bench/compare.py" "$@"

@@ -25,6 +25,12 @@ ROLES = 8
 CUSTOMERS = 200                 # streams of each role
 PIPELINE = 50
 WARMUP = 0.5                    # seconds, in which the port starts its backends
+ROLE = """DO $$ BEGIN IF to_regrole('bench') IS NULL THEN
+    CREATE ROLE bench LOGIN PASSWORD 'bench';
+    CREATE ROLE second LOGIN PASSWORD 'second' IN ROLE bench;
+    GRANT EXECUTE ON PROCEDURE redis_serve TO bench;
+    GRANT INSERT ON stream.streams TO bench;
+    END IF; END $$"""
 
 Server = Callable[[int], ContextManager[int]]
 
@@ -50,24 +56,22 @@ class Client(Redis):
         self.socket.close()
 
 
+def first_client() -> Client:
+    """Connects as soon as the listener has started."""
+    while True:
+        try:
+            return Client(STREAM_PORT)
+        except ConnectionRefusedError:
+            time.sleep(0.02)
+
+
 @contextmanager
 def our_port(entries: int) -> Iterator[int]:
     """Like redis(): this many events wait for group g of stream q."""
-    role = """DO $$ BEGIN IF to_regrole('bench') IS NULL THEN
-        CREATE ROLE bench LOGIN PASSWORD 'bench';
-        CREATE ROLE second LOGIN PASSWORD 'second' IN ROLE bench;
-        GRANT EXECUTE ON PROCEDURE redis_serve TO bench;
-        GRANT INSERT ON stream.streams TO bench;
-        END IF; END $$"""
-    prepare((role, *backlog(entries), "SELECT xowner('q', 'bench')"),
+    prepare((ROLE, *backlog(entries), "SELECT xowner('q', 'bench')"),
             ("max_connections=100", "stream.redis_user=bench", f"stream.redis_port={STREAM_PORT}",
              "stream.redis_address=127.0.0.1"))
-    while True:
-        try:
-            Client(STREAM_PORT).close()
-            break
-        except ConnectionRefusedError:
-            time.sleep(0.02)
+    first_client().close()
     yield STREAM_PORT
 
 

@@ -18,6 +18,7 @@ RESULTS = HERE.parent.parent / "build/compare-results"
 RUN = Path(os.environ["RUN"])
 CONNINFO = f"host={RUN} dbname=postgres"
 REDIS_SOCKET = RUN / "redis.sock"
+LAST_RELEASE, LAST_COMMIT = (HERE.parent / "releases/list").read_text().split()[-2:]
 
 
 def output(*command: object, user: str | None = None) -> str:
@@ -35,7 +36,11 @@ def pg_config(option: str) -> str:
 
 @cache
 def version(peer: str) -> str | None:
-    """The version of Redis or of an extension, or None if it is not installed."""
+    """The version of Redis, an extension or the last release, or None if it is not installed."""
+    if peer == "release":       # which is built from the git history
+        found = shutil.which("git") and not subprocess.call(
+            ["git", "-C", HERE, "cat-file", "-e", LAST_COMMIT], stderr=subprocess.DEVNULL)
+        return LAST_RELEASE if found else None
     if peer == "redis":
         program = shutil.which("redis-server")
         return program and output(program, "--version").split()[2].removeprefix("v=")
@@ -60,13 +65,14 @@ class Postgres:
 
     def __init__(self, directory: str = "data") -> None:
         self.directory = directory
+        self.bindir = Path(pg_config("bindir"))
         self.process: subprocess.Popen[bytes] | None = None
         self.command: list[str] = []
 
     def use(self, *settings: str, wrapper: Sequence[str] = ()) -> None:
-        command = [*wrapper, f"{pg_config('bindir')}/postgres", "-D", self.directory,
+        command = [*wrapper, f"{self.bindir}/postgres", "-D", self.directory, "-k", str(RUN),
                    *(f"--{setting}" for setting in settings)]
-        if command != self.command:
+        if command != self.command or not self.process:
             self.command = command
             self.restart()
 
