@@ -67,6 +67,7 @@ class History:
             if self.in_transaction:
                 self.query('ROLLBACK TO step')
         print(' '.join(text.split()), str(values)[:300], '=>', result)
+        return result
 
     def command(self, *words):
         try:
@@ -189,11 +190,11 @@ class History:
             'SELECT xnack_owned(%(s)s, %(g)s, %(c)s, %(mode)s, %(ids)s::streamid[])')
         if self.repaired:   # corrected: other groups' cursors
             call = call.replace('* FROM xackdel', 'id, sign(result) FROM xackdel')
-        mode = self.pick('FAIL', 'SILENT', 'FATAL')
-        if 'delay' in call and mode == 'SILENT':
+        result = self.sql(call, g=group, c=consumer, ids=self.ids(group),
+                          mode=self.pick('FAIL', 'SILENT', 'FATAL'),
+                          refs=self.pick('DELREF', 'KEEPREF', 'ACKED'))
+        if 'delay' in call and result != [(0,)]:
             self.snoozed.add(group)
-        self.sql(call, g=group, c=consumer, ids=self.ids(group), mode=mode,
-                 refs=self.pick('DELREF', 'KEEPREF', 'ACKED'))
 
     def sql_claim(self, group, consumer):
         if 'order_key' in self.policies[group]:     # corrected: claims
