@@ -3,7 +3,8 @@
 
 No layer filters or multiplies rows, so each job must be seen exactly once: by the query, or by a
 later read as a first attempt.  A query that stops early above a buffer may be refused instead.  One
-that has a count and itself sorts may drop jobs, with a warning that gives their number.
+that has a count and itself sorts may drop jobs, with a warning that gives their number.  A join
+that repeats a call in a select list may be refused too.
 
 In some trials a producer commits jobs, together with the rows that they are joined to, while the
 statement waits for a job or has taken its snapshot and not yet read.
@@ -73,6 +74,7 @@ WRAPPERS = ["LANGUAGE sql AS $f$ {} $f$", "LANGUAGE plpgsql AS $f$ BEGIN RETURN 
                FOR job IN {} LOOP RAISE DEBUG 'job'; RETURN NEXT job; END LOOP; END $f$"""]
 GATE = "SELECT id FROM ({}) s WHERE (SELECT pg_temp.gate())"
 WRITE = "WITH beat AS (INSERT INTO heartbeat VALUES (1)) SELECT id FROM ({}) s"
+IN_SELECT_LIST = re.compile(r"SELECT (\(x|pg_temp\.f)")
 SWITCHES = ["enable_hashjoin", "enable_mergejoin", "enable_nestloop", "enable_hashagg",
             "enable_material", "enable_indexscan"]
 
@@ -84,7 +86,7 @@ class Query:
         self.count = rnd.choice([None, 1, 4, 10])
         self.batch = self.rows = self.count or JOBS
         self.buffers = self.sorts = False
-        self.may_refuse = self.may_warn = False
+        self.may_refuse = self.may_warn = self.may_recall = False
         # A call in a select list may be repeated, and would then wait for ever.
         self.in_from = race == "waits"
         options = f", count => {self.count}" if self.count else ""
@@ -119,6 +121,8 @@ class Query:
         else:
             layers = {"stream": STREAMING, "join": JOINS, "sort": SORTS}[kind]
             self.text = rnd.choice(layers).format(self.text)
+        # A nested loop may repeat a call in a select list for each row that it matches.
+        self.may_recall |= kind == "join" and bool(IN_SELECT_LIST.search(self.text))
         self.buffers |= kind in ("join", "sort", "wrapper")
         self.sorts |= kind == "sort"
 
@@ -222,8 +226,9 @@ def trial(rnd, connection, second, totals):
     producer = Producer(second, connection, early) if race else None
     try:
         cursor.execute(sql)
-    except psycopg2.errors.FeatureNotSupported:
+    except psycopg2.errors.FeatureNotSupported as error:
         refused = True
+        query.may_refuse |= query.may_recall and "A join repeats the call" in str(error)
     finally:
         raced = producer is not None and producer.finish()
     warned = re.search(r"acknowledges (\d+) entries", "".join(connection.notices))
