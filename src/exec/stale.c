@@ -7,13 +7,16 @@
  */
 #include "postgres.h"
 
+#include "access/genam.h"
 #include "access/heapam.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/visibilitymap.h"
+#include "catalog/pg_inherits.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "utils/fmgroids.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
@@ -68,6 +71,49 @@ heap_staleness(Relation rel, Snapshot old, int *pages)
 	return result;
 }
 
+static List *
+children_of(Oid table, Snapshot snapshot)
+{
+	Relation	catalog = table_open(InheritsRelationId, AccessShareLock);
+	List	   *children = NIL;
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	row;
+
+	ScanKeyInit(&key, Anum_pg_inherits_inhparent, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(table));
+	scan = systable_beginscan(catalog, InheritsParentIndexId, true, snapshot, 1, &key);
+	while ((row = systable_getnext(scan)) != NULL)
+		children = lappend_oid(children, ((Form_pg_inherits) GETSTRUCT(row))->inhrelid);
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return children;
+}
+
+Staleness
+children_staleness(Oid table, Snapshot old)
+{
+	List	   *now = children_of(table, GetActiveSnapshot());
+	List	   *before = now != NIL ? children_of(table, old) : NIL;
+	List	   *added = equal(now, before) ? NIL : list_difference_oid(now, before);
+	Staleness	result = added != NIL ? STALE_YES : STALE_NO;
+	ListCell   *lc;
+
+	/*
+	 * The commit that woke us may not have sent its invalidations yet, and the next statement must
+	 * be planned with them.  It keeps its lock on the child until then.
+	 */
+	foreach(lc, added)
+	{
+		LockRelationOid(lfirst_oid(lc), AccessShareLock);
+		UnlockRelationOid(lfirst_oid(lc), AccessShareLock);
+	}
+	list_free(added);
+	list_free(before);
+	list_free(now);
+	return result;
+}
+
 Staleness
 table_staleness(Oid table, Snapshot old, int *pages)
 {
@@ -79,8 +125,9 @@ table_staleness(Oid table, Snapshot old, int *pages)
 		(rel = try_table_open(table, NoLock)) == NULL)
 		return result;
 
-	/* A plan lists the partitions that it reads. */
-	if (rel->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)
+	if (children_staleness(table, old) == STALE_YES)
+		result = STALE_YES;
+	else if (rel->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)
 		result = STALE_NO;
 	else if (rel->rd_rel->relkind != RELKIND_SEQUENCE &&
 			 rel->rd_tableam == GetHeapamTableAmRoutine())

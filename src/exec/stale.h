@@ -15,7 +15,10 @@ typedef enum Staleness
 	STALE_YES
 } Staleness;
 
-/* Reads at most *pages of the table, and subtracts them. */
+/* Has the table gained a partition or inheritance child?  A plan lists only those that it knew. */
+extern Staleness children_staleness(Oid table, Snapshot old);
+
+/* That, or a change of its own rows.  Reads at most *pages of the table, and subtracts them. */
 extern Staleness table_staleness(Oid table, Snapshot old, int *pages);
 
 #endif							/* STREAM_STALE_H */

@@ -9,6 +9,7 @@
 #include "api/expiry.h"
 #include "api/export.h"
 #include "api/transfer.h"
+#include "exec/advance.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/sqlfn.h"
 #include "sqlfn/xexpire.h"
@@ -39,6 +40,7 @@ stream_xdump(PG_FUNCTION_ARGS)
 	bytea	   *payload;
 
 	require_reading();
+	advance_note_stream();
 	payload = api_dump(key, PG_ARGISNULL(1) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(1)));
 	if (payload == NULL)
 		PG_RETURN_NULL();
@@ -83,6 +85,7 @@ stream_xexport(PG_FUNCTION_ARGS)
 
 	require_execute("xdump", "stream_xdump");
 	require_reading();
+	advance_note_stream();
 	PG_RETURN_BYTEA_P(api_export(key));
 }
 

@@ -15,6 +15,7 @@
 #include "api/inspect.h"
 #include "api/pending.h"
 #include "api/result_size.h"
+#include "exec/advance.h"
 #include "sqlfn/groupfn.h"
 #include "types/idtext.h"
 #include "types/jsonb_writer.h"
@@ -249,6 +250,7 @@ info_begin(JsonbWriter *w, const char *command, KeyArg key, Target *t)
 	JsonbMark	info = jsonb_open(w);
 	View		v;
 
+	advance_note_stream();
 	api_stream_info(command, key, t, &v);
 	push_number(w, "length", v.length);
 	push_number(w, "radix-tree-keys", v.nodes);

@@ -6,6 +6,7 @@
  */
 #include "postgres.h"
 
+#include "exec/advance.h"
 #include "sqlfn/sqlfn.h"
 
 static StreamId
@@ -74,6 +75,7 @@ stream_xcount(PG_FUNCTION_ARGS)
 	KeyArg		key = arg_key(fcinfo, 0);
 	StreamId	lo = arg_start(fcinfo, 1);
 
+	advance_note_stream();
 	PG_RETURN_INT64(api_count(key, lo, arg_stop(fcinfo, 2)));
 }
 
@@ -84,6 +86,7 @@ PG_FUNCTION_INFO_V1(stream_xlen);
 Datum
 stream_xlen(PG_FUNCTION_ARGS)
 {
+	advance_note_stream();
 	PG_RETURN_INT64(api_length(arg_key(fcinfo, 0)));
 }
 
@@ -94,6 +97,7 @@ PG_FUNCTION_INFO_V1(stream_xexists);
 Datum
 stream_xexists(PG_FUNCTION_ARGS)
 {
+	advance_note_stream();
 	PG_RETURN_BOOL(api_exists(arg_key(fcinfo, 0)));
 }
 
