@@ -4,6 +4,7 @@ import re
 import time
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from statistics import median
 from typing import Iterator
@@ -11,7 +12,7 @@ from typing import Iterator
 from costs import BACKLOG, Cost
 from meters import CALLGRIND, NO_BACKGROUND_WORK, Instructions, collect, counter
 from queues import DELETE_ACKED, stream, table, table_take
-from servers import RUN, Session, connect, postgres
+from servers import HERE, RUN, Session, connect, output, postgres
 
 BILLS = "CREATE TABLE bill(customer text, amount numeric)"
 BILL = "INSERT INTO bill SELECT o.fields->>'customer', (o.fields->>'amount')::numeric"
@@ -42,6 +43,13 @@ def session(*setup: str) -> Iterator[Session]:
         db.run("SELECT xhandle(stream, grp, NULL) FROM handlers")
 
 
+@cache
+def slow_clock() -> tuple[str, str]:
+    library = RUN / "slow_clock.so"
+    output("cc", "-O2", "-shared", "-fPIC", HERE / "slow_clock.c", "-o", library)
+    return "env", f"LD_PRELOAD={library}"
+
+
 @dataclass(frozen=True)
 class HandlerInstructions:
     """Instructions of the background process per job.
@@ -51,10 +59,11 @@ class HandlerInstructions:
 
     argument: str
     body: str
+    batch: int
 
     def measure(self, label: str) -> float:
         postgres.use(*NO_BACKGROUND_WORK, "stream.max_workers=1", "stream.max_handlers=1", wrapper=(
-            *CALLGRIND, "--instr-atstart=no", "--collect-atstart=no",
+            *slow_clock(), *CALLGRIND, "--instr-atstart=no", "--collect-atstart=no",
             f"--callgrind-out-file={RUN}/profile.%p"))
         with session(*stream(BACKLOG), DELETE_ACKED, BILLS, "CREATE TABLE counted(pid int)",
                      function("make_bills", self.body, self.argument),
@@ -73,6 +82,10 @@ class HandlerInstructions:
             db.run("SELECT xadd('stop', fields('n', 1))")
             until(db, "count(*) = 2 FROM counted")
             first, last = db.value("SELECT array_agg(pid) FROM counted")
+            usual = db.value("""SELECT mode() WITHIN GROUP (ORDER BY n)
+                FROM (SELECT count(*) AS n FROM bill GROUP BY xmin::text) batches""")
+        if usual != self.batch:
+            raise SystemExit(f"{label}: most batches had {usual} jobs, not {self.batch}")
         if first != last:
             raise SystemExit(f"{label}: the handler's process was replaced meanwhile")
         return collect(RUN / f"profile.{first}.1", label) / BACKLOG
@@ -91,8 +104,9 @@ def table_worker(batch: int, step: str) -> Instructions:
 def instructions() -> Iterator[Cost]:
     each = table_worker(100, f"""FOR r IN {{}} LOOP
         BEGIN {BILL.replace("o.", "r.")}; EXCEPTION WHEN others THEN NULL; END; END LOOP""")
-    yield Cost("handler", HandlerInstructions("o job", BILL), "table", each, 0.7)
-    yield Cost("handler_array", HandlerInstructions("jobs job[]", f"{BILL} FROM unnest(jobs) o"),
+    yield Cost("handler", HandlerInstructions("o job", BILL, 100), "table", each, 0.7)
+    yield Cost("handler_array",
+               HandlerInstructions("jobs job[]", f"{BILL} FROM unnest(jobs) o", 1000),
                "table", table_worker(1000, f"WITH o AS ({{}}) {BILL} FROM o"), 0.55)
 
 
