@@ -8,6 +8,7 @@
 #include "miscadmin.h"
 #include "utils/acl.h"
 
+#include "api/handlers.h"
 #include "api/owners.h"
 #include "module/hooks.h"
 
@@ -51,9 +52,13 @@ strm_roles_after(const RoleCommand *command)
 	if (IsA(stmt, ReassignOwnedStmt))
 	{
 		const ReassignOwnedStmt *reassign = (const ReassignOwnedStmt *) stmt;
+		List	   *roles = roleSpecsToIds(reassign->roles);
+		Oid			new_owner = get_rolespec_oid(reassign->newrole, false);
 
-		api_reassign_owned(roleSpecsToIds(reassign->roles),
-						   get_rolespec_oid(reassign->newrole, false));
+		api_reassign_owned(roles, new_owner);
+		for (int i = 0; i < list_length(roles); i++)
+			if (list_nth_oid(roles, i) != new_owner)
+				api_warn_of_handlers(InvalidOid, list_nth_oid(roles, i));
 	}
 	else if (IsA(stmt, DropOwnedStmt))
 	{
@@ -65,13 +70,17 @@ strm_roles_after(const RoleCommand *command)
 
 			api_revoke_owned(role);
 			api_warn_of_owned(role, GetUserNameFromId(role, false), false);
+			api_warn_of_handlers(role, role);
 		}
 	}
 	for (int i = 0; i < list_length(command->dropped); i++)
 	{
 		const RoleSpec *spec = list_nth(((const DropRoleStmt *) stmt)->roles, i);
+		Oid			role = list_nth_oid(command->dropped, i);
 
-		if (OidIsValid(list_nth_oid(command->dropped, i)))
-			api_warn_of_owned(list_nth_oid(command->dropped, i), spec->rolename, true);
+		if (!OidIsValid(role))
+			continue;
+		api_warn_of_owned(role, spec->rolename, true);
+		api_warn_of_handlers(role, InvalidOid);
 	}
 }
