@@ -47,11 +47,12 @@ handler_function(const HandlerRow *row)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_OBJECT_DEFINITION),
 				 errmsg("handler %s must be a volatile function that returns void", name)));
+
+	/* stream.handlers shows no hint, so the remedy is part of the message. */
 	if (f->proowner != row->owner)
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-				 errmsg("function %s has another owner than when it was declared", name),
-				 errhint("Call xhandle() again.")));
+				 errmsg("function %s has another owner now; call xhandle() again", name)));
 	return (HandlerFunction) {f->oid, type, single == NULL};
 }
 

@@ -103,8 +103,9 @@ run_batches(HandlerRun *run)
 		if (armed)
 			strm_handler_arm();
 		work.more = false;
+		work.done = work.failed = 0;
 		found = run_batch(&work, &run->spec);
-		if (found && strm_handler_must_yield())
+		if (found && strm_handler_end_batch(work.done, work.failed))
 		{
 			run->size = work.size;
 			return;

@@ -6,9 +6,7 @@
 
 #include "common/hashfn.h"
 #include "miscadmin.h"
-#include "storage/ipc.h"
 #include "storage/proc.h"
-#include "storage/shmem.h"
 
 #include "store/doorbell.h"
 
@@ -29,29 +27,21 @@ typedef struct DoorbellsShared
 } DoorbellsShared;
 
 static DoorbellsShared *shared;
-static shmem_request_hook_type previous_request;
-static shmem_startup_hook_type previous_startup;
 
-static void
-request_memory(void)
+Size
+strm_doorbells_size(void)
 {
-	if (previous_request != NULL)
-		previous_request();
-	RequestAddinShmemSpace(sizeof(DoorbellsShared));
+	return sizeof(DoorbellsShared);
 }
 
-static void
-attach_memory(void)
+void
+strm_doorbells_init(void *place, bool found)
 {
-	bool		found;
-
-	if (previous_startup != NULL)
-		previous_startup();
-	LWLockAcquire(AddinShmemInitLock, LW_EXCLUSIVE);
-	shared = ShmemInitStruct("stream doorbells", sizeof(DoorbellsShared), &found);
-	if (!found)
-		pg_atomic_init_u32(&shared->ever_armed, 0);
-	for (int set = 0; set < DOORBELL_SETS && !found; set++)
+	shared = place;
+	if (found)
+		return;
+	pg_atomic_init_u32(&shared->ever_armed, 0);
+	for (int set = 0; set < DOORBELL_SETS; set++)
 	{
 		Doorbells  *doorbells = &shared->sets[set];
 
@@ -62,16 +52,6 @@ attach_memory(void)
 			pg_atomic_init_u32(&doorbells->rung[i], 0);
 		}
 	}
-	LWLockRelease(AddinShmemInitLock);
-}
-
-void
-strm_doorbells_enable(void)
-{
-	previous_request = shmem_request_hook;
-	shmem_request_hook = request_memory;
-	previous_startup = shmem_startup_hook;
-	shmem_startup_hook = attach_memory;
 }
 
 static uint16

@@ -26,8 +26,9 @@ typedef enum DoorbellSet
 	DOORBELL_SETS
 } DoorbellSet;
 
-/* From _PG_init.  Until one is armed, doorbells take no time. */
-extern void strm_doorbells_enable(void);
+/* Their shared memory.  Until one is armed, doorbells take no time. */
+extern Size strm_doorbells_size(void);
+extern void strm_doorbells_init(void *place, bool found);
 
 /* For a stream of the current database. */
 extern uint16 strm_doorbell_of(const char *name, uint32 len);

@@ -129,7 +129,7 @@ strm_handler_begin_run(HandlerRun *run)
 }
 
 bool
-strm_handler_must_yield(void)
+strm_handler_end_batch(int64 done, int64 failed)
 {
 	TimestampTz now = GetCurrentTimestamp();
 	const Handler *next;
@@ -140,6 +140,7 @@ strm_handler_must_yield(void)
 	h = me->handler;
 	h->failures = 0;
 	h->status.error[0] = '\0';
+	h->status.failed = done > 0 ? 0 : h->status.failed + failed;
 	next = now >= slice_end ? handlers_first_wanted() : NULL;
 	yields = must_leave(now) || h->status.processes > h->spec.workers ||
 		(next != NULL && next->status.processes < h->status.processes);

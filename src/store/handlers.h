@@ -35,11 +35,13 @@ typedef struct HandlerStatus
 	int			processes;
 	TimestampTz wanted;			/* since when it waits for a process; 0: it does not */
 	char		error[HANDLER_ERROR_SIZE];	/* of its last run; empty: none */
+	int64		failed;			/* attempts since a job last succeeded */
 } HandlerStatus;
 
 /* --- handlers.c --- */
 
-extern void strm_handlers_init(void);	/* from _PG_init */
+extern Size strm_handlers_size(void);
+extern void strm_handlers_init(void *place, bool found);
 
 /* How many processes the settings allow. */
 extern int	strm_handlers_limit(void);
@@ -78,8 +80,8 @@ extern bool strm_handler_attach(int slot, Oid *dboid, Oid *role);
 /* Wait for a run.  False: exit. */
 extern bool strm_handler_begin_run(HandlerRun *run);
 
-/* After a batch, which shows that the handler works: must the run end? */
-extern bool strm_handler_must_yield(void);
+/* Report the jobs of a batch, which shows that the handler can run.  True: the run must end. */
+extern bool strm_handler_end_batch(int64 done, int64 failed);
 
 /* Call this before the snapshot of a read that may be the run's last. */
 extern void strm_handler_arm(void);

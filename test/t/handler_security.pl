@@ -184,4 +184,44 @@ add();
 handled($n + 4);
 pass('a handler outlives a restart');
 
+# --- dropping roles ---
+
+sub messages { my ($text) = @_; return ($node->psql('shop', $text))[2] }
+
+my $stops = qr/WARNING: +the handler of stream "r", group "(\w+)" stops/;
+my $redeclare = q{SELECT stream.xhandle(stream, grp, handler::regproc, options)
+	FROM stream.handlers WHERE grp = };
+
+sql(q{CREATE ROLE author LOGIN; CREATE ROLE runner LOGIN; CREATE ROLE idler;
+	CREATE FUNCTION noop(stream.job) RETURNS void LANGUAGE sql AS '';
+	ALTER FUNCTION noop OWNER TO author;
+	SELECT stream.xgroup_declare('r', 'own'), stream.xgrant('r', 'UPDATE', r::regrole)
+	FROM unnest('{author,runner,app}'::text[]) r;
+	SELECT stream.xhandle('r', 'own', 'noop');
+	SELECT stream.xhandle('r', 'lent', 'noop', '{"role": "runner"}')});
+for (
+	[ 'REASSIGN OWNED BY idler, runner TO app; DROP OWNED BY idler; DROP ROLE idler', '' ],
+	[ 'REASSIGN OWNED BY author TO author', '' ],
+	[ 'BEGIN; DROP OWNED BY author; ROLLBACK', 'lent own' ],
+	[ 'DROP OWNED BY runner', 'lent' ],
+	[ 'DROP ROLE runner', 'lent' ],
+	[ 'REASSIGN OWNED BY author TO app', 'lent own' ],
+	[ 'DROP ROLE author', 'own' ])
+{
+	my ($command, $groups) = @$_;
+
+	is(join(' ', sort(messages($command) =~ /$stops/g)), $groups, "$command warns of '$groups'");
+}
+is( sql(q{SELECT state, error FROM stream.handlers WHERE stream = 'r' ORDER BY grp}),
+	qq{failing|its role "runner" was dropped; call xhandle() again with another role\n}
+	  . "failing|its role, the function's former owner, was dropped; call xhandle() again",
+	'the view gives the remedy');
+like(
+	messages("$redeclare 'lent'"),
+	qr/"runner" does not exist\nCONTEXT: +declaring the handler of stream "r", group "lent"/,
+	'a refused declaration names its handler');
+sql(qq{$redeclare 'own'; SELECT stream.xadd('r', '{"n": 1}')});
+until_true(q{SELECT acked = 1 FROM stream.groups WHERE stream = 'r' AND grp = 'own'});
+pass('the remedy works');
+
 done_testing();

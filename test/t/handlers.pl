@@ -54,6 +54,7 @@ my $PROCESSES = q{FROM pg_stat_activity WHERE backend_type = 'stream handler'};
 
 root(
 	q{CREATE ROLE app LOGIN;
+	GRANT CREATE ON DATABASE postgres TO app;
 	GRANT CREATE ON SCHEMA public TO app;
 	GRANT INSERT ON stream.streams TO app;
 	GRANT EXECUTE ON FUNCTION stream.xhandle TO app});
@@ -121,6 +122,70 @@ is(sql(q{SET client_min_messages = error; CALL stream.work('call', 'g', 'one', i
 	'1988|12', 'work() counts its jobs');
 is(dead('call'), $errors, 'and has the same outcomes');
 is(sqlstate($node, q{BEGIN; CALL stream.work('call', 'g', 'one')}), '25001', 'it must commit');
+
+# After the catch, the handler returns, raises another error, or asks for the opposite.
+sql(<<'SQL');
+CREATE FUNCTION catch(kind text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	IF kind ~ 'snooze' THEN PERFORM stream.snooze('1h'); END IF;
+	IF kind ~ 'fatal' THEN PERFORM stream.fatal('hopeless'); END IF;
+EXCEPTION WHEN OTHERS THEN
+	IF kind ~ 'wrapped' THEN RAISE 'wrapped: %', SQLERRM; END IF;
+	IF kind = 'snooze reversed' THEN PERFORM stream.fatal(SQLERRM); END IF;
+	IF kind = 'fatal reversed' THEN PERFORM stream.snooze('1h'); END IF;
+END $$;
+CREATE TABLE later(kind text);
+CREATE FUNCTION catch_later() RETURNS trigger LANGUAGE plpgsql AS
+	'BEGIN PERFORM catch(NEW.kind); RETURN NULL; END';
+CREATE CONSTRAINT TRIGGER catch AFTER INSERT ON later INITIALLY DEFERRED
+	FOR EACH ROW EXECUTE FUNCTION catch_later();
+CREATE FUNCTION catch_one(job stream.job) RETURNS void LANGUAGE sql AS $$
+	INSERT INTO done VALUES (job.stream, (job.fields->>'n')::int, job.attempt);
+	INSERT INTO later SELECT job.fields->>'kind' WHERE job.fields->>'kind' ~ 'deferred';
+	SELECT catch(job.fields->>'kind') WHERE job.fields->>'kind' !~ 'deferred' $$;
+CREATE FUNCTION catch_many(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
+	SELECT count(catch_one(j)) FROM unnest(jobs) j; SELECT catch('') $$;
+SQL
+for my $key (qw(catch_one catch_many work_catch_one work_catch_many))
+{
+	my $function = $key =~ s/^work_//r;
+	my $queue = "FROM stream.queues WHERE stream = '$key'";
+
+	sql(qq{SELECT stream.xgroup_declare('$key', 'g', '{"backoff": ["1h"]}')});
+	add($key, 90, q{CASE WHEN n % 10 > 0 OR n = 90 THEN 'sound'
+		ELSE ('{snooze,fatal}'::text[])[1 + n / 10 % 2] || ' '
+			|| ('{caught,deferred,reversed,wrapped}'::text[])[1 + (n - 1) / 20] END});
+	sql($key eq $function
+		? "SELECT stream.xhandle('$key', 'g', '$function')"
+		: "SET client_min_messages = error; CALL stream.work('$key', 'g', '$function')");
+	until_true("SELECT waiting + active = 0 $queue");
+	is(done($key) . ' ' . root("SELECT delayed, retrying $queue"),
+		'82|82|1 4|0', "$key: a snooze holds although it is caught");
+	is( dead($key),
+		join("\n", map { "fatal $_|hopeless|1" } qw(caught deferred reversed wrapped)),
+		"$key: and so does fatal");
+}
+is( sql(q{SELECT catch('fatal'), stream.xadd('work_catch_one', '{"n": 91, "kind": "sound"}') \gset
+		CALL stream.work('work_catch_one', 'g', 'catch_one')}),
+	'1|0', 'fatal outside a handler affects no later job');
+
+sql(q{CREATE SCHEMA other; CREATE TABLE other.o(); SET search_path = other, public;
+	CREATE FUNCTION public.lost(stream.job) RETURNS void LANGUAGE sql AS 'DELETE FROM o';
+	SELECT stream.xgroup_declare('lost', 'g', '{"max_deliveries": 1}');
+	SELECT stream.xhandle('lost', 'g', 'lost')});
+add('lost', 3, q{'sound'::text});
+my $lost = q{FROM stream.handlers WHERE stream = 'lost'};
+drained('lost');
+until_true("SELECT state = 'idle' $lost");
+like(
+	root(q{SELECT error FROM stream.xjobs_range('lost', 'g', 'dead') LIMIT 1}),
+	qr/^HINT: Handlers run with their role's search_path \("\$user", public/m,
+	"the declaring session's search_path does not apply, and the error says so");
+like(root("SELECT error $lost"), qr/^its latest 3 attempts have failed/, 'the view has failures');
+sql('ALTER FUNCTION lost SET search_path = other');
+add('lost', 1, q{'sound'::text});
+until_true("SELECT error IS NULL $lost");
+pass('until a job succeeds');
 
 for my $kind (qw(temp setting locks))
 {
