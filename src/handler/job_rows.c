@@ -19,6 +19,7 @@
 #include "handler/handler.h"
 
 #define ARRAY_HEADER	ARR_OVERHEAD_NONULLS(1)
+#define RESERVE_MAX		((uint64) 1024 * 1024)
 
 StaticAssertDecl(ARRAY_HEADER <= SizeofHeapTupleHeader + sizeof(StreamId),
 				 "a row must have room for an array's header");
@@ -31,7 +32,7 @@ tail_offset(const JobRows *rows, Size fields)
 }
 
 void
-job_rows_begin(JobRows *rows, Oid type, const HandlerRow *handler)
+job_rows_begin(JobRows *rows, Oid type, const HandlerRow *handler, int most)
 {
 	TupleDesc	desc = lookup_rowtype_tupdesc_copy(type, -1);
 	StreamId	id = STREAMID_MIN;
@@ -46,6 +47,7 @@ job_rows_begin(JobRows *rows, Oid type, const HandlerRow *handler)
 	StrmAssert(TupleDescAttr(desc, 0)->attlen == sizeof(StreamId) &&
 			   TupleDescAttr(desc, 1)->attlen == -1 && TupleDescAttr(desc, 2)->atttypid == INT8OID);
 	model = heap_form_tuple(desc, values, nulls);
+	rows->most = most;
 	rows->model = model->t_data;
 	rows->tail_size = model->t_len - tail_offset(rows, VARHDRSZ);
 	initStringInfo(&rows->buffer);
@@ -62,6 +64,9 @@ job_rows_add(JobRows *rows, StreamId id, const NodeEntry *entry, int64 attempt)
 	int			offset = rows->buffer.len;
 	char	   *row;
 
+	/* Doubling the buffer from its initial size would copy each row about once more. */
+	if (offset + size >= rows->buffer.maxlen)
+		enlargeStringInfo(&rows->buffer, (int) Min((uint64) size * rows->most, RESERVE_MAX));
 	enlargeStringInfo(&rows->buffer, (int) Min(size, PG_INT32_MAX));
 	row = rows->buffer.data + offset;
 	rows->buffer.len += (int) size;
