@@ -234,7 +234,7 @@ COMMENT ON COLUMN stream.handlers.handler IS 'name of the function, with its sch
 COMMENT ON COLUMN stream.handlers.options IS 'its options, as xhandle takes them';
 COMMENT ON COLUMN stream.handlers.state IS 'idle, running, waiting, failing, off or standby';
 COMMENT ON COLUMN stream.handlers.processes IS 'processes that are running it';
-COMMENT ON COLUMN stream.handlers.error IS 'why it is waiting, failing or off';
+COMMENT ON COLUMN stream.handlers.error IS 'what is wrong with it or its jobs';
 GRANT SELECT ON stream.handlers TO PUBLIC;
 
 CREATE FUNCTION stream.check_publications() RETURNS void
