@@ -144,6 +144,42 @@ FROM (SELECT pg_temp.string() FROM generate_series(1, 500)) r(s), format('{"k": 
 WHERE s !~ '\\(u0000|ud83d(?!\\uDE)|ude00|u12|u00g|x)|\t'
 	AND (getdatabaseencoding() = 'UTF8' OR s !~ '\\u(?!00[0-7])');
 
+-- Equal keys are one key, however they are spelled and appended.  Unequal ones are not.
+CREATE FUNCTION pg_temp.together(options jsonb, as_written bool, VARIADIC keys text[]) RETURNS bigint
+LANGUAGE plpgsql AS $$
+DECLARE
+	m text;
+	n bigint;
+BEGIN
+	PERFORM xgroup_declare('json-keys', 'g', options);
+	FOR m IN SELECT format('{"k":%s,"in":{"k":%1$s},"note":"%s"}', k, note)
+		FROM unnest(keys) k, unnest(ARRAY['plain', 'two\nlines']) note
+	LOOP
+		PERFORM xadd_json('json-keys', m), xadd_json_many('json-keys', '[' || m || ']'),
+			xadd('json-keys', pack_text(m::json)), xadd('json-keys', pack_json(m::jsonb)),
+			xadd('json-keys', m::jsonb);
+		PERFORM xadd('json-keys', m::streamfields) WHERE as_written;
+	END LOOP;
+	n = count(*) FROM xreadgroup('json-keys', 'g', 'c', count => 0);
+	PERFORM xdrop('json-keys');
+	RETURN n;
+END $$;
+SELECT pg_temp.together(o, true, '["eu","a/b\n"]', '[ "\u0065u" , "a\/b\u000A" ]'),
+	pg_temp.together(o, true, '{"tenant":1,"id":[{"b":-0,"a":{}}]}', '{"id": [{"a": { }, "b": 0}], "tenant": 1}'),
+	pg_temp.together(o, true, '-0.0', '0.0'),
+	pg_temp.together(o, true, '[1,2]', '[2,1]', '[12]', '["1",2]', '[[1],2]', '[[1,2]]', '["1 ",2]', '[]', '{}',
+		'{"a":1,"b":2}', '{"a":2,"b":1}', '{"1":"a"}', '{"a":"1"}')
+FROM unnest(ARRAY['{"order_key": "k"}', '{"order_key": "in.k"}',
+	'{"fair_key": "k", "max_active_per_key": 1}']::jsonb[]) o;
+SELECT max(pg_temp.together('{"order_key": "k"}', false, repeat('[ ', n) || repeat(']', n)))
+FROM generate_series(30, 35) n;
+SELECT count(*) > 200, string_agg(message, E'\n') FILTER (WHERE
+	pg_temp.together('{"order_key": "k"}', false, message, value::text) <> 1)
+FROM (SELECT * FROM valid WHERE jsonb_typeof(value) IN ('object', 'array')
+	-- jsonb drops a member whose name is repeated.
+	AND length(translate(message, ':', '')) - length(message) =
+		length(translate(value::text, ':', '')) - length(value::text) ORDER BY n LIMIT 300) v;
+
 -- The input function of streamfields decodes a string with the same code.
 SELECT string_agg(message, E'\n') FILTER (WHERE
 	format('{"k": %s}', message)::streamfields->>'k' <> value #>> '{}'), count(*) > 10

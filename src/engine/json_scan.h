@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 typedef struct JsonSpan
 {
@@ -15,6 +16,9 @@ typedef struct JsonSpan
 } JsonSpan;
 
 extern bool json_is_number(const char *s, size_t len);
+
+/* jsonb drops the sign of a zero.  Any other text is returned as it is. */
+extern JsonSpan json_unsigned_zero(JsonSpan scalar);
 
 /*
  * Narrows *json to the value at a path of names and array indexes, such as "items.0.sku".  A string
@@ -94,5 +98,11 @@ json_read_value(JsonSpan *json, JsonSpan *value, int depth)
  * spelled as jsonb prints them, so that a string has only one spelling.
  */
 extern JsonSpan json_unescape(JsonSpan escaped, bool stays_json, char *out);
+
+/*
+ * Hashes an object or array, whatever its spacing, its escapes and the order of its members.
+ * Returns false for any other text, and if it nests more than `depth` levels.
+ */
+extern bool json_hash_nested(JsonSpan json, int depth, uint32_t *hash);
 
 #endif							/* STREAM_JSON_SCAN_H */

@@ -121,17 +121,6 @@ print_elements(JsonSpan *json, int depth, StringInfo out)
 }
 
 static bool
-is_negative_zero(JsonSpan scalar)
-{
-	if (scalar.str[0] != '-')
-		return false;
-	for (size_t i = 1; i < scalar.len; i++)
-		if (scalar.str[i] != '0' && scalar.str[i] != '.')
-			return false;
-	return true;
-}
-
-static bool
 print_scalar(JsonSpan *json, StringInfo out)
 {
 	JsonSpan	scalar;
@@ -139,8 +128,7 @@ print_scalar(JsonSpan *json, StringInfo out)
 
 	if (!json_scan_value(json, &scalar, 0, &found) || (found & JSON_HAS_EXTREME_NUMBER) != 0)
 		return false;
-	if (is_negative_zero(scalar))
-		scalar = (JsonSpan) {scalar.str + 1, scalar.len - 1};
+	scalar = json_unsigned_zero(scalar);
 	print_text(out, scalar.str, scalar.len);
 	return true;
 }

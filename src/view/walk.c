@@ -11,7 +11,7 @@
 
 #include "engine/keyindex.h"
 #include "shelf/away.h"
-#include "types/fieldpath.h"
+#include "types/packed.h"
 #include "view/walk.h"
 
 /* The next node or row of the shelf; false: there is none, or the row is missing. */
@@ -134,6 +134,24 @@ priority_lane(const char *str, size_t len)
 	return PRIORITY_ZERO_LANE + (str[0] == '-' ? -value : value);
 }
 
+/*
+ * How an array, an object or a zero is spelled depends on the call that has appended it, and on the
+ * rest of the message.  A value nested deeper than SIMPLE_DEPTH is always packed through a jsonb.
+ */
+static uint32
+hash_key(const LpValue *v)
+{
+	JsonSpan	key = {v->str, v->len};
+	uint32		hash;
+
+	if (key.len > 0 && key.str[0] == '-')
+		key = json_unsigned_zero(key);
+	else if (key.len > 0 && (key.str[0] == '{' || key.str[0] == '[') &&
+			 json_hash_nested(key, SIMPLE_DEPTH, &hash))
+		return hash;
+	return hash_bytes((const unsigned char *) key.str, (int) key.len);
+}
+
 int
 entry_lane(const NodeEntry *e, const OrderKey *key)
 {
@@ -143,7 +161,7 @@ entry_lane(const NodeEntry *e, const OrderKey *key)
 		return -1;
 	if (key->uses & KEY_PRIORITY)
 		return priority_lane((const char *) v.str, v.len);
-	return (int) (hash_bytes((const unsigned char *) v.str, (int) v.len) % LANES);
+	return (int) (hash_key(&v) % LANES);
 }
 
 void
