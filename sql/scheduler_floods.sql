@@ -137,6 +137,24 @@ SELECT count(DISTINCT id) FROM generate_series(1, 3) n,
 	xreadgroup('fl', 'g', 'c' || n, count => 1);
 SELECT xdrop('fl');
 
+-- After a rollback, a read passes the tenants that cannot join its batch without looking for jobs.
+SELECT xgroup_declare('fl', 'g', '{"fair_key": "k", "order_key": "k"}');
+SELECT count(xadd('fl', fields('k', n / 3))) FROM generate_series(0, 1799) n;
+BEGIN;
+SELECT count(*) FROM xreadgroup('fl', 'g', 'c', count => 300);
+ROLLBACK;
+SELECT count(*) > 200 FROM xconsume('fl', 'g', 'c', count => 1000);
+SELECT pg_temp.examined() \gset
+SELECT count(*) FROM xconsume('fl', 'g', 'c', count => 1000);
+SELECT pg_temp.examined() - :examined < 10;
+DO $$ BEGIN
+	WHILE (SELECT count(*) FROM xconsume('fl', 'g', 'c', count => 1000)) > 0 LOOP
+		COMMIT;
+	END LOOP;
+END $$;
+SELECT lag, pending FROM groups WHERE stream = 'fl';
+SELECT xdrop('fl');
+
 -- The holds of a key whose declaration was rolled back are not trusted later.
 SELECT xgroup_declare('fl', 'g');
 SELECT count(xadd('fl', fields('k', k), '1-*')) FROM unnest('{a,b,b}'::text[]) k;

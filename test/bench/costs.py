@@ -392,16 +392,34 @@ def leftovers(entries: int, statement: str, released: bool = False) -> Instructi
         (f"SELECT id, xack('q', 'g', id) FROM {statement}",), runs=50)
 
 
-def beside_suspects(suspects: int, options: str) -> Instructions:
+def beside_suspects(suspects: int, options: str = "", theirs: str = "n % 5",
+                    others: str = "5 + n % 100") -> Instructions:
     """Takes of new jobs, once a round of turns has met this many suspects of other tenants."""
     return Instructions((
-        *stream(suspects, "payload || jsonb_build_object('customer', n % 5)"),
+        *stream(suspects, f"payload || jsonb_build_object('customer', {theirs})"),
         f"""SELECT count(*) FROM xclaim('q', 'g', 'stopped', '0', ARRAY(SELECT id FROM {read(0)}),
             idle => '2 h')""",
-        stream(1000, "payload || jsonb_build_object('customer', 5 + n % 100)")[1],
+        stream(1000, f"payload || jsonb_build_object('customer', {others})")[1],
         f"""SELECT xgroup_declare('q', 'g',
             '{{"fair_key": "customer", "retry": "1h"{options}}}')"""),
         ("SELECT id, fields FROM xtake('q', 'g', 'c0', 10, 0, true)",), runs=50, warmup=20)
+
+
+def first_beside_suspects(suspects: int) -> Instructions:
+    """The first take after a restart, which reads and indexes all suspects, per suspect."""
+    work = beside_suspects(suspects, theirs="n % 100", others="n % 100")
+    return replace(work, setup=(*work.setup, "CREATE SEQUENCE runs", "SELECT nextval('runs')"),
+                   script=("SELECT nextval('runs')", *work.script), runs=1, warmup=0, evicted=True,
+                   progress=f"SELECT last_value * {suspects} FROM runs")
+
+
+def after_rollback(keys: int) -> Instructions:
+    """Reads that get one job each, since a batch with all tenants was rolled back."""
+    load = stream(5 * keys, "payload || jsonb_build_object('customer', n / 5)")
+    return Instructions((
+        *load, """SELECT xgroup_declare('q', 'g',
+            '{"fair_key": "customer", "order_key": "customer"}')"""),
+        queues.consume(100), runs=50, evicted=True, rolled_back=f"SELECT count(*) FROM {read(0)}")
 
 
 def many(call: str, view: str, size: int) -> Instructions:
@@ -447,7 +465,10 @@ def cliffs() -> Iterator[Cost]:
         "order_claims": (1000, lambda n: leftovers(n, claim)),
         "order_released": (1000, lambda n: leftovers(n, claim, released=True)),
         "order_timeouts": (1000, lambda n: leftovers(n, read(100))),
-        "suspects": (1000, lambda n: beside_suspects(n, "")),
+        "quarantine": (200, after_rollback),
+        "suspects": (1000, beside_suspects),
+        "suspects_first": (4000, first_beside_suspects),
+        "suspects_tenants": (1000, lambda n: beside_suspects(n, theirs="n / 5", others="-n / 100")),
         "suspects_limited": (1000, lambda n: beside_suspects(n, ', "max_active_per_key": 20')),
         "fair": (10_000, lambda n: keyed("fair_key", n, "n % 100")),
         "priority": (10_000, lambda n: keyed("priority_key", n, "n % 100")),

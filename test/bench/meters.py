@@ -63,6 +63,7 @@ class Instructions:
     progress: str = ""          # query for the entries processed so far, if none are sent
     old_snapshot: bool = False
     evicted: bool = False
+    rolled_back: str = ""       # a statement that fails after the eviction
     locked_only: bool = False
     per_run: bool = False
     prepared: bool = True
@@ -81,6 +82,8 @@ class Instructions:
             postgres.restart()
             db = connect()
         with db, ExitStack() as stack:
+            if self.rolled_back:
+                db.run("BEGIN", self.rolled_back, "ROLLBACK")
             if self.old_snapshot:
                 stack.enter_context(connect()).hold_snapshot()
             entries = self.profile(db)
