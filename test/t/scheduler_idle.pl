@@ -1,0 +1,41 @@
+# What a drained group keeps for its keys grows with the keys that it has used, by a little each.
+use strict;
+use warnings FATAL => 'all';
+
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('main', conf => "search_path = 'public, stream'\n");
+my $streams = 50;
+
+# The bytes of a stream whose group has consumed one job for each of so many keys.
+sub idle_bytes
+{
+	my ($options, $keys) = @_;
+	my $used = 'SELECT used FROM stream.memory';
+
+	$node->safe_psql('postgres', qq{
+		SELECT xdrop('s' || n), xdeclare('s' || n, '{"delete_acked": true}')
+		FROM generate_series(1, $streams) n;
+		CALL fold()});
+	my $before = $node->safe_psql('postgres', $used);
+	$node->safe_psql('postgres', qq{
+		SELECT xgroup_declare('s' || n, 'g', '$options') FROM generate_series(1, $streams) n;
+		SELECT xadd('s' || n, fields('k', k))
+		FROM generate_series(1, $streams) n, generate_series(1, $keys) k;
+		SELECT count(*) FROM generate_series(1, $streams) n, xconsume('s' || n, 'g', 'c', $keys);
+		CALL fold()});
+	is($node->safe_psql('postgres', 'SELECT sum(lag + pending) FROM stream.groups'), 0, 'drained');
+	return ($node->safe_psql('postgres', $used) - $before) / $streams;
+}
+
+my $plain = idle_bytes('{}', 50);
+
+for my $keys (1, 50)
+{
+	cmp_ok(idle_bytes('{"order_key": "k"}', $keys) - $plain, '<', 400 + 100 * $keys,
+		"order_key with $keys keys");
+}
+cmp_ok(idle_bytes('{"fair_key": "k"}', 50) - $plain, '<', 250 * 50, 'fair_key with 50 keys');
+
+done_testing();
