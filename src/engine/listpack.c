@@ -236,8 +236,9 @@ lp_str_size(const void *s, size_t len)
 	return n + backlen_size(n);
 }
 
+static __attribute__((noinline))
 size_t
-lp_str_write(uint8_t *p, const void *s, size_t len)
+any_str_write(uint8_t *p, const void *s, size_t len)
 {
 	int64_t		v;
 	size_t		head;
@@ -264,6 +265,18 @@ lp_str_write(uint8_t *p, const void *s, size_t len)
 	if (len > 0)
 		memcpy(p + head, s, len);
 	return head + len + backlen_write(p + head + len, head + len);
+}
+
+size_t
+lp_str_write(uint8_t *p, const void *s, size_t len)
+{
+	/* Most names and values are short, and begin with a letter, so they are no integers. */
+	if (len == 0 || len > 63 || *(const uint8_t *) s <= '9')
+		return any_str_write(p, s, len);
+	p[0] = (uint8_t) (ENC_STR6 | len);
+	p[1 + len] = (uint8_t) (1 + len);
+	memcpy(p + 1, s, len);
+	return len + 2;
 }
 
 void
