@@ -38,10 +38,12 @@ $node->safe_psql('postgres', $procedure =~ s/make_bills/few_bills/r =~ s/1\.\.10
 is(sqlstate($node, q{SET statement_timeout = '60s'; CALL few_bills('ada')}), '', 'the worker in SQL returns');
 
 # A reader follows its links, and stays in the same database.  The queries of the troubleshooting
-# page are for streams with problems.
+# page are for streams with problems.  Notices depend on how far a page's handlers have come.
+$node->safe_psql('postgres', 'ALTER DATABASE postgres SET client_min_messages = warning');
 for my $page (uniq $readme =~ m{\]\((docs/[\w-]+\.md)}g)
 {
 	check_page($node, $page, 'postgres') if $page ne 'docs/troubleshooting.md';
+	$node->safe_psql('postgres', 'SELECT stream.xhandle(stream, grp, NULL) FROM stream.handlers');
 }
 
 my @lines = split /\n/, $readme;
