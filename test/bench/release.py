@@ -165,7 +165,7 @@ def clients() -> Iterator[tuple[str, Client]]:
         return stream(0)
 
     def packed(entries: int) -> Script:
-        """Without the group, which the worker declares with its default policy."""
+        """Without the group, which the worker declares."""
         return stream(entries, "pack_json(payload)")[1:]
 
     yield "port_add", Client(redis_client, "add", empty)

@@ -14,7 +14,8 @@ let left = Number(jobs);
 if (mode === 'add') {
 	while (left-- > 0) await add(pool, 'q', JSON.parse(payload));
 } else {
-	const options = { concurrency: 1, transactional: mode === 'transactional' };
+	const policy = { retry: '1 minute' };
+	const options = { policy, concurrency: 1, transactional: mode === 'transactional' };
 	let worker;
 
 	await new Promise((resolve, reject) => {

@@ -19,7 +19,8 @@ def main(mode: str, jobs: int, payload: object) -> None:
         return
     worker, handled = Worker(), itertools.count(1)
 
-    @worker.handler("q", "g", concurrency=1, transactional=mode == "transactional")
+    @worker.handler("q", "g", policy={"retry": "1 minute"}, concurrency=1,
+                    transactional=mode == "transactional")
     def handle(_job: object) -> None:
         if next(handled) == jobs:
             worker.stop()
