@@ -387,8 +387,8 @@ queries:
       WHERE row_number <= 250
   - query_name: stream_health
     query: |
-      SELECT current_database() AS datname, stream, coalesce(grp, '') AS grp, status, reason,
-        1 AS problem
+      SELECT current_database() AS datname, coalesce(stream::text, '') AS stream,
+        coalesce(grp, '') AS grp, status, reason, 1 AS problem
       FROM stream.health WHERE status <> 'ok' ORDER BY status, stream, grp LIMIT 500
   - query_name: stream_stalled
     query: |

@@ -9,7 +9,7 @@
 
 typedef struct HealthInfo
 {
-	GroupRef	group;			/* without a group name: the whole stream is unusable */
+	GroupRef	group;			/* no group: the whole stream is unusable; no key: all are */
 	const char *status;
 	const char *reason;			/* NULL: the queue is ok */
 	const char *detail;			/* likewise */
@@ -20,7 +20,7 @@ typedef struct HealthInfo
 /* Called with no lock held; the arguments are valid during the call. */
 typedef void (*HealthEmit) (void *arg, const HealthInfo *health);
 
-/* The groups that api_each_group shows, and the streams that it cannot open. */
+/* The groups that api_each_group shows, and the streams or database that it cannot open. */
 extern void api_each_health(const StreamNames *only, HealthEmit emit, void *arg);
 
 /* As strm_held_for.  Needs SELECT; 42704. */

@@ -121,12 +121,15 @@ catch_up($source, $copy);
 my $views_with_rows = q{
 	SELECT format('SELECT %L FROM stream.%1$I v WHERE v::text IS NOT NULL', viewname) FROM pg_views
 	WHERE schemaname = 'stream' AND viewname NOT IN
-		('append', 'tasks', 'standby', 'following', 'subscriptions', 'memory_use')
+		('append', 'tasks', 'standby', 'following', 'subscriptions', 'memory_use', 'health')
 	ORDER BY viewname \gexec};
 is(run_in($copy, $views_with_rows), "memory\noverdue", 'the views of a follower show no streams');
 
 my $standby = standby_node($node, 'standby', 'max_logical_replication_workers = 0');
 is(run_in([ $standby, 'copy' ], $views_with_rows), "memory\noverdue", 'nor on its standby');
+is(run_in($_, 'SELECT stream IS NULL, status, reason FROM health'),
+	't|unknown|follower', 'stream.health says why it shows none')
+  for $copy, [ $standby, 'copy' ];
 is(run_in([ $standby, 'copy' ], 'SELECT promotable FROM standby'), 'f', 'which is not promotable');
 $standby->promote;
 my $loads = q{SELECT count(*) FROM tasks WHERE task IN ('load', 'replay')};

@@ -166,6 +166,9 @@ $node->safe_psql('follower', 'CREATE EXTENSION stream; CALL stream.follow()');
 my @queries = $collector =~ /query_name: \w+\n.*\n((?: {6}.*\n)+)/g;
 is(sqlstate($node, join(';', 'SET ROLE watcher', @queries), dbname => 'follower'),
 	'', 'no query fails on a follower');
+is( $node->safe_psql('follower',
+		"\\pset null NULL\nSET ROLE watcher;" . (grep { /FROM stream\.health/ } @queries)[0]),
+	'follower|||unknown|follower|1', 'whose health is reported without NULLs');
 $node->wait_for_catchup($standby);
 is(sqlstate($standby, join(';', 'SET ROLE watcher', @queries), dbname => 'follower'),
 	'', 'nor on its standby');
