@@ -168,3 +168,13 @@ SELECT xgroup_declare('fl', 'g', '{"order_key": "k"}');
 SELECT pg_temp.read();
 COMMIT;
 SELECT xdrop('fl');
+
+-- A long call leaves the tenants that it has emptied behind, and still serves the others in turn.
+SELECT xgroup_declare('fl', 'g', '{"fair_key": "k"}');
+SELECT count(xadd('fl', fields('k', CASE WHEN n <= 2000 THEN n / 1001 ELSE n % 100 + 2 END)))
+FROM generate_series(1, 3500) n;
+SELECT count(DISTINCT id), count(*) FILTER (WHERE fields->>'k' = '0') AS first,
+	count(*) FILTER (WHERE fields->>'k' = '1') AS second
+FROM xreadgroup_bounded('{fl}', 'g', 'c', count => 3300, maxsize => 100000000);
+SELECT count(*) FROM xreadgroup_bounded('{fl}', 'g', 'c', count => 3300, maxsize => 100000000);
+SELECT xdrop('fl');

@@ -413,6 +413,13 @@ def first_beside_suspects(suspects: int) -> Instructions:
                    progress=f"SELECT last_value * {suspects} FROM runs")
 
 
+def long_read(entries: int, key: str) -> Instructions:
+    """One read of nearly all entries with fair_key, a batch for each since it has a size limit."""
+    query = f"""SELECT id, fields FROM xreadgroup_bounded('{{q}}', 'g', 'c0',
+        count => {entries - 1}, maxsize => 1000000000)"""
+    return replace(keyed("fair_key", entries, key), script=(query,), runs=1, warmup=0)
+
+
 def after_rollback(keys: int) -> Instructions:
     """Reads that get one job each, since a batch with all tenants was rolled back."""
     load = stream(5 * keys, "payload || jsonb_build_object('customer', n / 5)")
@@ -471,6 +478,8 @@ def cliffs() -> Iterator[Cost]:
         "suspects_tenants": (1000, lambda n: beside_suspects(n, theirs="n / 5", others="-n / 100")),
         "suspects_limited": (1000, lambda n: beside_suspects(n, ', "max_active_per_key": 20')),
         "fair": (10_000, lambda n: keyed("fair_key", n, "n % 100")),
+        "fair_long": (2000, lambda n: long_read(n, "n")),
+        "fair_long_skewed": (2000, lambda n: long_read(n, "least(n, 1000)")),
         "priority": (10_000, lambda n: keyed("priority_key", n, "n % 100")),
         "fair_retries": (10_000, lambda n: retrying("fair_key", n)),
         "priority_retries": (10_000, lambda n: retrying("priority_key", n)),
