@@ -19,7 +19,11 @@ $node->safe_psql('postgres', slurp_file("$here/shop.sql") . q{
 	CREATE ROLE trusted LOGIN PASSWORD 'secret';
 	SELECT stream.xgrant('orders', 'SELECT', 'viewer'), stream.xgrant('emails', 'SELECT', 'viewer');
 });
-$node->safe_psql('postgres', "CREATE DATABASE $_") for qw(outdated damaged);
+$node->safe_psql('postgres', "CREATE DATABASE $_") for qw(outdated damaged follower stale);
+$node->safe_psql($_, 'CREATE EXTENSION stream; CALL stream.follow()') for qw(follower stale);
+
+# The row that marks a stale copy.  restore_subscriber.pl makes real ones.
+$node->safe_psql('stale', 'SET stream.repair = on; INSERT INTO stream.follower VALUES (2)');
 $node->safe_psql(
 	'outdated', q{
 	CREATE EXTENSION stream;

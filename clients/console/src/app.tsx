@@ -8,6 +8,7 @@ import { type Action, correct, discard, pause, resume, retry } from './actions.j
 import { transaction } from './database.js';
 import { Alert, render } from './layout.js';
 import { addLogin } from './login.js';
+import { closedPage } from './pages/closed.js';
 import { confirmPage } from './pages/confirm.js';
 import { correctPage, draftPage } from './pages/correct.js';
 import { jobPage } from './pages/job.js';
@@ -83,9 +84,12 @@ function addGuards(app: Hono<Env>, { origins }: Config): void {
 async function show(c: Context<Env>, config: Config, page: (request: Request) => Promise<Page>,
 	params: Params, problem?: Problem): Promise<Response> {
 	const session = c.get('session');
-	const html = await transaction(config, session.login, 'read', async (db) =>
-		render(await page({ db, config, params, session }),
-			{ path: c.req.path, params, server: db.server, session, problem }));
+	const html = await transaction(config, session.login, 'read', async (db) => {
+		const request = { db, config, params, session };
+
+		return render(await closedPage(request) ?? await page(request),
+			{ path: c.req.path, params, server: db.server, session, problem });
+	});
 
 	session.notice = undefined;
 	return c.html(html, problem?.status);

@@ -81,11 +81,19 @@ const isMoving = (queue: Queue, perMinute: number, now: number): boolean =>
 	now - Number(queue.last_finished ?? 0)
 		< Math.min(Math.max(10_000, 5 * MINUTE / perMinute), MINUTE);
 
-function trendOf(queue: Queue, added: number, removed: number, now: number): string | undefined {
+/** After a burst the rates still show a net inflow while the backlog is already falling. */
+function isPastPeak(minutes: Minute[]): boolean {
+	const latest = minutes.at(-1)?.backlog ?? Infinity;
+
+	return minutes.some((minute) => (minute.backlog ?? 0) > latest);
+}
+
+function trendOf(queue: Queue, recent: Minute[], added: number, removed: number,
+	now: number): string | undefined {
 	const backlog = backlogOf(queue);
 
 	if (backlog === 0) return undefined;
-	if (added - removed > 0.05 * added) return 'growing';
+	if (added - removed > 0.05 * added) return isPastPeak(recent) ? undefined : 'growing';
 	if (!isMoving(queue, removed, now)) return 'not moving';
 	// The recent rate predicts nothing for jobs that wait for a retry.
 	if (queue.paused === 't' || !Number(queue.waiting)) return undefined;
@@ -104,6 +112,6 @@ export function ratesOf(queue: Queue, minutes: Minute[], now: number): Rates {
 		added: rate('added'),
 		finished: rate('finished'),
 		failing: failingShare(queue),
-		trend: trendOf(queue, rate('added'), rate('finished') + rate('dead'), now),
+		trend: trendOf(queue, recent, rate('added'), rate('finished') + rate('dead'), now),
 	};
 }

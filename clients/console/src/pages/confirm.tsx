@@ -6,8 +6,13 @@ import { verbs } from '../queue.js';
 import { link, localPath, type Page, type Request, required } from '../request.js';
 import { isSearch, matchingIds } from '../scan.js';
 
-function consequence(state: string, discarding: boolean): string {
-	if (discarding) return 'will never be processed by this group. This cannot be undone.';
+/** shared is the number of the jobs that other groups lose too. */
+function losers(jobs: number, shared: number): string {
+	return shared === 0 ? 'this group' : shared === jobs ? 'any group'
+		: `this group, and ${number(shared)} of them not by any other`;
+}
+
+function consequence(state: string): string {
 	return state === 'dead' ? 'will be delivered again, with a fresh count of attempts.'
 		: state === 'delayed' ? 'will join the queue at once.' : 'will be delivered next.';
 }
@@ -32,8 +37,9 @@ export async function confirmPage(request: Request): Promise<Page> {
 				<Empty title={`No such ${state} jobs`}><a href={back}>Go back</a></Empty>
 			</Card>,
 		};
-	const others = state === 'delayed' && ids.some(isScheduled)
-		? await countOtherGroups(db, stream, grp) : 0;
+	const scheduled = state === 'delayed' ? ids.filter(isScheduled).length : 0;
+	const others = scheduled > 0 ? await countOtherGroups(db, stream, grp) : 0;
+	const groups = losers(ids.length, others > 0 ? scheduled : 0);
 	const action = link(discarding ? '/discard' : '/retry', {
 		stream, grp, id, state, back,
 		jobs: rememberJobs(request, ids), all_groups: others > 0 ? '1' : undefined,
@@ -49,7 +55,8 @@ export async function confirmPage(request: Request): Promise<Page> {
 					{id !== undefined ? `Job ${id}`
 						: `The ${isSearch(request) ? 'matching ' : ''}${state} jobs`} of{' '}
 					<strong><bdi>{stream}</bdi> / <bdi>{grp}</bdi></strong>{' '}
-					{consequence(state, discarding)}
+					{discarding ? `will never be processed by ${groups}. This cannot be undone.`
+						: consequence(state)}
 				</p>
 				{cause && <p class="error">Cause: {cause}</p>}
 				{ids.length >= MAX_BULK &&

@@ -51,20 +51,23 @@ const Charts: FC<{ minutes: Minute[] }> = ({ minutes }) => (
 );
 
 async function tenantsCard({ db }: Request, { stream, grp }: Queue): Promise<Child> {
-	type Row = Record<'waiting' | 'active' | 'exact', string> & { key: string | null };
+	type Row = Record<'waiting' | 'active' | 'retrying' | 'exact', string> & { key: string | null };
 	const field = await db.optional(() => db.value(`
 		SELECT coalesce(options ->> 'fair_key', options ->> 'order_key')
 		FROM stream.options WHERE stream = $1::text AND grp = $2`, stream, grp));
-	const rows = field === undefined ? undefined : await db.optional(() => db.rows<Row>(
-		'SELECT left(key, 200) AS key, waiting, active, exact FROM stream.xgroup_keys($1, $2, 10)',
-		stream, grp));
+	const rows = field === undefined ? undefined : await db.optional(() => db.rows<Row>(`
+		SELECT left(key, 200) AS key, waiting, active, retrying, exact
+		FROM stream.xgroup_keys($1, $2, 10)`, stream, grp));
 
 	return rows?.[0] && (
 		<Card title="Busiest tenants">
-			<Table columns={[[field ?? '', 'wide'], ['Waiting', 'n'], ['Active', 'n']]}
-				rows={rows.map(({ key, waiting, active, exact }) => [
+			<Table
+				columns={[[field ?? '', 'wide'], ['Waiting', 'n'], ['Active', 'n'],
+					['Retrying', 'n']]}
+				rows={rows.map(({ key, waiting, active, retrying, exact }) => [
 					key === null ? <span class="muted">without this field</span> : <bdi>{key}</bdi>,
-					`${exact === 't' ? '' : 'at least '}${number(waiting)}`, number(active),
+					...[waiting, active, retrying].map((n) =>
+						`${exact === 't' ? '' : 'at least '}${number(n)}`),
 				])} />
 		</Card>
 	);
