@@ -147,6 +147,13 @@ SELECT pg_temp.drain('r', 'g');
 SELECT pg_temp.drain('r', 'g');
 SELECT xdrop('r');
 
+-- delete_acked removes a replacement that its own transaction finishes.
+SELECT xgroup_declare('r-own', 'g'), xgroup_declare('r-own', 'other'),
+	xdeclare('r-own', '{"delete_acked": true}'), xadd('r-own', fields('n', 1), '1-0');
+SELECT xcancel('r-own', 'g', xreplace('r-own', 'g', '1-0', fields('n', 2)));
+SELECT pg_temp.drain('r-own', 'other');
+SELECT xlen('r-own'), xdrop('r-own');
+
 -- A dead letter that must be appended again goes to its own group, and is not "gone" meanwhile.
 SELECT xgroup_declare('r', 'g', '{"max_deliveries": 1, "dead_letter": "r-dead"}'),
 	xgroup_declare('r', 'other'), xdeclare('r', '{"delete_acked": true}');
