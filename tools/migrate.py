@@ -191,9 +191,17 @@ class Migration:
         self.key = key
         self.create_marked: Command = ("XGROUP", "CREATE", key, MARKER, "$", "MKSTREAM")
 
+    def cursor(self, server: Server, group: Info) -> Any:
+        """A group without lag has also finished the entries that repairs have made it skip."""
+        last = group[b"last-delivered-id"]
+        if server.is_postgresql and group[b"lag"] == 0:
+            for last, _ in server.entries(self.key, last):
+                pass
+        return last
+
     def summary(self, server: Server) -> list[Any]:
         info = server.info(self.key)
-        cursors = {name: group[b"last-delivered-id"]
+        cursors = {name: self.cursor(server, group)
                    for name, group in server.groups(self.key).items() if name != MARKER}
         return [info[b"length"], info[b"last-generated-id"], cursors]
 
@@ -339,12 +347,12 @@ class Migration:
                             "are deleted")
 
     def refuse_gaps(self, group: Info) -> None:
-        """A rolled-back delivery leaves entries below the cursor that no command lists."""
-        above = sum(1 for _ in self.source.entries(self.key, group[b"last-delivered-id"]))
-        if group[b"lag"] > above:
+        """Keys, rollbacks and repairs mix waiting entries with others, and no command says how."""
+        above = sum(1 for _ in self.source.entries(self.key, self.cursor(self.source, group)))
+        if group[b"lag"] != above:
             raise MigrationError(
-                f"group {show(group[b'name'])} has {group[b'lag'] - above} undelivered entries "
-                "below its cursor; let a consumer read them first")
+                f"group {show(group[b'name'])} has passed some of its {group[b'lag']} undelivered "
+                "entries; let a consumer read them first")
 
     def claims(self, name: bytes, page: list[Any]) -> Iterator[Command]:
         for (owner, idle, deliveries), records in itertools.groupby(page, delivery_of):
@@ -360,7 +368,7 @@ class Migration:
 
     def copy_group(self, group: Info) -> None:
         name = group[b"name"]
-        command = ["XGROUP", "CREATE", self.key, name, group[b"last-delivered-id"]]
+        command = ["XGROUP", "CREATE", self.key, name, self.cursor(self.source, group)]
         if self.target.version >= (7, 0) and group.get(b"entries-read") is not None:
             command += ["ENTRIESREAD", group[b"entries-read"]]
         self.target.call(*command)

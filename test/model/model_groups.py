@@ -54,6 +54,13 @@ class Group:
     def to_deliver(self, i):
         return i > self.setpos and i > self.skip and i not in self.given
 
+    def reported(self, entries):
+        """last_delivered_id stays below the first entry that is waiting."""
+        for (ms, seq), *_ in entries:
+            if (ms, seq) <= self.cursor and self.to_deliver((ms, seq)):
+                return (ms, seq - 1) if seq > 0 else (ms - 1, 0)
+        return self.cursor
+
 
 class Stream(single.Stream):
     def __init__(self):
@@ -421,7 +428,7 @@ class Model(single.Model):
 
     def all_groups(self, names, streams, committed):
         return {(k, n): {
-            "cursor": id_text(g.cursor), "in_order": g.in_order,
+            "cursor": id_text(g.reported(streams[k].entries)), "in_order": g.in_order,
             "lag": sum(g.to_deliver(e[0]) for e in streams[k].entries),
             "pending": len(g.records), "released": sum(r[0] is None for r in g.records.values()),
             "delivered": g.delivered, "redelivered": g.redelivered, "acked": g.acked,
