@@ -38,7 +38,7 @@ sub trim_finished
 		sql("SELECT least('$delivered'::streamid, '${\ ($pending // $delivered)}')"));
 }
 
-# The last 100 of 3,000 jobs have another key, and go ahead of the others.
+# Of 3,000 jobs, the last 100 have keys of their own, and the others share 20.
 for my $option (qw(fair_key priority_key order_key))
 {
 	my $take = "SELECT count(*) FROM xconsume('$option', 'g', 'c', count => 50)";
@@ -75,7 +75,7 @@ sql(q{SELECT xgroup_declare('r', 'g', '{"priority_key": "k"}');
 	SELECT xadd('r', fields('k', 0), n || '-0') FROM generate_series(1, 4) n;
 	SELECT xnack('r', 'g', 'FATAL', array_agg(id)) FROM xreadgroup('r', 'g', 'c', count => 2);
 	SELECT xreplace('r', 'g', '1-0', fields('k', 0));
-	SELECT xadd('r', fields('k', 9)); SELECT count(*) FROM xconsume('r', 'g', 'c', count => 1);
+	SELECT xadd('r', fields('k', -9)); SELECT count(*) FROM xconsume('r', 'g', 'c', count => 1);
 	SELECT xredrive('r', 'g'), xrun('r', 'g', '3-0')});
 trim_finished('r');
 is(sql(q{SELECT xcancel('r', 'g', '{2-0,3-0,4-0}'::streamid[])}), 3, 'requeued jobs stay');
