@@ -216,7 +216,7 @@ push_groups(JsonbWriter *w, Target *t, int64 count)
 		JsonbMark	group = jsonb_open(w);
 
 		push_name(w, g->name, g->len);
-		push_id(w, "last-delivered-id", g->last_delivered);
+		push_id(w, "last-delivered-id", g->delivered_upto);
 		push_known(w, "entries-read", g->entries_read);
 		push_number(w, "lag", g->lag);
 		push_number(w, "pel-count", g->pending);

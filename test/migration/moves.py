@@ -374,6 +374,14 @@ class Moves(unittest.TestCase):
         self.assertEqual(state(port, self.key), state(old, self.key))
         self.assert_script(REDIS_URL, PORT_URL, "missing", status=1, says="no such stream")
 
+    def test_cancelled_jobs_stay_finished(self):
+        port("XGROUP", "CREATE", self.key, "g", 0, "MKSTREAM")
+        port("XADD", self.key, "1-0", "a", 1)
+        with psycopg.connect(CONNINFO) as connection:
+            connection.execute("SELECT stream.xcancel(%s::text, 'g', '1-0')", [self.key])
+        self.assert_script(PORT_URL, REDIS_URL, self.key, "--finish")
+        self.assertFalse(old("XREADGROUP", "GROUP", "g", "c", "STREAMS", self.key, ">"))
+
     def test_gaps_are_not_lost(self):
         """A delivery that rolls back after a later one has committed lies below the cursor."""
         port("XGROUP", "CREATE", self.key, "g", 0, "MKSTREAM")
@@ -384,7 +392,7 @@ class Moves(unittest.TestCase):
             port("XREADGROUP", "GROUP", "g", "b", "STREAMS", self.key, ">")
             connection.rollback()
         self.assert_script(PORT_URL, REDIS_URL, self.key, "--finish", status=1,
-                           says="1 undelivered entries below its cursor")
+                           says="has passed some of its 1 undelivered entries")
         back("RESTORE", self.key, 0, port("DUMP", self.key, "VERSION", DUMP_VERSION))
         claimed = back("XCLAIM", self.key, "g", "c", 3600000, "1-0", "2-0", "JUSTID")
         self.assertEqual(claimed, [b"1-0"])

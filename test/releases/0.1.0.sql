@@ -52,8 +52,14 @@ CREATE VIEW answers.entries AS
 CREATE VIEW answers.info AS
     SELECT key, name, left(xinfo_stream(key) ->> name, 100) FROM keys, info_fields
     WHERE key <> 'binary';
+-- Since 0.6.0, last_delivered_id stays below the oldest waiting entry.
+CREATE FUNCTION id_below(id streamid) RETURNS streamid LANGUAGE sql AS $$
+    SELECT (CASE WHEN seq > 0 THEN ms || '-' || seq - 1 ELSE ms - 1 || '-0' END)::stream.streamid
+    FROM CAST(split_part(id::text, '-', 1) AS numeric) ms,
+        CAST(split_part(id::text, '-', 2) AS numeric) seq $$;
 CREATE VIEW answers.groups AS
-    SELECT stream, grp, lag, oldest_undelivered, pending, released, consumers, last_delivered_id,
+    SELECT stream, grp, lag, oldest_undelivered, pending, released, consumers,
+        least(last_delivered_id, id_below(oldest_undelivered)) AS last_delivered_id,
         delivered, redelivered, acked, dead, retry, max_deliveries, dead_letter, in_order
     FROM groups;
 CREATE VIEW answers.consumers AS SELECT stream, grp, consumer, pending FROM consumers;

@@ -36,7 +36,7 @@ CALL repair('repaired-late');
 CREATE TABLE repaired_exports AS SELECT xexport('repaired') AS payload;
 
 CREATE VIEW answers.repaired_groups AS
-    SELECT key, name, last_delivered_id, entries_read, lag, pending, delivered
+    SELECT key, name, entries_read, lag, pending, delivered
     FROM unnest('{repaired,repaired-late}'::text[]) key, xinfo_groups(key);
 CREATE VIEW answers.repaired_jobs AS
     SELECT stream, grp, j.state, j.id, j.fields->>'n' AS n

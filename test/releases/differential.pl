@@ -25,6 +25,8 @@ my %corrected = (
 	'long reads' => 'A transaction can read any number of jobs with `fair_key`',
 	'many repairs' => 'of about 350 jobs or more crashed the server',
 	"other groups' cursors" => 'A repair moved the `last_delivered_id` of other groups',
+	'passed jobs' => 'The last delivered id passed waiting jobs',
+	'room for repairs' => 'What a repair appended pushed waiting and dead jobs out of',
 	'snoozed jobs' => 'A snoozed job counted as `waiting`',
 	'the order of retries' => 'A job keeps its priority and tenant when it is retried');
 my $changelog = slurp_file("$ENV{STREAM_TREE}/CHANGELOG.md") =~ s/\s+/ /gr;

@@ -17,9 +17,12 @@ my $cursor = q{SELECT string_agg(fields->>'n', ' ') FROM xread('s', '0')};
 my $contents = q{
 	SELECT stream, length, last_id, (SELECT md5(string_agg(r::text, '')) FROM xrange(stream) r)
 	FROM streams;
-	SELECT stream, grp, lag, pending, acked, last_delivered_id FROM groups};
+	SELECT stream, grp, lag, pending, acked, least(last_delivered_id, id_below(oldest_undelivered))
+	FROM groups};
 
 is(ask($primary, $version), '0.2.0', 'the primary is old');
+ask($primary, PostgreSQL::Test::Utils::slurp_file("$ENV{STREAM_TREE}/test/releases/0.1.0.sql")
+	  =~ /(CREATE FUNCTION id_below.*?\$\$;)/s);
 change_streams($primary);
 ask($primary, q{CALL fold(); SELECT xadd('s', '{"n":1}')});
 my $standby = standby_node($primary, 'standby');

@@ -26,12 +26,14 @@ RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'}]
 TEXTS = ['plain', 'José', 'a "quote"', 'two\nlines', "it's", '\\', '😀', '', '007']
 READ = 'SELECT id, deliveries FROM {}(%(s)s, %(g)s, %(c)s, count => %(n)s)'
 COUNTS = 'SELECT pending, parked, dead FROM groups WHERE stream = %(s)s AND grp = %(g)s'
+LAST_ID = "SELECT xinfo_stream(%(s)s) ->> 'last-generated-id'"
 STATE = """
-    PREPARE state(text, bool) AS
+    PREPARE state(text, bool, text[]) AS
     SELECT ('stream', stream, length, first_id, last_id, max_deleted_id, entries_added)::text
     FROM streams WHERE stream = $1 UNION ALL
     SELECT ('group', grp, lag, pending, released, parked, missed, acked, dead, redelivered,
-        consumers, CASE WHEN $2 THEN (last_delivered_id, entries_read, delivered) END)::text
+        consumers, CASE WHEN $2 THEN (entries_read, delivered) END,
+        CASE WHEN $2 AND (lag = 0 OR grp <> ALL ($3)) THEN last_delivered_id END)::text
     FROM groups WHERE stream = $1 UNION ALL
     SELECT ('queue', grp, active, dead, waiting + retrying + delayed)::text
     FROM queues WHERE stream = $1 UNION ALL
@@ -47,7 +49,7 @@ class History:
         self.stream, self.dead = f's{seed}', f's{seed}-dead'
         self.policies = {}
         self.retried, self.snoozed = set(), set()
-        self.in_transaction = self.must_commit = self.repaired = False
+        self.in_transaction = self.must_commit = self.repaired = self.appended = False
         self.repairs = seed % 2 == 0
         self.schedules = seed % 4 >= 2
         self.added = 0
@@ -82,6 +84,9 @@ class History:
     def count(self):
         most = 120 if self.schedules else self.pick(120, 350, 1001)    # corrected: long reads
         return self.pick(1, 1, 2, 3, 5, 10, 40, most)
+
+    def maxlen(self, usual):
+        return 1_000_000 if self.appended else usual    # corrected: room for repairs
 
     def id(self):
         return f'{BASE}-{self.random.randint(1, self.added + 1)}'
@@ -210,14 +215,16 @@ class History:
         self.sql(self.pick(
             'SELECT xdel(%(s)s, %(ids)s::streamid[])',
             'SELECT xtrim(%(s)s, minid => %(id)s, refs => %(refs)s)',
-            'SELECT xtrim(%(s)s, maxlen => 200, refs => %(refs)s)'),
-            ids=self.ids(group, 40), id=self.id(), refs=self.pick('DELREF', 'KEEPREF', 'ACKED'))
+            'SELECT xtrim(%(s)s, maxlen => %(n)s, refs => %(refs)s)'),
+            ids=self.ids(group, 40), id=self.id(), refs=self.pick('DELREF', 'KEEPREF', 'ACKED'),
+            n=self.maxlen(200))
 
     def sql_repair(self, group, _consumer):
         if not self.repairs:
             self.sql('SELECT xgroup_setid(%(s)s, %(g)s, %(id)s)', g=group, id=self.id())
             return
         self.repaired = True
+        last = self.query(LAST_ID)
         self.sql(self.pick(
             'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
             'SELECT xcancel(%(s)s, %(g)s, %(ids)s::streamid[])',
@@ -225,6 +232,7 @@ class History:
             'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
             """SELECT xreplace(%(s)s, %(g)s, (%(ids)s::streamid[])[1], '{"k": 1}')"""),
             g=group, ids=self.ids(group, 100))     # corrected: many repairs
+        self.appended |= self.query(LAST_ID) != last
 
     def transaction(self, _group, _consumer):
         command = self.pick('COMMIT', 'COMMIT', 'ROLLBACK') if self.in_transaction else 'BEGIN'
@@ -243,7 +251,7 @@ class History:
         command = self.pick(
             ['XADD', stream, '*', 'k', self.random.randint(1, 6), 'text', self.pick(*TEXTS),
              'p', self.random.randint(-2, 2)],
-            ['XADD', stream, 'MAXLEN', 500, '*', 'k', 1],
+            ['XADD', stream, 'MAXLEN', self.maxlen(500), '*', 'k', 1],
             ['XADD', stream, self.id(), 'k', 1],
             ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 3, 'STREAMS', stream, '>'],
             ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 3, 'STREAMS', stream, '0'],
@@ -264,8 +272,12 @@ class History:
             self.pick(*steps)(self.pick(*'ab'), self.pick('ann', 'bob'))
             if self.schedules:
                 self.retried |= self.awaiting_retries()
+            # corrected: passed jobs
+            keyed = [group for group, policy in self.policies.items()
+                     if policy.keys() & {'fair_key', 'priority_key', 'order_key'}]
             # corrected: other groups' cursors
-            for row, in self.query('EXECUTE state(%(s)s, %(cursors)s)', cursors=not self.repaired):
+            for row, in self.query('EXECUTE state(%(s)s, %(cursors)s, %(keyed)s)',
+                                   cursors=not self.repaired, keyed=keyed):
                 print('  ', row)
         if self.in_transaction:
             self.transaction(None, None)
