@@ -163,6 +163,13 @@ typedef RelFileNode TableFile;
 #define BeginTableScan(rel, snapshot)	table_beginscan(rel, snapshot, 0, NULL)
 #endif
 
+/* What a signal handler that is declared with SIGNAL_ARGS passes on to another. */
+#if PG_VERSION_NUM >= 190000
+#define SIGNAL_VALUES	postgres_signal_arg, pg_siginfo
+#else
+#define SIGNAL_VALUES	postgres_signal_arg
+#endif
+
 /* 19 can have a passphrase command per host, so it takes the command as an argument. */
 #if PG_VERSION_NUM >= 190000
 #define RunPassphraseCommand(prompt, buf, size) \

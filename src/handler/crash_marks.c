@@ -112,7 +112,7 @@ static void
 on_quit(SIGNAL_ARGS)
 {
 	crash_unmark();
-	SignalHandlerForCrashExit(postgres_signal_arg);
+	SignalHandlerForCrashExit(SIGNAL_VALUES);
 }
 
 static void
