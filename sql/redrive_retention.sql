@@ -1,4 +1,4 @@
--- A redriven dead letter outlasts its original, which the retention policy is about to remove.
+-- A dead letter is redriven in place, with a warning if retention may soon remove its original.
 SET search_path = public, stream;
 SET client_min_messages = warning;
 \set VERBOSITY terse
@@ -30,54 +30,31 @@ CREATE FUNCTION outcome() RETURNS SETOF text LANGUAGE sql AS $$
 	FROM groups WHERE stream = 's' ORDER BY grp $$;
 
 CALL kill_oldest('{"maxlen": 1000}', 1000);
+SELECT xredrive('s', 'g'), xlen('s');
+SELECT outcome();
+CALL kill_oldest('{"maxlen": 1000}', 950);
+SELECT xrun('s', 'g', '2-0');
+CALL kill_oldest('{"maxbytes": 100000}', 430);
 SELECT xredrive('s', 'g');
-SELECT produce(900);
-SELECT outcome();
-
--- The other group has had the originals, so it gets no copy.
-CALL kill_oldest('{"maxlen": 1000}', 1000);
-SELECT sum(xrun('s', 'g', id, all_groups => true)) FROM xjobs_range('s', 'g', 'dead') WHERE id < '5-0';
-SELECT produce(900);
-SELECT outcome();
-
-CALL kill_oldest('{"maxbytes": 100000}', 400);
-SELECT xredrive('s', 'g', all_groups => true);
-SELECT produce(200);
-SELECT produce(1);
-SELECT outcome();
-
--- A shorter maxage stands for the passing of two hours.
 CALL kill_oldest('{"maxage": "24 hours"}', 20, ms_ago('23 hours'));
 SELECT xredrive('s', 'g');
-SELECT xdeclare('s', '{"maxage": "22 hours"}');
-SELECT produce(200);
-SELECT produce(1);
-SELECT outcome();
 
--- A job keeps its id where retention spares it, or is far from reaching it.
+-- No warning: retention spares the jobs, or is far from reaching them, or they are appended.
 CALL kill_oldest('{"maxlen": 1000, "refs": "ACKED"}', 1000);
 SELECT xredrive('s', 'g'), xlen('s');
 SELECT produce(2000);
 SELECT outcome();
-CALL kill_oldest('{"maxlen": 1000, "maxbytes": 1000000, "maxage": "24 hours"}', 100, ms_ago('2 hours'));
+CALL kill_oldest('{"maxlen": 1000, "maxbytes": 1000000, "maxage": "24 hours"}', 800,
+	ms_ago('20 hours'));
 SELECT xredrive('s', 'g'), xlen('s');
-SELECT produce(900);
+SELECT produce(200);
 SELECT outcome();
-
--- Two letters of one original are one job.  Copying an original needs no INSERT, whoever can write
--- to the dead-letter queue; a letter without an original does.
-CALL kill_oldest('{"maxlen": 100}', 20);
-CREATE ROLE regress_redriver;
-SELECT xgrant('s', 'SELECT, UPDATE', 'regress_redriver'), xgrant('dead', 'INSERT', 'regress_redriver');
-SELECT count(xadd('dead', fields)) FROM xrange('dead', count => 1);
-SELECT xdel('s', '11-0');
-SET ROLE regress_redriver;
-SELECT xredrive('s', 'g', '{2-0,3-0}');
-SELECT xredrive('s', 'g', '{11-0}');
-RESET ROLE;
+CALL kill_oldest('{"maxlen": 1000}', 1000);
+SELECT xtrim('s', maxlen => 990);
+SELECT xredrive('s', 'g');
+SELECT produce(900);
 SELECT outcome();
 
 SELECT count(*) FROM xcheck();
 SELECT xdrop('s'), xdrop('dead');
-DROP ROLE regress_redriver;
 DROP ROUTINE kill_oldest, produce, ms_ago, outcome;
