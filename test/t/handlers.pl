@@ -253,6 +253,47 @@ drained('late');
 is(done('late'), '3|3|1', 'what a deferred trigger has set is undone too');
 sql('DROP TRIGGER shrink ON done');
 
+# --- streams and jobs that others change ---
+
+my $health = q{SELECT status, reason, target FROM stream.health WHERE stream = 'purged'};
+sql(q{SELECT stream.xhandle('purged', 'g', 'one'); SELECT stream.xdrop('purged')});
+add('purged', 50, q{'sound'::text});
+is(sql($health), 'critical|handler|', 'a handler that has lost its group is in stream.health');
+sql(q{SELECT stream.xhandle('purged', 'g', 'one')});
+drained('purged');
+is(done('purged') . ' ' . sql($health), '50|50|1 ok||00:05:00', 'until it is declared again');
+sql(q{SELECT stream.xdrop('purged');
+	SELECT stream.xhandle(stream, grp, NULL) FROM stream.handlers WHERE stream = 'purged'});
+is(sql(q{SELECT count(*) FROM stream.handlers WHERE stream = 'purged'}), 0, 'or removed');
+
+for my $option ('"in_order": true', '"order_key": "n"', '"fair_key": "k"')
+{
+	sql(qq{SELECT stream.xdrop('deleted');
+		SELECT stream.xgroup_declare('deleted', 'g', '{$option}')});
+	add('deleted', 2000, q{'sound'::text});
+	sql(q{BEGIN;
+		SELECT count(stream.xnack('deleted', 'g', 'FAIL', id, delay => '300ms'))
+		FROM stream.xreadgroup('deleted', 'g', 'w', count => 2000);
+		SELECT stream.xhandle('deleted', 'g', 'one'), stream.xtrim('deleted', maxlen => 0);
+		COMMIT});
+	until_true(q{SELECT delivered > 1000 AND pending = 0 FROM stream.groups WHERE stream = 'deleted'});
+	is(done('deleted'), '0|0|', "$option: retries whose entries were deleted are cleared");
+	sql(q{SELECT stream.xhandle('deleted', 'g', NULL)});
+}
+
+sql(q{SELECT stream.xgroup_declare('held', 'g')});
+add('held', 3, q{'sound'::text});
+sql(q{SELECT stream.xreadgroup('held', 'g', 'gone', count => 2)});
+my $declare = q{SELECT stream.xhandle('held', 'g', 'one')};
+like(
+	($node->psql('postgres', $declare))[2],
+	qr/WARNING: +the handler will not take over .*\nDETAIL: .*: 2\.\nHINT: .*"retry"/,
+	'xhandle warns of jobs that other consumers hold');
+sql(q{SELECT stream.xgroup_declare('held', 'g', '{"retry": "10ms"}')});
+is(($node->psql('postgres', $declare))[2], '', 'unless they time out');
+drained('held');
+is(done('held'), '3|3|2', 'and then it runs them');
+
 # --- processes ---
 
 sql(q{SELECT stream.xhandle('swap', 'g', NULL), stream.xadd('swap', '{"n": 5}');
