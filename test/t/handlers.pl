@@ -266,18 +266,22 @@ sql(q{SELECT stream.xdrop('purged');
 	SELECT stream.xhandle(stream, grp, NULL) FROM stream.handlers WHERE stream = 'purged'});
 is(sql(q{SELECT count(*) FROM stream.handlers WHERE stream = 'purged'}), 0, 'or removed');
 
-for my $option ('"in_order": true', '"order_key": "n"', '"fair_key": "k"')
+my $pending = q{SELECT pending FROM stream.groups WHERE stream = 'deleted'};
+for (['', 1], ['"order_key": "n"', 1], ['"fair_key": "k"', 1], ['', 2000])
 {
+	my ($option, $n) = @$_;
+
 	sql(qq{SELECT stream.xdrop('deleted');
 		SELECT stream.xgroup_declare('deleted', 'g', '{$option}')});
-	add('deleted', 2000, q{'sound'::text});
-	sql(q{BEGIN;
-		SELECT count(stream.xnack('deleted', 'g', 'FAIL', id, delay => '300ms'))
+	add('deleted', $n, q{'sound'::text});
+	sql(q{SELECT count(stream.xnack('deleted', 'g', 'FAIL', id, delay => '300ms'))
 		FROM stream.xreadgroup('deleted', 'g', 'w', count => 2000);
-		SELECT stream.xhandle('deleted', 'g', 'one'), stream.xtrim('deleted', maxlen => 0);
-		COMMIT});
-	until_true(q{SELECT delivered > 1000 AND pending = 0 FROM stream.groups WHERE stream = 'deleted'});
-	is(done('deleted'), '0|0|', "$option: retries whose entries were deleted are cleared");
+		SELECT count(*)
+		FROM stream.xrange('deleted') e, stream.xdelex('deleted', e.id, 'KEEPREF')});
+	is(root($pending), $n, "{$option}: $n retries outlast their entries");
+	sql(q{SELECT stream.xhandle('deleted', 'g', 'one')});
+	until_true("SELECT ($pending) = 0");
+	is(done('deleted'), '0|0|', 'until the handler clears them');
 	sql(q{SELECT stream.xhandle('deleted', 'g', NULL)});
 }
 
