@@ -14,7 +14,7 @@ typedef struct HealthInfo
 	const char *reason;			/* NULL: the queue is ok */
 	const char *detail;			/* likewise */
 	int64		age;			/* ms; -1: no job is due, or it is not known */
-	int64		target;
+	int64		target;			/* -1: none */
 } HealthInfo;
 
 /* Called with no lock held; the arguments are valid during the call. */
