@@ -7,7 +7,8 @@ that has a count and itself sorts may drop jobs, with a warning that gives their
 that repeats a call in a select list may be refused too.
 
 In some trials a producer commits jobs, together with the rows that they are joined to, while the
-statement waits for a job or has taken its snapshot and not yet read.
+statement waits for a job or has taken its snapshot and not yet read.  The table "grown" gains a
+page for each of them.
 """
 import argparse
 import collections
@@ -30,6 +31,9 @@ SETUP = f"""
     CREATE UNLOGGED TABLE many AS
         SELECT (n || '-0')::streamid AS id, repeat('x', 50) AS pad FROM generate_series(1, 2500) n;
     ALTER TABLE many ADD PRIMARY KEY (id);
+    CREATE UNLOGGED TABLE grown(id streamid PRIMARY KEY, pad text DEFAULT repeat('x', 1000))
+        WITH (fillfactor = 10);
+    INSERT INTO grown TABLE few;
     CREATE TEMP TABLE one AS SELECT 1;
     CREATE FUNCTION pg_temp.gate() RETURNS boolean
         RETURN pg_advisory_xact_lock_shared(1) IS NOT NULL;
@@ -45,10 +49,13 @@ REFILL = f"""
     SELECT xadd('jobs', fields('n', n), n || '-0') FROM generate_series(1, %(early)s) n;
     SELECT xgroup_declare('jobs', 'g')"""
 
+SHRINK = "TRUNCATE grown; INSERT INTO grown TABLE few"
+
 PRODUCE = f"""
     WITH job AS (SELECT stream.xadd('jobs', stream.fields('n', n), n || '-0') AS id
                  FROM generate_series(%(early)s + 1, {JOBS}) n),
-    rows AS (INSERT INTO few TABLE job)
+    rows AS (INSERT INTO few TABLE job),
+    pages AS (INSERT INTO grown TABLE job)
     INSERT INTO many SELECT id, repeat('x', 50) FROM job"""
 
 IS_WAITING = """
@@ -67,6 +74,9 @@ STREAMING = ["SELECT id FROM ({}) s OFFSET 0", "WITH j AS ({}) SELECT id FROM j"
 JOINS = ["SELECT id FROM ({}) s JOIN few USING (id)", "SELECT id FROM ({}) s JOIN many USING (id)",
          "SELECT id FROM ({}) s LEFT JOIN many USING (id)", "SELECT id FROM many WHERE id IN ({})",
          "SELECT id FROM ({}) s WHERE NOT EXISTS (SELECT FROM many WHERE pad = s.id::text)"]
+# The table is first read when a job has arrived, and never scanned again.
+LOOKUP = """SELECT id FROM ({}) s
+    WHERE id = ANY (ARRAY(SELECT id FROM grown WHERE id BETWEEN '0-0' AND '99-0'))"""
 SORTS = ["SELECT id FROM ({}) s ORDER BY id DESC", "SELECT DISTINCT id FROM ({}) s",
          "SELECT id FROM (SELECT id, count(*) OVER () n FROM ({}) s) s WHERE n > 0"]
 WRAPPERS = ["LANGUAGE sql AS $f$ {} $f$", "LANGUAGE plpgsql AS $f$ BEGIN RETURN QUERY {}; END $f$",
@@ -102,7 +112,8 @@ class Query:
                 self.text = GATE.format(self.text)
 
     def reads_table(self):
-        return re.search(r"\b(few|many|one)\b", " ".join([self.text, *self.functions])) is not None
+        text = " ".join([self.text, *self.functions])
+        return re.search(r"\b(few|many|grown|one)\b", text) is not None
 
     def add_layer(self, rnd, cursor):
         kind = rnd.choice(["stream", "limit", "join", "join", "sort", "wrapper"])
@@ -119,7 +130,7 @@ class Query:
             forms = ["SELECT id FROM {} id", "SELECT {} AS id"]
             self.text = rnd.choice(forms[:1] if self.in_from else forms).format(name)
         else:
-            layers = {"stream": STREAMING, "join": JOINS, "sort": SORTS}[kind]
+            layers = {"stream": STREAMING, "join": JOINS + 2 * [LOOKUP], "sort": SORTS}[kind]
             self.text = rnd.choice(layers).format(self.text)
         # A nested loop may repeat a call in a select list for each row that it matches.
         self.may_recall |= kind == "join" and bool(IN_SELECT_LIST.search(self.text))
@@ -210,6 +221,8 @@ def trial(rnd, connection, second, totals):
     # Only READ COMMITTED may wait.
     level = LEVELS[0] if race == "waits" else rnd.choice(LEVELS)
     cursor.execute(REFILL, {"early": early})
+    if race:
+        cursor.execute(SHRINK)
     if rnd.random() < 0.3:
         cursor.execute("SELECT xnack('jobs', 'g', 'SILENT', id)"
                        " FROM xreadgroup('jobs', 'g', 'w', count => %s)", [rnd.randint(1, JOBS)])
@@ -268,7 +281,7 @@ def main():
     rnd, totals = random.Random(args.seed), collections.Counter()
     while totals["trials"] < args.trials and totals["failed"] < 5:
         trial(rnd, connection, second, totals)
-    connection.cursor().execute("DROP TABLE few, many")
+    connection.cursor().execute("DROP TABLE few, many, grown")
     print(dict(totals))
     races = [f"waits in {LEVELS[0]}", *(f"runs in {level}" for level in LEVELS)]
     covered = all(totals[kind] for kind in ("refused", "warned", "ordinary", "partial", *races))
