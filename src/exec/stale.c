@@ -100,8 +100,8 @@ children_staleness(Oid table, Snapshot old)
 	ListCell   *lc;
 
 	/*
-	 * The commit that woke us may not have sent its invalidations yet, and the next statement must
-	 * be planned with them.  It keeps its lock on the child until then.
+	 * Something else may have woken us before this commit has sent its invalidations, and the next
+	 * statement must be planned with them.  It keeps its lock on the child until then.
 	 */
 	foreach(lc, added)
 	{

@@ -14,6 +14,7 @@
 static bool *noted;
 static int *list;
 static int	nlist;
+static bool postponed;			/* until the end of the transaction */
 
 void
 strm_wake_init(void)
@@ -44,6 +45,8 @@ strm_wake_proc(int procno)
 void
 strm_wake_latches(void)
 {
+	if (postponed)
+		return;
 	/* in the order of the line */
 	for (int i = 0; i < nlist; i++)
 	{
@@ -51,4 +54,22 @@ strm_wake_latches(void)
 		SetLatch(&ProcGlobal->allProcs[list[i]].procLatch);
 	}
 	nlist = 0;
+}
+
+static void
+wake_postponed(void *arg)
+{
+	postponed = false;
+	strm_wake_latches();
+}
+
+/* The transaction's memory goes last, after its invalidations are sent and its locks released. */
+void
+strm_wake_after_transaction(void)
+{
+	static MemoryContextCallback at_end = {.func = wake_postponed};
+
+	if (!postponed)
+		MemoryContextRegisterResetCallback(TopTransactionContext, &at_end);
+	postponed = true;
 }

@@ -12,6 +12,9 @@ extern void strm_wake_init(void);	/* lets this process defer its wake-ups */
 extern void strm_wake_proc(int procno);
 extern void strm_wake_latches(void);	/* no lock held */
 
+/* Sets no latch until the transaction has been cleaned up.  Cannot fail. */
+extern void strm_wake_after_transaction(void);
+
 /* wake.c: note which readers in line at ss, or at the database, are to be
  * woken.  strm_wake_flush, called with no lock held, sets their latches. */
 extern void strm_wake_note(SharedStream *ss);
