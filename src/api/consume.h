@@ -58,9 +58,9 @@ typedef struct Reclaimed
 	int64		dead;
 } Reclaimed;
 
-/* XREADGROUP */
-extern void api_read_group(const GroupReadRequest *request, const Blocking *blocking,
-						   EntrySink *sink);
+/* XREADGROUP.  Returns the number of entries. */
+extern int64 api_read_group(const GroupReadRequest *request, const Blocking *blocking,
+							EntrySink *sink);
 
 /* Has the group something to deliver?  Takes nothing. */
 extern bool api_wait_group(GroupRef group, const Blocking *blocking);
