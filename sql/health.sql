@@ -111,6 +111,17 @@ CALL pg_temp.attempt('almost', 'SILENT');
 SELECT detail FROM health WHERE stream = 'h-almost';
 CALL pg_temp.clear();
 
+-- Of the overdue delayed jobs, the first decides.  Nobody can append them before the commit.
+SELECT xgroup_declare('h-overdue', 'g');
+BEGIN;
+SELECT count(xschedule('h-overdue', fields('hours', n), now() + interval '1 day'))
+FROM unnest('{2,6,1}'::int[]) n;
+UPDATE delayed SET due = now() - (fields->>'hours')::int * interval '1 h'
+WHERE stream = 'h-overdue';
+TABLE verdict;
+ROLLBACK;
+CALL pg_temp.clear();
+
 -- Dead jobs count until they are redriven, which starts their time again.
 CALL pg_temp.queue('parked', '6 h');
 CALL pg_temp.attempt('parked', 'FATAL');

@@ -171,7 +171,7 @@ sub stop_block
 
 subtest 'a block trims only what it has read' => sub {
 	for my $trim ('XTRIM @ MAXLEN 0', 'XTRIM @ MINID 9', 'XADD @ MAXLEN 0 9 n 9',
-		'XTRIM @ MAXLEN 0 ACKED')
+		'XADD @ MINID 9 9 n 9', 'XTRIM @ MAXLEN 0 ACKED')
 	{
 		for my $read ('XRANGE @ - +', 'XREAD STREAMS @ 0')
 		{

@@ -79,4 +79,13 @@ fill();
 sql(q{SELECT xdrop('s')});
 cmp_ok(sql('SELECT used FROM memory'), '<', 100_000, 'nor a dropped stream');
 
+# A row that the group has left goes about 8,000 jobs later.
+($tenants, $each, $jobs) = (20, 1500, 30_000);
+fill();
+consume(10_000);
+my $steady = cached();
+consume(15_000);
+cmp_ok($steady, '>', 1_000_000, 'a long backlog fills the cache');
+cmp_ok(cached(), '<', 1.5 * $steady, 'which then does not grow with the jobs that are done');
+
 done_testing();
