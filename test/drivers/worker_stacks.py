@@ -448,7 +448,8 @@ def django_writes_in_the_transaction_of_the_job(stream: str) -> None:
     if not NEW_DJANGO:
         raise unittest.SkipTest("needs Django 4.2")
     add(db, stream, 1)
-    worker = work_off(stream, handler, transactional=True, conninfo="options='-c TimeZone=CET'")
+    worker = work_off(stream, handler, transactional=True,
+                      conninfo="options='-c TimeZone=Europe/Oslo'")
     expect.assertEqual([type(error) for _, error in worker.errors], [Undo])
     expect.assertEqual((notes(stream), payloads(f"{stream} next")), ([{"job": 1}, "kept"], [1]))
     expect.assertEqual(committed, [(1, [{"job": 1}, "kept"]), "kept"])
