@@ -20,12 +20,12 @@ export interface Queue extends Name, Details,
 	paused: string;
 }
 
-/** A row of stream.health for a stream whose queues cannot be listed. */
-export type Unusable = Details & { stream: string };
+/** A row of stream.health without a queue: an unusable stream, or a handler that has no group. */
+export type Unlisted = Details & Record<keyof Name, string | null>;
 
 interface Loaded {
 	queues: Queue[];
-	unusable: Unusable[];
+	unlisted: Unlisted[];
 	complete: boolean;
 }
 
@@ -37,14 +37,14 @@ const TONES: Record<string, string> = {
 const statusOf = (queue: Details): string => queue.status ?? 'unknown';
 
 /** Lower is worse. */
-export const severity = (queue: Queue): number => Object.keys(TONES).indexOf(statusOf(queue));
+export const severity = (queue: Details): number => Object.keys(TONES).indexOf(statusOf(queue));
 
-export const needsAttention = (queue: Queue): boolean => statusOf(queue) !== 'ok';
+export const needsAttention = (queue: Details): boolean => statusOf(queue) !== 'ok';
 
 export const backlogOf = (queue: Queue): number =>
 	Number(queue.waiting) + Number(queue.active) + Number(queue.retrying);
 
-export const keyOf = ({ stream, grp }: Name): string => `${stream}\0${grp}`;
+export const keyOf = ({ stream, grp }: Unlisted): string => JSON.stringify([stream, grp]);
 
 const ms = (column: string): string => `extract(epoch FROM ${column}) * 1000 AS ${column}`;
 
@@ -80,7 +80,7 @@ export async function loadQueues(db: Database, condition: string,
 		'options');
 	await add('missed', 'groups');
 	await add('delayed, dead', 'queues');
-	return { queues, unusable: verdicts.filter(({ grp }) => grp === null), complete };
+	return { queues, unlisted: verdicts.filter((row) => !byKey.has(keyOf(row))), complete };
 }
 
 /** The queue that a request names. */

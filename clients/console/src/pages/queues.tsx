@@ -8,7 +8,7 @@ import {
 } from '../layout.js';
 import {
 	keyOf, loadQueues, needsAttention, PauseButtons, type Queue, severity, STATES, Status,
-	type Unusable, Verdict,
+	type Unlisted, Verdict,
 } from '../queue.js';
 import { link, type Page, type Request } from '../request.js';
 
@@ -70,8 +70,24 @@ async function tiles({ db }: Request, queues: Queue[]): Promise<Child> {
 	);
 }
 
-async function queuesTable({ db, params }: Request, queues: Queue[]): Promise<Child> {
+const isQueue = (row: Queue | Unlisted): row is Queue => 'paused' in row;
+
+const Name: FC<{ of: Unlisted }> = ({ of: { stream, grp } }) => <>
+	<bdi>{stream}</bdi>
+	{grp !== null && <><span class="muted"> / </span><bdi>{grp}</bdi></>}
+</>;
+
+/** There are no counts to show, and no queue to link to. */
+const unlistedCells = (row: Unlisted): Child[] => [
+	<span class="name"><Name of={row} /></span>,
+	<div class="verdict"><Status of={row} /></div>,
+	...STATES.map(() => NONE),
+	NONE,
+];
+
+async function queuesTable({ db, params }: Request, rows: (Queue | Unlisted)[]): Promise<Child> {
 	const { now } = db.server;
+	const queues = rows.filter(isQueue);
 	const histories = await loadHistories(db, queues);
 	const writable = await db.allowing('UPDATE', ...queues.map((queue) => queue.stream));
 
@@ -79,14 +95,13 @@ async function queuesTable({ db, params }: Request, queues: Queue[]): Promise<Ch
 		columns={[['Queue', 'wide'], ['Status', 'wide'], ['Waiting', 'n'], ['Active', 'n'],
 			['Retrying', 'n'], ['Delayed', 'n'], ['Dead', 'n'], ['In / out per min', 'n'],
 			['Backlog', 'time'], ['', 'end']]}
-		rows={queues.map((queue) => {
+		rows={rows.map((queue) => {
+			if (!isQueue(queue)) return unlistedCells(queue);
 			const { stream, grp, missed } = queue;
 			return [
 				<>
 					<span class="name">
-						<a href={link('/queue', { stream, grp })}>
-							<bdi>{stream}</bdi><span class="muted"> / </span><bdi>{grp}</bdi>
-						</a>
+						<a href={link('/queue', { stream, grp })}><Name of={queue} /></a>
 					</span>
 					{Number(missed) > 0 && <small class="detail">{number(missed)} trimmed</small>}
 				</>,
@@ -98,24 +113,12 @@ async function queuesTable({ db, params }: Request, queues: Queue[]): Promise<Ch
 		})} />;
 }
 
-const UnusableStreams: FC<{ streams: Unusable[] }> = ({ streams }) => (
-	<Card title="Streams that cannot be used">
-		<Table columns={[['Stream', 'wide'], ['Status', 'wide']]}
-			rows={streams.slice(0, PAGE_ROWS).map((row) =>
-				[<bdi>{row.stream}</bdi>, <div class="verdict"><Status of={row} /></div>])} />
-		<Note>
-			Their queues are missing below.
-			{streams.length > PAGE_ROWS && ` Showing ${PAGE_ROWS} of ${number(streams.length)}.`}
-		</Note>
-	</Card>
-);
-
 export async function queuesPage(request: Request): Promise<Page> {
 	const { db, params } = request;
 	const { name, show, refresh } = params;
-	const { queues, unusable, complete } = await loadQueues(db,
+	const { queues, unlisted, complete } = await loadQueues(db,
 		"strpos(lower(concat_ws(' / ', stream, grp)), lower($1)) > 0", name ?? '');
-	const ranked = queues.sort((a, b) =>
+	const ranked = [...unlisted, ...queues].sort((a, b) =>
 		severity(a) - severity(b) || Number(b.age ?? -1) - Number(a.age ?? -1));
 	const troubled = ranked.filter(needsAttention);
 	const listed = show === 'attention' ? troubled : ranked;
@@ -137,7 +140,6 @@ export async function queuesPage(request: Request): Promise<Page> {
 		title: 'Queues',
 		body: <>
 			{await tiles(request, queues)}
-			{unusable.length > 0 && <UnusableStreams streams={unusable} />}
 			<Card tools={<>{tabs}<NameFilter name={name} keep={{ show, refresh }} /></>}>
 				{rows.length > 0 ? <div class="dense">{await queuesTable(request, rows)}</div>
 					: empty}
