@@ -131,6 +131,8 @@ COMMIT;
 });
 $node->command_ok([ 'pgbench', '-n', '-c', 8, '-j', 2, '-t', 100, '-f', $node->basedir . '/change.sql', '-d', $node->connstr('postgres') ],
 	'rights change under load');
+# By chance, the last change of each stream may have dropped it.
+$node->safe_psql('postgres', q{SELECT stream.xadd('many1', '{"a":1}')});
 is($node->safe_psql('postgres', q{
 	SELECT count(*) FROM (SELECT stream::text, grantee::oid::text, privileges FROM stream.grants) g
 	FULL JOIN (SELECT c.name, CASE p.grantee::text WHEN 'public' THEN '0' ELSE (SELECT oid::text FROM pg_roles r WHERE r.rolname = p.grantee::text) END, p.privileges
