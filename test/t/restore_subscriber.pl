@@ -47,7 +47,8 @@ sub is_stale
 	like(subscribe($source, $name, $role), qr/WARNING: .* stale copy/, "$what is recognized");
 	like(($node->psql($name, $length))[2], qr/stale copy.*HINT.*follow\(\).*force_promote/s,
 		'and refuses its streams');
-	is($node->safe_psql($name, 'SELECT stream, grp, status, reason, age, target FROM stream.health'),
+	is($node->safe_psql($name, 'SELECT stream, grp, status, reason, age, target
+		FROM stream.health'),
 		'||critical|stale copy||', 'which stream.health reports');
 	return;
 }
