@@ -49,4 +49,7 @@ extern void strm_install_owner(GroupTarget *gt, Owner owner, const PendingRecord
 /* Give one of them a failure reason of at most GROUP_NAME_MAX bytes. */
 extern void strm_install_reason(GroupTarget *gt, StreamId id, const char *reason, uint32 len);
 
+/* Pin some of them, in rising order, as if they were redriven now. */
+extern void strm_install_pins(GroupTarget *gt, const StreamId *ids, Size n);
+
 #endif							/* STREAM_COMMAND_INSTALL_H */

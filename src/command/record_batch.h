@@ -31,6 +31,7 @@ typedef struct Batch
 	uint32		room;			/* for so many */
 	bool		full;
 	bool		stop;			/* no room for more of what is met */
+	bool		pins;			/* the records taken are redriven (engine/pin.h) */
 	SeenWalk   *walk;			/* of meet_batch; a Meet may move it ahead */
 	bool		limits_read;	/* by a claim, under this holding of the lock */
 	uint32		later;			/* of the record decided on: ms after the op's time */

@@ -6,6 +6,7 @@
 #define STREAM_GROUP_INT_H
 
 #include "group.h"
+#include "pin.h"
 #include "stream_int.h"
 
 /* Step to the group after `g` (NULL: the first); NULL: no more. */

@@ -137,7 +137,7 @@ made(Input *in)
 		[GOP_ACK] = GOP_DEAD, [GOP_SETID] = GOP_KEEP, [GOP_REASON] = 0,
 		[GOP_PAUSE] = GOP_PAUSED, [GOP_PAUSE_UNTIL] = 0, [GOP_LIMIT] = GOP_WHICH_LIMIT,
 		[GOP_FAILURES] = GOP_SETS_MAX | GOP_SETS_BACKOFF | GOP_SETS_JITTER,
-		[GOP_HEADROOM] = GOP_ONE_COUNT
+		[GOP_HEADROOM] = GOP_ONE_COUNT, [GOP_PIN] = 0
 	};
 	static const uint64_t counts[] = {0, 1, 2, 65534, 65535, 70000, INT64_MAX, 1};
 	static GopRun runs[RECORDS_MAX];
@@ -148,7 +148,7 @@ made(Input *in)
 	StreamId	id = next_id(in);
 	size_t		size;
 	uint8_t    *bytes;
-	Gop			g = {.kind = what % GOP_HEADROOM + 1};
+	Gop			g = {.kind = what % GOP_PIN + 1};
 
 	g.flags = next_byte(in);
 	if (!(who & 32))
@@ -166,7 +166,8 @@ made(Input *in)
 		id.seq = 1;
 	if (g.kind == GOP_SET && who & 128)
 		g.pos = STREAMID_MIN;
-	if (g.kind == GOP_DELIVER || g.kind == GOP_SET || g.kind == GOP_ACK || g.kind == GOP_REASON)
+	if (g.kind == GOP_DELIVER || g.kind == GOP_SET || g.kind == GOP_ACK || g.kind == GOP_REASON ||
+		g.kind == GOP_PIN)
 	{
 		for (int n = much; n >= 0 && g.nrecords < RECORDS_MAX; n--)
 		{

@@ -206,6 +206,8 @@ my @on_jobs = (
 
 	# Repairs
 	{ sql => q{SELECT xredrive(:key, 'g', :ids)}, on => \%redrive },
+	{ sql => q{SELECT xredrive(:key, 'g'); SELECT xtrim(:key, 1, approx => true) \gset},
+		on => { to('due', qw(parked letter)) }, only => 1, rest => 'deleted' },
 	{ sql => q{SELECT xredrive(:key, 'g', all_groups => true)},
 		on => { %redrive, orphan => 'waiting' } },
 	{ sql => q{SELECT xdiscard(:key, 'g', :ids)}, on => \%discard },

@@ -140,6 +140,7 @@ is(import_items(pack('a N', 'S', 1000)), '22P03', 'a string beyond the end');
 is(import_items(pack('a N/a', 'S', '{"colour": 1}')), '22023', 'an unknown option');
 is(import_items($options . pack('a q> N/a', 'D', 0, 'fields')), '22P03', 'invalid fields');
 is(import_items($options . pack('a Q>3 N/a', 'P', 1, 1, 1, 'why')), '', 'an id not pending');
+is(import_items($options . pack('a N Q>2', 'N', 1, 1, 1)), '22P03', 'a pin without a group');
 for my $limits ('{}', '{"maxlen": 10}')
 {
 	is(import_items(pack('a N/a a N/a N Q>', 'S', $limits, 'R', 'missing', $_, 100)),
