@@ -41,7 +41,9 @@ BEGIN
 		PERFORM xdelex('s', ids, 'DELREF');
 	ELSIF action = 7 THEN
 		ids := ARRAY(SELECT id FROM model ORDER BY id LIMIT 4);
+		SET client_min_messages = error;	-- it warns of redriven jobs
 		PERFORM xtrim('s', minid => ids[4]::text::streampos, refs => 'DELREF') WHERE ids[4] IS NOT NULL;
+		RESET client_min_messages;
 		ids := CASE WHEN ids[4] IS NOT NULL THEN ids[:3] END;
 	ELSIF action = 8 THEN
 		ids := model_pick('out', 0.4);

@@ -133,7 +133,7 @@ produce(3001, 3500, $cap);
 is(oldest(), 103, 'nor does a job that has died again');
 
 my $exact = q{SELECT xtrim('s', minid => '200-0', refs => 'KEEPREF')};
-like(($node->psql('postgres', $exact))[2], qr/WARNING: .* removes redriven/, 'an exact xtrim warns');
+like(($node->psql('postgres', $exact))[2], qr/WARNING: .* removes redriven/, 'exact xtrim warns');
 is(oldest(), 200, '... and removes what it names');
 produce(3501, 3502, $cap);
 is(oldest(), 201, '... whose pending records stop no later trim');
