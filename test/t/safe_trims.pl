@@ -59,6 +59,12 @@ for my $option (qw(fair_key priority_key order_key))
 		"$inside|" . (3000 - $done) . '|0', "$option: copies owe the same jobs");
 	sql(q{SELECT xdrop('copy'), xdrop('imported')});
 
+	my $move = sub {
+		($node->psql('postgres', "BEGIN; SELECT xgroup_setid('$option', 'g', '$_[0]')"))[2];
+	};
+	like($move->($first), qr/WARNING: .* finished jobs again/, "$option: a move above it warns");
+	is($move->($_), '', "$option: a move to $_ does not") for qw(0 $);
+
 	for (1 .. 3)
 	{
 		trim_finished($option);
