@@ -94,6 +94,27 @@ SELECT xnack('h-again', 'g', 'FAIL', id, delay => '1 day') FROM xrange('h-again'
 TABLE counts;
 CALL pg_temp.clear();
 
+-- Neither a short snooze nor a serialization failure hides a job that keeps failing.
+CALL pg_temp.queue('naps', '6 h', '{"target": "1 h"}');
+CALL pg_temp.attempt('naps', 'FAIL');
+CALL pg_temp.attempt('naps', 'FAIL');
+CALL pg_temp.attempt('naps', 'SILENT', '30 min');
+CALL pg_temp.queue('relapses', '6 h');
+CALL pg_temp.attempt('relapses', 'FAIL');
+CALL pg_temp.attempt('relapses', 'SILENT', '1 ms');
+SELECT xnack('h-relapses', 'g', 'FAIL', id, delay => '1 h')
+FROM xreadgroup('h-relapses', 'g', 'c', block => '1 min');
+CALL pg_temp.queue('conflicts', '6 h');
+CALL pg_temp.attempt('conflicts', 'FAIL');
+CALL pg_temp.attempt('conflicts', 'FAIL');
+DO $$ BEGIN FOR i IN 1..8 LOOP
+	PERFORM xfail('h-conflicts', 'g', 'c', id, 'conflict', conflict => true)
+	FROM xreadgroup('h-conflicts', 'g', 'c', block => '1 min');
+	COMMIT;
+END LOOP; END $$;
+SELECT queue, status, reason, failing FROM verdict JOIN counts USING (queue);
+CALL pg_temp.clear();
+
 -- A job that has timed out is not held, and a late retry is blamed on the failures.
 CALL pg_temp.queue('died', '6 h', '{"retry": "1 min"}');
 SELECT count(*) FROM xreadgroup('h-died', 'g', 'c') r,

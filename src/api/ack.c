@@ -121,6 +121,7 @@ spare_attempt(NackSpec *spec)
 		!(strm_attempts_spared() || strm_reports_full(spec->reason, spec->reason_len)))
 		return;
 	spec->mode = NACK_SILENT;
+	spec->spared = true;
 	if (spec->delay < 0)
 		spec->delay = SPARED_DELAY_MS;
 }

@@ -83,6 +83,7 @@ typedef struct NackSpec
 	const char *reason;			/* NULL: none */
 	uint32		reason_len;		/* at most GROUP_NAME_MAX */
 	Owner		owner;
+	bool		spared;			/* SILENT stands for a failure that costs no attempt, not a snooze */
 } NackSpec;
 
 extern int64 strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, const NackSpec *spec);

@@ -36,7 +36,7 @@ set_times(Arena *a, StreamGroup *g, StreamId id, const JobTimes *times)
 	uint8_t		key[16];
 	EngHandle	h;
 
-	if ((times->restarted | times->due | times->delivered) == 0)
+	if ((times->restarted | times->due | times->delivered | times->snoozed) == 0)
 	{
 		job_times_remove(a, g, id);
 		return;
@@ -61,6 +61,25 @@ has_due_time(const PendingRecord *r)
 	return r->consumer == 0 && r->time > PENDING_FIRST;
 }
 
+/* Snoozes end a run of failures only once they have lasted for the group's target. */
+static void
+note_snooze(JobTimes *times, const StreamGroup *g, const PendingRecord *r, uint64_t now)
+{
+	/* A snooze before the first failure shows in the record until it is delivered. */
+	if (r->count == 0)
+	{
+		*times = (JobTimes) {0};
+		return;
+	}
+	if (times->failures != r->count)
+	{
+		times->failures = r->count;
+		times->snoozed = now;
+	}
+	if (r->time > times->snoozed + policy_target(&g->options))
+		times->restarted = r->time;
+}
+
 void
 job_times_change(Arena *a, StreamGroup *g, const PendingRecord *old, const PendingRecord *r,
 				 uint64_t now)
@@ -82,9 +101,8 @@ job_times_change(Arena *a, StreamGroup *g, const PendingRecord *old, const Pendi
 	if (has_due_time(r))
 	{
 		times.due = 0;
-		/* A snooze before the first attempt shows in the record until it is delivered. */
 		if (r->count < old->count)
-			times.restarted = r->count > 0 ? r->time : 0;
+			note_snooze(&times, g, r, now);
 	}
 	else if (has_due_time(old))
 	{

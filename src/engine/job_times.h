@@ -14,9 +14,11 @@
 /* In ms; 0: not known. */
 typedef struct JobTimes
 {
-	uint64_t	restarted;		/* when it was redriven, or its snooze ends */
+	uint64_t	restarted;		/* when it was redriven, or a snooze ended its failures */
 	uint64_t	due;			/* when it last became due */
 	uint64_t	delivered;		/* to its owner, if that has sent a heartbeat since */
+	uint64_t	snoozed;		/* when it was first snoozed after its last failure, */
+	uint64_t	failures;		/* and its delivery count then */
 } JobTimes;
 
 extern JobTimes job_times_get(const Arena *a, const StreamGroup *g, StreamId id);
