@@ -56,24 +56,6 @@ discard_dead(GroupTarget *gt, const StreamId *ids, int n)
 	return discarded;
 }
 
-int64
-api_discard(GroupRef group, const StreamIds *ids)
-{
-	Db		   *db = strm_use("xdiscard()", true);
-	IdsArg		sorted = sorted_ids(ids);
-	GroupTarget gt;
-	int64		discarded;
-
-	open_group(db, group.key, group.name, PRIV_UPDATE, true, &gt);
-	discarded = sorted.n > 0 ? discard_dead(&gt, sorted.ids, sorted.n) : 0;
-	if (discarded < sorted.n)
-		ereport(NOTICE,
-				(errmsg("some ids are not those of dead jobs of group \"%.*s\"",
-						(int) gt.len, gt.name),
-				 errhint("Use stream.xjob() to see the state of a job.")));
-	return discarded;
-}
-
 /* A stream does not know who sends it dead letters, so this goes by its newest entry. */
 void
 api_hint_discard(KeyArg key, const StreamIds *ids)

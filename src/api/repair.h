@@ -22,6 +22,12 @@ extern int64 api_cancel(GroupRef group, const StreamIds *ids, bool all_groups);
 extern StreamId api_replace(GroupRef group, StreamId id, const StreamFields *fields,
 							bool all_groups);
 
+/*
+ * Cancel only dead jobs, by their original ids.  Needs only UPDATE, and SELECT and DELETE on the
+ * dead-letter queue.  22023 for the id of a dead letter itself.
+ */
+extern int64 api_discard(GroupRef group, const StreamIds *ids);
+
 /* Deliver dead jobs again; NULL ids mean all.  Returns how many.  Needs only UPDATE. */
 extern int64 api_redrive(GroupRef group, const StreamIds *ids, OptInt count, bool all_groups);
 

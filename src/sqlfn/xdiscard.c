@@ -4,7 +4,6 @@
  */
 #include "postgres.h"
 
-#include "api/discard.h"
 #include "api/repair.h"
 #include "sqlfn/execute.h"
 #include "sqlfn/groupfn.h"
