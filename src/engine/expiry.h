@@ -11,8 +11,8 @@
 #include "stream.h"
 
 /* The lowest id that a group has yet to deliver or has pending; parked entries count only with
- * `parked`.  STREAMID_MAX if there is none.  `own` is the caller's first uncommitted id, or
- * STREAMID_MAX. */
+ * `parked` or a dead-letter queue.  STREAMID_MAX if there is none.  `own` is the caller's first
+ * uncommitted id, or STREAMID_MAX. */
 extern StreamId stream_first_needed(const Arena *a, const Stream *s, StreamId own, bool parked);
 
 /* When this entry exceeds maxage, in Unix milliseconds.  UINT64_MAX if the stream

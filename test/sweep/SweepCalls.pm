@@ -206,8 +206,7 @@ my @on_jobs = (
 
 	# Repairs
 	{ sql => q{SELECT xredrive(:key, 'g', :ids)}, on => \%redrive },
-	{ sql => q{SELECT xredrive(:key, 'g') AS jobs \gset
-		SELECT :jobs - xtrim(:key, 1, approx => true)},
+	{ sql => q{SELECT xredrive(:key, 'g')}, then => q{SELECT :n - xtrim(:key, 1, approx => true)},
 		on => { to('due', qw(parked letter)) }, only => 1, rest => 'deleted' },
 	{ sql => q{SELECT xredrive(:key, 'g', all_groups => true)},
 		on => { %redrive, orphan => 'waiting' } },

@@ -140,6 +140,14 @@ is(oldest(), 201, '... whose pending records stop no later trim');
 is(($node->psql('postgres', q{SELECT xtrim('s', 0, approx => true)}))[2], '', 'a purge is quiet');
 is(oldest(), '', '... and complete');
 
+# These jobs are parked although their group has a dead-letter queue.
+kill_jobs('parked');
+sql(q{SELECT xgroup_declare('s', 'g', '{"max_deliveries": 2, "dead_letter": "dead"}');
+	SELECT xdeclare('s', '{"maxlen": 10, "refs": "ACKED"}'); CALL upkeep()});
+is(oldest(), 101, 'ACKED keeps jobs that have not reached the dead-letter queue');
+sql(q{SELECT xreclaim('s', 'g', '0', count => 10000); CALL upkeep()});
+is(sql(q{SELECT xlen('s'), xlen('dead')}), '10|1100', '... until they have');
+
 # The ids are from 1970, and no newer entry tells the time of the redrive.
 kill_jobs('letters');
 sql(qq{$redrive; SELECT xdeclare('s', '{"maxage": "1 day"}'); CALL upkeep()});
