@@ -40,15 +40,21 @@ function flowCells(queue: Queue, minutes: Minute[] | undefined, now: number): Ch
 	];
 }
 
+type Counts = Partial<Pick<Queue, typeof STATES[number] | 'missed'>>;
+
+/** Nothing is known of an unusable stream.  Without their group, a handler's jobs can only wait. */
+const unlistedCounts = ({ grp }: Unlisted): Counts =>
+	grp === null ? {} : { active: '0', retrying: '0', dead: '0', missed: '0' };
+
 /** A sum that lacks some queues is a lower bound. */
-function total(queues: Queue[], name: typeof STATES[number] | 'missed'): string {
+function total(queues: Counts[], name: keyof Counts): string {
 	const sum = queues.reduce((n, queue) => n + BigInt(queue[name] ?? 0), 0n);
 
 	if (queues.every((queue) => queue[name])) return number(String(sum));
 	return sum > 0 ? `${number(String(sum))}+` : '?';
 }
 
-async function tiles({ db }: Request, queues: Queue[]): Promise<Child> {
+async function tiles({ db }: Request, queues: Counts[]): Promise<Child> {
 	const [memory] = await db.optional(() =>
 		db.rows<Record<'used' | 'size', string>>('SELECT used, size FROM stream.memory')) ?? [];
 	const alarm = queues.some((queue) => Number(queue.dead) > 0) ? 'alarm' : undefined;
@@ -139,7 +145,7 @@ export async function queuesPage(request: Request): Promise<Page> {
 	return {
 		title: 'Queues',
 		body: <>
-			{await tiles(request, queues)}
+			{await tiles(request, [...queues, ...unlisted.map(unlistedCounts)])}
 			<Card tools={<>{tabs}<NameFilter name={name} keep={{ show, refresh }} /></>}>
 				{rows.length > 0 ? <div class="dense">{await queuesTable(request, rows)}</div>
 					: empty}
