@@ -47,6 +47,12 @@ async function ripen(db) {
 		FROM stream.xrange('ill-flaky', count => 40)`);
 	await db.query(`SELECT stream.xack('ill-flaky', 'g', id)
 		FROM stream.xrevrange('ill-flaky', count => 10)`);
+
+	// The failure rate covers five minutes, and the scenarios before this one can take longer.
+	await db.query(`SELECT stream.xadd('ill-failing', stream.fields('n', n))
+		FROM generate_series(1, 50) n`);
+	await db.query(`SELECT stream.xnack('ill-failing', 'g', 'FAIL', id, reason => 'HTTP 503')
+		FROM stream.xreadgroup('ill-failing', 'g', 'w', count => 50)`);
 	return worker.processID;
 }
 
