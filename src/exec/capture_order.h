@@ -30,6 +30,10 @@ extern void capture_in_order(const TriggerData *data, const Captured *entry);
 extern void capture_statement_runs(const EState *estate);
 extern void capture_statement_ends(const EState *estate);
 
+/* Likewise for the utility hook.  NULL: the statement is no writer, and needs no second call. */
+extern const struct Writer *capture_utility_runs(const Node *stmt);
+extern void capture_utility_ends(const struct Writer *writer);
+
 extern void capture_order_init(void);
 
 #endif							/* STREAM_CAPTURE_ORDER_H */
