@@ -1,4 +1,5 @@
--- write_mark changes with whatever a rollback would lose, except locks.
+-- write_mark changes with whatever a rollback would lose: its first word with writes, its second
+-- with locks.
 SET search_path = public, stream;
 CREATE SCHEMA marks;
 CREATE TABLE marks.t(n int);
@@ -8,12 +9,12 @@ CREATE FUNCTION marks.writes() RETURNS int LANGUAGE sql AS 'INSERT INTO marks.t 
 CREATE FUNCTION marks.hides() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN marks.writes(); END';
 CREATE FUNCTION marks.reads() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM marks.t';
 CREATE VIEW marks.v AS SELECT marks.writes();
-CREATE FUNCTION marks.changes(statement text) RETURNS boolean LANGUAGE plpgsql AS $$
+CREATE FUNCTION marks.changes(statement text, word int = 1) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
 	before text := write_mark();
 BEGIN
 	EXECUTE statement;
-	RETURN before <> write_mark();
+	RETURN split_part(before, ' ', word) <> split_part(write_mark(), ' ', word);
 END $$;
 SELECT xadd('marks', '{"n": 1}'::jsonb) IS NOT NULL AS added;
 SELECT xgroup_create('marks', 'g', '0');
@@ -40,6 +41,31 @@ CREATE TABLE marks.uncounted(n int);
 SELECT marks.changes(statement), statement FROM unnest(ARRAY[
 	'TABLE marks.uncounted', 'INSERT INTO marks.uncounted VALUES (1)',
 	'DELETE FROM marks.uncounted WHERE n < 0']) statement;
+ROLLBACK;
+
+-- Locks, also those that the transaction already holds.
+BEGIN;
+CREATE TABLE marks.keyed(n int PRIMARY KEY);
+CREATE TABLE marks.guarded AS SELECT 1 AS n;
+INSERT INTO marks.keyed VALUES (1);
+CREATE TRIGGER same BEFORE UPDATE ON marks.guarded
+	FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+CREATE VIEW marks.locking AS TABLE marks.t FOR SHARE;
+CREATE FUNCTION marks.try(key int) RETURNS boolean LANGUAGE plpgsql
+	AS 'BEGIN RETURN pg_try_advisory_xact_lock(key); END';
+DECLARE locking CURSOR FOR TABLE marks.t FOR UPDATE;
+SELECT marks.changes(statement, 2), statement FROM unnest(ARRAY[
+	'TABLE marks.t', 'DELETE FROM marks.t USING marks.keyed WHERE t.n < 0',
+	'EXPLAIN TABLE marks.t FOR UPDATE', 'INSERT INTO marks.keyed VALUES (1) ON CONFLICT DO NOTHING',
+	$$SELECT xrange('marks')$$]) statement;
+SELECT marks.changes(statement, 2), statement FROM unnest(ARRAY[
+	'TABLE marks.t FOR UPDATE', 'WITH w AS (TABLE marks.t FOR KEY SHARE) TABLE w',
+	'TABLE marks.locking', 'FETCH locking', 'LOCK marks.t', 'UPDATE marks.guarded SET n = n',
+	'INSERT INTO marks.keyed VALUES (1) ON CONFLICT (n) DO UPDATE SET n = 1 WHERE false',
+	'SELECT marks.try(1)', 'SELECT marks.try(2)']) statement;
+SELECT count(*), bool_and(marks.changes(format('SELECT %s(%s)', proname,
+		CASE pronargs WHEN 1 THEN '1' ELSE '1, 1' END), 2))
+	FROM pg_proc, generate_series(1, 2) WHERE proname ~ 'advisory_xact_lock';
 ROLLBACK;
 
 -- The rows of a foreign table are not counted, so any statement that could change them is.

@@ -274,6 +274,17 @@ typedef struct EquivalenceMemberIterator
 #define CanSetRole(member, role)			is_member_of_role(member, role)
 #endif
 
+/* 16 made the lists of a process's locks dlists.  The lock after a link, or NULL. */
+#if PG_VERSION_NUM >= 160000
+#define NextProcLock(list, link) \
+	((link)->next == &(list)->head ? NULL : dlist_container(PROCLOCK, procLink, (link)->next))
+#define FirstProcLock(list)	NextProcLock(list, &(list)->head)
+#else
+#define NextProcLock(list, link) \
+	((PROCLOCK *) SHMQueueNext(list, link, offsetof(PROCLOCK, procLink)))
+#define FirstProcLock(list)	NextProcLock(list, list)
+#endif
+
 /* 18 dropped the last argument of ExecutorRun. */
 #if PG_VERSION_NUM >= 180000
 #define EXECUTOR_RUN_PARAMS
