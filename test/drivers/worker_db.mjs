@@ -100,11 +100,35 @@ await test('a transaction in the handler is a savepoint', async () => {
 	assert.match((await dead()).join('\n'), /^1: .*undone\n3: .*ISOLATION.*\n4: .*already has a nested/);
 });
 
+await test('destroying a handle rolls back its open transaction, and nothing else', async () => {
+	await run({}, async ({ db }) => {
+		for (const [n, last] of [[1, 'SELECT'], [2, 'COMMIT'], [3, 'ROLLBACK'], [4, 'SELECT']]) {
+			const [, other, done] = await new Promise((got) => db.connect((...all) => got(all)));
+
+			other.query('BEGIN');
+			write(other, n);
+			other.query(last);
+			if (n === 4) done(new Error('broken'));
+			else other.release(true);
+		}
+	});
+	assert.deepEqual([await written(), errors], [[2], []]);
+});
+
 // worker_handlers.py runs the same table.  A step is a connection, and a statement or a number to
 // write.  Without `written`, the attempt must fail although the handler catches every error.
-// `python` replaces it there, where a savepoint is shared between job.db and an ORM.
+// `python` replaces it there, where a savepoint is shared between job.db and an ORM.  `warns`
+// replaces it here, where a lost lock may only cause a warning.  `error` is part of the message,
+// and `overlaps` marks two open transactions, which only Python may allow.
 for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', import.meta.url)))) {
 	await test(`isolation: ${scenario.name}`, async () => {
+		const expected = !scenario.overlaps && (scenario.warns ?? scenario.written);
+		const refusal = new RegExp(scenario.overlaps ? 'overlapped'
+			: scenario.error ?? "would also undo.*transaction's own handle");
+		const warnings = [];
+		const collect = ({ code }) => warnings.push(code);
+
+		process.on('warning', collect);
 		await run({}, async ({ db }) => {
 			const handles = { db, a: await db.connect(), b: await db.connect() };
 
@@ -112,8 +136,10 @@ for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', 
 				await (Number(sql) ? write(handles[name], sql) : handles[name].query(sql)).catch(() => {});
 			}
 		});
-		assert.deepEqual([await written(), errors.map((error) => /would also undo/.test(error))],
-			scenario.written ? [scenario.written, []] : [[], [true]]);
+		assert.deepEqual([await written(), errors.map((error) => refusal.test(error))],
+			expected ? [expected, []] : [[], [true]]);
+		process.off('warning', collect);
+		assert.deepEqual(warnings, scenario.warns ? ['STREAM_LOCK_RELEASED'] : []);
 	});
 }
 

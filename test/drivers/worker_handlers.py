@@ -122,7 +122,7 @@ def an_orm_cannot_silently_undo_what_db_has_written(stream: str) -> None:
 
     add(db, stream, 1)
     work_off(stream, handler, transactional=True)
-    expect.assertIn("would also undo", dead(stream)[0][1])
+    expect.assertRegex(dead(stream)[0][1], "would also undo.*transaction's own handle.*after it")
 
 
 with open(f"{os.path.dirname(__file__)}/worker_isolation.json") as table:
@@ -143,7 +143,8 @@ def isolation(stream: str, kind: str, name: str) -> None:
     worker = work_off(stream, driven(kind, steps), transactional=True, policy={"max_deliveries": 1})
     expected = [str(number) for number in SCENARIOS[name].get("python")
                 or SCENARIOS[name].get("written", [])]
-    expect.assertEqual((written(stream), ["would also undo" in str(e) for _, e in worker.errors]),
+    refusal = SCENARIOS[name].get("error", "would also undo")
+    expect.assertEqual((written(stream), [refusal in str(e) for _, e in worker.errors]),
                        (expected, [] if expected else [True]))
 
 

@@ -4,7 +4,10 @@ import ast
 import asyncio
 import contextlib
 import dataclasses
+import functools
+import gc
 import inspect
+import json
 import logging
 import os
 import re
@@ -21,6 +24,7 @@ import django.conf
 import django.db.transaction
 import pg_stream_worker
 import psycopg
+import sqlalchemy.dialects.postgresql
 import sqlalchemy.ext.asyncio
 import sqlalchemy.orm
 from pg_stream_worker import (Policy, add, add_async, add_many, add_many_async, drain, drain_async)
@@ -492,6 +496,49 @@ def an_inner_atomic_block_undoes_what_it_has_run_on_db(stream: str, sql: str) ->
     expect.assertEqual((notes(stream), written("beside"), dead(stream)), (["kept"], [], []))
 
 
+@test(steps=["write", "write create", "count write", "create write", "create lock",
+             "lock", "lock create", "read create read"])
+def an_outer_atomic_block_never_keeps_a_write_on_db(stream: str, steps: str) -> None:
+    def handler(job: Any) -> None:
+        actions = {"write": lambda: write(job, "within"), "read": lambda: job.db.execute("SELECT"),
+                   "lock": lambda: job.db.execute("SELECT pg_advisory_xact_lock(1)"),
+                   "create": lambda: Note.objects.create(stream=stream, body=1),
+                   "count": Note.objects.count}
+        write(job, "before")
+        with contextlib.suppress(Undo), django.db.transaction.atomic():
+            for step in steps.split():
+                actions[step]()
+            raise Undo
+
+    if not NEW_DJANGO:
+        raise unittest.SkipTest("needs Django 4.2")
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual(
+        (notes(stream), written(stream), ["another handle" in error for _, error in dead(stream)]),
+        ([], ["before"], []) if steps.startswith(("lock", "read")) else ([], [], [True]))
+
+
+@test()
+def django_rolls_back_after_a_commit_and_keeps_the_error(stream: str) -> None:
+    def handler(job: Any) -> None:
+        if job.data == "fatal":
+            with django.db.transaction.atomic():
+                write(job, 1)
+                raise pg_stream_worker.Fatal("hopeless")
+        django.db.transaction.set_autocommit(False)
+        for end in django.db.transaction.commit, django.db.transaction.rollback:
+            Note.objects.create(stream=stream, body=end.__name__)
+            end()
+
+    if not NEW_DJANGO:
+        raise unittest.SkipTest("needs Django 4.2")
+    add_many(db, stream, ["manual", "fatal"])
+    worker = work_off(stream, handler, transactional=True)
+    expect.assertEqual((notes(stream), [str(error) for _, error in worker.errors]),
+                       (["commit"], ["hopeless"]))
+
+
 @test()
 def sessions_that_only_read_may_overlap(stream: str) -> None:
     def handler(job: Any) -> None:
@@ -507,6 +554,88 @@ def sessions_that_only_read_may_overlap(stream: str) -> None:
     add(db, stream, 1)
     expect.assertEqual((work_off(stream, handler, transactional=True).errors, written(stream)),
                        ([], ["1"]))
+
+
+@test(sql=["SELECT", "SELECT pg_advisory_xact_lock(2)", "SET LOCAL jit = off", "SELECT 1 / 0"])
+def closing_a_session_keeps_a_lock_of_db_or_fails(stream: str, sql: str) -> None:
+    def handler(job: Any) -> None:
+        with contextlib.suppress(sqlalchemy.exc.DBAPIError), engine.connect() as session:
+            session.exec_driver_sql("SELECT")
+            job.db.execute("SELECT pg_advisory_xact_lock(1)")
+            session.exec_driver_sql(sql)
+        write(job, "free" if rows("SELECT pg_try_advisory_xact_lock(1)")[0] else "held")
+
+    if not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    engine = pg_stream_worker.job_engine()
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((written(stream), ["would also undo" in error for _, error in dead(stream)]),
+                       ([], [True]) if "SET" in sql or "/" in sql else (["held"], []))
+
+
+@test(is_async=[False, True])
+def the_engine_adapts_values_on_every_connection(stream: str, is_async: bool) -> None:
+    def use(connection: Any) -> None:
+        types = sqlalchemy.dialects.postgresql
+        seen.extend(connection.execute(sqlalchemy.select(
+            sqlalchemy.cast({"a": "1"}, types.HSTORE),
+            sqlalchemy.cast([Decimal(1), 1.1], types.JSONB))))
+
+    def in_thread(job: Any) -> None:
+        with engine.begin() as connection:
+            use(connection)
+
+    async def coroutine(job: Any) -> None:
+        async with engine.begin() as connection:
+            await connection.run_sync(use)
+
+    if not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    db.execute("CREATE EXTENSION IF NOT EXISTS hstore")
+    seen: list[Any] = []
+    engine = pg_stream_worker.job_engine(
+        is_async=is_async, json_serializer=functools.partial(json.dumps, default=str),
+        json_deserializer=functools.partial(json.loads, parse_float=Decimal))
+    for _ in range(2):      # the second worker has new connections
+        add_many(db, stream, range(4))
+        worker = work_off(stream, coroutine if is_async else in_thread, transactional=True,
+                          concurrency=4)
+        expect.assertEqual(worker.errors, [])
+    expect.assertEqual(seen, [({"a": "1"}, ["1", Decimal("1.1")])] * 8)
+    expect.assertRaises(TypeError, pg_stream_worker.job_engine, connect_args={"user": "other"})
+
+
+@test(kind=["Session", "Connection"])
+def the_garbage_collector_does_not_end_a_transaction(stream: str, kind: str) -> None:
+    def handler(job: Any) -> None:
+        (sqlalchemy.orm.Session(engine) if kind == "Session" else engine.connect()).execute(
+            sqlalchemy.text("INSERT INTO done VALUES (:s, :v)"), {"s": stream, "v": job.data})
+        gc.collect()
+
+    if not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    engine = pg_stream_worker.job_engine()
+    add_many(db, stream, ["a", "b"])
+    with expect.assertNoLogs("sqlalchemy.pool", logging.ERROR):
+        worker = work_off(stream, handler, transactional=True)
+    expect.assertEqual((worker.errors, written(stream)), ([], ["a", "b"]))
+
+
+@test()
+def a_needless_rollback_does_not_wait_for_the_connection(stream: str) -> None:
+    """The garbage collector may run it in a thread that is in the middle of a statement."""
+    def handler(job: Any) -> None:
+        idle, abandoned = job.connect(), job.connect()
+        abandoned.execute("SELECT")
+        handles.append(abandoned)
+        idle.lock = abandoned.lock = None
+        idle.rollback()
+
+    handles: list[Any] = []
+    add(db, stream, 1)
+    expect.assertEqual(work_off(stream, handler, transactional=True).errors, [])
+    expect.assertRaisesRegex(psycopg.InterfaceError, "has ended", handles[0].rollback)
 
 
 @test(source=["generate_series(0, 3)", "generate_series(0, 3), lo_create(0)"])

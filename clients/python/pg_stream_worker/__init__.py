@@ -3,8 +3,8 @@
 from ._add import add, add_async, add_many, add_many_async
 from ._drain import drain, drain_async
 from ._job import AsyncJob, Fatal, Job, Snooze, StartupError
-from ._loan import job_engine
 from ._options import Policy
+from ._sqlalchemy import job_engine
 from ._worker import Worker
 
 __all__ = ["AsyncJob", "Fatal", "Job", "Policy", "Snooze", "StartupError", "Worker", "add",

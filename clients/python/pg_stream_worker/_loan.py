@@ -8,7 +8,6 @@ once the attempt has ended.  A transaction that the handler opens becomes a save
 import contextlib
 import contextvars
 import functools
-import importlib
 import re
 from typing import Any, Callable, Generator, Iterator, cast
 
@@ -18,7 +17,6 @@ from psycopg.rows import tuple_row
 
 from ._history import NESTED, History, Savepoint
 from ._job import StartupError
-from ._threads import resolved
 
 BEGIN = re.compile(r"\s*(BEGIN(\s+WORK|\s+TRANSACTION)?|START\s+TRANSACTION)[\s;]*", re.I)
 END = re.compile(r"\s*(?:(COMMIT|END)|ROLLBACK|ABORT)(\s+WORK|\s+TRANSACTION)?"
@@ -28,9 +26,11 @@ SAVEPOINT = re.compile(r'\s*(SAVEPOINT|RELEASE|ROLLBACK)\b[\w\s]*\s("[^"]+"|\w+)
 ENDED = "the job's attempt has ended, so its db cannot be used"
 NOT_YOURS = ("a job handler must not {}; for a nested transaction use job.db.transaction(), and "
              "give an ORM job.connect")
-SHARED = ("rolling this transaction back would also undo what the handler has written beside it "
-          "on job.db; commit it, or end it first")
-OVERLAP = "transaction() blocks have overlapped on one connection; run them one after another"
+SHARED = ("rolling this transaction back would also undo a write, lock or transaction of another "
+          "handle, such as job.db; do that work through the transaction's own handle, as in "
+          "add(session, ...), or after it")
+OVERLAP = ("transactions or savepoints have overlapped on the job's connection, which cannot "
+           "isolate them; run them one after another")
 
 # The private members of psycopg that handles rely on.
 PRIVATE = {psycopg.Connection: "_adapters _autocommit _check_connection_ok _exec_command lock wait "
@@ -59,23 +59,6 @@ def check_psycopg() -> None:
                            f"which lacks {', '.join(MISSING)}; update pg-stream-worker")
 
 
-def job_engine(*, is_async: bool = False, **options: Any) -> Any:
-    """An engine of SQLAlchemy 2 that works in the transaction of whichever job uses it."""
-    def connect() -> Any:
-        if not (loan := current.get()):
-            raise RuntimeError("job_engine() works only in a transactional handler's own thread; "
-                               "in another, use create_engine(..., creator=job.connect)")
-        return loan.lend(autocommit=False)
-
-    # A pool would give one job's connection to another.
-    options["poolclass"] = importlib.import_module("sqlalchemy").NullPool
-    if is_async:
-        return importlib.import_module("sqlalchemy.ext.asyncio").create_async_engine(
-            "postgresql+psycopg://", async_creator=lambda: resolved(connect()), **options)
-    return importlib.import_module("sqlalchemy").create_engine(
-        "postgresql+psycopg://", creator=connect, **options)
-
-
 @contextlib.contextmanager
 def lending(loan: "Loan | None") -> Iterator[Any]:
     """Yields the job's db, if it has one, and ends the loan with the block."""
@@ -101,12 +84,14 @@ class Loan:
         self.savepoints = 0
         self.conflict = False                   # a statement has failed to serialize
         self.after_commit: list[Callable[[], object]] = []
+        self.kept_alive: list[object] = []      # until the attempt ends
         self.handlers = [(each, list(each))
                          for each in (connection._notice_handlers, connection._notify_handlers)]
 
     def close(self) -> None:
         """Ends the attempt, and removes the callbacks that it has added to the connection."""
         self.ended = True
+        self.kept_alive.clear()
         for handlers, before in vars(self).pop("handlers", ()):
             handlers[:] = before
 
@@ -116,7 +101,7 @@ class Loan:
         handle: Any = object.__new__(AsyncLent if is_async else Lent)
         vars(handle).update(
             vars(self.connection), _loan=self, _autocommit=autocommit, _num_transactions=0,
-            _adapters=self.connection.adapters, row_factory=tuple_row,
+            _adapters=self.connection.adapters, row_factory=tuple_row, _savepoint_names=set(),
             cursor_factory=translating(psycopg.AsyncCursor if is_async else psycopg.Cursor))
         return handle
 
@@ -150,6 +135,7 @@ class Handle:
     pgconn: Any
     _loan: Loan
     _autocommit: bool
+    _savepoint_names: set[str]
     _nested: Savepoint | None = None    # it stands for the handle's transaction
     _sql = ""                           # the statement that is about to start
     _status = property(lambda self: self.pgconn.transaction_status)
@@ -179,7 +165,7 @@ class Handle:
         if begins or not (self._autocommit or self._nested):
             loan.savepoints += 1
             yield from self._mark(f"SAVEPOINT {NESTED}{loan.savepoints}")
-            self._nested = Savepoint(self, f"{NESTED}{loan.savepoints}")
+            self._nested = Savepoint(self, f"{NESTED}{loan.savepoints}", loan.history.mark)
             loan.history.append(self._nested)
         yield from self._follow(sql)
 
@@ -221,7 +207,9 @@ class Handle:
                 history.run(self, pipelined=bool(self.pgconn.pipeline_status))
             return
         verb, name = match[1].upper(), match[2].strip('"') if '"' in match[2] else match[2].lower()
-        if verb == "ROLLBACK" and history.since(name):
+        if verb == "ROLLBACK" and (undone := history.since(name)):
+            if undone[0].owner is not self and name in self._savepoint_names:
+                raise self._loan.refuse(OVERLAP)    # the server would take the other's for its own
             yield from self._undo(name)
         elif verb == "RELEASE" and not aborted:
             history.release(history.since(name))
@@ -231,9 +219,10 @@ class Handle:
             else:
                 history.note(None)
             history.append(Savepoint(self, name))
+            self._savepoint_names.add(name)
 
     def _undo(self, name: str) -> Commands:
-        """Rolls back, and fails the attempt if that costs another its write or transaction."""
+        """Rolls back, and fails the attempt if that costs another a write, lock or transaction."""
         if self._loan.history.undo(name, self):
             raise self._loan.refuse(SHARED)
         yield from self._mark(f'ROLLBACK TO "{name}"')
@@ -245,8 +234,9 @@ class Handle:
             if self._autocommit:
                 raise self._loan.refuse(NOT_YOURS.format("COMMIT" if commit else "ROLLBACK"))
             return
-        if not commit and start not in history:
-            raise self._loan.refuse(SHARED)     # another's RELEASE has taken its savepoint
+        # Another handle's RELEASE may have taken its savepoint.
+        if start not in history or commit and history.collides(start):
+            raise self._loan.refuse(OVERLAP)
         if not commit:
             yield from self._undo(start.name)
         # RELEASE would take the later savepoints of other handles with it.
@@ -285,8 +275,10 @@ class Lent(Handle, psycopg.Connection[Any]):
             self.rollback()
 
     def _end(self, commit: bool) -> None:
-        with self.lock:
-            if self._nested or self._autocommit:
+        """The garbage collector may call this for an old session while its thread has the lock."""
+        if self._nested or self._autocommit:
+            self._loan.check()
+            with self.lock:
                 self.wait(self._end_gen(commit))
 
 
