@@ -168,9 +168,6 @@ advisory_locks_held(void)
 
 	for (int i = 0; i < NUM_LOCK_PARTITIONS; i++)
 	{
-		/* Other processes only add locks on relations and virtual transactions. */
-		if (FirstProcLock(&MyProc->myProcLocks[i]) == NULL)
-			continue;
 		LWLockAcquire(LockHashPartitionLockByIndex(i), LW_SHARED);
 		for (PROCLOCK *held = FirstProcLock(&MyProc->myProcLocks[i]); held != NULL;
 			 held = NextProcLock(&MyProc->myProcLocks[i], &held->procLink))
