@@ -64,7 +64,7 @@ GRANT EXECUTE ON FUNCTION stream.health_rows TO PUBLIC;
 CREATE VIEW stream.health AS SELECT * FROM stream.health_rows();
 COMMENT ON VIEW stream.health IS 'Whether each consumer group is healthy, and if not, why.';
 COMMENT ON COLUMN stream.groups.last_delivered_id IS
-    'highest id delivered, or an id below the first waiting entry if that is lower';
+    'highest id delivered, or an id below the first undelivered entry if that is lower';
 COMMENT ON COLUMN stream.health.stream IS 'name of the stream';
 COMMENT ON COLUMN stream.health.grp IS 'name of the consumer group; NULL if the stream is unusable';
 COMMENT ON COLUMN stream.health.status IS 'ok, warning, critical or unknown';
