@@ -104,7 +104,7 @@ CALL pg_temp.attempt('relapses', 'FAIL');
 CALL pg_temp.attempt('relapses', 'SILENT', '1 ms');
 SELECT xnack('h-relapses', 'g', 'FAIL', id, delay => '1 h')
 FROM xreadgroup('h-relapses', 'g', 'c', block => '1 min');
-CALL pg_temp.queue('conflicts', '6 h');
+CALL pg_temp.queue('conflicts', '6 h', '{"target": "100 ms"}');
 CALL pg_temp.attempt('conflicts', 'FAIL');
 CALL pg_temp.attempt('conflicts', 'FAIL');
 DO $$ BEGIN FOR i IN 1..8 LOOP
@@ -112,6 +112,7 @@ DO $$ BEGIN FOR i IN 1..8 LOOP
 	FROM xreadgroup('h-conflicts', 'g', 'c', block => '1 min');
 	COMMIT;
 END LOOP; END $$;
+SELECT xgroup_declare('h-conflicts', 'g', '{"target": "1 h"}');
 SELECT queue, status, reason, failing FROM verdict JOIN counts USING (queue);
 CALL pg_temp.clear();
 

@@ -71,6 +71,9 @@ note_snooze(JobTimes *times, const StreamGroup *g, const PendingRecord *r, uint6
 		*times = (JobTimes) {0};
 		return;
 	}
+	/* The pause after a failure that has cost no attempt is none. */
+	if (!r->snoozed)
+		return;
 	if (times->failures != r->count)
 	{
 		times->failures = r->count;
