@@ -140,6 +140,17 @@ is(oldest(), 201, '... whose pending records stop no later trim');
 is(($node->psql('postgres', q{SELECT xtrim('s', 0, approx => true)}))[2], '', 'a purge is quiet');
 is(oldest(), '', '... and complete');
 
+# A read moves only some of the jobs that have no attempts left.
+for my $ids ('NULL', q{ARRAY(SELECT id FROM xrange('s'))})
+{
+	kill_jobs('letters');
+	sql(qq{$redrive;
+		SELECT xnack('s', 'g', 'FATAL', array_agg(id)) FROM xreadgroup('s', 'g', 'c', count => 0);
+		SELECT FROM xreadgroup('s', 'g', 'c')});
+	is(sql("SELECT xredrive('s', 'g', $ids)"), 1100, 'a redrive takes jobs not yet moved too');
+	is(drain(), 1100, '... and they run');
+}
+
 # These jobs are parked although their group has a dead-letter queue.
 kill_jobs('parked');
 sql(q{SELECT xgroup_declare('s', 'g', '{"max_deliveries": 2, "dead_letter": "dead"}');

@@ -26,6 +26,10 @@ RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'}]
 TEXTS = ['plain', 'José', 'a "quote"', 'two\nlines', "it's", '\\', '😀', '', '007']
 READ = 'SELECT id, deliveries FROM {}(%(s)s, %(g)s, %(c)s, count => %(n)s)'
 COUNTS = 'SELECT pending, parked, dead FROM groups WHERE stream = %(s)s AND grp = %(g)s'
+EXHAUSTED = '''
+    SELECT 1 FROM pending p JOIN groups g USING (stream, grp)
+    WHERE stream = %(s)s AND grp = %(g)s AND p.consumer IS NULL
+        AND p.due IS DISTINCT FROM 'infinity' AND p.deliveries >= nullif(g.max_deliveries, 0)'''
 LAST_ID = "SELECT xinfo_stream(%(s)s) ->> 'last-generated-id'"
 STATE = """
     PREPARE state(text, bool, text[]) AS
@@ -225,8 +229,9 @@ class History:
             return
         self.repaired = True
         last = self.query(LAST_ID)
+        unparked = self.query(EXHAUSTED, g=group)       # corrected: exhausted jobs
         self.sql(self.pick(
-            'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
+            'SELECT 0' if unparked else 'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
             'SELECT xcancel(%(s)s, %(g)s, %(ids)s::streamid[])',
             'SELECT xrun(%(s)s, %(g)s, %(ids)s::streamid[])',
             'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
