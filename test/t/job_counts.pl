@@ -70,7 +70,8 @@ CREATE VIEW accounts AS
 				count(*) FILTER (WHERE state = 'retrying'), count(*) FILTER (WHERE state = 'dead')]
 			FROM xjobs('s', 'g', count => NULL)) AS jobs,
 		g.failing, g.parked + dead_letter_count('s', 'g') AS dead,
-		g.lag + g.pending - (q.waiting + q.active + q.retrying + g.parked) AS counted_twice,
+		g.lag + g.pending - (q.waiting + q.active + q.retrying + q.delayed + g.parked)
+			AS counted_twice,
 		least(g.lag, g.pending) AS overlap_max
 	FROM queues q JOIN groups g USING (stream, grp) WHERE stream = 's';
 
