@@ -496,27 +496,20 @@ def an_inner_atomic_block_undoes_what_it_has_run_on_db(stream: str, sql: str) ->
     expect.assertEqual((notes(stream), written("beside"), dead(stream)), (["kept"], [], []))
 
 
-@test(steps=["write", "write create", "count write", "create write", "create lock",
-             "lock", "lock create", "read create read"])
-def an_outer_atomic_block_never_keeps_a_write_on_db(stream: str, steps: str) -> None:
+@test()
+def a_setting_of_db_may_begin_an_atomic_block_that_is_undone(stream: str) -> None:
     def handler(job: Any) -> None:
-        actions = {"write": lambda: write(job, "within"), "read": lambda: job.db.execute("SELECT"),
-                   "lock": lambda: job.db.execute("SELECT pg_advisory_xact_lock(1)"),
-                   "create": lambda: Note.objects.create(stream=stream, body=1),
-                   "count": Note.objects.count}
-        write(job, "before")
         with contextlib.suppress(Undo), django.db.transaction.atomic():
-            for step in steps.split():
-                actions[step]()
+            job.db.execute("SET LOCAL lock_timeout = '1min'")
+            Note.objects.create(stream=stream, body=1)
             raise Undo
+        write(job, "after")
 
     if not NEW_DJANGO:
         raise unittest.SkipTest("needs Django 4.2")
     add(db, stream, 1)
     work_off(stream, handler, transactional=True)
-    expect.assertEqual(
-        (notes(stream), written(stream), ["another handle" in error for _, error in dead(stream)]),
-        ([], ["before"], []) if steps.startswith(("lock", "read")) else ([], [], [True]))
+    expect.assertEqual((notes(stream), written(stream), dead(stream)), ([], ["after"], []))
 
 
 @test()
@@ -607,19 +600,54 @@ def the_engine_adapts_values_on_every_connection(stream: str, is_async: bool) ->
 
 
 @test(kind=["Session", "Connection"])
-def the_garbage_collector_does_not_end_a_transaction(stream: str, kind: str) -> None:
+def an_abandoned_session_fails_the_attempt_if_it_has_written(stream: str, kind: str) -> None:
     def handler(job: Any) -> None:
         (sqlalchemy.orm.Session(engine) if kind == "Session" else engine.connect()).execute(
-            sqlalchemy.text("INSERT INTO done VALUES (:s, :v)"), {"s": stream, "v": job.data})
+            sqlalchemy.text("INSERT INTO done SELECT :s, 'half' WHERE :writes"),
+            {"s": stream, "writes": job.data != "reads"})
         gc.collect()
+        if job.data != "writes last":
+            write(job, job.data)
 
     if not NEW_SQLALCHEMY:
         raise unittest.SkipTest("needs SQLAlchemy 2")
     engine = pg_stream_worker.job_engine()
-    add_many(db, stream, ["a", "b"])
+    add_many(db, stream, ["writes", "writes last", "reads"])
     with expect.assertNoLogs("sqlalchemy.pool", logging.ERROR):
-        worker = work_off(stream, handler, transactional=True)
-    expect.assertEqual((worker.errors, written(stream)), ([], ["a", "b"]))
+        work_off(stream, handler, transactional=True)
+    expect.assertEqual((written(stream), ["uncommitted" in error for _, error in dead(stream)]),
+                       (["reads"], [True, True]))
+    add(db, stream, "writes last")
+    with db.transaction():
+        expect.assertRaisesRegex(psycopg.Error, "uncommitted", drain, db, stream, "g", handler)
+
+
+@test(is_async=[False, True])
+def a_refused_rollback_does_not_replace_a_snooze(stream: str, is_async: bool) -> None:
+    def decide(job: Any) -> None:
+        attempts.append(job.attempt)
+        if len(attempts) == 1:
+            raise pg_stream_worker.Snooze("1ms")
+
+    def in_thread(job: Any) -> None:
+        with engine.begin() as connection:
+            connection.exec_driver_sql("SET LOCAL jit = off")
+            job.db.execute("NOTIFY beside")
+            decide(job)
+
+    async def coroutine(job: Any) -> None:
+        async with engine.begin() as connection:
+            await connection.exec_driver_sql("SET LOCAL jit = off")
+            await job.db.execute("NOTIFY beside")
+            decide(job)
+
+    if not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    attempts: list[int] = []
+    engine = pg_stream_worker.job_engine(is_async=is_async)
+    add(db, stream, 1)
+    worker = work_off(stream, coroutine if is_async else in_thread, transactional=True)
+    expect.assertEqual((attempts, worker.errors), ([1, 1], []))
 
 
 @test()

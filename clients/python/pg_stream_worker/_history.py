@@ -10,7 +10,6 @@ NESTED = "stream_nested_"       # begins the name of a savepoint that stands for
 class Savepoint:
     owner: Any
     name: str
-    mark: bytes | None = None   # at the start of its transaction
     shared: bool = False    # another handle has run a statement since
     writers: set[Any] = field(default_factory=set)      # after it, and before the next
     lockers: set[Any] = field(default_factory=set)      # likewise, but they have only taken locks
@@ -52,10 +51,16 @@ class History(list[Savepoint]):
             self.active not in (None, handle) or any(each.owner is not handle for each in self))
 
     def collides(self, start: Savepoint) -> bool:
-        """Whether this transaction has written or locked, and a later one is still open."""
+        """Whether this transaction has written or locked, and so has a later one that is open."""
         since = self.since(start.name)
-        return (any(start.owner in each.writers | each.lockers for each in since) and
-                any(each is each.owner._nested for each in since[1:]))
+        busy = {handle for each in since for handle in each.writers | each.lockers}
+        return start.owner in busy and any(
+            each is each.owner._nested and each.owner in busy for each in since[1:])
+
+    def has_uncommitted(self, handle: Any) -> bool:
+        """Whether the handle's open transaction has written, as of the last mark."""
+        return bool(handle._nested) and any(
+            handle in each.writers for each in self.since(handle._nested.name))
 
     def release(self, ended: list[Savepoint]) -> None:
         if ended and (at := self.index(ended[0])):

@@ -9,7 +9,7 @@ import contextlib
 import contextvars
 import functools
 import re
-from typing import Any, Callable, Generator, Iterator, cast
+from typing import Any, Awaitable, Callable, Generator, Iterator, cast
 
 import psycopg.sql
 from psycopg.pq import TransactionStatus
@@ -31,6 +31,8 @@ SHARED = ("rolling this transaction back would also undo a write, lock or transa
           "add(session, ...), or after it")
 OVERLAP = ("transactions or savepoints have overlapped on the job's connection, which cannot "
            "isolate them; run them one after another")
+ABANDONED = ("the handler has left a session of job_engine() open with uncommitted writes; commit "
+             "or close it")
 
 # The private members of psycopg that handles rely on.
 PRIVATE = {psycopg.Connection: "_adapters _autocommit _check_connection_ok _exec_command lock wait "
@@ -84,6 +86,7 @@ class Loan:
         self.savepoints = 0
         self.conflict = False                   # a statement has failed to serialize
         self.after_commit: list[Callable[[], object]] = []
+        self.sessions: list[Any] = []           # the handles of job_engine()
         self.kept_alive: list[object] = []      # until the attempt ends
         self.handlers = [(each, list(each))
                          for each in (connection._notice_handlers, connection._notify_handlers)]
@@ -110,6 +113,13 @@ class Loan:
             raise psycopg.InterfaceError(ENDED)
         if self.misuse:
             raise self.misuse
+
+    async def check_sessions(self, query: Callable[[str], Awaitable[Any]]) -> None:
+        """After the handler: a session that it has left open may hold half of its work."""
+        if any(handle._nested for handle in self.sessions):
+            self.history.note((await query("SELECT stream.write_mark()"))[0][0].encode())
+            if any(self.history.has_uncommitted(handle) for handle in self.sessions):
+                raise self.refuse(ABANDONED)
 
     def refuse(self, message: str) -> Exception:
         self.misuse = self.misuse or psycopg.ProgrammingError(message)
@@ -165,7 +175,7 @@ class Handle:
         if begins or not (self._autocommit or self._nested):
             loan.savepoints += 1
             yield from self._mark(f"SAVEPOINT {NESTED}{loan.savepoints}")
-            self._nested = Savepoint(self, f"{NESTED}{loan.savepoints}", loan.history.mark)
+            self._nested = Savepoint(self, f"{NESTED}{loan.savepoints}")
             loan.history.append(self._nested)
         yield from self._follow(sql)
 

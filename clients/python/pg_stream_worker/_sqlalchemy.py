@@ -12,7 +12,8 @@ URL = "postgresql+psycopg://"
 def job_engine(*, is_async: bool = False, **options: Any) -> Any:
     """An engine of SQLAlchemy 2 that works in the transaction of whichever job uses it."""
     def connect() -> Any:
-        handle = current_loan().lend(autocommit=False)
+        loan = current_loan()
+        loan.sessions.append(handle := loan.lend(autocommit=False))
         # Not a copy: another job's first connection may be about to add hstore to them.
         handle._adapters = adapters
         return handle
