@@ -651,6 +651,40 @@ def a_refused_rollback_does_not_replace_a_snooze(stream: str, is_async: bool) ->
 
 
 @test()
+def a_handle_may_begin_with_a_transaction_block(stream: str) -> None:
+    def handler(job: Any) -> None:
+        insert = "INSERT INTO done VALUES (%s, %s)"
+        with job.connect() as handle:
+            with contextlib.suppress(Undo), handle.transaction():
+                handle.execute(insert, [stream, "undone"])
+                raise Undo
+            with handle.transaction():
+                handle.execute(insert, [stream, "kept"])
+            handle.execute(insert, [stream, "rolled back"])
+            handle.rollback()
+
+    add(db, stream, 1)
+    worker = work_off(stream, handler, transactional=True)
+    expect.assertEqual((worker.errors, written(stream)), ([], ["kept"]))
+
+
+@test()
+def a_pooled_connection_of_asyncpg_adds_jobs(stream: str) -> None:
+    async def produce() -> None:
+        async with asyncpg.create_pool(min_size=1) as pool, pool.acquire() as conn:
+            expect.assertRaisesRegex(TypeError, "await add_async", add, conn, stream, 0)
+            await add_async(pool, stream, 1)
+            await add_many_async(conn, stream, [2])
+            with contextlib.suppress(Undo):
+                async with conn.transaction():
+                    await add_async(conn, stream, 3)
+                    raise Undo
+
+    asyncio.run(produce())
+    expect.assertEqual(payloads(stream), [1, 2])
+
+
+@test()
 def a_needless_rollback_does_not_wait_for_the_connection(stream: str) -> None:
     """The garbage collector may run it in a thread that is in the middle of a statement."""
     def handler(job: Any) -> None:

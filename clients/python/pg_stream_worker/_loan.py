@@ -217,12 +217,16 @@ class Handle:
                 history.run(self, pipelined=bool(self.pgconn.pipeline_status))
             return
         verb, name = match[1].upper(), match[2].strip('"') if '"' in match[2] else match[2].lower()
-        if verb == "ROLLBACK" and (undone := history.since(name)):
-            if undone[0].owner is not self and name in self._savepoint_names:
+        ended = history.since(name) if verb != "SAVEPOINT" else []
+        # A transaction() block that began while the handle was idle is its whole transaction.
+        if self._nested in ended[1:] and ended[0].owner is self and not self._autocommit:
+            self._nested = None
+        if verb == "ROLLBACK" and ended:
+            if ended[0].owner is not self and name in self._savepoint_names:
                 raise self._loan.refuse(OVERLAP)    # the server would take the other's for its own
             yield from self._undo(name)
         elif verb == "RELEASE" and not aborted:
-            history.release(history.since(name))
+            history.release(ended)
         elif verb == "SAVEPOINT" and not aborted:
             if history:
                 yield from self._mark()
