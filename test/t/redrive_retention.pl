@@ -149,6 +149,13 @@ for my $ids ('NULL', q{ARRAY(SELECT id FROM xrange('s'))})
 		SELECT FROM xreadgroup('s', 'g', 'c')});
 	is(sql("SELECT xredrive('s', 'g', $ids)"), 1100, 'a redrive takes jobs not yet moved too');
 	is(drain(), 1100, '... and they run');
+
+	my $read = q{SELECT fields->>'n', deliveries FROM xconsume('s', 'g', 'c', count => 1)};
+	my $fail = "BEGIN; $read; ROLLBACK; SELECT xredrive('s', 'g', $ids)";
+
+	produce(3001, 3002);
+	is(sql("$fail; $fail; $read") =~ tr/\n/ /r, '3001|0 0 3001|1 1 3001|0',
+		'... also one whose attempts were all rolled back');
 }
 
 # These jobs are parked although their group has a dead-letter queue.
