@@ -599,12 +599,13 @@ def the_engine_adapts_values_on_every_connection(stream: str, is_async: bool) ->
     expect.assertRaises(TypeError, pg_stream_worker.job_engine, connect_args={"user": "other"})
 
 
-@test(kind=["Session", "Connection"])
+@test(kind=["Session", "Connection", "in a block"])
 def an_abandoned_session_fails_the_attempt_if_it_has_written(stream: str, kind: str) -> None:
     def handler(job: Any) -> None:
-        (sqlalchemy.orm.Session(engine) if kind == "Session" else engine.connect()).execute(
-            sqlalchemy.text("INSERT INTO done SELECT :s, 'half' WHERE :writes"),
-            {"s": stream, "writes": job.data != "reads"})
+        with job.db.transaction() if kind == "in a block" else contextlib.nullcontext():
+            (sqlalchemy.orm.Session(engine) if kind == "Session" else engine.connect()).execute(
+                sqlalchemy.text("INSERT INTO done SELECT :s, 'half' WHERE :writes"),
+                {"s": stream, "writes": job.data != "reads"})
         gc.collect()
         if job.data != "writes last":
             write(job, job.data)
@@ -661,6 +662,10 @@ def a_handle_may_begin_with_a_transaction_block(stream: str) -> None:
             with handle.transaction():
                 handle.execute(insert, [stream, "kept"])
             handle.execute(insert, [stream, "rolled back"])
+            handle.rollback()
+            with job.db.transaction():      # a reader outlives the block in which it began
+                handle.execute("SELECT")
+            handle.execute(insert, [stream, "rolled back too"])
             handle.rollback()
 
     add(db, stream, 1)

@@ -58,9 +58,12 @@ class History(list[Savepoint]):
             each is each.owner._nested and each.owner in busy for each in since[1:])
 
     def has_uncommitted(self, handle: Any) -> bool:
-        """Whether the handle's open transaction has written, as of the last mark."""
-        return bool(handle._nested) and any(
-            handle in each.writers for each in self.since(handle._nested.name))
+        """Whether the handle's open transaction has written, as of the last mark.
+
+        Only one that has written stays open when another handle releases its savepoint.
+        """
+        return bool(start := handle._nested) and (
+            start not in self or any(handle in each.writers for each in self.since(start.name)))
 
     def release(self, ended: list[Savepoint]) -> None:
         if ended and (at := self.index(ended[0])):

@@ -218,9 +218,11 @@ class Handle:
             return
         verb, name = match[1].upper(), match[2].strip('"') if '"' in match[2] else match[2].lower()
         ended = history.since(name) if verb != "SAVEPOINT" else []
-        # A transaction() block that began while the handle was idle is its whole transaction.
-        if self._nested in ended[1:] and ended[0].owner is self and not self._autocommit:
-            self._nested = None
+        # Transactions end with a block in which they began, if it is their own or they only read.
+        for inner in (each.owner for each in ended[1:] if each is each.owner._nested):
+            only_read = verb == "RELEASE" and not history.has_uncommitted(inner)
+            if not inner._autocommit and (inner is self is ended[0].owner or only_read):
+                inner._nested = None
         if verb == "ROLLBACK" and ended:
             if ended[0].owner is not self and name in self._savepoint_names:
                 raise self._loan.refuse(OVERLAP)    # the server would take the other's for its own
