@@ -8,11 +8,13 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
+#include "utils/snapmgr.h"
 
 #include "api/discard.h"
 #include "api/inspect.h"
 #include "api/letter.h"
 #include "command/discard.h"
+#include "command/repair.h"
 
 static int64
 discard_letters(const GroupTarget *gt, const GroupPolicy *policy, const StreamId *ids, int n)
@@ -46,11 +48,17 @@ discard_letters(const GroupTarget *gt, const GroupPolicy *policy, const StreamId
 int64
 discard_dead(GroupTarget *gt, const StreamId *ids, int n)
 {
-	int64		discarded = strm_group_discard(gt, ids, n);
+	int64		discarded;
 	GroupPolicy policy;
 
+	strm_group_record_exhausted(gt, ids, n);
+	discarded = strm_group_discard(gt, ids, n);
 	(void) strm_group_policy(gt, &policy);
+
+	/* That may have waited for a read that moved the job to the dead-letter queue. */
+	PushActiveSnapshot(GetLatestSnapshot());
 	discarded += discard_letters(gt, &policy, ids, n);
+	PopActiveSnapshot();
 	if (discarded == 0)
 		letter_report_own_id(ERROR, gt, &policy, ids, n);
 	return discarded;

@@ -1,6 +1,6 @@
 /*
  * discard.c
- *	  Discarding parked entries.
+ *	  Discarding dead jobs that are still in their stream.
  */
 #include "postgres.h"
 
@@ -10,7 +10,7 @@
 static Verdict
 decide_discard(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
 {
-	return r != NULL && record_is_parked(r) ? TAKE : PASS_OVER;
+	return record_is_dead(b, r) ? TAKE : PASS_OVER;
 }
 
 int64

@@ -34,6 +34,7 @@ typedef struct Batch
 	bool		pins;			/* the records taken are redriven (engine/pin.h) */
 	SeenWalk   *walk;			/* of meet_batch; a Meet may move it ahead */
 	bool		limits_read;	/* by a claim, under this holding of the lock */
+	uint64		attempts;		/* cached by batch_exhausted; 0: not read yet */
 	uint32		later;			/* of the record decided on: ms after the op's time */
 	TransactionId wait;
 	bool		wait_is_commit; /* that transaction has begun to commit */
@@ -77,6 +78,8 @@ extern void batch_begin(Batch *b, GroupTarget *gt, Size names, uint32 n);
 extern bool batch_lock(Batch *b);
 extern uint32 batch_size(const Batch *b);
 extern bool record_owned_by(const Batch *b, const SeenRecord *r, const Owner *owner);
+extern bool batch_exhausted(Batch *b, uint64 deliveries);
+extern bool record_is_dead(Batch *b, const SeenRecord *r);
 extern void batch_unlock(Batch *b);
 extern void batch_free(Batch *b);
 extern void batch_end(Batch *b);

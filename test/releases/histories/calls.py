@@ -234,7 +234,7 @@ class History:
             'SELECT 0' if unparked else 'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
             'SELECT xcancel(%(s)s, %(g)s, %(ids)s::streamid[])',
             'SELECT xrun(%(s)s, %(g)s, %(ids)s::streamid[])',
-            'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
+            'SELECT 0' if unparked else 'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
             """SELECT xreplace(%(s)s, %(g)s, (%(ids)s::streamid[])[1], '{"k": 1}')"""),
             g=group, ids=self.ids(group, 100))     # corrected: many repairs
         self.appended |= self.query(LAST_ID) != last
