@@ -14,7 +14,6 @@
 #include "api/inspect.h"
 #include "api/letter.h"
 #include "command/discard.h"
-#include "command/repair.h"
 
 static int64
 discard_letters(const GroupTarget *gt, const GroupPolicy *policy, const StreamId *ids, int n)
@@ -48,11 +47,9 @@ discard_letters(const GroupTarget *gt, const GroupPolicy *policy, const StreamId
 int64
 discard_dead(GroupTarget *gt, const StreamId *ids, int n)
 {
-	int64		discarded;
+	int64		discarded = strm_group_discard(gt, ids, n);
 	GroupPolicy policy;
 
-	strm_group_record_exhausted(gt, ids, n);
-	discarded = strm_group_discard(gt, ids, n);
 	(void) strm_group_policy(gt, &policy);
 
 	/* That may have waited for a read that moved the job to the dead-letter queue. */

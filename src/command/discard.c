@@ -7,10 +7,13 @@
 #include "command/discard.h"
 #include "command/record_batch.h"
 
+/* Rollbacks do not count, because xtake repeats an interrupted last attempt. */
 static Verdict
 decide_discard(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
 {
-	return record_is_dead(b, r) ? TAKE : PASS_OVER;
+	if (r == NULL || r->owned)
+		return PASS_OVER;
+	return record_is_parked(r) || batch_exhausted(b, r->count - r->attempts) ? TAKE : PASS_OVER;
 }
 
 int64

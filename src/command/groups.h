@@ -88,9 +88,9 @@ typedef struct NackSpec
 
 extern int64 strm_group_nack(GroupTarget *gt, const StreamId *ids, int n, const NackSpec *spec);
 
-/* Parked records are free again, as if never delivered: up to count (-1: all), of these
- * ids (NULL: any).  Returns how many. */
-extern int64 strm_group_unpark(GroupTarget *gt, const StreamId *ids, int n, int64 count);
+/* Parked records are free again, as if never delivered.  Returns how many. */
+extern int64 strm_group_unpark(GroupTarget *gt, const StreamId *ids, int n);
+extern int64 strm_group_unpark_first(GroupTarget *gt, int64 count);
 
 /* Make finished entries pending again, as if never delivered.  Sets released[i] unless
  * the entry is gone or about to be. */

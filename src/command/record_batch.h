@@ -79,7 +79,6 @@ extern bool batch_lock(Batch *b);
 extern uint32 batch_size(const Batch *b);
 extern bool record_owned_by(const Batch *b, const SeenRecord *r, const Owner *owner);
 extern bool batch_exhausted(Batch *b, uint64 deliveries);
-extern bool record_is_dead(Batch *b, const SeenRecord *r);
 extern void batch_unlock(Batch *b);
 extern void batch_free(Batch *b);
 extern void batch_end(Batch *b);

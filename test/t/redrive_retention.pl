@@ -158,14 +158,6 @@ for my $ids ('NULL', q{ARRAY(SELECT id FROM xrange('s'))})
 		'... also one whose attempts were all rolled back');
 }
 
-{
-	my $read = q{SELECT FROM xconsume('s', 'g', 'c', count => 1)};
-	my $discard = q{SELECT xdiscard('s', 'g', array_agg(id)) FROM xrange('s')};
-	my $fail = "BEGIN; $read; ROLLBACK; $discard";
-
-	is(sql("$fail; $fail") =~ tr/\n/ /r, '0 1', 'xdiscard takes such a job too, and no other');
-}
-
 # These jobs are parked although their group has a dead-letter queue.
 kill_jobs('parked');
 sql(q{SELECT xgroup_declare('s', 'g', '{"max_deliveries": 2, "dead_letter": "dead"}');
