@@ -186,6 +186,20 @@ for (const [sql, harmless] of [
 	});
 }
 
+await test("a refused rollback lets the handler's error through", async () => {
+	await run({}, async ({ db }) => {
+		const other = await db.connect();
+
+		await other.query('BEGIN; SAVEPOINT s');
+		await write(db, 1);
+		await other.query('ROLLBACK TO s');
+		await other.query('ROLLBACK');
+		await write(db, 2);
+		throw new Error('mine');
+	});
+	assert.deepEqual([await written(), errors.map((error) => /mine/.test(error))], [[], [true]]);
+});
+
 await test('a rollback over a cursor fails only if that has written', async () => {
 	await run({}, ...['random()', 'lo_create(0)'].map((call) => async ({ db, data }) => {
 		const other = await db.connect();

@@ -90,6 +90,19 @@ def ending_the_transaction_fails_the_job_even_if_caught(stream: str, kind: str) 
         expect.assertIn("a job handler must not", error)
 
 
+@test()
+def a_statement_that_fails_for_a_refused_rollback_says_so(stream: str) -> None:
+    def handler(job: Any) -> None:
+        with contextlib.suppress(psycopg.DataError):
+            job.db.execute("SELECT 1 / 0")
+        job.db.rollback()
+        write(job, 1)
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertIn("must not ROLLBACK", dead(stream)[0][1])
+
+
 @test(kind=KINDS)
 def a_nested_transaction_is_a_savepoint(stream: str, kind: str) -> None:
     def steps(job: Any) -> Any:

@@ -623,6 +623,35 @@ def an_abandoned_session_fails_the_attempt_if_it_has_written(stream: str, kind: 
         expect.assertRaisesRegex(psycopg.Error, "uncommitted", drain, db, stream, "g", handler)
 
 
+@test(way=["close", "rollback", "text", "db", "session"])
+def a_refused_rollback_lets_the_handlers_error_through(stream: str, way: str) -> None:
+    async def handler(job: Any) -> None:
+        async with job.db.transaction(), contextlib.AsyncExitStack() as afterwards:
+            afterwards.push_async_callback(write, job, "cleanup")
+            if way == "session":
+                handle = await afterwards.enter_async_context(sqlalchemy.ext.asyncio.AsyncSession(
+                    pg_stream_worker.job_engine(is_async=True)))
+            else:
+                handle = job.db if way == "db" else await job.connect()
+                ends = {"close": handle.close, "text": lambda: handle.execute("ROLLBACK")}
+                afterwards.push_async_callback(ends.get(way, handle.rollback))
+            await add_async(handle, "beside", 1)
+            await write(job, "beside")
+            raise Undo
+
+    async def drained() -> None:
+        async with await psycopg.AsyncConnection.connect() as connection:
+            await add_async(connection, stream, 2)
+            await pg_stream_worker.drain_async(connection, stream, "g", handler)
+
+    if way == "session" and not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    add(db, stream, 1)
+    worker = work_off(stream, handler, transactional=True)
+    expect.assertEqual(({type(error) for _, error in worker.errors}, written(stream)), ({Undo}, []))
+    expect.assertRaises(Undo, asyncio.run, drained())
+
+
 @test(is_async=[False, True])
 def a_refused_rollback_does_not_replace_a_snooze(stream: str, is_async: bool) -> None:
     def decide(job: Any) -> None:

@@ -3,6 +3,9 @@
 A handle is a psycopg connection object that shares the real one's socket and lock.  Everything
 that psycopg sends, also for a cursor, COPY or a pipeline, passes through its wait(), which refuses
 once the attempt has ended.  A transaction that the handler opens becomes a savepoint.
+
+A rollback that harms another handle only marks the attempt as failed.  It does not raise, because
+it usually runs while the handler's own exception is on its way out, and that decides the outcome.
 """
 
 import contextlib
@@ -12,6 +15,7 @@ import re
 from typing import Any, Awaitable, Callable, Generator, Iterator, cast
 
 import psycopg.sql
+from psycopg import errors
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
@@ -111,11 +115,13 @@ class Loan:
     def check(self) -> None:
         if self.ended:
             raise psycopg.InterfaceError(ENDED)
+        if self.misuse and self.connection.pgconn.transaction_status == TransactionStatus.IDLE:
+            raise self.misuse       # a statement would commit by itself
+
+    async def check_result(self, query: Callable[[str], Awaitable[Any]]) -> None:
+        """Raises if the job must fail although its handler has returned."""
         if self.misuse:
             raise self.misuse
-
-    async def check_sessions(self, query: Callable[[str], Awaitable[Any]]) -> None:
-        """After the handler: a session that it has left open may hold half of its work."""
         if any(handle._nested for handle in self.sessions):
             self.history.note((await query("SELECT stream.write_mark()"))[0][0].encode())
             if any(self.history.has_uncommitted(handle) for handle in self.sessions):
@@ -130,9 +136,11 @@ class Loan:
         self.check()
         try:
             yield
-        except psycopg.errors.SerializationFailure:
+        except errors.SerializationFailure:
             self.conflict = True
             raise
+        except (errors.InFailedSqlTransaction, errors.InvalidSavepointSpecification) as error:
+            raise self.misuse or error      # the refusal is their cause
         except psycopg.transaction.OutOfOrderTransactionNesting:
             self.refuse(OVERLAP)
             raise
@@ -225,7 +233,7 @@ class Handle:
                 inner._nested = None
         if verb == "ROLLBACK" and ended:
             if ended[0].owner is not self and name in self._savepoint_names:
-                raise self._loan.refuse(OVERLAP)    # the server would take the other's for its own
+                self._loan.refuse(OVERLAP)      # the server would take the other's for its own
             yield from self._undo(name)
         elif verb == "RELEASE" and not aborted:
             history.release(ended)
@@ -240,19 +248,21 @@ class Handle:
     def _undo(self, name: str) -> Commands:
         """Rolls back, and fails the attempt if that costs another a write, lock or transaction."""
         if self._loan.history.undo(name, self):
-            raise self._loan.refuse(SHARED)
+            self._loan.refuse(SHARED)
         yield from self._mark(f'ROLLBACK TO "{name}"')
 
     def _finish(self, commit: bool) -> Commands:
         """Stands for the handle's COMMIT or ROLLBACK."""
         start, self._nested, history = self._nested, None, self._loan.history
-        if not start:
-            if self._autocommit:
-                raise self._loan.refuse(NOT_YOURS.format("COMMIT" if commit else "ROLLBACK"))
+        if not (start or self._autocommit):
             return
         # Another handle's RELEASE may have taken its savepoint.
-        if start not in history or commit and history.collides(start):
-            raise self._loan.refuse(OVERLAP)
+        if not start or start not in history or commit and history.collides(start):
+            refusal = self._loan.refuse(
+                OVERLAP if start else NOT_YOURS.format("COMMIT" if commit else "ROLLBACK"))
+            if commit:
+                raise refusal
+            return
         if not commit:
             yield from self._undo(start.name)
         # RELEASE would take the later savepoints of other handles with it.
@@ -262,11 +272,10 @@ class Handle:
 
     def _end_gen(self, commit: bool) -> Commands:
         """An ORM rolls back a session that has only read, which need not undo others' writes."""
-        ended = self._loan.history.since(self._nested.name) if self._nested else []
-        if ended and ended[0].shared and not (
+        if self._nested and self._nested.shared and not (
                 commit or self._autocommit or self._status == TransactionStatus.INERROR):
             yield from self._mark()
-            commit = not any(self in each.writers for each in ended)
+            commit = not self._loan.history.has_uncommitted(self)
         yield from self._finish(commit)
 
     def commit(self: Any) -> Any:
