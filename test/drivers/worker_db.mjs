@@ -200,6 +200,26 @@ await test("a refused rollback lets the handler's error through", async () => {
 	assert.deepEqual([await written(), errors.map((error) => /mine/.test(error))], [[], [true]]);
 });
 
+for (const [steps, expected, refusal] of [
+	['BEGIN, 1, COMMIT, BEGIN, 2, COMMIT', [1, 2]],
+	['1, BEGIN, SELECT 1 / 0, ROLLBACK, 2', [1, 2]],
+	['BEGIN, SELECT 1 / 0, COMMIT, ROLLBACK, BEGIN, 1, COMMIT', [1]],
+	['BEGIN, 1, ROLLBACK, 2', [], /would also undo/],
+	['BEGIN, 1, COMMIT, ROLLBACK', [], /must not ROLLBACK/],
+]) {
+	await test(`each statement on a new handle: ${steps}`, async () => {
+		await run({}, async ({ db }) => {
+			for (const sql of steps.split(', ')) {
+				const handle = await db.connect();
+
+				await (Number(sql) ? write(handle, sql) : handle.query(sql)).catch(() => {});
+			}
+		});
+		assert.deepEqual([await written(), errors.map((error) => refusal?.test(error))],
+			[expected, refusal ? [true] : []]);
+	});
+}
+
 await test('a rollback over a cursor fails only if that has written', async () => {
 	await run({}, ...['random()', 'lo_create(0)'].map((call) => async ({ db, data }) => {
 		const other = await db.connect();
