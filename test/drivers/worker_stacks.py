@@ -652,6 +652,30 @@ def a_refused_rollback_lets_the_handlers_error_through(stream: str, way: str) ->
     expect.assertRaises(Undo, asyncio.run, drained())
 
 
+@test(then=["returns", "reuses the handle"], when=["idle", "busy"])
+def a_collected_session_fails_the_attempt_if_it_has_written(stream: str, then: str,
+                                                            when: str) -> None:
+    def handler(job: Any) -> None:
+        engine = sqlalchemy.create_engine("postgresql+psycopg://", creator=job.connect)
+        session = sqlalchemy.orm.Session(engine)
+        session.execute(insert, {"s": stream, "v": "half", "writes": job.data == "writes"})
+        with job.db.lock if when == "busy" else contextlib.nullcontext():
+            del session
+            gc.collect()
+        write(job, job.data)
+        if then != "returns":
+            with engine.connect() as undone:
+                undone.execute(insert, {"s": stream, "v": "undone", "writes": True})
+
+    if not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    insert = sqlalchemy.text("INSERT INTO done SELECT :s, :v WHERE :writes")
+    add_many(db, stream, ["writes", "reads"])
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((written(stream), ["uncommitted" in error for _, error in dead(stream)]),
+                       (["reads"], [True]))
+
+
 @test(is_async=[False, True])
 def a_refused_rollback_does_not_replace_a_snooze(stream: str, is_async: bool) -> None:
     def decide(job: Any) -> None:

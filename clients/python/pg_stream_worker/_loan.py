@@ -19,6 +19,7 @@ from psycopg import errors
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
+from . import _collector
 from ._history import NESTED, History, Savepoint
 from ._job import StartupError
 
@@ -35,8 +36,7 @@ SHARED = ("rolling this transaction back would also undo a write, lock or transa
           "add(session, ...), or after it")
 OVERLAP = ("transactions or savepoints have overlapped on the job's connection, which cannot "
            "isolate them; run them one after another")
-ABANDONED = ("the handler has left a session of job_engine() open with uncommitted writes; commit "
-             "or close it")
+ABANDONED = "the handler has left a session open with uncommitted writes; commit or close it"
 
 # The private members of psycopg that handles rely on.
 PRIVATE = {psycopg.Connection: "_adapters _autocommit _check_connection_ok _exec_command lock wait "
@@ -91,6 +91,7 @@ class Loan:
         self.conflict = False                   # a statement has failed to serialize
         self.after_commit: list[Callable[[], object]] = []
         self.sessions: list[Any] = []           # the handles of job_engine()
+        self.collected: set[Any] = set()        # those whose open session was garbage collected
         self.kept_alive: list[object] = []      # until the attempt ends
         self.handlers = [(each, list(each))
                          for each in (connection._notice_handlers, connection._notify_handlers)]
@@ -122,9 +123,9 @@ class Loan:
         """Raises if the job must fail although its handler has returned."""
         if self.misuse:
             raise self.misuse
-        if any(handle._nested for handle in self.sessions):
+        if left_open := [each for each in (*self.sessions, *self.collected) if each._nested]:
             self.history.note((await query("SELECT stream.write_mark()"))[0][0].encode())
-            if any(self.history.has_uncommitted(handle) for handle in self.sessions):
+            if any(self.history.has_uncommitted(handle) for handle in left_open):
                 raise self.refuse(ABANDONED)
 
     def refuse(self, message: str) -> Exception:
@@ -189,6 +190,12 @@ class Handle:
 
     def _watched(self, commands: Any) -> Any:
         """Precedes whatever psycopg sends, so also the start of a pipeline."""
+        if self in self._loan.collected:    # a pool has given it to another session
+            self._loan.collected.remove(self)
+            yield from self._mark()
+            if self._loan.history.has_uncommitted(self):
+                self._loan.refuse(ABANDONED)
+            yield from self._end_gen(commit=False)
         if self._loan.history.needs_mark(self) and self._status == TransactionStatus.INTRANS:
             yield from self._mark()
         return (yield from commands)
@@ -300,9 +307,12 @@ class Lent(Handle, psycopg.Connection[Any]):
             self.rollback()
 
     def _end(self, commit: bool) -> None:
-        """The garbage collector may call this for an old session while its thread has the lock."""
+        """The garbage collector must not undo writes silently, and its thread may have the lock."""
         if self._nested or self._autocommit:
             self._loan.check()
+            if _collector.is_caller() and not (commit or self._autocommit):
+                self._loan.collected.add(self)
+                return
             with self.lock:
                 self.wait(self._end_gen(commit))
 
