@@ -496,6 +496,31 @@ def an_inner_atomic_block_undoes_what_it_has_run_on_db(stream: str, sql: str) ->
     expect.assertEqual((notes(stream), written("beside"), dead(stream)), (["kept"], [], []))
 
 
+@test(steps=["write", "write create", "count write", "create write", "write fail", "fail",
+             "write create fail", "lock", "lock create", "reader create"])
+def an_outer_atomic_block_undoes_a_write_on_db(stream: str, steps: str) -> None:
+    def handler(job: Any) -> None:
+        actions = {"write": lambda: write(job, "within"), "count": Note.objects.count,
+                   "fail": lambda: job.db.execute("SELECT 1 / 0"),
+                   "lock": lambda: job.db.execute("SELECT pg_advisory_xact_lock(1)"),
+                   "reader": lambda: job.connect().execute("SELECT"),
+                   "create": lambda: Note.objects.create(stream=stream, body=1)}
+        with django.db.transaction.atomic():
+            write(job, "before")
+        with contextlib.suppress(Undo, psycopg.DataError), django.db.transaction.atomic():
+            for step in steps.split():
+                actions[step]()
+            raise Undo
+        write(job, "free" if rows("SELECT pg_try_advisory_xact_lock(1)")[0] else "held")
+
+    if not NEW_DJANGO:
+        raise unittest.SkipTest("needs Django 4.2")
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((notes(stream), written(stream), dead(stream)),
+                       ([], ["before", "held" if "lock" in steps else "free"], []))
+
+
 @test()
 def a_setting_of_db_may_begin_an_atomic_block_that_is_undone(stream: str) -> None:
     def handler(job: Any) -> None:

@@ -272,7 +272,11 @@ class Handle:
             return
         if not commit:
             yield from self._undo(start.name)
-        # RELEASE would take the later savepoints of other handles with it.
+        yield from self._release(start)
+
+    def _release(self, start: Savepoint) -> Commands:
+        """Sends no RELEASE that would take the later savepoints of other handles with it."""
+        history = self._loan.history
         alone = (ended := history.since(start.name)) and all(each.owner is self for each in ended)
         history.release(ended if alone else ended[:1])
         yield from self._run(f"RELEASE {start.name}" if alone else "SELECT")
