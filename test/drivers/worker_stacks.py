@@ -557,6 +557,23 @@ def django_rolls_back_after_a_commit_and_keeps_the_error(stream: str) -> None:
                        (["commit"], ["hopeless"]))
 
 
+@test(outer=["lock", "lock write", "write", "lock COMMIT SELECT"], inner=["lock write", "SELECT"])
+def a_write_past_anothers_lock_is_logged_once(stream: str, outer: str, inner: str) -> None:
+    def handler(job: Any) -> None:
+        with job.connect() as first, job.connect() as second:
+            for handle, steps in (first, outer), (second, inner):
+                for step in steps.split():
+                    handle.execute(statements.get(step, step))
+
+    statements = {"lock": "TABLE done FOR UPDATE", "write": "INSERT INTO done VALUES ('', '')"}
+    pg_stream_worker._loan.warn_unisolated.cache_clear()
+    Warnings.texts.clear()
+    add_many(db, stream, [1, 2])
+    expect.assertEqual(work_off(stream, handler, transactional=True).errors, [])
+    expect.assertEqual(sum("without waiting" in text for text in Warnings.texts),
+                       outer in ("lock", "lock write") and "write" in inner)
+
+
 @test()
 def sessions_that_only_read_may_overlap(stream: str) -> None:
     def handler(job: Any) -> None:

@@ -12,12 +12,7 @@ class Savepoint:
     name: str
     shared: bool = False    # another handle has run a statement since
     writers: set[Any] = field(default_factory=set)      # after it, and before the next
-    lockers: set[Any] = field(default_factory=set)      # likewise, but they have only taken locks
-
-
-def same_writes(before: bytes | None, after: bytes | None) -> bool:
-    """The first word of write_mark() stands for writes, and the second for locks."""
-    return bool(before and after and before.split()[0] == after.split()[0])
+    lockers: set[Any] = field(default_factory=set)      # likewise, for locks
 
 
 class History(list[Savepoint]):
@@ -31,9 +26,12 @@ class History(list[Savepoint]):
         return next((self[at:] for at in reversed(range(len(self))) if self[at].name == name), [])
 
     def note(self, mark: bytes | None) -> None:
-        if self and self.active and (mark is None or mark != self.mark):
-            only_locked = same_writes(self.mark, mark)
-            (self[-1].lockers if only_locked else self[-1].writers).add(self.active)
+        """The first word of write_mark() stands for writes, and the second for locks."""
+        if self and self.active:
+            if not (mark and self.mark) or mark.split()[0] != self.mark.split()[0]:
+                self[-1].writers.add(self.active)
+            if mark and self.mark and mark.split()[1] != self.mark.split()[1]:
+                self[-1].lockers.add(self.active)
         self.mark, self.active = mark, None
 
     def run(self, handle: Any, pipelined: bool) -> None:
@@ -56,6 +54,12 @@ class History(list[Savepoint]):
         busy = {handle for each in since for handle in each.writers | each.lockers}
         return start.owner in busy and any(
             each is each.owner._nested and each.owner in busy for each in since[1:])
+
+    def passes_lock(self, start: Savepoint) -> bool:
+        """Whether this transaction has written, while another that is open has taken a lock."""
+        return any(start.owner in each.writers for each in self.since(start.name)) and any(
+            other.owner in each.lockers for other in self if other is other.owner._nested
+            for each in self.since(other.name))
 
     def has_uncommitted(self, handle: Any) -> bool:
         """Whether the handle's open transaction has written, as of the last mark.

@@ -11,6 +11,7 @@ it usually runs while the handler's own exception is on its way out, and that de
 import contextlib
 import contextvars
 import functools
+import logging
 import re
 from typing import Any, Awaitable, Callable, Generator, Iterator, cast
 
@@ -63,6 +64,14 @@ def check_psycopg() -> None:
     if MISSING:
         raise StartupError(f"transactional mode does not work with psycopg {psycopg.__version__}, "
                            f"which lacks {', '.join(MISSING)}; update pg-stream-worker")
+
+
+@functools.cache
+def warn_unisolated() -> None:
+    """It is no refusal, because the lock may well be on another row."""
+    logging.getLogger("pg_stream_worker").warning(
+        "a job handler's transaction has written without waiting for the locks of another on the "
+        "job's connection; if both change the same rows, run them one after another")
 
 
 @contextlib.contextmanager
@@ -272,6 +281,8 @@ class Handle:
             return
         if not commit:
             yield from self._undo(start.name)
+        elif history.passes_lock(start):
+            warn_unisolated()
         yield from self._release(start)
 
     def _release(self, start: Savepoint) -> Commands:
