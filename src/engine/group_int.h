@@ -19,6 +19,10 @@ extern void group_drop_empty_gap(Arena *a, const Stream *s, StreamGroup *g, Stre
 /* Entries were delivered: how many it has read follows from the lag. */
 extern void group_set_read(const Stream *s, StreamGroup *g);
 
+/* Does this record below the trim id count as missed when it is dropped unfinished? */
+extern bool group_misses_record(const Arena *a, const Stream *s, const StreamGroup *g,
+								const PendingRecord *r);
+
 /* Remove a record, if it is there, and take it from its owner. */
 extern bool group_remove_record(Arena *a, StreamGroup *g, StreamId id);
 

@@ -18,76 +18,37 @@
 #define ROUND_FROM	4096		/* records */
 #define ROUND_MS	(UINT64_C(1) << 20)
 
-/* Only the used part of the block is copied. */
-typedef struct BlockCopy
-{
-	uint8_t		gone[(BLOCK_RECORDS + 7) / 8];	/* a bit for each record */
-	Block		block;
-} BlockCopy;
-
-#define COPY_HEAD	(offsetof(BlockCopy, block) + BLOCK_HEAD)
-
 static size_t
 records_size(const Block *b)
 {
 	return b->n * (b->wide ? sizeof(Wide) : sizeof(Narrow));
 }
 
-/* Of checkpointed entries only tombstones tell, so that a load changes nothing. */
-static bool
-is_gone(AliveWalk *w, StreamId id)
-{
-	const Shelf *f = &w->s->shelf;
-	Mark		m;
-
-	if (sid_cmp(id, shelf_upto(f)) > 0)
-		return !is_alive(w, id);
-	return sid_cmp(id, f->trimmed) < 0 || shelf_mark_around(w->a, f, id, &m);
-}
-
-static bool
-may_have_gone(AliveWalk *w, const Block *b)
-{
-	const Shelf *f = &w->s->shelf;
-	StreamId	first = block_id(b, 0);
-	StreamId	last = block_id(b, b->n - 1u);
-	Mark		m;
-
-	return sid_cmp(last, shelf_upto(f)) > 0 || is_gone(w, first) ||
-		shelf_mark_from(w->a, f, first, last, &m);
-}
-
+/* Only the used part of each block is copied. */
 size_t
-pending_copy(const Arena *a, const Stream *s, const Pending *p, uint8_t *out, size_t cap)
+pending_copy(const Arena *a, const Pending *p, uint8_t *out, size_t cap)
 {
-	AliveWalk	live = {.a = a, .s = s};
 	size_t		size = 0;
 
 	for (EngHandle h = p->first; h != 0; h = block_at(a, h)->next)
 	{
 		const Block *b = block_at(a, h);
 		size_t		at = size;
-		unsigned	suspects;
 
-		size += COPY_HEAD + records_size(b);
-		if (size > cap)
-			continue;
-		memset(out + at, 0, offsetof(BlockCopy, block));
-		memcpy(out + at + offsetof(BlockCopy, block), b, BLOCK_HEAD + records_size(b));
-		suspects = may_have_gone(&live, b) ? b->n : 0;
-		for (unsigned i = 0; i < suspects; i++)
-			out[at + i / 8] |= (uint8_t) (is_gone(&live, block_id(b, i)) << i % 8);
+		size += BLOCK_HEAD + records_size(b);
+		if (size <= cap)
+			memcpy(out + at, b, size - at);
 	}
 	return size;
 }
 
 /* The copy is not aligned. */
 static const uint8_t *
-next_block(const uint8_t *p, BlockCopy *c)
+next_block(const uint8_t *p, Block *b)
 {
-	memcpy(c, p, COPY_HEAD);
-	memcpy(&c->block.u, p + COPY_HEAD, records_size(&c->block));
-	return p + COPY_HEAD + records_size(&c->block);
+	memcpy(b, p, BLOCK_HEAD);
+	memcpy(&b->u, p + BLOCK_HEAD, records_size(b));
+	return p + BLOCK_HEAD + records_size(b);
 }
 
 static uint8_t *
@@ -107,16 +68,16 @@ static uint64_t
 summarize(const uint8_t *copy, size_t size, uint64_t *oldest)
 {
 	uint64_t	n = 0;
-	BlockCopy	c;
+	Block		b;
 	PendingRecord r;
 
 	*oldest = UINT64_MAX;
-	for (const uint8_t *p = copy; p < copy + size; n += c.block.n)
+	for (const uint8_t *p = copy; p < copy + size; n += b.n)
 	{
-		p = next_block(p, &c);
-		for (unsigned i = 0; i < c.block.n; i++)
+		p = next_block(p, &b);
+		for (unsigned i = 0; i < b.n; i++)
 		{
-			block_get(&c.block, i, &r);
+			block_get(&b, i, &r);
 			if (r.time < *oldest)
 				*oldest = r.time;
 		}
@@ -140,19 +101,19 @@ pending_encode(const uint8_t *copy, size_t size, uint8_t *out, size_t cap)
 	{
 		uint8_t		bytes[BLOCK_RECORDS * RECORD_BYTES_MAX];
 		uint8_t    *to = bytes;
-		BlockCopy	c;
+		Block		b;
 
-		p = next_block(p, &c);
-		for (unsigned i = 0; i < c.block.n; i++)
+		p = next_block(p, &b);
+		for (unsigned i = 0; i < b.n; i++)
 		{
 			PendingRecord r;
 
-			block_get(&c.block, i, &r);
+			block_get(&b, i, &r);
 			to = put_varint(to, r.id.ms - before);
 			to = put_varint(to, r.id.seq);
 			to = put_varint(to, r.snoozed ? PENDING_SNOOZED : r.consumer);
 			to = put_varint(to, r.time - oldest);
-			to = put_varint(to, r.count << 1 | (c.gone[i / 8] >> i % 8 & 1));
+			to = put_varint(to, r.count << 1 | r.deleted);
 			before = r.id.ms;
 		}
 		if (used + (size_t) (to - bytes) <= cap)

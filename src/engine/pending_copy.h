@@ -8,11 +8,9 @@
 #define STREAM_PENDING_COPY_H
 
 #include "pending.h"
-#include "stream.h"
 
-/* The raw blocks, and which of their entries are gone.  Needs the lock, shared. */
-extern size_t pending_copy(const Arena *a, const Stream *s, const Pending *p, uint8_t *out,
-						   size_t cap);
+/* The raw blocks.  Needs the lock, shared. */
+extern size_t pending_copy(const Arena *a, const Pending *p, uint8_t *out, size_t cap);
 
 /* The records of such a copy, as docs/internals/formats.md draws them. */
 extern size_t pending_encode(const uint8_t *copy, size_t size, uint8_t *out, size_t cap);

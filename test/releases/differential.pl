@@ -22,6 +22,7 @@ my $copy = ServerCopy->new;
 my %corrected = (
 	'attempts of other tenants' => "handed back could lose an attempt to another tenant's",
 	'claims' => 'Claims could run several jobs of one `order_key` at once',
+	'deleted jobs' => 'counted as `missed` once a trim passed it',
 	'exhausted jobs' => '`xredrive` skipped jobs that had no attempts left',
 	'long reads' => 'A transaction can read any number of jobs with `fair_key`',
 	'many repairs' => 'of about 350 jobs or more crashed the server',

@@ -32,10 +32,11 @@ EXHAUSTED = '''
         AND p.due IS DISTINCT FROM 'infinity' AND p.deliveries >= nullif(g.max_deliveries, 0)'''
 LAST_ID = "SELECT xinfo_stream(%(s)s) ->> 'last-generated-id'"
 STATE = """
-    PREPARE state(text, bool, text[]) AS
+    PREPARE state(text, bool, text[], bool) AS
     SELECT ('stream', stream, length, first_id, last_id, max_deleted_id, entries_added)::text
     FROM streams WHERE stream = $1 UNION ALL
-    SELECT ('group', grp, lag, pending, released, parked, missed, acked, dead, redelivered,
+    SELECT ('group', grp, lag, pending, released, parked, acked, dead, redelivered,
+        CASE WHEN $4 THEN missed END,
         consumers, CASE WHEN $2 THEN (entries_read, delivered) END,
         CASE WHEN $2 AND (lag = 0 OR grp <> ALL ($3)) THEN last_delivered_id END)::text
     FROM groups WHERE stream = $1 UNION ALL
@@ -57,6 +58,7 @@ class History:
         self.repairs = seed % 2 == 0
         self.schedules = seed % 4 >= 2
         self.added = 0
+        self.deleted_pending = False
 
     def query(self, text, **values):
         values.update(s=self.stream, dead=self.dead)
@@ -104,6 +106,10 @@ class History:
         count = min(self.count(), most, len(known))
         start = self.random.randint(0, len(known) - count)
         return self.pick(known[start:start + count], self.random.sample(known, count))
+
+    def any_pending(self, ids):
+        return bool(self.query('SELECT 1 FROM pending WHERE stream = %(s)s '
+                               'AND id = ANY (%(ids)s::streamid[])', ids=ids))
 
     def message(self):
         self.added += 1
@@ -199,9 +205,10 @@ class History:
             'SELECT xnack_owned(%(s)s, %(g)s, %(c)s, %(mode)s, %(ids)s::streamid[])')
         if self.repaired:   # corrected: other groups' cursors
             call = call.replace('* FROM xackdel', 'id, sign(result) FROM xackdel')
-        result = self.sql(call, g=group, c=consumer, ids=self.ids(group),
-                          mode=self.pick('FAIL', 'SILENT', 'FATAL'),
-                          refs=self.pick('DELREF', 'KEEPREF', 'ACKED'))
+        ids, mode = self.ids(group), self.pick('FAIL', 'SILENT', 'FATAL')
+        refs = self.pick('DELREF', 'KEEPREF', 'ACKED')
+        result = self.sql(call, g=group, c=consumer, ids=ids, mode=mode, refs=refs)
+        self.deleted_pending |= 'xackdel' in call and refs == 'KEEPREF' and self.any_pending(ids)
         if 'delay' in call and result != [(0,)]:
             self.snoozed.add(group)
 
@@ -265,6 +272,7 @@ class History:
             ['XDEL', stream, *ids[:3]],
             ['XPENDING', stream, group],
             ['XLEN', stream])
+        self.deleted_pending |= command[0] == 'XDEL' and self.any_pending(command[2:])
         if command[-1] != '>' or self.order_is_promised(group):
             self.command(*command)
 
@@ -281,8 +289,9 @@ class History:
             keyed = [group for group, policy in self.policies.items()
                      if policy.keys() & {'fair_key', 'priority_key', 'order_key'}]
             # corrected: other groups' cursors
-            for row, in self.query('EXECUTE state(%(s)s, %(cursors)s, %(keyed)s)',
-                                   cursors=not self.repaired, keyed=keyed):
+            for row, in self.query('EXECUTE state(%(s)s, %(cursors)s, %(keyed)s, %(missed)s)',
+                                   cursors=not self.repaired, keyed=keyed,
+                                   missed=not self.deleted_pending):    # corrected: deleted jobs
                 print('  ', row)
         if self.in_transaction:
             self.transaction(None, None)
