@@ -31,8 +31,13 @@ key_health_drop(GroupShare *g)
 }
 
 void
-key_health_quarantine(KeyHealth *health, uint32 lane, bool quarantined)
+key_health_quarantine(KeyHealth *health, uint32 lane, bool quarantined, bool is_entry)
 {
+	/* Records overtake the bucket's entries, so their success says nothing about those. */
+	if (is_entry)
+		(quarantined ? laneset_add : laneset_remove) (&health->for_entries, lane);
+	else if (laneset_has(&health->for_entries, lane))
+		return;
 	health->nquarantined += quarantined - laneset_has(&health->quarantined, lane);
 	(quarantined ? laneset_add : laneset_remove) (&health->quarantined, lane);
 }
