@@ -9,22 +9,9 @@
 static uint64
 count_snoozed(const Pending *pending)
 {
-	static const PendingFilter released = {.released = true, .released_upto = PENDING_NEVER - 1};
-	uint64		left = pending->released - pending->parked - pending->failed + pending->snoozed;
-	uint64		now = left > 0 ? strm_now_ms() : 0;
-	uint64		snoozed = 0;
-	PendingWalk w;
-	PendingRecord r;
+	Snoozes		snoozes = pending_snoozes(&StrmArena, pending, strm_now_ms());
 
-	pending_walk(&w, &StrmArena, pending, &released, STREAMID_MIN);
-	while (left > 0 && pending_walk_next(&w, &r))
-	{
-		bool		handed_back = r.count == 0 || r.snoozed;
-
-		left -= handed_back;
-		snoozed += handed_back && r.time > now;
-	}
-	return snoozed;
+	return snoozes.untried + snoozes.failed;
 }
 
 int64
