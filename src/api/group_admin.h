@@ -54,6 +54,9 @@ extern bool api_consumer_create(GroupRef group, NameArg consumer);
 /* Returns how many entries it had pending. */
 extern int64 api_consumer_delete(GroupRef group, NameArg consumer, bool release);
 
+/* Delete a consumer at commit, without waiting for the others.  False: it has pending entries. */
+extern bool api_consumer_leave_if_idle(GroupRef group, NameArg consumer);
+
 /* Validated values for a PolicyChange. */
 extern Backoff *api_backoff(const int64 *pauses, int npauses);
 extern OrderKey *api_order_key(const char *option, const char *name, uint32 len);

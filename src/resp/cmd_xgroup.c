@@ -84,6 +84,11 @@ void
 cmd_xgroup_delconsumer(RespCall *call)
 {
 	NameArg		consumer = call_name(call, 4, "consumer");
+	GroupRef	group = call_group(call, 2);
 
-	reply_int(call, api_consumer_delete(call_group(call, 2), consumer, false));
+	/* A later command of the transaction would still see a consumer that leaves. */
+	if (call->alone && api_consumer_leave_if_idle(group, consumer))
+		reply_int(call, 0);
+	else
+		reply_int(call, api_consumer_delete(group, consumer, false));
 }

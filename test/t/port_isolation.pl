@@ -69,6 +69,19 @@ subtest 'a range beside an open transaction' => sub {
 	is(ask($app, 'XRANGE paged (1 +'), '2-0 n 2 3-0 n 3', 'the next page skips nothing');
 };
 
+subtest 'a consumer is deleted while SQL runs a job' => sub {
+	ask($app, (map { "XADD busy $_ n $_" } 1 .. 3), 'XGROUP CREATE busy g 0',
+		'XREADGROUP GROUP g holder COUNT 1 STREAMS busy >', 'XGROUP CREATECONSUMER busy g idle');
+	$session->query_safe(q{BEGIN; SELECT FROM xconsume('busy', 'g', 'sql', count => 1)});
+	is(ask($impatient, "XGROUP DELCONSUMER busy g $_"), ':0', "an $_ one waits for nobody")
+	  for qw(idle unknown);
+	is(ask($impatient, map { "XGROUP ${_}CONSUMER busy g idle" } qw(CREATE DEL CREATE)),
+		':1', 'the rest of a pipeline finds it gone');
+	like(ask($impatient, 'XGROUP DELCONSUMER busy g holder'), qr/TRYAGAIN/, 'one with a job waits');
+	$session->query_safe('COMMIT');
+	is(ask($app, 'XGROUP DELCONSUMER busy g holder'), ':1', 'until the commit');
+};
+
 my $WAITS = 'SELECT count(*) FROM pg_locks WHERE NOT granted';
 my $attempts = 0;
 
