@@ -36,6 +36,7 @@ api_trim_spec(const TrimOptions *options, TrimSpec *spec)
 	if (spec->by_id)
 		spec->minid = streampos_id(options->minid, "minid");
 	/* Redis' default limit of an approximate trim: a hundred nodes */
+	spec->default_limit = spec->approx && !options->limit.given;
 	if (options->limit.given)
 		spec->limit = (uint64) limit;
 	else if (spec->approx)

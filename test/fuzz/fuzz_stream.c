@@ -193,8 +193,6 @@ do_look(StreamId from, StreamId to)
 	MUST(lo >= nids || sid_cmp(id, ids[lo]) == 0);
 	MUST(stream_last_upto(&arena, &s, to, &id) == (hi > 0));
 	MUST(hi == 0 || sid_cmp(id, ids[hi - 1]) == 0);
-	stream_approx_bound(&arena, &s, lo, to, hi, &id);
-	MUST(ids_at(id) <= lo);
 }
 
 static void

@@ -13,32 +13,6 @@
 
 /* --- random operations --- */
 
-static void
-check_approx(const Model *m)
-{
-	uint64_t	excess = unit_one_in(3) ? UINT64_MAX : unit_below(m->count + 10);
-	StreamId	minid = unit_one_in(2) ? STREAMID_MAX : some_id(m);
-	uint64_t	limit = unit_one_in(2) ? 0 : unit_below(m->count + 10);
-	StreamId	want = STREAMID_MIN;
-	StreamId	pos = STREAMID_MIN;
-	StreamId	master;
-	StreamId	bound;
-	const StreamNode *n;
-	uint64_t	gone = 0;
-
-	while ((n = stream_node_at(A(m), &m->s, pos, false, &master)) != NULL)
-	{
-		gone += n->live;
-		if (gone > excess || (limit > 0 && gone > limit) || sid_cmp(n->last, minid) >= 0)
-			break;
-		pos = n->last;
-		sid_next(&pos);
-		want = pos;
-	}
-	stream_approx_bound(A(m), &m->s, excess, minid, limit, &bound);
-	CHECK(sid_cmp(bound, want) == 0);
-}
-
 /* A chunk with a live id in its range changes nothing. */
 static void
 try_existing(Model *m)
@@ -138,7 +112,6 @@ test_random(void)
 			model_trim(&m, m.item[m.count / 2].id);
 		check_header(&m);
 		check_reads(&m);
-		check_approx(&m);
 		if (unit_one_in(10))
 			check_entries(&m);
 	}
@@ -202,7 +175,6 @@ test_empty(void)
 	for (int i = 0; i < 20; i++)
 	{
 		check_reads(&m);
-		check_approx(&m);
 	}
 	CHECK_EQ(stream_trim(A(&m), &m.s, STREAMID_MAX, 0, false), 0);
 	CHECK(!stream_del(A(&m), &m.s, STREAMID_MAX, 0));
@@ -418,35 +390,13 @@ test_counters(void)
 static void
 test_trim(void)
 {
-	static const struct
-	{
-		uint64_t	maxlen;
-		uint64_t	limit;
-		uint64_t	left;
-	}			t[] = {
-		{555, 0, 600}, {600, 0, 600}, {601, 0, 700}, {0, 0, 0}, {1000, 0, 1000}, {999, 0, 1000},
-		{0, 30, 1000}, {0, 100, 900}, {0, 199, 900}, {0, 250, 800}, {850, 1000, 900},
-	};
 	Model		m;
-	StreamId	bound;
 
-	for (size_t i = 0; i < sizeof(t) / sizeof(t[0]); i++)
-	{
-		model_open(&m, 4 * MEGABYTE, 4096, 100);
-		add_range(&m, 1, 1000);
-		CHECK_EQ(m.s.nodes.nkeys, 10);
-		stream_approx_bound(A(&m), &m.s, 1000 - t[i].maxlen, STREAMID_MAX, t[i].limit, &bound);
-		model_trim(&m, bound);
-		CHECK_EQ(m.s.length, t[i].left);
-		check_all(&m);
-		model_close(&m);
-	}
-
-	/* by id, approximately and exactly */
+	/* between two nodes, and within one */
 	model_open(&m, 4 * MEGABYTE, 4096, 100);
 	add_range(&m, 1, 1000);
-	stream_approx_bound(A(&m), &m.s, UINT64_MAX, (StreamId) {250, 0}, 0, &bound);
-	model_trim(&m, bound);
+	CHECK_EQ(m.s.nodes.nkeys, 10);
+	model_trim(&m, (StreamId) {200, 1});
 	CHECK_EQ(m.s.first_id.ms, 201);
 	model_trim(&m, (StreamId) {250, 0});
 	CHECK_EQ(m.s.first_id.ms, 250);

@@ -1,0 +1,90 @@
+# An approximate trim counts what its own transaction has appended and trimmed.
+use strict;
+use warnings FATAL => 'all';
+
+use StreamTest;
+use Test::More;
+
+my $node = stream_node('main', conf => "search_path = 'public, stream'\nstream.max_workers = 0");
+my $session = $node->background_psql('postgres');
+
+sub sql { return $node->safe_psql('postgres', @_); }
+
+sub add
+{
+	my ($count, $options) = (@_, '');
+
+	return "SELECT count(xadd('s', fields('n', n)$options)) FROM generate_series(1, $count) n;";
+}
+
+# A node holds 100 entries.
+sub keeps
+{
+	my ($wanted, $what) = @_;
+	my $length = sql(q{SELECT xlen('s')});
+
+	return ok($length >= $wanted && $length <= $wanted + 100, $what) || diag("it keeps $length");
+}
+
+for ([ 555, 0, 600 ], [ 600, 0, 600 ], [ 601, 0, 700 ], [ 0, 0, 0 ], [ 1000, 0, 1000 ],
+	[ 999, 0, 1000 ], [ 0, 30, 1000 ], [ 0, 100, 900 ], [ 0, 199, 900 ], [ 0, 250, 800 ],
+	[ 850, 1000, 900 ])
+{
+	my ($maxlen, $limit, $kept) = @$_;
+
+	sql(q{SELECT xdrop('s');} . add(1000));
+	is(sql("SELECT xtrim('s', $maxlen, approx => true, trim_limit => $limit)"),
+		1000 - $kept, "maxlen $maxlen with limit $limit removes whole nodes");
+}
+
+my $eviction = q{SET stream.test_point = 'leave-all'; CALL fold();};
+my $cap = ', maxlen => 1000, approx => true';
+for my $evict ('', $eviction)
+{
+	my $where = $evict ? 'evicted' : 'in memory';
+
+	sql(q{SELECT xdrop('s')});
+	for my $count (1350, 20000, 20000, 350)
+	{
+		sql($evict . add($count, $cap));
+		keeps(1000, "$where: $count capped appends in one transaction");
+		sql("$evict SELECT FROM xadd_many('s', array_fill(fields('n', 0), '{$count}')$cap)");
+		keeps(1000, "$where: as many in one call");
+	}
+
+	# Each call removes at most 10,000.
+	sql(add(15000) . $evict . add(25000) . "SELECT xtrim('s'$cap) FROM generate_series(1, 6)");
+	keeps(1000, "$where: repeated trims in one transaction");
+}
+
+sql(q{SELECT xdrop('s');
+	SELECT count(xadd('s', fields('n', n), n || '-0', minid => greatest(n - 999, 0) || '-0',
+		approx => true)) FROM generate_series(1, 5050) n});
+keeps(1000, 'appends with a minimum id');
+
+for my $limit (150, 1001)
+{
+	my ($removed) = sql(q{SELECT xdrop('s'); BEGIN;} . add(3000)
+		  . "SELECT xtrim('s'$cap, trim_limit => $limit); COMMIT") =~ /(\d+)\z/;
+
+	is($removed, $limit - $limit % 100, "a limit of $limit counts uncommitted entries");
+}
+
+# The trimming transaction's entries lie below and among committed ones.
+for my $turns (1, 7, 35)
+{
+	sql(q{SELECT xdrop('s'); SELECT xcreate('s')});
+	$session->query_safe('BEGIN');
+	for (1 .. $turns)
+	{
+		$session->query_safe(add(1050 / $turns));
+		sql(add(1400 / $turns));
+	}
+	sql($eviction);
+	$session->query_safe("SELECT xtrim('s'$cap); COMMIT");
+	keeps(1000, "two producers in $turns turns");
+}
+
+$session->quit;
+is(sql('SELECT count(*) FROM xcheck()'), 0, 'the stream is sound');
+done_testing();
