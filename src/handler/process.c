@@ -105,7 +105,7 @@ run_batches(HandlerRun *run)
 		work.more = false;
 		work.done = work.failed = 0;
 		found = run_batch(&work, &run->spec);
-		if (found && strm_handler_end_batch(work.done, work.failed))
+		if (found && strm_handler_end_batch(work.done, work.failed, work.stale))
 		{
 			run->size = work.size;
 			return;

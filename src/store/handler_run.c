@@ -129,7 +129,7 @@ strm_handler_begin_run(HandlerRun *run)
 }
 
 bool
-strm_handler_end_batch(int64 done, int64 failed)
+strm_handler_end_batch(int64 done, int64 failed, bool leave)
 {
 	TimestampTz now = GetCurrentTimestamp();
 	const Handler *next;
@@ -138,6 +138,7 @@ strm_handler_end_batch(int64 done, int64 failed)
 
 	handlers_lock();
 	h = me->handler;
+	me->leaving |= leave;
 	h->failures = 0;
 	h->status.error[0] = '\0';
 	h->status.failed = done > 0 ? 0 : h->status.failed + failed;
