@@ -143,6 +143,8 @@ my @on_jobs = (
 	{ sql => q{CALL compact(:key)}, %range, gives => '', alone => 1 },
 	{ port => 'XDEL :key :ids', on => \%keep_pending, only => 1 },
 	{ port => 'XDELEX :key DELREF IDS :n :ids', %delete, gives => 'ones' },
+	{ sql => q{SELECT sum(xtrim(:key, 0, approx => true)) FROM generate_series(1, 9)}, %trim,
+		only => 1 },
 	{ port => 'XTRIM :key MAXLEN 0', %trim, on => \%keep_pending, only => 1 },
 
 	# Delivering
@@ -182,6 +184,7 @@ my @on_jobs = (
 	{ sql => q{SELECT sum(released) FROM xreclaim_all()}, on => { active => 'due' }, %timed_out },
 	{ sql => q{CALL upkeep()}, on => { active => 'due' }, gives => '', %timed_out },
 	{ port => 'XCLAIM :key g new 0 :ids', %claim },
+	{ port => 'XCLAIM :key g new 3600000 :ids', claims('due') },
 	{ port => 'XAUTOCLAIM :key g new 0 0 COUNT :n', %autoclaim },
 
 	# Acknowledging and releasing
