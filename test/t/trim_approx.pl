@@ -85,6 +85,20 @@ for my $turns (1, 7, 35)
 	keeps(1000, "two producers in $turns turns");
 }
 
+# Trims remember how many entries lie before an open producer's.  Each step outdates that.
+sub trim_to { return sql("SELECT xtrim('s', $_[0])"); }
+
+sql(q{SELECT xdrop('s');} . add(1000));
+$session->query_safe('BEGIN; SELECT xgroup_create($$s$$, $$g$$); SAVEPOINT a;' . add(1));
+sql(add(500));
+is(trim_to(1000), 0, 'entries behind an open producer do not count');
+sql(add(500));
+is(trim_to(900), 100, '... nor do later ones');
+is(trim_to(800), 100, '... after a trim');
+is(trim_to(800), 0, '... or two');
+$session->query_safe('ROLLBACK TO a;' . add(1));
+is(trim_to(800), 1000, '... until the producer gives up its id');
+
 $session->quit;
 is(sql('SELECT count(*) FROM xcheck()'), 0, 'the stream is sound');
 done_testing();
