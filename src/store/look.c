@@ -15,6 +15,7 @@
  * groups, which pass over what others have in flight.  A first delivery
  * commits without waiting for any other transaction.  So it may lie for long
  * behind a commit that waits for a standby, and no reader need wait with it.
+ * They do wait for a job that was handed back, which later ones would overtake.
  *
  * Any backend may merge: one that cannot get the lock leaves word in
  * merge_wanted, and one that unlocks looks there.
