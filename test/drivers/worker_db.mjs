@@ -220,6 +220,20 @@ for (const [steps, expected, refusal] of [
 	});
 }
 
+for (const [begin, undo] of [['BEGIN', 'ROLLBACK'], ['SAVEPOINT s', 'ROLLBACK TO s']]) {
+	await test(`a released handle is handed out again: ${begin}`, async () => {
+		await run({}, async ({ db }) => {
+			for (const sql of [1, begin, 2, undo, 3]) {
+				const handle = await db.connect();
+
+				await (Number(sql) ? write(handle, sql) : handle.query(sql));
+				handle.release();
+			}
+		});
+		assert.deepEqual([await written(), errors], [[1, 3], []]);
+	});
+}
+
 await test('a rollback over a cursor fails only if that has written', async () => {
 	await run({}, ...['random()', 'lo_create(0)'].map((call) => async ({ db, data }) => {
 		const other = await db.connect();
