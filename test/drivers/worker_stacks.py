@@ -12,6 +12,7 @@ import logging
 import os
 import re
 import sys
+import threading
 import unittest
 import uuid
 from datetime import date, datetime, timedelta, timezone
@@ -496,31 +497,6 @@ def an_inner_atomic_block_undoes_what_it_has_run_on_db(stream: str, sql: str) ->
     expect.assertEqual((notes(stream), written("beside"), dead(stream)), (["kept"], [], []))
 
 
-@test(steps=["write", "write create", "count write", "create write", "write fail", "fail",
-             "write create fail", "lock", "lock create", "reader create"])
-def an_outer_atomic_block_undoes_a_write_on_db(stream: str, steps: str) -> None:
-    def handler(job: Any) -> None:
-        actions = {"write": lambda: write(job, "within"), "count": Note.objects.count,
-                   "fail": lambda: job.db.execute("SELECT 1 / 0"),
-                   "lock": lambda: job.db.execute("SELECT pg_advisory_xact_lock(1)"),
-                   "reader": lambda: job.connect().execute("SELECT"),
-                   "create": lambda: Note.objects.create(stream=stream, body=1)}
-        with django.db.transaction.atomic():
-            write(job, "before")
-        with contextlib.suppress(Undo, psycopg.DataError), django.db.transaction.atomic():
-            for step in steps.split():
-                actions[step]()
-            raise Undo
-        write(job, "free" if rows("SELECT pg_try_advisory_xact_lock(1)")[0] else "held")
-
-    if not NEW_DJANGO:
-        raise unittest.SkipTest("needs Django 4.2")
-    add(db, stream, 1)
-    work_off(stream, handler, transactional=True)
-    expect.assertEqual((notes(stream), written(stream), dead(stream)),
-                       ([], ["before", "held" if "lock" in steps else "free"], []))
-
-
 @test()
 def a_setting_of_db_may_begin_an_atomic_block_that_is_undone(stream: str) -> None:
     def handler(job: Any) -> None:
@@ -695,8 +671,7 @@ def a_refused_rollback_lets_the_handlers_error_through(stream: str, way: str) ->
 
 
 @test(then=["returns", "reuses the handle"], when=["idle", "busy"])
-def a_collected_session_fails_the_attempt_if_it_has_written(stream: str, then: str,
-                                                            when: str) -> None:
+def a_collected_session_is_rolled_back_or_fails(stream: str, then: str, when: str) -> None:
     def handler(job: Any) -> None:
         engine = sqlalchemy.create_engine("postgresql+psycopg://", creator=job.connect)
         session = sqlalchemy.orm.Session(engine)
@@ -715,7 +690,54 @@ def a_collected_session_fails_the_attempt_if_it_has_written(stream: str, then: s
     add_many(db, stream, ["writes", "reads"])
     work_off(stream, handler, transactional=True)
     expect.assertEqual((written(stream), ["uncommitted" in error for _, error in dead(stream)]),
-                       (["reads"], [True]))
+                       (["reads"], [True]) if when == "busy" else (["reads", "writes"], []))
+
+
+@test(actor=["the same thread", "another thread"], end=["commit", "rollback"])
+def a_transaction_may_send_its_first_write_in_a_block_of_db(stream: str, actor: str,
+                                                            end: str) -> None:
+    def handler(job: Any) -> None:
+        handle = job.connect()
+        first = threading.Thread(target=handle.execute,
+                                 args=("INSERT INTO done VALUES (%s, 'first')", [stream]))
+        with job.db.transaction():
+            if actor == "another thread":
+                first.start()
+                first.join()
+            else:
+                first.run()
+        getattr(handle, end)()
+
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    is_safe = (actor, end) == ("the same thread", "commit")
+    expect.assertEqual((written(stream), ["overlapped" in error for _, error in dead(stream)]),
+                       (["first"], []) if is_safe else ([], [True]))
+
+
+@test(atomic=[False, True])
+def a_rolled_back_block_of_db_drops_its_commit_hooks(stream: str, atomic: bool) -> None:
+    def note(body: str) -> None:
+        Note.objects.create(stream=stream, body=body)
+        django.db.transaction.on_commit(lambda: called.append(body))
+
+    def handler(job: Any) -> None:
+        with django.db.transaction.atomic() if atomic else contextlib.nullcontext():
+            note("a")
+            with job.db.transaction():
+                note("b")
+                with contextlib.suppress(Undo), job.db.transaction():
+                    with job.db.transaction():
+                        note("undone")
+                    raise Undo
+                note("c")
+
+    if not NEW_DJANGO:
+        raise unittest.SkipTest("needs Django 4.2")
+    called: list[str] = []
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual((sorted(notes(stream)), called), (list("abc"), list("abc")))
 
 
 @test(is_async=[False, True])

@@ -1,9 +1,18 @@
 """A job's savepoints and who has written or locked in them, so that no rollback harms another."""
 
+import asyncio
+import threading
 from dataclasses import dataclass, field
 from typing import Any
 
 NESTED = "stream_nested_"       # begins the name of a savepoint that stands for a transaction
+
+
+def current_actor() -> object:
+    try:
+        return asyncio.current_task()
+    except RuntimeError:
+        return threading.current_thread()
 
 
 @dataclass(eq=False)
@@ -11,6 +20,9 @@ class Savepoint:
     owner: Any
     name: str
     shared: bool = False    # another handle has run a statement since
+    actor: object = field(default_factory=current_actor)    # the task or thread that has set it
+    kept: bool = False      # that actor has released it with a block of job.db; it can only commit
+    rollbacks: int = 0      # that have reached or passed it
     writers: set[Any] = field(default_factory=set)      # after it, and before the next
     lockers: set[Any] = field(default_factory=set)      # likewise, for locks
 
@@ -92,6 +104,8 @@ class History(list[Savepoint]):
                    if other._nested or not covers}
         for other in (writers | lockers) - {handle}:
             lost |= not (covers and (handle._autocommit or other._autocommit))
+        for each in undone:
+            each.rollbacks += 1
         self[-len(undone):] = [start]
         start.writers, start.lockers, self.active = set(), set(), None
         return lost

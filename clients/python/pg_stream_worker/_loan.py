@@ -100,7 +100,7 @@ class Loan:
         self.conflict = False                   # a statement has failed to serialize
         self.after_commit: list[Callable[[], object]] = []
         self.sessions: list[Any] = []           # the handles of job_engine()
-        self.collected: set[Any] = set()        # those whose open session was garbage collected
+        self.collected: set[Any] = set()        # those garbage collected during a statement
         self.kept_alive: list[object] = []      # until the attempt ends
         self.handlers = [(each, list(each))
                          for each in (connection._notice_handlers, connection._notify_handlers)]
@@ -247,6 +247,8 @@ class Handle:
             only_read = verb == "RELEASE" and not history.has_uncommitted(inner)
             if not inner._autocommit and (inner is self is ended[0].owner or only_read):
                 inner._nested = None
+            elif self._autocommit and verb == "RELEASE":
+                inner._nested.kept = inner._nested.actor is ended[0].actor
         if verb == "ROLLBACK" and ended:
             if ended[0].owner is not self and name in self._savepoint_names:
                 self._loan.refuse(OVERLAP)      # the server would take the other's for its own
@@ -270,7 +272,7 @@ class Handle:
     def _finish(self, commit: bool) -> Commands:
         """Stands for the handle's COMMIT or ROLLBACK."""
         start, self._nested, history = self._nested, None, self._loan.history
-        if not (start or self._autocommit):
+        if not (start or self._autocommit) or commit and start and start.kept:
             return
         # Another handle's RELEASE may have taken its savepoint.
         if not start or start not in history or commit and history.collides(start):
@@ -283,11 +285,7 @@ class Handle:
             yield from self._undo(start.name)
         elif history.passes_lock(start):
             warn_unisolated()
-        yield from self._release(start)
-
-    def _release(self, start: Savepoint) -> Commands:
-        """Sends no RELEASE that would take the later savepoints of other handles with it."""
-        history = self._loan.history
+        # RELEASE would take the later savepoints of other handles with it.
         alone = (ended := history.since(start.name)) and all(each.owner is self for each in ended)
         history.release(ended if alone else ended[:1])
         yield from self._run(f"RELEASE {start.name}" if alone else "SELECT")
@@ -322,10 +320,10 @@ class Lent(Handle, psycopg.Connection[Any]):
             self.rollback()
 
     def _end(self, commit: bool) -> None:
-        """The garbage collector must not undo writes silently, and its thread may have the lock."""
+        """The garbage collector may call this for an old session while its thread has the lock."""
         if self._nested or self._autocommit:
             self._loan.check()
-            if _collector.is_caller() and not (commit or self._autocommit):
+            if _collector.is_caller() and self.lock.locked() and not (commit or self._autocommit):
                 self._loan.collected.add(self)
                 return
             with self.lock:
