@@ -15,7 +15,7 @@
  * groups, which pass over what others have in flight.  A first delivery
  * commits without waiting for any other transaction.  So it may lie for long
  * behind a commit that waits for a standby, and no reader need wait with it.
- * They do wait for a job that was handed back, which later ones would overtake.
+ * A group's readers do wait for its handed-back jobs, which later ones would overtake.
  *
  * Any backend may merge: one that cannot get the lock leaves word in
  * merge_wanted, and one that unlocks looks there.
@@ -94,22 +94,35 @@ strm_rights_read(SharedStream *ss, Rights *r)
 	}
 }
 
+/* May the set hand back a job of this group, which may be NULL? */
 static bool
-concerns_look(const ChangeSet *cs, LookKind kind, Snapshot snap)
+releases_in(const ChangeSet *cs, const GroupShare *g)
 {
-	return (kind == LOOK_GROUPS || !cs->only_groups) &&
+	if (g == NULL || !cs->releases || cs->part == 0)
+		return false;
+	for (EngHandle h = STRM_PTR(Part, cs->part)->uses; h != 0; h = STRM_PTR(GroupUse, h)->next)
+		if (STRM_PTR(GroupUse, h)->share == g->self)
+			return true;
+	return false;
+}
+
+static bool
+concerns_look(const ChangeSet *cs, LookKind kind, const GroupShare *g, Snapshot snap)
+{
+	return (kind == LOOK_GROUPS || !cs->only_groups || releases_in(cs, g)) &&
 		strm_xid_seen(STRM_PTR(TxRecord, cs->tx)->xid, snap);
 }
 
 /* A prepared transaction that has ended for snap, and is not applied yet.  Lock held. */
 static TransactionId
-ended_prepared(SharedStream *ss, LookKind kind, Snapshot snap)
+ended_prepared(SharedStream *ss, LookKind kind, const GroupShare *g, Snapshot snap)
 {
 	for (EngHandle h = ss->parts; ss->nprepared > 0 && h != 0; h = STRM_PTR(Part, h)->next)
 	{
 		const Part *part = STRM_PTR(Part, h);
 
-		if (part->prepared != 0 && concerns_look(STRM_PTR(ChangeSet, part->prepared), kind, snap))
+		if (part->prepared != 0 &&
+			concerns_look(STRM_PTR(ChangeSet, part->prepared), kind, g, snap))
 			return part->holder;
 	}
 	return InvalidTransactionId;
@@ -118,7 +131,7 @@ ended_prepared(SharedStream *ss, LookKind kind, Snapshot snap)
 /* The transaction to wait for if snap sees something that is not applied, which for a queued set
  * is the one at the head; InvalidTransactionId if not.  Lock held. */
 static TransactionId
-must_wait_for(SharedStream *ss, LookKind kind, Snapshot snap)
+must_wait_for(SharedStream *ss, LookKind kind, const GroupShare *g, Snapshot snap)
 {
 	TransactionId head = InvalidTransactionId;
 	EngHandle	h;
@@ -135,11 +148,11 @@ must_wait_for(SharedStream *ss, LookKind kind, Snapshot snap)
 
 		if (head == InvalidTransactionId)
 			head = STRM_PTR(TxRecord, cs->tx)->xid;
-		if (concerns_look(cs, kind, snap))
+		if (concerns_look(cs, kind, g, snap))
 			return head;
 		h = h == last ? 0 : cs->next;
 	}
-	return ended_prepared(ss, kind, snap);
+	return ended_prepared(ss, kind, g, snap);
 }
 
 /*
@@ -181,7 +194,7 @@ strm_look(SharedStream *ss, int64 id, LWLockMode mode, LookKind kind, Snapshot s
 		{
 			if (!strm_lock(ss, id, LW_SHARED))
 				return false;
-			if (must_wait_for(ss, kind, snap) == InvalidTransactionId)
+			if (must_wait_for(ss, kind, NULL, snap) == InvalidTransactionId)
 				return true;
 			strm_unlock(ss);
 		}
@@ -193,7 +206,7 @@ strm_look(SharedStream *ss, int64 id, LWLockMode mode, LookKind kind, Snapshot s
 			strm_unlock(ss);
 			return false;
 		}
-		xid = snap ? must_wait_for(ss, kind, snap) : InvalidTransactionId;
+		xid = snap ? must_wait_for(ss, kind, NULL, snap) : InvalidTransactionId;
 		if (xid == InvalidTransactionId)
 		{
 			if (mode == LW_EXCLUSIVE)
@@ -213,4 +226,19 @@ strm_look(SharedStream *ss, int64 id, LWLockMode mode, LookKind kind, Snapshot s
 		CHECK_FOR_INTERRUPTS();
 	}
 	return strm_lock(ss, id, mode);
+}
+
+void
+strm_await_releases(SharedStream *ss, int64 id, const char *group, uint32 len, Snapshot snap,
+					TimestampTz until)
+{
+	TransactionId xid;
+
+	if ((pg_atomic_read_u32(&ss->q_len) == 0 && ss->nprepared == 0) ||
+		!strm_look(ss, id, LW_SHARED, LOOK_ENTRIES, snap, until))
+		return;
+	xid = must_wait_for(ss, LOOK_ENTRIES, strm_share(ss, group, len, false), snap);
+	strm_unlock(ss);
+	if (TransactionIdIsValid(xid) && strm_look(ss, id, LW_SHARED, LOOK_GROUPS, snap, until))
+		strm_unlock(ss);
 }

@@ -3,7 +3,7 @@
 
 setup
 {
-	SELECT stream.xgroup_declare('line', 'g');
+	SELECT stream.xgroup_declare('line', 'g'), stream.xgroup_declare('line', 'other');
 	SELECT count(stream.xadd('line', stream.fields('n', n), n || '-0')) FROM generate_series(1, 4) n;
 }
 teardown
@@ -32,9 +32,20 @@ step fail
 	SELECT stream.xnack('line', 'g', 'FAIL', id) FROM stream.xconsume('line', 'g', 'c', count => 1);
 }
 step read { SELECT id FROM stream.xconsume('line', 'g', 'c', count => 1); }
+step join_and_read
+{
+	SELECT FROM stream.xgroup_createconsumer('line', 'g', 'd');
+	SELECT id FROM stream.xconsume('line', 'g', 'd', count => 1);
+}
+step others
+{
+	SELECT id, stream.xlen('line') FROM stream.xconsume('line', 'other', 'c', count => 1);
+}
 
 permutation add stop_early read(add) open
 permutation add fail read(add) open
+permutation add fail join_and_read(add) open
 
-# Finished jobs hold up no read.
+# Other groups and plain reads do not wait, and finished jobs hold up nobody.
+permutation add fail others open
 permutation add read read open
