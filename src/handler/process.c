@@ -15,15 +15,42 @@
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
+#include "utils/inval.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
+#include "utils/timestamp.h"
 
 #include "api/parking.h"
 #include "handler/handler.h"
 
 PGDLLEXPORT void strm_handler_main(Datum arg);
 
+/* Temporary tables change the schema all the time, and must not cost a process for each batch. */
+#define MIN_LIFETIME_MS	1000
+
+bool		handler_schema_changed;
+
 static MemoryContext batch_context;
+static TimestampTz connected_at;
+
+static void
+note_schema_change(Datum arg, int cache, uint32 hash)
+{
+	handler_schema_changed = true;
+}
+
+/* PL/pgSQL keeps a column's old type until the session ends. */
+static bool
+leaves_if_stale(const Work *work)
+{
+	if (!handler_schema_changed ||
+		(work->failed == 0 &&
+		 !TimestampDifferenceExceeds(connected_at, GetCurrentTimestamp(), MIN_LIFETIME_MS)))
+		return false;
+	strm_handler_leave();
+	return true;
+}
 
 static void
 begin_transaction(void)
@@ -95,6 +122,8 @@ run_batches(HandlerRun *run)
 	bool		found;
 
 	crash_marks_group(group);
+	if (leaves_if_stale(&work))
+		return;
 	run->size = 0;
 	do
 	{
@@ -105,7 +134,8 @@ run_batches(HandlerRun *run)
 		work.more = false;
 		work.done = work.failed = 0;
 		found = run_batch(&work, &run->spec);
-		if (found && strm_handler_end_batch(work.done, work.failed, work.stale))
+		(void) leaves_if_stale(&work);
+		if (found && strm_handler_end_batch(work.done, work.failed))
 		{
 			run->size = work.size;
 			return;
@@ -169,6 +199,9 @@ strm_handler_main(Datum arg)
 	/* Without a role, this would be a superuser's session. */
 	StrmAssert(OidIsValid(role));
 	BackgroundWorkerInitializeConnectionByOid(dboid, role, 0);
+	connected_at = GetCurrentTimestamp();
+	CacheRegisterSyscacheCallback(ATTNUM, note_schema_change, (Datum) 0);
+	CacheRegisterSyscacheCallback(TYPEOID, note_schema_change, (Datum) 0);
 	batch_context = AllocSetContextCreate(TopMemoryContext, "stream batch", ALLOCSET_DEFAULT_SIZES);
 	MemoryContextSwitchTo(TopMemoryContext);
 	while (strm_handler_begin_run(&run))

@@ -129,7 +129,7 @@ strm_handler_begin_run(HandlerRun *run)
 }
 
 bool
-strm_handler_end_batch(int64 done, int64 failed, bool leave)
+strm_handler_end_batch(int64 done, int64 failed)
 {
 	TimestampTz now = GetCurrentTimestamp();
 	const Handler *next;
@@ -138,7 +138,6 @@ strm_handler_end_batch(int64 done, int64 failed, bool leave)
 
 	handlers_lock();
 	h = me->handler;
-	me->leaving |= leave;
 	h->failures = 0;
 	h->status.error[0] = '\0';
 	h->status.failed = done > 0 ? 0 : h->status.failed + failed;
@@ -147,6 +146,14 @@ strm_handler_end_batch(int64 done, int64 failed, bool leave)
 		(next != NULL && next->status.processes < h->status.processes);
 	handlers_unlock();
 	return yields;
+}
+
+void
+strm_handler_leave(void)
+{
+	handlers_lock();
+	me->leaving = true;
+	handlers_unlock();
 }
 
 void

@@ -80,11 +80,11 @@ extern bool strm_handler_attach(int slot, Oid *dboid, Oid *role);
 /* Wait for a run.  False: exit. */
 extern bool strm_handler_begin_run(HandlerRun *run);
 
-/*
- * Report the jobs of a batch, which shows that the handler can run.  With `leave`, a new process
- * takes over.  True: the run must end.
- */
-extern bool strm_handler_end_batch(int64 done, int64 failed, bool leave);
+/* Report the jobs of a batch, which shows that the handler can run.  True: the run must end. */
+extern bool strm_handler_end_batch(int64 done, int64 failed);
+
+/* Exit after this run. */
+extern void strm_handler_leave(void);
 
 /* Call this before the snapshot of a read that may be the run's last. */
 extern void strm_handler_arm(void);

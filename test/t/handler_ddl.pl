@@ -50,4 +50,35 @@ for ([ 'one', 'bigint' ], [ 'many', 'numeric' ])
 		'347|3', "$key: jobs that fail in a new session too die alone");
 }
 
+my %migrations = (
+	'a table is swapped' =>
+	  'BEGIN; ALTER TABLE item RENAME TO old; CREATE TABLE item(n int); DROP TABLE old; COMMIT',
+	'a type is replaced' => 'BEGIN; ALTER TABLE item ALTER n TYPE int; DROP DOMAIN number; COMMIT');
+
+sql(<<'SQL');
+CREATE DOMAIN number AS int;
+CREATE FUNCTION wrapped(j job) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM one(j);
+EXCEPTION WHEN OTHERS THEN
+	RAISE 'job % has failed: %', j.id, SQLERRM;
+END $$;
+TRUNCATE broken;
+SELECT xgroup_declare('wrapped', 'g', '{"max_deliveries": 2, "backoff": ["1ms"]}');
+SELECT xhandle('wrapped', 'g', 'wrapped');
+SQL
+for my $what (sort keys %migrations)
+{
+	is(run('wrapped', 'ALTER TABLE item ALTER n TYPE number'), '350|0', 'any error code will do');
+	is(run('wrapped', $migrations{$what}), '350|0', $what);
+}
+
+# Old plans can also give wrong results, so a busy process is replaced without any error.
+my $process = q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'stream handler'};
+my $before = wait_for { run('wrapped', '') && sql($process) } 'a process';
+
+sql('ALTER TABLE item ADD note text');
+ok((wait_for { run('wrapped', '') eq '350|0' && sql($process) ne $before } 'another process'),
+	'a change of the schema ends the process');
+
 done_testing();
