@@ -32,6 +32,7 @@ SERIALIZATION_FAILURE = "40001"
 NOT_SUPPORTED = "0A000"
 LOCK_NOT_AVAILABLE = "55P03"
 TERMINATED = "57P01"
+CONNECTION_BAD = 1
 STUCK_SECONDS = 60
 SLOW_PAUSE_MS = 500
 
@@ -157,7 +158,9 @@ class Session(threading.Thread):
             with socket.fromfd(worker.fileno(), socket.AF_UNIX, socket.SOCK_STREAM) as copy:
                 copy.shutdown(socket.SHUT_RDWR)
         except psycopg2.Error as error:
-            if not (self.options.kills and (worker.closed or error.pgcode == TERMINATED)):
+            # psycopg2 does not set "closed" for a connection that is lost during its startup.
+            lost = worker.info.status == CONNECTION_BAD or error.pgcode == TERMINATED
+            if not (self.options.kills and lost):
                 raise
         finally:
             worker.close()
