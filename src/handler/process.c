@@ -15,42 +15,15 @@
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
-#include "utils/inval.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
-#include "utils/timestamp.h"
 
 #include "api/parking.h"
 #include "handler/handler.h"
 
 PGDLLEXPORT void strm_handler_main(Datum arg);
 
-/* Temporary tables change the schema all the time, and must not cost a process for each batch. */
-#define MIN_LIFETIME_MS	1000
-
-bool		handler_schema_changed;
-
 static MemoryContext batch_context;
-static TimestampTz connected_at;
-
-static void
-note_schema_change(Datum arg, int cache, uint32 hash)
-{
-	handler_schema_changed = true;
-}
-
-/* PL/pgSQL keeps a column's old type until the session ends. */
-static bool
-leaves_if_stale(const Work *work)
-{
-	if (!handler_schema_changed ||
-		(work->failed == 0 &&
-		 !TimestampDifferenceExceeds(connected_at, GetCurrentTimestamp(), MIN_LIFETIME_MS)))
-		return false;
-	strm_handler_leave();
-	return true;
-}
 
 static void
 begin_transaction(void)
@@ -98,7 +71,7 @@ run_batch(Work *work, const HandlerSpec *spec)
 	MemoryContextReset(batch_context);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	row = handler_row_find(spec->key, spec->grp);
-	if (row == NULL || !row->on || row->login != GetAuthenticatedUserId())
+	if (row == NULL || !row->on || row->login != GetAuthenticatedUserId() || schema_has_changed())
 	{
 		PopActiveSnapshot();
 		end_transaction(true);
@@ -107,6 +80,7 @@ run_batch(Work *work, const HandlerSpec *spec)
 	if (debug_query_string == NULL)
 		report_activity(row);
 	api_handler_check_role(row);
+	schema_watch_begin();
 	return work_batch(work, row);
 }
 
@@ -120,10 +94,9 @@ run_batches(HandlerRun *run)
 	uint64		looked;
 	bool		armed;
 	bool		found;
+	bool		stale;
 
 	crash_marks_group(group);
-	if (leaves_if_stale(&work))
-		return;
 	run->size = 0;
 	do
 	{
@@ -134,8 +107,10 @@ run_batches(HandlerRun *run)
 		work.more = false;
 		work.done = work.failed = 0;
 		found = run_batch(&work, &run->spec);
-		(void) leaves_if_stale(&work);
-		if (found && strm_handler_end_batch(work.done, work.failed))
+		stale = schema_has_changed();
+		if (stale)
+			strm_handler_leave();
+		if ((found && strm_handler_end_batch(work.done, work.failed)) || stale)
 		{
 			run->size = work.size;
 			return;
@@ -199,9 +174,6 @@ strm_handler_main(Datum arg)
 	/* Without a role, this would be a superuser's session. */
 	StrmAssert(OidIsValid(role));
 	BackgroundWorkerInitializeConnectionByOid(dboid, role, 0);
-	connected_at = GetCurrentTimestamp();
-	CacheRegisterSyscacheCallback(ATTNUM, note_schema_change, (Datum) 0);
-	CacheRegisterSyscacheCallback(TYPEOID, note_schema_change, (Datum) 0);
 	batch_context = AllocSetContextCreate(TopMemoryContext, "stream batch", ALLOCSET_DEFAULT_SIZES);
 	MemoryContextSwitchTo(TopMemoryContext);
 	while (strm_handler_begin_run(&run))

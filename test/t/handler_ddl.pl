@@ -5,7 +5,10 @@ use warnings FATAL => 'all';
 use StreamTest;
 use Test::More;
 
-my $node = stream_node('main', conf => "search_path = 'public, stream'\nstream.max_handlers = 1");
+my $node = stream_node('main', conf => q{
+	search_path = 'public, stream'
+	stream.max_handlers = 1
+	max_prepared_transactions = 1});
 
 sub sql { return $node->safe_psql('postgres', @_); }
 
@@ -73,12 +76,58 @@ for my $what (sort keys %migrations)
 	is(run('wrapped', $migrations{$what}), '350|0', $what);
 }
 
-# Old plans can also give wrong results, so a busy process is replaced without any error.
-my $process = q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'stream handler'};
-my $before = wait_for { run('wrapped', '') && sql($process) } 'a process';
+# Old plans can also round values without any error.  Each migration meets a process that has just
+# started, and adds a job itself.
+sql(<<'SQL');
+CREATE TABLE price(v numeric(30, 0), pid int DEFAULT pg_backend_pid());
+CREATE FUNCTION priced(j job) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+	v price.v%TYPE = j.fields->>'v';
+BEGIN
+	EXECUTE coalesce(j.fields->>'sql', 'SELECT');
+	INSERT INTO price VALUES (v);
+END $$;
+SELECT xgroup_declare('priced', 'g', '{"max_deliveries": 1}');
+SELECT xhandle('priced', 'g', 'priced');
+SQL
+my $prices = 0;
 
-sql('ALTER TABLE item ADD note text');
-ok((wait_for { run('wrapped', '') eq '350|0' && sql($process) ne $before } 'another process'),
-	'a change of the schema ends the process');
+sub await_prices
+{
+	$prices += shift;
+	return wait_for { sql('SELECT count(*) FROM price') == $prices } "$prices prices";
+}
+
+for my $scale (1 .. 20)
+{
+	my $migration = "BEGIN; ALTER TABLE price ALTER v TYPE numeric(30, $scale)";
+	my $add = "SELECT xadd('priced', fields('v', '1e-$scale'))";
+
+	sql($scale % 5 ? "$migration; $add; COMMIT"
+		: "$migration; PREPARE TRANSACTION 'm'; COMMIT PREPARED 'm'; $add");
+	await_prices(1);
+}
+is(sql('SELECT count(*) FROM price WHERE v = 0'), 0, 'no job is rounded to the old scale');
+
+# Returns how many processes run ten jobs with this statement, among ten that fail.
+sub processes
+{
+	my ($statement) = @_;
+
+	sql("DELETE FROM price;
+		SELECT xadd('priced', fields('v', CASE n % 2 WHEN 0 THEN '1' ELSE 'x' END,
+			'sql', '$statement'))
+		FROM generate_series(1, 20) n");
+	$prices = 0;
+	await_prices(10);
+	return sql('SELECT count(DISTINCT pid) FROM price');
+}
+
+sql('CREATE MATERIALIZED VIEW summary AS SELECT 1');
+is(processes($_), 1, "one process suffices for $_")
+  for 'CREATE TEMP TABLE t(a int DEFAULT 1); ALTER TABLE t ADD b int; DROP TABLE t',
+  'REFRESH MATERIALIZED VIEW summary', 'TRUNCATE item';
+is(processes('ALTER TABLE item ADD b int; ALTER TABLE item DROP b'),
+	10, 'a handler that changes columns itself makes progress');
 
 done_testing();
