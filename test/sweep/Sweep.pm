@@ -383,13 +383,17 @@ sub run_sweep
 			push @{ $opt{alone} }, $case;
 			next;
 		}
-		push @batch, $case;
 
-		# A stream takes more memory than a job.
-		$weight += 1000 + $case->{size} * ($case->{state} ? 1 : 10);
-		next if $weight < $BATCH_WEIGHT;
-		run_batch(splice @batch);
-		$weight = 0;
+		# A stream takes more memory than a job.  The rest of the memory is for the call's commit.
+		my $added = 1000 + $case->{size} * ($case->{state} ? 1 : 10);
+
+		if ($weight + $added > $BATCH_WEIGHT)
+		{
+			run_batch(splice @batch);
+			$weight = 0;
+		}
+		push @batch, $case;
+		$weight += $added;
 	}
 	run_batch(@batch) if @batch;
 	run_batch($_) for @{ $opt{alone} };
