@@ -542,12 +542,79 @@ def a_write_past_anothers_lock_is_logged_once(stream: str, outer: str, inner: st
                     handle.execute(statements.get(step, step))
 
     statements = {"lock": "TABLE done FOR UPDATE", "write": "INSERT INTO done VALUES ('', '')"}
-    pg_stream_worker._loan.warn_unisolated.cache_clear()
+    pg_stream_worker._loan.warn_once.cache_clear()
     Warnings.texts.clear()
     add_many(db, stream, [1, 2])
     expect.assertEqual(work_off(stream, handler, transactional=True).errors, [])
     expect.assertEqual(sum("without waiting" in text for text in Warnings.texts),
                        outer in ("lock", "lock write") and "write" in inner)
+
+
+def warnings_of(stream: str, handler: Any, part: str) -> int:
+    """Runs two jobs, and counts the warnings that contain the text."""
+    if not (NEW_DJANGO and NEW_SQLALCHEMY):
+        raise unittest.SkipTest("needs Django 4.2 and SQLAlchemy 2")
+    pg_stream_worker._loan.warn_once.cache_clear()
+    Warnings.texts.clear()
+    add_many(db, stream, [1, 2])
+    worker = work_off(stream, handler, transactional=True)
+    expect.assertEqual([error for _, error in worker.errors if not isinstance(error, Undo)], [])
+    return sum(part in text for text in Warnings.texts)
+
+
+@test(stack=["Django", "Session", "Connection"],
+      steps=["db write undo", "read db undo", "db write", "write undo", "db write undo fail"])
+def a_write_that_outlives_its_block_is_logged_once(stream: str, stack: str, steps: str) -> None:
+    def handler(job: Any) -> None:
+        engine = sqlalchemy.create_engine("postgresql+psycopg://", creator=job.connect)
+        begin = {"Django": django.db.transaction.atomic, "Connection": engine.begin,
+                 "Session": sqlalchemy.orm.sessionmaker(engine).begin}[stack]
+        job.db.execute("NOTIFY before")
+        with contextlib.suppress(*[Undo] * ("fail" not in steps)), begin() as orm:
+            for step in steps.split():
+                if step == "undo":
+                    raise Undo
+                if step == "db":
+                    write(job, "db")
+                elif step == "write":
+                    add(orm or django.db.connection, f"{stream} next", 1)
+                else:
+                    orm.execute(sqlalchemy.select(1)) if orm else Note.objects.count()
+
+    stays = "db" in steps and "fail" not in steps
+    expect.assertEqual((warnings_of(stream, handler, "did not cover"), written(stream)),
+                       (stays and "undo" in steps, ["db"] * 2 * stays))
+
+
+@test(kind=["Session", "Connection"], block=[False, True], first=[False, True])
+def only_an_explicit_block_is_logged(stream: str, kind: str, block: bool, first: bool) -> None:
+    async def handler(job: Any) -> None:
+        engine = pg_stream_worker.job_engine(is_async=True)
+        orm = sqlalchemy.ext.asyncio.AsyncSession(engine) if kind == "Session" else engine.connect()
+        with contextlib.suppress(Undo):
+            async with orm, orm.begin() if block else contextlib.nullcontext():
+                for on_db in first, not first:
+                    await (write(job, "db") if on_db else orm.execute(sqlalchemy.select(1)))
+                raise Undo
+
+    expect.assertEqual((warnings_of(stream, handler, "did not cover"), written(stream)),
+                       (block, ["db"] * 2))
+
+
+@test(kind=["connect", "raw_connection"], steps=["write", "write commit", "commit"])
+def a_write_that_is_left_open_is_logged_once(stream: str, kind: str, steps: str) -> None:
+    def handler(job: Any) -> None:
+        engine = sqlalchemy.create_engine("postgresql+psycopg://", creator=job.connect)
+        connection = getattr(engine, kind)()
+        afterwards.callback(connection.invalidate)
+        for step in steps.split():
+            add(connection, f"{stream} next", 1) if step == "write" else connection.commit()
+        connection.execute(sqlalchemy.select(1) if kind == "connect" else "SELECT")
+
+    with contextlib.ExitStack() as afterwards:
+        expect.assertEqual(warnings_of(stream, handler, "job.connect open"), steps == "write")
+    if "write" in steps:
+        expect.assertEqual(payloads(f"{stream} next"), [1, 1])
 
 
 @test()

@@ -19,6 +19,7 @@ def current_actor() -> object:
 class Savepoint:
     owner: Any
     name: str
+    db_statements: int = 0  # how many job.db had run before it, if it stands for a transaction
     shared: bool = False    # another handle has run a statement since
     actor: object = field(default_factory=current_actor)    # the task or thread that has set it
     kept: bool = False      # that actor has released it with a block of job.db; it can only commit

@@ -13,6 +13,7 @@ import contextvars
 import functools
 import logging
 import re
+import weakref
 from typing import Any, Awaitable, Callable, Generator, Iterator, cast
 
 import psycopg.sql
@@ -38,6 +39,15 @@ SHARED = ("rolling this transaction back would also undo a write, lock or transa
 OVERLAP = ("transactions or savepoints have overlapped on the job's connection, which cannot "
            "isolate them; run them one after another")
 ABANDONED = "the handler has left a session open with uncommitted writes; commit or close it"
+
+# These are only warnings, because a correct program may send the same statements.
+UNISOLATED = ("a job handler's transaction has written without waiting for the locks of another on "
+              "the job's connection; if both change the same rows, run them one after another")
+NOT_UNDONE = ("a job handler has used job.db in an ORM's atomic() or begin() block whose rollback "
+              "did not cover it, so any such write commits with the job; use the ORM's connection "
+              "there, as in add(session, ...)")
+LEFT_OPEN = ("a job handler has left a session or connection of job.connect open with uncommitted "
+             "writes, which commit with the job; commit or close it")
 
 # The private members of psycopg that handles rely on.
 PRIVATE = {psycopg.Connection: "_adapters _autocommit _check_connection_ok _exec_command lock wait "
@@ -67,11 +77,8 @@ def check_psycopg() -> None:
 
 
 @functools.cache
-def warn_unisolated() -> None:
-    """It is no refusal, because the lock may well be on another row."""
-    logging.getLogger("pg_stream_worker").warning(
-        "a job handler's transaction has written without waiting for the locks of another on the "
-        "job's connection; if both change the same rows, run them one after another")
+def warn_once(message: str) -> None:
+    logging.getLogger("pg_stream_worker").warning(message)
 
 
 @contextlib.contextmanager
@@ -97,9 +104,14 @@ class Loan:
         self.misuse: Exception | None = None    # it fails the attempt, even if it is caught
         self.history = History()
         self.savepoints = 0
+        self.db_statements = 0                  # how many job.db has run
+        # That count when each transaction of SQLAlchemy began.
+        self.begun: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary()
+        self.not_undone = False                 # see NOT_UNDONE
         self.conflict = False                   # a statement has failed to serialize
         self.after_commit: list[Callable[[], object]] = []
         self.sessions: list[Any] = []           # the handles of job_engine()
+        self.connected: list[Any] = []          # those of job.connect()
         self.collected: set[Any] = set()        # those garbage collected during a statement
         self.kept_alive: list[object] = []      # until the attempt ends
         self.handlers = [(each, list(each))
@@ -122,6 +134,10 @@ class Loan:
             cursor_factory=translating(psycopg.AsyncCursor if is_async else psycopg.Cursor))
         return handle
 
+    def connect(self) -> Any:
+        self.connected.append(handle := self.lend(autocommit=False))
+        return handle
+
     def check(self) -> None:
         if self.ended:
             raise psycopg.InterfaceError(ENDED)
@@ -132,10 +148,15 @@ class Loan:
         """Raises if the job must fail although its handler has returned."""
         if self.misuse:
             raise self.misuse
-        if left_open := [each for each in (*self.sessions, *self.collected) if each._nested]:
+        must_end = [*self.sessions, *self.collected]
+        if any(handle._nested for handle in must_end + self.connected):
             self.history.note((await query("SELECT stream.write_mark()"))[0][0].encode())
-            if any(self.history.has_uncommitted(handle) for handle in left_open):
+            if any(self.history.has_uncommitted(handle) for handle in must_end):
                 raise self.refuse(ABANDONED)
+            if any(self.history.has_uncommitted(handle) for handle in self.connected):
+                warn_once(LEFT_OPEN)
+        if self.not_undone:
+            warn_once(NOT_UNDONE)
 
     def refuse(self, message: str) -> Exception:
         self.misuse = self.misuse or psycopg.ProgrammingError(message)
@@ -165,6 +186,7 @@ class Handle:
     _autocommit: bool
     _savepoint_names: set[str]
     _nested: Savepoint | None = None    # it stands for the handle's transaction
+    _block_start: int | None = None     # db_statements when the ORM entered atomic() or begin()
     _sql = ""                           # the statement that is about to start
     _status = property(lambda self: self.pgconn.transaction_status)
 
@@ -186,6 +208,7 @@ class Handle:
     def _start_query(self) -> Commands:
         """psycopg runs this before each statement, to begin a transaction if there is none."""
         sql, self._sql, loan = self._sql, "", self._loan
+        loan.db_statements += self._autocommit
         if end := END.fullmatch(sql):
             return (yield from self._finish(commit=bool(end[1])))
         if (begins := BEGIN.fullmatch(sql)) and self._nested:
@@ -193,7 +216,7 @@ class Handle:
         if begins or not (self._autocommit or self._nested):
             loan.savepoints += 1
             yield from self._mark(f"SAVEPOINT {NESTED}{loan.savepoints}")
-            self._nested = Savepoint(self, f"{NESTED}{loan.savepoints}")
+            self._nested = Savepoint(self, f"{NESTED}{loan.savepoints}", loan.db_statements)
             loan.history.append(self._nested)
         yield from self._follow(sql)
 
@@ -284,25 +307,33 @@ class Handle:
         if not commit:
             yield from self._undo(start.name)
         elif history.passes_lock(start):
-            warn_unisolated()
+            warn_once(UNISOLATED)
         # RELEASE would take the later savepoints of other handles with it.
         alone = (ended := history.since(start.name)) and all(each.owner is self for each in ended)
         history.release(ended if alone else ended[:1])
         yield from self._run(f"RELEASE {start.name}" if alone else "SELECT")
 
-    def _end_gen(self, commit: bool) -> Commands:
+    def _end_gen(self, commit: bool, in_block: bool = False) -> Commands:
         """An ORM rolls back a session that has only read, which need not undo others' writes."""
         if self._nested and self._nested.shared and not (
                 commit or self._autocommit or self._status == TransactionStatus.INERROR):
             yield from self._mark()
             commit = not self._loan.history.has_uncommitted(self)
+            self._loan.not_undone |= in_block and any(
+                writer._autocommit for each in self._loan.history.since(self._nested.name)
+                for writer in each.writers)
         yield from self._finish(commit)
 
     def commit(self: Any) -> Any:
+        self._block_start = None
         return self._end(commit=True)
 
     def rollback(self: Any) -> Any:
-        return self._end(commit=False)
+        """A block's savepoint is set at its first statement, so job.db may have run before it."""
+        start, self._block_start = self._block_start, None
+        if start is not None:
+            self._loan.not_undone |= (self._nested or self._loan).db_statements > start
+        return self._end(commit=False, in_block=start is not None)
 
     def add_notice_handler(self, callback: Any) -> None:
         """All handles share them, and SQLAlchemy adds the same to each."""
@@ -319,7 +350,7 @@ class Lent(Handle, psycopg.Connection[Any]):
         if self._nested and not self._loan.ended:
             self.rollback()
 
-    def _end(self, commit: bool) -> None:
+    def _end(self, commit: bool, in_block: bool = False) -> None:
         """The garbage collector may call this for an old session while its thread has the lock."""
         if self._nested or self._autocommit:
             self._loan.check()
@@ -327,7 +358,7 @@ class Lent(Handle, psycopg.Connection[Any]):
                 self._loan.collected.add(self)
                 return
             with self.lock:
-                self.wait(self._end_gen(commit))
+                self.wait(self._end_gen(commit, in_block))
 
 
 class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
@@ -339,10 +370,10 @@ class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
         if self._nested and not self._loan.ended:
             await self.rollback()
 
-    async def _end(self, commit: bool) -> None:
+    async def _end(self, commit: bool, in_block: bool = False) -> None:
         async with self.lock:
             if self._nested or self._autocommit:
-                await self.wait(self._end_gen(commit))
+                await self.wait(self._end_gen(commit, in_block))
 
 
 class Translating:
