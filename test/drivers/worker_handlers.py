@@ -589,4 +589,23 @@ def odd_names_are_quoted(stream: str, kind: str, transactional: bool) -> None:
     expect.assertEqual((jobs, worker.own_errors()), ([(name, name)] * 2, []))
 
 
+@test(transactional=[False, True], other=[Snooze, ValueError])
+def a_task_group_snoozes_unless_a_task_fails(stream: str, transactional: bool, other: type) -> None:
+    async def throw(error: Exception) -> None:
+        raise error
+
+    async def handler(job: Any) -> None:
+        attempts.append(job.attempt)
+        if len(attempts) == 1:
+            async with asyncio.TaskGroup() as tasks:
+                tasks.create_task(throw(Snooze("1ms")))
+                tasks.create_task(throw(ExceptionGroup("inner", [other("2ms")])))
+
+    attempts: list[int] = []
+    add(db, stream, 1)
+    worker = work_off(stream, handler, transactional=transactional)
+    expect.assertEqual((attempts, len(worker.errors)),
+                       ([1, 1], 0) if other is Snooze else ([1, 2], 1))
+
+
 main()
