@@ -140,18 +140,10 @@ emit_backlogs(void *arg, GroupTarget *gt, const GroupView *unused, uint64 now)
 	GroupRef	group = {{gt->t.name, gt->t.len}, {gt->name, gt->len}};
 	BacklogMinute slots[MINUTES_KEPT + 1];
 	int			n = strm_backlog_minutes(gt, slots);
-	uint32		last = (uint32) (strm_server_ms() / MINUTE_MS);
-	int			i = 0;
 
-	if (n == 0)
-		return;
-	for (uint32 minute = Max(slots[0].minute, last - MINUTES_KEPT); minute <= last; minute++)
-	{
-		while (i + 1 < n && slots[i + 1].minute <= minute)
-			i++;
-		list->emit(list->arg, group, timestamptz_from_ms((uint64) minute * MINUTE_MS),
+	for (int i = 0; i < n; i++)
+		list->emit(list->arg, group, timestamptz_from_ms((uint64) slots[i].minute * MINUTE_MS),
 				   slots[i].jobs);
-	}
 }
 
 void

@@ -2,16 +2,17 @@
  * backlog_history.h
  *	  The backlog of each group at the end of each minute, for stream.backlog.
  *
- * A backlog changes when a commit does, so the first commit of a minute records what the earlier
- * ones have left.  Nothing here is stored or can fail.
+ * Between commits, a backlog changes only when a snooze ends.  So the minutes that have ended since
+ * the last commit follow from the group as it stands, each at the time of its own end.  Readers
+ * compute them, and the next commit records them first.  Nothing here is stored or can fail.
  */
 #ifndef STREAM_STORE_BACKLOG_HISTORY_H
 #define STREAM_STORE_BACKLOG_HISTORY_H
 
 #include "store/store.h"
 
-/* Waiting, active and retrying jobs; -1: not known.  Lock held. */
-extern int64 backlog_jobs(const SharedStream *ss, const StreamGroup *group);
+/* Fill in a slot for each minute up to now, at most MINUTES_KEPT + 1; returns how many. */
+extern int	backlog_history_read(SharedStream *ss, const StreamGroup *group, BacklogMinute *out);
 
 /* A commit is about to be applied.  Lock held exclusive. */
 extern void backlog_history_record(SharedStream *ss);

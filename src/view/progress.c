@@ -45,25 +45,15 @@ strm_added_minutes(Target *t, StreamMinute *minutes)
 int
 strm_backlog_minutes(GroupTarget *gt, BacklogMinute *minutes)
 {
-	static const MinuteLog none = {0};
 	SharedStream *ss = gt->t.ss;
-	BacklogMinute current = {(uint32) (strm_server_ms() / MINUTE_MS)};
 	const StreamGroup *group;
-	const GroupShare *share;
 	int			n = 0;
 
 	if (!strm_lock(ss, gt->t.id, LW_SHARED))
 		return 0;
 	group = group_find(&StrmArena, &ss->stream, gt->name, gt->len);
-	share = strm_share(ss, gt->name, gt->len, false);
 	if (group != NULL)
-	{
-		if (ss->changed_minute != 0)
-			current.minute = Min(current.minute, ss->changed_minute);
-		current.jobs = backlog_jobs(ss, group);
-		n = minutes_copy(share != NULL ? &share->progress.backlogs : &none, &current,
-						 sizeof(current), minutes);
-	}
+		n = backlog_history_read(ss, group, minutes);
 	strm_unlock(ss);
 	return n;
 }

@@ -23,7 +23,7 @@ extern bool strm_progress_view(GroupTarget *gt, ProgressView *view);
 /* Fills in up to MINUTES_KEPT + 1 slots, oldest first, and returns how many. */
 extern int	strm_added_minutes(Target *t, StreamMinute *minutes);
 
-/* The same for a group's backlog.  The last slot has the present one.  0: the group is gone. */
+/* The same for a group's backlog.  No minute up to now is left out.  0: the group is gone. */
 extern int	strm_backlog_minutes(GroupTarget *gt, BacklogMinute *minutes);
 
 /* May a job that is not in the stream be unfinished in this group under another id? */

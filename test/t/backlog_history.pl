@@ -1,0 +1,117 @@
+# Each minute of stream.backlog keeps the value that it ended with.  The server's clock is faked.
+use strict;
+use warnings FATAL => 'all';
+
+use PostgreSQL::Test::Cluster;
+use PostgreSQL::Test::Utils;
+use StreamTest;
+use Test::More;
+
+my ($library) = glob('/usr/lib/*/faketime/libfaketime.so.1');
+die 'libfaketime is missing: test/setup.sh test' unless defined $library;
+
+my $file = PostgreSQL::Test::Utils::tempdir() . '/clock';
+my $minute = 0;
+
+# Snoozes begin and end in the middle of a minute, and the view is read at its end.
+sub set_clock
+{
+	my @time = ($minute / 60, $minute % 60, $minute == 0 ? 29 : 59);
+
+	append_to_file("$file.new", sprintf('2040-01-01 %02d:%02d:%02d', @time));
+	rename("$file.new", $file) or die $!;
+	return;
+}
+
+set_clock();
+my $node = do {
+	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE)} = ($library, $file);
+	local @ENV{qw(FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)} = (1, 1);
+	stream_node('main', conf => "search_path = 'public, stream'\n");
+};
+
+sub sql { return $node->safe_psql('postgres', shift) }
+
+# All streams have the same jobs, but a commit only in every nth minute.
+my %period = (busy => 1, rare => 7, late => 72, quiet => 1000);
+my @due = (1, 2, 2, 3, 7, 8, 11, 12, 13, 30, 65, 71, 72, 73, 140, 500);
+
+sub history
+{
+	my ($stream) = @_;
+
+	return sql(qq{
+		SELECT string_agg(extract(epoch FROM minute - date_trunc('minute', now()))::int / 60
+			+ $minute || '=' || jobs, ' ' ORDER BY minute)
+		FROM backlog WHERE stream = '$stream'});
+}
+
+# Add a job, deliver it so many times, and release it.
+sub release
+{
+	my ($stream, $deliveries, $mode, $minutes) = @_;
+	my $delay = defined $minutes ? ", delay => '$minutes min'" : '';
+
+	return qq{
+		SELECT xadd('$stream', '{"a": 1}') AS id \\gset
+		SELECT FROM xreadgroup('$stream', 'g', 'c');
+	} . "SELECT FROM xclaim('$stream', 'g', 'c', '0', :'id'::streamid);" x ($deliveries - 1)
+		. "SELECT xnack('$stream', 'g', '$mode', :'id'::streamid$delay);";
+}
+
+sub commit { return sql("SELECT xgroup_createconsumer('$_[0]', 'g', 'c$minute')") }
+sub add { return sql(qq{SELECT xadd('$_[0]', '{"a": 1}')}) }
+sub go_to { $minute = shift; return set_clock() }
+
+# The history of the last hour, given the minutes from which the jobs count.
+sub expected
+{
+	my ($first, @from) = @_;
+
+	return join ' ', map {
+		my $m = $_;
+		"$m=" . grep { $_ <= $m } @from
+	} grep { $_ >= $minute - 60 } $first .. $minute;
+}
+
+# Jobs are snoozed with and without a failure.  One in backoff always counts, and a dead one never.
+for my $stream (sort keys %period)
+{
+	sql(join '', "SELECT xgroup_declare('$stream', 'g');",
+		(map { release($stream, 1 + $_ % 2, 'SILENT', $due[$_]) } 0 .. $#due),
+		release($stream, 1, 'FAIL', 5), release($stream, 1, 'FATAL'));
+}
+for my $next (1 .. 4, 7, 9, 14, 59 .. 61, 70 .. 74, 144, 210)
+{
+	go_to($next);
+	for my $stream (sort keys %period)
+	{
+		commit($stream) if $minute % $period{$stream} == 0;
+		is(history($stream), expected(0, 0, @due), "$stream, minute $minute");
+	}
+}
+
+sql("SELECT xgroup_declare('steady', 'g')");
+for my $next (240, 280, 281, 282) { go_to($next); add('steady') }
+is(history('steady'), expected(210, 240, 280, 281, 282), 'a value that began over an hour ago');
+
+{
+	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE)} = ($library, $file);
+	local @ENV{qw(FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)} = (1, 1);
+	$node->restart;
+}
+add('steady');
+is(history('steady'), '282=5', 'no minute before a restart is made up');
+
+for my $next (283, 284) { go_to($next); add('steady') }
+go_to(283);
+is(history('steady'), '283=7', 'the history starts again when the clock is set back');
+add('steady');
+is(history('steady'), '283=8', 'also after a commit');
+
+go_to(100);
+commit('quiet');
+go_to(101);
+is(history('quiet'), '100=16 101=16', 'snoozes that have ended do not begin again');
+
+done_testing();
