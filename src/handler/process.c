@@ -8,12 +8,14 @@
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "catalog/namespace.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
+#include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
@@ -62,6 +64,30 @@ report_activity(const HandlerRow *row)
 	debug_query_string = activity;
 }
 
+/* Drop the temporary tables of another function.  If there may be any, this commits. */
+static bool
+drops_temporary_tables(const HandlerRow *row)
+{
+	static NameData schema;
+	static NameData function;
+	Oid			temp;
+	Oid			temp_toast;
+
+	if (namestrcmp(&schema, NameStr(row->schema)) == 0 &&
+		namestrcmp(&function, NameStr(row->function)) == 0)
+		return false;
+	GetTempNamespaceState(&temp, &temp_toast);
+	if (OidIsValid(temp))
+	{
+		ResetTempTableNamespace();
+		PopActiveSnapshot();
+		end_transaction(true);
+	}
+	schema = row->schema;
+	function = row->function;
+	return OidIsValid(temp);
+}
+
 /* The row and the jobs are read with one snapshot, so a change of handler takes effect exactly. */
 static bool
 run_batch(Work *work, const HandlerSpec *spec)
@@ -77,6 +103,8 @@ run_batch(Work *work, const HandlerSpec *spec)
 		end_transaction(true);
 		return false;
 	}
+	if (drops_temporary_tables(row))
+		return run_batch(work, spec);
 	if (debug_query_string == NULL)
 		report_activity(row);
 	api_handler_check_role(row);

@@ -1,6 +1,6 @@
 /*
  * schema_watch.c
- *	  Tells handler processes that a column or type has changed.
+ *	  Tells handler processes that the schema has changed.
  *
  * PL/pgSQL keeps a variable's old type until the session ends, and may then round values silently.
  *
@@ -15,10 +15,13 @@
 #include "catalog/namespace.h"
 #include "catalog/objectaccess.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_db_role_setting.h"
 #include "catalog/pg_language.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
 #include "utils/inval.h"
-#include "utils/lsyscache.h"
+#include "utils/rel.h"
 #include "utils/syscache.h"
 
 #include "handler/handler.h"
@@ -29,32 +32,61 @@ static bool changed;
 
 /* --- the session that runs DDL --- */
 
-/* A table's row type is renamed and dropped with it. */
+/* Functions do not see the server's own changes, such as the transient table of a rewrite. */
 static bool
-changes_type(ObjectAccessType access, const void *arg)
+is_user_change(ObjectAccessType access, const void *arg)
 {
-	/* A table rewrite drops a transient table. */
+	if (access == OAT_POST_CREATE)
+		return !((const ObjectAccessPostCreate *) arg)->is_internal;
 	if (access == OAT_DROP)
 		return (((const ObjectAccessDrop *) arg)->dropflags & PERFORM_DELETION_INTERNAL) == 0;
-	return access == OAT_POST_ALTER;
+	return access == OAT_POST_ALTER && !((const ObjectAccessPostAlter *) arg)->is_internal;
+}
+
+/* A new relation is in the relation cache before its catalog row is visible. */
+static bool
+has_permanent_row_type(Oid relid)
+{
+	Relation	relation = RelationIdGetRelation(relid);
+	bool		result;
+
+	if (!RelationIsValid(relation))
+		return false;
+	result = OidIsValid(relation->rd_rel->reltype) && !RelationUsesLocalBuffers(relation);
+	RelationClose(relation);
+	return result;
+}
+
+/* Can it change the type of a name or expression? */
+static bool
+affects_types(ObjectAccessType access, Oid class, Oid object, int subid)
+{
+	Oid			schema;
+
+	switch (class)
+	{
+		case RelationRelationId:
+			/* Its row type is renamed, moved and dropped with it. */
+			return (subid > 0 || access == OAT_POST_CREATE) && has_permanent_row_type(object);
+		case TypeRelationId:
+			if (access == OAT_POST_CREATE)
+				return false;
+			schema = GetSysCacheOid1(TYPEOID, Anum_pg_type_typnamespace, ObjectIdGetDatum(object));
+			return OidIsValid(schema) && !isTempNamespace(schema);
+		case NamespaceRelationId:
+			return access == OAT_POST_ALTER;
+		default:
+			return class == ProcedureRelationId || class == DbRoleSettingRelationId;
+	}
 }
 
 static void
 object_accessed(ObjectAccessType access, Oid class, Oid object, int subid, void *arg)
 {
-	Oid			schema;
-
 	if (next_hook != NULL)
 		next_hook(access, class, object, subid, arg);
-	if (class == RelationRelationId && subid > 0)
-		schema = get_rel_namespace(object);
-	else if (class == TypeRelationId && changes_type(access, arg))
-		schema = GetSysCacheOid1(TYPEOID, Anum_pg_type_typnamespace, ObjectIdGetDatum(object));
-	else
-		return;
-	if (!OidIsValid(schema) || isTempNamespace(schema))
-		return;
-	CacheInvalidateCatalog(LanguageRelationId);
+	if (is_user_change(access, arg) && affects_types(access, class, object, subid))
+		CacheInvalidateCatalog(LanguageRelationId);
 }
 
 void

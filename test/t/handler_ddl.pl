@@ -1,4 +1,4 @@
-# A session's PL/pgSQL plans do not survive a change of a column's type.  A handler must.
+# A session keeps PL/pgSQL plans and temporary tables.  Neither may affect a handler's later jobs.
 use strict;
 use warnings FATAL => 'all';
 
@@ -12,15 +12,23 @@ my $node = stream_node('main', conf => q{
 
 sub sql { return $node->safe_psql('postgres', @_); }
 
+sub add_and_drain
+{
+	my ($key, $jobs) = @_;
+
+	sql("SELECT xadd('$key', fields('n', n)) FROM generate_series(1, $jobs) n");
+	wait_for { sql("SELECT waiting + active + retrying FROM queues WHERE stream = '$key'") == 0 }
+	"$key drains";
+	return;
+}
+
 # Adds 350 jobs and returns how many are done, and how many dead.
 sub run
 {
 	my ($key, $change) = @_;
 
-	sql("DELETE FROM done; $change;
-		SELECT xadd('$key', fields('n', n)) FROM generate_series(1, 350) n");
-	wait_for { sql("SELECT waiting + active + retrying FROM queues WHERE stream = '$key'") == 0 }
-	"$key drains";
+	sql("DELETE FROM done; $change");
+	add_and_drain($key, 350);
 	return sql("SELECT (SELECT count(*) FROM done), dead FROM queues WHERE stream = '$key'");
 }
 
@@ -129,5 +137,66 @@ is(processes($_), 1, "one process suffices for $_")
   'REFRESH MATERIALIZED VIEW summary', 'TRUNCATE item';
 is(processes('ALTER TABLE item ADD b int; ALTER TABLE item DROP b'),
 	10, 'a handler that changes columns itself makes progress');
+
+# Names in a function can come to mean other types in many ways.  Each has a setup, the body that
+# reads r.v, and a migration from integers to fractions.
+my $typed = 'DECLARE v amount.v%TYPE = 1.25; BEGIN SELECT v INTO r; END';
+my %renamings = (
+	'schemas are swapped' => [
+		'CREATE TABLE back.amount(v int); CREATE TABLE spare.amount(v numeric)',
+		$typed, 'ALTER SCHEMA back RENAME TO retired; ALTER SCHEMA spare RENAME TO back' ],
+	'a new table hides another' =>
+	  [ 'CREATE TABLE back.amount(v int)', $typed, 'CREATE TABLE front.amount(v numeric)' ],
+	'the search path changes' => [
+		'CREATE TABLE back.amount(v int); CREATE TABLE spare.amount(v numeric)',
+		$typed, 'ALTER ROLE postgres SET search_path = public, stream, spare' ],
+	'a function returns another type' => [
+		'CREATE FUNCTION back.f() RETURNS int RETURN 1',
+		'SELECT f() AS v INTO r',
+		'DROP FUNCTION f; CREATE FUNCTION back.f() RETURNS numeric RETURN 1.25' ]);
+
+# Runs jobs of a new handler, again after each statement, and returns the sum of the prices.
+my $handlers = 0;
+
+sub total
+{
+	my ($body, $jobs, @statements) = @_;
+	my $key = 'h' . ++$handlers;
+
+	sql(qq{DELETE FROM price;
+		CREATE FUNCTION $key(j job) RETURNS void LANGUAGE plpgsql AS
+			\$\$ DECLARE r record; BEGIN $body; END \$\$;
+		SELECT xgroup_declare('$key', 'g', '{"max_deliveries": 2, "backoff": ["1ms"]}');
+		SELECT xhandle('$key', 'g', '$key')});
+	for my $statement (@statements, '')
+	{
+		add_and_drain($key, $jobs);
+		sql($statement);
+	}
+	return sql('SELECT trim_scale(sum(v)) FROM price');
+}
+
+for my $what (sort keys %renamings)
+{
+	my ($setup, $body, $migration) = @{ $renamings{$what} };
+
+	sql("DROP SCHEMA IF EXISTS front, back, spare CASCADE;
+		CREATE SCHEMA front; CREATE SCHEMA back; CREATE SCHEMA spare; $setup;
+		ALTER ROLE postgres SET search_path = public, stream, front, back");
+	is(total("$body; INSERT INTO price VALUES (r.v)", 4, $migration), 4 + 5, $what);
+}
+
+# ON COMMIT takes effect after each job.
+my $n = q{SELECT (j.fields->>'n')::int};
+is(total("$_; INSERT INTO price TABLE staged", 100), 5050, s/\s+/ /gr)
+  for "CREATE TEMP TABLE IF NOT EXISTS staged ON COMMIT DROP AS $n",
+  "BEGIN CREATE TEMP TABLE staged ON COMMIT DROP AS $n;
+	EXCEPTION WHEN OTHERS THEN PERFORM fatal(SQLERRM); END",
+  "CREATE TEMP TABLE IF NOT EXISTS staged(n int) ON COMMIT DELETE ROWS; INSERT INTO staged $n";
+
+total('CREATE TEMP TABLE IF NOT EXISTS done(n int)', 1);
+is(run('wrapped', ''), '350|0', "a handler does not see another's temporary table");
+add_and_drain("h$handlers", 1);
+is(run("h$handlers", "SELECT xhandle('h$handlers', 'g', 'one')"), '350|0', "nor its predecessor's");
 
 done_testing();
