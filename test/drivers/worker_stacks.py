@@ -11,6 +11,7 @@ import json
 import logging
 import os
 import re
+import subprocess
 import sys
 import threading
 import unittest
@@ -582,12 +583,13 @@ def a_write_that_outlives_its_block_is_logged_once(stream: str, stack: str, step
                     orm.execute(sqlalchemy.select(1)) if orm else Note.objects.count()
 
     stays = "db" in steps and "fail" not in steps
+    visible = stack == "Django" or steps.startswith("read")     # begin() tells the driver nothing
     expect.assertEqual((warnings_of(stream, handler, "did not cover"), written(stream)),
-                       (stays and "undo" in steps, ["db"] * 2 * stays))
+                       (stays and visible and "undo" in steps, ["db"] * 2 * stays))
 
 
 @test(kind=["Session", "Connection"], block=[False, True], first=[False, True])
-def only_an_explicit_block_is_logged(stream: str, kind: str, block: bool, first: bool) -> None:
+def a_readers_rollback_is_logged(stream: str, kind: str, block: bool, first: bool) -> None:
     async def handler(job: Any) -> None:
         engine = pg_stream_worker.job_engine(is_async=True)
         orm = sqlalchemy.ext.asyncio.AsyncSession(engine) if kind == "Session" else engine.connect()
@@ -598,7 +600,29 @@ def only_an_explicit_block_is_logged(stream: str, kind: str, block: bool, first:
                 raise Undo
 
     expect.assertEqual((warnings_of(stream, handler, "did not cover"), written(stream)),
-                       (block, ["db"] * 2))
+                       (not first, ["db"] * 2))
+    expect.assertFalse(sqlalchemy.Engine._has_events, "other engines are left alone")
+
+
+# A job starts while another thread is in the middle of importing django.db.
+LAZY_IMPORT = """
+import concurrent.futures, sys
+from pg_stream_worker._django import django_db
+jobs = []
+def start_job(event, arguments):
+    if event == "import" and arguments[0] == "django.db.utils":
+        jobs.append(concurrent.futures.ThreadPoolExecutor().submit(django_db))
+        concurrent.futures.wait(jobs, 0.2)
+sys.addaudithook(start_job)
+import django.db
+print([job.result() for job in jobs])
+"""
+
+
+@test()
+def a_handler_may_import_django(stream: str) -> None:
+    output = subprocess.check_output([sys.executable, "-c", LAZY_IMPORT], cwd=sys.path[0])
+    expect.assertEqual(output, b"[None]\n")
 
 
 @test(kind=["connect", "raw_connection"], steps=["write", "write commit", "commit"])

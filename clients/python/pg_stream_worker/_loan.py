@@ -13,7 +13,6 @@ import contextvars
 import functools
 import logging
 import re
-import weakref
 from typing import Any, Awaitable, Callable, Generator, Iterator, cast
 
 import psycopg.sql
@@ -43,7 +42,7 @@ ABANDONED = "the handler has left a session open with uncommitted writes; commit
 # These are only warnings, because a correct program may send the same statements.
 UNISOLATED = ("a job handler's transaction has written without waiting for the locks of another on "
               "the job's connection; if both change the same rows, run them one after another")
-NOT_UNDONE = ("a job handler has used job.db in an ORM's atomic() or begin() block whose rollback "
+NOT_UNDONE = ("a job handler has used job.db during an ORM's transaction whose rollback or close "
               "did not cover it, so any such write commits with the job; use the ORM's connection "
               "there, as in add(session, ...)")
 LEFT_OPEN = ("a job handler has left a session or connection of job.connect open with uncommitted "
@@ -105,8 +104,6 @@ class Loan:
         self.history = History()
         self.savepoints = 0
         self.db_statements = 0                  # how many job.db has run
-        # That count when each transaction of SQLAlchemy began.
-        self.begun: weakref.WeakKeyDictionary[Any, int] = weakref.WeakKeyDictionary()
         self.not_undone = False                 # see NOT_UNDONE
         self.conflict = False                   # a statement has failed to serialize
         self.after_commit: list[Callable[[], object]] = []
@@ -186,7 +183,7 @@ class Handle:
     _autocommit: bool
     _savepoint_names: set[str]
     _nested: Savepoint | None = None    # it stands for the handle's transaction
-    _block_start: int | None = None     # db_statements when the ORM entered atomic() or begin()
+    _block_start: int | None = None     # db_statements when Django entered atomic()
     _sql = ""                           # the statement that is about to start
     _status = property(lambda self: self.pgconn.transaction_status)
 
@@ -313,13 +310,13 @@ class Handle:
         history.release(ended if alone else ended[:1])
         yield from self._run(f"RELEASE {start.name}" if alone else "SELECT")
 
-    def _end_gen(self, commit: bool, in_block: bool = False) -> Commands:
+    def _end_gen(self, commit: bool) -> Commands:
         """An ORM rolls back a session that has only read, which need not undo others' writes."""
         if self._nested and self._nested.shared and not (
                 commit or self._autocommit or self._status == TransactionStatus.INERROR):
             yield from self._mark()
             commit = not self._loan.history.has_uncommitted(self)
-            self._loan.not_undone |= in_block and any(
+            self._loan.not_undone |= any(
                 writer._autocommit for each in self._loan.history.since(self._nested.name)
                 for writer in each.writers)
         yield from self._finish(commit)
@@ -333,7 +330,7 @@ class Handle:
         start, self._block_start = self._block_start, None
         if start is not None:
             self._loan.not_undone |= (self._nested or self._loan).db_statements > start
-        return self._end(commit=False, in_block=start is not None)
+        return self._end(commit=False)
 
     def add_notice_handler(self, callback: Any) -> None:
         """All handles share them, and SQLAlchemy adds the same to each."""
@@ -350,7 +347,7 @@ class Lent(Handle, psycopg.Connection[Any]):
         if self._nested and not self._loan.ended:
             self.rollback()
 
-    def _end(self, commit: bool, in_block: bool = False) -> None:
+    def _end(self, commit: bool) -> None:
         """The garbage collector may call this for an old session while its thread has the lock."""
         if self._nested or self._autocommit:
             self._loan.check()
@@ -358,7 +355,7 @@ class Lent(Handle, psycopg.Connection[Any]):
                 self._loan.collected.add(self)
                 return
             with self.lock:
-                self.wait(self._end_gen(commit, in_block))
+                self.wait(self._end_gen(commit))
 
 
 class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
@@ -370,10 +367,10 @@ class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
         if self._nested and not self._loan.ended:
             await self.rollback()
 
-    async def _end(self, commit: bool, in_block: bool = False) -> None:
+    async def _end(self, commit: bool) -> None:
         async with self.lock:
             if self._nested or self._autocommit:
-                await self.wait(self._end_gen(commit, in_block))
+                await self.wait(self._end_gen(commit))
 
 
 class Translating:

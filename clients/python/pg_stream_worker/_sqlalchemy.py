@@ -1,10 +1,9 @@
-"""One engine of SQLAlchemy for all transactional jobs, and the events that show its blocks."""
+"""One engine of SQLAlchemy for all transactional jobs."""
 
 import importlib
-import sys
 from typing import Any
 
-from ._loan import Handle, Loan, current
+from ._loan import Loan, current
 from ._threads import resolved
 
 URL = "postgresql+psycopg://"
@@ -33,7 +32,6 @@ def job_engine(*, is_async: bool = False, **options: Any) -> Any:
         engine = sqlalchemy.create_engine(URL, creator=connect, **options)
     adapters = engine.dialect.create_connect_args(engine.url)[1]["context"]
     sqlalchemy.event.listen(engine.pool, "checkout", keep_alive)
-    watch_blocks()
     return engine
 
 
@@ -47,43 +45,3 @@ def current_loan() -> Loan:
 def keep_alive(handle: Any, record: Any, checkout: Any) -> None:
     """SQLAlchemy rolls back an open transaction when its checkout is garbage collected."""
     current_loan().kept_alive.append(checkout)
-
-
-def watch_blocks() -> None:
-    """begin() tells the driver nothing, so listens for it, if the program uses SQLAlchemy 2."""
-    if not (sqlalchemy := sys.modules.get("sqlalchemy")) or not hasattr(sqlalchemy, "Engine"):
-        return
-    session = importlib.import_module("sqlalchemy.orm").Session
-    for listener in ((sqlalchemy.Engine, "begin", note_begin),
-                     (sqlalchemy.Engine, "rollback", on_connection_rollback),
-                     (session, "after_transaction_create", on_session_transaction),
-                     (session, "after_begin", on_session_connection)):
-        if not sqlalchemy.event.contains(*listener):
-            sqlalchemy.event.listen(*listener)
-
-
-def note_begin(block: Any) -> None:
-    if loan := current.get():
-        loan.begun[block] = loan.db_statements
-
-
-def tell_handle(block: Any, connection: Any) -> None:
-    if (loan := current.get()) and block in loan.begun and not (
-            connection.closed or connection.invalidated):
-        if isinstance(handle := connection.connection.driver_connection, Handle):
-            handle._block_start = loan.begun[block]
-
-
-def on_connection_rollback(connection: Any) -> None:
-    """Only a with block tells a Connection's begin() from an automatic one."""
-    if getattr(connection, "_trans_context_manager", None):
-        tell_handle(connection, connection)
-
-
-def on_session_transaction(session: Any, transaction: Any) -> None:
-    if transaction.origin.name == "BEGIN":
-        note_begin(transaction)
-
-
-def on_session_connection(session: Any, transaction: Any, connection: Any) -> None:
-    tell_handle(transaction, connection)
