@@ -61,6 +61,8 @@ recipient_of(const Step *step, bool per_row)
 	/* A function in FROM gets the rows as a lateral reference, or from a subquery. */
 	if (IsA(plan, NestLoop) && outerPlan(plan) == step->node->plan)
 		plan = innerPlan(plan);
+	while (step->subplan != NULL && outerPlan(plan) != NULL)
+		plan = outerPlan(plan);
 	if (IsA(plan, FunctionScan))
 		expressions = list_make2(expressions, ((const FunctionScan *) plan)->functions);
 	(void) find_recipient((Node *) expressions, &search);
