@@ -64,28 +64,28 @@ report_activity(const HandlerRow *row)
 	debug_query_string = activity;
 }
 
-/* Drop the temporary tables of another function.  If there may be any, this commits. */
 static bool
-drops_temporary_tables(const HandlerRow *row)
+may_have_temporary_tables(void)
 {
-	static NameData schema;
-	static NameData function;
 	Oid			temp;
 	Oid			temp_toast;
 
-	if (namestrcmp(&schema, NameStr(row->schema)) == 0 &&
-		namestrcmp(&function, NameStr(row->function)) == 0)
-		return false;
 	GetTempNamespaceState(&temp, &temp_toast);
-	if (OidIsValid(temp))
-	{
-		ResetTempTableNamespace();
-		PopActiveSnapshot();
-		end_transaction(true);
-	}
+	return OidIsValid(temp);
+}
+
+/* A function must meet neither old plans nor the temporary tables of another. */
+static bool
+session_suits(const HandlerRow *row)
+{
+	static NameData schema;
+	static NameData function;
+	bool		same = namestrcmp(&schema, NameStr(row->schema)) == 0 &&
+		namestrcmp(&function, NameStr(row->function)) == 0;
+
 	schema = row->schema;
 	function = row->function;
-	return OidIsValid(temp);
+	return (same || !may_have_temporary_tables()) && !schema_has_changed();
 }
 
 /* The row and the jobs are read with one snapshot, so a change of handler takes effect exactly. */
@@ -97,14 +97,13 @@ run_batch(Work *work, const HandlerSpec *spec)
 	MemoryContextReset(batch_context);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	row = handler_row_find(spec->key, spec->grp);
-	if (row == NULL || !row->on || row->login != GetAuthenticatedUserId() || schema_has_changed())
+	work->stale = row != NULL && !session_suits(row);
+	if (row == NULL || !row->on || row->login != GetAuthenticatedUserId() || work->stale)
 	{
 		PopActiveSnapshot();
 		end_transaction(true);
 		return false;
 	}
-	if (drops_temporary_tables(row))
-		return run_batch(work, spec);
 	if (debug_query_string == NULL)
 		report_activity(row);
 	api_handler_check_role(row);
@@ -122,7 +121,6 @@ run_batches(HandlerRun *run)
 	uint64		looked;
 	bool		armed;
 	bool		found;
-	bool		stale;
 
 	crash_marks_group(group);
 	run->size = 0;
@@ -135,10 +133,10 @@ run_batches(HandlerRun *run)
 		work.more = false;
 		work.done = work.failed = 0;
 		found = run_batch(&work, &run->spec);
-		stale = schema_has_changed();
-		if (stale)
+		work.stale |= schema_has_changed();
+		if (work.stale)
 			strm_handler_leave();
-		if ((found && strm_handler_end_batch(work.done, work.failed)) || stale)
+		if ((found && strm_handler_end_batch(work.done, work.failed)) || work.stale)
 		{
 			run->size = work.size;
 			return;
@@ -159,6 +157,7 @@ serve(HandlerRun *run)
 		begin_transaction();
 		run_batches(run);
 		CommitTransactionCommand();
+		run->dedicated = may_have_temporary_tables();
 		(void) strm_handler_end_run(run, NULL);
 	}
 	PG_CATCH();

@@ -14,6 +14,7 @@
 #include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/objectaccess.h"
+#include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_db_role_setting.h"
 #include "catalog/pg_language.h"
@@ -76,7 +77,7 @@ affects_types(ObjectAccessType access, Oid class, Oid object, int subid)
 		case NamespaceRelationId:
 			return access == OAT_POST_ALTER;
 		default:
-			return class == ProcedureRelationId || class == DbRoleSettingRelationId;
+			return class == ProcedureRelationId;
 	}
 }
 
@@ -85,7 +86,9 @@ object_accessed(ObjectAccessType access, Oid class, Oid object, int subid, void 
 {
 	if (next_hook != NULL)
 		next_hook(access, class, object, subid, arg);
-	if (is_user_change(access, arg) && affects_types(access, class, object, subid))
+	if (class == DbRoleSettingRelationId)
+		CacheInvalidateCatalog(AuthIdRelationId);	/* this reaches all databases */
+	else if (is_user_change(access, arg) && affects_types(access, class, object, subid))
 		CacheInvalidateCatalog(LanguageRelationId);
 }
 
@@ -107,8 +110,10 @@ note_change(Datum arg, int cache, uint32 hash)
 void
 schema_watch_begin(void)
 {
-	if (!watching)
-		CacheRegisterSyscacheCallback(LANGOID, note_change, (Datum) 0);
+	if (watching)
+		return;
+	CacheRegisterSyscacheCallback(LANGOID, note_change, (Datum) 0);
+	CacheRegisterSyscacheCallback(AUTHOID, note_change, (Datum) 0);
 	watching = true;
 }
 

@@ -184,6 +184,8 @@ strm_handler_end_run(const HandlerRun *run, const char *error)
 		is_new = strcmp(h->status.error, message) != 0;
 		strlcpy(h->status.error, message, HANDLER_ERROR_SIZE);
 		h->size = run->size;
+		if (run->dedicated)
+			me->dedicated = h;
 		h->not_before = error == NULL ? 0 :
 			TimestampTzPlusMilliseconds(now, Min(FIRST_RETRY_MS << h->failures, LAST_RETRY_MS));
 		h->failures = error != NULL ? Min(h->failures + 1, DOUBLINGS_MAX) : 0;

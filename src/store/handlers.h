@@ -72,6 +72,7 @@ typedef struct HandlerRun
 	HandlerSpec spec;
 	int			size;			/* of the next batch; kept if the run is cut short */
 	int64		due_in;			/* result: ms until a job comes due; PG_INT64_MAX: never */
+	bool		dedicated;		/* result: the process can run no other handler */
 } HandlerRun;
 
 /* Take the reserved slot until this process exits.  False: exit now. */

@@ -42,6 +42,7 @@ typedef struct HandlerProcess
 	bool		leaving;
 	TimestampTz started;
 	Handler    *handler;		/* NULL: idle */
+	const Handler *dedicated;	/* the only one that it can run, or NULL; may have been freed */
 } HandlerProcess;
 
 typedef struct HandlersShared

@@ -150,6 +150,9 @@ my %renamings = (
 	'the search path changes' => [
 		'CREATE TABLE back.amount(v int); CREATE TABLE spare.amount(v numeric)',
 		$typed, 'ALTER ROLE postgres SET search_path = public, stream, spare' ],
+	'it is changed from another database' => [
+		'CREATE TABLE back.amount(v int); CREATE TABLE spare.amount(v numeric)',
+		$typed, "\\c template1\nALTER ROLE postgres SET search_path = public, stream, spare" ],
 	'a function returns another type' => [
 		'CREATE FUNCTION back.f() RETURNS int RETURN 1',
 		'SELECT f() AS v INTO r',
@@ -198,5 +201,44 @@ total('CREATE TEMP TABLE IF NOT EXISTS done(n int)', 1);
 is(run('wrapped', ''), '350|0', "a handler does not see another's temporary table");
 add_and_drain("h$handlers", 1);
 is(run("h$handlers", "SELECT xhandle('h$handlers', 'g', 'one')"), '350|0', "nor its predecessor's");
+
+my $other = "SELECT xadd('wrapped', fields('n', 0))";
+is( total('CREATE TEMP TABLE IF NOT EXISTS own(n int);
+		r = unpack_row(NULL::own, j.fields); INSERT INTO price VALUES (r.n)',
+		4, ($other) x 3),
+	40, 'a temporary row type stays valid while other handlers run');
+
+sql(<<'SQL');
+CREATE TABLE pending(n int);
+CREATE FUNCTION stage() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+	CREATE TEMP TABLE IF NOT EXISTS staged(n int) ON COMMIT DELETE ROWS;
+	INSERT INTO staged VALUES (NEW.n);
+	INSERT INTO price TABLE staged;
+	RETURN NULL;
+END $$;
+CREATE CONSTRAINT TRIGGER stage AFTER INSERT ON pending INITIALLY DEFERRED
+	FOR EACH ROW EXECUTE FUNCTION stage();
+SQL
+is(total("INSERT INTO pending $n WHERE ($n) > 20", 100), 5050 - 210, 'also in a deferred trigger');
+is( total("DECLARE c refcursor = 'c'; BEGIN OPEN c FOR SELECT; INSERT INTO price $n;
+		EXCEPTION WHEN OTHERS THEN END", 100),
+	5050, 'a cursor is closed before the next job');
+
+# A rollback keeps a prepared statement, as it does a connection of dblink.
+is( total("EXECUTE 'PREPARE p AS SELECT'; ASSERT ($n) <> 10; EXECUTE 'DEALLOCATE p';
+		INSERT INTO price $n", 100),
+	5050 - 10, 'what a failed job leaves in the session kills no other');
+
+# Jobs that are cut off from a batch would use up the rate without running.
+sql(<<'SQL');
+DELETE FROM price;
+SELECT xgroup_declare('quota', 'g', '{"rate": 60, "rate_period": "300 days", "burst": 60}');
+SELECT xadd('quota', fields('v', 1, 'sql', CASE n % 20 WHEN 5 THEN 'SELECT pg_sleep(0.06)'
+	WHEN 15 THEN 'CREATE TEMP TABLE t() ON COMMIT DROP' ELSE 'SELECT' END))
+FROM generate_series(1, 60) n;
+CALL work('quota', 'g', 'priced');
+SQL
+is(sql('SELECT count(*) FROM price'), 60, 'each delivery that the rate allows runs a job');
 
 done_testing();
