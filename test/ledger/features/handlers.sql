@@ -17,6 +17,18 @@ CREATE FUNCTION handle_jobs(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
 	SELECT public.handle_job(j) FROM unnest(jobs) j
 $$;
 
+-- A row that is left from another job would settle that job twice.
+CALL subscribe('staged', 'g');
+CREATE FUNCTION handle_staged(j stream.job) RETURNS void
+LANGUAGE plpgsql SET search_path = public, stream SET client_min_messages = warning AS $$
+BEGIN
+	CREATE TEMP TABLE IF NOT EXISTS staging (id streamid, fields streamfields)
+		ON COMMIT DELETE ROWS;
+	INSERT INTO staging VALUES (j.id, j.fields);
+	PERFORM settle('staged', 'g', 'done', id, fields) FROM staging;
+END $$;
+
+SELECT xhandle('staged', 'g', 'handle_staged');
 SELECT xhandle('handled', 'each', 'handle_job', '{"workers": 2}'),
 	xhandle('handled', 'array', 'handle_jobs');
 
@@ -26,6 +38,7 @@ CREATE VIEW covered.handlers_have_run AS
 -- Restored dumps and promoted followers need the second action.
 INSERT INTO action VALUES
 	('producer', 1, $$CALL produce('handled', 20)$$, 'transaction'),
+	('producer', 1, $$CALL produce('staged', 3)$$, 'transaction'),
 	('consumer', 1, $$SELECT xhandle(stream, grp, handler::regproc, options) FROM handlers
 		WHERE state = 'off'$$, 'autocommit'),
 	('consumer', 1, $$CALL stream.work('handled', 'each', 'handle_job')$$, 'autocommit');
