@@ -70,6 +70,15 @@ recipient_of(const Step *step, bool per_row)
 }
 
 bool
+aggregate_forwards(Aggref *aggregate)
+{
+	Search		search = {0};
+
+	(void) find_recipient((Node *) aggregate->args, &search);
+	return search.found == RECIPIENT_CODE || has_row_data((Node *) aggregate, NULL);
+}
+
+bool
 is_forwarded(const Step *step)
 {
 	for (; step->up != NULL; step = step->up)
