@@ -39,6 +39,8 @@ interface ChartProps {
 	minutes: Minute[];
 	series: Series[];
 	format: (n: number) => string;
+	/** Minutes to shade, so that they are not taken for zero. */
+	unrecorded?: (minute: Minute) => boolean;
 }
 
 export const HistoryChart: FC<ChartProps> = ({ title, series, format, ...props }) => {
@@ -68,6 +70,12 @@ export const HistoryChart: FC<ChartProps> = ({ title, series, format, ...props }
 					series.map(({ name, tone }) => <span class={`legend ${tone}`}>{name}</span>)}
 			</figcaption>
 			<svg height={BOTTOM + 22} role="img" aria-label={title}>
+				{minutes.filter((minute) => props.unrecorded?.(minute)).map((minute) => (
+					<rect class="unrecorded" x={`${x(minute.start).toFixed(2)}%`} y={TOP}
+						width={`${(100 / minutes.length).toFixed(2)}%`} height={BOTTOM - TOP}>
+						<title>{`${clock(new Date(minute.start))} not recorded`}</title>
+					</rect>
+				))}
 				{y.ticks(3).map((n) => <>
 					<line class="grid" x2="100%" y1={y(n)} y2={y(n)} />
 					<text x="-8" y={y(n) + 4} text-anchor="end">{format(n)}</text>

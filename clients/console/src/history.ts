@@ -1,7 +1,7 @@
 // The last hour of a queue, minute by minute, and the rates and trend that follow from it.
 import type { Database } from './database.js';
 import { duration } from './format.js';
-import { backlogOf, keyOf, type Queue } from './queue.js';
+import { keyOf, type Queue } from './queue.js';
 
 export const MINUTE = 60_000;
 export const MINUTES = 60;
@@ -81,24 +81,38 @@ const isMoving = (queue: Queue, perMinute: number, now: number): boolean =>
 	now - Number(queue.last_finished ?? 0)
 		< Math.min(Math.max(10_000, 5 * MINUTE / perMinute), MINUTE);
 
-/** After a burst the rates still show a net inflow while the backlog is already falling. */
-function isPastPeak(minutes: Minute[]): boolean {
-	const latest = minutes.at(-1)?.backlog ?? Infinity;
+/** How fast the backlog changed in each minute but the first, in jobs per minute, where known. */
+function slopesOf(minutes: Minute[], now: number): number[] {
+	return minutes.flatMap(({ start, backlog }, i) => {
+		const before = minutes[i - 1]?.backlog;
+		const elapsed = Math.min(Math.max(now - start, 1), MINUTE) / MINUTE;
 
-	return minutes.some((minute) => (minute.backlog ?? 0) > latest);
+		return backlog === undefined || before === undefined ? [] : (backlog - before) / elapsed;
+	});
 }
 
-function trendOf(queue: Queue, recent: Minute[], added: number, removed: number,
+/**
+ * Added minus finished is not the trend: snoozes, redrives, rewinds and trims change the backlog
+ * too.  Undefined unless the recorded backlog shows a clear one.
+ */
+function trendOf(queue: Queue, minutes: Minute[], removed: number,
 	now: number): string | undefined {
-	const backlog = backlogOf(queue);
+	const backlog = minutes.at(-1)?.backlog;
+	const slopes = slopesOf(minutes.slice(-RATE_MINUTES), now);
 
-	if (backlog === 0) return undefined;
-	if (added - removed > 0.05 * added) return isPastPeak(recent) ? undefined : 'growing';
-	if (!isMoving(queue, removed, now)) return 'not moving';
+	if (!backlog || slopes.length === 0) return undefined;
+	const [lowest, highest] = [Math.min(...slopes), Math.max(...slopes)];
+	const isLevel = Math.max(highest, -lowest) <= 0.05 * Math.min(backlog, removed);
+
+	if (!isLevel && lowest >= 0) return 'growing';
+	if (!isMoving(queue, removed, now)) return slopes.at(-1) === 0 ? 'not moving' : undefined;
 	// The recent rate predicts nothing for jobs that wait for a retry.
 	if (queue.paused === 't' || !Number(queue.waiting)) return undefined;
-	return removed - added <= 0.05 * added ? 'steady'
-		: `empty in ${duration(Math.max(backlog / (removed - added) * MINUTE, 1000))}`;
+	if (isLevel) return 'steady';
+	// A fall beyond what the workers removed, as after a trim, will not continue.
+	const fall = Math.min(-highest, removed);
+
+	return fall > 0 ? `empty in ${duration(Math.max(backlog / fall * MINUTE, 1000))}` : undefined;
 }
 
 export function ratesOf(queue: Queue, minutes: Minute[], now: number): Rates {
@@ -112,6 +126,6 @@ export function ratesOf(queue: Queue, minutes: Minute[], now: number): Rates {
 		added: rate('added'),
 		finished: rate('finished'),
 		failing: failingShare(queue),
-		trend: trendOf(queue, recent, rate('added'), rate('finished') + rate('dead'), now),
+		trend: trendOf(queue, minutes, rate('finished') + rate('dead'), now),
 	};
 }

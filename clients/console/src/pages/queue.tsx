@@ -42,6 +42,7 @@ const Charts: FC<{ minutes: Minute[] }> = ({ minutes }) => (
 				{ name: 'failed', tone: 'bad', value: (minute) => minute.failed },
 			]} />
 			<HistoryChart title="Backlog" minutes={minutes} format={compact}
+				unrecorded={(minute) => minute.backlog === undefined}
 				series={[{ name: 'jobs', tone: 'accent', value: (minute) => minute.backlog }]} />
 			<HistoryChart title="Latency" minutes={minutes} format={latency}
 				series={[{ name: 'mean', tone: 'accent', value: (minute) => minute.latency }]} />
