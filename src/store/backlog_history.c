@@ -22,7 +22,8 @@ count_jobs(const SharedStream *ss, const StreamGroup *group, uint64 snoozed)
 
 	if (group->uncounted)
 		return -1;
-	return (int64) (group_lag(&ss->stream, group) + pending->n - pending->parked - snoozed);
+	return (int64) (group_lag(&ss->stream, group) + pending->n - pending->parked - snoozed -
+					group_pending_in_lag(&StrmArena, &ss->stream, group));
 }
 
 /* Count the snoozes that end in each of the n minutes after the time `from`. */
@@ -55,6 +56,7 @@ unrecorded_minutes(const SharedStream *ss, const StreamGroup *group, uint32 now,
 	uint64		ends[MINUTES_KEPT] = {0};
 	uint64		first_end;
 	uint64		snoozed;
+	int64		jobs;
 
 	StrmAssert(has_history(ss, now));
 	if (n == 0)
@@ -63,10 +65,12 @@ unrecorded_minutes(const SharedStream *ss, const StreamGroup *group, uint32 now,
 	snoozed = count_snoozed(&group->pending, first_end);
 	if (snoozed > 0 && n > 1)
 		count_snooze_ends(&group->pending, first_end, n - 1, ends);
+	jobs = count_jobs(ss, group, snoozed);
 	for (int i = 0; i < n; i++)
 	{
-		out[i] = (BacklogMinute) {first + i, count_jobs(ss, group, snoozed)};
-		snoozed -= ends[i];
+		out[i] = (BacklogMinute) {first + i, jobs};
+		if (jobs >= 0)
+			jobs += (int64) ends[i];
 	}
 	return n;
 }

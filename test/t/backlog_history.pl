@@ -114,4 +114,35 @@ commit('quiet');
 go_to(101);
 is(history('quiet'), '100=16 101=16', 'snoozes that have ended do not begin again');
 
+# A job may be both pending and undelivered.  Jobs 1 to 5 are pending, one in each state.
+my $rewind = "SELECT xgroup_setid(:'s', 'g', '0');";
+my %overlap = (
+	rewound => $rewind,
+	partly => "SELECT xgroup_setid(:'s', 'g', '2-0')",
+	reread => "$rewind SELECT xreadgroup(:'s', 'g', 'c', count => 1)",
+	deleted => "$rewind SELECT xdel(:'s', '4-0'::streamid)",
+	forced => "SELECT xclaim(:'s', 'g', 'c', '0', '7-0'::streamid, force => true)");
+
+go_to(300);
+for my $stream (sort keys %overlap)
+{
+	my $first = $minute;
+	my $jobs = "SELECT waiting + active + retrying FROM queues WHERE stream = '$stream'";
+
+	sql(qq{\\set s $stream
+		SELECT xgroup_create(:'s', 'g', mkstream => true);
+		SELECT xadd(:'s', fields('n', n), n || '-0') FROM generate_series(1, 7) n;
+		SELECT xreadgroup(:'s', 'g', 'c', count => 5);
+		SELECT xnack(:'s', 'g', 'FAIL', '2-0'::streamid, delay => '1h');
+		SELECT xnack(:'s', 'g', 'SILENT', '3-0'::streamid, delay => '1h');
+		SELECT xnack(:'s', 'g', 'FATAL', '4-0'::streamid);
+		SELECT xnack(:'s', 'g', 'SILENT', '5-0'::streamid);
+		$overlap{$stream}});
+	is(sql($jobs), 5, "$stream: stream.queues counts each job once");
+	go_to($first + 1);
+	commit($stream);
+	go_to($first + 2);
+	is(history($stream), expected($first, (0) x 5), "$stream: so does stream.backlog");
+}
+
 done_testing();
