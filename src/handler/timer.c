@@ -1,11 +1,13 @@
 /*
  * timer.c
- *	  The time limit of a handler.  It fires repeatedly, since a handler can catch query_canceled.
+ *	  The time limits of a handler.  They fire repeatedly, since it can catch query_canceled.
  */
 #include "postgres.h"
 
 #include "miscadmin.h"
+#include "storage/ipc.h"
 #include "storage/latch.h"
+#include "storage/proc.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
 
@@ -13,10 +15,15 @@
 
 #define REPEAT_MS		1000
 #define CANCELS_MAX		5
+#define LOCK_TICK_MS	10
 
 static TimeoutId timer = MAX_TIMEOUTS;
 static volatile sig_atomic_t cancels;
 static volatile sig_atomic_t exits;
+
+static TimeoutId lock_timer = MAX_TIMEOUTS;
+static volatile sig_atomic_t was_waiting;
+static volatile sig_atomic_t ended_wait;
 
 static void
 on_timeout(void)
@@ -29,14 +36,41 @@ on_timeout(void)
 	SetLatch(MyLatch);
 }
 
+/* A wait must last from one tick to the next.  A FATAL error leaves the timer running. */
+static void
+on_lock_tick(void)
+{
+	bool		waits = !proc_exit_inprogress && MyProc->waitLock != NULL;
+
+	if (waits && was_waiting)
+		ended_wait = QueryCancelPending = InterruptPending = true;
+	was_waiting = waits;
+}
+
 void
 timer_start(int64 ms, bool may_exit)
 {
 	if (timer == MAX_TIMEOUTS)
 		timer = RegisterTimeout(USER_TIMEOUT, on_timeout);
-	cancels = 0;
+	cancels = was_waiting = ended_wait = 0;
 	exits = may_exit;
 	enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), ms), REPEAT_MS);
+}
+
+void
+timer_watch_locks(void)
+{
+	TimestampTz first = TimestampTzPlusMilliseconds(GetCurrentTimestamp(), LOCK_TICK_MS);
+
+	if (lock_timer == MAX_TIMEOUTS)
+		lock_timer = RegisterTimeout(USER_TIMEOUT, on_lock_tick);
+	enable_timeout_every(lock_timer, first, LOCK_TICK_MS);
+}
+
+bool
+timer_ended_lock_wait(void)
+{
+	return ended_wait;
 }
 
 bool
@@ -44,7 +78,9 @@ timer_stop(void)
 {
 	if (timer != MAX_TIMEOUTS)
 		disable_timeout(timer, false);
-	if (cancels > 0)
+	if (lock_timer != MAX_TIMEOUTS)
+		disable_timeout(lock_timer, false);
+	if (cancels > 0 || ended_wait)
 		QueryCancelPending = false;
 	return cancels > 0;
 }
