@@ -330,6 +330,16 @@ def drain_runs_the_due_jobs_in_the_transaction(stream: str, stack: str) -> None:
     expect.assertEqual(rows("SELECT stream.xexists(%s)", stream), [False])
 
 
+@test(stack=BLOCKING)
+def drain_warns_if_django_writes_elsewhere(stream: str, stack: str) -> None:
+    Warnings.texts.clear()
+    with blocking(stack) as (conn, transaction), transaction():
+        add_many(conn, stream, [1, 2])
+        drain(conn, stream, "g", id, {})
+    expect.assertEqual(["given another connection" in text for text in Warnings.texts],
+                       [True] * (stack != "Django"))
+
+
 @test(stack=AWAITING)
 def drain_async_does_the_same(stream: str, stack: str) -> None:
     async def handler(job: Any) -> None:
