@@ -172,6 +172,17 @@ await test('drain undoes a failed job and throws its error', () => transaction(a
 	assert.equal(await drain(client, stream, 'g', ({ data }) => assert.equal(data, 2)), 1);
 }));
 
+await test('drain restores the role after each job', () => transaction(async (client) => {
+	const role = async (db) => (await db.query('SHOW role')).rows[0].role;
+
+	await addMany(client, stream, [1, 2]);
+	assert.equal(await drain(client, stream, 'g', async ({ db }) => {
+		assert.equal(await role(db), 'none');
+		await db.query('SET LOCAL ROLE pg_database_owner');
+	}, { policy: {} }), 2);
+	assert.equal(await role(client), 'none');
+}));
+
 await test('drain takes other connections, and needs a transaction and a group', async () => {
 	await add(pool, stream, 1);
 	await assert.rejects(drain(pool, stream, 'g', assert.fail), /needs a connection with an open transaction/);

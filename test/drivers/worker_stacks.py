@@ -380,6 +380,27 @@ def drain_keeps_a_session_in_step(stream: str, autoflush: bool, is_async: bool) 
                        ([0, 0] if autoflush else [1, 2], ["a", "b", "c", "good"]))
 
 
+@test(stack=BLOCKING, undo=[False, True])
+def drain_restores_the_role_and_keeps_other_settings(stream: str, stack: str, undo: bool) -> None:
+    def handler(job: Any) -> None:
+        cursor = job.db.cursor()
+        cursor.execute("SELECT current_setting('role'), current_setting('app.tenant', true) = 'a'")
+        role, has_tenant = cursor.fetchone()
+        seen.append((role, bool(has_tenant)))
+        cursor.execute("SET LOCAL app.tenant = 'a'")
+        if undo:
+            cursor.execute("SELECT stream.undo_settings()")
+        cursor.execute("SET LOCAL ROLE pg_database_owner")
+
+    if stack.startswith("SQLAlchemy") and not NEW_SQLALCHEMY:
+        raise unittest.SkipTest("needs SQLAlchemy 2")
+    seen: list[Any] = []
+    with blocking(stack) as (conn, transaction), transaction():
+        add_many(conn, stream, [1, 2])
+        drain(conn, stream, "g", handler, {})
+    expect.assertEqual(seen, [("none", False), ("none", not undo)])
+
+
 @test(stack=AWAITING)
 def drain_async_does_the_same(stream: str, stack: str) -> None:
     async def handler(job: Any) -> None:
