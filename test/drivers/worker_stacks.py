@@ -401,6 +401,21 @@ def drain_restores_the_role_and_keeps_other_settings(stream: str, stack: str, un
     expect.assertEqual(seen, [("none", False), ("none", not undo)])
 
 
+@test()
+def drain_parses_jsonb_on_the_connection_of_django(stream: str) -> None:
+    def handler(job: Any) -> None:
+        for handle in job.db, job.connect():
+            expect.assertEqual(handle.execute("SELECT '{}'::jsonb").fetchone(), ({},))
+        expect.assertEqual(Note.objects.get(stream=stream).body, {"a": 1})
+
+    if not NEW_DJANGO:
+        raise unittest.SkipTest("needs Django 4.2")
+    Note.objects.create(stream=stream, body={"a": 1})
+    add(db, stream, 1)
+    with django.db.transaction.atomic():
+        expect.assertEqual(drain(django.db.connection, stream, "g", handler, {}), 1)
+
+
 @test(stack=AWAITING)
 def drain_async_does_the_same(stream: str, stack: str) -> None:
     async def handler(job: Any) -> None:
