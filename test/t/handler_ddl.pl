@@ -234,8 +234,8 @@ is( total("EXECUTE 'PREPARE p AS SELECT'; ASSERT ($n) <> 10; EXECUTE 'DEALLOCATE
 sql(<<'SQL');
 DELETE FROM price;
 SELECT xgroup_declare('quota', 'g', '{"rate": 60, "rate_period": "300 days", "burst": 60}');
-SELECT xadd('quota', fields('v', 1, 'sql', CASE n % 20 WHEN 5 THEN 'SELECT pg_sleep(0.06)'
-	WHEN 15 THEN 'CREATE TEMP TABLE t() ON COMMIT DROP' ELSE 'SELECT' END))
+SELECT xadd('quota', fields('v', 1, 'sql', CASE n % 10
+	WHEN 5 THEN 'CREATE TEMP TABLE t() ON COMMIT DROP' ELSE 'SELECT' END))
 FROM generate_series(1, 60) n;
 CALL work('quota', 'g', 'priced');
 SQL
