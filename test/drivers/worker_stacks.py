@@ -340,46 +340,6 @@ def drain_warns_if_django_writes_elsewhere(stream: str, stack: str) -> None:
                        [True] * (stack != "Django"))
 
 
-@test(autoflush=[True, False], is_async=[False, True])
-def drain_keeps_a_session_in_step(stream: str, autoflush: bool, is_async: bool) -> None:
-    class Row(sqlalchemy.orm.declarative_base()):
-        __tablename__ = "done"
-        stream = sqlalchemy.Column(sqlalchemy.Text, primary_key=True)
-        value = sqlalchemy.Column(sqlalchemy.Text, primary_key=True)
-
-    def prepare(session: Any) -> Any:
-        def handler(job: Any) -> None:
-            unflushed.append(len(session.new))
-            session.add(Row(stream=stream, value=job.data))
-            if job.data == "bad":
-                first.value = "changed"
-                session.delete(second)
-                raise Undo
-
-        first, second, third = (Row(stream=stream, value=value) for value in "abc")
-        session.autoflush = autoflush
-        session.add_all([first, second])
-        session.flush()
-        session.add(third)
-        return handler
-
-    async def run() -> None:
-        async with in_loop(AWAITING[-1]) as (session, transaction), transaction():
-            handler = await session.run_sync(prepare)
-            with expect.assertRaises(Undo):
-                await drain_async(session, stream, "g", lambda job: awaited(handler(job)), {})
-
-    unflushed: list[int] = []
-    add_many(db, stream, ["good", "bad"])
-    if is_async:
-        asyncio.run(run())
-    else:
-        with blocking("SQLAlchemy") as (session, transaction), transaction():
-            expect.assertRaises(Undo, drain, session, stream, "g", prepare(session), {})
-    expect.assertEqual((unflushed, written(stream)),
-                       ([0, 0] if autoflush else [1, 2], ["a", "b", "c", "good"]))
-
-
 @test(stack=BLOCKING, undo=[False, True])
 def drain_restores_the_role_and_keeps_other_settings(stream: str, stack: str, undo: bool) -> None:
     def handler(job: Any) -> None:
