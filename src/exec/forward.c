@@ -40,6 +40,8 @@ find_recipient(Node *expr, void *arg)
 	Search	   *search = arg;
 	const FuncExpr *call = expr != NULL && IsA(expr, FuncExpr) ? (FuncExpr *) expr : NULL;
 
+	if (search->found == RECIPIENT_XNACK)
+		return true;
 	if (call != NULL && func_volatile(call->funcid) == PROVOLATILE_VOLATILE &&
 		(search->per_row ? call->args != NIL : has_row_data((Node *) call->args, NULL)))
 	{
@@ -48,7 +50,18 @@ find_recipient(Node *expr, void *arg)
 
 		search->found = strstr(name, "xnack") == name ? RECIPIENT_XNACK : RECIPIENT_CODE;
 	}
-	return search->found == RECIPIENT_XNACK || expression_tree_walker(expr, find_recipient, arg);
+	return expression_tree_walker(expr, find_recipient, arg);
+}
+
+/* Search the node, and if asked, the function in FROM at the bottom of its plan. */
+static void
+search_plan(const Plan *plan, bool to_bottom, Search *search)
+{
+	(void) find_recipient((Node *) plan->targetlist, search);
+	while (to_bottom && outerPlan(plan) != NULL)
+		plan = outerPlan(plan);
+	if (IsA(plan, FunctionScan))
+		(void) find_recipient((Node *) ((const FunctionScan *) plan)->functions, search);
 }
 
 Recipient
@@ -56,16 +69,21 @@ recipient_of(const Step *step, bool per_row)
 {
 	const Plan *plan = step->up->node->plan;
 	Search		search = {per_row, IsA(plan, ModifyTable) ? RECIPIENT_CODE : RECIPIENT_NONE};
-	List	   *expressions = plan->targetlist;
+	ListCell   *lc;
 
-	/* A function in FROM gets the rows as a lateral reference, or from a subquery. */
-	if (IsA(plan, NestLoop) && outerPlan(plan) == step->node->plan)
-		plan = innerPlan(plan);
-	while (step->subplan != NULL && outerPlan(plan) != NULL)
-		plan = outerPlan(plan);
-	if (IsA(plan, FunctionScan))
-		expressions = list_make2(expressions, ((const FunctionScan *) plan)->functions);
-	(void) find_recipient((Node *) expressions, &search);
+	search_plan(plan, step->subplan != NULL, &search);
+
+	/* A lateral or correlated subquery gets the rows as parameters. */
+	if (IsA(plan, NestLoop) && outerPlan(plan) == step->node->plan &&
+		((const NestLoop *) plan)->nestParams != NIL)
+		search_plan(innerPlan(plan), true, &search);
+	foreach(lc, step->up->node->subPlan)
+	{
+		const SubPlanState *subquery = lfirst(lc);
+
+		if (has_row_data((Node *) subquery->subplan->args, NULL))
+			search_plan(subquery->planstate->plan, true, &search);
+	}
 	return search.found;
 }
 
