@@ -1,6 +1,6 @@
 /*
  * timer.c
- *	  The time limits of a handler.  They fire repeatedly, since it can catch query_canceled.
+ *	  The time limits of a handler.  Its timeout repeats, since it can catch query_canceled.
  */
 #include "postgres.h"
 
@@ -36,13 +36,16 @@ on_timeout(void)
 	SetLatch(MyLatch);
 }
 
-/* A wait must last from one tick to the next.  A FATAL error leaves the timer running. */
+/*
+ * A wait must last from one tick to the next.  Only one is cancelled, so that a handler that tries
+ * again reaches the check for deadlocks.  A FATAL error leaves the timer running.
+ */
 static void
 on_lock_tick(void)
 {
 	bool		waits = !proc_exit_inprogress && MyProc->waitLock != NULL;
 
-	if (waits && was_waiting)
+	if (waits && was_waiting && !ended_wait)
 		ended_wait = QueryCancelPending = InterruptPending = true;
 	was_waiting = waits;
 }

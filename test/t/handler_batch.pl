@@ -52,23 +52,64 @@ BEGIN
 	PERFORM bump(j);
 EXCEPTION WHEN OTHERS OR query_canceled THEN
 END $$;
+CREATE FUNCTION tidy(j job) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	PREPARE resource AS SELECT;
+	PERFORM bump(j);
+	DEALLOCATE resource;
+EXCEPTION WHEN OTHERS THEN
+	DEALLOCATE resource;
+	PERFORM fatal(SQLERRM);
+END $$;
+CREATE SEQUENCE cancels;
+CREATE FUNCTION stubborn(j job) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM bump(j);
+EXCEPTION WHEN query_canceled THEN
+	PERFORM nextval('cancels'), stubborn(j);
+END $$;
 SQL
 my $application = $node->background_psql('postgres');
-my $caller = $node->background_psql('postgres');
 
-for my $start (map { ("SELECT xhandle($_)", "CALL work($_)") } map { "'bumps', 'g', '$_'" }
-	qw(bump catching))
+sub start_behind_lock
 {
-	sql(q{UPDATE counter SET attempts = 0; SELECT xgroup_declare('bumps', 'g');
-		SELECT xadd('bumps', fields('n', n)) FROM generate_series(1, 100) n});
+	my ($function, $options) = @_;
+
+	sql('UPDATE counter SET attempts = 0');
 	$application->query_safe('BEGIN; SELECT FROM counter WHERE n = 50 FOR UPDATE');
-	$caller->query_until(qr/started/, "\\echo started\n$start;\n");
-	wait_for { sql('SELECT sum(attempts) FROM counter') == 49 } 'the commit of the earlier jobs';
-	$application->query_safe('SELECT FROM counter WHERE n = 49 FOR UPDATE NOWAIT; COMMIT');
-	await_drained('bumps');
-	is(sql('SELECT count(*) FROM counter WHERE attempts = 1'), 100, "$start: each job runs once");
-	$caller->query_safe(q{SELECT xhandle('bumps', 'g', NULL)});
+	return sql("BEGIN; SELECT xhandle('bumps', 'g', '$function', '$options');
+		SELECT xadd('bumps', fields('n', n)) FROM generate_series(1, 100) n; COMMIT");
 }
-$_->quit for $application, $caller;
+
+sub finish
+{
+	$application->query_safe('COMMIT');
+	await_drained('bumps');
+	return sql('SELECT count(*) FROM counter WHERE attempts = 1');
+}
+
+for my $function (qw(bump catching tidy))
+{
+	start_behind_lock($function, '{}');
+	wait_for { sql('SELECT sum(attempts) FROM counter') == 49 } 'the commit of the earlier jobs';
+	$application->query_safe('SELECT FROM counter WHERE n = 49 FOR UPDATE NOWAIT');
+	is(finish(), 100, "$function: each job runs once");
+}
+
+start_behind_lock('tidy', '{"timeout": "2s"}');
+wait_for { sql('SELECT attempts FROM counter WHERE n = 100') } 'the jobs after the timeout';
+is(finish(), 99, 'a timeout skips the cleanup too, and harms no other job');
+
+start_behind_lock('stubborn', '{}');
+wait_for { sql(q{SELECT count(*) FROM pg_locks WHERE waitstart < now() - interval '0.2s'}) }
+'a wait that can reach the check for deadlocks';
+is(finish() . ' ' . sql('SELECT last_value FROM cancels'), '100 1', 'a wait is cancelled once');
+$application->quit;
+
+my (undef, $done, $warnings) = $node->psql('postgres', q{
+	DECLARE own CURSOR WITH HOLD FOR SELECT;
+	SELECT FROM xgroup_declare('beside', 'g'), xadd('beside', '{"n": 1}');
+	CALL work('beside', 'g', 'bump')});
+is("$done$warnings", '1|0', 'an open cursor causes no warning');
 
 done_testing();
