@@ -132,4 +132,22 @@ $node->safe_psql('postgres', q{INSERT INTO kept SELECT 'held', id, 'first' FROM 
 $node->safe_psql('postgres', $add->('held', 400, 1000) x 10);
 is($differences->('held', 'xrange'), 0, 'then there is room again, and nothing is lost');
 
+# A refused entry does not count towards the size of later transactions, or the rest of its own.
+for my $end ('NULL', 'COMMIT')
+{
+	is($node->psql('postgres', qq{
+		DO \$\$
+		BEGIN
+			FOR i IN 1..10 LOOP
+				BEGIN
+					PERFORM stream.xadd('huge', '*', 'v', repeat('v', 2000000)) FROM generate_series(1, 10);
+					RAISE 'it was accepted';
+				EXCEPTION WHEN out_of_memory THEN
+				END;
+				$end;
+			END LOOP;
+			PERFORM stream.xadd('huge', '*', 'v', repeat('v', 2000000));
+		END \$\$}), 0, "an entry fits after others were refused ($end)");
+}
+
 done_testing();
