@@ -87,13 +87,28 @@ recipient_of(const Step *step, bool per_row)
 	return search.found;
 }
 
-bool
-aggregate_forwards(Aggref *aggregate)
+const Node *
+forwarding_condition(Aggref *aggregate)
 {
 	Search		search = {0};
+	Expr	   *condition = aggregate->aggfilter;
+	Expr	   *value;
 
-	(void) find_recipient((Node *) aggregate->args, &search);
-	return search.found == RECIPIENT_CODE || has_row_data((Node *) aggregate, NULL);
+	if (aggregate->args == NIL)
+		return NULL;
+	value = linitial_node(TargetEntry, aggregate->args)->expr;
+	if (condition == NULL && IsA(value, CaseExpr))
+	{
+		const CaseWhen *first = linitial(((CaseExpr *) value)->args);
+
+		condition = first->expr;
+		value = first->result;
+	}
+	(void) find_recipient((Node *) value, &search);
+	if (search.found == RECIPIENT_CODE ||
+		(has_row_data((Node *) aggregate, NULL) && has_row_data((Node *) value, NULL)))
+		return (Node *) condition;
+	return NULL;
 }
 
 bool

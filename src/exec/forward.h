@@ -20,7 +20,7 @@ extern Recipient recipient_of(const Step *step, bool per_row);
 /* Do all rows of the step reach a RECIPIENT_CODE, perhaps collected in one value? */
 extern bool is_forwarded(const Step *step);
 
-/* Does the aggregate collect its rows, or pass each to a RECIPIENT_CODE? */
-extern bool aggregate_forwards(Aggref *aggregate);
+/* The FILTER or first WHEN under which it collects a row or passes it to code; or NULL. */
+extern const Node *forwarding_condition(Aggref *aggregate);
 
 #endif							/* STREAM_FORWARD_H */
