@@ -63,7 +63,8 @@ const workers = Object.entries(streams).map(
 	([stream, options]) => work(pool, stream, 'g', { ...options, onError }, handle));
 
 process.on('SIGTERM', async () => {
-	const stopped = Promise.all(workers.map((w) => w.stop({ timeout: stopTimeout * 1000 })));
+	const timeout = typeof stopTimeout === 'string' ? stopTimeout : stopTimeout * 1000;
+	const stopped = Promise.all(workers.map((w) => w.stop({ timeout })));
 
 	say('stopping');
 	await stopped;
