@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import dataclasses
 import itertools
 import json
 import os
@@ -322,6 +323,41 @@ def the_first_line_of_an_error_has_its_causes_and_no_row(stream: str) -> None:
     expect.assertRegex(errors[0],
                        r'^ExceptionGroup: .*; caused by .*"positive" \(SQLSTATE 23514\)\n'
                        r"DETAIL: .*\(north, -1\)\.\nSTACK: handler \(worker_handlers.py:\d+\)")
+
+
+@dataclasses.dataclass(frozen=True)
+class Frozen(Exception):
+    text: str
+
+
+class WithoutCode(Exception):
+    code = property(lambda self: {}["code"])
+
+
+class Proxy(Exception):
+    def __getattr__(self, name: str) -> Any:
+        raise KeyError(name)
+
+
+class Mute(Proxy):
+    def __str__(self) -> str:
+        return self.text
+
+
+@test(kind=KINDS, transactional=MODES)
+def any_exception_fails_its_job(stream: str, kind: str, transactional: bool) -> None:
+    def steps(job: Any) -> None:
+        raise kinds[job.data]("declined")
+
+    kinds = Frozen, WithoutCode, Proxy, Mute
+    add_many(db, stream, range(len(kinds)))
+    worker = Trial()
+    worker._on_error = None     # the log formats them too
+    worker.handler(stream, "g", transactional=transactional, policy=QUICK)(driven(kind, steps))
+    with worker:
+        until_drained(stream)
+    expect.assertEqual([error for _, error in dead(stream)],
+                       ["Frozen: declined", "WithoutCode: declined", "Proxy: declined", "Mute"])
 
 
 @test(kind=KINDS)

@@ -43,6 +43,16 @@ def lines(error: BaseException) -> list[str]:
 
 
 def describe(error: BaseException) -> str:
+    """Never raises, although any attribute or method of the application's exception may."""
+    text = type(error).__name__
+    with contextlib.suppress(Exception):
+        text += f": {error}"
+    with contextlib.suppress(Exception):
+        text = in_full(error)
+    return re.sub(r"\n\w*$|\0", "", clip(text, REASON_BYTES))
+
+
+def in_full(error: BaseException) -> str:
     """The causes and their codes on the first line, by which errors are grouped, then details."""
     if isinstance(error, TimedOut):
         return str(error)
@@ -54,7 +64,7 @@ def describe(error: BaseException) -> str:
         text += "\nSTACK: " + ", ".join(
             f"{frame.f_code.co_name} ({os.path.basename(frame.f_code.co_filename)}:{line})"
             for frame, line in frames)
-    return re.sub(r"\n\w*$|\0", "", clip(text, REASON_BYTES))
+    return text
 
 
 @contextlib.contextmanager
