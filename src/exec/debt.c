@@ -4,7 +4,8 @@
  *
  * 1. When a query ends, skips.c says how many of its jobs are owed.
  * 2. The transaction pays by releasing jobs of that query with xnack.
- * 3. A commit or PREPARE TRANSACTION fails if a debt is unpaid.
+ * 3. A commit or PREPARE TRANSACTION fails if a debt is unpaid.  It only warns if the query has
+ *    passed the jobs on, because the program may have forwarded them instead.
  *
  * Payments are counted from what is left of the transaction, so savepoints need no bookkeeping.
  */
@@ -19,7 +20,7 @@
 /* A query with a debt. */
 typedef struct Debtor
 {
-	int64		jobs;
+	Debt		debt;
 	const char *command;
 	uint64		first;			/* numbers of its receipts */
 	uint64		last;
@@ -29,13 +30,18 @@ typedef struct Debtor
 
 static Debtor *newest;
 
+static bool
+is_paid(const Debtor *debtor)
+{
+	return !receipt_any_left(debtor->first, debtor->last) ||
+		receipt_handed_back(debtor->first, debtor->last) >= debtor->debt.jobs;
+}
+
 /* Forget paid debts, unless a rollback could undo the payment and keep the delivery. */
 static void
 forget_paid(void)
 {
-	while (newest != NULL && newest->sub >= GetCurrentSubTransactionId() &&
-		   (!receipt_any_left(newest->first, newest->last) ||
-			receipt_handed_back(newest->first, newest->last) >= newest->jobs))
+	while (newest != NULL && newest->sub >= GetCurrentSubTransactionId() && is_paid(newest))
 	{
 		Debtor	   *paid = newest;
 
@@ -45,30 +51,51 @@ forget_paid(void)
 }
 
 void
-debt_record(const Consumption *query, int64 jobs)
+debt_record(const Consumption *query, Debt debt)
 {
 	Debtor	   *debtor = MemoryContextAlloc(TopTransactionContext, sizeof(Debtor));
 
 	/* Counting gets slower as the transaction grows, so do not leave it all to the commit. */
 	forget_paid();
 	*debtor = (Debtor) {
-		jobs, query->command, query->first, query->last->number, query->sub, newest
+		debt, query->command, query->first, query->last->number, query->sub, newest
 	};
 	newest = debtor;
+}
+
+static const Debtor *
+find_unpaid(DebtKind kind)
+{
+	const Debtor *debtor = newest;
+
+	while (debtor != NULL && (debtor->debt.kind != kind || is_paid(debtor)))
+		debtor = debtor->older;
+	return debtor;
 }
 
 static void
 require_payment(void)
 {
-	forget_paid();
-	if (newest == NULL)
-		return;
-	strm_spare_attempts();
-	ereport(ERROR,
-			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("commit would discard entries that %s has consumed", newest->command),
-			 errdetail("SKIP LOCKED has skipped a row, and too few entries were released."),
-			 errhint("Release the entries of all skipped rows with xnack before the commit.")));
+	const Debtor *debtor = find_unpaid(DEBT_FAILS);
+
+	if (debtor != NULL)
+	{
+		strm_spare_attempts();
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("commit would discard entries that %s has consumed", debtor->command),
+				 errdetail("SKIP LOCKED has skipped a row, and too few entries were released."),
+				 errhint("Select the entries of skipped rows, and release them with xnack.")));
+	}
+	debtor = find_unpaid(DEBT_WARNS);
+	if (debtor != NULL)
+		ereport(WARNING,
+				(errmsg("%s acknowledges entries that the query may not have used",
+						debtor->command),
+				 errdetail("SKIP LOCKED has skipped more rows than entries were released.  "
+						   "Entries that were not released are not delivered again."),
+				 errhint("Release the entries of skipped rows with xnack, unless you have "
+						 "forwarded them.")));
 }
 
 static void

@@ -1,0 +1,34 @@
+-- Workers that lock their jobs' rows with SKIP LOCKED.  Those that hand the skipped jobs back must
+-- never be refused, and those that only join must be refused before they lose one.
+
+CALL subscribe('tolls', 'g');
+SELECT xcfgset('tolls', delete_acked => true);
+
+CREATE TABLE booth AS SELECT generate_series(0, 4) AS booth;
+CREATE TABLE toll_handed_back (entry streamid);
+
+CREATE VIEW toll AS SELECT id, fields, (fields->>'job')::bigint % 5 AS booth
+	FROM xconsume('tolls', 'g', me(), count => 20);
+
+CREATE PROCEDURE collect_or_hand_back() LANGUAGE sql AS $$
+	WITH job AS (TABLE toll),
+	locked AS (
+		SELECT booth FROM booth WHERE booth IN (SELECT booth FROM job) FOR UPDATE SKIP LOCKED),
+	flagged AS (SELECT *, booth IN (TABLE locked) AS got FROM job),
+	back AS (
+		INSERT INTO toll_handed_back SELECT id FROM flagged WHERE NOT got
+		RETURNING xnack('tolls', 'g', 'SILENT', entry))
+	SELECT count(settle('tolls', 'g', 'done', id, fields)) FROM flagged WHERE got
+$$;
+
+INSERT INTO client VALUES ('attendant', 'produce', 1, 60);
+INSERT INTO action (client, weight, statement, allowed_errors) VALUES
+	('producer', 3, $$SELECT xadd('tolls', f) FROM new_jobs('tolls', 5) f$$, '{}'),
+	('attendant', 1, $$SELECT pg_sleep(0.1)
+		FROM (SELECT FROM booth ORDER BY random() LIMIT 1 FOR UPDATE SKIP LOCKED) b$$, '{}'),
+	('consumer', 3, 'CALL collect_or_hand_back()', '{}'),
+	('consumer', 1, $$SELECT settle('tolls', 'g', 'done', id, fields) FROM (
+		SELECT id, fields FROM toll JOIN booth b USING (booth) FOR UPDATE OF b SKIP LOCKED) j$$,
+		'{0A000}');
+
+CREATE VIEW covered.jobs_of_skipped_rows_are_handed_back AS SELECT FROM toll_handed_back;
