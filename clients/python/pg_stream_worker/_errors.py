@@ -44,11 +44,12 @@ def lines(error: BaseException) -> list[str]:
 
 def describe(error: BaseException) -> str:
     """Never raises, although any attribute or method of the application's exception may."""
-    text = type(error).__name__
-    with contextlib.suppress(Exception):
-        text += f": {error}"
-    with contextlib.suppress(Exception):
+    try:
         text = in_full(error)
+    except Exception:
+        text = type(error).__name__
+        with contextlib.suppress(Exception):
+            text += f": {error}"
     return re.sub(r"\n\w*$|\0", "", clip(text, REASON_BYTES))
 
 
