@@ -3,32 +3,15 @@ use strict;
 use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Cluster;
-use PostgreSQL::Test::Utils;
+use FakeClock qw(set_clock with_fake_clock);
 use StreamTest;
 use Test::More;
 
-my ($library) = glob('/usr/lib/*/faketime/libfaketime.so.1');
-die 'libfaketime is missing: test/setup.sh test' unless defined $library;
-
-my $file = PostgreSQL::Test::Utils::tempdir() . '/clock';
 my $minute = 0;
 
 # Snoozes begin and end in the middle of a minute, and the view is read at its end.
-sub set_clock
-{
-	my @time = ($minute / 60, $minute % 60, $minute == 0 ? 29 : 59);
-
-	append_to_file("$file.new", sprintf('2040-01-01 %02d:%02d:%02d', @time));
-	rename("$file.new", $file) or die $!;
-	return;
-}
-
-set_clock();
-my $node = do {
-	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE)} = ($library, $file);
-	local @ENV{qw(FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)} = (1, 1);
-	stream_node('main', conf => "search_path = 'public, stream'\n");
-};
+set_clock($minute, 29);
+my $node = with_fake_clock(sub { stream_node('main', conf => "search_path = 'public, stream'\n") });
 
 sub sql { return $node->safe_psql('postgres', shift) }
 
@@ -61,7 +44,7 @@ sub release
 
 sub commit { return sql("SELECT xgroup_createconsumer('$_[0]', 'g', 'c$minute')") }
 sub add { return sql(qq{SELECT xadd('$_[0]', '{"a": 1}')}) }
-sub go_to { $minute = shift; return set_clock() }
+sub go_to { $minute = shift; return set_clock($minute, 59) }
 
 # The history of the last hour, given the minutes from which the jobs count.
 sub expected
@@ -95,11 +78,7 @@ sql("SELECT xgroup_declare('steady', 'g')");
 for my $next (240, 280, 281, 282) { go_to($next); add('steady') }
 is(history('steady'), expected(210, 240, 280, 281, 282), 'a value that began over an hour ago');
 
-{
-	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE)} = ($library, $file);
-	local @ENV{qw(FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)} = (1, 1);
-	$node->restart;
-}
+with_fake_clock(sub { $node->restart });
 add('steady');
 is(history('steady'), '282=5', 'no minute before a restart is made up');
 

@@ -3,30 +3,16 @@ use strict;
 use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Cluster;
-use PostgreSQL::Test::Utils;
+use FakeClock qw(set_clock with_fake_clock);
 use StreamTest;
 use Test::More;
 
 my $groups = $ENV{THROUGHPUT_GROUPS} // 200;
-my ($library) = glob('/usr/lib/*/faketime/libfaketime.so.1');
-die 'libfaketime is missing: test/setup.sh test' unless defined $library;
-
-my $file = PostgreSQL::Test::Utils::tempdir() . '/clock';
+my $conf = "search_path = 'public, stream'\nstream.memory = '256MB'\n";
 my $minute = 0;
 
-sub set_clock
-{
-	append_to_file("$file.new", sprintf('2040-01-01 %02d:%02d:30', $minute / 60, $minute % 60));
-	rename("$file.new", $file) or die $!;
-	return;
-}
-
-set_clock();
-my $node = do {
-	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE)} = ($library, $file);
-	local @ENV{qw(FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)} = (1, 1);
-	stream_node('main', conf => "search_path = 'public, stream'\nstream.memory = '256MB'\n");
-};
+set_clock($minute, 30);
+my $node = with_fake_clock(sub { stream_node('main', conf => $conf) });
 
 sub sql { return $node->safe_psql('postgres', shift) }
 
@@ -38,7 +24,7 @@ sub work
 	for (1 .. $minutes)
 	{
 		$minute++;
-		set_clock();
+		set_clock($minute, 30);
 		sql(qq{
 			SELECT xadd('s' || n, '{"a": 1}') FROM generate_series(1, $groups / 100) n;
 			DO \$\$ BEGIN FOR s IN 1..$groups / 100 LOOP
@@ -65,7 +51,7 @@ is( sql(q{SELECT count(*), max(minute) - min(minute), sum(added), sum(finished) 
 is(sql('SELECT DISTINCT finished, recent_finished FROM progress'), '72|6', 'the totals go on');
 
 $minute += 30;
-set_clock();
+set_clock($minute, 30);
 is( sql(q{SELECT count(*), (SELECT sum(recent_finished) FROM progress) FROM throughput}),
 	31 * $groups . '|0',
 	'old minutes of an idle group drop out');
