@@ -104,12 +104,24 @@ start_behind_lock('stubborn', '{}');
 wait_for { sql(q{SELECT count(*) FROM pg_locks WHERE waitstart < now() - interval '0.2s'}) }
 'a wait that can reach the check for deadlocks';
 is(finish() . ' ' . sql('SELECT last_value FROM cancels'), '100 1', 'a wait is cancelled once');
-$application->quit;
+
+sql(q{UPDATE counter SET attempts = 0; SELECT xhandle('bumps', 'g', NULL), xdrop('bumps');
+	SELECT xgroup_declare('bumps', 'own');
+	SELECT xadd('bumps', fields('n', n)) FROM generate_series(1, 100) n});
+$application->query_safe('BEGIN; SELECT FROM counter WHERE n = 50 FOR UPDATE');
+my $caller = $node->background_psql('postgres');
+$caller->query_until(qr/started/, "\\echo started\nCALL work('bumps', 'own', 'bump');\n");
+wait_for { sql(q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'transactionid'}) }
+'the wait of CALL work';
+is(sql('SELECT count(*) FROM (SELECT FROM counter FOR UPDATE SKIP LOCKED) free'),
+	99, "CALL work waits without other jobs' locks");
+is(finish(), 100, 'and runs each job once');
+$_->quit for $caller, $application;
 
 my (undef, $done, $warnings) = $node->psql('postgres', q{
 	DECLARE own CURSOR WITH HOLD FOR SELECT;
 	SELECT FROM xgroup_declare('beside', 'g'), xadd('beside', '{"n": 1}');
-	CALL work('beside', 'g', 'bump')});
+	CALL work('beside', 'g', 'bump', '{"batch": 100}')});
 is("$done$warnings", '1|0', 'an open cursor causes no warning');
 
 done_testing();

@@ -237,8 +237,9 @@ SELECT xgroup_declare('quota', 'g', '{"rate": 60, "rate_period": "300 days", "bu
 SELECT xadd('quota', fields('v', 1, 'sql', CASE n % 10
 	WHEN 5 THEN 'CREATE TEMP TABLE t() ON COMMIT DROP' ELSE 'SELECT' END))
 FROM generate_series(1, 60) n;
-CALL work('quota', 'g', 'priced');
+SELECT xhandle('quota', 'g', 'priced');
 SQL
+wait_for { !sql(q{SELECT waiting + active FROM queues WHERE stream = 'quota'}) } 'the whole burst';
 is(sql('SELECT count(*) FROM price'), 60, 'each delivery that the rate allows runs a job');
 
 done_testing();

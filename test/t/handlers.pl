@@ -118,7 +118,8 @@ for my $function (qw(one many))
 
 sql("SELECT stream.xgroup_declare('call', 'g', '{\"max_deliveries\": 1}')");
 add('call', 2000, $mixed);
-is(sql(q{SET client_min_messages = error; CALL stream.work('call', 'g', 'one', idle => '10ms')}),
+is(sql(q{SET client_min_messages = error;
+		CALL stream.work('call', 'g', 'one', '{"batch": 100}', idle => '10ms')}),
 	'1988|12', 'work() counts its jobs');
 is(dead('call'), $errors, 'and has the same outcomes');
 is(sqlstate($node, q{BEGIN; CALL stream.work('call', 'g', 'one')}), '25001', 'it must commit');
@@ -157,7 +158,8 @@ for my $key (qw(catch_one catch_many work_catch_one work_catch_many))
 			|| ('{caught,deferred,reversed,wrapped}'::text[])[1 + (n - 1) / 20] END});
 	sql($key eq $function
 		? "SELECT stream.xhandle('$key', 'g', '$function')"
-		: "SET client_min_messages = error; CALL stream.work('$key', 'g', '$function')");
+		: qq{SET client_min_messages = error;
+			CALL stream.work('$key', 'g', '$function', '{"batch": 100}')});
 	until_true("SELECT waiting + active = 0 $queue");
 	is(done($key) . ' ' . root("SELECT delayed, retrying $queue"),
 		'82|82|1 4|0', "$key: a snooze holds although it is caught");

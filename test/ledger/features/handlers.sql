@@ -41,4 +41,5 @@ INSERT INTO action VALUES
 	('producer', 1, $$CALL produce('staged', 3)$$, 'transaction'),
 	('consumer', 1, $$SELECT xhandle(stream, grp, handler::regproc, options) FROM handlers
 		WHERE state = 'off'$$, 'autocommit'),
-	('consumer', 1, $$CALL stream.work('handled', 'each', 'handle_job')$$, 'autocommit');
+	('consumer', 1, $$CALL stream.work('handled', 'each', 'handle_job',
+		CASE WHEN random() < 0.8 THEN '{"batch": 100}'::jsonb END)$$, 'autocommit');
