@@ -7,7 +7,9 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
 #include "executor/spi.h"
+#include "miscadmin.h"
 
 #include "exec/pl_statement.h"
 #include "exec/stored.h"
@@ -19,6 +21,8 @@ typedef struct Watch
 	uint64		nrows;
 	uint64		first;			/* numbers of the receipts */
 	uint64		last;
+	bool		required;
+	const char *command;
 } Watch;
 
 static void
@@ -26,16 +30,28 @@ check_fetched(void *arg)
 {
 	const Watch *watch = arg;
 
-	if (watch->portal->portalPos < watch->nrows)
+	if (watch->portal->portalPos >= watch->nrows)
+		return;
+	if (watch->required)
 		receipt_refuse(watch->first, watch->last);
+	else if (IsTransactionState())
+	{
+		/* No error may interrupt the drop. */
+		HOLD_INTERRUPTS();
+		warn_of_share(watch->command);
+		RESUME_INTERRUPTS();
+	}
 }
 
 static void
-watch_portal(Portal portal, const Consumption *query, uint64 nrows)
+watch_portal(Portal portal, const Consumption *query, uint64 nrows, bool required)
 {
 	Watch	   *watch = MemoryContextAlloc(portal->portalContext, sizeof(Watch));
 
-	*watch = (Watch) {{check_fetched, watch}, portal, nrows, query->first, query->last->number};
+	*watch = (Watch) {
+		{check_fetched, watch}, portal, nrows, query->first, query->last->number, required,
+		query->command
+	};
 	MemoryContextRegisterResetCallback(portal->portalContext, &watch->on_drop);
 }
 
@@ -50,7 +66,7 @@ portal_of_execute(const Run *run)
 }
 
 void
-stored_follow(const Run *run, int64 nrows)
+stored_follow(const Run *run, int64 nrows, bool required)
 {
 	Portal		portal = ActivePortal;
 
@@ -61,7 +77,11 @@ stored_follow(const Run *run, int64 nrows)
 
 	/* A loop that may prefetch leaves no trace of how far it got. */
 	if (portal != NULL && (!portal->portalPinned || SPI_inside_nonatomic_context()))
-		watch_portal(portal, run->query, nrows);
+		watch_portal(portal, run->query, nrows, required);
 	else if (nrows > 1 && !pl_statement_uses_all_rows())
-		reject_query(run->query, FAULT_STOPS);
+	{
+		if (required)
+			reject_query(run->query, FAULT_STOPS);
+		warn_of_share(run->query->command);
+	}
 }
