@@ -299,6 +299,18 @@ await test('the first line of an error has its causes and no row, whatever the l
 		stored[0].split('\n')[0]]);
 });
 
+await test('a message of several lines keeps them all', async () => {
+	const lines = 'name\n  required\nemail\n  required';
+
+	await run({},
+		() => { throw new Error(`invalid\n${lines}`, { cause: new Error(`form\n${lines}`) }); },
+		() => { throw new Error(JSON.stringify([{ error: 'declined' }], null, 2)); });
+	assert.deepEqual(await column(`SELECT split_part(error, E'\\nSTACK', 1)
+		FROM stream.xjobs($1, 'g', 'dead') ORDER BY id`, stream), [
+		'Error: invalid; caused by Error: form\nDETAIL: name required email required',
+		'Error: [ { "error": "declined" } ]']);
+});
+
 await test('a long message keeps its end and its code', async () => {
 	const error = new Error(`insert ${'($1), '.repeat(500)} - duplicate key`);
 

@@ -325,6 +325,20 @@ def the_first_line_of_an_error_has_its_causes_and_no_row(stream: str) -> None:
                        r"DETAIL: .*\(north, -1\)\.\nSTACK: handler \(worker_handlers.py:\d+\)")
 
 
+@test()
+def a_message_of_several_lines_keeps_them_all(stream: str) -> None:
+    def handler(job: Any) -> None:
+        raise ValueError(job.data) from OSError(f"form\n{lines}") if lines in job.data else None
+
+    lines = "name\n  required\nemail\n  required"
+    add_many(db, stream, [f"invalid\n{lines}", '{\n  "error": "declined"\n}'])
+    work_off(stream, handler)
+    stored = rows("SELECT error FROM stream.xjobs(%s, 'g', 'dead') ORDER BY id", stream)
+    expect.assertEqual([error.split("\nSTACK")[0] for error in stored], [
+        "ValueError: invalid; caused by OSError: form\nDETAIL: name required email required",
+        'ValueError: { "error": "declined" }'])
+
+
 @dataclasses.dataclass(frozen=True)
 class Frozen(Exception):
     text: str

@@ -36,6 +36,8 @@ def lines(error: BaseException) -> list[str]:
     parts = traceback.format_exception_only(type(error), error)
     text = "".join(part for part in parts if not part.startswith(" "))
     first, *rest = re.split(r"\s*\n\s*(?:DETAIL: +)?", re.sub(r"^(\S+: )\s+", r"\1", text.strip()))
+    if first.endswith(("{", "[")):      # indented JSON
+        first, rest = " ".join([first, *rest]), []
     for label, name in ("SQLSTATE", "sqlstate"), ("SQLSTATE", "pgcode"), ("code", "code"):
         if isinstance(code := getattr(error, name, None), (str, int)):
             return [f"{first} ({label} {code})", *rest]
@@ -59,8 +61,11 @@ def in_full(error: BaseException) -> str:
         return str(error)
     chain = [lines(each) for each in causes(error)]
     text = "; caused by ".join(clip(each[0], FIRST_LINE_BYTES // len(chain)) for each in chain)
-    if details := " ".join(dict.fromkeys(line for each in chain for line in each[1:])):
-        text += f"\nDETAIL: {clip(details, REASON_BYTES // 2)}"
+    details = ""
+    for rest in (" ".join(each[1:]) for each in chain):
+        details += "" if rest in details else f" {rest}"    # a wrapper may quote its cause
+    if details:
+        text += f"\nDETAIL:{clip(details, REASON_BYTES // 2)}"
     if frames := list(traceback.walk_tb(error.__traceback__))[:-FRAMES - 1:-1]:
         text += "\nSTACK: " + ", ".join(
             f"{frame.f_code.co_name} ({os.path.basename(frame.f_code.co_filename)}:{line})"
