@@ -312,7 +312,7 @@ await test('a message of several lines keeps them all', async () => {
 });
 
 await test('a long message keeps its end and its code', async () => {
-	const error = new Error(`insert ${'($1), '.repeat(500)} - duplicate key`);
+	const error = new Error(`insert\n${'($1), '.repeat(500)} - duplicate key`);
 
 	await run({}, () => { throw Object.assign(error, { code: '23505', severity: 'ERROR' }); });
 	assert.match((await dead()).join(), /^0: Error: insert .* - duplicate key \(SQLSTATE 23505\)$/);
