@@ -14,6 +14,7 @@ import threading
 HANDLE = "CALL library_handle(%s, %s, %s, %s, %s)"
 SOCKET = ".s.PGSQL.5432"
 PLANNED = "P0001"
+PLANNED_CONFLICT = "serialization_failure"
 LOST_CONNECTION = re.compile(r"None|E[A-Z]+|08...|57P0.|25006")
 RESTART_PROBABILITY = 0.01
 NEW_JOBS = "SELECT unpack_json(f) FROM new_jobs('library', batch('library', 4, 50)) f"
@@ -79,7 +80,10 @@ class LibraryWorkers:
     def report(self, worker: str, sqlstate, message: str) -> None:
         if sqlstate == PLANNED or "has lost job" in message:
             return
-        if not (self.session.options.kills and LOST_CONNECTION.fullmatch(str(sqlstate))):
+        # A worker reports a planned conflict if a kill keeps it from releasing that job.
+        killed = LOST_CONNECTION.fullmatch(str(sqlstate)) or (
+            sqlstate == "40001" and PLANNED_CONFLICT in message)
+        if not (self.session.options.kills and killed):
             self.session.report.say(f"fault {sqlstate} {message} [{self.session.name}: {worker}]")
 
     def start_node(self, groups: list[str]):
@@ -134,8 +138,10 @@ class LibraryWorkers:
                 job.db.execute(HANDLE, earlier[0][1])
                 snooze(job)
             else:
-                with psycopg.connect(conninfo) as db:
+                # A connection's own block would roll back, and log it if a kill prevents that.
+                with contextlib.closing(psycopg.connect(conninfo)) as db:
                     db.execute(HANDLE, arguments("external", "threads", job))
+                    db.commit()
 
         async def in_loop(job) -> None:
             if hasattr(job, "db"):
