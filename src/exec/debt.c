@@ -20,7 +20,7 @@
 /* A query with a debt. */
 typedef struct Debtor
 {
-	Debt		debt;
+	Debts		debts;
 	const char *command;
 	uint64		first;			/* numbers of its receipts */
 	uint64		last;
@@ -31,17 +31,18 @@ typedef struct Debtor
 static Debtor *newest;
 
 static bool
-is_paid(const Debtor *debtor)
+has_paid(const Debtor *debtor, int64 jobs)
 {
-	return !receipt_any_left(debtor->first, debtor->last) ||
-		receipt_handed_back(debtor->first, debtor->last) >= debtor->debt.jobs;
+	return jobs == 0 || !receipt_any_left(debtor->first, debtor->last) ||
+		receipt_handed_back(debtor->first, debtor->last) >= jobs;
 }
 
 /* Forget paid debts, unless a rollback could undo the payment and keep the delivery. */
 static void
 forget_paid(void)
 {
-	while (newest != NULL && newest->sub >= GetCurrentSubTransactionId() && is_paid(newest))
+	while (newest != NULL && newest->sub >= GetCurrentSubTransactionId() &&
+		   has_paid(newest, newest->debts.expected))
 	{
 		Debtor	   *paid = newest;
 
@@ -51,35 +52,33 @@ forget_paid(void)
 }
 
 void
-debt_record(const Consumption *query, Debt debt)
+debt_record(const Consumption *query, Debts debts)
 {
 	Debtor	   *debtor = MemoryContextAlloc(TopTransactionContext, sizeof(Debtor));
+	int64		taken = receipt_rows_taken(query->first, query->last->number);
+
+	/* A job counts for each wrapper that may have returned it, but can be released only once. */
+	debts.expected = Max(debts.required, Min(debts.expected, taken));
 
 	/* Counting gets slower as the transaction grows, so do not leave it all to the commit. */
 	forget_paid();
 	*debtor = (Debtor) {
-		debt, query->command, query->first, query->last->number, query->sub, newest
+		debts, query->command, query->first, query->last->number, query->sub, newest
 	};
 	newest = debtor;
-}
-
-static const Debtor *
-find_unpaid(DebtKind kind)
-{
-	const Debtor *debtor = newest;
-
-	while (debtor != NULL && (debtor->debt.kind != kind || is_paid(debtor)))
-		debtor = debtor->older;
-	return debtor;
 }
 
 static void
 require_payment(void)
 {
-	const Debtor *debtor = find_unpaid(DEBT_FAILS);
+	const Debtor *unpaid = NULL;
 
-	if (debtor != NULL)
+	for (const Debtor *debtor = newest; debtor != NULL; debtor = debtor->older)
 	{
+		if (unpaid == NULL && !has_paid(debtor, debtor->debts.expected))
+			unpaid = debtor;
+		if (unpaid == NULL || has_paid(debtor, debtor->debts.required))
+			continue;
 		strm_spare_attempts();
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -87,12 +86,11 @@ require_payment(void)
 				 errdetail("SKIP LOCKED has skipped a row, and too few entries were released."),
 				 errhint("Select the entries of skipped rows, and release them with xnack.")));
 	}
-	debtor = find_unpaid(DEBT_WARNS);
-	if (debtor != NULL)
+	if (unpaid != NULL)
 		ereport(WARNING,
 				(errmsg("%s acknowledges entries that the query may not have used",
-						debtor->command),
-				 errdetail("SKIP LOCKED has skipped more rows than entries were released.  "
+						unpaid->command),
+				 errdetail("SKIP LOCKED may have affected more entries than were released.  "
 						   "Entries that were not released are not delivered again."),
 				 errhint("Release the entries of skipped rows with xnack, unless you have "
 						 "forwarded them.")));

@@ -73,11 +73,12 @@ rows_of(const PlanState *node)
 	return (int64) (node->instrument->ntuples + node->instrument->tuplecount);
 }
 
-bool
-has_skipped(const PlanState *node)
+int64
+rows_skipped(const PlanState *node)
 {
-	return IsA(node, LockRowsState) && rows_of(node) < rows_of(outerPlanState(node)) &&
-		has_skipping_mark(((const LockRows *) node->plan)->rowMarks);
+	if (!IsA(node, LockRowsState) || !has_skipping_mark(((const LockRows *) node->plan)->rowMarks))
+		return 0;
+	return rows_of(outerPlanState(node)) - rows_of(node);
 }
 
 bool

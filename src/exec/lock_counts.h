@@ -17,7 +17,7 @@ extern bool has_skipping_mark(const List *marks);
 extern int64 rows_of(const PlanState *node);
 
 /* A row that another transaction has just deleted, or changed so that it fails, counts as well. */
-extern bool has_skipped(const PlanState *node);
+extern int64 rows_skipped(const PlanState *node);
 
 /* May the LockRows node have been asked for more rows than it could lock, in any of its runs? */
 extern bool may_have_run_out(const PlanState *node);
