@@ -2,8 +2,8 @@
  * debt.c
  *	  Jobs that SKIP LOCKED has left undone, and that their transaction must still release.
  *
- * 1. When a query ends, skips.c says how many of its jobs are owed.
- * 2. The transaction pays by releasing jobs of that query with xnack.
+ * 1. When a query ends, skips.c says which of its calls owe jobs.
+ * 2. The transaction pays by releasing jobs of those calls with xnack.
  * 3. A commit or PREPARE TRANSACTION fails if a debt is unpaid.  It only warns if the query has
  *    passed the jobs on, because the program may have forwarded them instead.
  *
@@ -15,70 +15,140 @@
 #include "utils/memutils.h"
 
 #include "exec/debt.h"
+#include "exec/lock_counts.h"
 #include "exec/run.h"
 
-/* A query with a debt. */
+/* The calls that have a debt, after their query has ended. */
 typedef struct Debtor
 {
-	Debts		debts;
+	ReceiptSet	receipts;
+	int64		owed;
+	bool		fails;
 	const char *command;
-	uint64		first;			/* numbers of its receipts */
-	uint64		last;
-	SubTransactionId sub;		/* of its first call */
+	SubTransactionId sub;		/* of the query's first call */
 	struct Debtor *older;
 } Debtor;
 
 static Debtor *newest;
 
-static bool
-has_paid(const Debtor *debtor, int64 jobs)
+/* --- the end of a query --- */
+
+void
+debts_add(List **debts, Debt debt)
 {
-	return jobs == 0 || !receipt_any_left(debtor->first, debtor->last) ||
-		receipt_handed_back(debtor->first, debtor->last) >= jobs;
+	ListCell   *lc;
+
+	foreach(lc, *debts)
+	{
+		Debt	   *shared = lfirst(lc);
+
+		if (debt.lock == NULL || shared->lock != debt.lock)
+			continue;
+		shared->receipts = bms_union(shared->receipts, debt.receipts);
+		shared->jobs += debt.jobs;
+		shared->fails |= debt.fails;
+		return;
+	}
+	*debts = lappend(*debts, memcpy(palloc(sizeof(Debt)), &debt, sizeof(Debt)));
+}
+
+/* A released job makes up for one skip only, so the locks of the same calls add up. */
+static int64
+jobs_owed(const Debt *debt, const List *debts)
+{
+	int64		owed = 0;
+	ListCell   *lc;
+
+	if (debt->lock == NULL)
+		return debt->jobs;
+	foreach(lc, debts)
+	{
+		const Debt *part = lfirst(lc);
+
+		if (part->lock != NULL && bms_is_subset(part->receipts, debt->receipts))
+			owed += Min(rows_skipped(part->lock), part->jobs);
+	}
+	return Min(owed, debt->jobs);
+}
+
+bool
+debts_would_fail(const Consumption *query, const List *debts)
+{
+	ListCell   *lc;
+
+	foreach(lc, debts)
+	{
+		const Debt *debt = lfirst(lc);
+		ReceiptSet	receipts = {query->first, debt->receipts};
+
+		if (debt->fails && !receipt_handed_back(receipts, jobs_owed(debt, debts)))
+			return true;
+	}
+	return false;
+}
+
+/* --- until the commit --- */
+
+static bool
+is_paid(const Debtor *debtor)
+{
+	return receipt_handed_back(debtor->receipts, debtor->owed);
 }
 
 /* Forget paid debts, unless a rollback could undo the payment and keep the delivery. */
 static void
 forget_paid(void)
 {
-	while (newest != NULL && newest->sub >= GetCurrentSubTransactionId() &&
-		   has_paid(newest, newest->debts.expected))
+	while (newest != NULL && newest->sub >= GetCurrentSubTransactionId() && is_paid(newest))
 	{
 		Debtor	   *paid = newest;
 
 		newest = paid->older;
+		bms_free(paid->receipts.members);
 		pfree(paid);
 	}
 }
 
 void
-debt_record(const Consumption *query, Debts debts)
+debts_record(const Consumption *query, const List *debts)
 {
-	Debtor	   *debtor = MemoryContextAlloc(TopTransactionContext, sizeof(Debtor));
-	int64		taken = receipt_rows_taken(query->first, query->last->number);
-
-	/* A job counts for each wrapper that may have returned it, but can be released only once. */
-	debts.expected = Max(debts.required, Min(debts.expected, taken));
+	MemoryContext before;
+	ListCell   *lc;
 
 	/* Counting gets slower as the transaction grows, so do not leave it all to the commit. */
 	forget_paid();
-	*debtor = (Debtor) {
-		debts, query->command, query->first, query->last->number, query->sub, newest
-	};
-	newest = debtor;
+	before = MemoryContextSwitchTo(TopTransactionContext);
+	foreach(lc, debts)
+	{
+		const Debt *debt = lfirst(lc);
+		Debtor	   *debtor = palloc(sizeof(Debtor));
+
+		*debtor = (Debtor) {
+			{query->first, bms_copy(debt->receipts)},
+			jobs_owed(debt, debts), debt->fails, query->command, query->sub, newest
+		};
+		newest = debtor;
+	}
+	MemoryContextSwitchTo(before);
+}
+
+static const Debtor *
+find_unpaid(bool fails)
+{
+	const Debtor *debtor = newest;
+
+	while (debtor != NULL && (debtor->fails != fails || is_paid(debtor)))
+		debtor = debtor->older;
+	return debtor;
 }
 
 static void
 require_payment(void)
 {
-	const Debtor *unpaid = NULL;
+	const Debtor *debtor = find_unpaid(true);
 
-	for (const Debtor *debtor = newest; debtor != NULL; debtor = debtor->older)
+	if (debtor != NULL)
 	{
-		if (unpaid == NULL && !has_paid(debtor, debtor->debts.expected))
-			unpaid = debtor;
-		if (unpaid == NULL || has_paid(debtor, debtor->debts.required))
-			continue;
 		strm_spare_attempts();
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -86,10 +156,11 @@ require_payment(void)
 				 errdetail("SKIP LOCKED has skipped a row, and too few entries were released."),
 				 errhint("Select the entries of skipped rows, and release them with xnack.")));
 	}
-	if (unpaid != NULL)
+	debtor = find_unpaid(false);
+	if (debtor != NULL)
 		ereport(WARNING,
 				(errmsg("%s acknowledges entries that the query may not have used",
-						unpaid->command),
+						debtor->command),
 				 errdetail("SKIP LOCKED may have affected more entries than were released.  "
 						   "Entries that were not released are not delivered again."),
 				 errhint("Release the entries of skipped rows with xnack, unless you have "
