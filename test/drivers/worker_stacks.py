@@ -14,7 +14,7 @@ import re
 import subprocess
 import sys
 import threading
-import unittest
+import unittest.mock
 import uuid
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
@@ -752,6 +752,12 @@ def the_engine_adapts_values_on_every_connection(stream: str, is_async: bool) ->
         expect.assertEqual(worker.errors, [])
     expect.assertEqual(seen, [({"a": "1"}, ["1", Decimal("1.1")])] * 8)
     expect.assertRaises(TypeError, pg_stream_worker.job_engine, connect_args={"user": "other"})
+
+
+@test()
+def job_engine_refuses_sqlalchemy_1(stream: str) -> None:
+    with unittest.mock.patch.object(sqlalchemy, "__version__", "1.4.46"):
+        expect.assertRaisesRegex(RuntimeError, "needs SQLAlchemy 2", pg_stream_worker.job_engine)
 
 
 @test(kind=["Session", "Connection", "in a block"])

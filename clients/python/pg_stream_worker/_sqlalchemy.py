@@ -22,6 +22,9 @@ def job_engine(*, is_async: bool = False, **options: Any) -> Any:
         raise TypeError("job_engine() opens no connection, so it cannot apply connect_args; "
                         "put them in the Worker's connection string")
     sqlalchemy = importlib.import_module("sqlalchemy")
+    if sqlalchemy.__version__.startswith("1."):     # it has no dialect for psycopg 3
+        raise RuntimeError(f"job_engine() needs SQLAlchemy 2, not {sqlalchemy.__version__}; "
+                           "upgrade it, or write through job.db")
     # A pool would give one job's connection to another.  Closing a handle rolls it back.
     options["poolclass"] = sqlalchemy.NullPool
     options.setdefault("pool_reset_on_return", None)
