@@ -25,7 +25,6 @@ typedef struct Debtor
 	int64		owed;
 	bool		fails;
 	const char *command;
-	SubTransactionId sub;		/* of the query's first call */
 	struct Debtor *older;
 } Debtor;
 
@@ -74,71 +73,53 @@ jobs_owed(const Debt *debt, const List *debts)
 bool
 debts_would_fail(const Consumption *query, const List *debts)
 {
+	NackIndex	index = {0};
+	bool		fails = false;
 	ListCell   *lc;
 
 	foreach(lc, debts)
 	{
 		const Debt *debt = lfirst(lc);
-		ReceiptSet	receipts = {query->first, debt->receipts};
 
-		if (debt->fails && !receipt_handed_back(receipts, jobs_owed(debt, debts)))
-			return true;
+		fails |= debt->fails && !receipt_handed_back(receipt_set(query->first, debt->receipts),
+													 jobs_owed(debt, debts), &index);
 	}
-	return false;
-}
-
-/* --- until the commit --- */
-
-static bool
-is_paid(const Debtor *debtor)
-{
-	return receipt_handed_back(debtor->receipts, debtor->owed);
-}
-
-/* Forget paid debts, unless a rollback could undo the payment and keep the delivery. */
-static void
-forget_paid(void)
-{
-	while (newest != NULL && newest->sub >= GetCurrentSubTransactionId() && is_paid(newest))
-	{
-		Debtor	   *paid = newest;
-
-		newest = paid->older;
-		bms_free(paid->receipts.members);
-		pfree(paid);
-	}
+	nack_index_free(&index);
+	return fails;
 }
 
 void
 debts_record(const Consumption *query, const List *debts)
 {
-	MemoryContext before;
+	MemoryContext before = MemoryContextSwitchTo(TopTransactionContext);
 	ListCell   *lc;
 
-	/* Counting gets slower as the transaction grows, so do not leave it all to the commit. */
-	forget_paid();
-	before = MemoryContextSwitchTo(TopTransactionContext);
 	foreach(lc, debts)
 	{
 		const Debt *debt = lfirst(lc);
 		Debtor	   *debtor = palloc(sizeof(Debtor));
 
 		*debtor = (Debtor) {
-			{query->first, bms_copy(debt->receipts)},
-			jobs_owed(debt, debts), debt->fails, query->command, query->sub, newest
+			receipt_set(query->first, debt->receipts),
+			jobs_owed(debt, debts), debt->fails, query->command, newest
 		};
 		newest = debtor;
 	}
 	MemoryContextSwitchTo(before);
 }
 
+/* --- the commit --- */
+
 static const Debtor *
 find_unpaid(bool fails)
 {
+	NackIndex	index = {0};
 	const Debtor *debtor = newest;
 
-	while (debtor != NULL && (debtor->fails != fails || is_paid(debtor)))
+	while (debtor != NULL &&
+		   (debtor->fails != fails || receipt_handed_back(debtor->receipts, debtor->owed, &index)))
 		debtor = debtor->older;
+	nack_index_free(&index);
 	return debtor;
 }
 
@@ -170,7 +151,7 @@ require_payment(void)
 static void
 xact_callback(XactEvent event, void *arg)
 {
-	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
+	if (newest != NULL && (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE))
 		require_payment();
 	newest = NULL;
 }

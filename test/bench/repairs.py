@@ -68,6 +68,27 @@ def cancel_beside_producer(jobs: int) -> Instructions:
                           progress=alone.progress, commits=jobs // 10)
 
 
+@dataclass(frozen=True)
+class BesideLock(Instructions):
+    """Another session has locked the only account."""
+
+    def profile(self, db: Session) -> int:
+        with connect() as holder:
+            holder.run("BEGIN", "SELECT FROM account FOR UPDATE")
+            return super().profile(db)
+
+
+def release_skipped(jobs: int) -> Instructions:
+    """Each job has a call of its own, and is released after the last call."""
+    alone = once(jobs, f"""WITH j AS MATERIALIZED (
+            SELECT id, n FROM generate_series(1, {jobs}) n, xconsume('q', 'g', 'c', 1 + 0 * n)
+            ORDER BY id),
+        l AS (SELECT n FROM j, account a FOR UPDATE OF a SKIP LOCKED)
+        SELECT sum(xnack('q', 'g', 'SILENT', id)) FROM j WHERE n NOT IN (TABLE l)""",
+                 "CREATE TABLE account AS SELECT 1 AS balance")
+    return BesideLock(alone.setup, alone.script, runs=1, warmup=0, progress=alone.progress)
+
+
 def repairs() -> Iterator[Cost]:
     dead = "FROM xjobs_range('q', 'g', 'dead')"
     workloads: dict[str, Callable[[int], Instructions]] = {
@@ -75,6 +96,7 @@ def repairs() -> Iterator[Cost]:
             n, f"SELECT xcancel('q', 'g', array_agg(id), all_groups => true) {EVERY_OTHER}"),
         "run": lambda n: once(n, f"SELECT xrun('q', 'g', array_agg(id)) {EVERY_OTHER}"),
         "redrive": lambda n: once(n, "SELECT xredrive('q', 'g')", *KILL, "SELECT xtrim('q', 0)"),
+        "release_skipped": release_skipped,
         "cancel_delayed": lambda n: once(
             1, """SELECT xcancel('q', 'g', array_agg(id), all_groups => true)
                 FROM xjobs_range('q', 'g', 'delayed')""", *drained_table(n)),
