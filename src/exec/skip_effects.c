@@ -242,6 +242,25 @@ subtracts_matches(PlanState *node, const Skip *skip)
 		result_depends(right, skip);
 }
 
+/* A LIMIT or DISTINCT ON.  A plain DISTINCT compares all columns. */
+static bool
+picks_first_rows(const Plan *plan)
+{
+	return IsA(plan, Limit) ||
+		(IsA(plan, Unique) && ((const Unique *) plan)->numCols < list_length(plan->targetlist));
+}
+
+/* Do the rows come from a union, where another branch can stand in for a skipped row? */
+static bool
+has_fallback(PlanState *node, const Skip *skip)
+{
+	while (node != NULL && !is_union(node) && !is_join(node) && !IsA(node, SetOpState))
+		node = IsA(node, CteScanState) ? ((CteScanState *) node)->cteplanstate
+			: IsA(node, SubqueryScanState) ? ((SubqueryScanState *) node)->subplan
+			: outerPlanState(node);
+	return node != NULL && is_union(node) && result_depends(node, skip);
+}
+
 /* Can the skip make the node return a row or value that it otherwise would not? */
 static bool
 reveals_skip(PlanState *node, const Skip *skip)
@@ -251,6 +270,7 @@ reveals_skip(PlanState *node, const Skip *skip)
 	if (IsA(node, SetOpState))
 		return subtracts_matches(node, skip);
 	return (is_join(node) && returns_unmatched((JoinState *) node, skip)) ||
+		(picks_first_rows(node->plan) && has_fallback(node, skip)) ||
 		expression_depends(values_of(node), node, skip) ||
 		!only_matches(conditions_of(node), node, skip);
 }
