@@ -79,6 +79,32 @@ fill();
 sql(q{SELECT xdrop('s')});
 cmp_ok(sql('SELECT used FROM memory'), '<', 100_000, 'nor a dropped stream');
 
+# A row's range of ids grows when a later row is saved, so a session's copy can reach further than
+# the shared one.  Both must stay usable once the row's last entry is gone.
+my $add = q{SELECT xadd('s', fields('k', n % 2), n || '-0') FROM generate_series};
+my $take = q{SELECT FROM xconsume('s', 'g', 'c', 1)};
+
+sql(qq{SELECT xdrop('s'); SELECT xgroup_declare('s', 'g', '{"fair_key": "k"}');
+	$add(1, 200) n; SELECT FROM xconsume('s', 'g', 'c', 100);
+	SELECT xgroup_create('s', 'h', '100-0'); CALL fold()});
+$node->restart;
+sql(qq{$take; $add(301, 500) n; $take;
+	SET stream.test_point = 'leave-all'; CALL fold(); RESET stream.test_point; $take;
+	SELECT xdel('s', ARRAY(SELECT id FROM xrange('s', '101', '200')))});
+cmp_ok(cached(), '>', 0, 'a row without live entries is cached');
+for (
+	[ q{sum(lag) FROM xinfo_groups('s')}, 400 ],
+	[ q{sum(waiting) FROM queues}, 400 ],
+	[ q{id FROM xjobs_range('s', 'h', 'waiting', count => 1)}, '301-0' ],
+	[ q{count(*) FROM xconsume('s', 'h', 'c', 0)}, 200 ],
+	[ q{count(*) FROM xconsume('s', 'g', 'c', 0)}, 200 ])
+{
+	my ($query, $expected) = @$_;
+	my (undef, $result, $error) = $node->psql('postgres', "SELECT $query");
+
+	is("$result$error", $expected, "... and passed by $query");
+}
+
 # A row that the group has left goes about 8,000 jobs later.
 ($tenants, $each, $jobs) = (20, 1500, 30_000);
 fill();
