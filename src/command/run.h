@@ -29,7 +29,4 @@ typedef struct NewEntry
  */
 extern int	strm_add_run(Target *t, NewEntry *entries, int n, bool make);
 
-/* retention.c: strm_keep_limits, after so many entries were added at once. */
-extern void strm_keep_limits_after(Target *t, uint32 added);
-
 #endif							/* STREAM_COMMAND_RUN_H */

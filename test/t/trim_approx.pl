@@ -70,6 +70,26 @@ for my $limit (150, 1001)
 	is($removed, $limit - $limit % 100, "a limit of $limit counts uncommitted entries");
 }
 
+# A policy keeps the same entries whether they come in one call or one by one.
+for my $before (0, 217, 350)
+{
+	for my $bytes (1, 700)
+	{
+		my $entry = "fields('pad', repeat('x', $bytes))";
+		my $reset = q{SELECT FROM xdrop('s'); SELECT FROM xdeclare('s', '{"maxlen": 300}');
+			SELECT FROM xsetid('s', '9000000000000-0');} . add($before);
+		my @counts = (2, 60, 100, 101, 120, 350, 1001, 1050, 2550);
+		my ($in_one_call, $one_by_one) = map {
+			my $append = $_;
+
+			sql(join '', map { sprintf "$reset $append; SELECT xlen('s');", $_ } @counts);
+		} "SELECT count(*) FROM xadd_many('s', array_fill($entry, '{%d}'))",
+		  "SELECT count(xadd('s', $entry)) FROM generate_series(1, %d)";
+
+		is($in_one_call, $one_by_one, "a policy with $before entries, then values of $bytes bytes");
+	}
+}
+
 # The trimming transaction's entries lie below and among committed ones.
 for my $turns (1, 7, 35)
 {

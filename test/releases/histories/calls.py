@@ -120,8 +120,9 @@ class History:
         }, ensure_ascii=self.pick(True, False))
 
     def begin(self):
+        caps = [] if self.repairs else [{'maxlen': 300}]     # corrected: room for repairs
         self.sql('SELECT xdeclare(%(s)s, %(o)s), xdeclare(%(dead)s)',
-                 o=json.dumps(self.pick(*RETENTION)))
+                 o=json.dumps(self.pick(*RETENTION, *caps)))
         self.sql('SELECT xsetid(%(s)s, %(id)s), xsetid(%(dead)s, %(id)s)', id=f'{BASE}-0')
         for group in 'ab':
             policy = dict(self.pick(*POLICIES))
