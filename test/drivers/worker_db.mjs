@@ -1,5 +1,6 @@
 // The db of a transactional handler.
 import assert from 'node:assert/strict';
+import hooks from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import pg from 'pg';
 import { add, addMany } from 'pg-stream-worker';
@@ -12,6 +13,20 @@ async function run(options, ...handlers) {
 	await addMany(pool, stream, [...handlers.keys()]);
 	await start({ transactional: true, ...options }, (job) => handlers[job.data](job));
 	await finished();
+}
+
+/** Runs [handle, statement or number to write] in order, in a separate task for each handle. */
+async function interleave(steps) {
+	let next = 0;
+
+	await Promise.all([...new Set(steps.map(([handle]) => handle))].map(async (mine) => {
+		for (const [i, [handle, sql]] of steps.entries()) {
+			if (handle !== mine) continue;
+			await until(() => next === i);
+			await (Number(sql) ? write(handle, sql) : handle.query(sql)).catch(() => {});
+			next++;
+		}
+	}));
 }
 
 await test('what a failed attempt has left running cannot write', async () => {
@@ -51,6 +66,7 @@ await test('statements that were not awaited belong to the job', async () => {
 await test('db passes for a client, and release and end do nothing', async () => {
 	await run({}, async ({ db }) => {
 		assert(db instanceof pg.Client);
+		assert(!(db instanceof pg.Pool) && !Object.hasOwn(pg.Pool, Symbol.hasInstance));
 		assert(await db.connect() instanceof pg.Client);
 		db.release();
 		await db.end();
@@ -63,6 +79,65 @@ await test('db passes for a client, and release and end do nothing', async () =>
 		await add(db, 'next', db.escapeLiteral('x'));
 	});
 	assert.deepEqual([await written(), errors], [[1, 2, 3, 4, 5], []]);
+});
+
+await test("a query's object is read at the call", async () => {
+	const reused = { name: 'reused', text: 'INSERT INTO written VALUES ($1)' };
+
+	class Statement {
+		#n = 4;
+		get text() { return reused.text; }
+		get values() { return [this.#n]; }
+	}
+	await run({}, ({ db }) => Promise.all([
+		...[1, 2, 3].map((n) => db.query(Object.assign(reused, { values: [n] }))),
+		db.query(Object.freeze(new Statement()))]));
+	assert.deepEqual([await written(), errors], [[1, 2, 3, 4], []]);
+});
+
+/** Rolls back a write on db that follows a call of another service. */
+async function undoOwnWrite({ db }) {
+	const other = await db.connect();
+
+	await other.query('BEGIN');
+	await pool.query('SELECT');
+	await write(db, 1);
+	await other.query('ROLLBACK');
+	await write(db, 2);
+}
+
+await test("a rollback undoes its own code's write on another handle, and warns once", async () => {
+	const warnings = [];
+	const collect = ({ code }) => warnings.push(code);
+
+	process.on('warning', collect);
+	await run({}, undoOwnWrite, undoOwnWrite);
+	process.off('warning', collect);
+	assert.deepEqual([await written(), errors, warnings], [[2, 2], [], ['STREAM_WRITE_UNDONE']]);
+});
+
+await test('a runtime without async hooks refuses that rollback', async () => {
+	const { createHook } = hooks;
+
+	delete hooks.createHook;
+	await run({}, undoOwnWrite).finally(() => Object.assign(hooks, { createHook }));
+	assert.deepEqual(await written(), []);
+	assert.match(errors.join(), /would also undo/);
+});
+
+await test('the async hook is on only while a savepoint is open', async () => {
+	// Node gives promises an async id only while a hook is on.
+	const isOn = () => pool.query('SELECT').then(() =>
+		Object.getOwnPropertySymbols(Promise.resolve()).length > 0);
+	const seen = [];
+
+	await run({}, async ({ db }) => {
+		for (const sql of ['SELECT', 'BEGIN', 'COMMIT', 'BEGIN', 'ROLLBACK', 'SAVEPOINT s']) {
+			await db.query(sql);
+			seen.push(await isOn());
+		}
+	});
+	assert.deepEqual([...seen, await isOn()], [false, true, false, true, false, true, false]);
 });
 
 await test('a cursor that is left open is closed', async () => {
@@ -132,9 +207,8 @@ for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', 
 		await run({}, async ({ db }) => {
 			const handles = { db, a: await db.connect(), b: await db.connect() };
 
-			for (const [, name, sql] of scenario.steps.matchAll(/(\w+) ([^,]+)/g)) {
-				await (Number(sql) ? write(handles[name], sql) : handles[name].query(sql)).catch(() => {});
-			}
+			await interleave(Array.from(scenario.steps.matchAll(/(\w+) ([^,]+)/g),
+				([, name, sql]) => [handles[name], sql]));
 		});
 		assert.deepEqual([await written(), errors.map((error) => refusal.test(error))],
 			expected ? [expected, []] : [[], [true]]);
@@ -173,9 +247,8 @@ for (const [sql, harmless] of [
 		const around = (begin, rollback, outer, inner) => async ({ db }) => {
 			const handles = [db, await db.connect(), await db.connect()];
 
-			await handles[outer].query(begin);
-			await handles[inner].query(sql).catch(() => {});
-			await handles[outer].query(rollback);
+			await interleave([[handles[outer], begin], [handles[inner], sql],
+				[handles[outer], rollback]]);
 			await write(db, 7);
 		};
 
@@ -190,9 +263,7 @@ await test("a refused rollback lets the handler's error through", async () => {
 	await run({}, async ({ db }) => {
 		const other = await db.connect();
 
-		await other.query('BEGIN; SAVEPOINT s');
-		await write(db, 1);
-		await other.query('ROLLBACK TO s');
+		await interleave([[other, 'BEGIN; SAVEPOINT s'], [db, 1], [other, 'ROLLBACK TO s']]);
 		await other.query('ROLLBACK');
 		await write(db, 2);
 		throw new Error('mine');
@@ -204,7 +275,7 @@ for (const [steps, expected, refusal] of [
 	['BEGIN, 1, COMMIT, BEGIN, 2, COMMIT', [1, 2]],
 	['1, BEGIN, SELECT 1 / 0, ROLLBACK, 2', [1, 2]],
 	['BEGIN, SELECT 1 / 0, COMMIT, ROLLBACK, BEGIN, 1, COMMIT', [1]],
-	['BEGIN, 1, ROLLBACK, 2', [], /would also undo/],
+	['BEGIN, 1, ROLLBACK, 2', [2]],
 	['BEGIN, 1, COMMIT, ROLLBACK', [], /must not ROLLBACK/],
 ]) {
 	await test(`each statement on a new handle: ${steps}`, async () => {
@@ -238,7 +309,7 @@ await test('a rollback over a cursor fails only if that has written', async () =
 	await run({}, ...['random()', 'lo_create(0)'].map((call) => async ({ db, data }) => {
 		const other = await db.connect();
 
-		await other.query('BEGIN');
+		other.query('BEGIN'); // not awaited, so the cursor runs beside it
 		db.query(new pg.Query(`SELECT ${call}`));
 		await other.query('ROLLBACK');
 		await write(db, data);
@@ -255,8 +326,7 @@ await test('a savepoint is found on any handle, and behind a released one of its
 			}
 		},
 		async ({ db }) => {
-			await db.query('SAVEPOINT s');
-			await write(await db.connect(), 2);
+			await interleave([[db, 'SAVEPOINT s'], [await db.connect(), 2]]);
 			await db.query('SAVEPOINT s; RELEASE SAVEPOINT s; ROLLBACK TO s');
 		});
 	assert.deepEqual(await written(), [1]);

@@ -6,7 +6,8 @@ cd "$(dirname "$0")/../.."
 
 # Later versions need a newer Node.js than Debian 12's.
 prisma=6.19.0
-packages=(pg@8.23.1 knex@3.1.0 kysely@0.27.6 drizzle-orm@0.44.7 postgres@3.4.7 sequelize@6.37.7
+packages=(pg@8.23.1 knex@3.1.0 kysely@0.27.6 drizzle-orm@0.45.1 postgres@3.4.7 sequelize@6.37.7
+	drizzle-orm-0.44@npm:drizzle-orm@0.44.7
 	typeorm@0.3.27 pg-cursor@2.15.3 {prisma,@prisma/client,@prisma/adapter-pg}@"$prisma")
 quiet=(--prefer-offline --no-audit --no-fund --loglevel=error)
 wanted=$(echo "${packages[*]}"; cat test/orm/schema.prisma)
@@ -32,7 +33,7 @@ clients/build.sh node
 rm -rf build/orm/app
 mkdir build/orm/app
 cd build/orm/app
-cp "$root"/build/packages/pg-stream-worker-*.tgz "$root"/test/orm/{orms.mjs,*.ts} \
+cp "$root"/build/packages/pg-stream-worker-*.tgz "$root"/test/orm/{*.mjs,*.ts} \
 	"$root/test/drivers/worker_harness.mjs" .
 npm install --prefix . "${quiet[@]}" pg@8.23.1 @types/pg@8.11.15 @types/node@18.19.130 ./*.tgz
 # As in a real application, the ORMs and the worker share one copy of pg.

@@ -13,7 +13,7 @@ import { QueryTypes, Sequelize } from 'sequelize';
 import { DataSource } from 'typeorm';
 import { PrismaClient } from '../prisma/index.js';
 import {
-	column, dead, errors, finished, gate, pool, start, stream, test, transaction, value,
+	column, dead, errors, finished, pool, start, stream, test, transaction, value,
 } from './worker_harness.mjs';
 
 const manual = readFileSync(`${process.env.STREAM_TREE}/docs/clients.md`, 'utf8');
@@ -131,27 +131,6 @@ for (const [library, { write, nested }] of Object.entries(handlers)) {
 		await finished();
 		assert.deepEqual([await column('SELECT cents FROM invoice ORDER BY 1'), errors],
 			[jobs.flatMap((n) => [2 * n, 2 * n + 1]), Array(4).fill('busy')]);
-	});
-}
-
-for (const library of Object.keys(handlers)) {
-	await test(`${library}: a caught rollback does not lose the write beside it`, async () => {
-		const { write, nested } = handlers[library];
-
-		await addMany(pool, stream, [1]);
-		await start({ transactional: true }, async ({ db }) => {
-			const [begun, written] = [gate(), gate()];
-
-			await Promise.all([
-				nested(db, { cents: 0 }, async () => {
-					begun.open();
-					await written;
-					throw new Error('the coupon has expired');
-				}).catch(() => {}),
-				begun.then(() => write(db, { cents: 1 })).then(written.open)]);
-		});
-		await finished();
-		assert.match((await dead()).join(), /would also undo/);
 	});
 }
 

@@ -8,13 +8,18 @@ use Test::More;
 use Workers qw(owned_database);
 
 my $node = stream_node('orms');
-my $env = owned_database($node, 'orms');
-my $output;
 
-local @ENV{ keys %$env } = values %$env;
-my $exited = IPC::Run::run([ 'node', "$ENV{STREAM_ORM}/app/orms.mjs" ], '>', \$output, '2>&1');
+for my $name (qw(orms rollbacks))
+{
+	my $env = owned_database($node, $name);
+	my $output;
 
-ok(!defined $1, $2) while $output =~ /^(not )?ok (.*)/mg;
-ok($exited && $output =~ /^ok /m && $output !~ /^not ok /m, 'passes and exits') or diag($output);
+	local @ENV{ keys %$env } = values %$env;
+	my $exited = IPC::Run::run([ 'node', "$ENV{STREAM_ORM}/app/$name.mjs" ], '>', \$output, '2>&1');
+
+	ok(!defined $1, $2) while $output =~ /^(not )?ok (.*)/mg;
+	ok($exited && $output =~ /^ok /m && $output !~ /^not ok /m, "$name: passes and exits")
+	  or diag($output);
+}
 
 done_testing();
