@@ -4,6 +4,8 @@
  */
 #include "postgres.h"
 
+#include <signal.h>
+
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
@@ -34,6 +36,9 @@ on_timeout(void)
 		ProcDiePending = true;
 	QueryCancelPending = InterruptPending = true;
 	SetLatch(MyLatch);
+
+	/* A backend leads a process group, which has its children, such as COPY's PROGRAM. */
+	(void) kill(-MyProcPid, SIGINT);
 }
 
 /*
