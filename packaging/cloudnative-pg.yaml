@@ -28,6 +28,10 @@ spec:
     shared_preload_libraries: [stream]
     parameters:
       stream.memory: 1GB
+      stream.max_handlers: "8"
+      # Parallel queries must leave 16 slots free.
+      max_parallel_workers: "32"
+      max_worker_processes: "48"
 ---
 apiVersion: postgresql.cnpg.io/v1
 kind: Database
