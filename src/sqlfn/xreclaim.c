@@ -60,7 +60,7 @@ put_reclaimed(void *fcinfo, GroupRef group, Reclaimed r)
 }
 
 /*
- * xreclaim_all(): xreclaim of every group that has a policy with retry, in
+ * xreclaim_all(): xreclaim of every group that has a retry policy, in
  * every stream the caller may work with groups of.
  *
  * Rows (key, grp, released, dead), a row a group; a WARNING for one where it
