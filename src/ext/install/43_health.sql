@@ -11,7 +11,8 @@ GRANT EXECUTE ON FUNCTION stream.health_rows TO PUBLIC;
 CREATE VIEW stream.health AS SELECT * FROM stream.health_rows();
 COMMENT ON VIEW stream.health IS 'Whether each consumer group is healthy, and if not, why.';
 COMMENT ON COLUMN stream.health.stream IS 'name of the stream';
-COMMENT ON COLUMN stream.health.grp IS 'name of the consumer group; NULL if the stream is unusable';
+COMMENT ON COLUMN stream.health.grp IS
+    'name of the consumer group; NULL if the stream is unusable or has none';
 COMMENT ON COLUMN stream.health.status IS 'ok, warning, critical or unknown';
 COMMENT ON COLUMN stream.health.reason IS 'the cause, such as falling behind; NULL if it is ok';
 COMMENT ON COLUMN stream.health.detail IS 'a description for people';
