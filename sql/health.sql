@@ -173,6 +173,38 @@ DROP FOREIGN TABLE health_jobs;
 TABLE verdict;
 CALL pg_temp.clear();
 
+-- A queue that only snoozes is not ok, until a job finishes.  One snooze of each job is no fault.
+CALL pg_temp.queue('dozes', '0', '{"target": "20 ms"}');
+CALL pg_temp.attempt('dozes', 'SILENT', '50 ms');
+CALL pg_temp.queue('reminds', '0', '{"target": "20 ms"}');
+CALL pg_temp.attempt('reminds', 'SILENT', '1 day');
+SELECT xnack('h-dozes', 'g', 'SILENT', id, delay => '1 day')
+FROM xreadgroup('h-dozes', 'g', 'c', block => '1 min');
+SELECT xadd('h-reminds', '{"k": 1}', '99999999999999-0');	-- young however slowly this runs
+CALL pg_temp.attempt('reminds', 'SILENT', '1 day');
+SELECT queue, status, reason FROM verdict;
+CALL pg_temp.queue('dozes', '0');
+SELECT count(*) FROM xconsume('h-dozes', 'g', 'c');
+SELECT queue, status, reason FROM verdict;
+CALL pg_temp.clear();
+
+-- Without a backoff, the verdict on a failing job names that remedy.
+CALL pg_temp.queue('spins', '6 h');
+CALL pg_temp.attempt('spins', 'FAIL');
+CALL pg_temp.attempt('spins', 'FAIL');
+SELECT reason, detail ~ '"backoff"' AS advises FROM health WHERE stream = 'h-spins';
+CALL pg_temp.queue('spins', '0', '{"backoff": ["1s"]}');
+SELECT reason, detail ~ '"backoff"' AS advises FROM health WHERE stream = 'h-spins';
+CALL pg_temp.clear();
+
+-- Retention that waits for a group which does not exist.
+SELECT xdeclare('h-acked', '{"maxlen": 9, "refs": "ACKED"}'), xdeclare('h-log', '{"maxlen": 9}'),
+	xdeclare('h-deletes', '{"delete_acked": true}');
+TABLE verdict;
+SELECT xqueue('h-acked', 'g'), xqueue('h-deletes', 'g');
+TABLE verdict;
+CALL pg_temp.clear();
+
 -- The option.
 SELECT xgroup_declare('h-option', 'g', '{"target": "90s"}');
 SELECT options FROM options WHERE stream = 'h-option' AND grp = 'g';

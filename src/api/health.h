@@ -9,7 +9,7 @@
 
 typedef struct HealthInfo
 {
-	GroupRef	group;			/* no group: the whole stream is unusable; no key: all are */
+	GroupRef	group;			/* no group: about the whole stream; no key: about all */
 	const char *status;
 	const char *reason;			/* NULL: the queue is ok */
 	const char *detail;			/* likewise */

@@ -20,7 +20,7 @@ export interface Queue extends Name, Details,
 	paused: string;
 }
 
-/** A row of stream.health without a queue: an unusable stream, or a handler that has no group. */
+/** A row of stream.health without a queue: an unusable stream, or a missing group. */
 export type Unlisted = Details & Record<keyof Name, string | null>;
 
 interface Loaded {
@@ -29,15 +29,23 @@ interface Loaded {
 	complete: boolean;
 }
 
-/** The statuses of stream.health from worst to best, and their colours. */
+/** The colours of the statuses of stream.health. */
 const TONES: Record<string, string> = {
 	critical: 'bad', unknown: 'warn', warning: 'warn', ok: 'good',
 };
 
 const statusOf = (queue: Details): string => queue.status ?? 'unknown';
 
-/** Lower is worse. */
-export const severity = (queue: Details): number => Object.keys(TONES).indexOf(statusOf(queue));
+/** Every recent attempt has failed, and jobs are still being retried. */
+const onlyFails = (queue: Details & { retrying?: string | null }): boolean =>
+	Number(queue.recent_failed) > 1 && queue.recent_finished === '0' && Number(queue.retrying) > 0;
+
+const RANKS = ['critical', 'unknown', 'only fails', 'warning', 'dead jobs', 'ok'];
+
+/** Lower is worse.  A queue that only fails ranks high even before its jobs are late. */
+export const severity = (queue: Details): number => Math.min(
+	RANKS.indexOf(queue.reason === 'dead jobs' ? queue.reason : statusOf(queue)),
+	RANKS.indexOf(onlyFails(queue) ? 'only fails' : 'ok'));
 
 export const needsAttention = (queue: Details): boolean => statusOf(queue) !== 'ok';
 

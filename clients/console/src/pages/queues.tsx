@@ -42,9 +42,9 @@ function flowCells(queue: Queue, minutes: Minute[] | undefined, now: number): Ch
 
 type Counts = Partial<Pick<Queue, typeof STATES[number] | 'missed'>>;
 
-/** Nothing is known of an unusable stream.  Without their group, a handler's jobs can only wait. */
-const unlistedCounts = ({ grp }: Unlisted): Counts =>
-	grp === null ? {} : { active: '0', retrying: '0', dead: '0', missed: '0' };
+/** Nothing is known of an unusable stream.  Without their group, jobs can only wait. */
+const unlistedCounts = ({ grp, reason }: Unlisted): Counts => grp === null && reason !== 'no group'
+	? {} : { active: '0', retrying: '0', dead: '0', missed: '0' };
 
 /** A sum that lacks some queues is a lower bound. */
 function total(queues: Counts[], name: keyof Counts): string {
@@ -138,7 +138,7 @@ export async function queuesPage(request: Request): Promise<Page> {
 	const empty = name || show || params.offset
 		? <Empty title="No queue matches"><a href="/">Show all queues</a></Empty>
 		: <Empty title="No queues yet">
-			Create one with <code>SELECT stream.xgroup_declare('orders', 'billing')</code>.
+			Create one with <code>SELECT stream.xqueue('orders', 'billing')</code>.
 			Queues appear here if your role has SELECT on their stream.
 		</Empty>;
 
