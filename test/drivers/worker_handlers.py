@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
 import dataclasses
 import itertools
 import json
@@ -15,8 +16,8 @@ from typing import Any
 import pg_stream_worker._loan
 import psycopg
 from pg_stream_worker import Snooze, StartupError, add, add_many
-from worker_harness import (QUICK, Trial, administer, db, dead, driven, expect, main, pause, rows,
-                            test, until, until_drained, work_off, working, write, written)
+from worker_harness import (QUICK, Trial, administer, beside, db, dead, driven, expect, main, pause,
+                            rows, test, until, until_drained, work_off, working, write, written)
 
 HANG = "SELECT FROM stream.xread('never', '0', block => '1 h')"
 KINDS = "threads", "asyncio"
@@ -130,7 +131,7 @@ def an_orm_cannot_silently_undo_what_db_has_written(stream: str) -> None:
     def handler(job: Any) -> None:
         orm = job.connect()
         write(job, 0, orm)
-        write(job, 1)
+        beside(write, job, 1)
         with contextlib.suppress(psycopg.Error):
             orm.rollback()
 
@@ -145,13 +146,15 @@ with open(f"{os.path.dirname(__file__)}/worker_isolation.json") as table:
 
 @test(kind=KINDS, name=SCENARIOS)
 def isolation(stream: str, kind: str, name: str) -> None:
-    """worker_db.mjs explains the table."""
+    """worker_db.mjs explains the table.  Each handle is used as if by a task of its own."""
     def steps(job: Any) -> Any:
         handles = {"db": job.db, "a": (yield job.connect()), "b": (yield job.connect())}
+        contexts = {who: contextvars.Context() for who in handles}
         for step in SCENARIOS[name]["steps"].split(", "):
             who, sql = step.split(" ", 1)
+            call = (write, job, sql, handles[who]) if sql.isdigit() else (handles[who].execute, sql)
             with contextlib.suppress(psycopg.Error):
-                yield write(job, sql, handles[who]) if sql.isdigit() else handles[who].execute(sql)
+                yield beside(*call, context=contexts[who])
 
     add(db, stream, 1)
     worker = work_off(stream, driven(kind, steps), transactional=True, policy={"max_deliveries": 1})
@@ -228,21 +231,21 @@ def closing_a_handle_that_has_only_read_undoes_nothing(stream: str, kind: str) -
     expect.assertEqual((written(stream), dead(stream)), (["1"], []))
 
 
-@test(kind=KINDS, beside=["SELECT", "INSERT INTO done VALUES ('', '')"])
-def closing_a_handle_never_keeps_its_hidden_write(stream: str, kind: str, beside: str) -> None:
+@test(kind=KINDS, sql=["SELECT", "INSERT INTO done VALUES ('', '')"])
+def closing_a_handle_never_keeps_its_hidden_write(stream: str, kind: str, sql: str) -> None:
     def steps(job: Any) -> Any:
         yield job.db.execute(f"""CREATE FUNCTION pg_temp.f() RETURNS int LANGUAGE sql
             AS $$ INSERT INTO done VALUES ('{stream}', 'hidden') RETURNING 1 $$;
             CREATE TEMP VIEW v AS SELECT pg_temp.f()""")
         orm = yield job.connect()
         yield orm.execute("TABLE v")
-        yield job.db.execute(beside)
+        yield beside(job.db.execute, sql)
         yield orm.close()
 
     add(db, stream, 1)
     work_off(stream, driven(kind, steps), transactional=True, policy={"max_deliveries": 1})
     expect.assertEqual((written(stream), ["would also undo" in error for _, error in dead(stream)]),
-                       ([], [] if beside == "SELECT" else [True]))
+                       ([], [] if sql == "SELECT" else [True]))
 
 
 @test()
@@ -264,7 +267,7 @@ def a_pipeline_is_a_write_and_the_read_before_it_is_not(stream: str, reader: str
     def handler(job: Any) -> None:
         orm = job.connect()
         orm.execute("SELECT")
-        job.db.cursor().executemany("INSERT INTO done VALUES (%s, %s)", [(stream, "1")] * 2)
+        beside(job.db.cursor().executemany, "INSERT INTO done VALUES (%s, %s)", [(stream, "1")] * 2)
         if reader == "writes":
             write(job, 2, orm)
         orm.close()

@@ -2,6 +2,8 @@
 
 import asyncio
 import contextlib
+import contextvars
+import inspect
 import itertools
 import os
 import sys
@@ -84,6 +86,14 @@ def driven(kind: str, steps: Callable[[Any], Any]) -> Callable[[Any], Any]:
                     step = generator.send(result)
 
     return in_loop if kind == "asyncio" else in_thread
+
+
+def beside(function: Callable[..., Any], *arguments: Any,
+           context: contextvars.Context | None = None) -> Any:
+    """Calls the function as another thread or task would: outside the caller's transactions."""
+    context = contextvars.Context() if context is None else context
+    result = context.run(function, *arguments)
+    return asyncio.create_task(result, context=context) if inspect.iscoroutine(result) else result
 
 
 def pause(kind: str, event: threading.Event) -> Any:

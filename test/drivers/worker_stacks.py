@@ -30,7 +30,7 @@ import sqlalchemy.dialects.postgresql
 import sqlalchemy.ext.asyncio
 import sqlalchemy.orm
 from pg_stream_worker import (Policy, add, add_async, add_many, add_many_async, drain, drain_async)
-from worker_harness import (QUICK, db, dead, expect, main, rows, test, until, until_drained,
+from worker_harness import (QUICK, beside, db, dead, expect, main, rows, test, until, until_drained,
                             work_off, working, write, written)
 
 # Debian 12 has older ones, which only know psycopg 2.  The stage "python" must leave nothing out.
@@ -628,8 +628,8 @@ def a_write_that_outlives_its_block_is_logged_once(stream: str, stack: str, step
                 else:
                     orm.execute(sqlalchemy.select(1)) if orm else Note.objects.count()
 
-    stays = "db" in steps and "fail" not in steps
-    visible = stack == "Django" or steps.startswith("read")     # begin() tells the driver nothing
+    stays = "db" in steps and "fail" not in steps and not (stack == "Django" and "undo" in steps)
+    visible = steps.startswith("read")     # begin() tells the driver nothing
     expect.assertEqual((warnings_of(stream, handler, "did not cover"), written(stream)),
                        (stays and visible and "undo" in steps, ["db"] * 2 * stays))
 
@@ -709,7 +709,7 @@ def closing_a_session_keeps_a_lock_of_db_or_fails(stream: str, sql: str) -> None
     def handler(job: Any) -> None:
         with contextlib.suppress(sqlalchemy.exc.DBAPIError), engine.connect() as session:
             session.exec_driver_sql("SELECT")
-            job.db.execute("SELECT pg_advisory_xact_lock(1)")
+            beside(job.db.execute, "SELECT pg_advisory_xact_lock(1)")
             session.exec_driver_sql(sql)
         write(job, "free" if rows("SELECT pg_try_advisory_xact_lock(1)")[0] else "held")
 
@@ -797,7 +797,7 @@ def a_refused_rollback_lets_the_handlers_error_through(stream: str, way: str) ->
                 ends = {"close": handle.close, "text": lambda: handle.execute("ROLLBACK")}
                 afterwards.push_async_callback(ends.get(way, handle.rollback))
             await add_async(handle, "beside", 1)
-            await write(job, "beside")
+            await beside(write, job, "beside")
             raise Undo
 
     async def drained() -> None:
@@ -893,13 +893,13 @@ def a_refused_rollback_does_not_replace_a_snooze(stream: str, is_async: bool) ->
     def in_thread(job: Any) -> None:
         with engine.begin() as connection:
             connection.exec_driver_sql("SET LOCAL jit = off")
-            job.db.execute("NOTIFY beside")
+            beside(job.db.execute, "NOTIFY beside")
             decide(job)
 
     async def coroutine(job: Any) -> None:
         async with engine.begin() as connection:
             await connection.exec_driver_sql("SET LOCAL jit = off")
-            await job.db.execute("NOTIFY beside")
+            await beside(job.db.execute, "NOTIFY beside")
             decide(job)
 
     if not NEW_SQLALCHEMY:

@@ -1,11 +1,22 @@
-"""A job's savepoints and who has written or locked in them, so that no rollback harms another."""
+"""A job's savepoints and who has written or locked in them, so that no rollback harms another.
+
+A transaction's own code is the thread or task that has begun it, and whatever inherits that context
+afterwards, such as a new task.  All other code runs beside the transaction.
+"""
 
 import asyncio
+import contextvars
 import threading
 from dataclasses import dataclass, field
 from typing import Any
 
+from . import _collector
+
 NESTED = "stream_nested_"       # begins the name of a savepoint that stands for a transaction
+
+# The transactions whose own code is running.
+inside: contextvars.ContextVar[tuple["Savepoint", ...]] = contextvars.ContextVar(
+    "inside", default=())
 
 
 def current_actor() -> object:
@@ -19,13 +30,14 @@ def current_actor() -> object:
 class Savepoint:
     owner: Any
     name: str
-    db_statements: int = 0  # how many job.db had run before it, if it stands for a transaction
     shared: bool = False    # another handle has run a statement since
     actor: object = field(default_factory=current_actor)    # the task or thread that has set it
     kept: bool = False      # that actor has released it with a block of job.db; it can only commit
     rollbacks: int = 0      # that have reached or passed it
     writers: set[Any] = field(default_factory=set)      # after it, and before the next
     lockers: set[Any] = field(default_factory=set)      # likewise, for locks
+    own: set[Any] = field(default_factory=set)      # the handles on which its own code has written
+    beside: set[Any] = field(default_factory=set)   # those on which other code has, or has locked
 
 
 class History(list[Savepoint]):
@@ -33,6 +45,12 @@ class History(list[Savepoint]):
 
     mark: bytes | None = None
     active: Any = None      # the handle that has run a statement since the mark
+    scope: tuple[Savepoint, ...] = ()       # the value of inside for that statement
+
+    def enter(self, start: Savepoint) -> None:
+        """Makes the caller the transaction's own code."""
+        still_open = (each for each in inside.get() if each in self or each is each.owner._block)
+        inside.set((*still_open, start))
 
     def since(self, name: str) -> list[Savepoint]:
         """The newest savepoint of that name, and those after it."""
@@ -41,16 +59,21 @@ class History(list[Savepoint]):
     def note(self, mark: bytes | None) -> None:
         """The first word of write_mark() stands for writes, and the second for locks."""
         if self and self.active:
-            if not (mark and self.mark) or mark.split()[0] != self.mark.split()[0]:
+            if wrote := not (mark and self.mark) or mark.split()[0] != self.mark.split()[0]:
                 self[-1].writers.add(self.active)
-            if mark and self.mark and mark.split()[1] != self.mark.split()[1]:
+            if locked := mark and self.mark and mark.split()[1] != self.mark.split()[1]:
                 self[-1].lockers.add(self.active)
+            for each in self:
+                if each not in self.scope and (wrote or locked):
+                    each.beside.add(self.active)
+                elif wrote:
+                    each.own.add(self.active)
         self.mark, self.active = mark, None
 
     def run(self, handle: Any, pipelined: bool) -> None:
         if self.active not in (None, handle):
             self.note(None)
-        self.active = handle
+        self.active, self.scope = handle, inside.get()
         if pipelined:
             self.note(None)
         for each in self:
@@ -92,8 +115,9 @@ class History(list[Savepoint]):
         """Returns whether that costs another handle a write, a lock or its open transaction.
 
         job.db, the handle with autocommit, is the connection that an ORM borrows.  So its
-        savepoints cover the ORM's statements, and the ORM's savepoints cover its own.  A savepoint
-        may also release the locks of a transaction that has ended.
+        savepoints cover the ORM's statements, and the ORM's savepoints cover its own.  So do their
+        transactions, but only for their own code, and not if the garbage collector ends them.
+        A savepoint may also release the locks of a transaction that has ended.
         """
         start = (undone := self.since(name))[0]
         if self.active is start.owner:      # any other has a mark before its last, failed statement
@@ -104,7 +128,8 @@ class History(list[Savepoint]):
         lockers = {other for each in undone for other in each.lockers
                    if other._nested or not covers}
         for other in (writers | lockers) - {handle}:
-            lost |= not (covers and (handle._autocommit or other._autocommit))
+            is_own = start.owner is handle and not (other in start.beside or _collector.is_caller())
+            lost |= not ((covers or is_own) and (handle._autocommit or other._autocommit))
         for each in undone:
             each.rollbacks += 1
         self[-len(undone):] = [start]

@@ -21,7 +21,7 @@ from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
 from . import _collector
-from ._history import NESTED, History, Savepoint
+from ._history import NESTED, History, Savepoint, inside
 from ._job import StartupError
 
 BEGIN = re.compile(r"\s*(BEGIN(\s+WORK|\s+TRANSACTION)?|START\s+TRANSACTION)[\s;]*", re.I)
@@ -45,6 +45,8 @@ UNISOLATED = ("a job handler's transaction has written without waiting for the l
 NOT_UNDONE = ("a job handler has used job.db during an ORM's transaction whose rollback or close "
               "did not cover it, so any such write commits with the job; use the ORM's connection "
               "there, as in add(session, ...)")
+UNDONE = ("the rollback or close of a session has also undone what the job handler wrote on job.db "
+          "during its transaction; to keep such a write, commit the session or write afterwards")
 LEFT_OPEN = ("a job handler has left a session or connection of job.connect open with uncommitted "
              "writes, which commit with the job; commit or close it")
 
@@ -103,8 +105,7 @@ class Loan:
         self.misuse: Exception | None = None    # it fails the attempt, even if it is caught
         self.history = History()
         self.savepoints = 0
-        self.db_statements = 0                  # how many job.db has run
-        self.not_undone = False                 # see NOT_UNDONE
+        self.warnings: set[str] = set()         # logged if the handler returns
         self.conflict = False                   # a statement has failed to serialize
         self.after_commit: list[Callable[[], object]] = []
         self.sessions: list[Any] = []           # the handles of job_engine()
@@ -152,8 +153,8 @@ class Loan:
                 raise self.refuse(ABANDONED)
             if any(self.history.has_uncommitted(handle) for handle in self.connected):
                 warn_once(LEFT_OPEN)
-        if self.not_undone:
-            warn_once(NOT_UNDONE)
+        for message in self.warnings:
+            warn_once(message)
 
     def refuse(self, message: str) -> Exception:
         self.misuse = self.misuse or psycopg.ProgrammingError(message)
@@ -183,7 +184,7 @@ class Handle:
     _autocommit: bool
     _savepoint_names: set[str]
     _nested: Savepoint | None = None    # it stands for the handle's transaction
-    _block_start: int | None = None     # db_statements when Django entered atomic()
+    _block: Savepoint | None = None     # that of Django's atomic(), even before it is set
     _sql = ""                           # the statement that is about to start
     _status = property(lambda self: self.pgconn.transaction_status)
 
@@ -205,17 +206,24 @@ class Handle:
     def _start_query(self) -> Commands:
         """psycopg runs this before each statement, to begin a transaction if there is none."""
         sql, self._sql, loan = self._sql, "", self._loan
-        loan.db_statements += self._autocommit
         if end := END.fullmatch(sql):
             return (yield from self._finish(commit=bool(end[1])))
         if (begins := BEGIN.fullmatch(sql)) and self._nested:
             raise loan.refuse("the job's db already has a nested transaction")
         if begins or not (self._autocommit or self._nested):
-            loan.savepoints += 1
-            yield from self._mark(f"SAVEPOINT {NESTED}{loan.savepoints}")
-            self._nested = Savepoint(self, f"{NESTED}{loan.savepoints}", loan.db_statements)
-            loan.history.append(self._nested)
+            yield from self._begin()
         yield from self._follow(sql)
+
+    def _new_transaction(self) -> Savepoint:
+        self._loan.savepoints += 1
+        self._loan.history.enter(start := Savepoint(self, f"{NESTED}{self._loan.savepoints}"))
+        return start
+
+    def _begin(self) -> Commands:
+        start = self._block or self._new_transaction()
+        yield from self._mark(f"SAVEPOINT {start.name}")
+        self._nested = start
+        self._loan.history.append(start)
 
     def _watched(self, commands: Any) -> Any:
         """Precedes whatever psycopg sends, so also the start of a pipeline."""
@@ -225,6 +233,11 @@ class Handle:
             if self._loan.history.has_uncommitted(self):
                 self._loan.refuse(ABANDONED)
             yield from self._end_gen(commit=False)
+        for each in inside.get():           # job.db may send the first statement of atomic()
+            if self._autocommit and self._status == TransactionStatus.INTRANS and (
+                    each is each.owner._block and each.owner._loan is self._loan
+                    and not each.owner._nested):
+                yield from each.owner._begin()
         if self._loan.history.needs_mark(self) and self._status == TransactionStatus.INTRANS:
             yield from self._mark()
         return (yield from commands)
@@ -291,7 +304,8 @@ class Handle:
 
     def _finish(self, commit: bool) -> Commands:
         """Stands for the handle's COMMIT or ROLLBACK."""
-        start, self._nested, history = self._nested, None, self._loan.history
+        start, history = self._nested, self._loan.history
+        self._nested = self._block = None
         if not (start or self._autocommit) or commit and start and start.kept:
             return
         # Another handle's RELEASE may have taken its savepoint.
@@ -311,25 +325,26 @@ class Handle:
         yield from self._run(f"RELEASE {start.name}" if alone else "SELECT")
 
     def _end_gen(self, commit: bool) -> Commands:
-        """An ORM rolls back a session that has only read, which need not undo others' writes."""
-        if self._nested and self._nested.shared and not (
-                commit or self._autocommit or self._status == TransactionStatus.INERROR):
-            yield from self._mark()
-            commit = not self._loan.history.has_uncommitted(self)
-            self._loan.not_undone |= any(
-                writer._autocommit for each in self._loan.history.since(self._nested.name)
-                for writer in each.writers)
+        """An ORM rolls back a session that has only read, which need not undo others' writes.
+
+        The rollback of atomic() is always meant, so it undoes what its own code wrote on job.db.
+        """
+        start, history = self._nested, self._loan.history
+        if start and start.shared and not (commit or self._autocommit):
+            is_block = start is self._block
+            if self._status != TransactionStatus.INERROR:
+                yield from self._mark()
+                commit = not (history.has_uncommitted(self) or
+                              is_block and any(writer._autocommit for writer in start.own))
+            writers = (writer for each in history.since(start.name) for writer in each.writers)
+            if (commit or not is_block) and any(writer._autocommit for writer in writers):
+                self._loan.warnings.add(NOT_UNDONE if commit else UNDONE)
         yield from self._finish(commit)
 
     def commit(self: Any) -> Any:
-        self._block_start = None
         return self._end(commit=True)
 
     def rollback(self: Any) -> Any:
-        """A block's savepoint is set at its first statement, so job.db may have run before it."""
-        start, self._block_start = self._block_start, None
-        if start is not None:
-            self._loan.not_undone |= (self._nested or self._loan).db_statements > start
         return self._end(commit=False)
 
     def add_notice_handler(self, callback: Any) -> None:
@@ -356,6 +371,7 @@ class Lent(Handle, psycopg.Connection[Any]):
                 return
             with self.lock:
                 self.wait(self._end_gen(commit))
+        self._block = None
 
 
 class AsyncLent(Handle, psycopg.AsyncConnection[Any]):
