@@ -1,0 +1,273 @@
+"""Handlers that catch the rollback of an inner transaction, and tests that roll drain back."""
+
+import asyncio
+import contextlib
+import gc
+import importlib.util
+import logging
+import os
+import threading
+import unittest.mock
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, AsyncIterator, Iterator
+
+import django.conf
+import django.db.transaction
+import psycopg
+from asgiref.sync import async_to_sync
+from pg_stream_worker import _loan, add, add_async, add_many, drain, drain_async, job_engine
+from worker_harness import db, expect, main, rows, test, work_off, write, written
+
+DATABASE = {"ENGINE": "django.db.backends.postgresql", "NAME": db.info.dbname}
+django.conf.settings.configure(DATABASES={"default": DATABASE, "second": dict(DATABASE)})
+django.setup()
+logging.getLogger("pg_stream_worker").setLevel(logging.ERROR)
+
+# Debian's Django and SQLAlchemy cannot use a job's connection.
+DJANGO = ["atomic"] * ("STREAM_PYTHON" in os.environ)
+SQLALCHEMY = ["Session", "Connection"] * bool(DJANGO and importlib.util.find_spec("sqlalchemy"))
+if SQLALCHEMY:
+    import sqlalchemy.ext.asyncio
+    import sqlalchemy.orm
+    engine, async_engine = job_engine(), job_engine(is_async=True)
+
+
+class Undo(Exception):
+    pass
+
+
+@contextlib.contextmanager
+def failing(job: Any, style: str) -> Iterator[Any]:
+    """A transaction that is rolled back.  It yields a function that runs a statement in it."""
+    with contextlib.suppress(Undo), contextlib.ExitStack() as stack:
+        if style == "atomic":
+            stack.enter_context(django.db.transaction.atomic())
+            yield django.db.connection.cursor().execute
+        elif style in SQLALCHEMY:
+            source = sqlalchemy.orm.sessionmaker(engine) if style == "Session" else engine
+            orm = stack.enter_context(source.begin())
+            yield lambda sql: orm.execute(sqlalchemy.text(sql))
+        else:
+            (handle := job.connect()).execute("BEGIN")
+            stack.callback(handle.execute, "ROLLBACK")
+            yield handle.execute
+        raise Undo
+
+
+@contextlib.asynccontextmanager
+async def failing_async(job: Any, style: str) -> AsyncIterator[Any]:
+    with contextlib.suppress(Undo):
+        if style in SQLALCHEMY:
+            sessions = sqlalchemy.ext.asyncio.async_sessionmaker(async_engine)
+            async with (sessions if style == "Session" else async_engine).begin() as orm:
+                yield lambda sql: orm.execute(sqlalchemy.text(sql))
+                raise Undo
+        async with await job.connect() as handle:
+            yield handle.execute
+            raise Undo
+
+
+def insert(job: Any) -> str:
+    return f"INSERT INTO done VALUES ('{job.stream}', 'orm')"
+
+
+def outcome(stream: str, handler: Any) -> Any:
+    """The rows that one attempt has left, or "refused".  No job that it has added may remain."""
+    add(db, stream, 1)
+    errors = work_off(stream, handler, transactional=True, policy={"max_deliveries": 1}).errors
+    expect.assertEqual(rows("SELECT stream.xlen(%s)", f"{stream} next"), [0])
+    if errors:
+        expect.assertEqual((written(stream), "would also undo" in str(errors)), ([], True), errors)
+    return "refused" if errors else written(stream)
+
+
+def in_threads(stream: str, style: str, steps: str) -> Any:
+    def handler(job: Any) -> None:
+        with ThreadPoolExecutor(1) as other:
+            other.submit(id, 0)     # the thread is older than the transaction
+            for _ in range(3):
+                with failing(job, style) as run:
+                    for step in steps.split():
+                        take(job, step, run, other)
+        write(job, "after")
+
+    def take(job: Any, step: str, run: Any, other: Any) -> None:
+        {
+            "orm": lambda: run(insert(job)),
+            "read": lambda: run("SELECT"),
+            "error": lambda: expect.assertRaisesRegex(Exception, "by zero", run, "SELECT 1 / 0"),
+            "add": lambda: add(job.db, f"{stream} next", 1),
+            "lock": lambda: job.db.execute("SELECT pg_advisory_xact_lock(1)"),
+            "pipeline": lambda: job.db.cursor().executemany(insert(job), [(), ()]),
+            "savepoint": job.db.transaction()(lambda: write(job, "db")),
+            "child": lambda: async_to_sync(asyncio.to_thread)(write, job, "db"),
+            "beside": lambda: other.submit(write, job, "beside").result(),
+            "reader": lambda: other.submit(job.db.execute, "SELECT").result(),
+        }[step]()
+
+    return outcome(stream, handler)
+
+
+@test(style=["BEGIN", *DJANGO, *SQLALCHEMY],
+      steps=["orm add", "orm add error", "orm lock pipeline savepoint", "read child orm",
+             "orm reader add reader"])
+def a_rollback_undoes_what_its_own_code_wrote(stream: str, style: str, steps: str) -> None:
+    expect.assertEqual(in_threads(stream, style, steps), ["after"])
+
+
+@test(style=["BEGIN", *DJANGO],
+      steps=["add", "add orm", "read add", "add error", "pipeline", "savepoint", "child"])
+def an_explicit_transaction_need_not_write_first(stream: str, style: str, steps: str) -> None:
+    expect.assertEqual(in_threads(stream, style, steps), ["after"])
+
+
+@test(style=["BEGIN", *DJANGO, *SQLALCHEMY],
+      steps=["orm beside", "orm beside add", "orm add beside", "read beside error"])
+def a_write_beside_the_transaction_fails_the_attempt(stream: str, style: str, steps: str) -> None:
+    expect.assertEqual(in_threads(stream, style, steps), "refused")
+
+
+@test(style=DJANGO, steps=["beside orm", "read beside", "add beside"])
+def atomic_keeps_a_write_beside_it_if_it_can(stream: str, style: str, steps: str) -> None:
+    expect.assertEqual(in_threads(stream, style, steps),
+                       "refused" if "add" in steps else ["after", *["beside"] * 3])
+
+
+@test(style=["connect", *SQLALCHEMY],
+      writer=["the same task", "gather", "a timer", "an older task", "an earlier one's task"])
+def tasks_belong_to_the_transaction_that_starts_them(stream: str, style: str, writer: str) -> None:
+    async def handler(job: Any) -> None:
+        async def follow_up() -> None:
+            await begun.wait()
+            await add_async(job.db, f"{stream} next", 1)
+            done.set()
+
+        def start() -> None:
+            tasks.append(asyncio.create_task(follow_up()))
+
+        begun, done, tasks = asyncio.Event(), asyncio.Event(), list[Any]()
+        if writer == "an older task":
+            start()
+        async with failing_async(job, style) as run:
+            await run("SELECT")
+            if writer == "an earlier one's task":
+                start()
+        async with failing_async(job, style) as run:
+            await run(insert(job))
+            begun.set()
+            if writer == "the same task":
+                await follow_up()
+            elif writer == "gather":
+                await asyncio.gather(follow_up(), run(insert(job)), write(job, "db"))
+            elif writer == "a timer":
+                asyncio.get_running_loop().call_later(0, start)
+            await done.wait()
+        await write(job, "after")
+
+    expect.assertEqual(outcome(stream, handler), "refused" if "an " in writer else ["after"])
+
+
+@test(end=["close", "the garbage collector", "over another's commit"])
+def an_implicit_transaction_warns_or_refuses(stream: str, end: str) -> None:
+    def handler(job: Any) -> None:
+        write(job, "orm", handle := job.connect())
+        write(job, "db")
+        if end == "the garbage collector":
+            cycle = type("Session", (), {"__del__": lambda _: handle.rollback()})()
+            cycle.itself = cycle
+            del cycle
+            gc.collect()
+        elif end != "close":
+            with job.connect() as audit:
+                write(job, "audit", audit)
+        handle.close()
+
+    with unittest.mock.patch.object(_loan, "warn_once") as warn:
+        result = outcome(stream, handler)
+    expect.assertEqual((result, ["also undone" in each.args[0] for each in warn.mock_calls]),
+                       ([], [True]) if end == "close" else ("refused", []))
+
+
+@test(style=DJANGO)
+def the_blocks_of_two_aliases_may_nest(stream: str, style: str) -> None:
+    def handler(job: Any) -> None:
+        with failing(job, style) as run, contextlib.suppress(Undo):
+            with django.db.transaction.atomic("second"):
+                run(insert(job))
+                django.db.connections["second"].cursor().execute(insert(job))
+                raise Undo
+
+    expect.assertEqual(outcome(stream, handler), [])
+
+
+@test(style=DJANGO)
+def on_commit_takes_the_keywords_of_django(stream: str, style: str) -> None:
+    called = threading.Event()
+    outcome(stream, lambda job: django.db.connection.on_commit(func=called.set, robust=True))
+    expect.assertTrue(called.is_set())
+
+
+def declare(stream: str, **policy: Any) -> None:
+    rows("SELECT stream.xgroup_declare(%s, 'g', %s)", stream, psycopg.types.json.Jsonb(
+        {"backoff": ["1h"], "max_deliveries": 2, "in_order": False, **policy}))
+
+
+@test(policy=[{}, {"max_deliveries": 1, "dead_letter": "dead"}, {"priority_key": "n"},
+              {"fair_key": "n"}, {"order_key": "n", "in_order": True}], committed=[False, True])
+def each_test_gets_the_jobs_of_its_class(stream: str, policy: Any, committed: bool) -> None:
+    def fail(job: Any) -> None:
+        failed.append(job.data["n"])
+        raise Undo
+
+    declare(stream, **policy)
+    with contextlib.nullcontext() if committed else db.transaction(force_rollback=True):
+        add_many(db, stream, [{"n": n} for n in range(3)])
+        for fails in True, False, False, True, False:
+            seen, failed = [], list[int]()
+            with db.transaction(force_rollback=True):
+                add(db, stream, {"n": 3})
+                if fails:
+                    expect.assertRaises(Undo, drain, db, stream, "g", fail)
+                drain(db, stream, "g", lambda job: seen.append((job.data["n"], job.attempt)))
+            expect.assertEqual(sorted(seen), [(n, 1) for n in range(4) if n not in failed])
+
+
+@test()
+def attempts_count_within_a_test(stream: str) -> None:
+    def fail(job: Any) -> None:
+        attempts.append(job.attempt)
+        raise Undo
+
+    attempts: list[int] = []
+    declare(stream, backoff=None)
+    with db.transaction(force_rollback=True):
+        add(db, stream, 1)
+        for _ in range(2):
+            with db.transaction(force_rollback=True):
+                for _ in range(2):
+                    expect.assertRaises(Undo, drain, db, stream, "g", fail)
+                expect.assertEqual(drain(db, stream, "g", fail), 0)
+    expect.assertEqual(attempts, [1, 2, 1, 2])
+
+
+@test(installed=[True] * bool(importlib.util.find_spec("asyncpg")))
+def the_jobs_of_a_class_may_trip_the_circuit_breaker(stream: str, installed: bool) -> None:
+    async def handler(job: Any) -> None:
+        assert job.attempt == 1
+
+    async def run() -> int:
+        conn = await importlib.import_module("asyncpg").connect()
+        await conn.execute(f"""BEGIN;
+            SELECT stream.xadd('{stream}', '{{"a": 1}}') FROM generate_series(1, 1010);
+            SAVEPOINT test; SELECT stream.xconsume('{stream}', 'g', 'c', 0); ROLLBACK TO test""")
+        for number in range(5):
+            await add_async(conn, stream, number)
+        count = await drain_async(conn, stream, "g", handler)
+        await conn.close()
+        return count
+
+    declare(stream)
+    expect.assertEqual(asyncio.run(run()), 1015)
+
+
+main()
