@@ -6,18 +6,22 @@ A wait cannot take another queue.  So xwake, on another connection, ends it, and
 import asyncio
 import contextlib
 import secrets
-from typing import Callable, NamedTuple
+from typing import Any, Callable, NamedTuple
 
 import psycopg
 
 from ._connections import Connections, back_off
 from ._group import Group, names_of
+from ._job import BaseJob
 
 MAX_GROUPS = 10_000
 ANSWER_SECONDS = 20
 
 # A woken queue is usually back this soon, and then needs no xwake.
 RETURN_SECONDS = 0.01
+
+# Takes the source of an error, the error, and its job's id and the job, if there are any.
+Report = Callable[[object, BaseException, str | None, BaseJob[Any] | None], None]
 
 
 class Watch(NamedTuple):
@@ -26,8 +30,7 @@ class Watch(NamedTuple):
 
 
 class Waiter:
-    def __init__(self, connections: Connections,
-                 report: Callable[[object, BaseException, str | None], None]) -> None:
+    def __init__(self, connections: Connections, report: Report) -> None:
         self.connections = connections
         self.report = report
         self.idle: dict[Group, Watch] = {}
@@ -50,7 +53,7 @@ class Waiter:
                 ready = await self.wait()
             except Exception as error:
                 if str(error) != reported:
-                    self.report("the wait for jobs", error, None)
+                    self.report("the wait for jobs", error, None, None)
                 reported = str(error)
                 await back_off(failures := failures + 1)
                 continue
