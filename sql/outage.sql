@@ -15,14 +15,14 @@ CALL consume('fails', 'FAIL');
 CALL consume('defers', 'SILENT', '1h');
 TABLE counts;
 SELECT xgroup_destroy('o', 'defers');
--- the next entry and the last three were tried; when the newest is due, one batch probes
+-- the next entry and the last three were tried; when the newest is due, 16 new entries probe
 SELECT xnack('o', 'fails', 'FAIL', '3000-0', delay => '0');
 CALL consume('fails', 'FAIL');
 TABLE counts;
 -- an entry that was released and then rolled back counts once
 BEGIN; SELECT id FROM xclaim('o', 'fails', 'c', '0', '1-0'); ROLLBACK;
 TABLE counts;
--- one success lifts the brake, and retries of poison messages do not apply it again
+-- one success lifts the brake; after further retries of poison messages, a probe starts at once
 SELECT xack('o', 'fails', '1-0');
 SELECT xnack('o', 'fails', 'FAIL', array_agg(id)) FROM xclaim('o', 'fails', 'c', '0',
 	ARRAY(SELECT id FROM xpending('o', 'fails'))::streamids);
