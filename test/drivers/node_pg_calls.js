@@ -42,6 +42,8 @@ async function run(client, p, named) {
 	await call('add, a time as id', 'select {p}xadd($1, $2, $3)', [key, '{"t": 1}', at], [['1517965323456-0']]);
 	await call('add', 'select {p}xadd($1, $2)', [key, { z: 1 }]);
 	await call('add, options', 'select {p}xadd($1, $2, maxlen => $3, approx => $4)', [key, '{"o": 1}', 1000, true]);
+	await call('xadd_json', 'select {p}xadd_json($1, $2)', ['json ' + key, { z: 1 }]);
+	await call('its message', 'select {p}unpack_json(fields) from {p}xrange($1)', ['json ' + key], [[{ z: 1 }]]);
 	await call('add without a stream', 'select {p}xadd($1, $2, mkstream => false)', ['no ' + key, '{"o": 1}'], [[null]]);
 	await call('add many', 'select count(*) from {p}xadd_many($1, $2)', [key, [{ m: 1 }, '{"m":2}']], [['2']]);
 	await call('length', 'select {p}xlen($1)', [key], [['10']]);

@@ -103,6 +103,9 @@ def run(p):
         conn.commit()
     finally:
         conn.autocommit = True
+    for message in ('[1]', Json([1])):
+        call(f'xadd_json, {type(message).__name__}', 'select {p}xadd_json(%s, %s)', (key, message), None)
+        call('its message', 'select {p}unpack_json(fields) from {p}xrevrange(%s, count => 1)', (key,), [([1],)])
     ask(f'select {p}xdrop(%s)', key)
 
 

@@ -111,6 +111,9 @@ def run(p, prepare):
         same(f'COPY {form} ({how})', conn.execute('select count(*), count(distinct id) from kept').fetchall(), [(25, 25)])
         conn.execute('truncate kept')
     conn.execute('drop table kept')
+    for message in ('[1]', Json([1]), Jsonb([1])):
+        call(f'xadd_json, {type(message).__name__}', 'select {p}xadd_json(%s, %s)', (key, message), None)
+        call('its message', 'select {p}unpack_json(fields) from {p}xrevrange(%s, count => 1)', (key,), [([1],)])
     conn.execute(f'select {p}xdrop(%s)', (key,))
 
 

@@ -188,4 +188,16 @@ is($errors, '', 'the owner of an updated database dumps its schema');
 is(join("\n", $schema =~ /^(?:GRANT|REVOKE) .*delay_id.*/mg),
 	'GRANT SELECT ON SEQUENCE stream.delay_id TO dumper;', 'with just the grants that users made');
 
+# --- 0.7.0: ACKED retention without a group
+
+query('CREATE DATABASE unread');
+$node->safe_psql('unread', q{
+	CREATE EXTENSION stream VERSION '0.1.0';
+	ALTER EXTENSION stream UPDATE TO '0.6.0';
+	SELECT stream.xdeclare(key, '{"maxlen": 9, "refs": "ACKED"}') FROM unnest('{a,b}'::text[]) key;
+	SELECT stream.xgroup_declare('a', 'g'), stream.xdeclare('log', '{"maxlen": 9}')});
+$node->restart;
+like(($node->psql('unread', 'ALTER EXTENSION stream UPDATE'))[2],
+	qr/WARNING:  streams with ACKED retention .*: 'b'$/m, 'the update names a stream that has no group');
+
 done_testing();
