@@ -17,6 +17,9 @@ extern void api_keep_limits(void);
 /* The same for one stream, by its number in stream.catalog.  55P03 if it is held. */
 extern void api_expire(int64 stored_id);
 
+/* Close one batch of that stream's empty gaps (command/gaps.h).  False: there were none.  55P03. */
+extern bool api_close_gaps(int64 stored_id);
+
 typedef struct TaskInfo
 {
 	Oid			dboid;

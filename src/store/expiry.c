@@ -17,6 +17,10 @@
 
 #define MAX_GRACE_MS	60000
 
+/* Reads close most gaps at once.  Rollbacks and deletions do not report here, so poll the rest. */
+#define GAPS_GRACE_MS	5000
+#define GAPS_POLL_MS	60000
+
 bool		strm_preserve;
 
 void
@@ -87,6 +91,30 @@ strm_expiry_check_consumers(SharedStream *ss)
 		strm_expiry_note(STRM_PTR(Db, ss->db), g->options.consumer_ttl, next);
 	}
 	return expired;
+}
+
+void
+strm_expiry_note_gaps(Db *db, uint64 now)
+{
+	strm_expiry_note(db, 0, now + GAPS_GRACE_MS);
+}
+
+bool
+strm_expiry_check_gaps(SharedStream *ss)
+{
+	AssertLocked(ss);
+	if (ss->state != SS_LIVE || ss->broken)
+		return false;
+	for (const StreamGroup *g = group_after(&StrmArena, &ss->stream, NULL, 0); g != NULL;
+		 g = group_after(&StrmArena, &ss->stream, g->name, g->name_len))
+	{
+		if (g->gaps.ranges.nkeys > 0)
+		{
+			strm_expiry_note(STRM_PTR(Db, ss->db), 0, strm_now_ms() + GAPS_POLL_MS);
+			return true;
+		}
+	}
+	return false;
 }
 
 bool
