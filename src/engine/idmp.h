@@ -13,7 +13,8 @@
  *	3. All pairs of the stream are also in a tree by the id of their entry.  Adding a pair
  *	   whose entry has the time t forgets those with times at or below t - duration.  No clock
  *	   is read: replay forgets the same pairs.  A pair may thus outlive the duration, and it
- *	   is for the caller to compare times (idmp_expired).
+ *	   is for the caller to compare times (idmp_expired), or to free such pairs by its own
+ *	   clock (idmp_expire).  That needs no journal: it changes the result of no add.
  *	4. Pairs of a producer, and producers, are found through digital search
  *	   trees.  These are binary trees whose links are in the objects, branching
  *	   at each depth on that bit of the digest.  Linking and unlinking takes no
@@ -52,6 +53,7 @@ typedef struct Idmp
 	EngHandle	producers;		/* root of their tree */
 	uint64_t	nproducers;
 	uint64_t	npairs;
+	uint64_t	stale;			/* expired by the clock, and perhaps still in the stored state */
 } Idmp;
 
 extern void idmp_init(Idmp *d);
@@ -83,9 +85,28 @@ extern void idmp_charge(ArenaCharge *c, uint32_t n);
  * in both cases. */
 extern EngStatus idmp_add(Arena *a, Idmp *d, const IdmpKey *key, StreamId id, ArenaUse use);
 
-/* Put back a pair that was saved, behind those put back before.  None is
- * forgotten for its age.  ENG_EXISTS: it is here. */
-extern EngStatus idmp_load(Arena *a, Idmp *d, const IdmpKey *key, StreamId id, ArenaUse use);
+/* When the oldest pair expires, in ms; UINT64_MAX: never, or there is none. */
+extern uint64_t idmp_expires_at(const Arena *a, const Idmp *d);
+
+/* Forget up to `most` pairs that have expired at `now`.  Returns how many. */
+extern uint32_t idmp_expire(Arena *a, Idmp *d, uint64_t now, uint32_t most);
+
+/* Loaded pairs that are not in Idmp.by_id yet.  Starts zeroed. */
+typedef struct IdmpLoad
+{
+	EngHandle	first;
+	uint64_t	n;
+	uint64_t	min_ms;
+	uint64_t	max_ms;
+} IdmpLoad;
+
+/*
+ * Put back a pair that was saved, behind those put back before.  None is forgotten for its age.
+ * ENG_EXISTS: it is here.  Call idmp_load_end before any other function, also after a failure.
+ */
+extern EngStatus idmp_load(Arena *a, Idmp *d, IdmpLoad *load, const IdmpKey *key, StreamId id,
+						   ArenaUse use);
+extern void idmp_load_end(const Arena *a, Idmp *d, IdmpLoad *load);
 
 /* Other limits; if they are others, all pairs are forgotten (`added` stays). */
 extern void idmp_configure(Arena *a, Idmp *d, uint32_t duration, uint32_t maxsize);

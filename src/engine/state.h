@@ -28,4 +28,8 @@ extern size_t state_encode(const uint8_t *copy, size_t size, uint8_t *out, size_
  * then.  ENG_CORRUPT, ENG_NOMEM: not all of it was read. */
 extern EngStatus state_read(Arena *a, Stream *s, const uint8_t *p, size_t size, ArenaUse use);
 
+/* The same without the idempotency keys that have expired at `now`, in ms. */
+extern EngStatus state_read_at(Arena *a, Stream *s, const uint8_t *p, size_t size, ArenaUse use,
+							   uint64_t now);
+
 #endif							/* STREAM_STATE_H */

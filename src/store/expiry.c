@@ -1,6 +1,6 @@
 /*
  * expiry.c
- *	  When maxage, consumer_ttl or a deadline must next be enforced in a database.
+ *	  When entries, consumers, streams, idempotency keys or gaps must next be removed in a database.
  *
  * Db.retention_due is a lower bound that the launcher polls.  Commits lower it; the
  * retention task resets it, and lowers it again for each stream.
@@ -9,6 +9,8 @@
  * stream with steady traffic would keep a worker busy all the time.
  */
 #include "postgres.h"
+
+#include "miscadmin.h"
 
 #include "engine/expiry.h"
 #include "store/deadline.h"
@@ -20,6 +22,8 @@
 /* Reads close most gaps at once.  Rollbacks and deletions do not report here, so poll the rest. */
 #define GAPS_GRACE_MS	5000
 #define GAPS_POLL_MS	60000
+
+#define KEYS_AT_ONCE	1000	/* in one hold of the lock */
 
 bool		strm_preserve;
 
@@ -91,6 +95,47 @@ strm_expiry_check_consumers(SharedStream *ss)
 		strm_expiry_note(STRM_PTR(Db, ss->db), g->options.consumer_ttl, next);
 	}
 	return expired;
+}
+
+/* Keyed adds free the keys of a busy stream, so the grace is a whole duration instead of 1 %. */
+void
+strm_expiry_note_key(SharedStream *ss, uint64 expiry)
+{
+	AssertLocked(ss);
+	if (expiry < PG_INT64_MAX)
+		strm_expiry_note(STRM_PTR(Db, ss->db), (uint64) ss->stream.idmp.duration * 1000 * 100,
+						 expiry);
+}
+
+void
+strm_expire_keys(SharedStream *ss, int64 id)
+{
+	uint64		now = strm_server_ms();
+	Db		   *outdated = NULL;
+	bool		more = true;
+
+	while (more && strm_lock(ss, id, LW_EXCLUSIVE))
+	{
+		Idmp	   *keys = &ss->stream.idmp;
+		bool		usable = ss->state == SS_LIVE && !ss->broken;
+
+		more = usable && idmp_expire(&StrmArena, keys, now, KEYS_AT_ONCE) == KEYS_AT_ONCE;
+		if (usable && !more)
+		{
+			strm_expiry_note_key(ss, idmp_expires_at(&StrmArena, keys));
+			outdated = keys->stale > 0 ? STRM_PTR(Db, ss->db) : NULL;
+		}
+		strm_unlock(ss);
+		CHECK_FOR_INTERRUPTS();
+	}
+
+	/* Nothing was journaled, so an idle database would not be checkpointed again. */
+	if (outdated != NULL)
+	{
+		LWLockAcquire(strm_registry_lock(), LW_EXCLUSIVE);
+		outdated->report.revisit = true;
+		LWLockRelease(strm_registry_lock());
+	}
 }
 
 void

@@ -92,7 +92,7 @@ erases('trimmed entries', 'log');
 
 ask($node, q{
 	SELECT xadd('jobs', fields('v', v)) FROM unnest('{secret,plain}'::text[]) v;
-	SELECT xgroup_declare('jobs', 'g'), xcfgset('jobs', publish => true);
+	SELECT xgroup_declare('jobs', 'g'), xcfgset('jobs', idmp_duration => '1 day', publish => true);
 	SELECT xadd('jobs', '{"v": "secret"}', producer => 'secret', iid => 'secret');
 	SELECT xschedule('jobs', '{"v": "secret"}', now() + '1 day', dedup_key => 'secret');
 	SELECT xnack('jobs', 'g', 'FATAL', id, reason => 'bad ' || (fields->>'v'))

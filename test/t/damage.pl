@@ -16,7 +16,8 @@ $node->safe_psql('postgres', q{
 	SELECT stream.xdel('s', '3-0'), stream.xtrim('s', 15);
 	SELECT stream.xadd('other', stream.fields('big', string_agg(md5(n::text), '')), '1-0')
 	FROM generate_series(1, 940) n;		-- incompressible, so that it is stored out of line
-	SELECT stream.xadd('other', stream.fields('a', 'b'), producer => 'p', iid => 'i');
+	SELECT stream.xcfgset('other', idmp_duration => '1 day'),
+		stream.xadd('other', stream.fields('a', 'b'), producer => 'p', iid => 'i');
 	SELECT stream.xsetid('s', '100-0');
 	CREATE TABLE journal AS SELECT * FROM stream.journal_0;
 	CREATE VIEW journal_rows AS SELECT ctid FROM stream.journal_0 WHERE length(bytes) > 0;

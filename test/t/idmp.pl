@@ -56,7 +56,7 @@ is(sql(q{SELECT count(*) FROM activity}), 0, 'at rest');
 # The other things of a header, alone and mixed with entries.
 sql(q{SELECT xadd('set', '{"n":1}', '1-0'), xsetid('set', '50-0', 9, '40-0')});
 sql(q{BEGIN; SELECT xadd('mix', '{"n":1}', '1-0'), xdel('mix', '1-0'), xsetid('mix', '5-0', 7),
-	xadd('mix', '{"n":2}', '5-*'), xcfgset('mix', '9 s', 5, 200, 3), xsetid('mix', '6-0'),
+	xadd('mix', '{"n":2}', '5-*'), xcfgset('mix', '900 s', 5, 200, 3), xsetid('mix', '6-0'),
 	xadd('mix', '{"n":3}', producer => 'p', iid => 'a'); COMMIT});
 sql(q{SELECT count(xadd('mix', '{"n":3}', producer => 'p', iid => 'i' || n)) FROM generate_series(1, 12) n});
 sql(q{BEGIN; SELECT xadd('made', '{"n":1}', producer => 'p', iid => 'a'), xcfgset('made', '1 day'); COMMIT});

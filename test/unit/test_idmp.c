@@ -401,6 +401,56 @@ test_header(void)
 	twin_close(&t);
 }
 
+/* Load pairs whose times are in random order, then let them expire in steps. */
+static void
+test_load_and_expire(void)
+{
+	uint64_t	range = UINT64_C(1) << unit_between(4, 60);
+	uint64_t	times[3000];
+	IdmpLoad	load = {0};
+	IdmpKey		key = {{0}, {0}};
+	Model		m;
+
+	model_open(&m, 2 << 20);
+	for (int i = 0; i < 3000; i++)
+	{
+		times[i] = unit_below(range);
+		digest(&m, key.producer, (uint64_t) i);
+		CHECK_EQ(idmp_load(A(&m), &m.d, &load, &key, (StreamId) {times[i], 1}, ARENA_NORMAL), ENG_OK);
+	}
+	idmp_load_end(A(&m), &m.d, &load);
+	for (uint64_t upto = 0; upto <= range; upto += range / 4)
+	{
+		uint64_t	now = upto + IDMP_DURATION_DEFAULT * 1000;
+		StreamId	id;
+
+		CHECK_SOUND(idmp_check(A(&m), &m.d));
+		while (idmp_expires_at(A(&m), &m.d) <= now)
+		{
+			uint32_t	n = idmp_expire(A(&m), &m.d, now, 7);
+
+			if (!CHECK_EQ(n >= 1 && n <= 7, true))
+				break;
+		}
+		for (int i = 0; i < 3000; i++)
+		{
+			digest(&m, key.producer, (uint64_t) i);
+			CHECK_EQ(idmp_find(A(&m), &m.d, &key, &id), times[i] > upto);
+		}
+	}
+	CHECK_EQ(m.d.stale, 3000);
+
+	/* A state may have more pairs of a producer than its maxsize. */
+	for (uint64_t i = 0; i < 2 * IDMP_MAXSIZE_DEFAULT; i++)
+	{
+		digest(&m, key.iid, i);
+		CHECK_EQ(idmp_load(A(&m), &m.d, &load, &key, (StreamId) {times[i], 1}, ARENA_NORMAL), ENG_OK);
+	}
+	idmp_load_end(A(&m), &m.d, &load);
+	CHECK_EQ(m.d.npairs, IDMP_MAXSIZE_DEFAULT);
+	model_close(&m);
+}
+
 int
 main(void)
 {
@@ -411,6 +461,7 @@ main(void)
 		test_random();
 		test_failures();
 		test_charge();
+		test_load_and_expire();
 	}
 	return unit_end();
 }
