@@ -16,11 +16,14 @@
 
 #include "xact/client.h"
 
-/* Background workers have no client, and some platforms cannot report a closed socket. */
+/*
+ * Background workers have no socket, even those that send their output to a queue as DestRemote,
+ * like pg_cron's.  Some platforms cannot report a closed socket.
+ */
 static bool
 can_watch(void)
 {
-	return whereToSendOutput == DestRemote && WaitEventSetCanReportClosed();
+	return MyProcPort != NULL && whereToSendOutput == DestRemote && WaitEventSetCanReportClosed();
 }
 
 void
