@@ -46,7 +46,7 @@ like(hint("UPDATE sale SET n = n; BEGIN; INSERT INTO shop VALUES (1); $flood"),
 	qr/^Use smaller transactions/, 'but neither an earlier nor a small change is blamed');
 
 sql(q{SELECT xgroup_declare('mail', 'g', '{"max_deliveries": 5, "dead_letter": "dead"}')});
-repeat(32, q{PERFORM xadd_many('mail', array_fill('{"n": 1}'::streamfields, '{1000}')); COMMIT;
+repeat(45, q{PERFORM xadd_many('mail', array_fill('{"n": 1}'::streamfields, '{1000}')); COMMIT;
 	PERFORM xnack('mail', 'g', 'FATAL',
 		array(SELECT id FROM xreadgroup('mail', 'g', 'c', count => 1000)))});
 like(hint("SELECT xredrive('mail', 'g')"), qr/^Call xredrive with a count/, 'a redrive');
