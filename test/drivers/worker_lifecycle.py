@@ -223,7 +223,9 @@ def cron_has_the_slots_that_node_has(stream: str) -> None:
     require("croniter")
     with open(f"{os.environ['STREAM_TREE']}/test/drivers/periodic_slots.json") as file:
         table = json.load(file)
-    for row in table["slots"]:
+    march = {"cron": "0 0 */5 * *", "zone": "UTC", "after": "2027-02-27T00:00Z",
+             "next": ["2027-03-01T00:00Z", "2027-03-06T00:00Z"]}
+    for row in march, *table["slots"]:
         slots = _slots.slots_of(None, row["cron"], row["zone"])
         times = [_slots.to_milliseconds(datetime.fromisoformat(each))
                  for each in (row["after"], *row["next"])]

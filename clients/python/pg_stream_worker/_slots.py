@@ -8,7 +8,7 @@ import importlib
 import re
 import zoneinfo
 from datetime import datetime, timedelta, timezone
-from typing import Callable, NamedTuple
+from typing import Callable, NamedTuple, cast
 
 from ._options import Duration, seconds
 
@@ -65,11 +65,19 @@ def cron_slots(cron: str, time_zone: str) -> Slots:
     def offsets(time: datetime) -> list[timedelta]:
         return [(time + days).astimezone(zone).utcoffset() or timedelta() for days in (-DAY, DAY)]
 
+    def ask(wall: datetime) -> datetime:
+        return cast(datetime, parser.croniter(" ".join(fields), wall).get_next(datetime))
+
+    def next_wall(wall: datetime) -> datetime:
+        """Looking for 30 February, croniter 1.3 passes 1 March, so ask again for the new month."""
+        month = (found := ask(wall)).replace(day=1, hour=0, minute=0)
+        return ask(month - timedelta(minutes=1)) if month > wall else found
+
     def next_slot(after: int) -> int:
         start, found = to_datetime(after), list[int]()
-        walls = parser.croniter(" ".join(fields), start + min(offsets(start)))
+        wall = start + min(offsets(start))      # labelled as UTC
         while True:
-            wall = walls.get_next(datetime)     # labelled as UTC
+            wall = next_wall(wall)
             if found and to_milliseconds(wall - max(offsets(wall))) >= min(found):
                 return min(found)
             first, second = (to_milliseconds(wall.replace(tzinfo=zone, fold=n)) for n in (0, 1))
