@@ -64,12 +64,11 @@ def a_worker_starts_again_after_a_failure_and_a_stop(stream: str, transactional:
 def a_worker_starts_again_in_the_same_event_loop(stream: str) -> None:
     async def run() -> None:
         for number in range(3):
-            async with worker:
-                add(db, stream, number)
-                await asyncio.to_thread(until_drained, stream)
+            add(db, stream, number)
+            await worker.serve()
 
     worker, seen = Worker(), list[int]()
-    worker.handler(stream, "g", policy=QUICK)(lambda job: seen.append(job.data))
+    worker.handler(stream, "g", policy=QUICK)(lambda job: (seen.append(job.data), worker.stop()))
     asyncio.run(run())
     expect.assertEqual(seen, [0, 1, 2])
 
