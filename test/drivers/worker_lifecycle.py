@@ -12,7 +12,7 @@ from decimal import Decimal
 from typing import Any
 
 import psycopg
-from pg_stream_worker import StartupError, Worker, _connections, _slots, add, add_many
+from pg_stream_worker import StartupError, Worker, _connections, _periodic, _slots, add, add_many
 from worker_harness import (QUICK, Trial, administer, db, expect, main, rows, test, until,
                             until_drained)
 
@@ -189,6 +189,22 @@ def a_schedule_does_not_catch_up_otherwise(stream: str, state: str) -> None:
         within(worker)
     expect.assertEqual((payloads(stream), ["gone back" in each for each in worker.own_errors()]),
                        ([], [True] * 2 * ("clock" in state)))
+
+
+@test()
+def dropping_the_state_repeats_no_slot(stream: str) -> None:
+    """The clock passes one slot between the first two ticks, and then stands still."""
+    def drop() -> None:
+        until(lambda: payloads(stream))
+        rows("SELECT stream.xdrop(%s)", state := f"{stream}:periodic:p")
+        until(lambda: payloads(state))
+
+    db.execute("CREATE SEQUENCE tick")
+    read = _periodic.READ.replace("clock_timestamp()",
+                                  "to_timestamp(least(nextval('tick'), 2) + 0.95)")
+    with unittest.mock.patch.object(_periodic, "READ", read):
+        within(scheduling(stream, every=1, data=datetime.timestamp), drop)
+    expect.assertEqual(payloads(stream), [2])
 
 
 @test()
