@@ -16,12 +16,16 @@ my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.que
 # The guides and sections whose examples another file runs.
 my %OWN_TEST = (
 	dashboards => 'docs_dashboards.pl',
+	django => 'frameworks.pl',
+	fastapi => 'frameworks.pl',
 	'from-redis' => 'migration.pl',
 	orms => 'docs_recipes.pl',
 	repairing => 'docs_repairing.pl',
 	resending => 'publish_recovery.pl',
 	sharding => 'shards.pl',
 	'Exporting JSON Lines' => 'docs_patterns.pl',
+	'In-server handlers' => 'frameworks.pl',
+	'A test database for an ordinary role' => 'frameworks.pl',
 	'Resetting streams between tests' => 'owner_routines.pl');
 
 my $dir = install_clients();
