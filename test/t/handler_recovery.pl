@@ -37,20 +37,23 @@ $node->safe_psql('postgres', q{
 
 # --- the size of batches ---
 
-# A call takes over a third of the timeout.  `bounded` never finishes more than one job.
+# A call waits for a reply that never comes, for over a third of the timeout.
+# `bounded` never finishes more than one job.
 sql(<<'SQL');
 CREATE TABLE batch(stream text, jobs int, call bigint);
+SELECT xdeclare('replies');
 CREATE SEQUENCE refresh;
 CREATE SEQUENCE bounded;
 CREATE FUNCTION refresh(jobs job[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
 	INSERT INTO batch VALUES ('refresh', cardinality(jobs), nextval('refresh'));
 	IF lastval() <= 2 THEN RAISE lock_not_available; END IF;
-	PERFORM pg_sleep(1.4);
+	PERFORM xread('replies', '0', block => '1400ms');
 END $$;
 CREATE FUNCTION bounded(jobs job[]) RETURNS void LANGUAGE sql AS $$
 	INSERT INTO batch VALUES ('bounded', cardinality(jobs), nextval('bounded'));
-	SELECT pg_sleep(CASE cardinality(jobs) WHEN 1 THEN 0.51 ELSE 3600 END) $$;
+	SELECT count(*) FROM xread('replies', '0',
+		block => CASE cardinality(jobs) WHEN 1 THEN interval '510ms' ELSE '1h' END) $$;
 SQL
 start('refresh', 2000, '{"timeout": "4s"}');
 start('bounded', 19, '{"timeout": "1500ms", "batch": 2}');
