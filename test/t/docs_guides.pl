@@ -55,4 +55,21 @@ $node->safe_psql('retention', (recipe('Purging a queue', 'sql'))[0]);
 is($node->safe_psql('retention', q{SELECT stream.xlen('orders'), count(*) FROM stream.delayed}),
 	'0|0', 'a purge leaves no entries');
 
+# The first change of each row fails once.
+$node->safe_psql('handlers', q{
+	CREATE SEQUENCE calls;
+	ALTER TABLE price_copy ADD CHECK (cents > 1 OR nextval('calls') > 2);
+	BEGIN;
+	INSERT INTO price VALUES (1, 1), (2, 1);
+	UPDATE price SET cents = 2 WHERE id = 1;
+	DELETE FROM price WHERE id = 2;
+	COMMIT;
+	SELECT stream.xadd('signups', '{"email": "bob@example.org"}')});
+wait_for {
+	!$node->safe_psql('handlers', 'SELECT sum(waiting + active + retrying) FROM stream.queues')
+} 'the handlers';
+is($node->safe_psql('handlers', 'TABLE price_copy'), '1|2', 'a copy is exact in spite of retries');
+is($node->safe_psql('handlers', 'SELECT count(*) FROM welcome'),
+	2, 'the function of an owner without LOGIN runs');
+
 done_testing();

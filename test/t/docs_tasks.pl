@@ -146,6 +146,9 @@ follow rollup => sub {
 		wait_for { ask(q{SELECT stream.xlen('sale-changes')}) == 0 } 'the handler';
 		is(ask($differences), '', 'the totals follow ' . $change =~ s/ .*//sr);
 	}
+	is( ask(q{BEGIN; ALTER TABLE sale ADD currency text; UPDATE sale SET currency = 'NOK';
+			SELECT stream.xlen('sale-changes'); COMMIT}),
+		0, 'the backfill of another column adds no job');
 };
 
 follow 'after-commit' => sub {
