@@ -487,6 +487,27 @@ await test('a job that never serializes lets others pass, is reported, and dies'
 	assert.equal(await value('SELECT sum(failed)::int FROM stream.throughput WHERE stream = $1', stream), 1);
 });
 
+for (const transactional of [false, true]) {
+	await test(`onError gets the job if it asks for it (transactional: ${transactional})`, async () => {
+		const calls = [];
+		const expected = [];
+
+		for (const onError of [(error, id, job) => calls.push([error, id, job]),
+			(...all) => calls.push(all)]) {
+			const error = new Error('declined');
+			const worker = await start({ transactional, onError }, (job) => {
+				expected.push(onError.length ? [error, job.id, job] : [error, job.id]);
+				throw error;
+			});
+
+			await add(pool, stream, 1);
+			await finished();
+			await worker.stop();
+		}
+		assert.deepEqual([calls, calls.length], [expected, 2]);
+	});
+}
+
 await test('names need no quoting', async () => {
 	const key = `it's "a" \\ %s $1 {,} ü`;
 	let job;

@@ -1,7 +1,7 @@
 // The Node worker of features/workers.sql.  Its arguments are the groups, and it prints its errors.
 const { once } = require('node:events');
 const { Pool } = require('pg');
-const { Snooze, work } = require(`${process.env.STREAM_CLIENTS}/node`);
+const { schedule, Snooze, work } = require(`${process.env.STREAM_CLIENTS}/node`);
 
 const pool = new Pool({ max: 1 });
 const sometimes = (probability) => Math.random() < probability;
@@ -39,6 +39,10 @@ const workers = process.argv.slice(2).map((group) => group === 'transactional'
 	? work(pool, 'library', group, { transactional: true, batch: 3, timeout: '1min', onError },
 		transactional)
 	: work(pool, 'library', group, { concurrency: 3, timeout: '3s', onError }, external));
+
+// Two pools compete for each slot, as two processes would.
+workers.push(...[pool, new Pool()].map((each) =>
+	schedule(each, 'periodic', 'second', { every: '1s', onError })));
 
 async function stop() {
 	await Promise.all(workers.map((worker) => worker.stop()));

@@ -1,6 +1,6 @@
 // Must compile: a map of the queues checks add, work and drain.
 import type { Pool, PoolClient } from 'pg';
-import { add, addMany, drain, type Job, work } from 'pg-stream-worker';
+import { add, addMany, drain, type Job, schedule, work } from 'pg-stream-worker';
 
 declare module 'pg-stream-worker' {
 	interface Queues {
@@ -17,7 +17,12 @@ void addMany(pool, 'sync-7', [1, 2]);
 work(pool, 'mails', 'g', {}, ({ data }) => data.to.length);
 work(pool, 'sync-7', 'g', { transactional: true }, ({ data, db }) => db.query('', [data + 1]));
 void drain(client, 'mails', 'g', ({ data }) => data.to.length);
+schedule(pool, 'sync-7', 'hourly', { every: '1h', data: (slot) => slot.getTime() });
 
+// @ts-expect-error: the default payload is no mail
+schedule(pool, 'mails', 'daily', { every: '1d' });
+// @ts-expect-error: another queue's payload
+schedule(pool, 'mails', 'daily', { every: '1d', data: 1 });
 // @ts-expect-error: the wrong payload
 void add(pool, 'mails', { to: 1 });
 // @ts-expect-error: another queue's payload

@@ -1,6 +1,6 @@
 // Must compile: without a map of the queues, the calls of 0.4.0 and 0.5.0.
 import type { Pool, PoolClient } from 'pg';
-import { add, addMany, drain, type Job, type TransactionalJob, work } from 'pg-stream-worker';
+import { add, addMany, drain, type Job, type TransactionalJob, schedule, work } from 'pg-stream-worker';
 
 declare const pool: Pool;
 declare const client: PoolClient;
@@ -19,3 +19,6 @@ export const typed = <T>(handler: (job: Job<T>) => void) => work<T>(pool, name, 
 export const adding = <S extends string, T>(stream: S, data: T) => add(pool, stream, data);
 export const working = <S extends string, T>(stream: S, handler: (job: Job<T>) => void) =>
 	work(pool, stream, 'g', {}, handler);
+
+schedule(pool, 'reports', 'daily', { cron: '0 3 * * *' });
+schedule(pool, 'reports', 'hourly', { every: '1h', data: (slot) => ({ at: slot.getTime() }) });

@@ -6,4 +6,5 @@ export {
 	Fatal, type Job, type JobDb, type Policy, type Queues, Snooze, type TransactionalJob,
 	type WorkOptions,
 } from './job';
+export { schedule, type Schedule, type ScheduleOptions } from './schedule';
 export { work, type Worker } from './work';

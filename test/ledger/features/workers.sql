@@ -51,6 +51,12 @@ CREATE VIEW covered.both_libraries_back_off AS
 CREATE VIEW checks.libraries_back_off_where_the_group_does_not AS
 	SELECT * FROM library_retry WHERE waited < '900 ms';
 
+-- The Node worker also runs a schedule.
+SELECT xdeclare('periodic'), xdeclare('periodic:periodic:second');
+CREATE VIEW covered.periodic_jobs AS SELECT WHERE xlen('periodic') > 1;
+CREATE VIEW checks.no_slot_is_repeated AS
+	SELECT fields->>'slot' AS slot FROM xrange('periodic') GROUP BY 1 HAVING count(*) > 1;
+
 INSERT INTO client VALUES ('library', 'consume', 1, 10);
 INSERT INTO action VALUES ('producer', 1,
 	$$SELECT xadd('library', f) FROM new_jobs('library', batch('library', 8, 50)) f$$);
