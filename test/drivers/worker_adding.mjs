@@ -172,6 +172,28 @@ await test('drain undoes a failed job and throws its error', () => transaction(a
 	assert.equal(await drain(client, stream, 'g', ({ data }) => assert.equal(data, 2)), 1);
 }));
 
+await test("each test in a savepoint gets its suite's job afresh, and its own failures count", async () => {
+	await pool.query("SELECT stream.xgroup_declare($1, 'g', $2)",
+		[stream, { backoff: ['1h'], max_deliveries: 3 }]);
+	await transaction(async (client) => {
+		const attempts = [];
+		const run = () => drain(client, stream, 'g', ({ attempt }) => attempts.push(attempt));
+		const id = await add(client, stream, 1);
+
+		for (const fails of [false, false, true, false, false]) {
+			await client.query('SAVEPOINT test');
+			if (fails) {
+				await assert.rejects(drain(client, stream, 'g', () => assert.fail('busy')), /busy/);
+				assert.equal(await run(), 0);
+				await client.query("SELECT stream.xrun($1, 'g', $2::text[])", [stream, [id]]);
+			}
+			await run();
+			await client.query('ROLLBACK TO test');
+		}
+		assert.deepEqual(attempts, [1, 1, 2, 1, 1]);
+	});
+});
+
 await test('drain restores the role after each job', () => transaction(async (client) => {
 	const role = async (db) => (await db.query('SHOW role')).rows[0].role;
 
