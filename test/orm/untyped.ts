@@ -1,6 +1,8 @@
 // Must compile: without a map of the queues, the calls of 0.4.0 and 0.5.0.
 import type { Pool, PoolClient } from 'pg';
-import { add, addMany, drain, type Job, type TransactionalJob, schedule, work } from 'pg-stream-worker';
+import {
+	add, addMany, drain, type Job, type TransactionalJob, schedule, work,
+} from 'pg-stream-worker';
 
 declare const pool: Pool;
 declare const client: PoolClient;

@@ -55,7 +55,7 @@ append_to_file("$dir/reports.py", (recipe($heading, 'python'))[0]);
 
 # Each language catches up from the state that the other has left.
 my @programs = start('mjs');
-wait_for { query(q{SELECT count(*) FROM stream.streams WHERE name::text ~ ':periodic:'}) == 2 }
+wait_for { query(q{SELECT count(*) FROM stream.streams WHERE stream::text ~ ':periodic:'}) == 2 }
 'both schedules';
 end_program(pop @programs, 'KILL');
 for ([ py => 120 ], [ mjs => 140 ])
@@ -71,8 +71,8 @@ for ([ py => 120 ], [ mjs => 140 ])
 }
 
 # A process writes the state once at its startup.
-my $writes = q{SELECT sum(entries_added) FROM unnest('{live,daily}'::text[]) name,
-	stream.xinfo_stream('reports:periodic:' || name)};
+my $writes = q{SELECT sum(entries_added) FROM stream.streams
+	WHERE stream::text ~ ':periodic:'};
 my $before = query($writes);
 
 @programs = start(qw(mjs py mjs py));

@@ -44,7 +44,7 @@ export interface ScheduleOptions<Data = unknown> {
 }
 
 /** A typed queue needs `data`, unless it takes the default payload. */
-type DataFor<Data> = { name: string; slot: string } extends Data ? unknown : { data: unknown };
+type DataFor<Data> = { name: string; slot: string } extends Data ? object : { data: unknown };
 
 export interface Schedule {
 	/** Rejects if the schedule cannot start.  Unless that is handled, it ends the process. */
@@ -71,7 +71,7 @@ export function schedule(
 ): Schedule {
 	if (typeof pool?.totalCount !== 'number') throw new TypeError('schedule() needs a pg.Pool');
 	if (typeof name !== 'string' || !/^[^:]+$/.test(name)) {
-		throw new TypeError("a schedule's name must be a string that is not empty and has no colon");
+		throw new TypeError("a schedule's name must be a non-empty string without a colon");
 	}
 	checkOptions(options, ['every', 'cron', 'timeZone', 'data', 'onError']);
 

@@ -29,7 +29,8 @@ function offsetsOf(timeZone: string): (time: number) => number {
 	const format = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
 
 	return (time) => {
-		const [, sign, hours = 0, minutes = 0] = /GMT(.)(\d+):(\d+)/.exec(format.format(time)) ?? [];
+		const [, sign, hours = 0, minutes = 0] =
+			/GMT(.)(\d+):(\d+)/.exec(format.format(time)) ?? [];
 
 		return (sign === '+' ? 1 : -1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
 	};
@@ -51,7 +52,9 @@ function parse(fields: string[]): (wall: number) => number {
 		if (!cron.nextRun()) throw new Error('it never matches');
 		return (wall) => cron.nextRun(new Date(wall))!.getTime();
 	} catch (cause) {
-		throw new RangeError(`invalid cron expression "${expression}": ${(cause as Error).message}`);
+		const { message } = cause as Error;
+
+		throw new RangeError(`invalid cron expression "${expression}": ${message}`);
 	}
 }
 
