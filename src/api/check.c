@@ -18,6 +18,7 @@
 #include "api/maintain.h"
 #include "load/load.h"
 #include "shelf/away.h"
+#include "store/crash_guard.h"
 #include "shelf/save.h"
 #include "store/due.h"
 
@@ -104,6 +105,9 @@ t->ss->stored_id <= complete,
 		} while (miscounted == NULL && away_try_fetch(1) == AWAY_FETCHED);
 	if (problem != NULL || miscounted != NULL)
 		tell(c, "memory", problem != NULL ? problem : miscounted);
+	/* Decoding its state may be what crashes. */
+	if (crash_guard_tripped(t->db, saved->stream_id))
+		return;
 
 	PushActiveSnapshot(GetLatestSnapshot());
 	while (!reads(c, read_saved, saved) && saved->passable)

@@ -82,6 +82,9 @@ extern void replay_parse(Loader *ld, const RowRef *ref, Size bytes, ReadyRow *ro
 /* Fill in the argument of strm_apply_set.  False: the stream is corrupt.  Takes its lock. */
 extern bool replay_prepare(const ReadyRow *row, ReadySet *ready, SetContents *contents);
 
+/* Call strm_apply_set under a crash guard. */
+extern EngStatus replay_apply(SharedStream *ss, const SetContents *contents);
+
 /* strm_apply_set has refused the set: mark the stream as corrupt. */
 extern void replay_misfit(const ReadyRow *row, SharedStream *ss);
 

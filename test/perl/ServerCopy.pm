@@ -34,6 +34,13 @@ sub extension_dir
 	return "$self->{root}$self->{sharedir}/extension";
 }
 
+sub library
+{
+	my ($self) = @_;
+
+	return (glob "$self->{root}$self->{pkglibdir}/stream.*")[0];
+}
+
 # Installs a release that test/releases/build.sh has built, or else the extension under test.
 sub install
 {
