@@ -79,6 +79,13 @@ extern void replay_read(JournalRows *j, const RowRef *ref, ReadyRow *row);
 /* The same for a payload that the caller has put into ld->payload. */
 extern void replay_parse(Loader *ld, const RowRef *ref, Size bytes, ReadyRow *row);
 
+/*
+ * Is this the id of an evicted entry that no longer exists?  While a transaction that deletes an
+ * entry is open, delete_acked can remove it, and a checkpoint can save the node without it.  Only
+ * the segment row shows that.  Takes the stream's lock.
+ */
+extern bool replay_deletion_is_void(SharedStream *ss, StreamId id);
+
 /* Fill in the argument of strm_apply_set.  False: the stream is corrupt.  Takes its lock. */
 extern bool replay_prepare(const ReadyRow *row, ReadySet *ready, SetContents *contents);
 
