@@ -29,6 +29,7 @@ typedef struct KeptRow
 	Size		bytes;
 	uint64		bytes_before;	/* as stored; only valid with lp */
 	bool		fits;			/* with the marks */
+	uint8		misfits;		/* earlier copies of this row that did not fit */
 } KeptRow;
 
 /* Find the row that has this id.  row->lp is valid until the cache changes or the lock goes. */

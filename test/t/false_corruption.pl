@@ -85,4 +85,35 @@ ask($primary, fill('left', 10) . q{
 	COMMIT});
 is(ask($primary, "SELECT xlen('left')"), 0, 'delete_acked applies if the consumer is gone');
 
+# --- one read needs many rows, and all of its copies are newer than the standby's memory
+
+# The group has gaps at 10, 20, and so on.  After a trim, counting its lag needs all their rows.
+ask($primary, 'SET stream.node_max_entries = 1;' . fill('gaps', 1200) .
+	  "SELECT xgroup_declare('gaps', 'g')");
+my ($skipper, $reader) = (session($primary, 'BEGIN'), session($primary));
+for (1 .. 9)
+{
+	$reader->query_safe("SELECT count(*) FROM xreadgroup('gaps', 'g', 'c', count => 9)");
+	$skipper->query_safe("SELECT count(*) FROM xreadgroup('gaps', 'g', 'd', count => 1)");
+}
+$_->quit for $skipper, $reader;
+ask($primary, "CALL fold(); SELECT xtrim('gaps', minid => '15-0')");
+replay($primary, $standby);
+my $report = session($standby, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT xlen('gaps')");
+
+# With so many tombstones, the checkpoint deletes their rows.  The lock keeps it from truncating
+# the journal, which would make the report's snapshot too old.
+my $keeper = session($primary, 'BEGIN; LOCK journal_0, journal_1 IN ACCESS SHARE MODE');
+ask($primary, q{
+	SELECT xdel('gaps', (n || '-0')::streamid) FROM generate_series(20, 80, 10) n;
+	SELECT xdel('gaps', array(SELECT id FROM xrange('gaps', '101')));
+	CALL fold()});
+replay($primary, $standby);
+
+my $lag = "SELECT lag FROM xinfo_groups('gaps')";
+is(answer($report, "SAVEPOINT s; SET stream.test_point = 'error:pass-row'; $lag"),
+	'P0001', 'a read is interrupted between fetching rows and catching up');
+is(answer($report, "ROLLBACK TO s; $lag"), 11, 'the next one fetches them again');
+$_->quit for $report, $keeper;
+
 done_testing();
