@@ -61,7 +61,7 @@ sub read_with_bug
 	return 'endless';
 }
 
-my @keys = qw(set state segments prepared dropped sound);
+my @keys = qw(set state segments prepared merge dropped sound);
 ask($primary, join '', (map { add($_) } @keys), 'CALL fold();', map { add($_) } @keys);
 my %number = map { $_ => number_of($_) } @keys;
 my $standby = standby_node($primary, 'standby', '', %copy);
@@ -131,6 +131,14 @@ for my $case (
 }
 ask($primary, "ROLLBACK PREPARED 'gate'; COMMIT PREPARED 'prepared'");
 
+# A committed prepared transaction that cannot be moved to the journal is applied by a reader.
+ask($primary, qq{BEGIN; @{[ add('merge') ]} PREPARE TRANSACTION 'merge';
+	SET stream.test_point = 'error:finish-deleted'; COMMIT PREPARED 'merge'});
+restart_with($primary, 'default_transaction_read_only = on');
+is(read_with_bug($primary, 'merge', "abort:replay-merge-$number{merge}"),
+	'2|XX001', 'primary: abort:replay-merge');
+restart_with($primary, 'default_transaction_read_only = off');
+
 # --- the ways out
 
 ask($primary, "SELECT xdrop('dropped');" . (add('sound') . 'CALL fold();') x 3);
@@ -155,8 +163,8 @@ for my $node ($primary, $standby)
 	$node->append_conf('postgresql.conf', "stream.test_point = ''");
 	$node->start;
 	replay($primary, $standby) if $node == $standby;
-	is(join(' ', map { entries($node, $_) } qw(set segments prepared)),
-		'2000 2000 3000', $node->name . ': another library loads all entries');
+	is(join(' ', map { entries($node, $_) } qw(set segments prepared merge)),
+		'2000 2000 3000 3000', $node->name . ': another library loads all entries');
 	is(ask($node, 'SELECT * FROM xcheck()') . join('', crash_files($node)),
 		'', $node->name . ': no corruption or crash file remains');
 }
@@ -164,7 +172,7 @@ for my $node ($primary, $standby)
 # The test run fails on crashes in a server's log, and these were intended.
 $_->stop for $standby, $primary;
 is(join(' ', map { log_count($_, qr/reinitializing/) } $primary, $standby),
-	'15 4', 'there were no other crashes');
+	'17 4', 'there were no other crashes');
 unlink map { $_->logfile } $primary, $standby if Test::More->builder->is_passing;
 
 done_testing();
