@@ -11,7 +11,7 @@ SET ROLE regress_rounds;
 CREATE PROCEDURE pg_temp.start(options jsonb, jobs int) LANGUAGE sql AS $$
 	SELECT xdrop('rounds');
 	SELECT xgroup_declare('rounds', 'g', options);
-	SELECT xadd('rounds', fields('n', n, 'one', 1, 'pair', (n + 1) / 2), n || '-0')
+	SELECT xadd('rounds', fields('n', n, 'one', 1, 'pair', (n + 1) / 2, 'rest', n > 1), n || '-0')
 	FROM generate_series(1, jobs) n $$;
 CREATE FUNCTION pg_temp.n(id streamid) RETURNS int LANGUAGE sql AS $$
 	SELECT split_part(id::text, '-', 1)::int $$;
@@ -146,6 +146,29 @@ BEGIN
 			clock_timestamp() - lower(first_new) > lower(first_new) - upper(began) - interval '5ms',
 			last_new - upper(first_new) < upper(first_new) - lower(began) + interval '5ms';
 	END LOOP;
+END $$;
+
+-- They keep that time if a second worker takes a retry while the first holds their key.
+CALL pg_temp.start('{"backoff": ["2ms"], "order_key": "rest"}', 2000);
+DO $$
+DECLARE
+	got int[];
+	t timestamptz;
+BEGIN
+	CALL pg_temp.steps('xnack', 3, 1, got);
+	PERFORM pg_temp.work_for('200ms');
+	t = clock_timestamp();
+	CALL pg_temp.step('timeout', 1, 2, got);
+	CALL pg_temp.steps('xnack', 1, 1, got);
+	RAISE NOTICE 'the workers get %', got;
+	PERFORM xack('rounds', 'g', '2-0');
+	COMMIT;
+	LOOP
+		CALL pg_temp.step('xnack', 1, 1, got);
+		EXIT WHEN got[1] = 1;
+		PERFORM pg_temp.work_for('10ms');
+	END LOOP;
+	RAISE NOTICE 'long enough: %', clock_timestamp() - t > '195ms';
 END $$;
 
 -- A read that a limit turns away does not end the round.
