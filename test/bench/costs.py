@@ -229,6 +229,17 @@ def retrying(option: str, entries: int) -> Instructions:
         take(10), 50, warmup=20)
 
 
+def in_round(entries: int, options: str = "{}") -> Instructions:
+    """Reads in the middle of a round of retries, whose first half is already due again."""
+    snooze = "xnack('q', 'g', 'SILENT', {}, delay => '1 ms')"
+    first_reads = [step for count in (0, entries // 2) for step in (
+        f"SELECT {snooze.format('array_agg(id)')} FROM {read(count)}", "SELECT pg_sleep(0.01)")]
+    return Instructions(
+        (*stream(entries, "payload || jsonb_build_object('customer', n % 100)"),
+         f"SELECT xgroup_declare('q', 'g', '{options}')", *first_reads),
+        (f"SELECT id, {snooze.format('id')} FROM {read(10)}",), runs=60, warmup=30)
+
+
 def tenants(name: str, count: int, each: int, batch: int, evicted: bool) -> Cost:
     """One tenant after another has appended its events, which are consumed and deleted."""
     load = stream(count * each, f"payload || jsonb_build_object('customer', (n - 1) / {each})")
@@ -483,6 +494,8 @@ def cliffs() -> Iterator[Cost]:
         "priority": (10_000, lambda n: keyed("priority_key", n, "n % 100")),
         "fair_retries": (10_000, lambda n: retrying("fair_key", n)),
         "priority_retries": (10_000, lambda n: retrying("priority_key", n)),
+        "rounds": (3000, in_round),
+        "fair_rounds": (3000, lambda n: in_round(n, '{"fair_key": "customer"}')),
         "old_snapshot": (2000, lambda n: Instructions(
             (*stream(0), DELETE_ACKED), (stream(10)[1], *queues.consume(100) * 2), runs=50,
             warmup=n // 10, old_snapshot=True)),
