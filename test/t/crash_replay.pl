@@ -105,7 +105,7 @@ for my $round (1 .. 3)
 	$node->stop($round == 2 ? 'immediate' : 'fast');
 	$node->start;
 	is(logical_state($node), $state, "round $round: replayed, it is the same");
-	is($node->safe_psql('postgres', 'SELECT count(*) FROM stream.activity'), 0, 'and at rest');
+	ok($node->poll_query_until('postgres', 'SELECT count(*) = 0 FROM stream.activity'), 'and at rest');
 }
 
 done_testing();

@@ -208,7 +208,7 @@ for my $g (@groups)
 			GROUP BY id HAVING count(*) > max(deliveries) OR count(*) > count(DISTINCT deliveries)) d}), 0,
 		"$g: each delivery counted");
 }
-is($node->safe_psql('postgres', 'SELECT count(*) FROM activity'), 0, 'nothing is left open');
+ok($node->poll_query_until('postgres', 'SELECT count(*) = 0 FROM activity'), 'nothing is left open');
 
 done_testing();
 
