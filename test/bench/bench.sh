@@ -34,7 +34,8 @@ PAYLOAD=$(for i in 1 2; do sha512sum <<<$i | cut -c 1-100; done | tr -d '\n')
 RESULTS=$BUILD/bench-results
 
 DEFAULT_WORKS="add million range size start groups async loop held depth wake pending saved pause pauseoff wal disk table"
-[ $# -gt 0 ] || set -- instructions cliffs repairs storage release timed tenants $DEFAULT_WORKS
+[ $# -gt 0 ] ||
+	set -- instructions cliffs repairs storage dashboards release timed tenants $DEFAULT_WORKS
 
 WORKS=
 compared=()

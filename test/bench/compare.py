@@ -6,6 +6,7 @@ from fnmatch import fnmatch
 
 import cluster
 import costs
+import dashboards
 import finding
 import handlers
 import repairs
@@ -22,7 +23,7 @@ PEERS = ("redis", "pgq", "pgmq", "release")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
           "storage": list(costs.storage()), "finding": list(finding.finding()),
           "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
-          "release": list(release.release())}
+          "dashboards": list(dashboards.dashboards()), "release": list(release.release())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
          "port_consume": port.consume, "port_crowd": port.crowd, "port_roles": port.roles,
@@ -30,7 +31,8 @@ TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "stall": stall.stall, "shards": cluster.shards, "follower": cluster.follower,
          "standby_add": standby.add, "standby_range": standby.ranges,
          "standby_wakeup": standby.wakeup, "standby_promotion": standby.promotion,
-         "handler_start": handlers.start, "handler_memory": handlers.memory}
+         "handler_start": handlers.start, "handler_memory": handlers.memory,
+         "history": dashboards.history}
 measured: dict[Meter, float] = {}
 
 

@@ -31,6 +31,9 @@ counter_start(PG_FUNCTION_ARGS)
 Datum
 counter_stop(PG_FUNCTION_ARGS)
 {
+#ifndef LOCKED_ONLY
+	CALLGRIND_TOGGLE_COLLECT;
+#endif
 	CALLGRIND_DUMP_STATS;
 	PG_RETURN_VOID();
 }

@@ -1,0 +1,179 @@
+"""Dashboard queries over a stream, beside a table with typed columns and one with jsonb."""
+
+import os
+import re
+from dataclasses import dataclass
+from functools import cache
+from typing import Any, Iterator
+
+from costs import Cost
+from meters import CALLGRIND, NO_BACKGROUND_WORK, checked, collect, counter
+from servers import RUN, Session, connect, postgres
+
+ENTRIES = 5000
+HISTORY = int(os.environ.get("HISTORY", 20_000_000))
+START = "timestamptz '2026-03-01 00:00+00'"
+COLUMNS = """order_id text, customer text, address text, amount numeric, currency text,
+    quantity int, sku text, status text, gift boolean, created_at timestamptz, shipping jsonb"""
+FOREIGN = f"CREATE FOREIGN TABLE {{}}(id streamid, at timestamptz, {COLUMNS}) SERVER stream"
+FILL = "SELECT count(xadd('{}', at, pack_json(fields))) FROM documents"
+
+# One order a second: an event with one more, nested member.
+SETUP = (
+    f"""CREATE TABLE documents AS SELECT {START} + n * interval '1 s' AS at,
+        payload || jsonb_build_object('order_id', md5(n::text), 'shipping', jsonb_build_object(
+            'country', 'C' || n % 20, 'express', n % 5 = 0)) AS fields
+        FROM sample.events({ENTRIES}) ORDER BY n""",
+    f"CREATE TABLE typed AS SELECT at, r.* FROM documents, jsonb_to_record(fields) r({COLUMNS})",
+    "CREATE INDEX ON documents(at)", "CREATE INDEX ON typed(at)",
+    """CREATE TABLE customers AS
+        SELECT DISTINCT customer AS name, right(customer, 1) AS region FROM typed""",
+    "SELECT xadd('ballast', fields('v', repeat('x', 50000))) FROM generate_series(1, 200)",
+    FILL.format("evicted"), "SET stream.test_point = 'leave-all'", "CALL fold()",
+    "RESET stream.test_point", FILL.format("orders"),
+    FOREIGN.format("evicted"), FOREIGN.format("orders"),
+    "VACUUM ANALYZE documents, typed, customers",
+    *(f"ANALYZE {name}(order_id, customer, amount, status)" for name in ("evicted", "orders")))
+
+# Displaces the segments that the session has cached.
+READ_BALLAST = "SELECT count(fields->>'none') FROM xrange('ballast')"
+
+GRAFANA = """SELECT floor(extract(epoch from {at})/600)*600, {status}, sum({amount}) FROM {source}
+    WHERE {at} BETWEEN '%s' AND '2026-03-31T00:00:00Z' GROUP BY 1, 2 ORDER BY 1, 2"""
+
+# The highest acceptable ratios to the typed table and to the jsonb table.
+Targets = tuple[float | None, float | None]
+BUCKETS, FIELDS, NONE = (0.9, 0.9), (1.7, 0.85), (None, None)
+QUERIES: dict[str, tuple[Targets, str]] = {
+    "grafana": ((0.55, 0.45), GRAFANA % "2026-03-01T00:00:00Z"),
+    "bin": (BUCKETS, """SELECT date_bin('1 min', {at}, '2001-01-01'), count(*) FROM {source}
+        GROUP BY 1 ORDER BY 1"""),
+    "trunc": (BUCKETS, """SELECT date_trunc('minute', {at}), sum({amount}), avg({amount})
+        FROM {source} GROUP BY 1 ORDER BY 1"""),
+    "p95": (BUCKETS, """SELECT date_trunc('hour', {at}),
+        percentile_cont(0.95) WITHIN GROUP (ORDER BY {amount}) FROM {source}
+        GROUP BY 1 ORDER BY 1"""),
+    "gapless": ((1.2, 1), f"""SELECT t, coalesce(sum({{amount}}), 0)
+        FROM generate_series({START} + '60 min', {START} + '79 min', '1 min') t
+        LEFT JOIN {{source}} ON {{at}} >= t AND {{at}} < t + '1 min' GROUP BY 1 ORDER BY 1"""),
+    "group": (FIELDS, "SELECT {status}, sum({amount}), avg({quantity}) FROM {source} GROUP BY 1"),
+    "filter": (FIELDS, "SELECT count(*), true FROM {source} WHERE {amount} > 450"),
+    "latest": (FIELDS, """SELECT DISTINCT ON (1) {customer}, {status} FROM {source}
+        ORDER BY 1, {at} DESC"""),
+    "join": (FIELDS, """SELECT region, sum({amount})
+        FROM {source} JOIN customers ON name = {customer} GROUP BY 1"""),
+    "find": (FIELDS, "SELECT {at}, {amount} FROM {source} WHERE {order_id} = md5('4711')"),
+    "nested": (NONE, "SELECT {country}, count(*) FROM {source} GROUP BY 1"),
+    "ends": (NONE, "SELECT count(*), min({at}), max({at}) FROM {source}")}
+
+
+def spell(query: str, source: str) -> str:
+    """The query for one source, which has either typed columns or a column named fields."""
+    types = dict(column.split() for column in COLUMNS.split(","))
+    words = {name: name for name in ("at", *types)} | {"country": "shipping->>'country'"}
+    if source == "documents" or source.startswith("xrange"):
+        words |= {name: f"(fields->>'{name}')::{kind}" for name, kind in types.items()}
+        words["country"] = "fields#>>'{shipping,country}'"
+    if source.startswith("xrange"):
+        words["at"] = "id::timestamptz"
+    return query.format(source=source, **words)
+
+
+@cache
+def session() -> Session:
+    """All rows of the suite share their data."""
+    postgres.use(*NO_BACKGROUND_WORK, wrapper=(
+        *CALLGRIND, "--instr-atstart=no", "--collect-atstart=no",
+        f"--callgrind-out-file={RUN}/profile.%p"))
+    db = connect()
+    db.reset()
+    db.run(*SETUP, *(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE C AS '{counter(False)}'"
+                     for name in ("counter_start", "counter_stop")))
+    checked(db.pgconn.prepare(b"stop", b"SELECT counter_stop()"))
+    return db
+
+
+@cache
+def result(query: str, source: str) -> list[Any]:
+    return sorted(session().execute(spell(QUERIES[query][1], source)))
+
+
+@cache
+def instructions(query: str, source: str) -> float:
+    """Per entry of the stream.  The result must be that of the typed table."""
+    db, text = session(), QUERIES[query][1]
+    if result(query, source) != result(query, "typed"):
+        raise SystemExit(f"{query}: {source} gives another result than the table")
+    checked(db.pgconn.prepare(b"query", spell(text, source).encode()))
+    checked(db.pgconn.exec_prepared(b"query", []))
+    if "evicted" in source:
+        db.run(READ_BALLAST)
+    db.run("SELECT counter_start()")
+    for statement in b"query", b"stop":
+        checked(db.pgconn.exec_prepared(statement, []))
+    db.run("DEALLOCATE query")
+    [profile] = RUN.glob(f"profile.{db.info.backend_pid}.*")
+    return collect(profile, "_".join(("dash", query, *re.findall(r"\w+", source)))) / ENTRIES
+
+
+@dataclass(frozen=True)
+class Panel:
+    query: str
+    source: str
+    minus: str = ""     # another source, whose cost is subtracted
+
+    def measure(self, label: str) -> float:
+        cost = instructions(self.query, self.source)
+        return cost - instructions(self.query, self.minus) if self.minus else cost
+
+
+@dataclass(frozen=True)
+class Budget:
+    allowed: int
+
+    def measure(self, label: str) -> float:
+        return self.allowed
+
+
+def dashboards() -> Iterator[Cost]:
+    """A name ends in x for xrange or f for the foreign table, and then in what is compared."""
+    for query, ((typed, jsonb), _) in QUERIES.items():
+        for route, source in ("x", "xrange('{}')"), ("f", "{}"):
+            name, ours = f"dash_{query}_{route}", Panel(query, source.format("orders"))
+            yield Cost(f"{name}_typed", ours, "typed", Panel(query, "typed"), typed)
+            yield Cost(f"{name}_jsonb", ours, "jsonb", Panel(query, "documents"), jsonb)
+            yield Cost(f"{name}_evicted", Panel(query, source.format("evicted"), ours.source),
+                       "budget", Budget(1700), 1)
+
+
+def entries_read(plan: dict[str, Any]) -> float:
+    if "Plans" in plan:
+        return sum(map(entries_read, plan["Plans"]))
+    rows = plan["Actual Rows"] + plan.get("Rows Removed by Filter", 0)
+    return float(rows * plan["Actual Loops"])
+
+
+def history() -> None:
+    """Grafana's query over a month of orders and over its last hour, with default settings."""
+    postgres.use("shared_buffers=128MB", "jit=on")
+    with connect() as db:
+        db.reset()
+        db.run(FOREIGN.format("orders"))
+        for done in range(0, HISTORY, 50_000):
+            db.run(f"""SELECT count(xadd('orders',
+                {START} + ({done} + n) / {HISTORY}::float8 * interval '720 h', fields))
+                FROM sample.events({min(50_000, HISTORY - done)})""")
+        print(f"\n{HISTORY:<11,} entries {'in period':>21}{'read':>12}  temporary MB   seconds")
+        missed = False
+        for period, since in ("last hour", "2026-03-30T23:00:00Z"), ("all", "2026-03-01T00:00:00Z"):
+            entries = db.value(f"SELECT xcount('orders', '{since}')")
+            for route, source in ("xrange", "xrange('orders')"), ("foreign table", "orders"):
+                [run] = db.value("EXPLAIN (ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON) "
+                                 + spell(GRAFANA % since, source))
+                read, blocks = entries_read(run["Plan"]), run["Plan"]["Temp Written Blocks"]
+                met = abs(read - entries) <= 1 and blocks == 0      # EXPLAIN rounds per worker
+                missed |= not met
+                print(f"  {period:11}{route:16}{entries:12,}{read:12,.0f}{blocks / 128:14.0f}"
+                      f"{run['Execution Time'] / 1000:10.2f}", "met" if met else "MISSED")
+    if missed and os.environ.get("CHECK"):
+        raise SystemExit(1)
