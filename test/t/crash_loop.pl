@@ -131,13 +131,13 @@ for my $case (
 }
 ask($primary, "ROLLBACK PREPARED 'gate'; COMMIT PREPARED 'prepared'");
 
-# A committed prepared transaction that cannot be moved to the journal is applied by a reader.
+# A committed prepared transaction that is not in the journal is applied by a reader or by the
+# launcher, so both need the test point.
 ask($primary, qq{BEGIN; @{[ add('merge') ]} PREPARE TRANSACTION 'merge';
 	SET stream.test_point = 'error:finish-deleted'; COMMIT PREPARED 'merge'});
-restart_with($primary, 'default_transaction_read_only = on');
+restart_with($primary, "stream.test_point = 'abort:replay-merge-$number{merge}'");
 is(read_with_bug($primary, 'merge', "abort:replay-merge-$number{merge}"),
 	'2|XX001', 'primary: abort:replay-merge');
-restart_with($primary, 'default_transaction_read_only = off');
 
 # --- the ways out
 
