@@ -2,7 +2,7 @@
 SET search_path = public, stream;
 -- lag as told, and counted; the same in the view; and what a read then gives.
 CREATE FUNCTION waits(key text, g text) RETURNS text LANGUAGE sql AS $$
-	SELECT format('lag %s, counted %s%s', i.lag, (SELECT count(*) FROM xrange(key) r WHERE r.id > i.last_delivered_id),
+	SELECT format('lag %s, counted %s%s', i.lag, (SELECT count(fields) FROM xrange(key) r WHERE r.id > i.last_delivered_id),
 		CASE WHEN v.lag IS DISTINCT FROM i.lag THEN ', view ' || v.lag END)
 	FROM xinfo_groups(key) i LEFT JOIN stream.groups v ON v.stream = key AND v.grp = i.name WHERE i.name = g $$;
 

@@ -31,9 +31,9 @@ BEGIN;
 CALL try_adds('savepoints', 100);
 SELECT xcfgset('savepoints', node_max_entries => 10);
 CALL try_adds('savepoints', 100);
-SELECT xlen('savepoints'), (SELECT count(*) FROM xrange('savepoints'));
+SELECT xlen('savepoints'), (SELECT count(fields) FROM xrange('savepoints'));
 COMMIT;
-SELECT xlen('savepoints'), (SELECT count(*) FROM xrange('savepoints')), (SELECT sum((fields->>'n')::int) FROM xrange('savepoints'));
+SELECT xlen('savepoints'), (SELECT count(fields) FROM xrange('savepoints')), (SELECT sum((fields->>'n')::int) FROM xrange('savepoints'));
 SELECT xdrop('savepoints');
 
 -- Savepoints that delete, in no order and in falling order, and that trim.

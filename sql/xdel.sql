@@ -45,7 +45,7 @@ BEGIN
 			(SELECT array_agg(id ORDER BY id) FROM doomed d WHERE d.n > r.n) THEN RAISE 'content differs at %', r.n; END IF;
 	END LOOP;
 END $$;
-SELECT xlen('f'), count(*) FROM xrange('f');
+SELECT xlen('f'), count(fields) FROM xrange('f');
 SELECT info('f', 'radix_tree_keys') AS nodes;
 
 -- Every entry of a statement's own reading.

@@ -15,7 +15,7 @@ SELECT xtrim('t', maxlen => 555), xlen('t');
 SELECT xtrim('t', 444, approx => true), xlen('t');
 SELECT xtrim('t', maxlen => 400, approx => true), xlen('t');
 SELECT xtrim('t', maxlen => 400), xtrim('t', maxlen => 1000), xlen('t');
-SELECT min(id), max(id), count(*) FROM xrange('t');
+SELECT min(id), max(id), count(fields) FROM xrange('t');
 SELECT xtrim('t', maxlen => 0), xlen('t'), xexists('t'), xtail('t');
 SELECT xtrim('missing', maxlen => 0), xexists('missing');
 

@@ -59,7 +59,7 @@ is( ask(qq{
 	($n + 1) . '-0|' . (3000 - $n),
 	'a group that is moved to the next row skips its first entry, and reads the rest');
 ask(qq{SELECT stream.xtrim('s', minid => '$next')});
-is(ask(q{SELECT min(id), count(*) FROM stream.xrange('s')}),
+is(ask(q{SELECT min(id), count(fields) FROM stream.xrange('s')}),
 	"$next|" . (3001 - $n), 'a trim to it keeps that entry');
 
 done_testing();

@@ -96,7 +96,7 @@ for my $cancel (0, 1)
 		SET search_path = public, stream;
 		SET statement_timeout = '20s';
 		SELECT xadd('s', '{"a":1}', '1001-0'), xlen('s');
-		SELECT count(*) FROM xrange('s');
+		SELECT count(fields) FROM xrange('s');
 		SELECT count(id) FROM xreadgroup('s', 'g', 'b', count => 5);
 		SELECT xack('s', 'g', '{1-0,2-0}'), xnack('s', 'g', 'FAIL', '{3-0}');
 		SELECT xdel('s', '{10-0,500-0,990-0}'), xtrim('s', 990);

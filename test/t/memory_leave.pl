@@ -15,7 +15,7 @@ my $fill = sub { $sql->("SELECT count(xadd('$_[0]', fields('n', n), (10 * n) || 
 my $sound = sub {
 	my ($stream, $n, $what) = @_;
 
-	is($sql->("SELECT xlen('$stream'), (SELECT count(*) FROM xrange('$stream')), (SELECT count(*) FROM xcheck())"), "$n|$n|0", $what);
+	is($sql->("SELECT xlen('$stream'), (SELECT count(fields) FROM xrange('$stream')), (SELECT count(*) FROM xcheck())"), "$n|$n|0", $what);
 };
 
 # A group that has worked off exactly one node.
@@ -44,7 +44,7 @@ is($sql->(q{SELECT xtrim('trimmed', minid => '1105-0'), xtrim('trimmed', 135)}),
 $sound->('trimmed', 135, 'are exact');
 cmp_ok($sql->(q{SELECT xtrim('trimmed', 0, approx => true, trim_limit => 35)}), '<=', 35, 'and keep to a limit');
 $node->restart;
-is($sql->(q{SELECT xlen('trimmed') = count(*) FROM xrange('trimmed')}), 't', 'a restart counts the same');
+is($sql->(q{SELECT xlen('trimmed') = count(fields) FROM xrange('trimmed')}), 't', 'a restart counts the same');
 
 # Deletions of a transaction that others have trimmed away meanwhile.
 for my $away (0, 1)

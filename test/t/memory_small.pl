@@ -38,7 +38,7 @@ for my $order ('xrange', 'xrevrange')
 }
 is($node->safe_psql('postgres', q{
 	SELECT bool_and(n = stream.xlen('a') - (SELECT count(*) FROM kept k WHERE k.stream = 'a' AND k.id < i))
-	FROM (SELECT id AS i, (SELECT count(*) FROM stream.xrange('a', id::text::stream.streampos)) AS n
+	FROM (SELECT id AS i, (SELECT count(fields) FROM stream.xrange('a', id::text::stream.streampos)) AS n
 		FROM (SELECT id FROM kept WHERE stream = 'a' ORDER BY hashtext(id::text) LIMIT 10) x OFFSET 0) y}), 't', 'parts of it, too');
 
 # What is removed there is gone.

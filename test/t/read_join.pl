@@ -34,7 +34,7 @@ $node->safe_psql('postgres', q{
 			IF what <> 'read committed' THEN
 				-- Statements one after the other, all under one snapshot.
 				SELECT count(*) INTO r FROM rows WHERE id >= lo;
-				SELECT count(*) INTO e FROM xrange('j', lo);
+				SELECT count(fields) INTO e FROM xrange('j', lo);
 				SELECT xcount('j', lo) INTO c;
 				bad := bad + (r <> e)::int + (c <> e)::int;
 				SELECT count(*) INTO u FROM xread('j', lo) x LEFT JOIN rows USING (id) WHERE rows.id IS NULL;
@@ -98,7 +98,7 @@ my $old = background($node, q{
 	SELECT 'first', xcount('j') = (SELECT count(*) FROM rows);
 	\echo ready
 	SELECT pg_advisory_lock(7) IS NULL;
-	SELECT 'again', xcount('j') = (SELECT count(*) FROM rows), count(*) = xcount('j') FROM xrange('j');
+	SELECT 'again', xcount('j') = (SELECT count(*) FROM rows), count(fields) = xcount('j') FROM xrange('j');
 	COMMIT;
 	SELECT 'after', xcount('j') = (SELECT count(*) FROM rows);
 });

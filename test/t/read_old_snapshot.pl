@@ -31,13 +31,13 @@ is($held->(), '100|100', 'the snapshot sees what was there');
 
 $node->safe_psql('postgres', 'CALL work(101, 20000)');
 is($held->(), '100|100', 'and still does, twenty thousand transactions later');
-is($old->query_safe(q{SELECT count(*) FROM stream.xrange('busy')}), 100, 'entry by entry');
+is($old->query_safe(q{SELECT count(fields) FROM stream.xrange('busy')}), 100, 'entry by entry');
 is($old->query_safe(q{SELECT count(*) FROM stream.xread('busy', '0')}), 100, 'by cursor');
 
 $node->safe_psql('postgres', 'CALL work(20001, 90000)');
 my $new = q{SELECT stream.xlen('busy'), stream.xcount('busy'), (SELECT count(*) FROM made)};
 is($node->safe_psql('postgres', $new), '90000|90000|90000', 'a new snapshot sees everything');
-is($old->query_safe(q{SELECT count(*) FROM stream.xrange('quiet')}), 1, 'a quiet stream is readable by the old one');
+is($old->query_safe(q{SELECT count(fields) FROM stream.xrange('quiet')}), 1, 'a quiet stream is readable by the old one');
 $old->query_safe('SAVEPOINT s');
 $old->query('\set VERBOSITY sqlstate');
 $old->query(q{SELECT stream.xlen('busy')});

@@ -9,7 +9,7 @@ use Test::More;
 my $node = stream_node('main');
 my $dump = $node->basedir . '/dump';
 my $list = $node->basedir . '/list';
-my $contents = q{SELECT count(*) FROM stream.xrange('s'); SELECT count(*) FROM stream.grants};
+my $contents = q{SELECT count(fields) FROM stream.xrange('s'); SELECT count(*) FROM stream.grants};
 
 # Some entries are in a checkpoint, and one is in the journal.
 $node->safe_psql('postgres', q{

@@ -52,8 +52,8 @@ cmp_ok(cached(), '>', 1_000_000, 'they count as cached');
 my $removed = sql(q{
 	SELECT xdel('s', ARRAY(SELECT id FROM xrange('s', '1001', '9000') WHERE id NOT IN (
 		SELECT id FROM done) AND split_part(id::text, '-', 1)::int % 40 BETWEEN 5 AND 25))});
-is(sql(q{SELECT count(*) FROM xrange('s')}), $jobs - $removed, 'a range leaves them out');
-is(sql(q{SELECT count(*) FROM xrevrange('s')}), $jobs - $removed, 'also backwards');
+is(sql(q{SELECT count(fields) FROM xrange('s')}), $jobs - $removed, 'a range leaves them out');
+is(sql(q{SELECT count(fields) FROM xrevrange('s')}), $jobs - $removed, 'also backwards');
 consume(3 * $tenants);
 sql('CALL fold()');
 consume(3 * $tenants);

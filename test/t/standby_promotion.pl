@@ -7,7 +7,7 @@ use StreamTest;
 use Test::More;
 
 my $primary = primary_node('primary');
-my $both = q{SELECT count(*), (SELECT count(*) FROM made) FROM xrange('s')};
+my $both = q{SELECT count(fields), (SELECT count(*) FROM made) FROM xrange('s')};
 
 ask($primary, q{
 	CREATE TABLE made (n int);

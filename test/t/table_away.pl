@@ -39,7 +39,7 @@ answer(q{SELECT n FROM log ORDER BY at LIMIT 1}, 1, 1, 10, 'the oldest');
 answer(q{SELECT count(*), sum(n) FROM log WHERE at BETWEEN to_timestamp(5000) AND to_timestamp(5299) AND kind = 'k3'}, '30|154440', 3, 10, 'five minutes');
 answer(q{SELECT count(*) FROM log WHERE at BETWEEN to_timestamp(5000) AND to_timestamp(15299)}, 10300, 1, 10, 'a range is counted by its ends');
 answer(q{SELECT sum(l.n) FROM generate_series(1000, 19000, 6000) i JOIN log l ON l.id = (i * 1000 || '-0')::streamid}, 40000, 4, 8, 'a join by id');
-answer(q{SELECT count(*) FROM xrange('log') WHERE id >= to_timestamp(5000) AND id < to_timestamp(5100)}, 100, 1, 10, 'a range of the function');
+answer(q{SELECT count(fields) FROM xrange('log') WHERE id >= to_timestamp(5000) AND id < to_timestamp(5100)}, 100, 1, 10, 'a range of the function');
 answer(q{SELECT count(*), sum(n) FROM log}, '20050|201011275', $rows, $rows + 20, 'everything');
 
 # ANALYZE takes some of many entries.

@@ -41,7 +41,7 @@ is(quick(q{SELECT id FROM stream.xreadgroup('s', 'g', 'a', count => 2)}), "1-0\n
 
 # The delivery has committed and lies in the queue behind the other.
 is(quick(q{SELECT stream.xlen('s')}), 6, 'entries are counted once a consumer has read');
-is(quick(q{SELECT count(*) FROM stream.xrange('s')}), 6, 'and read by range');
+is(quick(q{SELECT count(fields) FROM stream.xrange('s')}), 6, 'and read by range');
 is(quick(q{SELECT count(*) FROM stream.xread('s', '0')}), 6, 'and by cursor');
 is(quick(q{SELECT id FROM stream.xreadgroup('s', 'g', 'b', count => 2)}), "3-0\n4-0", 'another consumer gets the next ones');
 is(quick(q{SELECT id FROM stream.xreadgroup('s', 'h', 'b', count => 1)}), '1-0', 'another group has its own');

@@ -31,6 +31,6 @@ cmp_ok(ask($node, 'SELECT pg_current_xact_id()'), '>', 2**31, 'half of the ids h
 
 ask($node, "$add; CALL fold()");
 is(ask($node, 'SELECT journal_bytes, held_by FROM folds'), '8192|', 'the journal is truncated');
-is(ask($node, q{SELECT count(*) FROM xrange('s')}), 10000, 'all entries are visible');
+is(ask($node, q{SELECT count(fields) FROM xrange('s')}), 10000, 'all entries are visible');
 
 done_testing();
