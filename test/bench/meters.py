@@ -14,6 +14,8 @@ from queues import Script
 from servers import HERE, RESULTS, RUN, Redis, Session, connect, output, pg_config, postgres, redis
 
 CALLGRIND = ("valgrind", "-q", "--tool=callgrind", "--vgdb=no")
+ON_REQUEST = (*CALLGRIND, "--instr-atstart=no", "--collect-atstart=no",     # see counter.c
+              f"--callgrind-out-file={RUN}/profile.%p")
 NO_BACKGROUND_WORK = ("autovacuum=off", "stream.fold_size=0", "stream.max_workers=0",
                       "max_parallel_workers_per_gather=0", "max_prepared_transactions=1")
 
@@ -70,9 +72,7 @@ class Instructions:
     calls: str = ""             # count the calls of this C function instead
 
     def measure(self, label: str) -> float:
-        postgres.use(*NO_BACKGROUND_WORK, wrapper=(
-            *CALLGRIND, "--instr-atstart=no", "--collect-atstart=no",
-            f"--callgrind-out-file={RUN}/profile.%p"))
+        postgres.use(*NO_BACKGROUND_WORK, wrapper=ON_REQUEST)
         db = connect()
         db.reset()
         db.run(*self.setup)
