@@ -1,14 +1,22 @@
 #!/usr/bin/python3
 """Consuming reads inside random queries, run in random ways.
 
-No layer filters or multiplies rows, so each job must be seen exactly once: by the query, or by a
-later read as a first attempt.  A query that stops early above a buffer may be refused instead.  One
-that has a count and itself sorts may drop jobs, with a warning that gives their number.  A join
-that repeats a call in a select list may be refused too.
+In the mode "once", no layer filters or multiplies rows, so each job must be seen exactly once: by
+the query, or by a later read as a first attempt.
+
+A query that stops early above a buffer may be refused instead.  One that has a count and itself
+sorts may drop jobs, with a warning that gives their number.  A join that repeats a call in a select
+list may be refused too.
 
 In some trials a producer commits jobs, together with the rows that they are joined to, while the
 statement waits for a job or has taken its snapshot and not yet read.  The table "grown" gains a
 page for each of them.
+
+The other modes run each statement twice, and look for the first two faults in src/exec/README:
+
+  table   It loses or repeats jobs, but not on a table queue.  Here layers also drop rows.
+  wait    It takes jobs after a wait, and its result differs from a run that begins after their
+          commit.  Here layers also read through functions, partitions and streams.
 """
 import argparse
 import collections
@@ -16,8 +24,10 @@ import random
 import re
 import sys
 import threading
+from typing import NamedTuple
 
 import psycopg2
+from psycopg2.extensions import connection as Connection, cursor as Cursor
 
 JOBS = 12
 
@@ -37,6 +47,17 @@ SETUP = f"""
     CREATE TEMP TABLE one AS SELECT 1;
     CREATE FUNCTION pg_temp.gate() RETURNS boolean
         RETURN pg_advisory_xact_lock_shared(1) IS NOT NULL;
+    CREATE TEMP TABLE queue(id streamid);
+    CREATE FUNCTION pg_temp.take(text, text, text, count int = 100, noack bool = false)
+        RETURNS SETOF queue LANGUAGE sql
+        AS 'DELETE FROM queue WHERE id = ANY (ARRAY(TABLE queue ORDER BY id LIMIT $4)) RETURNING *';
+    CREATE TABLE parted(id streamid) PARTITION BY RANGE (id);
+    CREATE UNLOGGED TABLE of_jobs PARTITION OF parted FOR VALUES FROM ('0-0') TO ('99-0');
+    CREATE UNLOGGED TABLE of_none PARTITION OF parted DEFAULT;
+    CREATE FUNCTION pg_temp.beyond(streamid) RETURNS streamid[] STABLE LANGUAGE sql
+        AS 'SELECT array_agg(id) FROM parted WHERE id > $1';
+    CREATE FUNCTION pg_temp.listed() RETURNS SETOF streamid STABLE LANGUAGE plpgsql
+        AS 'BEGIN RETURN QUERY SELECT unnest(pg_temp.beyond(''0-0'')); END';
     ANALYZE few, many, one"""
 
 # Only the first %(early)s jobs and their rows exist when the statement starts.
@@ -49,18 +70,22 @@ REFILL = f"""
     SELECT xadd('jobs', fields('n', n), n || '-0') FROM generate_series(1, %(early)s) n;
     SELECT xgroup_declare('jobs', 'g')"""
 
-SHRINK = "TRUNCATE grown; INSERT INTO grown TABLE few"
+SHRINK = "TRUNCATE grown; INSERT INTO grown TABLE few; DELETE FROM parted"
 
 PRODUCE = f"""
     WITH job AS (SELECT stream.xadd('jobs', stream.fields('n', n), n || '-0') AS id
                  FROM generate_series(%(early)s + 1, {JOBS}) n),
     rows AS (INSERT INTO few TABLE job),
+    partitions AS (INSERT INTO parted TABLE job),
     pages AS (INSERT INTO grown TABLE job)
     INSERT INTO many SELECT id, repeat('x', 50) FROM job"""
 
 IS_WAITING = """
     SELECT FROM pg_stat_activity
     WHERE pid = %s AND (wait_event = 'advisory' OR wait_event_type = 'Extension')"""
+
+SEEN = "SELECT id FROM done WHERE id IS NOT NULL ORDER BY id"
+LEFT = "SELECT id FROM xreadgroup('jobs', 'g', 'next') WHERE deliveries = 0"
 
 LEVELS = ["read committed", "repeatable read", "serializable"]
 
@@ -84,6 +109,20 @@ WRAPPERS = ["LANGUAGE sql AS $f$ {} $f$", "LANGUAGE plpgsql AS $f$ BEGIN RETURN 
                FOR job IN {} LOOP RAISE DEBUG 'job'; RETURN NEXT job; END LOOP; END $f$"""]
 GATE = "SELECT id FROM ({}) s WHERE (SELECT pg_temp.gate())"
 WRITE = "WITH beat AS (INSERT INTO heartbeat VALUES (1)) SELECT id FROM ({}) s"
+SHARE = """WITH j AS ({}), low AS (INSERT INTO done SELECT id FROM j WHERE id < '3-0')
+    SELECT id FROM j WHERE id >= '3-0'"""
+# In the mode "table", another session has locked the row 5-0 of few.
+DROPPING = ["SELECT id FROM ({}) s WHERE id <> '7-0'", "SELECT id FROM ({}) s EXCEPT SELECT '6-0'",
+            "SELECT id FROM ({}) s JOIN many USING (id) WHERE many.id < '11-0'",
+            "SELECT id FROM ({}) s JOIN (TABLE few FOR UPDATE SKIP LOCKED) f USING (id)"]
+LISTS = ["pg_temp.beyond('0-0')", "ARRAY(SELECT pg_temp.listed())", "ARRAY(TABLE parted)",
+         "ARRAY(SELECT * FROM pg_temp.listed())", "ARRAY(SELECT id FROM xrange('jobs'))"]
+# Each list is computed after the wait, or before it by a filter that is evaluated once.
+READING = [f"""WITH l AS MATERIALIZED (SELECT {ids} AS ids)
+               SELECT id FROM ({{}}) s WHERE {first} AND (SELECT id = ANY (ids) FROM l)"""
+           for ids in LISTS
+           for first in ("true", "(SELECT num_nulls(ids) < 2 FROM l)",
+                         "(SELECT pg_temp.beyond('100-0') IS NULL)")]
 IN_SELECT_LIST = re.compile(r"SELECT (\(x|pg_temp\.f)")
 SWITCHES = ["enable_hashjoin", "enable_mergejoin", "enable_nestloop", "enable_hashagg",
             "enable_material", "enable_indexscan"]
@@ -92,13 +131,15 @@ SWITCHES = ["enable_hashjoin", "enable_mergejoin", "enable_nestloop", "enable_ha
 class Query:
     """A random query, and what is known about it.  race is None, "waits" or "runs"."""
 
-    def __init__(self, rnd, cursor, race):
+    def __init__(self, rnd, cursor, race, more=(), write=WRITE):
+        self.more, self.write, self.stops = more, write, False
         self.count = rnd.choice([None, 1, 4, 10])
         self.batch = self.rows = self.count or JOBS
         self.buffers = self.sorts = False
         self.may_refuse = self.may_warn = self.may_recall = False
-        # A call in a select list may be repeated, and would then wait for ever.
-        self.in_from = race == "waits"
+        # A call in a select list may be repeated, and would then wait for ever.  How often depends
+        # on the plan, so two runs could not be compared either.
+        self.in_from = race == "waits" or bool(more)
         options = f", count => {self.count}" if self.count else ""
         call = rnd.choice(CALLS).format(options + (", block => '0'" if race == "waits" else ""))
         self.text = rnd.choice(SOURCES[:-1] if self.in_from else SOURCES).format(call)
@@ -116,21 +157,23 @@ class Query:
         return re.search(r"\b(few|many|grown|one)\b", text) is not None
 
     def add_layer(self, rnd, cursor):
-        kind = rnd.choice(["stream", "limit", "join", "join", "sort", "wrapper"])
+        kind = rnd.choice(["stream", "limit", "join", "join", "sort", "wrapper"]
+                          + (4 * ["more"] if self.more else []))
         if kind == "limit":
             rows = rnd.randint(1, JOBS + 2)
             self.text = f"SELECT id FROM ({self.text}) s LIMIT {rows}"
             self.stop_after(rows)
         elif kind == "wrapper":
             name = f"pg_temp.f{len(self.functions)}()"
-            body = WRITE.format(self.text) if rnd.random() < 0.2 else self.text
+            body = self.write.format(self.text) if rnd.random() < 0.2 else self.text
             self.functions.append(f"CREATE OR REPLACE FUNCTION {name} RETURNS SETOF streamid "
                                   + rnd.choice(WRAPPERS).format(body))
             cursor.execute(self.functions[-1])
             forms = ["SELECT id FROM {} id", "SELECT {} AS id"]
             self.text = rnd.choice(forms[:1] if self.in_from else forms).format(name)
         else:
-            layers = {"stream": STREAMING, "join": JOINS + 2 * [LOOKUP], "sort": SORTS}[kind]
+            layers = {"stream": STREAMING, "join": JOINS + 2 * [LOOKUP], "sort": SORTS,
+                      "more": self.more}[kind]
             self.text = rnd.choice(layers).format(self.text)
         # A nested loop may repeat a call in a select list for each row that it matches.
         self.may_recall |= kind == "join" and bool(IN_SELECT_LIST.search(self.text))
@@ -142,6 +185,7 @@ class Query:
         if self.buffers and (self.count is None or rows <= self.batch):
             self.may_refuse = True
             self.may_warn |= self.sorts and self.count is not None
+        self.stops |= rows < self.batch
         self.rows = min(self.rows, rows)
 
 
@@ -154,7 +198,7 @@ def statement(rnd, query):
     sink = rnd.choice(["INSERT", "INTO", "EXECUTE", "FOR", "EXIT", "FETCH", "COMMIT"])
     text, stores = query.text, False
     if sink not in ("INSERT", "COMMIT") and rnd.random() < 0.2:
-        text, stores = WRITE.format(text), True
+        text, stores = query.write.format(text), True
     before = ""
     if sink in ("EXECUTE", "FOR", "EXIT") and rnd.random() < 0.2:
         before, text, stores = f"PREPARE next AS {text};", "EXECUTE next", True
@@ -214,6 +258,11 @@ class Producer(threading.Thread):
         return self.in_time
 
 
+def planner_settings(rnd: random.Random) -> str:
+    switches = "".join(f"SET {name} = {rnd.random() < 0.6};" for name in SWITCHES)
+    return switches + f"SET work_mem = '{rnd.choice(['64kB', '4MB'])}';"
+
+
 def trial(rnd, connection, second, totals):
     cursor = connection.cursor()
     race = rnd.choice([None, None, None, "waits", "runs"])
@@ -226,8 +275,7 @@ def trial(rnd, connection, second, totals):
     if rnd.random() < 0.3:
         cursor.execute("SELECT xnack('jobs', 'g', 'SILENT', id)"
                        " FROM xreadgroup('jobs', 'g', 'w', count => %s)", [rnd.randint(1, JOBS)])
-    settings = "".join(f"SET {name} = {rnd.random() < 0.6};" for name in SWITCHES)
-    settings += f"SET work_mem = '{rnd.choice(['64kB', '4MB'])}';"
+    settings = planner_settings(rnd)
     settings += f"SET default_transaction_isolation = '{level}';"
     cursor.execute(settings)
     query = Query(rnd, cursor, race)
@@ -247,8 +295,8 @@ def trial(rnd, connection, second, totals):
     warned = re.search(r"acknowledges (\d+) entries", "".join(connection.notices))
     cursor.execute("RESET ALL; SET search_path = public, stream; SET jit = off")
 
-    seen = ids(cursor, "SELECT id FROM done WHERE id IS NOT NULL")
-    left = ids(cursor, "SELECT id FROM xreadgroup('jobs', 'g', 'next') WHERE deliveries = 0")
+    seen = ids(cursor, SEEN)
+    left = ids(cursor, LEFT)
     lost = JOBS - len(set(seen + left))
     gets_all = race is None or (race == "waits" and not query.reads_table())
     problems = {
@@ -269,22 +317,97 @@ def trial(rnd, connection, second, totals):
         totals.update(failed=1)
 
 
+class Outcome(NamedTuple):
+    refused: bool
+    seen: list[str]
+    left: list[str]
+
+    def loses(self) -> bool:
+        return len(set(self.seen + self.left)) < JOBS
+
+    def repeats(self) -> bool:
+        return len(set(self.seen + self.left)) < len(self.seen + self.left)
+
+
+def outcome(cursor: Cursor, script: list[str], left: str = LEFT,
+            producer: Producer | None = None) -> Outcome:
+    refused = False
+    try:
+        for sql in filter(None, script):
+            cursor.execute(sql)
+    except psycopg2.errors.FeatureNotSupported:
+        refused = True
+    finally:
+        if producer:
+            producer.finish()
+    return Outcome(refused, ids(cursor, SEEN), ids(cursor, left))
+
+
+def table_trial(rnd: random.Random, connection: Connection, second: Connection,
+                totals: collections.Counter[str]) -> None:
+    cursor = connection.cursor()
+    query = Query(rnd, cursor, None, DROPPING, rnd.choice([WRITE, SHARE]))
+    script = [planner_settings(rnd), *query.functions, *statement(rnd, query)]
+    second.cursor().execute("BEGIN; SELECT FROM few WHERE id = '5-0' FOR UPDATE")
+    cursor.execute(REFILL, {"early": JOBS})
+    ours = outcome(cursor, script)
+    cursor.execute("DEALLOCATE ALL; DELETE FROM done; TRUNCATE queue; INSERT INTO queue TABLE few")
+    table = outcome(cursor, [re.sub("xconsume|xreadgroup", "pg_temp.take", sql) for sql in script],
+                    "TABLE queue")
+    second.cursor().execute("ROLLBACK")
+
+    whole = not query.stops and not ours.refused
+    totals.update(trials=1, whole=whole, both_lose=ours.loses() and table.loses(),
+                  only_table_loses=table.loses() and not ours.loses())
+    if (ours.loses() > table.loses() or ours.repeats() > table.repeats()
+            or (whole and ours.seen != table.seen)):
+        print(f"{ours}, but a table gives {table}:", *script, sep="\n  ")
+        totals.update(failed=1)
+
+
+def wait_trial(rnd: random.Random, connection: Connection, second: Connection,
+               totals: collections.Counter[str]) -> None:
+    cursor = connection.cursor()
+    query = Query(rnd, cursor, "waits", READING)
+    script = [planner_settings(rnd), *query.functions, *statement(rnd, query)]
+    cursor.execute(f"{REFILL}; {SHRINK}", {"early": 0})
+    waited = outcome(cursor, script, producer=Producer(second, connection, 0))
+    cursor.execute(REFILL, {"early": JOBS})
+    later = outcome(cursor, script)
+
+    took = len(waited.left) < JOBS and not waited.refused and not later.refused
+    totals.update(trials=1, took=took, returned_early=not waited.seen and not waited.refused)
+    # The plan decides which rows come before a stop.
+    if took and (len(waited.seen) != len(later.seen) if query.stops else waited != later):
+        print(f"{waited}, but without the wait {later}:", *script, sep="\n  ")
+        totals.update(failed=1)
+
+
+# Each mode's trial, and what a run must have met.
+MODES = {
+    "once": (trial, ["refused", "warned", "ordinary", "partial", f"waits in {LEVELS[0]}",
+                     *(f"runs in {level}" for level in LEVELS)]),
+    "table": (table_trial, ["whole", "both_lose", "only_table_loses"]),
+    "wait": (wait_trial, ["took", "returned_early"])}
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--dsn", required=True)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--trials", type=int, default=1000)
+    parser.add_argument("--mode", choices=MODES, default="once")
     args = parser.parse_args()
+    run_trial, kinds = MODES[args.mode]
     connection, second = psycopg2.connect(args.dsn), psycopg2.connect(args.dsn)
     connection.autocommit = second.autocommit = True
     connection.cursor().execute(SETUP)
     rnd, totals = random.Random(args.seed), collections.Counter()
     while totals["trials"] < args.trials and totals["failed"] < 5:
-        trial(rnd, connection, second, totals)
-    connection.cursor().execute("DROP TABLE few, many, grown")
+        run_trial(rnd, connection, second, totals)
+    connection.cursor().execute("DROP TABLE few, many, grown, parted")
     print(dict(totals))
-    races = [f"waits in {LEVELS[0]}", *(f"runs in {level}" for level in LEVELS)]
-    covered = all(totals[kind] for kind in ("refused", "warned", "ordinary", "partial", *races))
+    covered = all(totals[kind] for kind in kinds)
     return 0 if covered and not totals["failed"] else 1
 
 

@@ -30,13 +30,18 @@ sub deliverable
 		  FROM xreadgroup('jobs', 'g', 'next', block => '20 s')});
 }
 
-my ($out, $err) = run_command(
-	[
-		'/usr/bin/python3', "$ENV{STREAM_TREE}/test/model/consume_shapes.py",
-		'--seed', $seed, '--trials', $ENV{TRIALS} || 1000, '--dsn', $node->connstr('postgres')
-	]);
-is($? >> 8, 0, "random queries lose no job, seed $seed") or diag("$out\n$err");
-note($out);
+my %trials = (once => 1000, table => 200, wait => 200);
+for my $mode (sort keys %trials)
+{
+	my ($out, $err) = run_command(
+		[
+			'/usr/bin/python3', "$ENV{STREAM_TREE}/test/model/consume_shapes.py",
+			'--mode', $mode, '--seed', $seed, '--trials', $ENV{TRIALS} || $trials{$mode},
+			'--dsn', $node->connstr('postgres')
+		]);
+	is($? >> 8, 0, "random queries, mode $mode, seed $seed") or diag("$out\n$err");
+	note($out);
+}
 
 # --- a loop that has committed twice ends badly, in a group without retry ---
 
