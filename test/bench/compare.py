@@ -11,6 +11,7 @@ import finding
 import handlers
 import repairs
 import port
+import preload
 import rates
 import release
 import stall
@@ -23,7 +24,8 @@ PEERS = ("redis", "pgq", "pgmq", "release")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
           "storage": list(costs.storage()), "finding": list(finding.finding()),
           "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
-          "dashboards": list(dashboards.dashboards()), "release": list(release.release())}
+          "dashboards": list(dashboards.dashboards()), "release": list(release.release()),
+          "preload": list(preload.preload())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
          "port_consume": port.consume, "port_crowd": port.crowd, "port_roles": port.roles,
