@@ -1,0 +1,26 @@
+-- Dashboard queries over a stream agree with a table that is filled in the same transactions.
+
+CALL subscribe('charted', 'g');
+CREATE TABLE charted (id streamid, job bigint);
+
+CREATE PROCEDURE compare_charted() LANGUAGE plpgsql
+SET parallel_setup_cost = 0 SET parallel_tuple_cost = 0 SET min_parallel_table_scan_size = 0 AS $$
+BEGIN
+	ASSERT (SELECT (count(*), min(id), max(id))::text FROM xrange('charted'))
+		= (SELECT (count(*), min(id), max(id))::text FROM charted), 'the summary differs';
+	ASSERT ARRAY(SELECT sum((fields->>'job')::bigint) FROM xrange('charted')
+			GROUP BY floor(extract(epoch FROM id::timestamptz) / 2) ORDER BY 1)
+		= ARRAY(SELECT sum(job) FROM charted
+			GROUP BY floor(extract(epoch FROM id::timestamptz) / 2) ORDER BY 1),
+		'the sums by time differ';
+	ASSERT NOT EXISTS (
+		SELECT FROM (SELECT * FROM charted ORDER BY job DESC LIMIT 1) t
+			LEFT JOIN xrange('charted') s USING (id)
+		WHERE job::text IS DISTINCT FROM fields->>'job'), 'a join misses an entry';
+END $$;
+
+INSERT INTO action VALUES
+	('producer', 1, $$INSERT INTO charted
+		SELECT xadd('charted', f), (f->>'job')::bigint FROM new_jobs('charted', upto(10)) f$$),
+	('consumer', 1, $$CALL consume('charted', 'g', 50)$$),
+	('admin', 1, $$CALL compare_charted()$$);
