@@ -85,22 +85,54 @@ async function graphileWorker(concurrency, worker) {
 	};
 }
 
+// BullMQ on its PostgreSQL backend.  It has neither batches nor a transactional mode.
+async function bullMQ([concurrency, max], removeOnComplete) {
+	const { Queue, Worker, createPostgresBackend } = require('bullmq');
+	const connection = { host: process.env.PGHOST, max, migrate: true };
+	const queue = new Queue('jobs', { connection, defaultJobOptions: { removeOnComplete } },
+		createPostgresBackend);
+
+	await queue.waitUntilReady();
+	return {
+		async fill() {
+			for (let n = 0; n < BACKLOG; n += 1000) {
+				await queue.addBulk(
+					Array(Math.min(1000, BACKLOG - n)).fill({ name: 'job', data: EVENT }));
+			}
+		},
+		clear: () => pool.query('TRUNCATE bullmq.job CASCADE'),
+		add: (data) => queue.add('job', data),
+		async start(handler) {
+			const worker = new Worker('jobs',
+				async ({ data }) => handler(data, (text, values) => pool.query(text, values)),
+				{ connection, concurrency }, createPostgresBackend);
+			await worker.waitUntilReady();
+			return () => worker.close();
+		},
+	};
+}
+
 // graphile-worker deletes a finished job and pg-boss keeps it, so the stream has a row for each.
 // A name with "insert" has a handler that inserts a row, in the job's transaction if there is one.
 const DELETE = { delete_acked: true };
+// BullMQ's guide gives its top rate for a concurrency of 8 to 32, with a pool to match.
+const BULLMQ = (process.env.BULLMQ ?? '32 32').split(' ').map(Number);
 const peers = {
 	'node': () => stream({ concurrency: 100 }),
 	'pg-boss': () => pgBoss({ localConcurrency: 4, batchSize: 1000 }),
+	'bullmq': () => bullMQ(BULLMQ, false),
 	'node-delete': () => stream({ concurrency: 100 }, DELETE),
 	// With the batching options that its documentation on performance gives.
 	'graphile-worker': () => graphileWorker(24,
 		{ localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }),
+	'bullmq-delete': () => bullMQ(BULLMQ, true),
 	'node-insert': () => stream({ transactional: true, concurrency: 4 }),
 	'pg-boss-insert': () => pgBoss({ transactional: true, localConcurrency: 4 }),
 	'node-insert-20': () => stream({ transactional: true, concurrency: 4, batch: 20 }),
 	'pg-boss-insert-20': () => pgBoss({ transactional: true, localConcurrency: 4, batchSize: 20 }),
 	'node-delete-insert': () => stream({ transactional: true, concurrency: 4 }, DELETE),
 	'graphile-insert': () => graphileWorker(4, {}),
+	'bullmq-insert': () => bullMQ([4, 10], true),
 };
 const name = process.argv[2];
 

@@ -1,6 +1,7 @@
 #!/bin/bash
-# Measures the worker libraries beside pg-boss and graphile-worker, in a private copy of the server:
-# jobs per second from a backlog, and the latency from adding a job to the end of its handler.
+# Measures the worker libraries beside pg-boss, graphile-worker and BullMQ on PostgreSQL, in a
+# private copy of the server: jobs per second from a backlog, and the latency from adding a job to
+# the end of its handler.
 # workers.js describes the Node workers.  pg-boss asks for Node.js 22.12.
 #
 #	SECONDS_EACH=5		how long the rate is measured; the latency takes half as long
@@ -9,6 +10,7 @@
 #	ROUNDS=3			the median counts
 #	PEERS="a b"			only these workers; "recovery" times a restart after kill -9 beside
 #						the libraries of 0.4.0, which needs the git history
+#	BULLMQ="32 32"		BullMQ's concurrency and pool size for jobs that do nothing
 set -euo pipefail
 shopt -s inherit_errexit
 PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
@@ -16,12 +18,13 @@ source "$(dirname "$0")/../lib.sh"
 
 export SECONDS_EACH=${SECONDS_EACH:-5}
 ROUNDS=${ROUNDS:-3}
-PEERS=${PEERS:-node asyncio threads pg-boss node-delete graphile-worker node-insert pg-boss-insert \
-	node-insert-20 pg-boss-insert-20 node-delete-insert graphile-insert recovery}
+PEERS=${PEERS:-node asyncio threads pg-boss bullmq node-delete graphile-worker bullmq-delete \
+	node-insert pg-boss-insert node-insert-20 pg-boss-insert-20 node-delete-insert graphile-insert \
+	bullmq-insert recovery}
 recovery=
 [[ $PEERS != *recovery* ]] || recovery=yes
 PEERS=${PEERS/recovery/}
-packages=(pg@8.13.1 pg-boss@12.40.0 graphile-worker@0.17.3)
+packages=(pg@8.13.1 pg-boss@12.40.0 graphile-worker@0.17.3 bullmq@6.9.0)
 modules=$BUILD/bench-node
 
 "$ROOT/clients/build.sh" node python
