@@ -1,0 +1,194 @@
+"""The cycles of the steady-state test.  Prints a line for each, and ends at the first failure.
+
+Only background work and ordinary use may free anything here: nothing calls upkeep or xtrim.
+"""
+import os
+import sys
+import time
+
+import psycopg
+
+UNORDERED = ["handler", "rollup", "python", "node", "port"]
+WORKED = UNORDERED + ["ordered"]
+BATCHES = {"rollup": 50, "port": 3}
+PATIENCE = int(os.environ.get("PG_TEST_TIMEOUT_DEFAULT", 180))
+
+# In bytes.  Counters get longer, and the waiting workers' consumers may or may not exist.
+SLACK = {"memory": 8192, "state": 1024}
+
+# Each stream and group has a history of the last hour, which grows by the minute.
+HISTORY_PER_MINUTE = 2048
+
+app, slow, admin = (psycopg.connect(autocommit=True, user=user,
+                                    options="-c search_path=public,stream -c jit=off")
+                    for user in ("app", "app", "postgres"))
+
+
+def rows(sql, *values, db=app):
+    return db.execute(sql, values or None).fetchall()
+
+
+def wait_until_none(what, find):
+    deadline = time.monotonic() + PATIENCE
+    while found := find():
+        if time.monotonic() > deadline:
+            sys.exit(f"{what}: {found}\n{rows('TABLE queues')}")
+        time.sleep(0.05)
+
+
+def wait_for_no_rows(what, sql, *values):
+    wait_until_none(what, lambda: rows(sql, *values))
+
+
+def produce(queues, count, kind=None, db=app):
+    db.execute("CALL produce(%s, %s, %s)", (queues, count, kind))
+
+
+def finish(queues):
+    wait_for_no_rows("sound jobs are left",
+                     "SELECT queue, count(*) FROM undone WHERE queue = ANY (%s) GROUP BY 1", queues)
+
+
+def allow_attempts(n):
+    rows("""SELECT xgroup_declare(q, 'g', jsonb_build_object('max_deliveries', %s))
+            FROM unnest(%s::text[]) q""", n, WORKED)
+
+
+def overlap_producers(jobs):
+    """One producer stays open while the workers finish two batches of another."""
+    with slow.transaction():
+        produce(WORKED, 5, "sound", slow)
+        for _ in range(2):
+            produce(WORKED, jobs)
+            finish(UNORDERED)
+    finish(WORKED)
+
+
+def overlap_often(cycle):
+    """The same with many short transactions, and with consumers that never return."""
+    def consume(name):
+        rows("SELECT perform(unpack_json(fields)) FROM xconsume('sql', 'g', %s)", name)
+
+    for i in range(60):
+        with slow.transaction():
+            produce(["sql"], 1, "sound", slow)
+            for _ in range(2):
+                produce(["sql"], 1, "sound")
+                consume(f"{cycle}-{i}")
+        consume(f"{cycle}-{i}")
+
+
+def come_and_go(cycle):
+    """Streams that expire or are dropped, and a log that is read by time."""
+    rows("""SELECT xadd_once(key, '{"a": 1}', 'k'), xadd(key, '{"a": 2}', delay => '1 day'),
+                xgroup_declare(key, 'g'), xexpire(key, '500ms')
+            FROM generate_series(1, 20) i, concat('chat:', %s::int, ':', i) key""", cycle)
+    name = f"import:{cycle}"
+    rows("SELECT xqueue(%s, 'g', '{\"fair_key\": \"i\"}')", name)
+    rows("SELECT xadd(%s, fields('i', i)) FROM generate_series(1, 300) i", name)
+    rows("SELECT xfail(key, 'g', 'c', id, 'no') FROM xreadgroup(%s, 'g', 'c')", name)
+    rows("SELECT xdrop(%s), xdrop(%s)", name, name + "-dead")
+    with app.transaction():
+        rows("""SELECT count(xadd('log', fields('i', i, 'text', repeat(md5(i::text), 10))))
+                FROM generate_series(1, 3000) i""")
+        buckets = rows("""SELECT sum((fields->>'i')::int) FROM xrange('log', now())
+                          GROUP BY date_bin('10ms', id::timestamptz, 'epoch')""")
+    assert sum(total for total, in buckets) == 3000 * 3001 // 2
+
+
+def fail_slowly():
+    """One slow job comes due while another runs, and none runs out of attempts."""
+    produce(WORKED, 4, "slow")
+    wait_for_no_rows("slow jobs are not retried", """
+        SELECT q FROM unnest(%s::text[]) q
+        WHERE (SELECT count(*) FROM xpending(q, 'g') WHERE deliveries >= 2) < 4""", WORKED)
+    produce(WORKED, 50, "sound")
+    finish(WORKED)
+
+
+def suffer_outage(down, up):
+    """The other queues go on meanwhile, and the backlog is then taken in full batches."""
+    app.execute("INSERT INTO outage SELECT unnest(%s::text[])", [down])
+    produce(WORKED, 30, "sound")
+    finish(up)
+    wait_for_no_rows("jobs do not fail", """
+        SELECT stream FROM groups WHERE stream = ANY (%s::text[]) AND failing = 0""", down)
+    batched = [queue for queue in down if queue in BATCHES]
+    with app.transaction():
+        app.execute("DELETE FROM outage")
+        (first,), = rows("SELECT max(n) FROM job")
+        for queue in batched:
+            produce([queue], 20 * BATCHES[queue], "sound")
+    finish(WORKED)
+    sizes = dict(rows("""SELECT queue, max(batch) FROM done JOIN job USING (n)
+                         WHERE n > %s GROUP BY 1""", first))
+    assert sizes == {queue: BATCHES[queue] for queue in batched}, sizes
+
+
+def settle():
+    """Each sound job was done once, and each other one is dead until it is discarded here."""
+    wait_for_no_rows("entries are left", """
+        SELECT stream, length FROM streams WHERE length > 0 AND stream !~ '-dead$'
+        UNION ALL SELECT stream, count(*) FROM delayed GROUP BY 1""")
+    wait_for_no_rows("jobs are unaccounted for", """
+        SELECT * FROM (SELECT n, kind = 'sound' AS sound, 1 AS count FROM job) j FULL JOIN (
+            SELECT n, sound, count(*) FROM (
+                SELECT n, true AS sound FROM done UNION ALL
+                SELECT (fields->>'n')::int, false
+                FROM unnest(%s::text[]) q, xrange(q || '-dead')) outcomes
+            GROUP BY 1, 2) o USING (n, sound)
+        WHERE j.count IS DISTINCT FROM o.count""", WORKED)
+    rows("""SELECT xdiscard(q, 'g', ARRAY(SELECT id FROM xjobs_range(q, 'g', 'dead')))
+            FROM unnest(%s::text[]) q""", WORKED)
+    app.execute("DELETE FROM job; DELETE FROM done")
+    wait_until_none("not given back", lambda: rows("""
+        SELECT stream, 'entries or keys' FROM streams
+        WHERE length > 0 OR (xinfo_stream(stream)->>'iids-tracked')::int > 0
+        UNION ALL SELECT stream, 'consumers' FROM consumers WHERE stream = 'sql'
+        UNION ALL SELECT name, 'expired' FROM catalog WHERE name ~ '^chat'
+        UNION ALL SELECT stream, reason FROM health WHERE status <> 'ok'""", db=admin))
+
+
+def measure():
+    admin.execute("CALL fold()")
+    return dict(rows("""
+        SELECT 'memory', sum(bytes)::bigint FROM memory_use WHERE kind <> 'cached'
+        UNION ALL SELECT 'state', sum(length(bytes)) FROM state
+        UNION ALL SELECT 'segments', count(*) FROM shelf
+        UNION ALL SELECT 'delayed', count(*) FROM delay
+        UNION ALL SELECT 'streams', count(*) FROM catalog""", db=admin))
+
+
+def run_cycle(cycle):
+    # The first cycle sets the level.  It is smaller, so that what stays of a peak shows too.
+    overlap_producers(100 if cycle > 0 else 20)
+    overlap_often(cycle)
+    come_and_go(cycle)
+    if cycle % 10 == 0:
+        allow_attempts(1000000)
+        suffer_outage(WORKED[:3], WORKED[3:])
+        suffer_outage(WORKED[3:], WORKED[:3])
+        fail_slowly()
+        allow_attempts(3)
+    settle()
+
+
+def main():
+    def excess():
+        now = measure()
+        minutes = min(int(time.time() // 60 - began // 60), 61)
+        slack = SLACK | {"memory": SLACK["memory"] + minutes * HISTORY_PER_MINUTE}
+        return {name: (level[name], now[name]) for name in level
+                if now[name] > level[name] + slack.get(name, 0)}
+
+    began = time.time()
+    run_cycle(0)
+    level = measure()
+    print("level", level, flush=True)
+    for cycle in range(1, int(sys.argv[1]) + 1):
+        run_cycle(cycle)
+        wait_until_none("above the level", excess)
+        print("cycle", cycle, measure(), flush=True)
+
+
+main()

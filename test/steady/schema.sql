@@ -1,0 +1,63 @@
+-- The queues of the steady-state test: the manual's declarations, with shorter durations.
+
+CREATE TABLE job(n serial PRIMARY KEY, queue text, kind text, tenant int);
+CREATE TABLE done(n int, batch int);
+CREATE TABLE outage(queue text);
+
+-- Every kind of worker calls this.  A slow job stands for a locked row or a dead host.
+CREATE FUNCTION perform(job jsonb, batch int DEFAULT 1) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	IF job->>'kind' = 'slow' THEN
+		PERFORM pg_sleep(0.06);
+	END IF;
+	IF job->>'kind' <> 'sound' OR EXISTS (SELECT FROM outage WHERE queue = job->>'queue') THEN
+		RAISE 'job % has failed', job->>'n';
+	END IF;
+	INSERT INTO done VALUES ((job->>'n')::int, batch);
+END $$;
+
+CREATE FUNCTION handle_one(job stream.job) RETURNS void LANGUAGE sql AS $$
+	SELECT perform(stream.unpack_json(job.fields)) $$;
+CREATE FUNCTION handle_many(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
+	SELECT perform(stream.unpack_json(fields), cardinality(jobs)) FROM unnest(jobs) $$;
+
+CREATE FUNCTION declare_queue(name text, options jsonb DEFAULT '{}') RETURNS boolean
+RETURN stream.xqueue(name, 'g', '{"backoff": ["20ms"], "max_deliveries": 3, "maxage": "100ms",
+	"consumer_ttl": "1s", "idmp_duration": "1s"}' || options);
+
+-- The README, the rollup guide, and a handler that keeps each key's order.
+SELECT declare_queue('handler'), stream.xhandle('handler', 'g', 'handle_one');
+SELECT declare_queue('rollup', '{"maxage": null, "delete_acked": true}'),
+	stream.xhandle('rollup', 'g', 'handle_many', '{"batch": 50}');
+CREATE TRIGGER changes AFTER INSERT ON job FOR EACH ROW WHEN (NEW.queue = 'rollup')
+	EXECUTE FUNCTION stream.xcapture('rollup', 'json');
+SELECT declare_queue('ordered', '{"order_key": "tenant"}'),
+	stream.xhandle('ordered', 'g', 'handle_one');
+
+-- The tutorial, the webhook guide, a Redis worker, and a worker in SQL.
+SELECT declare_queue('python');
+SELECT declare_queue('node', '{"fair_key": "tenant", "max_active_per_key": 5, "jitter": 0.2}');
+SELECT declare_queue('port');
+SELECT declare_queue('sql');
+
+-- A log for dashboards, which no group reads.
+SELECT stream.xdeclare('log', '{"maxage": "100ms"}');
+
+-- Adds jobs to each queue, a third of them with a key and some with a delay.  Without a kind, 1 %
+-- are bad.  Slow jobs get tenants of their own, since they may block their key.
+CREATE PROCEDURE produce(queues text[], count int, kind text DEFAULT NULL) LANGUAGE sql AS $$
+	WITH new AS (
+		INSERT INTO job(queue, kind, tenant)
+		SELECT q, coalesce($3, CASE WHEN i % 100 = 7 THEN 'bad' ELSE 'sound' END),
+			CASE WHEN $3 = 'slow' THEN -i ELSE i % 20 END
+		FROM unnest(queues) q, generate_series(1, count) i RETURNING *)
+	SELECT CASE
+		WHEN n % 3 = 0 THEN stream.xadd_once(queue, stream.pack_json(to_jsonb(new)), n::text)
+		WHEN n % 20 = 1 AND $3 IS NULL
+			THEN stream.xadd(queue, stream.pack_json(to_jsonb(new)), delay => '30ms')
+		ELSE stream.xadd_json(queue, to_jsonb(new)) END
+	FROM new WHERE queue <> 'rollup'
+$$;
+
+CREATE VIEW undone AS
+	SELECT * FROM job WHERE kind = 'sound' AND NOT EXISTS (SELECT FROM done WHERE n = job.n);
