@@ -27,6 +27,8 @@ COMMENT ON FUNCTION stream.xadd_json(stream.stream, jsonb) IS
     'Appends a JSON message and returns its id.';
 GRANT EXECUTE ON FUNCTION stream.xadd_json(stream.stream, jsonb) TO PUBLIC;
 
+COMMENT ON COLUMN stream.tasks.error IS
+    'the last error, or why no worker starts; shown to members of pg_monitor';
 COMMENT ON COLUMN stream.health.grp IS
     'name of the consumer group; NULL if the stream is unusable or has none';
 
