@@ -1,11 +1,14 @@
 # The same seeded histories give the same rows, errors and states on the last release and on this
 # one: through SQL, the Redis port and both libraries.  The programs in histories/ print them.
+#
+# Programs that a release has broken are also compared with the last one on which they worked.
 use strict;
 use warnings FATAL => 'all';
 
 use IPC::Run ();
 use JSON::PP qw(encode_json);
 use List::Util qw(first max);
+use LongCaller qw(long_caller_setup long_caller);
 use PostgreSQL::Test::Utils;
 use RedisPort;
 use ServerCopy;
@@ -18,24 +21,13 @@ my $here = "$ENV{STREAM_TREE}/test/releases";
 my $release = (slurp_file("$here/list") =~ /^(\d\S*)/mg)[-1];
 my $copy = ServerCopy->new;
 
-# A history leaves out only what the changelog lists as corrected, and marks the place.
-my %corrected = (
-	'attempts of other tenants' => "handed back could lose an attempt to another tenant's",
-	'claims' => 'Claims could run several jobs of one `order_key` at once',
-	'deleted jobs' => 'counted as `missed` once a trim passed it',
-	'exhausted jobs' => '`xredrive` skipped jobs that had no attempts left',
-	'long reads' => 'A transaction can read any number of jobs with `fair_key`',
-	'many repairs' => 'of about 350 jobs or more crashed the server',
-	"other groups' cursors" => 'A repair moved the `last_delivered_id` of other groups',
-	'passed jobs' => 'The last delivered id passed waiting jobs',
-	'room for repairs' => 'What a repair appended pushed waiting and dead jobs out of',
-	'snoozed jobs' => 'A snoozed job counted as `waiting`',
-	'the order of retries' => 'A job keeps its priority and tenant when it is retried');
-my $changelog = slurp_file("$ENV{STREAM_TREE}/CHANGELOG.md") =~ s/\s+/ /gr;
+# A history leaves out only what the changelog lists as corrected since that release.  It marks the
+# place with "# corrected: " and some words of the entry.
+my $changes = slurp_file("$ENV{STREAM_TREE}/CHANGELOG.md") =~ s/^## \Q$release\E\n.*//msr;
 
-for my $name (slurp_file("$here/histories/calls.py") =~ /# corrected: (.*)/g)
+for my $words (slurp_file("$here/histories/calls.py") =~ /# corrected: (.*)/g)
 {
-	ok($corrected{$name} && index($changelog, $corrected{$name}) >= 0, "the changelog has: $name");
+	like($changes =~ s/\s+/ /gr, qr/\Q$words/, "the changelog has: $words");
 }
 
 $copy->install($release);
@@ -142,5 +134,35 @@ for my $name (sort keys %programs)
 	agree($name, $before, histories($new[0], $programs{$name}->($current{$name})));
 	agree("$name, not updated", $before, histories($new[0], @released));
 }
+
+# These worked on 0.5.0, and not on 0.6.0.
+sub check_programs
+{
+	my ($name, $node, $library) = @_;
+	my (undef, $counts, $messages) =
+	  $node->psql('postgres', slurp_file("$here/programs/loop_over_rejects.sql"));
+
+	is_deeply(
+		[ split(' ', $counts), $messages =~ /(?:NOTICE|ERROR): +(.*)/g ],
+		[ 6, '4|2', 6, 'rejected -1', 'rejected 0' ],
+		"$name: a loop over a writing WITH may have an EXIT");
+
+	is_deeply(
+		histories($node, 'node', "$here/programs/handlers.mjs", $library),
+		[ map { "$_ {1,2,3} 0\n" } qw(rollback helper reuse) ],
+		"$name: a handler's db behaves like a pg.Client");
+
+	long_caller_setup($node);
+	is(long_caller($node, 'SELECT name, drain(name) FROM tenant', 'SELECT'),
+		"ann|1\nbob|2", "$name: a long statement drains each tenant's queue");
+	return;
+}
+
+$old[0]->stop;
+$copy->install('0.5.0');
+my ($earlier) = port_node('earlier', @conf, install_path => $copy->install_path);
+
+check_programs('0.5.0', $earlier, "$ENV{STREAM_RELEASES}/0.5.0/clients/node");
+check_programs('now', $new[0], $current{Node});
 
 done_testing();

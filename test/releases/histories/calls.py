@@ -22,25 +22,17 @@ SCHEDULES = [
     {'fair_key': 'k'}, {'fair_key': 'k', 'max_active_per_key': 2},
     {'fair_key': 'k', 'order_key': 'k'}, {'priority_key': 'p'}, {'priority_key': 'p'}]
 PRIORITIES = [-3000, -1, 0, 0, 1, 2, 2047, 3000, '1', 1.5, 'high', None]
-RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'}]
+RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'}, {'maxlen': 300}]
 TEXTS = ['plain', 'José', 'a "quote"', 'two\nlines', "it's", '\\', '😀', '', '007']
 READ = 'SELECT id, deliveries FROM {}(%(s)s, %(g)s, %(c)s, count => %(n)s)'
-COUNTS = 'SELECT pending, parked, dead FROM groups WHERE stream = %(s)s AND grp = %(g)s'
-EXHAUSTED = '''
-    SELECT 1 FROM pending p JOIN groups g USING (stream, grp)
-    WHERE stream = %(s)s AND grp = %(g)s AND p.consumer IS NULL
-        AND p.due IS DISTINCT FROM 'infinity' AND p.deliveries >= nullif(g.max_deliveries, 0)'''
-LAST_ID = "SELECT xinfo_stream(%(s)s) ->> 'last-generated-id'"
 STATE = """
-    PREPARE state(text, bool, text[], bool) AS
+    PREPARE state(text) AS
     SELECT ('stream', stream, length, first_id, last_id, max_deleted_id, entries_added)::text
     FROM streams WHERE stream = $1 UNION ALL
-    SELECT ('group', grp, lag, pending, released, parked, acked, dead, redelivered,
-        CASE WHEN $4 THEN missed END,
-        consumers, CASE WHEN $2 THEN (entries_read, delivered) END,
-        CASE WHEN $2 AND (lag = 0 OR grp <> ALL ($3)) THEN last_delivered_id END)::text
+    SELECT ('group', grp, lag, pending, released, parked, acked, dead, redelivered, missed,
+        consumers, entries_read, delivered, last_delivered_id)::text
     FROM groups WHERE stream = $1 UNION ALL
-    SELECT ('queue', grp, active, dead, waiting + retrying + delayed)::text
+    SELECT ('queue', grp, active, dead, waiting, retrying, delayed)::text
     FROM queues WHERE stream = $1 UNION ALL
     SELECT ('pending', grp,
         md5(string_agg((id, consumer, deliveries, reason)::text, '' ORDER BY id)))::text
@@ -52,13 +44,10 @@ class History:
         self.random = random.Random(seed)
         self.cursor, self.port = cursor, port
         self.stream, self.dead = f's{seed}', f's{seed}-dead'
-        self.policies = {}
-        self.retried, self.snoozed = set(), set()
-        self.in_transaction = self.must_commit = self.repaired = self.appended = False
+        self.in_transaction = False
         self.repairs = seed % 2 == 0
         self.schedules = seed % 4 >= 2
         self.added = 0
-        self.deleted_pending = False
 
     def query(self, text, **values):
         values.update(s=self.stream, dead=self.dead)
@@ -88,11 +77,7 @@ class History:
         return self.random.choice(choices)
 
     def count(self):
-        most = 120 if self.schedules else self.pick(120, 350, 1001)    # corrected: long reads
-        return self.pick(1, 1, 2, 3, 5, 10, 40, most)
-
-    def maxlen(self, usual):
-        return 1_000_000 if self.appended else usual    # corrected: room for repairs
+        return self.pick(1, 1, 2, 3, 5, 10, 40, self.pick(120, 350, 1001))
 
     def id(self):
         return f'{BASE}-{self.random.randint(1, self.added + 1)}'
@@ -107,10 +92,6 @@ class History:
         start = self.random.randint(0, len(known) - count)
         return self.pick(known[start:start + count], self.random.sample(known, count))
 
-    def any_pending(self, ids):
-        return bool(self.query('SELECT 1 FROM pending WHERE stream = %(s)s '
-                               'AND id = ANY (%(ids)s::streamid[])', ids=ids))
-
     def message(self):
         self.added += 1
         return json.dumps({
@@ -120,9 +101,8 @@ class History:
         }, ensure_ascii=self.pick(True, False))
 
     def begin(self):
-        caps = [] if self.repairs else [{'maxlen': 300}]     # corrected: room for repairs
         self.sql('SELECT xdeclare(%(s)s, %(o)s), xdeclare(%(dead)s)',
-                 o=json.dumps(self.pick(*RETENTION, *caps)))
+                 o=json.dumps(self.pick(*RETENTION)))
         self.sql('SELECT xsetid(%(s)s, %(id)s), xsetid(%(dead)s, %(id)s)', id=f'{BASE}-0')
         for group in 'ab':
             policy = dict(self.pick(*POLICIES))
@@ -131,15 +111,19 @@ class History:
             if self.schedules:
                 policy.pop('order_key', None)
                 policy.update(self.pick(*SCHEDULES))
-            self.policies[group] = policy
             self.sql('SELECT xgroup_declare(%(s)s, %(g)s, %(o)s)', g=group, o=json.dumps(policy))
 
     def sql_add(self, _group, _consumer):
-        kind = self.pick('plain', 'packed', 'once', 'many', 'many')
+        kind = self.pick('plain', 'packed', 'json', 'once', 'many', 'many', 'array')
         if kind == 'many':
             self.sql('SELECT count(*), max(id) FROM xadd_many(%(s)s, ARRAY('
                      'SELECT pack_text(m) FROM unnest(%(m)s::json[]) m)) id',
                      m=[self.message() for _ in range(self.count())])
+        elif kind == 'array':
+            self.sql('SELECT count(*), max(id) FROM xadd_json_many(%(s)s, %(m)s) id',
+                     m='[' + ', '.join(self.message() for _ in range(self.count())) + ']')
+        elif kind == 'json':
+            self.sql('SELECT xadd_json(%(s)s, %(m)s)', m=self.message())
         elif kind == 'once':
             self.sql("SELECT xadd(%(s)s, %(m)s, producer => 'p', iid => %(i)s)",
                      m=self.message(), i=self.pick(*'xyz'))
@@ -147,38 +131,8 @@ class History:
             self.sql('SELECT xadd(%(s)s, ' + ('%(m)s)' if kind == 'plain' else 'pack_text(%(m)s))'),
                      m=self.message())
 
-    def order_is_promised(self, group):
-        """Not while a job awaits its retry.  With fair_key, a retry shifts all later turns too."""
-        if not self.schedules:
-            return True
-        if 'priority_key' in self.policies[group]:
-            return group not in self.awaiting_retries()     # corrected: the order of retries
-        return group not in self.retried
-
-    def awaiting_retries(self):
-        return {row[0] for row in self.query(
-            'SELECT grp FROM groups WHERE stream = %(s)s AND released > 0')}
-
-    def drain(self, call, group, consumer):
-        """Takes every job that is ready, so that their order makes no difference."""
-        if self.policies[group].keys() & {'max_active', 'max_active_per_key', 'order_key'}:
-            if self.in_transaction:     # only a commit makes room for the next job
-                return
-            call = 'xconsume'
-        if 'fair_key' in self.policies[group] and group in self.awaiting_retries():
-            self.must_commit = self.in_transaction      # corrected: attempts of other tenants
-        jobs, before = [], None
-        # A read that only parks exhausted jobs is empty too.
-        while (state := (len(jobs), self.query(COUNTS, g=group))) != before:
-            before = state
-            jobs += self.query(READ.format(call), g=group, c=consumer, n=0)
-        print('drain', call, group, consumer, '=>', sorted(jobs))
-
     def sql_read(self, group, consumer):
         call = self.pick('xreadgroup', 'xreadgroup', 'xreadgroup', 'xconsume')
-        if not self.order_is_promised(group):
-            self.drain(call, group, consumer)
-            return
         self.sql(READ.format(call), g=group, c=consumer, n=self.count())
 
     def sql_range(self, group, _consumer):
@@ -190,11 +144,7 @@ class History:
             "SELECT id, deliveries, error FROM xjobs(%(s)s, %(g)s, 'dead')"), id=self.id(), g=group)
 
     def sql_keys(self, group, _consumer):
-        if group in self.snoozed:   # corrected: snoozed jobs
-            self.sql('SELECT key, active FROM xgroup_keys(%(s)s, %(g)s) '
-                     'WHERE active > 0 ORDER BY key', g=group)
-        else:
-            self.sql('SELECT * FROM xgroup_keys(%(s)s, %(g)s) ORDER BY key', g=group)
+        self.sql('SELECT * FROM xgroup_keys(%(s)s, %(g)s) ORDER BY key', g=group)
 
     def sql_finish(self, group, consumer):
         call = self.pick(
@@ -204,18 +154,11 @@ class History:
             "SELECT xnack(%(s)s, %(g)s, %(mode)s, %(ids)s::streamid[], reason => 'no')",
             "SELECT xnack(%(s)s, %(g)s, %(mode)s, %(ids)s::streamid[], delay => '1h')",
             'SELECT xnack_owned(%(s)s, %(g)s, %(c)s, %(mode)s, %(ids)s::streamid[])')
-        if self.repaired:   # corrected: other groups' cursors
-            call = call.replace('* FROM xackdel', 'id, sign(result) FROM xackdel')
         ids, mode = self.ids(group), self.pick('FAIL', 'SILENT', 'FATAL')
         refs = self.pick('DELREF', 'KEEPREF', 'ACKED')
-        result = self.sql(call, g=group, c=consumer, ids=ids, mode=mode, refs=refs)
-        self.deleted_pending |= 'xackdel' in call and refs == 'KEEPREF' and self.any_pending(ids)
-        if 'delay' in call and result != [(0,)]:
-            self.snoozed.add(group)
+        self.sql(call, g=group, c=consumer, ids=ids, mode=mode, refs=refs)
 
     def sql_claim(self, group, consumer):
-        if 'order_key' in self.policies[group]:     # corrected: claims
-            return
         self.sql(self.pick(
             "SELECT id FROM xclaim(%(s)s, %(g)s, %(c)s, '0', %(ids)s::streamid[])",
             "SELECT id, deliveries FROM xautoclaim(%(s)s, %(g)s, %(c)s, '0', %(id)s, %(n)s)",
@@ -229,30 +172,22 @@ class History:
             'SELECT xtrim(%(s)s, minid => %(id)s, refs => %(refs)s)',
             'SELECT xtrim(%(s)s, maxlen => %(n)s, refs => %(refs)s)'),
             ids=self.ids(group, 40), id=self.id(), refs=self.pick('DELREF', 'KEEPREF', 'ACKED'),
-            n=self.maxlen(200))
+            n=200)
 
     def sql_repair(self, group, _consumer):
         if not self.repairs:
             self.sql('SELECT xgroup_setid(%(s)s, %(g)s, %(id)s)', g=group, id=self.id())
             return
-        self.repaired = True
-        last = self.query(LAST_ID)
-        unparked = self.query(EXHAUSTED, g=group)       # corrected: exhausted jobs
         self.sql(self.pick(
-            'SELECT 0' if unparked else 'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
+            'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
             'SELECT xcancel(%(s)s, %(g)s, %(ids)s::streamid[])',
             'SELECT xrun(%(s)s, %(g)s, %(ids)s::streamid[])',
-            'SELECT 0' if unparked else 'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
+            'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
             """SELECT xreplace(%(s)s, %(g)s, (%(ids)s::streamid[])[1], '{"k": 1}')"""),
-            g=group, ids=self.ids(group, 100))     # corrected: many repairs
-        self.appended |= self.query(LAST_ID) != last
+            g=group, ids=self.ids(group))
 
     def transaction(self, _group, _consumer):
         command = self.pick('COMMIT', 'COMMIT', 'ROLLBACK') if self.in_transaction else 'BEGIN'
-        if self.must_commit:
-            command, self.must_commit = 'COMMIT', False
-        if command == 'ROLLBACK':
-            self.retried.update(self.policies)
         self.sql(command)
         self.in_transaction = not self.in_transaction
 
@@ -264,7 +199,7 @@ class History:
         command = self.pick(
             ['XADD', stream, '*', 'k', self.random.randint(1, 6), 'text', self.pick(*TEXTS),
              'p', self.random.randint(-2, 2)],
-            ['XADD', stream, 'MAXLEN', self.maxlen(500), '*', 'k', 1],
+            ['XADD', stream, 'MAXLEN', 500, '*', 'k', 1],
             ['XADD', stream, self.id(), 'k', 1],
             ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 3, 'STREAMS', stream, '>'],
             ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 3, 'STREAMS', stream, '0'],
@@ -273,9 +208,7 @@ class History:
             ['XDEL', stream, *ids[:3]],
             ['XPENDING', stream, group],
             ['XLEN', stream])
-        self.deleted_pending |= command[0] == 'XDEL' and self.any_pending(command[2:])
-        if command[-1] != '>' or self.order_is_promised(group):
-            self.command(*command)
+        self.command(*command)
 
     def run(self):
         steps = [self.sql_add, self.sql_read, self.sql_finish, self.redis] * 3 + [
@@ -284,15 +217,7 @@ class History:
         self.begin()
         for _ in range(STEPS):
             self.pick(*steps)(self.pick(*'ab'), self.pick('ann', 'bob'))
-            if self.schedules:
-                self.retried |= self.awaiting_retries()
-            # corrected: passed jobs
-            keyed = [group for group, policy in self.policies.items()
-                     if policy.keys() & {'fair_key', 'priority_key', 'order_key'}]
-            # corrected: other groups' cursors
-            for row, in self.query('EXECUTE state(%(s)s, %(cursors)s, %(keyed)s, %(missed)s)',
-                                   cursors=not self.repaired, keyed=keyed,
-                                   missed=not self.deleted_pending):    # corrected: deleted jobs
+            for row, in self.query('EXECUTE state(%(s)s)'):
                 print('  ', row)
         if self.in_transaction:
             self.transaction(None, None)
