@@ -1,8 +1,6 @@
 #!/bin/bash
 # Makes build/examples: the Go and Java programs of docs/drivers.md, compiled, and the Node packages
 # of docs/guides/tracing.md.
-#
-# Debian has only pgx 4.  PGX=v5.5.5 fetches that version as a Go module instead.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -37,14 +35,6 @@ javac -J-XX:TieredStopAtLevel=1 -Xlint:all -Werror ./*.java
 
 block go 1 >worker/main.go
 producer go producer.go >producer/main.go
-export GOCACHE=$root/build/go/cache
-rm -f go.{mod,sum}
-if [ -n "${PGX:-}" ]; then
-	export GOPATH=$root/build/go GOFLAGS=-modcacherw
-	go mod init examples
-	go get "github.com/jackc/pgx/v5@$PGX"
-else
-	export GOPATH=/usr/share/gocode GO111MODULE=off
-	sed -i 's|/pgx/v5|/pgx/v4|' {worker,producer}/main.go
-fi
+sed -i 's|/pgx/v5|/pgx/v4|' {worker,producer}/main.go # Debian 12 and 13 have no pgx 5
+export GOCACHE=$root/build/go/cache GOPATH=/usr/share/gocode GO111MODULE=off
 go build -buildvcs=false -ldflags='-s -w' -o bin/ ./worker ./producer
