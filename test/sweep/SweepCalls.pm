@@ -119,6 +119,9 @@ my @on_jobs = (
 	{ sql => q{SELECT job(id, fields) FROM xread_bounded(ARRAY[:key], '{0}', :n,
 		maxsize => 100000000)}, %range },
 	{ sql => q{SELECT xcount(:key)}, %length },
+	{ sql => q{SELECT count(*) * (min(id) <= max(id))::int FROM xrange(:key)}, %length },
+	{ sql => q{SELECT sum(n) FROM (SELECT count(fields->>'job') n FROM xrange(:key)
+		GROUP BY date_bin('50 ms', id::timestamptz, 'epoch')) buckets}, %length },
 	{ sql => q{SELECT jsonb_array_length(xinfo_stream_full(:key, 0)->'entries')}, %length,
 		on => { same(qw(active retrying)) } },
 	{ sql => q{SELECT job FROM :table WHERE chosen}, %range, %table },
@@ -161,6 +164,11 @@ my @on_jobs = (
 	{ sql => q{SELECT job(id, fields) FROM xreadgroup_bounded(ARRAY[:key], 'g', 'new', count => :n,
 		maxsize => 100000000)}, %read, only => 1 },
 	{ sql => q{SELECT job(id, fields) FROM xconsume(:key, 'g', 'new', :n)}, %consume },
+
+	# Snoozed jobs come back in a round.
+	{ sql => q{SELECT job(id, fields) FROM xconsume(:key, 'g', 'new', :n, block => '20 ms')},
+		%consume, on => { active => 'finished' }, only => 1, before => q{
+		SELECT xnack(:key, 'g', 'SILENT', array_agg(id), delay => '1 ms') FROM xpending(:key, 'g')} },
 	{ sql => q{SELECT job(id, fields) FROM xtake(:key, 'g', 'new', :n) WHERE id IS NOT NULL},
 		%read },
 	{ sql => q{SELECT job(id, fields) FROM xtake(:key, 'g', 'new', :n, consume => true)
@@ -181,6 +189,9 @@ my @on_jobs = (
 	{ sql => q{SELECT dead FROM xreclaim(:key, 'g', '0', count => :n)},
 		on => { parked => 'letter' }, only => 1, before => q{
 		SELECT xgroup_declare(:key, 'g', jsonb_build_object('dead_letter', :key || ':dead'))} },
+	{ sql => q{SELECT dead FROM xreclaim(:key, 'g')}, on => { parked => 'letter' }, only => 1,
+		before => q{SELECT xqueue(:key, 'g',
+			jsonb_build_object('dead_letter', :key || ':dead', 'retry', NULL, 'maxage', NULL))} },
 	{ sql => q{SELECT sum(released) FROM xreclaim_all()}, on => { active => 'due' }, %timed_out },
 	{ sql => q{CALL upkeep()}, on => { active => 'due' }, gives => '', %timed_out },
 	{ port => 'XCLAIM :key g new 0 :ids', %claim },
@@ -282,7 +293,7 @@ my %consumers = (before => qq{$one_entry;
 	SELECT count(xgroup_createconsumer(:key, 'g', c)) FROM unnest(:names) c});
 my %groups = (before => qq{$one_entry;
 	SELECT count(xgroup_declare(:key, g)) FROM unnest(:names) g; SELECT xgroup_destroy(:key, 'g')});
-my %added = (before => $one_entry, then => q{SELECT count(*) FROM xrange(:key, '(1-0')});
+my %added = (before => $one_entry, then => q{SELECT count(fields) FROM xrange(:key, '(1-0')});
 my %wide = (before => $one_entry, then => q{
 	SELECT count(*) FROM xrange(:key, '(1-0'), jsonb_object_keys(fields::jsonb)});
 my %scheduled = (before => $one_entry, then => q{SELECT count(*) FROM xjobs(:key, 'g', 'delayed')});
@@ -301,6 +312,7 @@ my @on_others = (
 	{ sql => q{SELECT count(DISTINCT id) FROM xadd_json_many(:key,
 		(SELECT json_agg(json_build_object('n', n))::text FROM unnest(:names) n)) id}, %added },
 	{ sql => q{SELECT count(xadd(:key, e)) FROM unnest(entries(:n)) e}, %added },
+	{ sql => q{SELECT count(xadd_json(:key, to_jsonb(n))) FROM unnest(:names) n}, %added },
 	{ sql => q{SELECT count(xadd_once(:key, '{"a": "b"}', k)) FROM unnest(:names) k}, %added },
 	{ sql => q{WITH i AS (INSERT INTO append(key, fields) SELECT :key, unnest(entries(:n))
 		RETURNING id) SELECT count(*) FROM i}, %added },
