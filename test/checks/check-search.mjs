@@ -15,6 +15,10 @@ const subjects = {
 	sharding: ['shard', 'sharding'],
 	orms: ['ORM'],
 	repairing: ['repair corrupt data'],
+	django: ['Django tasks'],
+	fastapi: ['FastAPI'],
+	periodic: ['periodic jobs'],
+	tracing: ['tracing', 'OpenTelemetry', 'Sentry'],
 	resending: ['resend'],
 };
 
