@@ -168,7 +168,8 @@ my @on_jobs = (
 	# Snoozed jobs come back in a round.
 	{ sql => q{SELECT job(id, fields) FROM xconsume(:key, 'g', 'new', :n, block => '20 ms')},
 		%consume, on => { active => 'finished' }, only => 1, before => q{
-		SELECT xnack(:key, 'g', 'SILENT', array_agg(id), delay => '1 ms') FROM xpending(:key, 'g')} },
+		SELECT xnack(:key, 'g', 'SILENT', array_agg(id), delay => '1 ms')
+		FROM xpending(:key, 'g')} },
 	{ sql => q{SELECT job(id, fields) FROM xtake(:key, 'g', 'new', :n) WHERE id IS NOT NULL},
 		%read },
 	{ sql => q{SELECT job(id, fields) FROM xtake(:key, 'g', 'new', :n, consume => true)
