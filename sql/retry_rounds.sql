@@ -98,6 +98,47 @@ BEGIN
 	END LOOP;
 END $$;
 
+-- The same for a loop that uses one job of each batch, and returns the others.
+DO $$
+DECLARE
+	options jsonb;
+	how text;
+	batch int;
+	job streamid;
+	runs int[];
+	finished boolean;
+	stuck text[];
+BEGIN
+	FOREACH options IN ARRAY ARRAY['{}', '{"order_key": "n"}', '{"fair_key": "one"}',
+		'{"priority_key": "one"}']
+	LOOP
+		stuck = '{}';
+		FOREACH how IN ARRAY '{SILENT, FAIL}'::text[] LOOP
+			FOREACH batch IN ARRAY '{2, 5, 100}'::int[] LOOP
+				CALL pg_temp.start(options, 12);
+				COMMIT;
+				runs = '{}';
+				FOR i IN 1..100 LOOP
+					FOR job IN SELECT id FROM xconsume('rounds', 'g', 'c', count => batch) LOOP
+						EXIT;
+					END LOOP;
+					PERFORM xnack('rounds', 'g', how, job, delay => '2ms') WHERE job < '5-0';
+					COMMIT;
+					PERFORM pg_temp.work_for('4ms') WHERE job < '5-0';
+					runs = runs || pg_temp.n(job);
+					SELECT count(*) = 4 AND min(cardinality(array_positions(runs, pg_temp.n(id)))) > 2
+					INTO finished FROM xjobs('rounds', 'g');
+					EXIT WHEN finished OR job IS NULL;
+				END LOOP;
+				IF NOT finished THEN
+					stuck = stuck || format('%s by %s', how, batch);
+				END IF;
+			END LOOP;
+		END LOOP;
+		RAISE NOTICE '%: stuck: %', options, stuck;
+	END LOOP;
+END $$;
+
 -- The second retry begins a round.  Without backoff, a job keeps its place.
 CALL pg_temp.start('{"backoff": ["2ms"]}', 9);
 CALL pg_temp.steps('xnack', 4, 1);
