@@ -96,6 +96,18 @@ for my $key ('"in_order": false', '"order_key": "k"', '"fair_key": "tenant"', '"
 	is(sql("SELECT count(*) FROM xcheck('jobs')"), 0, 'and leave the group consistent');
 }
 
+# --- an array handler ------------------------------------------------------
+
+# A call outlasts the time for halving within a batch, so the whole batch is returned.
+start('', 12);
+$node->safe_psql('postgres', q{
+	CREATE FUNCTION poll(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
+		SELECT pg_sleep(0.06), stream.snooze('2ms') FROM unnest(jobs) WHERE id < '4-0' $$;
+	SELECT stream.xhandle('jobs', 'g', 'poll')});
+ok($node->poll_query_until('postgres', "SELECT count(*) = 3 FROM stream.xjobs('jobs', 'g')"),
+	'an array handler gets past slow jobs that keep snoozing');
+$node->safe_psql('postgres', "SELECT stream.xhandle('jobs', 'g', NULL)");
+
 # --- memory ----------------------------------------------------------------
 
 sub state_bytes
