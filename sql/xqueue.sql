@@ -65,9 +65,10 @@ WHERE stream = 'q-old' ORDER BY 1;
 SELECT xredrive('q-old', 'a');
 SELECT grp, waiting + retrying FROM queues WHERE stream = 'q-old' ORDER BY 1;
 
--- A superuser's call leaves the dead-letter queue to the stream's owner.
+-- A superuser's call creates the dead-letter queue for the stream's owner.
 RESET ROLE;
 SELECT xqueue('q-capped', 'g');
+SELECT xexists('q-capped-dead');
 SELECT xadd_json('q-capped', '1') IS NOT NULL;
 SELECT xnack('q-capped', 'g', 'FATAL', id) FROM xreadgroup('q-capped', 'g', 'w');
 SELECT count(*) FROM xreadgroup('q-capped', 'g', 'w');
