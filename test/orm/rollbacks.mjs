@@ -113,7 +113,6 @@ for (const [name, style] of Object.entries(styles)) {
 			[[], [...inside.keys()], '0']);
 	});
 
-	if (name === 'Drizzle 0.44') continue; // it takes no handle, so db is one plain connection
 	await test(`${name}: a caught rollback does not lose the write beside it`, async () => {
 		await runAll(style, beside);
 		assert.deepEqual([await written(), errors.map((error) => /would also undo/.test(error))],
