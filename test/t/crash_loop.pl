@@ -23,7 +23,7 @@ sub log_count
 
 sub crash_files { return glob($_[0]->data_dir . '/pg_stat_tmp/stream_crashes_*') }
 sub number_of { return ask($primary, "SELECT id FROM catalog WHERE name = '$_[0]'") }
-sub entries { return ask($_[0], "SELECT count(*) FROM xrange('$_[1]')") }
+sub entries { return ask($_[0], "SELECT count(fields) FROM xrange('$_[1]')") }
 sub add { return "SELECT xadd('$_[0]', fields('n', n)) FROM generate_series(1, 1000) n;" }
 
 sub restart_with

@@ -36,7 +36,7 @@ my %cases = (
 sub check
 {
 	my ($node, $key, $where) = @_;
-	my (undef, $out, $err) = $node->psql('postgres', "SELECT xlen('$key'), count(*),
+	my (undef, $out, $err) = $node->psql('postgres', "SELECT xlen('$key'), count(fields),
 		(SELECT count(*) FROM xcheck('$key')) FROM xrange('$key')");
 
 	return is("$out$err", '700|700|0', "$key: $where");

@@ -102,7 +102,8 @@ for my $key ('"in_order": false', '"order_key": "k"', '"fair_key": "tenant"', '"
 start('', 12);
 $node->safe_psql('postgres', q{
 	CREATE FUNCTION poll(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
-		SELECT pg_sleep(0.06), stream.snooze('2ms') FROM unnest(jobs) WHERE id < '4-0' $$;
+		SELECT (SELECT count(*) FROM stream.xread('replies', j.id::text, block => '60ms')),
+			stream.snooze('2ms') FROM unnest(jobs) j WHERE id < '4-0' $$;
 	SELECT stream.xhandle('jobs', 'g', 'poll')});
 ok($node->poll_query_until('postgres', "SELECT count(*) = 3 FROM stream.xjobs('jobs', 'g')"),
 	'an array handler gets past slow jobs that keep snoozing');

@@ -50,6 +50,6 @@ is($upgraded, '', 'pg_upgrade can carry an existing trigger over');
 my ($dump) = run_command([ 'pg_dump', $node->connstr('postgres') ]);
 ask($node, 'CREATE DATABASE restored');
 is(sqlstate($node, $dump, dbname => 'restored'), '', 'a dump of that database restores');
-is(ask($node, "SELECT count(*) FROM stream.xrange('orders')", 'restored'), 2000, 'whole');
+is(ask($node, "SELECT count(fields) FROM stream.xrange('orders')", 'restored'), 2000, 'whole');
 
 done_testing();
