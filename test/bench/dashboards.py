@@ -7,7 +7,7 @@ from functools import cache
 from typing import Any, Iterator
 
 from costs import Cost
-from meters import CALLGRIND, NO_BACKGROUND_WORK, checked, collect, counter
+from meters import NO_BACKGROUND_WORK, ON_REQUEST, checked, collect, counter
 from servers import RUN, Session, connect, postgres
 
 ENTRIES = 5000
@@ -82,9 +82,7 @@ def spell(query: str, source: str) -> str:
 @cache
 def session() -> Session:
     """All rows of the suite share their data."""
-    postgres.use(*NO_BACKGROUND_WORK, wrapper=(
-        *CALLGRIND, "--instr-atstart=no", "--collect-atstart=no",
-        f"--callgrind-out-file={RUN}/profile.%p"))
+    postgres.use(*NO_BACKGROUND_WORK, wrapper=ON_REQUEST)
     db = connect()
     db.reset()
     db.run(*SETUP, *(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE C AS '{counter(False)}'"
