@@ -17,6 +17,7 @@ my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.que
 my %OWN_TEST = (
 	dashboards => 'docs_dashboards.pl',
 	django => 'frameworks.pl',
+	erasing => 'docs_erasure.pl',
 	fastapi => 'frameworks.pl',
 	'from-redis' => 'migration.pl',
 	orms => 'docs_recipes.pl',
