@@ -9,15 +9,18 @@ use Test::More;
 
 my $node = stream_node('guides');
 
-for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/*.md})
+# Other files run these pages: docs_troubleshooting.pl sets up the problems that its page diagnoses,
+# and docs_reference.pl compares the reference with the database.
+my %OWN_TEST = map { $_ => 1 } qw(troubleshooting functions);
+
+for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/{,reference/}*.md})
 {
 	my $name = basename($path, '.md');
 
-	# docs_troubleshooting.pl sets up the problems that its page diagnoses.
-	next if $name eq 'troubleshooting' || slurp_file($path) !~ /^```sql$/m;
+	next if $OWN_TEST{$name} || slurp_file($path) !~ /^```sql$/m;
 	$node->safe_psql('postgres', qq{CREATE DATABASE "$name"});
 	$node->safe_psql($name, 'CREATE EXTENSION stream');
-	ok(check_page($node, 'docs/' . basename($path), $name), "$name has examples");
+	ok(check_page($node, $path =~ s{^\Q$ENV{STREAM_TREE}\E/}{}r, $name), "$name has examples");
 }
 
 # Effects that the pages describe but do not show.
