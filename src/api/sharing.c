@@ -40,7 +40,7 @@ has_sensitive_option(const StreamGroup *g, GroupChanges changes)
 	rest.paused = false;
 	rest.origin = (GroupOrigin) {0};
 	rest.rate = (RateLimit) {0};
-	rest.consumer_ttl = rest.paused_until = rest.jitter = 0;
+	rest.consumer_ttl = rest.paused_until = rest.target = rest.jitter = 0;
 	if (changes < GROUP_ACKNOWLEDGED)
 		rest.order_key.len = rest.max_active = 0;
 

@@ -106,6 +106,49 @@ check('a new entry waits in MULTI',
 check('an entry waits in a stream that MULTI renames',
 	%one_key, entries => 2, job => [ $ACK, 'MULTI', 'RENAME @a @b', $READ_B, 'EXEC' ]);
 
+# --- every option of a group ---
+
+# The commits of three reads: alone, after an acknowledgement each, and after a release each.
+# No entry has the fair_key, or the held entries would not be the first three.
+my %options = (
+	retry => [ '"1h"', 1, 1, 1 ],
+	dead_letter => [ '"@dead", "max_deliveries": 5', 1, 1, 4 ],
+	in_order => [ 'false', 1, 1, 1 ],
+	consumer_ttl => [ '"1h"', 1, 1, 1 ],
+	paused_until => [ '"2001-01-01T00:00:00Z"', 1, 1, 1 ],
+	rate => [ 1000, 1, 1, 1 ],
+	rate_period => [ '"1h"', 1, 1, 1 ],
+	burst => [ '100, "rate": 1000', 1, 1, 1 ],
+	jitter => [ 0.5, 1, 1, 1 ],
+	target => [ '"1min"', 1, 1, 1 ],
+	backoff => [ '["1h"]', 1, 1, 4 ],
+	max_deliveries => [ 5, 1, 1, 4 ],
+	order_key => [ '"k"', 1, 4, 4 ],
+	max_active => [ 100, 1, 4, 4 ],
+	fair_key => [ '"absent"', 3, 4, 4 ],
+	max_active_per_key => [ '100, "fair_key": "absent"', 3, 4, 4 ],
+	priority_key => [ '"k"', 3, 4, 4 ]);
+for my $name (sort keys %options)
+{
+	my ($value, @commits) = @{ $options{$name} };
+
+	check("$name, $_->[0]", group => qq({"$name": $value}), job => $_, commits => shift @commits,
+		entries => 6, held => 3, jobs => 3)
+	  for [$READ], [ $ACK, $READ ], [ $NACK, $READ ];
+}
+check('paused', group => '{"paused": true}', entries => 3, jobs => 3, commits => 1,
+	job => [ "$NACK FORCE", $READ ]);
+
+my $refusal = ($node->psql('postgres', q{SELECT xgroup_declare('s', 'g', '{"": 0}')}))[2];
+is_deeply([ sort split /, /, $refusal =~ s/.*Valid options are |\.$//sgr ],
+	[ sort 'start', 'paused', keys %options ], 'no option is left out');
+
+# Turns and priorities apply only to committed entries.
+check("a new entry overtakes others, $_",
+	group => qq({"$_": "k"}), entries => 1, held => 1, jobs => 1,
+	job => [ $ACK, 'XADD @a 2-0 k 5', 'XADD @a 3-0 k 5', 'XADD @a 4-0 k 1', $READ, $READ ])
+  for qw(fair_key priority_key);
+
 # --- delete_acked ---
 
 my %deleting = (delete_acked => 1, commits => 1);
