@@ -20,6 +20,7 @@ const subjects = {
 	periodic: ['periodic jobs'],
 	tracing: ['tracing', 'OpenTelemetry', 'Sentry'],
 	resending: ['resend'],
+	erasing: ['erase', 'GDPR'],
 };
 
 const root = new URL('../../', import.meta.url);

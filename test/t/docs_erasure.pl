@@ -1,4 +1,4 @@
-# The erasure of docs/retention.md, while a customer's entries move between its places.
+# The erasure of docs/guides/erasing.md, while a customer's entries move between its places.
 use strict;
 use warnings FATAL => 'all';
 
@@ -8,7 +8,7 @@ use Test::More;
 
 my $node = stream_node('erasure',
 	conf => "search_path = 'public, stream'\nmax_prepared_transactions = 1\n");
-my ($erase) = recipe("Erasing a customer's data (GDPR)", 'sql');
+my ($erase) = recipe('Erasing entries by value', 'sql');
 my $mark = unpack('H*', 'Elm Street');
 
 sub sql
@@ -63,5 +63,12 @@ sql(qq{
 	SELECT xadd('orders', $ada);
 	PREPARE TRANSACTION 'move'});
 erases_across('a move out of the delayed entries');
+
+# The whole page.  The entry is stored beside Bob's first, so that deleting it is not enough.
+sql(q{SELECT xadd('orders', fields('email', 'Kim@example.org', 'address', 'Elm Street'))});
+sql(q{CALL compact('orders')});
+ok(is_dumped(), 'a dump has the address of another customer');
+is(check_page($node, 'docs/guides/erasing.md', 'postgres'), 3, 'all examples ran');
+ok(!is_dumped(), 'deleting and compacting erases that address');
 
 done_testing();

@@ -13,7 +13,9 @@ use Workers qw(install_clients start_program end_program);
 my $node = stream_node('main', extension => 0);
 my $readme = slurp_file("$ENV{STREAM_TREE}/README.md");
 
-is(check_page($node, 'README.md', 'postgres'), 3, 'the handler, the read and the options ran');
+is(check_page($node, 'README.md', 'postgres'), 4, 'the stream, the queue and the dashboard ran');
+like($node->safe_psql('postgres', (recipe('A dashboard query', 'sql'))[0]),
+	qr/\A[^|]+\|1\|12\.5\z/, 'the dashboard shows the purchase');
 
 # The worker that it shows works, and what it takes is billed once.
 $node->safe_psql('postgres', q{SELECT count(stream.xadd('orders', stream.fields('customer', 'Eve', 'amount', n))) FROM generate_series(1, 50) n});
