@@ -45,7 +45,7 @@ SKIP:
 	$node->safe_psql('postgres', 'CREATE EXTENSION pg_cron');
 	ask(qq{SELECT stream.xclaim('parcels', 'couriers', 'van-1', '0', '$newest', idle => '6 min')});
 
-	# Runs the scheduled command here instead of waiting a minute; groups_cron.pl lets pg_cron do it.
+	# Runs the command here instead of waiting a minute; groups_cron.pl lets pg_cron run it.
 	my ($schedule) = recipe('Reclaim entries automatically', 'pgsql');
 
 	like($node->safe_psql('postgres', "BEGIN; $schedule SELECT command FROM cron.job \\gexec"),
