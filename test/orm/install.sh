@@ -35,6 +35,7 @@ mkdir build/orm/app
 cd build/orm/app
 cp "$root"/build/packages/pg-stream-worker-*.tgz "$root"/test/orm/{*.mjs,*.ts} \
 	"$root/test/drivers/worker_harness.mjs" .
+awk '/^```/ { on = $0 == "```ts"; next } on' "$root/docs/clients.md" >>types.ts
 npm install --prefix . "${quiet[@]}" pg@8.23.1 @types/pg@8.11.15 @types/node@18.19.130 ./*.tgz
 # As in a real application, the ORMs and the worker share one copy of pg.
 rm -r node_modules/pg

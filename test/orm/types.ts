@@ -1,13 +1,7 @@
 // Must compile: a map of the queues checks add, work and drain.
+// install.sh appends the map from docs/clients.md.
 import type { Pool, PoolClient } from 'pg';
 import { add, addMany, drain, type Job, schedule, work } from 'pg-stream-worker';
-
-declare module 'pg-stream-worker' {
-	interface Queues {
-		mails: { to: string };
-		[shard: `sync-${string}`]: number;
-	}
-}
 
 declare const pool: Pool;
 declare const client: PoolClient;

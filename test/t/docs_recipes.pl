@@ -286,4 +286,25 @@ for my $orm (sort keys %program)
 		'number', 'whose amount is a JSON number');
 }
 
+# Prints the tables that Alembic would change, given the model and a configuration.
+my $autogenerate = $sqlalchemy . q{
+import sys
+from alembic.autogenerate import produce_migrations
+from alembic.config import Config
+from alembic.runtime.environment import EnvironmentContext
+context = EnvironmentContext(Config(), None)
+connection, target_metadata = session.connection(), OrderEvent.metadata
+exec(sys.argv[1])
+for op in produce_migrations(context.get_context(), target_metadata).upgrade_ops.ops:
+    print(type(op).__name__, op.schema or 'public', op.table_name)};
+my ($filters) = recipe('Alembic', 'python');
+my ($filtered, $unfiltered) =
+  map { join "\n", run_command([ '/usr/bin/python3', '-Wignore', '-c', $autogenerate, $_ ]) }
+  $filters, $filters =~ s/include_name=.*\)/)/r;
+
+like($unfiltered, qr/^DropTableOp stream /m, "Alembic would drop the extension's tables");
+like($unfiltered, qr/^CreateTableOp public order_events/m, 'and create the foreign table');
+unlike($filtered, qr/stream|order_events/, 'but not with the filters');
+like($filtered, qr/^DropTableOp public bill/m, 'which hide no other table');
+
 done_testing();
