@@ -9,7 +9,8 @@ use JSON::PP qw(decode_json);
 use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
-use Workers qw(install_clients owned_database start_program output await_output end_program);
+use Workers qw(install_clients owned_database start_program start_command output await_output
+  end_program check_program);
 
 my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.queues';
 
@@ -178,43 +179,30 @@ follow testing => sub {
 };
 
 follow importing => sub {
-	my $bom = "\xEF\xBB\xBF";
-	my $import = sub {
-		my ($name, $content) = @_;
-		local @ENV{ keys %$env } = values %$env;
+	my $start = sub { start_command($env, 'import', 'sh', '-c', qq{cd "$dir" && $_[0]}) };
+	my ($from_csv, $from_json) = (example('sh'), example('sh'));
+	my $jobs = q{SELECT stream.unpack_json(fields) FROM stream.xrange('contacts') OFFSET 2};
 
-		append_to_file("$dir/$name", $content) if defined $content;
-		my $ok = IPC::Run::run([ 'sh', "$dir/import.sh", "$dir/$name" ], '>&', \my $out);
-		return $ok ? $out =~ s/\n\z//r : "failed: $out";
-	};
-	my ($csv, $list) = (example('csv'), example('sql'));
-	my $take = sub { ask("$list DO \$\$ BEGIN PERFORM stream.xtrim('contacts', 0); END \$\$") };
-	my @lines =
-	  (q{{"s": "a \"quote\", a \\\\ and a\nline"}}, '[1, null]', '{"n": 1.50, "zip": "007"}');
+	symlink("$ENV{STREAM_TREE}/tools", "$dir/tools") or die "symlink: $!";
+	ask(example('sql'));
+	append_to_file("$dir/contacts.csv", example('csv'));
+	my $run = $start->($from_csv);
+	is(end_program($run) . ' ' . output($run), "0 2\n", 'CSV is imported');
+	await_example();
 
-	append_to_file("$dir/import.sh", example('sh'));
-	is($import->('plain.csv', $csv), 2, 'CSV is imported');
-	check_page($node, 'docs/guides/importing.md', $guide);
-	my $jobs = $take->();
-	$import->('excel.csv', $bom . $csv =~ s/\n/\r\n/gr);
-	is($take->(), $jobs, 'also with a BOM and Windows line ends');
+	isnt(end_program($start->($from_json)), 0, 'a missing file fails');
+	append_to_file("$dir/contacts.jsonl", join("\n", 1 .. 2000));
+	isnt(end_program($start->("PGOPTIONS=-cdefault_transaction_read_only=on $from_json")),
+		0, 'so does an error of the server');
+	end_program($start->($from_json));
+	is(ask($jobs), join("\n", 1 .. 2000), 'JSON Lines arrive in order');
 
-	$import->('plain.jsonl', join("\n", @lines) . "\n\n");
-	is($take->(), join("\n", @lines), 'JSON Lines arrive unchanged, in order');
-	$import->('windows.jsonl', $bom . join("\r\n", @lines));
-	is($take->(), join("\n", @lines), 'also with a BOM and Windows line ends');
+	my @runs = map { $start->($from_json) } 1 .. 4;
+	is(scalar(grep { end_program($_) == 0 } @runs), 4, 'concurrent imports succeed');
+	is_deeply([ sort split /\n/, ask($jobs) ], [ sort((1 .. 2000) x 5) ], 'each adds all its jobs');
 
-	like($import->('broken.jsonl', "{}\n{broken\n"), qr/^failed.*line 2/s, 'an invalid line fails');
-	like($import->('swapped.csv', $csv =~ s/email,name/name,email/r), qr/^failed.*mismatch/,
-		'so do other columns');
-	like($import->('missing.jsonl'), qr/^failed/, 'and a missing file');
-	is($take->(), '', 'without adding a job');
-
-	local @ENV{ keys %$env } = values %$env;
-	my @runs =
-	  map { IPC::Run::start([ 'sh', "$dir/import.sh", "$dir/plain.jsonl" ], '>', \my $out) } 1 .. 4;
-	is(scalar(grep { $_->finish } @runs), 4, 'concurrent imports succeed');
-	is_deeply([ sort split /\n/, $take->() ], [ sort((@lines) x 4) ], 'and each adds all its jobs');
+	check_program($start->(qq{/usr/bin/python3 "$ENV{STREAM_TREE}/test/drivers/import_files.py"}),
+		'files as people save them');
 };
 
 follow progress => sub {
@@ -277,6 +265,32 @@ follow deploying => sub {
 		ok($ok && $out !~ /mailer/, 'systemd accepts the unit') or diag($out);
 	}
 };
+
+# The README of each installed package, also with the connection string of docs/clients.md.
+for ([ 'js', 'mjs', 'node_modules/pg-stream-worker/README.md', qr/^Dear Ada/ ],
+	[ 'python', 'py', 'pg_stream_worker-*/METADATA', qr/^mail to ada/ ])
+{
+	my ($language, $suffix, $readme, $sent) = @$_;
+	my ($code) = slurp_file((glob qq{"$dir"/$readme})[0]) =~ /^```$language\n(.*?)^```$/ms;
+	my ($connect) = recipe('The connection string', $language);
+	my $variables = owned_database($node, $language);
+	my $url = {
+		PGDATABASE => 'missing',
+		DATABASE_URL => "postgresql:///$language?user=app&host=$variables->{PGHOST}"
+		  . "&port=$variables->{PGPORT}"
+	};
+
+	append_to_file("$dir/readme.$suffix", $code);
+	append_to_file("$dir/with_url.$suffix", $code =~ s/^(const pool|worker) = .*/$connect/mr =~
+		  s/psycopg.connect\(\K/os.environ['DATABASE_URL']/r);
+	for my $run ([ $variables, "readme.$suffix" ], [ $url, "with_url.$suffix" ])
+	{
+		my $worker = start_program(@$run);
+
+		await_output($worker, $sent);
+		is(end_program($worker, 'TERM'), 0, "$run->[1] runs its job and stops");
+	}
+}
 
 is_deeply([ map { @$_ } map { values %$_ } values %unused ], [], 'every example has been run');
 

@@ -1,0 +1,315 @@
+#!/usr/bin/env python3
+"""Adds one job for each record of a CSV or JSON Lines file, all in one transaction.
+
+It connects with psql, so PGHOST, PGDATABASE and PGUSER select the database.  If a record is invalid
+or ambiguous, it names the line and adds no job.  See docs/guides/importing.md.
+"""
+
+import argparse
+import codecs
+import csv
+import json
+import os
+import re
+import subprocess
+import sys
+from dataclasses import dataclass
+from datetime import date
+from decimal import Decimal
+from pathlib import Path
+from typing import Iterator, NoReturn
+
+TYPES = "text", "number", "boolean", "date", "json"
+SEPARATORS = ",;\t|"
+BOOLEANS = {**dict.fromkeys(("true", "t", "yes", "y", "1"), "true"),
+            **dict.fromkeys(("false", "f", "no", "n", "0"), "false")}
+MAX_HEADER_LINE = 100
+
+# The little-endian mark of UTF-32 starts with that of UTF-16, so it must come first.
+BYTE_ORDER_MARKS = {codecs.BOM_UTF32_LE: "UTF-32", codecs.BOM_UTF32_BE: "UTF-32",
+                    codecs.BOM_UTF16_LE: "UTF-16", codecs.BOM_UTF16_BE: "UTF-16",
+                    codecs.BOM_UTF8: "UTF-8"}
+BINARY_FORMATS = {
+    b"PK\x03\x04": "a workbook (.xlsx, .ods) or a ZIP archive; save the sheet as CSV, or unpack it",
+    b"\xd0\xcf\x11\xe0": "an Excel workbook (.xls); save the sheet as CSV",
+    b"\x1f\x8b": "compressed with gzip; unpack it first"}
+
+LINE_END = re.compile(r"\r{0,2}\n|\r")      # writing CRLF in text mode on Windows doubles the CR
+TOTALS = re.compile(r"(grand )?(totals?|sum):?", re.IGNORECASE)
+
+# COMMIT comes last, so psql adds nothing if this process dies while it is sending the jobs.
+SCRIPT = """BEGIN;
+CREATE TEMP TABLE imported(n serial, job text) ON COMMIT DROP;
+COPY imported(job) FROM STDIN;
+{}\\.
+SELECT count(stream.xadd_json(:'stream', job)) FROM (TABLE imported ORDER BY n) jobs \\gset
+COMMIT;
+\\echo :count
+"""
+
+
+class InvalidFile(Exception):
+    """A reason to import nothing, and the line to which it applies, if any."""
+
+    def __init__(self, reason: str, line: int | None = None) -> None:
+        super().__init__(f"line {line}: {reason}" if line else reason)
+
+
+@dataclass
+class Column:
+    name: str
+    type: str
+    required: bool
+
+
+def note(message: str) -> None:
+    print(f"note: {message}", file=sys.stderr)
+
+
+def is_utf8(data: bytes) -> bool:
+    """UTF-16 without a BOM can be valid UTF-8 too, but it has NUL bytes."""
+    return b"\0" not in data and data.decode(errors="ignore").encode() == data
+
+
+def decode(data: bytes, fallback: str | None) -> str:
+    """The fallback encoding applies only to a file that has no BOM and is not UTF-8."""
+    marked = next((name for mark, name in BYTE_ORDER_MARKS.items() if data.startswith(mark)), None)
+    encoding = marked or (fallback if fallback and not is_utf8(data) else "UTF-8")
+    try:
+        text = data.decode(encoding)
+    except UnicodeDecodeError as error:
+        example = "utf-16-le" if b"\0" in data else "windows-1252"
+        hint = "" if marked else f"; name the file's encoding, as in --encoding {example}"
+        raise InvalidFile(f"the text is not valid {encoding}{hint}",
+                          len(LINE_END.split(data[:error.start].decode(encoding)))) from None
+
+    if len(text) == len(data):      # a single-byte encoding would garble UTF-8 without an error
+        for number, line in enumerate(LINE_END.split(text), 1):
+            if not line.isascii() and is_utf8(line.encode(encoding)):
+                raise InvalidFile(f"this line looks like UTF-8, not {encoding}; "
+                                  "save the whole file as UTF-8", number)
+    return text
+
+
+def read_lines(path: Path, fallback: str | None) -> list[str]:
+    data = path.read_bytes()
+    for signature, description in BINARY_FORMATS.items():
+        if data.startswith(signature):
+            raise InvalidFile(f"the file is {description}")
+    text, nul, _ = decode(data, fallback).partition("\0")
+
+    # DOS ends a file with Ctrl-Z, and concatenated files each bring their BOM.
+    lines = [line.lstrip("\ufeff") for line in LINE_END.split(text.rstrip("\x1a"))]
+    if nul:
+        raise InvalidFile("a job cannot contain a NUL character; if the file is UTF-16, "
+                          "pass --encoding utf-16-le", len(lines))
+    return lines
+
+
+def check_json(text: str) -> str:
+    """Returns the text, or raises ValueError if the server would refuse it."""
+    def refuse(constant: str) -> NoReturn:
+        raise ValueError(f"JSON has no {constant}")
+
+    try:
+        value = json.loads(text, parse_constant=refuse, parse_int=str)
+    except json.JSONDecodeError as error:
+        raise ValueError(f"invalid JSON ({error.msg}: character {error.pos + 1})") from None
+    except RecursionError:
+        raise ValueError("the JSON is nested too deeply") from None
+    if "\\u" in text and re.search(r"\\u0000|[\ud800-\udfff]",
+                                   json.dumps(value, ensure_ascii=False).replace("\\\\", "")):
+        raise ValueError("a job cannot contain \\u0000 or half a surrogate pair")
+    return text
+
+
+def json_jobs(lines: list[str], suffix: str) -> list[str]:
+    if suffix in (".csv", ".tsv"):
+        raise InvalidFile("a CSV file needs its columns, as in: email name credit:number")
+    jobs = []
+    for number, line in enumerate(lines, 1):
+        try:
+            if line.strip():
+                jobs.append(check_json(line.rstrip()).lstrip())
+        except ValueError as error:
+            hint = "" if jobs else "; put one JSON value on each line, or for CSV name the columns"
+            raise InvalidFile(f"{error}{hint}", number) from None
+    if len(jobs) == 1 and jobs[0].startswith("[") and suffix not in (".jsonl", ".ndjson"):
+        raise InvalidFile("the file is one JSON array; put each element on a line of its own")
+    return jobs
+
+
+def number_to_json(value: str, decimal_mark: str | None) -> str:
+    """Without a decimal mark, both are accepted where they cannot be a thousands separator."""
+    if not re.fullmatch(r"[-+]?(\d+[.,]?\d*|[.,]\d+)([eE][-+]?\d{1,3})?", value):
+        raise ValueError("expected a number without a unit or thousands separators")
+    if decimal_mark and re.search("[.,]", value) and decimal_mark not in value:
+        raise ValueError(f"the decimal mark is '{decimal_mark}'; remove thousands separators, "
+                         "or change --decimal-mark")
+    if not decimal_mark and re.fullmatch(r"[-+]?[1-9]\d{0,2}[.,]\d{3}", value):
+        raise ValueError("this may be a thousands separator; remove it, or pass --decimal-mark")
+    return str(Decimal(value.replace(",", ".")))
+
+
+def cell_to_json(value: str, column: Column, decimal_mark: str | None) -> str:
+    if not value:
+        if column.required:
+            raise ValueError("a value is required")
+        return "null"
+    if column.type == "number":
+        return number_to_json(value, decimal_mark)
+    if column.type == "json":
+        return check_json(value)
+    if column.type == "boolean":
+        if value.lower() not in BOOLEANS:
+            raise ValueError("expected true or false")
+        return BOOLEANS[value.lower()]
+    if column.type == "date":
+        if not re.fullmatch(r"\d{4}-\d\d-\d\d", value):
+            raise ValueError("expected a date as YYYY-MM-DD")
+        date.fromisoformat(value)
+    return json.dumps(value, ensure_ascii=False)
+
+
+def folded(cells: list[str]) -> list[str]:
+    return [cell.strip().casefold() for cell in cells]
+
+
+def split_line(line: str, separator: str) -> list[str]:
+    return folded(next(csv.reader([line], delimiter=separator, skipinitialspace=True)))
+
+
+def find_header(lines: list[str], names: list[str]) -> tuple[int, str]:
+    """Returns the index and the separator of the first line that has all the names."""
+    declared = re.match(r'"?sep=(.)', lines[0], re.IGNORECASE)      # Excel's convention
+    missing, start, separator = min(
+        ((set(names) - set(split_line(line, separator)), index, separator)
+         for index, line in enumerate(lines[:MAX_HEADER_LINE])
+         for separator in (declared[1] if declared else SEPARATORS)),
+        key=lambda candidate: len(candidate[0]))
+    if missing == set(names):
+        raise InvalidFile(f"found no header with the columns {', '.join(names)}, "
+                          "separated by commas, semicolons, tabs or |")
+    if missing:
+        raise InvalidFile(f"the header has no column {', '.join(sorted(missing))}", start + 1)
+
+    for index in range(1 if declared else 0, start):
+        values = list(filter(None, split_line(lines[index], separator)))
+        if len(values) >= min(2, len(split_line(lines[start], separator))):
+            raise InvalidFile(f"this may be a record, but the header is on line {start + 1}; "
+                              "delete the line, or move it below the header", index + 1)
+        if values:
+            note(f"line {index + 1}: skipping the title {lines[index]!r}")
+    return start, separator
+
+
+def read_rows(lines: list[str], start: int, separator: str) -> Iterator[tuple[int, list[str]]]:
+    """Yields each row that has a value, with the number of the line on which it begins."""
+    reader = csv.reader((line + "\n" for line in lines[start:]),
+                        delimiter=separator, skipinitialspace=True, strict=True)
+    number = start + 1
+    try:
+        for row in reader:
+            if any(cells := [cell.strip() for cell in row]):
+                yield number, cells
+            number = start + reader.line_num + 1
+    except csv.Error:
+        raise InvalidFile("a quoted value is not closed, or text follows its closing quote; "
+                          'write a quote inside a value as ""', number) from None
+
+
+def check_row(cells: list[str], header: list[str], number: int) -> None:
+    if len(cells) != len(header):
+        hint = "; quote a value that contains the separator" if len(cells) > len(header) else ""
+        raise InvalidFile(f"the header has {len(header)} columns, but this row has "
+                          f"{len(cells)}{hint}", number)
+    if set(folded(cells)) == set(header):
+        raise InvalidFile("the header is repeated; import each table separately", number)
+    for position, (name, value) in enumerate(zip(header, cells), 1):
+        if value and not name:
+            raise InvalidFile(f"column {position} has the value {value!r}, "
+                              "but no name in the header", number)
+
+
+def csv_jobs(lines: list[str], columns: list[Column], decimal_mark: str | None) -> Iterator[str]:
+    """Yields a JSON object for each row below the header."""
+    names = folded([column.name for column in columns])
+    start, separator = find_header(lines, names)
+    rows = read_rows(lines, start, separator)
+    header = folded(next(rows)[1])
+    for name in names:
+        if header.count(name) != 1:
+            raise InvalidFile(f"the header has {header.count(name)} columns {name}", start + 1)
+    if others := [name for name in header if name and name not in names]:
+        note(f"line {start + 1}: skipping the columns {', '.join(others)}")
+    if separator == ",":
+        decimal_mark = decimal_mark or "."
+
+    cells: list[str] = []
+    for number, cells in rows:
+        check_row(cells, header, number)
+        members = []
+        for name, column in zip(names, columns):
+            value = cells[header.index(name)]
+            try:
+                members.append(f"{json.dumps(column.name, ensure_ascii=False)}: "
+                               f"{cell_to_json(value, column, decimal_mark)}")
+            except ValueError as error:
+                raise InvalidFile(f"{column.name} is {value!r}: {error}", number) from None
+        yield "{" + ", ".join(members) + "}"
+    if TOTALS.fullmatch(next(filter(None, cells), "")):
+        raise InvalidFile("the last row looks like totals; delete it, or move it up if it is a "
+                          "record", number)
+
+
+def add_jobs(stream: str, jobs: list[str]) -> int:
+    """Returns the exit status of psql, which prints the number of jobs or the server's error."""
+    escapes = str.maketrans({"\\": "\\\\", "\t": "\\t", "\n": "\\n"})
+    script = SCRIPT.format("".join(job.translate(escapes) + "\n" for job in jobs))
+    return subprocess.run(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-v", f"stream={stream}"],
+                          input=script.encode(),
+                          env={**os.environ, "PGCLIENTENCODING": "UTF8"}).returncode
+
+
+def parse_column(argument: str) -> Column:
+    name, _, kind = argument.removesuffix(":required").partition(":")
+    if not name.strip() or kind not in ("", *TYPES):
+        raise argparse.ArgumentTypeError(
+            f"{argument!r} is not NAME[:TYPE][:required]; the types are {', '.join(TYPES)}")
+    return Column(name, kind or "text", argument.endswith(":required"))
+
+
+def parse_encoding(name: str) -> str:
+    try:
+        "".encode(name)
+    except LookupError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+    return name
+
+
+def main(arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("stream")
+    parser.add_argument("file", type=Path)
+    parser.add_argument("columns", nargs="*", type=parse_column, default=[], metavar="column",
+                        help="NAME[:TYPE][:required] for CSV; without columns, JSON Lines are read")
+    parser.add_argument("--encoding", type=parse_encoding,
+                        help="that of a file that is not UTF-8 and has no byte order mark")
+    parser.add_argument("--decimal-mark", choices=[".", ","], metavar="MARK",
+                        help="a point or a comma")
+    options = parser.parse_intermixed_args(arguments)
+    csv.field_size_limit(2**31 - 1)
+    try:
+        lines = read_lines(options.file, options.encoding)
+        jobs = list(csv_jobs(lines, options.columns, options.decimal_mark) if options.columns
+                    else json_jobs(lines, options.file.suffix.lower()))
+        return add_jobs(options.stream, jobs)
+    except InvalidFile as error:
+        print(f"{options.file}: {error}", file=sys.stderr)
+    except OSError as error:
+        print(f"{error.filename}: {error.strerror}", file=sys.stderr)
+    return 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
