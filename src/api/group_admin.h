@@ -5,7 +5,7 @@
 #ifndef STREAM_API_GROUP_ADMIN_H
 #define STREAM_API_GROUP_ADMIN_H
 
-#include "api/api.h"
+#include "api/group_options.h"
 
 typedef struct GroupOptions
 {
@@ -15,32 +15,6 @@ typedef struct GroupOptions
 	bool		in_order;
 	bool		if_not_exists;
 } GroupOptions;
-
-/* What xgroup_set changes of a policy. */
-typedef struct PolicyChange
-{
-	int64		retry;			/* ms; -1: as it is */
-	OptInt		max_deliveries;
-	bool		sets_dead_letter;
-	KeyArg		dead_letter;
-	bool		sets_in_order;
-	bool		in_order;
-	const Backoff *backoff;		/* NULL: as it is */
-	bool		sets_paused;
-	bool		paused;
-	const OrderKey *order_key;	/* NULL: as it is */
-	OptInt		consumer_ttl;	/* 0: consumers do not expire */
-	OptInt		paused_until;	/* Unix ms; 0: no such pause */
-	OptInt		rate;			/* up to RATE_MAX; 0: no limit */
-	OptInt		rate_period;	/* ms */
-	OptInt		burst;			/* up to RATE_MAX; 0: the default */
-	OptInt		max_active;		/* up to RATE_MAX; 0: no limit */
-	OptInt		jitter;			/* up to JITTER_ONE */
-	const OrderKey *fair_key;	/* NULL: as it is */
-	OptInt		max_active_per_key; /* up to RATE_MAX; 0: no limit */
-	const OrderKey *priority_key;	/* NULL: as it is */
-	OptInt		target;			/* ms */
-} PolicyChange;
 
 /* False if the group exists and if_not_exists is set. */
 extern bool api_group_create(GroupRef group, const GroupOptions *options);

@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "api/common.h"
+#include "api/group_options.h"
 #include "api/sharing.h"
 #include "xact/changeset.h"
 
@@ -34,20 +35,15 @@ api_deletes_acked(KeyArg key)
 static bool
 has_sensitive_option(const StreamGroup *g, GroupChanges changes)
 {
-	PolicyOptions rest = g->options;
-	uint8		encoded[POLICY_MORE_MAX];
+	GroupPolicy policy;
 
-	rest.paused = false;
-	rest.origin = (GroupOrigin) {0};
-	rest.rate = (RateLimit) {0};
-	rest.consumer_ttl = rest.paused_until = rest.target = rest.jitter = 0;
-	if (changes < GROUP_ACKNOWLEDGED)
-		rest.order_key.len = rest.max_active = 0;
+	group_policy(&StrmArena, g, &policy);
+	for (GroupOptionId id = 0; id < NUM_GROUP_OPTIONS; id++)
+		if (changes > group_options[id].unaffected_by && group_option_get(&policy, id).given)
+			return true;
 
 	/* The commit of an acknowledgement resets the circuit breaker. */
-	if (changes < GROUP_ACKNOWLEDGED || (changes < GROUP_RELEASED && g->outage.failures == 0))
-		rest.backoff.n = 0;
-	return policy_write(&rest, encoded) > 0 || (changes == GROUP_RELEASED && g->max_deliveries > 0);
+	return changes >= GROUP_ACKNOWLEDGED && g->options.backoff.n > 0 && g->outage.failures > 0;
 }
 
 bool

@@ -90,20 +90,22 @@ Datum
 stream_xgroup_set(PG_FUNCTION_ARGS)
 {
 	GroupRef	group = arg_group(fcinfo);
-	PolicyChange change = {
-		.retry = arg_duration(fcinfo, 2, "retry"),
-		.max_deliveries = arg_optional(fcinfo, 3),
-		.sets_dead_letter = !PG_ARGISNULL(4),
-		.sets_in_order = !PG_ARGISNULL(5),
-		.in_order = arg_bool(fcinfo, 5, true),
-		.backoff = arg_given(fcinfo, 6) ? arg_backoff(fcinfo, 6) : NULL,
-		.sets_paused = arg_given(fcinfo, 7),
-		.paused = arg_given(fcinfo, 7) && PG_GETARG_BOOL(7),
-		.order_key = arg_given(fcinfo, 8) ? arg_order_key(fcinfo, 8) : NULL
-	};
+	PolicyChange change = {0};
 
-	if (change.sets_dead_letter)
-		change.dead_letter = key_from_text(PG_GETARG_TEXT_PP(4));
+	if (arg_given(fcinfo, 2))
+		change.to[OPT_RETRY] = given_number(arg_duration(fcinfo, 2, "retry"));
+	if (arg_given(fcinfo, 3))
+		change.to[OPT_MAX_DELIVERIES] = given_number(PG_GETARG_INT64(3));
+	if (arg_given(fcinfo, 4))
+		change.to[OPT_DEAD_LETTER] = given_stream(key_from_text(PG_GETARG_TEXT_PP(4)));
+	if (arg_given(fcinfo, 5))
+		change.to[OPT_IN_ORDER] = given_number(PG_GETARG_BOOL(5));
+	if (arg_given(fcinfo, 6))
+		change.to[OPT_BACKOFF] = given_backoff(arg_backoff(fcinfo, 6));
+	if (arg_given(fcinfo, 7))
+		change.to[OPT_PAUSED] = given_number(PG_GETARG_BOOL(7));
+	if (arg_given(fcinfo, 8))
+		change.to[OPT_ORDER_KEY] = given_field(arg_order_key(fcinfo, 8));
 	api_group_set(group, change);
 	PG_RETURN_VOID();
 }
@@ -173,7 +175,7 @@ Datum
 stream_xgroup_set_consumer_ttl(PG_FUNCTION_ARGS)
 {
 	GroupRef	group = arg_group(fcinfo);
-	PolicyChange change = {.retry = -1, .consumer_ttl = {true, arg_duration(fcinfo, 2, "ttl")}};
+	PolicyChange change = {.to[OPT_CONSUMER_TTL] = given_number(arg_duration(fcinfo, 2, "ttl"))};
 
 	arg_not_null(fcinfo, 2, "ttl");
 	require_execute("xgroup_set", "stream_xgroup_set");
