@@ -79,6 +79,6 @@ api_hint_discard(KeyArg key, const StreamIds *ids)
 		ereport(NOTICE,
 				(errmsg("dead-letter queue \"%.*s\" has no entry with such an id",
 						(int) key.len, key.name),
-				 errhint("To delete a dead letter by the id that xjobs shows, use xdiscard.")));
+				 errhint("To delete a dead letter by the id of its job, use stream.xdiscard().")));
 	reader_close(reader);
 }

@@ -2,6 +2,7 @@
 # Finds broken references to and from the documentation: Markdown links and their anchors,
 # source paths quoted in a page, page names in other files (alerts, comments, hints), and
 # pages that cannot be reached from the README.  External links are not followed.
+# Also finds hints and alerts that name a function which the reference calls superseded.
 use strict;
 use warnings FATAL => 'all';
 
@@ -70,6 +71,26 @@ sub check_source
 	  slurp($file) =~ m{((?:(?:docs|monitoring)/(?:\w+/)?)?\w[\w-]*\.md\b(?:#[\w-]+)?)}g;
 	return;
 }
+
+# xdump and xrestore are not superseded for Redis payloads, so hints about those may name them.
+sub check_hints
+{
+	my $superseded = join '|',
+	  slurp('docs/reference/functions.md') =~ /^### (\w+)\n\nSuperseded(?!.*for Redis)/mg;
+
+	for my $file (glob 'src/*/*.c monitoring/*.yml')
+	{
+		my $text = slurp($file);
+
+		$text = join ' ', $text =~ /\b(?:err(?:hint|detail)\w*|bad_option)\((.*?)\);$/msg
+		  if $file =~ /\.c$/;
+		push @problems,
+		  map { "$file: a hint names the superseded function $_" } $text =~ /\b($superseded)\b/g;
+	}
+	return;
+}
+
+check_hints();
 
 my @files = (glob('*.md'), qw(Makefile META.json));
 
