@@ -27,6 +27,10 @@ COMMENT ON FUNCTION stream.xadd_json(stream.stream, jsonb) IS
     'Appends a JSON message and returns its id.';
 GRANT EXECUTE ON FUNCTION stream.xadd_json(stream.stream, jsonb) TO PUBLIC;
 
+COMMENT ON VIEW stream.order_keys IS
+    'Groups with an order_key, fair_key or priority_key. A restart or '
+    'a change of the key, retry, dead_letter, in_order, consumer_ttl or target '
+    'resets the counters.';
 COMMENT ON COLUMN stream.tasks.error IS
     'the last error, or why no worker starts; shown to members of pg_monitor';
 COMMENT ON COLUMN stream.health.grp IS
