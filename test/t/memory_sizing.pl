@@ -14,7 +14,7 @@ my $n = 5000;
 sub costs
 {
 	my ($item, $text, $sql) = @_;
-	my ($allowed) = $page =~ /^\| \Q$item\E\b[^|]*\| (\d+) bytes/m
+	my ($allowed) = $page =~ /^\| \Q$item\E(?:,[^|]*)? \| (\d+) bytes/m
 	  or return fail("$item has a figure");
 	my $before = $node->safe_psql('postgres', 'SELECT used FROM memory');
 
@@ -38,5 +38,21 @@ costs('a consumer', 20, qq{
 costs('a tombstone', 0,
 	"SELECT xdel('s', array_agg(1000 * ($n + 2 * n) || '-0')) FROM generate_series(1, $n) n");
 costs('a stream', 0, "SELECT count(xcreate('user:' || n)) FROM generate_series(1, $n) n");
+
+$n = 200;
+costs('a consumer group', 0,
+	"SELECT count(xgroup_declare('user:' || n, 'billing')) FROM generate_series(1, $n) n");
+costs('a queue from `xqueue`', 0, qq{
+	SELECT count(xqueue('queue:' || n, 'billing', '{"fair_key": "tenant"}'))
+	FROM generate_series(1, $n) n});
+
+# The first read builds the index.  Its consumer and the stream's node exist before that.
+$node->safe_psql('postgres', qq{
+	SELECT xadd('queue:' || n, fields('tenant', t)),
+		xgroup_createconsumer('queue:' || n, 'billing', 'c')
+	FROM generate_series(1, $n) n, generate_series(1, 3) t});
+costs('the index of a group with `fair_key` or `priority_key`', 0, qq{
+	SELECT count(*)
+	FROM generate_series(1, $n) n, xconsume('queue:' || n, 'billing', 'c', count => 1)});
 
 done_testing();
