@@ -96,6 +96,10 @@ END
 END
 );
 
+my ($health) = recipe('Troubleshooting', 'sql');
+like(query($health), qr/^orders\|$_\|critical\|/m, "the first query finds the group $_")
+  for qw(billing letters);
+
 cmp_ok(check_page($node, 'docs/troubleshooting.md', 'postgres', %unshown), '>=', 15,
 	'the page has queries');
 is(query(q{SELECT length, clock_ahead FROM stream.streams WHERE stream = 'events'}),

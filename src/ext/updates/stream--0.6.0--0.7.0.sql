@@ -31,6 +31,8 @@ COMMENT ON VIEW stream.order_keys IS
     'Groups with an order_key, fair_key or priority_key. A restart or '
     'a change of the key, retry, dead_letter, in_order, consumer_ttl or target '
     'resets the counters.';
+COMMENT ON COLUMN stream.tasks.task IS
+    'load, checkpoint, retention, delayed, notify, prepared, replay or handlers';
 COMMENT ON COLUMN stream.tasks.error IS
     'the last error, or why no worker starts; shown to members of pg_monitor';
 COMMENT ON COLUMN stream.health.grp IS
