@@ -8,13 +8,11 @@
 
 #include "module/hooks.h"
 
-static emit_log_hook_type next_log_hook;
-
 /*
  * The parser rejects 'public' as a regrole before xgrant or xrevoke runs, and an overload for
  * text would capture existing calls.  So add a hint to the server's error as it is reported.
  */
-static void
+void
 hint_at_public(ErrorData *e)
 {
 	const char *query = debug_query_string;
@@ -23,13 +21,4 @@ hint_at_public(ErrorData *e)
 		strcmp(e->message_id, "role \"%s\" does not exist") == 0 && strstr(e->message, "public") &&
 		query != NULL && (strstr(query, "xgrant") || strstr(query, "xrevoke")))
 		e->hint = pstrdup("In xgrant() and xrevoke(), PUBLIC is written as '-'.");
-	if (next_log_hook != NULL)
-		next_log_hook(e);
-}
-
-void
-strm_grant_hint_init(void)
-{
-	next_log_hook = emit_log_hook;
-	emit_log_hook = hint_at_public;
 }

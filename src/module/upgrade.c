@@ -8,40 +8,25 @@
 #include "catalog/pg_proc.h"
 #include "commands/extension.h"
 #include "executor/spi.h"
-#include "tcop/utility.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 
 #include "api/api.h"
 #include "module/upgrade.h"
 
-static ProcessUtility_hook_type next_hook;
-
-static void
-upgrade_utility(PlannedStmt *pstmt, const char *query, bool read_only_tree,
-				ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *env,
-				DestReceiver *dest, QueryCompletion *qc)
+bool
+updates_extension(const Node *stmt)
 {
-	const Node *stmt = pstmt->utilityStmt;
-	bool		updates = IsA(stmt, AlterExtensionStmt) &&
+	return IsA(stmt, AlterExtensionStmt) &&
 		strcmp(((const AlterExtensionStmt *) stmt)->extname, "stream") == 0;
-
-	pstmt = replace_old_signatures(pstmt);
-	next_hook(pstmt, query, read_only_tree, context, params, env, dest, qc);
-
-	/* New scripts may have been installed without a restart. */
-	if (updates)
-	{
-		CommandCounterIncrement();
-		api_check_version();
-	}
 }
 
+/* New scripts may have been installed without a restart. */
 void
-strm_upgrade_init(void)
+check_updated_extension(void)
 {
-	next_hook = ProcessUtility_hook != NULL ? ProcessUtility_hook : standard_ProcessUtility;
-	ProcessUtility_hook = upgrade_utility;
+	CommandCounterIncrement();
+	api_check_version();
 }
 
 /*

@@ -7,8 +7,9 @@
 
 #include "nodes/plannodes.h"
 
-/* Install the utility hook.  Needs no shared memory. */
-extern void strm_upgrade_init(void);
+/* Before and after ALTER EXTENSION stream UPDATE.  Neither needs shared memory. */
+extern bool updates_extension(const Node *stmt);
+extern void check_updated_extension(void);
 
 /* The statement, or a copy with today's signatures of our functions (old_signatures.c). */
 extern PlannedStmt *replace_old_signatures(PlannedStmt *pstmt);

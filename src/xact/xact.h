@@ -117,7 +117,6 @@ extern void strm_check_sealed(void);	/* 55000 after pre-commit */
 
 /* --- lifecycle.c: drops of the extension and of databases, and the like --- */
 
-extern void strm_lifecycle_init(void);
 extern void strm_lifecycle_loaded(Db *db);	/* from tables that this transaction has made */
 extern void strm_lifecycle_due(TimestampTz due);	/* a delayed entry is due then */
 extern void strm_lifecycle_finish(bool committed);
