@@ -26,6 +26,8 @@
 #ifndef STREAM_XACT_H
 #define STREAM_XACT_H
 
+#include "access/xact.h"
+
 #include "store/store.h"
 
 struct Pend;
@@ -113,6 +115,8 @@ extern ErrorData *strm_try(void (*work) (void *arg), void *arg);
 /* --- commit.c: callbacks --- */
 
 extern void strm_xact_init(void);	/* from _PG_init */
+extern void commit_at_xact(XactEvent event);
+extern void commit_at_subxact(SubXactEvent event, SubTransactionId sub, SubTransactionId parent);
 extern void strm_check_sealed(void);	/* 55000 after pre-commit */
 
 /* --- lifecycle.c: drops of the extension and of databases, and the like --- */
