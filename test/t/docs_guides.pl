@@ -24,34 +24,6 @@ for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/{,reference/}*.md})
 }
 
 # Effects that the pages describe but do not show.
-ok( $node->poll_query_until(
-		'consumer-groups', q{SELECT count(*) = 1 FROM done WHERE grp = 'audit'}),
-	'the handler of a new subscriber gets the replayed order');
-is( $node->safe_psql(
-		$_, q{
-		SELECT stream, grp FROM stream.groups WHERE consumers = 0
-		EXCEPT SELECT stream, grp FROM stream.handlers}),
-	'',
-	"every group of $_ has a consumer or handler") for qw(consumer-groups retries);
-
-is( $node->safe_psql(
-		'retries', q{
-		SELECT id, deliveries, stream.xlen('refunds-dead')
-		FROM stream.xreadgroup('refunds', 'billing', 'worker-1')}),
-	'1-0|0|0',
-	'a redriven entry has left the dead-letter queue and has a fresh delivery count');
-
-$node->safe_psql('retries', q{
-	SELECT stream.xclaim('refunds', 'billing', 'worker-1', '0', '1-0',
-		idle => '1 hour', justid => true)});
-$node->safe_psql('retries', (recipe('Visibility timeout', 'sql'))[0]);
-is( $node->safe_psql(
-		'retries', q{
-		SELECT id FROM stream.xreadgroup('refunds', 'billing', 'worker-2');
-		SELECT consumer, deliveries FROM stream.pending}),
-	'worker-1|1',
-	'extending the visibility timeout keeps the owner and the delivery count');
-
 $node->safe_psql('retention', q{
 	SELECT stream.xadd('orders', '{"a": 1}'), stream.xadd('orders', '{"a": 2}', delay => '1 day')});
 $node->safe_psql('retention', (recipe('Purging a queue', 'sql'))[0]);

@@ -172,7 +172,8 @@ for (['A producer in Python, psycopg 3', 'python', '/usr/bin/python3', '-c', 'CO
 
 # --- no acknowledgement ---------------------------------------------------
 
-my ($make, $count) = (recipe('No acknowledgement', 'sql'))[0] =~ /(.*?)^(INSERT.*)/ms;
+my ($make, $count) =
+  (recipe('No acknowledgement', 'sql'))[0] =~ s/'bookings'/'orders'/gr =~ /(.*?)^(INSERT.*)/ms;
 
 query($make);
 my $start = query(q{SELECT stream.xgroup_setid('orders', 'turnover', '$'), stream.xtail('orders')}) =~ s/^\|//r;
@@ -220,7 +221,7 @@ for (['', 0, ''], [', force => true', 1, "$ordered.5"])
 
 # --- jobs without order, urgent jobs, jobs only once ----------------------
 
-query((recipe('Unordered delivery', 'sql'))[0] =~ s/'billing'/'thanks'/r);
+query((recipe('Unordered delivery', 'sql'))[0] =~ s/'bookings'/'orders'/r =~ s/'billing'/'thanks'/r);
 query(q{SELECT stream.xgroup_create('orders', 'strict', '$'), stream.xgroup_setid('orders', 'thanks', '$')});
 my $open = background($node, qq{BEGIN; $add SELECT count(*) FROM stream.xread('go', '0', block => '3 minutes'); COMMIT});
 

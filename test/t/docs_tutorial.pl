@@ -28,7 +28,7 @@ for my $language (qw(js python))
 {
 	my $ask = sub { $node->safe_psql($language, "SET ROLE app;\n$_[0]") };
 	my $charges = 'SELECT * FROM charge ORDER BY customer';
-	my ($find) = recipe('Find the dead job', 'psql');
+	my ($health, $find) = recipe('Find the dead job', 'psql');
 
 	$node->safe_psql('template1', "CREATE DATABASE $language TEMPLATE postgres OWNER app");
 	$ask->(recipe('Declare the queue', 'sql'));
@@ -40,6 +40,7 @@ for my $language (qw(js python))
 	wait_for { $ask->($find) } 'the dead job';
 	like($ask->($find), qr/^\{[^|]*"Bob"[^|]*\}\|.*charge_cents_check/s,
 		"$language: the dead job has its payload and error");
+	is($ask->($health), 'charges|warning|dead jobs', "$language: the queue reports it");
 	is($ask->($charges), 'Ada|1250', "$language: the other one is done");
 
 	$ask->(recipe('Correct it', 'psql'));
@@ -47,6 +48,7 @@ for my $language (qw(js python))
 	is($ask->($charges), "Ada|1250\nBob|500", "$language: each customer is charged once");
 	is($ask->('SELECT waiting + active + retrying + dead FROM stream.queues'),
 		0, "$language: no job is left");
+	is($ask->($health), 'charges|ok|', "$language: the queue is healthy again");
 	end_program($worker, 'TERM');
 }
 

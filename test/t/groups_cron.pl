@@ -34,8 +34,8 @@ $node->safe_psql('postgres', q{
 	SELECT count(*) FROM xclaim('refunds', 'billing', 'gone', '0', '1-0', idle => '1 hour', retrycount => 1);
 	SELECT count(*) FROM xclaim('refunds', 'billing', 'gone', '0', '2-0', idle => '1 hour', retrycount => 5);
 });
-$node->safe_psql('postgres', $_) for recipe('Retry policy', 'sql'), recipe('Reclaiming with pg_cron', 'pgsql');
-$node->safe_psql('postgres', q{SELECT xgroup_set('refunds', 'billing', dead_letter => 'refunds-dead')});
+$node->safe_psql('postgres', s/bookings/refunds/gr)
+  for recipe('Retry policy', 'sql'), recipe('Reclaiming with pg_cron', 'pgsql');
 is($node->safe_psql('postgres', q{SELECT jobname, schedule, active FROM cron.job ORDER BY jobid}),
 	"reclaim|* * * * *|t\nreclaim letters|* * * * *|t", 'the jobs are scheduled');
 is($node->safe_psql('postgres', q{SELECT pending FROM xpending_summary('refunds', 'billing')}), '3', 'nothing has come back');
