@@ -105,6 +105,20 @@ check($control =~ /^Maintainer: \Q$meta->{maintainer}\E <\S+>$/m,
 check(slurp('debian/control') eq $control =~ s/PGVERSION/15/gr,
 	'debian/control is not debian/control.in for the server of Debian 12');
 
+# --- package.json ---------------------------------------------------------
+
+# npm reads it when it installs the Node library from a git URL.
+my ($top, $node) = map { decode_json(slurp("$_/package.json")) } '.', 'clients/node';
+my $json = JSON::PP->new->canonical->allow_nonref;
+check($json->encode($top->{$_}) eq $json->encode($node->{$_}),
+	"package.json: $_ differs from clients/node/package.json")
+	for qw(name version license engines dependencies peerDependencies);
+check($top->{$_} eq "clients/node/$node->{$_}", "package.json: $_ is not the library's")
+	for qw(main types);
+check($top->{devDependencies}{$_} eq $node->{devDependencies}{$_},
+	"package.json: another version of $_ than in clients/node/package.json")
+	for keys %{ $top->{devDependencies} };
+
 # --- installed files ------------------------------------------------------
 
 # The images in packaging/Dockerfile take these two folders and nothing else.
