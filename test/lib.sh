@@ -42,10 +42,22 @@ as_server()
 	fi
 }
 
-# Runs a command with the rights to install into the server.
-as_installer()
+# installs_into PG_CONFIG DIR: would `make install` for that server write only below DIR?
+installs_into()
 {
-	if [ -w "$("$PG_CONFIG" --pkglibdir)" ]; then "$@"; else sudo "$@"; fi
+	local libraries shared
+
+	libraries=$("$1" --pkglibdir) && shared=$("$1" --sharedir) &&
+		[[ $(cd "$libraries" && pwd -P) == "$2"/* && $(cd "$shared/extension" && pwd -P) == "$2"/* ]]
+}
+
+# Is the server in a folder of run_dir?  In a nested run, that folder belongs to the outer checkout.
+server_is_private()
+{
+	local dir=$BINDIR
+
+	while [[ $dir == /*/* && ! -f $dir/.stream-private ]]; do dir=${dir%/*}; done
+	[ -f "$dir/.stream-private" ] && installs_into "$PG_CONFIG" "$dir"
 }
 
 # Prints the folder of a cluster, made if it is not there.
@@ -62,6 +74,7 @@ run_dir()
 		fi
 		if [ "$(id -u)" -eq 0 ]; then chown "$SERVER_USER" "$dir/."; fi
 	fi
+	[ -f "$dir/.stream-private" ] || touch "$dir/.stream-private"
 	(cd "$dir" && pwd -P)
 }
 
@@ -106,12 +119,18 @@ cluster_stop()
 	fi
 }
 
-# Builds and installs the extension of this tree.
+# Builds and installs the extension of this tree.  If the server is the user's own, the calling
+# script switches to a private copy first.
 build_and_install()
 {
+	if ! server_is_private; then
+		PG_CONFIG=$(PG_CONFIG=$PG_CONFIG "$ROOT/test/own-server.sh") || exit
+		BINDIR=${PG_CONFIG%/*}
+		export PG_CONFIG
+	fi
 	make -C "$ROOT" -s -j"$(nproc)" all PG_CONFIG="$PG_CONFIG" >"$LOG/build.log" 2>&1 ||
 		{ tail -n 60 "$LOG/build.log" >&2; die "the build failed"; }
-	as_installer make -C "$ROOT" -s install PG_CONFIG="$PG_CONFIG" >"$LOG/install.log" 2>&1 ||
+	make -C "$ROOT" -s install PG_CONFIG="$PG_CONFIG" >"$LOG/install.log" 2>&1 ||
 		{ tail -n 30 "$LOG/install.log" >&2; die "the installation failed"; }
 }
 
