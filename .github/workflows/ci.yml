@@ -16,7 +16,8 @@ jobs:
       image: debian:12
       # The crash tests need an init process that reaps killed servers.
       options: --init --shm-size=1g
-    timeout-minutes: 60
+    # .ci/run takes about an hour on two cores.
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
@@ -42,7 +43,15 @@ jobs:
           # The upgrade tests build the released commits.
           fetch-depth: 0
 
-      - name: Cache pgindent and the server with assertions
+      # The stage "python" takes its interpreters from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
+
+      - name: Cache pgindent, conda's packages and the server with assertions
         uses: actions/cache@v4
         with:
           path: ~/.cache/stream-*
