@@ -1,0 +1,133 @@
+#!/usr/bin/perl
+# Tests the scripts that set up a machine, a private server, the clients and the Docker image.
+# They run in a temporary tree, with stand-ins for apt, npm, make and the user's server.
+use strict;
+use warnings;
+
+use Cwd qw(realpath);
+use File::Basename;
+use File::Path qw(make_path remove_tree);
+use File::Temp;
+use FindBin;
+use lib "$FindBin::Bin/../perl";
+use Slurp qw(slurp);
+use Test::More;
+
+my $root = realpath("$FindBin::Bin/../..");
+my $temporary = File::Temp->newdir;
+my $tmp = realpath("$temporary");
+my $pg_config = delete $ENV{PG_CONFIG} // 'pg_config';
+local $ENV{SERVER_USER} = getpwuid $<;
+
+sub put
+{
+	my ($path, $text) = @_;
+
+	make_path(dirname("$tmp/$path"));
+	open(my $file, '>', "$tmp/$path") or die "$path: $!";
+	print $file $text;
+	close $file or die "$path: $!";
+	return chmod 0755, "$tmp/$path";
+}
+
+sub script { return put($_[0], "#!/bin/bash\n$_[1]\n") }
+
+# Returns the command's output, followed by "succeeded" or "failed".
+sub run { return scalar `cd $tmp && ($_[0]) 2>&1 && echo succeeded || echo failed` }
+
+put($_, slurp("$root/$_"))
+  for qw(test/lib.sh test/own-server.sh test/setup.sh test/prerequisites.sh clients/build.sh);
+
+subtest 'installing never writes into the original server' => sub {
+	script('make/make', '[[ $* != *\ install\ * ]] || { export "${@: -1}"
+		touch "$($PG_CONFIG --pkglibdir)/new" "$($PG_CONFIG --sharedir)/extension/new"; }');
+
+	for my $kind (qw(movable fixed linked))
+	{
+		my $prefix = $kind eq 'fixed' ? "$tmp/fixed" : '${0%/bindir/*}';
+		script("$kind/bindir/pg_config", "echo $prefix/\${1#--}");
+		put("$kind/$_/postgres", '') for qw(bindir pkglibdir sharedir/extension includedir-server);
+		run("mv linked/sharedir/extension linked && ln -s $tmp/linked/extension linked/sharedir")
+		  if $kind eq 'linked';
+
+		local $ENV{PATH} = "$tmp/make:$tmp/$kind/bindir:$ENV{PATH}";
+		like(
+			run("bash -c '. test/lib.sh; build_and_install'"),
+			$kind eq 'movable' ? qr/\Asucceeded/ : qr/cannot be copied.*PG_CONFIG=.*failed/s,
+			"a $kind server is copied or refused");
+		is(run("find $kind -name new"), "succeeded\n", 'the original is unchanged');
+	}
+	ok(-e "$tmp/build/server$tmp/movable/pkglibdir/new", 'the copy has the extension');
+	remove_tree(realpath("$tmp/build/server"));
+};
+
+subtest 'setup asks apt for the version of the server' => sub {
+	script('apt/id', 'echo 0');
+	script('apt/apt-get', 'echo "$*" >>apt.log');
+	script('apt/apt-cache', '[ -f apt.log ] && echo "  Depends: postgresql-$OFFERED"');
+	my $setup = "PATH=$tmp/apt:\$PATH PG_CONFIG=false test/setup.sh build";
+
+	like(
+		run("OFFERED=42 $setup && cat apt.log"),
+		qr/^install .* postgresql-42 postgresql-server-dev-42\b/m,
+		'also before there are package lists');
+	like(run("OFFERED=14 $setup"), qr/15 or later, but this system has 14.*failed/s, 'too old');
+};
+
+subtest 'setup without apt names what is missing' => sub {
+	run('mkdir bare; for p in dirname sed grep make; do ln -s $(command -v $p) bare; done');
+	script('bare/cc', qq{PATH='$ENV{PATH}' exec gcc -Ibroken -I/usr/include/postgresql "\$@"});
+	script('bare/pg_config',
+		qq{if [ \$1 = --cc ]; then echo cc; else PATH='$ENV{PATH}' '$pg_config' \$1; fi});
+	my $setup = "PATH=$tmp/bare test/setup.sh";
+
+	is(run("$setup build"), "succeeded\n", 'nothing, if all compiles');
+	put('broken/openssl/ssl.h', "#error\n");
+	like(run("$setup build"), qr/\AInstall.*\n.*OpenSSL \(openssl\/ssl.h\)\nfailed/, 'a header');
+	like(run("PG_CONFIG=none $setup demo"), qr/PostgreSQL 15.*redis-cli\nfailed/s, 'programs');
+};
+
+subtest 'a build repairs an interrupted npm' => sub {
+	put("clients/console/$_", '{}') for qw(package.json package-lock.json);
+	script('npm/npm', 'case $1 in
+		pack) tar -C .. -czf "${@: -1}/console.tgz" console/package.json ;;
+		ci) mkdir -p node_modules
+			[[ $* == *${STOP:-never}* ]] || echo 1 | tee node_modules/{pg,.package-lock.json} ;;
+		esac');
+	my $build = "PATH=$tmp/npm:\$PATH clients/build.sh console";
+	my @modules = map { "$_/console/node_modules/pg" } qw(clients build/clients);
+
+	like(run("STOP=$_ $build"), qr/did not finish.*failed/s, "npm ci --$_ stops with status 0")
+	  for qw(include=dev omit=dev);
+	like(run("$build && ls @modules"), qr/succeeded/, 'the next build is complete');
+	like(run("rm $_; $build && ls $_"), qr/succeeded/, "$_ is restored") for @modules;
+	is(run($build), "succeeded\n", 'a complete build is not repeated');
+};
+
+subtest 'the image creates the extension first, unless an init script does' => sub {
+	put('init/first.sh', slurp("$root/packaging/initdb/first.sh"));
+	script('psql/psql', 'echo psql "$@"');
+	my $first = "PATH=$tmp/psql:\$PATH POSTGRES_USER=admin POSTGRES_DB=shop init/first.sh";
+
+	for ('SELECT stream.xlen(1)', 'CREATE EXTENSION IF NOT EXISTS stream',
+		'-- CREATE EXTENSION stream', 'CREATE SCHEMA stream_data')
+	{
+		put('init/my schema.sql', "$_;");
+		like(run($first), qr/\Apsql .* shop .*EXISTS stream\nsucceeded/, $_);
+	}
+	for ('CREATE EXTENSION stream', 'create extension "stream"', 'CREATE SCHEMA stream')
+	{
+		put('init/my schema.sql', "$_;");
+		like(run($first), qr/\AAnother init script.*\nsucceeded/, $_);
+	}
+	like(run("gzip init/*.sql; $first"), qr/\AAnother init script/, 'a compressed dump');
+};
+
+subtest 'the GitHub workflow' => sub {
+	my $workflow = slurp("$root/.github/workflows/ci.yml");
+
+	like($workflow, qr/setup-micromamba.*run: \.ci\/run/s, 'installs micromamba first');
+	cmp_ok(($workflow =~ /timeout-minutes: (\d+)/)[0], '>=', 120, 'allows twice the usual hour');
+};
+
+done_testing();
