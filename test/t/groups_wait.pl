@@ -10,6 +10,7 @@ use Test::More;
 use Time::HiRes ();
 
 bound_wakeups();
+my $patience = $StreamTest::reply_patience;
 
 my $node = stream_node('group_wait', conf => "max_connections = 400\nstatement_timeout = '120s'\n");
 $node->safe_psql('postgres', 'ALTER DATABASE postgres SET search_path = public, stream');
@@ -119,7 +120,9 @@ my %wakes = (
 		q{SELECT * FROM xreclaim('KEY', 'g', '0')}, '1|1' ],
 	'the retry of the group' => [
 		q{SELECT xgroup_set('KEY', 'g', '300 ms', 0, NULL, true)},
-		q{SELECT xadd('KEY', fields('n', 1)) WHERE false; SELECT xadd('KEY', fields('n', 2))}, '2|0' ],
+		# The entry is already pending at its commit, so only the timeout can free it.
+		q{BEGIN; SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x');
+		  COMMIT}, '1|1' ],
 	'a retry that is set' => [
 		q{SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x')},
 		q{SELECT xgroup_set('KEY', 'g', '100 ms', 0, NULL, true)}, '1|1' ],
@@ -513,7 +516,10 @@ for my $end ('cancel', 'terminate', 'timeout', 'client')
 # same.  Then he comes, or his session ends, or he lets a second go by.
 for my $then ('reads', 'ends', 'idles')
 {
-	for my $try (1 .. 5)
+	my $observer = session();
+	my $in_time = 0;
+
+	for my $try (1 .. 20)
 	{
 		my $key = stream_with_group();
 		my $told = session();
@@ -524,9 +530,11 @@ for my $then ('reads', 'ends', 'idles')
 		my $next = background($node, "CALL xwaitgroup('$key', 'g')");
 		waiting($key, 2);
 		my $started = Time::HiRes::time();
-		add($key, 1);
-		wait_for { sql("SELECT state = 'idle' FROM pg_stat_activity WHERE pid = $pid") eq 't' } 'the first one told';
-		my $states = sql("SELECT string_agg(state, ' ' ORDER BY pid = $pid DESC) FROM activity WHERE stream = '$key'");
+		my $state = "SELECT state FROM pg_stat_activity WHERE pid = $pid";
+		$observer->query_safe("SELECT xadd('$key', fields('n', 1))");
+		wait_for { $observer->query_safe($state) eq 'idle' } 'the first one told', $patience;
+		my $states = $observer->query_safe(
+			"SELECT string_agg(state, ' ' ORDER BY pid = $pid DESC) FROM activity WHERE stream = '$key'");
 		if (Time::HiRes::time() - $started > 0.6)
 		{
 			# too slow to tell: the second is nearly over
@@ -547,8 +555,11 @@ for my $then ('reads', 'ends', 'idles')
 		my $took = Time::HiRes::time() - $started;
 		cmp_ok($took, $then eq 'idles' ? '>=' : '<', $then eq 'idles' ? 0.9 : 1.0, sprintf 'after %.2f s', $took) unless $then eq 'reads';
 		$told->quit if $then ne 'ends';
+		$in_time = 1;
 		last;
 	}
+	ok($in_time, "an attempt was checked before the promise expired ($then)");
+	$observer->quit;
 }
 
 # --- nobody sleeps while there is something to read ------------------------------
@@ -568,9 +579,9 @@ for my $then ('reads', 'ends', 'idles')
 		DECLARE id streamid; n int; ready bool;
 		BEGIN
 			WHILE (SELECT count(*) FROM done) < goal LOOP
-				IF waits THEN CALL xwaitgroup('$key', 'g', '200 ms', ready); END IF;
+				IF waits THEN CALL xwaitgroup('$key', 'g', '1 h', ready); END IF;
 				SELECT r.id, (r.fields->>'n')::int INTO id, n FROM xreadgroup('$key', 'g', c, count => 1,
-					block => CASE WHEN NOT waits THEN interval '200 ms' END) r;
+					block => CASE WHEN NOT waits THEN interval '1 h' END) r;
 				IF id IS NOT NULL THEN
 					IF random() < 0.1 THEN ROLLBACK; CONTINUE; END IF;
 					INSERT INTO done VALUES (n);
@@ -579,13 +590,18 @@ for my $then ('reads', 'ends', 'idles')
 				COMMIT;
 			END LOOP;
 		END \$\$});
-	my ($out, $err);
-	my @adders = map { my $s = $_; IPC::Run::start([ 'pgbench', '-n', '-c', 3, '-t', 100, '-f', "$dir/add\@4", '-f', "$dir/roll\@1", $node->connstr('postgres') ],
-		'>', \$out, '2>', \$err) } 1;
 	my @consumers = map { background($node, "SET synchronous_commit = off; CALL consume('c$_', 100000000, " . ($_ % 2 ? 'true' : 'false') . ')') } 1 .. 6;
-	$_->finish for @adders;
-	my $goal = sql('SELECT last_value FROM given');
-	wait_for { sql('SELECT count(*) FROM done') >= $goal } 'all that was added';
+	my $goal;
+
+	# A later entry would make up for a lost wake-up, so the producers stop several times.
+	for my $round (1 .. 5)
+	{
+		waiting($key, 6);
+		command_ok([ 'pgbench', '-n', '-c', 3, '-t', 20, '-f', "$dir/add\@4", '-f', "$dir/roll\@1",
+			$node->connstr('postgres') ], "the producers of round $round");
+		$goal = sql('SELECT last_value FROM given');
+		wait_for { sql('SELECT count(*) FROM done') >= $goal } 'all that was added', $patience;
+	}
 	sql(q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE query LIKE '%consume(%' AND pid <> pg_backend_pid()});
 	$_->() for @consumers;
 	is(sql('SELECT count(*), count(DISTINCT n) FROM done'), "$goal|$goal", 'everything is done, once');
@@ -598,6 +614,7 @@ for my $then ('reads', 'ends', 'idles')
 	my ($out, $err) = ('', '');
 	my $readers = IPC::Run::start([ 'pgbench', '-n', '-c', 8, '-t', 250, '-f', "$dir/read", $node->connstr('postgres') ], '>', \$out, '2>', \$err);
 	run_command([ 'pgbench', '-n', '-c', 4, '-t', 500, '-f', "$dir/add", $node->connstr('postgres') ]);
+	wait_for { sql("SELECT count(*) FROM xpending('$key', 'g')") >= 2000 } 'all reads', $patience;
 	$readers->finish;
 	is(sql("SELECT count(*) FROM xpending('$key', 'g')"), 2000, 'every entry woke somebody');
 }
@@ -608,9 +625,9 @@ for my $then ('reads', 'ends', 'idles')
 	my @readers = map { reader($key) } 1 .. 5;
 	push @readers, map { background($node, "CALL xwaitgroup('$key', 'g')") } 1 .. 5;
 	waiting($key, 10);
-	$node->stop('fast');
-	$_->() for @readers;
-	pass('a fast stop is not held up');
+	local $ENV{PGCTLTIMEOUT} = $patience;
+	ok($node->stop('fast', fail_ok => 1), 'a fast stop is not held up');
+	is(scalar(grep { ($_->())[1] =~ /57P01/ } @readers), 10, 'and each reader sees the shutdown');
 }
 
 done_testing();

@@ -10,6 +10,7 @@ use Test::More;
 use Time::HiRes ();
 
 bound_wakeups();
+my $patience = $StreamTest::reply_patience;
 
 my $node = stream_node('block');
 
@@ -20,7 +21,8 @@ sub waiting
 	$like ||= '%';
 	return wait_for {
 		$node->safe_psql('postgres', qq{
-			SELECT count(*) >= $n FROM pg_stat_activity WHERE wait_event_type = 'Extension' AND query LIKE '$like' AND pid <> pg_backend_pid()}) eq 't'
+			SELECT count(*) >= $n FROM pg_stat_activity WHERE wait_event_type = 'Extension'
+				AND query LIKE '$like' AND backend_type = 'client backend'}) eq 't'
 	} "$n waiting";
 }
 
@@ -126,8 +128,9 @@ $lost->signal('KILL');
 $lost->finish;
 wait_for {
 	$node->safe_psql('postgres', q{SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%lost%' AND pid <> pg_backend_pid()}) eq '0'
-} 'the backend of a client that is gone';
-pass('a client that is gone is noticed');
+} 'the backend of a client that is gone', $patience;
+is($node->safe_psql('postgres', q{SELECT count(*) FROM stream.activity WHERE stream = 's'}), '0',
+	'a client that is gone leaves the wait queue');
 
 # CALL xwait holds no snapshot, and tells where to read on.
 my $wait = background($node, q{CALL stream.xwait('s', '$', '1 h')});
@@ -152,7 +155,7 @@ $node->safe_psql('postgres', q{
 	DECLARE pos text := '0-0'; ready bool; p stream.streamid; c int := 0; m text;
 	BEGIN
 		WHILE c < goal LOOP
-			CALL stream.xwait('loop', pos::stream.streampos, '10 s', ready, p);
+			CALL stream.xwait('loop', pos::stream.streampos, '1 h', ready, p);
 			WITH r AS (SELECT id, (fields->>'n')::int AS n FROM stream.xread('loop', pos::stream.streampos)),
 				i AS (INSERT INTO got SELECT n FROM r)
 			SELECT count(*), max(id)::text INTO c, m FROM (SELECT id FROM r) x;
@@ -163,6 +166,7 @@ $node->safe_psql('postgres', q{
 	END $$;
 	ALTER DATABASE postgres SET search_path = public, stream});
 my $consumer = background($node, 'CALL consume(500)');
+waiting(1, 'CALL consume%');
 my $dir = PostgreSQL::Test::Utils::tempdir();
 append_to_file("$dir/one", q{SELECT xadd('loop', fields('n', :client_id)); });
 my ($out, $err) = run_command([ 'pgbench', '-n', '-c', 5, '-t', 100, '-f', "$dir/one", $node->connstr('postgres') ]);
@@ -242,8 +246,8 @@ is($node->safe_psql('postgres', 'SELECT count(*) FROM got'), 500, 'with all of i
 # A standing crowd of waiters takes no lock and does not hold up a stop.
 @readers = map { background($node, q{CALL stream.xwait('s', '$', '1 h')}) } 1 .. 20;
 waiting(20);
-$node->stop('fast');
-$_->() for @readers;
-pass('a fast stop is not held up');
+local $ENV{PGCTLTIMEOUT} = $patience;
+ok($node->stop('fast', fail_ok => 1), 'a fast stop is not held up');
+is(scalar(grep { ($_->())[1] =~ /57P01/ } @readers), 20, 'and each reader sees the shutdown');
 
 done_testing();
