@@ -10,7 +10,7 @@ from statistics import median
 from typing import Iterator
 
 from costs import BACKLOG, Cost
-from meters import CALLGRIND, NO_BACKGROUND_WORK, Instructions, collect, counter
+from meters import NO_BACKGROUND_WORK, ON_REQUEST, Instructions, collect, counter
 from queues import DELETE_ACKED, stream, table, table_take
 from servers import HERE, RUN, Session, connect, output, postgres
 
@@ -62,9 +62,8 @@ class HandlerInstructions:
     batch: int
 
     def measure(self, label: str) -> float:
-        postgres.use(*NO_BACKGROUND_WORK, "stream.max_workers=1", "stream.max_handlers=1", wrapper=(
-            *slow_clock(), *CALLGRIND, "--instr-atstart=no", "--collect-atstart=no",
-            f"--callgrind-out-file={RUN}/profile.%p"))
+        postgres.use(*NO_BACKGROUND_WORK, "stream.max_workers=1", "stream.max_handlers=1",
+                     wrapper=(*slow_clock(), *ON_REQUEST))
         with session(*stream(BACKLOG), DELETE_ACKED, BILLS, "CREATE TABLE counted(pid int)",
                      function("make_bills", self.body, self.argument),
                      """SELECT xgroup_declare('q', 'g', '{"paused": true}')""",

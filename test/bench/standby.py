@@ -10,14 +10,12 @@ from statistics import median
 from typing import Callable, Iterator
 
 from costs import EVENT
-from meters import CALLGRIND, NO_BACKGROUND_WORK, checked, collect, counter
+from meters import NO_BACKGROUND_WORK, ON_REQUEST, checked, collect, counter
 from queues import stream
 from rates import ROUNDS, spread
 from servers import (CONNINFO, RESULTS, RUN, Postgres, Session, connect, output, pg_config,
                      postgres, server_user)
 
-PROFILED = (*CALLGRIND, "--instr-atstart=no", "--collect-atstart=no",
-            f"--callgrind-out-file={RUN}/profile.%p")
 WRITERS = 8
 ADD = "SELECT xadd('q', '{\"a\": 1}')"
 
@@ -84,7 +82,7 @@ def add() -> None:
     runs = 200
     cost = {}
     for label, other in {"standby_add": ADD, "standby_add.peer": "SELECT xdel('q', '{}')"}.items():
-        with prepare(*stream(1000), settings=NO_BACKGROUND_WORK, wrapper=PROFILED) as db, \
+        with prepare(*stream(1000), settings=NO_BACKGROUND_WORK, wrapper=ON_REQUEST) as db, \
                 ExitStack() as stack:
             for (entry,) in db.execute(f"SELECT id FROM xrange('q', count => {WRITERS - 1})"):
                 stack.enter_context(connect()).run("BEGIN", other.replace("{}", entry))
@@ -99,8 +97,8 @@ def ranges() -> None:
     """With a commit before each read and no background worker, each read runs a pass."""
     print(f"\n{'xrange, instructions':36}{'standby':>11}{'primary':>11} ratio (target 1.2)")
     for name, setup in {"in memory": (), "checkpointed": ("CALL fold()",)}.items():
-        db = prepare(*stream(10_000), *setup, settings=NO_BACKGROUND_WORK, wrapper=PROFILED)
-        with db, standby_server(*NO_BACKGROUND_WORK, wrapper=PROFILED), \
+        db = prepare(*stream(10_000), *setup, settings=NO_BACKGROUND_WORK, wrapper=ON_REQUEST)
+        with db, standby_server(*NO_BACKGROUND_WORK, wrapper=ON_REQUEST), \
                 connect_standby() as watcher:
             def commit() -> None:
                 db.run(ADD)
