@@ -4,11 +4,10 @@
 #
 #	test/bench/bench.sh				all works
 #	test/bench/bench.sh instructions cliffs storage timed		and other names of compare.sh
-#	test/bench/bench.sh add million range
-#	test/bench/bench.sh start
-#	test/bench/bench.sh groups async loop held depth wake pending		of consumer groups: groups.sh
+#	test/bench/bench.sh add size start
+#	test/bench/bench.sh async depth wake pending			of consumer groups: groups.sh
 #	test/bench/bench.sh depth10m							the same with ten million
-#	test/bench/bench.sh saved pause pauseoff wal disk		of saved streams: saved.sh
+#	test/bench/bench.sh saved pause pauseoff				of saved streams: saved.sh
 #	test/bench/bench.sh table							of a stream as a table: table.sh
 #	test/bench/bench.sh workers							of the worker libraries: workers.sh
 #	test/bench/bench.sh tenants							quiet tenants behind a flood: tenants.sh
@@ -33,7 +32,8 @@ START=${START:-5}				# millions of entries that are there at a start
 PAYLOAD=$(for i in 1 2; do sha512sum <<<$i | cut -c 1-100; done | tr -d '\n')
 RESULTS=$BUILD/bench-results
 
-DEFAULT_WORKS="add million range size start groups async loop held depth wake pending saved pause pauseoff wal disk table"
+TABLE_WORKS="table_hour table_newest table_join"
+DEFAULT_WORKS="add size start async depth wake pending saved pause pauseoff $TABLE_WORKS"
 [ $# -gt 0 ] ||
 	set -- instructions cliffs repairs storage dashboards release timed tenants $DEFAULT_WORKS
 
@@ -42,7 +42,10 @@ compared=()
 for work in "$@"; do
 	if [ "$work" = workers ] || [ "$work" = tenants ]; then
 		"$ROOT/test/bench/$work.sh"
-	elif [[ " $DEFAULT_WORKS depth10m cold hot " == *" $work "* || $work == table_* ]]; then
+	elif [ "$work" = table ]; then
+		WORKS+=" $TABLE_WORKS"
+		compared+=(table_ids table_count table_filter table_sums)
+	elif [[ " $DEFAULT_WORKS depth10m cold hot " == *" $work "* ]]; then
 		WORKS+=" $work"
 	else
 		compared+=("$work")
@@ -167,23 +170,18 @@ add_redis()
 }
 add_clean() { sql -c "TRUNCATE heap, queue" -c "SELECT stream.xdrop('bench')" -c CHECKPOINT >/dev/null; redis del bench >/dev/null; }
 
-million_heap() { rate sql -c "INSERT INTO heap(payload) SELECT numbered(n) FROM generate_series(1, $MILLION) n"; }
-million_queue() { rate sql -c "INSERT INTO queue(payload) SELECT jsonb_build_object('data', numbered(n)) FROM generate_series(1, $MILLION) n"; }
-million_stream() { rate sql -c "SELECT count(stream.xadd('million', '*', 'data', numbered(n))) FROM generate_series(1, $MILLION) n"; }
-million_redis() { redis_rate -c "$CLIENTS" -P 100 -n "$MILLION" xadd million '*' data "$PAYLOAD"; }
-# The last round's entries stay for reading.
-million_clean() { sql -c "TRUNCATE heap, queue" -c "SELECT stream.xdrop('million')" -c CHECKPOINT >/dev/null; redis del million >/dev/null; }
+fill_heap() { sql -c "INSERT INTO heap(payload) SELECT numbered(n) FROM generate_series(1, $MILLION) n"; }
 
-# Every peer sends the first thousand entries to one client, over and over.
-page() { CLIENTS=1 received "$1"; }
-range_heap() { PGOPTIONS="-c synchronize_seqscans=off" page "SELECT id, payload FROM heap LIMIT 1000"; }
-range_queue() { page "SELECT id, payload FROM queue ORDER BY id LIMIT 1000"; }
-range_stream() { page "SELECT id, fields FROM stream.xrange('million', count => 1000)"; }
-range_redis() { redis_rate -c 1 -n $((MILLION / 1000)) xrange million - + count 1000 | awk '{ print $1 * 1000 }'; }
-range_clean() { :; }
-
-# Bytes an entry takes, of those that million has written: in stream.memory, in
-# the table and its index, in Redis.
+# Bytes an entry takes: in stream.memory, in the table and its index, in Redis.
+size_fill()
+{
+	redis_start --appendonly no
+	sql -c "TRUNCATE heap, queue"
+	fill_heap
+	fill_queue "$MILLION"
+	sql -c "SELECT count(stream.xadd('million', '*', 'data', numbered(n))) FROM generate_series(1, $MILLION) n" >/dev/null
+	redis_rate -c "$CLIENTS" -P 100 -n "$MILLION" xadd million '*' data "$PAYLOAD" >/dev/null
+}
 size_heap() { sql -c "SELECT pg_total_relation_size('heap') / $MILLION"; }
 size_queue() { sql -c "SELECT pg_total_relation_size('queue') / $MILLION"; }
 size_stream() { sql -c "SELECT used / $MILLION FROM stream.memory"; }
@@ -200,7 +198,7 @@ start_fill()
 	redis_start --appendonly no --rdbcompression no
 	for ((i = 0; i < START; i++)); do
 		sql -c "SELECT count(stream.xadd('start', '*', 'data', numbered(n))) FROM generate_series(1, 1000000) n" >/dev/null
-		million_heap >/dev/null
+		fill_heap
 	done
 	sql -c "VACUUM heap"
 	redis-benchmark -s "$REDIS_SOCK" -q -c "$CLIENTS" -P 100 -n $((START * 1000000)) xadd start '*' data "$PAYLOAD" >/dev/null 2>&1
@@ -217,7 +215,6 @@ start_clean() { :; }
 source "$(dirname "$0")/groups.sh"
 source "$(dirname "$0")/saved.sh"
 source "$(dirname "$0")/table.sh"
-WORKS=${WORKS/%table/$TABLE_WORKS}
 
 median() { sort -n | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
 
@@ -229,7 +226,7 @@ run_work()
 	local work=$1 round peer
 	rm -f "$RESULTS.$work".*
 	for ((round = 1; round <= ${rounds[$work]:-$ROUNDS}; round++)); do
-		[ "$round" -gt 1 ] && [ "$work" != range ] && "${work}_clean"
+		[ "$round" -gt 1 ] && "${work}_clean"
 		for peer in ${peers[$work]:-heap queue stream redis}; do
 			"${work}_$peer" >>"$RESULTS.$work.$peer"
 			printf '%-8s round %d  %-7s %9d %s\n' "$work" "$round" "$peer" "$(tail -n 1 "$RESULTS.$work.$peer")" "${unit[$work]:-entries/s}"
@@ -248,8 +245,6 @@ verdict()
 
 declare -A title=(
 	[add]="xadd, one a transaction, $CLIENTS clients; Redis appendfsync always"
-	[million]="xadd, $MILLION in one statement; Redis pipelined 100 deep, appendfsync everysec"
-	[range]="the first 1000 of $MILLION entries, sent to one client"
 	[size]="memory of an entry of 200 bytes; tables: on disk, with indexes"
 	[start]="first answer after a start with $START million entries; heap: all rows counted; Redis: from its RDB")
 
@@ -260,14 +255,7 @@ table_tables
 for work in $WORKS; do
 	case $work in
 		add) redis_start --appendonly yes --appendfsync always ;;
-		million) redis_start --appendonly yes --appendfsync everysec ;;
-		range | size)
-			[[ " $WORKS " == *" million "* ]] || die "$work looks at what million has written"
-			;;
-		start) start_fill ;;
-		disk) [[ " $WORKS " == *" wal "* ]] || die "disk looks at what wal has written" ;;
-		groups | async | loop | held | depth | depth10m | wake | pending | saved | pause | pauseoff | wal | cold | hot | table_*) "${work}_fill" ;;
-		*) die "no such work: $work" ;;
+		*) "${work}_fill" ;;
 	esac
 	run_work "$work"
 	if [ "$work" = add ]; then add_clean; fi
@@ -287,12 +275,8 @@ for work in $WORKS; do
 	done
 	case $work in
 		add) echo "  stream: $(verdict add heap 1.0), $(verdict add redis 3.0)" ;;
-		million) echo "  stream: $(verdict million redis 1.0), $(verdict million queue 4.0)" ;;
-		range) echo "  stream: $(verdict range redis 3.0), $(verdict range heap 1.0)" ;;
 		start) echo "  stream: $(awk -v r="$(of start stream)" -v n="$START" 'BEGIN { printf "%.2f s", n * 1000000 / r }')" ;;
-		groups | async | loop | held | depth | depth10m | wake | pending | cold | hot) "${work}_verdict" ;;
-		table_ids | table_hour) table_verdict "$work" 0.33 ;;	# within three times
-		table_count | table_filter) table_verdict "$work" 1.0 ;;
-		table_sums) table_verdict "$work" 0.77 ;;				# within 1.3 times
+		async | depth | depth10m | wake | pending | cold | hot) "${work}_verdict" ;;
+		table_hour) table_verdict "$work" 0.33 ;;	# within three times
 	esac
 done

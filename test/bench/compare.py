@@ -35,6 +35,12 @@ TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "standby_wakeup": standby.wakeup, "standby_promotion": standby.promotion,
          "handler_start": handlers.start, "handler_memory": handlers.memory,
          "history": dashboards.history}
+# Short names for the rows that measure one kind of work.
+ALIASES = {"million": ["add_jsonb1000"], "range": ["xrange"], "groups": ["batches", "peers"],
+           "loop": ["worker", "worker_*"], "held": ["steady", "cliff_old_snapshot"],
+           "wal": ["wal_*"], "disk": ["disk_*"], "table_ids": ["foreign_range", "foreign_sent"],
+           "table_count": ["dash_ends*"], "table_filter": ["dash_filter*"],
+           "table_sums": ["foreign_group"]}
 measured: dict[Meter, float] = {}
 
 
@@ -65,7 +71,10 @@ def main(patterns: list[str]) -> int:
         for suite, members in SUITES.items():
             print(f"{suite}:", *(cost.name for cost in members))
         print("timed:", *TIMED)
+        for alias, rows in ALIASES.items():
+            print(f"{alias}:", *rows)
         return 0
+    patterns = [row for pattern in patterns for row in ALIASES.get(pattern, [pattern])]
     known = ["timed", *TIMED, *SUITES,
              *(cost.name for members in SUITES.values() for cost in members)]
     for pattern in patterns:

@@ -1,19 +1,17 @@
 # Measures of consumer groups, for bench.sh: each is told of there by a name, and
 # here by functions <work>_fill, <work>_<peer>, <work>_clean, <work>_verdict.
 
-HELD_SECONDS=${HELD_SECONDS:-60}
-PGQ_EVENTS=${PGQ_EVENTS:-200000}
 WAKES=${WAKES:-1000}
 DEPTH_TXS=125					# transactions of each client in a round of depth
 PEERS=$BUILD/bench-peers
 
 group_tables()
 {
-	rounds+=([held]=1 [depth]=15 [depth10m]=15 [wake]=1 [pending]=1)
-	peers+=([groups]="queue pgq stream redis redis1s" [async]="queue stream" [loop]="queue stream" [held]="stream held queue queueheld" [depth]="10k 1m" [depth10m]="10k 1m 10m"
+	rounds+=([depth]=15 [depth10m]=15 [wake]=1 [pending]=1)
+	peers+=([async]="queue stream" [depth]="10k 1m" [depth10m]="10k 1m 10m"
 		[wake]="notify select stream redis" [pending]="stream redis")
 	unit+=([wake]="us" [pending]="bytes/entry")
-	declare -gA extra_peers=([groups]="pgq redis1s" [held]="held queueheld" [depth]="10k 1m" [depth10m]="10k 1m 10m" [wake]="notify select")
+	declare -gA extra_peers=([depth]="10k 1m" [depth10m]="10k 1m 10m" [wake]="notify select")
 	for program in peers client; do
 		cc -std=gnu11 -O2 -pthread -I"$("$PG_CONFIG" --includedir)" -I/usr/include/postgresql "$ROOT/test/bench/$program.c" \
 			-o "$BUILD/bench-$program" -L"$("$PG_CONFIG" --libdir)" -lpq
@@ -22,13 +20,9 @@ group_tables()
 
 group_titles()
 {
-	title+=([groups]="10 entries read and acknowledged, $CLIENTS consumers, $MILLION waiting; queue: SKIP LOCKED, deleted; pgq: each
-consumer receives all; redis: appendfsync always, redis1s: everysec"
-		[async]="the same with synchronous_commit = off"
-		[loop]="the same by workers in the server (PL/pgSQL, a commit for each ten), synchronous_commit = off: what is left without
-round trips and disk"
-		[held]="the same while a snapshot is held, after $HELD_SECONDS s of adding, reading and acknowledging under it"
-		[depth]="the same with ten thousand and with $MILLION waiting, in turns"
+	title+=([async]="10 entries read and acknowledged, $CLIENTS consumers, $MILLION waiting, synchronous_commit = off;
+queue: SKIP LOCKED, deleted"
+		[depth]="10 entries read and acknowledged, with ten thousand and with $MILLION waiting, in turns"
 		[depth10m]="the same with ten million"
 		[wake]="median of $WAKES, from sending the add until the waiting reader has the entry; commits do not wait for the disk;
 notify: a NOTIFY arrives, select: and the row is read"
@@ -76,122 +70,13 @@ fill_redis()
 	[ "$lag" -ge "$1" ] || redis-benchmark -s "$REDIS_SOCK" -q -c 8 -P 100 -n $(($1 - lag)) xadd queue '*' data "$PAYLOAD" >/dev/null 2>&1
 }
 
-# --- groups ---------------------------------------------------------------
+# --- async ----------------------------------------------------------------
 
-groups_fill()
-{
-	redis_start --appendonly yes --appendfsync everysec
-	sql -c "TRUNCATE heap, queue" -c "CREATE EXTENSION IF NOT EXISTS pgq"
-	[ "$(sql -c "SELECT count(*) FROM pgq.get_queue_info('bench')")" -gt 0 ] ||
-		sql -c "SELECT pgq.create_queue('bench'), pgq.set_queue_config('bench', 'ticker_max_count', '10'), pgq.set_queue_config('bench', 'ticker_max_lag', '0')" \
-			-c "SELECT pgq.register_consumer('bench', 'c' || n) FROM generate_series(0, $CLIENTS - 1) n" >/dev/null
-	groups_clean
-}
-
-groups_clean()
-{
-	fill_stream queue $MILLION
-	fill_queue $MILLION
-	fill_redis $MILLION
-	# A tick after every 10 events, as pgqd would make them.
-	sql -c "DO \$\$ BEGIN FOR i IN 1..$PGQ_EVENTS / $CLIENTS / 10 LOOP
-			PERFORM pgq.insert_event('bench', 'x', numbered(n)) FROM generate_series(i * 10, i * 10 + 9) n;
-			COMMIT;
-			PERFORM pgq.ticker('bench');
-			COMMIT;
-		END LOOP; END \$\$"
-	sql -c "VACUUM ANALYZE queue" -c CHECKPOINT
-}
-
-groups_stream() { received "$(read_ack queue)"; }
-groups_queue() { received "$take"; }
-groups_pgq()
-{
-	received "SELECT batch FROM pgq.next_batch('bench', 'c:client_id') batch WHERE batch IS NOT NULL;
-		SELECT ev_id, ev_data FROM pgq.get_batch_events((\$1::bigint[])[1]);
-		SELECT pgq.finish_batch((\$1::bigint[])[1])"
-}
-groups_redis() { redis config set appendfsync always >/dev/null; "$PEERS" consume "$REDIS_SOCK" queue g "$CLIENTS" 10 1 "$SECONDS_EACH"; }
-groups_redis1s() { fill_redis $MILLION; "$PEERS" consume "$REDIS_SOCK" queue g "$CLIENTS" 10 1 "$SECONDS_EACH"; }
-groups_verdict() { echo "  stream: $(verdict groups queue 5.0)"; }
-
-async_fill() { held_fill; }
-async_clean() { held_fill; }
-async_stream() { PGOPTIONS="-c synchronous_commit=off" groups_stream; }
-async_queue() { PGOPTIONS="-c synchronous_commit=off" groups_queue; }
+async_fill() { fill_stream queue $MILLION; fill_queue $MILLION; sql -c "VACUUM ANALYZE queue" -c CHECKPOINT; }
+async_clean() { async_fill; }
+async_stream() { PGOPTIONS="-c synchronous_commit=off" received "$(read_ack queue)"; }
+async_queue() { PGOPTIONS="-c synchronous_commit=off" received "$take"; }
 async_verdict() { echo "  stream: $(verdict async queue 5.0)"; }
-
-# in_server STATEMENT: consumers that are procedures; the statement tells how many it had.
-in_server()
-{
-	sql -c "CREATE TABLE IF NOT EXISTS taken(n bigint)" -c "TRUNCATE taken" -c "CREATE OR REPLACE PROCEDURE work(me text) LANGUAGE plpgsql AS \$\$
-		DECLARE
-			until timestamptz := clock_timestamp() + interval '$SECONDS_EACH s';
-			n bigint;
-			total bigint := 0;
-		BEGIN
-			WHILE clock_timestamp() < until LOOP
-				$1 INTO n;
-				COMMIT;
-				total := total + n;
-			END LOOP;
-			INSERT INTO taken VALUES (total);
-		END \$\$" 2>/dev/null
-	echo "CALL work('c' || :client_id);" >"$RESULTS.script"
-	PGOPTIONS="-c synchronous_commit=off" "$BINDIR/pgbench" -n -h "$RUN" -c "$CLIENTS" -j 2 -t 1 -f "$RESULTS.script" postgres >"$RESULTS.err" 2>&1 ||
-		{ cat "$RESULTS.err" >&2; die "pgbench failed"; }
-	sql -c "SELECT sum(n) / $SECONDS_EACH FROM taken" | cut -d. -f1
-}
-loop_fill() { held_fill; }
-loop_clean() { held_fill; }
-loop_stream() { in_server "SELECT stream.xack('queue', 'g', array_agg(id)) FROM stream.xreadgroup('queue', 'g', me, count => 10)"; }
-loop_queue() { in_server "WITH taken AS (${take%;}) SELECT count(*) FROM taken"; }
-loop_verdict() { echo "  stream: $(verdict loop queue 5.0)"; }
-
-# --- held -----------------------------------------------------------------
-
-held_fill() { fill_stream queue $MILLION; fill_queue $MILLION; sql -c "VACUUM ANALYZE queue" -c CHECKPOINT; }
-
-hold_snapshot()
-{
-	exec {held_pipe}> >(sql >/dev/null 2>&1)
-	echo "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM pg_class; SELECT 'held';" >&"$held_pipe"
-	until [ "$(sql -c "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' AND backend_xmin IS NOT NULL")" = 1 ]; do
-		read -rt 0.02 <> <(:) || true
-	done
-}
-release_snapshot() { exec {held_pipe}>&-; }
-
-# five FILL SCRIPT: five short runs, each with a million waiting.
-five() { for i in 1 2 3 4 5; do $1 >/dev/null; SECONDS_EACH=3 received "$2"; done; }
-
-# Without the snapshot before and after, since the machine may not be the same.
-held_stream() { five "fill_stream queue $MILLION" "$(read_ack queue)"; }
-held_held()
-{
-	fill_stream queue $MILLION
-	hold_snapshot
-	SECONDS_EACH=$HELD_SECONDS tps "SELECT count(*) FROM stream.xadd_many('queue', array_fill(stream.fields('data', (:payload)::text), ARRAY[10]));
-		$(read_ack queue)" >/dev/null
-	held_stream
-	release_snapshot
-	held_stream >>"$RESULTS.held.stream"
-}
-held_queue() { five "fill_queue $MILLION" "$take"; }
-held_queueheld()
-{
-	fill_queue $MILLION
-	hold_snapshot
-	SECONDS_EACH=$HELD_SECONDS tps "INSERT INTO queue(payload) SELECT jsonb_build_object('data', (:payload)::text) FROM generate_series(1, 10);
-		$take" >/dev/null
-	held_queue
-	release_snapshot
-}
-held_verdict()
-{
-	awk -v s="$(of held held)" -v p="$(of held stream)" -v q="$(of held queueheld)" -v r="$(of held queue)" 'BEGIN {
-		printf "  stream: %.2f x without (target 0.95: %s); queue: %.2f\n", s / p, (s / p >= 0.95 ? "met" : "NOT met"), q / r }'
-}
 
 # --- depth ----------------------------------------------------------------
 

@@ -2,25 +2,21 @@
 # here by functions <work>_fill, <work>_<peer>, <work>_clean.
 
 PENDING=${PENDING:-100000}		# entries that the group has pending
-PER_COMMIT=${PER_COMMIT:-1}		# entries a transaction, of wal
 LARGE=${LARGE:-20}				# millions of entries, of cold and hot
 
 saved_tables()
 {
-	rounds+=([wal]=1 [disk]=1)
 	peers+=([saved]="stream heap redis" [pause]="stream fold heap heapfold" [pauseoff]="stream fold heap heapfold"
-		[wal]="stream heap" [disk]="stream heap" [cold]="stream heap" [hot]="small large")
+		[cold]="stream heap" [hot]="small large")
 	extra_peers+=([pause]="fold heapfold" [pauseoff]="fold heapfold" [hot]="small large")
-	unit+=([saved]="ms" [pause]="us" [pauseoff]="us" [wal]="bytes/entry" [disk]="bytes/entry")
+	unit+=([saved]="ms" [pause]="us" [pauseoff]="us")
 	rounds+=([hot]=9)
 	title+=([saved]="first answers after a start: the newest ten of $START million entries, and the next ten of a group with
 $PENDING pending; stream: folded; heap: with a primary key; redis: from its RDB"
 		[pause]="longest pause of a loop that adds and commits; fold, heapfold: while $MILLION entries are folded"
 		[pauseoff]="the same with synchronous_commit = off"
-		[wal]="WAL of an entry of 200 bytes, folds included; entries a transaction: $PER_COMMIT"
 		[cold]="ranges of a thousand somewhere among $LARGE million entries, stream.memory $MEMORY; heap: with a primary key"
-		[hot]="xadd and the newest ten, in turns: a stream of ten thousand, and one of $LARGE million; stream.memory $MEMORY"
-		[disk]="disk that these entries take after the last fold; heap: without an index")
+		[hot]="xadd and the newest ten, in turns: a stream of ten thousand, and one of $LARGE million; stream.memory $MEMORY")
 }
 
 # took COMMAND...: the milliseconds that it takes.
@@ -192,29 +188,3 @@ pauseoff_stream() { PGOPTIONS="-c synchronous_commit=off" pause_stream; }
 pauseoff_fold() { PGOPTIONS="-c synchronous_commit=off" pause_fold; }
 pauseoff_heap() { PGOPTIONS="-c synchronous_commit=off" pause_heap; }
 pauseoff_heapfold() { PGOPTIONS="-c synchronous_commit=off" pause_heapfold; }
-
-# --- wal, disk ------------------------------------------------------------
-
-wal_fill() { new_extension; }
-
-# wal_of ADD: its WAL divided by $MILLION; the statement adds the payload $PER_COMMIT times.
-wal_of()
-{
-	local from
-	from=$(sql -c "SELECT pg_current_wal_insert_lsn()")
-	PGOPTIONS="-c synchronous_commit=off" sql -c "DO \$\$ BEGIN
-		FOR i IN 1..$MILLION / $PER_COMMIT LOOP
-			$1 FROM generate_series(i * $PER_COMMIT + 1, (i + 1) * $PER_COMMIT) n;
-			COMMIT;
-		END LOOP; END \$\$" -c "CALL stream.fold()"
-	sql -c "SELECT ((pg_current_wal_insert_lsn() - '$from') / $MILLION)::bigint"
-}
-wal_stream() { wal_of "PERFORM stream.xadd('saved', '*', 'data', numbered(n))"; }
-wal_heap() { wal_of "INSERT INTO heap(payload) SELECT numbered(n)"; }
-
-disk_stream()
-{
-	sql -c "SELECT (sum(pg_total_relation_size(oid)) / $MILLION)::bigint FROM pg_class
-		WHERE oid IN ('stream.shelf'::regclass, 'stream.state'::regclass, 'stream.journal_0'::regclass, 'stream.journal_1'::regclass)"
-}
-disk_heap() { sql -c "SELECT pg_total_relation_size('heap') / $MILLION"; }

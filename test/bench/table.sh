@@ -1,15 +1,10 @@
 # Works of bench.sh on a stream as a table, beside a heap table with the same rows and
 # indexes on id and time: queries a second of one session, plans made once.
 #
-#	table_ids		a range of 1000 ids
 #	table_hour		the last hour: 3000 rows
 #	table_newest	the newest five
-#	table_count		count(*)
 #	table_join		100 ids of another table
-#	table_filter	conditions on two fields, over all
-#	table_sums		sums by a field, over all
 
-TABLE_WORKS="table_ids table_hour table_newest table_count table_join table_filter table_sums"
 TABLE_ROWS=${TABLE_ROWS:-500000}
 
 table_fill()
@@ -46,19 +41,12 @@ END \$f\$;
 END
 }
 
-# The id of the row in the middle, and of the thousandth after it.
-middle_ids() { sql -c "SELECT format('%L AND %L', min(id), max(id)) FROM (SELECT id FROM heap_quakes ORDER BY id OFFSET $TABLE_ROWS / 2 LIMIT 1000) q"; }
-
 table_query()
 {
 	case $1 in
-		ids) echo "SELECT * FROM $2 WHERE id BETWEEN $(middle_ids)" ;;
 		hour) echo "SELECT * FROM $2 WHERE at > (SELECT max(at) FROM $2) - interval '1 hour'" ;;
 		newest) echo "SELECT * FROM $2 ORDER BY id DESC LIMIT 5" ;;
-		count) echo "SELECT count(*) FROM $2" ;;
 		join) echo "SELECT * FROM marks JOIN $2 USING (id)" ;;
-		filter) echo "SELECT * FROM $2 WHERE place = 'p3' AND mag > 8.5" ;;
-		sums) echo "SELECT place, avg(mag), sum(depth) FROM $2 GROUP BY place" ;;
 	esac
 }
 
@@ -81,11 +69,7 @@ table_tables()
 		peers[$work]="heap stream"
 		unit[$work]="queries/s"
 	done
-	title[table_ids]="a stream as a table: 1000 rows by id, of $TABLE_ROWS"
-	title[table_hour]="the last hour, 3000 rows"
+	title[table_hour]="a stream as a table: the last hour, 3000 rows of $TABLE_ROWS"
 	title[table_newest]="the newest five"
-	title[table_count]="count(*)"
 	title[table_join]="joined by id with 100 rows"
-	title[table_filter]="conditions on two fields, over all"
-	title[table_sums]="sums by a field, over all"
 }
