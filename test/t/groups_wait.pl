@@ -534,7 +534,8 @@ for my $then ('reads', 'ends', 'idles')
 		$observer->query_safe("SELECT xadd('$key', fields('n', 1))");
 		wait_for { $observer->query_safe($state) eq 'idle' } 'the first one told', $patience;
 		my $states = $observer->query_safe(
-			"SELECT string_agg(state, ' ' ORDER BY pid = $pid DESC) FROM activity WHERE stream = '$key'");
+			"SELECT string_agg(state, ' ' ORDER BY pid = $pid DESC)
+			FROM activity WHERE stream = '$key'");
 		if (Time::HiRes::time() - $started > 0.6)
 		{
 			# too slow to tell: the second is nearly over
