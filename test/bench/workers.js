@@ -115,8 +115,9 @@ async function bullMQ([concurrency, max], removeOnComplete) {
 // graphile-worker deletes a finished job and pg-boss keeps it, so the stream has a row for each.
 // A name with "insert" has a handler that inserts a row, in the job's transaction if there is one.
 const DELETE = { delete_acked: true };
-// BullMQ's guide gives its top rate for a concurrency of 8 to 32, with a pool to match.
-const BULLMQ = (process.env.BULLMQ ?? '32 32').split(' ').map(Number);
+// BullMQ's guide suggests a concurrency of 8 to 32 with a pool to match.
+// On two cores, a small pool is slightly faster.
+const BULLMQ = (process.env.BULLMQ ?? '100 10').split(' ').map(Number);
 const peers = {
 	'node': () => stream({ concurrency: 100 }),
 	'pg-boss': () => pgBoss({ localConcurrency: 4, batchSize: 1000 }),

@@ -10,7 +10,7 @@
 #	ROUNDS=3			the median counts
 #	PEERS="a b"			only these workers; "recovery" times a restart after kill -9 beside
 #						the libraries of 0.4.0, which needs the git history
-#	BULLMQ="32 32"		BullMQ's concurrency and pool size for jobs that do nothing
+#	BULLMQ="100 10"		BullMQ's concurrency and pool size for jobs that do nothing
 set -euo pipefail
 shopt -s inherit_errexit
 PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
