@@ -63,6 +63,7 @@ expect_blocked(6);
 my $live = worker('jobs', 'live');
 expect_blocked(7);
 $_->disconnect for @dead;
+expect_blocked(1);    # a read that was already in a backend could still take the entry
 $producer->call(qw(XADD jobs 61-1 n 1));
 is(ids($live->reply), '61-1', 'dead readers take nothing');
 ok(expect_blocked(0), 'and are forgotten');
