@@ -114,8 +114,9 @@ BEGIN
 	LOOP
 		stuck = '{}';
 		FOREACH how IN ARRAY '{SILENT, FAIL}'::text[] LOOP
-			FOREACH batch IN ARRAY '{2, 5, 100}'::int[] LOOP
-				CALL pg_temp.start(options, 12);
+			FOREACH batch IN ARRAY '{2, 5, 8, 100}'::int[] LOOP
+				-- With SMALL_BATCH, seven jobs exactly fill the first part of a read.
+				CALL pg_temp.start(options, CASE batch WHEN 8 THEN 7 ELSE 12 END);
 				COMMIT;
 				runs = '{}';
 				FOR i IN 1..100 LOOP
