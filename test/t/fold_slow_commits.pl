@@ -1,4 +1,4 @@
-# On a slow disk, a busy stream always has a commit in progress.  Checkpoints still free the journal.
+# Checkpoints free the journal even if a slow disk keeps a commit in progress at all times.
 use strict;
 use warnings FATAL => 'all';
 
