@@ -32,7 +32,7 @@ extern void bucket_round_end(GroupShare *g, uint32 bucket);
 /* End the rounds of all buckets that are not in `keep`, which may be NULL. */
 extern void bucket_rounds_end(GroupShare *g, const LaneSet *keep);
 
-/* A transaction has left the group.  End all its rounds if no job can come back. */
+/* A transaction has left the group.  If no job can come back, end its rounds and halvings. */
 extern void rounds_settle(GroupShare *g);
 
 #endif							/* STREAM_ROUNDS_H */
