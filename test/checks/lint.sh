@@ -52,7 +52,7 @@ node_packages()
 	return $failed
 }
 
-# The tests' JavaScript, with the Node library's eslint.
+# The JavaScript of the tests and examples, with the Node library's eslint.
 test_javascript()
 {
 	clients/build.sh node && clients/node/node_modules/.bin/eslint --max-warnings 0 \
@@ -76,8 +76,8 @@ lint '\.p[lm]$' perlcritic --quiet -5
 lint '\.py$' flake8 --select=F,E9
 lint '^(?!test/).*\.py$' mypy --strict --ignore-missing-imports --no-error-summary \
 	--cache-dir="$BUILD/mypy"
-lint '^clients/[^/]+/.*\.(tsx?|[cm]?js)$' node_packages
-lint '^test/.*\.[cm]?js$' test_javascript
+lint '^clients/(?!examples/)[^/]+/.*\.(tsx?|[cm]?js)$' node_packages
+lint '^(test|clients/examples)/.*\.[cm]?js$' test_javascript
 lint '\.([ch]|sh|p[lmy]|tsx?)$' line_length
 
 [ $status -ne 0 ] || echo "ok lint"
