@@ -43,13 +43,13 @@ is_like_time(const char *s, size_t len)
 }
 
 StreamId
-streamid_from_text(const char *s, size_t len)
+streamid_from_text(const char *s, size_t len, Node *escontext)
 {
 	StreamId	id;
 	bool		has_seq;
 
 	if (!idtext_parse(s, len, &id, &has_seq))
-		ereport(ERROR,
+		ereturn(escontext, STREAMID_MIN,
 				(errcode(ERRCODE_INVALID_TEXT_REPRESENTATION),
 				 errmsg("invalid input syntax for type %s: \"%.*s\"",
 						"streamid", pg_mbcliplen(s, (int) len, 200), s),
@@ -94,7 +94,7 @@ stream_streamid_in(PG_FUNCTION_ARGS)
 {
 	char	   *s = PG_GETARG_CSTRING(0);
 
-	PG_RETURN_STREAMID(streamid_from_text(s, strlen(s)));
+	PG_RETURN_STREAMID(streamid_from_text(s, strlen(s), fcinfo->context));
 }
 
 PG_FUNCTION_INFO_V1(stream_streamid_out);

@@ -22,8 +22,8 @@
 /* A palloc'd copy as a Datum. */
 extern Datum StreamIdGetDatum(StreamId id);
 
-/* Reads `ms-seq` or `ms`; malformed text is an error (22P02). */
-extern StreamId streamid_from_text(const char *s, size_t len);
+/* Reads `ms-seq` or `ms`; malformed text is an error (22P02), which may be soft. */
+extern StreamId streamid_from_text(const char *s, size_t len, Node *escontext);
 
 /* The function behind the cast to timestamptz, by which it is known. */
 extern Datum stream_streamid_to_timestamptz(PG_FUNCTION_ARGS);

@@ -41,19 +41,20 @@ ids_make(int64 count)
 }
 
 static void
-null_element(void)
+null_element(Node *escontext)
 {
-	ereport(ERROR,
+	errsave(escontext,
 			(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
 			 errmsg("a list of ids cannot have NULL elements")));
 }
 
 /* --- text and binary form --- */
 
-static void
-malformed_ids(const char *s)
+/* The parsers return NULL after a soft error, and so does this. */
+static void *
+malformed_ids(const char *s, Node *escontext)
 {
-	ereport(ERROR,
+	ereturn(escontext, NULL,
 			(errcode(ERRCODE_INVALID_TEXT_REPRESENTATION),
 			 errmsg("invalid input syntax for type %s: \"%.*s\"",
 					"streamids", pg_mbcliplen(s, (int) strlen(s), 200), s),
@@ -70,7 +71,7 @@ skip_space(const char *p)
 
 /* Read the element at p, quoted or not; returns where it ends. */
 static const char *
-parse_element(const char *p, const char *whole, StreamId *id)
+parse_element(const char *p, const char *whole, StreamId *id, Node *escontext)
 {
 	bool		quoted = *p == '"';
 	const char *end;
@@ -80,14 +81,17 @@ parse_element(const char *p, const char *whole, StreamId *id)
 		p++;
 	end = p + strcspn(p, quoted ? "\"" : ",]}\" \t\n\r\f\v");
 	if (!quoted && end - p == 4 && pg_strncasecmp(p, "null", 4) == 0)
-		null_element();
+	{
+		null_element(escontext);
+		return NULL;
+	}
 	if (!idtext_parse(p, end - p, id, &has_seq) || (quoted && *end != '"'))
-		malformed_ids(whole);
+		return malformed_ids(whole, escontext);
 	return quoted ? end + 1 : end;
 }
 
 static StreamIds *
-parse_list(const char *s)
+parse_list(const char *s, Node *escontext)
 {
 	const char *p = skip_space(s);
 	char		close = *p == '[' ? ']' : '}';
@@ -98,8 +102,8 @@ parse_list(const char *s)
 	if (*p != '{' && *p != '[')
 	{
 		list = ids_make(1);
-		list->ids[0] = streamid_from_text(s, strlen(s));
-		return list;
+		list->ids[0] = streamid_from_text(s, strlen(s), escontext);
+		return SOFT_ERROR_OCCURRED(escontext) ? NULL : list;
 	}
 
 	for (const char *q = p; *q; q++)
@@ -112,15 +116,18 @@ parse_list(const char *s)
 		if (n > 0)
 		{
 			if (*p != ',')
-				malformed_ids(s);
+				return malformed_ids(s, escontext);
 			p = skip_space(p + 1);
 		}
 		if (n == max)			/* cannot be: elements are separated by commas */
-			malformed_ids(s);
-		p = skip_space(parse_element(p, s, &list->ids[n++]));
+			return malformed_ids(s, escontext);
+		p = parse_element(p, s, &list->ids[n++], escontext);
+		if (p == NULL)
+			return NULL;
+		p = skip_space(p);
 	}
 	if (*skip_space(p + 1) != '\0')
-		malformed_ids(s);
+		return malformed_ids(s, escontext);
 
 	list->count = n;
 	SET_VARSIZE(list, offsetof(StreamIds, ids) + n * sizeof(StreamId));
@@ -131,7 +138,7 @@ PG_FUNCTION_INFO_V1(stream_streamids_in);
 Datum
 stream_streamids_in(PG_FUNCTION_ARGS)
 {
-	PG_RETURN_POINTER(parse_list(PG_GETARG_CSTRING(0)));
+	PG_RETURN_POINTER(parse_list(PG_GETARG_CSTRING(0), fcinfo->context));
 }
 
 PG_FUNCTION_INFO_V1(stream_streamids_out);
@@ -217,7 +224,7 @@ stream_streamids_from_streamid_array(PG_FUNCTION_ARGS)
 	StreamIds  *list;
 
 	if (array_contains_nulls(array))
-		null_element();
+		null_element(NULL);
 	list = ids_make(count);
 	memcpy(list->ids, ARR_DATA_PTR(array), count * sizeof(StreamId));
 	PG_RETURN_POINTER(list);
@@ -242,9 +249,9 @@ stream_streamids_from_text_array(PG_FUNCTION_ARGS)
 		text	   *t;
 
 		if (nulls[i])
-			null_element();
+			null_element(NULL);
 		t = DatumGetTextPP(elems[i]);
-		list->ids[i] = streamid_from_text(VARDATA_ANY(t), VARSIZE_ANY_EXHDR(t));
+		list->ids[i] = streamid_from_text(VARDATA_ANY(t), VARSIZE_ANY_EXHDR(t), NULL);
 	}
 	PG_RETURN_POINTER(list);
 }
