@@ -1,5 +1,18 @@
 # A cluster of CloudNativePG with stream as an image volume, and the extension in its database.
-# docs/install.md says how to build the image.
+# Replace registry.example.org with your registry, here and below, and run:
+#
+#   docker build -f packaging/Dockerfile --target extension --build-arg PG=18 \
+#       -t registry.example.org/stream-extension:18 .
+#   docker push registry.example.org/stream-extension:18
+#   kubectl apply -f packaging/cloudnative-pg.yaml
+#
+# The server's image must be based on Debian 13, and have the extension's CPU architecture.
+#
+# A server cannot start if it preloads a library that is not mounted yet.  For an existing cluster:
+#
+# 1. Add the image under postgresql.extensions, and wait for the servers to restart.
+# 2. Add stream to shared_preload_libraries.
+# 3. Run the statements under postInitApplicationSQL.
 #
 # Requires CloudNativePG 1.27, PostgreSQL 18 and Kubernetes 1.33, or later versions.
 # Kubernetes 1.33 and 1.34 need the ImageVolume feature gate.

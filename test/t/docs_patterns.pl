@@ -123,22 +123,36 @@ is_deeply(
 
 SKIP:
 {
-	skip 'the server has no pg_cron', 1 unless $has_cron;
+	skip 'the server has no pg_cron', 2 unless $has_cron;
 	$node->append_conf('postgresql.conf',
 		(recipe('Setting up pg_cron', 'ini'))[0] =~ s/'shop'/'postgres'/r =~
 		  s{/var/run/postgresql}{$node->host}er);
+
+	# The page's lines, for this database and the server's own user.
+	my $install = slurp_file("$ENV{STREAM_TREE}/docs/install.md");
+	my $hba = slurp_file($node->data_dir . '/pg_hba.conf');
+	my $user = getpwuid($>);
+
+	unlink($node->data_dir . '/pg_hba.conf') or die "unlink: $!";
+	$node->append_conf('pg_hba.conf',
+		($install =~ /`(local shop .*?)`/)[0] =~ s/shop/postgres/r . "\n$hba");
+	$node->append_conf('pg_ident.conf',
+		($install =~ /`(cron postgres .*?)`/)[0] =~ s/postgres/$user/r);
 	$node->restart;
-	ask($node, recipe('Setting up pg_cron', 'pgsql'));
+	ask($node, join("\n", 'CREATE ROLE app LOGIN;',
+			recipe('Granting privileges', 'pgsql'), recipe('Setting up pg_cron', 'pgsql')));
 
 	# Jobs run when the server starts, instead of at the next full minute.
-	ask($node, join("\n", 'BEGIN;',
-			recipe('Periodic jobs (cron)', 'pgsql'),
+	ask($node, join("\n", 'BEGIN; SET ROLE app;',
+			recipe('Periodic jobs (cron)', 'pgsql'), 'RESET ROLE;',
 			q{SELECT cron.alter_job(jobid, schedule => '@reboot') FROM cron.job; COMMIT}));
 	$node->restart;
-	wait_for { ask($node, q{SELECT stream.xlen('reports')}) } 'the periodic job';
-	together(ask($node, q{SELECT command FROM cron.job WHERE jobname = 'daily report'}));
+	wait_for { ask($node, q{SELECT stream.xlen('digests')}) } 'the periodic job';
+	is(ask($node, 'SELECT DISTINCT username FROM cron.job_run_details'),
+		'app', 'an ordinary role schedules it with the documented grants');
+	together(ask($node, q{SELECT command FROM cron.job WHERE jobname = 'daily digest'}));
 	is( ask($node, q{
-			SELECT count(*) - count(DISTINCT fields->>'day') FROM stream.xrange('reports')}),
+			SELECT count(*) - count(DISTINCT fields->>'day') FROM stream.xrange('digests')}),
 		0, 'a periodic job is appended once a day');
 }
 
