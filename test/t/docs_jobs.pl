@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
@@ -21,14 +22,29 @@ sub await_blocked
 	} 'blocked sessions';
 }
 
+# --- the outbox ---
+
+my ($outbox) = recipe('Transactional outbox', 'sql');
+my ($unread) = slurp_file("$ENV{STREAM_TREE}/docs/producing.md") =~ /`(WITH o AS .*?)`/;
+my $orders = q{SELECT count(*), stream.xlen('orders') FROM orders};
+
+sql("BEGIN; $outbox COMMIT; BEGIN; $outbox ROLLBACK");
+is(sql($orders), '1|1', 'an order and its entry commit or roll back together');
+is(sql(q{SELECT stream.unpack_json(fields) = to_jsonb(o) FROM orders o, stream.xrange('orders')}),
+	't', 'the entry has the row with its types');
+sql($unread =~ s/INSERT [^)]*/INSERT INTO orders(customer) VALUES ('Bob') RETURNING */r =~
+	  s/xadd_json\(\K[^)]*/'orders', to_jsonb(o)/r);
+is(sql($orders), '2|1', 'the form that the page warns of adds no entry');
+sql(q{SELECT stream.xdrop('orders')});
+
 # --- consumer groups ---
 
 check_page($node, 'docs/consumer-groups.md', 'postgres');
 is(sql(q{SELECT lag, pending, redelivered, acked FROM stream.groups WHERE grp = 'billing'}),
-	'0|0|2|4', 'each claim takes one entry, and all are acknowledged');
+	'0|0|2|3', 'the claim takes both entries, and all are acknowledged');
 is(sql('SELECT amount FROM billed'), 5, 'xconsume gets only the new order');
 is(sql(q{SELECT fields->>'customer' FROM stream.xjobs_range('bookings', 'audit', 'active')}),
-	'Cleo', 'a new subscriber gets the replayed order');
+	"Ada\nBob\nCleo", 'a new subscriber gets the replayed orders');
 
 # --- rebuilding a projection ---
 
@@ -106,6 +122,8 @@ sql(q{
 	FROM stream.xpending('invoices', 'billing');
 	SELECT stream.xreclaim('invoices', 'billing')});
 is(sql(recipe('Redrive', 'sql')), 0, 'a redrive whose filter matches no job leaves the others');
+is(sql((recipe('Discarding and correcting dead jobs', 'sql'))[1] =~ s/;/ WHERE false/r),
+	0, 'so does a cancellation');
 is(sql(q{SELECT stream.xredrive('invoices', 'billing', NULL)}), 2, 'NULL redrives them all');
 
 done_testing();

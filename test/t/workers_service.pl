@@ -1,4 +1,4 @@
-# The order service of docs/clients.md in both languages, and add() with each database library.
+# The order service of clients/examples in both languages, and add() with each database library.
 use strict;
 use warnings FATAL => 'all';
 
@@ -10,6 +10,7 @@ use Workers qw(install_clients start_program output await_output end_program);
 
 my $dir = install_clients();
 my $node = stream_node('service');
+my $orders = "$ENV{STREAM_TREE}/clients/examples/orders";
 my @languages = qw(js python);
 my %suffix = (js => 'mjs', python => 'py');
 
@@ -32,10 +33,10 @@ sub await
 	return;
 }
 
-$node->safe_psql('postgres', (recipe('An order service', 'sql'))[0]);
+$node->safe_psql('postgres', slurp_file("$orders/schema.sql"));
 for my $language (@languages)
 {
-	my ($code) = recipe('An order service', $language);
+	my $code = slurp_file("$orders/service.$suffix{$language}");
 
 	cmp_ok($code =~ tr/\n//, '<=', 30, "$language: the service is short");
 	append_to_file("$dir/service.$suffix{$language}", $code);
