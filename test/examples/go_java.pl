@@ -1,4 +1,4 @@
-# The Go and Java programs of docs/drivers.md, which install.sh has compiled, as an ordinary role.
+# The Go and Java programs of clients/examples, which install.sh has compiled, as an ordinary role.
 use strict;
 use warnings FATAL => 'all';
 

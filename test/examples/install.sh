@@ -1,23 +1,17 @@
 #!/bin/bash
-# Makes build/examples: the Go and Java programs of docs/drivers.md, compiled, and the Node packages
-# of docs/guides/tracing.md.
+# Makes build/examples: the Go and Java programs of clients/examples, compiled, and the Node
+# packages that its tracing wrappers need.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 root=$PWD
 packages=(@sentry/node@10.27.0 @opentelemetry/api@1.9.0 @opentelemetry/sdk-trace-node@2.2.0)
 
-# block LANGUAGE N: prints the page's Nth code block in that language.
-block()
-{
-	awk -v start='```'"$1" -v n="$2" '/^```/ { on = $0 == start && ++seen == n; next } on' \
-		"$root/docs/drivers.md"
-}
-
-# producer LANGUAGE FILE: prints the file with the page's statement in place of its marker.
+# producer LANGUAGE FILE: prints the file with the manual's statement in place of its marker.
 producer()
 {
-	block "$1" 2 | sed '\|// STATEMENT|r /dev/stdin' "$root/test/examples/$2"
+	awk -v start='```'"$1" '/^```/ { on = $0 == start; next } on' "$root/docs/drivers.md" |
+		sed '\|// STATEMENT|r /dev/stdin' "$root/test/examples/$2"
 }
 
 test/setup.sh examples
@@ -29,11 +23,11 @@ if [ "$(cat installed 2>/dev/null)" != "${packages[*]}" ]; then
 	echo "${packages[*]}" >installed
 fi
 
-block java 1 >Worker.java
+cp "$root/clients/examples/drivers/Worker.java" .
 producer java Producer.java >Producer.java
 javac -J-XX:TieredStopAtLevel=1 -Xlint:all -Werror ./*.java
 
-block go 1 >worker/main.go
+cp "$root/clients/examples/drivers/worker.go" worker/main.go
 producer go producer.go >producer/main.go
 sed -i 's|/pgx/v5|/pgx/v4|' {worker,producer}/main.go # Debian 12 and 13 have no pgx 5
 export GOCACHE=$root/build/go/cache GOPATH=/usr/share/gocode GO111MODULE=off

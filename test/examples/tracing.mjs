@@ -1,4 +1,4 @@
-// The Node wrappers of docs/guides/tracing.md, with the real SDKs and transports in memory.
+// The Node wrappers of clients/examples/tracing, with the real SDKs and transports in memory.
 import assert from 'node:assert/strict';
 import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import {
@@ -6,8 +6,8 @@ import {
 } from '@opentelemetry/sdk-trace-node';
 import * as Sentry from '@sentry/node';
 import { add, addMany, Snooze } from 'pg-stream-worker';
-import { addTraced, traced } from './OpenTelemetry.mjs';
-import { onError, reported } from './Sentry.mjs';
+import { addTraced, traced } from './traced.mjs';
+import { onError, reported } from './reported.mjs';
 import { finished, never, pool, start, stream, test } from './worker_harness.mjs';
 
 const exporter = new InMemorySpanExporter();

@@ -38,7 +38,7 @@ sub erases_across
 		WHERE application_name = 'eraser' AND wait_event_type IN ('Extension', 'Lock')}) } 'a wait';
 	sql(q{COMMIT PREPARED 'move'});
 	is(($run->())[1], '', "$what: the recipe succeeds");
-	is( sql(q{SELECT fields->>'customer' FROM unnest('{orders,orders-dead}'::text[]) name,
+	is( sql(q{SELECT fields->>'customer' FROM unnest('{tickets,tickets-dead}'::text[]) name,
 		xrange(name)}), 'Bob', "$what: only the other customer is left");
 	ok(!is_dumped(), "$what: no later dump has the address");
 	return;
@@ -47,26 +47,26 @@ sub erases_across
 my $ada = q{fields('customer', 'Ada', 'address', 'Elm Street')};
 
 sql(qq{
-	SELECT xcreate('orders-dead');
-	SELECT xgroup_declare('orders', 'g', '{"max_deliveries": 5, "dead_letter": "orders-dead"}');
-	SELECT xadd('orders', $ada, '1-0'), xadd('orders', fields('customer', 'Bob'), '2-0');
-	SELECT xreadgroup('orders', 'g', 'c', count => 1);
-	SELECT xnack('orders', 'g', 'FATAL', '1-0');
-	BEGIN; SELECT xreadgroup('orders', 'g', 'c'); PREPARE TRANSACTION 'move'});
+	SELECT xcreate('tickets-dead');
+	SELECT xgroup_declare('tickets', 'g', '{"max_deliveries": 5, "dead_letter": "tickets-dead"}');
+	SELECT xadd('tickets', $ada, '1-0'), xadd('tickets', fields('customer', 'Bob'), '2-0');
+	SELECT xreadgroup('tickets', 'g', 'c', count => 1);
+	SELECT xnack('tickets', 'g', 'FATAL', '1-0');
+	BEGIN; SELECT xreadgroup('tickets', 'g', 'c'); PREPARE TRANSACTION 'move'});
 erases_across('a move to the dead-letter queue');
 
 # The same two steps as when the entry comes due.
 sql(qq{
-	SELECT xadd('orders', $ada, delay => '1 day');
+	SELECT xadd('tickets', $ada, delay => '1 day');
 	BEGIN;
-	DELETE FROM delayed WHERE stream = 'orders';
-	SELECT xadd('orders', $ada);
+	DELETE FROM delayed WHERE stream = 'tickets';
+	SELECT xadd('tickets', $ada);
 	PREPARE TRANSACTION 'move'});
 erases_across('a move out of the delayed entries');
 
 # The whole page.  The entry is stored beside Bob's first, so that deleting it is not enough.
-sql(q{SELECT xadd('orders', fields('email', 'Kim@example.org', 'address', 'Elm Street'))});
-sql(q{CALL compact('orders')});
+sql(q{SELECT xadd('tickets', fields('email', 'Kim@example.org', 'address', 'Elm Street'))});
+sql(q{CALL compact('tickets')});
 ok(is_dumped(), 'a dump has the address of another customer');
 is(check_page($node, 'docs/guides/erasing.md', 'postgres'), 3, 'all examples ran');
 ok(!is_dumped(), 'deleting and compacting erases that address');

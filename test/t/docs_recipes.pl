@@ -20,14 +20,23 @@ $ENV{PGDATABASE} = 'postgres';
 
 sub query { return $node->safe_psql('postgres', @_) }
 
-# start(heading, language, command): the command, with the code of the manual in
+# The code under a heading of the manual, or in a file of the drivers' examples.
+sub code
+{
+	my ($source, $language) = @_;
+
+	return $source =~ /\./ ? slurp_file("$ENV{STREAM_TREE}/clients/examples/drivers/$source")
+	  : (recipe($source, $language))[0];
+}
+
+# start(heading or file, language, command): the command, with that code in
 # FILE; it runs until it is killed.
 sub start
 {
 	my ($heading, $language, @command) = @_;
 	my $file = "$dir/worker" . ++$started;
 
-	append_to_file($file, $language eq 'sql' ? '' : (recipe($heading, $language))[0]);
+	append_to_file($file, $language eq 'sql' ? '' : code($heading, $language));
 	append_to_file("$file.$_", '') for qw(out err);
 	@command = map { $_ eq 'FILE' ? $file : $_ } @command;
 	return { file => $file,
@@ -44,7 +53,7 @@ sub killed
 }
 
 # The manual's order, n times, each with an amount of its own.
-my ($add) = grep { /xadd/ } recipe('Without a library', 'sql');
+my ($add) = recipe('Adding a job', 'sql');
 
 sub order
 {
@@ -63,13 +72,13 @@ sub all_done
 
 # --- a transaction for reading, writing and acknowledging -----------------
 
-query($_) for grep { !/xadd/ } recipe('Without a library', 'sql');
+query($_) for recipe('Without a library', 'sql');
 query((recipe('A worker in SQL', 'sql'))[0]);
 
 my %command = (
 	'sql' => [ 'A worker in SQL', 'sql', 'psql', '-Xqc', q{CALL make_bills('sql')} ],
-	'psycopg 3' => [ 'A worker in Python, psycopg 3', 'python', '/usr/bin/python3', 'FILE', '' ],
-	'node' => [ 'A worker in Node', 'js', 'node', 'FILE' ]);
+	'psycopg 3' => [ 'worker.py', 'python', '/usr/bin/python3', 'FILE', '' ],
+	'node' => [ 'worker.cjs', 'js', 'node', 'FILE' ]);
 my %worker = map { $_ => start(@{ $command{$_} }) } keys %command;
 
 for my $name (sort keys %worker)
@@ -153,11 +162,11 @@ my $taken = q{SELECT count(*), (SELECT count(*) FROM stream.xrange('orders', '('
 
 # A second order of a customer fails at COMMIT.
 query('ALTER TABLE orders ADD UNIQUE (customer) DEFERRABLE INITIALLY DEFERRED');
-for (['A producer in Python, psycopg 3', 'python', '/usr/bin/python3', '-c', 'CODE', ''],
-	['A producer in Node', 'js', 'node', '-e', 'CODE'])
+for (['producer.py', 'python', '/usr/bin/python3', '-c', 'CODE', ''],
+	['producer.cjs', 'js', 'node', '-e', 'CODE'])
 {
 	my ($heading, $language, @command) = @$_;
-	my ($code) = recipe($heading, $language);
+	my $code = code($heading, $language);
 
 	@command = map { $_ eq 'CODE' ? $code : $_ } @command;
 	query(q{TRUNCATE orders; SELECT stream.xcreate('mark', true), stream.xsetid('mark', stream.xtail('orders'))});
@@ -281,9 +290,9 @@ for my $orm (sort keys %program)
 	my ($out, $err) = run_command([ '/usr/bin/python3', '-c', $program{$orm} ]);
 
 	is($err . $out =~ s/(\.\d+)?\+00:00$//r, query(q{
-		SELECT id || to_char(id, ' YYYY-MM-DD HH24:MI:SS') FROM stream.xrevrange('orders', count => 1)
+		SELECT id || to_char(id, ' YYYY-MM-DD HH24:MI:SS') FROM stream.xrevrange('order-events', count => 1)
 		WHERE fields->>'customer' = 'Ada' AND (fields->>'amount')::numeric = 12.5}), "an order by $orm");
-	is(query(q{SELECT jsonb_typeof(stream.unpack_json(fields)->'amount') FROM stream.xrevrange('orders', count => 1)}),
+	is(query(q{SELECT jsonb_typeof(stream.unpack_json(fields)->'amount') FROM stream.xrevrange('order-events', count => 1)}),
 		'number', 'whose amount is a JSON number');
 }
 

@@ -26,7 +26,6 @@ my %OWN_TEST = (
 	repairing => 'docs_repairing.pl',
 	resending => 'publish_recovery.pl',
 	sharding => 'shards.pl',
-	tracing => 'tracing_node.pl and frameworks.pl',
 	'Exporting JSON Lines' => 'docs_patterns.pl',
 	'In-server handlers' => 'frameworks.pl',
 	'A test database for an ordinary role' => 'frameworks.pl',
@@ -206,8 +205,10 @@ follow importing => sub {
 };
 
 follow progress => sub {
-	ask(example('sql'));
-	append_to_file("$dir/reports.py", example('python'));
+	my ($setup, $poll) = recipe('Job progress', 'sql');
+
+	ask($setup);
+	append_to_file("$dir/reports.py", recipe('Job progress', 'python'));
 	append_to_file("$dir/printing.py", <<~'END');
 		import psycopg
 		def render_page(page):
@@ -215,7 +216,7 @@ follow progress => sub {
 		        conn.execute('SELECT pg_advisory_lock(%s)', (page,))
 		    return f'p{page}'
 		END
-	my ($poll, $printer) = (example('sql'), $node->background_psql($guide));
+	my $printer = $node->background_psql($guide);
 
 	$printer->query_safe('SELECT pg_advisory_lock(2)');
 	my $worker = start_program($env, 'reports.py');
@@ -227,6 +228,43 @@ follow progress => sub {
 	end_program($worker, 'TERM');
 };
 
+# Declares the queues in the guide's database, and then in a copy of its schema.
+sub check_declarations
+{
+	my ($declare) = @_;
+	my $bounce = q{SELECT stream.xadd_json('bounces', '{"to": "Ada"}');};
+	my $copy = sub { $node->safe_psql('from_schema', $_[0], extra_params => [qw(-U app)]) };
+
+	allow_handlers();
+	ask(q{
+		CREATE TABLE bounce(address text);
+		CREATE FUNCTION record_bounce(job stream.job) RETURNS void LANGUAGE sql
+			AS $$ INSERT INTO bounce VALUES (job.fields->>'to') $$;} . $declare);
+
+	my ($schema) = run_command([ qw(pg_dump --schema-only), $node->connstr($guide) ]);
+
+	$node->safe_psql('postgres', 'CREATE DATABASE from_schema TEMPLATE template0 OWNER app');
+	$node->safe_psql('from_schema', $schema);
+	is( $node->safe_psql('from_schema',
+			'SELECT 1 FROM stream.queues UNION SELECT 1 FROM stream.handlers'),
+		'', 'a schema dump has no queues or handlers');
+
+	my @starts = map {
+		start_command({ %$env, PGDATABASE => 'from_schema' },
+			'declare', qw(psql -X -v ON_ERROR_STOP=1), map { ('-c', $_) } split /\n+/, $declare)
+	} 1 .. 4;
+	is(end_program($_), 0, 'instances declare them at once') or diag(output($_)) for @starts;
+
+	my $open = $node->background_psql('from_schema');
+
+	$open->query_safe(qq{BEGIN; $bounce SELECT stream.xadd_json('emails', '{}')});
+	$copy->("SET lock_timeout = '10s'; $declare");
+	$open->query_safe('COMMIT');
+	$open->quit;
+	wait_for { $copy->('TABLE bounce') } 'the handler';
+	return is($copy->('TABLE bounce'), 'Ada', 'a later start waits for no producer, and jobs run');
+}
+
 follow deploying => sub {
 	my $admin = sub { $node->safe_psql($env->{PGDATABASE}, $_[0]) };
 	my $unit = example('systemd');
@@ -234,6 +272,7 @@ follow deploying => sub {
 	my ($file) = $unit =~ m{^ExecStart=/usr/bin/env node /srv/mailer/(\S+)$}m;
 
 	$admin->(example('sql'));
+	check_declarations(example('sql'));
 	append_to_file("$dir/$file", example('js'));
 	append_to_file("$dir/mail.mjs", <<~'END');
 		import { once } from 'node:events';
@@ -243,17 +282,17 @@ follow deploying => sub {
 			await stopping;
 		}
 		END
-	$admin->(q{SELECT stream.xadd('mails', '{"to": "Ada"}')});
+	$admin->(q{SELECT stream.xadd('emails', '{"to": "Ada"}')});
 	my $worker = start_program({ %$env, PGUSER => $unit_env{PGUSER} }, $file);
 	await_output($worker, qr/sending to Ada/);
 	is(end_program($worker, 'TERM'), 0, "the worker runs and stops with its unit's role");
 	is($admin->($UNFINISHED), 0, 'and finishes its job first');
 
-	$admin->(example('sql') . q{SELECT stream.xadd('mails', '{"to": "Bob"}')});
+	$admin->(example('sql') . q{SELECT stream.xadd('emails', '{"to": "Bob"}')});
 	is( $admin->(q{
 			SET ROLE on_call;
-			SELECT count(stream.xreplace('mails', 'senders', id, '{"to": "Rob"}'))
-			FROM stream.xjobs_range('mails', 'senders', 'waiting')}),
+			SELECT count(stream.xreplace('emails', 'senders', id, '{"to": "Rob"}'))
+			FROM stream.xjobs_range('emails', 'senders', 'waiting')}),
 		1, 'whoever is on call can correct a job');
 
   SKIP:
