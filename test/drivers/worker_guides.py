@@ -40,6 +40,8 @@ with transaction.atomic():
     transaction.set_rollback(True)
 """
 
+TRACING = Path(os.environ["STREAM_TREE"], "clients", "examples", "tracing")
+
 os.environ["PYTHONPATH"] = str(Path(pg_stream_worker.__file__).parents[1])
 
 
@@ -131,7 +133,7 @@ def a_trace_continues_in_each_attempt(stream: str, kind: str) -> None:
             if job.data and errors:
                 raise errors.pop()
 
-    guide = load(examples("tracing", "python")[0])
+    guide = load((TRACING / "traced.py").read_text())
     errors, current = [KeyError(), Snooze("1ms")], list[int]()
     with guide.tracer.start_as_current_span("request") as request:
         id = add(db, stream, guide.with_trace({"n": 1}))
@@ -168,7 +170,7 @@ def each_job_has_its_own_scope_in_sentry(stream: str, kind: str) -> None:
         async with worker:
             await asyncio.to_thread(until_drained, stream)
 
-    guide, events = load(examples("tracing", "python")[1]), list[Any]()
+    guide, events = load((TRACING / "reported.py").read_text()), list[Any]()
     sentry_sdk.init(dsn="http://key@127.0.0.1/1", transport=InMemory(), spotlight=False,
                     auto_enabling_integrations=False, release="test")
     ids = add_many(db, stream, ["succeeds", "ada", None, "bob"])
