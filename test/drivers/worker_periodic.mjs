@@ -8,7 +8,11 @@ import { cronSlots, latestSlot } from 'pg-stream-worker/dist/slots.js';
 import { administer, column, errors, pool, stream, test, until, value } from './worker_harness.mjs';
 
 const { CLOCK, STREAM_TREE } = process.env;
-const vectors = JSON.parse(readFileSync(`${STREAM_TREE}/test/drivers/periodic_slots.json`));
+const tables = ['slots', 'syntax'].map((name) =>
+	JSON.parse(readFileSync(`${STREAM_TREE}/test/drivers/periodic_${name}.json`)));
+const vectors = {
+	slots: tables.flatMap(({ slots }) => slots), refused: tables.flatMap(({ refused }) => refused),
+};
 const MINUTELY = { every: '1 minute' };
 const running = [];
 

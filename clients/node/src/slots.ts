@@ -47,7 +47,9 @@ function parse(fields: string[]): (wall: number) => number {
 		if (fields[2] !== '*' && fields[4] !== '*') {
 			throw new Error('the day of the month or of the week must be *; use two schedules');
 		}
-		const cron = new Cron(expression, { utcOffset: 0 });
+		// Weekdays run from 0 to 7, so 8 is a valid step.  Croner refuses it, and 7 means the same.
+		const weekdays = fields[4]!.replace(/\/0*8\b/g, '/7');
+		const cron = new Cron([...fields.slice(0, 4), weekdays].join(' '), { utcOffset: 0 });
 
 		if (!cron.nextRun()) throw new Error('it never matches');
 		return (wall) => cron.nextRun(new Date(wall))!.getTime();
