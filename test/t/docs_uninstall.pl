@@ -1,4 +1,4 @@
-# docs/uninstall.md, pasted into a psql that goes on after errors.
+# docs/uninstall.md and tools/uninstall.sql, pasted into a psql that goes on after errors.
 use strict;
 use warnings FATAL => 'all';
 
@@ -8,10 +8,9 @@ use StreamTest;
 use Test::More;
 
 my ($node, $port) = port_node('uninstall', conf => 'stream.max_handlers = 1');
-my $page = slurp_file("$ENV{STREAM_TREE}/docs/uninstall.md");
-my @blocks = $page =~ /^```sql\n(.*?)^```$/msg;
-my ($drop) = recipe('4. Copy, convert and drop', 'sql');
-my ($unfence) = recipe('4. Copy, convert and drop', 'pgsql');
+my ($command) = recipe('1. Find what depends on the extension', 'sh');
+my $script = slurp_file("$ENV{STREAM_TREE}/" . ($command =~ / -f (\S+)/)[0]);
+my ($drop, $unfence) = recipe('2. Copy, convert and drop', 'pgsql');
 
 sub sql { return $node->safe_psql('postgres', $_[0]) }
 
@@ -32,7 +31,7 @@ SQL
 sql($readme);
 wait_for { sql('SELECT count(*) FROM bill') } 'the bill';
 my $bill = sql('TABLE bill');
-check_page($node, 'docs/uninstall.md', 'postgres');
+is((paste($script, $drop))[1], '', 'the steps succeed');
 is(unpadded('TABLE bill'), $bill, 'bill.id survives');
 
 sql("DROP SCHEMA stream_archive CASCADE; DROP TABLE bill; CREATE EXTENSION stream; $readme");
@@ -90,12 +89,13 @@ my $keys = q{SELECT indexdef FROM pg_indexes WHERE schemaname = 'public' ORDER B
 	WHERE contype = 'f' AND connamespace = 'public'::regnamespace ORDER BY 1};
 my ($old_rows, $old_keys) = (sql($rows), sql($keys));
 
-my ($out, $err) = paste(@blocks);
+my ($out, $err) = paste($script, $drop);
 like($out, qr/^\Q$_\E$/m, "step 1 finds $_")
   for 'column id of table bill', 'function make_bill(stream.job)', 'column more of table part',
   'rule _RETURN on view bills', 'hidden()';
-unlike($out, qr/(table|view|function|type) stream\.|^stream\.|^operator/m, 'but nothing of ours');
-like($err, qr/\A.*ERROR: .*\nDETAIL: .*view public\.bills/, 'a view stops step 4');
+unlike($out, qr/(table|view|function|type) stream\.|^stream(_archive)?\.|^operator/m,
+	'but nothing of ours');
+like($err, qr/\A.*ERROR: .*\nDETAIL: .*view public\.bills/, 'a view stops step 2');
 is(sql($rows), $old_rows, 'the tables are unchanged');
 sql('DROP VIEW bills');
 
@@ -112,7 +112,7 @@ for my $case (
 {
 	sql("$unfence CREATE $case->[0]");
 	like(sql('TABLE stream_archive.dependents'), qr/blocker/, "step 1 finds $case->[0]");
-	like((paste($drop))[1], qr/blocker/, 'and it stops step 4');
+	like((paste($drop))[1], qr/blocker/, 'and it stops step 2');
 	sql($case->[1]);
 }
 
@@ -130,8 +130,8 @@ sql(q{COMMIT PREPARED 'late'});
 
 my $entries = sql(q{SELECT stream::text, id, fields FROM stream.streams, stream.xrange(stream)
 	ORDER BY 1, 2});
-is((paste($drop))[1], '', 'step 4 succeeds');
-$node->append_conf('postgresql.conf', recipe('5. Stop preloading the library', 'ini'));
+is((paste($drop))[1], '', 'step 2 succeeds');
+$node->append_conf('postgresql.conf', recipe('3. Stop preloading the library', 'ini'));
 $node->restart;
 is(sql(q{SELECT to_regnamespace('stream'), count(*) FROM pg_settings WHERE name ^@ 'stream.'}),
 	'|0', 'the server runs without the extension');
@@ -163,7 +163,7 @@ is(sql(q{SELECT setting->>'handler' FROM stream_archive.settings WHERE source = 
 like(sql('SELECT old_definition FROM stream_archive.changes ORDER BY step'),
 	qr/CREATE TRIGGER capture.*INSERT INTO bill.*CHECK/s, 'and the dropped definitions');
 
-my ($jobs, $bytes) = recipe('Reading the archive', 'sql');
+my ($jobs, $bytes) = recipe('Reading the archive', 'pgsql');
 like(sql($jobs), qr/^mail\|send\|waiting\|\|\{"n": ?2000\}$/m, 'the query for jobs');
 is(sql($bytes), join("\n", map { "2026-11-30 16:54:01.952+00|$_" } qw(b|\x00ff a|\x78 b|\x79)),
 	'binary values and repeated fields');
