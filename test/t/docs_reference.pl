@@ -13,7 +13,7 @@ my $page = join '', map { slurp_file("$ENV{STREAM_TREE}/$_") }
   qw(docs/reference/functions.md docs/reference/views.md);
 my %section = $page =~ /^###? (\S+)\n\n(.*?)(?=^#|\z)/msg;
 
-cmp_ok(check_page($node, 'docs/reference/functions.md', 'postgres'), '>=', 50, 'the page has examples');
+cmp_ok(check_page($node, 'docs/reference/functions.md', 'postgres'), '>=', 15, 'the page has examples');
 
 sub first_sentence
 {

@@ -1,4 +1,4 @@
-# Runs the commands of docs/guides/repairing.md on a stream with a corrupt segment row.
+# Runs the commands of docs/backup.md on a stream with a corrupt segment row.
 use strict;
 use warnings FATAL => 'all';
 

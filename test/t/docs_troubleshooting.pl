@@ -89,10 +89,33 @@ END
 ----------------------------------------------------------
  a snapshot or a transaction is older than the last round
 END
-	q{SELECT pid, usename, application_name} => <<'END',
- pid  | usename | application_name |        state        |   age
-------+---------+------------------+---------------------+----------
- 3823 | app     | shop             | idle in transaction | 00:00:02
+	q{SELECT grp, lag, pending} => <<'END',
+   grp   | lag | pending | in_flight | failing | parked
+---------+-----+---------+-----------+---------+--------
+ billing |   6 |       4 |         0 |       0 |      0
+ letters |  12 |       1 |         0 |       1 |      1
+END
+	q{SELECT stream, pid, application_name} => <<'END',
+ stream | pid  | application_name | waiting_behind
+--------+------+------------------+----------------
+ orders | 3823 | shop             |              2
+END
+	q{SELECT * FROM stream.xreclaim} => <<'END',
+ released | dead
+----------+------
+        1 |    0
+END
+	q{SELECT stream, grp, id, deliveries} => <<'END',
+ stream |   grp   |       id        | deliveries | parked |   reason
+--------+---------+-----------------+------------+--------+------------
+ orders | billing | 1796066123285-5 |          2 | f      |
+ orders | letters | 1796066123285-0 |          3 | t      | no address
+ orders | letters | 1796066123285-2 |          1 | f      |
+END
+	q{SELECT stream, grp, missed} => <<'END',
+ stream |   grp   | missed | lag
+--------+---------+--------+-----
+ orders | letters |      1 |  12
 END
 );
 

@@ -1,4 +1,4 @@
-# Publishing that has stopped is noticed, and resumes as docs/guides/resending.md describes.
+# Publishing that has stopped is noticed, and resumes as docs/publishing.md describes.
 use strict;
 use warnings FATAL => 'all';
 
