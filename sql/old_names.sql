@@ -30,8 +30,21 @@ DROP TABLE old_inbox;
 BEGIN;
 ALTER FUNCTION stream.xcfgset COST 5;
 ALTER ROUTINE xadd_many COST 5;
+ALTER FUNCTION stream.xadd_json COST 5;
 ALTER FUNCTION stream.xcfgset OWNER TO CURRENT_USER;
 COMMENT ON FUNCTION stream.xadd_many IS 'used by the importer';
 SELECT proname, pronargs, prosrc, obj_description(oid) = 'used by the importer' AS commented
 FROM pg_proc WHERE pronamespace = 'stream'::regnamespace AND procost = 5 ORDER BY 1;
+ROLLBACK;
+
+-- A provisioning script of 0.6.0.
+BEGIN;
+CREATE ROLE regress_order_service;
+REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA stream FROM PUBLIC;
+PREPARE may_add AS SELECT oid::regprocedure::text FROM pg_proc
+WHERE proname = 'xadd_json' AND has_function_privilege('regress_order_service', oid, 'EXECUTE');
+GRANT EXECUTE ON FUNCTION stream.xadd_json, stream.xadd_json_many TO regress_order_service;
+EXECUTE may_add;
+REVOKE EXECUTE ON FUNCTION stream.xadd_json FROM regress_order_service;
+EXECUTE may_add;
 ROLLBACK;
