@@ -66,6 +66,33 @@ CREATE CAST (varchar AS jsonb) WITH INOUT AS IMPLICIT;
 SELECT varchar '{"a":1}' -> 'a' AS member, varchar '[2]' #>> '{0}' AS element;
 ROLLBACK;
 
+-- @> is that of jsonb, arrays and ranges, whatever is untyped or a domain
+CREATE DOMAIN labels AS text[];
+SELECT jb @> '{"a":1}' AS left_known, '{"a":1,"b":2}' @> jb AS right_known,
+	jb::payload @> '{"a":1}' AS left_domain, '{"a":1}' @> jb::payload AS right_domain,
+	jb::payload @> jb::payload AS domains, NULL @> jb AS missing FROM doc;
+SELECT tags @> '{a}' AS left_known, '{a}' @> tags AS right_known, tags::labels @> '{a}' AS domain,
+	int4range(1, 2) @> id AS element, '[1,3)' @> int4range(id, 3) AS range,
+	int4multirange(int4range(2, 5)) @> id AS multirange, box '(0,0),(1,1)' @> point(id, id) AS box
+FROM doc;
+PREPARE contains AS SELECT $1 @> jb, jb @> $2, $3 @> tags, $4 @> jb::payload FROM doc;
+SELECT parameter_types FROM pg_prepared_statements WHERE name = 'contains';
+SELECT '{"a":1}' @> '{"a":1}';
+PREPARE neither AS SELECT $1 @> $2;
+SELECT '[1,3)' @> id FROM doc;
+SELECT j @> '{"a":1}' FROM doc;
+SELECT j @> jb FROM doc;
+SELECT name @> jb FROM doc;
+SELECT tags @> jb FROM doc;
+SELECT '{"a":1}' @> j FROM doc;
+BEGIN;
+CREATE CAST (varchar AS jsonb) WITH INOUT AS IMPLICIT;
+SELECT '{"a":1}' @> varchar '{}' AS right_cast, varchar '{"a":1}' @> '{}' AS left_cast,
+	varchar '[1]' @> varchar '[1]' AS both_cast;
+CREATE OPERATOR @> (LEFTARG = bpchar, RIGHTARG = bpchar, FUNCTION = bpchareq);
+SELECT 'a' @> 'a' AS own_operator;
+ROLLBACK;
+
 -- texts that look like ids are compared as texts
 SELECT id FROM doc WHERE code < '8-0' ORDER BY code;
 SELECT '7-0' < '10-0' AS literals, varchar '7-0' < '10-0' AS half, varchar '7-0' < varchar '10-0' AS varchars;
