@@ -2,7 +2,8 @@
 # Finds broken references to and from the documentation: Markdown links and their anchors,
 # source paths quoted in a page, page names in other files (alerts, comments, hints), and
 # pages that cannot be reached from the README.  External links are not followed.
-# Also finds hints and alerts that name a function which the reference calls superseded.
+# Also finds hints and alerts that name a function which the reference calls superseded,
+# and guides that share the name of a stream.
 use strict;
 use warnings FATAL => 'all';
 
@@ -58,7 +59,7 @@ sub check_page
 	# A path with capitals has a placeholder in it.
 	push @problems, map { "$page: no such file $_" }
 	  grep { !-e && !-e "src/$_" }
-	  $text =~ m{`((?:src|sql|test|monitoring|packaging|$layers)/[a-z\d_./-]+)[` ]}g;
+	  $text =~ m{`((?:src|sql|test|clients|monitoring|packaging|$layers)/[a-z\d_./-]+)[` ]}g;
 	return;
 }
 
@@ -90,7 +91,26 @@ sub check_hints
 	return;
 }
 
+# A reader who follows several guides in one database must not mix their jobs.
+sub check_stream_names
+{
+	my %guides;
+
+	for my $page (glob 'docs/guides/*.md docs/patterns.md')
+	{
+		my $text = slurp($page);
+
+		$guides{$_}{$page} = 1
+		  for $text =~ /\bx(?:add\w*|queue|declare|group_declare|capture|schedule)\('([^']+)'/g,
+		  $text =~ /\bOPTIONS \(stream '([^']+)'/g;
+	}
+	push @problems, map { join(', ', sort keys %{ $guides{$_} }) . ": all use the stream $_" }
+	  grep { keys %{ $guides{$_} } > 1 } sort keys %guides;
+	return;
+}
+
 check_hints();
+check_stream_names();
 
 my @files = (glob('*.md'), qw(Makefile META.json));
 
