@@ -21,7 +21,7 @@ sub log_count
 	return scalar(() = slurp_file($node->logfile, $offset) =~ /$pattern/g);
 }
 
-sub crash_files { return glob($_[0]->data_dir . '/pg_stat_tmp/stream_crashes_*') }
+sub crash_files { return my @files = glob($_[0]->data_dir . '/pg_stat_tmp/stream_crashes_*') }
 sub number_of { return ask($primary, "SELECT id FROM catalog WHERE name = '$_[0]'") }
 sub entries { return ask($_[0], "SELECT count(fields) FROM xrange('$_[1]')") }
 sub add { return "SELECT xadd('$_[0]', fields('n', n)) FROM generate_series(1, 1000) n;" }
@@ -78,6 +78,9 @@ for my $node ($primary, $standby)
 	is(log_count($node, $crash), 2, "$name: the log names the stream after two crashes")
 	  or BAIL_OUT('the server keeps crashing');
 	is(sqlstate($node, "SELECT xlen('set')"), 'XX001', "$name: the stream counts as corrupt");
+	like(($node->psql('postgres', "SELECT xlen('set')"))[2],
+		qr/stored data is kept.*HINT: .*corrected library or delete file "pg_stat_tmp/s,
+		"$name: the error has the advice of the log");
 	is(ask($node, 'SELECT key, place FROM xcheck()'), 'set|memory', "$name: xcheck reports it");
 	is(entries($node, 'sound'), 2000, "$name: other streams work");
 
@@ -115,6 +118,42 @@ crash_by($primary, sub {
 		SET stream.test_point = 'abort:load-half'; TABLE streams}, on_error_stop => 0) });
 is(scalar(() = crash_files($primary)), 1, 'nor does a crash elsewhere, after an error in replay');
 
+# --- crashes do not add up if the stream loads in between
+
+sub crash_once
+{
+	my ($node) = @_;
+
+	return crash_by($node, sub {
+		sqlstate($node, "SET stream.test_point = 'abort:replay-set-$number{sound}'; TABLE streams") });
+}
+
+for my $node ($primary, $standby)
+{
+	for (1, 2)
+	{
+		replay($primary, $standby);
+		$node->restart;
+		crash_once($node);
+		replay($primary, $standby);
+		is(sqlstate($node, "SELECT xlen('sound')"), '', $node->name . ": it loads after crash $_");
+	}
+}
+
+# A restarted standby can open before the row that has crashed it.  Here the delay keeps it there.
+restart_with($standby, 'bgwriter_lru_maxpages = 0');
+ask($primary, add('sound'));
+replay($primary, $standby);
+$standby->append_conf('postgresql.conf', "recovery_min_apply_delay = '1h'");
+crash_once($standby);
+$standby->stop('immediate');
+$standby->start;
+is(entries($standby, 'sound') . '|' . crash_files($standby),
+	'2000|2', 'a standby remembers a crash until it has replayed as far');
+restart_with($standby, 'recovery_min_apply_delay = 0');
+replay($primary, $standby);
+is(entries($standby, 'sound') . '|' . crash_files($standby), '3000|1', 'and then forgets it');
+
 # --- the other steps of a load, and the other kinds of crash
 
 for my $case (
@@ -146,7 +185,7 @@ $primary->restart;
 replay($primary, $standby);
 for my $node ($primary, $standby)
 {
-	is(entries($node, 'sound'), 5000, $node->name . ': writes and checkpoints go on');
+	is(entries($node, 'sound'), 6000, $node->name . ': writes and checkpoints go on');
 	is(scalar(grep { /_$number{dropped}$/ } crash_files($node)),
 		0, $node->name . ": a dropped stream's crashes are forgotten");
 }
@@ -172,7 +211,7 @@ for my $node ($primary, $standby)
 # The test run fails on crashes in a server's log, and these were intended.
 $_->stop for $standby, $primary;
 is(join(' ', map { log_count($_, qr/reinitializing/) } $primary, $standby),
-	'17 4', 'there were no other crashes');
+	'19 7', 'there were no other crashes');
 unlink map { $_->logfile } $primary, $standby if Test::More->builder->is_passing;
 
 done_testing();
