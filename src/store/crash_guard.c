@@ -6,10 +6,13 @@
  * for ever.
  *
  *	1. Code that decodes a stream's state or replays its change sets runs under a guard.
- *	2. If the process aborts or faults there, its signal handler appends a byte to the stream's
+ *	2. If the process aborts or faults there, its signal handler appends a record to the stream's
  *	   crash file.  Nothing is written in advance, so a kill or a power failure leaves no trace.
- *	3. Once the file has CRASHES_MAX bytes, loads treat the stream as corrupt.  A single crash may
- *	   have had another cause.
+ *	3. Once the file has CRASHES_MAX records, loads treat the stream as corrupt.  A single crash may
+ *	   have had another cause, so the file is deleted when the stream has loaded.
+ *
+ * A record is the XLogRecPtr that a standby had replayed, or 0 on a primary.  A restarted standby
+ * can load the stream before it has that row again, which proves nothing.
  *
  * A file works on a standby too, and outlives a postmaster with restart_after_crash = off.  Its
  * name has the library's checksum, so any other build tries again.  Base backups omit the
@@ -23,6 +26,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
 #include "commands/dbcommands.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
@@ -91,6 +96,19 @@ list_files(void)
 	return paths;
 }
 
+static int64
+stream_of(const char *path)
+{
+	return strtoll(strrchr(path, '_') + 1, NULL, 10);
+}
+
+static void
+remove_file(const char *path)
+{
+	if (unlink(path) != 0)
+		ereport(LOG, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", path)));
+}
+
 /* A crash ends all processes, so none needs to look for new files. */
 static bool
 has_files(void)
@@ -109,14 +127,24 @@ crash_guard_tripped(const Db *db, int64 stored_id)
 	struct stat file;
 
 	return has_files() && stat(file_path(path, db, stored_id), &file) == 0 &&
-		file.st_size >= CRASHES_MAX;
+		file.st_size >= CRASHES_MAX * (off_t) sizeof(XLogRecPtr);
+}
+
+int
+crash_guard_errhint(const Db *db, int64 stored_id)
+{
+	char		path[MAXPGPATH];
+
+	errdetail("Loading it has crashed the server %d times. Its stored data is kept.", CRASHES_MAX);
+	return errhint("This is a bug in the extension. Please report it. To load the stream again, "
+				   "install a corrected library or delete file \"%s\", and restart the server.",
+				   file_path(path, db, stored_id));
 }
 
 bool
 crash_guard_refuse(SharedStream *ss)
 {
 	const Db   *db = STRM_PTR(Db, ss->db);
-	char		path[MAXPGPATH];
 	const char *database;
 	char	   *name;
 
@@ -130,11 +158,7 @@ crash_guard_refuse(SharedStream *ss)
 	ereport(LOG,
 			(errcode(ERRCODE_DATA_CORRUPTED),
 			 errmsg("stream \"%s\" in database \"%s\" is treated as corrupt", name, database),
-			 errdetail("Loading it has crashed the server %d times. Its stored data is kept.",
-					   CRASHES_MAX),
-			 errhint("This is a bug in the extension. Please report it. To load the stream again, "
-					 "install a corrected library or delete file \"%s\", and restart the server.",
-					 file_path(path, db, ss->stored_id))));
+			 crash_guard_errhint(db, ss->stored_id)));
 	return true;
 }
 
@@ -146,15 +170,71 @@ crash_guard_prune(const Db *db, StreamExists exists, void *arg)
 	for (int i = 0; i < list_length(paths); i++)
 	{
 		const char *path = list_nth(paths, i);
-		int64		stored_id = strtoll(strrchr(path, '_') + 1, NULL, 10);
+		int64		stored_id = stream_of(path);
 		char		current[MAXPGPATH];
 
-		if (strcmp(path, file_path(current, db, stored_id)) == 0 && exists(stored_id, arg))
-			continue;
-		if (unlink(path) != 0)
-			ereport(LOG,
-					(errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", path)));
+		if (strcmp(path, file_path(current, db, stored_id)) != 0 || !exists(stored_id, arg))
+			remove_file(path);
 	}
+}
+
+/* Did the file's last crash happen at or before that position?  False if it cannot be read. */
+static bool
+crashed_by(const char *path, XLogRecPtr replayed)
+{
+	XLogRecPtr	crashed;
+	int			fd = OpenTransientFile(path, O_RDONLY | PG_BINARY);
+	bool		is_read;
+
+	if (fd < 0)
+		return false;
+	is_read = lseek(fd, -(off_t) sizeof(crashed), SEEK_END) >= 0 &&
+		read(fd, &crashed, sizeof(crashed)) == sizeof(crashed);
+	CloseTransientFile(fd);
+	return is_read && crashed <= replayed;
+}
+
+/* A recovered prepared transaction is applied after the load, and may be what crashes. */
+static bool
+is_loaded(Db *db, int64 stored_id)
+{
+	StreamRef  *refs;
+	int64		next_stored_id;
+	int			n = strm_registry_all(db, &refs, &next_stored_id);
+	bool		loaded = false;
+
+	for (int i = 0; i < n && !loaded; i++)
+	{
+		SharedStream *ss = refs[i].ss;
+
+		if (!strm_lock(ss, refs[i].id, LW_SHARED))
+			continue;
+		loaded = ss->stored_id == stored_id && !ss->broken && !ss->unloaded &&
+			ss->nprepared == 0 && pg_atomic_read_u32(&ss->q_len) == 0;
+		strm_unlock(ss);
+	}
+	return loaded;
+}
+
+void
+crash_guard_forgive(Db *db, XLogRecPtr replayed)
+{
+	static bool finished = false;	/* a standby calls this after each pass */
+	List	   *paths = !finished && has_files() ? list_files() : NIL;
+	bool		any_left = false;
+
+	for (int i = 0; i < list_length(paths); i++)
+	{
+		const char *path = list_nth(paths, i);
+
+		if (crash_guard_tripped(db, stream_of(path)))
+			continue;
+		if (crashed_by(path, replayed) && is_loaded(db, stream_of(path)))
+			remove_file(path);
+		else
+			any_left = true;
+	}
+	finished = !any_left;
 }
 
 /* --- the guard: an error context, so that the server removes it when an error is caught --- */
@@ -180,7 +260,7 @@ count_crash(const CrashGuard *guard)
 	int			fd = open(file_path(path, guard->db, guard->stored_id),
 						  O_WRONLY | O_CREAT | O_APPEND, pg_file_create_mode);
 
-	return fd >= 0 && write(fd, "\n", 1) == 1;
+	return fd >= 0 && write(fd, &guard->replayed, sizeof(XLogRecPtr)) == sizeof(XLogRecPtr);
 }
 
 /*
@@ -230,6 +310,7 @@ crash_guard_begin(CrashGuard *guard, const SharedStream *ss)
 	guard->context = (ErrorContextCallback) {error_context_stack, name_stream, guard};
 	guard->db = STRM_PTR(Db, ss->db);
 	guard->stored_id = ss->stored_id;
+	guard->replayed = RecoveryInProgress() ? GetCurrentReplayRecPtr(NULL) : InvalidXLogRecPtr;
 	error_context_stack = &guard->context;
 }
 

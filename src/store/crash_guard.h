@@ -5,6 +5,8 @@
 #ifndef STREAM_CRASH_GUARD_H
 #define STREAM_CRASH_GUARD_H
 
+#include "access/xlogdefs.h"
+
 #include "store/store.h"
 
 typedef struct CrashGuard
@@ -12,6 +14,7 @@ typedef struct CrashGuard
 	ErrorContextCallback context;
 	const Db   *db;
 	int64		stored_id;
+	XLogRecPtr	replayed;		/* on a standby: the rows being read are no later than this */
 } CrashGuard;
 
 /* In the postmaster, when it loads the library. */
@@ -31,6 +34,15 @@ extern bool crash_guard_tripped(const Db *db, int64 stored_id);
 
 /* If so, mark it as corrupt, log that and return true.  Takes its lock. */
 extern bool crash_guard_refuse(SharedStream *ss);
+
+/* Within ereport: the detail and the hint for such a stream. */
+extern int	crash_guard_errhint(const Db *db, int64 stored_id);
+
+/*
+ * Forget the crashes of streams that have loaded since.  The load has read all rows up to
+ * `replayed`, which is PG_UINT64_MAX on a primary.
+ */
+extern void crash_guard_forgive(Db *db, XLogRecPtr replayed);
 
 /* Forget the crashes of dropped streams, whose numbers can be reused, and of other libraries. */
 typedef bool (*StreamExists) (int64 stored_id, void *arg);
