@@ -13,6 +13,7 @@ import { checkOptions, type Duration } from './arguments';
 import { ignore, query } from './connections';
 import { needs, reporter } from './errors';
 import { Hub } from './hub';
+import { isolated } from './isolate';
 import type { Payload, StreamName } from './job';
 import { cronSlots, intervalSlots, latestSlot, type Slots } from './slots';
 import { within } from './time';
@@ -102,11 +103,14 @@ function payloadOf(name: string, { data }: ScheduleOptions): (slot: Date) => unk
 	const refusal = new TypeError('data must not be async; do such work in the handler');
 
 	if (data.constructor.name === 'AsyncFunction') throw refusal;
-	return (slot) => {
-		const payload = (data as (slot: Date) => unknown)(slot);
+	const compute = isolated(data as (slot: Date) => unknown);
 
-		if (payload instanceof Promise) throw refusal;
-		return payload;
+	return (slot) => {
+		const payload = compute(slot);
+
+		if (typeof (payload as PromiseLike<unknown> | null)?.then !== 'function') return payload;
+		if (payload instanceof Promise) payload.catch(ignore); // it must not end the process
+		throw refusal;
 	};
 }
 
