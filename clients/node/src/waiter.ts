@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PoolClient } from 'pg';
 
-import { type Connections, ignore, query, sqlstate } from './connections';
+import { type Connections, ignore, isFromServer, query, sqlstate } from './connections';
 import type { Group } from './group';
 import { backOff, within } from './time';
 
@@ -142,12 +142,12 @@ export class Waiter {
 		if (!first || wait.ending) return;
 		wait.ending = true;
 		for (let delay = FIRST_WAKE_RETRY_MS; !ended && this.current === wait; delay *= 2) {
-			// If this fails, the wait still ends at its timeout, or reports its own error.
+			// If this fails, the wait still ends at its timeout.  It reports a refusal itself.
 			await this.useShared(this.closing.signal, async (db) => {
 				ended = this.current !== wait || (await query(db,
 					'SELECT WHERE stream.xwake($1, $2, $3)',
 					[first.group.stream, first.group.name, wait.token])).length > 0;
-			}).catch(ignore);
+			}).catch((error) => isFromServer(error) || this.report(error));
 			if (!ended) await sleep(delay, undefined, { ref: false });
 		}
 	}
