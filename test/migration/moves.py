@@ -1,6 +1,7 @@
 """Random streams move from a real Redis to the port and back: by MIGRATE, DUMP and the script.
 
-Arguments: the socket of Redis, the Redis port, a libpq connection string, a seed.
+Arguments: the socket of Redis, the Redis port, a libpq connection string, a seed, and the tests to
+run, by default all.
 """
 import contextlib
 import importlib.util
@@ -398,4 +399,4 @@ class Moves(unittest.TestCase):
         self.assertEqual(claimed, [b"1-0"])
 
 
-unittest.main(argv=sys.argv[:1])
+unittest.main(argv=sys.argv[:1] + sys.argv[5:])

@@ -1,31 +1,9 @@
-# Moving streams between a real Redis and the port.  REDIS_SERVER=path tries another version.
+# Moving streams between a real Redis and the port: every way, with failures at each step.
 use strict;
 use warnings FATAL => 'all';
 
-use PostgreSQL::Test::Utils;
-use RedisPort;
-use RedisServer;
-use StreamTest;
+use Migration;
 use Test::More;
 
-my ($node, $port) = port_node('migration', conf => "stream.memory = '16MB'");
-my $redis = RedisServer->start;
-my $report;
-
-ok( IPC::Run::run(
-		[
-			'/usr/bin/python3', "$ENV{STREAM_TREE}/test/migration/moves.py",
-			$redis->socket_path, $port, $node->connstr('postgres'), random_seed()
-		],
-		'>&', \$report),
-	'streams move in and back') or diag($report);
-note($report);
-
-# What was restored is ordinary journal content.
-my $state = logical_state($node);
-$node->stop('immediate');
-$node->start;
-is(logical_state($node), $state, 'they survive a crash');
-is($node->safe_psql('postgres', 'SELECT * FROM stream.xcheck()'), '', 'nothing is corrupt');
-
+check_moves();
 done_testing();
