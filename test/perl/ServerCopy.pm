@@ -4,6 +4,8 @@ package ServerCopy;
 use strict;
 use warnings FATAL => 'all';
 
+use File::Basename qw(basename);
+use File::Path qw(make_path);
 use PostgreSQL::Test::Utils;
 
 # The copy starts with the extension under test.
@@ -14,9 +16,47 @@ sub new
 	my @parts = qw(bindir pkglibdir sharedir);
 
 	$self->{$_} = (run_command([ 'pg_config', "--$_" ]))[0] for @parts;
-	system_or_bail(
-		"tar -C / -cf - @{[ map { qq{.$self->{$_}} } @parts ]} | tar -C $self->{root} -xf -");
+	$self->_copy("$self->{bindir}/pg_config");
+	if ((run_command([ "$self->{root}$self->{bindir}/pg_config", '--sharedir' ]))[0] eq
+		$self->{sharedir})
+	{
+		$self->_redirect;
+	}
+	else
+	{
+		$self->_copy(@$self{@parts});
+	}
 	return $self;
+}
+
+sub _copy
+{
+	my ($self, @paths) = @_;
+
+	return system_or_bail(
+		"tar -C / -cf - @{[ map { qq{.$_} } @paths ]} | tar -C $self->{root} -xf -");
+}
+
+# Some servers, such as conda's, use the original's folders wherever they are copied.  Then only the
+# extension is copied, and initdb points each new cluster to it.  This needs PostgreSQL 18.
+sub _redirect
+{
+	my ($self) = @_;
+	my ($bin, $lib, $share) = map { "$self->{root}$self->{$_}" } qw(bindir pkglibdir sharedir);
+
+	make_path($lib, $self->extension_dir);
+	$self->install;
+	append_to_file("$bin/initdb", <<~"SH");
+		#!/bin/sh
+		exec '$self->{bindir}/initdb' "\$\@" -c 'extension_control_path=$share:\$system' \\
+			-c 'dynamic_library_path=$lib:\$libdir'
+		SH
+	chmod 0755, "$bin/initdb" or die "$bin/initdb: $!";
+	for my $program (grep { !-e "$bin/$_" } map { basename($_) } glob "$self->{bindir}/*")
+	{
+		symlink "$self->{bindir}/$program", "$bin/$program" or die "$bin/$program: $!";
+	}
+	return;
 }
 
 # The option of that name for a node that runs from the copy.
@@ -53,6 +93,15 @@ sub install
 	system_or_bail('cp', glob("$libraries/stream[._-]*"), $pkglibdir);
 	system_or_bail('cp', glob("$shared/extension/stream[.-]*"), $self->extension_dir);
 	return;
+}
+
+# Adds the install script of the first release, from which the update scripts lead to all others.
+sub add_first_script
+{
+	my ($self) = @_;
+
+	return system_or_bail('cp', '--remove-destination',
+		"$ENV{STREAM_TREE}/test/data/stream--0.1.0.sql", $self->extension_dir);
 }
 
 1;

@@ -8,21 +8,18 @@ use warnings FATAL => 'all';
 use ExtensionCatalog qw(catalog);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
+use ServerCopy;
 use StreamTest;
 use Test::More;
 
-# The scripts come into a copy of the server's tree, which may be anywhere.
-my $copy = PostgreSQL::Test::Utils::tempdir();
-my %dir = map { my ($path) = run_command([ 'pg_config', "--$_" ]); ($_ => $path) } qw(bindir pkglibdir sharedir);
-system_or_bail("tar -C / -cf - .$dir{bindir} .$dir{pkglibdir} .$dir{sharedir} | tar -C $copy -xf -");
-(my $install = "$copy$dir{bindir}") =~ s{/bin$}{};
+my $copy = ServerCopy->new;
+$copy->add_first_script;
 
 my $old = '0.1.0';
-my ($new) = slurp_file("$dir{sharedir}/extension/stream.control") =~ /default_version = '(.*)'/;
-unlink "$copy$dir{sharedir}/extension/stream--$old.sql";	# where that version was installed
-append_to_file("$copy$dir{sharedir}/extension/stream--$old.sql", slurp_file("$ENV{STREAM_TREE}/test/data/stream--$old.sql"));
+my $scripts = $copy->extension_dir;
+my ($new) = slurp_file("$scripts/stream.control") =~ /default_version = '(.*)'/;
 
-my $node = stream_node('main', install_path => $install, extension => 0,
+my $node = stream_node('main', install_path => $copy->install_path, extension => 0,
 	conf => "stream.fold_size = '64kB'\nlog_min_messages = debug1\n");
 my $dir = PostgreSQL::Test::Utils::tempdir();
 
@@ -121,7 +118,7 @@ is_deeply(catalog($node, 'updated'), $fresh, 'an updated extension is the same a
 
 # --- the next version ----------------------------------------------------
 
-append_to_file("$copy$dir{sharedir}/extension/stream--$new--next.sql", q{
+append_to_file("$scripts/stream--$new--next.sql", q{
 -- a column more in a view that has grants and a trigger
 CREATE OR REPLACE VIEW stream.streams AS
     SELECT *, 0::bigint AS disk_bytes, length > 0 AS filled FROM stream.stream_details();
@@ -129,7 +126,7 @@ CREATE OR REPLACE VIEW stream.streams AS
 CREATE FUNCTION stream.xfilled(key text) RETURNS boolean
     LANGUAGE sql STABLE STRICT AS 'SELECT stream.xlen($1) > 0';
 });
-append_to_file("$copy$dir{sharedir}/extension/stream--$new--99.0.0.sql", "SELECT 1;\n");
+append_to_file("$scripts/stream--$new--99.0.0.sql", "SELECT 1;\n");
 is(sqlstate($node, q{ALTER EXTENSION stream UPDATE TO '99.0.0'}), '55000', 'no update beyond the loaded library');
 $state = logical_state($node);
 query(q{ALTER EXTENSION stream UPDATE TO 'next'});

@@ -4,17 +4,14 @@ use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Utils;
 use Replication qw(replication_conf run_in subscribe catch_up);
+use ServerCopy;
 use StreamTest;
 use Test::More;
 
-# The first release's script goes into a copy of the server.
-my $root = PostgreSQL::Test::Utils::tempdir();
-my ($bin, $lib, $share) =
-  map { (run_command([ 'pg_config', "--$_" ]))[0] } qw(bindir pkglibdir sharedir);
-system_or_bail("tar -C / -cf - .$bin .$lib .$share | tar -C $root -xf -");
-system_or_bail('cp', "$ENV{STREAM_TREE}/test/data/stream--0.1.0.sql", "$root$share/extension");
+my $copy = ServerCopy->new;
+$copy->add_first_script;
 
-my $node = stream_node('main', install_path => "$root$bin" =~ s{/bin$}{}r, extension => 0,
+my $node = stream_node('main', install_path => $copy->install_path, extension => 0,
 	conf => replication_conf() . "search_path = 'public, stream'\n");
 
 sub old_database

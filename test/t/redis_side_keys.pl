@@ -6,6 +6,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use RedisPort;
 use Replication qw(replication_conf run_in start_follower subscribe catch_up switch_over);
+use ServerCopy;
 use StreamTest;
 use Test::More;
 
@@ -14,14 +15,9 @@ my $conf = replication_conf() . "stream.redis_backends = 4\nautovacuum = off\n";
 my ($node, $port) = port_node('main', streaming => 1, conf => $conf);
 
 # The second server is a copy of the installation that also has the first release's script.
-my $copy = PostgreSQL::Test::Utils::tempdir();
-my ($bin, $lib, $share) =
-  split /\n/, (run_command([qw(pg_config --bindir --pkglibdir --sharedir)]))[0];
-
-system_or_bail("tar -C / -cf - .$bin .$lib .$share | tar -C $copy -xf -");
-system_or_bail('cp', '--remove-destination', "$ENV{STREAM_TREE}/test/data/stream--0.1.0.sql",
-	"$copy$share/extension");
-my ($other, $other_port) = port_node('other', install_path => "$copy$bin" =~ s{/bin$}{}r,
+my $copy = ServerCopy->new;
+$copy->add_first_script;
+my ($other, $other_port) = port_node('other', install_path => $copy->install_path,
 	conf => "${conf}stream.redis_database = 'postgres,restored,followed,old'");
 
 port_role($_, 'shop') for $node, $other;
