@@ -87,13 +87,35 @@ test_server()
 	stop
 	start
 	is "$(orders)" 5 "a second start keeps the entries"
+	is "$(query 'CREATE EXTENSION stream' 2>&1)" 'ERROR:  extension "stream" already exists' \
+		"the final server refuses a second creation"
 
+	pg_dump -U admin -Fc -f /tmp/archive shop
 	pg_dump -U admin shop | gzip >/tmp/dump
 	initialize dump.sql.gz </tmp/dump
 	is "$(orders)" 5 "an init script restores a dump"
 
+	initialize restore.sh <<-'SCRIPT'
+		#!/bin/bash -e
+		pg_restore -U admin -d shop --exit-on-error /tmp/archive
+	SCRIPT
+	is "$(orders)" 5 "an init script restores an archive that lies elsewhere"
+
 	initialize tables.sql <<<"CREATE EXTENSION stream; $USE"
 	is "$(orders)" 1 "an init script creates the extension without IF NOT EXISTS"
+
+	initialize tables.sql <<<$'CREATE EXTENSION\n\tstream;'"$USE"
+	is "$(orders)" 1 "or with a statement on two lines"
+
+	initialize extensions.sh <<-'SCRIPT'
+		#!/bin/bash -e
+		for name in pgcrypto stream; do psql -U admin -d shop -c "CREATE EXTENSION $name"; done
+	SCRIPT
+	is "$(orders)" 0 "or in a shell loop"
+
+	echo "$USE" >$INIT/use.sql
+	initialize README.md <<<'The image runs CREATE EXTENSION stream for us.'
+	is "$(orders)" 1 "a README that mentions the statement changes nothing"
 
 	initialize probe.sh <<-'SCRIPT'
 		#!/bin/bash -e
@@ -102,9 +124,18 @@ test_server()
 		psql -At -U admin -d other -c 'SHOW stream.redis_port' >/tmp/port
 		redis-cli -p "$REDIS_PORT" PING || echo refused >>/tmp/port
 	SCRIPT
+	rm $INIT/use.sql
 	is "$(xargs </tmp/port)" "0 refused" "the Redis port is closed during initialization"
-	is "$(orders)" 0 "the first database has the extension if a script creates it in another"
+	is "$(orders)" 1 "scripts use the extension in the first database, and create it in a second"
 	add_through_port
+
+	stop
+	rm -rf "$PGDATA"
+	echo "CREATE EXTENSION stream VERSION '0.1.0';" >$INIT/old.sql
+	as_postgres timeout --foreground 300 docker-entrypoint.sh -c fsync=off &>/tmp/server.log &&
+		fail "the entrypoint has ignored a VERSION clause"
+	grep -q 'cannot create version "0.1.0"' /tmp/server.log || fail "another error"
+	echo "ok - a VERSION clause that cannot be honoured stops the container"
 }
 
 # PostgreSQL 17 has no extension_control_path, so the files are linked into the server.

@@ -8,11 +8,12 @@ if [ ! -f "$PGDATA/PG_VERSION" ]; then
 	pg_ctl start -o "$* -c listen_addresses=''"
 	createdb -U "$POSTGRES_USER" "$POSTGRES_DB"
 	for script in /docker-entrypoint-initdb.d/*; do
-		if [[ $script == *.sh ]]; then
-			"$script"
-		else
-			gzip -dcf "$script" | psql -v ON_ERROR_STOP=1 "$POSTGRES_DB" "$POSTGRES_USER"
-		fi
+		case $script in
+			*.sh) "$script" ;;
+			*.sql | *.sql.gz)
+				gzip -dcf "$script" | psql -v ON_ERROR_STOP=1 "$POSTGRES_DB" "$POSTGRES_USER"
+				;;
+		esac
 	done
 	pg_ctl stop
 fi
