@@ -11,6 +11,7 @@ use PostgreSQL::Test::Utils;
 use StandbyTest;
 use StreamTest;
 use Test::More;
+use WindowQueries qw(window_queries);
 
 random_seed();
 
@@ -140,6 +141,7 @@ sub make_case
 	my $theirs = $spell->($copy, $time, $order);
 	my $mode = pick(qw(custom custom generic));
 	my $joins = pick(qw(on on off));
+	my $analyze = $fixed{analyze} ? 'on' : 'off';
 
 	return qq{
 		DEALLOCATE ALL;
@@ -149,7 +151,7 @@ sub make_case
 		PREPARE ours(timestamptz, timestamptz, streamid) AS $ours\\;
 		PREPARE theirs(timestamptz, timestamptz, streamid) AS $theirs;
 		\\echo <case>
-		EXPLAIN (COSTS OFF) EXECUTE ours($values);
+		EXPLAIN (COSTS OFF, TIMING OFF, ANALYZE $analyze) EXECUTE ours($values);
 		\\echo <part>
 		EXECUTE ours($values);
 		\\echo :SQLSTATE <part>
@@ -159,6 +161,7 @@ sub make_case
 }
 
 my $plans = '';
+my @last_plans;
 
 # Runs the cases in one session, as an ordinary role.
 sub compare
@@ -171,6 +174,7 @@ sub compare
 	my $wrong = 0;
 
 	@results == @cases or die "$what: $errors";
+	@last_plans = map { s/<part>.*//sr } @results;
 	for my $i (0 .. $#cases)
 	{
 		my ($plan, $ours, $theirs) = split /<part>/, $results[$i];
@@ -196,6 +200,22 @@ sub sample
 	  grep { rand() < $fraction } map { queries() } 1 .. $ENV{ROUNDS} // 1;
 }
 
+# Each query runs on a whole stream, where its plan must show that the scan stored rows, and on a
+# random source.
+sub compare_windows
+{
+	my ($server, $what, $setup) = @_;
+	my @queries = map { window_queries() } 1 .. $ENV{ROUNDS} // 1;
+
+	compare($server, "windows $what", "SET work_mem = '64kB'; $setup",
+		(map { make_case($_->[0], source => pick(0, 1), analyze => 1) } @queries),
+		map { make_case($_->[0], source => pick(3, 4, 5)) } grep { rand() < 0.3 } @queries);
+	my @wrong = grep { $last_plans[$_] !~ $queries[$_][1] } 0 .. $#queries;
+
+	is("@wrong", '', "windows $what are stored where expected") or diag(@last_plans[@wrong]);
+	return;
+}
+
 my $parallel = 'SET parallel_setup_cost = 0; SET parallel_tuple_cost = 0;'
   . 'SET min_parallel_table_scan_size = 0;';
 my $evict = q{SET stream.test_point = 'leave'; CALL fold();};
@@ -203,6 +223,7 @@ my $sum = q{SELECT count(*), sum((fields->>'n')::numeric), max(id) FROM @ WHERE 
 my $all_buckets = 'SELECT ' . join(', ', grep { !/'(0|1 month 1) s'/ } buckets()) . ' FROM @';
 
 compare($node, 'in memory', '', sample(1, source => 0), sample(1));
+compare_windows($node, 'in memory', '');
 for my $name (@names)
 {
 	compare($node, "every bucket in $streams{$name}{zone}", '',
@@ -216,6 +237,7 @@ compare($node, 'compiled', 'SET jit = on; SET jit_above_cost = 0',
 
 ask($node, delete_some() . $evict . delete_some());
 compare($node, 'evicted, with deletions', '', sample(0.7));
+compare_windows($node, 'over evicted entries', '');
 compare($node, 'evicted, in parallel', $parallel, sample(0.4),
 	map { make_case($sum, stream => 'burst', source => $_ % 5) } 1 .. 15);
 
@@ -226,11 +248,14 @@ compare($node, "with the transaction's own changes",
 	"$parallel BEGIN;" . delete_some()
 	  . join('', map { for_all_streams($append =~ s/ID/$_/r) } '*', '*', '9' x 18 . '-0'),
 	sample(1));
+compare_windows($node, "over the transaction's own changes",
+	'BEGIN;' . delete_some() . for_all_streams($append =~ s/ID/*/r));
 
 my $standby = standby_node($node, 'standby');
 ask($node, delete_some());
 replay($node, $standby);
 compare($standby, 'on a standby', $parallel . q{SELECT xlen('burst')}, sample(0.4));
+compare_windows($standby, 'on a standby', q{SELECT xlen('burst')});
 $standby->stop;
 
 # Two producers overlap, and sometimes evict.  Both sides of a case have one snapshot.

@@ -1,0 +1,102 @@
+"""Joins of xrange on time windows, beside the same joins of an indexed table."""
+
+import os
+from dataclasses import dataclass
+from functools import cache
+from typing import Any, Iterator
+
+from costs import Cost
+from meters import NO_BACKGROUND_WORK, ON_REQUEST, checked, collect, counter
+from servers import RUN, Session, connect, postgres
+
+ENTRIES = int(os.environ.get("WINDOW_ENTRIES", 12_000))
+START = "timestamptz '2026-03-01 00:00+00'"
+WEEK = 7 * 24 * 3600 * 1000     # milliseconds
+
+# A week of events.  The planner expects one row for a condition on settings, which 150 teams meet.
+SETUP = (
+    f"""CREATE TABLE events AS SELECT {START} + i * interval '1 ms' * {WEEK // ENTRIES} AS at,
+        i * 7 % 2000 AS member,
+        CASE WHEN i % 500 = 0 THEN 'error' WHEN i % 3 = 0 THEN 'click' ELSE 'view' END AS kind
+        FROM generate_series(0, {ENTRIES - 1}) i""",
+    "CREATE INDEX ON events(at)",
+    "SELECT count(xadd('events', at, fields('member', member, 'kind', kind))) FROM events",
+    f"""CREATE TABLE teams AS SELECT i AS team, {START} + i * interval '7 min' AS since,
+        jsonb_build_object('plan', CASE WHEN i % 4 = 0 THEN 'free' ELSE 'pro' END) AS settings
+        FROM generate_series(0, 199) i""",
+    """CREATE TABLE members AS SELECT i AS member, i % 200 AS team
+        FROM generate_series(0, 1999) i""",
+    """CREATE TABLE plans AS SELECT plan, plan AS name, plan AS label
+        FROM unnest('{free,pro}'::text[]) plan""",
+    f"""CREATE TABLE incidents AS SELECT i AS incident, since, since + interval '40 min' AS until
+        FROM generate_series(0, 29) i, LATERAL (SELECT {START} + i * interval '5 h') s(since)""",
+    "VACUUM ANALYZE events, teams, members, plans, incidents")
+
+HOURS = f"generate_series({START}, {START} + '167 h', '1 h') t"
+EVER = "JOIN {source} ON {member} = members.member AND {at} >= since"
+
+# The highest acceptable ratio to the table, and the query.
+QUERIES: dict[str, tuple[float | None, str]] = {
+    "three_way": (1, f"""SELECT count(*) FROM teams JOIN members USING (team) {EVER}
+        WHERE settings->>'plan' = 'pro'"""),
+    "one_row_join": (1, f"""SELECT count(*) FROM teams JOIN plans ON plan = settings->>'plan'
+        JOIN members USING (team) {EVER} WHERE name = 'pro' AND label = 'pro'"""),
+    "overlapping": (1, """SELECT team, count({at}) FROM teams
+        LEFT JOIN {source} ON {at} >= since AND {kind} = 'error' GROUP BY 1"""),
+    "gapless": (None, f"""SELECT t, count({{at}}) FROM {HOURS} LEFT JOIN {{source}}
+        ON {{at}} >= t AND {{at}} < t + '1 h' AND {{kind}} = 'click' GROUP BY 1"""),
+    "incidents": (None, """SELECT incident, count({at}) FROM incidents
+        LEFT JOIN {source} ON {at} >= since AND {at} < until AND {kind} = 'click' GROUP BY 1"""),
+    "lookup": (None, """SELECT team, count(*) FROM incidents
+        JOIN {source} ON {at} >= since AND {at} < until JOIN members ON members.member = {member}
+        WHERE incident = 7 GROUP BY 1"""),
+    "correlated": (None, """SELECT k, (SELECT count(*) FROM incidents JOIN {source}
+        ON {at} >= since AND {at} < until + '1 day' AND {kind} = k)
+        FROM unnest(ARRAY['error', 'click', 'view']) k"""),
+    "sliding": (None, f"""SELECT t, count({{at}}) FROM {HOURS} LEFT JOIN {{source}}
+        ON {{at}} >= t AND {{at}} < t + '1 day' AND {{kind}} = 'view' GROUP BY 1""")}
+
+WORDS = {"table": {"source": "events", "at": "at", "member": "events.member", "kind": "kind"},
+         "stream": {"source": "xrange('events')", "at": "id::timestamptz",
+                    "member": "(fields->>'member')::int", "kind": "fields->>'kind'"}}
+
+
+@cache
+def session() -> Session:
+    """All rows of the suite share their data."""
+    postgres.use(*NO_BACKGROUND_WORK, wrapper=ON_REQUEST)
+    db = connect()
+    db.reset()
+    db.run(*SETUP, *(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE C AS '{counter(False)}'"
+                     for name in ("counter_start", "counter_stop")))
+    checked(db.pgconn.prepare(b"stop", b"SELECT counter_stop()"))
+    return db
+
+
+@cache
+def run(query: str, side: str) -> tuple[list[Any], int]:
+    """The sorted result and its instructions, planning included."""
+    db = session()
+    db.run("SELECT counter_start()")
+    rows = db.execute(QUERIES[query][1].format(**WORDS[side])).fetchall()
+    checked(db.pgconn.exec_prepared(b"stop", []))
+    [profile] = RUN.glob(f"profile.{db.info.backend_pid}.*")
+    return sorted(rows), collect(profile, f"window_{query}_{side}")
+
+
+@dataclass(frozen=True)
+class Join:
+    """Instructions per entry of the stream.  Both sides must give the same result."""
+
+    query: str
+    side: str
+
+    def measure(self, label: str) -> float:
+        if run(self.query, "stream")[0] != run(self.query, "table")[0]:
+            raise SystemExit(f"{label}: the stream gives another result than the table")
+        return run(self.query, self.side)[1] / ENTRIES
+
+
+def windows() -> Iterator[Cost]:
+    for query, (target, _) in QUERIES.items():
+        yield Cost(f"window_{query}", Join(query, "stream"), "table", Join(query, "table"), target)
