@@ -33,6 +33,7 @@ typedef struct Actor
 	bool		dropping;
 	bool		renaming;
 	bool		exclusive;
+	bool		spilled;		/* its entries are in a temporary file */
 } Actor;
 
 /* The only streams to visit, in any order.  A NULL pointer to this means all. */

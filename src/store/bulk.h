@@ -2,14 +2,14 @@
  * bulk.h
  *	  What has made this transaction large, for the hint of error 53200.
  *
- * One statement can do work for millions of rows or jobs without naming them, and the error may
+ * One statement can do work for millions of jobs without naming them, and the error may
  * only come at commit.  "Use smaller transactions" would then not tell the user what to change.
  */
 #ifndef STREAM_BULK_H
 #define STREAM_BULK_H
 
-/* xcapture is adding an entry of this size for a table. */
-extern void bulk_note_capture(Oid table, uint64 bytes);
+/* The transaction has run out of memory, with so many idempotency keys in one stream. */
+extern void bulk_note_keys(uint32 keys);
 
 /* A redrive takes these jobs, and appends entries of this total size for them. */
 extern void bulk_note_redrive(uint32 jobs, uint64 bytes);
