@@ -1,12 +1,12 @@
 -- A full engine refuses what needs room (53200), loses nothing, and can be emptied.
 SET search_path = public, stream;
 
--- All in one transaction: it is refused when it commits, and leaves nothing.
+-- A transaction with an entry that does not fit is refused, and leaves nothing.
 \set VERBOSITY sqlstate
-SELECT count(xadd('full', fields('n', n, 'v', repeat('x', 1000000)))) FROM generate_series(1, 100) n;
+SELECT count(xadd('full', fields('v', repeat('x', n * 1000000)))) FROM unnest('{1,1,70}'::int[]) n;
 BEGIN;
 SELECT xadd('other', '{"n":1}', '1-0');
-SELECT count(xadd('full', fields('n', n, 'v', repeat('x', 1000000)))) FROM generate_series(1, 100) n;
+SELECT count(xadd('full', fields('v', repeat('x', n * 1000000)))) FROM unnest('{1,1,70}'::int[]) n;
 COMMIT;
 \set VERBOSITY default
 SELECT xexists('full'), xexists('other'), (SELECT count(*) FROM stream.activity) AS activity;

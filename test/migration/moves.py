@@ -274,8 +274,17 @@ class Moves(unittest.TestCase):
         """The stream is larger than stream.memory, and the script is killed on the way."""
         for n in range(1, 3001):
             old("XADD", self.key, f"{n}-0", "data", self.rng.randbytes(8000))
+        migrate(self.key)
+        self.assertEqual(state(port, self.key), state(old, self.key))
+        port("DEL", self.key)
+
+        # A deleted pending entry is the one thing that RESTORE cannot do beyond the memory.
+        old("XGROUP", "CREATE", self.key, "g", 0)
+        old("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", self.key, ">")
+        old("XDEL", self.key, "1-0")
         with self.assertRaisesRegex(redis.ResponseError, "OOM.*stream.memory"):
             migrate(self.key)
+        old("XACK", self.key, "g", "1-0")
         arguments = [REDIS_URL, PORT_URL, self.key, "--finish"]
         with subprocess.Popen([sys.executable, SCRIPT, *arguments]) as run:
             while run.poll() is None and port("XLEN", self.key) < 100:

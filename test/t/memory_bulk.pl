@@ -33,17 +33,12 @@ sql(q{SELECT xack('orders', 'g', '1-0')});
 is(sql($trim), 190_001, 'a finished history is trimmed at once');
 is(sql(q{SELECT xlen(stream), missed FROM groups}), '0|0', 'and no job is missed');
 
-sql(q{CREATE TABLE shop (n int); CREATE TABLE sale (n int, receipt text);
-	INSERT INTO sale SELECT n, repeat('line ', 10000) FROM generate_series(1, 200) n;
-	CREATE TRIGGER changes AFTER INSERT ON shop FOR EACH ROW EXECUTE FUNCTION xcapture('changes');
-	CREATE TRIGGER changes AFTER UPDATE ON sale FOR EACH ROW EXECUTE FUNCTION xcapture('changes')});
-my $advice = qr/^Change table "sale" in batches.*UPDATE OF/;
-my $flood = q{SELECT xadd('flood', fields('v', receipt)) FROM sale};
-like(hint('UPDATE sale SET n = n'), $advice, 'a captured UPDATE');
-like(hint('BEGIN; UPDATE sale SET n = n WHERE n <= 120; INSERT INTO shop VALUES (1);'
-		  . "$flood LIMIT 40; COMMIT"), $advice, 'also if a later statement fails');
-like(hint("UPDATE sale SET n = n; BEGIN; INSERT INTO shop VALUES (1); $flood"),
-	qr/^Use smaller transactions/, 'but neither an earlier nor a small change is blamed');
+my $keys = q{SELECT count(xadd('keys', '{"n": 1}', producer => 'p', iid => n::text))
+	FROM generate_series(1, 100000) n};
+my $streams = q{SELECT count(xcreate('empty:' || n)) FROM generate_series(1, 4500) n};
+like(hint($keys), qr/^Append fewer entries with idempotency keys/, 'keyed appends');
+like(hint("$keys; $streams"), qr/^(Use smaller transactions|Acknowledge)/,
+	'which are not blamed for the next transaction');
 
 sql(q{SELECT xgroup_declare('mail', 'g', '{"max_deliveries": 5, "dead_letter": "dead"}')});
 repeat(45, q{PERFORM xadd_many('mail', array_fill('{"n": 1}'::streamfields, '{1000}')); COMMIT;

@@ -54,7 +54,7 @@ like((fill('views', ''))[1], qr/in memory, and \d{6,} bytes of 1 other stream\./
 is(error_in('shop', q{CALL run(100, $$SELECT add('log', 2000)$$)}), '', 'and leaves room as well');
 
 # More than is left, but not the cause.
-my $append = q{SELECT add('log', 100000) FROM generate_series(1, 30)};
+my $append = q{SELECT add('log', 3000000)};
 my $take = q{SELECT FROM xconsume('orders', 'billing', 'w', block => '1 min')};
 my $jobs = q{SELECT dead, waiting + retrying FROM queues WHERE stream = 'orders'};
 my $error;
@@ -88,8 +88,8 @@ is(shop(q{SELECT deliveries FROM xpending('orders', 'billing')}), 1, 'other reas
 $holder->query_safe('COMMIT');
 $holder->quit;
 is(error_in('web', q{CALL fold(); SELECT add('clicks', 40000)}), '', 'the stream recovers');
-like(error_in('shop', "BEGIN; $take; SELECT add('log', 100000) FROM generate_series(1, 300)"),
-	qr/smaller transactions/, 'a job can be too large by itself');
+like(error_in('shop', "BEGIN; $take; SELECT add('log', 30000000)"),
+	qr/A single entry must fit/, 'a job can be too large by itself');
 is(shop(qq{SELECT FROM xreadgroup('orders', 'billing', 'w'); $jobs}) =~ s/^\s+//r, '1|0',
 	'which does cost an attempt');
 

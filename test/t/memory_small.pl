@@ -140,7 +140,7 @@ for my $end ('NULL', 'COMMIT')
 		BEGIN
 			FOR i IN 1..10 LOOP
 				BEGIN
-					PERFORM stream.xadd('huge', '*', 'v', repeat('v', 2000000)) FROM generate_series(1, 10);
+					PERFORM stream.xadd('huge', '*', 'v', repeat('v', n * 2000000)) FROM unnest('{1,1,1,10}'::int[]) n;
 					RAISE 'it was accepted';
 				EXCEPTION WHEN out_of_memory THEN
 				END;

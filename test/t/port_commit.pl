@@ -122,7 +122,7 @@ is($client->call('DEL', @keys), $streams, 'DEL outside MULTI drops and counts th
 is($client->call('DBSIZE'), ":0\r\n", 'none is left');
 
 my $error = ($node->psql('postgres',
-	q{SELECT stream.xadd('large', stream.fields('v', repeat('v', 1000000)))}))[2];
+	q{SELECT stream.xadd('large', stream.fields('v', repeat('v', 1100000)))}))[2];
 like($error, qr/DETAIL:  The slots of \d+ dropped streams.*HINT:  Restart/s,
 	'an error names the memory that they have left behind');
 
