@@ -103,7 +103,8 @@ recover_catalog_register(const Pend *p, TransactionId xid)
 		p->ss->state = SS_PROVISIONAL;
 		p->ss->creator = xid;
 	}
-	part->dropping = part->exclusive = p->dropped;
+	part->dropping = p->dropped;
+	strm_part_set_exclusive(p->ss, p->part, p->dropped);
 	part->keeps_alive = !p->dropped;
 }
 
