@@ -4,7 +4,9 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 import { mock } from 'node:test';
 import { add, addMany, schedule } from 'pg-stream-worker';
-import { errors, finished, pool, start, stream, test, until, value } from './worker_harness.mjs';
+import {
+	column, errors, finished, never, pool, start, stream, test, until,
+} from './worker_harness.mjs';
 
 const storage = new AsyncLocalStorage();
 
@@ -33,28 +35,24 @@ for (const options of [{}, { concurrency: 3, timeout: '1 minute' }, { transactio
 	});
 }
 
-await test("a schedule's data finds its store at each slot", async () => {
-	const seen = [];
-	const data = () => {
-		seen.push(storage.getStore());
-		storage.enterWith('a customer');
-		return 1;
-	};
-	const running = storage.run('own', () => schedule(pool, stream, 'job', { every: '1s', data }));
+await test('data may be async, and is reported if it rejects or hangs', async () => {
+	const results = [
+		() => Promise.reject(new Error('declined')), never, async () => 1,
+		() => ({ then: (resolve) => resolve(2) })];
+	const payloads = () =>
+		column('SELECT stream.unpack_text(fields) FROM stream.xrange($1)', stream);
+	const { setTimeout: realTimeout } = globalThis;
+	const timers = mock.method(globalThis, 'setTimeout', (callback, ms, ...rest) =>
+		realTimeout(callback, ms === 9500 ? 100 : ms, ...rest));
+	const running = schedule(pool, stream, 'job', {
+		every: '1s', onError: ({ message }) => errors.push(message),
+		data: () => results.length > 0 ? results.shift()() : 3,
+	});
 
-	await until(() => seen.length >= 2).finally(() => running.stop());
-	assert.deepEqual(seen.slice(0, 2), ['own', 'own']);
-});
-
-await test('data that returns a promise adds no job, and its rejection ends nothing', async () => {
-	const results = [() => Promise.reject(new Error('late')), () => ({ then() {} })];
-	const running = results.map((data, n) => schedule(pool, stream, `job${n}`,
-		{ every: '1s', data, onError: ({ message }) => { errors[n] = message; } }));
-
-	await until(async () => (errors[0] && errors[1]) ||
-		await value('SELECT stream.xlen($1)', stream) > 0)
-		.finally(() => Promise.all(running.map((each) => each.stop())));
-	assert.deepEqual(errors, Array(2).fill('data must not be async; do such work in the handler'));
+	await until(async () => (await payloads()).length >= 2).finally(() => running.stop());
+	timers.mock.restore();
+	assert.deepEqual([(await payloads()).slice(0, 2), errors],
+		[[1, 2], ['declined', 'data has taken too long; do slow work in the handler']]);
 });
 
 await test('if onError fails, both errors are logged and the worker goes on', async () => {

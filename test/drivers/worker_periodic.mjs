@@ -65,7 +65,7 @@ await scenario('bad arguments are refused at the call', async () => {
 		[{}, /either/], [{ every: '1h', cron: '* * * * *' }, /either/], [{ every: 60 }, /a second/],
 		[{ every: '1h', timeZone: 'UTC' }, /needs cron/], [{ every: '1h', tz: 'UTC' }, /unknown/],
 		[{ cron: '* * * * *', timeZone: 'Mars' }, /time zone/], [MINUTELY, /colon/, 'a:b'],
-		[{ every: '1h', data: 1n }, /BigInt/], [{ every: '1h', data: async () => 1 }, /async/],
+		[{ every: '1h', data: 1n }, /BigInt/],
 	]) assert.throws(() => running.push(schedule(pool, stream, name, options)), message, options.cron);
 	running.push(schedule(pool, stream, 'job', MINUTELY));
 	assert.throws(() => schedule(pool, stream, 'job', MINUTELY), /already runs/);

@@ -23,6 +23,9 @@ const LONGEST_SLEEP_MS = 60_000;
 const FIRST_RETRY_MS = 1000;
 const STOP_TIMEOUT_MS = 2000;
 
+// The server would end the transaction a little later.
+const DATA_TIMEOUT_MS = 9500;
+
 // The read must see the lock's previous holder, and a frozen process must not keep the lock.
 const BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED;
 	SET LOCAL idle_in_transaction_session_timeout = '10s'`;
@@ -38,8 +41,9 @@ export interface ScheduleOptions<Data = unknown> {
 	cron?: string;
 	/** The IANA time zone of `cron`.  Default UTC. */
 	timeZone?: string;
-	/** The payload, or a function that returns it at once.  Default `{ name, slot }`. */
-	data?: (unknown extends Data ? NonNullable<unknown> | null : Data) | ((slot: Date) => Data);
+	/** The payload, or a quick function, which may be async.  Default `{ name, slot }`. */
+	data?: (unknown extends Data ? NonNullable<unknown> | null : Data) |
+		((slot: Date) => Data | PromiseLike<Data>);
 	/** Called with each error after startup.  The schedule keeps trying. */
 	onError?: (error: unknown) => unknown;
 }
@@ -100,17 +104,13 @@ function payloadOf(name: string, { data }: ScheduleOptions): (slot: Date) => unk
 		toJson(data); // fails now rather than at the first slot
 		return () => data;
 	}
-	const refusal = new TypeError('data must not be async; do such work in the handler');
-
-	if (data.constructor.name === 'AsyncFunction') throw refusal;
 	const compute = isolated(data as (slot: Date) => unknown);
 
-	return (slot) => {
-		const payload = compute(slot);
+	return async (slot) => {
+		const payload = Promise.resolve(compute(slot));
 
-		if (typeof (payload as PromiseLike<unknown> | null)?.then !== 'function') return payload;
-		if (payload instanceof Promise) payload.catch(ignore); // it must not end the process
-		throw refusal;
+		if (await within(DATA_TIMEOUT_MS, payload)) return payload;
+		throw new Error('data has taken too long; do slow work in the handler');
 	};
 }
 
@@ -195,7 +195,7 @@ class Ticker {
 		}
 		const slot = latestSlot(slots, Math.max(since, state.last), now);
 
-		if (slot) await addJob(this.payload(new Date(slot)));
+		if (slot) await addJob(await this.payload(new Date(slot)));
 		if (slot || first || changed) {
 			await query(db, WRITE, [key, toJson({ definition, since, last: slot ?? state.last })]);
 		}
