@@ -17,6 +17,7 @@ import release
 import stall
 import standby
 import steady
+import windows
 from meters import Meter
 from servers import RESULTS, pg_config, postgres, version
 
@@ -25,7 +26,7 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "storage": list(costs.storage()), "finding": list(finding.finding()),
           "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
           "dashboards": list(dashboards.dashboards()), "release": list(release.release()),
-          "preload": list(preload.preload())}
+          "preload": list(preload.preload()), "windows": list(windows.windows())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
          "port_consume": port.consume, "port_crowd": port.crowd, "port_roles": port.roles,

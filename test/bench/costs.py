@@ -33,6 +33,14 @@ class Cost:
     target: float | None = None
 
 
+@dataclass(frozen=True)
+class Budget:
+    allowed: int
+
+    def measure(self, label: str) -> float:
+        return self.allowed
+
+
 def stream_add(arguments: str, setup: Script = stream(1000), value: str = EVENT) -> Instructions:
     return Instructions(setup, (f"SELECT xadd('q', {arguments})",), parameter=value, progress=ADDED)
 
@@ -349,6 +357,12 @@ def typed_json() -> Iterator[Cost]:
             yield Cost(f"{work}_{column}", ours, "table", theirs, targets.get(f"{work}_{column}"))
         yield Cost(f"typed_range_{column}", scanned,
                    "table", Instructions(rows, ("SELECT * FROM q ORDER BY id LIMIT 1000",), 3))
+
+    # A queue of xqueue keeps its finished jobs.
+    ours, theirs = whole_life("json")
+    ours = replace(ours, setup=("SELECT xqueue('q', 'g')",))
+    yield Cost("typed_life_queue", ours, "table", theirs, 0.6)
+    yield Cost("typed_life_budget", ours, "budget", Budget(27_000), 1)
 
 
 def instructions() -> Iterator[Cost]:

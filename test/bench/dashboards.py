@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any, Iterator
 
-from costs import Cost
+from costs import Budget, Cost
 from meters import NO_BACKGROUND_WORK, ON_REQUEST, checked, collect, counter
 from servers import RUN, Session, connect, postgres
 
@@ -123,14 +123,6 @@ class Panel:
     def measure(self, label: str) -> float:
         cost = instructions(self.query, self.source)
         return cost - instructions(self.query, self.minus) if self.minus else cost
-
-
-@dataclass(frozen=True)
-class Budget:
-    allowed: int
-
-    def measure(self, label: str) -> float:
-        return self.allowed
 
 
 def dashboards() -> Iterator[Cost]:
