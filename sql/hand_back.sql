@@ -68,6 +68,38 @@ BEGIN
 	END LOOP;
 END $$;
 
+-- The successes of a busy tenant do not double the batches of another tenant's slow jobs.  That
+-- tenant gets past them, however many they are.
+DO $$
+DECLARE
+	job record;
+	waits boolean;
+	starved int[] = '{}';
+BEGIN
+	FOR slow IN 1..6 LOOP
+		CALL pg_temp.start('{"fair_key": "tenant"}', slow, slow);
+		PERFORM xadd('back', fields('tenant', (n > 1)::int)) FROM generate_series(1, 2000) n;
+		COMMIT;
+		waits = true;
+		FOR i IN 1..200 LOOP
+			FOR job IN SELECT * FROM xconsume('back', 'g', 'c', count => 20) LOOP
+				IF (job.fields->>'slow')::boolean THEN
+					PERFORM xnack('back', 'g', 'SILENT', job.id, delay => '1ms');
+					PERFORM pg_temp.work_for('3ms');
+					EXIT;
+				END IF;
+				waits = waits AND job.fields->>'tenant' <> '0';
+			END LOOP;
+			COMMIT;
+			EXIT WHEN NOT waits;
+		END LOOP;
+		IF waits THEN
+			starved = starved || slow;
+		END IF;
+	END LOOP;
+	RAISE NOTICE 'starved behind so many slow jobs: %', starved;
+END $$;
+
 -- Reads of 1000, whose jobs are snoozed for good.  For each letter, one job succeeds (s), is handed
 -- back (h), both (b) or neither (-).  Returns the size of each batch.
 CREATE PROCEDURE pg_temp.read(steps text, INOUT sizes int[] = '{}') LANGUAGE plpgsql AS $$
