@@ -123,9 +123,9 @@ is(scalar(() = crash_files($primary)), 1, 'nor does a crash elsewhere, after an 
 sub crash_once
 {
 	my ($node) = @_;
+	my $sql = "SET stream.test_point = 'abort:replay-set-$number{sound}'; TABLE streams";
 
-	return crash_by($node, sub {
-		sqlstate($node, "SET stream.test_point = 'abort:replay-set-$number{sound}'; TABLE streams") });
+	return crash_by($node, sub { sqlstate($node, $sql) });
 }
 
 for my $node ($primary, $standby)
