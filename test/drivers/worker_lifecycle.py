@@ -227,7 +227,7 @@ def a_schedule_without_the_privilege_fails_at_startup(stream: str) -> None:
 def bad_schedules_are_refused_at_once(stream: str) -> None:
     for options in ({}, {"every": 1, "cron": "* * * * *"}, {"every": 0.5}, {"every": "5"},
                     {"cron": 5}, {"every": 1, "time_zone": "UTC"}, {"every": 1, "data": {1}},
-                    {"every": 1, "data": asyncio.wait}, {"cron": "* * * * *", "time_zone": "Mars"}):
+                    {"cron": "* * * * *", "time_zone": "Mars"}):
         expect.assertRaises((TypeError, ValueError), scheduling, stream, **options)
     for name in "p", "", "a:b", None:
         expect.assertRaises(ValueError, scheduling(stream, every=1).schedule, stream, name, every=2)
@@ -236,8 +236,11 @@ def bad_schedules_are_refused_at_once(stream: str) -> None:
 @test()
 def cron_has_the_slots_that_node_has(stream: str) -> None:
     require("croniter")
-    with open(f"{os.environ['STREAM_TREE']}/test/drivers/periodic_slots.json") as file:
-        table = json.load(file)
+    table = {"slots": [], "refused": []}
+    for name in "slots", "syntax":
+        with open(f"{os.environ['STREAM_TREE']}/test/drivers/periodic_{name}.json") as file:
+            for kind, cases in json.load(file).items():
+                table[kind] += cases
     march = {"cron": "0 0 */5 * *", "zone": "UTC", "after": "2027-02-27T00:00Z",
              "next": ["2027-03-01T00:00Z", "2027-03-06T00:00Z"]}
     for row in march, *table["slots"]:

@@ -2,13 +2,17 @@
 
 import asyncio
 import contextlib
+import io
+import os
 import sys
+import threading
 import unittest.mock
 from datetime import timedelta
 from typing import Any, Iterator
 
 import django.conf
 import psycopg
+import sentry_sdk
 from asgiref.sync import sync_to_async
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
@@ -19,6 +23,7 @@ from django.tasks.exceptions import InvalidTask
 from django.test import override_settings
 from django.utils import timezone
 from pg_stream_worker import Fatal, Snooze, add_many
+from pg_stream_worker._errors import TimedOut
 from worker_harness import (QUICK, administer, db, expect, main, rows, test, until, until_drained,
                             written)
 
@@ -36,6 +41,7 @@ if __name__ == "__main__":      # a worker cannot import tasks from __main__
     sys.exit()
 
 results: list[Any] = []
+actions: dict[str, Any] = {}
 errors: list[Exception] = []        # for the next attempts to raise
 
 
@@ -56,8 +62,33 @@ async def note_async(context: Any, value: Any, then: str | None = None) -> Any:
     return await sync_to_async(note.func)(context, value, then)
 
 
+@task(priority=7)
+def act(name: str) -> None:
+    actions[name]()
+
+
 def plain() -> None:
     pass
+
+
+@contextlib.contextmanager
+def finishing(queue: str) -> Iterator[list[Any]]:
+    """Yields the results of task_finished.  Its receiver also writes their status."""
+    def receive(task_result: Any, **_: Any) -> None:
+        connection.cursor().execute("INSERT INTO done VALUES (%s, %s)",
+                                    [f"{queue} status", str(task_result.status)])
+        seen.append(task_result)
+
+    seen: list[Any] = []
+    signals.task_finished.connect(receive)
+    try:
+        yield seen
+    finally:
+        signals.task_finished.disconnect(receive)
+
+
+def outcomes(seen: list[Any]) -> list[Any]:
+    return [(each.status, *(error.exception_class for error in each.errors)) for each in seen]
 
 
 @contextlib.contextmanager
@@ -70,14 +101,15 @@ def configured(*queues: str, **options: Any) -> Iterator[Any]:
         yield note.using(queue_name=queues[0]) if queues else note
 
 
-def work(*queues: str, first: Any = lambda: True) -> None:
+def work(*queues: str, first: Any = lambda: True,
+         on_error: Any = lambda error, id: id or print("#", error)) -> None:
     async def run() -> None:
         async with worker:
             await asyncio.to_thread(until, first)
             for queue in queues:
                 await asyncio.to_thread(until_drained, f"tasks:{queue}")
 
-    worker = backend.worker(on_error=lambda error, id: id or print("#", error))
+    worker = backend.worker(on_error=on_error)
     asyncio.run(run())
 
 
@@ -144,6 +176,149 @@ def a_task_is_retried_and_sends_signals(queue: str, transactional: bool, is_asyn
     expect.assertEqual(written(queue), ["a 1"] * 2 * (not transactional) + ["a 2"])
     expect.assertEqual(
         seen, ["READY", "RUNNING", "RUNNING", "FAILED", KeyError, "RUNNING", "SUCCESSFUL", "a"])
+
+
+@test(transactional=[False, True], end=["returns", "raises"])
+def a_task_fails_at_its_timeout_and_only_then(queue: str, transactional: bool, end: str) -> None:
+    def overrun() -> None:
+        threads.append(threading.current_thread())
+        go.wait()
+        if end == "raises":
+            raise KeyError
+
+    go, threads, actions[queue] = threading.Event(), [], overrun
+    with finishing(queue) as seen, configured(queue, transactional=transactional, timeout="1s",
+                                              policy={"max_deliveries": 1}):
+        act.using(queue_name=queue).enqueue(queue)
+        work(first=lambda: seen)
+        go.set()
+        threads[0].join()
+    expect.assertEqual((outcomes(seen), written(f"{queue} status")),
+                       ([("FAILED", TimedOut)], ["FAILED"]))
+
+
+@test(fault=["exception", "constraint", "swallowed error", "commit", "none"])
+def a_receiver_learns_whether_the_task_commits(queue: str, fault: str) -> None:
+    """With the fault "commit", it is the receiver's own write that a deferred trigger refuses."""
+    def run() -> None:
+        connection.cursor().execute("INSERT INTO done VALUES (%s, 'task')", [queue])
+        if fault == "exception":
+            raise KeyError
+        if fault == "constraint":
+            connection.cursor().execute(f"INSERT INTO {queue} VALUES (1), (1)")
+        if fault == "swallowed error":
+            with contextlib.suppress(psycopg.Error):
+                connection.connection._loan.lend().execute("SELECT 1 / 0")
+
+    db.execute(f"""CREATE TABLE {queue}(n int UNIQUE DEFERRABLE INITIALLY DEFERRED);
+        CREATE FUNCTION {queue}() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no''; END';
+        CREATE CONSTRAINT TRIGGER {queue} AFTER INSERT ON done INITIALLY DEFERRED FOR EACH ROW
+            WHEN ({fault == "commit"} AND NEW.value = 'SUCCESSFUL') EXECUTE FUNCTION {queue}()""")
+    actions[queue] = run
+    with finishing(queue) as seen, configured(queue, transactional=True,
+                                              policy={"max_deliveries": 1}):
+        act.using(queue_name=queue).enqueue(queue)
+        work(queue)
+    db.execute(f"DROP TRIGGER {queue} ON done")
+    expect.assertEqual(outcomes(seen), {
+        "exception": [("FAILED", KeyError)], "none": [("SUCCESSFUL",)],
+        "constraint": [("FAILED", psycopg.errors.UniqueViolation)],
+        "swallowed error": [("FAILED", psycopg.errors.InFailedSqlTransaction)],
+        "commit": [("SUCCESSFUL",), ("FAILED", psycopg.errors.RaiseException)]}[fault])
+    expect.assertEqual(written(queue) + written(f"{queue} status"),
+                       ["task", "SUCCESSFUL"] if fault == "none" else ["FAILED"])
+
+
+@test()
+def drain_also_sends_a_failure_after_the_rollback(queue: str) -> None:
+    with finishing(queue), configured(queue, transactional=True) as each, transaction.atomic():
+        errors.append(KeyError())
+        each.enqueue("a")
+        with expect.assertLogs("django.tasks", "ERROR") as logged:
+            expect.assertRaises(KeyError, backend.drain)
+    expect.assertEqual((written(queue), written(f"{queue} status")), ([], ["FAILED"]))
+    expect.assertIs(logged.records[0].exc_info[0], KeyError)
+
+
+@test(transactional=[False, True])
+def stop_timeout_cuts_a_task_off_and_says_so(queue: str, transactional: bool) -> None:
+    go, threads = threading.Event(), []
+    actions[queue] = lambda: (threads.append(threading.current_thread()), go.wait())
+    with (finishing(queue) as seen, expect.assertLogs("pg_stream_worker") as logged,
+          configured(queue, transactional=transactional, stop_timeout="100ms")):
+        act.using(queue_name=queue).enqueue(queue)
+        work(first=lambda: threads)
+        go.set()
+        threads[0].join()
+    id, = rows("SELECT id::text FROM stream.xrange(%s)", f"tasks:{queue}")
+    expect.assertEqual(([record.getMessage() for record in logged.records], seen), ([
+        f'group "django" of stream "tasks:{queue}": stop_timeout (0.1 s) has passed, so these '
+        f"jobs are cut off: {id}"], []))
+
+
+@test(kind=["payload", "function", "coroutine function"])
+def a_scheduled_task_keeps_its_priority(queue: str, kind: str) -> None:
+    async def later(slot: Any) -> Any:
+        return data
+
+    async def run() -> None:
+        async with worker:
+            await asyncio.to_thread(until, lambda: len(seen) > 1)
+
+    data, actions[queue] = {"task": "worker_tasks.act", "args": [queue]}, plain
+    with finishing(queue) as seen, configured(queue):
+        worker = backend.worker()
+        add_many(db, f"tasks:{queue}", [data])
+        worker.schedule(f"tasks:{queue}", "p", every=1, data={
+            "payload": data, "function": lambda slot: data, "coroutine function": later}[kind])
+        asyncio.run(run())
+    expect.assertEqual([each.task.priority for each in seen[:2]], [7, 7])
+    expect.assertEqual(rows("SELECT fields ->> 'rank' FROM stream.xrange(%s, count => 2)",
+                            f"tasks:{queue}"), [None, "-7"])
+
+
+@test(transactional=[False, True])
+def each_task_has_its_own_scope_in_sentry(queue: str, transactional: bool) -> None:
+    """Django and the worker both log a failure, so it may have two events."""
+    def run(user: str) -> None:
+        if user != "nobody":
+            sentry_sdk.set_user({"id": user})
+            sentry_sdk.add_breadcrumb(category="shop", message=user)
+        raise KeyError(user)
+
+    events = []
+    sentry_sdk.init(before_send=lambda event, hint: events.append(event), spotlight=False,
+                    dsn="http://key@127.0.0.1/1", auto_enabling_integrations=False, release="test")
+    with configured(queue, transactional=transactional, policy={"max_deliveries": 1}):
+        for user in "ada", "nobody", "bob":
+            actions[user] = lambda user=user: run(user)
+            act.using(queue_name=queue).enqueue(user)
+        work(queue, on_error=None)
+    sentry_sdk.get_global_scope().set_client(None)
+    expect.assertEqual({
+        (event["exception"]["values"][-1]["value"], event.get("user", {}).get("id"),
+         *(b["message"] for b in event["breadcrumbs"]["values"] if b["category"] == "shop"))
+        for event in events
+    }, {("'ada'", "ada", "ada"), ("'nobody'", None), ("'bob'", "bob", "bob")})
+
+
+@test()
+def check_names_a_missing_or_outdated_extension(queue: str) -> None:
+    def check(*arguments: str) -> str:
+        call_command("check", *arguments, stdout=(output := io.StringIO()), stderr=output)
+        return output.getvalue()
+
+    administer(f"CREATE DATABASE {queue} TEMPLATE template0")
+    connection.close()
+    with (unittest.mock.patch.dict(connection.settings_dict, NAME=queue), configured(queue),
+          psycopg.connect(dbname=queue, user=os.environ["ADMIN"], autocommit=True) as admin,
+          contextlib.closing(connection)):
+        expect.assertRegex(check("--database=default"), "(?s)W001.*lacks.*CREATE EXTENSION")
+        expect.assertNotIn("W001", check() + check("--database=lite"))
+        admin.execute("CREATE EXTENSION stream")
+        expect.assertIn("no issues", check("--database=default"))
+        admin.execute("UPDATE pg_extension SET extversion = '0.6.0' WHERE extname = 'stream'")
+        expect.assertRegex(check("--database=default"), "(?s)W002.*has 0.6.0.*ALTER EXTENSION")
 
 
 @test()

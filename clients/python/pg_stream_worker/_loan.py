@@ -96,11 +96,13 @@ def lending(loan: "Loan | None") -> Iterator[Any]:
 
 
 class Loan:
-    """One attempt's use of a connection."""
+    """One attempt's use of a connection.  Its handles have cursors of that class, or plain ones."""
 
-    def __init__(self, connection: Any) -> None:
+    def __init__(self, connection: Any, cursor: type | None = None) -> None:
         check_psycopg()
         self.connection = connection
+        self.is_async = isinstance(connection, psycopg.AsyncConnection)
+        self.cursor = cursor or (psycopg.AsyncCursor if self.is_async else psycopg.Cursor)
         self.ended = False
         self.misuse: Exception | None = None    # it fails the attempt, even if it is caught
         self.history = History()
@@ -124,12 +126,11 @@ class Loan:
 
     def lend(self, autocommit: bool = True) -> Any:
         """Without autocommit, the handle's first statement opens a nested transaction."""
-        is_async = isinstance(self.connection, psycopg.AsyncConnection)
-        handle: Any = object.__new__(AsyncLent if is_async else Lent)
+        handle: Any = object.__new__(AsyncLent if self.is_async else Lent)
         vars(handle).update(
             vars(self.connection), _loan=self, _autocommit=autocommit, _num_transactions=0,
             _adapters=self.connection.adapters, row_factory=tuple_row, _savepoint_names=set(),
-            cursor_factory=translating(psycopg.AsyncCursor if is_async else psycopg.Cursor))
+            cursor_factory=translating(self.cursor))
         return handle
 
     def connect(self) -> Any:
@@ -397,6 +398,6 @@ class Translating:
             "" if BEGIN.fullmatch(sql) or END.fullmatch(sql) else query, *args, **kwargs)
 
 
-@functools.cache
+@functools.lru_cache    # OpenTelemetry has a class for each connection
 def translating(cursor: type) -> type:
     return type(cursor.__name__, (Translating, cursor), {})

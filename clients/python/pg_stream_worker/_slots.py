@@ -1,7 +1,7 @@
 """The times at which a periodic job is due, in milliseconds since 1970.
 
 Node's library must compute the same slots.  Cron parsers differ in their extensions and in their
-rules for daylight saving time, so the parser gets only the common syntax, and only wall-clock time.
+rules for daylight saving time, so the parser gets only lists of numbers, and only wall-clock time.
 """
 
 import importlib
@@ -66,7 +66,7 @@ def cron_slots(cron: str, time_zone: str) -> Slots:
         return [(time + days).astimezone(zone).utcoffset() or timedelta() for days in (-DAY, DAY)]
 
     def ask(wall: datetime) -> datetime:
-        return cast(datetime, parser.croniter(" ".join(fields), wall).get_next(datetime))
+        return cast(datetime, parser.croniter(lists, wall).get_next(datetime))
 
     def next_wall(wall: datetime) -> datetime:
         """Looking for 30 February, croniter 1.3 passes 1 March, so ask again for the new month."""
@@ -84,7 +84,8 @@ def cron_slots(cron: str, time_zone: str) -> Slots:
             instants = [first, second] if second > first and fields[1] == "*" else [first]
             found += [each for each in instants if each > after]
 
-    fields = checked_fields(cron)
+    fields = cron.lower().split()
+    lists = as_lists(cron, fields)
     try:
         zone = timezone.utc if time_zone == "UTC" else zoneinfo.ZoneInfo(time_zone)
     except (KeyError, OSError, TypeError, ValueError):
@@ -101,23 +102,33 @@ def cron_slots(cron: str, time_zone: str) -> Slots:
     return Slots(f"cron {' '.join(fields)} {time_zone.lower()}", next_slot)
 
 
-def checked_fields(cron: str) -> list[str]:
-    if len(fields := cron.lower().split()) != len(FIELDS):
+def as_lists(cron: str, fields: list[str]) -> str:
+    """The same expression, in which each field is * or a list of numbers."""
+    if len(fields) != len(FIELDS):
         raise ValueError(f"cron expression {cron!r} must have five fields")
     if "*" not in (fields[2], fields[4]):
         raise ValueError(f"cron expression {cron!r} must have * as its day of the month or week")
+    lists = []
     for field, limits in zip(fields, FIELDS):
+        values: set[int] = set()
         for term in field.split(","):
-            if not is_portable(term, *limits):
+            if not (more := values_of(term, *limits)):
                 raise ValueError(f"cron expression {cron!r} has the invalid term {term!r}; use *, "
                                  "*/STEP, a value, or an ascending range with an optional /STEP")
-    return fields
+            values.update(more)
+        lists.append("*" if field == "*" else ",".join(map(str, sorted(values))))
+    return " ".join(lists)
 
 
-def is_portable(term: str, low: int, high: int, names: list[str]) -> bool:
+def values_of(term: str, low: int, high: int, names: list[str]) -> list[int]:
+    """An invalid term has none.  Sunday is 0 or 7; by name, it is 7 at the end of a range."""
     if not (match := TERM.fullmatch(term)):
-        return False
-    values = [int(each) if each.isdigit() else names.index(each) + low if each in names else -1
-              for each in match.group(1, 2, 4) if each]
-    return (values == sorted(set(values)) and all(low <= each <= high for each in values) and
-            0 < int(match[3] or 1) <= high - low + 1)
+        return []
+    ends = match[1] or match[4] or str(low), match[2] or match[4] or str(high)
+    first, last = (int(each) if each.isdigit() else names.index(each) + low if each in names else -1
+                   for each in ends)
+    if names is WEEKDAYS and ends[0] != ends[1] == "sun":
+        last = 7
+    if not (low <= first <= last <= high and 0 < (step := int(match[3] or 1)) <= high - low + 1):
+        return []
+    return [each % 7 if names is WEEKDAYS else each for each in range(first, last + 1, step)]

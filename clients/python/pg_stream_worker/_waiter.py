@@ -6,22 +6,20 @@ A wait cannot take another queue.  So xwake, on another connection, ends it, and
 import asyncio
 import contextlib
 import secrets
-from typing import Any, Callable, NamedTuple
+from typing import Callable, NamedTuple
 
 import psycopg
 
 from ._connections import Connections, back_off
 from ._group import Group, names_of
-from ._job import BaseJob
+from ._link import NoAnswer
+from ._reports import Reporter
 
 MAX_GROUPS = 10_000
 ANSWER_SECONDS = 20
 
 # A woken queue is usually back this soon, and then needs no xwake.
 RETURN_SECONDS = 0.01
-
-# Takes the source of an error, the error, and its job's id and the job, if there are any.
-Report = Callable[[object, BaseException, str | None, BaseJob[Any] | None], None]
 
 
 class Watch(NamedTuple):
@@ -30,7 +28,7 @@ class Watch(NamedTuple):
 
 
 class Waiter:
-    def __init__(self, connections: Connections, report: Report) -> None:
+    def __init__(self, connections: Connections, report: Reporter) -> None:
         self.connections = connections
         self.report = report
         self.idle: dict[Group, Watch] = {}
@@ -53,7 +51,7 @@ class Waiter:
                 ready = await self.wait()
             except Exception as error:
                 if str(error) != reported:
-                    self.report("the wait for jobs", error, None, None)
+                    self.report("the wait for jobs", error)
                 reported = str(error)
                 await back_off(failures := failures + 1)
                 continue
@@ -102,9 +100,12 @@ class Waiter:
             pause *= 2
 
     async def wake(self, group: Group, token: int) -> bool:
-        """An error needs no report: the wait ends by itself."""
-        with contextlib.suppress(psycopg.Error):
+        """After an error the wait ends by itself.  It would report any but a silent connection."""
+        try:
             async with self.connections.shared() as db:
                 rows = await db.query("SELECT stream.xwake(%s, %s, %s)", (*group.me[:2], token))
                 return bool(rows[0][0])
+        except psycopg.Error as error:
+            if isinstance(error, NoAnswer):
+                self.report("the wait for jobs", error)
         return False
