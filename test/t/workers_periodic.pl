@@ -29,13 +29,13 @@ sub query { return $node->safe_psql('guide', "SET ROLE app; $_[0]") }
 
 sub start
 {
-	return map { start_program($env, "reports.$_") } @_;
+	return map { start_program($env, "digests.$_") } @_;
 }
 
 sub slots
 {
 	return query(qq{SELECT string_agg(substr(fields->>'slot', 12), ' ' ORDER BY id)
-		FROM stream.xrange('reports') WHERE fields->>'name' = '$_[0]'}) =~ s/:00\.000Z//gr;
+		FROM stream.xrange('digests') WHERE fields->>'name' = '$_[0]'}) =~ s/:00\.000Z//gr;
 }
 
 # Sets the clock to a second before the following slot, so the processes keep looking at it.
@@ -50,13 +50,18 @@ sub pass_slot
 
 set_clock(109, 59);
 query((recipe($heading, 'sql'))[0]);
-append_to_file("$dir/reports.mjs", (recipe($heading, 'js'))[0]);
-append_to_file("$dir/reports.py", (recipe($heading, 'python'))[0]);
+append_to_file("$dir/digests.mjs", (recipe($heading, 'js'))[0]);
+append_to_file("$dir/digests.py", (recipe($heading, 'python'))[0]);
+
+my $stopped = (recipe('Finding a stopped schedule', 'sql'))[0];
+
+is(query($stopped), "digests:periodic:daily\ndigests:periodic:live", 'schedules that never ran');
 
 # Each language catches up from the state that the other has left.
 my @programs = start('mjs');
 wait_for { query(q{SELECT count(*) FROM stream.streams WHERE stream::text ~ ':periodic:'}) == 2 }
 'both schedules';
+is(query($stopped), '', 'new schedules have not stopped');
 end_program(pop @programs, 'KILL');
 for ([ py => 120 ], [ mjs => 140 ])
 {
@@ -89,5 +94,9 @@ end_program($_, 'KILL') for @programs;
 is(slots('live'), '02:00 02:20 02:25 02:30 02:35 03:00 03:05',
 	'one job per slot across languages, kills and a server crash');
 is(slots('daily'), '02:00', 'and one at three in Berlin');
+
+is(query($stopped), '', 'nor have running ones');
+set_clock(200, 59);
+is(query($stopped), 'digests:periodic:live', 'a schedule that has missed its gap');
 
 done_testing();
