@@ -1,20 +1,26 @@
-# The Python library with Django 6, FastAPI, OpenTelemetry and Sentry, installed from its wheel.
+# The Python library with Django 6, memcached, FastAPI, OpenTelemetry and Sentry, from its wheel.
 # STREAM_PYTHON comes from "test/conda-python.sh frameworks", so no test may be left out.
 use strict;
 use warnings FATAL => 'all';
 
 use StreamTest;
 use Test::More;
-use Workers qw(install_clients owned_database start_program output end_program);
+use Workers qw(install_clients owned_database start_program output await_output end_program);
 
 # Each program, and a text that selects among its tests.
-my %parts = (guides => '', tasks => '', lifecycle => '', rollbacks => 'atomic');
+my %parts = (calls => '', guides => '', lifecycle => '', project => '', rollbacks => 'atomic',
+	tasks => '');
 my $node = stream_node('frameworks');
+my %nodes = (project => stream_node('project'));
 
 install_clients();
 
-my %programs = map { ($_ => start_program(owned_database($node, $_), "worker_$_.py", $parts{$_})) }
-  sort keys %parts;
+my %programs = map {
+	($_ => start_program(owned_database($nodes{$_} // $node, $_), "worker_$_.py", $parts{$_}))
+} sort keys %parts;
+
+await_output($programs{project}, qr/^# restart the server/m);
+$nodes{project}->restart;
 
 for my $part (sort keys %parts)
 {
