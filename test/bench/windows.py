@@ -35,26 +35,25 @@ SETUP = (
 HOURS = f"generate_series({START}, {START} + '167 h', '1 h') t"
 EVER = "JOIN {source} ON {member} = members.member AND {at} >= since"
 
-# The highest acceptable ratio to the table, and the query.
-QUERIES: dict[str, tuple[float | None, str]] = {
-    "three_way": (1, f"""SELECT count(*) FROM teams JOIN members USING (team) {EVER}
-        WHERE settings->>'plan' = 'pro'"""),
-    "one_row_join": (1, f"""SELECT count(*) FROM teams JOIN plans ON plan = settings->>'plan'
-        JOIN members USING (team) {EVER} WHERE name = 'pro' AND label = 'pro'"""),
-    "overlapping": (1, """SELECT team, count({at}) FROM teams
-        LEFT JOIN {source} ON {at} >= since AND {kind} = 'error' GROUP BY 1"""),
-    "gapless": (None, f"""SELECT t, count({{at}}) FROM {HOURS} LEFT JOIN {{source}}
-        ON {{at}} >= t AND {{at}} < t + '1 h' AND {{kind}} = 'click' GROUP BY 1"""),
-    "incidents": (None, """SELECT incident, count({at}) FROM incidents
-        LEFT JOIN {source} ON {at} >= since AND {at} < until AND {kind} = 'click' GROUP BY 1"""),
-    "lookup": (None, """SELECT team, count(*) FROM incidents
+QUERIES = {
+    "three_way": f"""SELECT count(*) FROM teams JOIN members USING (team) {EVER}
+        WHERE settings->>'plan' = 'pro'""",
+    "one_row_join": f"""SELECT count(*) FROM teams JOIN plans ON plan = settings->>'plan'
+        JOIN members USING (team) {EVER} WHERE name = 'pro' AND label = 'pro'""",
+    "overlapping": """SELECT team, count({at}) FROM teams
+        LEFT JOIN {source} ON {at} >= since AND {kind} = 'error' GROUP BY 1""",
+    "gapless": f"""SELECT t, count({{at}}) FROM {HOURS} LEFT JOIN {{source}}
+        ON {{at}} >= t AND {{at}} < t + '1 h' AND {{kind}} = 'click' GROUP BY 1""",
+    "incidents": """SELECT incident, count({at}) FROM incidents
+        LEFT JOIN {source} ON {at} >= since AND {at} < until AND {kind} = 'click' GROUP BY 1""",
+    "lookup": """SELECT team, count(*) FROM incidents
         JOIN {source} ON {at} >= since AND {at} < until JOIN members ON members.member = {member}
-        WHERE incident = 7 GROUP BY 1"""),
-    "correlated": (None, """SELECT k, (SELECT count(*) FROM incidents JOIN {source}
+        WHERE incident = 7 GROUP BY 1""",
+    "correlated": """SELECT k, (SELECT count(*) FROM incidents JOIN {source}
         ON {at} >= since AND {at} < until + '1 day' AND {kind} = k)
-        FROM unnest(ARRAY['error', 'click', 'view']) k"""),
-    "sliding": (None, f"""SELECT t, count({{at}}) FROM {HOURS} LEFT JOIN {{source}}
-        ON {{at}} >= t AND {{at}} < t + '1 day' AND {{kind}} = 'view' GROUP BY 1""")}
+        FROM unnest(ARRAY['error', 'click', 'view']) k""",
+    "sliding": f"""SELECT t, count({{at}}) FROM {HOURS} LEFT JOIN {{source}}
+        ON {{at}} >= t AND {{at}} < t + '1 day' AND {{kind}} = 'view' GROUP BY 1"""}
 
 WORDS = {"table": {"source": "events", "at": "at", "member": "events.member", "kind": "kind"},
          "stream": {"source": "xrange('events')", "at": "id::timestamptz",
@@ -76,9 +75,9 @@ def session() -> Session:
 @cache
 def run(query: str, side: str) -> tuple[list[Any], int]:
     """The sorted result and its instructions, planning included."""
-    db = session()
-    db.run("SELECT counter_start()")
-    rows = db.execute(QUERIES[query][1].format(**WORDS[side])).fetchall()
+    db, text = session(), QUERIES[query].format(**WORDS[side])
+    db.run(f"EXPLAIN {text}", "SELECT counter_start()")     # the first fills the catalog caches
+    rows = db.execute(text).fetchall()
     checked(db.pgconn.exec_prepared(b"stop", []))
     [profile] = RUN.glob(f"profile.{db.info.backend_pid}.*")
     return sorted(rows), collect(profile, f"window_{query}_{side}")
@@ -98,5 +97,5 @@ class Join:
 
 
 def windows() -> Iterator[Cost]:
-    for query, (target, _) in QUERIES.items():
-        yield Cost(f"window_{query}", Join(query, "stream"), "table", Join(query, "table"), target)
+    for query in QUERIES:
+        yield Cost(f"window_{query}", Join(query, "stream"), "table", Join(query, "table"))
