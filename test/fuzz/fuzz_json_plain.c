@@ -43,7 +43,7 @@ pack_member(JsonSpan *json, JsonSpan *name, uint8_t *to)
 
 /* Returns the number of plain members at the start of the text. */
 static int
-compare(const char *text, size_t len, size_t room)
+compare(const char *source, size_t len, size_t room)
 {
 	static uint8_t expected[AMPLE];
 	char	   *in = malloc(len);
@@ -56,7 +56,7 @@ compare(const char *text, size_t len, size_t room)
 	bool		at_end;
 
 	MUST(in != NULL && out != NULL);
-	memcpy(in, text, len);
+	memcpy(in, source, len);
 	at_end = json_pack_plain(&fast, &names, &to, out + room);
 	for (int i = 0; i < names.n; i++)
 	{
@@ -80,7 +80,9 @@ compare(const char *text, size_t len, size_t room)
 static char *
 put(char *to, const char *s)
 {
-	return (char *) memcpy(to, s, strlen(s)) + strlen(s);
+	while (*s != '\0')
+		*to++ = *s++;
+	return to;
 }
 
 static char *
@@ -91,16 +93,16 @@ put_run(char *to, int c, size_t n)
 
 /* Four bytes choose a member: its spacing, the lengths of its name and value, and its kind. */
 static size_t
-generate(const uint8_t *data, size_t size, char *text)
+generate(const uint8_t *data, size_t size, char *source)
 {
 	static const char *const literals[] = {
 		"0", "00", "01", "-1", "127", "128", "4096", "0.5", "1.", "1.50", "1e5", "1.5e3", ".5",
 		"true", "false", "null", "tru", "truer", "[1]", "{}", "\"12\"", "\"-7\"", "\"true\"",
 		"\"{\"", "\"a\\\"b\"", "\"a\tb\"", "\"\xc3\xa9\"", "\"1-2\"", "9223372036854775808"
 	};
-	char	   *to = text;
+	char	   *to = source;
 
-	for (; size >= 4 && to - text <TEXT_MAX - 200; data += 4, size -= 4)
+	for (; size >= 4 && to - source < TEXT_MAX - 200; data += 4, size -= 4)
 	{
 		to = put(put_run(to, ' ', data[0] & 1), "\"");
 		to = put_run(to, 'A' + data[0] / 8, data[1] % 68);
@@ -115,7 +117,7 @@ generate(const uint8_t *data, size_t size, char *text)
 			to = put(to, literals[data[2] % COUNT(literals)]);
 		to = put(to, data[3] % 16 == 15 ? "}" : ",");
 	}
-	return (size_t) (to - text);
+	return (size_t) (to - source);
 }
 
 /* Every end of both buffers, around members of the greatest and least plain size. */
@@ -125,16 +127,16 @@ sweep_ends(void)
 	static const uint8_t members[] = {
 		3, 63, 63, 0, 11, 15, 15, 0, 16, 1, 0, 0, 24, 1, 17, 100, 32, 1, 15, 140, 40, 1, 14, 160
 	};
-	char text[	TEXT_MAX];
-	size_t		len = generate(members, sizeof(members), text);
+	char		source[TEXT_MAX] = {0};
+	size_t		len = generate(members, sizeof(members), source);
 
-	memset(&text[len], ' ', 32);
+	memset(&source[len], ' ', 32);
 	len += 32;
-	MUST(compare(text, len, AMPLE) == sizeof(members) / 4);
+	MUST(compare(source, len, AMPLE) == sizeof(members) / 4);
 	for (size_t n = 0; n <= len; n++)
 	{
-		(void) compare(text, n, AMPLE);
-		(void) compare(text, len, n);
+		(void) compare(source, n, AMPLE);
+		(void) compare(source, len, n);
 	}
 }
 
@@ -143,20 +145,20 @@ static void
 fill_names(void)
 {
 	uint8_t		members[4 * (NAME_SET_MAX + 8)] = {0};
-	char text[	TEXT_MAX];
+	char		source[TEXT_MAX] = {0};
 
 	for (size_t i = 0; i < sizeof(members) / 4; i++)
 	{
 		members[4 * i] = (uint8_t) (i % 16 * 8);
 		members[4 * i + 1] = (uint8_t) (1 + i / 16);
 	}
-	MUST(compare(text, generate(members, sizeof(members), text), AMPLE) == NAME_SET_MAX);
+	MUST(compare(source, generate(members, sizeof(members), source), AMPLE) == NAME_SET_MAX);
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	char text[	TEXT_MAX];
+	char		source[TEXT_MAX] = {0};
 	size_t		len;
 
 	/* libFuzzer always starts with the empty input. */
@@ -168,12 +170,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size < 4 || size > TEXT_MAX)
 		return 0;
 	(void) compare((const char *) data, size, AMPLE);
-	len = generate(data + 4, size - 4, text);
-	(void) compare(text, len, AMPLE);
-	(void) compare(text, len - data[0] % (len + 1), 2 * (size_t) data[1]);
+	len = generate(data + 4, size - 4, source);
+	(void) compare(source, len, AMPLE);
+	(void) compare(source, len - data[0] % (len + 1), 2 * (size_t) data[1]);
 	if (len > 0)
-		text[		data[2] % len] = (char) data[3];
+		source[data[2] % len] = (char) data[3];
 
-	(void) compare(text, len, AMPLE);
+	(void) compare(source, len, AMPLE);
 	return 0;
 }
