@@ -31,6 +31,7 @@ BEGIN;
 ALTER FUNCTION stream.xcfgset COST 5;
 ALTER ROUTINE xadd_many COST 5;
 ALTER FUNCTION stream.xadd_json COST 5;
+ALTER FUNCTION stream.fields COST 5;
 ALTER FUNCTION stream.xcfgset OWNER TO CURRENT_USER;
 COMMENT ON FUNCTION stream.xadd_many IS 'used by the importer';
 SELECT proname, pronargs, prosrc, obj_description(oid) = 'used by the importer' AS commented
