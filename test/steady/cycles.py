@@ -1,15 +1,22 @@
 """The cycles of the steady-state test.  Prints a line for each, and ends at the first failure.
 
-Only background work and ordinary use may free anything here: nothing calls upkeep or xtrim.
+    cycles.py CYCLES manual|background
+
+Only background work and ordinary use may free anything here: nothing calls upkeep or xtrim.  With
+manual checkpoints, fold() precedes each measurement.  With background ones nothing calls it, and
+slow commits run beside each cycle.
 """
 import os
 import sys
 import time
 
 import psycopg
+from slow_commits import slow_commits
 
+CYCLES, IN_BACKGROUND = int(sys.argv[1]), sys.argv[2] == "background"
 UNORDERED = ["handler", "rollup", "python", "node", "port"]
 WORKED = UNORDERED + ["ordered"]
+HANDING_BACK = ["sql-xnack", "sql-exit", "python-batch", "node-batch"]
 BATCHES = {"rollup": 50, "port": 3}
 PATIENCE = int(os.environ.get("PG_TEST_TIMEOUT_DEFAULT", 180))
 
@@ -18,6 +25,10 @@ SLACK = {"memory": 8192, "state": 1024}
 
 # Each stream and group has a history of the last hour, which grows by the minute.
 HISTORY_PER_MINUTE = 2048
+
+# The journal has only the slow commits after two checkpoints.  A stalled machine can need more.
+JOURNAL_BYTES = 128 * 1024
+CHECKPOINTS = 8
 
 app, slow, admin = (psycopg.connect(autocommit=True, user=user,
                                     options="-c search_path=public,stream -c jit=off")
@@ -40,8 +51,8 @@ def wait_for_no_rows(what, sql, *values):
     wait_until_none(what, lambda: rows(sql, *values))
 
 
-def produce(queues, count, kind=None, db=app):
-    db.execute("CALL produce(%s, %s, %s)", (queues, count, kind))
+def produce(queues, count, kind=None, db=app, tenant=None):
+    db.execute("CALL produce(%s, %s, %s, %s)", (queues, count, kind, tenant))
 
 
 def finish(queues):
@@ -106,6 +117,26 @@ def fail_slowly():
     finish(WORKED)
 
 
+def hand_back():
+    """Each tenant's sound jobs finish, though tenant 0 has contended ones and 20 is never idle."""
+    def starved():
+        produce([queue for queue, in rows("""
+            SELECT q FROM unnest(%s::text[]) q
+            WHERE (SELECT count(*) FROM undone WHERE queue = q AND tenant = 20) < 20""",
+                                          HANDING_BACK)], 20, "sound", tenant=20)
+        return rows("""SELECT queue, array_agg(DISTINCT tenant) FROM undone
+                       WHERE queue = ANY (%s) AND n <= %s GROUP BY 1""", HANDING_BACK, last)
+
+    with app.transaction():
+        app.execute("INSERT INTO contention DEFAULT VALUES")
+        produce(HANDING_BACK, 5, "contended", tenant=0)
+        produce(HANDING_BACK, 40, "sound")
+        produce(HANDING_BACK, 2, "sound", tenant=20)
+        (last,), = rows("SELECT max(n) FROM job")
+    wait_until_none("tenants starve", starved)
+    app.execute("DELETE FROM contention")
+
+
 def suffer_outage(down, up):
     """The other queues go on meanwhile, and the backlog is then taken in full batches."""
     app.execute("INSERT INTO outage SELECT unnest(%s::text[])", [down])
@@ -131,7 +162,8 @@ def settle():
         SELECT stream, length FROM streams WHERE length > 0 AND stream !~ '-dead$'
         UNION ALL SELECT stream, count(*) FROM delayed GROUP BY 1""")
     wait_for_no_rows("jobs are unaccounted for", """
-        SELECT * FROM (SELECT n, kind = 'sound' AS sound, 1 AS count FROM job) j FULL JOIN (
+        SELECT * FROM (SELECT n, kind NOT IN ('bad', 'slow') AS sound, 1 AS count FROM job) j
+        FULL JOIN (
             SELECT n, sound, count(*) FROM (
                 SELECT n, true AS sound FROM done UNION ALL
                 SELECT (fields->>'n')::int, false
@@ -149,17 +181,37 @@ def settle():
         UNION ALL SELECT stream, reason FROM health WHERE status <> 'ok'""", db=admin))
 
 
+def await_small_journal():
+    checkpoints = set()
+
+    def too_large():
+        (size, last, held_by), = rows("SELECT journal_bytes, last_round, held_by FROM folds",
+                                      db=admin)
+        checkpoints.add(last)
+        if size > JOURNAL_BYTES and len(checkpoints) > CHECKPOINTS:
+            sys.exit(f"checkpoints have left {size} bytes of journal: {held_by}")
+        return size > JOURNAL_BYTES and (size, held_by)
+
+    wait_until_none("the journal stays large", too_large)
+
+
 def measure():
-    admin.execute("CALL fold()")
+    """A stream that a checkpoint has once found with entries keeps its last segment row."""
+    if IN_BACKGROUND:
+        wait_until_none("no checkpoint", lambda: rows(
+            "SELECT * FROM folds WHERE unsaved_bytes > 0", db=admin))
+    else:
+        admin.execute("CALL fold()")
     return dict(rows("""
         SELECT 'memory', sum(bytes)::bigint FROM memory_use WHERE kind <> 'cached'
         UNION ALL SELECT 'state', sum(length(bytes)) FROM state
-        UNION ALL SELECT 'segments', count(*) FROM shelf
+        UNION ALL SELECT 'segments', count(*) - count(DISTINCT c.id)
+            FROM shelf LEFT JOIN catalog c ON c.id = stream_id
         UNION ALL SELECT 'delayed', count(*) FROM delay
         UNION ALL SELECT 'streams', count(*) FROM catalog""", db=admin))
 
 
-def run_cycle(cycle):
+def load(cycle):
     # The first cycle sets the level.  It is smaller, so that what stays of a peak shows too.
     overlap_producers(100 if cycle > 0 else 20)
     overlap_often(cycle)
@@ -170,6 +222,18 @@ def run_cycle(cycle):
         suffer_outage(WORKED[3:], WORKED[:3])
         fail_slowly()
         allow_attempts(3)
+    if cycle % 10 == 1:
+        hand_back()
+    produce(HANDING_BACK, 40, "sound")
+
+
+def run_cycle(cycle):
+    if IN_BACKGROUND:
+        with slow_commits():
+            load(cycle)
+            await_small_journal()
+    else:
+        load(cycle)
     settle()
 
 
@@ -185,7 +249,7 @@ def main():
     run_cycle(0)
     level = measure()
     print("level", level, flush=True)
-    for cycle in range(1, int(sys.argv[1]) + 1):
+    for cycle in range(1, CYCLES + 1):
         run_cycle(cycle)
         wait_until_none("above the level", excess)
         print("cycle", cycle, measure(), flush=True)

@@ -1,9 +1,15 @@
-// The steady-state test's worker in Node, in the default mode.
+// The steady-state test's workers in Node.
 import pg from 'pg';
-import { work } from 'pg-stream-worker';
+import { Snooze, work } from 'pg-stream-worker';
 
 const pool = new pg.Pool();
 const onError = (error) => error.code === 'P0001' || console.error(error);
 
 work(pool, 'node', 'g', { concurrency: 2, timeout: '1 minute', onError },
 	({ text }) => pool.query('SELECT perform($1)', [text]));
+
+// After a serialization failure, the library hands the rest of the batch back.
+work(pool, 'node-batch', 'g', { transactional: true, batch: 20, concurrency: 1, onError },
+	({ db, text }) => db.query('SELECT perform($1)', [text]).catch((error) => {
+		throw error.code === '40001' ? new Snooze(20) : error;
+	}));

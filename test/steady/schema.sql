@@ -3,14 +3,20 @@
 CREATE TABLE job(n serial PRIMARY KEY, queue text, kind text, tenant int);
 CREATE TABLE done(n int, batch int);
 CREATE TABLE outage(queue text);
+CREATE TABLE contention();
 
--- Every kind of worker calls this.  A slow job stands for a locked row or a dead host.
+-- Every kind of worker calls this.  A slow job stands for a locked row or a dead host.  A contended
+-- one fails slowly to serialize, for as long as the table `contention` has a row.
 CREATE FUNCTION perform(job jsonb, batch int DEFAULT 1) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
 	IF job->>'kind' = 'slow' THEN
 		PERFORM pg_sleep(0.06);
 	END IF;
-	IF job->>'kind' <> 'sound' OR EXISTS (SELECT FROM outage WHERE queue = job->>'queue') THEN
+	IF job->>'kind' = 'contended' AND EXISTS (TABLE contention) THEN
+		PERFORM pg_sleep(0.03);
+		RAISE serialization_failure;
+	END IF;
+	IF job->>'kind' IN ('bad', 'slow') OR job->>'queue' IN (TABLE outage) THEN
 		RAISE 'job % has failed', job->>'n';
 	END IF;
 	INSERT INTO done VALUES ((job->>'n')::int, batch);
@@ -20,6 +26,27 @@ CREATE FUNCTION handle_one(job stream.job) RETURNS void LANGUAGE sql AS $$
 	SELECT perform(stream.unpack_json(job.fields)) $$;
 CREATE FUNCTION handle_many(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
 	SELECT perform(stream.unpack_json(fields), cardinality(jobs)) FROM unnest(jobs) $$;
+
+-- It snoozes a contended job.  The queue's name says how it hands the rest of the batch back.
+CREATE PROCEDURE work_batch(queue text) LANGUAGE plpgsql AS $$
+DECLARE
+	job record;
+	stopped boolean = false;
+BEGIN
+	FOR job IN SELECT * FROM stream.xconsume(queue, 'g', 'worker', count => 20) LOOP
+		IF stopped THEN
+			PERFORM stream.xnack(queue, 'g', 'SILENT', job.id);
+			CONTINUE;
+		END IF;
+		BEGIN
+			PERFORM perform(stream.unpack_json(job.fields));
+		EXCEPTION WHEN serialization_failure THEN
+			PERFORM stream.xnack(queue, 'g', 'SILENT', job.id, delay => '20ms');
+			stopped = true;
+		END;
+		EXIT WHEN stopped AND queue = 'sql-exit';
+	END LOOP;
+END $$;
 
 CREATE FUNCTION declare_queue(name text, options jsonb DEFAULT '{}') RETURNS boolean
 RETURN stream.xqueue(name, 'g', '{"backoff": ["20ms"], "max_deliveries": 3, "maxage": "100ms",
@@ -40,16 +67,21 @@ SELECT declare_queue('node', '{"fair_key": "tenant", "max_active_per_key": 5, "j
 SELECT declare_queue('port');
 SELECT declare_queue('sql');
 
--- A log for dashboards, which no group reads.
+-- Batch workers that stop at a contended job.
+SELECT declare_queue('sql-xnack'), declare_queue('sql-exit', '{"fair_key": "tenant"}');
+SELECT declare_queue('python-batch'), declare_queue('node-batch', '{"fair_key": "tenant"}');
+
+-- A log for dashboards and one for slow commits, which no group reads.
 SELECT stream.xdeclare('log', '{"maxage": "100ms"}');
+SELECT stream.xdeclare('audit', '{"maxage": "100ms"}');
 
 -- Adds jobs to each queue, a third of them with a key and some with a delay.  Without a kind, 1 %
 -- are bad.  Slow jobs get tenants of their own, since they may block their key.
-CREATE PROCEDURE produce(queues text[], count int, kind text DEFAULT NULL) LANGUAGE sql AS $$
+CREATE PROCEDURE produce(queues text[], count int, kind text, tenant int) LANGUAGE sql AS $$
 	WITH new AS (
 		INSERT INTO job(queue, kind, tenant)
 		SELECT q, coalesce($3, CASE WHEN i % 100 = 7 THEN 'bad' ELSE 'sound' END),
-			CASE WHEN $3 = 'slow' THEN -i ELSE i % 20 END
+			coalesce($4, CASE WHEN $3 = 'slow' THEN -i ELSE i % 20 END)
 		FROM unnest(queues) q, generate_series(1, count) i RETURNING *)
 	SELECT CASE
 		WHEN n % 3 = 0 THEN stream.xadd_once(queue, stream.pack_json(to_jsonb(new)), n::text)
