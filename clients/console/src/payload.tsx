@@ -87,9 +87,53 @@ export const previewOf = (json: string): string =>
 	`CASE WHEN pg_column_size(fields) <= ${MAX_EDIT_BYTES}
 		THEN left(${json}, ${PREVIEW_CHARS + 1}) END`;
 
-export const Preview: FC<{ text: string | null; size: string | null }> = ({ text, size }) => {
+/** The value of each member of an object, as text.  The last one may be cut short. */
+function members(json: string): Map<string, string> {
+	const found = new Map<string, string>();
+	let depth = 0;
+	let member: string[] = [];
+
+	for (const [token] of json.matchAll(TOKEN)) {
+		if (token === '}' || token === ']') depth--;
+		if (depth === 1 && token === ',') member = [];
+		else if (depth > 0 && member.push(token) > 2 && member[1] === ':') {
+			found.set(member[0]!, (found.get(member[0]!) ?? '') + token);
+		}
+		if (token === '{' || token === '[') depth++;
+	}
+	return found;
+}
+
+/** A task of Django as its name and arguments, unless the text is something else. */
+function taskPreview(text: string, cut: boolean): Child {
+	const found = members(text);
+	const name = /^"([^"\\]+)"$/.exec(found.get('"task"') ?? '')?.[1];
+	const values = ['"args"', '"kwargs"'].map((key) => found.get(key));
+	const shown = values.filter((json) => json && !/^(\[\s*\]|\{\s*\})$/.test(json));
+	const whole = !cut || (!values.includes(undefined) &&
+		!/^"(kw)?args"$/.test([...found.keys()].at(-1)!));
+
+	return name && <>
+		<bdi class="name">{name}</bdi>{' '}
+		<code class="json">
+			{shown.map((json, i) => [i > 0 && ' ', highlight(layOut(json!, false))])}{!whole && '…'}
+		</code>
+	</>;
+}
+
+interface PreviewProps {
+	text: string | null;
+	size: string | null;
+	/** The job belongs to a queue of the Django backend. */
+	django?: boolean;
+}
+
+export const Preview: FC<PreviewProps> = ({ text, size, django }) => {
 	if (size === null) return <span class="muted">No longer in the stream</span>;
 	if (text === null) return <span class="muted">{bytes(size)}, too large for a preview</span>;
 	const cut = [...text].length > PREVIEW_CHARS;
+	const task = django && taskPreview(text, cut);
+
+	if (task) return <>{task}</>;
 	return <code class="json">{highlight(layOut(text, false))}{cut && '…'}</code>;
 };

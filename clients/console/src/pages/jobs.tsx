@@ -15,13 +15,15 @@ function jobsTable({ db, params }: Request, state: string, rows: Row[], writable
 	const { stream, grp } = params;
 	const { now } = db.server;
 	const back = link('/jobs', { ...params, state });
+	const django = grp === 'django' && /^tasks(-.+)?:/.test(stream ?? '');
 	const all: Column[] = [
 		['Id', 'id', [...STATES],
 			({ id }) => <a href={link('/job', { stream, id })}>{id}</a>],
 		// A delayed entry's id is not a time.
 		['Added', 'time', STATES.filter((name) => name !== 'delayed'),
 			({ id }) => <Time ms={idTime(id)} now={now} />],
-		['Payload', 'wide', [...STATES], (row) => <Preview text={row.preview} size={row.size} />],
+		['Payload', 'wide', [...STATES],
+			(row) => <Preview text={row.preview} size={row.size} django={django} />],
 		['Consumer', '', ['active'], (row) => row.consumer ?? 'an open transaction'],
 		['Attempts', 'n', ['active', 'retrying', 'dead'], (row) => attempts(row.deliveries)],
 		[state === 'active' ? 'Times out' : 'Due', 'time', ['active', 'retrying', 'delayed'],
