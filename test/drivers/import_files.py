@@ -3,8 +3,10 @@
 import contextlib
 import gzip
 import io
+import json
 import os
 import runpy
+import shlex
 import tempfile
 import zipfile
 from pathlib import Path
@@ -30,7 +32,7 @@ def check(case: str, content: str | bytes, jobs: list[str], message: str = "",
     with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stderr(io.StringIO()) as err:
         path = Path(folder, name)
         path.write_bytes(content.encode() if isinstance(content, str) else content)
-        status = main([case, str(path), *arguments.split()])
+        status = main([case, str(path), *shlex.split(arguments)])
     added = [job for job, in db.execute(
         "SELECT stream.unpack_json(fields)::text FROM stream.xrange(%s)", (case,))]
     said = err.getvalue()
@@ -38,6 +40,10 @@ def check(case: str, content: str | bytes, jobs: list[str], message: str = "",
         print("ok", case, flush=True)
     else:
         print("not ok", case, ascii((status, added, said)), flush=True)
+
+
+def objects(*rows: tuple[str | None, ...], names: tuple[str, ...] = ("a", "b")) -> list[str]:
+    return [json.dumps(dict(zip(names, row))) for row in rows]
 
 
 def workbook() -> bytes:
@@ -66,6 +72,56 @@ check("types", 'a;b;c;d\n1,234;TRUE;2027-01-02;"[1,\n\t2]"',
       ['{"a": 1.234, "b": true, "c": "2027-01-02", "d": [1, 2]}'], "",
       "a:number b:boolean c:date d:json --decimal-mark ,")
 check("a long value", "a\n" + "x" * 200_000, ['{"a": "' + "x" * 200_000 + '"}'], "", "a")
+
+# Quotes in text that its writer did not quote.
+STRAY = 'a,b\n1,"Night train\n2,Lamp\n\n3,Ruler 12"\n4,Desk\n'
+for separator in "\t|,":
+    text = STRAY.replace(",", separator)
+    merged = objects(("1", 'Night train\n2,Lamp\n\n3,Ruler 12'.replace(",", separator)),
+                     ("4", "Desk"))
+    check(f"stray quotes and {separator!r}", text, merged if separator == "," else [],
+          "line 2: the quotes from here to line 5 enclose one value or several rows", "a b")
+    check(f"--quotes csv and {separator!r}", text, merged, "", "a b --quotes csv")
+    check(f"--quotes literal and {separator!r}", text,
+          objects(("1", '"Night train'), ("2", "Lamp"), ("3", 'Ruler 12"'), ("4", "Desk")), "",
+          "a b --quotes literal")
+check("stray quotes in one column", 'a\n"x\n12"', objects(("x\n12",)), "--quotes literal", "a")
+check("a stray quote in the header", 'a\t"b\n1\t12"\n2\tx', [], "line 1: the quotes from", "a")
+for row, values in {'"Blue" mug\t1': ('"Blue" mug', "1"), '"x\t12"': ('"x', '12"')}.items():
+    check(f"the quotes of {row!r}", f"a\tb\n{row}", [], "pass --quotes literal", "a b")
+    check(f"literal {row!r}", f"a\tb\n{row}", objects(values), "", "a b --quotes literal")
+check("quoted tabs and line breaks", 'a\tb\n1\t"x\n\ty\nz"\n"2"\t12" ruler',
+      objects(("1", "x\n\ty\nz"), ("2", '12" ruler')), "", "a b")
+
+for separator in ",\t":
+    text = 'a,"Ship to \r\ncity",b\r\n1,Oslo,2\r\n'.replace(",", separator)
+    check(f"a wrapped name and {separator!r}", text, objects(("1", "2")),
+          "line 1: skipping the columns ship to city", "a b")
+check("a wanted wrapped name", 'Title\n"Ship\nto",a\nOslo,1',
+      objects(("1", "Oslo"), names=("a", "ship to")), "line 1: skipping the title", "a 'ship to'")
+check("a row below a wrapped name", 'a,"b\nc",d\n1', [], "line 3: the header has 3", "a d")
+check("a title with a stray quote", '"Title\n"a",b\n1,2', objects(("1", "2")),
+      "line 1: skipping the title", "a b")
+
+check("colons in names", "a:b,c:d,Name:,x:date,plain12\n1,2,3,4,5",
+      ['{"a:b": "1", "c:d": 2, "Name:": "3", "x:date": "4", "plain12": "5"}'], "",
+      "a:b c:d:number:required Name::text x:date:text plain12:")
+check("a name that ends in a type", "a,x:date\n1,2", [], "as in start:date:text", "a x:date")
+check("a misspelt type", "a\n1", [], "the types are text, number", "a:numbr")
+
+TWO = objects(("x", "1"), ("y", None))
+for writer, text in {"pandas": ",a,b\n0,x,1\n1,,\n2,y,\n",
+                     "pandas with two levels": ",,a,b\n0,0,x,1\n0,1,y,\n",
+                     "write.csv": '"","a","b"\n"1","x",1\n"2","y",\n'}.items():
+    check(f"row numbers of {writer}", text, TWO, "line 2: skipping the row numbers", "a b")
+for writer, text in {"pandas": ",a,b\nfirst,x,1\nsecond,y,\n",
+                     "write.table": '"a"\t"b"\n"1"\t"x"\t1\n"2"\t"y"\t\n'}.items():
+    check(f"row names of {writer}", text, [], "pass --row-names", "a b")
+    check(f"--row-names of {writer}", text, TWO, "", "a b --row-names")
+check("--row-names without any", "a,b\nx,1", [], "but this row has 2", "a b --row-names")
+check("an unnamed last column", ",a,\n0,x,1", [], "column 3 has the value '1'", "a --row-names")
+for row in "1,Total,1", "Total,,1":
+    check(f"the totals {row}", f",a,b\n0,x,1\n{row}", [], "like totals", "a b --row-names")
 
 check("Windows-1252", CSV.encode("cp1252"), [], "line 4: the text is not valid UTF-8; name")
 check("UTF-16 without a BOM", HEADER.encode("utf-16-le"), [], "--encoding utf-16-le")
