@@ -35,7 +35,7 @@ RESULTS=$BUILD/bench-results
 TABLE_WORKS="table_hour table_newest table_join"
 DEFAULT_WORKS="add size start async depth wake pending saved pause pauseoff $TABLE_WORKS"
 [ $# -gt 0 ] ||
-	set -- instructions cliffs repairs storage dashboards windows release timed tenants \
+	set -- instructions cliffs repairs storage dashboards libraries windows release timed tenants \
 		$DEFAULT_WORKS
 
 WORKS=

@@ -9,6 +9,7 @@ import costs
 import dashboards
 import finding
 import handlers
+import libraries
 import repairs
 import port
 import preload
@@ -26,6 +27,7 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "storage": list(costs.storage()), "finding": list(finding.finding()),
           "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
           "dashboards": list(dashboards.dashboards()), "release": list(release.release()),
+          "libraries": list(libraries.libraries()),
           "preload": list(preload.preload()), "windows": list(windows.windows())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
