@@ -15,6 +15,7 @@ const subjects = {
 	orms: ['ORM'],
 	django: ['Django tasks'],
 	fastapi: ['FastAPI'],
+	rails: ['Rails', 'Active Job'],
 	periodic: ['periodic jobs'],
 	erasing: ['erase', 'GDPR'],
 };
