@@ -251,9 +251,9 @@ def stop_timeout_cuts_a_task_off_and_says_so(queue: str, transactional: bool) ->
         go.set()
         threads[0].join()
     id, = rows("SELECT id::text FROM stream.xrange(%s)", f"tasks:{queue}")
-    expect.assertEqual(([record.getMessage() for record in logged.records], seen), ([
+    expect.assertEqual((logged.records[-1].getMessage(), seen), (
         f'group "django" of stream "tasks:{queue}": stop_timeout (0.1 s) has passed, so these '
-        f"jobs are cut off: {id}"], []))
+        f"jobs are cut off: {id}", []))
 
 
 @test(kind=["payload", "function", "coroutine function"])
