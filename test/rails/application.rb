@@ -13,7 +13,7 @@ def run!(*command, **options)
 end
 
 run!(*%w[psql -X -U postgres -v ON_ERROR_STOP=1],
-     stdin_data: "CREATE ROLE app LOGIN;\n#{blocks("testing.md", "psql").first}")
+     stdin_data: "CREATE ROLE app LOGIN;\n#{blocks("docs/guides/testing.md", "psql").first}")
 run!(*%w[rails new shop --api --database=postgresql --skip-bundle --skip-git --skip-bootsnap
          --skip-action-mailer --skip-action-mailbox --skip-action-text --skip-active-storage
          --skip-action-cable --skip-docker --skip-ci --skip-rubocop --skip-brakeman])

@@ -1,9 +1,9 @@
 # Runs the blocks of docs/guides/rails.md.  run.sh starts it in Debian 13.
 require_relative "application"
 
-INITIALIZER, ADD_VISIT, SELECT_ADAPTER, SIGN_UP = blocks("rails.md", "ruby")
-TEMPLATE, = blocks("rails.md", "yaml")
-START_WORKER, = blocks("rails.md", "sh")
+INITIALIZER, ADD_VISIT, SELECT_ADAPTER, SIGN_UP = blocks("docs/guides/rails.md", "ruby")
+TEMPLATE, = blocks("docs/guides/rails.md", "yaml")
+START_WORKER, = blocks("docs/guides/rails.md", "sh")
 DATABASE_YML = File.read("config/database.yml")
 
 def configure(template: true, initializer: true)
