@@ -29,13 +29,13 @@ sub query { return $node->safe_psql('guide', "SET ROLE app; $_[0]") }
 
 sub start
 {
-	return map { start_program($env, "digests.$_") } @_;
+	return map { start_program($env, "summaries.$_") } @_;
 }
 
 sub slots
 {
 	return query(qq{SELECT string_agg(substr(fields->>'slot', 12), ' ' ORDER BY id)
-		FROM stream.xrange('digests') WHERE fields->>'name' = '$_[0]'}) =~ s/:00\.000Z//gr;
+		FROM stream.xrange('summaries') WHERE fields->>'name' = '$_[0]'}) =~ s/:00\.000Z//gr;
 }
 
 # Sets the clock to a second before the following slot, so the processes keep looking at it.
@@ -50,12 +50,12 @@ sub pass_slot
 
 set_clock(109, 59);
 query((recipe($heading, 'sql'))[0]);
-append_to_file("$dir/digests.mjs", (recipe($heading, 'js'))[0]);
-append_to_file("$dir/digests.py", (recipe($heading, 'python'))[0]);
+append_to_file("$dir/summaries.mjs", (recipe($heading, 'js'))[0]);
+append_to_file("$dir/summaries.py", (recipe($heading, 'python'))[0]);
 
 my $stopped = (recipe('Finding a stopped schedule', 'sql'))[0];
 
-is(query($stopped), "digests:periodic:daily\ndigests:periodic:live", 'schedules that never ran');
+is(query($stopped), "summaries:periodic:daily\nsummaries:periodic:live", 'schedules that never ran');
 
 # Each language catches up from the state that the other has left.
 my @programs = start('mjs');
@@ -97,6 +97,6 @@ is(slots('daily'), '02:00', 'and one at three in Berlin');
 
 is(query($stopped), '', 'nor have running ones');
 set_clock(200, 59);
-is(query($stopped), 'digests:periodic:live', 'a schedule that has missed its gap');
+is(query($stopped), 'summaries:periodic:live', 'a schedule that has missed its gap');
 
 done_testing();
