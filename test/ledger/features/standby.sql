@@ -45,6 +45,10 @@ END $$;
 INSERT INTO client VALUES ('logger', 'produce', 2, 40, false), ('dashboard', 'wait', 2, 30, true);
 
 -- 40001 is a recovery conflict, and 72000 follows CALL fold().
+--
+-- From PostgreSQL 16 on, pg_publication_tables locks each table, so stream.published waits while
+-- replay truncates stream.outbox.  If it has pinned a catalog page that replay must prune
+-- meanwhile, the conflict is 40P01.
 INSERT INTO action VALUES
 	('logger', 1, 'CALL write_log()', 'autocommit', '{}'),
 	('logger', 3, 'SELECT write_log_in_transaction()', 'transaction', '{}'),
@@ -52,4 +56,4 @@ INSERT INTO action VALUES
 	('dashboard', 2, 'BEGIN ISOLATION LEVEL REPEATABLE READ; CALL join_log(); SELECT pg_sleep(0.05);
 		CALL join_log(); COMMIT', 'autocommit', '{40001,72000}'),
 	('dashboard', 8, 'CALL follow_log()', 'autocommit', '{40001,72000}'),
-	('dashboard', 1, 'CALL read_views()', 'autocommit', '{40001,72000}');
+	('dashboard', 1, 'CALL read_views()', 'autocommit', '{40001,40P01,72000}');
