@@ -101,16 +101,19 @@ is(sql(q{SELECT lag + pending FROM xinfo_groups('s') WHERE name = 'redis'}),
 	$length - $acked, 'the group of the Redis client has the rest');
 wait_for { sql(q{CALL take(2000); SELECT sum(lag + pending) FROM xinfo_groups('s')
 	WHERE name <> 'redis'}) == 0 } 'the end of the jobs';
-is(sql('SELECT grp, count(*), count(DISTINCT id) FROM done JOIN kept USING (id) GROUP BY 1 ORDER BY 1'),
+is( sql(q{SELECT grp, count(*), count(DISTINCT id) FROM done JOIN kept USING (id)
+		GROUP BY 1 ORDER BY 1}),
 	"handler|$length|$length\nkeyed|$length|$length", 'the others have done each job once');
 
 # --- a dump, and a promotion ---
 
 my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump';
 
-sql(q{SELECT xhandle('s', 'handler', NULL); SELECT add('s', 1200, 10000); CREATE DATABASE restored});
+sql(q{SELECT xhandle('s', 'handler', NULL); SELECT add('s', 1200, 10000)});
+sql('CREATE DATABASE restored');
 my $state = logical_state($node);
-system_or_bail('pg_dump', '--format=custom', '--compress=0', "--file=$dump", $node->connstr('postgres'));
+system_or_bail('pg_dump', '--format=custom', '--compress=0', "--file=$dump",
+	$node->connstr('postgres'));
 system_or_bail('pg_restore', '--exit-on-error', '--dbname', $node->connstr('restored'), $dump);
 is(logical_state($node, 'restored'), $state, 'a dump taken right after a large commit restores');
 

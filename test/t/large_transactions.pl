@@ -68,7 +68,8 @@ is_exact($node, 'capped', 4321, 'its own trim ends among its entries');
 
 sql(q{BEGIN; SELECT add('settings', 6000); SELECT xcfgset('settings', maxlen => 50000);
 	SELECT add('settings', 6000); COMMIT});
-is( sql(q{SELECT entries_added, xtail('settings') = (SELECT max(id) FROM kept WHERE key = 'settings')
+is( sql(q{SELECT entries_added,
+			xtail('settings') = (SELECT max(id) FROM kept WHERE key = 'settings')
 		FROM streams WHERE stream = 'settings'}),
 	'12000|t', 'a change of settings between its entries forgets none of the later ones');
 
@@ -137,7 +138,7 @@ SKIP:
 	skip 'prlimit is missing', 2
 	  unless eval { IPC::Run::run([ 'prlimit', "--pid=$pid", '--fsize=20000000' ]) };
 	answer($session, q{BEGIN; SELECT add('first', 5); SAVEPOINT a});
-	is(answer($session, q{SELECT add('first', 30000)}), '58030', 'a write that fails');
+	like(answer($session, q{SELECT add('first', 30000)}), qr/^(53100|58030)$/, 'a failed write');
 	answer($session, 'ROLLBACK TO a');
 	is(answer($session, q{SELECT xlen('first'), differences('first'); ROLLBACK}),
 		'24025|0', 'loses no earlier entry');

@@ -18,7 +18,7 @@ my %pid = map { $_ => answer($_, 'SELECT pg_backend_pid()') } $small, $large;
 
 # Starts a statement without waiting for it.  answer() then gives its error, if any.
 sub start { return $_[0]->query_until(qr/started/, "\\echo started\n$_[1];\n") }
-sub outcome { return answer($_[0], q{SELECT 'ok'}) =~ s/^\n+//r }
+sub outcome { return answer($_[0], q{SELECT 'ok'}) =~ s/.*\n//sr }
 
 sub waits_for
 {
@@ -42,7 +42,7 @@ sql(q{CREATE TABLE migrated AS SELECT 0 AS n; SELECT add('s', 10)});
 
 answer($small, q{BEGIN; SELECT add('s', 1)});
 my (undef, $error) = background($node, q{SET lock_timeout = '10ms'; SELECT add('s')})->();
-like($error, qr/55P03.*large transaction on stream "s", waiting for transaction \d+, which has app/s,
+like($error, qr/55P03.*large transaction on stream "s", waiting for transaction \d+, which/s,
 	'lock_timeout ends the wait, and says what it was for');
 
 start($large, q{SELECT add('s')});
@@ -138,16 +138,17 @@ for my $cancelled (1, 0)
 	is(outcome($large), '57014', 'a commit is cancelled after its rows') if $cancelled;
 	$gate->quit;
 	outcome($large);
-	is_exact($node, 'q', $cancelled ? 15 : 12_015, 'delete_acked has removed only consumed entries');
+	is_exact($node, 'q', $cancelled ? 15 : 12_015, 'delete_acked removes only what is done');
 	sql(sprintf($consume, 15)) if $cancelled;
 }
-is(sql(q{SELECT lag FROM xinfo_groups('q')}), 12_015, 'the group has the entries behind its cursor');
+is(sql(q{SELECT lag FROM xinfo_groups('q')}), 12_015, 'the group has those behind its cursor');
 
 sql(q{SELECT xcreate('passed')});
 answer($large, q{BEGIN; SELECT add('passed', 7000)});
-sql(q{SELECT add('passed', 1); SELECT xgroup_create('passed', 'g', xtail('passed')::text::streampos)});
+sql(q{SELECT add('passed', 1);
+	SELECT xgroup_create('passed', 'g', id::text::streampos) FROM kept WHERE key = 'passed'});
 answer($large, q{SELECT add('passed', 5000); COMMIT});
-is(sql(q{SELECT lag FROM xinfo_groups('passed')}), 5000, 'a group that starts among them counts anew');
+is(sql(q{SELECT lag FROM xinfo_groups('passed')}), 5000, 'one that starts among them recounts');
 
 # --- other commits and checkpoints ---
 

@@ -33,18 +33,18 @@ sql(q{SELECT xack('orders', 'g', '1-0')});
 is(sql($trim), 190_001, 'a finished history is trimmed at once');
 is(sql(q{SELECT xlen(stream), missed FROM groups}), '0|0', 'and no job is missed');
 
-my $keys = q{SELECT count(xadd('keys', '{"n": 1}', producer => 'p', iid => n::text))
-	FROM generate_series(1, 100000) n};
-my $streams = q{SELECT count(xcreate('empty:' || n)) FROM generate_series(1, 4500) n};
-like(hint($keys), qr/^Append fewer entries with idempotency keys/, 'keyed appends');
-like(hint("$keys; $streams"), qr/^(Use smaller transactions|Acknowledge)/,
-	'which are not blamed for the next transaction');
-
 sql(q{SELECT xgroup_declare('mail', 'g', '{"max_deliveries": 5, "dead_letter": "dead"}')});
 repeat(45, q{PERFORM xadd_many('mail', array_fill('{"n": 1}'::streamfields, '{1000}')); COMMIT;
 	PERFORM xnack('mail', 'g', 'FATAL',
 		array(SELECT id FROM xreadgroup('mail', 'g', 'c', count => 1000)))});
 like(hint("SELECT xredrive('mail', 'g')"), qr/^Call xredrive with a count/, 'a redrive');
 is(sql("SELECT xredrive('mail', 'g', count => 1000)"), 1000, 'works in steps');
+
+my $keys = q{SELECT count(xadd('keys', '{"n": 1}', producer => 'p', iid => n::text))
+	FROM generate_series(1, 100000) n};
+my $streams = q{SELECT count(xcreate('empty:' || n)) FROM generate_series(1, 4500) n};
+like(hint($keys), qr/^Append fewer entries with idempotency keys/, 'keyed appends');
+like(hint("$keys; $streams"), qr/^(Use smaller transactions|Acknowledge)/,
+	'which are not blamed for the next transaction');
 
 done_testing();
