@@ -55,7 +55,8 @@ append_to_file("$dir/summaries.py", (recipe($heading, 'python'))[0]);
 
 my $stopped = (recipe('Finding a stopped schedule', 'sql'))[0];
 
-is(query($stopped), "summaries:periodic:daily\nsummaries:periodic:live", 'schedules that never ran');
+is(query($stopped), "summaries:periodic:daily\nsummaries:periodic:live",
+	'schedules that never ran');
 
 # Each language catches up from the state that the other has left.
 my @programs = start('mjs');
