@@ -42,7 +42,8 @@ is(sql('SELECT count(*), max(attempt) FROM done'), '3|1', 'no job loses an attem
 
 for my $timeout (grep { !/idle/ } @timeouts)
 {
-	for my $wait (q{SELECT xread('visits', '$', block => '20s')}, q{CALL xwait('visits', '$', '20s')})
+	for my $wait (q{SELECT xread('visits', '$', block => '20s')},
+		q{CALL xwait('visits', '$', '20s')})
 	{
 		my (undef, undef, $error) = $node->psql('postgres', "SET $timeout = '100ms'; $wait");
 
