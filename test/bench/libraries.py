@@ -4,11 +4,10 @@ The handler is empty, and one job runs at a time.  The peer is a table with a js
 worker makes the same round trips and prepares its read.
 """
 
-from dataclasses import dataclass
 from typing import Iterator
 
 import queues
-from costs import Cost
+from costs import Budget, Cost
 from queues import Script
 from release import Client, Served, node, python
 from servers import RUN, Session
@@ -22,14 +21,6 @@ LEASE = """WITH done AS (DELETE FROM q WHERE id = %s)
     WHERE ctid = (SELECT ctid FROM q WHERE visible_at <= now()
                   ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)
     RETURNING id, attempts, payload"""
-
-
-@dataclass(frozen=True)
-class Target:
-    instructions: int
-
-    def measure(self, _label: str) -> float:
-        return self.instructions
 
 
 def queue(jobs: int) -> Script:
@@ -65,5 +56,5 @@ def libraries() -> Iterator[Cost]:
             name = f"library_{language}_{suffix}"
             ours = Served(Client(run, mode, queue), trips=False)
             peer = Served(Client(table_worker, mode, table), trips=False)
-            yield Cost(name, ours, "target", Target(TARGETS[mode]), 1.0)
+            yield Cost(name, ours, "budget", Budget(TARGETS[mode]), 1.0)
             yield Cost(f"{name}_table", ours, "table", peer)
