@@ -15,6 +15,7 @@ import port
 import preload
 import rates
 import release
+import scale
 import stall
 import standby
 import steady
@@ -28,6 +29,7 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
           "dashboards": list(dashboards.dashboards()), "release": list(release.release()),
           "libraries": list(libraries.libraries()),
+          "scale": list(scale.scale()),
           "preload": list(preload.preload()), "windows": list(windows.windows())}
 TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "clients": rates.clients, "steady": steady.steady, "port_add": port.add,
