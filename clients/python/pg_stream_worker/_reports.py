@@ -15,7 +15,7 @@ log = logging.getLogger("pg_stream_worker")
 
 
 class Reporter:
-    """A plain callback runs at once in the event loop, so that it can start a task there.
+    """A plain callback runs in the event loop, so that it can start a task there.
 
     Django refuses to use a database in that thread.  A callback that it has refused is called
     again in another thread, and from then on only there.
@@ -36,22 +36,26 @@ class Reporter:
                 own.copy().run(log_error, source, each, id)
 
         own = new_context() if context is None else context.copy()
-        if not self.on_error:
-            self.caller.call_now(log_error, source, error, id, context=own)
-            return
-        arguments = error, id, *[job] * takes_job(self.on_error)
+        if self.on_error:
+            arguments = error, id, *[job] * takes_job(self.on_error)
+            self.follow(self.call(self.on_error, arguments, own), failed)
+        else:
+            own.run(log_error, source, error, id)
+
+    async def call(self, callback: Callable[..., object], arguments: tuple[Any, ...],
+                   context: contextvars.Context) -> None:
+        """Needs a task of its own: before 3.7, asgiref keeps Django's state by task or thread."""
         if not self.needs_thread:
             try:
-                result = self.caller.call_now(self.on_error, *arguments, context=own)
-            except Exception as callback_error:
-                self.needs_thread = is_refusal_of_django(callback_error)
-                if not self.needs_thread:
-                    failed(callback_error)
+                result = self.caller.call_now(callback, *arguments, context=context)
+            except Exception as error:
+                if not is_refusal_of_django(error):
+                    raise
+                self.needs_thread = True
             else:
-                if inspect.isawaitable(result):
-                    self.follow(self.caller.finish(result, own), failed)
-        if self.needs_thread:
-            self.follow(self.caller.call(self.on_error, *arguments, context=own), failed)
+                await self.caller.finish(result, context)
+                return
+        await self.caller.call(callback, *arguments, context=context)
 
     def follow(self, call: Awaitable[object], failed: Callable[[BaseException], None]) -> None:
         """Lets a call go on in the background.  A worker that stops waits for it briefly."""
