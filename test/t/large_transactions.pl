@@ -66,6 +66,13 @@ sql(q{SELECT xcreate('capped'), xcfgset('capped', maxlen => 5000); SELECT add('c
 		(SELECT id FROM kept WHERE key = 'capped' ORDER BY id DESC OFFSET 4320 LIMIT 1)});
 is_exact($node, 'capped', 4321, 'its own trim ends among its entries');
 
+ask($node, q{SELECT add('lowered', 500); CALL fold();
+	WITH gone AS (DELETE FROM kept WHERE key = 'lowered' AND n > 250 RETURNING id)
+	SELECT xdel('lowered', array_agg(id)) FROM gone;
+	SELECT xsetid('lowered', max(id), max_deleted_id => '0-1') FROM kept WHERE key = 'lowered';
+	SELECT add('lowered')});
+is_exact($node, 'lowered', 12_250, 'it cuts the rows above a last id that was lowered earlier');
+
 sql(q{BEGIN; SELECT add('settings', 6000); SELECT xcfgset('settings', maxlen => 50000);
 	SELECT add('settings', 6000); COMMIT});
 is( sql(q{SELECT entries_added,
