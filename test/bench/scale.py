@@ -9,7 +9,7 @@ from functools import cache
 from pathlib import Path
 from typing import Iterator
 
-from costs import Cost
+from costs import Budget, Cost
 from meters import NO_BACKGROUND_WORK, ON_REQUEST, Instructions, collect
 from queues import consume, table, table_take
 from servers import RUN, Session, connect, postgres
@@ -66,14 +66,6 @@ class Large:
 
 
 @dataclass(frozen=True)
-class Limit:
-    value: float
-
-    def measure(self, label: str) -> float:
-        return self.value
-
-
-@dataclass(frozen=True)
 class BesideOpen(Instructions):
     """So many other transactions stay open after one of these statements each, in turn."""
 
@@ -113,7 +105,7 @@ def table_read(others: int) -> Instructions:
 
 
 def scale() -> Iterator[Cost]:
-    yield Cost("large_private_mb", Large(10 * ROWS, "memory"), "limit", Limit(MEMORY_MB + 64), 1)
+    yield Cost("large_private_mb", Large(10 * ROWS, "memory"), "budget", Budget(MEMORY_MB + 64), 1)
     yield Cost("large_cpu_ms", Large(10 * ROWS, "cpu"), "a tenth", Large(ROWS, "cpu"), 12)
     yield Cost("open200_locked", queue_read(200, True), "16 open", queue_read(16, True), 1.15)
 
