@@ -107,6 +107,15 @@ def come_and_go(cycle):
     assert sum(total for total, in buckets) == 3000 * 3001 // 2
 
 
+def exceed_memory():
+    """A transaction that appends more than stream.memory rolls back, and another commits."""
+    for rolls_back in True, False:
+        with app.transaction(force_rollback=rolls_back):
+            rows("""SELECT count(xadd('log', fields('text', repeat(md5(i::text), 32))))
+                    FROM generate_series(1, 10000) i""")
+            assert rows("SELECT 1 FROM pg_ls_tmpdir()", db=admin), "the entries fit in memory"
+
+
 def fail_slowly():
     """One slow job comes due while another runs, and none runs out of attempts."""
     produce(WORKED, 4, "slow")
@@ -207,6 +216,7 @@ def measure():
         UNION ALL SELECT 'state', sum(length(bytes)) FROM state
         UNION ALL SELECT 'segments', count(*) - count(DISTINCT c.id)
             FROM shelf LEFT JOIN catalog c ON c.id = stream_id
+        UNION ALL SELECT 'temporary files', count(*) FROM pg_ls_tmpdir()
         UNION ALL SELECT 'delayed', count(*) FROM delay
         UNION ALL SELECT 'streams', count(*) FROM catalog""", db=admin))
 
@@ -222,6 +232,8 @@ def load(cycle):
         suffer_outage(WORKED[3:], WORKED[:3])
         fail_slowly()
         allow_attempts(3)
+    if cycle % 3 == 2:
+        exceed_memory()
     if cycle % 10 == 1:
         hand_back()
     produce(HANDING_BACK, 40, "sound")
