@@ -145,6 +145,43 @@ SELECT xack('back', 'g', array_agg(id)) > 0 FROM xpending('back', 'g');
 CALL pg_temp.snooze_all();
 CALL pg_temp.read('-');
 
+-- A new job that fills up the last batch of a round waits behind its slow retries.  The new jobs'
+-- time does not begin with it, or those retries would use all of that time.
+CREATE FUNCTION pg_temp.run_two(slow_for interval) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+	job record;
+	ran text = '';
+BEGIN
+	FOR job IN SELECT * FROM xconsume('back', 'g', 'c', count => 2) LOOP
+		IF (job.fields->>'slow')::boolean THEN
+			PERFORM pg_temp.work_for(slow_for), xnack('back', 'g', 'SILENT', job.id, delay => '1ms');
+			ran = ran || ' slow';
+		ELSE
+			ran = ran || ' new';
+		END IF;
+	END LOOP;
+	RETURN ran;
+END $$;
+DO $$
+DECLARE
+	options jsonb;
+	slow_for interval;
+	ran text;
+BEGIN
+	FOREACH options IN ARRAY ARRAY['{}', '{"fair_key": "none"}'] LOOP
+		CALL pg_temp.start(options, 3, 3);
+		CALL pg_temp.snooze_all();
+		PERFORM xadd('back', fields('slow', false)) FROM generate_series(1, 10);
+		COMMIT;
+		ran = '';
+		FOREACH slow_for IN ARRAY '{3ms, 200ms, 3ms}'::interval[] LOOP
+			ran = ran || pg_temp.run_two(slow_for);
+			COMMIT;
+		END LOOP;
+		RAISE NOTICE '%:%', options, ran;
+	END LOOP;
+END $$;
+
 -- A suspect uses its tenant's turn.  One tenant has only jobs that crash their worker.
 CALL pg_temp.start('{"fair_key": "slow", "backoff": null, "max_deliveries": 1000}', 3, 3);
 DO $$
