@@ -41,7 +41,8 @@ sub restart_with
 # Each of these databases stays below the size that starts a checkpoint.
 query(q{CALL run(35, $$SELECT add('s', 100)$$)}, "quiet$_") for 1 .. 3;
 is(query(q{SELECT add('s', 7000)}), 7000, 'a producer gets the memory of quiet databases');
-like(error_of(q{SELECT add('s', 1, 20000000)}), qr/A single entry must fit/, 'cause: a large entry');
+like(error_of(q{SELECT add('s', 1, 20000000)}), qr/A single entry must fit/,
+	'cause: a large entry');
 
 query(q{
 	SELECT xadd('jobs', fields('n', n)) FROM generate_series(1, 200) n;
