@@ -140,12 +140,17 @@ is(temp_files($node), 0, 'also if a savepoint has left nothing to commit');
 SKIP:
 {
 	my $pid = answer($session, 'SELECT pg_backend_pid()');
+	my $limit = sub { eval { IPC::Run::run([ 'prlimit', "--pid=$pid", "--fsize=$_[0]:" ]) } };
 
-	# The limit is above the size of a WAL segment.
-	skip 'prlimit is missing', 2
-	  unless eval { IPC::Run::run([ 'prlimit', "--pid=$pid", '--fsize=20000000' ]) };
+	skip 'prlimit is missing', 2 unless $limit->('unlimited');
 	answer($session, q{BEGIN; SELECT add('first', 5); SAVEPOINT a});
-	like(answer($session, q{SELECT add('first', 30000)}), qr/^(53100|58030)$/, 'a failed write');
+
+	# The limit is above the size of a WAL segment, and no page of a table must be written under it.
+	ask($node, 'CHECKPOINT');
+	$limit->(20_000_000);
+	like(answer($session, q{SELECT count(xadd('first', fields('v', body(n, 1000))))
+		FROM (SELECT generate_series(1, 30000)) g(n)}), qr/^(53100|58030)$/, 'a failed write');
+	$limit->('unlimited');
 	answer($session, 'ROLLBACK TO a');
 	is(answer($session, q{SELECT xlen('first'), differences('first'); ROLLBACK}),
 		'24025|0', 'loses no earlier entry');
