@@ -158,6 +158,7 @@ def each_job_has_its_own_scope_in_sentry(stream: str, kind: str) -> None:
         with guide.reported(job):
             if job.data == "hangs":
                 yield pause(kind, job.cancelled)
+                return      # the timeout's report shares this scope, and may be made later
             if job.data:
                 sentry_sdk.set_user({"id": job.data})
                 sentry_sdk.add_breadcrumb(message=job.data)

@@ -1,7 +1,6 @@
 """Sentry: use Worker(on_error=on_error), and put the handler's body inside `with reported(job):`.
 
-That works in `def` and `async def` handlers. If a failure does not come from the handler, as with
-a timeout, its report names the stream, the job and the attempt, but has no user or breadcrumbs.
+That works in `def` and `async def` handlers. Each report names the stream, the job and the attempt.
 """
 from collections.abc import Iterator
 from contextlib import contextmanager
