@@ -182,6 +182,81 @@ BEGIN
 	END LOOP;
 END $$;
 
+-- New jobs that are taken and handed back have not run, so they keep their place before the next
+-- round.  This worker runs only the slow jobs of its batch.  Returns whether there were none.
+CREATE PROCEDURE pg_temp.run_slow(how text, batch int, INOUT only_new boolean = NULL)
+LANGUAGE plpgsql AS $$
+BEGIN
+	WITH jobs AS MATERIALIZED (
+		SELECT id, (fields->>'slow')::boolean AS slow
+		FROM xreadgroup('back', 'g', 'c', count => batch) ORDER BY id)
+	SELECT NOT bool_or(slow), sum(CASE WHEN NOT slow THEN xnack('back', 'g', 'SILENT', id)
+		ELSE xnack('back', 'g', how, id, delay => '1ms',
+			retrycount => CASE how WHEN 'FAIL' THEN 2 END) END)
+	INTO only_new FROM jobs;
+	COMMIT;
+	PERFORM pg_temp.work_for('3ms');
+END $$;
+DO $$
+DECLARE
+	options jsonb;
+	how text;
+	held streamid[];
+	ends timestamptz;
+	only_new boolean;
+	went_first text[];
+BEGIN
+	FOREACH options IN ARRAY ARRAY['{}', '{"fair_key": "none"}', '{"order_key": "n"}',
+		'{"priority_key": "none"}']
+	LOOP
+		FOREACH how IN ARRAY '{SILENT, FAIL}'::text[] LOOP
+			CALL pg_temp.start(options, 6, 2);
+			COMMIT;
+			CALL pg_temp.run_slow(how, 100, only_new);
+			went_first = '{}';
+
+			-- They are in the batch of the round's retries, and then wait for 100 ms.
+			CALL pg_temp.run_slow(how, 100, only_new);
+			PERFORM pg_temp.work_for('100ms');
+			ends = clock_timestamp() + '95ms';
+			CALL pg_temp.run_slow(how, 1, only_new);
+			went_first = went_first || CASE WHEN only_new THEN 'behind retries' END;
+
+			-- During their time, one batch takes them all and has room for more.
+			CALL pg_temp.run_slow(how, 100, only_new);
+			CALL pg_temp.run_slow(how, 1, only_new);
+			went_first = went_first ||
+				CASE WHEN only_new OR clock_timestamp() > ends THEN 'short batch' END;
+
+			-- A second worker takes a retry while the first holds them all.
+			held = ARRAY(SELECT id FROM xreadgroup('back', 'g', 'other', count => 4));
+			COMMIT;
+			CALL pg_temp.run_slow(how, 1, only_new);
+			PERFORM xnack('back', 'g', 'SILENT', held);
+			COMMIT;
+			CALL pg_temp.run_slow(how, 1, only_new);
+			went_first = went_first ||
+				CASE WHEN only_new OR clock_timestamp() > ends THEN 'two workers' END;
+			RAISE NOTICE '% %: %', options, how, went_first;
+		END LOOP;
+	END LOOP;
+END $$;
+
+-- A job that has failed and is then always handed back does not keep the round from ending.
+CALL pg_temp.start('{}', 2, 1);
+SELECT xnack('back', 'g', 'FAIL', id, delay => '0') FROM xreadgroup('back', 'g', 'c', count => 2);
+DO $$
+DECLARE
+	only_new boolean;
+	retries int = 0;
+BEGIN
+	FOR i IN 1..12 LOOP
+		CALL pg_temp.run_slow('SILENT', 100, only_new);
+		retries = retries + (NOT only_new)::int;
+	END LOOP;
+	RAISE NOTICE 'the other job is still retried: %', retries >= 6;
+END $$;
+
 -- A suspect uses its tenant's turn.  One tenant has only jobs that crash their worker.
 CALL pg_temp.start('{"fair_key": "slow", "backoff": null, "max_deliveries": 1000}', 3, 3);
 DO $$
