@@ -50,10 +50,15 @@ END $$;
 CREATE FUNCTION any_trimmed() RETURNS text
 	RETURN (SELECT queue FROM trimmed_queue ORDER BY random() LIMIT 1);
 
+-- A draining session repeats its action only while that finds jobs.
+CREATE FUNCTION busy_trimmed() RETURNS text
+	RETURN (SELECT queue FROM trimmed_queue, xinfo_groups(queue)
+		ORDER BY lag + pending = 0, random() LIMIT 1);
+
 -- 55000: a consumer has taken the job first.
 INSERT INTO action VALUES
 	('producer', 3, 'CALL produce(any_trimmed(), 60)', 'transaction', '{}'),
-	('consumer', 4, $$CALL consume(any_trimmed(), 'g', 30, failure_rate => 0.1)$$,
+	('consumer', 4, $$CALL consume(busy_trimmed(), 'g', 30, failure_rate => 0.1)$$,
 		'transaction', '{}'),
 	('consumer', 2, 'CALL trim_finished(any_trimmed())', 'transaction', '{}'),
 	('admin', 4, 'CALL repair_trimmed(any_trimmed())', 'transaction', '{55000}');
