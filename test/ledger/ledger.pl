@@ -318,6 +318,15 @@ sub check_coverage
 	return;
 }
 
+# A failure may be hard to repeat, so its rows go into the name, which every summary keeps.
+sub check_views
+{
+	my ($label, %rows) = @_;
+
+	is($rows{$_}, '', "$label: $_" . ($rows{$_} && ": $rows{$_}")) for sort keys %rows;
+	return;
+}
+
 sub drain_and_check
 {
 	my ($clients, $label, @checked) = @_;
@@ -333,7 +342,7 @@ sub drain_and_check
 			$empty = (grep { $_ } values %rows) ? 0 : $empty + 1;
 			return $empty == 2;
 		});
-		is($rows{$_}, '', "$label, $database: $_") for sort keys %rows;
+		check_views("$label, $database", %rows);
 	}
 	finish_clients($clients, $label);
 	for my $database (@checked)
@@ -341,7 +350,7 @@ sub drain_and_check
 		query($database, "TABLE audit \\gexec\nANALYZE job, outcome, subscription");
 		my %rows = read_views($database, 'checks');
 
-		is($rows{$_}, '', "$label, $database: $_") for sort keys %rows;
+		check_views("$label, $database", %rows);
 	}
 	return;
 }
