@@ -19,12 +19,6 @@
 #include "command/record_batch.h"
 #include "shelf/away.h"
 
-/* A backlog with fair_key has many gaps with entries, and each can cost a row of the shelf. */
-#define OCCUPIED_MAX	100
-
-/* Few enough to commit on the memory reserve. */
-#define GAPS_AT_ONCE	250
-
 typedef struct GapSearch
 {
 	StreamId	from;			/* the next gap begins here or later */

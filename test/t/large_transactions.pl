@@ -117,6 +117,8 @@ for my $refusal (
 {
 	my ($statements, $message) = @$refusal;
 
+	next if $ENV{SMALL_BATCH} && $message =~ /64 kB/;    # see STREAM_BYTES
+
 	like(error_of($statements), qr/ERROR:  53200: .*$message/, "refused: $message");
 }
 sql(q{SELECT xdelex('own', array(SELECT id FROM xpending('own', 'g', count => 1)), 'KEEPREF')});
