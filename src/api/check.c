@@ -28,6 +28,8 @@ typedef struct Check
 	void	   *arg;
 	KeyArg		key;			/* name NULL: it concerns no stream alone */
 	SavedCheck	saved;
+	Target	   *target;
+	bool		found;			/* a problem of this stream */
 } Check;
 
 static void
@@ -35,6 +37,7 @@ tell(void *arg, const char *place, const char *problem)
 {
 	Check	   *c = arg;
 
+	c->found = true;
 	c->report(c->arg, c->key, place, problem);
 }
 
@@ -76,12 +79,23 @@ read_saved(void *arg)
 }
 
 static void
+read_evicted(void *arg)
+{
+	Check	   *c = arg;
+
+	if (!away_rows_fit(c->target->ss, c->target->id))
+		tell(c, "memory", "the counts of evicted entries disagree with the segment rows");
+}
+
+static void
 check_stream(Check *c, Target *t, int64 complete)
 {
 	SavedCheck *saved = &c->saved;
 	const char *problem;
 	const char *miscounted = NULL;
 
+	c->target = t;
+	c->found = false;
 	if (!strm_lock(t->ss, t->id, LW_SHARED))
 		return;
 	problem = t->ss->broken ? "the stream was found corrupt and is refused; see the server's log"
@@ -112,6 +126,9 @@ t->ss->stored_id <= complete,
 	PushActiveSnapshot(GetLatestSnapshot());
 	while (!reads(c, read_saved, saved) && saved->passable)
 		;
+	/* Memory can be wrong although the last checkpoint is right. */
+	if (!c->found)
+		(void) reads(c, read_evicted, c);
 	PopActiveSnapshot();
 }
 

@@ -133,6 +133,7 @@ check_place(SavedCheck *c, StreamId id, const uint8 *lp, uint64 before, uint64 b
 	uint32		edition = (uint32) (before >> BEFORE_BITS);
 	uint64		put = shelf_before(before, 0);
 	const char *problem = NULL;
+	Mark		m;
 
 	if (!sid_is_zero(c->last) && sid_cmp(id, c->last) <= 0)
 		problem = "its ids overlap those of the row before";
@@ -148,6 +149,9 @@ check_place(SavedCheck *c, StreamId id, const uint8 *lp, uint64 before, uint64 b
 		return "its ids reach above the saved id";
 	if (c->put > f->put || c->put_bytes > f->put_bytes || edition > f->edition)
 		return "it counts more than was saved";
+	if (sid_cmp(id, f->trimmed) > 0 && shelf_mark_around(&c->arena, f, id, &m) &&
+		sid_cmp(m.first, id) < 0)
+		return "it begins inside a merged tombstone";
 	return NULL;
 }
 

@@ -108,7 +108,7 @@ end_finish(Prepared *pr, bool committed)
 	}
 	strm_prepared_finished(pr, committed);
 	if (committed)
-		journal_see_to_fold(db);
+		journal_see_to_fold(db, false);
 }
 
 void
