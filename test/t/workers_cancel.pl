@@ -3,9 +3,8 @@
 use strict;
 use warnings FATAL => 'all';
 
-use IO::Socket::UNIX;
-use IPC::Run ();
 use JSON::PP qw(encode_json);
+use PgBouncer qw(start_pgbouncer);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
@@ -34,31 +33,17 @@ $node->restart;
 $node->safe_psql('postgres', 'CREATE TABLE done(name text)');
 
 my $pooler = PostgreSQL::Test::Cluster::get_free_port();
-
-append_to_file("$dir/users", qq{"postgres" ""\n});
-append_to_file("$dir/pgbouncer.ini", qq{
-[databases]
-* = host=127.0.0.1 port=@{[ $node->port ]}
-[pgbouncer]
-unix_socket_dir = $dir
-listen_addr = 127.0.0.1
-listen_port = $pooler
-auth_type = trust
-auth_file = $dir/users
-pool_mode = transaction
-client_tls_sslmode = require
-client_tls_cert_file = $dir/server.crt
-client_tls_key_file = $dir/server.key
-server_tls_sslmode = require
-logfile = $PostgreSQL::Test::Utils::log_path/pgbouncer.out
-});
-my $bouncer = IPC::Run::start([ 'pgbouncer', '-q', "$dir/pgbouncer.ini" ], '<', '/dev/null');
-END { local $? = $?; $bouncer->kill_kill(grace => 1) if $bouncer }
-wait_for { IO::Socket::UNIX->new(Peer => "$dir/.s.PGSQL.$pooler") } 'PgBouncer';
+my $pooler_dir = start_pgbouncer('127.0.0.1', $node->port,
+	listen_addr => '127.0.0.1',
+	listen_port => $pooler,
+	client_tls_sslmode => 'require',
+	client_tls_cert_file => "$dir/server.crt",
+	client_tls_key_file => "$dir/server.key",
+	server_tls_sslmode => 'require');
 
 my %routes = (
 	'over TLS' => [ '127.0.0.1', $node->port ],
-	'through PgBouncer' => [ $dir, $pooler ],
+	'through PgBouncer' => [ $pooler_dir, $pooler ],
 	'through PgBouncer over TLS' => [ '127.0.0.1', $pooler ]);
 
 my $lock = 'SELECT pg_advisory_xact_lock(1)';
@@ -73,7 +58,7 @@ for my $route (sort keys %routes)
 	for my $kind (@kinds)
 	{
 		my $stream = "$kind $route";
-		my $tls = $host eq $dir ? 'disable' : $kind eq 'node' ? 'no-verify' : 'require';
+		my $tls = $host eq $pooler_dir ? 'disable' : $kind eq 'node' ? 'no-verify' : 'require';
 		my $options = {
 			transactional => JSON::PP::true, timeout => '2s', policy => { max_deliveries => 1 }
 		};
