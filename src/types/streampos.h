@@ -56,6 +56,12 @@ extern StreamId streampos_stop(const StreamPos *pos);
  * refused, `what` as in streampos_refuse. */
 extern StreamId streampos_id(const StreamPos *pos, const char *what);
 
+/*
+ * The id after which a group delivers.  It is streampos_id, except that a time lies before all
+ * entries of its millisecond, as it does at the start of a range.
+ */
+extern StreamId streampos_group_cursor(const StreamPos *pos);
+
 /* The error for a form without meaning (22023).  `what` completes the sentence
  * 'position "x" cannot be used as ...', for example "the start of a range". */
 pg_noreturn extern void streampos_refuse(const StreamPos *pos, const char *what);
