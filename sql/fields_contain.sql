@@ -1,4 +1,4 @@
--- fields @> jsonb means unpack_json(fields) @> jsonb, for an ordinary role with any search path.
+-- fields @> jsonb, for an ordinary role with any search path.
 BEGIN;
 CREATE ROLE regress_searcher;
 CREATE SCHEMA searcher AUTHORIZATION regress_searcher;
@@ -18,7 +18,8 @@ CREATE TABLE patterns AS SELECT p::jsonb FROM unnest(ARRAY[
 	'{}', '[2]', '"text"', NULL]) p;
 
 SELECT p, count(*) FILTER (WHERE fields @> p) AS found,
-	bool_and(fields @> p IS NOT DISTINCT FROM (stream.unpack_json(fields) @> p)) AS as_unpacked
+	bool_and(fields @> p IS NOT DISTINCT FROM (stream.unpack_json(fields) @> p))
+		FILTER (WHERE fields->>'$json' IS NOT NULL) AS packed_as_in_jsonb
 FROM patterns, stream.xrange('carts') GROUP BY p ORDER BY p::text COLLATE "C";
 
 -- These scans return one named field, but must search the whole entry.
@@ -42,7 +43,45 @@ SELECT fields->>'n' FROM archive WHERE fields @> '{"paid": true}';
 -- The released cast still makes every value a string.
 SELECT count(*) FROM stream.xrange('carts') WHERE fields::jsonb @> '{"order_id": 4711}';
 
--- A malformed entry raises the error of unpack_json.
+-- A field without a recorded type is read as the type that the pattern asks for, and is no error.
+SELECT value, stream.fields('a', value) @> jsonb_build_object('a', value) AS as_string, (
+	SELECT string_agg(p::text, ' ')
+	FROM jsonb_array_elements('[0, 7, 12.5, true, false, null, [], [7], {}, {"b": 7}]') wanted(p)
+	WHERE stream.fields('a', value) @> jsonb_build_object('a', p)) AS also
+FROM unnest(ARRAY['7', '007', '7 ', '"7"', '12.50', '1.25e+1', '-0', 'NaN', 'true', 't', 'false',
+	'f', 'tr', 'null', '', '[7, 8]', '["7"]', '{"b": 7.0}', '{a,b}', '[7] x', '7, "b": 7',
+	'["\u0000"]', '["\ud800"]', '12e345678', '1e-99999999999999999999', '[7, "\"1e131072"]',
+	'[7, 1e131071]', '[7, 1e131072]', '[7, 1.5e-16382]', '[7, 1.5e-16383]']) value;
+
+-- Repeated names, binary data, and members that are named like the marker or a dead letter's field.
+SELECT f, p, f @> p::jsonb AS found FROM (VALUES
+	(stream.fields('a', 1, 'a', 'x'), '{"a": 1}'),
+	(stream.fields('a', 'x', 'a', 1), '{"a": 1}'),
+	(stream.fields('a', 1), '{"b": null}'),
+	('{"a": {"$bytea": "\\x00"}}', '{"a": {"$bytea": "\\x00"}}'),
+	('{"$bytea:\\x00": 1}', '{"$bytea:\\x00": 1}'),
+	(stream.pack_json('{"$json": 1}'), '{"$json": 1}'),
+	(stream.pack_json('{"dead-id": "1"}'), '{"dead-id": 1}')) cases(f, p);
+
+-- A dead letter's reason is found, whatever it looks like and whatever the payload is.
+CREATE TABLE reasons AS SELECT unnest(ARRAY['[Errno 111] refused', '{oops', '{"b":1,"a":2}', '404',
+	'1e3', '12e345678', 'null']) AS reason;
+CREATE TABLE letters AS
+SELECT reason, (m::text[] || ARRAY['dead-deliveries', '3', 'dead-reason', reason])
+	::stream.streamfields AS fields
+FROM reasons, unnest(ARRAY[stream.pack_json('{"n": 1}'), stream.pack_json('[1]'), '{"n": 1}']) m;
+SELECT count(*), bool_and(fields @> jsonb_build_object('dead-reason', reason, 'dead-deliveries', 3))
+FROM letters;
+
+-- It also survives an INSERT that sets another column, and so packs the message again.
+INSERT INTO carts(n, fields) SELECT 9, fields FROM letters WHERE fields->>'$json' = '{}'
+RETURNING stream.unpack_json(fields);
+
+-- A malformed entry raises the error of unpack_json, unless the pattern names only other members.
 \set VERBOSITY terse
+\set ON_ERROR_ROLLBACK on
 SELECT stream.fields('a', '{', '$json', '{}') @> '{}';
+SELECT stream.fields('a', '{', '$json', '{}') @> '{"a": 1}';
+SELECT stream.fields('a', '1', '$json', '{') @> '{"a": 1}';
+SELECT stream.fields('a', '{', 'b', 1, '$json', '{}') @> '{"b": 1}';
 ROLLBACK;

@@ -1,4 +1,4 @@
--- fields @> jsonb, which means unpack_json(fields) @> jsonb.
+-- fields @> jsonb: containment, as for jsonb.
 --
 -- Every query of the database considers an operator in pg_catalog.  Only streamfields casts to
 -- legacy_fields, so no other known type matches.  For an untyped literal or parameter, that type
