@@ -197,46 +197,57 @@ BEGIN
 	COMMIT;
 	PERFORM pg_temp.work_for('3ms');
 END $$;
+
+-- Lists the situations in which the new jobs went first.  They may do so for as long as they have
+-- waited, so a run that outlasts `waited` proves nothing, and is repeated with a longer wait.
+CREATE PROCEDURE pg_temp.compete(options jsonb, how text, waited interval, INOUT went_first text[])
+LANGUAGE plpgsql AS $$
+DECLARE
+	held streamid[];
+	ends timestamptz;
+	only_new boolean;
+BEGIN
+	CALL pg_temp.start(options, 6, 2);
+	COMMIT;
+	CALL pg_temp.run_slow(how, 100, only_new);
+
+	-- They are in the batch of the round's retries, and then wait.
+	CALL pg_temp.run_slow(how, 100, only_new);
+	PERFORM pg_temp.work_for(waited);
+	ends = clock_timestamp() + waited;
+	CALL pg_temp.run_slow(how, 1, only_new);
+	went_first = ARRAY[CASE WHEN only_new THEN 'behind retries' END];
+
+	-- During their time, one batch takes them all and has room for more.
+	CALL pg_temp.run_slow(how, 100, only_new);
+	CALL pg_temp.run_slow(how, 1, only_new);
+	went_first = went_first || CASE WHEN only_new THEN 'short batch' END;
+
+	-- A second worker takes a retry while the first holds them all.
+	held = ARRAY(SELECT id FROM xreadgroup('back', 'g', 'other', count => 4));
+	COMMIT;
+	CALL pg_temp.run_slow(how, 1, only_new);
+	PERFORM xnack('back', 'g', 'SILENT', held);
+	COMMIT;
+	CALL pg_temp.run_slow(how, 1, only_new);
+	went_first = went_first || CASE WHEN only_new THEN 'two workers' END;
+
+	IF clock_timestamp() > ends THEN
+		ASSERT waited < '1 minute';
+		CALL pg_temp.compete(options, how, 2 * waited, went_first);
+	END IF;
+END $$;
 DO $$
 DECLARE
 	options jsonb;
 	how text;
-	held streamid[];
-	ends timestamptz;
-	only_new boolean;
 	went_first text[];
 BEGIN
 	FOREACH options IN ARRAY ARRAY['{}', '{"fair_key": "none"}', '{"order_key": "n"}',
 		'{"priority_key": "none"}']
 	LOOP
 		FOREACH how IN ARRAY '{SILENT, FAIL}'::text[] LOOP
-			CALL pg_temp.start(options, 6, 2);
-			COMMIT;
-			CALL pg_temp.run_slow(how, 100, only_new);
-			went_first = '{}';
-
-			-- They are in the batch of the round's retries, and then wait for 100 ms.
-			CALL pg_temp.run_slow(how, 100, only_new);
-			PERFORM pg_temp.work_for('100ms');
-			ends = clock_timestamp() + '95ms';
-			CALL pg_temp.run_slow(how, 1, only_new);
-			went_first = went_first || CASE WHEN only_new THEN 'behind retries' END;
-
-			-- During their time, one batch takes them all and has room for more.
-			CALL pg_temp.run_slow(how, 100, only_new);
-			CALL pg_temp.run_slow(how, 1, only_new);
-			went_first = went_first ||
-				CASE WHEN only_new OR clock_timestamp() > ends THEN 'short batch' END;
-
-			-- A second worker takes a retry while the first holds them all.
-			held = ARRAY(SELECT id FROM xreadgroup('back', 'g', 'other', count => 4));
-			COMMIT;
-			CALL pg_temp.run_slow(how, 1, only_new);
-			PERFORM xnack('back', 'g', 'SILENT', held);
-			COMMIT;
-			CALL pg_temp.run_slow(how, 1, only_new);
-			went_first = went_first ||
-				CASE WHEN only_new OR clock_timestamp() > ends THEN 'two workers' END;
+			CALL pg_temp.compete(options, how, '100ms', went_first);
 			RAISE NOTICE '% %: %', options, how, went_first;
 		END LOOP;
 	END LOOP;
@@ -303,8 +314,30 @@ END $$;
 CALL work('back', 'g', 'handle_one', '{"batch": 100}');
 SELECT max(count) BETWEEN 4 AND 25 FROM (SELECT count(*) FROM handled GROUP BY xact) batches;
 
+-- An array handler that fails slowly hands its whole batch back, and asks for half as many jobs.
+-- Those must begin with the same tenant, or the bad job is never alone.  After 12 failures, more
+-- than halving needs, the job stops failing, so that the test ends either way.
+CREATE SEQUENCE failures;
+CREATE FUNCTION handle_many(jobs stream.job[]) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	IF EXISTS (SELECT FROM unnest(jobs) WHERE fields->>'n' = '0') THEN
+		PERFORM pg_temp.work_for('55ms');
+		ASSERT nextval('failures') > 12;
+	END IF;
+END $$;
+SET client_min_messages = error;
+SELECT $$CALL pg_temp.start('{"fair_key": "tenant", "backoff": ["1h"]}', 0)$$,
+	format($$SELECT count(xadd('back', fields('n', n, 'tenant', n %% %s)))
+		FROM generate_series(0, 299) n$$, tenants),
+	$$ALTER SEQUENCE failures RESTART$$,
+	$$CALL work('back', 'g', 'handle_many')$$,
+	$$SELECT fields->>'n', state, deliveries FROM xjobs('back', 'g')$$
+FROM unnest('{3, 7}'::int[]) tenants \gexec
+RESET client_min_messages;
+
 SELECT xdrop('back'), xdrop('back-dead');
 DROP TABLE handled;
-DROP FUNCTION handle_one;
+DROP SEQUENCE failures;
+DROP FUNCTION handle_one, handle_many;
 DROP OWNED BY regress_hand_back;
 DROP ROLE regress_hand_back;
