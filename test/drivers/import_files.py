@@ -93,6 +93,24 @@ for row, values in {'"Blue" mug\t1': ('"Blue" mug', "1"), '"x\t12"': ('"x', '12"
 check("quoted tabs and line breaks", 'a\tb\n1\t"x\n\ty\nz"\n"2"\t12" ruler',
       objects(("1", "x\n\ty\nz"), ("2", '12" ruler')), "", "a b")
 
+# Such quotes are ambiguous only if both readings fit the whole file.
+for separator in "\t|":
+    value, trace = f"x\n2{separator}y", f"It crashes:\nNullPointerException\n{separator}at Main"
+    for case, text, jobs, arguments in [
+        ("a short line", f'a,b\n1,"{trace}"', objects(("1", trace)), "a b"),
+        ("a later row", f'a,b\n1,"{value}"\n3,"z\nz"', objects(("1", value), ("3", "z\nz")), "a b"),
+        ("a quoted header", f'"a","b"\n1,"{value}"', objects(("1", value)), "a b"),
+        ("a required value", 'a,b\n1,"x\n,y"', objects(("1", f"x\n{separator}y")), "a:required b"),
+    ]:
+        check(f"{case} decides for {separator!r}", text.replace(",", separator), jobs,
+              "reading such text as one value", arguments)
+for case, text, message, arguments in [
+    ("row names", 'a|b\nr|1|"x\ns|2|y"', "pass --quotes csv", "a b --row-names"),
+    ("an empty row", 'a|b\n1|"x\n||\n2|y"', "pass --quotes csv", "a b"),
+    ("a third one", 'a|b\n1|"x\n2|y"\n3|"z', "line 4: a quoted value is not closed", "a b"),
+]:
+    check(f"stray quotes and {case}", text, [], message, arguments)
+
 for separator in ",\t":
     text = 'a,"Ship to \r\ncity",b\r\n1,Oslo,2\r\n'.replace(",", separator)
     check(f"a wrapped name and {separator!r}", text, objects(("1", "2")),
