@@ -45,6 +45,7 @@ sub beside_transaction
 			RAISE 'the memory is not full';
 		END \$\$});
 	others_work($name);
+	$session->query_safe('ROLLBACK');    # psql exits before its backend has freed the memory
 	$session->quit;
 	return;
 }

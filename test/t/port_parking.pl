@@ -105,6 +105,7 @@ wait_for { my $names = $consumers->(); $seen{ $names =~ s/ ?idle//r } = 1; $name
 is(join('|', keys %seen), 'c1 c2 c3 c4 c5', 'blocked readers count as consumers');
 $_->disconnect for @present;
 $parked -= @present;
+wait_for { $client->info('parked_clients') == $parked } 'the end of those readers';
 
 $sql->(q{SELECT xgroup_declare('held', 'g', '{"paused": true}'), xadd('held', '{"a": 1}')});
 my $stalled = q{SELECT count(*) FROM stalled WHERE stream = 'held' AND reason = 'no consumer'};

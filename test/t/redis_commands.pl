@@ -157,6 +157,7 @@ subtest 'BLOCK' => sub {
 	post($reader, 'XREADGROUP GROUP g alive BLOCK 0 STREAMS wait >');
 	waiters(2);
 	$dead->disconnect;
+	waiters(1);    # a read that is already in a backend could still take the entry
 	ask($client, 'XADD wait 3 n 3');
 	is(flat($reader), 'wait 3-0 n 3', 'a reader that has gone takes nothing');
 	is(sql(q{SELECT deliveries FROM xpending('wait', 'g', '3', '3')}), 1, 'nor counts a delivery');
