@@ -11,6 +11,7 @@ my $page = slurp_file("$ENV{STREAM_TREE}/docs/configuration.md");
 my $n = 5000;
 
 # The statement creates $n of the item, each with $text bytes that the page counts separately.
+# Returns what one takes without those.
 sub costs
 {
 	my ($item, $text, $sql) = @_;
@@ -21,7 +22,8 @@ sub costs
 	$node->safe_psql('postgres', $sql);
 	my $each = ($node->safe_psql('postgres', 'SELECT used FROM memory') - $before) / $n - $text;
 
-	return ok($each > $allowed / 2 && $each <= $allowed, "$item takes $each of $allowed bytes");
+	ok($each > $allowed / 2 && $each <= $allowed, "$item takes $each of $allowed bytes");
+	return $each;
 }
 
 $node->safe_psql('postgres', qq{
@@ -38,6 +40,21 @@ costs('a consumer', 20, qq{
 costs('a tombstone', 0,
 	"SELECT xdel('s', array_agg(1000 * ($n + 2 * n) || '-0')) FROM generate_series(1, $n) n");
 costs('a stream', 0, "SELECT count(xcreate('user:' || n)) FROM generate_series(1, $n) n");
+
+my $jobs = "FROM generate_series(1, $n) n, fields('v', md5(n::text)) f";
+
+$node->safe_psql('postgres', qq{
+	SELECT xgroup_declare('plain', 'g'), xqueue('once', 'g'), xcreate('keyed');
+	SELECT xcfgset('keyed', idmp_duration => '1 day', idmp_maxsize => $n)});
+my $entry = 32 + costs('an entry', 32, "SELECT count(xadd('plain', f)) $jobs");
+
+costs('an idempotency key', $entry,
+	"SELECT count(xadd('keyed', f, producer => 'p', iid => n::text)) $jobs");
+costs('a key from `xadd_once`', $entry, "SELECT count(xadd_once('once', f, n::text)) $jobs");
+$node->safe_psql('postgres', qq{
+	SELECT xnack('plain', 'g', 'FATAL', array_agg(id))
+	FROM xreadgroup('plain', 'g', 'c', count => $n)});
+costs('a redriven job', 0, "SELECT xredrive('plain', 'g')");
 
 $n = 200;
 costs('a consumer group', 0,
