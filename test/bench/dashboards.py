@@ -64,6 +64,7 @@ QUERIES: dict[str, tuple[Targets, str]] = {
         FROM {source} JOIN customers ON name = {customer} GROUP BY 1"""),
     "find": (FIELDS, "SELECT {at}, {amount} FROM {source} WHERE {order_id} = md5('4711')"),
     "nested": (NONE, "SELECT {country}, count(*) FROM {source} GROUP BY 1"),
+    "arrow": (NONE, "SELECT {shipping}->>'country', count(*) FROM {source} GROUP BY 1"),
     "ends": (NONE, "SELECT count(*), min({at}), max({at}) FROM {source}")}
 
 
@@ -74,6 +75,7 @@ def spell(query: str, source: str) -> str:
     if source == "documents" or source.startswith("xrange"):
         words |= {name: f"(fields->>'{name}')::{kind}" for name, kind in types.items()}
         words["country"] = "fields#>>'{shipping,country}'"
+        words["shipping"] = "fields->'shipping'"
     if source.startswith("xrange"):
         words["at"] = "id::timestamptz"
     return query.format(source=source, **words)
