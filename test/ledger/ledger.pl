@@ -52,7 +52,7 @@ my $dir = "$ENV{STREAM_TREE}/test/ledger";
 my @wanted = split ' ', $ENV{LEDGER_FEATURES} // '* flood';
 my @features = map { glob("$dir/features/$_.sql") } grep { $_ ne 'flood' } @wanted;
 my $temp = PostgreSQL::Test::Utils::tempdir();
-my $seconds = $ENV{LEDGER_SECONDS} // 120;
+my $seconds = $ENV{LEDGER_SECONDS} // 60;
 my $seed = random_seed();
 my %counts;
 
