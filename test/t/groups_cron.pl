@@ -1,8 +1,8 @@
 # With pg_cron: what was abandoned comes back, what was delivered too often goes
 # to the dead-letter stream with its history.
 #
-# The jobs are the manual's.  Their schedule, each minute, is the shortest that
-# pg_cron 1.4 has; for them to run at once it becomes @reboot here, and the server
+# The job is the manual's.  Its schedule, each minute, is the shortest that
+# pg_cron 1.4 has; for it to run at once it becomes @reboot here, and the server
 # is started again.
 use strict;
 use warnings FATAL => 'all';
@@ -34,10 +34,15 @@ $node->safe_psql('postgres', q{
 	SELECT count(*) FROM xclaim('refunds', 'billing', 'gone', '0', '1-0', idle => '1 hour', retrycount => 1);
 	SELECT count(*) FROM xclaim('refunds', 'billing', 'gone', '0', '2-0', idle => '1 hour', retrycount => 5);
 });
-$node->safe_psql('postgres', s/bookings/refunds/gr)
-  for recipe('Retry policy', 'sql'), recipe('Reclaiming with pg_cron', 'pgsql');
-is($node->safe_psql('postgres', q{SELECT jobname, schedule, active FROM cron.job ORDER BY jobid}),
-	"reclaim|* * * * *|t\nreclaim letters|* * * * *|t", 'the jobs are scheduled');
+$node->safe_psql('postgres', s/bookings/refunds/gr) for recipe('Retry policy', 'sql');
+
+# In one transaction, or the job would run if a minute began meanwhile.
+my ($example) = map { s/bookings/refunds/gr } recipe('Reclaiming with pg_cron', 'pgsql');
+$node->safe_psql('postgres', "BEGIN; $example" . q{
+	CREATE TABLE scheduled AS SELECT jobname, schedule, active FROM cron.job;
+	SELECT cron.alter_job(jobid, schedule => '@reboot') FROM cron.job;
+	COMMIT});
+is($node->safe_psql('postgres', 'TABLE scheduled'), "reclaim|* * * * *|t", 'the job is scheduled');
 is($node->safe_psql('postgres', q{SELECT pending FROM xpending_summary('refunds', 'billing')}), '3', 'nothing has come back');
 
 # Starts the server again and waits for the jobs; returns what became of them.
@@ -48,12 +53,11 @@ sub run_jobs
 		WHERE runid > $before AND status IN ('succeeded', 'failed') ORDER BY jobid};
 
 	$node->restart;
-	wait_for { 2 == split /\n/, $node->safe_psql('postgres', $runs) } 'the jobs';
+	wait_for { 1 == split /\n/, $node->safe_psql('postgres', $runs) } 'the jobs';
 	return $node->safe_psql('postgres', $runs);
 }
 
-$node->safe_psql('postgres', q{SELECT cron.alter_job(jobid, schedule => '@reboot') FROM cron.job});
-is(run_jobs(), "reclaim|succeeded|SELECT 1\nreclaim letters|succeeded|SELECT 1", 'the jobs have run');
+is(run_jobs(), "reclaim|succeeded|SELECT 2", 'the job has run');
 
 is($node->safe_psql('postgres', q{SELECT id, consumer FROM xpending('refunds', 'billing') WHERE consumer <> ''}), '3-0|gone', 'what is at work stays');
 is($node->safe_psql('postgres', q{SELECT name, released, dead FROM xinfo_groups('refunds') ORDER BY name}),
@@ -65,14 +69,22 @@ is($node->safe_psql('postgres', q{SELECT fields FROM xrange('refunds-dead')}),
 	'the dead letter has its history');
 is($node->safe_psql('postgres', q{SELECT xack('refunds', 'billing', '2-0')}), '0', 'and is pending no more');
 
-# The second job's group has no policy; and what the first has done is not done again.
+# Now the group that the pg_cron example declares; what the first run has done is not done again.
 $node->safe_psql('postgres', q{
 	SELECT count(*) FROM xclaim('refunds', 'letters', 'gone', '0', '2-0', idle => '1 hour', retrycount => 5);
 	SELECT count(*) FROM xclaim('refunds', 'letters', 'gone', '0', '3-0', idle => '1 hour', retrycount => 4)});
-is(run_jobs(), "reclaim|succeeded|SELECT 1\nreclaim letters|succeeded|SELECT 1", 'the jobs have run again');
+is(run_jobs(), "reclaim|succeeded|SELECT 2", 'the job has run again');
 is($node->safe_psql('postgres', q{SELECT name, released, dead FROM xinfo_groups('refunds') ORDER BY name}),
 	"billing|0|1\nletters|1|1", 'each in its group');
 is($node->safe_psql('postgres', q{SELECT fields->>'dead-group', fields->>'dead-id' FROM xrange('refunds-dead')}), "billing|2-0\nletters|2-0",
 	'a dead letter is one once');
+
+# Health shows one reason, so the group's other jobs are out of the way first.
+$node->safe_psql('postgres', q{SELECT xack('refunds', 'letters', '{1-0,3-0}'), xcancel('refunds', 'letters', '{4-0,5-0}')});
+is($node->safe_psql('postgres', q{
+	SELECT state FROM xjob('refunds', '2-0') WHERE grp = 'letters';
+	SELECT dead FROM queues WHERE grp = 'letters';
+	SELECT reason FROM health WHERE grp = 'letters';
+	SELECT xredrive('refunds', 'letters')}), "dead\n1\ndead jobs\n1", 'the dead job is visible, and can be redriven');
 
 done_testing();
