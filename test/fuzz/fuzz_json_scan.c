@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "json_scan.h"
+#include "json_guess.h"
 
 extern int	LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -109,6 +109,48 @@ respell(JsonSpan input)
 		free((char *) copies[i].str);
 }
 
+/* Whether a valid number fits into a numeric, by the C library. */
+static bool
+fits_numeric(const char *number)
+{
+	const char *point = strchr(number, '.');
+	const char *e = strpbrk(number, "eE");
+	double		exponent = e != NULL ? strtod(e + 1, NULL) : 0;
+	size_t		integer = strspn(number + (number[0] == '-'), "0123456789");
+	size_t		fraction = point != NULL ? strspn(point + 1, "0123456789") : 0;
+
+	return (double) integer + exponent <= JSON_INTEGER_DIGITS_MAX &&
+		(double) fraction - exponent <= JSON_FRACTION_DIGITS_MAX;
+}
+
+static JsonGuess
+guess_between(const char *before, const char *value, const char *after)
+{
+	char		doc[512];
+
+	MUST(snprintf(doc, sizeof(doc), "%s%s%s", before, value, after) > 0);
+	return json_guess((JsonSpan) {doc, strlen(doc)});
+}
+
+/* A number must fit, also in an array, but not in a string. */
+static void
+guess_type(JsonSpan input)
+{
+	JsonGuess	guess = json_guess(input);
+	char		number[256] = {0};
+
+	if (!json_is_number(input.str, input.len))
+		MUST(guess != JSON_GUESS_NUMBER);
+	else if (input.len < sizeof(number))
+	{
+		bool		fits = fits_numeric(memcpy(number, input.str, input.len));
+
+		MUST(guess == (fits ? JSON_GUESS_NUMBER : JSON_GUESS_NONE));
+		MUST((guess_between("[\"\\\\\", 1, ", number, "]") == JSON_GUESS_NESTED) == fits);
+		MUST(guess_between("[\"\\\"", number, "\"]") == JSON_GUESS_NESTED);
+	}
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -124,6 +166,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			MUST(text.str[text.len - 1] >= '0' && text.str[text.len - 1] <= '9');
 		read_strictly(text);
 		respell(text);
+		guess_type(text);
 		find_embedded(text.str, text.len);
 	}
 	return 0;

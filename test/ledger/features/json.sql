@@ -16,6 +16,8 @@ DECLARE
 BEGIN
 	ASSERT doc = document((doc->'job')::bigint), format('a document changed: %s', doc);
 	ASSERT unpack_text(f)::jsonb = doc, format('its text differs: %s', unpack_text(f));
+	ASSERT f @> doc AND doc::streamfields @> (doc - 'none'), format('@> misses %s', doc);
+	ASSERT f @> '{"dead-group": "g"}' = (kind = 'dead'), format('@> misreads %s', f);
 	RETURN settle('json', 'g', kind, id, doc);
 END $$;
 
