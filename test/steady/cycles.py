@@ -14,7 +14,7 @@ import psycopg
 from slow_commits import slow_commits
 
 CYCLES, IN_BACKGROUND = int(sys.argv[1]), sys.argv[2] == "background"
-UNORDERED = ["handler", "rollup", "python", "node", "port"]
+UNORDERED = ["handler", "rollup", "python", "node", "port", "tenants"]
 WORKED = UNORDERED + ["ordered"]
 HANDING_BACK = ["sql-xnack", "sql-exit", "python-batch", "node-batch"]
 BATCHES = {"rollup": 50, "port": 3}
@@ -126,23 +126,38 @@ def fail_slowly():
     finish(WORKED)
 
 
+def finish_beside(queues, busy_tenants):
+    """The sound jobs that exist now finish, though these tenants are never idle."""
+    def starved():
+        for tenant in busy_tenants:
+            produce([queue for queue, in rows("""
+                SELECT q FROM unnest(%s::text[]) q
+                WHERE (SELECT count(*) FROM undone WHERE queue = q AND tenant = %s) < 20""",
+                                              queues, tenant)], 20, "sound", tenant=tenant)
+        return rows("""SELECT queue, array_agg(DISTINCT tenant) FROM undone
+                       WHERE queue = ANY (%s) AND n <= %s GROUP BY 1""", queues, last)
+
+    (last,), = rows("SELECT max(n) FROM job")
+    wait_until_none("tenants starve", starved)
+
+
+def halve_batches():
+    """An array handler isolates a job that fails slowly among those of three busy tenants."""
+    with app.transaction():
+        produce(["tenants"], 1, "slow", tenant=0)
+        for tenant in range(3):
+            produce(["tenants"], 30, "sound", tenant=tenant)
+    finish_beside(["tenants"], range(3))
+
+
 def hand_back():
     """Each tenant's sound jobs finish, though tenant 0 has contended ones and 20 is never idle."""
-    def starved():
-        produce([queue for queue, in rows("""
-            SELECT q FROM unnest(%s::text[]) q
-            WHERE (SELECT count(*) FROM undone WHERE queue = q AND tenant = 20) < 20""",
-                                          HANDING_BACK)], 20, "sound", tenant=20)
-        return rows("""SELECT queue, array_agg(DISTINCT tenant) FROM undone
-                       WHERE queue = ANY (%s) AND n <= %s GROUP BY 1""", HANDING_BACK, last)
-
     with app.transaction():
         app.execute("INSERT INTO contention DEFAULT VALUES")
         produce(HANDING_BACK, 5, "contended", tenant=0)
         produce(HANDING_BACK, 40, "sound")
         produce(HANDING_BACK, 2, "sound", tenant=20)
-        (last,), = rows("SELECT max(n) FROM job")
-    wait_until_none("tenants starve", starved)
+    finish_beside(HANDING_BACK, [20])
     app.execute("DELETE FROM contention")
 
 
@@ -236,6 +251,7 @@ def load(cycle):
         exceed_memory()
     if cycle % 10 == 1:
         hand_back()
+        halve_batches()
     produce(HANDING_BACK, 40, "sound")
 
 

@@ -61,6 +61,10 @@ CREATE TRIGGER changes AFTER INSERT ON job FOR EACH ROW WHEN (NEW.queue = 'rollu
 SELECT declare_queue('ordered', '{"order_key": "tenant"}'),
 	stream.xhandle('ordered', 'g', 'handle_one');
 
+-- An array handler that serves several tenants.
+SELECT declare_queue('tenants', '{"fair_key": "tenant"}'),
+	stream.xhandle('tenants', 'g', 'handle_many');
+
 -- The tutorial, the webhook guide, a Redis worker, and a worker in SQL.
 SELECT declare_queue('python');
 SELECT declare_queue('node', '{"fair_key": "tenant", "max_active_per_key": 5, "jitter": 0.2}');
