@@ -82,7 +82,7 @@ my %races = (
 	reclaim => [
 		"BEGIN; $finish; ROLLBACK",
 		q{SELECT xdel('KEY', '3-0')},
-		q{SELECT xreclaim('KEY', 'g', '0', 1, 'dead')}, 0, 295
+		q{SELECT xreclaim('KEY', 'g', '1 hour', 1, 'dead')}, 0, 295
 	],
 	created_first => [ '', "$create; $read_new", $finish, 1, 300 ],
 	created_second => [ '', $finish, "$create; $read_new", 0, 295 ],

@@ -69,7 +69,7 @@ my $each = q{SELECT xadd('runs' || n, fields('v', repeat('x', 20))) FROM generat
 ask($node, $each);
 answer($old, "\\set VERBOSITY sqlstate\nBEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
 in_other(q{SELECT xadd('events', '{"n": 1}')});
-is(alternate(2000, importer($each), application("BEGIN; $each; ROLLBACK")),
+is(alternate(2000, importer($each, 'ROLLBACK'), importer($each)),
 	'', 'a transaction commits 68,000 runs of ids');
 is(answer($old, q{SELECT count(*) FROM xrange('events')}), 0, 'other databases keep their snapshots');
 $old->quit;
