@@ -65,6 +65,45 @@ class Large:
         return large_transaction(self.rows)[self.figure]
 
 
+@cache
+def backfill(jobs: int) -> dict[str, float]:
+    """CPU time after a backfill, during which the application has added and taken so many jobs."""
+    postgres.use(*NO_BACKGROUND_WORK, "stream.memory=16MB", "synchronous_commit=off")
+    take = "SELECT count(*) FROM xconsume('q', 'g', 'c', count => 10)"
+    with connect() as db, connect() as importer:
+        def cpu_of(statement: str, expected: int) -> float:
+            start = cpu_ms(db.info.backend_pid)
+            if db.value(statement) != expected:
+                raise SystemExit(f"wrong result after a backfill: {statement}")
+            db.run("SELECT pg_sleep(0.01)")     # the kernel books the time at a context switch
+            return cpu_ms(db.info.backend_pid) - start
+
+        db.reset()
+        db.run("SELECT xqueue('q', 'g')")
+        importer.run("BEGIN")
+        for _ in range(jobs):
+            importer.run("""SELECT count(xadd('q', fields('v', repeat('x', 200))))
+                FROM generate_series(1, 50)""")
+            db.run("SELECT xadd('q', fields('v', 1))", take)
+        importer.run("COMMIT")
+        read = cpu_of(take, 10)
+
+        # This trim ends in an evicted gap, so the lag has to be counted.
+        db.run("SELECT xtrim('q', xlen('q') - 20)")
+        count = cpu_of("SELECT lag FROM xinfo_groups('q')", 50 * jobs - 20)
+        db.reset()
+    return {"read": read, "count": count}
+
+
+@dataclass(frozen=True)
+class Backfill:
+    jobs: int
+    figure: str
+
+    def measure(self, label: str) -> float:
+        return backfill(self.jobs)[self.figure]
+
+
 @dataclass(frozen=True)
 class BesideOpen(Instructions):
     """So many other transactions stay open after one of these statements each, in turn."""
@@ -107,6 +146,9 @@ def table_read(others: int) -> Instructions:
 def scale() -> Iterator[Cost]:
     yield Cost("large_private_mb", Large(10 * ROWS, "memory"), "budget", Budget(MEMORY_MB + 64), 1)
     yield Cost("large_cpu_ms", Large(10 * ROWS, "cpu"), "a tenth", Large(ROWS, "cpu"), 12)
+    for figure in "read", "count":
+        yield Cost(f"backfill_{figure}_ms", Backfill(20_000, figure),
+                   "a tenth", Backfill(2000, figure), 12)
     yield Cost("open200_locked", queue_read(200, True), "16 open", queue_read(16, True), 1.15)
 
     # A table has no such lock, so these rows count the whole read.

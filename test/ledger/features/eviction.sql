@@ -24,6 +24,14 @@ INSERT INTO action VALUES
 	('consumer', 2, $$CALL consume('backlog', 'g', 100)$$),
 	('admin', 1, $$SELECT count(fields) FROM xrange('backlog', count => upto(500))$$);
 
+-- A group that lives for one transaction takes entries that the other group is deleting.
+CREATE PROCEDURE peek(queue text, name text) LANGUAGE sql AS $$
+	SELECT xgroup_create(queue, name, '0');
+	SELECT count(*) FROM xreadgroup(queue, name, 'c', count => 50, noack => true);
+	SELECT xgroup_destroy(queue, name);
+$$;
+INSERT INTO action VALUES ('admin', 1, $$CALL peek('backlog', 'peek' || pg_current_xact_id())$$);
+
 CREATE VIEW covered.entries_are_evicted AS
 	SELECT FROM stream.streams WHERE stream = 'backlog' AND bytes < 500 * length;
 
