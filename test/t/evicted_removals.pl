@@ -146,7 +146,8 @@ for my $restart (0, 1)
 			WHERE id NOT IN ('2-0', '3-0');
 			SELECT xdel('$key', '$deleted{$kind}'::streamid[])});
 	}
-	ask($node, qq{$EVICT; SELECT xtrim('gap$restart empty', 10); SELECT xtrim('gap$restart lost', 10);
+	ask($node, qq{$EVICT;
+		SELECT xtrim('gap$restart empty', 10); SELECT xtrim('gap$restart lost', 10);
 		SELECT xtrim('gap$restart purged', 0)});
 	if ($restart)
 	{
@@ -155,7 +156,7 @@ for my $restart (0, 1)
 	}
 	my $these = "stream::text LIKE 'gap$restart %'";
 	is(sql("SELECT stream FROM progress WHERE $these AND last_missed IS NOT NULL ORDER BY 1"),
-		"gap$restart lost\ngap$restart purged", "a trim past an empty gap misses no job ($restart)");
+		"gap$restart lost\ngap$restart purged", "an empty gap is no missed job ($restart)");
 	is(sql("SELECT stream FROM health WHERE $these AND reason = 'lost jobs'"),
 		"gap$restart lost", "health reports only the real loss ($restart)");
 }

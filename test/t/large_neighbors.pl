@@ -37,8 +37,9 @@ for cursor, end in zip(cursors, sql[2::3]):
     except psycopg2.Error as error:
         print(error.pgcode, error)
 };
+	my @sql = map {@$_} @sessions;
 	my @output = PostgreSQL::Test::Utils::run_command(
-		[ '/usr/bin/python3', '-c', $script, $node->connstr('postgres'), $turns, map {@$_} @sessions ]);
+		[ '/usr/bin/python3', '-c', $script, $node->connstr('postgres'), $turns, @sql ]);
 
 	return join('', @output);
 }
@@ -57,7 +58,8 @@ like(alternate(2000, importer($row, q{PREPARE TRANSACTION 'p'}), application($ro
 
 ask($node, q{SELECT xqueue('mails', 'g')});
 my $take = q{SELECT count(*) FROM xconsume('mails', 'g', 'c', count => 1)};
-is(alternate(300, importer(q{SELECT add('mails', 30)}), application("SELECT add('mails', 1); $take")),
+is(alternate(300, importer(q{SELECT add('mails', 30)}),
+		application("SELECT add('mails', 1); $take")),
 	'', 'a backfill commits beside a busy queue');
 like(ask($node, qq{BEGIN; $take; SELECT pg_stat_get_xact_numscans('shelf_pkey'::regclass); COMMIT}),
 	qr/^1\n\d$/, 'the first read after it fetches only its own rows');
@@ -71,7 +73,8 @@ answer($old, "\\set VERBOSITY sqlstate\nBEGIN ISOLATION LEVEL REPEATABLE READ; S
 in_other(q{SELECT xadd('events', '{"n": 1}')});
 is(alternate(2000, importer($each, 'ROLLBACK'), importer($each)),
 	'', 'a transaction commits 68,000 runs of ids');
-is(answer($old, q{SELECT count(*) FROM xrange('events')}), 0, 'other databases keep their snapshots');
+is(answer($old, q{SELECT count(*) FROM xrange('events')}),
+	0, 'other databases keep their snapshots');
 $old->quit;
 
 # --- a subscription with two_phase ---
