@@ -3,486 +3,180 @@
  *	  Streams whose nodes go to a shelf: random lives with folds that commit or
  *	  fail, last ids set to less, and crashes, against an array of entries.  A group
  *	  of the stream reads them, in order or not, wherever they are.
+ *
+ * A trim and a deletion may stay open across any of this, and large transactions write their own
+ * rows.  They keep the rules of command/trim.c, fold/marks.c and xact/large_save.c.
  */
 #include "twin.h"
 #include "unit.h"
-#include "stream_model.h"
 #include "reload.h"
-#include "expiry.h"
-#include "stream_int.h"
+#include "shelf_checks.h"
+#include "shelf_group.h"
 
 #define MEGABYTE	((size_t) 1024 * 1024)
 
-/* A change, as the journal has it. */
-typedef enum Change
+/* --- open transactions --- */
+
+/* A trim that is decided but not applied. */
+static struct
 {
-	ADD, DEL, DEL_ACKED, TRIM, HEADER, GROUP_OP
-} Change;
+	StreamId	bound;			/* 0-0: there is none */
+	uint64_t	place;
+	bool		in_memory;		/* it has no place, so its bound must not be evicted */
+}			open_trim;
 
-typedef struct Logged
-{
-	Change		change;
-	StreamId	id;
-	uint8_t    *lp;				/* GROUP_OP: the bytes of the operation */
-	size_t		size;
-	StreamHeader header;
-} Logged;
-
-/* A row of the shelf. */
-typedef struct Row
-{
-	StreamId	master;
-	uint64_t	before;
-	uint8_t    *lp;
-} Row;
-
-/* What is on disk. */
-typedef struct Disk
-{
-	Row		   *row;
-	size_t		nrows;
-	uint8_t    *state;			/* NULL: none was written */
-	size_t		size;
-	Logged	   *log;			/* number i + 1 is at i */
-	size_t		nlog;
-	StreamHeader limits;		/* the stream was made with */
-} Disk;
-
-/* How many entries were put on the shelf below the id. */
-static uint64_t
-place_of(const Arena *a, const Shelf *f, const Disk *d, StreamId id)
-{
-	size_t		i = 0;
-	uint64_t	n = 0;
-	uint64_t	next = f->put;
-	StreamId	before = f->saved;
-	NodeIter	it;
-	NodeEntry	e = {0};
-
-	id = shelf_past_mark(a, f, id);
-	while (i < d->nrows && sid_cmp(d->row[i].master, f->saved) <= 0 && sid_cmp(d->row[i].master, id) <= 0)
-		i++;
-	if (i > 0)
-	{
-		node_iter(&it, d->row[i - 1].lp, d->row[i - 1].master, false, false);
-		while (node_next(&it, &e) && sid_cmp(e.id, id) < 0)
-			n++;
-		if (sid_cmp(e.id, id) >= 0)
-			return d->row[i - 1].before + n;
-	}
-	/* between two rows: what was put there is marked */
-	if (i < d->nrows && sid_cmp(d->row[i].master, f->saved) <= 0)
-	{
-		next = d->row[i].before;
-		before = d->row[i].master;
-		sid_prev(&before);
-	}
-	return next - shelf_marked(a, f, id, before);
-}
-
-/* --- the journal --- */
-
-static Logged *
-log_change(Model *m, Disk *d, Change change, StreamId id)
-{
-	if ((d->nlog & (d->nlog - 1)) == 0)
-		d->log = realloc(d->log, (2 * d->nlog + 1) * sizeof(Logged));
-	d->log[d->nlog] = (Logged) {.change = change, .id = id};
-	m->s.applied = d->nlog + 1;
-	return &d->log[d->nlog++];
-}
-
-static uint8_t *
-copy_of(const uint8_t *lp)
-{
-	return memcpy(malloc(lp_bytes(lp)), lp, lp_bytes(lp));
-}
+/* A deletion that is registered but not applied; 0-0: there is none. */
+static StreamId open_deletion;
 
 static void
-add_chunk(Model *m, Disk *d, size_t most)
+end_trim(Model *m, Disk *d, bool commits)
 {
-	Chunk		c;
-	uint8_t    *lp;
+	if (commits && !sid_is_zero(open_trim.bound))
+		apply_trim(m, d, open_trim.bound, open_trim.place);
+	memset(&open_trim, 0, sizeof(open_trim));
+}
 
-	if (!chunk_anywhere(m, &c, most))
+/* Decides a trim, and applies it now or leaves it open. */
+static void
+trim_to(Model *m, Disk *d, StreamId bound)
+{
+	const Shelf *f = &m->s.shelf;
+	uint64_t	place = place_of(A(m), f, d, bound);
+
+	if (f->incoming.entries > 0)
 		return;
-	lp = copy_of(c.lp);
-	CHECK_EQ(chunk_add(m, &c, chunk_is_long(&c)), ENG_OK);
-	log_change(m, d, ADD, c.first)->lp = lp;
-}
-
-static void
-delete_at(Model *m, Disk *d, size_t at)
-{
-	StreamId	id = m->item[at].id;
-
-	model_del(m, id);
-	log_change(m, d, DEL, id);
-}
-
-static void
-trim_to(Model *m, Disk *d, StreamId id)
-{
-	model_trim_at(m, id, place_of(A(m), &m->s.shelf, d, id));
-	log_change(m, d, TRIM, id);
-}
-
-static void
-apply_gop(Arena *a, Stream *s, const uint8_t *bytes, size_t size)
-{
-	Gop			op;
-
-	CHECK_EQ(gop_read(&op, bytes, size), size);
-	CHECK_EQ(gop_apply(a, s, &op, ARENA_NORMAL), ENG_OK);
-}
-
-/* What delete_acked does once the ids are acknowledged. */
-static void
-delete_acked(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
-{
-	ArenaCharge charge = {0};
-
-	rax_charge(&charge, 16, n);
-	CHECK(arena_charge(a, &charge, ARENA_NORMAL));
-	CHECK_EQ(stream_del_unreferenced(a, s, ids, n), ENG_OK);
-	arena_uncharge(a, &charge);
-}
-
-static void
-replay(Arena *a, Stream *s, const Disk *d)
-{
-	for (size_t i = s->applied; i < d->nlog; i++)
+	if (!sid_is_zero(open_trim.bound) || model_at(m, bound) == 0 || unit_one_in(2))
 	{
-		const Logged *l = &d->log[i];
-
-		switch (l->change)
-		{
-			case ADD:
-				{
-					EngHandle	h = stream_prepare_node(a, l->lp, l->id, ARENA_NORMAL);
-
-					CHECK_EQ(stream_add_chunk(a, s, l->id, l->lp, h, ARENA_NORMAL), ENG_OK);
-				}
-				break;
-			case DEL:
-				CHECK_EQ(stream_del_register(a, s, l->id, 0, ARENA_NORMAL), ENG_OK);
-				CHECK(stream_del(a, s, l->id, 0));
-				break;
-			case DEL_ACKED:
-				delete_acked(a, s, &l->id, 1);
-				break;
-			case TRIM:
-				(void) stream_trim(a, s, l->id, place_of(a, &s->shelf, d, l->id), false);
-				break;
-			case HEADER:
-				stream_set_header(a, s, &l->header);
-				break;
-			case GROUP_OP:
-				apply_gop(a, s, l->lp, l->size);
-				break;
-		}
-		s->applied = i + 1;
-	}
-}
-
-/* --- the group --- */
-
-static void
-group_op(Model *m, Disk *d, Gop *op, const GopRun *runs, const GopRecord *records)
-{
-	uint8_t    *bytes;
-	size_t		size;
-	Logged	   *l;
-
-	op->group = "g";
-	op->group_len = 1;
-	size = gop_size(op);
-	bytes = malloc(size);
-	CHECK_EQ(gop_write(op, runs, records, bytes), size);
-	apply_gop(A(m), &m->s, bytes, size);
-	l = log_change(m, d, GROUP_OP, STREAMID_MIN);
-	l->lp = bytes;
-	l->size = size;
-}
-
-static StreamGroup *
-the_group(const Model *m)
-{
-	return group_find(A(m), &m->s, "g", 1);
-}
-
-/* What is not known is counted now and then, as a look does. */
-static void
-check_lag(const Model *m)
-{
-	StreamGroup *g = the_group(m);
-	uint64_t	lag = 0;
-
-	if (g == NULL || (g->uncounted && !unit_one_in(4)))
+		apply_trim(m, d, bound, place);
 		return;
-	for (size_t i = 0; i < m->count; i++)
-		lag += group_owes(A(m), g, m->item[i].id);
-	if (g->uncounted)
-		group_set_lag(&m->s, g, lag);
-	CHECK_EQ(group_lag(&m->s, g), lag);
+	}
+	open_trim.bound = bound;
+	open_trim.place = place;
+	open_trim.in_memory = sid_cmp(bound, f->away) > 0;
 }
 
-/* ACKED retention stops at the oldest entry that the group owes, in memory or evicted. */
+/* A trim or delete_acked may have removed the entry in the meantime. */
 static void
-check_needed(const Model *m)
+end_deletion(Model *m, Disk *d, bool commits)
 {
-	const StreamGroup *g = the_group(m);
-	size_t		trimmed = model_at(m, stream_first_needed(A(m), &m->s, STREAMID_MAX, true));
-
-	for (size_t i = 0; g != NULL && i < trimmed; i++)
-		CHECK(!group_owes(A(m), g, m->item[i].id));
-}
-
-/* Deliver some of what follows an entry, to the first that the group does not owe. */
-static void
-deliver(Model *m, Disk *d)
-{
-	static GopRun runs[3];
-	static GopRecord records[90];
-	Gop			op = {.kind = GOP_DELIVER, .flags = unit_one_in(3) ? GOP_NOACK : 0, .has_consumer = true,
-	.consumer = "c", .consumer_len = 1, .time = 1};
-	size_t		at = unit_one_in(2) ? 0 : unit_below(m->count + 1);
-
-	while (op.nruns < 3 && at < m->count)
+	if (model_has(m, open_deletion))
 	{
-		GopRun	   *r = &runs[op.nruns];
-
-		while (at < m->count && !group_owes(A(m), the_group(m), m->item[at].id))
-			at++;
-		if (at == m->count)
-			break;
-		*r = (GopRun) {.after = m->item[at].id};
-		sid_prev(&r->after);
-		for (size_t n = unit_between(1, 30); n > 0 && at < m->count; n--, at++)
-		{
-			if (!group_owes(A(m), the_group(m), m->item[at].id))
-				break;
-			r->last = m->item[at].id;
-			r->n++;
-			records[op.nrecords++] = (GopRecord) {r->last, 1, 0};
-		}
-		op.nruns++;
-		at += unit_below(10);
+		CHECK(shelf_registered(A(m), &m->s.shelf, open_deletion));
+		if (commits)
+			delete_at(m, d, model_at(m, open_deletion), 1);
 	}
-	if (op.nruns > 0)
-		group_op(m, d, &op, runs, records);
-}
-
-/* Acknowledge and delete some entries, usually the oldest.  Those leave no tombstones. */
-static void
-finish_entries(Model *m, Disk *d)
-{
-	StreamId	ids[40];
-	GopRecord	records[40];
-	Gop			ack = {.kind = GOP_ACK};
-	size_t		at = unit_one_in(4) ? unit_below(m->count) : 0;
-	uint64_t	marks = m->s.shelf.removed.nkeys;
-	bool		oldest = m->s.shelf.away_live == 0;
-	uint32_t	dropped;
-	uint32_t	n;
-
-	for (size_t left = unit_between(1, 40); left > 0 && at < m->count; left--, at++)
-	{
-		ids[ack.nrecords] = m->item[at].id;
-		records[ack.nrecords++] = (GopRecord) {m->item[at].id, 0, 0};
-		at += unit_one_in(30);
-	}
-	if (the_group(m) != NULL)
-		group_op(m, d, &ack, NULL, records);
-	n = stream_keep_unreferenced(A(m), &m->s, ids, ack.nrecords);
-	if (n == 0)
-		return;
-	if (unit_one_in(10))
-	{
-		/* The same change set deletes one of them too, which a load registers first. */
-		CHECK_EQ(stream_del_register(A(m), &m->s, ids[n / 2], 0, ARENA_NORMAL), ENG_OK);
-		oldest = false;
-	}
-	/* A delivery knows that its entries are live. */
-	dropped = unit_one_in(2) ? stream_del_oldest_nodes(A(m), &m->s, ids, n) : 0;
-	delete_acked(A(m), &m->s, ids + dropped, n - dropped);
-	CHECK(!shelf_registered(A(m), &m->s.shelf, ids[n / 2]));
-	/* Entries that are gone already must not be counted again. */
-	if (unit_one_in(5))
-		delete_acked(A(m), &m->s, ids, n);
-	for (uint32_t i = 0; i < n; i++)
-	{
-		at = model_at(m, ids[i]);
-		oldest = oldest && at == 0;
-		model_remove(m, at, 1);
-		log_change(m, d, DEL_ACKED, ids[i]);
-	}
-	CHECK(!oldest || m->s.shelf.removed.nkeys <= marks);
+	else if (commits)
+		CHECK(!stream_del(A(m), &m->s, open_deletion, STREAM_DEL_KEEPREF));
+	if (shelf_registered(A(m), &m->s.shelf, open_deletion))
+		idtree_remove(A(m), &m->s.shelf.removed, open_deletion);
+	open_deletion = STREAMID_MIN;
 }
 
 static void
-work_with_group(Model *m, Disk *d)
+begin_deletion(Model *m)
 {
-	Gop			op = {.kind = GOP_CREATE, .flags = unit_one_in(2) ? GOP_IN_ORDER : 0, .entries_read = -1};
+	open_deletion = m->item[unit_below(m->count)].id;
+	idtree_insert(A(m), &m->s.shelf.removed, open_deletion, ARENA_NORMAL)->value = NO_PART;
+	model_raise_floor(m, open_deletion);
+}
 
-	if (the_group(m) == NULL || unit_one_in(20))
-	{
-		op.pos = unit_one_in(2) ? STREAMID_MIN : some_id(m);
-		if (the_group(m) != NULL)
-		{
-			op.kind = GOP_SETID;
-			op.flags = unit_one_in(2) ? GOP_KEEP : 0;
-		}
-		group_op(m, d, &op, NULL, NULL);
-	}
-	else if (unit_one_in(20))
-	{
-		/* xclaim with lastid */
-		op = (Gop) {.kind = GOP_SET, .has_consumer = true, .consumer = "c", .consumer_len = 1, .pos = some_id(m)};
-		group_op(m, d, &op, NULL, NULL);
-	}
+/* Replays a deletion that must change nothing: of an entry that is gone, or of records only. */
+static void
+delete_nothing(Model *m, StreamId id)
+{
+	const Shelf *f = &m->s.shelf;
+	uint64_t	keys = f->removed.nkeys;
+	int			flags = STREAM_DEL_KEEPREF;
+	Mark		mark;
+
+	if (model_has(m, id) || (shelf_is_away(f, id) && !shelf_mark_around(A(m), f, id, &mark)))
+		flags |= STREAM_DEL_RECORDS;
 	else
-		deliver(m, d);
-}
-
-/* --- the tables --- */
-
-static void
-row_free(Disk *d, size_t at)
-{
-	free(d->row[at].lp);
-	memmove(d->row + at, d->row + at + 1, (d->nrows - at - 1) * sizeof(Row));
-	d->nrows--;
-}
-
-static void
-row_add(Disk *d, StreamId master, uint64_t before, const uint8_t *lp)
-{
-	Row		   *row;
-
-	d->row = realloc(d->row, (d->nrows + 1) * sizeof(Row));
-	row = &d->row[d->nrows++];
-	*row = (Row) {master, before, copy_of(lp)};
-}
-
-/* The last id was lowered: rows above the saved id go, one across it is cut. */
-static void
-cut_rows(Disk *d, StreamId saved)
-{
-	for (size_t i = d->nrows; i-- > 0;)
-	{
-		StreamId	past = saved;
-
-		if (!sid_next(&past))
-			return;
-		if (sid_cmp(d->row[i].master, saved) > 0)
-			row_free(d, i);
-		else if (node_delete_range(d->row[i].lp, d->row[i].master, past, STREAMID_MAX) > 0)
-		{
-			if (node_live(d->row[i].lp) > 0)
-				node_compact(d->row[i].lp);
-			else
-				row_free(d, i);
-		}
-	}
-}
-
-/* How many living entries lie in lo <= id < hi. */
-static uint64_t
-alive_between(const Model *m, StreamId lo, StreamId hi)
-{
-	return model_at(m, hi) - model_at(m, lo);
-}
-
-/* Rows with nothing alive in them go. */
-static void
-drop_dead_rows(const Model *m, Disk *d)
-{
-	for (size_t i = d->nrows; i-- > 0;)
-	{
-		StreamId	past = node_last(d->row[i].lp, d->row[i].master);
-
-		if (sid_next(&past) && alive_between(m, d->row[i].master, past) == 0)
-			row_free(d, i);
-	}
-}
-
-/* The living entries from row to row are known without a look at the rows: by
- * what was put before them, less the marks between. */
-static void
-check_counts(const Model *m, const Disk *d)
-{
-	const Shelf *f = &m->s.shelf;
-
-	for (size_t i = 0; i + 1 < d->nrows && sid_cmp(d->row[i + 1].master, f->saved) <= 0; i++)
-	{
-		StreamId	from = d->row[i].master;
-		StreamId	to = d->row[i + 1].master;
-		uint64_t	n = d->row[i + 1].before - d->row[i].before;
-		Mark		mark;
-
-		if (sid_cmp(from, f->trimmed) < 0)
-			continue;
-		while (shelf_mark_from(A(m), f, from, to, &mark) && sid_cmp(mark.first, to) < 0)
-		{
-			n -= mark.entries;
-			from = mark.last;
-			sid_next(&from);
-		}
-		CHECK_EQ(n, alive_between(m, d->row[i].master, to));
-	}
-}
-
-/* Rows that are away fit the marks, and it shows if one is missing. */
-static void
-check_fits(const Model *m, const Disk *d)
-{
-	const Shelf *f = &m->s.shelf;
-	const Row  *before = NULL;
-
-	for (size_t i = 0; f->away_live > 0 && i < d->nrows && sid_cmp(d->row[i].master, f->away) <= 0; i++)
-	{
-		const Row  *r = &d->row[i];
-		StreamId	upto = f->away;
-		uint64_t	behind = f->away_place;
-		uint8_t    *lp;
-
-		if (i + 1 < d->nrows && sid_cmp(d->row[i + 1].master, f->away) <= 0)
-		{
-			upto = d->row[i + 1].master;
-			sid_prev(&upto);
-			behind = d->row[i + 1].before;
-		}
-		lp = copy_of(r->lp);
-		shelf_cut_row(lp, r->master, upto);
-		CHECK(shelf_row_fits(A(m), f, lp, r->master, r->before, upto, behind));
-		free(lp);
-		if (alive_between(m, r->master, upto) > 0)
-			CHECK(!shelf_row_fits(A(m), f, before ? before->lp : NULL, before ? before->master : STREAMID_MIN,
-								  before ? before->before : behind, upto, behind));
-		before = r;
-	}
+		delete_acked(A(m), &m->s, &id, 1);
+	CHECK_EQ(stream_del_register(A(m), &m->s, id, flags, ARENA_NORMAL), ENG_OK);
+	CHECK(!stream_del(A(m), &m->s, id, flags));
+	CHECK_EQ(f->removed.nkeys, keys);
 }
 
 /* --- a life --- */
+
+/* How many nodes in memory begin above `after` and up to `upto`. */
+static size_t
+nodes_beginning(const Model *m, StreamId after, StreamId upto)
+{
+	NodePos		pos = {.master = after};
+	size_t		n = 0;
+
+	while (node_seek(A(m), &m->s, RAX_GT, pos.master, &pos) && sid_cmp(pos.master, upto) <= 0)
+		n++;
+	return n;
+}
+
+/* The oldest nodes leave memory.  The rows still tell what was in them. */
+static void
+leave(Model *m, const Disk *d)
+{
+	size_t		i = 0;
+	StreamId	bound = unit_one_in(2) ? STREAMID_MAX : edge_id(m, d);
+	uint32_t	most = (uint32_t) some_count(m, 10);
+	uint64_t	nodes = m->s.nodes.nkeys;
+	uint32_t	n;
+
+	if (open_trim.in_memory && sid_cmp(open_trim.bound, bound) < 0)
+		bound = open_trim.bound;
+	n = shelf_leave(A(m), &m->s, bound, most);
+	CHECK(n <= most && n == nodes - m->s.nodes.nkeys);
+	if (n > 0)
+		CHECK(sid_cmp(m->s.shelf.away, bound) < 0);
+	if (n < most && sid_cmp(bound, m->s.shelf.saved) > 0)
+		CHECK_EQ(stream_count(A(m), &m->s, STREAMID_MIN, m->s.shelf.saved), 0);
+	else if (n < most)
+		CHECK(nodes_beginning(m, STREAMID_MIN, bound) <= 1);
+	check_header(m);
+	for (size_t r = 0; r < d->nrows && sid_cmp(d->row[r].master, m->s.shelf.away) <= 0; r++)
+	{
+		uint8_t    *lp = copy_of(d->row[r].lp);
+		NodeIter	it;
+		NodeEntry	e;
+
+		shelf_drop_removed(A(m), &m->s.shelf, lp, d->row[r].master, STREAMID_MIN);
+		node_iter(&it, lp, d->row[r].master, false, false);
+		while (node_next(&it, &e) && sid_cmp(e.id, m->s.shelf.away) <= 0)
+			check_entry(&e, &m->item[i++]);
+		free(lp);
+	}
+	CHECK_EQ(i, m->s.shelf.away_live);
+}
 
 static void
 live_on(Model *m, Disk *d)
 {
 	for (int i = (int) unit_below(8); i > 0; i--)
 	{
-		if (m->count > 0 && unit_one_in(2))
-			delete_at(m, d, unit_below(m->count));
+		if (unit_one_in(3))
+			delete_at(m, d, model_at(m, edge_id(m, d)), unit_one_in(2) ? 1 : some_count(m, 10));
+		else if (unit_one_in(12))
+			leave(m, d);
+		else if (unit_one_in(12))
+			delete_nothing(m, edge_id(m, d));
+		else if (!sid_is_zero(open_trim.bound) && unit_one_in(6))
+			end_trim(m, d, !unit_one_in(10));
+		else if (unit_one_in(10))
+		{
+			end_deletion(m, d, !unit_one_in(4));
+			if (m->count > 0)
+				begin_deletion(m);
+		}
 		else if (m->count > 0 && unit_one_in(4))
 			finish_entries(m, d);
 		else if (m->count > 0 && unit_one_in(6))
 			trim_to(m, d, m->item[unit_below(m->count / 3 + 1)].id);
-		else if (unit_one_in(50))
-			trim_to(m, d, some_id(m));	/* others may come below it */
+		else if (unit_one_in(12))
+			trim_to(m, d, edge_id(m, d));	/* others may come below it */
 		else if (unit_one_in(4))
 			work_with_group(m, d);
 		else
-			add_chunk(m, d, unit_between(1, 20));
+			add_chunk(m, d, some_count(m, 20));
 		check_header(m);
 		check_lag(m);
 		check_needed(m);
@@ -511,12 +205,44 @@ join_marks(Model *m, const Disk *d)
 			continue;
 		for (size_t i = 0; i < d->nrows; i++)
 			apart = apart || (sid_cmp(d->row[i].master, one.first) > 0 && sid_cmp(d->row[i].master, next.last) <= 0);
-		if (apart)
+		if (apart || sid_cmp(one.first, open_trim.bound) < 0 || unit_one_in(8))
 			continue;
-		if (shelf_join(A(m), &m->s, &one, &next))
+		/* No tombstone may span the end of the evicted ids, now or after an eviction. */
+		apart = nodes_beginning(m, one.first, next.last) > 0 ||
+			(sid_cmp(one.first, f->away) > 0) != (sid_cmp(next.last, f->away) > 0);
+		CHECK_EQ(shelf_join(A(m), &m->s, &one, &next), !apart);
+		if (!apart)
 			from = one.first;
 		check_header(m);
 	}
+}
+
+/* The next node to save: the first unsaved one, if it is below the bound and may be closed. */
+static const StreamNode *
+next_to_save(const Model *m, StreamId bound, bool tail, StreamId *master)
+{
+	const Stream *s = &m->s;
+	const StreamNode *n = shelf_next(A(m), s, bound, tail, master);
+	NodePos		pos;
+
+	if (!node_seek(A(m), s, RAX_GT, shelf_upto(&s->shelf), &pos) ||
+		sid_cmp(pos.n->last, bound) >= 0)
+		CHECK(n == NULL);
+	else if (tail || !stream_is_last_node(A(m), s, pos.master))
+		CHECK(n == pos.n);
+	else
+		CHECK_EQ(n == NULL, stream_node_fits(s, lp_bytes(pos.n->lp), pos.n->live + pos.n->dead,
+											 NODE_ENTRY_MIN, 1));
+	return n;
+}
+
+static void
+check_committed(const Shelf *f, const Shelf *written)
+{
+	CHECK(!f->cut && sid_is_zero(f->saving));
+	CHECK_EQ(f->put, written->put);
+	CHECK_EQ(f->put_bytes, written->put_bytes);
+	CHECK_EQ(f->edition, written->edition);
 }
 
 static void
@@ -528,14 +254,15 @@ fold(Model *m, Disk *d, bool commits)
 	StreamId	bound = unit_one_in(3) ? some_id(m) : STREAMID_MAX;
 	StreamId	master;
 	const StreamNode *n;
-	size_t		size;
-	uint8_t    *state;
+	Mark		mark;
 
 	written.edition += f->cut;
 	/* no higher than what a transaction may still add */
 	shelf_trim(A(m), f, m->count > 0 && !unit_one_in(3) ? m->item[0].id : STREAMID_MIN);
+	if (f->away_live == 0 && shelf_mark_from(A(m), f, STREAMID_MIN, STREAMID_MAX, &mark))
+		CHECK(sid_cmp(mark.last, f->trimmed) >= 0);
 	check_header(m);
-	while ((n = shelf_next(A(m), &m->s, bound, unit_one_in(2), &master)) != NULL && !unit_one_in(20))
+	while ((n = next_to_save(m, bound, unit_one_in(2), &master)) != NULL && !unit_one_in(20))
 	{
 		CHECK(sid_cmp(n->last, bound) < 0);
 		row_add(&new, master, written.put, n->lp);
@@ -543,37 +270,136 @@ fold(Model *m, Disk *d, bool commits)
 			node_compact(new.row[new.nrows - 1].lp);
 		shelf_copied(&m->s, n, written.put);
 		written.put += n->live;
+		written.put_bytes += lp_bytes(n->lp);
 		if (unit_one_in(4))
 			live_on(m, d);
 	}
-	state = state_of(A(m), &m->s, &written, &size);
+	new.state = state_of(A(m), &m->s, &written, &new.size);
 	if (commits && unit_one_in(2))
 		drop_dead_rows(m, d);
 	if (unit_one_in(2))
 		live_on(m, d);
-	if (!commits)
+	if (commits)
+	{
+		disk_commit(d, f, &new);
+		shelf_commit(f, &written);
+		check_committed(f, &written);
+	}
+	else
+		shelf_abort(A(m), f);
+	disk_free(&new);
+	check_header(m);
+}
+
+/* The entries of a large transaction: ascending chunks, with committed entries between them. */
+typedef struct Large
+{
+	Chunk		chunk[4];
+	size_t		nchunks;
+	uint64_t	entries;
+	StreamId	last;
+} Large;
+
+static void
+large_append(Model *m, Large *l)
+{
+	Chunk	   *c = &l->chunk[l->nchunks];
+
+	if (!chunk_anywhere(m, c, some_count(m, 20)))
+		return;
+	l->nchunks++;
+	l->entries += c->count;
+	l->last = c->item[c->count - 1].id;
+	model_raise_floor(m, l->last);
+}
+
+/* Writes the transaction's entries and the unsaved nodes among them as rows, in id order. */
+static void
+large_write_rows(Model *m, const Large *l, Disk *new, Shelf *written)
+{
+	Shelf	   *f = &m->s.shelf;
+	Item	   *items = malloc((m->count + l->entries) * sizeof(Item));
+	size_t		n = 0;
+	const StreamNode *node;
+	StreamId	master;
+
+	while ((node = next_to_save(m, STREAMID_MAX, true, &master)) && sid_cmp(master, l->last) <= 0)
+		shelf_copied(&m->s, node, 0);
+	if (sid_cmp(f->saving, l->last) < 0)
+		f->saving = l->last;
+	for (size_t i = model_upto(m, f->saved); i < model_upto(m, f->saving); i++)
+		items[n++] = m->item[i];
+	for (const Chunk *c = l->chunk; c < l->chunk + l->nchunks; n += c->count, c++)
+		memcpy(items + n, c->item, c->count * sizeof(Item));
+	qsort(items, n, sizeof(Item), sid_sort_cmp);
+	for (size_t i = 0; i < n;)
+	{
+		Chunk		row = {0};
+
+		while (i < n && chunk_push(m, &row, items[i].id, copy_of(items[i].fields)))
+			i++;
+		row_add(new, row.first, written->put, row.lp);
+		f->incoming.put = written->put += row.count;
+		f->incoming.put_bytes = written->put_bytes += lp_bytes(row.lp);
+		chunk_free(&row);
+	}
+	free(items);
+}
+
+static void
+large_commit(Model *m, Disk *d, Large *l, Disk *new)
+{
+	StreamGroup *g = the_group(m);
+	Shelf		after = shelf_with_incoming(A(m), &m->s);
+
+	/* A group keeps its lag if it is owed all of the entries. */
+	count_lag(m);
+	for (Chunk *c = l->chunk; c < l->chunk + l->nchunks; c++)
+	{
+		for (size_t i = 0; g != NULL && i < c->count; i++)
+			g->uncounted |= !group_owes(A(m), g, c->item[i].id);
+		chunk_done(m, c);
+	}
+	new->state = state_of(A(m), &m->s, &after, &new->size);
+	disk_commit(d, &m->s.shelf, new);
+	stream_add_incoming(A(m), &m->s);
+}
+
+/* Others go on deleting, delivering and evicting while a large transaction writes its rows. */
+static void
+large_transaction(Model *m, Disk *d, bool commits)
+{
+	Shelf	   *f = &m->s.shelf;
+	Shelf		written = *f;
+	Large		l = {0};
+	Disk		new = {0};
+
+	if (open_trim.in_memory)
+		end_trim(m, d, true);
+	for (int i = (int) unit_between(1, 4); i > 0; i--)
+		large_append(m, &l);
+	if (l.nchunks == 0)
+		return;
+	written.edition += f->cut;
+	f->incoming = (Incoming) {.entries = l.entries, .first = l.chunk[0].first};
+	if (sid_cmp(f->incoming.first, f->trimmed) < 0)
+		f->trimmed = f->incoming.first;
+	live_on(m, d);
+	large_write_rows(m, &l, &new, &written);
+	live_on(m, d);
+	if (commits)
+	{
+		large_commit(m, d, &l, &new);
+		check_committed(f, &written);
+	}
+	else
 	{
 		shelf_abort(A(m), f);
-		free(state);
-		while (new.nrows > 0)
-			row_free(&new, 0);
-		free(new.row);
-		check_header(m);
-		return;
+		for (size_t i = 0; i < l.nchunks; i++)
+			chunk_free(&l.chunk[i]);
 	}
-	if (f->cut)
-		cut_rows(d, f->saved);
-	for (size_t i = 0; i < new.nrows; i++)
-		row_add(d, new.row[i].master, new.row[i].before, new.row[i].lp);
-	while (new.nrows > 0)
-		row_free(&new, 0);
-	free(new.row);
-	free(d->state);
-	d->state = state;
-	d->size = size;
-	shelf_commit(f, &written);
-	CHECK(!f->cut);
-	check_header(m);
+	CHECK_EQ(f->incoming.entries, 0);
+	disk_free(&new);
 }
 
 /* Entries that the stream has may be added again: the model's are its own. */
@@ -582,6 +408,8 @@ lower_last(Model *m, Disk *d)
 {
 	StreamHeader h;
 
+	end_trim(m, d, true);
+	end_deletion(m, d, true);
 	stream_get_header(&m->s, &h);
 	h.last_id = m->count > 0 ? m->item[m->count - 1].id : STREAMID_MIN;
 	for (int i = (int) unit_below(3); i > 0 && sid_cmp(h.last_id, m->last) < 0; i--)
@@ -604,73 +432,62 @@ crash(Model *m, Disk *d)
 {
 	uint64_t	added = m->s.entries_added;
 
+	end_trim(m, d, false);
+	end_deletion(m, d, false);
 	stream_destroy(A(m), &m->s);
 	stream_init(&m->s, d->limits.node_max_bytes, d->limits.node_max_entries);
 	if (d->state != NULL)
 		CHECK_EQ(state_read(A(m), &m->s, d->state, d->size, ARENA_NORMAL), ENG_OK);
 	CHECK_SOUND(stream_check(A(m), &m->s));
 	replay(A(m), &m->s, d);
+	/* Unlike the server's, this replay counts no lags, so it cannot tell what was missed. */
+	if (the_group(m) != NULL)
+	{
+		if (the_group(m)->misses)
+			count_lag(m);
+		missed = the_group(m)->missed;
+	}
 	check_lag(m);
 	CHECK_EQ(m->s.entries_added, added);
 	check_header(m);
 	check_entries(m);
 }
 
-/* The oldest nodes leave memory.  The rows still tell what was in them. */
+/* With few entries, tiny nodes and dense ids, boundaries coincide all the time. */
 static void
-leave(Model *m, const Disk *d)
-{
-	size_t		i = 0;
-
-	StreamId	bound = unit_one_in(2) ? STREAMID_MAX : some_id(m);
-
-	if (shelf_leave(A(m), &m->s, bound, (uint32_t) unit_between(1, 10)) > 0)
-		CHECK(sid_cmp(m->s.shelf.away, bound) < 0);
-	else if (sid_cmp(bound, m->s.shelf.saved) > 0)
-		CHECK_EQ(stream_count(A(m), &m->s, STREAMID_MIN, m->s.shelf.saved), 0);
-	check_header(m);
-	for (size_t r = 0; r < d->nrows && sid_cmp(d->row[r].master, m->s.shelf.away) <= 0; r++)
-	{
-		uint8_t    *lp = copy_of(d->row[r].lp);
-		NodeIter	it;
-		NodeEntry	e;
-
-		shelf_drop_removed(A(m), &m->s.shelf, lp, d->row[r].master, STREAMID_MIN);
-		node_iter(&it, lp, d->row[r].master, false, false);
-		while (node_next(&it, &e) && sid_cmp(e.id, m->s.shelf.away) <= 0)
-			check_entry(&e, &m->item[i++]);
-		free(lp);
-	}
-	CHECK_EQ(i, m->s.shelf.away_live);
-}
-
-static void
-life(void)
+life(bool tiny)
 {
 	static const uint64_t steps[] = {1, 2, 100};
 	Model		m;
 	Disk		d = {0};
 
-	model_open(&m, 64 * MEGABYTE, unit_one_in(2) ? 4096 : 400, (uint32_t) unit_between(2, 30));
-	m.step = steps[unit_below(3)];
-	m.schemas = (unsigned) unit_between(1, 3);
-	m.most = unit_one_in(10) ? 30000 : 20;
+	model_open(&m, (tiny ? 4 : 64) * MEGABYTE, unit_one_in(2) ? 4096 : 400,
+			   (uint32_t) unit_between(2, tiny ? 6 : 30));
+	m.step = steps[unit_below(tiny ? 2 : 3)];
+	m.schemas = tiny ? 1 : (unsigned) unit_between(1, 3);
+	m.most = !tiny && unit_one_in(10) ? 30000 : 20;
+	missed = 0;
 	stream_get_header(&m.s, &d.limits);
 	for (int i = 0; i < 200; i++)
 	{
-		switch (unit_below(16))
+		switch (unit_below(20))
 		{
 			case 0:
 			case 1:
 				fold(&m, &d, !unit_one_in(3));
 				break;
+			case 10:
+				large_transaction(&m, &d, !unit_one_in(3));
+				break;
 			case 2:
+			case 11:
 				join_marks(&m, &d);
 				break;
 			case 3:
 				/* what is newest goes, then the last id */
-				for (int k = (int) unit_below(unit_one_in(3) ? 100 : 10); k > 0 && m.count > 0; k--)
-					delete_at(&m, &d, m.count - 1);
+				for (int k = (int) unit_below(unit_one_in(tiny ? 20 : 3) ? 100 : tiny ? 4 : 10);
+					 k > 0 && m.count > 0; k--)
+					delete_at(&m, &d, m.count - 1, 1);
 				if (unit_one_in(2))
 					join_marks(&m, &d);
 				lower_last(&m, &d);
@@ -693,24 +510,20 @@ life(void)
 				twin_flip(&m.t);
 				break;
 			default:
-				add_chunk(&m, &d, unit_between(1, 30));
+				add_chunk(&m, &d, some_count(&m, 30));
 				break;
 		}
 		check_header(&m);
 		check_lag(&m);
 		check_needed(&m);
 		check_reads(&m);
-		check_counts(&m, &d);
-		check_fits(&m, &d);
+		check_owed(&m);
+		check_storage(&m, &d);
 	}
 	check_entries(&m);
-	while (d.nrows > 0)
-		row_free(&d, 0);
-	free(d.row);
-	free(d.state);
-	for (size_t i = 0; i < d.nlog; i++)
-		free(d.log[i].lp);
-	free(d.log);
+	end_trim(&m, &d, false);
+	end_deletion(&m, &d, false);
+	disk_free(&d);
 	model_close(&m);
 }
 
@@ -718,7 +531,9 @@ int
 main(void)
 {
 	unit_begin("shelf");
-	for (int i = unit_scale(150); i > 0; i--)
-		life();
+	for (int i = unit_scale(300); i > 0; i--)
+		life(true);
+	for (int i = unit_scale(50); i > 0; i--)
+		life(false);
 	return unit_end();
 }

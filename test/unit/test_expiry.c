@@ -1,0 +1,142 @@
+/*
+ * test_expiry.c
+ *	  Where ACKED retention stops, and when entries and consumers expire.
+ *
+ * test_shelf.c checks that retention never goes too far.  These cases show that it goes far enough.
+ */
+#include "small_stream.h"
+#include "expiry.h"
+
+static uint64_t
+first_needed(const Model *m, bool parked)
+{
+	return stream_first_needed(A(m), &m->s, STREAMID_MAX, parked).seq;
+}
+
+static void
+add_gap(Model *m, StreamGroup *g, uint64_t lo, uint64_t hi)
+{
+	CHECK_EQ(idset_add(A(m), &g->gaps, AT(lo), AT(hi), ARENA_NORMAL), ENG_OK);
+}
+
+static void
+add_record(Model *m, StreamGroup *g, uint64_t seq, uint32_t consumer, uint64_t time)
+{
+	PendingRecord r = {.id = {0, seq}, .consumer = consumer, .time = time, .count = 1};
+
+	CHECK_EQ(pending_insert(A(m), &g->pending, &r, 1, ARENA_NORMAL), ENG_OK);
+}
+
+static void
+test_gaps(void)
+{
+	Model		m;
+	StreamGroup *g;
+
+	small_open(&m);
+	CHECK_EQ(first_needed(&m, false), UINT64_MAX);
+	small_group(&m, "finished", STREAMID_MAX);
+	CHECK_EQ(first_needed(&m, false), UINT64_MAX);
+	g = small_group(&m, "behind", AT(185));
+	small_group(&m, "further", AT(190));
+	CHECK_EQ(first_needed(&m, false), 186);
+
+	/* An empty gap counts only if the caller's own entries may lie in it. */
+	add_gap(&m, g, 181, 185);
+	CHECK_EQ(first_needed(&m, false), 190);
+	CHECK_EQ(stream_first_needed(A(&m), &m.s, AT(185), false).seq, 181);
+	CHECK_EQ(stream_first_needed(A(&m), &m.s, AT(186), false).seq, 186);
+	add_gap(&m, g, 165, 170);
+	CHECK_EQ(first_needed(&m, false), 165);
+
+	/* Among evicted entries, no gap is known to be empty. */
+	add_gap(&m, g, 11, 19);
+	CHECK_EQ(first_needed(&m, false), 165);
+	small_save(&m, AT(60), AT(60));
+	CHECK_EQ(first_needed(&m, false), 11);
+	model_close(&m);
+}
+
+static void
+test_search_is_bounded(void)
+{
+	Model		m;
+	StreamGroup *g;
+
+	small_open(&m);
+	g = small_group(&m, "g", AT(200));
+	for (uint64_t seq = 1; seq < 200; seq += 10)
+		add_gap(&m, g, seq, seq);
+	CHECK(first_needed(&m, false) > 1 && first_needed(&m, false) < 200);
+	model_close(&m);
+}
+
+static void
+test_pending(void)
+{
+	Model		m;
+	StreamGroup *g;
+
+	small_open(&m);
+	g = small_group(&m, "g", AT(100));
+	add_record(&m, g, 150, 1, 1);
+	CHECK_EQ(first_needed(&m, false), 101);
+	add_record(&m, g, 90, 1, 1);
+	CHECK_EQ(first_needed(&m, false), 90);
+	add_record(&m, g, 80, 0, PENDING_NEVER - 1);
+	add_record(&m, g, 70, 0, PENDING_NEVER);
+	CHECK_EQ(first_needed(&m, false), 80);
+	CHECK_EQ(first_needed(&m, true), 70);
+	g->dead_letter = arena_alloc(A(&m), 1, ARENA_NORMAL);
+	CHECK_EQ(first_needed(&m, false), 70);
+	model_close(&m);
+}
+
+static void
+test_entry_times(void)
+{
+	Model		m;
+	StreamGroup *g;
+
+	small_open(&m);
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), UINT64_MAX);
+	m.s.limits.maxage = 100;
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), 101);
+	CHECK_EQ(stream_entry_expires_at(A(&m), &m.s, (StreamId) {5000, 0}), 5101);
+	CHECK_EQ(stream_entry_expires_at(A(&m), &m.s, (StreamId) {UINT64_MAX - 100, 0}), UINT64_MAX);
+
+	m.s.limits.flags = LIMITS_ACKED;
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), UINT64_MAX);
+	g = small_group(&m, "g", AT(19));
+	add_record(&m, g, 10, 0, PENDING_NEVER);
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), 101);
+	CHECK_EQ(stream_entry_expires_at(A(&m), &m.s, AT(20)), UINT64_MAX);
+	model_trim(&m, STREAMID_MAX);
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), UINT64_MAX);
+	model_close(&m);
+}
+
+static void
+test_consumer_times(void)
+{
+	StreamGroup g = {0};
+	Consumer	c = {.seen = 1000};
+
+	CHECK_EQ(consumer_expires_at(&g, &c, 2000), UINT64_MAX);
+	g.options.consumer_ttl = 50;
+	CHECK_EQ(consumer_expires_at(&g, &c, 2000), 1050);
+	c.pending = 1;
+	CHECK_EQ(consumer_expires_at(&g, &c, 2000), 2050);
+}
+
+int
+main(void)
+{
+	unit_begin("expiry");
+	test_gaps();
+	test_search_is_bounded();
+	test_pending();
+	test_entry_times();
+	test_consumer_times();
+	return unit_end();
+}
