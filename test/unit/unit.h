@@ -33,7 +33,9 @@
 #include <string.h>
 #include <time.h>
 
+#ifndef UNIT_FAIL_MAX
 #define UNIT_FAIL_MAX	10
+#endif
 
 static struct
 {
