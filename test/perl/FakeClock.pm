@@ -34,6 +34,9 @@ sub with_fake_clock
 
 	local @ENV{qw(LD_PRELOAD FAKETIME_TIMESTAMP_FILE)} = ($library, $file);
 	local @ENV{qw(FAKETIME_NO_CACHE FAKETIME_DONT_FAKE_MONOTONIC)} = (1, 1);
+
+	# Background workers can escape the fake clock, and a standby's must see the same file times.
+	local $ENV{NO_FAKE_STAT} = 1;
 	return $code->();
 }
 
