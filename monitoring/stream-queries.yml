@@ -107,6 +107,27 @@ stream_stalled:
     - reason: {usage: LABEL}
     - oldest_seconds: {usage: GAUGE, description: "Age of the oldest job; the label says why jobs wait"}
 
+# A schedule's state is an entry, which pg_monitor can read because the libraries grant it SELECT.
+stream_schedule:
+  query: |
+    WITH states AS MATERIALIZED (
+      SELECT stream, CASE WHEN pg_has_role(owner, 'USAGE')
+          OR pg_has_role('pg_read_all_data', 'USAGE')
+          OR stream::text IN (SELECT stream::text FROM stream.grants
+            WHERE privileges ~ 'SELECT' AND (grantee::oid = 0 OR pg_has_role(grantee, 'USAGE')))
+        THEN (SELECT substring(fields->>'next' FROM '^[0-9]{1,15}$')::bigint
+          FROM stream.xrevrange(stream, count => 1)) END AS next
+      FROM stream.streams WHERE stream ~ ':periodic:[^:]+$' AND length = 1)
+    SELECT current_database() AS datname, substring(stream FROM '^(.*):periodic:[^:]+$') AS stream,
+      substring(stream FROM '[^:]+$') AS schedule,
+      greatest(coalesce(extract(epoch FROM now()) - next / 1000.0, 'NaN'), 0) AS overdue_seconds
+    FROM states ORDER BY next, 2, 3 LIMIT 500
+  metrics:
+    - datname: {usage: LABEL}
+    - stream: {usage: LABEL}
+    - schedule: {usage: LABEL}
+    - overdue_seconds: {usage: GAUGE, description: "Time since the next slot, or 0; NaN: unknown"}
+
 stream_order:
   query: |
     SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,

@@ -152,6 +152,12 @@ metrics:
     key_labels: [datname, stream, grp, reason]
     values: [oldest_seconds]
     query_ref: stream_stalled
+  - metric_name: stream_schedule_overdue_seconds
+    type: gauge
+    help: "Time since the next slot, or 0; NaN: unknown"
+    key_labels: [datname, stream, schedule]
+    values: [overdue_seconds]
+    query_ref: stream_schedule
   - metric_name: stream_order_with_key_total
     type: counter
     help: "First deliveries with the order_key"
@@ -395,6 +401,20 @@ queries:
       SELECT current_database() AS datname, stream, grp, reason,
         coalesce(extract(epoch FROM oldest), 0) AS oldest_seconds
       FROM stream.stalled ORDER BY oldest_seconds DESC, stream, grp, reason LIMIT 500
+  - query_name: stream_schedule
+    query: |
+      WITH states AS MATERIALIZED (
+        SELECT stream, CASE WHEN pg_has_role(owner, 'USAGE')
+            OR pg_has_role('pg_read_all_data', 'USAGE')
+            OR stream::text IN (SELECT stream::text FROM stream.grants
+              WHERE privileges ~ 'SELECT' AND (grantee::oid = 0 OR pg_has_role(grantee, 'USAGE')))
+          THEN (SELECT substring(fields->>'next' FROM '^[0-9]{1,15}$')::bigint
+            FROM stream.xrevrange(stream, count => 1)) END AS next
+        FROM stream.streams WHERE stream ~ ':periodic:[^:]+$' AND length = 1)
+      SELECT current_database() AS datname, substring(stream FROM '^(.*):periodic:[^:]+$') AS stream,
+        substring(stream FROM '[^:]+$') AS schedule,
+        greatest(coalesce(extract(epoch FROM now()) - next / 1000.0, 'NaN'), 0) AS overdue_seconds
+      FROM states ORDER BY next, 2, 3 LIMIT 500
   - query_name: stream_order
     query: |
       SELECT current_database() AS datname, stream, grp, with_key AS with_key_total,

@@ -49,6 +49,14 @@ query(q{
 	SELECT xgroup_set('carts', 'ordered', order_key => 'custmer');
 	SELECT count(*) FROM xconsume('carts', 'ordered', 'eve')});
 
+# Schedules' states.  workers_periodic.pl has those that the libraries write.
+query(q{
+	SELECT xadd('mails:periodic:' || name, fields)
+	FROM (VALUES ('stopped', fields('next', 1000)), ('running', fields('next', 99999999999999)),
+		('old', fields('last', 1000)), ('private', fields('next', 1000)),
+		('odd', fields_from('{next}', ARRAY['\\xff00'::bytea]))) s(name, fields);
+	SELECT xgrant(stream, 'SELECT', 'pg_monitor') FROM streams WHERE stream ~ ':periodic:[^p]'});
+
 query(q{SELECT xcfgset('mails', publish => true)});
 query(q{SELECT xdeclare('carts', '{"maxage": "1 day"}')});
 query('CREATE PUBLICATION mails FOR TABLE outbox');
@@ -84,6 +92,11 @@ for (
 	'stream_group_paused grp="sender" 1',
 	'stream_order_with_key_total grp="ordered" 0',
 	'stream_order_without_key_total grp="ordered" 1',
+	'stream_schedule_overdue_seconds schedule="stopped" [\d.]+e\+09',
+	'stream_schedule_overdue_seconds schedule="running" 0',
+	'stream_schedule_overdue_seconds schedule="old" NaN',
+	'stream_schedule_overdue_seconds schedule="private" NaN',
+	'stream_schedule_overdue_seconds schedule="odd" NaN',
 	'stream_published_info stream="mails" 1',
 	'stream_slot_publishes slot="shop" 1',
 	'stream_disk_limited stream="orders" 0',

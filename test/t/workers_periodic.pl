@@ -53,17 +53,33 @@ query((recipe($heading, 'sql'))[0]);
 append_to_file("$dir/summaries.mjs", (recipe($heading, 'js'))[0]);
 append_to_file("$dir/summaries.py", (recipe($heading, 'python'))[0]);
 
-my $stopped = (recipe('Finding a stopped schedule', 'sql'))[0];
+my $list = (recipe('Finding a stopped schedule', 'sql'))[0];
+my ($metric) = slurp_file("$ENV{STREAM_TREE}/monitoring/stream-queries.yml") =~
+  /^stream_schedule:\n.*\n((?: {4}.*\n)+)/m;
 
-is(query($stopped), "summaries:periodic:daily\nsummaries:periodic:live",
-	'schedules that never ran');
+sub listed { return query("SET timezone = UTC; $list") =~ s/summaries:periodic:|2040-|:00\+00//gr }
+
+# As an exporter sees them.
+sub overdue
+{
+	return query(qq{SET ROLE pg_monitor;
+		SELECT string_agg(schedule || ' ' || round(overdue_seconds), ', ') FROM ($metric) m});
+}
+
+for my $language (qw(py mjs))
+{
+	query(q{SELECT stream.xdrop(stream) FROM stream.streams WHERE stream ~ ':periodic:'});
+	my ($program) = start($language);
+
+	wait_for { listed() =~ /\n/ } 'both schedules';
+	is(listed(), "live|every 300000||01-01 01:50\ndaily|cron 0 3 * * * europe/berlin||01-01 02:00",
+		"$language: new schedules have a next slot");
+	is(overdue(), 'live 0, daily 0', "$language: which pg_monitor can read");
+	end_program($program, 'KILL');
+}
 
 # Each language catches up from the state that the other has left.
-my @programs = start('mjs');
-wait_for { query(q{SELECT count(*) FROM stream.streams WHERE stream::text ~ ':periodic:'}) == 2 }
-'both schedules';
-is(query($stopped), '', 'new schedules have not stopped');
-end_program(pop @programs, 'KILL');
+my @programs;
 for ([ py => 120 ], [ mjs => 140 ])
 {
 	my ($language, $minute) = @$_;
@@ -72,6 +88,7 @@ for ([ py => 120 ], [ mjs => 140 ])
 	@programs = start($language);
 	pass_slot($minute);
 	wait_for { slots('daily') } 'the daily job';
+	is(overdue(), 'live 0, daily 0', "$language: a job moves the next slot on");
 	await_output($programs[0], qr/^live 2040-/m);
 	is(end_program($programs[0], 'TERM'), 0, "$language: exits after SIGTERM");
 }
@@ -96,8 +113,8 @@ is(slots('live'), '02:00 02:20 02:25 02:30 02:35 03:00 03:05',
 	'one job per slot across languages, kills and a server crash');
 is(slots('daily'), '02:00', 'and one at three in Berlin');
 
-is(query($stopped), '', 'nor have running ones');
 set_clock(200, 59);
-is(query($stopped), 'summaries:periodic:live', 'a schedule that has missed its gap');
+like(listed(), qr/^live\|every 300000\|01-01 03:05\|01-01 03:10$/m, 'a schedule has stopped');
+is(overdue(), 'live 659, daily 0', 'and is overdue');
 
 done_testing();

@@ -2,7 +2,7 @@
 //
 // 1. Take the schedule's advisory lock.
 // 2. Read the server's clock, and the last slot from the schedule's state stream.
-// 3. If a later slot has come, add its job and record it.
+// 3. If a later slot has come, add its job.  Record it, and the next slot for monitoring.
 //
 // The lock and the state's format are shared with the Python library.
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -33,6 +33,7 @@ const LOCK = 'SELECT pg_advisory_xact_lock(hashtextextended($1, 0))';
 const READ = `SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)::text AS now,
 	(SELECT stream.unpack_text(fields)::text FROM stream.xrevrange($1, count => 1)) AS state`;
 const WRITE = 'SELECT stream.xadd($1, stream.pack_text($2), maxlen => 1)';
+const GRANT = "SELECT stream.xgrant($1, 'SELECT', 'pg_monitor')";
 
 export interface ScheduleOptions<Data = unknown> {
 	/** The interval, at least a second.  Slots are its multiples since 1970. */
@@ -65,6 +66,8 @@ interface State {
 	since: number;
 	/** The slot of the last job, whatever its definition. */
 	last: number;
+	/** The slot of the next job.  Libraries before 0.9.0 leave it out. */
+	next?: number;
 }
 
 /** Adds one job for each slot, however many processes run a schedule of this stream and name. */
@@ -112,6 +115,15 @@ function payloadOf(name: string, { data }: ScheduleOptions): (slot: Date) => unk
 		if (await within(DATA_TIMEOUT_MS, payload)) return payload;
 		throw new Error('data has taken too long; do slow work in the handler');
 	};
+}
+
+/** Lets the exporters read the state.  If another role owns it, that is left to the owner. */
+async function grantToMonitoring(db: PoolClient, key: string): Promise<void> {
+	await query(db, 'SAVEPOINT probe');
+	await query(db, GRANT, [key]).catch((error: Error & { code?: string }) => {
+		if (error.code !== '42501') throw error;
+		return query(db, 'ROLLBACK TO probe');
+	});
 }
 
 /** One process's part in a schedule. */
@@ -194,11 +206,14 @@ class Ticker {
 			throw new Error(`stream "${key}" does not hold the state of a schedule`);
 		}
 		const slot = latestSlot(slots, Math.max(since, state.last), now);
+		const last = slot ?? state.last;
+		const next = slots.next(Math.max(now, last));
 
 		if (slot) await addJob(await this.payload(new Date(slot)));
-		if (slot || first || changed) {
-			await query(db, WRITE, [key, toJson({ definition, since, last: slot ?? state.last })]);
+		if (slot || first || changed || next !== state.next) {
+			await query(db, WRITE, [key, toJson({ definition, since, last, next })]);
 		}
+		if (state.next === undefined) await grantToMonitoring(db, key);
 		await query(db, 'COMMIT');
 		this.checked = now;
 		if (state.last > now + LONGEST_SLEEP_MS) {
