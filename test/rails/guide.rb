@@ -108,6 +108,17 @@ class JobTest < Minitest::Test
                  %w[cached visits rails:default].map { value("SELECT stream.xlen('#{_1}')") }
   end
 
+  def test_enqueuing_declares_the_queue
+    set_policy('{"maxage": "1 day"}')
+    EchoJob.perform_later(1)
+    EchoJob.set(queue: "typo").perform_later(1)
+    EchoJob.set(queue: "later", wait: 1.hour).perform_later(1)
+    assert_equal "rails:default rails:later rails:typo",
+                 value("SELECT string_agg(stream, ' ' ORDER BY stream) FROM stream.health")
+    assert value("SELECT maxage = '1 day' FROM stream.streams WHERE stream = 'rails:default'")
+    assert_equal "0", value("SELECT fields->>'priority' FROM stream.xrange('rails:typo')")
+  end
+
   def test_small_pool_is_refused
     worker = ActiveJob::QueueAdapters::StreamAdapter::Worker.new(%w[default], threads: 5)
     assert_match(/pool .* 6 or more/, assert_raises(ArgumentError) { worker.run }.message)
