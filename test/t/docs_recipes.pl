@@ -307,7 +307,7 @@ connection, target_metadata = session.connection(), OrderEvent.metadata
 exec(sys.argv[1])
 for op in produce_migrations(context.get_context(), target_metadata).upgrade_ops.ops:
     print(type(op).__name__, op.schema or 'public', op.table_name)};
-my ($filters) = recipe('Alembic', 'python');
+my ($filters) = recipe('Migration tools', 'python');
 my ($filtered, $unfiltered) =
   map { join "\n", run_command([ '/usr/bin/python3', '-Wignore', '-c', $autogenerate, $_ ]) }
   $filters, $filters =~ s/include_name=.*\)/)/r;
