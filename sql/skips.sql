@@ -62,7 +62,13 @@ SELECT xadd('kept', fields('n', 101), '101-0');
 SELECT xadd('kept', fields('n', 102), '102-0');
 SELECT xadd('kept', fields('n', 103), '103-0');
 SELECT xadd('kept', fields('n', 104), '104-0');
-SELECT min(id), count(*), (SELECT missed FROM groups WHERE stream = 'kept') FROM xrange('kept');
+-- Each append passes EMPTY_GAPS_MAX gaps, so a build with SMALL_BATCH needs more of them.
+\getenv small SMALL_BATCH
+\if :{?small}
+DO $$ BEGIN FOR n IN 105..124 LOOP PERFORM xadd('kept', fields('n', n)); COMMIT; END LOOP; END $$;
+\endif
+SELECT min(id), count(*), (SELECT missed FROM groups WHERE stream = 'kept')
+FROM xrange('kept', stop => '104-0');
 
 -- An export and a copy keep waiting jobs waiting: those below a delivered one, with priority_key,
 -- and those below a skipped one.  A payload cannot, and says so.
