@@ -7,6 +7,7 @@ import threading
 import unittest.mock
 
 import asgiref.local
+import asgiref.sync
 import django.conf
 import django.urls
 import psycopg
@@ -14,11 +15,12 @@ from django.core.cache import caches
 from django.core.cache.backends.locmem import LocMemCache
 from django.db import connection
 from django.utils import timezone, translation
-from pg_stream_worker import Worker, _periodic, add, add_many
+from pg_stream_worker import StartupError, Worker, _loan, _periodic, add, add_many
 from worker_harness import (PATIENCE, QUICK, Trial, db, driven, expect, main, rows, test, until,
                             until_drained, work_off, write)
 
 KINDS = "threads", "asyncio"
+ASGIREF = [int(part) for part in asgiref.__version__.split(".")[:2]]
 ONCE = {"max_deliveries": 1}
 
 
@@ -114,8 +116,73 @@ def a_thread_keeps_the_programs_own_variables_but_no_query_log(stream):
     worker.handler(stream, "g", policy=ONCE)(handler)
     add_many(db, stream, [1, 2])
     run_until(worker, until_drained, stream)
-    inherits = hasattr(asgiref.local, "contextvars")    # older ones keep everything by thread
-    expect.assertEqual(seen, [(0, "ours", "/shop/") if inherits else (0, None, "/")] * 2)
+    # Other versions keep a Local's values by thread.
+    inherits = hasattr(asgiref.local, "contextvars") and ASGIREF < [3, 12]
+    expect.assertEqual(seen, [(0, "ours" if inherits else None, "/shop/")] * 2)
+
+
+@test()
+def async_to_sync_brings_nothing_of_the_workers_thread_back(stream):
+    """That is how Django runs an async task."""
+    async def look():
+        seen.append((translation.get_language(), timezone.get_current_timezone_name(),
+                     django.urls.get_urlconf(), caches["default"] is ours))
+
+    seen, ours, worker = [], caches["default"], Worker()
+    worker.handler(stream, "g", policy=ONCE)(lambda job: asgiref.sync.async_to_sync(look)())
+    add(db, stream, 1)
+    change_locals()
+    run_until(worker, until_drained, stream)
+    expect.assertEqual(seen, [("fr", "Asia/Tokyo", None, False)])
+
+
+@test(kind=KINDS)
+def asgiref_may_keep_anything_in_its_context_variable(stream, kind):
+    def run():
+        contextvars.ContextVar("asgiref.local").set(object())       # as from 3.12 on
+        run_until(worker, until_drained, stream)
+
+    seen, worker = [], Worker()
+    worker.handler(stream, "g", policy=ONCE)(driven(kind, lambda job: seen.append(job.data)))
+    add_many(db, stream, [1, 2, 3])
+    contextvars.copy_context().run(run)
+    expect.assertEqual(seen, [1, 2, 3])
+
+
+@test(package=["asgiref", "Django", "psycopg"])
+def a_package_with_which_jobs_are_unsafe_is_refused_at_startup(stream, package):
+    """The changes: a Local that contexts share, caches with another storage, and no lock."""
+    module, *change = {"asgiref": (asgiref, caches, "_connections", type("Local", (), {})()),
+                       "Django": (django, django.core.cache, "caches", {"default": None}),
+                       "psycopg": (psycopg, _loan, "MISSING", ["lock"])}[package]
+    worker = Worker()
+    worker.handler(stream, "g", policy=ONCE)(id)
+    with unittest.mock.patch.object(*change):
+        expect.assertRaisesRegex(StartupError, f"not work with {package} {module.__version__}",
+                                 run_until, worker, int)
+
+
+@test()
+def a_method_of_psycopg_with_other_arguments_counts_as_missing(stream):
+    with unittest.mock.patch.object(psycopg.Connection, "_start_query", lambda self, new: None):
+        expect.assertEqual(_loan.missing(_loan.PRIVATE), ["_start_query"])
+
+
+@test()
+def jobs_go_on_with_one_warning_if_psycopg_names_its_statements_otherwise(stream):
+    async def connect(**options):
+        connection = await plain(**options)
+        del connection._prepared._prepared_idx
+        return connection
+
+    seen, plain = [], psycopg.AsyncConnection.connect
+    with unittest.mock.patch.object(psycopg.AsyncConnection, "connect", connect), \
+            expect.assertLogs("pg_stream_worker") as logged:
+        for _ in range(2):
+            add_many(db, stream, range(4))
+            expect.assertEqual(work_off(stream, lambda job: seen.append(job.attempt)).errors, [])
+    expect.assertEqual((seen, len(logged.output)), ([1] * 8, 1))
+    expect.assertIn(f"psycopg {psycopg.__version__}", logged.output[0])
 
 
 @test(role=["data", "on_error"])

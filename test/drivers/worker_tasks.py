@@ -22,7 +22,7 @@ from django.tasks import signals, task
 from django.tasks.exceptions import InvalidTask
 from django.test import override_settings
 from django.utils import timezone
-from pg_stream_worker import Fatal, Snooze, add_many
+from pg_stream_worker import Fatal, Snooze, StartupError, add_many
 from pg_stream_worker._errors import TimedOut
 from worker_harness import (QUICK, administer, db, expect, main, rows, test, until, until_drained,
                             written)
@@ -227,6 +227,45 @@ def a_receiver_learns_whether_the_task_commits(queue: str, fault: str) -> None:
         "commit": [("SUCCESSFUL",), ("FAILED", psycopg.errors.RaiseException)]}[fault])
     expect.assertEqual(written(queue) + written(f"{queue} status"),
                        ["task", "SUCCESSFUL"] if fault == "none" else ["FAILED"])
+
+
+@test(immediate=[False, True])
+def deferred_triggers_fire_once_unless_a_constraint_would_lose_its_mode(queue: str,
+                                                                       immediate: bool) -> None:
+    db.execute(f"""CREATE TABLE {queue}(n int UNIQUE {"DEFERRABLE" * immediate}, runs serial);
+        CREATE FUNCTION {queue}() RETURNS trigger LANGUAGE plpgsql
+            AS $$ BEGIN INSERT INTO {queue} DEFAULT VALUES; RETURN NULL; END $$;
+        CREATE CONSTRAINT TRIGGER {queue} AFTER INSERT ON done INITIALLY DEFERRED FOR EACH ROW
+            EXECUTE FUNCTION {queue}()""")
+    with configured(queue, transactional=True) as each:
+        each.enqueue("a")
+        work(queue)
+    runs = rows(f"SELECT runs FROM {queue}")
+    db.execute(f"DROP TRIGGER {queue} ON done; DROP TABLE {queue}")
+    expect.assertEqual(runs, [2 if immediate else 1])
+
+
+@test()
+def a_django_whose_models_might_not_join_the_transaction_is_refused(queue: str) -> None:
+    wrapper = type(django.db.connections["default"])
+    with (configured(queue, transactional=True),
+          unittest.mock.patch.object(wrapper, "_set_autocommit", property())):
+        expect.assertRaisesRegex(StartupError, f"not work with Django {django.__version__}", work)
+
+
+@test()
+def tasks_go_on_with_one_warning_if_a_result_takes_no_value(queue: str) -> None:
+    def refuse(result: Any, value: Any) -> None:
+        if value:
+            raise AttributeError
+
+    with (configured(queue, policy=QUICK) as each, expect.assertLogs("pg_stream_worker") as logged,
+          unittest.mock.patch("django.tasks.TaskResult._return_value", property(id, refuse))):
+        each.enqueue("a")
+        each.enqueue("b")
+        work(queue)
+    expect.assertEqual((written(queue), len(logged.output)), (["a 1", "b 1"], 1))
+    expect.assertIn(f"Django {django.__version__}", logged.output[0])
 
 
 @test()

@@ -11,7 +11,7 @@ it usually runs while the handler's own exception is on its way out, and that de
 import contextlib
 import contextvars
 import functools
-import logging
+import inspect
 import re
 from typing import Any, Awaitable, Callable, Generator, Iterator, cast
 
@@ -23,6 +23,7 @@ from psycopg.rows import tuple_row
 from . import _collector
 from ._history import NESTED, History, Savepoint, inside
 from ._job import StartupError
+from ._private import unsupported, warn_once
 
 BEGIN = re.compile(r"\s*(BEGIN(\s+WORK|\s+TRANSACTION)?|START\s+TRANSACTION)[\s;]*", re.I)
 END = re.compile(r"\s*(?:(COMMIT|END)|ROLLBACK|ABORT)(\s+WORK|\s+TRANSACTION)?"
@@ -53,33 +54,45 @@ LEFT_OPEN = ("a job handler has left a session or connection of job.connect open
 # The private members of psycopg that handles rely on.
 PRIVATE = {psycopg.Connection: "_adapters _autocommit _check_connection_ok _exec_command lock wait "
                                "_notice_handlers _notify_handlers _num_transactions _start_query",
-           psycopg.Cursor: "_execute_gen"}
+           psycopg.Cursor: "_execute_gen",
+           getattr(psycopg, "transaction", None): "OutOfOrderTransactionNesting"}
+
+# How handles call those methods, or are called in their place: arguments with self, and keywords.
+CALLS = {"_check_connection_ok": (1, {}), "_start_query": (1, {}), "_exec_command": (2, {}),
+         "_execute_gen": (2, {"prepare": False})}
 
 Commands = Generator[Any, Any, None]
 
 current: contextvars.ContextVar["Loan | None"] = contextvars.ContextVar("loan", default=None)
 
 
-def missing(members: dict[Any, str]) -> list[str]:
+def has_member(owner: Any, name: str) -> bool:
     """Without a connection, an attribute shows only in the code that sets it."""
-    return [name for kind, names in members.items() for name in names.split()
-            if not hasattr(kind, name) and not any(
-                name in base.__init__.__code__.co_names
-                for base in kind.__mro__ if hasattr(base.__init__, "__code__"))]
+    if not hasattr(owner, name):
+        setters = (inspect.unwrap(base.__init__) for base in getattr(owner, "__mro__", ()))
+        return any(name in each.__code__.co_names for each in setters if hasattr(each, "__code__"))
+    try:
+        if name in CALLS:
+            count, keywords = CALLS[name]
+            inspect.signature(getattr(owner, name)).bind(*[None] * count, **keywords)
+    except TypeError:
+        return False
+    return True
+
+
+def missing(members: dict[Any, str]) -> list[str]:
+    return [name for owner, names in members.items() for name in names.split()
+            if not has_member(owner, name)]
 
 
 MISSING = missing(PRIVATE)
 
 
-def check_psycopg() -> None:
-    if MISSING:
-        raise StartupError(f"transactional mode does not work with psycopg {psycopg.__version__}, "
-                           f"which lacks {', '.join(MISSING)}; update pg-stream-worker")
-
-
-@functools.cache
-def warn_once(message: str) -> None:
-    logging.getLogger("pg_stream_worker").warning(message)
+def check_psycopg(transactional: bool = True) -> None:
+    """Every worker needs the lock, so that it closes no connection that is in use."""
+    if lacking := [name for name in MISSING if transactional or name == "lock"]:
+        raise StartupError(unsupported("transactional mode" if transactional else "the worker",
+                                       "psycopg", f"it lacks {', '.join(lacking)}"))
 
 
 @contextlib.contextmanager

@@ -4,6 +4,7 @@ import importlib
 from typing import Any
 
 from ._loan import Loan, current
+from ._private import required
 from ._threads import resolved
 
 URL = "postgresql+psycopg://"
@@ -33,7 +34,8 @@ def job_engine(*, is_async: bool = False, **options: Any) -> Any:
             URL, async_creator=lambda: resolved(connect()), **options)
     else:
         engine = sqlalchemy.create_engine(URL, creator=connect, **options)
-    adapters = engine.dialect.create_connect_args(engine.url)[1]["context"]
+    with required("job_engine()", "SQLAlchemy"):
+        adapters = engine.dialect.create_connect_args(engine.url)[1]["context"]
     sqlalchemy.event.listen(engine.pool, "checkout", keep_alive)
     return engine
 
