@@ -1,6 +1,7 @@
 """A Django project with memcached, Sentry, a schedule and four threads, as in production.
 
-It must survive a deploy, and a restart of the server, which test/python/frameworks.pl does for it.
+It must survive a deploy, and what test/python/frameworks.pl does for it: an outage of the
+synchronous standby, which OUTAGE_SECONDS lengthens, and a restart of the server.
 """
 
 import contextlib
@@ -16,6 +17,7 @@ import psycopg
 from worker_harness import PATIENCE, db, expect, main, test, until
 
 CUSTOMERS = 300
+OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", 0))
 FILES = {
     "mysite/settings.py": """
 import json, os, sentry_sdk
@@ -101,8 +103,21 @@ def until_true(sql):
     until(lambda: ask(f"SELECT {sql}") == [(True,)])
 
 
+def commit_without_the_standby():
+    """The four tasks and the schedule wait, and so may its next tick and one just given up."""
+    print("# stop the standby", flush=True)
+    until_true("count(*) = 0 FROM pg_stat_replication")
+    os.remove("gate0")
+    until_true("count(*) >= 4 FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND "
+               f"query_start < now() - interval '{OUTAGE_SECONDS}s'")
+    (waiting,), = ask("""SELECT count(*) FROM pg_stat_activity
+        WHERE wait_event = 'SyncRep' OR wait_event_type = 'Lock'""")
+    print(f"# start the standby; {waiting} processes wait", flush=True)
+    expect.assertLessEqual(waiting, 7)
+
+
 @test()
-def a_project_survives_a_restart_and_a_deploy(stream):
+def a_project_survives_an_outage_a_restart_and_a_deploy(stream):
     def start(*command):
         process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
         stack.callback(process.kill)
@@ -122,7 +137,7 @@ def a_project_survives_a_restart_and_a_deploy(stream):
     with contextlib.ExitStack() as stack:
         stack.enter_context(contextlib.chdir(stack.enter_context(tempfile.TemporaryDirectory())))
         subprocess.check_call([sys.executable, "-m", "django", "startproject", "mysite", "."])
-        for name, text in (FILES | {"gate1": "", "gate2": ""}).items():
+        for name, text in (FILES | {"gate0": "", "gate1": "", "gate2": ""}).items():
             Path(name).parent.mkdir(parents=True, exist_ok=True)
             with open(name, "a") as file:
                 file.write(text)
@@ -133,6 +148,8 @@ def a_project_survives_a_restart_and_a_deploy(stream):
         expect.assertEqual(start(sys.executable, "manage.py", "shell", "-c", PREPARE).wait(), 0)
 
         old = start(sys.executable, "manage.py", "work")
+        until_at_gate(0)
+        commit_without_the_standby()
         until_at_gate(1)
         until_census()
         started = db.execute("SELECT pg_postmaster_start_time()").fetchone()[0]

@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use StandbyTest qw(standby_node);
 use StreamTest;
 use Test::More;
 use Workers qw(install_clients owned_database start_program output await_output end_program);
@@ -11,14 +12,21 @@ use Workers qw(install_clients owned_database start_program output await_output 
 my %parts = (calls => '', guides => '', lifecycle => '', project => '', rollbacks => 'atomic',
 	tasks => '');
 my $node = stream_node('frameworks');
-my %nodes = (project => stream_node('project'));
+my %nodes = (project => stream_node('project', streaming => 1));
+my $standby = standby_node($nodes{project}, 'standby');
 
+$nodes{project}->append_conf('postgresql.conf', "synchronous_standby_names = '*'");
+$nodes{project}->reload;
 install_clients();
 
 my %programs = map {
 	($_ => start_program(owned_database($nodes{$_} // $node, $_), "worker_$_.py", $parts{$_}))
 } sort keys %parts;
 
+await_output($programs{project}, qr/^# stop the standby/m);
+$standby->stop;
+await_output($programs{project}, qr/^# start the standby/m);
+$standby->start;
 await_output($programs{project}, qr/^# restart the server/m);
 $nodes{project}->restart;
 
