@@ -27,7 +27,8 @@ KINDS = "threads", "asyncio"
 MANAGE = sys.executable, "manage.py"
 SETTINGS = f"""
 DATABASES = {{'default': {{'ENGINE': 'django.db.backends.postgresql', 'NAME': '{db.info.dbname}'}}}}
-EMAIL_BACKEND = 'django.core.mail.backends.console.EmailBackend'
+if 'MAILERS' not in globals():      # from Django 6.1 on, a new project prints its mail
+    EMAIL_BACKEND = 'django.core.mail.backends.console.EmailBackend'
 """
 SIGN_UP = """
 from django.core.management import call_command

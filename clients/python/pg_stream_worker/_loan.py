@@ -58,8 +58,9 @@ PRIVATE = {psycopg.Connection: "_adapters _autocommit _check_connection_ok _exec
            getattr(psycopg, "transaction", None): "OutOfOrderTransactionNesting"}
 
 # How handles call those methods, or are called in their place: arguments with self, and keywords.
-CALLS = {"_check_connection_ok": (1, {}), "_start_query": (1, {}), "_exec_command": (2, {}),
-         "_execute_gen": (2, {"prepare": False})}
+CALLS: dict[str, tuple[int, dict[str, bool]]] = {
+    "_check_connection_ok": (1, {}), "_start_query": (1, {}), "_exec_command": (2, {}),
+    "_execute_gen": (2, {"prepare": False})}
 
 Commands = Generator[Any, Any, None]
 
