@@ -81,6 +81,30 @@ sub agree
 	return;
 }
 
+# The results that this release corrects: words of the changelog, a query, and both its results.
+my @corrections = (
+	[
+		'first entry of that millisecond', q{
+		SELECT FROM xadd('s', '{"n": 1}', '1000-0') a, xadd('s', '{"n": 2}', '1000-1') b;
+		SELECT FROM xgroup_create('s', 'g', to_timestamp(1));
+		SELECT min(id) FROM xreadgroup('s', 'g', 'c')}, '1000-1', '1000-0'
+	],
+	[
+		'the type that the pattern asks for', q{
+		SELECT FROM xadd('s', '{"amount": 12.5}');
+		SELECT count(*) FROM xrange('s') WHERE fields @> '{"amount": 12.5}'}, 0, 1
+	]);
+
+for my $correction (@corrections)
+{
+	my ($words, $query, @results) = @$correction;
+	my $script = "SET search_path = stream; BEGIN; $query; ROLLBACK";
+
+	like($changes =~ s/\s+/ /gr, qr/\Q$words/, "the changelog has: $words");
+	is_deeply([ map { $_->safe_psql('postgres', $script) } $old[0], $new[0] ],
+		\@results, "corrected: $words");
+}
+
 my @seeds = (random_seed() % 1_000_000 * $HISTORIES, $HISTORIES);
 
 agree('calls',

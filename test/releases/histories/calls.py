@@ -143,6 +143,16 @@ class History:
             'SELECT grp, deliveries, consumer, error FROM xjob(%(s)s, %(id)s) ORDER BY 1',
             "SELECT id, deliveries, error FROM xjobs(%(s)s, %(g)s, 'dead')"), id=self.id(), g=group)
 
+    def sql_search(self, _group, _consumer):
+        """Searches all entries for a string, and the packed ones for other types too."""
+        # corrected: the type that the pattern asks for
+        self.sql("""SELECT count(*) FILTER (WHERE fields @> %(string)s),
+                        count(*) FILTER (WHERE fields @> %(typed)s AND fields->>'$json' <> '')
+                    FROM xrange(%(s)s)""",
+                 string=json.dumps(self.pick({'text': self.pick(*TEXTS)}, {'p': '1'}, {})),
+                 typed=json.dumps(self.pick({'p': self.pick(*PRIORITIES)},
+                                            {'more': self.pick(None, True, [1], {'a': 'é'})})))
+
     def sql_keys(self, group, _consumer):
         self.sql('SELECT * FROM xgroup_keys(%(s)s, %(g)s) ORDER BY key', g=group)
 
@@ -213,7 +223,7 @@ class History:
     def run(self):
         steps = [self.sql_add, self.sql_read, self.sql_finish, self.redis] * 3 + [
             self.sql_range, self.sql_keys, self.sql_claim, self.sql_remove, self.sql_repair,
-            self.transaction]
+            self.sql_search, self.transaction]
         self.begin()
         for _ in range(STEPS):
             self.pick(*steps)(self.pick(*'ab'), self.pick('ann', 'bob'))
