@@ -137,6 +137,8 @@ check_searches(const Model *m, StreamId lo, StreamId hi)
 	if (sid_cmp(upto.last, lo) < 0)
 		upto.entries = 0;
 	CHECK(is_mark(shelf_mark_around(A(m), f, lo, &mark), &mark, upto));
+	if (upto.entries > 0 && sid_cmp(upto.first, lo) < 0 && sid_next(&upto.last))
+		CHECK(sid_cmp(shelf_past_mark(A(m), f, lo), upto.last) == 0);
 	CHECK_EQ(shelf_marked(A(m), f, lo, hi), marked);
 	if (!shelf_registered_from(A(m), f, &lo, hi))
 		CHECK(sid_is_zero(registered));

@@ -217,6 +217,23 @@ join_marks(Model *m, const Disk *d)
 	}
 }
 
+/* Deletes the entries just below a boundary, merges their tombstones, and may trim among them. */
+static void
+delete_and_merge(Model *m, Disk *d)
+{
+	size_t		to = model_upto(m, unit_one_in(2) ? m->s.shelf.away : edge_id(m, d));
+	size_t		n = unit_between(2, 5);
+	StreamId	among;
+
+	if (to < n)
+		return;
+	among = m->item[to - unit_between(1, n)].id;
+	delete_at(m, d, to - n, n);
+	join_marks(m, d);
+	if (unit_one_in(2))
+		trim_to(m, d, among);
+}
+
 /* The next node to save: the first unsaved one, if it is below the bound and may be closed. */
 static const StreamNode *
 next_to_save(const Model *m, StreamId bound, bool tail, StreamId *master)
@@ -479,8 +496,10 @@ life(bool tiny)
 			case 10:
 				large_transaction(&m, &d, !unit_one_in(3));
 				break;
-			case 2:
 			case 11:
+				delete_and_merge(&m, &d);
+				break;
+			case 2:
 				join_marks(&m, &d);
 				break;
 			case 3:
