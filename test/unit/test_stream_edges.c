@@ -210,6 +210,25 @@ test_tombstones_at_boundaries(void)
 	model_close(&m);
 }
 
+/* Among evicted entries the first id is only a lower bound, and may lie in a merged tombstone. */
+static void
+test_trim_passes_first_id(void)
+{
+	Model		m;
+	Mark		one = {{0, 10}, {0, 10}, 1};
+	Mark		next = {{0, 20}, {0, 20}, 1};
+
+	small_open(&m);
+	small_save(&m, AT(60), STREAMID_MIN);
+	model_del(&m, one.first);
+	small_save(&m, AT(60), AT(60));
+	model_del(&m, next.first);
+	CHECK(shelf_join(A(&m), &m.s, &one, &next));
+	model_trim_at(&m, AT(15), 2, false);
+	check_header(&m);
+	model_close(&m);
+}
+
 /* A node that a trim has thinned joins the next one only if that is checkpointed too. */
 static void
 test_last_saved_node(bool next_is_saved, bool committed)
@@ -359,6 +378,7 @@ main(void)
 	test_headroom_lapses();
 	test_memory_is_freed();
 	test_tombstones_at_boundaries();
+	test_trim_passes_first_id();
 	for (int i = 0; i < 4; i++)
 		test_last_saved_node(i & 1, i & 2);
 	test_evict_all_but_one_entry();
