@@ -15,6 +15,7 @@ import { jobPage } from './pages/job.js';
 import { jobsPage } from './pages/jobs.js';
 import { queuePage } from './pages/queue.js';
 import { queuesPage } from './pages/queues.js';
+import { schedulesPage } from './pages/schedules.js';
 import { settingsPage } from './pages/settings.js';
 import { streamPage } from './pages/stream.js';
 import { streamsPage } from './pages/streams.js';
@@ -25,6 +26,7 @@ import { saveSettings } from './settings.js';
 
 const PAGES: Record<string, (request: Request) => Promise<Page>> = {
 	'/': queuesPage,
+	'/schedules': schedulesPage,
 	'/streams': streamsPage,
 	'/stream': streamPage,
 	'/queue': queuePage,

@@ -60,20 +60,22 @@ export class Database {
 	}
 
 	/**
-	 * Those of the streams on which the role has a privilege to write.  This only decides which
-	 * buttons a page shows; the server checks each action.
+	 * Those of the streams on which the role has a privilege.  This only decides what a page reads
+	 * and which buttons it shows; the server checks each action.
 	 */
-	async allowing(privilege: 'UPDATE' | 'INSERT' | 'DELETE' | 'OWNER',
+	async allowing(privilege: 'SELECT' | 'UPDATE' | 'INSERT' | 'DELETE' | 'OWNER',
 		...streams: string[]): Promise<Set<string>> {
-		if (this.server.readOnly) return new Set();
+		const reads = privilege === 'SELECT';
+
+		if (this.server.readOnly && !reads) return new Set();
 		const rows = await this.optional(() => this.rows<{ stream: string }>(`
 			SELECT stream FROM stream.streams
 			WHERE stream = ANY ($1::text[]) AND (pg_has_role(owner, 'USAGE')
-				OR pg_has_role('pg_write_all_data', 'USAGE')
+				OR pg_has_role($3::name, 'USAGE')
 				OR stream::text IN (SELECT stream::text FROM stream.grants
 					WHERE strpos(privileges, $2) > 0
 						AND (grantee::oid = 0 OR pg_has_role(grantee, 'USAGE'))))`,
-		streams, privilege));
+		streams, privilege, reads ? 'pg_read_all_data' : 'pg_write_all_data'));
 
 		return new Set(rows?.map((row) => row.stream) ?? streams);
 	}

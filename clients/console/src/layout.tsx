@@ -21,10 +21,12 @@ export const Alert: FC<{ problem: Problem }> = ({ problem }) => (
 	</div>
 );
 
+const SECTIONS = [['Queues', '/'], ['Schedules', '/schedules'], ['Streams', '/streams']];
+
 const Navigation: FC<Frame> = ({ path, server, session }) => (
 	<>
 		<nav aria-label="Main">
-			{[['Queues', '/'], ['Streams', '/streams']].map(([text, href]) =>
+			{SECTIONS.map(([text, href]) =>
 				<a href={href} aria-current={href === path ? 'page' : undefined}>{text}</a>)}
 		</nav>
 		{server?.readOnly && <Badge tone="warn">read-only server</Badge>}

@@ -1,7 +1,7 @@
 // A queue is a stream and one of its consumer groups.  Several pages show its state and buttons.
 import type { FC } from 'hono/jsx';
 import type { Database } from './database.js';
-import { relative } from './format.js';
+import { duration, relative } from './format.js';
 import { Badge, Post, Tabs } from './layout.js';
 import { Problem } from './problem.js';
 import { link, type Page, type Params, type Request, required } from './request.js';
@@ -12,11 +12,11 @@ type Name = Record<'stream' | 'grp', string>;
 
 /** Missing if they took too long or are not permitted.  Times are in milliseconds. */
 type Details = Partial<Record<'delayed' | 'dead' | 'missed' | 'resumes' | 'recent_finished'
-	| 'recent_failed' | 'last_finished' | 'status' | 'reason' | 'detail' | 'age'
+	| 'recent_failed' | 'last_finished' | 'status' | 'reason' | 'detail' | 'age' | 'target'
 	| 'handler' | 'handler_state' | 'handler_error', string | null>>;
 
 export interface Queue extends Name, Details,
-	Record<'waiting' | 'active' | 'retrying', string | null> {
+	Record<'waiting' | 'active' | 'retrying' | 'oldest', string | null> {
 	paused: string;
 }
 
@@ -40,12 +40,18 @@ const statusOf = (queue: Details): string => queue.status ?? 'unknown';
 const onlyFails = (queue: Details & { retrying?: string | null }): boolean =>
 	Number(queue.recent_failed) > 1 && queue.recent_finished === '0' && Number(queue.retrying) > 0;
 
-const RANKS = ['critical', 'unknown', 'only fails', 'warning', 'dead jobs', 'ok'];
+const RANKS = ['outage', 'critical', 'unknown', 'only fails', 'warning', 'dead jobs', 'ok'];
+
+/** A late queue may catch up by itself, unlike one whose attempts fail. */
+function rankOf(queue: Details): string {
+	if (queue.status === 'critical' && (queue.reason === 'failing' || onlyFails(queue)))
+		return 'outage';
+	return queue.reason === 'dead jobs' ? queue.reason : statusOf(queue);
+}
 
 /** Lower is worse.  A queue that only fails ranks high even before its jobs are late. */
 export const severity = (queue: Details): number => Math.min(
-	RANKS.indexOf(queue.reason === 'dead jobs' ? queue.reason : statusOf(queue)),
-	RANKS.indexOf(onlyFails(queue) ? 'only fails' : 'ok'));
+	RANKS.indexOf(rankOf(queue)), RANKS.indexOf(onlyFails(queue) ? 'only fails' : 'ok'));
 
 export const needsAttention = (queue: Details): boolean => statusOf(queue) !== 'ok';
 
@@ -61,7 +67,8 @@ export async function loadQueues(db: Database, condition: string,
 	...values: string[]): Promise<Loaded> {
 	const select = <Row,>(columns: string, view: string) => db.rows<Row & Name>(
 		`SELECT stream, grp, ${columns} FROM stream.${view} WHERE ${condition}`, ...values);
-	const queues = await select<Queue>('waiting, active, retrying, paused', 'queues');
+	const queues = await select<Queue>(
+		`waiting, active, retrying, paused, ${ms('oldest')}`, 'queues');
 	const byKey = new Map(queues.map((queue) => [keyOf(queue), queue]));
 	let complete = true;
 	const optional = async <Row,>(columns: string, view: string) => {
@@ -77,7 +84,7 @@ export async function loadQueues(db: Database, condition: string,
 		return rows;
 	};
 
-	const verdicts = await add(`status, reason, detail, ${ms('age')}`, 'health');
+	const verdicts = await add(`status, reason, detail, ${ms('age')}, ${ms('target')}`, 'health');
 	await add('handler, state AS handler_state, error AS handler_error', 'handlers');
 	// A standby does not see the primary's progress.
 	if (!db.server.standby)
@@ -122,6 +129,10 @@ function handlerText({ handler, handler_state, handler_error, reason }: Queue): 
 export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => (
 	<div class="verdict">
 		<Status of={queue} />
+		{queue.status === 'ok' && Number(queue.retrying) > 0 && <small class="detail">
+			Jobs are failing, but none for longer than the target
+			of {duration(Number(queue.target))}.
+		</small>}
 		{queue.handler && <small class="detail">{handlerText(queue)}</small>}
 		{queue.paused === 't' && (queue.resumes || queue.reason !== 'paused') &&
 			<small class="detail">{pauseText(queue, now)}</small>}

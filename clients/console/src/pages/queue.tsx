@@ -9,6 +9,17 @@ import { backlogOf, keyOf, loadQueue, type Queue, queueFrame } from '../queue.js
 import type { Page, Request } from '../request.js';
 import { workersCard } from '../workers.js';
 
+/** The verdict goes by how long a job has been due, which can differ from its age. */
+function dueText({ status, age, oldest, target }: Queue): string | undefined {
+	if (age) return `longest due ${duration(Number(age))}; target ${duration(Number(target))}`;
+	return oldest && status && status !== 'unknown' ? 'waits for a retry' : undefined;
+}
+
+function failingText({ recent_failed, recent_finished }: Queue): string {
+	return recent_failed === '0' && recent_finished === '0' ? 'no attempts in 5 min'
+		: 'of attempts in 5 min';
+}
+
 const Tiles: FC<{ queue: Queue; minutes?: Minute[]; now: number }> = ({ queue, minutes, now }) => {
 	const rates = minutes && ratesOf(queue, minutes, now);
 	const alarm = (n?: string | number | null) => Number(n) > 0 ? 'alarm' : undefined;
@@ -18,17 +29,22 @@ const Tiles: FC<{ queue: Queue; minutes?: Minute[]; now: number }> = ({ queue, m
 			<Tile label="Backlog" value={queue.waiting ? number(backlogOf(queue)) : '?'}>
 				{rates?.trend}
 			</Tile>
-			<Tile label="Oldest job" value={queue.age ? duration(Number(queue.age)) : '–'} />
+			<Tile label="Oldest job" value={queue.oldest ? duration(Number(queue.oldest)) : '–'}>
+				{dueText(queue)}
+			</Tile>
 			<Tile label="In / out"
 				value={rates ? `${compact(rates.added)} / ${compact(rates.finished)}` : '?'}>
 				jobs per minute
 			</Tile>
 			<Tile label="Failing"
 				value={rates?.failing === undefined ? '–' : percent(rates.failing)}>
-				of attempts
+				{failingText(queue)}
 			</Tile>
 			<Tile label="Dead" tone={alarm(queue.dead)} value={number(queue.dead)} />
-			<Tile label="Trimmed" value={number(queue.missed)}>before they finished</Tile>
+			<Tile label="Trimmed" value={number(queue.missed)}>
+				{queue.status === 'ok' && Number(queue.missed) > 0 ? 'purged, or over a day ago'
+					: 'before they finished'}
+			</Tile>
 		</dl>
 	);
 };

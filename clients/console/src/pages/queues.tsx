@@ -6,6 +6,7 @@ import { Sparkline } from '../history-chart.js';
 import {
 	Card, Empty, NameFilter, Note, offsetOf, PAGE_ROWS, Pager, Table, Tabs, Tile,
 } from '../layout.js';
+import { notices } from '../notices.js';
 import {
 	keyOf, loadQueues, needsAttention, PauseButtons, type Queue, severity, STATES, Status,
 	type Unlisted, Verdict,
@@ -24,7 +25,7 @@ const Count: FC<{ queue: Queue; state: typeof STATES[number] }> = ({ queue, stat
 };
 
 function flowCells(queue: Queue, minutes: Minute[] | undefined, now: number): Child[] {
-	const { age } = queue;
+	const { oldest } = queue;
 	const rates = minutes && ratesOf(queue, minutes, now);
 
 	return [
@@ -35,7 +36,7 @@ function flowCells(queue: Queue, minutes: Minute[] | undefined, now: number): Ch
 		<>
 			{minutes && <Sparkline minutes={minutes} />}
 			<small class="detail">{rates?.trend}</small>
-			{age && <small class="detail">oldest {duration(Number(age))}</small>}
+			{oldest && <small class="detail">oldest {duration(Number(oldest))}</small>}
 		</>,
 	];
 }
@@ -146,6 +147,7 @@ export async function queuesPage(request: Request): Promise<Page> {
 		title: 'Queues',
 		body: <>
 			{await tiles(request, [...queues, ...unlisted.map(unlistedCounts)])}
+			{await notices(request)}
 			<Card tools={<>{tabs}<NameFilter name={name} keep={{ show, refresh }} /></>}>
 				{rows.length > 0 ? <div class="dense">{await queuesTable(request, rows)}</div>
 					: empty}
