@@ -49,4 +49,14 @@ async function newPage(browser, options = {}) {
 	return page;
 }
 
-module.exports = { command, startConsole, startBrowser, newPage, patience };
+// Moves the servers' clock, which otherwise stands at the time in the file $CLOCK.  Backoffs and
+// idle times go by the groups' clock, which runs on, and jumps only when the server's passes it.
+function advanceClock(seconds) {
+	const { CLOCK } = process.env;
+	const time = new Date(Date.parse(`${fs.readFileSync(CLOCK, 'utf8')}Z`) + seconds * 1000);
+
+	fs.writeFileSync(`${CLOCK}.new`, time.toISOString().slice(0, 19).replace('T', ' '));
+	fs.renameSync(`${CLOCK}.new`, CLOCK);
+}
+
+module.exports = { advanceClock, command, startConsole, startBrowser, newPage, patience };

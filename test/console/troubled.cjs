@@ -1,10 +1,12 @@
-// Queues in trouble.  Most of it takes a minute to show, which passes during the other scenarios.
+// Queues in trouble.  Most of it takes a minute to show.
 const { setTimeout: pause } = require('node:timers/promises');
 const pg = require('pg');
+const { advanceClock, patience } = require('./harness.cjs');
 
 const worker = new pg.Client();
 
 async function prepare(db) {
+	advanceClock(3600); // catches up with the groups' clock
 	await db.query(`
 		SELECT stream.xgroup_declare('ill-' || name, 'g',
 			'{"backoff": ["1h"], "target": "45s"}')
@@ -26,14 +28,15 @@ async function prepare(db) {
 	await worker.query("BEGIN; SELECT * FROM stream.xconsume('ill-hung', 'g', 'w', count => 1)");
 }
 
-// Waits for that minute, and returns the process id of the worker that hangs.
+// Lets that minute pass, and returns the process id of the worker that hangs.
 async function ripen(db) {
+	const deadline = performance.now() + patience * 1000;
+
+	advanceClock(61);
 	while ((await db.query(
 		"SELECT FROM stream.stalled WHERE stream = 'ill-hung' AND reason = 'busy'"
 	)).rowCount === 0) {
-		const { rows: [{ late }] } = await db.query(`SELECT now() - last_received > '70s' AS late
-			FROM stream.progress WHERE stream = 'ill-hung'`);
-		if (late !== false) throw new Error('the worker that hangs is not reported');
+		if (performance.now() > deadline) throw new Error('the worker that hangs is not reported');
 		await pause(250);
 	}
 	await db.query(`
@@ -43,16 +46,10 @@ async function ripen(db) {
 		SELECT stream.xnack('ill-greedy', 'g', 'SILENT', id)
 		FROM stream.xreadgroup('ill-greedy', 'g', 'w');
 		SELECT stream.xreadgroup('ill-flaky', 'g', 'w', count => 50);
-		SELECT stream.xnack('ill-flaky', 'g', 'FAIL', id)
+		SELECT stream.xnack('ill-flaky', 'g', 'FAIL', id, reason => 'HTTP 503')
 		FROM stream.xrange('ill-flaky', count => 40)`);
 	await db.query(`SELECT stream.xack('ill-flaky', 'g', id)
 		FROM stream.xrevrange('ill-flaky', count => 10)`);
-
-	// The failure rate covers five minutes, and the scenarios before this one can take longer.
-	await db.query(`SELECT stream.xadd('ill-failing', stream.fields('n', n))
-		FROM generate_series(1, 50) n`);
-	await db.query(`SELECT stream.xnack('ill-failing', 'g', 'FAIL', id, reason => 'HTTP 503')
-		FROM stream.xreadgroup('ill-failing', 'g', 'w', count => 50)`);
 	return worker.processID;
 }
 

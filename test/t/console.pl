@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use FakeClock qw(set_clock with_fake_clock);
 use IPC::Run ();
 use JSON::PP ();
 use PostgreSQL::Test::Cluster;
@@ -10,7 +11,12 @@ use StreamTest;
 use Test::More;
 
 my $here = "$ENV{STREAM_TREE}/test/console";
-my $node = stream_node('console', streaming => 1);
+
+# The servers' clock moves only when a scenario advances it.
+local $ENV{TZ} = 'UTC';
+set_clock(720, 30);
+my $node = with_fake_clock(sub { stream_node('console', streaming => 1) });
+local $ENV{CLOCK} = with_fake_clock(sub { $ENV{FAKETIME_TIMESTAMP_FILE} });
 
 $node->safe_psql('postgres', slurp_file("$here/shop.sql") . q{
 	CREATE ROLE oncall LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data, pg_write_all_data;
@@ -19,7 +25,7 @@ $node->safe_psql('postgres', slurp_file("$here/shop.sql") . q{
 	CREATE ROLE trusted LOGIN PASSWORD 'secret';
 	SELECT stream.xgrant('orders', 'SELECT', 'viewer'), stream.xgrant('emails', 'SELECT', 'viewer');
 });
-$node->safe_psql('postgres', "CREATE DATABASE $_") for qw(outdated damaged follower stale);
+$node->safe_psql('postgres', "CREATE DATABASE $_") for qw(outdated damaged follower stale night);
 $node->safe_psql($_, 'CREATE EXTENSION stream; CALL stream.follow()') for qw(follower stale);
 
 # The row that marks a stale copy.  restore_subscriber.pl makes real ones.
@@ -43,7 +49,7 @@ local all oncall,viewer scram-sha-256
 local all all trust
 local replication all trust
 });
-$node->restart;
+with_fake_clock(sub { $node->restart });
 
 $node->backup('base');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
@@ -75,7 +81,7 @@ $standby->append_conf('pg_hba.conf', q{
 hostssl all viewer 127.0.0.1/32 scram-sha-256
 hostssl all all 127.0.0.1/32 trust
 });
-$standby->start;
+with_fake_clock(sub { $standby->start });
 
 local @ENV{qw(TLS_PORT TLS_CERT TLS_OTHER_CERT)} = ($standby->port, "$own.crt", "$other.crt");
 local @ENV{qw(PGHOST PGPORT PGDATABASE STANDBY_PORT)} =
