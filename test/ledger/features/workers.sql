@@ -24,10 +24,23 @@ CREATE PROCEDURE note_retry(id streamid) LANGUAGE sql AS $$
 	WHERE grp = 'transactional' AND failure IS NOT NULL
 $$;
 
+-- A job's deferred trigger fires with that job's settings, also in a batch.
+CREATE TABLE library_audit (job bigint, setting text);
+CREATE FUNCTION audit_library_job() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+	INSERT INTO library_audit VALUES (NEW.job, current_setting('ledger.job', true));
+	RETURN NULL;
+END $$;
+CREATE CONSTRAINT TRIGGER audit AFTER INSERT ON library_done INITIALLY DEFERRED
+	FOR EACH ROW EXECUTE FUNCTION audit_library_job();
+CREATE VIEW checks.deferred_triggers_have_their_settings AS
+	SELECT job, job::text AS setting FROM library_done EXCEPT ALL TABLE library_audit;
+
 -- Only the external mode may repeat a job.
 CREATE PROCEDURE library_handle(grp text, worker text, id streamid, f streamfields, attempt int)
 LANGUAGE plpgsql AS $$
 BEGIN
+	PERFORM set_config('ledger.job', f->>'job', true);
 	INSERT INTO library_done VALUES (grp, (f->>'job')::bigint, worker) ON CONFLICT DO NOTHING;
 	IF FOUND OR grp = 'transactional' THEN
 		PERFORM settle('library', grp, 'done', id, f);
@@ -56,6 +69,9 @@ SELECT xdeclare('periodic'), xdeclare('periodic:periodic:second');
 CREATE VIEW covered.periodic_jobs AS SELECT WHERE xlen('periodic') > 1;
 CREATE VIEW checks.no_slot_is_repeated AS
 	SELECT fields->>'slot' AS slot FROM xrange('periodic') GROUP BY 1 HAVING count(*) > 1;
+CREATE VIEW checks.the_next_slot_is_stored AS
+	SELECT fields FROM xrange('periodic:periodic:second')
+	WHERE ((fields->>'next')::bigint > (fields->>'last')::bigint) IS NOT TRUE;
 
 INSERT INTO client VALUES ('library', 'consume', 1, 10);
 INSERT INTO action VALUES ('producer', 1,
