@@ -56,6 +56,11 @@ is_exact($node, 'import', 4000, 'with all entries');
 like(alternate(2000, importer($row, q{PREPARE TRANSACTION 'p'}), application($row)),
 	qr/^53200 .*interleaved.*Use smaller transactions/s, 'a refusal names the interleaving');
 
+my $tiny = q{SELECT xadd('tiny', '{"n": 1}')};
+ask($node, $tiny);
+is(alternate(800, importer($tiny), application($tiny)) . ask($node, q{SELECT xlen('tiny')}),
+	1601, 'interleaved entries commit however few bytes they have');
+
 ask($node, q{SELECT xqueue('mails', 'g')});
 my $take = q{SELECT count(*) FROM xconsume('mails', 'g', 'c', count => 1)};
 is(alternate(300, importer(q{SELECT add('mails', 30)}),
