@@ -37,6 +37,12 @@ for my $script (qw(model_single model_groups model_concurrent fuzz_calls))
 	$folder->();
 }
 is($node->safe_psql('postgres', 'SELECT count(*) FROM stream.activity'), 0, 'nothing is left open');
+
+# The random calls can leave a fence, TTLs and delayed entries.  Nothing may change from here on.
+$node->safe_psql('postgres', 'CALL stream.unfence(); SELECT stream.xpersist(name) FROM stream.catalog');
+$node->poll_query_until('postgres', 'SELECT bool_and(stream.xexists(name)) FROM stream.catalog')
+  or die 'an expired stream was not dropped';
+$node->safe_psql('postgres', 'CALL stream.fence()');
 my $state = logical_state($node);
 $node->restart;
 is(logical_state($node), $state, 'a restart changes nothing');
