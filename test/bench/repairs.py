@@ -21,6 +21,8 @@ def once(jobs: int, statement: str, *setup: str) -> Instructions:
     groups: Script = (
         """SELECT xgroup_declare('q', 'g', '{"max_deliveries": 5, "dead_letter": "dead"}')""",
         "SELECT xgroup_declare('q', 'other' || n) FROM generate_series(1, 3) n",
+        # Ids from the clock take more bytes on a busy machine, which changes counts by a tenth.
+        "SELECT xdeclare(key), xsetid(key, '4000000000000-0') FROM unnest('{q,dead}'::text[]) key",
         f"SELECT count(xadd('q', fields('k', n % 2))) FROM generate_series(1, {jobs}) n",
         "CREATE TABLE done(jobs bigint)")
     return Instructions((*groups, *setup), (f"INSERT INTO done {statement}",), runs=1, warmup=0,
