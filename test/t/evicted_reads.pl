@@ -30,4 +30,30 @@ for my $case ([ 1, 'resident' ], [ 1, 'evicted' ], [ 1000, 'resident' ], [ 1000,
 		"$n\n$last-0|1", "a read of $n $where jobs records the rolled-back attempt behind them");
 }
 
+# An empty read goes through the jobs only if its transaction changes the group for another reason.
+my %reasons = (
+	acknowledgement => q{SELECT FROM xack(:'key', 'g', '1-0')},
+	'deleted job' => q{SELECT FROM xnack(:'key', 'g', 'SILENT', '1-0', delay => '0');
+		SELECT FROM xdelex(:'key', '{1-0}', 'KEEPREF'); COMMIT; BEGIN});
+
+for my $reason (sort keys %reasons)
+{
+	for my $where (qw(resident evicted))
+	{
+		my $set = "\\set key '$reason $where'\n";
+
+		ask($node, $set . q{
+			SELECT xdeclare(:'key', '{"node_max_entries": 2}');
+			SELECT xgroup_declare(:'key', 'g', '{"backoff": ["1 hour"]}');
+			SELECT FROM generate_series(1, 9) n, xadd(:'key', fields('n', n), n || '-0');
+			SELECT FROM xreadgroup(:'key', 'g', 'c', count => 1);
+			BEGIN; SELECT FROM xconsume(:'key', 'g', 'c', 8); ROLLBACK});
+		ask($node, $EVICT) if $where eq 'evicted';
+		is( ask($node, $set . qq{BEGIN; $reasons{$reason};
+				SELECT count(*) FROM xconsume(:'key', 'g', 'c', 1); COMMIT;
+				SELECT lag, pending FROM xinfo_groups(:'key')}),
+			"0\n0|8", "$reason: an empty read records the attempts of all $where jobs");
+	}
+}
+
 done_testing();
