@@ -11,7 +11,7 @@
 #	test/run.sh ledger
 #	LEDGER_SECONDS=n	total duration of the load before the last round
 #	LEDGER_DATABASES=n	1 to 3; one alone covers the features in a third of the time
-#	FAILOVERS=n			promotions in the last round
+#	FAILOVERS=n			promotions in the last round; 0 omits it
 #	LEDGER_FEATURES="a b"	only these files of features/; include groups, monitoring and standby,
 #						and flood for that round
 #	SEED=n				seeds the choices of every session, though not their interleaving
@@ -52,7 +52,7 @@ my $dir = "$ENV{STREAM_TREE}/test/ledger";
 my @wanted = split ' ', $ENV{LEDGER_FEATURES} // '* flood';
 my @features = map { glob("$dir/features/$_.sql") } grep { $_ ne 'flood' } @wanted;
 my $temp = PostgreSQL::Test::Utils::tempdir();
-my $seconds = $ENV{LEDGER_SECONDS} // 60;
+my $seconds = $ENV{LEDGER_SECONDS} // 120;
 my $seed = random_seed();
 my %counts;
 
@@ -683,9 +683,9 @@ if (Test::More->builder->is_passing && grep { $_ eq 'flood' } @wanted)
 {
 	eval { run_flood(); 1 } or fail("the flood completes: $@");
 }
-if (Test::More->builder->is_passing)
+if (Test::More->builder->is_passing && ($ENV{FAILOVERS} //= 4) > 0)
 {
-	eval { run_failovers($ENV{FAILOVERS} // 4); 1 } or fail("the failovers complete: $@");
+	eval { run_failovers($ENV{FAILOVERS}); 1 } or fail("the failovers complete: $@");
 }
 diag("ledger: SEED=$seed, $seconds s: " . join(', ', map { "$counts{$_} $_" } sort keys %counts));
 done_testing();
