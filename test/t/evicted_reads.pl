@@ -30,11 +30,13 @@ for my $case ([ 1, 'resident' ], [ 1, 'evicted' ], [ 1000, 'resident' ], [ 1000,
 		"$n\n$last-0|1", "a read of $n $where jobs records the rolled-back attempt behind them");
 }
 
-# An empty read goes through the jobs only if its transaction changes the group for another reason.
+# An empty read goes through the jobs only if it has another reason to.
 my %reasons = (
 	acknowledgement => q{SELECT FROM xack(:'key', 'g', '1-0')},
 	'deleted job' => q{SELECT FROM xnack(:'key', 'g', 'SILENT', '1-0', delay => '0');
-		SELECT FROM xdelex(:'key', '{1-0}', 'KEEPREF'); COMMIT; BEGIN});
+		SELECT FROM xdelex(:'key', '{1-0}', 'KEEPREF'); COMMIT; BEGIN},
+	suspect => q{SELECT FROM xnack(:'key', 'g', 'FAIL', '1-0', delay => '0', retrycount => 2);
+		COMMIT; BEGIN});
 
 for my $reason (sort keys %reasons)
 {
@@ -50,9 +52,9 @@ for my $reason (sort keys %reasons)
 			BEGIN; SELECT FROM xconsume(:'key', 'g', 'c', 8); ROLLBACK});
 		ask($node, $EVICT) if $where eq 'evicted';
 		is( ask($node, $set . qq{BEGIN; $reasons{$reason};
-				SELECT count(*) FROM xconsume(:'key', 'g', 'c', 1); COMMIT;
-				SELECT lag, pending FROM xinfo_groups(:'key')}),
-			"0\n0|8", "$reason: an empty read records the attempts of all $where jobs");
+				SELECT count(id) FROM xtake(:'key', 'g', 'c', 1); COMMIT;
+				SELECT count(*) FROM xpending(:'key', 'g') WHERE id > '1-0'}),
+			"0\n8", "$reason: an empty read records the attempts of all $where jobs");
 	}
 }
 
