@@ -71,7 +71,6 @@ sub session
 	my ($node, $sql) = @_;
 	my $session = $node->background_psql('postgres', on_error_stop => 0);
 
-	$session->set_query_timer_restart;
 	$session->query_safe("\\set VERBOSITY sqlstate\n" . ($sql // ''));
 	return $session;
 }
