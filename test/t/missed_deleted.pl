@@ -82,4 +82,27 @@ for my $round ('in memory', 'evicted', 'checkpointed')
 	check($node, "$round: after replay");
 }
 
+# Job 1 is deleted.  Jobs 2 and 3 are trimmed while pending, with or without an entry after them.
+for my $copy (q{xcopy('from', 'to')}, q{xrestore('to', xdump('from'))},
+	q{ximport('to', xexport('from'))})
+{
+	for my $case ([ 0, 'resident' ], [ 1, 'resident' ], [ 0, 'evicted' ], [ 1, 'evicted' ])
+	{
+		my ($left, $where) = @$case;
+
+		sql(qq{
+			SELECT xdrop('from'), xdrop('to');
+			SELECT xadd('from', fields('n', n), n || '-0') FROM generate_series(1, 3 + $left) n;
+			SELECT xgroup_create('from', 'g');
+			SELECT FROM xreadgroup('from', 'g', 'c', count => 3);
+			SELECT FROM xdelex('from', '{1-0}', 'KEEPREF');
+			SELECT xtrim('from', $left, refs => 'KEEPREF');
+			SELECT $copy});
+		evict() if $where eq 'evicted';
+		is( sql(q{SELECT FROM xautoclaim('to', 'g', 'c', '0');
+				SELECT pending, missed FROM groups WHERE stream = 'to'}),
+			'0|2', "$copy: trimmed jobs are missed beside $left $where entries");
+	}
+}
+
 done_testing();
