@@ -58,4 +58,23 @@ for my $reason (sort keys %reasons)
 	}
 }
 
+# A record stays in flight from its purge until the commit, so later batches and reads meet it.
+for my $where (qw(resident evicted))
+{
+	my $key = "'limited $where'";
+
+	ask($node, qq{
+		SELECT xgroup_declare($key, 'g', '{"max_active": 1}');
+		SELECT FROM generate_series(1, 2) n, xadd($key, fields('n', n), n || '-0');
+		SELECT xnack($key, 'g', 'FAIL', id) FROM xreadgroup($key, 'g', 'c');
+		SELECT xtrim($key, 0, refs => 'KEEPREF')});
+	my $purging = session($node, "BEGIN; SELECT FROM xreadgroup($key, 'g', 'c')");
+
+	ask($node, "SELECT xadd($key, fields('n', 3), '3-0')");
+	ask($node, $EVICT) if $where eq 'evicted';
+	is(answer($purging, "SELECT id FROM xreadgroup($key, 'g', 'c')"),
+		'3-0', "a purged record leaves its slot of max_active to the next $where job");
+	$purging->quit;
+}
+
 done_testing();
