@@ -5,6 +5,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use Exporter 'import';
+use NodeTest;
 use StandbyTest;
 use StreamTest;
 use Test::More;

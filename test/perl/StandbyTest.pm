@@ -5,21 +5,12 @@ use strict;
 use warnings FATAL => 'all';
 
 use Exporter 'import';
+use NodeTest;
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
 
-our @EXPORT =
-  qw(primary_node standby_node replay replay_flushed ask session answer promote pause_at);
-
-# Checkpoints of streams happen only where a test asks for them.
-sub primary_node
-{
-	my ($name, %opt) = @_;
-	my $conf = "search_path = 'public, stream'\nautovacuum = off\nstream.fold_size = 0\n";
-
-	return stream_node($name, %opt, streaming => 1, conf => $conf . ($opt{conf} // ''));
-}
+our @EXPORT = qw(standby_node replay replay_flushed promote pause_at);
 
 # A started standby of the node, which can be a standby itself.  Options are those of a Cluster.
 sub standby_node
@@ -34,13 +25,6 @@ sub standby_node
 	$standby->append_conf('postgresql.conf', $conf // '');
 	$standby->start;
 	return $standby;
-}
-
-sub ask
-{
-	my ($node, $sql, $dbname) = @_;
-
-	return $node->safe_psql($dbname // 'postgres', $sql);
 }
 
 sub replay_flushed
@@ -63,27 +47,6 @@ sub replay
 
 	ask($primary, q{SELECT pg_logical_emit_message(true, 'test', '')});
 	return replay_flushed($primary, @standbys);
-}
-
-# A session that stays open, after some first statements.
-sub session
-{
-	my ($node, $sql) = @_;
-	my $session = $node->background_psql('postgres', on_error_stop => 0);
-
-	$session->query_safe("\\set VERBOSITY sqlstate\n" . ($sql // ''));
-	return $session;
-}
-
-# What a session says to a statement: its rows, or the SQLSTATE.
-sub answer
-{
-	my ($session, $sql) = @_;
-	my $out = $session->query($sql);
-	my ($error) = ($session->{stderr} || '') =~ /ERROR:\s+(\w+)/;
-
-	$session->{stderr} = '';
-	return $error // $out;
 }
 
 sub promote

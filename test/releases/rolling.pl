@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest;
 use ServerCopy;
 use StandbyTest;
 use StreamTest;

@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use PostgreSQL::Test::Cluster;
 use StreamTest;
 use Test::More;
@@ -54,7 +55,7 @@ my @keys = sort keys %cases;
 
 # Only the last job of each backlog is in memory.
 build_backlog($_, $cases{$_}[0]) for @keys;
-sql("SET stream.test_point = 'leave-all'; CALL fold()");
+evict($node);
 add_jobs($_, 2 + $BACKLOG, 2 + $BACKLOG) for @keys;
 
 # Once stream.preserve is off, an open change of each group keeps the task from closing its gap.

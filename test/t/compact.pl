@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest;
 use PostgreSQL::Test::Utils;
 use Replication qw(replication_conf run_in start_follower subscribe wait_copied catch_up);
 use StandbyTest;
@@ -73,7 +74,8 @@ ask($node, "CALL fold(); $delete; CALL fold()");
 erases('segment rows and the state');
 
 add_people();
-ask($node, "SET stream.test_point = 'leave-all'; CALL fold(); $delete");
+evict($node);
+ask($node, $delete);
 my $shelf_bytes = 'SELECT sum(octet_length(bytes)) FROM stream.shelf';
 my $bytes = ask($node, $shelf_bytes);
 erases('evicted entries');
@@ -86,8 +88,9 @@ is(ask($node, $versions), $written, 'a second call rewrites no row');
 
 ask($node, q{
 	SELECT count(xadd('log', fields('v', CASE WHEN n <= 150 THEN 'secret' ELSE 'plain' END)))
-	FROM generate_series(1, 400) n;
-	SET stream.test_point = 'leave-all'; CALL fold(); SELECT xtrim('log', 250)});
+	FROM generate_series(1, 400) n});
+evict($node);
+ask($node, q{SELECT xtrim('log', 250)});
 erases('trimmed entries', 'log');
 
 ask($node, q{
@@ -146,7 +149,7 @@ erases('after that append');
 
 # Both readers have cached the old rows.  A trim has counted entries before the compaction.
 add_people();
-ask($node, "SET stream.test_point = 'leave-all'; CALL fold()");
+evict($node);
 replay($node, $standby);
 my $digest = q{SELECT count(*), md5(string_agg(id || fields::text, '')) FROM xrange('people')};
 my $reader = session($standby, $digest);

@@ -3,8 +3,8 @@ use strict;
 use warnings FATAL => 'all';
 
 use IPC::Run ();
+use NodeTest qw(ask);
 use PostgreSQL::Test::Utils;
-use StandbyTest qw(ask);
 use StreamTest;
 use Test::More;
 

@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use PostgreSQL::Test::Utils;
 use RedisPort;
 use StreamTest;
@@ -77,9 +78,8 @@ CREATE TRIGGER capture AFTER INSERT ON parts FOR EACH ROW EXECUTE FUNCTION xcapt
 CREATE FUNCTION hidden() RETURNS bigint LANGUAGE sql AS $$ SELECT stream.xlen('mail') $$;
 CREATE VIEW bills AS SELECT count(id) FROM bill;
 RESET ROLE;
-SET stream.test_point = 'leave-all';
-CALL fold();
 SQL
+evict($node);
 
 RedisPort->login($port, 'shop')->call(qw(SET k v));
 

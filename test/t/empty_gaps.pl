@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use PostgreSQL::Test::Cluster;
 use StreamTest;
 use Test::More;
@@ -79,7 +80,7 @@ for my $key (sort keys %retention)
 declare('unfinished', $retention{aged});
 pass_open_producer('unfinished');
 $slow->query_safe('COMMIT');
-$node->safe_psql('postgres', "SET stream.test_point = 'leave-all'; CALL fold()");
+evict($node);
 cmp_ok(sql($state_bytes), '>', $level + 400_000, 'idle streams have gaps');
 $_->quit for $app, $slow;
 

@@ -2,12 +2,11 @@
 use strict;
 use warnings FATAL => 'all';
 
-use StandbyTest;
+use NodeTest;
 use StreamTest;
 use Test::More;
 
 my $node = primary_node('main');
-my $EVICT = q{SET stream.test_point = 'leave-all'; CALL fold(); RESET stream.test_point};
 
 # A read works in batches, which end at 1,000 jobs or at a segment row that must be fetched.
 for my $case ([ 1, 'resident' ], [ 1, 'evicted' ], [ 1000, 'resident' ], [ 1000, 'evicted' ])
@@ -24,7 +23,7 @@ for my $case ([ 1, 'resident' ], [ 1, 'evicted' ], [ 1000, 'resident' ], [ 1000,
 		BEGIN; SELECT FROM xconsume($queue, 'c'); ROLLBACK;
 		SELECT xnack($queue, 'SILENT', array_agg(id), delay => '0')
 		FROM xpending($queue, count => $n)});
-	ask($node, $EVICT) if $where eq 'evicted';
+	evict($node) if $where eq 'evicted';
 	is(ask($node, "SELECT count(*) FROM xconsume($queue, 'c', 2000);
 		SELECT id, deliveries FROM xpending($queue)"),
 		"$n\n$last-0|1", "a read of $n $where jobs records the rolled-back attempt behind them");
@@ -50,7 +49,7 @@ for my $reason (sort keys %reasons)
 			SELECT FROM generate_series(1, 9) n, xadd(:'key', fields('n', n), n || '-0');
 			SELECT FROM xreadgroup(:'key', 'g', 'c', count => 1);
 			BEGIN; SELECT FROM xconsume(:'key', 'g', 'c', 8); ROLLBACK});
-		ask($node, $EVICT) if $where eq 'evicted';
+		evict($node) if $where eq 'evicted';
 		is( ask($node, $set . qq{BEGIN; $reasons{$reason};
 				SELECT count(id) FROM xtake(:'key', 'g', 'c', 1); COMMIT;
 				SELECT count(*) FROM xpending(:'key', 'g') WHERE id > '1-0'}),
@@ -71,7 +70,7 @@ for my $where (qw(resident evicted))
 	my $purging = session($node, "BEGIN; SELECT FROM xreadgroup($key, 'g', 'c')");
 
 	ask($node, "SELECT xadd($key, fields('n', 3), '3-0')");
-	ask($node, $EVICT) if $where eq 'evicted';
+	evict($node) if $where eq 'evicted';
 	is(answer($purging, "SELECT id FROM xreadgroup($key, 'g', 'c')"),
 		'3-0', "a purged record leaves its slot of max_active to the next $where job");
 	$purging->quit;

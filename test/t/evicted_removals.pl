@@ -3,12 +3,12 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest;
 use StandbyTest;
 use StreamTest;
 use Test::More;
 
 my $node = primary_node('main', conf => 'stream.preserve = on');
-my $EVICT = q{SET stream.test_point = 'leave-all'; CALL fold(); RESET stream.test_point};
 
 # The rows, followed by any error.
 sub sql { return join('', ($node->psql('postgres', $_[0]))[ 1, 2 ]) }
@@ -47,7 +47,8 @@ sub add_people
 	return ask($node, qq{
 		SELECT FROM generate_series(1, 3000) n, xadd('$key', fields('n', n,
 			'who', CASE WHEN n BETWEEN 250 AND 1749 OR n % 40 = 0 THEN 'Ada' ELSE 'Bob' END));
-		SELECT xgroup_create('$key', 'g', '0'); $EVICT});
+		SELECT xgroup_create('$key', 'g', '0')});
+	evict($node);
 }
 
 add_people('open');
@@ -63,10 +64,13 @@ is(sql(q{SELECT count(*) FROM xconsume('failed', 'g', 'c', count => 3000)}),
 	1462, 'and its group gets every job');
 
 add('log', 1, 2000);
-ask($node, "$EVICT; SELECT xdel('log', array_agg(id)) FROM xrange('log', '501', '+'); $EVICT");
+evict($node);
+ask($node, "SELECT xdel('log', array_agg(id)) FROM xrange('log', '501', '+')");
+evict($node);
 add('log', 2001, 3000);
-ask($node, qq{BEGIN; SELECT xtrim('log', minid => '1950'); PREPARE TRANSACTION 'trim';
-	$EVICT; COMMIT PREPARED 'trim'});
+ask($node, qq{BEGIN; SELECT xtrim('log', minid => '1950'); PREPARE TRANSACTION 'trim'});
+evict($node);
+ask($node, q{COMMIT PREPARED 'trim'});
 has_entries('log', 1000, 'a trim ends in a merged tombstone, and an eviction precedes its commit');
 
 # --- delete_acked: two transactions remove an entry before its checkpoint ---
@@ -104,7 +108,7 @@ for my $key (sort keys %races)
 	answer($sessions[0], $one);
 	answer($sessions[1], $two);
 	answer($sessions[$first], 'COMMIT');
-	ask($node, $EVICT);
+	evict($node);
 	answer($sessions[ 1 - $first ], 'COMMIT');
 	$_->quit for @sessions;
 	has_entries($key, $remaining, "$key: no entry is deleted twice");
@@ -115,8 +119,9 @@ for my $key (sort keys %races)
 add($_, 1, 1000) for qw(late moved overlap claimed);
 ask($node, qq{
 	SELECT xgroup_declare(key, 'g'), xcancel(key, 'g', '1000-0')
-	FROM unnest(ARRAY['moved', 'claimed']) key;
-	$EVICT;
+	FROM unnest(ARRAY['moved', 'claimed']) key});
+evict($node);
+ask($node, qq{
 	SELECT xgroup_declare('late', 'g', '{"start": "100-0"}'); SELECT xtrim('late', 0);
 	SELECT xtrim('moved', 0); SELECT xgroup_setid('moved', 'g', '\$');
 	SELECT xtrim('claimed', minid => '301');
@@ -146,7 +151,8 @@ for my $restart (0, 1)
 			WHERE id NOT IN ('2-0', '3-0');
 			SELECT xdel('$key', '$deleted{$kind}'::streamid[])});
 	}
-	ask($node, qq{$EVICT;
+	evict($node);
+	ask($node, qq{
 		SELECT xtrim('gap$restart empty', 10); SELECT xtrim('gap$restart lost', 10);
 		SELECT xtrim('gap$restart purged', 0)});
 	if ($restart)
@@ -166,8 +172,9 @@ for my $restart (0, 1)
 add('sparse', 1, 12_000);
 ask($node, qq{SELECT xgroup_declare('sparse', 'g');
 	SELECT xcancel('sparse', 'g', array_agg((n || '-0')::streamid))
-	FROM generate_series(4, 12000, 4) n;
-	$EVICT; SELECT xtrim('sparse', minid => '402')});
+	FROM generate_series(4, 12000, 4) n});
+evict($node);
+ask($node, q{SELECT xtrim('sparse', minid => '402')});
 is(sql(q{SELECT lag, missed FROM groups WHERE stream = 'sparse'}), '8699|301',
 	'a long count is exact');
 has_entries('sparse', 11_599, 'and xcheck agrees');
@@ -176,9 +183,11 @@ has_entries('sparse', 11_599, 'and xcheck agrees');
 
 # The tables are put back to an earlier checkpoint, which is sound by itself.
 add('ahead', 1, 300);
-ask($node, "$EVICT; CREATE TABLE old_state AS TABLE state; CREATE TABLE old_rows AS TABLE shelf");
+evict($node);
+ask($node, "CREATE TABLE old_state AS TABLE state; CREATE TABLE old_rows AS TABLE shelf");
 add('ahead', 301, 600);
-is( sql(qq{$EVICT; SELECT count(fields->>'n') FROM xrange('ahead');
+evict($node);
+is( sql(qq{SELECT count(fields->>'n') FROM xrange('ahead');
 		SET stream.repair = on; BEGIN; DELETE FROM state; DELETE FROM shelf;
 		INSERT INTO state TABLE old_state; INSERT INTO shelf TABLE old_rows;
 		SELECT place, problem FROM xcheck('ahead'); ROLLBACK}) =~ s/.*^600\n//msr,
@@ -187,11 +196,14 @@ is( sql(qq{$EVICT; SELECT count(fields->>'n') FROM xrange('ahead');
 
 # Dead rows return, as after a rolled-back compaction that has merged tombstones across them.
 add('merged', 1, 3000);
-ask($node, qq{$EVICT; DROP TABLE old_rows; CREATE TABLE old_rows AS TABLE shelf;
+evict($node);
+ask($node, q{DROP TABLE old_rows; CREATE TABLE old_rows AS TABLE shelf;
 	SELECT xdel('merged', array_agg(id)) FROM xrange('merged')
-	WHERE id BETWEEN '201-0' AND '500-0' OR (fields->>'n')::int % 2 = 0; $EVICT;
-	SELECT xdel('merged', '2999-0'); $EVICT;
-	SET stream.repair = on; INSERT INTO shelf TABLE old_rows ON CONFLICT DO NOTHING});
+	WHERE id BETWEEN '201-0' AND '500-0' OR (fields->>'n')::int % 2 = 0});
+evict($node);
+ask($node, q{SELECT xdel('merged', '2999-0')});
+evict($node);
+ask($node, q{SET stream.repair = on; INSERT INTO shelf TABLE old_rows ON CONFLICT DO NOTHING});
 is(sql(q{SELECT DISTINCT problem FROM xcheck('merged')}),
 	'it begins inside a merged tombstone', 'xcheck finds rows that a tombstone spans');
 ask($node, q{CALL compact('merged')});

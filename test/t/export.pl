@@ -3,8 +3,8 @@ use strict;
 use warnings FATAL => 'all';
 
 use IPC::Run ();
+use NodeTest qw(primary_node ask evict);
 use PostgreSQL::Test::Utils;
-use StandbyTest qw(primary_node ask);
 use StreamTest;
 use Test::More;
 
@@ -56,8 +56,8 @@ ask($node, q{
 	SELECT xschedule('orders', fields('n', n), '2099-01-01') FROM generate_series(100, 350) n;
 	SELECT xschedule('orders', '{"n": 20}', '2098-01-01', dedup_key => 'once');
 	SELECT xadd('orders', '{"n": 21}', delay => '1 day', producer => 'p', iid => 'later');
-	SELECT xadd('other', '{"n": 1}', delay => '1 day');
-	SET stream.test_point = 'leave-all'; CALL fold()});
+	SELECT xadd('other', '{"n": 1}', delay => '1 day')});
+evict($node);
 
 like(($node->psql('postgres', q{SELECT length(xdump('orders'))}))[2],
 	qr/leaves out: stream options, group options, which entries are parked, delayed entries\./,

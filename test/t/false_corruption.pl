@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest;
 use StandbyTest;
 use StreamTest;
 use Test::More;

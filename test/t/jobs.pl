@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use StreamTest;
 use Test::More;
 
@@ -46,7 +47,7 @@ crash();
 is(sql(q{SELECT lag, pending, acked FROM groups WHERE grp = 'g'}),
 	'2998|0|2', 'its acknowledgement survives a crash');
 
-sql(q{SET stream.test_point = 'leave-all'; CALL fold()});
+evict($node);
 is(sql(q{SELECT count(*), min(id), count(fields) FROM xjobs('s', 'g', 'waiting', NULL)}),
 	'2998|3-0|2998', 'evicted jobs are listed');
 

@@ -4,6 +4,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use LargeTest;
+use NodeTest;
 use PostgreSQL::Test::Utils;
 use RedisPort;
 use StandbyTest;

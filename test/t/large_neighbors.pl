@@ -4,7 +4,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use LargeTest;
-use StandbyTest;
+use NodeTest;
 use StreamTest;
 use Test::More;
 

@@ -5,7 +5,7 @@ use warnings FATAL => 'all';
 
 use IPC::Run ();
 use LargeTest;
-use StandbyTest;
+use NodeTest;
 use StreamTest;
 use Test::More;
 

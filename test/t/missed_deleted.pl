@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use PostgreSQL::Test::Cluster;
 use StreamTest;
 use Test::More;
@@ -19,11 +20,6 @@ sub sql
 	my ($text, $on) = @_;
 
 	return ($on // $node)->safe_psql('postgres', "SET search_path = public, stream; $text");
-}
-
-sub evict
-{
-	return sql(q{SET stream.test_point = 'leave-all'; CALL fold()});
 }
 
 sub crash
@@ -62,12 +58,12 @@ for my $round ('in memory', 'evicted', 'checkpointed')
 		SELECT xack(s, 'g', '4-0') FROM cases;
 		SELECT xack(s, 'g', '2-0') FROM cases WHERE lost = 0;
 		SELECT xnack(s, 'g', state, '{1-0,2-0,3-0}') FROM cases WHERE state <> 'held'});
-	evict() if $round eq 'evicted';
+	evict($node) if $round eq 'evicted';
 	sql(q{SELECT FROM cases, xdelex(s, '{1-0,3-0}', 'KEEPREF')});
 	if ($round eq 'checkpointed')
 	{
 		sql(q{SELECT xtrim(s, 1, refs => refs) FROM cases WHERE refs = 'KEEPREF'});
-		evict();
+		evict($node);
 		crash();
 	}
 	sql(q{
@@ -98,7 +94,7 @@ for my $copy (q{xcopy('from', 'to')}, q{xrestore('to', xdump('from'))},
 			SELECT FROM xdelex('from', '{1-0}', 'KEEPREF');
 			SELECT xtrim('from', $left, refs => 'KEEPREF');
 			SELECT $copy});
-		evict() if $where eq 'evicted';
+		evict($node) if $where eq 'evicted';
 		is( sql(q{SELECT FROM xautoclaim('to', 'g', 'c', '0');
 				SELECT pending, missed FROM groups WHERE stream = 'to'}),
 			'0|2', "$copy: trimmed jobs are missed beside $left $where entries");

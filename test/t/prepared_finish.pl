@@ -2,6 +2,7 @@
 # worker, interrupted loads, locks, drops, dumps and subscriptions.
 use strict;
 use warnings FATAL => 'all';
+use NodeTest qw(evict);
 use PostgreSQL::Test::Utils;
 use StandbyTest qw(pause_at);
 use StreamTest;
@@ -204,9 +205,9 @@ consistent('COMMIT PREPARED before the load');
 
 for my $order (qw(journaled prepared))
 {
-	ask(qq{SELECT xadd('$order', fields('n', n), n || '-0') FROM generate_series(1, 10) n;
-		SET stream.test_point = 'leave-all'; CALL fold();
-		BEGIN; SELECT xdel('$order', array(SELECT id FROM xrange('$order')));
+	ask(qq{SELECT xadd('$order', fields('n', n), n || '-0') FROM generate_series(1, 10) n});
+	evict($node);
+	ask(qq{BEGIN; SELECT xdel('$order', array(SELECT id FROM xrange('$order')));
 		PREPARE TRANSACTION 'delete';
 		BEGIN; SELECT xadd('$order', '{"n":11}', '11-0', minid => '5'); PREPARE TRANSACTION 'trim';
 		COMMIT PREPARED 'delete'});

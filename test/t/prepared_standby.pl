@@ -2,6 +2,7 @@
 # although they reach the journal one commit later.
 use strict;
 use warnings FATAL => 'all';
+use NodeTest;
 use PostgreSQL::Test::Utils;
 use StandbyTest;
 use StreamTest;

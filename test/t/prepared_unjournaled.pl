@@ -2,8 +2,8 @@
 # stay readable, and nothing that builds on it is stored before it.
 use strict;
 use warnings FATAL => 'all';
+use NodeTest qw(ask session answer);
 use PostgreSQL::Test::Utils;
-use StandbyTest qw(ask session answer);
 use StreamTest;
 use Test::More;
 

@@ -2,9 +2,10 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(primary_node ask);
 use PostgreSQL::Test::Utils;
 use Replication qw(replication_conf);
-use StandbyTest qw(primary_node standby_node replay ask);
+use StandbyTest qw(standby_node replay);
 use StreamTest;
 use Test::More;
 

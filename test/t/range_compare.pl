@@ -6,6 +6,7 @@ use warnings FATAL => 'all';
 use DashboardQueries;
 use IPC::Run ();
 use JSON::PP;
+use NodeTest;
 use POSIX qw(strftime);
 use PostgreSQL::Test::Utils;
 use StandbyTest;

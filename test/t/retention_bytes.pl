@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use StreamTest;
 use Test::More;
 
@@ -40,7 +41,8 @@ my %removal = (
 for my $how (sort keys %removal)
 {
 	my $history = "SELECT add(300, 1), add(30, 10000); $evict $removal{$how}" x 4;
-	$node->safe_psql('postgres', "$reset $history SELECT add(5000, 10); $evict");
+	$node->safe_psql('postgres', "$reset $history SELECT add(5000, 10)");
+	evict($node);
 	my $length = $node->safe_psql('postgres', q{SELECT xlen('s')});
 	$node->restart;
 	is($node->safe_psql('postgres', q{SELECT add(1, 1); SELECT xlen('s') - 1}),

@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use RedisPort;
 use StreamTest;
 use Test::More;
@@ -12,11 +13,6 @@ my @workers = map { RedisPort->login($port) } 1 .. 4;
 
 sub sql { return $node->safe_psql('postgres', "SET search_path = stream; SET ROLE app; $_[0]"); }
 sub call { return $_[0]->call(split ' ', $_[1]); }
-
-sub evict
-{
-	return $node->safe_psql('postgres', "SET stream.test_point = 'leave-all'; CALL stream.fold()");
-}
 
 # The work of a slow job: a read that times out.
 sub work_slowly { return call($workers[0], 'XREAD BLOCK 4 STREAMS jobs $'); }
@@ -90,7 +86,7 @@ is(run_workers(workers => 1, read => 'COUNT 1 CLAIM 2', bad => 5, sound => 15),
 for my $key ('"in_order": false', '"order_key": "k"', '"fair_key": "tenant"', '"priority_key": "p"')
 {
 	start(qq{"backoff": ["2ms"], $key}, 2000);
-	evict();
+	evict($node);
 	is(run_workers(workers => 4, read => 'COUNT 50', bad => 30, release => 1, sound => 1970),
 		1970, "$key: four workers finish an evicted backlog behind 30 failing jobs");
 	is(sql("SELECT count(*) FROM xcheck('jobs')"), 0, 'and leave the group consistent');
@@ -113,7 +109,7 @@ $node->safe_psql('postgres', "SELECT stream.xhandle('jobs', 'g', NULL)");
 
 sub state_bytes
 {
-	evict();
+	evict($node);
 	return $node->safe_psql('postgres', "SELECT bytes FROM stream.memory_use WHERE kind = 'state'");
 }
 

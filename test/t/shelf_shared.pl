@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use StreamTest;
 use Test::More;
 
@@ -60,7 +61,7 @@ consume(3 * $tenants);
 is(sql(q{SELECT count(*) FROM xcheck()}), 0, 'the stream is sound after a checkpoint');
 
 cmp_ok(cached(), '>', 1_000_000, 'the rows are cached again');
-sql(q{SET stream.test_point = 'leave-all'; CALL fold()});
+evict($node);
 is(cached(), 0, 'eviction frees them');
 
 consume($jobs / 2);

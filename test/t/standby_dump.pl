@@ -3,9 +3,10 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(ask session);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
-use StandbyTest qw(ask replay pause_at session);
+use StandbyTest qw(replay pause_at);
 use StreamTest;
 use Test::More;
 

@@ -3,6 +3,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest;
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StandbyTest;

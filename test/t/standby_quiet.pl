@@ -2,6 +2,7 @@
 # workers, and the WAL of other tables.
 use strict;
 use warnings FATAL => 'all';
+use NodeTest;
 use PostgreSQL::Test::Utils;
 use StandbyTest;
 use StreamTest;

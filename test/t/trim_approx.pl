@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest qw(evict);
 use StreamTest;
 use Test::More;
 
@@ -90,19 +91,22 @@ for my $before (0, 217, 350)
 	}
 }
 
-# The trimming transaction's entries lie below and among committed ones.
-for my $turns (1, 7, 35)
+# The trimming transaction's entries lie below and among committed ones.  Only entries older than
+# its first can be evicted.
+for ([ 1, 0 ], [ 7, 0 ], [ 35, 0 ], [ 7, 300 ])
 {
-	sql(q{SELECT xdrop('s'); SELECT xcreate('s')});
+	my ($turns, $older) = @$_;
+
+	sql(q{SELECT xdrop('s'); SELECT xcreate('s');} . add($older));
 	$session->query_safe('BEGIN');
 	for (1 .. $turns)
 	{
 		$session->query_safe(add(1050 / $turns));
 		sql(add(1400 / $turns));
 	}
-	sql($eviction);
+	evict($node) if $older;
 	$session->query_safe("SELECT xtrim('s'$cap); COMMIT");
-	keeps(1000, "two producers in $turns turns");
+	keeps(1000, "two producers in $turns turns, after $older evicted entries");
 }
 
 # Trims remember how many entries lie before an open producer's.  Each step outdates that.

@@ -2,9 +2,9 @@
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest;
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
-use StandbyTest;
 use StreamTest;
 use Test::More;
 
