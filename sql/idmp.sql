@@ -109,3 +109,11 @@ SELECT xadd('i', '{"n":6}', producer => 'p', iid => 'a') = :'a' AS hit;
 SELECT info('i');
 SELECT xdrop('i');
 DROP FUNCTION info;
+
+-- xcheck verifies each producer once.  Once for each key would take a thousand times as long.
+SELECT xdeclare('i', '{"idmp_duration": "1 hour", "idmp_maxsize": 10000}');
+SELECT count(xadd('i', '{"n":1}', producer => 'p' || n % 2, iid => n::text)) FROM generate_series(1, 20000) n;
+SET statement_timeout = '10s';
+SELECT * FROM xcheck('i');
+RESET statement_timeout;
+SELECT xdrop('i');
