@@ -1,6 +1,6 @@
 /*
  * invariant.h
- *	  Assertions that every build checks, and the checked append.
+ *	  Assertions that every build checks, and arrays: their growth and the checked append.
  *
  * A failed assertion raises an error, so the transaction rolls back.  Where that is too late,
  * because a change set is being applied or the transaction is ending, it stops the server, which
@@ -28,5 +28,25 @@ pg_noreturn extern void strm_assertion_failed(const char *condition, const char 
 
 /* The same, and count it: APPEND(list->items, list->n, list->capacity) = item. */
 #define APPEND(array, n, capacity)	((array)[AssertRoom(n, 1, capacity), (n)++])
+
+/*
+ * Make room for `more` elements after the first n.  An array that is NULL is allocated in `context`.
+ * The capacity is raised last, because the array can outlive an error under a savepoint.
+ */
+#define GROW_IN(context, array, n, capacity, more) \
+	do { \
+		Size		needed_ = (Size) (n) + (Size) (more); \
+		\
+		if (needed_ > (Size) (capacity)) \
+		{ \
+			needed_ = Max(needed_, (capacity) == 0 ? 4 : 2 * (Size) (capacity)); \
+			(array) = (array) == NULL \
+				? MemoryContextAllocHuge(context, needed_ * sizeof(*(array))) \
+				: repalloc_huge(array, needed_ * sizeof(*(array))); \
+			(capacity) = needed_; \
+		} \
+	} while (0)
+
+#define GROW(array, n, capacity, more)	GROW_IN(CurrentMemoryContext, array, n, capacity, more)
 
 #endif							/* STREAM_INVARIANT_H */

@@ -163,8 +163,8 @@ fields_buf_put(FieldsBuf *b, const NodeEntry *e)
 		if (b->buf != NULL)
 			pfree(b->buf);
 		b->buf = NULL;
-		b->cap = Max(size, 1024);
-		b->buf = palloc_extended(b->cap, MCXT_ALLOC_HUGE);
+		b->cap = 0;
+		GROW(b->buf, 0, b->cap, Max(size, 1024));
 	}
 	SET_VARSIZE(b->buf, size);
 	node_fields_write(e, (uint8 *) VARDATA(b->buf));

@@ -82,8 +82,7 @@ take_gaps(GroupTarget *gt, StreamId cursor)
 		reader = reader_open(&gt->t, gap.lo, from, false, 0);
 		while (reader_next(reader, &e))
 		{
-			if (list.n == list.cap)
-				list.ids = repalloc_huge(list.ids, (list.cap *= 2) * sizeof(StreamId));
+			GROW(list.ids, list.n, list.cap, 1);
 			if (left_undelivered(gt, gp, e.id))
 				APPEND(list.ids, list.n, list.cap) = e.id;
 		}

@@ -52,10 +52,7 @@ strm_pairs_of(Target *t, const StreamId *ids, int n, SetPair **pairs)
 		}
 		strm_unlock(t->ss);
 		if (i < end)
-		{
-			cap *= 2;
-			*pairs = repalloc_huge(*pairs, cap * sizeof(SetPair));
-		}
+			GROW(*pairs, cap, cap, 1);
 		CHECK_FOR_INTERRUPTS();
 	}
 	return (int) found;

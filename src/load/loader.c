@@ -21,8 +21,5 @@ load_met(Loader *ld, HeapTuple tuple)
 void
 load_reserve(Loader *ld, Size bytes)
 {
-	if (bytes <= ld->payload_cap)
-		return;
-	ld->payload_cap = Max(2 * ld->payload_cap, bytes);
-	ld->payload = repalloc_huge(ld->payload, ld->payload_cap);
+	GROW(ld->payload, 0, ld->payload_cap, bytes);
 }

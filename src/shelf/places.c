@@ -58,11 +58,7 @@ places_want(SharedStream *ss, StreamId at)
 
 		wanted = (WantedPlaces) {.ss = ss, .id = ss->id, .at = room, .cap = PLACES_FIRST};
 	}
-	if (wanted.n == wanted.cap)
-	{
-		wanted.at = repalloc_huge(wanted.at, 2 * wanted.cap * sizeof(StreamId));
-		wanted.cap *= 2;
-	}
+	GROW(wanted.at, wanted.n, wanted.cap, 1);
 	APPEND(wanted.at, wanted.n, wanted.cap) = at;
 }
 

@@ -51,11 +51,7 @@ add_id(Changes *changes, int64 stored_id)
 {
 	if (stored_id == 0)
 		return;
-	if (changes->n == changes->capacity)
-	{
-		changes->capacity *= 2;
-		changes->ids = repalloc_huge(changes->ids, changes->capacity * sizeof(int64));
-	}
+	GROW(changes->ids, changes->n, changes->capacity, 1);
 	APPEND(changes->ids, changes->n, changes->capacity) = stored_id;
 }
 

@@ -20,8 +20,10 @@ dump_reserve(DumpBuffer *b, size_t more, DumpRealloc alloc)
 {
 	if (more > b->cap - b->len)
 	{
-		b->cap = b->len + (more > b->len / 8 ? more : b->len / 8);
-		b->data = alloc(b->data, b->cap);
+		size_t		cap = b->len + (more > b->len / 8 ? more : b->len / 8);
+
+		b->data = alloc(b->data, cap);
+		b->cap = cap;
 	}
 	return b->data + b->len;
 }
