@@ -1,6 +1,6 @@
 # A long read goes on however much others commit meanwhile, in whatever database,
-# and shows what its snapshot sees.  Only where it began beside a transaction
-# that had added to the stream may it be refused (72000) in the end.
+# and shows what its snapshot sees.  It may be refused (72000) only if it began beside a
+# transaction that had added to the stream, and has fetched no batch since that ended.
 use strict;
 use warnings FATAL => 'all';
 
@@ -26,7 +26,7 @@ $node->safe_psql('other', q{
 	END $$});
 
 # A read that has begun; ->() reads on and tells how many entries there were, and
-# which, or the error.
+# which, or the error.  ->(n) only skips n entries.
 sub reader
 {
 	my ($from, $first) = @_;
@@ -35,6 +35,9 @@ sub reader
 	$session->query_safe("BEGIN; DECLARE c NO SCROLL CURSOR FOR SELECT fields->>'n' FROM stream.$from");
 	is($session->query_safe('FETCH 1 FROM c'), $first, "$from begins");
 	return sub {
+		my ($skip) = @_;
+
+		return $session->query_safe("MOVE $skip IN c") if $skip;
 		$session->query('\set VERBOSITY sqlstate');
 		my @rows = split /\n/, $session->query('FETCH ALL FROM c');
 		my ($error) = ($session->{stderr} || '') =~ /ERROR:\s+(\w+)/;
@@ -57,11 +60,14 @@ is($_->(), '20000 ', 'a long read goes on, without what came later') for @reader
 my $open = $node->background_psql('postgres');
 $open->query_safe(q{BEGIN; SELECT stream.xadd('s', '{"n":"open"}', '20003-0')});
 $node->safe_psql('postgres', q{SELECT stream.xadd('s', '{"n":"above"}', '20003-*')});
-@readers = (reader(q{xrange('s')}, 1), reader(q{xrange('s')}, 1));
+@readers = ((map { reader(q{xrange('s')}, 1) } 1 .. 3), reader(q{xrevrange('s')}, 'above'));
 $open->query_safe('COMMIT');
 is($readers[0]->(), '20003 late later above', 'what was reserved when the read began is left out');
+$_->(5000) for @readers[ 2, 3 ];
 $node->safe_psql('other', 'CALL fill()');
 like($readers[1]->(), qr/^(72000|20003 late later above)$/, 'or the read is refused');
+is($readers[2]->(), '15003 late later above', 'a read that has outlasted the reservation finishes');
+is($readers[3]->(), '15003 ', 'and so does one in reverse');
 
 # Nor is an entry shown that has come to a lower id, since the last id was set back.
 my $reader = reader(q{xrange('s')}, 1);
