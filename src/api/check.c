@@ -17,7 +17,7 @@
 #include "api/common.h"
 #include "api/maintain.h"
 #include "load/load.h"
-#include "shelf/away.h"
+#include "shelf/lag.h"
 #include "store/crash_guard.h"
 #include "shelf/save.h"
 #include "store/due.h"
