@@ -321,6 +321,8 @@ my @on_others = (
 		SELECT count(*) - 1 FROM xconsume(:key, 'g', 'new', 0); COMMIT}, %added },
 	{ sql => q{SELECT count(*) FROM xschedule_many(:key, entries(:n), now() + '1 day', :names)},
 		%scheduled },
+	{ sql => q{SELECT count(xadd_json(:key, to_jsonb(n), '1 day')) FROM unnest(:names) n},
+		%scheduled },
 	{ sql => q{SELECT count(xcoalesce(:key, '{"a": "b"}', k, now() + '1 day'))
 		FROM unnest(:names) k}, %scheduled },
 	{ sql => q{SELECT count(*) - :n FROM xadd_many(:key, entries(2 * :n), maxlen => :n)}, %added },

@@ -92,6 +92,7 @@ def xschedule(a: Arguments) -> str:
     return 'SELECT id IS NULL FROM %s id' % a.pick(
         f"xschedule('@', {fields}, {at}{a.options(dedup_key=repr('d'))})",
         f"xschedule_many('@', ARRAY[{fields}, {a.fields()}], {at})",
+        f"xadd_json('@', {fields}::jsonb, delay => {at} - now())",
         f"xcoalesce('@', {fields}, 'd', {at})")
 
 

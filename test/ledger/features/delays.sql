@@ -22,7 +22,9 @@ INSERT INTO client VALUES ('scheduler', 'produce', 1, 250), ('rapid', 'consume',
 
 -- On a slow machine, the scheduler could outrun the background worker.
 INSERT INTO action VALUES
-	('scheduler', 1, $$SELECT count(xadd('delayed', f, delay => upto(500) * interval '1 ms'))
+	('scheduler', 1, $$SELECT count(CASE upto(2)
+			WHEN 1 THEN xadd('delayed', f, delay => upto(500) * interval '1 ms')
+			ELSE xadd_json('delayed', f::jsonb, delay => upto(500) * interval '1 ms') END)
 		FROM new_jobs('delayed', (SELECT batch('delayed', 1000, 5000) * (entries < 5000)::int
 			FROM stream.overdue)) f$$),
 	('admin', 2, $$WITH d AS (
