@@ -9,10 +9,12 @@
 #include "lib/stringinfo.h"
 #include "utils/relcache.h"
 
+#include "sqlfn/capture_options.h"
+
 typedef struct RowJson RowJson;
 
-/* Looks up what the table's columns need, in the current memory context. */
-extern RowJson *row_json_prepare(Relation table);
+/* Looks up what the captured columns need, in the current memory context. */
+extern RowJson *row_json_prepare(Relation table, const CaptureOptions *options);
 
 /* Returns the row with its virtual generated columns, which a trigger gets as NULL. */
 extern HeapTuple row_with_virtual(const RowJson *json, HeapTuple row, TupleTableSlot *slot);
@@ -20,7 +22,7 @@ extern HeapTuple row_with_virtual(const RowJson *json, HeapTuple row, TupleTable
 /* Appends a member's name to an object that is still open. */
 extern void json_begin_member(StringInfo object, const char *name);
 
-/* Append one column (from 0) as to_json shows it, or the whole row as an object. */
+/* Append one column (from 0) as to_json shows it, or all captured columns as an object. */
 extern void row_json_value(RowJson *json, HeapTuple row, int column, StringInfo out);
 extern void row_json_object(RowJson *json, HeapTuple row, StringInfo out);
 

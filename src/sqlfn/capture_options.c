@@ -4,9 +4,13 @@
  */
 #include "postgres.h"
 
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
+#include "utils/varlena.h"
 
 #include "sqlfn/capture_options.h"
+
+#define COLUMNS_PREFIX "columns="
 
 static bool
 is_reserved(const char *name)
@@ -17,7 +21,7 @@ is_reserved(const char *name)
 }
 
 static void
-check_columns(Relation table, int elevel)
+check_columns(Relation table, const CaptureOptions *options, int elevel)
 {
 	TupleDesc	desc = RelationGetDescr(table);
 
@@ -25,7 +29,7 @@ check_columns(Relation table, int elevel)
 	{
 		const char *name = NameStr(TupleDescAttr(desc, i)->attname);
 
-		if (is_reserved(name))
+		if (is_reserved(name) && capture_includes(options, TupleDescAttr(desc, i)))
 			ereport(elevel,
 					(errcode(ERRCODE_RESERVED_NAME),
 					 errmsg("cannot capture column \"%s\" of table \"%s\" with options",
@@ -34,6 +38,50 @@ check_columns(Relation table, int elevel)
 							   "tg_old_COLUMN."),
 					 errhint("Rename the column.")));
 	}
+}
+
+bool
+capture_is_column_list(const char *arg)
+{
+	return strncmp(arg, COLUMNS_PREFIX, strlen(COLUMNS_PREFIX)) == 0;
+}
+
+/*
+ * Returns the attribute numbers of the listed columns.  They hold only for this table, because each
+ * partition numbers its columns itself.
+ */
+static Bitmapset *
+read_column_list(Relation table, const char *trigger, const char *arg, int elevel)
+{
+	Bitmapset  *columns = NULL;
+	List	   *names;
+	ListCell   *cell;
+
+	if (!SplitIdentifierString(pstrdup(arg + strlen(COLUMNS_PREFIX)), ',', &names) || names == NIL)
+		ereport(elevel,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("invalid column list in xcapture trigger \"%s\"", trigger),
+				 errhint("Separate the names with commas, as in 'columns=id,\"Full Name\"'.")));
+	foreach(cell, names)
+	{
+		const char *name = lfirst(cell);
+		AttrNumber	attnum = get_attnum(RelationGetRelid(table), name);
+
+		if (!AttrNumberIsForUserDefinedAttr(attnum))
+			ereport(elevel,
+					(errcode(ERRCODE_UNDEFINED_COLUMN),
+					 errmsg("xcapture trigger \"%s\" lists unknown column \"%s\" of table \"%s\"",
+							trigger, name, RelationGetRelationName(table)),
+					 errhint("Correct the column list with CREATE OR REPLACE TRIGGER.")));
+		else if (bms_is_member(attnum, columns))
+			ereport(elevel,
+					(errcode(ERRCODE_DUPLICATE_COLUMN),
+					 errmsg("xcapture trigger \"%s\" lists column \"%s\" more than once",
+							trigger, name)));
+		else
+			columns = bms_add_member(columns, attnum);
+	}
+	return columns;
 }
 
 /* Returns false if there is no such option. */
@@ -50,7 +98,7 @@ set_option(CaptureOptions *options, const char *name)
 }
 
 CaptureOptions
-capture_read_options(Relation table, char *const *args, int nargs, int elevel)
+capture_read_options(Relation table, const char *trigger, char *const *args, int nargs, int elevel)
 {
 	CaptureOptions options = {0};
 
@@ -62,14 +110,22 @@ capture_read_options(Relation table, char *const *args, int nargs, int elevel)
 				 errhint("Name the stream first, as in xcapture('changes', 'json', 'old').")));
 	for (int i = 1; i < nargs; i++)
 	{
-		if (!set_option(&options, args[i]))
+		if (capture_is_column_list(args[i]))
+		{
+			if (options.columns != NULL)
+				ereport(elevel,
+						(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+						 errmsg("xcapture trigger \"%s\" has more than one column list", trigger)));
+			options.columns = read_column_list(table, trigger, args[i], elevel);
+		}
+		else if (!set_option(&options, args[i]))
 			ereport(elevel,
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 					 errmsg("unrecognized xcapture option \"%s\"", args[i]),
-					 errhint("The stream's name may be followed by 'json' and 'old', as separate "
-							 "arguments.")));
+					 errhint("The stream's name may be followed by 'json', 'old' and "
+							 "'columns=a,b', as separate arguments.")));
 	}
-	if (options.json || options.old)
-		check_columns(table, elevel);
+	if (capture_has_options(&options))
+		check_columns(table, &options, elevel);
 	return options;
 }

@@ -3,7 +3,8 @@
 SELECT xgroup_create('stock', 'totals', mkstream => true);
 
 CREATE SEQUENCE stock_version;
-CREATE TABLE stock (id int PRIMARY KEY, depot int, units int, version bigint);
+CREATE TABLE stock (id int PRIMARY KEY, depot int, units int, version bigint,
+	supplier text DEFAULT 'secret');
 CREATE TABLE stock_delta (depot int, units int);
 
 -- An insert replaces the row that has its key.
@@ -30,7 +31,7 @@ END $$;
 CREATE TRIGGER a BEFORE INSERT OR UPDATE ON stock FOR EACH ROW EXECUTE FUNCTION before_stock();
 CREATE TRIGGER b AFTER INSERT ON stock FOR EACH ROW EXECUTE FUNCTION after_stock();
 CREATE TRIGGER c AFTER INSERT OR UPDATE OR DELETE ON stock FOR EACH ROW
-	EXECUTE FUNCTION xcapture('stock', 'json', 'old');
+	EXECUTE FUNCTION xcapture('stock', 'json', 'old', 'columns=id,depot,units,version');
 
 -- A transaction writes only ranges of ten ids that no other holds, so it waits for none.
 CREATE PROCEDURE restock(first int) LANGUAGE sql AS $$
@@ -66,6 +67,9 @@ CREATE VIEW covered.captured_changes_are_rolled_up AS SELECT FROM stock_delta WH
 CREATE VIEW drained.the_rollup_equals_the_captured_table AS
 	SELECT depot FROM (SELECT depot, units FROM stock UNION ALL SELECT depot, -units FROM stock_delta) u
 	GROUP BY depot HAVING sum(units) <> 0;
+
+CREATE VIEW checks.an_excluded_column_is_not_captured AS
+	SELECT id FROM xrange('stock') WHERE fields::text ~ 'supplier|secret';
 
 -- For each key, a version is added, the same is taken away, and so on.
 CREATE VIEW checks.captured_changes_are_in_order AS
