@@ -12,6 +12,18 @@ use Test::More;
 
 my $here = "$ENV{STREAM_TREE}/test/console";
 
+# Ubuntu's Chromium is a snap, which does not run in a container.  CI must have a browser.
+unless ($ENV{CI})
+{
+	my ($failure) = run_command([ 'node', '-e', q{
+		require(process.argv[1]).startBrowser()
+			.then((browser) => browser.close(), (error) => console.log(error.message))},
+		"$here/harness.cjs" ]);
+
+	plan skip_all => "the console's tests need Chromium (or set CHROMIUM): " . $failure =~ s/\n.*//sr
+	  if $failure;
+}
+
 # The servers' clock moves only when a scenario advances it.
 local $ENV{TZ} = 'UTC';
 set_clock(720, 30);
