@@ -7,7 +7,9 @@ use StreamTest;
 use Test::More;
 
 bound_wakeups();
-my $node = primary_node('main');
+
+# The deadlock timer of the test point's wait would wake the reader too.
+my $node = primary_node('main', conf => "deadlock_timeout = '1h'\n");
 
 sub await_reader
 {
@@ -20,8 +22,8 @@ sub await_reader
 
 my $gate = session($node, 'SELECT pg_advisory_lock(0)');
 my $reader = background($node, q{
-	SET application_name = reader;
-	SET stream.test_point = 'pause:wait-no-stream';
+	SET application_name = reader \;
+	SET stream.test_point = 'pause:wait-no-stream' \;
 	SELECT fields->>'n' FROM xread('events', '0', block => '1 hour')});
 
 await_reader('Lock');
