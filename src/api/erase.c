@@ -24,7 +24,7 @@ api_erase_begin(KeyArg key, StreamRef *ref)
 		if (!t.expired || !strm_drop_expired(db, key.name, key.len))
 			ereport(WARNING,
 					(errmsg("stream \"%.*s\" does not exist", (int) key.len, key.name),
-					 errdetail("Only the remains of dropped streams are erased.")));
+					 errdetail("Data left by dropped streams is still erased.")));
 		return false;
 	}
 	ngroups = strm_groups_view(&t, &groups);

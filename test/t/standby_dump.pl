@@ -36,7 +36,7 @@ sub dump_and_restore
 
 	if (!IPC::Run::run([ 'pg_dump', @format, @options, '-f', "$dir/$db", '-d', $standby->connstr('postgres') ], '>', \$out, '2>', \$err))
 	{
-		like($err, qr/streams were saved while they were being dumped|conflict with recovery/,
+		like($err, qr/a stream checkpoint has removed rows that this dump needs|conflict with recovery/,
 			"$what, $db: it says why it failed");
 		return $err;
 	}
@@ -68,7 +68,7 @@ my $snapshot = $standby->background_psql('postgres');
 my $id = $snapshot->query_safe('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_export_snapshot()');
 $primary->safe_psql('postgres', 'CALL stream.fold()');
 $primary->wait_for_catchup($standby);
-like(dump_and_restore('emptied', "--snapshot=$id"), qr/streams were saved while they were being dumped/, 'a dump that would lack entries fails');
+like(dump_and_restore('emptied', "--snapshot=$id"), qr/a stream checkpoint has removed rows that this dump needs/, 'a dump that would lack entries fails');
 $snapshot->query_safe('COMMIT');
 $snapshot->quit;
 is(dump_and_restore('repeated'), '', 'repeated, it is whole');
