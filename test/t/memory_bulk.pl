@@ -40,6 +40,11 @@ repeat(45, q{PERFORM xadd_many('mail', array_fill('{"n": 1}'::streamfields, '{10
 like(hint("SELECT xredrive('mail', 'g')"), qr/^Call xredrive with a count/, 'a redrive');
 is(sql("SELECT xredrive('mail', 'g', count => 1000)"), 1000, 'works in steps');
 
+# These entries seem to fit until the commit reserves a node in each stream.
+my $import = q{SELECT count(xadd('tenant:' || n, '{"n": 1}')) FROM generate_series};
+like(hint("$import(1, 600) n"), qr/^Append to fewer streams/, 'an import over many streams');
+is(sql("$import(1, 60) n"), 60, 'works with fewer');
+
 my $keys = q{SELECT count(xadd('keys', '{"n": 1}', producer => 'p', iid => n::text))
 	FROM generate_series(1, 100000) n};
 my $streams = q{SELECT count(xcreate('empty:' || n)) FROM generate_series(1, 4500) n};
