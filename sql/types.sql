@@ -225,6 +225,10 @@ FROM unnest(ARRAY['', '{}', ' { } ', '[]', '[1]', '"x"', '1', 'null', '{"a"}', '
 SELECT '{"a":1'::streamfields;
 SELECT '{}'::streamfields;
 SELECT '["a"]'::streamfields;
+SELECT '-5'::streamfields;
+SELECT xadd('s', '*', '{"a": 1}');
+SELECT xadd('s', '5-1', '{"a": 1}');
+SELECT xadd('s', '5-*', '{"a": 1}');
 SELECT '{"a":"\u0000"}'::streamfields;
 SELECT sqlstate_of(format('SELECT %L::streamfields', '{"a":' || repeat('[', 100000)));
 

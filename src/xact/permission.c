@@ -24,6 +24,7 @@
 
 #include "journal/journal.h"
 #include "xact/pend.h"
+#include "xact/permission.h"
 
 /* --- asking --- */
 
@@ -53,6 +54,15 @@ strm_allowed(Oid role, const Rights *r, uint32 need)
 	if ((need & ~have & PRIV_WRITES) && has_privs_of_role(role, ROLE_PG_WRITE_ALL_DATA))
 		have |= PRIV_WRITES;
 	return any ? have != 0 : (need & ~have) == 0;
+}
+
+int
+errhint_privileges(uint32 need)
+{
+	if (need & PRIV_OWNER)
+		return errhint("Only the stream's owner may do this; stream.xgrant() cannot allow it.");
+	return errhint("The stream's owner can grant %s with stream.xgrant().",
+				   (need & PRIV_ALL) != 0 ? strm_privileges_text(need) : "privileges");
 }
 
 void
@@ -120,7 +130,8 @@ strm_settle_rights(Pend *p)
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("permission denied for stream \"%.*s\"",
 						(int) ss->name_len, STRM_PTR(char, ss->name)),
-				 errdetail("Another role created the stream meanwhile.")));
+				 errdetail("Another role created the stream meanwhile."),
+				 errhint_privileges(pend_needs(p))));
 	if (p->ngrants > 0)
 	{
 		Oid			before = r.owner;

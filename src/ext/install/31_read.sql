@@ -74,7 +74,7 @@ COMMENT ON FUNCTION stream.xexists IS 'Returns whether a stream exists.';
 CREATE FUNCTION stream.xlisten(key stream.stream) RETURNS void
     AS 'MODULE_PATHNAME', 'stream_xlisten' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xlisten IS
-    'Enables notifications of a stream''s new entries for this session.';
+    'Enables a stream''s notifications; this session must also LISTEN on the channel "stream.KEY".';
 
 CREATE FUNCTION stream.xunlisten(key stream.stream) RETURNS void
     AS 'MODULE_PATHNAME', 'stream_xunlisten' LANGUAGE C VOLATILE PARALLEL UNSAFE;
