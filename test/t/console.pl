@@ -20,8 +20,8 @@ unless ($ENV{CI})
 			.then((browser) => browser.close(), (error) => console.log(error.message))},
 		"$here/harness.cjs" ]);
 
-	plan skip_all => "the console's tests need Chromium (or set CHROMIUM): " . $failure =~ s/\n.*//sr
-	  if $failure;
+	$failure =~ s/\n.*//s;
+	plan skip_all => "the console's tests need Chromium (or set CHROMIUM): $failure" if $failure;
 }
 
 # The servers' clock moves only when a scenario advances it.
