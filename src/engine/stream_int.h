@@ -65,9 +65,6 @@ extern bool count_finds_more(const CountWalk *w, StreamId upto);
 extern EngStatus stream_place_node(Arena *a, Stream *s, StreamId master, const uint8_t *lp, uint64_t before,
 								   ArenaUse use);
 
-/* Set first_id right, after entries from the old one on have gone.  Their headroom lapses. */
-extern void stream_find_first(Arena *a, Stream *s);
-
 /*
  * Like stream_del_unreferenced, for ids that are known to be live, and only as far as they make up
  * the oldest nodes.  Those are freed without being read.  Returns the number of ids deleted.

@@ -251,7 +251,8 @@ reply_fields(RespCall *call, const NodeEntry *entry)
 	}
 }
 
-void
+/* [id, [name, value, ...]] */
+static void
 reply_entry(RespCall *call, const NodeEntry *entry)
 {
 	reply_array(call, 2);

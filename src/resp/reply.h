@@ -38,9 +38,8 @@ extern void reply_array_at(RespCall *call, int position, int64 count);
 extern void reply_map_at(RespCall *call, int position, int64 count);
 extern void reply_id_at(RespCall *call, int position, StreamId id);
 
-/* [name, value, ...] and [id, [name, value, ...]] */
+/* [name, value, ...] */
 extern void reply_fields(RespCall *call, const NodeEntry *entry);
-extern void reply_entry(RespCall *call, const NodeEntry *entry);
 extern void reply_int_array(RespCall *call, const int32 *values, int count);
 
 /* Pairs of a map. */
