@@ -1,7 +1,9 @@
 # Checkpoints free the journal even if a slow disk keeps a commit in progress at all times.
+# But they keep a journal table to which a commit is still writing.
 use strict;
 use warnings FATAL => 'all';
 
+use StandbyTest qw(pause_at);
 use StreamTest;
 use Test::More;
 
@@ -35,5 +37,16 @@ $node->stop('immediate');
 $node->start;
 is($sql->(q{SELECT id FROM stream.xrange('s')}),
 	$sql->('SELECT id FROM sent ORDER BY id'), 'and their entries survive a crash');
+
+# This commit has chosen its journal table.  It has no number yet, so no stream knows of it.
+my $commit = pause_at($node, 'xact-sealed', q{SELECT stream.xadd('s', '{"n": "slow"}')});
+is( $sql->('CALL stream.fold(); SELECT held_by FROM stream.folds'),
+	'a transaction that writes to streams does not end',
+	'a checkpoint gives up waiting for a writer of the journal');
+my ($id) = $commit->();
+$node->stop('immediate');
+$node->start;
+is($sql->(q{SELECT id, fields->>'n' FROM stream.xrevrange('s', count => 1)}),
+	"$id|slow", 'whose entry survives a crash');
 
 done_testing();
