@@ -1,7 +1,7 @@
 """A Django project with memcached, Sentry, a schedule and four threads, as in production.
 
 It must survive a deploy, and what test/python/frameworks.pl does for it: an outage of the
-synchronous standby, which OUTAGE_SECONDS lengthens, and a restart of the server.
+synchronous standby, and a restart of the server.
 """
 
 import contextlib
@@ -17,7 +17,6 @@ import psycopg
 from worker_harness import PATIENCE, db, expect, main, test, until
 
 CUSTOMERS = 300
-OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", 0))
 FILES = {
     "mysite/settings.py": """
 import json, os, sentry_sdk
@@ -104,16 +103,12 @@ def until_true(sql):
 
 
 def commit_without_the_standby():
-    """The four tasks and the schedule wait, and so may its next tick and one just given up."""
+    """The four tasks wait.  test/t/workers.pl checks that a long outage leaks no connections."""
     print("# stop the standby", flush=True)
     until_true("count(*) = 0 FROM pg_stat_replication")
     os.remove("gate0")
-    until_true("count(*) >= 4 FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND "
-               f"query_start < now() - interval '{OUTAGE_SECONDS}s'")
-    (waiting,), = ask("""SELECT count(*) FROM pg_stat_activity
-        WHERE wait_event = 'SyncRep' OR wait_event_type = 'Lock'""")
-    print(f"# start the standby; {waiting} processes wait", flush=True)
-    expect.assertLessEqual(waiting, 7)
+    until_true("count(*) >= 4 FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+    print("# start the standby", flush=True)
 
 
 @test()

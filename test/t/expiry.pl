@@ -80,16 +80,18 @@ is(race($append, 'COMMIT'), '1 {3-0}|t', 'otherwise a later append starts a new 
 
 # --- blocked readers ---
 
+my $blocked = q{SELECT count(*) FROM activity WHERE state = 'waiting'};
+
 query(q{SELECT xadd('chat', '{"n":1}', '9-0'), xgroup_create('chat', 'g', '$')});
 my $consumer = background($node, q{SELECT id FROM xreadgroup('chat', 'g', 'c', block => '0')});
-$node->poll_query_until('postgres', q{SELECT count(*) = 1 FROM activity WHERE state = 'waiting'});
+wait_for { query($blocked) == 1 } 'a blocked read';
 query(q{SELECT xexpire('chat', '20 ms')});
 like(($consumer->())[1], qr/42704/, 'a blocked consumer learns that its group is gone');
 
 query(q{SELECT xadd('chat', '{"n":1}', '9-0'), xexpire('chat', '20 ms')});
-$node->poll_query_until('postgres', q{SELECT NOT xexists('chat')});
+wait_for { query(q{SELECT xexists('chat')}) eq 'f' } 'the expiry';
 my $reader = background($node, q{SELECT id FROM xread('chat', '0', block => '0')});
-$node->poll_query_until('postgres', q{SELECT count(*) = 1 FROM activity WHERE state = 'waiting'});
+wait_for { query($blocked) == 1 } 'a blocked read';
 query(q{SELECT xadd('chat', '{"n":1}', '1-0')});
 is(($reader->())[0], '1-0', 'a blocked reader gets the entries of the new stream');
 

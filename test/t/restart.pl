@@ -77,10 +77,12 @@ for my $n (1 .. 3)
 
 # The first use after a start may come from many sessions at once.
 $state = logical_state($node);
+my $lengths = q{SELECT stream.xlen('long'), stream.xlen('holes')};
+my $expected = $node->safe_psql('postgres', $lengths);
 $node->restart;
-my @all = map { background($node, q{SELECT stream.xlen('long'), stream.xlen('holes')}) } 1 .. 8;
+my @all = map { background($node, $lengths) } 1 .. 8;
 my %answers = map { my ($out) = $_->(); $out => 1 } @all;
-is(scalar(keys %answers), 1, 'eight sessions that load at once see the same');
+is_deeply([ keys %answers ], [$expected], 'eight sessions that load at once see the same');
 is(logical_state($node), $state, 'and the state is whole');
 
 # One that is cancelled while it loads does not spoil it for others.
