@@ -6,7 +6,7 @@ use StreamTest;
 use Test::More;
 use Twins;
 
-my $lists = twins_ok('the generator and the manual are complete', '--check-lists');
+my $lists = twins_ok('the lists are complete, and the twins are disturbed', '--check-lists');
 
 # This number may only fall.
 like($lists, qr/^7 differences are allowed/m, 'no further difference is allowed');

@@ -6,6 +6,7 @@ and a delivery closes empty gaps.  Do not add a check after every step.
 """
 import re
 
+from allowed import FORGETTABLE
 from arguments import Arguments
 from calls import CALLS, ENTRY
 from plan import History, Pause, Plan, Step
@@ -23,7 +24,7 @@ TRIMMING = 'xadd|INSERT|keep_limits|xreplace|xredrive|xrun'
 
 def make_history(seed: int, number: int, plan: Plan) -> History:
     narrow = number % 2 == 1
-    draft = Draft(Arguments(f'{seed} {number}', narrow))
+    draft = Draft(Arguments(f'{seed} {number}', narrow), durable=number % 3 == 0)
     draft.set_up()
     draft.work()
     for pause in plan:
@@ -37,8 +38,10 @@ def make_history(seed: int, number: int, plan: Plan) -> History:
 
 
 class Draft:
-    def __init__(self, a: Arguments) -> None:
+    def __init__(self, a: Arguments, durable: bool) -> None:
         self.a = a
+        self.durable = durable              # it does nothing that a restart may forget
+        self.restarted = False
         self.steps: History = []
         self.epoch = 0
         self.open: set[str] = set()         # sessions
@@ -50,9 +53,9 @@ class Draft:
         self.length = 1 if a.narrow else a.pick(1, 2, 2, 4, 8)     # of an average epoch
         self.monotony = 0.7 if a.narrow else 0.2    # the share of epochs with one kind of call
         self.watched = 0 if a.narrow else a.pick(0, 0.1, 0.3)
-        self.overlaps = 0 if a.narrow else a.pick(0, 0.1, 0.25)
+        self.overlaps = 0 if a.narrow or durable else a.pick(0, 0.1, 0.25)
         self.straddles = 0.35 if a.narrow else a.pick(0, 0, 0.3)
-        self.overtakes = a.pick(0, 0.05, 0.15)
+        self.overtakes = 0 if durable else a.pick(0, 0.05, 0.15)
         self.rehearsals = a.pick(0, 0.15, 0.3)
         self.compactions = a.pick(0, 0, 0, 0.02)
         self.endings = ['COMMIT', 'COMMIT'] + a.rng.sample(
@@ -81,13 +84,21 @@ class Draft:
     def add(self, session: str, call: str, sql: str, group: str = '') -> None:
         self.steps.append(Step(self.epoch, session, call, sql, group))
 
+    def write(self, name: str) -> tuple[str, str]:
+        """Returns a call's name and SQL.  A durable history may have to append instead."""
+        for _ in range(10):
+            self.a.accounts = ''
+            sql = CALLS[name].write(self.a)
+            if not (self.durable and re.search(FORGETTABLE, sql)):
+                return name, sql
+        return self.write('xadd')
+
     def call(self, session: str, name: str) -> None:
         """An inexact trim is followed by the length, so that only that step may differ."""
         # Beside other transactions a large one often fails, which ends the comparison.
         if name == 'bulk' and (self.open | self.prepared) - {'d'} and self.a.maybe(0.85):
             name = 'xadd_several'
-        self.a.accounts = ''
-        sql = CALLS[name].write(self.a)
+        name, sql = self.write(name)
         self.add(session, name, sql, self.a.accounts)
         self.policy |= name == 'stream_option' and '"max' in sql
         if name in ('xadd_trimming', 'xtrim_approx') or self.policy and re.search(TRIMMING, sql):
@@ -104,7 +115,7 @@ class Draft:
         if a.maybe(0.7):
             self.call('-', 'xadd_several')
         for a.group in self.groups:
-            declare = a.pick('xgroup_declare', 'xqueue')
+            declare = 'xgroup_declare' if self.durable else a.pick('xgroup_declare', 'xqueue')
             self.add('-', 'set up', f'SELECT {declare}({a.queue()})', a.group)
             for _ in range(a.pick(0, 1, 2, 4)):
                 self.call('-', 'group_option')
@@ -146,8 +157,10 @@ class Draft:
         if self.policy:
             self.add('-', 'length', "SELECT xlen('@')")     # delayed entries were appended
         self.commit('e')
-        if self.a.maybe(0.3 + self.watched if pause.restart else self.watched):
+        if pause.restart and not self.restarted or \
+                self.a.maybe(0.3 + self.watched if pause.restart else self.watched):
             self.look_at_stored()
+        self.restarted |= bool(pause.restart)
 
     def wind_up(self) -> None:
         a = self.a
@@ -213,7 +226,7 @@ class Draft:
     def straddle(self) -> None:
         """A change is decided before a pause, and applied after it.  Most are trims."""
         a = self.a
-        name = self.choose(['trim'] if a.narrow or a.maybe() else CHANGES, 'xtrim')
+        name = self.choose(['trim'] if a.narrow or self.durable or a.maybe() else CHANGES, 'xtrim')
         self.begin('e')
         self.call('e', name)
         if name != 'enforce' and CALLS[name].kind not in ('manage', 'move') and a.maybe(0.6):
@@ -225,7 +238,7 @@ class Draft:
 
     def rehearse(self) -> None:
         """What would a removal take now?  It is rolled back, so a rare state meets many calls."""
-        sql = CALLS[self.a.pick('xtrim', 'enforce', 'xdelex')].write(self.a)
+        _, sql = self.write(self.a.pick('xtrim', 'enforce', 'xdelex'))
         lags = "(SELECT array_agg(lag)::text FROM xinfo_groups('@'))"
         self.add('-', 'rehearsal', f"BEGIN; SELECT set_config('my.lags', {lags}, true); {sql}; "
                  f"SELECT xlen('@'), lags, {'ACKED' in sql} AND lags <> current_setting('my.lags') "

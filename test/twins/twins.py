@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Iterator
 
 from allowed import RULES, unstated_rules
+from disturbances import disturbance_problems
 from history import make_history
 from judge import Finding, judge
 from plan import BATCH, History, Plan, make_plan
@@ -35,6 +36,15 @@ class Search:
         self.histories = self.answers = self.compared = self.findings = 0
         self.rules: Counter[str] = Counter()
 
+    def batch(self, seed: int) -> str:
+        """The options that repeat a finding.  Its own history is not always enough.
+
+        Histories share backends, and so their row caches, which another history's xcheck empties.
+        """
+        numbers = self.options.history
+        chosen = '' if numbers == range(BATCH) else f' --history {" ".join(map(str, numbers))}'
+        return f'--seed {seed}{chosen}'
+
     def run_batch(self, seed: int) -> None:
         plan = make_plan(seed)
         histories = [make_history(seed, number, plan) for number in self.options.history]
@@ -50,7 +60,7 @@ class Search:
                 self.rules.update(rules)
                 if finding:
                     self.findings += 1
-                    print(f'--seed {seed} --history {number} --twins {twin}: {finding.what}')
+                    print(f'{self.batch(seed)} --twins {twin}: history {number}: {finding.what}')
                     show(twin, plan, [steps[finding.at]], a[finding.at:], b[finding.at:])
                     if self.options.shrink:
                         self.shrink(twin, plan, steps, finding)
@@ -84,7 +94,7 @@ class Search:
                 except ServerError as error:
                     self.findings += 1
                     log = self.lab.log.read_text(errors='replace').splitlines()
-                    print(f'--seed {seed}: {error}', *log[-10:], sep='\n  ')
+                    print(f'{self.batch(seed)}: {error}', *log[-10:], sep='\n  ')
         finally:
             print('allowed:', ', '.join(f'{name} {self.rules[name]}' for name in RULES))
             print(f'{self.findings} findings in {self.histories} histories; compared '
@@ -93,7 +103,7 @@ class Search:
 
 
 def check_lists(lab: Lab) -> bool:
-    problems = coverage_problems(lab)
+    problems = coverage_problems(lab) + disturbance_problems(lab)
     problems += [f'the manual does not state {name} of allowed.py' for name in unstated_rules()]
     print(*problems, f'{len(RULES)} differences are allowed', sep='\n')
     return not problems
@@ -110,7 +120,7 @@ def parse_options() -> argparse.Namespace:
     add('--history', type=int, nargs='+', default=range(BATCH), help='only these of each batch')
     add('--shrink', type=float, metavar='SECONDS', help='shrink each finding for about this long')
     add('--keep-going', action='store_true', help='after a batch with a finding')
-    add('--check-lists', action='store_true', help='only check routines.py and allowed.py')
+    add('--check-lists', action='store_true', help='only check the test itself')
     return parser.parse_args()
 
 
