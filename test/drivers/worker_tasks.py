@@ -230,8 +230,7 @@ def a_receiver_learns_whether_the_task_commits(queue: str, fault: str) -> None:
 
 
 @test(immediate=[False, True])
-def deferred_triggers_fire_once_unless_a_constraint_would_lose_its_mode(queue: str,
-                                                                       immediate: bool) -> None:
+def deferred_triggers_fire_once(queue: str, immediate: bool) -> None:
     db.execute(f"""CREATE TABLE {queue}(n int UNIQUE {"DEFERRABLE" * immediate}, runs serial);
         CREATE FUNCTION {queue}() RETURNS trigger LANGUAGE plpgsql
             AS $$ BEGIN INSERT INTO {queue} DEFAULT VALUES; RETURN NULL; END $$;
@@ -242,7 +241,7 @@ def deferred_triggers_fire_once_unless_a_constraint_would_lose_its_mode(queue: s
         work(queue)
     runs = rows(f"SELECT runs FROM {queue}")
     db.execute(f"DROP TRIGGER {queue} ON done; DROP TABLE {queue}")
-    expect.assertEqual(runs, [2 if immediate else 1])
+    expect.assertEqual(runs, [1])
 
 
 @test()

@@ -4,21 +4,27 @@ import type { PoolClient } from 'pg';
 
 import { query } from './connections';
 
-const FIRE = 'SET CONSTRAINTS ALL IMMEDIATE; SET CONSTRAINTS ALL DEFERRED';
+export const FIRE_DEFERRED = 'SET CONSTRAINTS ALL IMMEDIATE; SET CONSTRAINTS ALL DEFERRED';
 
-// FIRE would also defer the constraints that are DEFERRABLE INITIALLY IMMEDIATE.  Only a rollback
-// restores each one's own mode, but the triggers then fire again with every later job.
-const FIRE_AND_UNDO = `SAVEPOINT stream_check; SET CONSTRAINTS ALL IMMEDIATE;
-	ROLLBACK TO stream_check`;
-const FIND_IMMEDIATE = 'SELECT FROM pg_constraint WHERE condeferrable AND NOT condeferred LIMIT 1';
+// FIRE_DEFERRED would defer such a constraint for the later jobs, which could not catch its error.
+const FIND_IMMEDIATE = `SELECT format('%I on %s', conname, conrelid::regclass) AS name
+	FROM pg_constraint WHERE condeferrable AND NOT condeferred ORDER BY oid LIMIT 1`;
 
-const chosen = new WeakMap<PoolClient, string>();
+const allowed = new WeakMap<PoolClient, boolean>();
+const warned = new Set<string>();
 
-/** The statements that suit the database.  Asking costs several jobs, so a connection asks once. */
-export async function deferredCheck(db: PoolClient): Promise<string> {
-	const sql = chosen.get(db) ??
-		((await query(db, FIND_IMMEDIATE)).length > 0 ? FIRE_AND_UNDO : FIRE);
+/** Whether jobs may share a transaction.  Asking costs several jobs, so a connection asks once. */
+export async function allowsBatches(db: PoolClient): Promise<boolean> {
+	if (!allowed.has(db)) {
+		const [found] = await query<{ name: string }>(db, FIND_IMMEDIATE);
 
-	chosen.set(db, sql);
-	return sql;
+		allowed.set(db, !found);
+		if (found && !warned.has(found.name)) {
+			warned.add(found.name);
+			process.emitWarning(`batch is ignored, because constraint ${found.name} is ` +
+				'DEFERRABLE INITIALLY IMMEDIATE; make it INITIALLY DEFERRED or NOT DEFERRABLE',
+			{ code: 'STREAM_BATCH_IGNORED' });
+		}
+	}
+	return allowed.get(db)!;
 }

@@ -4,21 +4,25 @@ They then have the job's settings, and their errors fail the right job.
 """
 
 import weakref
-from typing import Any, Awaitable, Callable
+from typing import Any
 
-FIRE = "SET CONSTRAINTS ALL IMMEDIATE; SET CONSTRAINTS ALL DEFERRED"
+from ._link import Link
+from ._private import warn_once
 
-# FIRE would also defer the constraints that are DEFERRABLE INITIALLY IMMEDIATE.  Only a rollback
-# restores each one's own mode, but the triggers then fire again at every later check.
-FIRE_AND_UNDO = """SAVEPOINT stream_check; SET CONSTRAINTS ALL IMMEDIATE;
-    ROLLBACK TO stream_check; RELEASE stream_check"""
-FIND_IMMEDIATE = "SELECT 1 FROM pg_constraint WHERE condeferrable AND NOT condeferred LIMIT 1"
+FIRE_DEFERRED = "SET CONSTRAINTS ALL IMMEDIATE; SET CONSTRAINTS ALL DEFERRED"
 
-chosen: weakref.WeakKeyDictionary[Any, str] = weakref.WeakKeyDictionary()
+# FIRE_DEFERRED would defer such a constraint for the later jobs, which could not catch its error.
+FIND_IMMEDIATE = """SELECT format('%I on %s', conname, conrelid::regclass)
+    FROM pg_constraint WHERE condeferrable AND NOT condeferred ORDER BY oid LIMIT 1"""
+
+allowed: weakref.WeakKeyDictionary[Any, bool] = weakref.WeakKeyDictionary()
 
 
-async def deferred_check(connection: Any, query: Callable[[str], Awaitable[Any]]) -> str:
-    """The statements that suit the database.  Asking costs several jobs, so it is done once."""
-    if connection not in chosen:
-        chosen[connection] = FIRE_AND_UNDO if await query(FIND_IMMEDIATE) else FIRE
-    return chosen[connection]
+async def allows_batches(db: Link) -> bool:
+    """Whether jobs may share a transaction.  Asking costs several jobs, so it is done once."""
+    if (connection := db.connection) not in allowed:
+        if found := await db.query(FIND_IMMEDIATE):
+            warn_once(f"batch is ignored, because constraint {found[0][0]} is DEFERRABLE "
+                      "INITIALLY IMMEDIATE; make it INITIALLY DEFERRED or NOT DEFERRABLE")
+        allowed[connection] = not found
+    return allowed[connection]
