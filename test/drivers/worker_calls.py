@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import contextvars
+import subprocess
+import sys
 import threading
 import unittest.mock
 
@@ -152,9 +154,14 @@ def asgiref_may_keep_anything_in_its_context_variable(stream, kind):
 @test(package=["asgiref", "Django", "psycopg"])
 def a_package_with_which_jobs_are_unsafe_is_refused_at_startup(stream, package):
     """The changes: a Local that contexts share, caches with another storage, and no lock."""
+    def without_lock(self, *arguments):
+        plain(self, *arguments)
+        del self.lock
+
+    kind, plain = psycopg.AsyncConnection, psycopg.AsyncConnection.__init__
     module, *change = {"asgiref": (asgiref, caches, "_connections", type("Local", (), {})()),
                        "Django": (django, django.core.cache, "caches", {"default": None}),
-                       "psycopg": (psycopg, _loan, "MISSING", ["lock"])}[package]
+                       "psycopg": (psycopg, kind, "__init__", without_lock)}[package]
     worker = Worker()
     worker.handler(stream, "g", policy=ONCE)(id)
     with unittest.mock.patch.object(*change):
@@ -165,7 +172,22 @@ def a_package_with_which_jobs_are_unsafe_is_refused_at_startup(stream, package):
 @test()
 def a_method_of_psycopg_with_other_arguments_counts_as_missing(stream):
     with unittest.mock.patch.object(psycopg.Connection, "_start_query", lambda self, new: None):
-        expect.assertEqual(_loan.missing(_loan.PRIVATE), ["_start_query"])
+        expect.assertRaisesRegex(StartupError, "lacks _start_query;", _loan.check_psycopg, db)
+
+
+@test()
+def a_psycopg_whose_constructor_is_wrapped_is_accepted(stream):
+    program = f"""if True:
+        import psycopg
+        plain = psycopg.Connection.__init__
+        psycopg.Connection.__init__ = lambda *arguments: plain(*arguments)
+        from pg_stream_worker import Worker
+        worker = Worker()
+        worker.handler("{stream}", "g", policy={{}}, transactional=True)(lambda job: worker.stop())
+        worker.run()"""
+    add(db, stream, 1)
+    subprocess.run([sys.executable, "-c", program], cwd=sys.path[0], check=True, timeout=PATIENCE)
+    expect.assertEqual(rows("SELECT acked FROM stream.groups WHERE stream = %s", stream), [1])
 
 
 @test()

@@ -297,12 +297,14 @@ def blocks_that_do_not_nest_fail_the_attempt_even_if_caught(stream: str) -> None
 
 @test()
 def an_unknown_psycopg_is_refused_in_transactional_mode(stream: str) -> None:
-    assert pg_stream_worker._loan.missing({psycopg.Connection: "lock _gone"}) == ["_gone"]
     add(db, stream, 1)
-    with unittest.mock.patch.object(pg_stream_worker._loan, "MISSING", ["_gone"]):
+    with unittest.mock.patch.dict(pg_stream_worker._loan.PRIVATE,
+                                  {psycopg.Connection: "lock _gone"}):
         worker = Trial()
         worker.handler(stream, "g", transactional=True, policy={})(id)
         expect.assertRaisesRegex(StartupError, "lacks _gone", worker.run)
+        with expect.assertRaisesRegex(StartupError, "lacks _gone"), db.transaction():
+            pg_stream_worker.drain(db, stream, "g", id, policy={})
         work_off(stream, id)
 
 

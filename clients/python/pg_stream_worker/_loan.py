@@ -67,11 +67,9 @@ Commands = Generator[Any, Any, None]
 current: contextvars.ContextVar["Loan | None"] = contextvars.ContextVar("loan", default=None)
 
 
-def has_member(owner: Any, name: str) -> bool:
-    """Without a connection, an attribute shows only in the code that sets it."""
+def has_member(owner: Any, name: str, connection: Any) -> bool:
     if not hasattr(owner, name):
-        setters = (inspect.unwrap(base.__init__) for base in getattr(owner, "__mro__", ()))
-        return any(name in each.__code__.co_names for each in setters if hasattr(each, "__code__"))
+        return owner is psycopg.Connection and name in vars(connection)
     try:
         if name in CALLS:
             count, keywords = CALLS[name]
@@ -81,19 +79,12 @@ def has_member(owner: Any, name: str) -> bool:
     return True
 
 
-def missing(members: dict[Any, str]) -> list[str]:
-    return [name for owner, names in members.items() for name in names.split()
-            if not has_member(owner, name)]
-
-
-MISSING = missing(PRIVATE)
-
-
-def check_psycopg(transactional: bool = True) -> None:
-    """Every worker needs the lock, so that it closes no connection that is in use."""
-    if lacking := [name for name in MISSING if transactional or name == "lock"]:
-        raise StartupError(unsupported("transactional mode" if transactional else "the worker",
-                                       "psycopg", f"it lacks {', '.join(lacking)}"))
+def check_psycopg(connection: Any) -> None:
+    """Call this before lending.  It needs a connection, since only an instance has attributes."""
+    if lacking := [name for owner, names in PRIVATE.items() for name in names.split()
+                   if not has_member(owner, name, connection)]:
+        raise StartupError(
+            unsupported("transactional mode", "psycopg", f"it lacks {', '.join(lacking)}"))
 
 
 @contextlib.contextmanager
@@ -113,7 +104,6 @@ class Loan:
     """One attempt's use of a connection.  Its handles have cursors of that class, or plain ones."""
 
     def __init__(self, connection: Any, cursor: type | None = None) -> None:
-        check_psycopg()
         self.connection = connection
         self.is_async = isinstance(connection, psycopg.AsyncConnection)
         self.cursor = cursor or (psycopg.AsyncCursor if self.is_async else psycopg.Cursor)
