@@ -30,8 +30,8 @@ import sqlalchemy.dialects.postgresql
 import sqlalchemy.ext.asyncio
 import sqlalchemy.orm
 from pg_stream_worker import (Policy, add, add_async, add_many, add_many_async, drain, drain_async)
-from worker_harness import (QUICK, beside, db, dead, expect, main, rows, test, until, until_drained,
-                            work_off, working, write, written)
+from worker_harness import (QUICK, administer, beside, db, dead, driven, expect, main, rows, test,
+                            until, until_drained, work_off, working, write, written)
 
 # Debian 12 has older ones, which only know psycopg 2.  The stage "python" must leave nothing out.
 NEW_DJANGO = django.VERSION >= (4, 2)
@@ -159,6 +159,39 @@ def adding_joins_the_transaction(stream: str, stack: str) -> None:
                 if end == "ROLLBACK":
                     raise Undo
     check_added(stream, ids)
+
+
+@test()
+def adding_and_draining_work_in_an_sql_ascii_database(stream: str) -> None:
+    def handler(job: Any) -> None:
+        seen.append((job.id, job.data))
+        if job.data == "bad":
+            raise Undo
+
+    async def run() -> None:
+        async with await psycopg.AsyncConnection.connect(dbname=stream) as conn:
+            ids[:] = [await add_async(conn, "q", data[0]),
+                      *await add_many_async(conn, "q", data[1:])]
+            await drain_async(conn, "q", "g", driven("asyncio", handler))
+
+    seen: list[Any] = []
+    data = [{"ä": 1}, {"né": "€ 😀", "list": ["ü"]}, "é"]
+    administer(f"CREATE DATABASE {stream} TEMPLATE template0 ENCODING SQL_ASCII LOCALE 'C'")
+    with psycopg.connect(dbname=stream, user=os.environ["ADMIN"]) as admin:
+        admin.execute("CREATE EXTENSION stream; GRANT INSERT ON stream.streams TO app")
+    with psycopg.connect(dbname=stream) as conn:
+        ids = [add(conn, "q", data[0]), *add_many(conn, "q", data[1:])]
+        drain(conn, "q", "g", handler, policy={})
+        expect.assertEqual(seen, list(zip(ids, data)))
+        conn.commit()
+        id = add(lambda *arguments: conn.execute(*arguments).fetchone(), "q", "bad")
+        expect.assertRaises(Undo, drain, conn, "q", "g", handler)
+        pending = conn.execute("SELECT id::text FROM stream.xpending('q', 'g')").fetchall()
+        expect.assertEqual(pending, [(id.encode(),)])
+        conn.rollback()
+    seen.clear()
+    asyncio.run(run())
+    expect.assertEqual(seen, list(zip(ids, data)))
 
 
 @test(stack=[*AWAITING, "a function"])

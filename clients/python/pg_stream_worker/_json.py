@@ -17,7 +17,7 @@ def is_model(value: Any) -> bool:
     return isinstance(value, base) and hasattr(value, "model_dump")
 
 
-def dumps(data: Any) -> str:
+def dumps(data: Any, escape: bool = True) -> str:
     """json cannot write a Decimal as a number, so it writes a marked string, which is unquoted."""
     mark = ""
 
@@ -40,7 +40,7 @@ def dumps(data: Any) -> str:
             return value.model_dump(mode="json", by_alias=True, round_trip=True)
         raise TypeError(f"a payload cannot contain a {type(value).__name__}")
 
-    text = json.dumps(data, allow_nan=False, default=convert)
+    text = json.dumps(data, ensure_ascii=escape, allow_nan=False, default=convert)
     if not mark:
         return text
     return re.sub(r'"(\w{32})=([-+.\dEe]+)"', lambda m: m[2] if m[1] == mark else m[0], text)
