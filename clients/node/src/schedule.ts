@@ -10,7 +10,7 @@ import type { Pool, PoolClient } from 'pg';
 
 import { add, toJson } from './add';
 import { checkOptions, type Duration } from './arguments';
-import { ignore, query } from './connections';
+import { ignore, PERMISSION_DENIED, query } from './connections';
 import { needs, reporter } from './errors';
 import { Hub } from './hub';
 import { isolated } from './isolate';
@@ -83,12 +83,12 @@ export function schedule(
 	}
 	checkOptions(options, ['every', 'cron', 'timeZone', 'data', 'onError']);
 
-	const ticker = new Ticker(stream, name, slotsOf(options), payloadOf(name, options),
-		reporter(`schedule "${name}" of stream "${stream}"`, options.onError));
-	const hub = Hub.join(pool);
+	const report = reporter(`schedule "${name}" of stream "${stream}"`, options.onError);
+	const ticker = new Ticker(stream, name, slotsOf(options), payloadOf(name, options), report);
+	const hub = Hub.join(pool, { report, listener: options.onError });
 
 	if (hub.schedules.has(ticker.key)) {
-		hub.leave();
+		hub.leave(report);
 		throw new Error(`this pool already runs schedule "${name}" of stream "${stream}"`);
 	}
 	return ticker.start(hub);
@@ -121,7 +121,7 @@ function payloadOf(name: string, { data }: ScheduleOptions): (slot: Date) => unk
 async function grantToMonitoring(db: PoolClient, key: string): Promise<void> {
 	await query(db, 'SAVEPOINT probe');
 	await query(db, GRANT, [key]).catch((error: Error & { code?: string }) => {
-		if (error.code !== '42501') throw error;
+		if (error.code !== PERMISSION_DENIED) throw error;
 		return query(db, 'ROLLBACK TO probe');
 	});
 }
@@ -149,7 +149,7 @@ class Ticker {
 			if (closing.signal.aborted) return;
 			closing.abort();
 			hub.schedules.delete(this.key);
-			hub.leave();
+			hub.leave(this.report);
 		};
 		const first = needs('schedule', '0.6.0', tick());
 		const ended = first.then((wait) => this.repeat(tick, wait, stopping.signal), close);

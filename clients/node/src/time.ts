@@ -13,11 +13,10 @@ export function backOff(failures: number): Promise<void> {
 }
 
 /** Returns whether the promise was fulfilled in time, and throws if it was rejected in time. */
-export async function within(ms: number, promise: Promise<unknown>): Promise<boolean> {
-	let timer: NodeJS.Timeout | undefined;
-	const late = new Promise<boolean>((resolve) => {
-		timer = setTimeout(resolve, Math.min(ms, MAX_TIMER_MS), false);
-	});
+export function within(ms: number, promise: Promise<unknown>): Promise<boolean> {
+	return new Promise((resolve, reject) => {
+		const timer = setTimeout(resolve, Math.min(ms, MAX_TIMER_MS), false);
 
-	return Promise.race([promise.then(() => true), late]).finally(() => clearTimeout(timer));
+		void promise.then(() => resolve(true), reject).then(() => clearTimeout(timer));
+	});
 }

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { PoolClient } from 'pg';
 
 import { type Connections, ignore, isFromServer, query, sqlstate } from './connections';
+import { type Recipient, reportToAll } from './errors';
 import type { Group } from './group';
 import { backOff, within } from './time';
 
@@ -13,13 +14,10 @@ const COMEBACK_MS = 10;
 const FIRST_WAKE_RETRY_MS = 5;
 const END_MS = 2000;
 
-export interface Sleeper {
+export interface Sleeper extends Recipient {
 	group: Group;
 	/** The group may have entries.  The sleeper has been removed. */
 	onReady(): void;
-	report(error: unknown): void;
-	/** Sleepers with the same listener get one report between them. */
-	listener: unknown;
 }
 
 /** One call of xwaitgroup_many.  The map says whether a sleeper skips suspects. */
@@ -153,8 +151,6 @@ export class Waiter {
 	}
 
 	private report(error: unknown): void {
-		const byListener = new Map([...this.sleepers.keys()].map((s) => [s.listener, s]));
-
-		for (const sleeper of byListener.values()) sleeper.report(error);
+		reportToAll(this.sleepers.keys(), error);
 	}
 }
