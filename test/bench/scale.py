@@ -1,5 +1,6 @@
-"""Transactions larger than stream.memory, and reads beside many open transactions."""
+"""Transactions larger than stream.memory, and work beside many open transactions."""
 
+import random
 import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -10,7 +11,7 @@ from pathlib import Path
 from typing import Iterator
 
 from costs import Budget, Cost
-from meters import NO_BACKGROUND_WORK, ON_REQUEST, Instructions, collect
+from meters import NO_BACKGROUND_WORK, ON_REQUEST, Instructions, collect, counter
 from queues import consume, table, table_take
 from servers import RUN, Session, connect, postgres
 
@@ -143,12 +144,48 @@ def table_read(others: int) -> Instructions:
                       holding=(*table_take(1) * 3, add))
 
 
+@dataclass(frozen=True)
+class LockedAppend:
+    """Instructions under the stream's exclusive lock, for one append and its commit.
+
+    Each producer has an open transaction with one entry.  They commit in random order, so most
+    entries are inserted below newer ones.
+    """
+
+    producers: int
+    runs: int = 200
+
+    def measure(self, label: str) -> float:
+        postgres.use(*NO_BACKGROUND_WORK, wrapper=ON_REQUEST)
+        with ExitStack() as stack:
+            sessions = [stack.enter_context(connect()) for _ in range(self.producers)]
+            db = sessions[0]
+            db.reset()
+            db.run("SELECT xcreate('q')",
+                   *(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE C AS '{counter(True)}'"
+                     for name in ("counter_start", "counter_stop")))
+            event = db.value("SELECT quote_literal(fields) FROM sample.events(1)")
+            for session in sessions:
+                session.run(f"PREPARE append AS SELECT xadd('q', {event}::streamfields)",
+                            "BEGIN; EXECUTE append")
+            turns = sessions * self.runs
+            random.Random(1).shuffle(turns)
+            db.run("SELECT counter_start()")
+            for session in turns:
+                session.run("COMMIT AND CHAIN; EXECUTE append")
+            db.run("SELECT counter_stop()", "ROLLBACK")
+            if db.value("SELECT xlen('q')") != len(turns):
+                raise SystemExit(f"{label}: entries are missing")
+            return collect(RUN / f"profile.{db.info.backend_pid}.1", label) / self.runs
+
+
 def scale() -> Iterator[Cost]:
     yield Cost("large_private_mb", Large(10 * ROWS, "memory"), "budget", Budget(MEMORY_MB + 64), 1)
     yield Cost("large_cpu_ms", Large(10 * ROWS, "cpu"), "a tenth", Large(ROWS, "cpu"), 12)
     for figure in "read", "count":
         yield Cost(f"backfill_{figure}_ms", Backfill(20_000, figure),
                    "a tenth", Backfill(2000, figure), 12)
+    yield Cost("open16_append_locked", LockedAppend(16), "budget", Budget(7300), 1)
     yield Cost("open200_locked", queue_read(200, True), "16 open", queue_read(16, True), 1.15)
 
     # A table has no such lock, so these rows count the whole read.
