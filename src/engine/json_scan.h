@@ -53,7 +53,8 @@ json_at_end(JsonSpan *json)
 static inline bool
 json_accept(JsonSpan *json, char c)
 {
-	if (json_at_end(json) || json->str[0] != c)
+	/* Usually no white space comes first. */
+	if ((json->len == 0 || json->str[0] != c) && (json_at_end(json) || json->str[0] != c))
 		return false;
 	*json = (JsonSpan) {json->str + 1, json->len - 1};
 	return true;

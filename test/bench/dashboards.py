@@ -18,6 +18,13 @@ COLUMNS = """order_id text, customer text, address text, amount numeric, currenc
 FOREIGN = f"CREATE FOREIGN TABLE {{}}(id streamid, at timestamptz, {COLUMNS}) SERVER stream"
 FILL = "SELECT count(xadd('{}', at, pack_json(fields))) FROM documents"
 
+# For each column type: a column of INVOICE, and the target.
+TYPES = {"int": ("quantity", None), "timestamptz": ("created_at", 1.7),
+         "numeric": ("amount", 1.7), "varchar": ("status", 1.7),
+         "uuid": ("order_id", 2.0), "date": ("due", 2.0)}
+INVOICE = """order_id uuid, customer text, address text, amount numeric(10,2), currency text,
+    quantity int, sku text, status varchar(20), gift boolean, created_at timestamptz, due date"""
+
 # One order a second: an event with one more, nested member.
 SETUP = (
     f"""CREATE TABLE documents AS SELECT {START} + n * interval '1 s' AS at,
@@ -32,7 +39,12 @@ SETUP = (
     FILL.format("evicted"), "SET stream.test_point = 'leave-all'", "CALL fold()",
     "RESET stream.test_point", FILL.format("orders"),
     FOREIGN.format("evicted"), FOREIGN.format("orders"),
-    "VACUUM ANALYZE documents, typed, customers",
+    f"CREATE TABLE typed_invoices(at timestamptz, {INVOICE})",
+    """INSERT INTO typed_invoices SELECT at, order_id::uuid, customer, address, amount, currency,
+        quantity, sku, status, gift, created_at, at::date + quantity FROM typed""",
+    "SELECT count(xadd('invoices', at, pack_json(to_jsonb(i) - 'at'))) FROM typed_invoices i",
+    f"CREATE FOREIGN TABLE invoices(at timestamptz, {INVOICE}) SERVER stream",
+    "VACUUM ANALYZE documents, typed, typed_invoices, customers",
     *(f"ANALYZE {name}(order_id, customer, amount, status)" for name in ("evicted", "orders")))
 
 # Displaces the segments that the session has cached.
@@ -66,6 +78,9 @@ QUERIES: dict[str, tuple[Targets, str]] = {
     "nested": (NONE, "SELECT {country}, count(*) FROM {source} GROUP BY 1"),
     "arrow": (NONE, "SELECT {shipping}->>'country', count(*) FROM {source} GROUP BY 1"),
     "ends": (NONE, "SELECT count(*), min({at}), max({at}) FROM {source}")}
+FOREIGN_TARGETS = {"dash_nested_f": 1.5, "dash_ends_f": 0.05}
+TEXTS = {query: text for query, (_, text) in QUERIES.items()} | {
+    kind: f"SELECT count({column}) FROM {{source}}" for kind, (column, _) in TYPES.items()}
 
 
 def spell(query: str, source: str) -> str:
@@ -83,14 +98,14 @@ def spell(query: str, source: str) -> str:
 
 @cache
 def result(query: str, source: str) -> list[Any]:
-    return sorted(counting_session(SETUP).execute(spell(QUERIES[query][1], source)))
+    return sorted(counting_session(SETUP).execute(spell(TEXTS[query], source)))
 
 
 @cache
 def instructions(query: str, source: str) -> float:
     """Per entry of the stream.  The result must be that of the typed table."""
-    db, text = counting_session(SETUP), QUERIES[query][1]
-    if result(query, source) != result(query, "typed"):
+    db, text = counting_session(SETUP), TEXTS[query]
+    if result(query, source) != result(query, "typed_invoices" if query in TYPES else "typed"):
         raise SystemExit(f"{query}: {source} gives another result than the table")
     checked(db.pgconn.prepare(b"query", spell(text, source).encode()))
     checked(db.pgconn.exec_prepared(b"query", []))
@@ -120,10 +135,14 @@ def dashboards() -> Iterator[Cost]:
     for query, ((typed, jsonb), _) in QUERIES.items():
         for route, source in ("x", "xrange('{}')"), ("f", "{}"):
             name, ours = f"dash_{query}_{route}", Panel(query, source.format("orders"))
-            yield Cost(f"{name}_typed", ours, "typed", Panel(query, "typed"), typed)
+            yield Cost(f"{name}_typed", ours, "typed", Panel(query, "typed"),
+                       FOREIGN_TARGETS.get(name, typed))
             yield Cost(f"{name}_jsonb", ours, "jsonb", Panel(query, "documents"), jsonb)
             yield Cost(f"{name}_evicted", Panel(query, source.format("evicted"), ours.source),
                        "budget", Budget(1700), 1)
+    for kind, (_, target) in TYPES.items():
+        yield Cost(f"dash_type_{kind}", Panel(kind, "invoices"),
+                   "typed", Panel(kind, "typed_invoices"), target)
 
 
 def entries_read(plan: dict[str, Any]) -> float:
