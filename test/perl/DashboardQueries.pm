@@ -2,6 +2,7 @@
 #	@			is the stream or its plain copy, with the alias x
 #	TIME		is the time of an entry
 #	PERIOD		is a random condition on the id or time
+#	NESTED		is a random tree of such conditions, lists and row comparisons, with NULLs
 #	START, STEP	are the stream's first time and a twelfth of its duration
 #	<ORDER>		is an ORDER BY that only the plain table and the foreign table need
 package DashboardQueries;
@@ -11,7 +12,7 @@ use warnings FATAL => 'all';
 
 use Exporter 'import';
 
-our @EXPORT = qw(buckets queries);
+our @EXPORT = qw(buckets enclosed_queries queries);
 
 my $sum = q{sum((fields->>'n')::numeric)};
 
@@ -122,6 +123,7 @@ END
 my $summaries = <<'END';
 SELECT count(*) FROM @ WHERE PERIOD;
 SELECT min(id) FROM @ WHERE PERIOD;
+SELECT max(id), count(*), min(TIME), max(id) FROM @ WHERE PERIOD;
 SELECT max(TIME), min(TIME) FROM @ WHERE PERIOD;
 SELECT count(*), min(id), max(id), count(*) + count(id), max(TIME) > START FROM @ WHERE PERIOD;
 SELECT DISTINCT max(id)::text, (SELECT count(x.id) + 1) FROM @ ORDER BY 1;
@@ -140,12 +142,62 @@ SELECT count(*), max(id) FROM @, d;
 SELECT count(*), count(id) FROM (SELECT) one LEFT JOIN @ ON id < '1-1';
 END
 
+my $enclosed = <<'END';
+SELECT id FROM @ WHERE NESTED <ORDER>;
+SELECT id FROM @ WHERE NESTED ORDER BY TIME DESC, id DESC LIMIT 20;
+SELECT count(*), min(id), max(TIME) FROM @ WHERE NESTED AND PERIOD;
+SELECT t, count(id) FROM generate_series(START, START + 12 * STEP, 3 * STEP) t
+	LEFT JOIN @ ON TIME >= t AND TIME < t + 9 * STEP AND NESTED GROUP BY 1 ORDER BY 1;
+SELECT t, (SELECT count(*) FROM @ WHERE TIME BETWEEN t AND t + STEP OR NESTED)
+	FROM unnest(ARRAY[$2, NULL, START]) t ORDER BY 1;
+END
+
+my @conditions = split /\n/, <<'END';
+TIME OP WHEN
+id OP WHICH
+TIME BETWEEN WHEN AND WHEN
+TIME IN (WHEN, WHEN, WHEN)
+TIME = ANY (ARRAY[WHEN, WHEN])
+TIME OP ANY (ARRAY[WHEN, WHEN]::timestamp[])
+TIME OP ALL (ARRAY[WHEN, WHEN])
+TIME = ANY (NULL)
+id IN (WHICH, WHICH)
+(TIME, id) OP (WHEN, WHICH)
+($2, WHICH) OP (TIME, id)
+(TIME, fields->>'k', id) OP (WHEN, 'b', WHICH)
+(fields->>'k', TIME) OP ('b', WHEN)
+fields->>'k' = 'a'
+END
+
+my %operands = (
+	OP => [qw(< <= = >= > <>)],
+	WHICH => [ '$3', '$3', 'NULL', "'1-1'" ],
+	WHEN => [ ('$1', '$2') x 2, '$1 + STEP', q{$2 - interval '1 us'}, '(SELECT $1)', '$2::date',
+		'NULL::timestamptz', q{timestamptz 'infinity'} ]);
+
+sub nested_condition
+{
+	my ($depth) = @_;
+
+	return $conditions[ rand @conditions ] =~
+	  s/\b(OP|WHICH|WHEN)\b/$operands{$1}[ rand @{ $operands{$1} } ]/gr
+	  if $depth == 0 || rand() < 0.4;
+	my $operator = ('OR', 'OR', 'OR', 'AND', 'AND NOT')[ rand 5 ];
+
+	return '(' . join(" $operator ", map { nested_condition($depth - 1) } 1, 2) . ')';
+}
+
+sub enclosed_queries
+{
+	return map { s/NESTED/nested_condition(3)/ger } split /;\n/, $enclosed;
+}
+
 # Each call draws other buckets.
 sub queries
 {
 	my @buckets = buckets();
 
-	return map { s/BUCKET/$buckets[rand @buckets]/gr }
+	return enclosed_queries(), map { s/BUCKET/$buckets[rand @buckets]/gr }
 	  split /;\n/, $bucketed x 4 . $fields . $joins . $summaries;
 }
 

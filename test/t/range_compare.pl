@@ -225,6 +225,8 @@ my $all_buckets = 'SELECT ' . join(', ', grep { !/'(0|1 month 1) s'/ } buckets()
 
 compare($node, 'in memory', '', sample(1, source => 0), sample(1));
 compare_windows($node, 'in memory', '');
+compare($node, 'enclosing ranges', '',
+	map { make_case($_) } map { enclosed_queries() } 1 .. 40 * ($ENV{ROUNDS} // 1));
 for my $name (@names)
 {
 	compare($node, "every bucket in $streams{$name}{zone}", '',
