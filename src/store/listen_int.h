@@ -52,6 +52,8 @@ typedef struct ListenShared
 	bool		must_scan;		/* see strm_launcher_must_scan */
 	TimestampTz starved_since;	/* the postmaster has had no slot for a worker; 0: it has */
 	bool		yield[NUM_CLASSES]; /* a task is waiting for a slot that such a worker has */
+	TimestampTz latest;			/* result of schedule_now since the clock last went back */
+	bool		must_sweep;		/* the clock went back, so the handlers' times are too late */
 	ConditionVariable left;		/* a worker has left */
 } ListenShared;
 
@@ -67,6 +69,7 @@ extern ListenDb *listen_db_get(Oid dboid);
 extern void listen_db_settle(ListenDb *db);
 
 /* Lock held exclusive; strm_wake_latches must follow its release. */
+extern TimestampTz schedule_now(void);
 extern void task_request(ListenDb *db, WorkerTask task, TimestampTz due);
 extern void workers_wake(const ListenDb *db);
 extern void launcher_wake(void);

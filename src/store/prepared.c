@@ -12,6 +12,7 @@
 #include "storage/procarray.h"
 #include "utils/timestamp.h"
 
+#include "store/clock.h"
 #include "store/listen_int.h"
 #include "store/prepared.h"
 #include "store/wake.h"
@@ -348,7 +349,7 @@ resolve(const PreparedCopy *copy)
 	if (pr != NULL && committed)
 	{
 		pr->state = PREPARED_COMMITTED;
-		pr->committed_at = GetCurrentTimestamp();
+		pr->committed_at = strm_monotonic_time();
 		pr->overdue = pr->info.gid_hash == 0;
 	}
 	else if (pr != NULL)
@@ -403,7 +404,7 @@ needs_worker(const PreparedCopy *copy)
 	if (copy->overdue || copy->info.gid_hash == 0)
 		return true;
 	return copy->state == PREPARED_COMMITTED &&
-		TimestampDifferenceExceeds(copy->committed_at, GetCurrentTimestamp(), PREPARED_POLL_MS / 2);
+		TimestampDifferenceExceeds(copy->committed_at, strm_monotonic_time(), PREPARED_POLL_MS / 2);
 }
 
 /* --- applying --- */
@@ -431,7 +432,7 @@ is_stalled(const PreparedCopy *copy)
 {
 	return copy->state == PREPARED_COMMITTED && !copy->unjournaled &&
 		(copy->failed ||
-		 TimestampDifferenceExceeds(copy->committed_at, GetCurrentTimestamp(), STALLED_MS));
+		 TimestampDifferenceExceeds(copy->committed_at, strm_monotonic_time(), STALLED_MS));
 }
 
 /* Apply a committed transaction before it is finished.  Needs no transaction, and cannot fail. */
@@ -522,7 +523,7 @@ has_timed_out(const Wait *wait)
 	int			limit = LockTimeout > 0 ? Min(LockTimeout, MAX_WAIT_MS) : MAX_WAIT_MS;
 
 	return wait->since != 0 &&
-		TimestampDifferenceExceeds(wait->since, GetCurrentTimestamp(), limit);
+		TimestampDifferenceExceeds(wait->since, strm_monotonic_time(), limit);
 }
 
 /* Wait for the element's finisher, or else give others a moment to get to it.  55P03. */
@@ -545,7 +546,7 @@ wait_once(Wait *wait, const PreparedCopy *copy)
 						   (long long) copy->info.key),
 				 errhint("Check stream.tasks, or run CALL stream.fold() to move it.")));
 	if (wait->since == 0)
-		wait->since = GetCurrentTimestamp();
+		wait->since = strm_monotonic_time();
 	if (wait_event == 0)
 		wait_event = NamedWaitEvent("StreamPrepared");
 	wait->pause = Min(Max(2 * wait->pause, FIRST_PAUSE_US), LAST_PAUSE_US);

@@ -69,7 +69,7 @@ typedef struct Prepared
 	/* protected by the list's lock */
 	EngHandle	next;
 	PreparedState state;
-	TimestampTz committed_at;	/* when its commit was noticed */
+	TimestampTz committed_at;	/* when its commit was noticed; monotonic */
 	bool		overdue;		/* the committing session has not finished it; anyone may */
 	bool		failed;			/* an attempt to finish it has aborted */
 	uint64		number;			/* under which its sets were applied; 0: it is not unjournaled */

@@ -4,6 +4,7 @@
  */
 #include "postgres.h"
 
+#include "store/clock.h"
 #include "store/handlers_int.h"
 #include "store/preserve.h"
 #include "store/shortage.h"
@@ -67,8 +68,8 @@ log_is_due(TimestampTz since, TimestampTz *logged)
 {
 	TimestampTz now = GetCurrentTimestamp();
 
-	if (since == 0 || !TimestampDifferenceExceeds(since, now, BRIEF_MS) ||
-		!TimestampDifferenceExceeds(*logged, now, LOG_AGAIN_MS))
+	if (since == 0 || !strm_times_differ(since, now, BRIEF_MS) ||
+		!strm_times_differ(*logged, now, LOG_AGAIN_MS))
 		return false;
 	*logged = now;
 	return true;
