@@ -1,17 +1,22 @@
 /*
  * reasons.c
- *	  Erasing the failure reasons of removed entries.
+ *	  Shortening failure reasons, and erasing those of removed entries.
  *
  * KEEPREF leaves an id pending, and its reason often quotes the entry.  Clearing a reason decides
  * nothing about a delivery, so the record is not put in flight and no consumer is waited for.
  */
 #include "postgres.h"
 
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 
 #include "command/reasons.h"
 #include "command/record_batch.h"
 #include "shelf/away.h"
+#include "store/reason_budget.h"
+
+#define SHORT_REASON	40		/* bytes, with the ellipsis: fills a block of 48 */
+#define ELLIPSIS		"..."
 
 /* Collect ids from *from on.  False: that was all; otherwise *from is where to continue. */
 static bool
@@ -61,4 +66,29 @@ strm_group_erase_reasons(GroupTarget *gt)
 		note_reason(&b, "", 0);
 		batch_end(&b);
 	}
+}
+
+/* The length of the reason without its count of serialization failures. */
+static uint32
+message_length(const char *reason, uint32 len)
+{
+	uint32		line = strlen(CONFLICT_LINE);
+	uint32		end = len;
+
+	while (end > 0 && isdigit((unsigned char) reason[end - 1]))
+		end--;
+	return end >= line && memcmp(reason + end - line, CONFLICT_LINE, line) == 0 ? end - line : len;
+}
+
+/* Omitting the reason would save more, but would make the job a suspect (sched/suspects.h). */
+char *
+strm_short_reason(const char *reason, uint32 len, uint32 n)
+{
+	uint32		message = message_length(reason, len);
+
+	if (message <= SHORT_REASON || strm_reasons_fit(n, len))
+		return NULL;
+	return psprintf("%.*s" ELLIPSIS "%.*s",
+					pg_mbcliplen(reason, (int) message, SHORT_REASON - strlen(ELLIPSIS)), reason,
+					(int) (len - message), reason + message);
 }

@@ -15,10 +15,12 @@
 
 typedef struct Reason
 {
-	uint64_t	time;			/* ms; 0: unknown.  It is not stored. */
-	uint32_t	len;
+	uint64_t	time:48;		/* ms; 0: unknown.  It is not stored. */
+	uint64_t	len:16;
 	char text[];
 } Reason;
+
+_Static_assert(GROUP_NAME_MAX <= UINT16_MAX, "Reason.len is too small");
 
 static Reason *
 find_reason(const Arena *a, const StreamGroup *g, StreamId id)
