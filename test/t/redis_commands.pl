@@ -268,6 +268,10 @@ subtest 'limits of a read' => sub {
 		qr/^-ERR MAXSIZE must be a positive .* \| -ERR MAXCOUNT must be greater/, 'bad limits');
 	like(ask($client, 'XINFO STREAM big FULL COUNT 1'),
 		qr/^(?!.*(idmp|nacked)).* entries-read :300 lag :0 /, 'XINFO omits unused newer fields');
+	ask($client, map { 'XCLAIM big g d' . $_ % 100 . " 0 $_ JUSTID" } 1 .. 300);
+	is(join(' ', ask($client, 'XINFO STREAM big FULL COUNT 2') =~ s/.*consumers//sr =~ /(\d+)-0/g),
+		join(' ', map { ($_ || 100, ($_ || 100) + 100) } sort 0 .. 99),
+		'XINFO lists the first entries of each of many consumers');
 };
 
 subtest 'SCAN' => sub {
