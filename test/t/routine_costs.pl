@@ -100,6 +100,36 @@ cmp_ok($rows / 600, '<=', 0.25, 'few appends at the retention limit read a row')
 is(ask($node, q{SELECT xlen('log') BETWEEN 100000 AND 100099; SELECT xdrop('log')}), "t\nt",
 	'and the limit holds');
 
+# --- a trim searches only near its bound, since each probe walks the tombstones below it ---
+
+my %lengths = (short => 4000, long => 64000, behind => 4000);
+ask($node, qq{
+	SELECT xdeclare('$_', '{"node_max_entries": 10}');
+	SELECT count(xadd('$_', fields('n', n), 1000000 + n || '-0'))
+	FROM generate_series(1, $lengths{$_}) n}) for sort keys %lengths;
+ask($node, q{SELECT xqueue('behind', 'g', '{"maxlen": 3100}')});
+evict($node);
+my ($short, $long) =
+  map { in_new_session($node, "ASSERT xtrim('$_', $lengths{$_} - 500) = 500") } qw(short long);
+is($long, $short, 'a trim reads as many rows of a long stream as of a short one');
+ask($node, q{SELECT FROM xconsume('behind', 'g', 'w', 5)});
+cmp_ok(in_new_session($node, q{PERFORM xadd('behind', '{"n": 0}')}), '<=', 6,
+	'retention does not search beyond the oldest unfinished job');
+is(ask($node, q{SELECT xlen('behind')}), 3996, 'and removes the jobs before it');
+ask($node, "SELECT xdrop('$_')") for keys %lengths;
+
+# --- changing a stream's options keeps the index of a group's backlog ---
+
+ask($node, q{
+	SELECT xqueue('fair', 'g', '{"fair_key": "k"}');
+	SELECT count(xadd('fair', fields('k', n / 1000))) FROM generate_series(1, 10000) n});
+evict($node);
+my $read = q{PERFORM FROM xconsume('fair', 'g', 'w', 1)};
+cmp_ok(in_new_session($node, "$read; COMMIT; $read"), '>=', 100, 'the first reads index the backlog');
+ask($node, q{SELECT xqueue('fair', 'g', '{"maxage": "1 day"}')});
+cmp_ok(in_new_session($node, $read), '<', 20, 'a new maxage does not repeat that');
+ask($node, q{SELECT xdrop('fair')});
+
 # --- idle queues: new ones, and those with a finished job, under each kind of retention ---
 
 ask($node, q{
