@@ -125,7 +125,7 @@ ask($node, q{
 	SELECT count(xadd('fair', fields('k', n / 1000))) FROM generate_series(1, 10000) n});
 evict($node);
 my $read = q{PERFORM FROM xconsume('fair', 'g', 'w', 1)};
-cmp_ok(in_new_session($node, "$read; COMMIT; $read"), '>=', 100, 'the first reads index the backlog');
+cmp_ok(in_new_session($node, "$read; COMMIT; $read"), '>=', 100, 'reads index the backlog');
 ask($node, q{SELECT xqueue('fair', 'g', '{"maxage": "1 day"}')});
 cmp_ok(in_new_session($node, $read), '<', 20, 'a new maxage does not repeat that');
 ask($node, q{SELECT xdrop('fair')});
