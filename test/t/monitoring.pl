@@ -279,7 +279,8 @@ for my $rule (@$rules)
 	is(scalar keys %names, 1 + ($metrics =~ tr/|//), 'its metrics are there')
 	  or diag($metrics);
 	ok(grep({ lc =~ s/[^\w\s-]//gr =~ s/\s/-/gr eq $section } @headings), 'it leads to a section');
-	like($manual, qr/^\| \[`$rule->{name}`\]\(\S*#\Q$section\E\) \|/m, 'and the page lists it');
+	my ($table) = $manual =~ /^### Severity `$rule->{labels}{severity}`\n(.*?)^#/ms;
+	like($table, qr/^\| \[`$rule->{name}`\]\(\S*#\Q$section\E\) \|/m, 'and the page lists it');
 }
 
 $open->query_safe('ROLLBACK');
