@@ -37,6 +37,19 @@ async function stage() {
 	await tick('daily', { cron: '0 3 * * *', timeZone: 'Europe/Berlin' });
 }
 
+// The whole first queue is on a phone's first screen, less the browser's own bars.
+async function checkPhone(page, save) {
+	const before = page.viewportSize();
+	const phone = { width: 390, height: 664 };
+
+	await page.setViewportSize(phone);
+	await save('queues-phone');
+	const { y, height } = await page.locator('tbody tr').first().boundingBox();
+
+	assert.ok(y + height <= phone.height, `the first queue ends at ${y + height} px`);
+	await page.setViewportSize(before);
+}
+
 async function run(browser) {
 	await stage();
 	const [site, watcher] = await Promise.all([{}, { PGUSER: 'watcher' }]
@@ -70,9 +83,13 @@ async function run(browser) {
 	await save('queues');
 	assert.deepEqual(await page.locator('tr:has(.badge.bad) .name').allInnerTexts(),
 		['payments / g', 'imports / g']);
+	await shows(/payments \/ g\s+critical: failing/);
+	assert.equal(await page.locator('.message.bad').count(), 0);
+	await checkPhone(page, save);
 	await follow('payments / g');
 	await save('outage');
 	await shows(/No job has finished for 15min[^]*Oldest job\s+15 min\s+waits for a retry/);
+	await shows(/Jobs\s+Latest failures from\s+To/);
 	await follow('paymnets');
 	await save('undeclared');
 	await shows(/248 entries/);

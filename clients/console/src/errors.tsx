@@ -32,8 +32,8 @@ export async function errorsCard({ db }: Request, queue: Queue, writable: boolea
 		<Card title="Errors by cause">
 			{!rows ? <Empty title="Counting took too long, or is not permitted" />
 				: rows.length > 0 && <Table
-				columns={[['Cause', 'wide'], ['State', 'time'], ['Jobs', 'n'], ['First', 'time'],
-					['Last', 'time'], ['', 'end']]}
+				columns={[['Cause', 'wide'], ['State', 'time'], ['Jobs', 'n'],
+					['Latest failures from', 'time'], ['To', 'time'], ['', 'end']]}
 				rows={rows.map(({ state, cause, jobs, first, last }) => [
 					<a href={link('/jobs', { stream, grp, state, cause })}>
 						{cause || 'No reason given'}

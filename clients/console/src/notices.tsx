@@ -9,7 +9,7 @@ const MAX_NAMES = 5;
 /** A line with the first few items.  `all` is the address of a page that has the rest. */
 const Line: FC<{ title: string; tone: string; items: Child[]; total: number; all: string }> = (p) =>
 	p.total === 0 ? null : (
-		<p class={`message ${p.tone}`}>
+		<p class={`message quiet ${p.tone}`}>
 			<strong>{p.title}:</strong>
 			{p.items.map((item, i) => <>{i > 0 ? ', ' : ' '}{item}</>)}
 			{p.total > p.items.length &&
@@ -31,7 +31,7 @@ async function lines({ db, params: { name } }: Request): Promise<Child> {
 	name ?? '', schedules.map(({ state }) => state));
 
 	return <>
-		<Line title="Overdue schedules" tone="bad" total={overdue.length}
+		<Line title="Overdue schedules" tone="warn" total={overdue.length}
 			all={link('/schedules', { name })} items={overdue.slice(0, MAX_NAMES).map((each) => <>
 				<a href={link('/schedules', { name: each.state })}>
 					<bdi>{each.stream}</bdi> / <bdi>{each.name}</bdi>
@@ -50,7 +50,7 @@ export async function notices(request: Request): Promise<Child> {
 	const { db } = request;
 
 	return await db.attempt(/^(22...|XX001)$/, () => db.optional(() => lines(request))) ?? (
-		<p class="message warn">
+		<p class="message quiet warn">
 			<a href="/schedules">Schedules</a> and streams without a group could not be checked.
 		</p>
 	);

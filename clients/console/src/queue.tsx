@@ -115,7 +115,7 @@ function pauseText({ resumes }: Queue, now: number): string {
 }
 
 export const Status: FC<{ of: Details }> = ({ of }) => <>
-	<Badge tone={TONES[statusOf(of)]}>{of.reason ?? statusOf(of)}</Badge>
+	<Badge tone={TONES[statusOf(of)]}>{statusOf(of)}{of.reason && `: ${of.reason}`}</Badge>
 	{of.detail && <small class="detail">{of.detail}</small>}
 </>;
 

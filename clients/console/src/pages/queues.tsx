@@ -61,7 +61,7 @@ async function tiles({ db }: Request, queues: Counts[]): Promise<Child> {
 	const alarm = queues.some((queue) => Number(queue.dead) > 0) ? 'alarm' : undefined;
 
 	return (
-		<dl class="tiles">
+		<dl class="tiles totals">
 			<Tile label="Waiting" value={total(queues, 'waiting')}>not yet tried</Tile>
 			<Tile label="Active" value={total(queues, 'active')}>being processed</Tile>
 			<Tile label="Retrying" value={total(queues, 'retrying')}>have failed</Tile>

@@ -24,7 +24,7 @@ const Status: FC<{ schedule: Schedule; now: number }> = ({ schedule, now }) => {
 
 	if (next && !overdue) return <Badge tone="good">ok</Badge>;
 	return <>
-		<Badge tone={overdue ? 'bad' : 'plain'}>{overdue ? 'overdue' : 'unknown'}</Badge>
+		<Badge tone={overdue ? 'warn' : 'plain'}>{overdue ? 'overdue' : 'unknown'}</Badge>
 		{definition === null ? <small class="detail">Your role cannot read its state.</small> : (
 			<small class="detail">
 				{overdue ? 'No process runs it, or adding its job fails.'
