@@ -7,10 +7,7 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
-my ($sharedir) = run_command([ 'pg_config', '--sharedir' ]);
-my $has_cron = -f "$sharedir/extension/pg_cron.control";
-my $node = stream_node('streams',
-	conf => $has_cron ? "shared_preload_libraries = 'stream, pg_cron'\n" : '');
+my $node = stream_node('streams');
 
 sub ask { return $node->safe_psql('postgres', "SET ROLE app;\n$_[0]") }
 
@@ -38,19 +35,6 @@ is($errors, '', 'the walkthrough needs no further privilege');
 my $newest = ask(q{SELECT stream.xtail('parcels')});
 
 like($output, qr/with payload "$newest"/, 'the notification has the newest id');
-
-SKIP:
-{
-	skip 'the server has no pg_cron', 1 unless $has_cron;
-	$node->safe_psql('postgres', 'CREATE EXTENSION pg_cron');
-	ask(qq{SELECT stream.xclaim('parcels', 'couriers', 'van-1', '0', '$newest', idle => '6 min')});
-
-	# Runs the command here instead of waiting a minute; groups_cron.pl lets pg_cron run it.
-	my ($schedule) = recipe('Reclaim entries automatically', 'pgsql');
-
-	like($node->safe_psql('postgres', "BEGIN; $schedule SELECT command FROM cron.job \\gexec"),
-		qr/^\(parcels,couriers,1,0\)$/m, 'the scheduled command releases a timed-out entry');
-}
 
 ask((recipe('An exact copy of the old row', 'sql'))[0]);
 is( ask(<<'SQL'), 0, 'the trigger function keeps both rows exact');

@@ -87,6 +87,10 @@ on($_, manual('Shards') . manual('Routing with PL/Proxy') . q{
 			IF i % 9 = 0 THEN ROLLBACK; ELSE COMMIT; END IF;
 		END LOOP;
 	END $$}) for @shards;
+is(on('shard0', 'SELECT max_deliveries FROM stream.groups'), 10, 'no job blocks its key for ever');
+
+# The workers roll back on purpose, and must not wait for the default backoff.
+on($_, q{SELECT stream.xqueue('events', 'billing', '{"backoff": ["1 ms"]}')}) for @shards;
 on('router', manual('Routing with postgres_fdw') . manual('Monitoring all shards'));
 
 # --- postgres_fdw ---
