@@ -84,15 +84,12 @@ sub agree
 # The results that this release corrects: words of the changelog, a query, and both its results.
 my @corrections = (
 	[
-		'first entry of that millisecond', q{
-		SELECT FROM xadd('s', '{"n": 1}', '1000-0') a, xadd('s', '{"n": 2}', '1000-1') b;
-		SELECT FROM xgroup_create('s', 'g', to_timestamp(1));
-		SELECT min(id) FROM xreadgroup('s', 'g', 'c')}, '1000-1', '1000-0'
-	],
-	[
-		'the type that the pattern asks for', q{
-		SELECT FROM xadd('s', '{"amount": 12.5}');
-		SELECT count(*) FROM xrange('s') WHERE fields @> '{"amount": 12.5}'}, 0, 1
+		'is NULL without SELECT or UPDATE', q{
+		SELECT FROM xadd('s', '{"n": 1}', '1-0') a, xgroup_declare('s', 'g') b;
+		SELECT FROM xreadgroup('s', 'g', 'c');
+		SELECT FROM xnack('s', 'g', 'FAIL', '1-0', reason => 'private');
+		SET ROLE pg_monitor;
+		SELECT count(*), count(reason) FROM pending}, '1|1', '1|0'
 	]);
 
 for my $correction (@corrections)

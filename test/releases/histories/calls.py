@@ -144,10 +144,9 @@ class History:
             "SELECT id, deliveries, error FROM xjobs(%(s)s, %(g)s, 'dead')"), id=self.id(), g=group)
 
     def sql_search(self, _group, _consumer):
-        """Searches all entries for a string, and the packed ones for other types too."""
-        # corrected: the type that the pattern asks for
+        """Searches all entries for a string, and for a value of another type."""
         self.sql("""SELECT count(*) FILTER (WHERE fields @> %(string)s),
-                        count(*) FILTER (WHERE fields @> %(typed)s AND fields->>'$json' <> '')
+                        count(*) FILTER (WHERE fields @> %(typed)s)
                     FROM xrange(%(s)s)""",
                  string=json.dumps(self.pick({'text': self.pick(*TEXTS)}, {'p': '1'}, {})),
                  typed=json.dumps(self.pick({'p': self.pick(*PRIORITIES)},
