@@ -73,6 +73,7 @@ BEGIN
     SELECT count(*) > 0,
         differ || array_agg(t) FILTER (WHERE NOT ROW(v)::record *= ROW(t)::text::plain)
     INTO some_valid, differ FROM shortcuts WHERE id = ANY (valid);
+    differ := differ[:3];
     DROP FOREIGN TABLE shortcuts;
     DROP TYPE plain;
 END $f$;
