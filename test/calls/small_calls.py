@@ -226,12 +226,12 @@ WHERE attrelid = c.oid AND relnamespace = 'stream'::regnamespace AND relkind = '
 
 def all_calls(run: Run) -> dict[str, Call]:
     """Adds each view, whole and for q alone.  Fails if a routine has neither call nor reason."""
-    calls = dict(CALLS)
+    calls = {}
     for view in run(VIEWS).split():
         calls[f"view.{view}"] = Call(f"SELECT count(v.*) FROM stream.{view} v")
     for view in run(f"{VIEWS} AND attname = 'stream'").split():
         calls[f"view.{view}.q"] = Call(f"SELECT * FROM stream.{view} WHERE stream = 'q' LIMIT 1")
-    calls |= CHECKPOINTS
+    calls |= CALLS | CHECKPOINTS        # the last ones tidy up what the others are to meet
     uncalled = set(run(ROUTINES).split()) - {name.partition(".")[0] for name in calls}
     if wrong := uncalled ^ set(" ".join(LEFT_OUT.values()).split()):
         raise SystemExit(f"small_calls.py needs either a call or a reason for {sorted(wrong)}")
