@@ -103,7 +103,7 @@ def until_true(sql):
 
 
 def commit_without_the_standby():
-    """The four tasks wait.  test/t/workers.pl checks that a long outage leaks no connections."""
+    """The four tasks wait.  test/t/workers_standby.pl checks for leaked connections."""
     print("# stop the standby", flush=True)
     until_true("count(*) = 0 FROM pg_stat_replication")
     os.remove("gate0")
