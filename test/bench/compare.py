@@ -8,6 +8,7 @@ import cluster
 import costs
 import dashboards
 import finding
+import growth
 import handlers
 import libraries
 import repairs
@@ -40,6 +41,7 @@ TIMED = {"batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
          "standby_wakeup": standby.wakeup, "standby_promotion": standby.promotion,
          "handler_start": handlers.start, "handler_memory": handlers.memory,
          "history": dashboards.history}
+GROWTH = {f"growth_{dimension}": dimension for dimension in growth.DIMENSIONS}
 # Short names for the rows that measure one kind of work.
 ALIASES = {"million": ["add_jsonb1000"], "range": ["xrange"], "groups": ["batches", "peers"],
            "loop": ["worker", "worker_*"], "held": ["steady", "cliff_old_snapshot"],
@@ -76,11 +78,12 @@ def main(patterns: list[str]) -> int:
         for suite, members in SUITES.items():
             print(f"{suite}:", *(cost.name for cost in members))
         print("timed:", *TIMED)
+        print("growth:", *GROWTH)
         for alias, rows in ALIASES.items():
             print(f"{alias}:", *rows)
         return 0
     patterns = [row for pattern in patterns for row in ALIASES.get(pattern, [pattern])]
-    known = ["timed", *TIMED, *SUITES,
+    known = ["timed", *TIMED, "growth", *GROWTH, *SUITES,
              *(cost.name for members in SUITES.values() for cost in members)]
     for pattern in patterns:
         if not any(fnmatch(name, pattern) for name in known):
@@ -94,6 +97,7 @@ def main(patterns: list[str]) -> int:
         if selected := [cost for cost in members if chosen(suite, cost.name)]:
             print(f"\n{suite:22}{'stream':>11}{'peer':>11}{'ratio':>16} target")
             missed += sum(not report(cost) for cost in selected)
+    missed += sum(growth.growth(GROWTH[name]) for name in GROWTH if chosen("growth", name))
     for name, workload in TIMED.items():
         if chosen("timed", name):
             workload()

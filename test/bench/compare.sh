@@ -18,4 +18,4 @@ trap 'wipe_dir compare' EXIT
 
 export RUN PG_CONFIG SERVER_USER
 "$ROOT/test/bench/create-cluster.sh" "$RUN"
-/usr/bin/python3 -B -u "$ROOT/test/bench/compare.py" "$@"
+PYTHONPATH=$ROOT/test/calls /usr/bin/python3 -B -u "$ROOT/test/bench/compare.py" "$@"

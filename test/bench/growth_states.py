@@ -1,0 +1,72 @@
+"""The dimensions along which growth.py enlarges a queue, and the calls that may notice."""
+
+from fnmatch import fnmatch
+
+from small_calls import options
+
+APPEND = "SELECT xadd('q', payload())"
+EACH = "FROM generate_series(1, :n) i"
+ADD = f"SELECT count(xadd('q', payload())) {EACH}"
+READ = "FROM xreadgroup('q', 'g', 'other', count => :n)"
+FINISH = "SELECT count(*) FROM xconsume('q', 'g', 'other', :n)"
+FAIL = f"SELECT xnack('q', 'g', 'FAIL', array_agg(id), reason => 'failed') {READ}"
+TENANTS = f"SELECT count(xadd('q', payload(i + 10))) {EACH}"
+QUEUES = f"SELECT xqueue('q' || i, 'g'), xadd('q' || i, now() - interval '1h', payload()) {EACH}"
+
+# The smaller size, and the statements that build :n items.  Ten times 4,000 entries take 8 MB,
+# which is twice a session's cache of segment rows.
+DIMENSIONS = {
+    "finished": (4000, ADD, FINISH),
+    "waiting": (4000, ADD),
+    "gaps": (200, options('"priority_key": "k"'),
+             "SELECT count(xadd('q', payload(5 * least(i % 40, 1)))) "
+             "FROM generate_series(1, 40 * :n) i", FINISH),
+    "pending": (4000, ADD, f"SELECT count(*) {READ}"),
+    "retrying": (4000, ADD, FAIL),
+    "delayed": (2000, f"SELECT count(xadd('q', payload(), delay => '1 day')) {EACH}"),
+    "dead": (2500, ADD, FAIL.replace("FAIL", "FATAL"), "SELECT xreclaim('q', 'g', count => :n)"),
+    "tombstones": (2000, ADD, ADD, "CALL fold()", """SELECT xdel('q', array_agg(id))
+        FROM xrange('q') WITH ORDINALITY WHERE ordinality % 2 = 0"""),
+    "keys": (1000, "SELECT xcfgset('q', idmp_duration => '1 hour', idmp_maxsize => :n)",
+             f"SELECT count(xadd('q', payload(), producer => 'p', iid => i::text)) {EACH}"),
+    "job_keys": (2000, "SELECT xcfgset('q', idmp_duration => '1 hour')",
+                 f"SELECT count(xadd_once('q', payload(), i::text)) {EACH}"),
+    "consumers": (200, *[ADD] * 10,
+                  f"SELECT count(*) {EACH}, xreadgroup('q', 'g', 'c' || i, count => 10)"),
+    "groups": (100, f"SELECT xqueue('q', 'g' || i) {EACH}", APPEND,
+               f"SELECT count(*) {EACH}, xconsume('q', 'g' || i, 'c')"),
+    "tenants": (4000, options('"fair_key": "k"'), TENANTS),
+    "streams": (200, QUEUES),
+    "handlers": (500, QUEUES, f"SELECT xhandle('q' || i, 'g', 'handle') {EACH}"),
+}
+
+# The append that precedes each call.  A cap trims through gaps if it outruns the consumer.
+APPENDS = {"gaps": "SELECT xadd_many('q', array_fill(payload(), '{3}'), maxlen => xlen('q'))"}
+
+OF_QUEUE = " ".join(DIMENSIONS.keys() - {"streams", "handlers"})
+
+# Patterns of calls, and the dimensions in which they are linear.  docs/limits.md explains them.
+LINEAR = {
+    "xexport xdump xcopy xcheck view.memory_use view.streams*": OF_QUEUE,
+    "xcheck.all fold compact erase upkeep load": "*",
+    "view.pending* view.health*": "pending retrying consumers",
+    "view.handlers.q view.health.q view.stalled.q": "handlers",
+    "xreclaim*": "retrying",
+    "xjobs xjobs_range.delayed xdrop ximport view.delayed view.queues*": "delayed",
+    "*.dead xredrive xdiscard xfailures xjob.finished view.queues* view.health*": "dead",
+    "xpending_summary xinfo_consumers xinfo_stream_full view.consumers* keep_limits": "consumers",
+    "xpending_summary xjob xjob.* xinfo_groups xinfo_stream* xgroup_setid xreclaim_all "
+    "view.* replay": "gaps",
+    "xgroup_declare xgroup_set_consumer_ttl xgroup_keys": "gaps tenants",
+    "xadd* append xcapture table.* add_due xdel* xackdel xtrim* xjob xjob.* xreplace.* "
+    "xcancel.delayed xrun.delayed xinfo_groups xinfo_stream* xsetid view.* replay": "groups",
+    "xreclaim_all keep_limits xrename view.*[!q] view.activity.q": "groups streams handlers",
+}
+
+
+def is_linear(call: str, dimension: str) -> bool:
+    def matches(name: str, patterns: str) -> bool:
+        return any(fnmatch(name, pattern) for pattern in patterns.split())
+
+    return any(matches(call, calls) and matches(dimension, dimensions)
+               for calls, dimensions in LINEAR.items())
