@@ -30,8 +30,8 @@ pg_noreturn extern void strm_assertion_failed(const char *condition, const char 
 #define APPEND(array, n, capacity)	((array)[AssertRoom(n, 1, capacity), (n)++])
 
 /*
- * Make room for `more` elements after the first n.  An array that is NULL is allocated in `context`.
- * The capacity is raised last, because the array can outlive an error under a savepoint.
+ * Make room for `more` elements after the first n.  An array that is NULL is allocated in
+ * `context`.  The capacity is raised last, because the array can outlive an error.
  */
 #define GROW_IN(context, array, n, capacity, more) \
 	do { \

@@ -11,7 +11,8 @@ use Test::More;
 my $node = primary_node('main', conf => "stream.memory = '256MB'\n");
 
 # The segment rows that the server has fetched, and those that a session has not yet reported.
-my $fetched = q{SELECT idx_tup_fetch + seq_tup_read FROM pg_stat_all_tables WHERE relname = 'shelf'};
+my $fetched = q{SELECT idx_tup_fetch + seq_tup_read
+	FROM pg_stat_all_tables WHERE relname = 'shelf'};
 my $own = q{SELECT idx_tup_fetch + seq_tup_read
 	FROM pg_stat_xact_all_tables WHERE relname = 'shelf'};
 
@@ -93,7 +94,8 @@ ask($node, q{
 	SELECT count(xadd('log', fields('n', n))) FROM generate_series(1, 100000) n});
 evict($node);
 my @producers = map { session($node) } 1 .. 20;
-my $rows = sum(map { rows_for($producers[ $_ % 20 ], q{PERFORM xadd('log', '{"n": 0}')}) } 1 .. 600);
+my $rows =
+  sum(map { rows_for($producers[ $_ % 20 ], q{PERFORM xadd('log', '{"n": 0}')}) } 1 .. 600);
 $_->quit for @producers;
 note "rows for 600 appends: $rows";
 cmp_ok($rows / 600, '<=', 0.25, 'few appends at the retention limit read a row');
@@ -163,8 +165,10 @@ ask($node, q{
 	SELECT count(*) FROM xreadgroup('mail', 'g', 'w', count => 3500);
 	SELECT xnack('mail', 'g', 'SILENT', array(SELECT id FROM xrange('mail', '-', '3499')),
 		delay => '1 day')});
-$resume = pause_at($node, 'lock-yielded', q{SELECT age > '1 year' FROM health WHERE stream = 'mail'});
-is(ask($node, q{SELECT xadd('mail', '{"n": 0}') IS NOT NULL}), 't', 'an append passes stream.health');
+$resume = pause_at($node, 'lock-yielded',
+	q{SELECT age > '1 year' FROM health WHERE stream = 'mail'});
+is(ask($node, q{SELECT xadd('mail', '{"n": 0}') IS NOT NULL}), 't',
+	'an append passes stream.health');
 is(($resume->())[0], 't', 'which then finds that job');
 
 done_testing();
