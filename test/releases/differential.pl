@@ -88,6 +88,7 @@ my @corrections = (
 		SELECT FROM xadd('s', '{"n": 1}', '1-0') a, xgroup_declare('s', 'g') b;
 		SELECT FROM xreadgroup('s', 'g', 'c');
 		SELECT FROM xnack('s', 'g', 'FAIL', '1-0', reason => 'private');
+		COMMIT AND CHAIN;
 		SET ROLE pg_monitor;
 		SELECT count(*), count(reason) FROM pending}, '1|1', '1|0'
 	]);
