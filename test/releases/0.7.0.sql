@@ -89,7 +89,8 @@ REVOKE EXECUTE ON FUNCTION xadd_json(stream.stream, jsonb), xqueue FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION xadd_json(stream.stream, jsonb), xqueue TO reader;
 CREATE VIEW answers.seven_privileges AS
     SELECT role, oid::regprocedure::text, has_function_privilege(role, oid, 'EXECUTE')
-    FROM unnest('{reader,stranger}'::text[]) role, pg_proc WHERE proname IN ('xadd_json', 'xqueue');
+    FROM unnest('{reader,stranger}'::text[]) role, pg_proc
+    WHERE proname = 'xqueue' OR (proname = 'xadd_json' AND pronargs = 2);
 
 -- A join on windows, and a summary.
 CREATE VIEW answers.seven_windows AS
