@@ -7,7 +7,7 @@ use warnings FATAL => 'all';
 use Exporter 'import';
 use PostgreSQL::Test::Utils;
 
-our @EXPORT_OK = qw(set_clock with_fake_clock);
+our @EXPORT_OK = qw(no_workers set_clock with_fake_clock);
 
 my ($library) = glob('/usr/lib/*/faketime/libfaketime.so.1');
 die 'libfaketime is missing: test/setup.sh test' unless defined $library;
@@ -26,6 +26,10 @@ sub set_clock
 	rename("$file.new", $file) or die $!;
 	return;
 }
+
+# A setting for tests of a group's progress.  A background worker can apply another session's
+# commit, and would date it by the real clock.
+sub no_workers { return "stream.max_workers = 0\n" }
 
 # Servers that the code starts use that clock.  Set it first.
 sub with_fake_clock
