@@ -3,7 +3,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use IPC::Run ();
-use NodeTest qw(primary_node ask evict);
+use NodeTest qw(primary_node ask evict session);
 use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
@@ -179,5 +179,30 @@ is(ask($node, q{SELECT xlen('orders'), count(*) FROM delayed}, 'new'),
 ask($node, q{SELECT ximport('orders', bytes) FROM saved});
 ask($node, q{SELECT ximport('orders', xexport('orders'), replace => true)});
 is(describe('postgres'), $before, 'a stream can replace itself');
+
+# --- changes between the entries and the options ---
+
+my $other = session($node);
+for (
+	[ q{xgroup_create('moving', 'new', '$')}, '55006' ],
+	[ q{xgroup_destroy('moving', 'g')}, '55006' ],
+	[ q{xgroup_destroy('moving', 'g'), xgroup_create('moving', 'new')}, '55006' ],
+	[ q{xrename('moving', 'moved'), xgroup_declare('moving', 'g')}, '55006' ],
+	[ q{xadd('moving', '{"n": 2}')}, '' ])
+{
+	my ($change, $expected) = @$_;
+
+	ask($node, q{SELECT xadd('moving', '{"n": 1}'), xgroup_create('moving', 'g')});
+	$other->query_safe('BEGIN; LOCK options');
+	my $export = background($node, q{SELECT xexport('moving')});
+	$node->poll_query_until('postgres', 'SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)')
+	  or die 'the export does not wait';
+	ask($node, "SELECT $change");
+	$other->query_safe('COMMIT');
+	my (undef, $errors) = $export->();
+	is($errors =~ /ERROR:\s+(\w+)/ ? $1 : '', $expected, "an export beside $change");
+	ask($node, q{SELECT xdrop('moving')});
+}
+$other->quit;
 
 done_testing();
