@@ -38,6 +38,10 @@ sub restart_with
 	return;
 }
 
+like(error_of(q{SELECT xcreate(n::text) FROM generate_series(1, 100000) n}),
+	qr/The largest is a stream that an open transaction has created/, 'cause: new streams');
+$node->restart;    # releases their slots
+
 # Each of these databases stays below the size that starts a checkpoint.
 query(q{CALL run(35, $$SELECT add('s', 100)$$)}, "quiet$_") for 1 .. 3;
 is(query(q{SELECT add('s', 7000)}), 7000, 'a producer gets the memory of quiet databases');
