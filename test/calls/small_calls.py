@@ -86,6 +86,7 @@ CALLS = select(f"""
     xread_bounded(ARRAY['q'], ARRAY['0'::streampos], maxsize => 1)
     xlen('q')
     xcount('q', :waiting)
+    xcount('q', :second) -- most
     xtail('q')
     xexists('q')
     xlisten('q')

@@ -102,7 +102,7 @@ cmp_ok($rows / 600, '<=', 0.25, 'few appends at the retention limit read a row')
 is(ask($node, q{SELECT xlen('log') BETWEEN 100000 AND 100099; SELECT xdrop('log')}), "t\nt",
 	'and the limit holds');
 
-# --- a trim searches only near its bound, since each probe walks the tombstones below it ---
+# --- a trim searches only near its bound ---
 
 my %lengths = (short => 4000, long => 64000, behind => 4000);
 ask($node, qq{
@@ -119,6 +119,23 @@ cmp_ok(in_new_session($node, q{PERFORM xadd('behind', '{"n": 0}')}), '<=', 6,
 	'retention does not search beyond the oldest unfinished job');
 is(ask($node, q{SELECT xlen('behind')}), 3996, 'and removes the jobs before it');
 ask($node, "SELECT xdrop('$_')") for keys %lengths;
+
+# --- searching by position does not walk the tombstones, which would take ANALYZE many minutes ---
+
+ask($node, q{
+	CREATE FOREIGN TABLE holes(n int) SERVER stream;
+	SELECT count(xadd('holes', '{"n": 1}', n || '-0')) FROM generate_series(1, 720000) n});
+evict($node);
+ask($node, q{
+	SELECT xdel('holes', array_agg((n || '-0')::streamid)) FROM generate_series(8, 720000, 8) n});
+is( ask($node, q{
+		SET statement_timeout = '1min';
+		ANALYZE holes;
+		SELECT reltuples, xcount('holes', '8001', '16000') FROM pg_class WHERE relname = 'holes';
+		SELECT xtrim('holes', 315000);
+		SELECT id FROM xrange('holes', count => 1)}),
+	"630000|7000\n315000\n360001-0", 'a sample, a count and a trim among 90,000 tombstones');
+ask($node, q{SELECT xdrop('holes')});
 
 # --- changing a stream's options keeps the index of a group's backlog ---
 

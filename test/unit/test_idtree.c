@@ -102,6 +102,43 @@ test_random(void)
 	model_close(&m);
 }
 
+/* A key weighs one less than its value, so that some weigh nothing. */
+static void
+test_weights(void)
+{
+	Model		m = {0};
+	Arena	   *a = &m.t.arena;
+
+	twin_open(&m.t, (size_t) 1 << 20);
+	for (int step = 0; step < 3000; step++)
+	{
+		int			i = (int) unit_below(NKEYS);
+		int			hi = (int) unit_between(i, NKEYS - 1);
+		IdNode	   *node = idtree_find(a, &m.tree, key_at(i));
+		uint64_t	sum = 0;
+
+		for (int k = i; k <= hi; k++)
+			sum += m.value[k] - (m.value[k] != 0);
+		CHECK_EQ(idtree_sum(a, &m.tree, key_at(i), key_at(hi)), sum);
+
+		if (node == NULL)
+			idtree_insert_weighted(a, &m.tree, key_at(i), ARENA_NORMAL)->value = m.value[i] = 1;
+		else if (unit_one_in(3))
+		{
+			CHECK_EQ(idtree_weight(a, node), m.value[i] - 1);
+			idtree_remove_weighted(a, &m.tree, key_at(i));
+			m.value[i] = 0;
+		}
+		else
+		{
+			node->value = m.value[i] = unit_between(1, 5);
+			idtree_set_weight(a, &m.tree, node, m.value[i] - 1);
+		}
+	}
+	check(&m);
+	model_close(&m);
+}
+
 /* In a full arena an insert changes nothing, unless it was charged. */
 static void
 test_charge(void)
@@ -162,7 +199,10 @@ main(void)
 {
 	unit_begin("idtree");
 	for (int i = unit_scale(5); i > 0; i--)
+	{
 		test_random();
+		test_weights();
+	}
 	test_charge();
 	test_height();
 	return unit_end();

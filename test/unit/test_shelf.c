@@ -68,7 +68,7 @@ end_deletion(Model *m, Disk *d, bool commits)
 	else if (commits)
 		CHECK(!stream_del(A(m), &m->s, open_deletion, STREAM_DEL_KEEPREF));
 	if (shelf_registered(A(m), &m->s.shelf, open_deletion))
-		idtree_remove(A(m), &m->s.shelf.removed, open_deletion);
+		idtree_remove_weighted(A(m), &m->s.shelf.removed, open_deletion);
 	open_deletion = STREAMID_MIN;
 }
 
@@ -76,7 +76,8 @@ static void
 begin_deletion(Model *m)
 {
 	open_deletion = m->item[unit_below(m->count)].id;
-	idtree_insert(A(m), &m->s.shelf.removed, open_deletion, ARENA_NORMAL)->value = NO_PART;
+	idtree_insert_weighted(A(m), &m->s.shelf.removed, open_deletion, ARENA_NORMAL)->value =
+		NO_PART;
 	model_raise_floor(m, open_deletion);
 }
 

@@ -81,6 +81,7 @@ test_corruption(void)
 	CHECK_REPORTS(&m, f->removed.nkeys, 3, "tree of ids");
 	CHECK_REPORTS(&m, f->away_marked, 0, "marks of what is away");
 	CHECK_REPORTS(&m, f->away_live, 5, "more is away");
+	CHECK_REPORTS(&m, mark->total, 7, "totals of the tombstones");
 	CHECK_REPORTS(&m, mark->key, AT(60), "marked as removed");
 	CHECK_REPORTS(&m, mark->value, MARK_LAST, "no beginning");
 	CHECK_REPORTS(&m, mark->value, 2 << 4 | MARK_FIRST, "no end");
