@@ -11,19 +11,73 @@ const pool = new Pool();
 // Handlers are passed the job's data and a function that runs a query.
 async function stream(options, retention = {}) {
 	const { add, work } = require(`${process.env.STREAM_CLIENTS}/node`);
-	const declare = () => pool.query("SELECT stream.xdeclare('jobs', $1)", [retention]);
+	const declare = () => pool.query("SELECT stream.xqueue('jobs', 'g', $1)", [retention]);
 
 	await declare();
 	return {
-		fill: () => pool.query(`SELECT count(stream.xadd('jobs', stream.pack_text($1)))
+		fill: () => pool.query(`SELECT count(stream.xadd_json('jobs', $1::text))
 			FROM generate_series(1, $2)`, [EVENT, BACKLOG]),
 		clear: () => pool.query("SELECT stream.xdrop('jobs')").then(declare),
 		add: (data) => add(pool, 'jobs', data),
 		async start(handler) {
-			const worker = work(pool, 'jobs', 'g', { ...options, policy: { retry: '1 min' } },
+			const worker = work(pool, 'jobs', 'g', { ...options, timeout: '1 minute' },
 				({ data, db }) => handler(data, (text, values) => db.query(text, values)));
 			await worker.ready;
 			return () => worker.stop();
+		},
+	};
+}
+
+// The least that a SKIP LOCKED queue can do: it has no attempts, retries or timeouts.  Each loop
+// deletes a batch and commits after its handlers.  A notification wakes one idle loop.
+async function table(concurrency, batch) {
+	const take = { name: 'take', text: `DELETE FROM job WHERE ctid = ANY(ARRAY(SELECT ctid FROM job
+		ORDER BY id LIMIT ${batch} FOR UPDATE SKIP LOCKED)) RETURNING payload` };
+	const insert = { name: 'insert',
+		text: "INSERT INTO job(payload) VALUES ($1) RETURNING pg_notify('job', '')" };
+	const listener = await pool.connect();
+	const idle = [];
+	let notifications = 0;
+
+	async function loop(handler, signal) {
+		const db = await pool.connect();
+
+		while (!signal.aborted) {
+			const seen = notifications;
+
+			await db.query('BEGIN');
+			const { rows } = await db.query(take);
+			for (const { payload } of rows) {
+				await handler(payload, (text, values) => db.query(text, values));
+			}
+			await db.query('COMMIT');
+			if (rows.length < batch && seen === notifications && !signal.aborted) {
+				await new Promise((wake) => { idle.push(wake); });
+			}
+		}
+		db.release();
+	}
+
+	listener.on('notification', () => {
+		notifications++;
+		idle.pop()?.();
+	});
+	await listener.query(`LISTEN job;
+		CREATE TABLE job(id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, payload json)`);
+	return {
+		fill: () => pool.query('INSERT INTO job(payload) SELECT $1 FROM generate_series(1, $2)',
+			[EVENT, BACKLOG]),
+		clear: () => pool.query('TRUNCATE job'),
+		add: (data) => pool.query({ ...insert, values: [data] }),
+		start(handler) {
+			const stop = new AbortController();
+			const loops = Array.from({ length: concurrency }, () => loop(handler, stop.signal));
+
+			return () => {
+				stop.abort();
+				for (const wake of idle.splice(0)) wake();
+				return Promise.all(loops);
+			};
 		},
 	};
 }
@@ -127,6 +181,9 @@ const peers = {
 	'graphile-worker': () => graphileWorker(24,
 		{ localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }),
 	'bullmq-delete': () => bullMQ(BULLMQ, true),
+	'table': () => table(1, 100),
+	'node-delete-1000': () => stream({ concurrency: 1000 }, DELETE),
+	'table-1000': () => table(4, 1000),
 	'node-insert': () => stream({ transactional: true, concurrency: 4 }),
 	'pg-boss-insert': () => pgBoss({ transactional: true, localConcurrency: 4 }),
 	'node-insert-20': () => stream({ transactional: true, concurrency: 4, batch: 20 }),
@@ -134,6 +191,7 @@ const peers = {
 	'node-delete-insert': () => stream({ transactional: true, concurrency: 4 }, DELETE),
 	'graphile-insert': () => graphileWorker(4, {}),
 	'bullmq-insert': () => bullMQ([4, 10], true),
+	'table-insert': () => table(4, 1),
 };
 const name = process.argv[2];
 

@@ -15,6 +15,7 @@ from pg_stream_worker import Worker, add
 SECONDS = float(os.environ["SECONDS_EACH"])
 BACKLOG = int(os.environ["BACKLOG"])
 EVENT = json.loads(os.environ["EVENT"])
+DECLARE = "SELECT stream.xqueue('jobs', 'g')"
 
 
 @contextlib.contextmanager
@@ -27,7 +28,7 @@ def working(record):
         record(time.perf_counter())
 
     worker = Worker()
-    worker.handler("jobs", "g", concurrency=100, policy={"retry": "1 min"})(
+    worker.handler("jobs", "g", concurrency=100, timeout="1 minute")(
         in_loop if sys.argv[1] == "asyncio" else in_thread)
     thread = threading.Thread(target=worker.run)
     thread.start()
@@ -37,7 +38,8 @@ def working(record):
 
 
 def rate(db):
-    db.execute("""SELECT count(stream.xadd('jobs', stream.pack_text(%s::json)))
+    db.execute(DECLARE)
+    db.execute("""SELECT count(stream.xadd_json('jobs', %s::text))
         FROM generate_series(1, %s::int)""", [json.dumps(EVENT), BACKLOG])
     times = []
     with working(times.append):
@@ -48,6 +50,7 @@ def rate(db):
 
 
 def latencies(db):
+    db.execute(DECLARE)
     arrivals, times = queue.SimpleQueue(), []
     with working(arrivals.put):
         end = time.perf_counter() + SECONDS / 2

@@ -1,8 +1,8 @@
 #!/bin/bash
-# Measures the worker libraries beside pg-boss, graphile-worker and BullMQ on PostgreSQL, in a
-# private copy of the server: jobs per second from a backlog, and the latency from adding a job to
-# the end of its handler.
-# workers.js describes the Node workers.  pg-boss asks for Node.js 22.12.
+# Measures the worker libraries beside pg-boss, graphile-worker, BullMQ on PostgreSQL and a plain
+# table queue, in a private copy of the server: jobs per second from a backlog, and the latency from
+# adding a job to the end of its handler.
+# workers.js describes the Node workers.  The peers ask for Node.js 22.18.
 #
 #	SECONDS_EACH=5		how long the rate is measured; the latency takes half as long
 #	BACKLOG=n			jobs in the queue, by default 25000 for each second, or 5000 if they insert
@@ -19,12 +19,12 @@ source "$(dirname "$0")/../lib.sh"
 export SECONDS_EACH=${SECONDS_EACH:-5}
 ROUNDS=${ROUNDS:-3}
 PEERS=${PEERS:-node asyncio threads pg-boss bullmq node-delete graphile-worker bullmq-delete \
-	node-insert pg-boss-insert node-insert-20 pg-boss-insert-20 node-delete-insert graphile-insert \
-	bullmq-insert recovery}
+	table node-delete-1000 table-1000 node-insert pg-boss-insert node-insert-20 pg-boss-insert-20 \
+	node-delete-insert graphile-insert bullmq-insert table-insert recovery}
 recovery=
 [[ $PEERS != *recovery* ]] || recovery=yes
 PEERS=${PEERS/recovery/}
-packages=(pg@8.13.1 pg-boss@12.40.0 graphile-worker@0.17.3 bullmq@6.9.0)
+packages=(pg@8.23.1 pg-boss@12.40.0 graphile-worker@0.18.0 bullmq@6.9.0)
 modules=$BUILD/bench-node
 
 "$ROOT/clients/build.sh" node python
