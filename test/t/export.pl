@@ -180,7 +180,7 @@ ask($node, q{SELECT ximport('orders', bytes) FROM saved});
 ask($node, q{SELECT ximport('orders', xexport('orders'), replace => true)});
 is(describe('postgres'), $before, 'a stream can replace itself');
 
-# --- changes between the entries and the options ---
+# --- changes before the export reads the options, or the delayed entries ---
 
 my $other = session($node);
 for (
@@ -188,19 +188,22 @@ for (
 	[ q{xgroup_destroy('moving', 'g')}, '55006' ],
 	[ q{xgroup_destroy('moving', 'g'), xgroup_create('moving', 'new')}, '55006' ],
 	[ q{xrename('moving', 'moved'), xgroup_declare('moving', 'g')}, '55006' ],
+	[ q{xgroup_create('moving', 'late')}, '55006', 'delayed' ],
+	[ q{xgroup_destroy('moving', 'g')}, '55006', 'delayed' ],
 	[ q{xadd('moving', '{"n": 2}')}, '' ])
 {
-	my ($change, $expected) = @$_;
+	my ($change, $expected, $view) = @$_;
 
+	$view //= 'options';
 	ask($node, q{SELECT xadd('moving', '{"n": 1}'), xgroup_create('moving', 'g')});
-	$other->query_safe('BEGIN; LOCK options');
+	$other->query_safe("BEGIN; LOCK $view");
 	my $export = background($node, q{SELECT xexport('moving')});
 	$node->poll_query_until('postgres', 'SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)')
 	  or die 'the export does not wait';
 	ask($node, "SELECT $change");
 	$other->query_safe('COMMIT');
 	my (undef, $errors) = $export->();
-	is($errors =~ /ERROR:\s+(\w+)/ ? $1 : '', $expected, "an export beside $change");
+	is($errors =~ /ERROR:\s+(\w+)/ ? $1 : '', $expected, "an export at $view beside $change");
 	ask($node, q{SELECT xdrop('moving')});
 }
 $other->quit;
