@@ -16,6 +16,7 @@ given --pgdata, killed processes in between.  Meanwhile and at the end:
 Threads draw from --seed, but their interleaving is the machine's.
 """
 import argparse
+import collections
 import glob
 import os
 import pwd
@@ -32,6 +33,7 @@ import psycopg2
 ADDED = ["j0", "j1"]            # adds with automatic ids
 EXPLICIT = "e0"                 # adds with ids of the caller
 DELETED = ["d0", "d1"]          # adds, deletions; in d1 also trims
+OVERLAPPED = "d2"               # like d1, but transactions also begin while a trim waits
 NAMED = ["n0", "n1", "n2"]      # made, renamed and dropped
 BIG = "big"                     # large values, maxlen
 
@@ -67,6 +69,9 @@ class Shared:
         self.lock = threading.Lock()
         self.counts = {}
         self.crashing = threading.Event()
+        self.trims = collections.Counter()      # running xtrim calls, by stream
+        self.trims_changed = threading.Condition()
+        self.xdel_ids = collections.defaultdict(set)    # by stream, committed or not
 
     def stopped(self):
         return bool(self.failures) or time.time() > self.deadline
@@ -176,6 +181,9 @@ class Writer(Worker):
         if self.r.random() < 0.3:
             self.cur.execute("SET statement_timeout = '%dms'" % self.r.choice([5, 50, 300]))
 
+    def begin(self):
+        self.sql("BEGIN" + (" ISOLATION LEVEL REPEATABLE READ" if self.r.random() < self.repeatable else ""))
+
     def turn(self):
         r = self.r
         self.done = []          # what this transaction has done so far
@@ -185,7 +193,7 @@ class Writer(Worker):
             self.committed()
             self.nap()
             return
-        self.sql("BEGIN" + (" ISOLATION LEVEL REPEATABLE READ" if r.random() < self.repeatable else ""))
+        self.begin()
         for _ in range(r.choice([1, 1, 2, 3, 8])):
             k = r.random()
             if k < 0.2:
@@ -265,10 +273,31 @@ class Deleter(Writer):
     written, and a timeout may come between."""
 
     single = 0
+    keys = DELETED
+
+    def begin(self):
+        """Get the transaction id while no trim runs, so that every trim's count is exact.
+
+        A trim does not count the entries that a later transaction is deleting, even if that
+        one rolls back."""
+        super().begin()
+        with self.s.trims_changed:
+            self.s.trims_changed.wait_for(lambda: not any(self.s.trims[key] for key in self.keys))
+            self.sql("SELECT pg_current_xact_id()")
+
+    def trim(self, key, text, params):
+        with self.s.trims_changed:
+            self.s.trims[key] += 1
+        try:
+            return self.one(text, params)[0]
+        finally:
+            with self.s.trims_changed:
+                self.s.trims[key] -= 1
+                self.s.trims_changed.notify_all()
 
     def operation(self):
         r = self.r
-        key = r.choice(DELETED)
+        key = r.choice(self.keys)
         k = r.random()
         if k < 0.35:
             self.sql("WITH a AS MATERIALIZED (SELECT stream.xadd_many(%s, array(SELECT stream.fields('v', g::text) FROM generate_series(1, %s) g)) id) "
@@ -278,15 +307,24 @@ class Deleter(Writer):
             ids = [row[0] for row in self.sql("SELECT id::text FROM stream.xrange(%s, count => 6)", (key,))]
             r.shuffle(ids)
             for i in ids[:r.choice([1, 1, 2, 4])]:
+                with self.s.lock:
+                    self.s.xdel_ids[key].add(i)
                 n = self.one("SELECT stream.xdel(%s, %s)", (key, i))[0]
                 self.sql("INSERT INTO mc_result VALUES (%s, %s, %s)", (key, i, n))
         else:
-            n = self.one("SELECT stream.xtrim(%s, maxlen => %s)", (key, r.choice([0, 5, 50, 500])))[0] if r.random() < 0.6 else \
-                self.one("SELECT stream.xtrim(%s, minid => (SELECT id FROM stream.xrange(%s, count => 20) ORDER BY id DESC LIMIT 1))", (key, key))[0] \
+            n = self.trim(key, "SELECT stream.xtrim(%s, maxlen => %s)", (key, r.choice([0, 5, 50, 500]))) if r.random() < 0.6 else \
+                self.trim(key, "SELECT stream.xtrim(%s, minid => (SELECT id FROM stream.xrange(%s, count => 20) ORDER BY id DESC LIMIT 1))", (key, key)) \
                 if self.one("SELECT stream.xlen(%s)", (key,))[0] > 0 else 0
             self.sql("INSERT INTO mc_result VALUES (%s, NULL, %s)", (key, n))
 
     allowed = Writer.allowed + ("22023",)   # minid of a stream that is empty by now
+
+
+class OverlappingDeleter(Deleter):
+    """Begins at any time, so a trim may not count an entry whose deletion rolls back."""
+
+    keys = [OVERLAPPED]
+    begin = Writer.begin
 
 
 class Namer(Writer):
@@ -515,6 +553,13 @@ class Final:
         self.cur.execute(sql, params)
         return self.cur.fetchall()
 
+    def trimmed_despite_xdel(self, shared, key):
+        """How many entries are gone that xdel was called for, though no xdel removed them."""
+        return len(self.rows("SELECT id FROM mc_log WHERE key = %s AND id::text = ANY (%s) "
+                             "EXCEPT SELECT id FROM mc_result WHERE key = %s AND n = 1 "
+                             "EXCEPT SELECT id FROM stream.xrange(%s)",
+                             (key, list(shared.xdel_ids[key]), key, key)))
+
     def check(self, shared, cursors):
         acked = {}
         for table, key, i, v in shared.acked:
@@ -532,11 +577,12 @@ class Final:
             if stream and self.rows("SELECT stream.xlen(%s), stream.xtail(%s)::text >= %s, (stream.xinfo_stream(%s) ->> 'entries-added')::bigint",
                                     (key, key, stream[-1][0], key))[0] != (len(stream), True, len(stream)):
                 raise Failure("%s: counters" % key)
-        for key in DELETED:
+        for key in DELETED + [OVERLAPPED]:
             adds = self.rows("SELECT count(*) FROM mc_log WHERE key = %s", (key,))[0][0]
             removed = self.rows("SELECT coalesce(sum(n), 0)::bigint FROM mc_result WHERE key = %s", (key,))[0][0]
             length = self.rows("SELECT stream.xlen(%s)", (key,))[0][0]
-            if adds - removed != length:
+            may_omit = self.trimmed_despite_xdel(shared, key) if key == OVERLAPPED else 0
+            if not 0 <= adds - removed - length <= may_omit:
                 raise Failure("%s: %d added, %d removed, %d there" % (key, adds, removed, length))
             twice = self.rows("SELECT id::text, sum(n) FROM mc_result WHERE key = %s AND id IS NOT NULL GROUP BY id HAVING sum(n) > 1", (key,))
             if twice:
@@ -584,16 +630,17 @@ def main():
     final.cur.execute(SETUP)
     if args.tiny:
         final.cur.execute("SET stream.node_max_entries = 3; SET stream.node_max_bytes = 200")
-    for key in ADDED + [EXPLICIT, BIG] + DELETED + NAMED:
+    for key in ADDED + [EXPLICIT, OVERLAPPED, BIG] + DELETED + NAMED:
         final.cur.execute("SELECT stream.xdrop(%s)", (key,))
-    for key in ADDED + [EXPLICIT] + DELETED:
+    for key in ADDED + [EXPLICIT, OVERLAPPED] + DELETED:
         final.cur.execute("SELECT stream.xcreate(%s)", (key,))
     final.conn.close()
 
     shared = Shared(args)
     cursors = [Cursor(shared, k, key) for k, key in enumerate(ADDED + [EXPLICIT])]
     workers = cursors + [w(shared, k) for w, n in
-                         ((Adder, 5), (Deleter, 3), (Namer, 4), (Bigger, 1), (Joiner, 2), (Tail, 1), (Chaos, 1)) for k in range(n)]
+                         ((Adder, 5), (Deleter, 3), (OverlappingDeleter, 3), (Namer, 4),
+                          (Bigger, 1), (Joiner, 2), (Tail, 1), (Chaos, 1)) for k in range(n)]
     if args.only:
         workers = [w for w in workers if type(w).__name__ in args.only.split(",")]
     for w in workers:
