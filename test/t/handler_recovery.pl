@@ -124,22 +124,39 @@ is(sql('SELECT count(*) FROM parent'), 1001, 'SET CONSTRAINTS does not reach the
 
 # --- the postmaster's death ---
 
-# Each job adds the next, so neither process ever waits.
+# Each job adds the next, so neither process ever waits for a job.
 sql(<<'SQL');
 CREATE FUNCTION endless(j job) RETURNS void LANGUAGE sql AS
 	'SELECT xadd(j.stream, j.fields, maxlen => 10)';
 SELECT xgroup_declare('called', 'g'), xadd('called', '{"n": 1}');
 SQL
 start('endless', 2, '{}');
-my $caller = background($node, q{CALL work('called', 'g', 'endless')});
-my $leaders = q{SELECT pid FROM pg_stat_activity WHERE query ~ '^(CALL work|public.endless)'};
 
-wait_for { sql(q{SELECT xlen('endless') > 5 AND xlen('called') > 5}) eq 't' } 'both loops';
-my @pids = split /\n/, $node->safe_psql('postgres', $leaders);
+# PostgreSQL exits silently from a lock wait if the postmaster is dead.  So the caller's first job
+# spins until the other processes, which could hold a lock, are gone.
+$node->safe_psql('postgres', <<'SQL');
+CREATE SEQUENCE calls;
+CREATE FUNCTION gated(j job) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM endless(j), nextval('calls');
+	WHILE pg_stat_file('gate', true) IS NULL LOOP END LOOP;
+END $$;
+SQL
+my $caller = background($node, q{CALL work('called', 'g', 'gated')});
+
+$node->poll_query_until('postgres', q{SELECT xlen('endless') > 5 AND is_called FROM calls})
+  or die 'the loops did not start';
+my @pids = split /\n/, $node->safe_psql('postgres',
+	q{SELECT pid FROM pg_stat_activity ORDER BY query ~ '^CALL work' DESC NULLS LAST});
+my (undef, @others) = @pids;
 
 $node->kill9;
-ok(eval { start_again($node) }, 'a backlog does not keep a new server from starting')
-  or kill('KILL', @pids);
+my $started = eval {
+	wait_for { !kill(0, @others) } 'the end of the other processes';
+	append_to_file($node->data_dir . '/gate', '');
+	start_again($node);
+};
+ok($started, 'a backlog does not keep a new server from starting') or kill('KILL', @pids);
 like(($caller->())[1], qr/57P01: .* postmaster has exited/, 'CALL work says why it ends');
 $node->stop;
 
