@@ -134,6 +134,12 @@ parse_list(const char *s, Node *escontext)
 	return list;
 }
 
+StreamIds *
+streamids_parse(const char *s)
+{
+	return parse_list(s, NULL);
+}
+
 PG_FUNCTION_INFO_V1(stream_streamids_in);
 Datum
 stream_streamids_in(PG_FUNCTION_ARGS)

@@ -21,4 +21,7 @@ typedef struct StreamIds
  * their order; NULL elements and empty lists add none. */
 extern StreamIds *streamids_flatten(Datum array);
 
+/* The input function, for callers in C. */
+extern StreamIds *streamids_parse(const char *s);
+
 #endif							/* STREAM_STREAMIDS_H */
