@@ -3,7 +3,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Cluster;
-use FakeClock qw(no_workers set_clock with_fake_clock);
+use FakeClock qw(set_clock with_fake_clock);
 use StreamTest;
 use Test::More;
 
@@ -11,7 +11,7 @@ my $minute = 0;
 
 # Snoozes begin and end in the middle of a minute, and the view is read at its end.
 set_clock($minute, 29);
-my $conf = "search_path = 'public, stream'\n" . no_workers();
+my $conf = "search_path = 'public, stream'\n";
 my $node = with_fake_clock(sub { stream_node('main', conf => $conf) });
 
 sub sql { return $node->safe_psql('postgres', shift) }

@@ -2,7 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
-use FakeClock qw(set_clock with_fake_clock);
+use FakeClock qw(clock_file set_clock with_fake_clock);
 use IPC::Run ();
 use JSON::PP ();
 use PostgreSQL::Test::Cluster;
@@ -28,7 +28,7 @@ unless ($ENV{CI})
 local $ENV{TZ} = 'UTC';
 set_clock(720, 30);
 my $node = with_fake_clock(sub { stream_node('console', streaming => 1) });
-local $ENV{CLOCK} = with_fake_clock(sub { $ENV{FAKETIME_TIMESTAMP_FILE} });
+local $ENV{CLOCK} = clock_file();
 
 $node->safe_psql('postgres', slurp_file("$here/shop.sql") . q{
 	CREATE ROLE oncall LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data, pg_write_all_data;

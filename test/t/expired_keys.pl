@@ -44,7 +44,7 @@ set_clock(1, 40);
 is(add_keys('other', 10), '', 'expired keys make room for another stream');
 is(sql($repeat), $id, 'a valid key still finds its entry');
 
-# Background workers do not see the stopped clock, so the rest uses the real one.
+# Background work waits for time to pass, so the rest uses the real clock.
 sql(q{SELECT xdrop('mail'), xdrop('other'); CALL fold()});
 $node->restart;
 sql(q{SET ROLE app; SELECT xdeclare('idle', '{"idmp_duration": "1s"}')});

@@ -2,13 +2,13 @@
 use strict;
 use warnings FATAL => 'all';
 
-use FakeClock qw(no_workers set_clock with_fake_clock);
+use FakeClock qw(set_clock with_fake_clock);
 use PostgreSQL::Test::Cluster;
 use StreamTest;
 use Test::More;
 
 set_clock(0, 0);
-my $node = with_fake_clock(sub { stream_node('outage', streaming => 1, conf => no_workers()) });
+my $node = with_fake_clock(sub { stream_node('outage', streaming => 1) });
 
 sub query { return $node->safe_psql('postgres', "SET search_path = public, stream; $_[0]") }
 

@@ -3,12 +3,12 @@ use strict;
 use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Cluster;
-use FakeClock qw(no_workers set_clock with_fake_clock);
+use FakeClock qw(set_clock with_fake_clock);
 use StreamTest;
 use Test::More;
 
 my $groups = $ENV{THROUGHPUT_GROUPS} // 200;
-my $conf = "search_path = 'public, stream'\nstream.memory = '256MB'\n" . no_workers();
+my $conf = "search_path = 'public, stream'\nstream.memory = '256MB'\n";
 my $minute = 0;
 
 set_clock($minute, 30);

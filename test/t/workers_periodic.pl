@@ -2,7 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
-use FakeClock qw(set_clock with_fake_clock);
+use FakeClock qw(clock_file set_clock with_fake_clock);
 use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
@@ -12,11 +12,10 @@ use Workers qw(install_clients owned_database start_program await_output end_pro
 local $ENV{TZ} = 'UTC';
 set_clock(0, 59);
 my $dir = install_clients();
-my ($node, $clock) =
-  with_fake_clock(sub { stream_node('periodic'), $ENV{FAKETIME_TIMESTAMP_FILE} });
+my $node = with_fake_clock(sub { stream_node('periodic') });
 
 my $rules = start_program(
-	{ %{ owned_database($node, 'rules') }, CLOCK => $clock, TZ => 'America/Santiago' },
+	{ %{ owned_database($node, 'rules') }, CLOCK => clock_file(), TZ => 'America/Santiago' },
 	'worker_periodic.mjs');
 check_program($rules, 'rules');
 
