@@ -11,3 +11,23 @@ CREATE FUNCTION stream.xtake_text(
 COMMENT ON FUNCTION stream.xtake_text IS
     'Acknowledges jobs and delivers the next ones as text, for the worker libraries.';
 GRANT EXECUTE ON FUNCTION stream.xtake_text TO PUBLIC;
+
+-- disk_bytes no longer reads trimmed rows, which a standby's index scans never learn to skip.
+CREATE OR REPLACE VIEW stream.streams AS
+    SELECT s.*,
+        (SELECT COALESCE(pg_catalog.sum(pg_catalog.pg_column_size(t.bytes)), 0)
+         FROM stream.state t WHERE t.stream_id = s.stream_id) +
+        (SELECT COALESCE(size, 0) + COALESCE(CASE WHEN ratio IS NOT NULL THEN
+                    (SELECT ((start - f.bytes_before)::float8 * ratio)::bigint FROM stream.shelf f
+                     WHERE f.stream_id = s.stream_id AND f.id <= s.first_id
+                     ORDER BY f.id DESC LIMIT 1) END, 0)
+         FROM (SELECT pg_catalog.sum(size) AS size, pg_catalog.min(bytes_before) AS start,
+                      (pg_catalog.sum(size) FILTER (WHERE raw IS NOT NULL))::float8 /
+                          NULLIF(pg_catalog.sum(raw)::float8, 0::float8) AS ratio
+               FROM (SELECT pg_catalog.pg_column_size(f.bytes) AS size, f.bytes_before,
+                            pg_catalog.lag(f.bytes_before) OVER (ORDER BY f.id DESC) -
+                                f.bytes_before AS raw
+                     FROM stream.shelf f WHERE f.stream_id = s.stream_id AND f.id >= s.first_id
+                     ORDER BY f.id DESC LIMIT 32) newest) sample)
+        AS disk_bytes
+    FROM stream.stream_details() s;
