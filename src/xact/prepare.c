@@ -5,16 +5,25 @@
  * After a restart, the loader must rebuild the transaction's shared state from its payload and its
  * rows in stream.catalog.  So it may work with entries and groups, create streams and replace
  * expired ones, but not otherwise drop or alter a stream or its groups.
+ *
+ * No wait of ours may be endless here.  The transaction that we wait for, directly or through a
+ * lock's queue, may be another branch of the same distributed transaction.  That commits only once
+ * we are prepared, no deadlock detector sees the cycle, and statement_timeout is off by now.
  */
 #include "postgres.h"
 
 #include "access/table.h"
 #include "access/xact.h"
 #include "common/hashfn.h"
+#include "storage/lmgr.h"
+#include "storage/proc.h"
 
 #include "store/blame.h"
+#include "store/clock.h"
 #include "xact/gops.h"
 #include "xact/prepare.h"
+
+#define MAX_WAIT_SECONDS	10
 
 static uint32 next_gid_hash;	/* stays 0 in a subscription's worker */
 static Prepared *preparing;
@@ -30,6 +39,77 @@ strm_prepare_note_gid(const char *gid)
 {
 	next_gid_hash = strm_gid_hash(gid);
 }
+
+/* --- waiting --- */
+
+static int
+wait_limit_ms(void)
+{
+	return LockTimeout > 0 ? Min(LockTimeout, MAX_WAIT_SECONDS * 1000) : MAX_WAIT_SECONDS * 1000;
+}
+
+/* The session may have set no lock_timeout at all. */
+static void
+explain_timeout(void *arg)
+{
+	if (geterrcode() == ERRCODE_LOCK_NOT_AVAILABLE)
+		errcontext("preparing changes to streams, which waits at most %d seconds for a lock",
+				   MAX_WAIT_SECONDS);
+}
+
+void
+strm_prepare_with_timeout(void (*steps) (XactEvent event))
+{
+	ErrorContextCallback context = {error_context_stack, explain_timeout};
+	int			usual = LockTimeout;
+
+	LockTimeout = wait_limit_ms();
+	PG_TRY();
+	{
+		error_context_stack = &context;
+		steps(XACT_EVENT_PRE_PREPARE);
+	}
+	PG_FINALLY();
+	{
+		LockTimeout = usual;
+	}
+	PG_END_TRY();
+}
+
+void
+strm_prepare_wait_creator(const SharedStream *ss, TransactionId xid, TimestampTz *deadline)
+{
+	TimestampTz now = strm_monotonic_time();
+	int			usual = LockTimeout;
+
+	if (*deadline == 0)
+		*deadline = TimestampTzPlusMilliseconds(now, wait_limit_ms());
+	LockTimeout = (int) Max(TimestampDifferenceMilliseconds(now, *deadline), 1);
+	PG_TRY();
+	{
+		XactLockTableWait(xid, NULL, NULL, XLTW_None);
+	}
+	PG_CATCH();
+	{
+		LockTimeout = usual;
+		if (geterrcode() != ERRCODE_LOCK_NOT_AVAILABLE)
+			PG_RE_THROW();
+		FlushErrorState();
+		/* The name cannot change while we have a part. */
+		ereport(ERROR,
+				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+				 errmsg("cannot PREPARE while another transaction is creating stream \"%.*s\"",
+						(int) ss->name_len, STRM_PTR(char, ss->name)),
+				 errdetail("Transaction %u may be a branch of the same distributed transaction.",
+						   xid),
+				 errhint("Create the stream beforehand, with stream.xdeclare() or "
+						 "stream.xqueue().")));
+	}
+	PG_END_TRY();
+	LockTimeout = usual;
+}
+
+/* --- what can be prepared --- */
 
 static void
 refuse_administration(const Pend *p)

@@ -5,12 +5,24 @@
 #ifndef STREAM_XACT_PREPARE_H
 #define STREAM_XACT_PREPARE_H
 
+#include "access/xact.h"
+
 #include "load/load_prepared.h"
 
 /* --- prepare.c: the preparing session --- */
 
 extern uint32 strm_gid_hash(const char *gid);	/* always odd */
 extern void strm_prepare_note_gid(const char *gid);
+
+/* Call steps(XACT_EVENT_PRE_PREPARE) with a limit on each wait for a lock (55P03). */
+extern void strm_prepare_with_timeout(void (*steps) (XactEvent event));
+
+/*
+ * Wait for the end of a transaction that is creating the stream (55P03).  If it rolls back, another
+ * may take its place, so all calls for one stream share *deadline, which must start as 0.
+ */
+extern void strm_prepare_wait_creator(const SharedStream *ss, TransactionId xid,
+									  TimestampTz *deadline);
 
 /* Check that the transaction can be prepared (0A000).  NULL: it leaves nothing to streams. */
 extern Prepared *strm_prepare_begin(PreparedWriter *writer);
