@@ -48,3 +48,9 @@ export function checkHandler(handler: unknown, call: string): void {
 		throw new TypeError(`the handler must be a function: ${call}`);
 	}
 }
+
+export function checkCount(name: string, value: number | undefined): void {
+	if (!Number.isInteger(value ?? 1) || (value ?? 1) < 1) {
+		throw new RangeError(`${name} must be a positive integer`);
+	}
+}

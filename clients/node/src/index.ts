@@ -3,8 +3,8 @@ export type { Duration } from './arguments';
 export type { Connection, QueryFunction } from './caller';
 export { drain, type DrainOptions } from './drain';
 export {
-	Fatal, type Job, type JobDb, type Policy, type Queues, Snooze, type TransactionalJob,
-	type WorkOptions,
+	type BatchOptions, Fatal, type Job, type JobDb, type Policy, type Queues, Snooze,
+	type TransactionalJob, type WorkOptions,
 } from './job';
 export { schedule, type Schedule, type ScheduleOptions } from './schedule';
-export { work, type Worker } from './work';
+export { work, workBatch, type Worker } from './work';
