@@ -82,7 +82,7 @@ put_job(EntrySink *sink, int key, const NodeEntry *entry, const Given *given)
 {
 	TextSink   *s = (TextSink *) sink;
 	Datum		fields = fields_buf_put(&s->fields, entry);
-	char	   *json = try_unpack_text((const StreamFields *) DatumGetPointer(fields));
+	char	   *json = try_unpack_text((const StreamFields *) DatumGetPointer(fields), true);
 	int			len = json != NULL ? (int) VARSIZE(json) - VARHDRSZ : 0;
 
 	if (s->receipt != NULL)
