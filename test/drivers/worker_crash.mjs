@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import pg from 'pg';
 import { add, addMany, work } from 'pg-stream-worker';
 import {
 	column, dead, errors, finished, pool, start, stream, test, transaction, until, value,
@@ -14,15 +15,17 @@ const CONCURRENCY = 4;
 // until all slots are busy.
 if (process.argv[2]) {
 	const { queues, policy, first } = JSON.parse(process.argv[2]);
+	const on = new pg.Pool({ application_name: 'supervised' });
 	let running = 0;
 
 	for (const [key, transactional] of queues) {
-		work(pool, key, 'g', { concurrency: CONCURRENCY, transactional, policy, onError() {} },
+		work(on, key, 'g', { concurrency: CONCURRENCY, transactional, policy, onError() {} },
 			async ({ data, attempt }) => {
 				running++;
 				assert(attempt <= (policy.max_deliveries ?? Infinity));
 				if (first) await until(() => running === CONCURRENCY * queues.length);
-				await sleep(data === 'poison' ? 20 : first ? 60_000 : 100);
+				// Not a wait: a job that takes time, so that others could overlap it.
+				await sleep(data === 'poison' ? 20 : first ? 3_600_000 : 100);
 				if (data === 'poison') process.kill(process.pid, 'SIGKILL');
 			});
 	}
@@ -30,16 +33,27 @@ if (process.argv[2]) {
 	process.exit();
 }
 
+/** Lets the visibility timeout of a dead process's jobs pass, once its statements have ended. */
+async function expireJobs(queues) {
+	await until(() => value(`SELECT count(*) = 0 FROM pg_stat_activity
+		WHERE application_name = 'supervised' AND datname = current_database()`));
+	for (const [key] of queues) {
+		await pool.query(`SELECT stream.xclaim($1, 'g', consumer, '0', id, idle => '2 h', justid => true)
+			FROM stream.xjobs($1, 'g', 'active')`, [key]);
+	}
+}
+
 /** The first queue has the poison, as its first job.  Runs workers until the condition holds. */
 async function supervise(modes, options, condition) {
 	const queues = modes.map((transactional, i) => [`${stream}.${i}`, transactional]);
-	const policy = { retry: '1s', backoff: null, ...options };
+	const policy = { retry: '1h', backoff: null, ...options };
 	let worker;
 
 	for (const [i, [key]] of queues.entries()) await addMany(pool, key, [i ? 1 : 'poison', 2, 3, 4]);
 	try {
-		await until(() => {
+		await until(async () => {
 			if (!worker?.connected) {
+				if (worker) await expireJobs(queues);
 				worker = fork(process.argv[1], [JSON.stringify({ queues, policy, first: !worker })]);
 			}
 			return value(`SELECT count(*) = ${queues.length} AND ${condition} FROM stream.queues
@@ -82,7 +96,7 @@ for (const [transactional, reason] of [[false, 'timed out'], [true, 'connection 
 			running.add(id);
 			others++;
 			await add(pool, busy, 0);
-			await sleep(100);
+			await sleep(100); // Not a wait: a job that takes time, so that others could overlap it.
 			running.delete(id);
 		});
 		await addMany(pool, stream, [1, 2, 3]);
@@ -91,7 +105,7 @@ for (const [transactional, reason] of [[false, 'timed out'], [true, 'connection 
 		await start({ transactional, concurrency: 3 }, async () => {
 			const [before, beside] = [others, running.size];
 
-			await sleep(150);
+			await sleep(150); // Not a wait: a job that takes time, so that others could overlap it.
 			company.push(beside + others - before);
 		});
 		await finished();

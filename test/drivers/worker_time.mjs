@@ -2,6 +2,10 @@
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { mock } from 'node:test';
 import pg from 'pg';
 import { add, addMany, Snooze, work } from 'pg-stream-worker';
 import {
@@ -21,6 +25,30 @@ process.on('exit', () => frozen.kill('SIGKILL'));
 
 // A test below revokes xgroup_declare, which that worker needs to start.
 await until(() => value("SELECT true FROM stream.groups WHERE stream::text = 'frozen'"));
+
+/** Loads the package again, as npm installs it for workspaces that need different versions. */
+function secondCopy() {
+	const require = createRequire(import.meta.url);
+	const folder = mkdtempSync(join(dirname(process.argv[1]), 'copy-'));
+
+	cpSync(join(dirname(require.resolve('pg-stream-worker')), '..'), folder, { recursive: true });
+	try {
+		return require(folder);
+	} finally {
+		rmSync(folder, { recursive: true });
+	}
+}
+
+const HOUR = 3_600_000;
+
+/** Runs a statement for a handler whose timeout is an hour, and fires that once it sleeps. */
+function timeOutIn(timers, db, sql) {
+	const [fire, , ...rest] = timers.mock.calls.findLast((call) => call.arguments[1] === HOUR).arguments;
+
+	void until(() => value("SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE pid = $1",
+		db.processID)).then(() => fire(...rest));
+	return db.query(sql);
+}
 
 for (const transactional of [false, true]) {
 	const mode = transactional ? 'transactional' : 'default';
@@ -56,6 +84,21 @@ for (const transactional of [false, true]) {
 		await finished();
 		assert.deepEqual([attempts, errors, await written()],
 			[Array(11).fill(1), [], transactional ? [1] : []]);
+	});
+
+	await test(`${mode}: Snooze and Fatal may come from another copy of the package`, async () => {
+		const copy = secondCopy();
+		const namesake = Object.assign(new Error('ours'), { name: 'Fatal' });
+		const attempts = { snooze: [], fatal: [], namesake: [] };
+
+		assert.notEqual(copy.Snooze, Snooze);
+		await addMany(pool, stream, Object.keys(attempts));
+		await start({ transactional, policy: { max_deliveries: 2 } }, ({ data, attempt }) => {
+			if (attempts[data].push(attempt) > 3) return;
+			throw { snooze: new copy.Snooze(1), fatal: new copy.Fatal('hopeless'), namesake }[data];
+		});
+		await finished();
+		assert.deepEqual(attempts, { snooze: [1, 1, 1, 1], fatal: [1], namesake: [1, 2] });
 	});
 
 	await test(`${mode}: a snoozed job lets others pass`, async () => {
@@ -125,30 +168,50 @@ for (const transactional of [false, true]) {
 }
 
 await test('the timeout cancels a statement, and the batch goes on', async () => {
+	const timers = mock.method(globalThis, 'setTimeout');
 	const transactions = new Set();
 
 	await addMany(pool, stream, [1, 2, 3]);
-	await start({ transactional: true, batch: 3, timeout: '1s', policy: { max_deliveries: 2 } },
+	await start({ transactional: true, batch: 3, timeout: HOUR, policy: { max_deliveries: 2 } },
 		async ({ db, data, attempt }) => {
 			const { rows } = await db.query('SELECT pg_current_xact_id() AS xid');
 
 			if (attempt === 1) transactions.add(rows[0].xid);
 			await write(db, data);
-			if (data === 2 && attempt === 1) await db.query('SELECT pg_sleep(3600)');
+			if (data === 2 && attempt === 1) await timeOutIn(timers, db, 'SELECT pg_sleep(3600)');
 		});
-	await finished();
+	await finished().finally(() => timers.mock.restore());
 	assert.deepEqual([await written(), transactions.size, errors],
-		[[1, 2, 3], 1, ['timed out after 1 s']]);
+		[[1, 2, 3], 1, ['timed out after 3600 s']]);
 });
 
 await test('a statement that ignores the cancel loses its connection', async () => {
+	const timers = mock.method(globalThis, 'setTimeout');
+
 	await add(pool, stream, 1);
-	await start({ transactional: true, timeout: 100 }, ({ db }) => db.query(`DO $$ BEGIN LOOP
+	await start({ transactional: true, timeout: HOUR }, ({ db }) => timeOutIn(timers, db, `DO $$ BEGIN LOOP
 		BEGIN PERFORM pg_sleep(3600); EXCEPTION WHEN query_canceled THEN END; END LOOP; END $$`));
-	await until(async () => (await dead())[0] === '1: connection lost');
+	await until(async () => (await dead())[0] === '1: connection lost')
+		.finally(() => timers.mock.restore());
 	// The server cannot tell that from a neighbour's crash, so the attempt is repeated alone.
-	const once = ['timed out after 0.1 s', 'a statement has not ended after its job timed out'];
+	const once = ['timed out after 3600 s', 'a statement has not ended after its job timed out'];
 	assert.deepEqual(errors, [...once, ...once]);
+});
+
+await test("a job that starts later gets its own time, not the rest of another's", async () => {
+	const lasted = [];
+
+	await add(pool, stream, 0);
+	await start({ concurrency: 2, timeout: 200 }, async ({ data, signal }) => {
+		const began = performance.now();
+		const aborted = once(signal, 'abort');
+
+		if (data < 3) await until(() => performance.now() > began + 100).then(() => add(pool, stream, data + 1));
+		await aborted;
+		lasted.push(performance.now() - began);
+	});
+	await until(() => lasted.length === 4);
+	assert(Math.min(...lasted) > 150, String(lasted));
 });
 
 await test('a worker stops once many handlers ignore their timeout', async () => {

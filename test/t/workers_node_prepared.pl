@@ -1,4 +1,5 @@
-# The Node library's prepared reads.  The tests are in test/drivers/worker_prepared.mjs.
+# The Node library's prepared reads and its guard against COMMIT, directly and behind PgBouncer.
+# The tests are in test/drivers/worker_prepared.mjs and worker_guard.mjs.
 use strict;
 use warnings FATAL => 'all';
 
@@ -14,11 +15,16 @@ my $copy = ServerCopy->new;
 
 system_or_bail('cp', "$ENV{STREAM_TREE}/test/data/stream--0.1.0.sql", $copy->extension_dir);
 
-my $node = stream_node('workers_node_prepared', install_path => $copy->install_path);
-my $env = owned_database($node, 'prepared');
+my $node = stream_node('workers_node_prepared', install_path => $copy->install_path,
+	conf => 'max_prepared_transactions = 2');
+my %env = map { ($_ => owned_database($node, $_)) } qw(prepared guard);
 my $pooler = start_pgbouncer($node->host, $node->port);
 
 install_clients();
-check_program(start_program({ %$env, POOLER => $pooler }, 'worker_prepared.mjs'), 'prepared');
+
+my %programs =
+  map { ($_ => start_program({ %{ $env{$_} }, POOLER => $pooler }, "worker_$_.mjs")) } keys %env;
+
+check_program($programs{$_}, $_) for sort keys %programs;
 
 done_testing();
