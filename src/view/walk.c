@@ -170,6 +170,9 @@ live_walk(LiveWalk *w, SharedStream *ss, Pend *p, StreamId from)
 	AssertLocked(ss);
 	w->p = p;
 	w->ss = ss;
+	/* The entries that our own trim removes may fill any number of segment rows. */
+	if (p != NULL && sid_cmp(from, p->trim_to) < 0)
+		from = p->trim_to;
 	w->first = w->from = sid_cmp(from, ss->stream.shelf.trimmed) > 0 ? from : ss->stream.shelf.trimmed;
 	w->in_node = w->drained = w->dead = false;
 	w->order_key = NULL;
