@@ -42,6 +42,12 @@ pending_copy(const Arena *a, const Pending *p, uint8_t *out, size_t cap)
 	return size;
 }
 
+size_t
+pending_copy_estimate(const Pending *p)
+{
+	return p->blocks.nkeys * BLOCK_HEAD + p->n * sizeof(Narrow);
+}
+
 /* The copy is not aligned. */
 static const uint8_t *
 next_block(const uint8_t *p, Block *b)

@@ -25,6 +25,9 @@
 /* It merges them in batches of this size. */
 #define BATCH_MARKS			THRESHOLD(10000, 11)
 
+/* The tombstones that are copied, merged or dropped in one hold of a stream's lock. */
+#define MARKS_AT_ONCE		THRESHOLD(500, 3)
+
 /* --- a group's empty gaps --- */
 
 /* Every append may search for the oldest unfinished job, so it passes at most this many. */

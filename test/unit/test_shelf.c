@@ -277,7 +277,9 @@ fold(Model *m, Disk *d, bool commits)
 	written.edition += f->cut;
 	/* no higher than what a transaction may still add */
 	shelf_trim(A(m), f, m->count > 0 && !unit_one_in(3) ? m->item[0].id : STREAMID_MIN);
-	if (f->away_live == 0 && shelf_mark_from(A(m), f, STREAMID_MIN, STREAMID_MAX, &mark))
+	while (shelf_drop_obsolete(A(m), f, STREAMID_MAX))
+		check_header(m);
+	if (shelf_mark_from(A(m), f, STREAMID_MIN, STREAMID_MAX, &mark))
 		CHECK(sid_cmp(mark.last, f->trimmed) >= 0);
 	check_header(m);
 	while ((n = next_to_save(m, bound, unit_one_in(2), &master)) != NULL && !unit_one_in(20))

@@ -370,6 +370,36 @@ test_each_node(void)
 	model_close(&m);
 }
 
+/* A trim is applied under the lock, so it leaves most tombstones to the checkpoint. */
+static void
+test_obsolete_tombstones_go_in_steps(bool evicted)
+{
+	const uint64_t marks = 3 * MARKS_AT_ONCE + 1;
+	const uint64_t last = 210 + 2 * marks;
+	Model		m;
+	Shelf	   *f = &m.s.shelf;
+
+	small_open(&m);
+	for (uint64_t seq = 201; seq <= last; seq++)
+		small_add(&m, seq);
+	small_save(&m, STREAMID_MAX, evicted ? STREAMID_MAX : STREAMID_MIN);
+	for (uint64_t i = 1; i <= marks; i++)
+		CHECK_EQ(finish(&m, 200 + 2 * i), ENG_OK);
+	CHECK_EQ(f->removed.nkeys, marks);
+
+	(void) stream_trim(A(&m), &m.s, AT(last), f->put - 1, false);
+	CHECK_EQ(stream_length(&m.s), 1);
+	CHECK_EQ(f->removed.nkeys, marks - MARKS_AT_ONCE);
+	CHECK_SOUND(stream_check(A(&m), &m.s));
+	CHECK(!shelf_drop_obsolete(A(&m), f, AT(201)));
+	CHECK(shelf_drop_obsolete(A(&m), f, STREAMID_MAX));
+	CHECK(shelf_drop_obsolete(A(&m), f, STREAMID_MAX));
+	CHECK_EQ(f->removed.nkeys, 1);
+	CHECK(!shelf_drop_obsolete(A(&m), f, STREAMID_MAX));
+	CHECK_EQ(f->removed.nkeys, 0);
+	model_close(&m);
+}
+
 int
 main(void)
 {
@@ -386,5 +416,7 @@ main(void)
 	test_lowered_to_boundaries();
 	test_gap_ending_at_last_delivered();
 	test_each_node();
+	test_obsolete_tombstones_go_in_steps(false);
+	test_obsolete_tombstones_go_in_steps(true);
 	return unit_end();
 }

@@ -1,0 +1,144 @@
+# Appends wait for whoever holds their stream's lock, so routine calls do little under it.  This
+# counts segment rows, pages of shared memory and releases of the lock.  `make bench BENCH=growth`
+# measures the time.
+use strict;
+use warnings FATAL => 'all';
+
+use NodeTest;
+use Test::More;
+
+my $node = primary_node('main', conf => "stream.memory = '256MB'\nhuge_pages = off\n");
+
+# How much a counter rises during the first statements of a session.
+sub rise_of
+{
+	my ($counter, $statements) = @_;
+	my @lines = split /\n/, ask($node, qq{
+		SELECT xlen('none');
+		BEGIN;
+		SELECT ($counter) AS before \\gset
+		$statements;
+		SELECT ($counter) - :before;
+		COMMIT});
+
+	return $lines[-1];
+}
+
+# --- the manual's trim for a stream with groups, on evicted jobs ---
+
+ask($node, q{
+	SELECT xgroup_declare('orders', 'billing');
+	SELECT count(xadd('orders', now() - interval '8 days' + n * interval '10 ms', fields('n', n)))
+	FROM generate_series(1, 40000) n;
+	SELECT count(*) FROM xconsume('orders', 'billing', 'worker', count => 40000);
+	SELECT xadd('orders', '{"n": 0}')});
+evict($node);
+my $rows = rise_of(
+	q{SELECT idx_tup_fetch + seq_tup_read FROM pg_stat_xact_all_tables WHERE relname = 'shelf'},
+	q{SELECT xtrim('orders', minid => now() - interval '7 days', refs => 'ACKED')});
+cmp_ok($rows, '<', 20, 'an ACKED trim does not read the 400 rows that it removes');
+is(ask($node, q{SELECT xlen('orders'); SELECT xdrop('orders')}), "1\nt", 'and removes them');
+
+# --- dashboards on 40 MB of checkpointed entries in memory ---
+
+ask($node, q{
+	SELECT count(xadd('sales', timestamptz '2026-01-01' + n * interval '1 s',
+		fields('amount', n, 'note', repeat('x', 380)))) FROM generate_series(1, 100000) n;
+	SELECT xdel('sales', array_agg(id)) FROM xrange('sales') WHERE (fields->>'amount')::int % 997 = 0;
+	CREATE FOREIGN TABLE sales(id streamid, at timestamptz, amount int) SERVER stream;
+	CALL fold();
+	SELECT xadd('sales', '{"amount": 0}')});
+
+my $since = q{timestamptz '2026-01-01' + interval '1000 s'};
+my $until = q{timestamptz '2026-01-01' + interval '99000 s'};
+my %statements = (
+	'planning a range' => "SELECT amount FROM sales WHERE at >= $since ORDER BY id DESC LIMIT 1",
+	'counting to the end' => "SELECT count(*) FROM sales WHERE at >= $since",
+	'counting between two times' => "SELECT xcount('sales', $since, $until)",
+	'a new group' => "SELECT xgroup_create('sales', 'g', '1-0'); COMMIT; BEGIN",
+	'a sample' => 'SET default_statistics_target = 1; ANALYZE sales',
+	'deciding an exact trim' => "SELECT xtrim('sales', 1000); ROLLBACK; BEGIN");
+
+SKIP:
+{
+	skip 'this build also walks the nodes', 1 if $ENV{SMALL_BATCH} || $ENV{SANITIZE};
+	skip 'only Linux tells which pages a process has touched', 1 if $^O ne 'linux';
+
+	my $touched = q{substring(pg_read_file('/proc/self/status') FROM 'RssShmem:\s*(\d+)')::int};
+
+	cmp_ok(rise_of($touched, q{SELECT xcheck('sales')}), '>', 35000, 'xcheck visits all nodes');
+	cmp_ok(rise_of($touched, $statements{$_}), '<', 15000, "$_ does not") for sort keys %statements;
+}
+is( ask($node, qq{
+		$statements{'counting to the end'};
+		$statements{'counting between two times'};
+		SELECT xtrim('sales', 1000);
+		SELECT min(amount) FROM sales WHERE amount > 0}),
+	"98903\n97903\n98901\n99001", 'the counts and the trim are exact');
+ask($node, q{SELECT xdrop('sales')});
+
+# --- work that goes in steps ---
+
+# Does the statement release the lock for others?  It is interrupted there.
+sub yields
+{
+	my ($statement) = @_;
+	my (undef, undef, $error) =
+	  $node->psql('postgres', "SET stream.test_point = 'error:lock-yielded'; $statement");
+
+	return $error =~ /test point "lock-yielded"/ ? 1 : 0;
+}
+
+# Deletes the entries whose n meets the condition, once they are checkpointed.
+sub fill_log
+{
+	my ($per_node, $deleted) = @_;
+
+	return ask($node, qq{
+		SELECT xdrop('log');
+		SELECT xdeclare('log', '{"node_max_entries": $per_node}');
+		SELECT count(xadd('log', fields('n', n), n || '-0')) FROM generate_series(1, 15000) n;
+		CALL fold();
+		SELECT xdel('log', array(
+			SELECT (n || '-0')::streamid FROM generate_series(1, 15000) n WHERE $deleted))});
+}
+
+my $parallel = q{
+	SET parallel_setup_cost = 0;
+	SET parallel_tuple_cost = 0;
+	SET min_parallel_table_scan_size = 0;
+	SELECT sum((fields->>'n')::int) FROM xrange('log')};
+
+fill_log(10, 'false');
+ok(yields($parallel), 'a parallel scan is split in steps');
+is(ask($node, $parallel), 15000 * 15001 / 2, 'and reads every entry once');
+
+fill_log(100, 'n = 2');
+ok(!yields('CALL fold()'), 'a small checkpoint needs no steps') unless $ENV{SMALL_BATCH};
+
+fill_log(100, 'n % 10 > 1');
+ok(yields('CALL fold()'), 'tombstones are joined in steps');
+is( ask($node, q{
+		CALL fold();
+		SELECT xlen('log'), xcount('log', '5', '14995');
+		SELECT * FROM xcheck('log')}),
+	'3000|2998', 'and the counts stay exact');
+
+# Once these are dropped, none is left to join.
+fill_log(100, 'n <= 5000');
+ok(yields('CALL fold()'), 'obsolete tombstones are dropped in steps');
+is(ask($node, q{CALL fold(); SELECT xlen('log'); SELECT * FROM xcheck('log')}),
+	10000, 'and no entry with them');
+
+# --- a large state is copied once ---
+
+ask($node, q{
+	SELECT xqueue('jobs', 'g', '{"backoff": ["1 day"]}');
+	SELECT xcfgset('jobs', idmp_duration => '1 hour');
+	SELECT count(xadd_once('jobs', fields('n', n), n::text)) FROM generate_series(1, 20000) n;
+	SELECT xnack('jobs', 'g', 'FAIL', array_agg(id), reason => 'connection refused')
+	FROM xreadgroup('jobs', 'g', 'worker', count => 20000)});
+is(ask($node, q{SET stream.test_point = 'error:fold-overflowed'; CALL fold(); SELECT 'done'}),
+	'done', 'the first copy of keys, pending entries and reasons fits its buffer');
+
+done_testing();
