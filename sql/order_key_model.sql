@@ -14,6 +14,8 @@ CREATE PROCEDURE model_add(n int, keys int) LANGUAGE sql AS $$
 -- After a rollback a read may be shorter than requested, but it must not skip anything.
 CREATE PROCEDURE model_read(n int, exact bool) LANGUAGE plpgsql AS $$
 DECLARE
+	-- A read may pass a key whose last acknowledgement is not applied yet.  xpending waits for that.
+	pending bigint := (SELECT count(*) FROM xpending('s', 'g', count => 1));
 	got streamid[] := ARRAY(SELECT id FROM xreadgroup('s', 'g', 'c', count => n));
 	expected streamid[] := ARRAY(
 		SELECT id FROM (SELECT *, rank() OVER (PARTITION BY lane ORDER BY id) FROM model) m
