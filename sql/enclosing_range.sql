@@ -68,6 +68,24 @@ SELECT s.*, condition FROM unnest(ARRAY[
     $$(at, k) < ($1, '1')$$,
     $$(k, at) < ('1', $1)$$]) condition, scanned(condition) s;
 
+-- Beside another condition, an OR uses only the bounds that no parameter can make fail.
+SELECT s.*, condition FROM unnest(ARRAY[
+    $$(k = '1' AND at = $1) OR at IN ($2, $5) OR at = ANY ($4)$$,
+    $$(k = '1' AND at < '2026-01-03') OR at < now() - interval '100 years'$$,
+    $$(k = '1' AND at >= $1 AND at < $1 + '1 day') OR at = $2$$,
+    $$(k = '1' AND at = (SELECT $1)) OR at = $2$$]) condition, scanned(condition) s;
+
+CREATE FUNCTION count_in(period text) RETURNS bigint LANGUAGE sql STABLE AS $$
+    SELECT count(*) FROM enclosing
+    WHERE (period = 'last' AND at >= '2026-01-30')
+        OR (period <> 'last' AND at >= timestamptz '2026-01-30' - period::interval) $$;
+SELECT count_in('last'), count_in('7 days');
+
+-- The same holds for a column of another table, also at an outer level.
+SELECT period, (SELECT count(*) FROM ranged
+    WHERE (period = 'last' AND at >= day) OR (period <> 'last' AND at >= day - period::interval))
+FROM unnest('{last,7 days}'::text[]) period, unnest('{2026-01-30}'::timestamptz[]) day;
+
 -- The count of xrange applies before the condition.
 SELECT count(*) FROM xrange('enclosing', count => 150)
 WHERE id::timestamptz IN ('2026-01-02', '2026-01-03');

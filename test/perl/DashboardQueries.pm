@@ -12,7 +12,7 @@ use warnings FATAL => 'all';
 
 use Exporter 'import';
 
-our @EXPORT = qw(buckets enclosed_queries queries);
+our @EXPORT = qw(buckets enclosed_queries guarded_queries queries);
 
 my $sum = q{sum((fields->>'n')::numeric)};
 
@@ -190,6 +190,27 @@ sub nested_condition
 sub enclosed_queries
 {
 	return map { s/NESTED/nested_condition(3)/ger } split /;\n/, $enclosed;
+}
+
+# Each bound fails if it is evaluated, but the condition before it is never true.
+my @guarded_arms = split /\n/, <<'END';
+$1 > $2 AND TIME >= now() - $1::text::interval
+$1 > $2 AND id < ($3::text || 'x')::streamid
+$1 > $2 AND TIME = ANY (ARRAY[$1, now() - $1::text::interval])
+$1 > $2 AND TIME = ANY ($1::text::timestamptz[])
+$1 > $2 AND (TIME, id) > (now() - $1::text::interval, $3)
+$1 > $2 AND (TIME = $1 OR TIME < now() - $1::text::interval)
+$1 > $2 AND TIME >= (SELECT now() - k::interval FROM d LIMIT 1)
+END
+
+sub guarded_queries
+{
+	return map {
+		my $other = nested_condition(1);
+
+		("SELECT id FROM @ WHERE ($_) OR TIME >= \$2 <ORDER>",
+			"SELECT id FROM @ WHERE (TIME <= \$1 AND $other) OR (TIME >= \$1 AND $_) <ORDER>")
+	} @guarded_arms;
 }
 
 # Each call draws other buckets.

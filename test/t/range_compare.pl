@@ -140,7 +140,7 @@ sub make_case
 	my $ours = $source eq $name ? $spell->($source, pick('x.at', $time), $order)
 	  : $spell->($source, $time, '');
 	my $theirs = $spell->($copy, $time, $order);
-	my $mode = pick(qw(custom custom generic));
+	my $mode = $fixed{mode} // pick(qw(custom custom generic));
 	my $joins = pick(qw(on on off));
 	my $analyze = $fixed{analyze} ? 'on' : 'off';
 
@@ -227,6 +227,9 @@ compare($node, 'in memory', '', sample(1, source => 0), sample(1));
 compare_windows($node, 'in memory', '');
 compare($node, 'enclosing ranges', '',
 	map { make_case($_) } map { enclosed_queries() } 1 .. 40 * ($ENV{ROUNDS} // 1));
+compare($node, 'guarded bounds', '',
+	map { (make_case($_, source => 0, mode => 'generic'), make_case($_, source => 2)) }
+	  map { guarded_queries() } 1 .. 2);
 for my $name (@names)
 {
 	compare($node, "every bucket in $streams{$name}{zone}", '',
