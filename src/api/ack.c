@@ -103,6 +103,7 @@ clip_reason(NackSpec *spec)
 		s += step;
 		len -= step;
 	}
+	spec->reason_is_end = s != spec->reason;
 	spec->reason = s;
 	spec->reason_len = (uint32) len;
 }

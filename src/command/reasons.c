@@ -80,15 +80,25 @@ message_length(const char *reason, uint32 len)
 	return end >= line && memcmp(reason + end - line, CONFLICT_LINE, line) == 0 ? end - line : len;
 }
 
-/* Omitting the reason would save more, but would make the job a suspect (sched/suspects.h). */
+/*
+ * Omitting the reason would save more, but would make the job a suspect (sched/suspects.h).  This
+ * keeps the start of the message, unless that is gone already: the middle would say nothing.
+ */
 char *
-strm_short_reason(const char *reason, uint32 len, uint32 n)
+strm_short_reason(const NackSpec *spec, uint32 n)
 {
-	uint32		message = message_length(reason, len);
+	const char *reason = spec->reason;
+	int			len = (int) spec->reason_len;
+	int			message = (int) message_length(reason, len);
+	int			room = SHORT_REASON - (int) strlen(ELLIPSIS);
+	int			start = 0;
 
 	if (message <= SHORT_REASON || strm_reasons_fit(n, len))
 		return NULL;
-	return psprintf("%.*s" ELLIPSIS "%.*s",
-					pg_mbcliplen(reason, (int) message, SHORT_REASON - strlen(ELLIPSIS)), reason,
-					(int) (len - message), reason + message);
+	if (!spec->reason_is_end)
+		return psprintf("%.*s" ELLIPSIS "%.*s", pg_mbcliplen(reason, message, room), reason,
+						len - message, reason + message);
+	while (message - start > room)
+		start += pg_mblen(reason + start);
+	return psprintf(ELLIPSIS "%.*s", len - start, reason + start);
 }

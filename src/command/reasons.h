@@ -11,7 +11,7 @@
 #define CONFLICT_LINE	"\nCONTEXT: serialization failures in a row: "
 
 /* What to store instead of the reason for `n` jobs that will be retried.  NULL: all of it fits. */
-extern char *strm_short_reason(const char *reason, uint32 len, uint32 n);
+extern char *strm_short_reason(const NackSpec *spec, uint32 n);
 
 /* Clear the committed reasons of pending ids whose entries are gone.  The group may be missing. */
 extern void strm_group_erase_reasons(GroupTarget *gt);

@@ -96,6 +96,16 @@ for my $queues (1, 50)
 is(stored_length('FAIL', $long), 40, 'a reason in another stream is shortened too');
 is(stored_length('SILENT', $long), 40, 'also if the failure costs no attempt');
 is(stored_length('FAIL', 'repeat(chr(233), 200)'), 39, 'no character is split');
+is(stored_length('FAIL', 'repeat(chr(233), 300)'), 39, 'nor at the end of a longer reason');
+for my $case ([ 300, 'first ' . 'x' x 31 . '...', 'start' ], [ 600, '...' . 'x' x 32 . ' last', 'end' ])
+{
+	my ($bytes, $kept, $end) = @$case;
+
+	is(as_app(qq{
+		SELECT FROM xnack('one', 'g', 'FAIL', take(1),
+			reason => 'first ' || repeat('x', $bytes) || ' last');
+		SELECT reason FROM pending WHERE stream = 'one'}), $kept, "$bytes bytes keep their $end");
+}
 is(stored_length('FAIL', q{'bad'}), 3, 'a short reason stays');
 is(stored_length('FATAL', $long), 500, 'so does a fatal error');
 is(as_app(qq{
