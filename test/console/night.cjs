@@ -25,6 +25,10 @@ async function stage() {
 	await pool.query(`
 		CREATE ROLE watcher LOGIN IN ROLE pg_monitor;
 		SELECT stream.xqueue(key, 'g') FROM unnest('{payments,imports,reports}'::text[]) key;
+		SELECT stream.xqueue(key, 'g', options::jsonb), stream.xadd(key, now() - age, '{"n": 1}')
+		FROM (VALUES ('on-hold', '{"paused": true}', interval '2 days'),
+			('metered', '{"rate": 1, "rate_period": "1 day"}', '1 day')) q(key, options, age);
+		SELECT stream.xadd('metered', now() - interval '1 day', '{"n": 2}');
 		SELECT stream.xdeclare('empty');
 		SELECT stream.xadd_json(key, '1')
 		FROM (VALUES ('payments', 340), ('imports', 900), ('reports-dead', 1), ('paymnets', 248))
@@ -77,13 +81,16 @@ async function run(browser) {
 
 	advanceClock(639);
 	await failAll('1 day');
-	await pool.query("SELECT * FROM stream.xconsume('imports', 'g', 'w', count => 300)");
+	await pool.query(`SELECT FROM unnest('{imports,metered}'::text[]) key,
+		stream.xconsume(key, 'g', 'w', count => 300)`);
 	assert.deepEqual(await notices(),
 		[`Overdue schedules: reports / ${STOPPED} (by 15 min)`, unread]);
 	await save('queues');
 	assert.deepEqual(await page.locator('tr:has(.badge.bad) .name').allInnerTexts(),
 		['payments / g', 'imports / g']);
 	await shows(/payments \/ g\s+critical: failing/);
+	// These two are older, but only late by a pause or a limit.
+	await shows(/imports \/ g[^]*on-hold \/ g\s+critical: paused[^]*metered \/ g\s+critical: rate/);
 	assert.equal(await page.locator('.message.bad').count(), 0);
 	await checkPhone(page, save);
 	await follow('payments / g');

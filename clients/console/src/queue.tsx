@@ -29,9 +29,9 @@ interface Loaded {
 	complete: boolean;
 }
 
-/** The colours of the statuses of stream.health. */
+/** The colours of the ranks.  The others are warnings. */
 const TONES: Record<string, string> = {
-	critical: 'bad', unknown: 'warn', warning: 'warn', ok: 'good',
+	outage: 'bad', critical: 'bad', ok: 'good',
 };
 
 const statusOf = (queue: Details): string => queue.status ?? 'unknown';
@@ -40,12 +40,17 @@ const statusOf = (queue: Details): string => queue.status ?? 'unknown';
 const onlyFails = (queue: Details & { retrying?: string | null }): boolean =>
 	Number(queue.recent_failed) > 1 && queue.recent_finished === '0' && Number(queue.retrying) > 0;
 
-const RANKS = ['outage', 'critical', 'unknown', 'only fails', 'warning', 'dead jobs', 'ok'];
+const RANKS =
+	['outage', 'critical', 'unknown', 'only fails', 'held back', 'warning', 'dead jobs', 'ok'];
+
+/** The reasons for being late that someone has asked for. */
+const INTENDED = ['paused', 'rate', 'max_active', 'max_active_per_key'];
 
 /** A late queue may catch up by itself, unlike one whose attempts fail. */
 function rankOf(queue: Details): string {
 	if (queue.status === 'critical' && (queue.reason === 'failing' || onlyFails(queue)))
 		return 'outage';
+	if (queue.status === 'critical' && INTENDED.includes(queue.reason ?? '')) return 'held back';
 	return queue.reason === 'dead jobs' ? queue.reason : statusOf(queue);
 }
 
@@ -115,7 +120,7 @@ function pauseText({ resumes }: Queue, now: number): string {
 }
 
 export const Status: FC<{ of: Details }> = ({ of }) => <>
-	<Badge tone={TONES[statusOf(of)]}>{statusOf(of)}{of.reason && `: ${of.reason}`}</Badge>
+	<Badge tone={TONES[rankOf(of)] ?? 'warn'}>{statusOf(of)}{of.reason && `: ${of.reason}`}</Badge>
 	{of.detail && <small class="detail">{of.detail}</small>}
 </>;
 
