@@ -17,7 +17,7 @@ from django.core.cache import caches
 from django.core.cache.backends.locmem import LocMemCache
 from django.db import connection
 from django.utils import timezone, translation
-from pg_stream_worker import StartupError, Worker, _loan, _periodic, add, add_many
+from pg_stream_worker import StartupError, Worker, _loan, _periodic, _worker, add, add_many
 from worker_harness import (PATIENCE, QUICK, Trial, db, driven, expect, main, rows, test, until,
                             until_drained, work_off, write)
 
@@ -261,7 +261,9 @@ def a_worker_that_stops_waits_briefly_for_its_callback(stream, hangs):
 
     seen, worker, id = [], Worker(on_error=on_error), add(db, stream, 1)
     worker.handler(stream, "g", policy=ONCE)(len)
-    with (expect.assertLogs if hangs else expect.assertNoLogs)("pg_stream_worker") as logged:
+    limit = _worker.REPORT_TIMEOUT if hangs else PATIENCE
+    with (expect.assertLogs if hangs else expect.assertNoLogs)("pg_stream_worker") as logged, \
+            unittest.mock.patch.object(_worker, "REPORT_TIMEOUT", limit):
         worker.run()
     expect.assertEqual([logged.records[0].exc_info[0]] if hangs else seen,
                        [TypeError if hangs else id])

@@ -16,8 +16,9 @@ from typing import Any
 import pg_stream_worker._loan
 import psycopg
 from pg_stream_worker import Snooze, StartupError, add, add_many
-from worker_harness import (QUICK, Trial, administer, beside, db, dead, driven, expect, main, pause,
-                            rows, test, until, until_drained, work_off, working, write, written)
+from worker_harness import (QUICK, Trial, administer, beside, db, dead, driven, expect, main,
+                            manual_timeouts, pause, rows, test, until, until_drained, work_off,
+                            working, write, written)
 
 HANG = "SELECT FROM stream.xread('never', '0', block => '1 h')"
 KINDS = "threads", "asyncio"
@@ -428,8 +429,8 @@ def a_serialization_failure_costs_no_attempt(stream: str, kind: str, at: str) ->
     expect.assertEqual(rows(f"SELECT n FROM {stream} WHERE id = 1"), [1])
 
 
-def hurry(stream: str, id: str, handler: Any, **options: Any) -> Trial:
-    """Works the stream off, and spares the test most of that job's delays."""
+def hurry(stream: str, id: str, handler: Any, first: Any = int, **options: Any) -> Trial:
+    """Calls first, works the stream off, and spares the test most of that job's delays."""
     def has_died() -> bool:
         # Near the twentieth failure, xrun could come too late and revive the job.
         rows("SELECT stream.xrun(%s, grp, %s) FROM stream.xjob(%s, %s) "
@@ -438,6 +439,7 @@ def hurry(stream: str, id: str, handler: Any, **options: Any) -> Trial:
 
     with working(stream, handler, transactional=True, **options) as worker:
         until(lambda: rows("SELECT 1 FROM stream.groups WHERE stream = %s", stream))
+        first()
         until(has_died)
         until_drained(stream)
     return worker
@@ -465,23 +467,26 @@ def a_job_that_never_serializes_lets_others_pass(stream: str, kind: str) -> None
 @test()
 def other_failures_count_between_serialization_failures(stream: str) -> None:
     """The second run conflicts too, but then times out."""
-    attempts = []
+    attempts, hangs = [], threading.Event()
 
     def handler(job: Any) -> None:
         attempts.append(job.attempt)
         with contextlib.suppress(psycopg.errors.SerializationFailure):
             job.db.execute("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")
         if len(attempts) == 2:
+            hangs.set()
             job.cancelled.wait()
 
-    hurry(stream, add(db, stream, 1), handler, timeout=2)
+    with manual_timeouts() as fire:
+        hurry(stream, add(db, stream, 1), handler, lambda: until(hangs.is_set) or fire(),
+              timeout="1h")
     expect.assertEqual(attempts, [1, 1] + [2] * 20)
 
 
 @test(kind=KINDS, transactional=MODES)
 def a_handler_that_hangs_times_out(stream: str, kind: str, transactional: bool) -> None:
     """One hangs in a statement, and one ignores its signal and then writes."""
-    over, late, signalled = threading.Event(), [], []
+    over, hanging, late, signalled = threading.Event(), [], [], []
 
     def steps(job: Any) -> Any:
         if transactional:
@@ -489,6 +494,7 @@ def a_handler_that_hangs_times_out(stream: str, kind: str, transactional: bool) 
         if job.data == 1 and transactional:
             yield job.db.execute(HANG)
         if job.data in (1, 2):
+            hanging.append(job.data)
             with contextlib.suppress(asyncio.CancelledError):
                 yield pause(kind, over)
             yield pause(kind, over)
@@ -499,16 +505,45 @@ def a_handler_that_hangs_times_out(stream: str, kind: str, transactional: bool) 
                 late.append(job.data)
 
     add_many(db, stream, range(1, 7))
-    with working(stream, driven(kind, steps), concurrency=2, timeout="1s",
-                 policy={"max_deliveries": 1}, transactional=transactional) as worker:
+    with manual_timeouts() as fire, working(
+            stream, driven(kind, steps), concurrency=2, timeout="1h", policy={"max_deliveries": 1},
+            transactional=transactional) as worker:
+        until(lambda: len(hanging + rows("""SELECT 1 FROM pg_stat_activity
+            WHERE query = %s AND state = 'active' AND datname = current_database()""", HANG)) == 2)
+        fire()
         until_drained(stream)
         over.set()
         until(lambda: 2 in late)
-    expect.assertEqual(dead(stream), [(1, "timed out after 1 s"), (2, "timed out after 1 s")])
+    expect.assertEqual(dead(stream), [(n, "timed out after 3600 s") for n in (1, 2)])
     expect.assertEqual(written(stream), list("3456" * transactional))
     expect.assertEqual([(type(error).__base__, bool(id)) for id, error in worker.errors],
                        [(TimeoutError, True)] * 2)
     expect.assertEqual(set(signalled), {True})
+
+
+@test(kind=KINDS)
+def the_timer_of_an_earlier_job_spares_a_later_one(stream: str, kind: str) -> None:
+    """Jobs share one timer, which must then be set again."""
+    over, hanging = threading.Event(), []
+
+    def steps(job: Any) -> Any:
+        if job.data == "hangs":
+            hanging.append(job.cancelled)
+            yield pause(kind, over)
+
+    add_many(db, stream, ["quick", "hangs"])
+    with manual_timeouts() as fire, working(stream, driven(kind, steps), timeout="1h",
+                                            policy={"max_deliveries": 1}):
+        try:
+            until(lambda: hanging)
+            fire(0)
+            expect.assertFalse(hanging[0].is_set())
+            fire()
+            expect.assertTrue(hanging[0].is_set())
+        finally:
+            over.set()
+        until_drained(stream)
+    expect.assertEqual(dead(stream), [("hangs", "timed out after 3600 s")])
 
 
 @test()

@@ -10,13 +10,15 @@ import sys
 import threading
 import time
 import traceback
-import unittest
+import types
+import unittest.mock
 from typing import Any, Callable, Iterator
 
 import psycopg
-from pg_stream_worker import Worker
+from pg_stream_worker import Worker, _external
 
 POLL_SECONDS = 0.02
+HOUR = 3600
 PATIENCE = float(os.environ.get("PG_TEST_TIMEOUT_DEFAULT", 180))
 QUICK = {"backoff": ["10ms"], "max_deliveries": 2}
 
@@ -150,6 +152,38 @@ def work_off(stream: str, handler: Callable[[Any], Any], **options: Any) -> Tria
     with working(stream, handler, **options) as worker:
         until_drained(stream)
     return worker
+
+
+@contextlib.contextmanager
+def manual_timeouts() -> Iterator[Callable[..., None]]:
+    """For handlers with timeout="1h".  Yields a function that fires their timers now.
+
+    Its argument is how many seconds the default runner believes to have passed.
+    """
+    def call_later(loop: Any, delay: float, *call: Any, **options: Any) -> Any:
+        timer = plain(loop, delay, *call, **options)
+        if HOUR / 2 < delay <= HOUR:
+            timers.append((loop, timer, call))
+        return timer
+
+    def run(seconds: float, done: threading.Event) -> None:
+        clock = types.SimpleNamespace(monotonic=lambda: time.monotonic() + seconds)
+        with unittest.mock.patch.object(_external, "time", clock):
+            for _, timer, (function, *arguments) in list(timers):
+                if not timer.cancelled():
+                    timer.cancel()
+                    function(*arguments)
+        done.set()
+
+    def fire(seconds: float = HOUR) -> None:
+        until(lambda: timers)
+        timers[0][0].call_soon_threadsafe(run, seconds, done := threading.Event())
+        until(done.is_set)
+
+    timers: list[Any] = []
+    plain = asyncio.BaseEventLoop.call_later
+    with unittest.mock.patch.object(asyncio.BaseEventLoop, "call_later", call_later):
+        yield fire
 
 
 def test(**choices: Any) -> Callable[[Callable[..., None]], None]:
