@@ -81,5 +81,9 @@ def needs(what: str, version: str, kind: type[Exception] = RuntimeError) -> Iter
     except Exception as error:
         if not re.search("SQLSTATE (42883|3F000)", describe(error)):
             raise
-        raise kind(f'{what} needs version {version} or later of extension "stream"; run '
-                   "CREATE EXTENSION stream, or ALTER EXTENSION stream UPDATE") from error
+        raise kind(too_old(what, version)) from error
+
+
+def too_old(what: str, version: str) -> str:
+    return (f'{what} needs version {version} or later of extension "stream"; run '
+            "CREATE EXTENSION stream, or ALTER EXTENSION stream UPDATE")

@@ -55,6 +55,12 @@ def seconds(name: str, duration: Duration) -> float:
     return float(duration)
 
 
+def check_counts(**counts: object) -> None:
+    for name, value in counts.items():
+        if not isinstance(value, int) or value < 1:
+            raise ValueError(f"{name} must be a positive integer")
+
+
 def interval(seconds: float) -> str:
     return f"{seconds:f} seconds"
 
