@@ -1,7 +1,7 @@
 // The Node worker of features/workers.sql.  Its arguments are the groups, and it prints its errors.
 const { once } = require('node:events');
 const { Pool } = require('pg');
-const { schedule, Snooze, work } = require(`${process.env.STREAM_CLIENTS}/node`);
+const { schedule, Snooze, work, workBatch } = require(`${process.env.STREAM_CLIENTS}/node`);
 
 const pool = new Pool({ max: 1 });
 const sometimes = (probability) => Math.random() < probability;
@@ -35,10 +35,23 @@ function external(job) {
 	return sometimes(0.002) ? once(job.signal, 'abort') : record(pool, job);
 }
 
-const workers = process.argv.slice(2).map((group) => group === 'transactional'
-	? work(pool, 'library', group, { transactional: true, batch: 3, timeout: '1min', onError },
-		transactional)
-	: work(pool, 'library', group, { concurrency: 3, timeout: '3s', onError }, external));
+// A failure leaves the rest of the jobs undone, so the ledger misses any that is acknowledged.
+async function batch(jobs) {
+	if (sometimes(0.02)) throw new Snooze(10);
+	if (sometimes(0.002)) await once(jobs[0].signal, 'abort');
+	else for (const job of jobs) await record(pool, job);
+}
+
+const kinds = {
+	transactional: [work, { transactional: true, batch: 3, timeout: '1min' }, transactional],
+	external: [work, { concurrency: 3, timeout: '3s' }, external],
+	batches: [workBatch, { size: 4, concurrency: 2, timeout: '3s' }, batch],
+};
+const workers = process.argv.slice(2).map((group) => {
+	const [start, options, handler] = kinds[group];
+
+	return start(pool, 'library', group, { ...options, onError }, handler);
+});
 
 // Two pools compete for each slot, as two processes would.
 workers.push(...[pool, new Pool()].map((each) =>

@@ -140,7 +140,7 @@ class LibraryWorkers:
             else:
                 # A connection's own block would roll back, and log it if a kill prevents that.
                 with contextlib.closing(psycopg.connect(conninfo)) as db:
-                    db.execute(HANDLE, arguments("external", "threads", job))
+                    db.execute(HANDLE, arguments(job.group, "threads", job))
                     db.commit()
 
         async def in_loop(job) -> None:
@@ -154,12 +154,24 @@ class LibraryWorkers:
                 # The timeout can cancel the statement, after which psycopg cannot roll back.
                 db = await psycopg.AsyncConnection.connect(conninfo, autocommit=True)
                 try:
-                    await db.execute(HANDLE, arguments("external", "asyncio", job))
+                    await db.execute(HANDLE, arguments(job.group, "asyncio", job))
                 finally:
                     await db.close()
 
+        def many_in_thread(jobs) -> None:
+            for job in jobs:
+                in_thread(job)
+
+        async def many_in_loop(jobs) -> None:
+            for job in jobs:
+                await in_loop(job)
+
         worker = self.python = Worker(conninfo, on_error=on_error)
         for group in groups:
+            if group == "batches":
+                worker.batch_handler("library", group, size=4, timeout=600)(many_in_thread)
+                worker.batch_handler("library", group, size=4, timeout=HANG_SECONDS)(many_in_loop)
+                continue
             mode = {"transactional": True, "batch": 3} if group == "transactional" else {}
             for handler in in_thread, in_loop:
                 hangs = handler is in_loop and not mode

@@ -14,10 +14,10 @@ import psycopg
 from slow_commits import slow_commits
 
 CYCLES, IN_BACKGROUND = int(sys.argv[1]), sys.argv[2] == "background"
-UNORDERED = ["handler", "rollup", "python", "node", "port", "tenants"]
+UNORDERED = ["handler", "rollup", "python", "node", "port", "tenants", "python-many", "node-many"]
 WORKED = UNORDERED + ["ordered"]
 HANDING_BACK = ["sql-xnack", "sql-exit", "python-batch", "node-batch"]
-BATCHES = {"rollup": 50, "port": 3}
+BATCHES = {"rollup": 50, "port": 3, "python-many": 20, "node-many": 20}
 PATIENCE = int(os.environ.get("PG_TEST_TIMEOUT_DEFAULT", 180))
 
 # In bytes.  Counters get longer, and the waiting workers' consumers may or may not exist.
@@ -142,12 +142,13 @@ def finish_beside(queues, busy_tenants):
 
 
 def halve_batches():
-    """An array handler isolates a job that fails slowly among those of three busy tenants."""
+    """An array or batch handler isolates a slowly failing job among those of three busy tenants."""
+    queues = ["tenants", "node-many"]
     with app.transaction():
-        produce(["tenants"], 1, "slow", tenant=0)
+        produce(queues, 1, "slow", tenant=0)
         for tenant in range(3):
-            produce(["tenants"], 30, "sound", tenant=tenant)
-    finish_beside(["tenants"], range(3))
+            produce(queues, 30, "sound", tenant=tenant)
+    finish_beside(queues, range(3))
 
 
 def hand_back():

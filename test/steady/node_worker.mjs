@@ -1,12 +1,15 @@
 // The steady-state test's workers in Node.
 import pg from 'pg';
-import { Snooze, work } from 'pg-stream-worker';
+import { Snooze, work, workBatch } from 'pg-stream-worker';
 
 const pool = new pg.Pool();
 const onError = (error) => error.code === 'P0001' || console.error(error);
 
 work(pool, 'node', 'g', { concurrency: 2, timeout: '1 minute', onError },
 	({ text }) => pool.query('SELECT perform($1)', [text]));
+
+workBatch(pool, 'node-many', 'g', { size: 20, concurrency: 2, timeout: '1 minute', onError },
+	(jobs) => pool.query('CALL perform_many($1)', [JSON.stringify(jobs.map(({ data }) => data))]));
 
 // After a serialization failure, the library hands the rest of the batch back.
 work(pool, 'node-batch', 'g', { transactional: true, batch: 20, concurrency: 1, onError },

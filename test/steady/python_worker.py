@@ -1,4 +1,6 @@
-"""The steady-state test's workers in Python, in transactional mode."""
+"""The steady-state test's workers in Python."""
+import json
+
 import psycopg
 from pg_stream_worker import Snooze, Worker
 
@@ -8,7 +10,7 @@ def report(error, id):
         print(id, repr(error), flush=True)
 
 
-worker = Worker(on_error=report)
+worker, db = Worker(on_error=report), psycopg.connect(autocommit=True)
 
 
 @worker.handler("python", "g", transactional=True, timeout="1 minute")
@@ -23,6 +25,11 @@ def handle_in_batch(job):
         handle(job)
     except psycopg.errors.SerializationFailure:
         raise Snooze(0.02) from None
+
+
+@worker.batch_handler("python-many", "g", size=20, timeout="1 minute")
+def handle_many(jobs):
+    db.execute("CALL perform_many(%s)", [json.dumps([job.data for job in jobs])])
 
 
 worker.run()

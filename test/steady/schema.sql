@@ -71,6 +71,11 @@ SELECT declare_queue('node', '{"fair_key": "tenant", "max_active_per_key": 5, "j
 SELECT declare_queue('port');
 SELECT declare_queue('sql');
 
+-- The libraries' batch handlers.
+SELECT declare_queue('python-many'), declare_queue('node-many', '{"fair_key": "tenant"}');
+CREATE PROCEDURE perform_many(jobs jsonb) LANGUAGE sql AS $$
+	SELECT count(perform(job, jsonb_array_length(jobs))) FROM jsonb_array_elements(jobs) job $$;
+
 -- Batch workers that stop at a contended job.
 SELECT declare_queue('sql-xnack'), declare_queue('sql-exit', '{"fair_key": "tenant"}');
 SELECT declare_queue('python-batch'), declare_queue('node-batch', '{"fair_key": "tenant"}');

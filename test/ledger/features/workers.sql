@@ -9,7 +9,9 @@ CALL subscribe('library', 'transactional');
 SELECT current_database() <> 'failover' AS external \gset
 \if :external
 CALL subscribe('library', 'external');
-SELECT xgroup_declare('library', 'external', '{"retry": "2s", "backoff": ["10ms"]}');
+CALL subscribe('library', 'batches');		-- for batch handlers
+SELECT xgroup_declare('library', grp, '{"retry": "2s", "backoff": ["10ms"]}')
+FROM unnest('{external,batches}'::text[]) grp;
 \endif
 
 CREATE TABLE library_done (grp text, job bigint, worker text, PRIMARY KEY (grp, job));
@@ -36,7 +38,7 @@ CREATE CONSTRAINT TRIGGER audit AFTER INSERT ON library_done INITIALLY DEFERRED
 CREATE VIEW checks.deferred_triggers_have_their_settings AS
 	SELECT job, job::text AS setting FROM library_done EXCEPT ALL TABLE library_audit;
 
--- Only the external mode may repeat a job.
+-- Only a handler outside a transaction may repeat a job.
 CREATE PROCEDURE library_handle(grp text, worker text, id streamid, f streamfields, attempt int)
 LANGUAGE plpgsql AS $$
 BEGIN
