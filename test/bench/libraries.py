@@ -1,14 +1,15 @@
 """What a job costs the server through each worker library, on a queue of xqueue.
 
 The handler is empty, and one job runs at a time.  The peer is a table with a json column, whose
-worker makes the same round trips and prepares its read.
+worker makes the same round trips and prepares its read.  In library_node_job50_table, 50 jobs run
+at once, and the peer is the bare table of workers.js.
 
-The rows library_cpu_* are the Python worker's own CPU time, beside the library of BASELINE.
+The rows library_cpu_* are the Python worker's own CPU time, beside the last release's library.
 """
 
 import statistics
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Iterator
 
@@ -17,15 +18,16 @@ import queues
 from costs import Budget, Cost
 from meters import NO_BACKGROUND_WORK
 from queues import Script
-from release import ROOT, Client, Served, node, python
-from servers import HERE, RESULTS, RUN, Session, connect, output, postgres
+from release import ROOT, TARGET, Client, Served, node, python
+from servers import HERE, LAST_COMMIT, RESULTS, RUN, Session, connect, output, postgres
 
 TARGETS = {"job": 220_000, "transactional": 250_000}
-BASELINE = "0.8.0"
-CPU_TARGET = 0.8
+TABLE_TARGETS = {"job": 1.0, "transactional": 1.5, "job50": 0.8}
 CPU_ROUNDS = 7
 CPU_JOBS = {1: 1000, 100: 10_000}       # by concurrency
 QUEUE = "SELECT xqueue('q', 'g')"
+
+LEASE_COLUMNS = ", visible_at timestamptz NOT NULL DEFAULT now(), attempts int NOT NULL DEFAULT 0"
 
 # Acknowledges the previous job, and hides the next one for a visibility timeout.
 LEASE = """WITH done AS (DELETE FROM q WHERE id = %s)
@@ -39,10 +41,9 @@ def queue(jobs: int) -> Script:
     return QUEUE, f"SELECT count(xadd_json('q', payload::text)) FROM sample.events({jobs})"
 
 
-def table(jobs: int) -> Script:
+def table(jobs: int, columns: str = LEASE_COLUMNS) -> Script:
     """The meter needs a stream too."""
-    script = queues.table(jobs, column="""json,
-        visible_at timestamptz NOT NULL DEFAULT now(), attempts int NOT NULL DEFAULT 0""")
+    script = queues.table(jobs, column=f"json{columns}")
     return QUEUE, *script, "GRANT USAGE ON SCHEMA public TO bench", "GRANT ALL ON q TO bench"
 
 
@@ -50,6 +51,12 @@ def table_worker(client: Client, jobs: int, _event: str) -> None:
     """Without sequential scans, it gets the plans of a large table."""
     with Session.connect(f"host={RUN} dbname=postgres user=bench", autocommit=True,
                          options="-c enable_seqscan=off") as db:
+        if client.mode == "job50":
+            for _ in range(jobs // 50):
+                db.execute("BEGIN", prepare=False)
+                db.execute(queues.table_take(50)[0].replace("id, payload", "payload"), prepare=True)
+                db.execute("COMMIT", prepare=False)
+            return
         db.run(f"PREPARE take AS {queues.table_take(1)[0]}")
         previous = 0
         for _ in range(jobs):
@@ -64,10 +71,8 @@ def table_worker(client: Client, jobs: int, _event: str) -> None:
 
 def baseline_library() -> Path:
     """Python imports from a zip archive."""
-    releases = (ROOT / "test/releases/list").read_text().splitlines()
-    commit, = (line.split()[1] for line in releases if line.startswith(f"{BASELINE} "))
-    archive = RESULTS / f"python-{BASELINE}.zip"
-    output("git", "-C", ROOT, "archive", "--output", archive, f"{commit}:clients/python")
+    archive = RESULTS / f"python-{LAST_COMMIT}.zip"
+    output("git", "-C", ROOT, "archive", "--output", archive, f"{LAST_COMMIT}:clients/python")
     return archive
 
 
@@ -107,8 +112,11 @@ def libraries() -> Iterator[Cost]:
             ours = Served(Client(run, mode, queue), trips=False)
             peer = Served(Client(table_worker, mode, table), trips=False)
             yield Cost(name, ours, "budget", Budget(TARGETS[mode]), 1.0)
-            yield Cost(f"{name}_table", ours, "table", peer, 1.0 if mode == "job" else None)
+            yield Cost(f"{name}_table", ours, "table", peer, TABLE_TARGETS[mode])
+    yield Cost("library_node_job50_table", Served(Client(node, "job50", queue), trips=False),
+               "table", Served(Client(table_worker, "job50", partial(table, columns="")), False),
+               TABLE_TARGETS["job50"])
     for kind in "threads", "asyncio":
         for concurrency in CPU_JOBS:
-            yield Cost(f"library_cpu_{kind}{concurrency}", ClientCpu(kind, concurrency), BASELINE,
-                       ClientCpu(kind, concurrency, baseline=True), CPU_TARGET)
+            yield Cost(f"library_cpu_{kind}{concurrency}", ClientCpu(kind, concurrency), "release",
+                       ClientCpu(kind, concurrency, baseline=True), TARGET)

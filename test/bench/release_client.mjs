@@ -1,6 +1,6 @@
-// Adds or handles jobs one at a time, for release.py.
+// Adds or handles jobs one at a time, or 50 at once, for release.py.
 //
-// Usage: release_client.mjs LIBRARY-FOLDER add|job|transactional JOBS PAYLOAD
+// Usage: release_client.mjs LIBRARY-FOLDER add|job|job50|transactional JOBS PAYLOAD
 import { createRequire } from 'node:module';
 
 const require = createRequire(import.meta.url);
@@ -15,7 +15,8 @@ if (mode === 'add') {
 	while (left-- > 0) await add(pool, 'q', JSON.parse(payload));
 } else {
 	const policy = { retry: '1 minute' };
-	const options = { policy, concurrency: 1, transactional: mode === 'transactional' };
+	const concurrency = mode === 'job50' ? 50 : 1;
+	const options = { policy, concurrency, transactional: mode === 'transactional' };
 	let worker;
 
 	await new Promise((resolve, reject) => {

@@ -1,4 +1,5 @@
 // One round of workers.sh for one Node library.
+const { readFileSync } = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { Pool } = require('pg');
 
@@ -7,10 +8,16 @@ const BACKLOG = Number(process.env.BACKLOG);
 const EVENT = JSON.parse(process.env.EVENT);
 const pool = new Pool();
 
+// The statements of the table queues, by the name in the comment before each.
+const SQL = Object.fromEntries([...readFileSync(`${__dirname}/workers.sql`, 'utf8')
+	.matchAll(/^-- (\w+):.*\n(?:--.*\n)*((?:.+\n)+)/gm)].map(([, name, text]) => [name, text]));
+const statement = (name, batch) => ({ name, text: SQL[name].replace(':batch', batch) });
+
 // Each peer can fill its queue, add one job, and start a worker, which returns its stop function.
 // Handlers are passed the job's data and a function that runs a query.
-async function stream(options, retention = {}) {
-	const { add, work } = require(`${process.env.STREAM_CLIENTS}/node`);
+// A stream's options are those of work or, with a size, of workBatch.
+async function stream(options, retention = {}, workers = 1) {
+	const { add, work, workBatch } = require(`${process.env.STREAM_CLIENTS}/node`);
 	const declare = () => pool.query("SELECT stream.xqueue('jobs', 'g', $1)", [retention]);
 
 	await declare();
@@ -20,19 +27,83 @@ async function stream(options, retention = {}) {
 		clear: () => pool.query("SELECT stream.xdrop('jobs')").then(declare),
 		add: (data) => add(pool, 'jobs', data),
 		async start(handler) {
-			const worker = work(pool, 'jobs', 'g', { ...options, timeout: '1 minute' },
-				({ data, db }) => handler(data, (text, values) => db.query(text, values)));
-			await worker.ready;
-			return () => worker.stop();
+			const one = ({ data, db }) => handler(data, (text, values) => db.query(text, values));
+			const many = async (jobs) => {
+				for (const job of jobs) await one(job);
+			};
+			const all = Array.from({ length: workers }, () => (options.size ? workBatch : work)(
+				pool, 'jobs', 'g', { ...options, timeout: '1 minute' }, options.size ? many : one));
+
+			await Promise.all(all.map((worker) => worker.ready));
+			return () => Promise.all(all.map((worker) => worker.stop()));
 		},
 	};
 }
 
+// A table queue has a schema, and a function that returns the step of one loop.  The step resolves
+// to whether there may be more to do.  workers.sql has the statements.
+
 // The least that a SKIP LOCKED queue can do: it has no attempts, retries or timeouts.  Each loop
-// deletes a batch and commits after its handlers.  A notification wakes one idle loop.
-async function table(concurrency, batch) {
-	const take = { name: 'take', text: `DELETE FROM job WHERE ctid = ANY(ARRAY(SELECT ctid FROM job
-		ORDER BY id LIMIT ${batch} FOR UPDATE SKIP LOCKED)) RETURNING payload` };
+// deletes a batch and commits after its handlers.
+const bare = { schema: SQL.bare, stepOf(db, batch, handler) {
+	const take = statement('take', batch);
+
+	return async () => {
+		await db.query('BEGIN');
+		const { rows } = await db.query(take);
+		for (const { payload } of rows) {
+			await handler(payload, (text, values) => db.query(text, values));
+		}
+		await db.query('COMMIT');
+		return rows.length === batch;
+	};
+} };
+
+// A committed lease counts the attempt, so a crash does too, and a failed job backs off.  It has no
+// heartbeats, time limit or reconnects, and would have to poll for retries.
+const fair = { schema: SQL.fair, stepOf(db, batch, handler) {
+	const lease = statement('finish_and_lease', batch);
+	const done = [];
+
+	return async () => {
+		const { rows } = await db.query({ ...lease, values: [`{${done.splice(0).join()}}`] });
+
+		await Promise.all(rows.map(async (row) => {
+			try {
+				await handler(row.payload);
+				done.push(row.id);
+			} catch (error) {
+				await db.query(SQL.fail, [row.id, row.attempts, String(error)]);
+			}
+		}));
+		return rows.length > 0;
+	};
+} };
+
+// The same with a transaction for each job, which deletes it unless its lease has been lost.
+const fairTransactional = { schema: SQL.fair, stepOf(db, batch, handler) {
+	const lease = statement('lease', batch), finish = statement('finish');
+
+	return async () => {
+		const { rows } = await db.query(lease);
+
+		for (const { id, attempts, payload } of rows) {
+			try {
+				await db.query('BEGIN');
+				await handler(payload, (text, values) => db.query(text, values));
+				const { rowCount } = await db.query({ ...finish, values: [id, attempts] });
+				await db.query(rowCount ? 'COMMIT' : 'ROLLBACK');
+			} catch (error) {
+				await db.query('ROLLBACK');
+				await db.query(SQL.fail, [id, attempts, String(error)]);
+			}
+		}
+		return rows.length === batch;
+	};
+} };
+
+// A notification wakes one idle loop.
+async function table({ schema, stepOf }, concurrency, batch) {
 	const insert = { name: 'insert',
 		text: "INSERT INTO job(payload) VALUES ($1) RETURNING pg_notify('job', '')" };
 	const listener = await pool.connect();
@@ -41,17 +112,12 @@ async function table(concurrency, batch) {
 
 	async function loop(handler, signal) {
 		const db = await pool.connect();
+		const step = stepOf(db, batch, handler);
 
 		while (!signal.aborted) {
 			const seen = notifications;
 
-			await db.query('BEGIN');
-			const { rows } = await db.query(take);
-			for (const { payload } of rows) {
-				await handler(payload, (text, values) => db.query(text, values));
-			}
-			await db.query('COMMIT');
-			if (rows.length < batch && seen === notifications && !signal.aborted) {
+			if (!await step() && seen === notifications && !signal.aborted) {
 				await new Promise((wake) => { idle.push(wake); });
 			}
 		}
@@ -62,8 +128,7 @@ async function table(concurrency, batch) {
 		notifications++;
 		idle.pop()?.();
 	});
-	await listener.query(`LISTEN job;
-		CREATE TABLE job(id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, payload json)`);
+	await listener.query(`LISTEN job; ${schema}`);
 	return {
 		fill: () => pool.query('INSERT INTO job(payload) SELECT $1 FROM generate_series(1, $2)',
 			[EVENT, BACKLOG]),
@@ -181,9 +246,13 @@ const peers = {
 	'graphile-worker': () => graphileWorker(24,
 		{ localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }),
 	'bullmq-delete': () => bullMQ(BULLMQ, true),
-	'table': () => table(1, 100),
+	'node-batch': () => stream({ size: 100 }, DELETE),
+	'table': () => table(bare, 1, 100),
+	'fair': () => table(fair, 1, 100),
 	'node-delete-1000': () => stream({ concurrency: 1000 }, DELETE),
-	'table-1000': () => table(4, 1000),
+	'node-delete-4x1000': () => stream({ concurrency: 1000 }, DELETE, 4),
+	'table-1000': () => table(bare, 4, 1000),
+	'fair-1000': () => table(fair, 4, 1000),
 	'node-insert': () => stream({ transactional: true, concurrency: 4 }),
 	'pg-boss-insert': () => pgBoss({ transactional: true, localConcurrency: 4 }),
 	'node-insert-20': () => stream({ transactional: true, concurrency: 4, batch: 20 }),
@@ -191,7 +260,8 @@ const peers = {
 	'node-delete-insert': () => stream({ transactional: true, concurrency: 4 }, DELETE),
 	'graphile-insert': () => graphileWorker(4, {}),
 	'bullmq-insert': () => bullMQ([4, 10], true),
-	'table-insert': () => table(4, 1),
+	'table-insert': () => table(bare, 4, 1),
+	'fair-insert': () => table(fairTransactional, 4, 1),
 };
 const name = process.argv[2];
 
@@ -204,19 +274,22 @@ function handlerThen(report) {
 	};
 }
 
-// From the first job to the last one within the time.
+// Jobs per second from the first job to the last one within the time, and this process's
+// microseconds of CPU for each.
 async function rate(peer) {
-	let count = 0, first, last;
+	let count = 0, first, last, cpuBefore;
 
 	await peer.fill();
 	await pool.query('VACUUM ANALYZE');
 	const stop = await peer.start(handlerThen(() => {
 		last = performance.now();
 		first ??= last;
+		cpuBefore ??= process.cpuUsage();
 		count++;
 	}));
 	while (count < BACKLOG && !(performance.now() - first > MS)) await sleep(20);
-	const result = 1000 * count / (last - first);
+	const { user, system } = process.cpuUsage(cpuBefore);
+	const result = [1000 * count / (last - first), (user + system) / count];
 	await stop();
 	return result;
 }
@@ -240,10 +313,10 @@ async function latencies(peer) {
 (async () => {
 	await pool.query('CREATE TABLE bill(customer text, amount numeric)');
 	const peer = await peers[name]();
-	const jobs = await rate(peer);
+	const [jobs, cpu] = await rate(peer);
 
 	await peer.clear();
 	const times = await latencies(peer);
-	console.log(`${jobs} ${times[times.length >> 1]}`);
+	console.log(`${jobs} ${times[times.length >> 1]} ${cpu}`);
 	process.exit();
 })();

@@ -1,67 +1,183 @@
-"""One round of workers.sh for the Python library, measured as in workers.js."""
+"""One round of workers.sh for a Python worker, measured as in workers.js."""
 
+import asyncio
 import contextlib
 import json
 import os
 import queue
 import random
+import re
 import sys
 import threading
 import time
+from pathlib import Path
 
 import psycopg
 from pg_stream_worker import Worker, add
 
+NAME = sys.argv[1]
 SECONDS = float(os.environ["SECONDS_EACH"])
 BACKLOG = int(os.environ["BACKLOG"])
 EVENT = json.loads(os.environ["EVENT"])
-DECLARE = "SELECT stream.xqueue('jobs', 'g')"
+AT_ONCE = 100
+SQL = {name: re.sub(r"\$(\d)", r"%(\1)s", text).replace(":batch", str(AT_ONCE))
+       for name, text in re.findall(r"(?m)^-- (\w+):.*\n(?:--.*\n)*((?:.+\n)+)",
+                                    Path(__file__).with_suffix(".sql").read_text())}
+
+
+class Stream:
+    """threads and asyncio keep finished jobs.  The others delete them, as the tables do."""
+
+    def __init__(self, db):
+        self.db = db
+        self.declare()
+
+    def declare(self):
+        options = {"delete_acked": True} if "-" in NAME else {}
+        self.db.execute("SELECT stream.xqueue('jobs', 'g', %s)", [json.dumps(options)])
+
+    def fill(self):
+        self.db.execute("""SELECT count(stream.xadd_json('jobs', %s::text))
+            FROM generate_series(1, %s::int)""", [json.dumps(EVENT), BACKLOG])
+
+    def clear(self):
+        self.db.execute("SELECT stream.xdrop('jobs')")
+        self.declare()
+
+    def add(self):
+        add(self.db, "jobs", EVENT)
+
+    def worker(self, record):
+        """Returns a function that works, and one that stops it."""
+        def in_thread(job):
+            record(time.perf_counter())
+
+        async def in_loop(job):
+            record(time.perf_counter())
+
+        async def many(jobs):
+            for job in jobs:
+                await in_loop(job)
+
+        worker = Worker()
+        if NAME == "asyncio-batch":
+            worker.batch_handler("jobs", "g", size=AT_ONCE, timeout="1 minute")(many)
+        else:
+            worker.handler("jobs", "g", concurrency=AT_ONCE, timeout="1 minute")(
+                in_thread if NAME == "threads" else in_loop)
+        return worker.run, worker.stop
+
+
+class Table:
+    """One psycopg loop with asyncio on the bare or the fair table, like those of workers.js."""
+
+    def __init__(self, db):
+        self.db, self.is_fair, self.done = db, NAME == "fair-asyncio", []
+        db.execute(SQL["fair" if self.is_fair else "bare"])
+
+    def fill(self):
+        self.db.execute("""INSERT INTO job(payload) SELECT %s::json
+            FROM generate_series(1, %s::int)""", [json.dumps(EVENT), BACKLOG])
+        self.db.execute("VACUUM ANALYZE")
+
+    def clear(self):
+        self.db.execute("TRUNCATE job")
+
+    def add(self):
+        self.db.execute("INSERT INTO job(payload) VALUES (%s) RETURNING pg_notify('job', '')",
+                        [json.dumps(EVENT)])
+
+    async def bare_step(self, db, handler):
+        await db.execute("BEGIN")
+        rows = await (await db.execute(SQL["take"], prepare=True)).fetchall()
+        for payload, in rows:
+            await handler(payload)
+        await db.execute("COMMIT")
+        return len(rows) == AT_ONCE
+
+    async def fair_step(self, db, handler):
+        """The handlers run one after another, which spares it a task for each."""
+        done, self.done = "{" + ",".join(self.done) + "}", []
+        cursor = await db.execute(SQL["finish_and_lease"], {"1": done}, prepare=True)
+        for id, attempts, payload in (rows := await cursor.fetchall()):
+            try:
+                await handler(payload)
+                self.done.append(str(id))
+            except Exception as error:
+                await db.execute(SQL["fail"], {"1": id, "2": attempts, "3": str(error)})
+        return bool(rows)
+
+    def worker(self, record):
+        async def handler(payload):
+            record(time.perf_counter())
+
+        async def listen(db, notified):
+            async for _ in db.notifies():
+                notified.set()
+
+        async def loop():
+            db, listener = [await psycopg.AsyncConnection.connect(autocommit=True) for _ in (1, 2)]
+            await listener.execute("LISTEN job")
+            listening = asyncio.create_task(listen(listener, notified := asyncio.Event()))
+            step = self.fair_step if self.is_fair else self.bare_step
+            while not stopping.is_set():
+                notified.clear()
+                if not await step(db, handler):
+                    await notified.wait()
+            listening.cancel()
+
+        def stop():
+            stopping.set()
+            self.db.execute("NOTIFY job")
+
+        stopping = threading.Event()
+        return lambda: asyncio.run(loop()), stop
 
 
 @contextlib.contextmanager
-def working(record):
+def working(peer, record):
     """Runs a worker that passes the time of each job to record."""
-    def in_thread(job):
-        record(time.perf_counter())
-
-    async def in_loop(job):
-        record(time.perf_counter())
-
-    worker = Worker()
-    worker.handler("jobs", "g", concurrency=100, timeout="1 minute")(
-        in_loop if sys.argv[1] == "asyncio" else in_thread)
-    thread = threading.Thread(target=worker.run)
+    run, stop = peer.worker(record)
+    thread = threading.Thread(target=run)
     thread.start()
     yield
-    worker.stop()
+    stop()
     thread.join()
 
 
-def rate(db):
-    db.execute(DECLARE)
-    db.execute("""SELECT count(stream.xadd_json('jobs', %s::text))
-        FROM generate_series(1, %s::int)""", [json.dumps(EVENT), BACKLOG])
+def rate(peer):
+    """Jobs per second, and this process's microseconds of CPU for each."""
+    peer.fill()
     times = []
-    with working(times.append):
-        while len(times) < BACKLOG and not (times and time.perf_counter() - times[0] > SECONDS):
+    with working(peer, times.append):
+        while not times:
+            time.sleep(0.002)
+        cpu, before = time.process_time(), len(times) - 1
+        while len(times) < BACKLOG and time.perf_counter() - times[0] <= SECONDS:
             time.sleep(0.02)
-    db.execute("SELECT stream.xdrop('jobs')")
-    return len(times) / (times[-1] - times[0])
+        cpu = (time.process_time() - cpu) / (len(times) - before)
+    return len(times) / (times[-1] - times[0]), 1e6 * cpu
 
 
-def latencies(db):
-    db.execute(DECLARE)
+def latencies(peer):
     arrivals, times = queue.SimpleQueue(), []
-    with working(arrivals.put):
+    with working(peer, arrivals.put):
         end = time.perf_counter() + SECONDS / 2
         while len(times) < 2 or time.perf_counter() < end:
             time.sleep(random.uniform(0.005, 0.015))
             start = time.perf_counter()
-            add(db, "jobs", EVENT)
+            peer.add()
             times.append(1000 * (arrivals.get() - start))
     return sorted(times[1:])
 
 
-with psycopg.connect(autocommit=True) as connection:
-    jobs, ms = rate(connection), latencies(connection)
-print(jobs, ms[len(ms) // 2])
+def main():
+    with psycopg.connect(autocommit=True) as db:
+        peer = (Table if NAME.endswith("-asyncio") else Stream)(db)
+        jobs, cpu = rate(peer)
+        peer.clear()
+        ms = latencies(peer)
+    print(jobs, ms[len(ms) // 2], cpu)
+
+
+main()

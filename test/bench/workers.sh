@@ -1,15 +1,17 @@
 #!/bin/bash
-# Measures the worker libraries beside pg-boss, graphile-worker, BullMQ on PostgreSQL and a plain
-# table queue, in a private copy of the server: jobs per second from a backlog, and the latency from
-# adding a job to the end of its handler.
-# workers.js describes the Node workers.  The peers ask for Node.js 22.18.
+# Measures the worker libraries beside pg-boss, graphile-worker, BullMQ on PostgreSQL and two table
+# queues, in a private copy of the server: jobs per second from a backlog, the worker's CPU time for
+# each, and the latency from adding a job to the end of its handler.  Then come the ratios that have
+# a target; with CHECK=1, a missed one is a failure.
+# workers.js and workers.py describe the workers.  The peers ask for Node.js 22.18.
 #
 #	SECONDS_EACH=5		how long the rate is measured; the latency takes half as long
-#	BACKLOG=n			jobs in the queue, by default 25000 for each second, or 5000 if they insert
-#						a row; a run that uses them up is repeated with more
+#	BACKLOG=n			jobs in the queue, by default 5000 to 200000 for each second, depending on
+#						the worker; a run that uses them up is repeated with more
 #	ROUNDS=3			the median counts
-#	PEERS="a b"			only these workers; "recovery" times a restart after kill -9 beside
-#						the libraries of 0.4.0, which needs the git history
+#	PEERS="a b"			only these workers; "targets" stands for those in a ratio, and "recovery"
+#						times a restart after kill -9 beside the libraries of the last release,
+#						which needs the git history
 #	BULLMQ="100 10"		BullMQ's concurrency and pool size for jobs that do nothing
 set -euo pipefail
 shopt -s inherit_errexit
@@ -18,9 +20,14 @@ source "$(dirname "$0")/../lib.sh"
 
 export SECONDS_EACH=${SECONDS_EACH:-5}
 ROUNDS=${ROUNDS:-3}
-PEERS=${PEERS:-node asyncio threads pg-boss bullmq node-delete graphile-worker bullmq-delete \
-	table node-delete-1000 table-1000 node-insert pg-boss-insert node-insert-20 pg-boss-insert-20 \
-	node-delete-insert graphile-insert bullmq-insert table-insert recovery}
+PEERS=${PEERS:-node asyncio threads pg-boss bullmq graphile-worker bullmq-delete targets \
+	graphile-insert bullmq-insert node-insert pg-boss-insert node-insert-20 pg-boss-insert-20 \
+	recovery}
+# The two sides of a ratio run close together.
+PEERS=${PEERS/targets/node-delete table node-batch fair \
+	node-delete-1000 table-1000 node-delete-4x1000 fair-1000 \
+	asyncio-delete table-asyncio asyncio-batch fair-asyncio \
+	table-insert node-delete-insert fair-insert}
 recovery=
 [[ $PEERS != *recovery* ]] || recovery=yes
 PEERS=${PEERS/recovery/}
@@ -50,14 +57,14 @@ export EVENT='{"sku": "SKU-613", "gift": false, "address": "e2a4b6d1 7\nZürich"
 	"status": "paid", "currency": "USD", "customer": "customer-2919", "quantity": 2,
 	"order_id": "c4ca4238-a0b9-2382-0dcc-509a6f75849b", "created_at": "2026-01-01T00:00:17+00:00"}'
 
-# measure PEER: prints jobs per second, and the median latency in milliseconds.
+# measure PEER: prints jobs per second, the median latency in ms, and the CPU time in µs per job.
 measure()
 {
 	"$BINDIR/psql" -X -q -d postgres -v ON_ERROR_STOP=1 -c 'SET client_min_messages = warning' \
 		-c 'DROP DATABASE IF EXISTS bench (FORCE)' -c 'CREATE DATABASE bench' -c CHECKPOINT \
 		-c '\c bench' -c 'CREATE EXTENSION stream'
 	case $1 in
-		threads | asyncio) /usr/bin/python3 -B "$ROOT/test/bench/workers.py" "$1" ;;
+		threads | *asyncio*) /usr/bin/python3 -B "$ROOT/test/bench/workers.py" "$1" ;;
 		*) node "$ROOT/test/bench/workers.js" "$1" ;;
 	esac
 }
@@ -71,7 +78,13 @@ summary()
 
 declare -A backlogs
 for peer in $PEERS; do
-	[[ $peer == *insert* ]] && rate=5000 || rate=25000
+	case $peer in
+		*insert*) rate=5000 ;;
+		node*1000 | table-1000) rate=200000 ;;
+		node* | table | fair-1000 | table-asyncio | asyncio-batch) rate=100000 ;;
+		fair* | asyncio*) rate=50000 ;;
+		*) rate=25000 ;;
+	esac
 	backlogs[$peer]=${BACKLOG:-$((SECONDS_EACH * rate))}
 done
 for ((round = 0; round < ROUNDS; round++)); do
@@ -87,24 +100,59 @@ for ((round = 0; round < ROUNDS; round++)); do
 	done
 done
 
-row() { printf '%-22s %-28s %s\n' "$@"; }
+row() { printf '%-22s %-28s %-22s %s\n' "$@"; }
+
+# ratio OURS THEIRS COLUMN OPERATOR TARGET [NAME]: compares them round by round, if both have run.
+missed=0
+ratio()
+{
+	local names=([1]=rate [3]=CPU) figures verdict=met
+
+	[ -f "$RUN/$1.results" ] && [ -f "$RUN/$2.results" ] || return 0
+	paste -d ' ' "$RUN/$1.results" "$RUN/$2.results" |
+		awk -v c="$3" '{ print $c / $(NF / 2 + c) }' >"$RUN/ratio.results"
+	figures=$(summary ratio 1 %.3f)
+	awk "BEGIN { exit !(${figures%% *} $4 $5) }" || { verdict=MISSED missed=1; }
+	printf '%-38s %-5s %-24s %s\n' "$1 / $2" "${6:-${names[$3]}}" "$figures" "$4 $5 $verdict"
+}
+
+finish()
+{
+	[ -z "${CHECK:-}" ] || exit $missed
+	exit 0
+}
 
 if [[ $PEERS == *[a-z]* ]]; then
 	echo "median of $ROUNDS runs of $SECONDS_EACH s"
-	row worker jobs/s 'median latency, ms'
+	row worker jobs/s 'median latency, ms' 'CPU per job, µs'
 fi
 for peer in $PEERS; do
-	row "$peer" "$(summary "$peer" 1 %.0f)" "$(summary "$peer" 2 %.1f)"
+	row "$peer" "$(summary "$peer" 1 %.0f)" "$(summary "$peer" 2 %.1f)" \
+		"$(summary "$peer" 3 %.1f)"
 done
 
-[ -n "$recovery" ] || exit 0
+echo
+ratio node-delete table 1 '>=' 1.15
+ratio node-delete-4x1000 table-1000 1 '>=' 1.0
+ratio node-delete-insert table-insert 1 '>=' 0.9
+ratio asyncio-delete table-asyncio 1 '>=' 0.6
+ratio node-delete-1000 table-1000 3 '<=' 1.4
+ratio node-batch table 1 '>=' 1.25
+ratio asyncio-batch table-asyncio 1 '>=' 1.25
+for pair in node-delete/fair node-batch/fair node-delete-4x1000/fair-1000 \
+	node-delete-insert/fair-insert asyncio-delete/fair-asyncio asyncio-batch/fair-asyncio; do
+	ratio "${pair%/*}" "${pair#*/}" 1 '>=' 1.5
+done
+
+[ -n "$recovery" ] || finish
 
 # Each folder has one version of both libraries.
-old=$modules/0.4.0 new=$modules/current
+read -r release commit < <(tail -n 1 "$ROOT/test/releases/list")
+target=$(sed -n 's/^TARGET = //p' "$ROOT/test/bench/release.py")
+old=$modules/$release new=$modules/current
 rm -rf "$old" "$new"
 mkdir -p "$old" "$new"
-git -C "$ROOT" archive "$(awk '$1 == "0.4.0" { print $2 }' "$ROOT/test/releases/list")" clients |
-	tar -C "$old" -xf - --strip-components=1
+git -C "$ROOT" archive "$commit" clients | tar -C "$old" -xf - --strip-components=1
 ln -s "$ROOT/clients/node/node_modules" "$old/node/node_modules"
 "$old/node/node_modules/.bin/tsc" -p "$old/node"
 ln -s node "$old/pg-stream-worker"
@@ -112,11 +160,11 @@ ln -s "$BUILD/clients/node" "$new/pg-stream-worker"
 ln -s "$PYTHONPATH" "$new/python"
 "$BINDIR/psql" -X -q -d postgres -v ON_ERROR_STOP=1 -c 'CREATE EXTENSION stream'
 
-echo "seconds from kill -9 until 12 jobs of 3 s are done, median of $ROUNDS runs; target: 1.5 x"
-row worker 0.4.0 now
+echo "seconds from kill -9 until 12 jobs of 3 s are done, median of $ROUNDS runs"
+row worker "$release" now ''
 for kind in node threads asyncio; do
 	for mode in default transactional; do
-		rm -f "$RUN"/{0.4.0,current}.results
+		rm -f "$RUN"/{"$release",current}.results
 		for ((round = 0; round < ROUNDS; round++)); do
 			for library in "$old" "$new"; do
 				PGDATABASE=postgres NODE_PATH=$library:$NODE_PATH PYTHONPATH=$library/python \
@@ -124,6 +172,8 @@ for kind in node threads asyncio; do
 					>>"$RUN/${library##*/}.results"
 			done
 		done
-		row "$kind $mode" "$(summary 0.4.0 1 %.1f)" "$(summary current 1 %.1f)"
+		row "$kind $mode" "$(summary "$release" 1 %.1f)" "$(summary current 1 %.1f)" ''
+		ratio current "$release" 1 '<=' "$target" time
 	done
 done
+finish
