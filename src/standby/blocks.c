@@ -5,6 +5,9 @@
  * Rows come from the heap.  The local WAL only says which blocks replay has changed; where it
  * cannot be read, or the tables are smaller than it, all blocks count as changed.  A commit
  * changes no block, so a block is read again as long as it has rows of a running transaction.
+ *
+ * So each row is in a changed block of the first pass that sees it.  A rebuild relies on that to
+ * find the journal rows that no state covers; see blocks_note_unsaved.
  */
 #include "postgres.h"
 
@@ -151,13 +154,14 @@ done_before(const Pass *pass, PassTable table)
 	return (TransactionId) xmin;
 }
 
-void
-blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit, void *arg)
+/* Visit the block's visible rows, except those written before `done`, if that is valid. */
+static void
+read_block(Pass *pass, PassTable table, BlockNumber block, TransactionId done, RowVisitor visit,
+		   void *arg)
 {
 	HeapTupleData rows[MaxHeapTuplesPerPage];
 	int			n = 0;
 	bool		unfinished = false;
-	TransactionId done = done_before(pass, table);
 	Buffer		buffer;
 	Page		page;
 
@@ -199,11 +203,85 @@ blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit, vo
 }
 
 void
+blocks_read(Pass *pass, PassTable table, BlockNumber block, RowVisitor visit, void *arg)
+{
+	read_block(pass, table, block, done_before(pass, table), visit, arg);
+}
+
+void
 blocks_read_changed(Pass *pass, PassTable table, RowVisitor visit, void *arg)
 {
 	for (int block = -1; (block = bms_next_member(pass->changed[table], block)) >= 0;)
 		blocks_read(pass, table, block, visit, arg);
 }
+
+/* --- the journal since the last checkpoints --- */
+
+/*
+ * An old snapshot keeps the journal from being truncated, so a rebuild must not read all of it.
+ * Nor can it begin at some block, because a row lands wherever there is room.  Instead:
+ *
+ *	1. Each pass adds its changed journal blocks to the open set, before it reads them.
+ *	2. Closing that set notes the highest number that earlier passes have seen.  A row that none of
+ *	   them saw will be in a changed block again, and so in the next set.
+ *	3. Once a checkpoint covers that number, the closed set is dropped and the open one is closed.
+ *
+ * The two sets thus have all visible rows above SavedWhole.covered, with their pieces, which the
+ * same transaction wrote.  Blocks of a table that was truncated since only cost a needless read.
+ */
+void
+blocks_note_unsaved(Pass *pass)
+{
+	UnsavedBlocks *unsaved = &pass->standby->unsaved;
+
+	if (pass->ld.whole.covered >= unsaved->closed_upto)
+	{
+		idset_clear(&StrmArena, &unsaved->closed);
+		*unsaved = (UnsavedBlocks) {
+			.closed = unsaved->open, .closed_upto = pass->standby->max_number
+		};
+	}
+	for (int t = PASS_JOURNAL_0; t <= PASS_JOURNAL_1; t++)
+		for (int block = -1; (block = bms_next_member(pass->changed[t], block)) >= 0;)
+		{
+			StreamId	id = {t, block};
+
+			if (idset_add(&StrmArena, &unsaved->open, id, id, ARENA_SHRINK) != ENG_OK)
+				strm_raise_full();
+		}
+}
+
+static Bitmapset *
+add_table_blocks(Bitmapset *blocks, const IdSet *set, PassTable table)
+{
+	StreamId	first;
+	StreamId	last = {table, 0};
+
+	for (; idset_next(&StrmArena, set, last, &first, &last) && first.ms == table; last.seq++)
+		blocks = bms_add_range(blocks, (int) first.seq, (int) last.seq);
+	return blocks;
+}
+
+void
+blocks_read_unsaved(Pass *pass, PassTable table, RowVisitor visit, void *arg)
+{
+	const UnsavedBlocks *unsaved = &pass->standby->unsaved;
+	Bitmapset  *blocks = add_table_blocks(NULL, &unsaved->closed, table);
+
+	blocks = add_table_blocks(blocks, &unsaved->open, table);
+	for (int block = -1; (block = bms_next_member(blocks, block)) >= 0;)
+		read_block(pass, table, block, InvalidTransactionId, visit, arg);
+}
+
+void
+blocks_forget_unsaved(StandbyDb *standby)
+{
+	idset_clear(&StrmArena, &standby->unsaved.open);
+	idset_clear(&StrmArena, &standby->unsaved.closed);
+	standby->unsaved.closed_upto = 0;
+}
+
+/* --- the position --- */
 
 /* Where there are too many ranges, the last one covers the rest. */
 void

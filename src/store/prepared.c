@@ -421,6 +421,7 @@ queue_sets(Prepared *pr, uint64 number, TimestampTz now)
 static void
 apply_queued_sets(Prepared *pr)
 {
+	/* The sets and their TxRecord before its status; pairs with the barrier after queue_pop. */
 	pg_memory_barrier();
 	pg_atomic_write_u32(&STRM_PTR(TxRecord, pr->tx)->status, TX_COMMITTED);
 	for (int i = 0; i < pr->nsets; i++)
