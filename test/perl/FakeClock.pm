@@ -8,7 +8,7 @@ use Exporter 'import';
 use PostgreSQL::Test::Utils;
 use StreamTest;
 
-our @EXPORT_OK = qw(clock_file no_workers set_clock with_fake_clock);
+our @EXPORT_OK = qw(clock_file set_clock with_fake_clock);
 
 # The folder for temporary files is not known yet when this module is loaded.
 my ($file, $library);
@@ -26,9 +26,6 @@ sub set_clock
 	rename($new, clock_file()) or die $!;
 	return;
 }
-
-# No test needs this any more.
-sub no_workers { return "stream.max_workers = 0\n" }
 
 # Servers that the code starts use that clock.  Set it first.
 sub with_fake_clock
