@@ -86,7 +86,8 @@ SELECT pel('s', 'g');
 
 -- XNACK with a delay: not before.
 CALL begin_again();
-SELECT given('s', 'g', 'c'), xnack('s', 'g', 'FAIL', '1-0', delay => '1 hour'), xnack('s', 'g', 'FAIL', '2-0', delay => '300 ms'), given('s', 'g', 'c');
+SELECT given('s', 'g', 'c'), xnack('s', 'g', 'FAIL', '1-0', delay => '1 hour'), given('s', 'g', 'c');
+SELECT xnack('s', 'g', 'FAIL', '2-0', delay => '300 ms');
 SELECT id FROM xreadgroup('s', 'g', 'c', block => '30 s');
 SELECT given('s', 'g', 'c'), pel('s', 'g');
 SELECT id FROM xclaim('s', 'g', 'd', '0', '1-0');

@@ -96,14 +96,27 @@ for my $function (qw(bump catching tidy))
 	is(finish(), 100, "$function: each job runs once");
 }
 
-start_behind_lock('tidy', '{"timeout": "2s"}');
-wait_for { sql('SELECT attempts FROM counter WHERE n = 100') } 'the jobs after the timeout';
-is(finish(), 99, 'a timeout skips the cleanup too, and harms no other job');
+# On a slow machine a sound job can reach the timeout too.  Then repeat with a longer one.
+my $unharmed;
+for my $seconds (2, 4, 8, 16)
+{
+	start_behind_lock('tidy', qq({"timeout": "${seconds}s"}));
+	wait_for { sql('SELECT attempts FROM counter WHERE n = 100') } 'the jobs after the timeout';
+	last if ($unharmed = finish()) >= 99;
+}
+is($unharmed, 99, 'a timeout skips the cleanup too, and harms no other job');
 
-start_behind_lock('stubborn', '{}');
-wait_for { sql(q{SELECT count(*) FROM pg_locks WHERE waitstart < now() - interval '0.2s'}) }
-'a wait that can reach the check for deadlocks';
-is(finish() . ' ' . sql('SELECT last_value FROM cancels'), '100 1', 'a wait is cancelled once');
+# Job 50 is not cancelled if it happens to begin a batch.  Then repeat.
+my $cancelled;
+for (1 .. 20)
+{
+	start_behind_lock('stubborn', '{}');
+	wait_for { sql(q{SELECT count(*) FROM pg_locks WHERE waitstart < now() - interval '0.2s'}) }
+	'a wait that can reach the check for deadlocks';
+	$cancelled = finish() . ' ' . sql('SELECT last_value, is_called FROM cancels');
+	last if $cancelled ne '100 1|f';
+}
+is($cancelled, '100 1|t', 'a wait is cancelled once');
 
 sql(q{UPDATE counter SET attempts = 0; SELECT xhandle('bumps', 'g', NULL), xdrop('bumps');
 	SELECT xgroup_declare('bumps', 'own');

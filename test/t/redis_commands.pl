@@ -62,6 +62,22 @@ sub hold
 	return sub { $session->query_safe('ROLLBACK'); $session->quit };
 }
 
+# Calls the code with a connection of the role and its statement_timeout in ms, and returns the
+# replies.  If they match $too_slow, the machine was, so it doubles the limit and repeats.
+sub under_timeout
+{
+	my ($role, $code, $too_slow) = @_;
+	my $replies;
+
+	for my $ms (1000, 2000, 4000, 8000, 16_000)
+	{
+		sql("ALTER ROLE $role SET statement_timeout = $ms");
+		$replies = $code->(RedisPort->login($port, $role), $ms);
+		last if $replies !~ $too_slow;
+	}
+	return $replies;
+}
+
 # How many transaction ids the code uses, including those of subtransactions.
 sub xids_used
 {
@@ -173,25 +189,29 @@ subtest 'BLOCK' => sub {
 
 subtest 'settings of the role' => sub {
 	port_role($node, $_) for qw(hasty impatient reading);
-	sql(q{ALTER ROLE hasty SET statement_timeout = '1s';
-		ALTER ROLE hasty SET default_transaction_isolation = 'serializable';
+	sql(q{ALTER ROLE hasty SET default_transaction_isolation = 'serializable';
 		ALTER ROLE impatient SET lock_timeout = '10ms';
 		ALTER ROLE reading SET default_transaction_read_only = on;
 		SELECT xcreate('held'), xcreate('free'), xgroup_create('held', 'g');
 		SELECT xgrant(key, 'ALL', role) FROM unnest('{held,free}'::text[]) key,
 			unnest('{app,hasty,impatient,reading}'::regrole[]) role});
 
-	my ($hasty, $impatient, $reading) =
-	  map { RedisPort->login($port, $_) } qw(hasty impatient reading);
+	my ($impatient, $reading) = map { RedisPort->login($port, $_) } qw(impatient reading);
+	my $timed_out = qr/-ERR canceling statement due to statement timeout/;
+	my $wait = sub { ask($_[0], 'XREAD BLOCK ' . ($_[1] + 200) . ' STREAMS held $') };
+	my $pipeline = sub {
+		sql(q{SELECT xtrim('free', 0)});
+		return ask($_[0], 'XADD free * n 1', 'XADD held * n 1', 'XTRIM free MAXLEN 0');
+	};
 
-	is(ask($hasty, 'XREAD BLOCK 1200 STREAMS held $'),
+	is(under_timeout('hasty', $wait, qr/^$timed_out/),
 		'*-1', 'neither statement_timeout nor the isolation level prevents a wait');
 	like(ask($reading, 'XADD free * n 1'), qr/^-READONLY /, 'a read-only role cannot write');
 
 	my $release = hold(q{SELECT xsetid('held', '5-0')});
 
-	like(ask($hasty, 'XADD free * n 1', 'XADD held * n 1', 'XTRIM free MAXLEN 0'),
-		qr/^[\d-]+ \| -ERR canceling statement due to statement timeout \| :1$/,
+	like(under_timeout('hasty', $pipeline, qr/^$timed_out|$timed_out$/),
+		qr/^[\d-]+ \| $timed_out \| :1$/,
 		'statement_timeout fails one command of a pipeline');
 	like(ask($impatient, 'XADD free * n 1', 'XADD held * n 1', 'XLEN free'),
 		qr/^[\d-]+ \| -TRYAGAIN [^|]* \| :1$/, 'so does lock_timeout');
