@@ -20,12 +20,14 @@ PG_MODULE_MAGIC;
 #if PG_VERSION_NUM >= 180000
 #define RUN_PARAMS
 #define RUN_ARGS
+#define RUN_ONCE
 #else
 #define RUN_PARAMS	, bool execute_once
 #define RUN_ARGS	, execute_once
+#define RUN_ONCE	, true
 #endif
 
-void		_PG_init(void);
+void		_PG_init(void);		/* NOLINT: the server chooses the name */
 
 static char *version;
 static char *subquery;
@@ -45,9 +47,11 @@ run_plan(const char *sql)
 {
 	List	   *queries = pg_analyze_and_rewrite_fixedparams(linitial(pg_parse_query(sql)), sql,
 															 NULL, 0, NULL);
+	Query	   *query = linitial(queries);
 	DestReceiver dest = *None_Receiver;
 	Portal		portal = CreateNewPortal();
 
+	query->canSetTag = query->commandType == CMD_SELECT;	/* a write comes from WITH */
 	dest.receiveSlot = count_row;
 	dest.mydest = DestCopyOut;
 	nrows = 0;
@@ -55,7 +59,7 @@ run_plan(const char *sql)
 	PortalDefineQuery(portal, NULL, "", CMDTAG_SELECT, pg_plan_queries(queries, sql, 0, NULL),
 					  NULL);
 	PortalStart(portal, NULL, 0, GetActiveSnapshot());
-	(void) PortalRunFetch(portal, FETCH_FORWARD, FETCH_ALL, &dest);
+	(void) PortalRun(portal, FETCH_ALL, false RUN_ONCE, &dest, &dest, NULL);
 	PortalDrop(portal, false);
 	return nrows;
 }

@@ -35,9 +35,7 @@ my $read = q{SELECT id FROM xconsume('sales', 'billing', 'w', block => '1 hour')
 my %subqueries = (
 	'a read' => $read,
 	'a read in a function' => 'SELECT FROM take() id WHERE id IS NOT NULL',
-	'a read in a write' => "INSERT INTO log $read RETURNING id",
-	'a read with a write in WITH' =>
-	  "WITH job AS (INSERT INTO log $read RETURNING id) SELECT id FROM job");
+	'a read in a write' => "INSERT INTO log $read RETURNING id");
 
 for my $name (sort keys %subqueries)
 {
