@@ -16,6 +16,7 @@ my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.que
 
 # The guides and sections whose examples another file runs.
 my %OWN_TEST = (
+	citus => 'test/citus/citus.pl',
 	dashboards => 'docs_dashboards.pl',
 	django => 'frameworks.pl',
 	erasing => 'docs_erasure.pl',

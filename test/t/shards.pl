@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use List::Util qw(sum0);
 use PostgreSQL::Test::Utils;
 use Replication qw(replication_conf run_in start_follower subscribe switch_over copy_sequences);
 use StreamTest;
@@ -36,6 +37,15 @@ sub remote_sql
 	my ($sql) = @_;
 
 	return join("\n", on('router', "EXPLAIN (VERBOSE) $sql") =~ /Remote SQL: (.*)/g);
+}
+
+# How many rows the shards send for a query.
+sub rows_fetched
+{
+	my ($sql) = @_;
+	my $plan = on('router', "EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) $sql");
+
+	return sum0($plan =~ /Foreign Scan.* \(actual rows=([\d.]+)/g);
 }
 
 sub start_workers
@@ -116,6 +126,18 @@ on('shard0', q{CREATE VIEW blocking AS SELECT id FROM stream.xread('events', '$'
 is(fails(q{IMPORT FOREIGN SCHEMA public LIMIT TO (blocking) FROM SERVER s0 INTO s0;
 	TABLE s0.blocking}), '25001', 'a remote transaction cannot block');
 
+my $chart = manual('Dashboards through the router');
+my $recent = q{FROM events WHERE at > (SELECT now() - interval '1 hour')};
+my $plain = "SELECT date_trunc('minute', at), count(*) $recent GROUP BY 1 ORDER BY 1";
+my $buckets = on('router', "SELECT count(DISTINCT (tableoid, date_trunc('minute', at))) $recent");
+is(on('router', $chart), on('router', $plain), "the manual's chart has the right counts");
+is(rows_fetched($plain), 1001, 'a plain chart fetches every recent entry');
+is(rows_fetched($chart), $buckets, "the manual's fetches one row for each shard and minute");
+is(rows_fetched($chart =~ s/date_bin\(.*?\)/date_trunc('minute', at)/gr),
+	1001, 'but not with date_trunc');
+on('router', 'ANALYZE events');
+is(rows_fetched($chart), $buckets, 'statistics do not change that');
+
 my @workers = map { start_workers($_, 1_000_000) } @shards;
 wait_for { on('shard1', 'SELECT count(*) FROM bill') > 0 } 'the first bills';
 $db{shard1}[0]->stop('immediate');
@@ -131,6 +153,18 @@ is(fails("INSERT INTO events(tenant, n) VALUES ($up, -1), ($down, -2)"),
 	'08001', 'a statement that needs it fails');
 is(on('shard0', 'SELECT count(*) FROM events WHERE n < 0'), 0, 'and leaves nothing on the others');
 $db{shard1}[0]->start;
+
+# A stopped postmaster lets connections hang.
+my $by_libpq = on('router', 'SHOW server_version_num') < 160000;
+my ($postmaster) = slurp_file($db{shard1}[0]->data_dir . '/postmaster.pid') =~ /(\d+)/;
+kill 'STOP', $postmaster;
+my $hung = eval {
+	fails(($by_libpq ? '' : "SET statement_timeout = '5s';") . "BEGIN;
+		INSERT INTO events(tenant, n) VALUES ($up, -1);
+		INSERT INTO events(tenant, n) VALUES ($down, -2)");
+};
+kill 'CONT', $postmaster;
+is($hung, $by_libpq ? '08001' : '57014', 'a shard hangs: the timeout ends the transaction');
 work_off();
 check_bills(2002, 'exactly once and in order by key, with rollbacks and a crash');
 
