@@ -136,6 +136,10 @@ def observers():
         calls[name] = sql[:-1] + ", timeout => '1 ms')" if name.startswith("xwait") else sql
     copied = "SELECT * FROM xpending('q.copy', 'g')"
     return calls | {
+        # These two would show the held commit itself.
+        "xinfo_groups": f"{calls['xinfo_groups']} WHERE name <> 'side'",
+        "xinfo_stream_full": """SELECT g FROM xinfo_stream_full('q', 1) info,
+            jsonb_array_elements(info -> 'groups') g WHERE g ->> 'name' <> 'side'""",
         "xreadgroup.many": "SELECT * FROM xreadgroup('q', 'g', 'e', count => 10)",
         "xreadgroup.after_ack": f"SELECT FROM xack('q', 'g', '2-0'); {calls['xreadgroup']}",
         "xclaim.force": "SELECT * FROM xclaim('q', 'g', 'e', '0', '4-0', force => true)",

@@ -21,6 +21,6 @@ my ($out, $err) = run_command([
 
 is($?, 0, 'no call gives a stale answer') or diag($out, $err);
 like($out, qr/ [1-9]\d{2,} waited/, 'the held commits were in their way');
-note($out);
+note($out =~ /(.*)\z/);
 
 done_testing();
