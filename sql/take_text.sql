@@ -4,6 +4,10 @@ SET search_path = public, stream;
 \pset tuples_only on
 \set VERBOSITY terse
 
+-- A read that fails leaves no guard behind, even if it is the first of its session.
+SELECT xtake_text('tt-missing', 'g', 'c', 1, NULL, true, false, NULL);
+SET stream.allow_commit = on;
+
 -- Its rows, with | for the separator, and without the pid and the start of the transaction.
 CREATE FUNCTION pg_temp.take(key text, n bigint, suspects bigint = NULL, consume boolean = false,
 							 together boolean = false, done text = NULL)

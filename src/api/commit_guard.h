@@ -1,9 +1,9 @@
 /*
  * commit_guard.h
- *	  Refusing the COMMIT of a library's job handler, which would acknowledge jobs that have not run.
+ *	  Refusing a job handler's COMMIT, which would acknowledge jobs that have not run.
  *
- *	1. A consuming xtake_text guards its transaction.  COMMIT and PREPARE TRANSACTION then fail, and
- *	   roll it back.
+ *	1. A consuming xtake_text guards its transaction.  COMMIT and PREPARE TRANSACTION then fail,
+ *	   and roll it back.
  *	2. When the jobs have run, the library sends SET LOCAL stream.allow_commit = on, and COMMIT.
  *
  * Step 2 is a setting because it then needs no privilege, whatever role the handler has switched
@@ -20,7 +20,7 @@
 /* Define the setting. */
 extern void commit_guard_init(void);
 
-/* Guard the rest of the current transaction. */
+/* Guard the rest of the transaction.  Must follow api_take, whose callback passes on the events. */
 extern void api_guard_commit(void);
 
 extern void commit_guard_at_xact(XactEvent event);

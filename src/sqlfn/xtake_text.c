@@ -47,11 +47,10 @@ typedef struct TextSink
 static void
 append_number(StringInfo row, char separator, uint64 n)
 {
-	char text[	1 + IDTEXT_OUT_MAX];
+	char		word[1 + IDTEXT_OUT_MAX];
 
-	text[		0] = separator;
-
-	appendBinaryStringInfoNT(row, text, 1 + (int) idtext_print_u64(n, text +1));
+	word[0] = separator;
+	appendBinaryStringInfoNT(row, word, 1 + (int) idtext_print_u64(n, word + 1));
 }
 
 static void
@@ -133,12 +132,10 @@ stream_xtake_text(PG_FUNCTION_ARGS)
 	api_loops_recover(take.group);
 	sources_begin_read(&read, READ_JOBS, NULL);
 	take.probe = read.blocking;
-	if (take.auto_ack)
-	{
-		api_guard_commit();
-		s.receipt = receipt_begin();
-	}
+	s.receipt = take.auto_ack ? receipt_begin() : NULL;
 	sources_end_read(&read, api_take(&take, &s.sink) > 0);
+	if (take.auto_ack)
+		api_guard_commit();
 
 	/* Unlike xtake, this does not follow its rows: the caller vouches for them before COMMIT. */
 	if (take.auto_ack && receipt_end(s.receipt))
