@@ -151,6 +151,7 @@ CALLS |= select("""
     xreadgroup_many(ARRAY['q'], 'g', 'c', count => 1)
     xreadgroup_bounded(ARRAY['q'], 'g', 'c', maxsize => 1)
     xtake('q', 'g', 'c', 1)
+    xtake_text('q', 'g', 'c', 1, NULL, false, true, :active)
     xextend('q', 'g', 'c', :active)
     xclaim('q', 'g', 'c', '0', :active)
     xautoclaim('q', 'g', 'c', '1 hour', count => 1)

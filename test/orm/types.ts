@@ -1,7 +1,7 @@
 // Must compile: a map of the queues checks add, work and drain.
 // install.sh appends the map from docs/clients.md.
 import type { Pool, PoolClient } from 'pg';
-import { add, addMany, drain, type Job, schedule, work } from 'pg-stream-worker';
+import { add, addMany, drain, type Job, schedule, work, workBatch } from 'pg-stream-worker';
 
 declare const pool: Pool;
 declare const client: PoolClient;
@@ -11,6 +11,8 @@ void addMany(pool, 'sync-7', [1, 2]);
 work(pool, 'mails', 'g', {}, ({ data }) => data.to.length);
 work(pool, 'sync-7', 'g', { transactional: true }, ({ data, db }) => db.query('', [data + 1]));
 void drain(client, 'mails', 'g', ({ data }) => data.to.length);
+workBatch(pool, 'mails', 'g', { size: 5 }, (jobs) => jobs.map(({ data }) => data.to));
+void drain(client, 'mails', 'g', (jobs) => jobs.map(({ data }) => data.to), { size: 5 });
 schedule(pool, 'sync-7', 'hourly', { every: '1h', data: (slot) => slot.getTime() });
 
 // @ts-expect-error: the default payload is no mail
@@ -25,5 +27,7 @@ void addMany(pool, 'mails', [1]);
 void add(pool, 'mials', { to: 'Ada' });
 // @ts-expect-error: an unknown member
 work(pool, 'mails', 'g', {}, ({ data }) => data.from);
+// @ts-expect-error: a batch handler has no transaction
+workBatch(pool, 'mails', 'g', { transactional: true }, () => {});
 // @ts-expect-error: another queue's handler
 work(pool, 'mails', 'g', {}, (job: Job<number>) => job.data);

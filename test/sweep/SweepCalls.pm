@@ -174,6 +174,11 @@ my @on_jobs = (
 		%read },
 	{ sql => q{SELECT job(id, fields) FROM xtake(:key, 'g', 'new', :n, consume => true)
 		WHERE id IS NOT NULL}, %consume, only => 1 },
+	{ sql => q{SELECT jobs_in(xtake_text(:key, 'g', 'new', :n, NULL, false, true, NULL))}, %read },
+	{ sql => q{BEGIN; SELECT jobs_in(xtake_text(:key, 'g', 'new', :n, NULL, true, false, NULL));
+		SET LOCAL stream.allow_commit = on; COMMIT}, %consume, only => 1 },
+	{ sql => q{SELECT jobs_in(xtake_text(:key, 'g', 'old', 1, NULL, false, false,
+		(:ids)::streamids::text))}, on => { active => 'finished' }, gives => '', only => 1 },
 	{ sql => q{BEGIN; SELECT count(*) > 0 FROM xconsume(:key, 'g', 'new', :n); ROLLBACK},
 		on => { same(@ready) }, only => 1, gives => 't' },
 	{ port => 'XREADGROUP GROUP g new COUNT :n STREAMS :key >', %read },

@@ -95,6 +95,12 @@ END $$;
 CREATE FUNCTION job(id streamid, fields streamfields) RETURNS text LANGUAGE sql
 RETURN CASE WHEN fields->>'job' = id::text THEN id::text ELSE 'wrong fields' END;
 
+-- The same for the jobs in a row of xtake_text.
+CREATE FUNCTION jobs_in(line text) RETURNS SETOF text LANGUAGE sql BEGIN ATOMIC
+	SELECT CASE WHEN m[2]::json->>'job' = m[1] THEN m[1] ELSE 'wrong fields' END
+	FROM regexp_matches(line, '\x1e(\S+) \d+ ?([^\x1e]*)', 'g') m;
+END;
+
 -- How many jobs are where.  "repeated" counts those that a group lists more than once.
 CREATE FUNCTION census(key text) RETURNS TABLE (what text, n bigint) LANGUAGE plpgsql AS $$
 BEGIN

@@ -137,6 +137,17 @@ def xtake(a: Arguments) -> str:
             f"{a.count()}{a.options(consume='true', suspects=a.pick(0, 1, 9))})")
 
 
+@call('deliver', 2)
+def xtake_text(a: Arguments) -> str:
+    """It does not consume, since the history would have to lift its guard."""
+    worker = a.worker()
+    rest = f"{a.pick('NULL', 'NULL', 0, 1, 9)}, false, {a.pick('true', 'false')}"
+    done = a.pick('NULL', a.id(), f'(SELECT array_agg(id)::text FROM xpending({a.queue()}))')
+    return (r"SELECT left(r, 5), regexp_replace(r, '^[^\x1e]*| \{[^\x1e]*', '', 'g'), "
+            r"hashtext(substring(r FROM '\x1e.*')) "
+            f'FROM xtake_text({worker}, {a.count()}, {rest}, {done}) r')
+
+
 @call('deliver', 4)
 def read_and_fail(a: Arguments) -> str:
     return (f"SELECT id, xnack({a.queue()}, '{a.pick('FAIL', 'FATAL')}', id) FROM "
