@@ -44,7 +44,8 @@ is(ask($node, q{SELECT xlen('orders'); SELECT xdrop('orders')}), "1\nt", 'and re
 ask($node, q{
 	SELECT count(xadd('sales', timestamptz '2026-01-01' + n * interval '1 s',
 		fields('amount', n, 'note', repeat('x', 380)))) FROM generate_series(1, 100000) n;
-	SELECT xdel('sales', array_agg(id)) FROM xrange('sales') WHERE (fields->>'amount')::int % 997 = 0;
+	SELECT xdel('sales', array_agg(id)) FROM xrange('sales')
+	WHERE (fields->>'amount')::int % 997 = 0;
 	CREATE FOREIGN TABLE sales(id streamid, at timestamptz, amount int) SERVER stream;
 	CALL fold();
 	SELECT xadd('sales', '{"amount": 0}')});
