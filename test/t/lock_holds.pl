@@ -39,7 +39,7 @@ my $rows = rise_of(
 cmp_ok($rows, '<', 20, 'an ACKED trim does not read the 400 rows that it removes');
 is(ask($node, q{SELECT xlen('orders'); SELECT xdrop('orders')}), "1\nt", 'and removes them');
 
-# --- dashboards on 40 MB of checkpointed entries in memory ---
+# --- dashboards on 40 MB of entries in memory ---
 
 ask($node, q{
 	SELECT count(xadd('sales', timestamptz '2026-01-01' + n * interval '1 s',
@@ -48,7 +48,9 @@ ask($node, q{
 	WHERE (fields->>'amount')::int % 997 = 0;
 	CREATE FOREIGN TABLE sales(id streamid, at timestamptz, amount int) SERVER stream;
 	CALL fold();
-	SELECT xadd('sales', '{"amount": 0}')});
+	SELECT xadd('sales', '{"amount": 0}');
+	SELECT count(xadd('recent', timestamptz '2026-01-01' + n * interval '1 s',
+		fields('note', repeat('x', 380)))) FROM generate_series(1, 100000) n});
 
 my $since = q{timestamptz '2026-01-01' + interval '1000 s'};
 my $until = q{timestamptz '2026-01-01' + interval '99000 s'};
@@ -56,6 +58,7 @@ my %statements = (
 	'planning a range' => "SELECT amount FROM sales WHERE at >= $since ORDER BY id DESC LIMIT 1",
 	'counting to the end' => "SELECT count(*) FROM sales WHERE at >= $since",
 	'counting between two times' => "SELECT xcount('sales', $since, $until)",
+	'counting most entries before a checkpoint' => "SELECT xcount('recent', $since, $until)",
 	'a new group' => "SELECT xgroup_create('sales', 'g', '1-0'); COMMIT; BEGIN",
 	'a sample' => 'SET default_statistics_target = 1; ANALYZE sales',
 	'deciding an exact trim' => "SELECT xtrim('sales', 1000); ROLLBACK; BEGIN");
@@ -73,10 +76,11 @@ SKIP:
 is( ask($node, qq{
 		$statements{'counting to the end'};
 		$statements{'counting between two times'};
+		$statements{'counting most entries before a checkpoint'};
 		SELECT xtrim('sales', 1000);
 		SELECT min(amount) FROM sales WHERE amount > 0}),
-	"98903\n97903\n98901\n99001", 'the counts and the trim are exact');
-ask($node, q{SELECT xdrop('sales')});
+	"98903\n97903\n98001\n98901\n99001", 'the counts and the trim are exact');
+ask($node, q{SELECT xdrop('sales'), xdrop('recent')});
 
 # --- work that goes in steps ---
 
