@@ -1,6 +1,6 @@
 """Sends the same random commands to the port and to a Redis server, and compares the replies.
 
-Commands go singly, in pipelines and in MULTI.  Redis 7.0 gets those that it knows; 8.8 gets all.
+Commands go singly, in pipelines and in MULTI.  Redis 8.8 gets all; 7.0 and Valkey get those of 7.0.
 With --clients, several do so at once, each on streams of its own.
 The generator avoids, or normalize() removes, only what docs/redis.md lists as different and what
 depends on the clock.  Ids lie in the far future, so that both servers generate the same.
@@ -62,10 +62,12 @@ class Connection:
 class Generator:
     """Each gen_ method returns a list of commands that are sent together."""
 
-    def __init__(self, seed, modern, prefix):
+    def __init__(self, seed, peer, prefix):
         self.prefix = prefix
         self.random = random.Random(seed)
-        self.modern = modern
+        self.modern = modern = peer == "Redis 8.8"
+        # With a negative offset, Redis returns no members.  Valkey does, if the set is a skiplist.
+        self.least_offset = 0 if peer == "Valkey" else -1
         self.top = 0
         self.in_multi = False
         # Redis' DELREF trim misses the pending entries of what was deleted with KEEPREF before.
@@ -291,7 +293,8 @@ class Generator:
         key = self.side_key(2)
         low, high = (self.pick(end, end, self.pick("", "(") + str(self.random.choice(SCORES)))
                      for end in ("-inf", "+inf"))
-        limit = self.maybe("LIMIT", self.random.randint(-1, 3), self.random.randint(-1, 4))
+        limit = self.maybe("LIMIT", self.random.randint(self.least_offset, 3),
+                           self.random.randint(-1, 4))
         return [self.random.choices([
             ["ZADD", key, *self.maybe("NX"), *self.members(SCORES)], ["ZCARD", key],
             ["ZCOUNT", key, low, high], ["ZPOPMIN", key, *self.maybe(self.random.randint(0, 4))],
@@ -449,9 +452,9 @@ def first_difference(ours, theirs):
     return f"\n port:  {ours}\n Redis: {theirs}"
 
 
-def run_round(port, redis, seed, modern, prefix):
+def run_round(port, redis, seed, peer, prefix):
     """Returns how many commands were compared."""
-    generator = Generator(seed, modern, prefix)
+    generator = Generator(seed, peer, prefix)
     history = [[["DEL", *(prefix + key for key in KEYS + SIDE_KEYS)] if prefix else ["FLUSHDB"]],
                [["XGROUP", "CREATE", "fixed", "g", 0, "MKSTREAM"]]]
     for server in (port, redis):
@@ -467,18 +470,26 @@ def run_round(port, redis, seed, modern, prefix):
     return sum(map(len, history))
 
 
+def peer_of(redis):
+    """Which server's commands the peer knows."""
+    info, xnack = redis.pipeline([["INFO", "server"], ["COMMAND", "INFO", "XNACK"]])
+    if b"valkey_version:" in info[1]:
+        return "Valkey"
+    return "Redis 8.8" if xnack[1][0][0] == "*" else "Redis 7.0"
+
+
 def run_client(options, number):
-    """Returns how many commands were compared, and whether Redis is 8.8."""
+    """Returns how many commands were compared, and with which server."""
     port = Connection(socket.create_connection(("127.0.0.1", options.port)))
     port.pipeline([["AUTH", "app", "secret"]])
     redis = Connection(socket.socket(socket.AF_UNIX))
     redis.sock.connect(options.redis)
     redis.pipeline([["SCRIPT", "LOAD", Lock.LUA_RELEASE_SCRIPT]])
-    modern = redis.pipeline([["COMMAND", "INFO", "XNACK"]])[0][1][0][0] == "*"
+    peer = peer_of(redis)
     prefix = f"{number}:" if options.clients > 1 else ""
     first = options.seed + number * options.rounds
-    return sum(run_round(port, redis, first + i, modern, prefix)
-               for i in range(options.rounds)), modern
+    return sum(run_round(port, redis, first + i, peer, prefix)
+               for i in range(options.rounds)), peer
 
 
 def main():
@@ -492,8 +503,8 @@ def main():
 
     with ThreadPoolExecutor(options.clients) as pool:
         counts = list(pool.map(lambda n: run_client(options, n), range(options.clients)))
-    total, modern = sum(count for count, _ in counts), counts[0][1]
-    print(f"{total} commands agree with Redis {'8.8' if modern else '7.0'}")
+    total, peer = sum(count for count, _ in counts), counts[0][1]
+    print(f"{total} commands agree with {peer}")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 # Random commands get the same replies from the port as from a real Redis.
 #
 #	ROUNDS=n			of 300 commands each
-#	REDIS_SERVER=path	another redis-server, such as 8.8, which is sent more commands than 7.0
+#	REDIS_SERVER=path	Redis 8.8, which is sent more commands than 7.0, or Valkey
 use strict;
 use warnings FATAL => 'all';
 
