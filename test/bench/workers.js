@@ -274,22 +274,24 @@ function handlerThen(report) {
 	};
 }
 
-// Jobs per second from the first job to the last one within the time, and this process's
-// microseconds of CPU for each.
+// Jobs per second, and this process's microseconds of CPU for each.  A warm-up of a quarter of the
+// time lets V8 compile the code.  It counts only if the backlog ends in it.
 async function rate(peer) {
-	let count = 0, first, last, cpuBefore;
+	let count = 0, first, last, start;
+	const mark = () => ({ count, time: last, cpu: process.cpuUsage() });
 
 	await peer.fill();
 	await pool.query('VACUUM ANALYZE');
 	const stop = await peer.start(handlerThen(() => {
 		last = performance.now();
-		first ??= last;
-		cpuBefore ??= process.cpuUsage();
 		count++;
+		start ??= first = mark();
+		if (start === first && last - first.time > MS / 4 && count < BACKLOG) start = mark();
 	}));
-	while (count < BACKLOG && !(performance.now() - first > MS)) await sleep(20);
-	const { user, system } = process.cpuUsage(cpuBefore);
-	const result = [1000 * count / (last - first), (user + system) / count];
+	while (count < BACKLOG && !(last - start?.time > MS)) await sleep(20);
+	const { user, system } = process.cpuUsage(start.cpu);
+	const jobs = count - start.count;
+	const result = [1000 * jobs / (last - start.time), (user + system) / jobs];
 	await stop();
 	return result;
 }

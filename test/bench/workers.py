@@ -146,17 +146,23 @@ def working(peer, record):
 
 
 def rate(peer):
-    """Jobs per second, and this process's microseconds of CPU for each."""
+    """Jobs per second, and this process's microseconds of CPU for each, after a warm-up."""
+    def mark():
+        return len(times) - 1, time.process_time()
+
     peer.fill()
     times = []
     with working(peer, times.append):
         while not times:
             time.sleep(0.002)
-        cpu, before = time.process_time(), len(times) - 1
-        while len(times) < BACKLOG and time.perf_counter() - times[0] <= SECONDS:
+        start = mark()
+        time.sleep(SECONDS / 4)
+        if (warm := mark())[0] < BACKLOG - 1:
+            start = warm
+        while len(times) < BACKLOG and times[-1] - times[start[0]] <= SECONDS:
             time.sleep(0.02)
-        cpu = (time.process_time() - cpu) / (len(times) - before)
-    return len(times) / (times[-1] - times[0]), 1e6 * cpu
+        (first, cpu_before), (last, cpu) = start, mark()
+    return (last - first) / (times[last] - times[first]), 1e6 * (cpu - cpu_before) / (last - first)
 
 
 def latencies(peer):

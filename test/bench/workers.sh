@@ -5,8 +5,9 @@
 # a target; with CHECK=1, a missed one is a failure.
 # workers.js and workers.py describe the workers.  The peers ask for Node.js 22.18.
 #
-#	SECONDS_EACH=5		how long the rate is measured; the latency takes half as long
-#	BACKLOG=n			jobs in the queue, by default 5000 to 200000 for each second, depending on
+#	SECONDS_EACH=5		how long the rate is measured, after a warm-up of a quarter of that; the
+#						latency takes half as long
+#	BACKLOG=n			jobs in the queue, by default 5000 to 250000 for each second, depending on
 #						the worker; a run that uses them up is repeated with more
 #	ROUNDS=3			the median counts
 #	PEERS="a b"			only these workers; "targets" stands for those in a ratio, and "recovery"
@@ -80,9 +81,9 @@ declare -A backlogs
 for peer in $PEERS; do
 	case $peer in
 		*insert*) rate=5000 ;;
-		node*1000 | table-1000) rate=200000 ;;
-		node* | table | fair-1000 | table-asyncio | asyncio-batch) rate=100000 ;;
-		fair* | asyncio*) rate=50000 ;;
+		node*1000 | table-1000) rate=250000 ;;
+		node* | table | fair-1000 | table-asyncio | asyncio-batch) rate=125000 ;;
+		fair* | asyncio*) rate=60000 ;;
 		*) rate=25000 ;;
 	esac
 	backlogs[$peer]=${BACKLOG:-$((SECONDS_EACH * rate))}
@@ -92,7 +93,7 @@ for ((round = 0; round < ROUNDS; round++)); do
 		while :; do
 			backlog=${backlogs[$peer]}
 			result=$(BACKLOG=$backlog measure "$peer")
-			consumed=$((${result%%[. ]*} * SECONDS_EACH))
+			consumed=$((${result%%[. ]*} * SECONDS_EACH * 5 / 4))
 			((consumed > backlog * 9 / 10)) || break
 			backlogs[$peer]=$((consumed * 3 / 2))
 		done
