@@ -33,8 +33,9 @@ ask($node, q{
 	SELECT count(*) FROM xconsume('orders', 'billing', 'worker', count => 40000);
 	SELECT xadd('orders', '{"n": 0}')});
 evict($node);
-my $rows = rise_of(
-	q{SELECT idx_tup_fetch + seq_tup_read FROM pg_stat_xact_all_tables WHERE relname = 'shelf'},
+my $fetched =
+  q{SELECT idx_tup_fetch + seq_tup_read FROM pg_stat_xact_all_tables WHERE relname = 'shelf'};
+my $rows = rise_of($fetched,
 	q{SELECT xtrim('orders', minid => now() - interval '7 days', refs => 'ACKED')});
 cmp_ok($rows, '<', 20, 'an ACKED trim does not read the 400 rows that it removes');
 is(ask($node, q{SELECT xlen('orders'); SELECT xdrop('orders')}), "1\nt", 'and removes them');
@@ -59,7 +60,7 @@ my %statements = (
 	'counting to the end' => "SELECT count(*) FROM sales WHERE at >= $since",
 	'counting between two times' => "SELECT xcount('sales', $since, $until)",
 	'counting most entries before a checkpoint' => "SELECT xcount('recent', $since, $until)",
-	'a new group' => "SELECT xgroup_create('sales', 'g', '1-0'); COMMIT; BEGIN",
+	'a new group' => "SELECT xgroup_create('sales', 'g', $since); COMMIT; BEGIN",
 	'a sample' => 'SET default_statistics_target = 1; ANALYZE sales',
 	'deciding an exact trim' => "SELECT xtrim('sales', 1000); ROLLBACK; BEGIN");
 
@@ -134,6 +135,17 @@ fill_log(100, 'n <= 5000');
 ok(yields('CALL fold()'), 'obsolete tombstones are dropped in steps');
 is(ask($node, q{CALL fold(); SELECT xlen('log'); SELECT * FROM xcheck('log')}),
 	10000, 'and no entry with them');
+
+# --- upkeep trims first, after which the lag of a group would be counted through all its gaps ---
+
+ask($node, q{
+	SELECT xqueue('feed', 'g', '{"priority_key": "p"}');
+	SELECT count(xadd('feed', fields('p', 5 * least(n % 100, 1)))) FROM generate_series(0, 20000) n;
+	SELECT count(*) FROM xconsume('feed', 'g', 'worker', 200)});
+evict($node);
+cmp_ok(rise_of($fetched, q{SELECT xtrim('feed', 19900); SELECT FROM xreclaim_all()}),
+	'<', 50, 'xreclaim_all counts no lag');
+ask($node, q{SELECT xdrop('feed')});
 
 # --- a large state is copied once ---
 
