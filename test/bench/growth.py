@@ -1,27 +1,36 @@
-"""Searches for calls whose cost grows with the data.  README.md describes the method."""
+"""Searches for calls whose cost grows with the data, and for long holds of locks.
+
+README.md describes the method.
+"""
 
 import os
 import re
 import select
 import time
-from contextlib import closing, nullcontext
+from contextlib import closing, contextmanager, nullcontext
 from functools import cache
 from pathlib import Path
-from typing import Collection, ContextManager, NamedTuple
+from typing import Collection, ContextManager, Iterator, NamedTuple
 
-from growth_states import APPEND, APPENDS, DIMENSIONS, is_linear
-from meters import NO_BACKGROUND_WORK, ON_REQUEST, collect, counter
+import growth_large
+from growth_states import APPEND, APPENDS, DIMENSIONS, is_linear, may_hold
+from holds import PROBED, forget_holds, probe_installed, take_holds
+from meters import ON_REQUEST, collect, counter
 from release import on_last_release
 from servers import RESULTS, RUN, Session, connect, postgres
 from small_calls import CHECKPOINTS, ROLE, SCHEMA, Call, all_calls, first_value, prepared
 
 FLAT, LINEAR_MAX = 2, 15        # the most that ten times the data may multiply a cost by
+SUSPECT = 1.3                   # CPU time that grows by this much more than it should is counted
+SUSPECT_US = 75                 # less counts as this much
 BEYOND_NOISE = 3                # CPU time this far over its bound needs no count of instructions
 RUNS = 3
-LONG_US = 25_000                # a longer call must obey a cancel, and let appends through
+LONG_US = 25_000                # a longer call must obey a cancel
+HOLD_US = 2000
 CACHED_ROWS = 1000              # about the segment rows that a session keeps
-SETTINGS = (*NO_BACKGROUND_WORK, "stream.max_handlers=0", "shared_buffers=128MB",
-            "full_page_writes=off")
+SETTINGS = ("autovacuum=off", "max_parallel_workers_per_gather=0", "stream.max_handlers=0",
+            "stream.fold_age=1s", "shared_buffers=128MB", "full_page_writes=off")
+WORKER_SETTINGS = "stream.fold_size", "stream.max_workers"      # 0 turns background work off
 
 
 class Cost(NamedTuple):
@@ -78,27 +87,46 @@ class Backend:
                 return False
         return True
 
-    def delay_of(self, sql: str, other: "Backend", cancel: bool) -> int:
-        """The CPU time that the call uses after a cancel, or at most during one append."""
-        longest, start = 0, self.cpu()
+    def delay_of_cancel(self, sql: str, other: "Backend") -> int:
+        """The CPU time that the call uses after a cancel."""
+        delay, start = 0, self.cpu()
         self.db.pgconn.send_query(sql.encode())
         while self.busy():
             if (now := self.cpu()) > start + LONG_US / 5:
-                other.run(f"SELECT cancel({self.pid})" if cancel else APPEND)
-                while cancel and self.busy():
+                other.run(f"SELECT cancel({self.pid})")
+                while self.busy():
                     pass
-                longest = max(longest, self.cpu() - now)
+                delay = self.cpu() - now
         self.run("ROLLBACK")
-        return longest
+        return delay
+
+
+@contextmanager
+def background_work(on: bool) -> Iterator[None]:
+    """Switches it without a restart, which would evict the entries."""
+    def switch(on: bool) -> None:
+        with connect() as admin:
+            admin.run(*(f"ALTER SYSTEM SET {name} = {'DEFAULT' if on else 0}"
+                        for name in WORKER_SETTINGS), "SELECT pg_reload_conf()")
+
+    switch(on)
+    try:
+        yield
+    finally:
+        switch(not on)
 
 
 @cache
 def calls() -> dict[str, Call]:
-    """Also prepares the cluster."""
-    postgres.use(*SETTINGS)
+    """In the order in which they run.  Also prepares the cluster."""
     with connect() as admin:
         admin.run(ROLE, "GRANT SET ON PARAMETER track_counts TO app", "CREATE DATABASE growth")
-        return all_calls(admin.value)
+        growth_large.require_large_calls(admin.value)
+        return growth_large.RANGES | all_calls(admin.value) | growth_large.LISTS
+
+
+def is_large(name: str) -> bool:
+    return name.endswith(".large")
 
 
 def build(dimension: str, factor: int) -> None:
@@ -107,7 +135,8 @@ def build(dimension: str, factor: int) -> None:
     with connect() as admin:
         admin.run("DROP DATABASE growth WITH (FORCE)", "CREATE DATABASE growth STRATEGY file_copy")
     with closing(Backend()) as db:
-        db.run(f"SET ROLE NONE; {SCHEMA}; SET ROLE NONE")
+        db.run(f"SET ROLE NONE; {SCHEMA}; "
+               f"{growth_large.SCHEMA.format(count=growth_large.COUNT * factor)}; SET ROLE NONE")
         relations = db.run("""SELECT array_agg(oid) FROM pg_class
             WHERE relnamespace = 'stream'::regnamespace AND relkind IN ('r', 'i')""")
         db.run(f"""CREATE FUNCTION counters() RETURNS text LANGUAGE plpgsql AS $$ BEGIN RETURN
@@ -128,11 +157,12 @@ class Survey:
     """Builds a state, and measures the named calls on it."""
 
     def __init__(self, dimension: str, place: str, factor: int, names: Collection[str],
-                 counting: bool) -> None:
+                 counting: bool = False) -> None:
         self.label, self.counting = f"growth_{dimension}.{place}.{factor}x", counting
-        self.append = APPENDS.get(dimension, APPEND)
+        self.dimension, self.append = dimension, APPENDS.get(dimension, APPEND)
         self.costs: dict[str, Cost] = {}
-        postgres.use(*SETTINGS, wrapper=ON_REQUEST if counting and place == "memory" else ())
+        self.holds: dict[tuple[str, str], int] = {}     # the longest for each call and site
+        postgres.use(*SETTINGS, wrapper=ON_REQUEST if counting and place == "memory" else PROBED)
         build(dimension, factor)
         self.begin("load" if place == "evicted" else None)
         replays = place == "evicted" and "replay" in names
@@ -142,7 +172,7 @@ class Survey:
                 self.begin("replay")
             if name in names:
                 self.costs[name] = self.repeat(name)
-            elif replays:
+            elif replays and not is_large(name):
                 for _ in range(RUNS):
                     with self.prepared(name) as sql:
                         self.other.run(sql)
@@ -151,20 +181,29 @@ class Survey:
         """A restart evicts every checkpointed entry.  Its cost is recorded under the given name."""
         if restart:
             postgres.stop()
-            postgres.use(*SETTINGS, wrapper=ON_REQUEST if self.counting else ())
+            postgres.use(*SETTINGS, wrapper=ON_REQUEST if self.counting else PROBED)
         self.caller, self.other = Backend(self.counting), Backend()
         if restart:
             self.costs[restart] = self.caller.measure("SELECT xlen('q')", f"{self.label}.{restart}")
         self.other.run("SET track_counts = off")
 
+    @contextmanager
+    def probing(self, name: str) -> Iterator[None]:
+        forget_holds()
+        yield
+        for hold in take_holds(HOLD_US):
+            if not may_hold(hold.callers, name, self.dimension):
+                self.holds[name, hold.site] = max(hold.us, self.holds.get((name, hold.site), 0))
+
     def repeat(self, name: str) -> Cost:
         """The least work of some runs, and the other costs of the first."""
         label = f"{self.label}.{name}"
-        with self.prepared(name) as sql:
+        with self.prepared(name) as sql, self.probing(name):
             cost = self.caller.measure(sql, label)
         scans = cost.rows > CACHED_ROWS / 10    # another run would find its rows cached
-        for _ in range(0 if scans or cost.work > 2 * LONG_US else RUNS - 1):
-            with self.prepared(name) as sql:
+        once = scans or cost.work > 2 * LONG_US or name in growth_large.LISTS
+        for _ in range(0 if once else 1 if self.counting else RUNS - 1):
+            with self.prepared(name) as sql, self.probing(name):
                 cost = cost._replace(work=min(cost.work, self.caller.work(sql, label)))
         if scans or cost.kB > NEGLIGIBLE.kB and not self.counting:      # resets cache and peak
             self.caller.close()
@@ -176,14 +215,25 @@ class Survey:
         self.other.run(f"{self.append}; SELECT FROM xconsume('q', 'g', 'c', 1)")
         return prepared(calls()[name], self.other.run)
 
-    def stalls_on(self, name: str, cancel: bool) -> bool:
-        """Does a cancel or an append wait for half of the call, each time?"""
+    def ignores_cancel(self, name: str) -> bool:
+        """Does a cancel wait for half of the call, each time?"""
         for _ in range(RUNS):
             with self.prepared(name) as sql:
-                delay = self.caller.delay_of(sql, self.other, cancel)
+                delay = self.caller.delay_of_cancel(sql, self.other)
             if delay < max(LONG_US, self.costs[name].work / 2):
                 return False
         return True
+
+    def probe_workers(self) -> None:
+        """Lets the background workers run, with a job that is due, until they have checkpointed."""
+        since = self.other.run("SELECT now()")
+        deadline = time.monotonic() + 120
+        with self.probing("background"), background_work(True):
+            self.other.run(f"{APPEND}, xschedule('q', payload(), now())")
+            while self.other.run(f"SELECT last_round > '{since}' FROM folds") != "t":
+                if time.monotonic() > deadline:
+                    raise SystemExit(f"{self.label}: no background worker has checkpointed")
+                time.sleep(0.05)
 
 
 def search(dimension: str, place: str) -> list[str]:
@@ -203,12 +253,28 @@ def search(dimension: str, place: str) -> list[str]:
         floor, before, after = (getattr(c, unit) for c in (least, small[name], large.costs[name]))
         return float(after / max(before, floor) / bound)
 
+    def is_suspect(name: str) -> bool:
+        expected = max(small[name].work, SUSPECT_US)
+        if is_linear(name, dimension):
+            expected = 10 * max(expected, NEGLIGIBLE.work)
+        return large.costs[name].work >= SUSPECT * expected
+
     def finding(name: str, unit: str, label: str) -> str:
         before, after = (getattr(costs[name], unit) for costs in (small, large.costs))
         return f"{name}: {before:,} -> {after:,} {label}"
 
-    names = [name for name in (*calls(), "load", "replay")
-             if re.search(os.environ.get("GROWTH_CALLS", ""), name)]
+    def confirm_holds(again: Survey) -> None:
+        """Keeps those that a new state shows too, since some can happen only once on each."""
+        if any(name == "background" for name, _ in holds):
+            again.probe_workers()
+        for key in list(holds):
+            holds[key] = min(holds[key], again.holds.get(key, 0))
+            if holds[key] == 0:
+                del holds[key]
+
+    names = [name for name in (*calls(), "load", "replay", "background")
+             if re.search(os.environ.get("GROWTH_CALLS", ""), name)
+             and (dimension in growth_large.DIMENSIONS or not is_large(name))]
     small, large = compare(names, False)
     (RESULTS / f"growth_{dimension}.{place}.txt").write_text(
         "".join(f"{name} {small[name]} {large.costs[name]}\n" for name in small))
@@ -216,16 +282,26 @@ def search(dimension: str, place: str) -> list[str]:
     print(f"{dimension}, {place}: {len(small)} calls, of which {len(linear)} may be linear")
     found = [finding(name, unit, unit) for name in small for unit in Cost._fields[1:]
              if excess(name, unit) > 1]
-    found += [f"{name}: delays {'a cancel' if cancel else 'an append'}" for name in linear
-              if name in calls() and large.costs[name].work > LONG_US
-              for cancel in (True, False) if large.stalls_on(name, cancel)]
-    suspects = [name for name in small if excess(name) > 1]
-    if suspects:
-        small_again, large_again = compare(suspects, False)
+    found += [f"{name}: delays a cancel" for name in linear
+              if name in calls() and name not in growth_large.LISTS
+              and not name.startswith("xcheck")     # it may hold the lock, which defers a cancel
+              and large.costs[name].work > LONG_US and large.ignores_cancel(name)]
+    if "background" in names:
+        large.probe_workers()
+    holds = large.holds
+
+    suspects = [name for name in small if is_suspect(name)]
+    if suspects or holds:
+        small_again, large_again = compare({*suspects, *(name for name, _ in holds)}, False)
         for costs, again in (small, small_again), (large.costs, large_again.costs):
             costs.update({name: min(costs[name], again[name]) for name in suspects})    # by work
         found += [finding(name, "work", "µs") for name in suspects if excess(name) > BEYOND_NOISE]
-    if suspects := [name for name in suspects if 1 < excess(name) <= BEYOND_NOISE]:
+        confirm_holds(large_again)
+    if holds:
+        confirm_holds(Survey(dimension, place, 10, {name for name, _ in holds}))
+    found += [f"{name}: holds a lock for {us:,} µs in {site}" for (name, site), us in holds.items()]
+
+    if suspects := [name for name in suspects if is_suspect(name) and excess(name) <= BEYOND_NOISE]:
         print("  counting the instructions of", *suspects)
         small, large = compare(suspects, True)
         found += [finding(name, "work", "thousand instructions") for name in suspects
@@ -236,9 +312,12 @@ def search(dimension: str, place: str) -> list[str]:
 def growth(dimension: str) -> int:
     """Prints the findings, and returns their number."""
     missed = 0
-    with on_last_release() if os.environ.get("GROWTH_RELEASE") else nullcontext():
-        for place in "memory", "evicted":
-            for finding in search(dimension, place):
-                print(f"  MISSED {finding}")
-                missed += 1
+    released = bool(os.environ.get("GROWTH_RELEASE"))
+    with on_last_release() if released else nullcontext(), probe_installed(released):
+        postgres.use(*SETTINGS, wrapper=PROBED)
+        with background_work(False):
+            for place in ["memory"] if dimension == "nodes" else ["memory", "evicted"]:
+                for finding in search(dimension, place):
+                    print(f"  MISSED {finding}")
+                    missed += 1
     return missed

@@ -18,6 +18,8 @@ QUEUES = f"SELECT xqueue('q' || i, 'g'), xadd('q' || i, now() - interval '1h', p
 DIMENSIONS = {
     "finished": (4000, ADD, FINISH),
     "waiting": (4000, ADD),
+    # About as many nodes as the default memory holds.  They are not measured evicted.
+    "nodes": (700, "SELECT xcfgset('q', node_max_entries => 1)", *[ADD] * 10),
     "gaps": (200, options('"priority_key": "k"'),
              "SELECT count(xadd('q', payload(5 * least(i % 40, 1)))) "
              "FROM generate_series(1, 40 * :n) i", FINISH),
@@ -56,17 +58,32 @@ LINEAR = {
     "*.dead xredrive xdiscard xfailures xjob.finished view.queues* view.health*": "dead",
     "xpending_summary xinfo_consumers xinfo_stream_full view.consumers* keep_limits": "consumers",
     "xpending_summary xjob xjob.* xinfo_groups xinfo_stream* xgroup_setid xreclaim_all "
-    "view.* replay": "gaps",
+    "xhandle view.* replay": "gaps",
     "xgroup_declare xgroup_set_consumer_ttl xgroup_keys": "gaps tenants",
     "xadd* append xcapture table.* add_due xdel* xackdel xtrim* xjob xjob.* xreplace.* "
     "xcancel.delayed xrun.delayed xinfo_groups xinfo_stream* xsetid view.* replay": "groups",
     "xreclaim_all keep_limits xrename view.*[!q] view.activity.q": "groups streams handlers",
+    "*.large": "*",
 }
+
+# The holds that appends may wait for, as docs/limits.md lists them: a function that is among the
+# callers when the lock is released, and patterns of the calls and dimensions.
+LONG_HOLDS = (
+    ("check_stream", "xcheck*", "*"),
+    ("commit_at_xact", "table.*.large x[!g]*.large", "*"),      # xgroup_* change no entry
+    ("copy_state", "*", "gaps pending retrying tombstones keys job_keys consumers groups"),
+)
+
+
+def matches(name: str, patterns: str) -> bool:
+    return any(fnmatch(name, pattern) for pattern in patterns.split())
 
 
 def is_linear(call: str, dimension: str) -> bool:
-    def matches(name: str, patterns: str) -> bool:
-        return any(fnmatch(name, pattern) for pattern in patterns.split())
-
     return any(matches(call, calls) and matches(dimension, dimensions)
                for calls, dimensions in LINEAR.items())
+
+
+def may_hold(callers: tuple[str, ...], call: str, dimension: str) -> bool:
+    return any(function in callers and matches(call, calls) and matches(dimension, dimensions)
+               for function, calls, dimensions in LONG_HOLDS)
