@@ -102,6 +102,17 @@ def connect_to(server: Server, entries: int) -> Iterator[tuple[int, Client]]:
         client.close()
 
 
+# The ratios to Redis 8.8 of the rows that miss their targets, by work and clients.  Most of the
+# difference is the relay between the listener and a backend.
+ACCEPTED = {("XADD", 1): 0.83, ("XADD", 500): 1.02, ("read 1 in 2", 50): 0.96,
+            ("read 10 in 1", 8): 1.15}
+
+
+def goal(target: float, work: str, clients: int) -> str:
+    accepted = ACCEPTED.get((work, clients))
+    return f" (target {target}, accepted at {accepted})" if accepted else f" (target {target})"
+
+
 def add() -> None:
     with our_port(0), connect() as db:
         # redis_client splits a command at its spaces.
@@ -115,11 +126,11 @@ def add() -> None:
                 {name: partial(run_load, server, clients, work, options=options)
                  for name, server in SERVERS.items()})
 
-    row(" (target 0.9)", 1)
+    row(goal(0.9, "XADD", 1), 1)
     for clients in CLIENTS, *CROWDS:
-        row(" (target 1.1)", clients)
+        row(goal(1.1, "XADD", clients), clients)
     row(", 1,000 keys", CROWDS[0], key="{key}")
-    row(" of two roles", CROWDS[0], options=("-u", "second"))
+    row(" of two roles (accepted at 0.95)", CROWDS[0], options=("-u", "second"))
     row(", pipelines of 16 (target 0.8)", CLIENTS, pipeline=16)
 
 
@@ -176,7 +187,8 @@ def consume() -> None:
             *((n, 10, 2, 1.4) for n in (CLIENTS, *CROWDS)), (CLIENTS, 10, 1, 1.3)]
     for clients, count, trips, target in runs:
         how = "then acknowledge" if trips == 2 else "XACK pipelined with the next read"
-        compare(f"Redis port: read {count}, {how}, {clients} clients (target {target})",
+        compare(f"Redis port: read {count}, {how}, {clients} clients"
+                + goal(target, f"read {count} in {trips}", clients),
                 {name: outlasting(partial(run_load, server, clients, ("consume", count, trips)),
                                   count, WARMUP + SECONDS)
                  for name, server in SERVERS.items()})

@@ -1,0 +1,98 @@
+"""The longest hold of a lock by the calls that could block appends, on a large stream."""
+
+import os
+
+from holds import PROBED, forget_holds, probe_installed, take_holds
+from rates import ROUNDS
+from servers import connect, postgres
+
+ENTRIES = int(os.environ.get("START", 5)) * 1_000_000
+STEP = 10_000           # entries in a transaction
+UNSAVED = 70_000        # entries that nearly fill the default stream.fold_size
+EPOCH = "timestamptz '2026-01-01'"
+
+
+def in_steps(total: int, statement: str) -> str:
+    """Runs a statement over generate_series n from 1 to total, in many transactions."""
+    return f"""DO $$ BEGIN FOR done IN 0..{total - 1} BY {STEP} LOOP
+        PERFORM {statement} FROM generate_series(done + 1, least(done + {STEP}, {total})) n;
+        COMMIT; END LOOP; END $$"""
+
+
+def at(n: object) -> str:
+    return f"{EPOCH} + ({n}) * interval '1 s'"
+
+
+def fill(key: str, entries: int, note: int, after: int = 0) -> str:
+    return in_steps(entries, f"""count(xadd('{key}', {at(f"{after} + n")},
+        fields('amount', n, 'note', repeat('x', {note}))))""")
+
+
+def delete(key: str, entries: int, condition: str) -> tuple[str, ...]:
+    return (f"SELECT xdrop('{key}')", fill(key, entries + 1, 0), "CALL fold()", in_steps(
+        entries, f"xdel('{key}', array_agg(streamid({at('n')})) FILTER (WHERE {condition}))"))
+
+
+def rolled_back(statement: str) -> str:
+    return f"BEGIN; {statement}; ROLLBACK"
+
+
+SETUP = ("SELECT xgroup_declare('acked', 'g')", fill("acked", 500_001, 90),
+         in_steps(500_000, f"(SELECT count(*) FROM xconsume('acked', 'g', 'c', {STEP})), count(*)"),
+         "SET stream.test_point = 'leave'", "CALL fold()", "RESET stream.test_point",
+         "CREATE FOREIGN TABLE sales(id streamid, at timestamptz, amount int) SERVER stream",
+         fill("sales", ENTRIES - UNSAVED, 380), "ALTER SYSTEM SET stream.fold_size = 0",
+         "SELECT pg_reload_conf()", "CALL fold()",
+         fill("sales", UNSAVED, 380, after=ENTRIES - UNSAVED))
+KEYS = ("SELECT xcreate('keys'), xcfgset('keys', idmp_duration => '1 day')",
+        in_steps(300_000, "count(xadd_once('keys', fields('n', n), n::text))"))
+LATEST = "SELECT amount FROM sales WHERE at > {} ORDER BY id DESC LIMIT 1"
+
+# The last statement of each is measured, in a new session.
+CALLS = {
+    "ACKED trim of 500,000 evicted entries": (rolled_back(
+        f"SELECT xtrim('acked', minid => {at(600_000)}, refs => 'ACKED')"),),
+    "planning a time range": (LATEST.format(at(1000)),),
+    "counting it": (f"SELECT count(*) FROM sales WHERE at > {at(1000)}",),
+    "counting up to a moment ago": (f"SELECT xcount('sales', {at(1000)}, {at(ENTRIES - 99)})",),
+    "counting half of what is not checkpointed": (
+        f"SELECT xcount('sales', {at(ENTRIES - UNSAVED // 2)})",),
+    "a new group": ("SELECT xgroup_destroy('sales', 'g')",
+                    f"SELECT xgroup_create('sales', 'g', {at(1000)})"),
+    "deciding an exact trim": (rolled_back(f"SELECT xtrim('sales', {2 * UNSAVED})"),),
+    "ANALYZE": ("ANALYZE sales",),
+    "a parallel scan": ("SELECT sum(amount) FROM sales",),
+    "a checkpoint": ("SELECT xadd('sales', fields('amount', 0))", "CALL fold()"),
+    "one that joins 40,000 tombstones": (*delete("joined", 50_000, "n % 10 > 1"), "CALL fold()"),
+    "one that drops 300,000 tombstones": (*delete("dropped", 300_000, "true"), "CALL fold()"),
+    "one that copies 300,000 keys": ("SELECT xadd('keys', fields('n', 0))", "CALL fold()")}
+
+
+def longest_holds(*statements: str) -> tuple[int, int]:
+    """The longest hold in µs, and the number of holds of over half of that."""
+    with connect() as db:
+        db.run(*statements[:-1])
+    with connect() as db:
+        db.run("SELECT xlen('sales')")
+        forget_holds()
+        db.run(statements[-1])
+    lengths = [hold.us for hold in take_holds(0)]
+    longest = max(lengths, default=0)
+    return longest, sum(length > longest / 2 for length in lengths)
+
+
+def long_holds() -> None:
+    with probe_installed():
+        for memory in "256MB", "2GB":
+            postgres.use(f"stream.memory={memory}", "autovacuum=off", wrapper=PROBED)
+            with connect() as db:
+                db.reset()
+                db.run(*SETUP)
+                print(f"\nlongest hold in ms of CPU time, {ENTRIES:,} entries in {memory}, "
+                      f"lowest of {ROUNDS} runs (target 2, except for the last)")
+                for name, statements in CALLS.items():
+                    db.run(*(KEYS if "keys" in name else ()))
+                    us, times = min(longest_holds(*statements) for _ in range(ROUNDS))
+                    print(f"  {name:44}", f"{us / 1000:6.1f}, {times} times" if us else "   < 1")
+                db.run("ALTER SYSTEM RESET stream.fold_size")
+                db.reset()
