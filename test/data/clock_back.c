@@ -73,7 +73,10 @@ clock_gettime(clockid_t clock, struct timespec *now)
 	if (syscall(SYS_clock_gettime, clock, now) != 0)
 		return -1;
 	if (clock == CLOCK_REALTIME && still_path != NULL)
-		*now = (struct timespec) {.tv_sec = still_time()};
+	{
+		now->tv_sec = still_time();
+		now->tv_nsec = 0;
+	}
 	else if (clock == CLOCK_REALTIME && back_file >= 0 && fstat(back_file, &status) == 0)
 		now->tv_sec -= status.st_size;
 	return 0;

@@ -22,7 +22,8 @@ sub set_clock
 	my ($minute, $seconds) = @_;
 	my $new = clock_file() . '.new';
 
-	append_to_file($new, sprintf('2040-01-01 %02d:%02d:%02d', $minute / 60, $minute % 60, $seconds));
+	append_to_file($new,
+		sprintf('2040-01-01 %02d:%02d:%02d', $minute / 60, $minute % 60, $seconds));
 	rename($new, clock_file()) or die $!;
 	return;
 }

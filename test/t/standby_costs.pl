@@ -58,7 +58,8 @@ for (1 .. 8)
 	push @costs, blocks($read, @journals);
 }
 note("blocks: @costs");
-cmp_ok(ask($primary, q{SELECT pg_relation_size('journal_1') / 8192}), '>', 300, 'the journal is kept');
+cmp_ok(ask($primary, q{SELECT pg_relation_size('journal_1') / 8192}), '>', 300,
+	'the journal is kept');
 cmp_ok($costs[-1], '<', 120, 'a rebuild reads only the blocks of the last two checkpoints');
 is(logical_state($standby), logical_state($primary), 'and finds all rows');
 
@@ -78,7 +79,7 @@ for my $rewrite ('', 'VACUUM FULL journal_1')
 	ask($primary, $rewrite) if $rewrite;
 	$resume->();
 	catch_up();
-	is(logical_state($standby), logical_state($primary), "rows behind a new state are found $rewrite");
+	is(logical_state($standby), logical_state($primary), "rows after a state are found $rewrite");
 }
 $report->quit;
 
