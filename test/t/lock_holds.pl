@@ -5,6 +5,8 @@ use strict;
 use warnings FATAL => 'all';
 
 use NodeTest;
+use StandbyTest;
+use StreamTest;
 use Test::More;
 
 my $node = primary_node('main', conf => "stream.memory = '256MB'\nhuge_pages = off\n");
@@ -85,15 +87,17 @@ ask($node, q{SELECT xdrop('sales'), xdrop('recent')});
 
 # --- work that goes in steps ---
 
-# Does the statement release the lock for others?  It is interrupted there.
-sub yields
+# Does the statement reach the test point?  It is interrupted there.
+sub reaches
 {
-	my ($statement) = @_;
+	my ($point, $statement) = @_;
 	my (undef, undef, $error) =
-	  $node->psql('postgres', "SET stream.test_point = 'error:lock-yielded'; $statement");
+	  $node->psql('postgres', "SET stream.test_point = 'error:$point'; $statement");
 
-	return $error =~ /test point "lock-yielded"/ ? 1 : 0;
+	return $error =~ /test point "$point"/ ? 1 : 0;
 }
+
+sub yields { return reaches('lock-yielded', @_) }
 
 # Deletes the entries whose n meets the condition, once they are checkpointed.
 sub fill_log
@@ -118,6 +122,19 @@ my $parallel = q{
 fill_log(10, 'false');
 ok(yields($parallel), 'a parallel scan is split in steps');
 is(ask($node, $parallel), 15000 * 15001 / 2, 'and reads every entry once');
+
+# One reader stops under the lock, and an append waits for it.
+my $scan = q{SELECT count(fields) FROM xrange('log')};
+my $waiting = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'StreamEntries'};
+
+ok(!reaches('lock-given-way', $scan), 'a scan does not pause while nobody waits');
+my $resume = pause_at($node, 'read-locked', q{SELECT id FROM xrange('log', count => 1)});
+my $append = background($node, q{SELECT xadd('log', '{"n": 0}') IS NOT NULL});
+wait_for { ask($node, $waiting) == 1 } 'the append to wait';
+ok(reaches('lock-given-way', $scan), 'a scan gives way to a waiting append');
+is(ask($node, $scan), 15000, 'but not for ever');
+$resume->();
+is(($append->())[0], 't', 'the append ends');
 
 fill_log(100, 'n = 2');
 ok(!yields('CALL fold()'), 'a small checkpoint needs no steps') unless $ENV{SMALL_BATCH};
