@@ -34,7 +34,7 @@ def committed(*statements: str) -> str:
 # These leave the queue as it is.
 RANGES = select("""
     xrange('q', :second, count => n())
-    xrevrange('q', count => n())
+    xrevrange('q', (SELECT min(id) FROM xrevrange('q', count => 400)), count => n())
     xread('q', :oldest, n())
     xread_many(ARRAY['q'], ARRAY['0'::streampos], n())
     xread_bounded(ARRAY['q'], ARRAY['0'::streampos], n())

@@ -61,7 +61,8 @@ LINEAR = {
     "xhandle view.* replay": "gaps",
     "xgroup_declare xgroup_set_consumer_ttl xgroup_keys": "gaps tenants",
     "xadd* append xcapture table.* add_due xdel* xackdel xtrim* xjob xjob.* xreplace.* "
-    "xcancel.delayed xrun.delayed xinfo_groups xinfo_stream* xsetid view.* replay": "groups",
+    "xcancel.delayed xrun.delayed xinfo_groups xinfo_stream* xsetid xgroup_setid view.* "
+    "replay": "groups",
     "xreclaim_all keep_limits xrename view.*[!q] view.activity.q": "groups streams handlers",
     "*.large": "*",
 }
@@ -70,7 +71,8 @@ LINEAR = {
 # callers when the lock is released, and patterns of the calls and dimensions.
 LONG_HOLDS = (
     ("check_stream", "xcheck*", "*"),
-    ("commit_at_xact", "table.*.large x[!g]*.large", "*"),      # xgroup_* change no entry
+    ("commit_at_xact", "xcopy table.*.large x[!g]*.large", "*"),    # xgroup_* change no entry
+    ("take_pairs", "xexport xdump xcopy", "keys job_keys"),
     ("copy_state", "*", "gaps pending retrying tombstones keys job_keys consumers groups"),
 )
 
