@@ -72,6 +72,7 @@ LINEAR = {
 LONG_HOLDS = (
     ("check_stream", "xcheck*", "*"),
     ("commit_at_xact", "xcopy table.*.large x[!g]*.large", "*"),    # xgroup_* change no entry
+    ("strm_handlers_set", "background", "handlers"),                # it is not a stream's lock
     ("take_pairs", "xexport xdump xcopy", "keys job_keys"),
     ("copy_state", "*", "gaps pending retrying tombstones keys job_keys consumers groups"),
 )
