@@ -18,11 +18,12 @@ import queues
 from costs import Budget, Cost
 from meters import NO_BACKGROUND_WORK
 from queues import Script
-from release import ROOT, TARGET, Client, Served, node, python
+from release import ROOT, TARGET, Client, Served, node, python, totals
 from servers import HERE, LAST_COMMIT, RESULTS, RUN, Session, connect, output, postgres
 
 TARGETS = {"job": 220_000, "transactional": 250_000}
 TABLE_TARGETS = {"job": 1.0, "transactional": 1.5, "job50": 0.8}
+BATCHED_JOBS = 500, 2500
 CPU_ROUNDS = 7
 CPU_JOBS = {1: 1000, 100: 10_000}       # by concurrency
 QUEUE = "SELECT xqueue('q', 'g')"
@@ -105,6 +106,17 @@ class ClientCpu:
         return cpu_times(self.kind, self.concurrency)[self.baseline]
 
 
+@dataclass(frozen=True)
+class InBatches:
+    """Like Served, with enough jobs to get past the first plans of a prepared statement."""
+
+    client: Client
+
+    def measure(self, label: str) -> float:
+        few, many = (totals(self.client, jobs, label)[0] for jobs in BATCHED_JOBS)
+        return (many - few) / (BATCHED_JOBS[1] - BATCHED_JOBS[0])
+
+
 def libraries() -> Iterator[Cost]:
     for language, run in ("node", node), ("py", python):
         for suffix, mode in ("job", "job"), ("txn", "transactional"):
@@ -113,8 +125,8 @@ def libraries() -> Iterator[Cost]:
             peer = Served(Client(table_worker, mode, table), trips=False)
             yield Cost(name, ours, "budget", Budget(TARGETS[mode]), 1.0)
             yield Cost(f"{name}_table", ours, "table", peer, TABLE_TARGETS[mode])
-    yield Cost("library_node_job50_table", Served(Client(node, "job50", queue), trips=False),
-               "table", Served(Client(table_worker, "job50", partial(table, columns="")), False),
+    yield Cost("library_node_job50_table", InBatches(Client(node, "job50", queue)), "table",
+               InBatches(Client(table_worker, "job50", partial(table, columns=""))),
                TABLE_TARGETS["job50"])
     for kind in "threads", "asyncio":
         for concurrency in CPU_JOBS:
