@@ -123,6 +123,14 @@ fill_log(10, 'false');
 ok(yields($parallel), 'a parallel scan is split in steps');
 is(ask($node, $parallel), 15000 * 15001 / 2, 'and reads every entry once');
 
+# Of its 19 random positions, one at least lies behind the first thousand nodes.
+ask($node, q{
+	SELECT xdeclare('recent', '{"node_max_entries": 4}');
+	SELECT count(xadd('recent', fields('n', n))) FROM generate_series(1, 40000) n;
+	CREATE FOREIGN TABLE recent(n int) SERVER stream});
+ok(yields('SET default_statistics_target = 6; ANALYZE recent'), 'a sample walks in steps');
+ask($node, q{SELECT xdrop('recent')});
+
 # One reader stops under the lock, and an append waits for it.
 my $scan = q{SELECT count(fields) FROM xrange('log')};
 my $waiting = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'StreamEntries'};
