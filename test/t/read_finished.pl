@@ -51,6 +51,7 @@ my @readers = (
 	[ xconsume => "$ack; SELECT id FROM xconsume('q', 'g', 'c', 1)", '2-0' ],
 	[ xtake => "$ack; SELECT id FROM xtake('q', 'g', 'c', 1)", '2-0' ],
 	[ work => "$ack; CALL work('q', 'g', 'handle')", '3|0' ],
+	[ 'a check for ready jobs', "$ack; CALL xwaitgroup('q', 'g', '0')", 't' ],
 	[
 		'a read after other work',
 		"$ack; BEGIN; SELECT FROM xgroup_createconsumer('q', 'g', 'd'); $read; COMMIT", '2-0'
@@ -67,6 +68,12 @@ for my $limit (sort keys %limits)
 			qr/^\Q$expected\E/m, "with $limit, $name gets the next job");
 	}
 }
+
+# Job 1 has used its only attempt.  The read that moves it to the dead-letter queue returns nothing.
+new_queue('{"order_key": "k", "max_deliveries": 1}');
+ask($node, q{SELECT xnack('q', 'g', 'FAIL', '1-0')});
+like(read_after_commit(sub { background($node, "CALL work('q', 'g', 'handle');\n\\echo") }),
+	qr/^3\|0/, 'work goes on after a dead job');
 
 my $client = RedisPort->login($port);
 
@@ -89,6 +96,10 @@ $node->restart;
 my @returning = (
 	[ 'a plain queue', '{}', q{SELECT FROM xreadgroup('q', 'g', 'c', noack => true)}, $read ],
 	[ 'a blocking read', $limits{order_key}, $ack, $read =~ s/count => 1/block => '1 ms'/r ],
+	[
+		'the record of a rollback', '{"max_active": 2}',
+		"BEGIN; $read; ROLLBACK; $read", $read
+	],
 	map { [ $_, $limits{order_key}, "SELECT FROM $_", $read ] }
 	  q{xgroup_createconsumer('q', 'g', 'd')}, q{xextend('q', 'g', 'c', '1-0')},
 	q{xreadgroup('q', 'other', 'c', noack => true)});
