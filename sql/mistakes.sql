@@ -77,6 +77,6 @@ SELECT count(*) FROM mistakes WHERE unpack_json(fields)->'user'->>'id' = '7';
 SELECT count(*) FROM mistakes WHERE unpack_text(fields)::jsonb @> '{"paid": true}';
 SELECT count(*) FROM mistakes m WHERE to_jsonb(m)->'fields'->>'paid' = 'true';
 
-SELECT xdrop('mistakes');
+SELECT xdrop('mistakes'), xdrop('mistakes-dead');
 SET client_min_messages = warning;
 DROP SCHEMA mistakes CASCADE;

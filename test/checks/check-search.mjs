@@ -12,6 +12,7 @@ const subjects = {
 	'from-redis': ['migrate', 'migrate from Redis'],
 	dashboards: ['dashboard', 'Grafana'],
 	sharding: ['shard', 'sharding'],
+	citus: ['Citus'],
 	orms: ['ORM'],
 	django: ['Django tasks'],
 	fastapi: ['FastAPI'],

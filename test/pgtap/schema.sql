@@ -45,7 +45,8 @@ FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x
 SELECT is(proparallel::text || provolatile::text, 'si', 'channel is marked right') FROM pg_proc WHERE pronamespace = 'stream'::regnamespace AND proname = 'channel';
 
 -- The key comes first everywhere, and is of type stream; defaults are of no stream.
-SELECT is(p.proargtypes[0], 'stream.stream'::regtype::oid, format('first argument of %s', p.proname))
+-- The libraries prepare xtake_text, and a parameter of type text outlasts the extension's types.
+SELECT is(p.proargtypes[0], CASE p.proname WHEN 'xtake_text' THEN 'text' ELSE 'stream.stream' END::regtype::oid, format('first argument of %s', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|many|bounded|default|all)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
 SELECT is(p.proargnames[1], 'key', format('its name in %s', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|default|all)$' AND p.proname !~ '^x(read|readgroup|waitgroup)_(many|bounded)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
