@@ -62,13 +62,21 @@ EXCEPTION WHEN raise_exception THEN
 	RETURN call || ' -- rolled back';
 END $$;
 
+-- The counts include the pending jobs that are newer than the snapshot, but xjobs leaves them out.
+CREATE VIEW listed AS
+	SELECT state FROM xjobs('s', 'g', count => NULL)
+	UNION ALL
+	SELECT j.state FROM xpending('s', 'g') p, xjob('s', p.id) j
+	WHERE p.id = ANY (current_setting('test.committed', true)::streamid[])
+		AND p.id NOT IN (SELECT id FROM xrange('s'));
+
 -- The jobs in each state by every account.  A job that is pending and undelivered counts once.
 CREATE VIEW accounts AS
 	SELECT ARRAY[q.waiting, q.active, q.retrying, q.dead] AS queues,
 		(SELECT ARRAY[count(*) FILTER (WHERE state = 'waiting'),
 				count(*) FILTER (WHERE state = 'active'),
 				count(*) FILTER (WHERE state = 'retrying'), count(*) FILTER (WHERE state = 'dead')]
-			FROM xjobs('s', 'g', count => NULL)) AS jobs,
+			FROM listed) AS jobs,
 		g.failing, g.parked + dead_letter_count('s', 'g') AS dead,
 		g.lag + g.pending - (q.waiting + q.active + q.retrying + q.delayed + g.parked)
 			AS counted_twice,
@@ -111,6 +119,9 @@ sub run_round
 		}
 		ask('snapshot', 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1') if $step % 20 == 1;
 		push @history, ask('worker', $sql) || $sql;
+		my $committed = ask('other', q{SELECT ARRAY(SELECT id FROM xrange('s'))});
+
+		ask('snapshot', "SET test.committed = '$committed'");
 		for my $name (sort keys %session)
 		{
 			my $verdict = ask($name, 'SELECT verdict()');
