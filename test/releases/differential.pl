@@ -84,13 +84,19 @@ sub agree
 # The results that this release corrects: words of the changelog, a query, and both its results.
 my @corrections = (
 	[
-		'is NULL without SELECT or UPDATE', q{
-		SELECT FROM xadd('s', '{"n": 1}', '1-0') a, xgroup_declare('s', 'g') b;
-		SELECT FROM xreadgroup('s', 'g', 'c');
-		SELECT FROM xnack('s', 'g', 'FAIL', '1-0', reason => 'private');
+		'could raise an error although a condition guarded it', q{
+		SELECT FROM xadd('s', '{"n": 1}', '1-0');
 		COMMIT AND CHAIN;
-		SET ROLE pg_monitor;
-		SELECT count(*), count(reason) FROM pending}, '1|1', '1|0'
+		SET plan_cache_mode = force_generic_plan;
+		CREATE FUNCTION pg_temp.count_in(period text) RETURNS text LANGUAGE plpgsql AS $$
+		BEGIN
+			RETURN (SELECT count(*) FROM xrange('s')
+				WHERE (period = 'all' AND id::timestamptz < now())
+					OR (period <> 'all' AND id::timestamptz >= now() - period::interval));
+		EXCEPTION WHEN invalid_datetime_format THEN
+			RETURN SQLSTATE;
+		END $$;
+		SELECT pg_temp.count_in('all')}, '22007', '1'
 	]);
 
 for my $correction (@corrections)

@@ -97,7 +97,8 @@ is(stored_length('FAIL', $long), 40, 'a reason in another stream is shortened to
 is(stored_length('SILENT', $long), 40, 'also if the failure costs no attempt');
 is(stored_length('FAIL', 'repeat(chr(233), 200)'), 39, 'no character is split');
 is(stored_length('FAIL', 'repeat(chr(233), 300)'), 39, 'nor at the end of a longer reason');
-for my $case ([ 300, 'first ' . 'x' x 31 . '...', 'start' ], [ 600, '...' . 'x' x 32 . ' last', 'end' ])
+for my $case ([ 300, 'first ' . 'x' x 31 . '...', 'start' ],
+	[ 600, '...' . 'x' x 32 . ' last', 'end' ])
 {
 	my ($bytes, $kept, $end) = @$case;
 
