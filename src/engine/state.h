@@ -21,7 +21,7 @@
  * was written is of no use. */
 extern size_t state_copy(const Arena *a, const Stream *s, const Shelf *written, uint8_t *out, size_t cap);
 
-/* About the size of that copy, from counters.  Unusually long names or reasons can exceed it. */
+/* About the size of that copy, from counters.  Long names or reasons can exceed it. */
 extern size_t state_copy_estimate(const Arena *a, const Stream *s);
 
 /* The stored bytes of such a copy, returned in the same way.  Needs no lock. */
