@@ -75,6 +75,46 @@ for (const [count, Failure] of [[1, Error], [20, Error], [20, Fatal]]) {
 	});
 }
 
+/** Works a backlog of three tenants off until nothing is ready.  Returns the size of each call. */
+async function runBacklog(key, options, isBad) {
+	const sizes = [];
+
+	await pool.query("SELECT stream.xqueue($1, 'g', $2)", [stream, { backoff: ['1h'], ...key }]);
+	await addMany(pool, stream, numbers(10_000).map((n) => ({ n, k: key.order_key ? n : n % 3 })));
+	const worker = await start({ policy: null, untilEmpty: true, ...options }, (jobs) => {
+		sizes.push(jobs.length);
+		if (jobs.some(({ data }) => isBad(data.n))) throw new Error('declined');
+	});
+
+	await worker.stopped;
+	return sizes;
+}
+
+const breakerIsOpen = () => value(`SELECT count(*) > 0 FROM stream.stalled
+	WHERE stream::text = $1 AND reason = 'circuit breaker'`, stream);
+
+for (const [key, options] of [[{}, { size: 500 }], [{}, { size: 2000, concurrency: 3 }],
+	[{ fair_key: 'k' }, { size: 500 }], [{ priority_key: 'k' }, { size: 500 }]]) {
+	const name = JSON.stringify({ ...key, ...options });
+
+	await test(`a bad job in every batch does not open the circuit breaker: ${name}`, async () => {
+		const sizes = await runBacklog(key, options, (n) => n % 100 === 57);
+
+		assert.equal(sizes.reduce((sum, size) => sum + size), 10_000);
+		assert(sizes.length < 100, `the batches stay small: ${sizes}`);
+	});
+}
+
+for (const key of [{}, { order_key: 'k' }]) {
+	await test(`it opens once 16 jobs have also failed alone: ${JSON.stringify(key)}`, async () => {
+		const sizes = await runBacklog(key, { size: 500 }, () => true);
+
+		// Without order_key, an open breaker tries the first and the last three jobs of a burst.
+		assert.deepEqual(sizes, [500, 500, ...Array(key.order_key ? 16 : 20).fill(1)]);
+		assert(await breakerIsOpen());
+	});
+}
+
 await test('an error fails all jobs, and onError gets it once with the first', async () => {
 	const reports = [];
 	const ids = await addMany(pool, stream, [1, 2, 3]);
