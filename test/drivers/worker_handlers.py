@@ -15,7 +15,7 @@ from typing import Any
 
 import pg_stream_worker._loan
 import psycopg
-from pg_stream_worker import Snooze, StartupError, add, add_many
+from pg_stream_worker import Snooze, StartupError, _group, add, add_many
 from worker_harness import (QUICK, Trial, administer, beside, db, dead, driven, expect, main,
                             manual_timeouts, pause, rows, test, until, until_drained, work_off,
                             working, write, written)
@@ -378,6 +378,33 @@ def any_exception_fails_its_job(stream: str, kind: str, transactional: bool) -> 
         until_drained(stream)
     expect.assertEqual([error for _, error in dead(stream)],
                        ["Frozen: declined", "WithoutCode: declined", "Proxy: declined", "Mute"])
+
+
+@test(suspends=[False, True])
+def only_a_task_that_has_returned_finishes_its_job(stream: str, suspends: bool) -> None:
+    """A task that ends in its first step takes a shorter path.  Like failures share a call."""
+    class Empty(Exception):
+        def __len__(self) -> int:
+            return 0
+
+    async def handler(job: Any) -> None:
+        if suspends:
+            await asyncio.sleep(0)
+        if job.data == "raises":
+            raise Empty
+        if job.data == "cancels":
+            asyncio.current_task().cancel()
+
+    async def settle(group: Any, link: Any, ids: list[str], outcome: Any, conflict: bool) -> bool:
+        failed.extend([ids] * (outcome.mode == "FAIL"))
+        return await plain(group, link, ids, outcome, conflict)
+
+    ids = add_many(db, stream, ["raises", "returns", "cancels", "raises", "returns"])
+    failed, plain = [], _group.Group.settle
+    with unittest.mock.patch.object(_group.Group, "settle", settle):
+        work_off(stream, handler, concurrency=5)
+    expect.assertEqual([data for data, _ in dead(stream)], ["raises", "cancels", "raises"])
+    expect.assertEqual(failed[:2], [[ids[0], ids[3]], [ids[2]]])
 
 
 @test(kind=KINDS)

@@ -12,7 +12,7 @@ import random
 import unittest.mock
 
 import psycopg
-from pg_stream_worker import StartupError, _group, add_many
+from pg_stream_worker import StartupError, _group, _json, add_many
 from worker_harness import PATIENCE, Trial, administer, driven, expect, main, test, until
 
 SEED = int(os.environ.get("SEED", 1))
@@ -114,7 +114,23 @@ def each_payload_arrives_as_the_server_has_it(stream, encoding, mode):
 @test()
 def a_header_may_get_more_words(stream):
     delivery = _group.to_delivery([("t t 2 7 8 new words\x1e1-0 0 [1, 2]\x1e2-0 3",)])
-    expect.assertEqual(delivery, ([("1-0", 1, "[1, 2]"), ("2-0", 4, None)], True, (2, True)))
+    entries = [_group.Entry("1-0", 1, "[1, 2]"), _group.Entry("2-0", 4, None)]
+    expect.assertEqual(delivery, (entries, True, (2, True)))
+
+
+@test()
+def a_payload_is_parsed_as_by_json_loads(stream):
+    def outcome(loads, text):
+        try:
+            return repr(loads(text))
+        except ValueError as error:
+            return type(error), str(error)
+
+    chance = random.Random(SEED)
+    parts = [*' \t\n\r\f\x1e\xa0\ufeff[]{}",:-.e1', '"a"', '{"a": [1]}', "null", "NaN", "9" * 5000]
+    for _ in range(5000):
+        text = "".join(chance.choices(parts, k=chance.randrange(5)))
+        assert outcome(_json.loads, text) == outcome(json.loads, text), f"seed {SEED}: {text!r}"
 
 
 @test(version=VERSIONS, pooled=[False, True], kind=["threads", "asyncio"])

@@ -26,9 +26,6 @@ class BatchRunner(ExternalRunner):
     def room(self, done: list[str]) -> int:
         return self.subscription.batch
 
-    def unfinished(self) -> list[str]:
-        return [id for id, lease in self.slots.items() if not lease.outcome]
-
     def begin(self, entries: list[Entry], plan: Plan, now: float) -> None:
         """A job whose payload cannot be parsed fails alone.  The first other one names the call."""
         call, lease = Call(), None
