@@ -23,7 +23,7 @@ from servers import HERE, LAST_COMMIT, RESULTS, RUN, Session, connect, output, p
 
 TARGETS = {"job": 220_000, "transactional": 250_000}
 TABLE_TARGETS = {"job": 1.0, "transactional": 1.5, "job50": 0.8}
-BATCHED_JOBS = 500, 2500
+BATCHED_JOBS = 500, 20_500       # a connection more or less costs as much as 400 jobs
 CPU_ROUNDS = 7
 CPU_JOBS = {1: 1000, 100: 10_000}       # by concurrency
 QUEUE = "SELECT xqueue('q', 'g')"
