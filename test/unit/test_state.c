@@ -422,6 +422,47 @@ test_no_memory(void)
 	free(state);
 }
 
+/* --- the estimate of a copy's size --- */
+
+static void
+set_reason(Stream *s, uint64_t ms, const char *reason, uint32_t len)
+{
+	GopRecord	record = {{ms, 0}, 0, 0};
+	Gop			op = {.kind = GOP_REASON, .group = "jobs", .group_len = 4, .nrecords = 1};
+	uint8_t		bytes[4096];
+
+	op.consumer = reason;
+	op.consumer_len = len;
+	CHECK(gop_read(&op, bytes, gop_write(&op, NULL, &record, bytes)) > 0);
+	CHECK_EQ(gop_apply(ARENA, s, &op, ARENA_NORMAL), ENG_OK);
+}
+
+/* After an outage, the oldest reason is complete and the others are shortened. */
+static void
+test_estimate(void)
+{
+	char		reason[GROUP_NAME_MAX];
+	Stream		s;
+	size_t		size;
+
+	memset(reason, 'x', sizeof(reason));
+	stream_init(&s, 4096, 100);
+	create_group(&s);
+	for (uint64_t ms = 1; ms <= 1000; ms += 100)
+	{
+		add(&s, ms, 100);
+		deliver(&s, ms, 100, 1);
+	}
+	for (uint64_t ms = 1; ms <= 1000; ms++)
+		set_reason(&s, ms, reason, ms == 1 ? sizeof(reason) : 30);
+	size = state_copy(ARENA, &s, &s.shelf, NULL, 0);
+	CHECK(size > 1000 * 30);
+	CHECK(state_copy_estimate(ARENA, &s) >= size);
+	CHECK(state_copy_estimate(ARENA, &s) <= 3 * size);
+	stream_destroy(ARENA, &s);
+	check_unused();
+}
+
 int
 main(void)
 {
@@ -431,6 +472,7 @@ main(void)
 	test_refused();
 	test_records_only();
 	test_no_memory();
+	test_estimate();
 	twin_close(&twin);
 	return unit_end();
 }
