@@ -103,6 +103,10 @@ is( sql(q{
 is(sql('SELECT stream, grp FROM stream.groups WHERE consumers = 0'),
 	'', 'every group of these pages has a consumer');
 
+# --- the queue of a batch handler ---
+
+is(check_page($node, 'docs/clients.md', 'postgres'), 1, 'the page on the libraries declares one');
+
 # --- finding and correcting jobs ---
 
 sql('SELECT stream.xdrop(stream) FROM stream.streams');
