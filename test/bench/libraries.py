@@ -7,6 +7,7 @@ at once, and the peer is the bare table of workers.js.
 The rows library_cpu_* are the Python worker's own CPU time, beside the last release's library.
 """
 
+import re
 import statistics
 from dataclasses import dataclass
 from functools import cache, partial
@@ -23,7 +24,7 @@ from servers import HERE, LAST_COMMIT, RESULTS, RUN, Session, connect, output, p
 
 TARGETS = {"job": 220_000, "transactional": 250_000}
 TABLE_TARGETS = {"job": 1.0, "transactional": 1.5, "job50": 0.8}
-BATCHED_JOBS = 500, 20_500       # a connection more or less costs as much as 400 jobs
+BATCHED_JOBS = 500, 2500
 CPU_ROUNDS = 7
 CPU_JOBS = {1: 1000, 100: 10_000}       # by concurrency
 QUEUE = "SELECT xqueue('q', 'g')"
@@ -112,8 +113,14 @@ class InBatches:
 
     client: Client
 
+    def busiest(self, jobs: int, label: str) -> int:
+        """The worker may also open a connection to wait on, which costs as much as 400 jobs."""
+        totals(self.client, jobs, label)
+        return max(int(total) for profile in RESULTS.glob(f"{label}.[0-9]*.callgrind")
+                   for total in re.findall(r"^totals: (\d+)", profile.read_text(), re.MULTILINE))
+
     def measure(self, label: str) -> float:
-        few, many = (totals(self.client, jobs, label)[0] for jobs in BATCHED_JOBS)
+        few, many = (self.busiest(jobs, label) for jobs in BATCHED_JOBS)
         return (many - few) / (BATCHED_JOBS[1] - BATCHED_JOBS[0])
 
 
