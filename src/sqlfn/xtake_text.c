@@ -112,6 +112,7 @@ stream_xtake_text(PG_FUNCTION_ARGS)
 
 	take.consumer = arg_name(fcinfo, 2, "consumer");
 	take.count = arg_count(fcinfo, 3, DEFAULT_BATCH);
+	take.guess_more = take.count > 1;
 	take.auto_ack = arg_bool(fcinfo, 5, false);
 	take.together = arg_bool(fcinfo, 6, false);
 	require_execute("xtake", "stream_xtake");

@@ -106,8 +106,8 @@ parse_list(const char *s, Node *escontext)
 		return SOFT_ERROR_OCCURRED(escontext) ? NULL : list;
 	}
 
-	for (const char *q = p; *q; q++)
-		max += *q == ',';
+	for (const char *q = p; (q = strchr(q, ',')) != NULL; q++)
+		max++;
 	list = ids_make(max);
 
 	p = skip_space(p + 1);
