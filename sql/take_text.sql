@@ -42,7 +42,7 @@ SELECT xtake_text('tt', 'missing', 'c', 1, NULL, false, false, NULL);
 SELECT xtake_text('tt', 'g', 'c', 1, -1, false, false, NULL);
 SELECT xtake_text('tt', 'g', 'c', 1, NULL, false, false, '{1-0,x}');
 
--- Rows stay small, unless one job is large.
+-- Rows stay small, unless one job is large.  After a full batch, `more` is true without a check.
 SELECT xgroup_declare('tt-rows', 'g');
 SELECT count(xadd('tt-rows', n || '-0', 'v', repeat('x', CASE n WHEN 9 THEN 20000 ELSE 1500 END)))
 FROM generate_series(1, 10) n;

@@ -389,7 +389,9 @@ def only_a_task_that_has_returned_finishes_its_job(stream: str, suspends: bool) 
 
     async def handler(job: Any) -> None:
         if suspends:
-            await asyncio.sleep(0)
+            resumed = asyncio.Event()
+            asyncio.get_running_loop().call_soon(resumed.set)
+            await resumed.wait()
         if job.data == "raises":
             raise Empty
         if job.data == "cancels":
