@@ -16,7 +16,7 @@ my $readme = slurp_file("$ENV{STREAM_TREE}/README.md");
 # The owner of a database needs only the grants of the installation steps.
 $node->safe_psql('postgres', 'CREATE ROLE shopper LOGIN; CREATE DATABASE shop OWNER shopper');
 $node->safe_psql('shop', 'CREATE EXTENSION stream;' . (recipe('Granting privileges', 'pgsql'))[0] =~ s/\bapp\b/shopper/gr);
-$node->safe_psql('shop', join('', $readme =~ /^```sql\n(.*?)^```$/msg) =~ s/CREATE EXTENSION stream;//r,
+$node->safe_psql('shop', join('', $readme =~ /^```sql\n(.*?)^```$/msg),
 	extra_params => [qw(-U shopper)]);
 wait_for { $node->safe_psql('shop', 'SELECT count(*) FROM bill') } 'the bill of an ordinary role';
 is($node->safe_psql('shop', 'SELECT customer, amount FROM bill'), 'Ada|12.5', 'the documented grants suffice');
