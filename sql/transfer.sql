@@ -139,6 +139,15 @@ SELECT xrestore('new', :'payload', replace => true), xcopy('src', 'new', replace
 SELECT owner, grantee, privileges FROM streams JOIN grants USING (stream) WHERE stream = 'new';
 SELECT xrevoke_default('INSERT', 'pg_signal_backend');
 
+-- An entry that was released with FATAL stays dead, although the payload has only its count.
+SELECT xadd('refunds', '1-0', 'amount', '900'), xadd('refunds', '2-0', 'amount', '5');
+SELECT xgroup_create('refunds', 'payers', '0');
+SELECT count(*) FROM xreadgroup('refunds', 'payers', 'first', count => 2);
+SELECT xnack('refunds', 'payers', 'FATAL', '1-0'), xnack('refunds', 'payers', 'FAIL', '2-0');
+SELECT xrestore('moved', xdump('refunds'));
+SELECT id FROM xreadgroup('moved', 'payers', 'second', count => 10);
+SELECT xdrop('refunds'), xdrop('moved');
+
 SELECT count(*) FROM xcheck();
 SELECT count(xdrop(key)) FROM unnest('{src,dst,copy,idmp,many,new}'::text[]) key;
 DROP TABLE first CASCADE;

@@ -392,6 +392,21 @@ class Moves(unittest.TestCase):
         self.assert_script(PORT_URL, REDIS_URL, self.key, "--finish")
         self.assertFalse(old("XREADGROUP", "GROUP", "g", "c", "STREAMS", self.key, ">"))
 
+    def test_fatal_entries_stay_dead(self):
+        if VERSION < (8, 8):
+            self.skipTest("this Redis has no XNACK")
+        old("XGROUP", "CREATE", self.key, "g", 0, "MKSTREAM")
+        for at, mode in ("1-0", "FATAL"), ("2-0", "FAIL"):
+            old("XADD", self.key, at, "a", 1)
+            old("XREADGROUP", "GROUP", "g", "a", "STREAMS", self.key, ">")
+            old("XNACK", self.key, "g", mode, "IDS", 1, at)
+        for move in migrate, lambda key: self.assert_script(REDIS_URL, PORT_URL, key, "--finish"):
+            move(self.key)
+            with psycopg.connect(CONNINFO) as connection:
+                read = "SELECT id::text FROM stream.xreadgroup(%s, 'g', 'b', count => 9)"
+                self.assertEqual(connection.execute(read, [self.key]).fetchall(), [("2-0",)])
+            port("DEL", self.key)
+
     def test_gaps_are_not_lost(self):
         """A delivery that rolls back after a later one has committed lies below the cursor."""
         port("XGROUP", "CREATE", self.key, "g", 0, "MKSTREAM")
