@@ -130,6 +130,19 @@ $node->append_conf('postgresql.conf', qq{
 $node->reload;
 ok((wait_for { eval { auth(2, tls('first', SSL_verifycn_name => 'leaf')) eq $OK } } 'the chain'),
 	'the chain is completed from ssl_ca_file for a client that has only the root');
+
+# libpq cannot bind SCRAM to this kind of certificate.  A new role makes the listener log in.
+system_or_bail(qw(openssl req -x509 -newkey ed25519 -days 2 -nodes -subj /CN=edwards),
+	-keyout => "$dir/edwards.key", -out => "$dir/edwards.crt");
+$node->append_conf('postgresql.conf', qq{
+	ssl_cert_file = '$dir/edwards.crt'
+	ssl_key_file = '$dir/edwards.key'});
+$node->reload;
+port_role($node, 'newcomer');
+my $edwards;
+wait_for { $edwards = eval { RedisPort->connect($port, tls('edwards')) } } 'the new certificate';
+is($edwards->call(qw(AUTH newcomer secret)), $OK, 'a login works with an Ed25519 certificate');
+
 is($client->call('PING'), $PONG, 'open connections stay');
 is(listener_pid($node), $listener, 'the listener has survived');
 
