@@ -53,6 +53,9 @@ assert r.xinfo_groups("py")[0]["lag"] == 4
 assert [consumer["name"] for consumer in r.xinfo_consumers("py", "g")] == ["a", "b"]
 assert list(r.scan_iter("p*")) == ["py"]
 assert r.command()["xadd"]["arity"] == -5
+# Producers such as Debezium Server stop sending as used_memory nears any other value.
+assert r.info("memory")["maxmemory"] == 0
+assert r.config_get("maxmemory") == {"maxmemory": "0"}
 assert r.config_get("maxmemory-policy") == {"maxmemory-policy": "noeviction"}
 assert r.client_getname() == "py"
 assert r.delete("py") == 1
