@@ -97,6 +97,14 @@ UPDATE mixed SET part = 1, tenant = 2 WHERE part = 0;
 UPDATE mixed SET part = 1 WHERE part = 0 RETURNING part, tenant;
 RESET ROLE;
 
+-- ANALYZE reports no pages, or DuckDB would read the table by ranges of ctid.
+CREATE FOREIGN TABLE pageless(n int) SERVER stream;
+INSERT INTO pageless SELECT generate_series(1, 500);
+ANALYZE pageless;
+SELECT relpages, reltuples FROM pg_class WHERE oid = 'pageless'::regclass;
+DROP FOREIGN TABLE pageless;
+SELECT stream.xdrop('pageless');
+
 -- ANALYZE weighs a stream partition like a heap partition of the same length.
 CREATE TABLE halves(n int) PARTITION BY LIST (n);
 ALTER TABLE halves ALTER n SET STATISTICS 5;
