@@ -11,6 +11,7 @@
 #include "postgres.h"
 
 #include "nodes/nodeFuncs.h"
+#include "optimizer/optimizer.h"
 
 #include "plan/guarded.h"
 
@@ -59,4 +60,21 @@ value_may_fail(PlannerInfo *root, Node *value)
 		return false;
 	}
 	return !IsA(value, Var) && has_input(value, NULL);
+}
+
+/* By now, the columns of outer queries and of subqueries have become such parameters. */
+static bool
+has_other_level(Node *node, void *unused)
+{
+	if (node == NULL)
+		return false;
+	return (IsA(node, Param) && ((Param *) node)->paramkind == PARAM_EXEC) ||
+		expression_tree_walker(node, has_other_level, unused);
+}
+
+bool
+may_be_guard(PlannerInfo *root, Index relid, Node *condition)
+{
+	return !bms_equal(pull_varnos(root, condition), bms_make_singleton((int) relid)) ||
+		has_other_level(condition, NULL);
 }

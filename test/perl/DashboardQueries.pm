@@ -122,6 +122,10 @@ END
 
 my $summaries = <<'END';
 SELECT count(*) FROM @ WHERE PERIOD;
+SELECT count(1), count('x'::text), count(*) / 60.0 FROM @ WHERE PERIOD;
+SELECT now() > START, 7, count(*), coalesce(max(TIME), START) FROM @ WHERE PERIOD;
+SELECT count(1), count(NULL::int) FROM @;
+SELECT count(DISTINCT 1) FROM @;
 SELECT min(id) FROM @ WHERE PERIOD;
 SELECT max(id), count(*), min(TIME), max(id) FROM @ WHERE PERIOD;
 SELECT max(TIME), min(TIME) FROM @ WHERE PERIOD;
