@@ -85,6 +85,7 @@ INSERT INTO action VALUES
 	('group follower', 1, 'CALL follow_group(random() < 0.5)', 'autocommit'),
 	('watcher', 1, $$SELECT FROM xread_many('{tick,absent}', '{$,$}', block => '0')$$, 'autocommit'),
 	('listener', 1, $$SELECT xlisten('beat'); LISTEN "stream.beat"$$, 'notified'),
+	('listener', 2, $$SELECT xunlisten('beat'); UNLISTEN *; LISTEN "stream.beat"$$, 'notified'),
 	('consumer', 1, $$CALL consume('pulse', 'g', 100)$$, 'transaction');
 
 INSERT INTO audit VALUES
