@@ -200,18 +200,22 @@ await test('a statement that ignores the cancel loses its connection', async () 
 
 await test("a job that starts later gets its own time, not the rest of another's", async () => {
 	const lasted = [];
+	const added = [];
 
-	await add(pool, stream, 0);
+	// The library sets the deadline before it calls the handler, so the stopwatch starts here.
+	const addNext = () => add(pool, stream, added.push(performance.now()) - 1);
+
 	await start({ concurrency: 2, timeout: 200 }, async ({ data, signal }) => {
 		const began = performance.now();
 		const aborted = once(signal, 'abort');
 
-		if (data < 3) await until(() => performance.now() > began + 100).then(() => add(pool, stream, data + 1));
+		if (data < 3) await until(() => performance.now() > began + 100).then(addNext);
 		await aborted;
-		lasted.push(performance.now() - began);
+		lasted.push(performance.now() - added[data]);
 	});
+	await addNext();
 	await until(() => lasted.length === 4);
-	assert(Math.min(...lasted) > 150, String(lasted));
+	assert(Math.min(...lasted) >= 200, String(lasted));
 });
 
 await test('a worker stops once many handlers ignore their timeout', async () => {

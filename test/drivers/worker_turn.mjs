@@ -28,9 +28,9 @@ await test("a suspect's turn ends although the job goes on", async () => {
 	let since;
 
 	await interrupt(stream, 1, 2);
+	since = performance.now(); // the turn's time limit starts before its handler
 	await start({ policy }, () => { began.open(); return over; });
 	await began;
-	since = performance.now();
 	await interrupt(mails, 1, 2);
 	await start({ key: mails, policy, transactional: true }, () => { since -= performance.now(); });
 	await finished(mails);
