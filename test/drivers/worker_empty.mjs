@@ -1,5 +1,6 @@
 // untilEmpty.
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import pg from 'pg';
 import { add, addMany, Snooze } from 'pg-stream-worker';
 import {
@@ -104,5 +105,19 @@ for (const [mode, options] of Object.entries({
 		assert.deepEqual([await run({ on: new pg.Pool({ Client }) }), errors], [[1], ['cut off']]);
 	});
 }
+
+await test('stopped rejects if it cannot start, but handling ready is enough', () => {
+	const statusOf = (untilEmpty, code) => spawnSync(process.execPath, ['-e', `
+		const worker = require('pg-stream-worker').work(new (require('pg').Pool)(),
+			'missing', 'g', { untilEmpty: ${untilEmpty} }, () => {});
+
+		worker.ready.catch(() => {});
+		${code}`], { cwd: new URL('.', import.meta.url) }).status;
+	const awaiting = `worker.stopped.then(() => process.exit(2),
+		({ message }) => process.exit(/does not exist/.test(message) ? 3 : 4))`;
+
+	assert.deepEqual([statusOf(true, awaiting), statusOf(true, ''), statusOf(false, awaiting)],
+		[3, 0, 2]);
+});
 
 await pool.end();
