@@ -1,8 +1,11 @@
-"""Colours and labels the manual's code at build time, and extends the search."""
+"""Colours and labels the manual's code at build time, adds the changelog, and extends the search."""
 import html
+import os
 import re
 from collections.abc import Mapping
 
+from mkdocs.structure.files import File, Files
+from mkdocs.structure.pages import Page
 from pygments import highlight
 from pygments.formatters import HtmlFormatter
 from pygments.lexers import get_lexer_by_name
@@ -18,6 +21,7 @@ LANGUAGES = {
     'systemd': ('systemd unit', 'ini'),
     'nginx': ('nginx', 'nginx'),
 }
+CHANGELOG = 'CHANGELOG.md'
 BLOCK = re.compile(r'<pre><code class="language-([\w-]+)">(.*?)</code></pre>', re.DOTALL)
 
 
@@ -28,6 +32,20 @@ def colour(block: re.Match[str]) -> str:
     lexer = get_lexer_by_name(name)
     code = highlight(html.unescape(block[2]), lexer, HtmlFormatter(nowrap=True))
     return f'<pre data-language="{label or lexer.name}"><code>{code}</code></pre>'
+
+
+def on_files(files: Files, config: Mapping[str, str]) -> Files:
+    top = os.path.dirname(config['docs_dir'])
+    files.append(File(CHANGELOG, top, config['site_dir'], use_directory_urls=False))
+    return files
+
+
+def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
+    """Links the changelog with the other pages, which are in a different folder of the source."""
+    if page.file.src_uri == CHANGELOG:
+        return markdown.replace('](docs/', '](')
+    to_top = '../' * page.file.src_uri.count('/')
+    return markdown.replace(f'`{CHANGELOG}`', f'[`{CHANGELOG}`]({to_top}{CHANGELOG})')
 
 
 def on_post_page(output: str, **_: object) -> str:
