@@ -157,4 +157,41 @@ BEGIN
 END $$;
 SELECT waiting >= 1800 FROM queues WHERE stream = 'brk';
 SELECT state FROM xjobs_range('brk', 'g', 'retrying', '3001-0', '3001-0');
+
+-- A batch handler's jobs fail together.  This one works until it gets nothing, and reports the
+-- sizes of its batches.
+CREATE PROCEDURE pg_temp.work_together(OUT sizes int[]) LANGUAGE plpgsql AS $$
+DECLARE
+	got streamid[];
+	bad boolean;
+BEGIN
+	LOOP
+		SELECT array_agg(job[1]::streamid), bool_or(job[2] ~ 'down') INTO got, bad
+		FROM xtake_text('brk', 'g', 'c', 500, NULL, false, together => true, done => NULL) jobs,
+			regexp_matches(jobs, '\u001E(\S+) ([^\u001E]*)', 'g') job;
+		EXIT WHEN got IS NULL;
+		COMMIT;
+		sizes = sizes || cardinality(got);
+		PERFORM CASE WHEN bad THEN xnack('brk', 'g', 'FAIL', got) ELSE xack('brk', 'g', got) END;
+		COMMIT;
+	END LOOP;
+END $$;
+CREATE TEMP VIEW breaker AS
+	SELECT retrying, waiting,
+		EXISTS (SELECT FROM stalled WHERE stream = 'brk' AND reason = 'circuit breaker') AS is_open
+	FROM queues WHERE stream = 'brk';
+
+-- Two bad jobs fail 1,000 attempts.  The next job succeeds alone, so the breaker stays shut.
+CALL pg_temp.start('{}');
+CALL pg_temp.add('sound', 499);
+CALL pg_temp.add('down', 2);
+CALL pg_temp.add('sound', 1500);
+CALL pg_temp.work_together(NULL);
+TABLE breaker;
+
+-- In an outage, it opens once 16 jobs have also failed alone.  Four trials follow.
+CALL pg_temp.start('{}');
+CALL pg_temp.add('down', 2000);
+CALL pg_temp.work_together(NULL);
+TABLE breaker;
 SELECT xdrop('brk');
