@@ -37,7 +37,19 @@ WHERE set_config('search_path', 'public, pg_catalog', true) IS NOT NULL ORDER BY
 SET search_path = public, stream, pg_catalog;
 
 -- Writes, reads that may wait and xcheck, which has subtransactions, forbid a parallel plan, other reads stay in its leader; nothing is stable or immutable that looks at a stream.
-SELECT is(p.proparallel::text || p.provolatile::text, CASE WHEN p.proname ~ '^(xadd|xadd_many|xadd_json(_many)?|xadd_once|xcoalesce|xschedule|xschedule_many|xdel|xtrim|xcreate|xdeclare|xqueue|xdrop|xrename|xexpire|xexpireat|xpersist|xrestore|ximport|xcopy|xsetid|xcfgset|xwait|xwaitgroup(_many)?|xwake|xtake(_text)?|xjoin|xhandle|xfail|xpause|xleave|xread|xread_many|xread(group)?_bounded|xgrant|xrevoke|xowner|xgrant_default|xrevoke_default|xlisten|xunlisten|xgroup_(?!keys)\w+|xreadgroup|xreadgroup_many|xconsume|xextend|xn?ack_owned|xack|xackdel|xnack|xdelex|xclaim|xautoclaim|xreclaim|xreclaim_all|xredrive|xdiscard|xreplace|xcancel|xrun|xcheck|xcapture)(_0_1)?$' THEN 'uv' ELSE 'rv' END,
+WITH parallel_unsafe AS (SELECT unnest('{
+	xack, xack_owned, xackdel, xadd, xadd_json, xadd_json_many, xadd_many, xadd_once,
+	xautoclaim, xcancel, xcapture, xcfgset, xcheck, xclaim, xcoalesce, xconsume, xcopy,
+	xcreate, xdeclare, xdel, xdelex, xdiscard, xdrop, xexpire, xexpireat, xextend, xfail,
+	xgrant, xgrant_default, xgroup_create, xgroup_createconsumer, xgroup_declare,
+	xgroup_delconsumer, xgroup_destroy, xgroup_set, xgroup_set_consumer_ttl, xgroup_setid,
+	xhandle, ximport, xjoin, xleave, xlisten, xnack, xnack_owned, xowner, xpause, xpersist,
+	xqueue, xread, xread_bounded, xread_many, xreadgroup, xreadgroup_bounded, xreadgroup_many,
+	xreclaim, xreclaim_all, xredrive, xrename, xreplace, xrestore, xrevoke, xrevoke_default,
+	xrun, xschedule, xschedule_many, xsetid, xtake, xtake_text, xtrim, xunlisten, xwait,
+	xwaitgroup, xwaitgroup_many, xwake}'::text[]))
+SELECT is(p.proparallel::text || p.provolatile::text,
+	CASE WHEN regexp_replace(p.proname, '_0_1$', '') IN (TABLE parallel_unsafe) THEN 'uv' ELSE 'rv' END,
 	format('%s is marked right', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_support$' ORDER BY p.oid;
 
