@@ -1,4 +1,4 @@
-"""Colours and labels the manual's code at build time, adds the changelog, and extends the search."""
+"""Colours and labels the manual's code, adds the changelog, and extends the search."""
 import html
 import os
 import re
