@@ -7,12 +7,16 @@
 #include "access/heapam.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/index.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_subscription_rel.h"
 #include "catalog/pg_type.h"
 #include "commands/tablecmds.h"
+#include "pgstat.h"
 #include "replication/worker_internal.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
+#include "storage/predicate.h"
 #include "utils/lsyscache.h"
 #include "utils/resowner.h"
 #include "utils/snapmgr.h"
@@ -102,17 +106,44 @@ has_rows(Oid oid)
 	return any;
 }
 
-void
-outbox_empty(void)
+bool
+outbox_lock_for_emptying(void)
 {
 	Oid			oid = outbox_oid();
 	Relation	rel;
 
 	if (!OidIsValid(oid) || !has_rows(oid) || !decoding_allows_truncation() ||
 		(rel = try_table_open(oid, AccessExclusiveLock)) == NULL)
-		return;
+		return false;
+	if (OidIsValid(rel->rd_rel->reltoastrelid))
+		LockRelationOid(rel->rd_rel->reltoastrelid, AccessExclusiveLock);
+	table_close(rel, NoLock);
+	return true;
+}
+
+/*
+ * Unlike TRUNCATE, this fires no trigger.  A background worker must not run a user's code: it is a
+ * superuser, and lacks the state of a session.
+ */
+void
+outbox_empty(void)
+{
+	Relation	rel = table_open(outbox_oid(), NoLock);
+
+	/* A logical slot that started inside a subtransaction would fail an assertion of the server. */
+	StrmAssert(!IsSubTransaction());
 	CheckTableNotInUse(rel, "TRUNCATE");
-	TruncateUndecoded(rel);
+	CheckTableForSerializableConflictIn(rel);
+	SetNewStorage(rel);
+	if (OidIsValid(rel->rd_rel->reltoastrelid))
+	{
+		Relation	toast = table_open(rel->rd_rel->reltoastrelid, NoLock);
+
+		SetNewStorage(toast);
+		table_close(toast, NoLock);
+	}
+	(void) RebuildIndexes(rel);
+	pgstat_count_truncate(rel);
 	table_close(rel, NoLock);
 }
 

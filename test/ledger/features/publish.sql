@@ -6,18 +6,6 @@ CREATE PUBLICATION published FOR TABLE stream.outbox;
 SELECT pg_create_logical_replication_slot('published', 'pgoutput')
 WHERE current_database() = 'first';
 
--- PostgreSQL's ReorderBufferForget wrongly asserts that a subtransaction with invalidations has a
--- snapshot.  It has none if decoding starts after its last catalog change, and a follower's slots
--- can start anywhere in the subtransaction that truncates the outbox.  So a server with assertions
--- truncates it only in the round without a follower.  In the others, it seems to stay locked.
-CREATE FUNCTION stay_locked() RETURNS trigger LANGUAGE plpgsql AS $$
-BEGIN
-	RAISE lock_not_available;
-END $$;
-
-SELECT 'CREATE TRIGGER stay_locked BEFORE TRUNCATE ON stream.outbox EXECUTE FUNCTION stay_locked()'
-WHERE current_setting('debug_assertions')::boolean AND current_database() <> 'failover' \gexec
-
 INSERT INTO action VALUES
 	('producer', 1, $$CALL produce('published', 20)$$),
 	('producer', 1, $$SELECT xadd('published', f) FROM new_jobs('published', 1, upto(20000)) f$$),
