@@ -8,6 +8,7 @@
  */
 #include "postgres.h"
 
+#include "access/table.h"
 #include "catalog/pg_authid.h"
 #include "miscadmin.h"
 #include "utils/acl.h"
@@ -93,6 +94,8 @@ check_stream(Check *c, Target *t, int64 complete)
 	SavedCheck *saved = &c->saved;
 	const char *problem;
 	const char *miscounted = NULL;
+	Relation	shelf;
+	Relation	state;
 
 	c->target = t;
 	c->found = false;
@@ -123,6 +126,9 @@ t->ss->stored_id <= complete,
 	if (crash_guard_tripped(t->db, saved->stream_id))
 		return;
 
+	/* The locks come before the snapshot, which both tables must share (heap/rewrite.h). */
+	shelf = strm_table_open(TABLE_SHELF, AccessShareLock);
+	state = strm_table_open(TABLE_STATE, AccessShareLock);
 	PushActiveSnapshot(GetLatestSnapshot());
 	while (!reads(c, read_saved, saved) && saved->passable)
 		;
@@ -130,6 +136,8 @@ t->ss->stored_id <= complete,
 	if (!c->found)
 		(void) reads(c, read_evicted, c);
 	PopActiveSnapshot();
+	table_close(state, AccessShareLock);
+	table_close(shelf, AccessShareLock);
 }
 
 void

@@ -29,6 +29,8 @@
 
 #include "api/common.h"
 #include "api/erase.h"
+#include "heap/heap.h"
+#include "heap/rewrite.h"
 
 #define MAX_PASSES			10
 #define DEFAULT_TIMEOUT_MS	60000	/* without a lock_timeout, as in compaction */
@@ -238,6 +240,9 @@ api_erase_matches(Erasure *erasure)
 		wait_for_writers(erasure);
 		restart_transaction();
 		find_streams(erasure);
+		/* Under READ COMMITTED, the query takes a new snapshot once it has its locks. */
+		if (IsolationUsesXactSnapshot())
+			rewrite_check(strm_table_oid(TABLE_DELAY));
 		if (run_count(COUNT_MATCHES, erasure) == 0)
 			break;
 		if (pass == MAX_PASSES)

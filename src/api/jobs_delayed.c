@@ -20,6 +20,7 @@
 #include "api/common.h"
 #include "api/jobs_delayed.h"
 #include "heap/delay_table.h"
+#include "heap/rewrite.h"
 #include "heap/rows.h"
 
 #define ROWS_AT_ONCE	100
@@ -75,6 +76,25 @@ delayed_check_view(void)
 	if (SPI_execute("SELECT stream, id, due, fields FROM stream.delayed LIMIT 0", true, 0) < 0)
 		elog(ERROR, "could not query stream.delayed");
 	SPI_finish();
+}
+
+/* Open the table, and activate a snapshot that sees its rows. */
+static Relation
+begin_read(void)
+{
+	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
+	Snapshot	snapshot = rewrite_safe_snapshot(rel, GetActiveSnapshot());
+
+	PushActiveSnapshot(snapshot);
+	UnregisterSnapshot(snapshot);
+	return rel;
+}
+
+static void
+end_read(Relation rel)
+{
+	PopActiveSnapshot();
+	table_close(rel, NoLock);
 }
 
 static const char *
@@ -173,7 +193,7 @@ int64
 delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after, int64 count,
 			 JobEmit emit, void *arg)
 {
-	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
+	Relation	rel = begin_read();
 	DelayedQuery query = {
 		t->stored_id, count, range, after, SPI_gettypeid(RelationGetDescr(rel), Anum_delay_id)
 	};
@@ -183,7 +203,7 @@ delayed_jobs(const Target *t, const JobRange *range, const JobInfo *after, int64
 		n = count > 0 && emit_by_id(rel, t->stored_id, range->start, emit, arg);
 	else
 		n = emit_by_query(rel, query, emit, arg);
-	table_close(rel, NoLock);
+	end_read(rel);
 	return n;
 }
 
@@ -214,12 +234,12 @@ count_rows(void *arg)
 int64
 delayed_count(int64 stream_id)
 {
-	Relation	rel = strm_table_open(TABLE_DELAY, AccessShareLock);
+	Relation	rel = begin_read();
 	int64		n = stream_id;
 
 	connect_spi();
 	query_delay_table(rel, count_rows, &n);
 	SPI_finish();
-	table_close(rel, NoLock);
+	end_read(rel);
 	return n;
 }
