@@ -67,18 +67,57 @@ CALLS = {
     "one that drops 300,000 tombstones": (*delete("dropped", 300_000, "true"), "CALL fold()"),
     "one that copies 300,000 keys": ("SELECT xadd('keys', fields('n', 0))", "CALL fold()")}
 
+# These are measured under a snapshot that is so many commits old.
+COMMITS = 20_000
+QUEUE = ("SELECT xqueue('live', 'any'), xgroup_create('live', 'g', '0')",
+         "SELECT xadd('live', fields('n', n)) FROM generate_series(1, 10) n")
+OLD_SNAPSHOT_CALLS = {
+    "the length": "SELECT xlen('live')",
+    "counting a time range": "SELECT xcount('live', now() - interval '1 hour')",
+    "the latest entry": "SELECT * FROM xrevrange('live', count => 1)",
+    "health": "SELECT * FROM health WHERE stream = 'live'",
+    "the counts of queues": "SELECT * FROM queues WHERE stream = 'live'",
+    "a group's read": "SELECT * FROM xconsume('live', 'g', 'c', 100)",
+    "an unordered group's read": "SELECT * FROM xconsume('live', 'any', 'c', 100)"}
+
 
 def longest_holds(*statements: str) -> tuple[int, int]:
-    """The longest hold in µs, and the number of holds of over half of that."""
     with connect() as db:
         db.run(*statements[:-1])
     with connect() as db:
         db.run("SELECT xlen('sales')")
         forget_holds()
         db.run(statements[-1])
+    return longest_logged()
+
+
+def longest_logged() -> tuple[int, int]:
+    """The longest hold in µs, and the number of holds of over half of that."""
     lengths = [hold.us for hold in take_holds(0)]
     longest = max(lengths, default=0)
     return longest, sum(length > longest / 2 for length in lengths)
+
+
+def print_row(name: str, runs: list[tuple[int, int]]) -> None:
+    us, times = min(runs)
+    print(f"  {name:44}", f"{us / 1000:6.1f}, {times} times" if us else "   < 1")
+
+
+def old_snapshot_holds() -> None:
+    print(f"under a snapshot that is {COMMITS:,} commits old (target 2)")
+    with connect() as producer, connect() as reader:
+        producer.run(*QUEUE, "SET synchronous_commit = off")
+        reader.run("BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT xlen('live')", "SAVEPOINT s")
+        producer.run(f"""DO $$ BEGIN FOR n IN 1..{COMMITS} LOOP
+            PERFORM xadd('live', fields('n', n)); COMMIT; END LOOP; END $$""")
+        for name, statement in OLD_SNAPSHOT_CALLS.items():
+            runs = []
+            for _ in range(ROUNDS):
+                forget_holds()
+                reader.run(statement, "ROLLBACK TO s")
+                runs.append(longest_logged())
+            print_row(name, runs)
+        reader.run("ROLLBACK")
 
 
 def long_holds() -> None:
@@ -92,7 +131,7 @@ def long_holds() -> None:
                       f"lowest of {ROUNDS} runs (target 2, except for the last)")
                 for name, statements in CALLS.items():
                     db.run(*(KEYS if "keys" in name else ()))
-                    us, times = min(longest_holds(*statements) for _ in range(ROUNDS))
-                    print(f"  {name:44}", f"{us / 1000:6.1f}, {times} times" if us else "   < 1")
+                    print_row(name, [longest_holds(*statements) for _ in range(ROUNDS)])
+                old_snapshot_holds()
                 db.run("ALTER SYSTEM RESET stream.fold_size")
                 db.reset()

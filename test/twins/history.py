@@ -21,6 +21,8 @@ NARROW = [['delete'], ['delete'], ['delete', 'repair'], ['move', 'trim']]
 # The calls that enforce a retention policy, which they do inexactly.
 TRIMMING = 'xadd|INSERT|keep_limits|xreplace|xredrive|xrun'
 
+MISCOUNTED = "SELECT xlen('@'), count(*) FROM xrange('@') HAVING count(fields->>'n') <> xlen('@')"
+
 
 def make_history(seed: int, number: int, plan: Plan) -> History:
     narrow = number % 2 == 1
@@ -62,6 +64,7 @@ class Draft:
             ['ROLLBACK', 'ROLLBACK', 'SAVEPOINT s', 'SAVEPOINT s', 'PREPARE'], a.rng.randint(0, 4))
         self.endings += ['ROLLBACK TO s'] * self.endings.count('SAVEPOINT s')
         self.weights = self.choose_calls()
+        self.looks_back = a.pick(0, 0.2, 0.5)       # under an old snapshot, after each call
 
     def choose_calls(self) -> dict[str, float]:
         a = self.a
@@ -96,7 +99,7 @@ class Draft:
     def call(self, session: str, name: str) -> None:
         """An inexact trim is followed by the length, so that only that step may differ."""
         # Beside other transactions a large one often fails, which ends the comparison.
-        if name == 'bulk' and (self.open | self.prepared) - {'d'} and self.a.maybe(0.85):
+        if name == 'bulk' and (self.open | self.prepared) - {'d', 'o'} and self.a.maybe(0.85):
             name = 'xadd_several'
         name, sql = self.write(name)
         self.add(session, name, sql, self.a.accounts)
@@ -140,6 +143,8 @@ class Draft:
                 self.compact()
             else:
                 self.call(session, self.choose(kinds))
+            if a.maybe(self.looks_back):
+                self.look_back()
         if a.maybe(self.straddles):
             self.straddle()
 
@@ -175,8 +180,7 @@ class Draft:
                      a.group)
         self.add('-', 'dead letters', "SELECT id, fields::jsonb - 'pad' - 'dead-origin' AS letter "
                  "FROM xrange('@-dead')")
-        self.add('-', 'wrong', "SELECT xlen('@'), count(*) FROM xrange('@') "
-                 "HAVING count(fields->>'n') <> xlen('@')")
+        self.add('-', 'wrong', MISCOUNTED)
         if a.safe:
             self.add('-', 'added', "SELECT id FROM added WHERE name = '@' ORDER BY 1")
 
@@ -243,6 +247,18 @@ class Draft:
         self.add('-', 'rehearsal', f"BEGIN; SELECT set_config('my.lags', {lags}, true); {sql}; "
                  f"SELECT xlen('@'), lags, {'ACKED' in sql} AND lags <> current_setting('my.lags') "
                  f'AS lost FROM {lags} l(lags)')
+
+    def look_back(self) -> None:
+        """One session keeps its snapshot across calls and pauses, and only reads."""
+        a = self.a
+        if 'o' not in self.open:
+            self.open.add('o')
+            self.add('o', 'control', 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT; SAVEPOINT s')
+            return
+        self.call('o', a.pick('xrange', 'xcount', 'table', self.choose(['look'], 'xrange')))
+        self.add('o', 'wrong', MISCOUNTED)
+        if a.maybe(0.15):
+            self.commit('o')
 
     def compact(self) -> None:
         """Only twins with checkpoints run this step.  Most of its compactions fail halfway."""

@@ -53,7 +53,7 @@ INSERT INTO action VALUES
 	('logger', 1, 'CALL write_log()', 'autocommit', '{}'),
 	('logger', 3, 'SELECT write_log_in_transaction()', 'transaction', '{}'),
 	('dashboard', 4, 'CALL join_log()', 'autocommit', '{40001,72000}'),
-	('dashboard', 2, 'BEGIN ISOLATION LEVEL REPEATABLE READ; CALL join_log(); SELECT pg_sleep(0.05);
-		CALL join_log(); COMMIT', 'autocommit', '{40001,72000}'),
+	('dashboard', 2, 'BEGIN ISOLATION LEVEL REPEATABLE READ; CALL join_log();
+		SELECT pg_sleep(0.05 * upto(4)); CALL join_log(); COMMIT', 'autocommit', '{40001,72000}'),
 	('dashboard', 8, 'CALL follow_log()', 'autocommit', '{40001,72000}'),
 	('dashboard', 1, 'CALL read_views()', 'autocommit', '{40001,40P01,72000}');
