@@ -4,19 +4,19 @@ use strict;
 use warnings FATAL => 'all';
 
 use NodeTest;
-use RedisPort;
 use Rewrites;
 use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my ($node, $port) = port_node('main', streaming => 1, conf => q{
+my $node = stream_node('main', streaming => 1, conf => q{
 	search_path = 'public, stream'
 	wal_level = logical
 	max_connections = 30
 	stream.fold_size = '64kB'});
 my $as_app = 'SET SESSION AUTHORIZATION app;';
 
+ask($node, 'CREATE ROLE app LOGIN; GRANT INSERT ON streams TO app');
 rewrite_schema($node);
 ask($node, $as_app . q{
 	CREATE TABLE sent(n serial);
@@ -42,9 +42,8 @@ ask($node, $as_app . q{
 	END $$;
 	SELECT xgroup_declare('jobs', 'g');
 	SELECT xhandle('jobs', 'g', 'finish')});
-RedisPort->login($port)->call(qw(HSET hash field value));
 
-my $standby = standby_node($node, 'standby', "stream.redis_port = 0\nhot_standby_feedback = on");
+my $standby = standby_node($node, 'standby', 'hot_standby_feedback = on');
 my @tables = split /\n/, ask($node, q{SELECT tablename FROM pg_tables WHERE schemaname = 'stream'
 	ORDER BY 1});
 
@@ -55,9 +54,9 @@ sub is_exact
 	return is(ask($server, q{
 		SELECT array(SELECT n FROM done ORDER BY 1) = sent,
 			array(SELECT (fields->>'n')::int FROM xrange('jobs') ORDER BY 1) = sent,
-			(SELECT count(*) FROM delay), (SELECT count(*) FROM redis_keys), xexists('brief')
+			(SELECT count(*) FROM delay), xexists('brief')
 		FROM (SELECT array(SELECT n FROM sent ORDER BY 1) AS sent) s;
-		SELECT * FROM xcheck()}), 't|t|0|2|f', $what);
+		SELECT * FROM xcheck()}), 't|t|0|f', $what);
 }
 
 # Runs the statement on each table.  Returns those for which it has failed, with the SQLSTATE.
