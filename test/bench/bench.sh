@@ -10,6 +10,7 @@
 #	test/bench/bench.sh saved pause pauseoff				of saved streams: saved.sh
 #	test/bench/bench.sh table							of a stream as a table: table.sh
 #	test/bench/bench.sh workers							of the worker libraries: workers.sh
+#	test/bench/bench.sh fleet							many workers, single jobs: fleet.sh
 #	test/bench/bench.sh tenants							quiet tenants behind a flood: tenants.sh
 #	MEMORY=32MB test/bench/bench.sh cold hot depth10m		of streams larger than stream.memory
 #
@@ -41,7 +42,7 @@ DEFAULT_WORKS="add size start async depth wake pending saved pause pauseoff $TAB
 WORKS=
 compared=()
 for work in "$@"; do
-	if [ "$work" = workers ] || [ "$work" = tenants ]; then
+	if [ "$work" = workers ] || [ "$work" = fleet ] || [ "$work" = tenants ]; then
 		"$ROOT/test/bench/$work.sh"
 	elif [ "$work" = table ]; then
 		WORKS+=" $TABLE_WORKS"

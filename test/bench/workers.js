@@ -1,17 +1,12 @@
 // One round of workers.sh for one Node library.
-const { readFileSync } = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { Pool } = require('pg');
+const { SQL, statement } = require('./workers_sql');
 
 const MS = 1000 * process.env.SECONDS_EACH;
 const BACKLOG = Number(process.env.BACKLOG);
 const EVENT = JSON.parse(process.env.EVENT);
 const pool = new Pool();
-
-// The statements of the table queues, by the name in the comment before each.
-const SQL = Object.fromEntries([...readFileSync(`${__dirname}/workers.sql`, 'utf8')
-	.matchAll(/^-- (\w+):.*\n(?:--.*\n)*((?:.+\n)+)/gm)].map(([, name, text]) => [name, text]));
-const statement = (name, batch) => ({ name, text: SQL[name].replace(':batch', batch) });
 
 // Each peer can fill its queue, add one job, and start a worker, which returns its stop function.
 // Handlers are passed the job's data and a function that runs a query.

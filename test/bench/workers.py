@@ -25,6 +25,15 @@ SQL = {name: re.sub(r"\$(\d)", r"%(\1)s", text).replace(":batch", str(AT_ONCE))
                                     Path(__file__).with_suffix(".sql").read_text())}
 
 
+def awaiting(record):
+    """The asyncio handler of both sides.  It suspends once, as one that does any I/O would."""
+    async def handler(job):
+        await asyncio.sleep(0)
+        record(time.perf_counter())
+
+    return handler
+
+
 class Stream:
     """threads and asyncio keep finished jobs.  The others delete them, as the tables do."""
 
@@ -52,14 +61,10 @@ class Stream:
         def in_thread(job):
             record(time.perf_counter())
 
-        async def in_loop(job):
-            record(time.perf_counter())
-
         async def many(jobs):
-            for job in jobs:
-                await in_loop(job)
+            await asyncio.gather(*map(in_loop, jobs))
 
-        worker = Worker()
+        worker, in_loop = Worker(), awaiting(record)
         if NAME == "asyncio-batch":
             worker.batch_handler("jobs", "g", size=AT_ONCE, timeout="1 minute")(many)
         else:
@@ -90,27 +95,25 @@ class Table:
     async def bare_step(self, db, handler):
         await db.execute("BEGIN")
         rows = await (await db.execute(SQL["take"], prepare=True)).fetchall()
-        for payload, in rows:
-            await handler(payload)
+        await asyncio.gather(*(handler(payload) for payload, in rows))
         await db.execute("COMMIT")
         return len(rows) == AT_ONCE
 
     async def fair_step(self, db, handler):
-        """The handlers run one after another, which spares it a task for each."""
-        done, self.done = "{" + ",".join(self.done) + "}", []
-        cursor = await db.execute(SQL["finish_and_lease"], {"1": done}, prepare=True)
-        for id, attempts, payload in (rows := await cursor.fetchall()):
+        async def attempt(id, attempts, payload):
             try:
                 await handler(payload)
                 self.done.append(str(id))
             except Exception as error:
                 await db.execute(SQL["fail"], {"1": id, "2": attempts, "3": str(error)})
+
+        done, self.done = "{" + ",".join(self.done) + "}", []
+        cursor = await db.execute(SQL["finish_and_lease"], {"1": done}, prepare=True)
+        rows = await cursor.fetchall()
+        await asyncio.gather(*(attempt(*row) for row in rows))
         return bool(rows)
 
     def worker(self, record):
-        async def handler(payload):
-            record(time.perf_counter())
-
         async def listen(db, notified):
             async for _ in db.notifies():
                 notified.set()
@@ -130,7 +133,7 @@ class Table:
             stopping.set()
             self.db.execute("NOTIFY job")
 
-        stopping = threading.Event()
+        stopping, handler = threading.Event(), awaiting(record)
         return lambda: asyncio.run(loop()), stop
 
 

@@ -15,12 +15,8 @@
 #						which needs the git history
 #	BULLMQ="100 10"		BullMQ's concurrency and pool size for jobs that do nothing
 set -euo pipefail
-shopt -s inherit_errexit
-PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
-source "$(dirname "$0")/../lib.sh"
+source "$(dirname "$0")/workers-lib.sh"
 
-export SECONDS_EACH=${SECONDS_EACH:-5}
-ROUNDS=${ROUNDS:-3}
 PEERS=${PEERS:-node asyncio threads pg-boss bullmq graphile-worker bullmq-delete targets \
 	graphile-insert bullmq-insert node-insert pg-boss-insert node-insert-20 pg-boss-insert-20 \
 	recovery}
@@ -32,49 +28,17 @@ PEERS=${PEERS/targets/node-delete table node-batch fair \
 recovery=
 [[ $PEERS != *recovery* ]] || recovery=yes
 PEERS=${PEERS/recovery/}
-packages=(pg@8.23.1 pg-boss@12.40.0 graphile-worker@0.18.0 bullmq@6.9.0)
-modules=$BUILD/bench-node
 
-"$ROOT/clients/build.sh" node python
-if [ "$(cat "$modules/installed" 2>/dev/null)" != "${packages[*]}" ]; then
-	mkdir -p "$modules"
-	npm install --prefix "$modules" --no-audit --no-fund --loglevel=error "${packages[@]}"
-	echo "${packages[*]}" >"$modules/installed"
-fi
-
-build_and_install
-wipe_dir bench-workers
-RUN=$(run_dir bench-workers)
-trap 'wipe_dir bench-workers' EXIT
-# stream.memory has its default, which test/stream.conf lowers.
-cluster_start "$RUN" "fsync = on" "shared_buffers = '512MB'" "stream.memory = '256MB'" \
-	"max_wal_size = '8GB'" "checkpoint_timeout = '30min'" "log_min_messages = warning" "jit = off"
-
-export PGHOST=$RUN PGDATABASE=bench NODE_PATH=$modules/node_modules STREAM_CLIENTS=$BUILD/clients
-PYTHONPATH=$(echo "$BUILD"/clients/python/*.whl)
-export PYTHONPATH
-# The payload of every job: an event as in payloads.sql.
-export EVENT='{"sku": "SKU-613", "gift": false, "address": "e2a4b6d1 7\nZürich", "amount": 47.29,
-	"status": "paid", "currency": "USD", "customer": "customer-2919", "quantity": 2,
-	"order_id": "c4ca4238-a0b9-2382-0dcc-509a6f75849b", "created_at": "2026-01-01T00:00:17+00:00"}'
+start_server
 
 # measure PEER: prints jobs per second, the median latency in ms, and the CPU time in µs per job.
 measure()
 {
-	"$BINDIR/psql" -X -q -d postgres -v ON_ERROR_STOP=1 -c 'SET client_min_messages = warning' \
-		-c 'DROP DATABASE IF EXISTS bench (FORCE)' -c 'CREATE DATABASE bench' -c CHECKPOINT \
-		-c '\c bench' -c 'CREATE EXTENSION stream'
+	new_database
 	case $1 in
 		threads | *asyncio*) /usr/bin/python3 -B "$ROOT/test/bench/workers.py" "$1" ;;
 		*) node "$ROOT/test/bench/workers.js" "$1" ;;
 	esac
-}
-
-# summary PEER COLUMN FORMAT: the median, lowest and highest.
-summary()
-{
-	cut -d ' ' -f "$2" "$RUN/$1.results" | sort -g | awk -v f="$3" '{ v[NR] = $1 }
-		END { printf f " (" f " to " f ")", v[int((NR + 1) / 2)], v[1], v[NR] }'
 }
 
 declare -A backlogs
@@ -102,26 +66,6 @@ for ((round = 0; round < ROUNDS; round++)); do
 done
 
 row() { printf '%-22s %-28s %-22s %s\n' "$@"; }
-
-# ratio OURS THEIRS COLUMN OPERATOR TARGET [NAME]: compares them round by round, if both have run.
-missed=0
-ratio()
-{
-	local names=([1]=rate [3]=CPU) figures verdict=met
-
-	[ -f "$RUN/$1.results" ] && [ -f "$RUN/$2.results" ] || return 0
-	paste -d ' ' "$RUN/$1.results" "$RUN/$2.results" |
-		awk -v c="$3" '{ print $c / $(NF / 2 + c) }' >"$RUN/ratio.results"
-	figures=$(summary ratio 1 %.3f)
-	awk "BEGIN { exit !(${figures%% *} $4 $5) }" || { verdict=MISSED missed=1; }
-	printf '%-38s %-5s %-24s %s\n' "$1 / $2" "${6:-${names[$3]}}" "$figures" "$4 $5 $verdict"
-}
-
-finish()
-{
-	[ -z "${CHECK:-}" ] || exit $missed
-	exit 0
-}
 
 if [[ $PEERS == *[a-z]* ]]; then
 	echo "median of $ROUNDS runs of $SECONDS_EACH s"

@@ -1,5 +1,5 @@
--- The statements of the table queues in workers.js and workers.py, which find each by the name in
--- the comment before it.
+-- The statements of the table queues in workers.sh and fleet.sh, whose workers find each by the
+-- name in the comment before it.
 
 -- bare: a queue without attempts, retries or timeouts.
 CREATE TABLE job(id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, payload json);
@@ -35,3 +35,14 @@ DELETE FROM job WHERE id = $1 AND attempts = $2;
 UPDATE job SET error = $3, run_at = CASE WHEN attempts < 10
 	THEN now() + interval '1s' * 3 ^ attempts ELSE 'infinity' END
 WHERE id = $1 AND attempts = $2;
+
+-- name_queues: lets the fair table hold many queues.
+ALTER TABLE job ADD queue text;
+DROP INDEX job_run_at_idx;
+CREATE INDEX ON job(queue, run_at);
+
+-- add_to_queue: the notification names the queue.
+INSERT INTO job(queue, payload) VALUES ($1, $2) RETURNING pg_notify('job', queue);
+
+-- finish_all: for a worker that expects no further job.
+DELETE FROM job WHERE id = ANY($1::bigint[]);
