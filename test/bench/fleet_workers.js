@@ -22,7 +22,7 @@ const stream = {
 			if (!KEYS) continue;
 			await pool.query(`SELECT stream.xadd_json($1, '{"key": "blocked"}')
 				FROM generate_series(1, 100)`, [queue]);
-			await pool.query("SELECT stream.xreadgroup($1, 'g', 'busy', 1)", [queue]);
+			await pool.query("SELECT stream.xreadgroup($1, 'g', 'busy', count => 1)", [queue]);
 		}
 		return add;
 	},

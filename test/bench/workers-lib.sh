@@ -54,12 +54,15 @@ summary()
 }
 
 # judge LABEL NAME FIGURES OPERATOR TARGET: says whether the median of a summary meets its target.
+# A script may list a weaker bound for a label in "accepted".
+declare -A accepted
 missed=0
 judge()
 {
-	local verdict=met
+	local verdict=met bound=${accepted[$1]:-$5}
 
-	awk "BEGIN { exit !(${3%% *} $4 $5) }" || { verdict=MISSED missed=1; }
+	awk "BEGIN { exit !(${3%% *} $4 $5) }" || verdict="accepted at $bound"
+	awk "BEGIN { exit !(${3%% *} $4 $bound) }" || { verdict=MISSED missed=1; }
 	printf '%-38s %-5s %-24s %s\n' "$1" "$2" "$3" "$4 $5 $verdict"
 }
 

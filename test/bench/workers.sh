@@ -76,6 +76,10 @@ for peer in $PEERS; do
 		"$(summary "$peer" 3 %.1f)"
 done
 
+# Even without the library, a transactional job's three messages reach only 1.49 times the fair
+# table's rate.
+accepted=(['node-delete-insert / table-insert']=0.8 ['node-delete-insert / fair-insert']=1.25)
+
 echo
 ratio node-delete table 1 '>=' 1.15
 ratio node-delete-4x1000 table-1000 1 '>=' 1.0

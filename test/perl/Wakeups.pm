@@ -14,11 +14,29 @@ use StreamTest;
 use Test::More;
 use Workers qw(owned_database start_program await_output end_program);
 
-our @EXPORT_OK = qw(check_wakeups);
+our @EXPORT_OK = qw(asleep check_wakeups);
 
 my ($node, $env, $session);
 
 sub sql { return $session->query_safe($_[0]) }
+
+sub is_sleeping { return (eval { slurp_file("/proc/$_[0]/status") } // '') =~ /^State:\s*S/m }
+
+# The number of a stream's waiters, or -1 while one of their backends is awake.  A backend that has
+# been woken still shows its wait event until it gets a processor.
+sub asleep
+{
+	my ($psql, $stream) = @_;
+	my $query = qq{
+		SELECT CASE wait_event_type WHEN 'Extension' THEN pid ELSE 0 END
+		FROM stream.activity a JOIN pg_stat_activity USING (pid)
+		WHERE stream = '$stream' AND a.state = 'waiting' ORDER BY pid};
+	my $listing = $psql->query_safe($query);
+	my @pids = split /\n/, $listing;
+
+	return -1 if grep { !is_sleeping($_) } @pids;
+	return $psql->query_safe($query) eq $listing ? scalar @pids : -1;
+}
 
 sub use_database
 {
@@ -34,9 +52,8 @@ sub add { return sql("SELECT stream.xadd_json('q', '" . encode_json({@_}) . "')"
 sub await_waiters
 {
 	my ($n) = @_;
-	my $count = q{SELECT count(*) FROM stream.activity WHERE state = 'waiting'};
 
-	return wait_for { sql($count) == $n } "$n waiters";
+	return wait_for { asleep($session, 'q') == $n } "$n waiters";
 }
 
 # Starts a worker of each library in each mode, and waits until they are idle.
@@ -73,7 +90,7 @@ sub count_wakeups
 	{
 		my $state = "SELECT state FROM stream.xjob('q', '" . add(name => 'quick') . "')";
 
-		wait_for { sql($state) eq 'done' } 'a job';
+		wait_for { sql($state) eq 'finished' } 'a job';
 		await_waiters($nworkers);
 	}
 	my $waits = () = slurp_file($node->logfile, $start) =~ /LOG: .*CALL stream.xwaitgroup_many/g;
@@ -98,7 +115,7 @@ sub check_counts
 	count_wakeups(scalar @workers, $route);
 	sql(q{SELECT stream.xqueue('q', 'g', '{"order_key": "name", "retry": "1 hour"}'); BEGIN});
 	add(name => 'slow') for 1 .. 10;
-	sql(q{SELECT stream.xreadgroup('q', 'g', 'busy', 1); COMMIT});
+	sql(q{SELECT stream.xreadgroup('q', 'g', 'busy', count => 1); COMMIT});
 	count_wakeups(scalar @workers, "$route, beside a blocked key");
 	end_program($_, 'KILL') for @workers;
 	return $session->quit;

@@ -5,23 +5,15 @@
 use strict;
 use warnings FATAL => 'all';
 
+use FakeClock qw(set_clock with_fake_clock);
 use NodeTest;
 use PgBouncer qw(start_pgbouncer);
-use PostgreSQL::Test::Utils;
 use RedisPort;
 use StreamTest;
 use Test::More;
+use Wakeups qw(asleep);
 
-my $clock = PostgreSQL::Test::Utils::tempdir() . '/clock';
-my ($node, $port);
-
-append_to_file($clock, ' ' x 7200);
-{
-	local @ENV{qw(LD_PRELOAD CLOCK_BACK_FILE)} = (compile_library('clock_back'), $clock);
-
-	($node, $port) = port_node('wake_one', conf => "search_path = 'public, stream'\n");
-}
-
+my ($node, $port) = port_node('wake_one', conf => "search_path = 'public, stream'\n");
 my $admin = session($node, q{
 	ALTER ROLE app SET stream.test_point = 'long-announcements';
 	GRANT CREATE ON SCHEMA public TO app;
@@ -36,8 +28,8 @@ my %keyed = (
 	max_active_per_key => '{"fair_key": "user", "max_active_per_key": 1}');
 
 my $WAIT = q{CALL xwaitgroup_many('{QUEUE}', '{g}', token => 1)};
-my $READ = q{SELECT count(*) FROM xreadgroup('QUEUE', 'g', 'c', 1)};
-my $BLOCK = q{SELECT count(*) FROM xreadgroup('QUEUE', 'g', 'c', 1, block => '1 day')};
+my $READ = q{SELECT count(*) FROM xreadgroup('QUEUE', 'g', 'c', count => 1)};
+my $BLOCK = q{SELECT count(*) FROM xreadgroup('QUEUE', 'g', 'c', count => 1, block => '1 day')};
 
 my $queue = 'q00';
 my @waiters;
@@ -52,24 +44,14 @@ sub add
 	return sql("SELECT xadd('QUEUE', fields('user', u)) FROM unnest('{$users}'::text[]) u");
 }
 
-# The length of the wait queue, or -1 while one of its backends is awake.
-sub asleep
-{
-	return $admin->query_safe(qq{
-		SELECT CASE WHEN bool_or(a.state = 'told' OR wait_event_type IS DISTINCT FROM 'Extension')
-			THEN -1 ELSE count(*) END
-		FROM activity a JOIN pg_stat_activity USING (pid)
-		WHERE stream = '$queue' AND a.state IN ('waiting', 'told')});
-}
-
-# Runs a script whose first statement joins the end of the wait queue.
+# Runs a script until it has joined the end of the wait queue.
 sub waiter
 {
 	my ($script, $role, $host) = @_;
 	my $login = join(' ', '\c postgres', $role // 'app', $host // $node->host);
 
 	push @waiters, background($node, "$login\n" . $script =~ s/QUEUE/$queue/gr);
-	wait_for { asleep() == @waiters } 'a waiter';
+	wait_for { asleep($admin, $queue) == @waiters } 'a waiter';
 	return $waiters[-1];
 }
 
@@ -95,7 +77,7 @@ sub woken_is
 	my ($expected, $what) = @_;
 	my $left;
 
-	wait_for { ($left = asleep()) >= 0 && @waiters - $left >= $expected } $what;
+	wait_for { ($left = asleep($admin, $queue)) >= 0 && @waiters - $left >= $expected } $what;
 	return is(@waiters - $left, $expected, $what);
 }
 
@@ -140,7 +122,7 @@ for my $option (sort keys %keyed)
 	woken_is(1, "$option: a job beside blocked ones wakes one waiter");
 	add('b');
 	woken_is(2, "$option: a second does not wait until the first is read");
-	sql(q{SELECT FROM xreadgroup('QUEUE', 'g', 'c', 2)});
+	sql(q{SELECT FROM xreadgroup('QUEUE', 'g', 'c', count => 2)});
 	woken_is(2, "$option: reading them wakes nobody");
 	add(('c') x 5);
 	woken_is(3, "$option: five jobs of one key wake one");
@@ -212,14 +194,17 @@ my @readers = map { waiter($WAIT) && waiter("$WAIT; $READ") } 1 .. 3;
 add('a' .. 'c');
 gets_job($_, 'order_key: absent clients cost a burst one delay') for @readers;
 
-# The first waiter's own deletion hides the job from it.
-new_queue($keyed{order_key});
+# A job whose consumer has disconnected is a suspect.
+new_queue('{"order_key": "user", "backoff": null}');
 add(('a') x 3);
-sql($READ);
-waiter(qq{BEGIN; SELECT xdel('QUEUE', id) FROM xrevrange('QUEUE', count => 2); $WAIT});
-waiter($WAIT);
-sql(q{SELECT xack('QUEUE', 'g', min(id)) FROM xrange('QUEUE')});
-woken_is(1, 'a waiter with changes of its own does not probe for others');
+my $dying = session($node, "BEGIN; SELECT xconsume('$queue', 'g', 'c', 1)");
+
+waiter($WAIT =~ s/token/skip_suspects => '{t}', token/r);
+my $second = waiter($WAIT);
+
+$dying->quit;
+is(($second->())[0], '{1}', 'a waiter that skips suspects does not probe for others');
+woken_is(1, 'and goes on waiting');
 
 new_queue();
 waiter($WAIT, $_) for qw(postgres app app);
@@ -238,16 +223,13 @@ ok(await_deliveries(), 'and a handler the third');
 
 # --- the deadline ---
 
-sub last_waiter_pid
-{
-	return $admin->query_safe(qq{SELECT pid FROM activity JOIN pg_stat_activity USING (pid)
-		WHERE stream = '$queue' ORDER BY backend_start DESC LIMIT 1});
-}
+my $PID = 'SELECT pg_backend_pid()';
+
+sub pid_of { return $_[0]->('peek') =~ s/\n//r }
 
 new_queue();
 waiter($WAIT, 'postgres');
-waiter($WAIT);
-my $pid = last_waiter_pid();
+my $pid = pid_of(waiter("$PID; $WAIT"));
 my $reader = waiter($BLOCK);
 
 stop_process($pid);
@@ -256,22 +238,28 @@ $waiters[0]->();
 kill($_, $pid) for qw(TERM CONT);
 gets_job($reader, 'if the waiter that watches the deadline ends, the next takes over');
 
+end_waits();
+$_->quit for $admin, $app;
+set_clock(0, 0);
+with_fake_clock(sub { $node->restart });
+($admin, $app) = (session($node), session($node, 'SET ROLE app'));
+
 new_queue();
 waiter($WAIT);
 $reader = waiter("$WAIT; $READ");
 add('a');
 woken_is(1, 'a job is announced for an hour');
-truncate($clock, 0) or die "truncate: $!";
+set_clock(120, 0);
 $node->reload;    # makes the waiter read the clock
 gets_job($reader, 'it is delivered when the clock steps past its deadline');
 
 new_queue();
 waiter($WAIT, 'postgres');
-$reader = waiter("$WAIT; $READ");
-stop_process($pid = last_waiter_pid());
+$reader = waiter("$PID; $WAIT; $READ");
+stop_process($pid = pid_of($reader));
 add('a');
 $waiters[0]->();
-append_to_file($clock, ' ' x 3600);
+set_clock(60, 0);
 kill('CONT', $pid);
 gets_job($reader, 'a step back does not extend an announcement');
 
