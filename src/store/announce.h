@@ -14,7 +14,7 @@
  *	4. Jobs that wait for their key look free, and only a probe can tell.  In such a group, `width`
  *	   limits the announcements and the woken probers together.  It grows with each commit that
  *	   appends, so that independent jobs do not wait for each other's round trip, and with each
- *	   read, so that it doubles during a burst.  A probe that finds nothing resets it.
+ *	   read of an announced job, so that it doubles during a burst.  An empty probe resets it.
  *
  * group_line.c implements these rules.
  */
@@ -23,9 +23,9 @@
 
 #include "store/store.h"
 
-/* Must a read or probe report its result?  The caller holds the stream's lock; g may be NULL. */
+/* Must an empty probe be reported?  The caller holds the stream's lock; g may be NULL. */
 static inline bool
-strm_share_expects_read(const GroupShare *g)
+strm_share_expects_jobs(const GroupShare *g)
 {
 	return g != NULL && (g->announced.n > 0 || g->announced.width > 0);
 }

@@ -4,7 +4,6 @@ import asyncio
 import os
 import threading
 import time
-from typing import Any
 
 from pg_stream_worker import AsyncJob, Worker
 
@@ -12,7 +11,7 @@ TRANSACTIONAL = os.environ["PEER"].endswith("txn")
 WORKERS, QUEUES, SLOTS = (int(os.environ[name]) for name in ("WORKERS", "QUEUES", "SLOTS"))
 
 
-async def handle(job: AsyncJob[Any]) -> None:
+async def handle(job: AsyncJob) -> None:
     start = time.monotonic()
     await asyncio.sleep(job.data["ms"] / 1000)
     if TRANSACTIONAL:

@@ -194,9 +194,10 @@ my @readers = map { waiter($WAIT) && waiter("$WAIT; $READ") } 1 .. 3;
 add('a' .. 'c');
 gets_job($_, 'order_key: absent clients cost a burst one delay') for @readers;
 
-# A job whose consumer has disconnected is a suspect.
+# A job that is interrupted twice is a suspect.
 new_queue('{"order_key": "user", "backoff": null}');
 add(('a') x 3);
+sql(q{BEGIN; SELECT xconsume('QUEUE', 'g', 'c', 1); ROLLBACK});
 my $dying = session($node, "BEGIN; SELECT xconsume('$queue', 'g', 'c', 1)");
 
 waiter($WAIT =~ s/token/skip_suspects => '{t}', token/r);
