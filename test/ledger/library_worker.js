@@ -42,16 +42,15 @@ async function batch(jobs) {
 	else for (const job of jobs) await record(pool, job);
 }
 
-const kinds = {
-	transactional: [work, { transactional: true, batch: 3, timeout: '1min' }, transactional],
-	external: [work, { concurrency: 3, timeout: '3s' }, external],
-	batches: [workBatch, { size: 4, concurrency: 2, timeout: '3s' }, batch],
-};
-const workers = process.argv.slice(2).map((group) => {
-	const [start, options, handler] = kinds[group];
-
-	return start(pool, 'library', group, { ...options, onError }, handler);
-});
+const kinds = [
+	['transactional', work, { transactional: true, batch: 3, timeout: '1min' }, transactional],
+	['external', work, { concurrency: 3, timeout: '3s' }, external],
+	['batches', workBatch, { size: 4, timeout: '3s' }, batch],
+	['batches', workBatch, { size: 6, concurrency: 2, timeout: '3s', splitOnError: true }, batch],
+];
+const workers = kinds.filter(([group]) => process.argv.includes(group)).map(
+	([group, start, options, handler]) =>
+		start(pool, 'library', group, { ...options, onError }, handler));
 
 // Two pools compete for each slot, as two processes would.
 workers.push(...[pool, new Pool()].map((each) =>

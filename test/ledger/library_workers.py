@@ -170,7 +170,8 @@ class LibraryWorkers:
         for group in groups:
             if group == "batches":
                 worker.batch_handler("library", group, size=4, timeout=600)(many_in_thread)
-                worker.batch_handler("library", group, size=4, timeout=HANG_SECONDS)(many_in_loop)
+                worker.batch_handler("library", group, size=6, timeout=HANG_SECONDS,
+                                     split_on_error=True)(many_in_loop)
                 continue
             mode = {"transactional": True, "batch": 3} if group == "transactional" else {}
             for handler in in_thread, in_loop:

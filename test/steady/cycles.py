@@ -14,10 +14,12 @@ import psycopg
 from slow_commits import slow_commits
 
 CYCLES, IN_BACKGROUND = int(sys.argv[1]), sys.argv[2] == "background"
-UNORDERED = ["handler", "rollup", "python", "node", "port", "tenants", "python-many", "node-many"]
+UNORDERED = ["handler", "rollup", "python", "node", "port", "tenants", "python-many", "node-many",
+             "python-split", "node-split"]
 WORKED = UNORDERED + ["ordered"]
 HANDING_BACK = ["sql-xnack", "sql-exit", "python-batch", "node-batch"]
-BATCHES = {"rollup": 50, "port": 3, "python-many": 20, "node-many": 20}
+BATCHES = {"rollup": 50, "port": 3, "python-many": 20, "node-many": 20, "python-split": 20,
+           "node-split": 20}
 PATIENCE = int(os.environ.get("PG_TEST_TIMEOUT_DEFAULT", 180))
 
 # In bytes.  Counters get longer, and the waiting workers' consumers may or may not exist.
@@ -143,7 +145,7 @@ def finish_beside(queues, busy_tenants):
 
 def halve_batches():
     """An array or batch handler isolates a slowly failing job among those of three busy tenants."""
-    queues = ["tenants", "node-many"]
+    queues = ["tenants", "node-many", "python-split"]
     with app.transaction():
         produce(queues, 1, "slow", tenant=0)
         for tenant in range(3):

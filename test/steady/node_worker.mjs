@@ -8,8 +8,12 @@ const onError = (error) => error.code === 'P0001' || console.error(error);
 work(pool, 'node', 'g', { concurrency: 2, timeout: '1 minute', onError },
 	({ text }) => pool.query('SELECT perform($1)', [text]));
 
-workBatch(pool, 'node-many', 'g', { size: 20, concurrency: 2, timeout: '1 minute', onError },
-	(jobs) => pool.query('CALL perform_many($1)', [JSON.stringify(jobs.map(({ data }) => data))]));
+const batches = { size: 20, concurrency: 2, timeout: '1 minute', onError };
+const performMany = (jobs) =>
+	pool.query('CALL perform_many($1)', [JSON.stringify(jobs.map(({ data }) => data))]);
+
+workBatch(pool, 'node-many', 'g', batches, performMany);
+workBatch(pool, 'node-split', 'g', { ...batches, splitOnError: true }, performMany);
 
 // After a serialization failure, the library hands the rest of the batch back.
 work(pool, 'node-batch', 'g', { transactional: true, batch: 20, concurrency: 1, onError },

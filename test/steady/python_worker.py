@@ -27,6 +27,7 @@ def handle_in_batch(job):
         raise Snooze(0.02) from None
 
 
+@worker.batch_handler("python-split", "g", size=20, timeout="1 minute", split_on_error=True)
 @worker.batch_handler("python-many", "g", size=20, timeout="1 minute")
 def handle_many(jobs):
     db.execute("CALL perform_many(%s)", [json.dumps([job.data for job in jobs])])

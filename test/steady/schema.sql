@@ -73,6 +73,7 @@ SELECT declare_queue('sql');
 
 -- The libraries' batch handlers.
 SELECT declare_queue('python-many'), declare_queue('node-many', '{"fair_key": "tenant"}');
+SELECT declare_queue('node-split'), declare_queue('python-split', '{"fair_key": "tenant"}');
 CREATE PROCEDURE perform_many(jobs jsonb) LANGUAGE sql AS $$
 	SELECT count(perform(job, jsonb_array_length(jobs))) FROM jsonb_array_elements(jobs) job $$;
 
