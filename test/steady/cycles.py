@@ -92,10 +92,11 @@ def overlap_often(cycle):
 
 
 def come_and_go(cycle):
-    """Streams that expire or are dropped, and a log that is read by time."""
+    """Streams that are listened to, expire or are dropped, and a log that is read by time."""
     rows("""SELECT xadd_once(key, '{"a": 1}', 'k'), xadd(key, '{"a": 2}', delay => '1 day'),
                 xgroup_declare(key, 'g'), xexpire(key, '500ms')
             FROM generate_series(1, 20) i, concat('chat:', %s::int, ':', i) key""", cycle)
+    app.execute("UNLISTEN *;" + "".join(f'LISTEN "stream.chat:{cycle}:{i}";' for i in range(500)))
     name = f"import:{cycle}"
     rows("SELECT xqueue(%s, 'g', '{\"fair_key\": \"i\"}')", name)
     rows("SELECT xadd(%s, fields('i', i)) FROM generate_series(1, 300) i", name)
