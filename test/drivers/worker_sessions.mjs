@@ -129,12 +129,12 @@ for (const transactional of [false, true]) {
 	}
 }
 
-await test('a worker with few jobs keeps its connections, but no lock of a handler', async () => {
+await test('an idle worker keeps its wait and one session, but no lock of a handler', async () => {
 	const on = newPool();
 	const inSession = await queue(on, 1);
 	const outside = await queue(on, 2, { transactional: false, concurrency: 2 });
 
-	// The acknowledgement needs a connection beside the wait.
+	// The acknowledgement needs a connection beside the wait, which is not kept.
 	await outside(() => until(async () => (await pids(stream, WAITING))[0]));
 	const pid = await inSession((db) => db.query('SELECT pg_advisory_lock(2)').then(() => db.processID));
 
@@ -144,8 +144,8 @@ await test('a worker with few jobs keeps its connections, but no lock of a handl
 	await witness.query('SELECT');
 	await once(witness, 'remove');
 	await until(() => value('SELECT pg_try_advisory_xact_lock(2)'));
-	await until(async () => (await pids(stream)).length <= 3);
-	assert.deepEqual([(await pids(stream)).length, await inSession(connectionOf), errors], [3, pid, []]);
+	await until(async () => (await pids(stream)).length <= 2);
+	assert.deepEqual([(await pids(stream)).length, await inSession(connectionOf), errors], [2, pid, []]);
 });
 
 for (const [name, makePool] of Object.entries({
