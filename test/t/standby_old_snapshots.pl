@@ -10,12 +10,15 @@ use Test::More;
 
 my $node = snapshot_node('8MB');
 
+as_app($node, q{SELECT xcreate('s')});
+my $horizon = snapshot($node);    # prevents recovery conflicts, and truncations of the journal
+my $slow = session($node, q{SET ROLE app; BEGIN; SELECT add('s', 1, 0)});
+
 as_app($node, q{CALL commits('s', 10)});
 ask($node, 'CALL fold()');
 
 # Only reads run passes, so the test decides which changes share one.
-my $standby = standby_node($node, 'standby',
-	"stream.max_workers = 0\nhot_standby_feedback = on\nmax_standby_streaming_delay = -1");
+my $standby = standby_node($node, 'standby', 'stream.max_workers = 0');
 
 sub replayed
 {
@@ -25,31 +28,44 @@ sub replayed
 	return replay($node, $standby);
 }
 
-# Takes a snapshot that runs no pass until there are newer commits.
+# Takes a snapshot that runs no pass until there are newer commits.  $first makes the first one.
 sub overtaken_snapshot
 {
-	my ($commits) = @_;
+	my ($commits, $first) = @_;
 
 	replay($node, $standby);
 	my $session = snapshot($standby);
 
+	$first->() if $first;
 	replayed("CALL commits('s', $commits)");
 	ask($standby, q{SELECT xlen('s')});
 	return $session;
 }
 
-my $old = overtaken_snapshot(5);
+my $old = overtaken_snapshot(4, sub { $slow->query_safe('COMMIT') });
 
-sees($old, 's', 10, 'entries of the first load');
-$old->quit;
+sees($old, 's', 10, 'entries of the first load, above an unseen one');
+$_->quit for $old, $slow;
 
-as_app($node, q{CALL commits('s', 5)});
-$old = overtaken_snapshot(300);
+# The oldest transaction commits first, but has the higher ids and the later journal row.
+my $oldest = session($node, 'SET ROLE app; BEGIN; SELECT pg_current_xact_id()');
+my $commit = pause_at($node, 'xact-journaled', q{SELECT add('s', 1, 0)});
+
+$oldest->query_safe(q{SELECT add('s', 5, 0); COMMIT});
+$oldest->quit;
+$old = overtaken_snapshot(299, $commit);
 sees($old, 's', 20, 'entries that every snapshot sees');
-$old->quit;
+$_->quit for $old, $horizon;
 
 as_app($node, q{CALL commits('s', 10)});
-ask($node, 'CALL fold()');
+my $journal = '(SELECT num FROM journal_0 UNION ALL SELECT num FROM journal_1) j';
+my $unread = ask($node, "SELECT max(num) FROM $journal");
+
+wait_for {
+	ask($node, q{SELECT xadd('other', '{"v": 1}'); CALL fold()});
+	ask($node, "SELECT count(*) FROM $journal WHERE num BETWEEN 1 AND $unread") == 0
+} 'the truncation';
+$horizon = snapshot($node);
 $old = overtaken_snapshot(5);
 sees($old, 's', 330, 'entries whose journal rows the standby has missed');
 replayed(q{CALL commits('s', 300)});
@@ -82,6 +98,6 @@ as_app($standby, q{CALL commits('s', 300); COMMIT PREPARED 'late'; CALL commits(
 sees($old, 's', 1835, 'a snapshot outlasts the promotion');
 sees($later, 's', 2142, 'and the commit of a recovered transaction');
 is(ask($standby, q{SELECT xlen('s'), wrong('s')}), '3044|', 'a new snapshot sees everything');
-$_->quit for $old, $later;
+$_->quit for $old, $later, $horizon;
 
 done_testing();
