@@ -139,6 +139,11 @@ raise_corrupt_row(int64 stored_id)
 			 errhint("Find it with stream.xcheck(), and repair it first.")));
 }
 
+/*
+ * Erases the removed entries from one segment row.  Sets *gone if the row must be deleted, and
+ * adds what remains of it to step->replacements, for the caller to insert.  Returns false to end
+ * the scan, past the compaction's range or once the step has read enough.
+ */
 static bool
 scrub_row(void *arg, const SavedNode *row, bool *gone)
 {

@@ -141,7 +141,12 @@ find_run(const SizeScan *scan, const RowSize *row, RowSize *first)
 	return first->bytes > 0;
 }
 
-/* Leaves in scan->remaining how much the stream can grow before there is anything to trim. */
+/*
+ * Sums segment rows backwards from `at`, and returns the first id of the row that reaches
+ * scan->remaining bytes, or 0-0 if there is nothing to trim.  The caller must not hold the
+ * stream's lock.  Leaves in scan->remaining how much the stream can grow before there is anything
+ * to trim.
+ */
 static StreamId
 bound_on_shelf(SizeScan *scan, StreamId at)
 {
