@@ -88,6 +88,11 @@ read_evicted(void *arg)
 		tell(c, "memory", "the counts of evicted entries disagree with the segment rows");
 }
 
+/*
+ * Verifies one stream in memory and then in the tables, and reports its problems with tell().
+ * Takes the stream's lock in shared mode, and skips a stream that has been dropped.  One whose
+ * stored id is at most `complete` must have a stored state.
+ */
 static void
 check_stream(Check *c, Target *t, int64 complete)
 {
@@ -106,8 +111,8 @@ check_stream(Check *c, Target *t, int64 complete)
 	if (problem == NULL)
 		problem = due_check(t->ss);
 	*saved = (SavedCheck) {
-		.stream_id = t->ss->stored_id, .has_state = t->ss->has_state ||
-t->ss->stored_id <= complete,
+		.stream_id = t->ss->stored_id,
+		.has_state = t->ss->has_state || t->ss->stored_id <= complete,
 		.tell = tell, .arg = c
 	};
 	strm_unlock(t->ss);
