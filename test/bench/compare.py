@@ -11,6 +11,7 @@ import costs
 import dashboards
 import finding
 import growth
+import growth_states
 import handlers
 import libraries
 import long_holds
@@ -46,7 +47,7 @@ TIMED: dict[str, Callable[[], bool | None]] = {
     "standby_wakeup": standby.wakeup, "standby_promotion": standby.promotion,
     "handler_start": handlers.start, "handler_memory": handlers.memory,
     "history": dashboards.history, "holds": long_holds.long_holds, "beside": beside.beside}
-GROWTH = {f"growth_{dimension}": dimension for dimension in growth.DIMENSIONS}
+GROWTH = {f"growth_{name}": states for name, states in growth_states.SEARCHES.items()}
 # Short names for the rows that measure one kind of work.
 ALIASES = {"million": ["add_jsonb1000"], "range": ["xrange"], "groups": ["batches", "peers"],
            "loop": ["worker", "worker_*"], "held": ["steady", "cliff_old_snapshot"],

@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Collection, ContextManager, Iterator, NamedTuple
 
 import growth_large
-from growth_states import APPEND, APPENDS, DIMENSIONS, is_linear, may_hold
+from growth_caller import LOOP, TRANSACTIONS, in_transaction
+from growth_states import APPEND, APPENDS, DIMENSIONS, State
 from holds import PROBED, forget_holds, probe_installed, take_holds
 from meters import ON_REQUEST, collect, counter
 from release import on_last_release
@@ -97,7 +98,6 @@ class Backend:
                 while self.busy():
                     pass
                 delay = self.cpu() - now
-        self.run("ROLLBACK")
         return delay
 
 
@@ -122,11 +122,11 @@ def calls() -> dict[str, Call]:
     with connect() as admin:
         admin.run(ROLE, "GRANT SET ON PARAMETER track_counts TO app", "CREATE DATABASE growth")
         growth_large.require_large_calls(admin.value)
-        return growth_large.RANGES | all_calls(admin.value) | growth_large.LISTS
+        return growth_large.RANGES | LOOP | all_calls(admin.value) | growth_large.LISTS
 
 
 def is_large(name: str) -> bool:
-    return name.endswith(".large")
+    return ".large" in name
 
 
 def build(dimension: str, factor: int) -> None:
@@ -156,17 +156,21 @@ def build(dimension: str, factor: int) -> None:
 class Survey:
     """Builds a state, and measures the named calls on it."""
 
-    def __init__(self, dimension: str, place: str, factor: int, names: Collection[str],
+    STEPS: tuple[str, ...] = "load", "replay", "background"     # measured besides the calls
+    ROLLBACK = "ROLLBACK"
+
+    def __init__(self, state: State, factor: int, names: Collection[str],
                  counting: bool = False) -> None:
+        dimension, place = state
         self.label, self.counting = f"growth_{dimension}.{place}.{factor}x", counting
-        self.dimension, self.append = dimension, APPENDS.get(dimension, APPEND)
+        self.state, self.factor, self.append = state, factor, APPENDS.get(dimension, APPEND)
         self.costs: dict[str, Cost] = {}
         self.holds: dict[tuple[str, str], int] = {}     # the longest for each call and site
-        postgres.use(*SETTINGS, wrapper=ON_REQUEST if counting and place == "memory" else PROBED)
+        postgres.use(*SETTINGS, wrapper=ON_REQUEST if counting and place != "evicted" else PROBED)
         build(dimension, factor)
         self.begin("load" if place == "evicted" else None)
         replays = place == "evicted" and "replay" in names
-        for name in calls():
+        for name in self.calls():
             if replays and name in CHECKPOINTS:
                 replays = False
                 self.begin("replay")
@@ -176,6 +180,10 @@ class Survey:
                 for _ in range(RUNS):
                     with self.prepared(name) as sql:
                         self.other.run(sql)
+
+    @staticmethod
+    def calls() -> dict[str, Call]:
+        return calls()
 
     def begin(self, restart: str | None) -> None:
         """A restart evicts every checkpointed entry.  Its cost is recorded under the given name."""
@@ -192,7 +200,7 @@ class Survey:
         forget_holds()
         yield
         for hold in take_holds(HOLD_US):
-            if not may_hold(hold.callers, name, self.dimension):
+            if not self.state.may_hold(hold.callers, name):
                 self.holds[name, hold.site] = max(hold.us, self.holds.get((name, hold.site), 0))
 
     def repeat(self, name: str) -> Cost:
@@ -205,21 +213,29 @@ class Survey:
         for _ in range(0 if once else 1 if self.counting else RUNS - 1):
             with self.prepared(name) as sql, self.probing(name):
                 cost = cost._replace(work=min(cost.work, self.caller.work(sql, label)))
-        if scans or cost.kB > NEGLIGIBLE.kB and not self.counting:      # resets cache and peak
-            self.caller.close()
-            self.caller = Backend(self.counting)
+        if scans or cost.kB > NEGLIGIBLE.kB and not self.counting:
+            self.reset_caller()
         return cost
+
+    def reset_caller(self) -> None:
+        """Resets its cache of rows and its peak of memory."""
+        self.caller.close()
+        self.caller = Backend(self.counting)
 
     def prepared(self, name: str) -> ContextManager[str]:
         """Another session adds and finishes a job first, so that no cached result stays valid."""
         self.other.run(f"{self.append}; SELECT FROM xconsume('q', 'g', 'c', 1)")
-        return prepared(calls()[name], self.other.run)
+        return prepared(self.call(name), self.other.run)
+
+    def call(self, name: str) -> Call:
+        return self.calls()[name]
 
     def ignores_cancel(self, name: str) -> bool:
         """Does a cancel wait for half of the call, each time?"""
         for _ in range(RUNS):
             with self.prepared(name) as sql:
                 delay = self.caller.delay_of_cancel(sql, self.other)
+                self.caller.run(self.ROLLBACK)
             if delay < max(LONG_US, self.costs[name].work / 2):
                 return False
         return True
@@ -236,11 +252,48 @@ class Survey:
                 time.sleep(0.05)
 
 
-def search(dimension: str, place: str) -> list[str]:
+class TransactionSurvey(Survey):
+    """The calls share one transaction, and each is rolled back to a savepoint."""
+
+    STEPS = ()
+    ROLLBACK = "ROLLBACK TO call"
+
+    @staticmethod
+    @cache
+    def calls() -> dict[str, Call]:
+        return in_transaction({name: call for name, call in calls().items()
+                               if name not in growth_large.LISTS})
+
+    def begin(self, restart: str | None) -> None:
+        super().begin(restart)
+        size = str(DIMENSIONS[self.state.dimension][0] * self.factor)
+        opening, meanwhile, _ = TRANSACTIONS[self.state.transaction]
+        self.own = self.caller.run(opening.replace(":n", size))
+        self.caller.run("SAVEPOINT call")
+        self.other.run(meanwhile.replace(":n", size))
+        self.other.run("SET lock_timeout = '10s'")      # the caller would never let it through
+
+    def reset_caller(self) -> None:
+        self.caller.first_peak = self.caller.peak()
+
+    def call(self, name: str) -> Call:
+        call = super().call(name)
+        return call._replace(sql=call.sql.replace(":own", f"'{self.own}'"))
+
+    @contextmanager
+    def prepared(self, name: str) -> Iterator[str]:
+        with super().prepared(name) as sql:
+            # This rebuilds what the last rollback has invalidated.
+            self.caller.run("SELECT FROM xpending('q', 'g', '0-1', '0-1')")
+            yield sql
+            self.caller.run(self.ROLLBACK)
+
+
+def search(state: State) -> list[str]:
     """Returns the findings."""
     def compare(names: Collection[str], counting: bool) -> tuple[dict[str, Cost], Survey]:
-        small = Survey(dimension, place, 1, names, counting).costs
-        large = Survey(dimension, place, 10, names, counting)
+        small = survey(state, 1, names, counting).costs
+        large = survey(state, 10, names, counting)
         if "replay" in small:       # both sides are charged for loading the larger checkpoint
             small["replay"] = Cost(*(max(both - load, 0) + larger for both, load, larger in
                                      zip(small["replay"], small["load"], large.costs["load"])))
@@ -248,14 +301,14 @@ def search(dimension: str, place: str) -> list[str]:
 
     def excess(name: str, unit: str = "work") -> float:
         bound, least = FLAT, NEGLIGIBLE
-        if is_linear(name, dimension):     # a second pass is free while the rows are cached
+        if state.is_linear(name):     # a second pass is free while the rows are cached
             bound, least = LINEAR_MAX, least._replace(rows=CACHED_ROWS)
         floor, before, after = (getattr(c, unit) for c in (least, small[name], large.costs[name]))
         return float(after / max(before, floor) / bound)
 
     def is_suspect(name: str) -> bool:
         expected = max(small[name].work, SUSPECT_US)
-        if is_linear(name, dimension):
+        if state.is_linear(name):
             expected = 10 * max(expected, NEGLIGIBLE.work)
         return large.costs[name].work >= SUSPECT * expected
 
@@ -272,18 +325,20 @@ def search(dimension: str, place: str) -> list[str]:
             if holds[key] == 0:
                 del holds[key]
 
-    names = [name for name in (*calls(), "load", "replay", "background")
-             if re.search(os.environ.get("GROWTH_CALLS", ""), name)
+    dimension, place = state
+    survey = TransactionSurvey if state.transaction else Survey
+    names = [name for name in (*survey.calls(), *survey.STEPS)
+             if re.search(os.environ.get("GROWTH_CALLS", ""), name) and not state.refuses(name)
              and (dimension in growth_large.DIMENSIONS or not is_large(name))]
     small, large = compare(names, False)
     (RESULTS / f"growth_{dimension}.{place}.txt").write_text(
         "".join(f"{name} {small[name]} {large.costs[name]}\n" for name in small))
-    linear = [name for name in small if is_linear(name, dimension)]
+    linear = [name for name in small if state.is_linear(name)]
     print(f"{dimension}, {place}: {len(small)} calls, of which {len(linear)} may be linear")
     found = [finding(name, unit, unit) for name in small for unit in Cost._fields[1:]
              if excess(name, unit) > 1]
     found += [f"{name}: delays a cancel" for name in linear
-              if name in calls() and name not in growth_large.LISTS
+              if name in survey.calls() and name not in growth_large.LISTS
               and not name.startswith("xcheck")     # it may hold the lock, which defers a cancel
               and large.costs[name].work > LONG_US and large.ignores_cancel(name)]
     if "background" in names:
@@ -298,7 +353,7 @@ def search(dimension: str, place: str) -> list[str]:
         found += [finding(name, "work", "µs") for name in suspects if excess(name) > BEYOND_NOISE]
         confirm_holds(large_again)
     if holds:
-        confirm_holds(Survey(dimension, place, 10, {name for name, _ in holds}))
+        confirm_holds(survey(state, 10, {name for name, _ in holds}))
     found += [f"{name}: holds a lock for {us:,} µs in {site}" for (name, site), us in holds.items()]
 
     if suspects := [name for name in suspects if is_suspect(name) and excess(name) <= BEYOND_NOISE]:
@@ -309,15 +364,15 @@ def search(dimension: str, place: str) -> list[str]:
     return found
 
 
-def growth(dimension: str) -> int:
+def growth(states: list[State]) -> int:
     """Prints the findings, and returns their number."""
     missed = 0
     released = bool(os.environ.get("GROWTH_RELEASE"))
     with on_last_release() if released else nullcontext(), probe_installed(released):
         postgres.use(*SETTINGS, wrapper=PROBED)
         with background_work(False):
-            for place in ["memory"] if dimension == "nodes" else ["memory", "evicted"]:
-                for finding in search(dimension, place):
+            for state in states:
+                for finding in search(state):
                     print(f"  MISSED {finding}")
                     missed += 1
     return missed

@@ -8,7 +8,8 @@ from small_calls import LATER, Call, Run, select
 COUNT = 300             # for the smaller size
 
 # The dimensions in which they run.  In the others, each entry may cost more on more data.
-DIMENSIONS = "finished waiting nodes gaps pending retrying delayed dead tombstones tenants".split()
+DIMENSIONS = """finished waiting nodes gaps pending retrying delayed dead tombstones tenants
+    snapshot_age own_read own_nacked own_deleted""".split()
 
 SCHEMA = """
 CREATE FUNCTION n() RETURNS int IMMUTABLE RETURN {count};

@@ -1,7 +1,9 @@
 """The dimensions along which growth.py enlarges a queue, and the calls that may notice."""
 
 from fnmatch import fnmatch
+from typing import NamedTuple
 
+from growth_caller import OWN, TRANSACTIONS
 from small_calls import options
 
 APPEND = "SELECT xadd('q', payload())"
@@ -12,6 +14,7 @@ FINISH = "SELECT count(*) FROM xconsume('q', 'g', 'other', :n)"
 FAIL = f"SELECT xnack('q', 'g', 'FAIL', array_agg(id), reason => 'failed') {READ}"
 TENANTS = f"SELECT count(xadd('q', payload(i + 10))) {EACH}"
 QUEUES = f"SELECT xqueue('q' || i, 'g'), xadd('q' || i, now() - interval '1h', payload()) {EACH}"
+BACKLOG = ADD.replace(":n", "1500")     # more than all calls consume
 
 # The smaller size, and the statements that build :n items.  Ten times 4,000 entries take 8 MB,
 # which is twice a session's cache of segment rows.
@@ -40,12 +43,24 @@ DIMENSIONS = {
     "tenants": (4000, options('"fair_key": "k"'), TENANTS),
     "streams": (200, QUEUES),
     "handlers": (500, QUEUES, f"SELECT xhandle('q' || i, 'g', 'handle') {EACH}"),
+    # Here the caller's transaction grows; see growth_caller.py.
+    "snapshot_age": (2000, BACKLOG),
+    "own_read": (300, ADD, BACKLOG),
+    "own_nacked": (300, ADD, BACKLOG),
+    "own_deleted": (300, ADD, BACKLOG),
 }
 
 # The append that precedes each call.  A cap trims through gaps if it outruns the consumer.
 APPENDS = {"gaps": "SELECT xadd_many('q', array_fill(payload(), '{3}'), maxlen => xlen('q'))"}
 
 OF_QUEUE = " ".join(DIMENSIONS.keys() - {"streams", "handlers"})
+
+# After own changes, these recount a group.
+SUMMARIES = "view.* xinfo_* xpending_summary xdump xcopy xhandle xrename xsetid"
+GROUP_READS = "xreadgroup* xconsume xtake*"
+# These read entries or need the stream's length, as an append does at maxlen.
+LENGTHS = ("xlen xcount* xtail xrange xread* xtrim* xqueue xgroup_create* xgroup_setid* table.* "
+           "keep_limits upkeep xadd* append xcapture add_due xreplace.*")
 
 # Patterns of calls, and the dimensions in which they are linear.  docs/limits.md explains them.
 LINEAR = {
@@ -65,16 +80,21 @@ LINEAR = {
     "replay": "groups",
     "xreclaim_all keep_limits xrename view.*[!q] view.activity.q": "groups streams handlers",
     "*.large": "*",
+    SUMMARIES: "own_* changed",
+    f"{GROUP_READS} xautoclaim xreclaim* xpending* xjobs* xgroup_delconsumer": "own_*",
+    LENGTHS: "own_deleted",
 }
 
 # The holds that appends may wait for, as docs/limits.md lists them: a function that is among the
-# callers when the lock is released, and patterns of the calls and dimensions.
+# callers when the lock is released, or "*", and patterns of the calls and dimensions.
 LONG_HOLDS = (
     ("check_stream", "xcheck*", "*"),
     ("commit_at_xact", "xcopy table.*.large x[!g]*.large", "*"),    # xgroup_* change no entry
     ("strm_handlers_set", "background", "handlers"),                # it is not a stream's lock
     ("take_pairs", "xexport xdump xcopy", "keys job_keys"),
     ("copy_state", "*", "gaps pending retrying tombstones keys job_keys consumers groups"),
+    ("*", SUMMARIES, "own_* changed"),
+    ("*", LENGTHS, "own_deleted"),
 )
 
 
@@ -82,11 +102,35 @@ def matches(name: str, patterns: str) -> bool:
     return any(fnmatch(name, pattern) for pattern in patterns.split())
 
 
-def is_linear(call: str, dimension: str) -> bool:
-    return any(matches(call, calls) and matches(dimension, dimensions)
-               for calls, dimensions in LINEAR.items())
+class State(NamedTuple):
+    """The patterns of dimensions above also match a place."""
+
+    dimension: str
+    place: str
+
+    @property
+    def transaction(self) -> str:
+        """Its key in TRANSACTIONS, or "" if each call has its own transaction."""
+        return next((name for name in self if name in TRANSACTIONS), "")
+
+    def refuses(self, call: str) -> bool:
+        return bool(self.transaction) and matches(call, TRANSACTIONS[self.transaction].refused)
+
+    def is_listed(self, call: str, calls: str, dimensions: str) -> bool:
+        return (matches(call.removesuffix(OWN), calls)
+                and any(matches(name, dimensions) for name in self))
+
+    def is_linear(self, call: str) -> bool:
+        return any(self.is_listed(call, *row) for row in LINEAR.items())
+
+    def may_hold(self, callers: tuple[str, ...], call: str) -> bool:
+        return any(function in (*callers, "*") and self.is_listed(call, *row)
+                   for function, *row in LONG_HOLDS)
 
 
-def may_hold(callers: tuple[str, ...], call: str, dimension: str) -> bool:
-    return any(function in callers and matches(call, calls) and matches(dimension, dimensions)
-               for function, calls, dimensions in LONG_HOLDS)
+def places(dimension: str) -> list[str]:
+    return ["memory"] if dimension in ("nodes", *TRANSACTIONS) else ["memory", "evicted"]
+
+
+SEARCHES = {name: [State(name, place) for place in places(name)] for name in DIMENSIONS}
+SEARCHES["changed"] = [State("pending", "changed"), State("retrying", "changed")]
