@@ -67,10 +67,16 @@ sub dump_across
 sub schedule { return sql(q{SELECT xadd_json('later', '{"a": 1}', interval '1 day')}); }
 
 sql(q{SELECT xqueue('later', 'g')});
-schedule();
 
 # --- dumps
 
+my $tables = ask($node,
+	q{SELECT string_agg(tablename, ',') FROM pg_tables WHERE schemaname = 'stream'});
+is(dump_across("VACUUM FULL $tables"), '', 'a dump outlives VACUUM FULL, also of empty tables');
+schedule();
+like(dump_across(q{DELETE FROM delayed; CALL rewrite('delay')}), qr/"stream.delay" was rewritten/,
+	'but not the rewrite of a table that was emptied after its snapshot');
+schedule();
 like(dump_across(q{CALL rewrite('journal_0')}), qr/dump would lack entries/,
 	'a dump fails after a rewrite of the journal');
 sql(q{SELECT count(xadd('saved', fields('n', n))) FROM generate_series(1, 1000) n});
