@@ -148,8 +148,17 @@ await test('an idle worker keeps its wait and one session, but no lock of a hand
 	assert.deepEqual([(await pids(stream)).length, await inSession(connectionOf), errors], [2, pid, []]);
 });
 
+await test('queues share a connection beside a listener that only counts logins', async () => {
+	const on = newPool().on('connect', () => {});
+	const [first, second] = [await queue(on, 1), await queue(on, 2)];
+
+	await until(async () => await first(connectionOf) === await second(connectionOf));
+	assert.deepEqual(errors, []);
+});
+
 for (const [name, makePool] of Object.entries({
-	'a connect listener': () => newPool().on('connect', () => {}),
+	'a connect listener': () => newPool().on('connect', (client) => client),
+	'a wrapped connect listener': () => newPool().on('connect', (...all) => all),
 	'verify': () => newPool({ verify: (client, done) => done() }),
 	'onConnect': () => newPool({ onConnect() {} }),
 	'its own Client': () => newPool({ Client: class extends pg.Client {} }),
