@@ -84,19 +84,22 @@ sub agree
 # The results that this release corrects: words of the changelog, a query, and both its results.
 my @corrections = (
 	[
-		'could raise an error although a condition guarded it', q{
+		'ran again after a move from Redis', q{
 		SELECT FROM xadd('s', '{"n": 1}', '1-0');
+		SELECT FROM xgroup_create('s', 'g', '0');
+		SELECT FROM xreadgroup('s', 'g', 'c');
+		SELECT FROM xnack('s', 'g', 'FATAL', '1-0');
 		COMMIT AND CHAIN;
-		SET plan_cache_mode = force_generic_plan;
-		CREATE FUNCTION pg_temp.count_in(period text) RETURNS text LANGUAGE plpgsql AS $$
-		BEGIN
-			RETURN (SELECT count(*) FROM xrange('s')
-				WHERE (period = 'all' AND id::timestamptz < now())
-					OR (period <> 'all' AND id::timestamptz >= now() - period::interval));
-		EXCEPTION WHEN invalid_datetime_format THEN
-			RETURN SQLSTATE;
-		END $$;
-		SELECT pg_temp.count_in('all')}, '22007', '1'
+		SET client_min_messages = error;
+		SELECT FROM xrestore('moved', xdump('s'));
+		SELECT count(*) FROM xreadgroup('moved', 'g', 'c')}, '1', '0'
+	],
+	[
+		'a foreign table claimed to have pages', q{
+		CREATE FOREIGN TABLE public.sales(n int) SERVER stream;
+		INSERT INTO public.sales VALUES (1);
+		ANALYZE public.sales;
+		SELECT relpages FROM pg_class WHERE oid = 'public.sales'::regclass}, '1', '0'
 	]);
 
 for my $correction (@corrections)
