@@ -12,7 +12,7 @@
 # and libpq-dev, but not the server's headers.  A number is a version of PostgreSQL:
 # its server and headers, on the release of Debian that has them.
 #
-# What is committed is tried.  STAGES and TESTS choose tests as for `make test`.
+# What is committed is tried.  STAGES, TESTS and COPT are passed on to make.
 # It needs root, but no server on this machine.  Logs are in build/log.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -42,7 +42,7 @@ fi
 trap 'exit 1' INT TERM
 
 # in_root USER COMMAND: as after a login, so LANG is not set.
-in_root() { chroot "$root" su -w STAGES,TESTS - "$1" -c "$2"; }
+in_root() { chroot "$root" su -w STAGES,TESTS,COPT - "$1" -c "$2"; }
 add_packages() { in_root root "apt-get update && apt-get install -y --no-install-recommends $*"; }
 
 make_root()
