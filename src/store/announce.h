@@ -13,8 +13,11 @@
  *	   clients cannot add up their delays.
  *	4. Jobs that wait for their key look free, and only a probe can tell.  In such a group, `width`
  *	   limits the announcements and the woken probers together.  It grows with each commit that
- *	   appends, so that independent jobs do not wait for each other's round trip, and with each
- *	   read of an announced job, so that it doubles during a burst.  An empty probe resets it.
+ *	   appends, so that independent jobs do not wait for each other's round trip.  A read frees no
+ *	   room while other jobs are announced, which further probers would only find again.  After the
+ *	   last, `width` is the number of reads since an empty probe, so that it doubles during a burst.
+ *	5. A call that begins while jobs are announced finds them too.  It *defers* to their clients: it
+ *	   sleeps until their deadline, unless it would have been woken.
  *
  * group_line.c implements these rules.
  */
@@ -27,12 +30,13 @@
 static inline bool
 strm_share_expects_jobs(const GroupShare *g)
 {
-	return g != NULL && (g->announced.n > 0 || g->announced.width > 0);
+	return g != NULL && (g->announced.n | g->announced.width | g->announced.reads) != 0;
 }
 
 /* These need the stream's lock, exclusive. */
 extern void strm_share_announce(SharedStream *ss, EngHandle link);
 extern void strm_share_taken(SharedStream *ss, GroupShare *g, uint32 njobs);
+extern uint64 strm_share_defer(SharedStream *ss, EngHandle link);	/* see strm_wait_defer */
 
 /* Reports a probe that has found nothing.  Takes the stream's lock. */
 extern void strm_share_found_empty(SharedStream *ss, int64 id, const char *name, uint32 len);

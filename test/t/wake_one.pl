@@ -115,15 +115,17 @@ for my $option (sort keys %keyed)
 	new_queue($keyed{$option});
 	add(('slow') x 20);
 	sql($READ);
-	waiter($WAIT) for 1 .. 8;
+	waiter($WAIT) for 1 .. 9;
 	add('slow');
 	woken_is(0, "$option: a blocked job wakes nobody");
 	add('a');
 	woken_is(1, "$option: a job beside blocked ones wakes one waiter");
 	add('b');
 	woken_is(2, "$option: a second does not wait until the first is read");
-	sql(q{SELECT FROM xreadgroup('QUEUE', 'g', 'c', count => 2)});
-	woken_is(2, "$option: reading them wakes nobody");
+	sql($READ);
+	woken_is(2, "$option: reading the first wakes nobody for the second");
+	sql($READ);
+	woken_is(2, "$option: nor does reading the second");
 	add(('c') x 5);
 	woken_is(3, "$option: five jobs of one key wake one");
 
@@ -138,8 +140,28 @@ for my $option (sort keys %keyed)
 	add('d' .. 'k');
 	woken_is(5, "$option: a burst of keys wakes one");
 	sql($READ);
-	woken_is(7, "$option: whose read wakes two");
+	woken_is(6, "$option: whose read wakes the next");
+	sql($READ);
+	woken_is(8, "$option: whose read wakes two");
 }
+
+# A call that begins between a wake-up and its read.
+for my $policy ('{}', $keyed{order_key})
+{
+	new_queue($policy);
+	waiter($WAIT);
+	add('a');
+	$_->() for splice @waiters;
+	is(sql($WAIT =~ s/token/timeout => '0', token/r), '{1}', "$policy: a poll finds an announced job");
+	waiter($WAIT);
+	woken_is(0, "$policy: a new wait leaves it to the client that was woken");
+	add('b');
+	woken_is(1, "$policy: and ends for the next job");
+}
+
+new_queue();
+add('a', 'b');
+is(sql($WAIT), '{1}', "new wait $_ returns although nobody reads") for 1 .. 4;
 
 new_queue('{"max_active": 2}');
 waiter($WAIT) for 1 .. 4;
