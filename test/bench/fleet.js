@@ -13,7 +13,7 @@ const { KEYS, WORKERS, now, peer, queues } = require('./fleet_workers');
 const { PEER, PGHOST, PGPORT = 5432, RATE, SECONDS_EACH, SEED } = process.env;
 const EVENT = JSON.parse(process.env.EVENT);
 const MEDIAN_JOB_MS = 20;
-const WARM_UP_ROUNDS = 6;
+const WARM_UP_ROUNDS = Math.max(6, 60 / WORKERS);
 const PATIENCE_MS = 180_000;
 const TICK_MS = 10;
 
@@ -133,7 +133,7 @@ async function run(add, batch, rate) {
 	const { host, meters } = await startNetwork();
 	const workers = await startWorkers(host);
 
-	// The warm-up opens connections and prepares statements.
+	// The warm-up opens connections and prepares statements, whose first five runs are planned.
 	for (let round = 0; round < WARM_UP_ROUNDS; round++) {
 		await run(add, Array.from({ length: WORKERS }, () => newJob(MEDIAN_JOB_MS)), 200);
 	}

@@ -81,10 +81,8 @@ class Waiter:
             async with self.connections.own() as db:
                 try:
                     skips = [watch.skip_suspects for watch in self.current.values()]
-                    rows = await db.query(
-                        "CALL stream.xwaitgroup_many(%s::text[], %s::text[], '5s', %s::text[], "
-                        "%s::boolean[], %s::bigint)", (*names_of(groups), skips, token),
-                        ANSWER_SECONDS)
+                    rows = await db.query("CALL stream.xwaitgroup_many(%s, %s, '5s', %s, %s, %s)",
+                                          (*names_of(groups), skips, token), ANSWER_SECONDS)
                     return [groups[position - 1] for position in rows[0][0]]
                 except psycopg.errors.QueryCanceled:
                     return groups       # a short statement_timeout
