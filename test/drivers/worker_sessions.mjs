@@ -156,6 +156,29 @@ await test('queues share a connection beside a listener that only counts logins'
 	assert.deepEqual(errors, []);
 });
 
+for (const [setting, value] of [['role', await column('SELECT current_user').then(String)],
+	['search_path', 'tenant']]) {
+	await test(`a patched driver's ${setting} reaches every queue`, async () => {
+		const { connect } = pg.Client.prototype;
+		const shown = async (db) => (await db.query(`SHOW ${setting}`)).rows[0][setting];
+
+		pg.Client.prototype.connect = function (done) {
+			const sql = this.connectionParameters.application_name === stream
+				? `SET ${setting} = ${value}` : '';
+
+			connect.call(this, (error) => error ? done(error) : this.query(sql, done));
+		};
+		try {
+			const on = newPool();
+			const [first, second] = [await queue(on, 1), await queue(on, 2)];
+
+			for (const run of [first, second, first]) assert.equal(await run(shown), value);
+		} finally {
+			pg.Client.prototype.connect = connect;
+		}
+	});
+}
+
 for (const [name, makePool] of Object.entries({
 	'a connect listener': () => newPool().on('connect', (client) => client),
 	'a wrapped connect listener': () => newPool().on('connect', (...all) => all),
