@@ -17,6 +17,9 @@
 /* The ids that are examined, delivered or removed in one hold of a stream's lock. */
 #define BATCH				THRESHOLD(1000, 7)
 
+/* The same for jobs whose keys may have to be read, which takes several times as long. */
+#define SCATTERED_BATCH		THRESHOLD(250, BATCH)
+
 /* --- tombstones --- */
 
 /* A checkpoint merges a stream's tombstones once there are this many. */
@@ -43,6 +46,9 @@
 
 /* The segment rows that a read fetches before it restarts. */
 #define WANTED_ROWS_MAX		THRESHOLD(512, 3)
+
+/* The groups whose lag is recounted in one hold of a stream's lock. */
+#define LAGS_AT_ONCE		THRESHOLD(100, 1)
 
 /* --- deletions --- */
 

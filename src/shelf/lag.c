@@ -5,6 +5,7 @@
 #include "postgres.h"
 
 #include "shelf/lag.h"
+#include "store/yield.h"
 
 /* With at most this many gaps, a lag is counted after every trim. */
 #define CHEAP_GAPS	16
@@ -86,18 +87,42 @@ merged_check_lags(SharedStream *ss)
 	return NULL;
 }
 
+/* Returns false if the stream has gone. */
+static bool
+count_lags(SharedStream *ss, int64 id, LagUse use)
+{
+	char		name[GROUP_NAME_MAX];
+	uint32		len = 0;
+
+	for (const char *after = NULL; strm_lock(ss, id, LW_EXCLUSIVE); after = name)
+	{
+		StreamGroup *g = group_after(&StrmArena, &ss->stream, after, len);
+
+		for (int counted = 0; g != NULL && counted < LAGS_AT_ONCE; g = group_step(ss, g))
+		{
+			if (!needs_count(g, use))
+				continue;
+			merged_count_lag(ss, g);
+			counted++;
+			len = g->name_len;
+			AssertRoom(0, len, sizeof(name));
+			memcpy(name, g->name, len);
+		}
+		if (g == NULL || away_missing())
+		{
+			strm_unlock(ss);
+			return true;
+		}
+		strm_unlock_and_yield(ss);
+	}
+	return false;
+}
+
 void
 away_count_lags(SharedStream *ss, int64 id, LagUse use)
 {
 	if (!away_lags_needed(ss, id, use))
 		return;
-	do
-	{
-		if (!strm_lock(ss, id, LW_EXCLUSIVE))
-			break;
-		for (StreamGroup *g = group_step(ss, NULL); g != NULL; g = group_step(ss, g))
-			if (needs_count(g, use))
-				merged_count_lag(ss, g);
-		strm_unlock(ss);
-	} while (away_try_fetch(1) == AWAY_FETCHED);
+	while (count_lags(ss, id, use) && away_try_fetch(1) == AWAY_FETCHED)
+		continue;
 }
