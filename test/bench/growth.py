@@ -30,8 +30,9 @@ LONG_US = 25_000                # a longer call must obey a cancel
 HOLD_US = 2000
 CACHED_ROWS = 1000              # about the segment rows that a session keeps
 SETTINGS = ("autovacuum=off", "max_parallel_workers_per_gather=0", "stream.max_handlers=0",
-            "stream.fold_age=1s", "shared_buffers=128MB", "full_page_writes=off")
-WORKER_SETTINGS = "stream.fold_size", "stream.max_workers"      # 0 turns background work off
+            "shared_buffers=128MB", "full_page_writes=off")
+# 0 turns background work off.  A short fold_age would also evict the streams of a slow build.
+WORKER_SETTINGS = {"fold_size": "DEFAULT", "max_workers": "DEFAULT", "fold_age": "'1s'"}
 
 
 class Cost(NamedTuple):
@@ -106,8 +107,8 @@ def background_work(on: bool) -> Iterator[None]:
     """Switches it without a restart, which would evict the entries."""
     def switch(on: bool) -> None:
         with connect() as admin:
-            admin.run(*(f"ALTER SYSTEM SET {name} = {'DEFAULT' if on else 0}"
-                        for name in WORKER_SETTINGS), "SELECT pg_reload_conf()")
+            admin.run(*(f"ALTER SYSTEM SET stream.{name} = {value if on else 0}"
+                        for name, value in WORKER_SETTINGS.items()), "SELECT pg_reload_conf()")
 
     switch(on)
     try:
@@ -375,4 +376,6 @@ def growth(states: list[State]) -> int:
                 for finding in search(state):
                     print(f"  MISSED {finding}")
                     missed += 1
+        with connect() as admin:
+            admin.run("ALTER SYSTEM RESET stream.fold_age")
     return missed

@@ -90,7 +90,9 @@ LINEAR = {
 LONG_HOLDS = (
     ("check_stream", "xcheck*", "*"),
     ("commit_at_xact", "xcopy table.*.large x[!g]*.large", "*"),    # xgroup_* change no entry
+    ("commit_at_xact", "xreplace.*", "groups"),                     # one change for each group
     ("strm_handlers_set", "background", "handlers"),                # it is not a stream's lock
+    ("strm_registry_all", "*", "handlers"),                         # nor is this, and it is shared
     ("take_pairs", "xexport xdump xcopy", "keys job_keys"),
     ("copy_state", "*", "gaps pending retrying tombstones keys job_keys consumers groups"),
     ("*", SUMMARIES, "own_* changed"),

@@ -2,7 +2,7 @@
 
 import os
 
-from holds import PROBED, forget_holds, probe_installed, take_holds
+from holds import PROBED, Hold, forget_holds, probe_installed, take_holds
 from rates import ROUNDS
 from servers import connect, postgres
 
@@ -81,7 +81,7 @@ OLD_SNAPSHOT_CALLS = {
     "an unordered group's read": "SELECT * FROM xconsume('live', 'any', 'c', 100)"}
 
 
-def longest_holds(*statements: str) -> tuple[int, int]:
+def longest_holds(*statements: str) -> tuple[Hold, int]:
     with connect() as db:
         db.run(*statements[:-1])
     with connect() as db:
@@ -91,16 +91,16 @@ def longest_holds(*statements: str) -> tuple[int, int]:
     return longest_logged()
 
 
-def longest_logged() -> tuple[int, int]:
-    """The longest hold in µs, and the number of holds of over half of that."""
-    lengths = [hold.us for hold in take_holds(0)]
-    longest = max(lengths, default=0)
-    return longest, sum(length > longest / 2 for length in lengths)
+def longest_logged() -> tuple[Hold, int]:
+    """The longest hold, and the number of holds of over half of that."""
+    holds = take_holds(0)
+    longest = max(holds, default=Hold(0, ()))
+    return longest, sum(hold.us > longest.us / 2 for hold in holds)
 
 
-def print_row(name: str, runs: list[tuple[int, int]]) -> None:
-    us, times = min(runs)
-    print(f"  {name:44}", f"{us / 1000:6.1f}, {times} times" if us else "   < 1")
+def print_row(name: str, runs: list[tuple[Hold, int]]) -> None:
+    (us, callers), times = min(runs)
+    print(f"  {name:44}", f"{us / 1000:6.1f} in {callers[0]}, {times} times" if us else "   < 1")
 
 
 def old_snapshot_holds() -> None:
