@@ -13,7 +13,11 @@ use StreamTest;
 use Test::More;
 use Wakeups qw(asleep);
 
-my ($node, $port) = port_node('wake_one', conf => "search_path = 'public, stream'\n");
+my ($node, $port) = port_node('wake_one', streaming => 1, conf => q{
+	search_path = 'public, stream'
+	synchronous_standby_names = 'absent'
+	synchronous_commit = local
+});
 my $admin = session($node, q{
 	ALTER ROLE app SET stream.test_point = 'long-announcements';
 	GRANT CREATE ON SCHEMA public TO app;
@@ -145,6 +149,19 @@ for my $option (sort keys %keyed)
 	woken_is(8, "$option: whose read wakes two");
 }
 
+# The second commit is applied together with the first, which waits for a standby.
+new_queue($keyed{order_key});
+waiter($WAIT) for 1 .. 3;
+my $HUNG = q{FROM pg_stat_activity WHERE wait_event = 'SyncRep'};
+my $hung = background($node,
+	"SET synchronous_commit = on; SELECT xadd('$queue', fields('user', 'a'))");
+
+wait_for { $admin->query_safe("SELECT count(*) $HUNG") } 'the first commit';
+add('b');
+$admin->query_safe("SELECT pg_cancel_backend(pid) $HUNG");
+$hung->();
+woken_is(2, 'order_key: commits that are applied together each wake a waiter');
+
 # A call that begins between a wake-up and its read.
 for my $policy ('{}', $keyed{order_key})
 {
@@ -152,7 +169,7 @@ for my $policy ('{}', $keyed{order_key})
 	waiter($WAIT);
 	add('a');
 	$_->() for splice @waiters;
-	is(sql($WAIT =~ s/token/timeout => '0', token/r), '{1}', "$policy: a poll finds an announced job");
+	is(sql($WAIT =~ s/token => 1/'0'/r), '{1}', "$policy: a poll finds an announced job");
 	waiter($WAIT);
 	woken_is(0, "$policy: a new wait leaves it to the client that was woken");
 	add('b');
