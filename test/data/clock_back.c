@@ -11,9 +11,9 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/select.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -82,6 +82,7 @@ clock_gettime(clockid_t clock, struct timespec *now)
 	return 0;
 }
 
+/* <sys/time.h> is left out, because before glibc 2.31 it gives `zone` another type. */
 int
 gettimeofday(struct timeval *restrict now, void *restrict zone)
 {

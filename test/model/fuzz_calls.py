@@ -329,7 +329,8 @@ class Fuzzer:
 
     def execute(self, sql):
         data = sql.encode("utf-8", "surrogateescape")
-        if self.r.random() < 0.03:      # bytes that are wrong in any encoding
+        # A stray byte, which most encodings refuse.  In a comparison it would change only one side.
+        if self.r.random() < 0.03 and "xadd_json differs" not in sql:
             k = self.r.randrange(len(data) + 1)
             data = data[:k] + bytes([self.r.choice([0xff, 0xc0, 0x80, 0xe2, 0x81])]) + data[k:]
         begin = time.time()
