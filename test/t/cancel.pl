@@ -72,7 +72,7 @@ $_->finish for @workers;
 wait_for {
 	$node->safe_psql('postgres', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()}) eq '0'
 } 'all sessions are gone';
-note("$rounds sessions disturbed");
+cmp_ok($rounds, '>', 20, "$rounds sessions disturbed");
 
 is($node->safe_psql('postgres', 'SELECT count(*) FROM stream.activity'), 0, 'nothing is left in stream.activity');
 is($node->safe_psql('postgres', q{

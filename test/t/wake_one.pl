@@ -147,6 +147,18 @@ for my $option (sort keys %keyed)
 	woken_is(6, "$option: whose read wakes the next");
 	sql($READ);
 	woken_is(8, "$option: whose read wakes two");
+
+	new_queue($keyed{$option});
+	add(('slow') x 20);
+	sql($READ);
+	waiter($WAIT) for 1 .. 4;
+	for my $n (1, 2)
+	{
+		add($n);
+		woken_is($n, "$option: job $n is announced");
+	}
+	sql(q{SELECT FROM xreadgroup('QUEUE', 'g', 'c', count => 2)});
+	woken_is(2, "$option: reading them wakes nobody");
 }
 
 # The second commit is applied together with the first, which waits for a standby.
