@@ -45,9 +45,9 @@ idset_range(const Arena *a, const IdSet *s, StreamId id, StreamId *lo, StreamId 
 bool
 idset_next(const Arena *a, const IdSet *s, StreamId from, StreamId *lo, StreamId *hi)
 {
-	const IdNode *n = range_of(a, s, from);
+	const IdNode *n = idtree_range_from(a, &s->ranges, from);
 
-	if (n == NULL && (n = idtree_above(a, &s->ranges, from)) == NULL)
+	if (n == NULL)
 		return false;
 	*lo = sid_cmp(n->key, from) > 0 ? n->key : from;
 	*hi = n->last;
