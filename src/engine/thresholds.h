@@ -18,7 +18,7 @@
 #define BATCH				THRESHOLD(1000, 7)
 
 /* The same for jobs whose keys may have to be read, which takes several times as long. */
-#define SCATTERED_BATCH		THRESHOLD(250, BATCH)
+#define SCATTERED_BATCH		THRESHOLD(128, BATCH)
 
 /* --- tombstones --- */
 
