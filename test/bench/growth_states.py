@@ -74,7 +74,7 @@ LINEAR = {
     "xpending_summary xinfo_consumers xinfo_stream_full view.consumers* keep_limits": "consumers",
     "xpending_summary xjob xjob.* xinfo_groups xinfo_stream* xgroup_setid xreclaim_all "
     "xhandle view.* replay": "gaps",
-    "xgroup_declare xgroup_set_consumer_ttl xgroup_keys": "gaps tenants",
+    "xgroup_keys": "gaps tenants",
     "xadd* append xcapture table.* add_due xdel* xackdel xtrim* xjob xjob.* xreplace.* "
     "xcancel.delayed xrun.delayed xinfo_groups xinfo_stream* xsetid xgroup_setid view.* "
     "replay": "groups",

@@ -78,6 +78,13 @@ is(sql($read) . shown('examined'), $examined, 'keys with a pending entry are not
 sql(q{SELECT xgroup_delconsumer('s', 'g', 'c')});
 is(scalar(split / /, sql($read)), $out, 'deleting their consumer frees them');
 
+my $index_bytes = shown('index_bytes');
+sql(q{SELECT xgroup_declare('s', 'g', '{"retry": "1 day"}')});
+ok($index_bytes > 0 && shown('index_bytes') == $index_bytes, 'another option keeps the index');
+is(sql($read), '', 'and the keys stay busy');
+sql(q{SELECT xgroup_set('s', 'g', order_key => 'other')});
+is(shown('index_bytes'), 0, 'another key drops it');
+
 backlog(50, '0');
 sql("CALL work(5); $read; SELECT xnack('s', 'g', 'FAIL', '6-0'), xgroup_setid('s', 'g', '0')");
 is(sql($read), '6-0', 'after a rewind, the entry that holds the key comes first');

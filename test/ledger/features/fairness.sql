@@ -39,6 +39,11 @@ BEGIN
 	END IF;
 END $$;
 
+-- The group keeps its index and its busy keys.
+CREATE PROCEDURE change_retry(queue text, grp text) LANGUAGE sql AS $$
+	SELECT xgroup_declare(queue, grp, jsonb_build_object('retry', (300 + upto(9)) || 'ms'))
+$$;
+
 INSERT INTO action VALUES
 	('producer', 2, $$CALL produce_for_tenant(upto(3))$$),
 	('producer', 1, $$CALL produce('tenants_fifo', 30)$$),
@@ -48,6 +53,8 @@ INSERT INTO action VALUES
 	('consumer', 1, $$CALL consume('tenants', 'capped', 30, failure_rate => 0.3)$$),
 	('consumer', 3, $$CALL work_capped()$$),
 	('admin', 1, $$SELECT FROM xreadgroup('tenants', 'capped', 'gone', count => 2)$$),
+	('admin', 1, $$CALL change_retry('tenants', 'capped')$$),
+	('admin', 1, $$CALL change_retry('tenants_fifo', 'g')$$),
 	('admin', 1, $$SELECT FROM xgroup_keys('tenants', 'turns')$$);
 
 CREATE VIEW covered.tenants_reach_their_limit AS SELECT FROM capped_read WHERE most_active = 4;
