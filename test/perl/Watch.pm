@@ -34,7 +34,7 @@ sub program
 	push @running, IPC::Run::start([ $name, '--web.listen-address=127.0.0.1:0', @options ],
 		'<', '/dev/null', '>', $log, '2>&1');
 	wait_for {
-		($address) = slurp_file($log) =~ /msg="Listening on" address=(\S+)/
+		($address) = slurp_file($log) =~ /msg="Listening on".* address=(\S+)/
 		  or !$running[-1]->pumpable
 	} $name;
 	return $address // die "$name does not start: " . slurp_file($log);
