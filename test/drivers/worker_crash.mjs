@@ -10,6 +10,7 @@ import {
 } from './worker_harness.mjs';
 
 const CONCURRENCY = 4;
+const STARTS_MAX = 50;
 
 // A job stays for a while, so that jobs that start together die together.  The first crash waits
 // until all slots are busy.
@@ -47,20 +48,19 @@ async function expireJobs(queues) {
 async function supervise(modes, options, condition) {
 	const queues = modes.map((transactional, i) => [`${stream}.${i}`, transactional]);
 	const policy = { retry: '1h', backoff: null, ...options };
-	let worker;
+	let done = false;
 
 	for (const [i, [key]] of queues.entries()) await addMany(pool, key, [i ? 1 : 'poison', 2, 3, 4]);
-	try {
+	for (let starts = 0; !done; starts++) {
+		assert(starts < STARTS_MAX, `the workers keep crashing before ${condition}`);
+		if (starts > 0) await expireJobs(queues);
+		const worker = fork(process.argv[1], [JSON.stringify({ queues, policy, first: !starts })]);
+
 		await until(async () => {
-			if (!worker?.connected) {
-				if (worker) await expireJobs(queues);
-				worker = fork(process.argv[1], [JSON.stringify({ queues, policy, first: !worker })]);
-			}
-			return value(`SELECT count(*) = ${queues.length} AND ${condition} FROM stream.queues
-				WHERE stream::text LIKE $1`, `${stream}.%`);
-		});
-	} finally {
-		worker.kill('SIGKILL');
+			done = await value(`SELECT count(*) = ${queues.length} AND ${condition}
+				FROM stream.queues WHERE stream::text LIKE $1`, `${stream}.%`);
+			return done || !worker.connected;
+		}).finally(() => worker.kill('SIGKILL'));
 	}
 	return column('SELECT acked::int FROM stream.groups WHERE stream::text LIKE $1 ORDER BY stream::text',
 		`${stream}.%`);
