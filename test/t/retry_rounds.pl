@@ -124,7 +124,7 @@ sub come_back
 		SELECT xnack('jobs', 'g', 'SILENT', array_agg(id), delay => '$delay')
 		FROM xreadgroup('jobs', 'g', 'c', count => 0)});
 	work_slowly();
-	sql("SELECT count(*) FROM xreadgroup('jobs', 'g', 'c', count => 0)");
+	sql("SELECT count(*) FROM xreadgroup('jobs', 'g', 'c', count => 1000)");
 	my $running = state_bytes();
 	sql($finish);
 	return ($running, state_bytes());
@@ -139,11 +139,14 @@ my %endings = (
 	'a read takes all jobs' => "$ack WHERE id > '1-0'; SELECT xadd('jobs', fields('n', 0)); $read",
 	'the group is destroyed' => "SELECT xgroup_destroy('jobs', 'g')");
 
+# A snoozed job takes memory of its own, which stays when a read ends the rounds.
+my (undef, $snoozed) = come_back('2ms', "SELECT xadd('jobs', fields('n', 0)); $read");
+
 for my $ending (sort keys %endings)
 {
 	my @without = come_back('0', $endings{$ending});
 	my @with = come_back('2ms', $endings{$ending});
-	my $taken = $with[0] - $without[0];
+	my $taken = $with[0] - $snoozed;
 
 	ok($taken > 30_000 && $taken < 150_000, 'the rounds of 1000 tenants take about 100 bytes each')
 	  or diag($taken);
