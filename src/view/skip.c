@@ -10,11 +10,11 @@
 #include "view/skip.h"
 
 StreamId
-skip_checkpointed(SharedStream *ss, StreamId from, uint64 *n)
+skip_checkpointed(SharedStream *ss, StreamId from, StreamId below, uint64 *n)
 {
 	const Stream *s = &ss->stream;
 	StreamId	lo = from;
-	StreamId	hi = s->shelf.saved;
+	StreamId	hi = sid_cmp(below, s->shelf.saved) < 0 ? below : s->shelf.saved;
 	uint64		skipped = 0;
 
 	AssertLocked(ss);

@@ -8,10 +8,10 @@
 #include "store/store.h"
 
 /*
- * Skips checkpointed nodes, beginning at `from`, that together have fewer than *n entries, and
- * subtracts those from *n.  Returns `from`, or the id after the last skipped node.  The caller
+ * Skips checkpointed nodes between `from` and `below` that together have fewer than *n entries,
+ * and subtracts those from *n.  Returns `from`, or the id after the last skipped node.  The caller
  * holds the stream's lock, and walks on from there.
  */
-extern StreamId skip_checkpointed(SharedStream *ss, StreamId from, uint64 *n);
+extern StreamId skip_checkpointed(SharedStream *ss, StreamId from, StreamId below, uint64 *n);
 
 #endif							/* STREAM_VIEW_SKIP_H */

@@ -64,6 +64,10 @@ my %statements = (
 	'counting most entries before a checkpoint' => "SELECT xcount('recent', $since, $until)",
 	'a new group' => "SELECT xgroup_create('sales', 'g', $since); COMMIT; BEGIN",
 	'a sample' => 'SET default_statistics_target = 1; ANALYZE sales',
+	'deciding an approximate trim' =>
+	  "SELECT xtrim('sales', 1000, approx => true, trim_limit => 0); ROLLBACK; BEGIN",
+	'the same by age' =>
+	  "SELECT xtrim('sales', NULL, $until, approx => true, trim_limit => 0); ROLLBACK; BEGIN",
 	'deciding an exact trim' => "SELECT xtrim('sales', 1000); ROLLBACK; BEGIN");
 
 SKIP:
@@ -122,6 +126,18 @@ my $parallel = q{
 fill_log(10, 'false');
 ok(yields($parallel), 'a parallel scan is split in steps');
 is(ask($node, $parallel), 15000 * 15001 / 2, 'and reads every entry once');
+
+# An approximate trim walks 1,000 nodes, and searches among the others.
+my %trimmed = (
+	'1000, trim_limit => 0' => 14000,
+	'1001, trim_limit => 0' => 13990,
+	'0, trim_limit => 13005' => 13000,
+	"minid => '14000', trim_limit => 0" => 13990,
+	"minid => '14001', trim_limit => 0" => 14000,
+	"minid => '14001', trim_limit => 12000" => 12000);
+is(ask($node, "BEGIN; SELECT xtrim('log', $_, approx => true); ROLLBACK"),
+	$trimmed{$_}, "a long approximate trim ends at the right node: $_")
+  for sort keys %trimmed;
 
 # Of its 19 random positions, one at least lies behind the first thousand nodes.
 ask($node, q{
