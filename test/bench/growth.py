@@ -14,7 +14,7 @@ from typing import Collection, ContextManager, Iterator, NamedTuple
 
 import growth_large
 from growth_caller import LOOP, TRANSACTIONS, in_transaction
-from growth_states import APPEND, APPENDS, DIMENSIONS, State
+from growth_states import APPEND, APPENDS, DIMENSIONS, State, matches
 from holds import PROBED, forget_holds, probe_installed, take_holds
 from meters import ON_REQUEST, collect, counter
 from release import on_last_release
@@ -29,6 +29,7 @@ RUNS = 3
 LONG_US = 25_000                # a longer call must obey a cancel
 HOLD_US = 2000
 CACHED_ROWS = 1000              # about the segment rows that a session keeps
+LARGE_READS = "xreadgroup*.large xconsume.large xtake*.large"
 SETTINGS = ("autovacuum=off", "max_parallel_workers_per_gather=0", "stream.max_handlers=0",
             "shared_buffers=128MB", "full_page_writes=off")
 # 0 turns background work off.  A short fold_age would also evict the streams of a slow build.
@@ -207,6 +208,8 @@ class Survey:
     def repeat(self, name: str) -> Cost:
         """The least work of some runs, and the other costs of the first."""
         label = f"{self.label}.{name}"
+        if self.state.place == "evicted" and matches(name, LARGE_READS):
+            self.reset_caller()     # or only the smaller queue would be read from its cache
         with self.prepared(name) as sql, self.probing(name):
             cost = self.caller.measure(sql, label)
         scans = cost.rows > CACHED_ROWS / 10    # another run would find its rows cached
