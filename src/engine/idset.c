@@ -54,6 +54,20 @@ idset_next(const Arena *a, const IdSet *s, StreamId from, StreamId *lo, StreamId
 	return true;
 }
 
+bool
+idset_step_back(const Arena *a, const IdSet *s, StreamId *id, unsigned n)
+{
+	for (; n > 0; n--)
+	{
+		const IdNode *range = sid_prev(id) ? idtree_upto(a, &s->ranges, *id) : NULL;
+
+		if (range == NULL)
+			return false;
+		*id = range->key;
+	}
+	return true;
+}
+
 EngStatus
 idset_add(Arena *a, IdSet *s, StreamId lo, StreamId hi, ArenaUse use)
 {

@@ -47,8 +47,8 @@
 /* The segment rows that a read fetches before it restarts. */
 #define WANTED_ROWS_MAX		THRESHOLD(512, 3)
 
-/* The groups whose lag is recounted in one hold of a stream's lock. */
-#define LAGS_AT_ONCE		THRESHOLD(100, 1)
+/* The gaps and groups in one step of recounting lags. */
+#define LAG_STEP			THRESHOLD(64, 1)
 
 /* --- deletions --- */
 

@@ -16,6 +16,12 @@ extern uint64 merged_undelivered(SharedStream *ss, const StreamGroup *g, StreamI
 /* Count the lag if it is uncounted, and date the loss that this shows.  Lock held exclusive. */
 extern void merged_count_lag(SharedStream *ss, StreamGroup *g);
 
+/*
+ * Call this first, with the lock held exclusive.  If merged_count_lag would take long, it does one
+ * step of that work, releases the lock and returns true.  *steps is 0 at first.
+ */
+extern bool away_lag_step(SharedStream *ss, StreamGroup *g, uint64 *steps);
+
 /* Does the lag of each group agree with the rows and nodes?  NULL, or what is wrong. */
 extern const char *merged_check_lags(SharedStream *ss);
 

@@ -66,12 +66,28 @@ count_lag(const Model *m)
 		group_set_lag(&m->s, g, owed_among(m, 0, m->count));
 }
 
+/* The exact part must stay so even while the lag is uncounted. */
+static void
+check_exact_lag(const Model *m, StreamGroup *g)
+{
+	StreamId	from;
+	uint64_t	exact = group_exact_lag(&m->s, g, &from);
+	bool		any = sid_next(&from);
+
+	CHECK_EQ(exact, any ? owed_among(m, model_at(m, from), m->count) : 0);
+	from = some_id(m);
+	if ((!any || unit_one_in(10)) && sid_cmp(from, g->cursor) <= 0)
+		group_set_exact_lag(&m->s, g, from, owed_among(m, model_at(m, from), m->count));
+}
+
 /* An uncounted lag often stays so for several steps, as it does while nobody looks. */
 static void
 check_lag(const Model *m)
 {
 	StreamGroup *g = the_group(m);
 
+	if (g != NULL)
+		check_exact_lag(m, g);
 	if (g == NULL || (g->uncounted && !unit_one_in(4)))
 		return;
 	count_lag(m);
