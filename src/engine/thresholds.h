@@ -20,6 +20,9 @@
 /* The same for jobs whose keys may have to be read, which takes several times as long. */
 #define SCATTERED_BATCH		THRESHOLD(128, BATCH)
 
+/* The same for deletions by id, each of which searches a node and allocates. */
+#define DELETE_BATCH		THRESHOLD(500, BATCH)
+
 /* --- tombstones --- */
 
 /* A checkpoint merges a stream's tombstones once there are this many. */
