@@ -86,6 +86,14 @@ like(dump_across("CALL rewrite('$_')"), qr/"stream.$_" was rewritten/, "and of $
 is(dump_across('VACUUM FULL delay, shelf; GRANT SELECT ON redis_keys TO pg_monitor'),
 	'', 'but not after changes that keep the rows visible');
 
+# A checkpoint after the snapshot reuses a vacuumed slot, so the first row of stream.state is new.
+my $checkpoint = q{SELECT xadd('later', '{"a": 1}'), xadd('saved', '{"a": 1}'); CALL fold();};
+ask($node, "VACUUM FULL state; $checkpoint VACUUM state");
+is(dump_across("$checkpoint VACUUM FULL state"), '', 'nor after a checkpoint and VACUUM FULL');
+like(dump_across("$checkpoint CALL rewrite('state')"), qr/"stream.state" was rewritten/,
+	'but after a checkpoint and a rewrite');
+sql(q{SELECT xtrim('saved', 1000)});
+
 # --- statements
 
 my $list = q{SELECT count(*) FROM xjobs_range('later', 'g', 'delayed')};
