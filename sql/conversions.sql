@@ -96,3 +96,7 @@ FROM wide, jsonb_each_text(to_jsonb(wide) - 'fields');
 SELECT xdrop('conversions'), xdrop('wide');
 SET client_min_messages = warning;
 DROP SCHEMA conversions CASCADE;
+
+-- An id can be stored in a text column.
+CREATE TEMP TABLE spelled_ids(t text, v varchar);
+INSERT INTO spelled_ids SELECT id, id FROM CAST('1-2' AS stream.streamid) id RETURNING *;

@@ -81,7 +81,7 @@ SELECT is_empty($$
 -- Casts: i implicit, a assignment, e explicit.
 SELECT is(c.castcontext::text, w.context, format('cast %s to %s', w.f, w.t))
 FROM (VALUES ('text', 'streamid', 'i'), ('varchar', 'streamid', 'i'), ('streamid', 'timestamptz', 'i'), ('streamid', 'date', 'e'), ('timestamptz', 'streamid', 'a'),
-	('streamid', 'text', 'e'), ('text', 'streampos', 'i'), ('varchar', 'streampos', 'i'), ('streamid', 'streampos', 'i'),
+	('streamid', 'text', 'a'), ('text', 'streampos', 'i'), ('varchar', 'streampos', 'i'), ('streamid', 'streampos', 'i'),
 	('timestamptz', 'streampos', 'i'), ('timestamp', 'streampos', 'i'), ('date', 'streampos', 'i'),
 	('text', 'streamids', 'i'), ('varchar', 'streamids', 'i'), ('streamid', 'streamids', 'i'), ('text[]', 'streamids', 'i'),
 	('varchar[]', 'streamids', 'i'), ('streamid[]', 'streamids', 'i'),

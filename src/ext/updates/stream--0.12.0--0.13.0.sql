@@ -2,3 +2,7 @@
 
 -- In 0.1.0, ordinary roles could have functions in schema stream.  Keep those out of the lookup.
 SET LOCAL search_path = pg_catalog, pg_temp;
+
+-- An id can be stored in a text column.  Views and indexes do not depend on the casts they use.
+DROP CAST (stream.streamid AS pg_catalog.text);
+CREATE CAST (stream.streamid AS pg_catalog.text) WITH INOUT AS ASSIGNMENT;
