@@ -12,7 +12,7 @@ use warnings FATAL => 'all';
 
 use Exporter 'import';
 
-our @EXPORT = qw(buckets enclosed_queries guarded_queries queries);
+our @EXPORT = qw(buckets enclosed_queries guarded_queries partition_queries queries);
 
 my $sum = q{sum((fields->>'n')::numeric)};
 
@@ -216,6 +216,29 @@ sub guarded_queries
 		("SELECT id FROM @ WHERE ($_) OR TIME >= \$2 <ORDER>",
 			"SELECT id FROM @ WHERE (TIME <= \$1 AND $other) OR (TIME >= \$1 AND $_) <ORDER>")
 	} @guarded_arms;
+}
+
+# These need a source with the columns tableoid and part.  Parts 1 and 2 are streams and 3 is a
+# heap table, and the table "parts" maps their OIDs to those numbers.  Most return no id.
+my $partitioned = <<'END';
+SELECT count(*) FROM @ WHERE tableoid = ANY (ARRAY(SELECT oid FROM parts WHERE nr = PART));
+SELECT part, count(*) FROM @ WHERE tableoid NOT IN (SELECT oid FROM parts WHERE nr <> PART)
+	GROUP BY 1;
+SELECT part, fields->>'n' FROM @
+	WHERE (tableoid, id) IN (SELECT tableoid, id FROM @ WHERE PERIOD ORDER BY id LIMIT 10)
+	ORDER BY id;
+SELECT nr, count(*) FROM @ JOIN parts ON oid = x.tableoid WHERE PERIOD GROUP BY 1 ORDER BY 1;
+SELECT k FROM @ JOIN d ON k = fields->>'k' WHERE part = PART AND id = $3;
+SELECT fields->>'n' FROM @ WHERE part = PART AND id = $3 ORDER BY 1;
+SELECT fields->>'n' FROM @ WHERE part <> PART AND id = $3 ORDER BY 1;
+SELECT fields->>'n' FROM @ WHERE part = PART AND id = (fields->>'none')::streamid ORDER BY 1;
+SELECT fields->>'n' FROM @ WHERE part = PART AND PERIOD ORDER BY TIME DESC, id DESC LIMIT 5;
+SELECT count(*), max(y.fields->>'n') FROM @ JOIN PLAIN y USING (id) WHERE part = PART;
+END
+
+sub partition_queries
+{
+	return map { split /;\n/, $partitioned =~ s/PART/$_/gr } 1 .. 3;
 }
 
 # Each call draws other buckets.

@@ -1,5 +1,6 @@
 # Generated dashboard queries give the same rows, in the same order, or the same error through
-# xrange, xrevrange and a foreign table as through a plain table.  ROUNDS=n runs n times as many.
+# xrange, xrevrange, a foreign table, partitions and UNION ALL as through plain tables.  ROUNDS=n
+# runs n times as many.
 use strict;
 use warnings FATAL => 'all';
 
@@ -82,6 +83,30 @@ for my $name (@names)
 		ANALYZE plain_$name, d});
 }
 
+# Divides the rows among three partitions, of which the last is always a heap table.
+sub create_partitions
+{
+	my ($prefix, $kind, $server, $rows) = @_;
+	my $parent = "${prefix}parted";
+	my $union = join ' UNION ALL ',
+	  map { "SELECT id, fields, $_ AS part, tableoid FROM ${parent}_$_" } 1 .. 3;
+
+	return ask($node, qq{
+		CREATE TABLE $parent(id streamid, fields streamfields, part int) PARTITION BY LIST (part);
+		CREATE $kind ${parent}_1 PARTITION OF $parent FOR VALUES IN (1) $server;
+		CREATE $kind ${parent}_2 PARTITION OF $parent FOR VALUES IN (2) $server;
+		CREATE TABLE ${parent}_3 PARTITION OF $parent(PRIMARY KEY (id)) FOR VALUES IN (3);
+		INSERT INTO $parent $rows ORDER BY id;
+		CREATE VIEW ${prefix}united AS $union;
+		INSERT INTO parts SELECT DISTINCT tableoid, part FROM $parent;
+		ANALYZE $parent, parts});
+}
+
+ask($node, 'CREATE TABLE parts(oid oid, nr int)');
+create_partitions('', 'FOREIGN TABLE', 'SERVER stream',
+	'SELECT *, 1 + abs(hashtext(id::text) % 3) FROM plain_half');
+create_partitions('plain_', 'TABLE', '', 'TABLE parted');    # whose fields now include the part
+
 sub for_all_streams
 {
 	my ($sql) = @_;
@@ -122,6 +147,8 @@ sub make_case
 		[ "xrange('$name', \$1, \$2)", $period ], [ "xrevrange('$name', \$2, \$1)", $period ],
 		[ "xrange('$name', count => $to)", "(SELECT * FROM $plain ORDER BY id LIMIT $to)" ]);
 	my ($source, $copy) = @{ $sources[ $fixed{source} // pick(0, 0, 0, 2, 0 .. $#sources) ] };
+
+	($source, $copy) = ($fixed{parent}, "plain_$fixed{parent}") if $fixed{parent};
 	my $order = $source =~ /^xrev/ ? 'ORDER BY x.id DESC' : 'ORDER BY x.id';
 	my %common = (
 		PLAIN => $plain,
@@ -138,7 +165,7 @@ sub make_case
 	};
 	my $time = 'x.id::timestamptz';
 	my $ours = $source eq $name ? $spell->($source, pick('x.at', $time), $order)
-	  : $spell->($source, $time, '');
+	  : $spell->($source, $time, $fixed{parent} ? $order : '');
 	my $theirs = $spell->($copy, $time, $order);
 	my $mode = $fixed{mode} // pick(qw(custom custom generic));
 	my $joins = pick(qw(on on off));
@@ -217,6 +244,20 @@ sub compare_windows
 	return;
 }
 
+sub compare_partitions
+{
+	my ($what, $setup) = @_;
+
+	for my $parent (qw(parted united))
+	{
+		my %fixed = (parent => $parent, stream => 'half');
+
+		compare($node, "$parent, $what", $setup, sample(0.3, %fixed),
+			map { make_case($_, %fixed) } partition_queries());
+	}
+	return;
+}
+
 my $parallel = 'SET parallel_setup_cost = 0; SET parallel_tuple_cost = 0;'
   . 'SET min_parallel_table_scan_size = 0;';
 my $evict = q{SET stream.test_point = 'leave'; CALL fold();};
@@ -225,6 +266,7 @@ my $all_buckets = 'SELECT ' . join(', ', grep { !/'(0|1 month 1) s'/ } buckets()
 
 compare($node, 'in memory', '', sample(1, source => 0), sample(1));
 compare_windows($node, 'in memory', '');
+compare_partitions('in memory', '');
 compare($node, 'enclosing ranges', '',
 	map { make_case($_) } map { enclosed_queries() } 1 .. 40 * ($ENV{ROUNDS} // 1));
 compare($node, 'guarded bounds', '',
@@ -244,6 +286,7 @@ compare($node, 'compiled', 'SET jit = on; SET jit_above_cost = 0',
 ask($node, delete_some() . $evict . delete_some());
 compare($node, 'evicted, with deletions', '', sample(0.7));
 compare_windows($node, 'over evicted entries', '');
+compare_partitions('evicted, in parallel', $parallel);
 compare($node, 'evicted, in parallel', $parallel, sample(0.4),
 	map { make_case($sum, stream => 'burst', source => $_ % 5) } 1 .. 15);
 
