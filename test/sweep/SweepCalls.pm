@@ -139,6 +139,13 @@ my @on_jobs = (
 		before => q{SELECT xgroup_destroy(:key, 'other')} },
 	{ sql => q{DELETE FROM :table WHERE chosen}, %table, gives => '', only => 1,
 		on => { to('deleted', qw(waiting active)) } },
+	{ sql => q{BEGIN; DELETE FROM :table WHERE chosen AND hashtext(id::text) < 0;
+		DELETE FROM :table WHERE chosen; COMMIT}, %table, gives => '', only => 1, plain => 1,
+		on => { waiting => 'deleted' } },
+	{ sql => q{WITH saved AS (INSERT INTO :table SELECT id FROM xrange(:key))
+		SELECT xdel(:key, :ids)}, before => q{CREATE TABLE :table(id streamid)},
+		then => q{SELECT count(*) FROM :table JOIN unnest(:ids) id USING (id)},
+		on => { waiting => 'deleted' }, only => 1, plain => 1 },
 	{ sql => q{DELETE FROM delayed WHERE stream = :key}, gives => '', only => 1, plain => 1,
 		on => { delayed => 'deleted' } },
 	{ sql => q{CALL erase(:key, '{chosen}', 't')}, gives => '', only => 1, alone => 1,

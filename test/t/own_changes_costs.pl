@@ -63,6 +63,24 @@ my @cases = (
 		call => q{SELECT state = 'gone' AS ok FROM xjob(:q, '1-0')}, after => 'COMMIT'
 	},
 	{
+		name => 'a second bulk DELETE', size => 200, bound => $linear,
+		setup => $add,
+		before => q{BEGIN;
+			CREATE FOREIGN TABLE t(id streamid, n int) SERVER stream OPTIONS (stream :q);
+			DELETE FROM t WHERE n % 2 = 0},
+		call => 'DELETE FROM t WHERE n % 2 = 1', after => 'SELECT xlen(:q) = 0 AS ok; ROLLBACK'
+	},
+	{
+		name => 'deleting the ids that were copied', size => 200, bound => $linear,
+		setup => $add,
+		before => q{BEGIN; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off;
+			CREATE FOREIGN TABLE t(id streamid, n int) SERVER stream OPTIONS (stream :q);
+			CREATE TABLE saved AS SELECT * FROM t WHERE n % 2 = 0 ORDER BY md5(n::text);
+			ANALYZE saved},
+		call => 'DELETE FROM t USING saved WHERE t.id = saved.id',
+		after => 'SELECT xlen(:q) = :n / 2 AS ok; ROLLBACK'
+	},
+	{
 		name => 'a loop that commits', size => 500, bound => $flat,
 		setup => "$retry; $add",
 		call => q{DO $$ DECLARE job record; BEGIN FOR batch IN 1..10 LOOP
@@ -92,6 +110,7 @@ for my $case (@cases)
 ask($node, qq{
 	CREATE ROLE app;
 	GRANT USAGE ON SCHEMA stream TO app;
+	GRANT CREATE ON SCHEMA public TO app;
 	GRANT INSERT ON streams TO app;
 	SET ROLE app;
 	$setup});

@@ -252,6 +252,13 @@ def delete(a: Arguments) -> str:
     return f"DELETE FROM @ WHERE {condition}{a.pick('', ' RETURNING id')}"
 
 
+@call('trim', 1, lossy=True)
+def copy_and_remove(a: Arguments) -> str:
+    removal = a.pick(f"xtrim('@', {a.limit()})", "xdel('@', ARRAY(TABLE saved))")
+    return (f"WITH saved AS (INSERT INTO archive SELECT id FROM xrange('@', count => {a.count()}) "
+            f'RETURNING id) SELECT {removal}, ARRAY(TABLE saved) AS saved')
+
+
 @call('erase', 1, lossy=True)
 def erase(a: Arguments) -> str:
     return f"CALL erase('@', '{{k}}', '{a.pick(0, 1, 2)}')"

@@ -49,6 +49,7 @@ log_checkpoints = off
 SCHEMA = """
 CREATE EXTENSION stream;
 CREATE TABLE added (name text, id streamid);
+CREATE TABLE archive (id streamid);
 CREATE INDEX ON added (name);
 GRANT INSERT ON streams TO PUBLIC;
 GRANT EXECUTE ON ROUTINE keep_limits, erase, compact TO PUBLIC;
