@@ -71,14 +71,15 @@ my @cases = (
 		call => 'DELETE FROM t WHERE n % 2 = 1', after => 'SELECT xlen(:q) = 0 AS ok; ROLLBACK'
 	},
 	{
-		name => 'deleting the ids that were copied', size => 200, bound => $linear,
+		name => 'copying and deleting chosen ids', size => 200, bound => $linear,
 		setup => $add,
-		before => q{BEGIN; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off;
+		before => q{BEGIN;
 			CREATE FOREIGN TABLE t(id streamid, n int) SERVER stream OPTIONS (stream :q);
-			CREATE TABLE saved AS SELECT * FROM t WHERE n % 2 = 0 ORDER BY md5(n::text);
-			ANALYZE saved},
-		call => 'DELETE FROM t USING saved WHERE t.id = saved.id',
-		after => 'SELECT xlen(:q) = :n / 2 AS ok; ROLLBACK'
+			CREATE TABLE chosen AS SELECT id FROM t WHERE n % 2 = 0;
+			CREATE TABLE saved(LIKE t)},
+		call => q{WITH a AS (INSERT INTO saved SELECT * FROM t WHERE id = ANY (ARRAY(TABLE chosen)))
+			DELETE FROM t WHERE id = ANY (ARRAY(TABLE chosen))},
+		after => 'SELECT xlen(:q) = :n / 2 AND count(*) = :n / 2 AS ok FROM saved; ROLLBACK'
 	},
 	{
 		name => 'a loop that commits', size => 500, bound => $flat,

@@ -70,6 +70,16 @@ sql(q{SELECT xqueue('later', 'g')});
 
 # --- dumps
 
+# A checkpoint after the snapshot reuses the free slot, so the first row of stream.state is new.
+my $checkpoint = q{SELECT xgroup_createconsumer('later', 'g', txid_current()::text); CALL fold();};
+ask($node, $checkpoint x 2);
+wait_for { !ask($node, q{VACUUM state; SELECT count(*) FROM state WHERE ctid = '(0,1)'}) }
+'a free first slot';
+is(dump_across("$checkpoint VACUUM FULL state"), '',
+	'a dump outlives a checkpoint and VACUUM FULL');
+like(dump_across("$checkpoint CALL rewrite('state')"), qr/"stream.state" was rewritten/,
+	'but not a checkpoint and a rewrite');
+
 my $tables = ask($node,
 	q{SELECT string_agg(tablename, ',') FROM pg_tables WHERE schemaname = 'stream'});
 is(dump_across("VACUUM FULL $tables"), '', 'a dump outlives VACUUM FULL, also of empty tables');
@@ -85,14 +95,6 @@ like(dump_across("CALL rewrite('$_')"), qr/"stream.$_" was rewritten/, "and of $
   for qw(delay handler shelf);
 is(dump_across('VACUUM FULL delay, shelf; GRANT SELECT ON redis_keys TO pg_monitor'),
 	'', 'but not after changes that keep the rows visible');
-
-# A checkpoint after the snapshot reuses a vacuumed slot, so the first row of stream.state is new.
-my $checkpoint = q{SELECT xadd('later', '{"a": 1}'), xadd('saved', '{"a": 1}'); CALL fold();};
-ask($node, "VACUUM FULL state; $checkpoint VACUUM state");
-is(dump_across("$checkpoint VACUUM FULL state"), '', 'nor after a checkpoint and VACUUM FULL');
-like(dump_across("$checkpoint CALL rewrite('state')"), qr/"stream.state" was rewritten/,
-	'but after a checkpoint and a rewrite');
-sql(q{SELECT xtrim('saved', 1000)});
 
 # --- statements
 
