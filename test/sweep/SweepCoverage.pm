@@ -18,7 +18,7 @@ sub missing_functions
 {
 	my $case = { key => 'key', size => 1, ids => ['1-0'] };
 	my @statements = map { split /;|\\gset/, sql_text($case, $_->{sql} // '') } @CALLS;
-	my $queries = join(';', grep { /^\s*(SELECT|WITH)/ && !/:'|FROM key\b/ } @statements);
+	my $queries = join(';', grep { /^\s*(SELECT|WITH)/ && !/:'|(FROM|INTO) key\b/ } @statements);
 	my $procedures = join(',', map { /^\s*CALL (\w+)/ } @statements);
 
 	return split /\n/, sql(qq{
