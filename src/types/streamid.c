@@ -207,7 +207,6 @@ sort_compare(Datum x, Datum y, SortSupport ssup)
 	return sid_cmp(*DatumGetStreamIdP(x), *DatumGetStreamIdP(y));
 }
 
-#if SIZEOF_DATUM == 8
 /* the abbreviated key is the ms part, which most ids differ in */
 static Datum
 sort_abbreviate(Datum original, SortSupport ssup)
@@ -221,7 +220,6 @@ sort_abbreviate_abort(int memtupcount, SortSupport ssup)
 {
 	return false;
 }
-#endif
 
 PG_FUNCTION_INFO_V1(stream_streamid_sortsupport);
 Datum
@@ -230,7 +228,6 @@ stream_streamid_sortsupport(PG_FUNCTION_ARGS)
 	SortSupport ssup = (SortSupport) PG_GETARG_POINTER(0);
 
 	ssup->comparator = sort_compare;
-#if SIZEOF_DATUM == 8
 	if (ssup->abbreviate)
 	{
 		ssup->comparator = ssup_datum_unsigned_cmp;
@@ -238,7 +235,6 @@ stream_streamid_sortsupport(PG_FUNCTION_ARGS)
 		ssup->abbrev_converter = sort_abbreviate;
 		ssup->abbrev_abort = sort_abbreviate_abort;
 	}
-#endif
 	PG_RETURN_VOID();
 }
 

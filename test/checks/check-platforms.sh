@@ -1,5 +1,6 @@
 #!/bin/bash
 # Checks that the sources would compile on Alpine and macOS, in one pass that generates no code.
+# For a 32-bit server they must not compile.
 #
 #	test/checks/check-platforms.sh [FILE...]
 #
@@ -30,3 +31,11 @@ printf '%s\n' "$@" | xargs -P "$(nproc)" -n 20 gcc -fsyntax-only -Wformat -Werro
 	-isystem "/usr/include/${multiarch/gnu/musl}" -isystem "$(gcc -print-file-name=include)" \
 	-isystem "$headers/other" -isystem "$headers/arch"
 echo "ok $# files compile with the headers of musl and the integer types of macOS"
+
+sed -i 's/\(define SIZEOF_VOID_P\).*/\1 4/' "$headers/server/pg_config.h"
+if errors=$(gcc -E -Isrc -I"$headers/server" src/module/init.c 2>&1 >/dev/null) ||
+	[[ $errors != *'needs a 64-bit PostgreSQL'* ]]
+then
+	die "a 32-bit server is not refused. $errors"
+fi
+echo "ok a 32-bit server is refused"
