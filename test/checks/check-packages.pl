@@ -119,6 +119,18 @@ check($top->{devDependencies}{$_} eq $node->{devDependencies}{$_},
 	"package.json: another version of $_ than in clients/node/package.json")
 	for keys %{ $top->{devDependencies} };
 
+# --- clients/ -------------------------------------------------------------
+
+for my $file ('package.json', glob 'clients/*/package*.json clients/*/pyproject.toml')
+{
+	my $data = $file =~ /json$/ ? decode_json(slurp($file))
+		: { slurp($file) =~ /^(version) = "(.*)"/m };
+
+	# A lock file has the version twice.
+	check($_->{version} eq $version, "$file: the version is $_->{version}, not $version")
+		for $data, $data->{packages}{''} // ();
+}
+
 # --- installed files ------------------------------------------------------
 
 # The images in packaging/Dockerfile take these two folders and nothing else.
