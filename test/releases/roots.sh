@@ -12,6 +12,9 @@
 # and libpq-dev, but not the server's headers.  A number is a version of PostgreSQL:
 # its server and headers, on the release of Debian that has them.
 #
+# A command fails if it enables a service other than PostgreSQL.  After a whole `make test`, the
+# files of the long suite that depend most on the system's packages run too.
+#
 # What is committed is tried.  STAGES, TESTS and COPT are passed on to make.
 # It needs root, but no server on this machine.  Logs are in build/log.
 set -euo pipefail
@@ -40,6 +43,10 @@ if [ -z "${ROOTS:-}" ]; then
 	exit
 fi
 trap 'exit 1' INT TERM
+
+# The README's commands must work in a path with a space.  The targets for a release need not.
+checkout='My Projects/stream'
+[[ $COMMANDS != *test-* ]] || checkout=stream
 
 # in_root USER COMMAND: as after a login, so LANG is not set.
 in_root() { chroot "$root" su -w STAGES,TESTS,COPT - "$1" -c "$2"; }
@@ -78,7 +85,31 @@ make_root()
 		in_root root "useradd -m -s /bin/bash $LOGIN"
 		echo "$LOGIN ALL=(ALL) NOPASSWD: ALL" >"$root/etc/sudoers.d/$LOGIN"
 	fi
-	git archive --prefix=stream/ HEAD | in_root "$LOGIN" "tar -x"
+	git archive --prefix="$checkout/" HEAD | in_root "$LOGIN" "tar -x"
+}
+
+# Prints the services that the root would start at boot, except PostgreSQL.
+services()
+{
+	find "$root/etc" -path '*/multi-user.target.wants/*.service' ! -name postgresql.service \
+		-printf '%f\n' | sort
+}
+
+no_new_service()
+{
+	! comm -13 "$root.services" <(services) | sed 's/^/enabled: /' | grep .
+}
+
+# run_make NAME ARGUMENTS
+run_make()
+{
+	local log=build/log/root-$state-$1.log started=$SECONDS status=ok
+
+	{ in_root "$LOGIN" "cd '$checkout' && make $2" && no_new_service; } >"$log" 2>&1 ||
+		{ status=failed; failed=1; }
+	if [ $status = failed ]; then tail -n 30 "$log"; fi
+	printf '%-5s make %s: %s, %d s: %s\n' \
+		"$state" "$2" $status $((SECONDS - started)) "$(tail -n 1 "$log")"
 }
 
 mkdir -p build/log
@@ -88,14 +119,10 @@ for state; do
 	root=$ROOTS/$state
 	log=build/log/root-$state.log
 	(make_root) >"$log" 2>&1
-	for command in $COMMANDS; do
-		log=build/log/root-$state-$command.log
-		started=$SECONDS
-		status=ok
-		in_root "$LOGIN" "cd stream && make $command" >"$log" 2>&1 || { status=failed; failed=1; }
-		if [ $status = failed ]; then tail -n 30 "$log"; fi
-		printf '%-5s make %s: %s, %d s: %s\n' \
-			"$state" "$command" $status $((SECONDS - started)) "$(tail -n 1 "$log")"
-	done
+	services >"$root.services"
+	for command in $COMMANDS; do run_make "$command" "$command"; done
+	if [[ " $COMMANDS " == *" test "* && -z ${STAGES:-}${TESTS:-} ]]; then
+		run_make long "test TAP='console monitoring steady workers_node workers_python'"
+	fi
 done
 exit $failed
