@@ -29,6 +29,8 @@ $node->safe_psql('retention', q{
 $node->safe_psql('retention', (recipe('Purging a queue', 'sql'))[0]);
 is($node->safe_psql('retention', q{SELECT stream.xlen('orders'), count(*) FROM stream.delayed}),
 	'0|0', 'a purge leaves no entries');
+is($node->safe_psql('types', q{SELECT count(*), stream.xlen('attic') FROM sensor}),
+	'0|1', 'a stream outlives the row that names it');
 
 # The first change of each row fails once.
 $node->safe_psql('handlers', q{

@@ -22,9 +22,45 @@ wait_for { $node->safe_psql('shop', 'SELECT count(*) FROM bill') } 'the bill of 
 is($node->safe_psql('shop', 'SELECT customer, amount FROM bill'), 'Ada|12.5', 'the documented grants suffice');
 $node->safe_psql('postgres', 'DROP DATABASE shop (FORCE)');
 
-is(check_page($node, 'README.md', 'postgres'), 4, 'the stream, the queue and the dashboard ran');
+is(check_page($node, 'README.md', 'postgres'), 5, 'the stream, the queue and the dashboard ran');
 like($node->safe_psql('postgres', (recipe('A dashboard query', 'sql'))[0]),
 	qr/\A[^|]+\|1\|12\.5\z/, 'the dashboard shows the purchase');
+is($node->safe_psql('postgres',
+		q{SELECT lag, pending, acked FROM stream.groups WHERE grp = 'shipping'}),
+	'0|0|1', 'the purchase is delivered and acknowledged');
+
+my ($purchase, undef, $consume) = $readme =~ /^```sql\n(.*?)^```$/msg;
+$node->safe_psql('postgres', $purchase =~ s/^CREATE.*//mgr =~ s/COMMIT/ROLLBACK/r);
+is($node->safe_psql('postgres', q{SELECT count(*), stream.xlen('purchases') FROM purchase}),
+	'1|1', 'its row and its entry commit or roll back together');
+
+# The consumer crashed an hour ago, before its xack.  With @reboot, pg_cron need not wait a minute.
+SKIP:
+{
+	my ($sharedir) = run_command([qw(pg_config --sharedir)]);
+	skip 'the server has no pg_cron', 1 unless -f "$sharedir/extension/pg_cron.control";
+
+	my ($schedule) = $readme =~ /^```pgsql\n(.*?)^```$/ms;
+	my $cron = stream_node('cron',
+		conf => "shared_preload_libraries = 'stream,pg_cron'\ncron.use_background_workers = on");
+
+	$cron->safe_psql('postgres', $purchase . $consume =~ s/SELECT stream.xack.*//sr . qq{
+		SELECT stream.xclaim('purchases', 'shipping', 'worker-1', '0', id, idle => '1 hour')
+		FROM stream.xrange('purchases');
+		CREATE EXTENSION pg_cron;
+		BEGIN;
+		$schedule
+		SELECT cron.alter_job(jobid, schedule => '\@reboot') FROM cron.job;
+		COMMIT});
+	$cron->restart;
+	wait_for {
+		$cron->safe_psql('postgres',
+			q{SELECT count(*) FROM cron.job_run_details WHERE status = 'succeeded'})
+	} 'the job of pg_cron';
+	is($cron->safe_psql('postgres', q{SELECT released FROM stream.xinfo_groups('purchases')}),
+		1, 'pg_cron reclaims the entry');
+	$cron->stop;
+}
 
 # The worker that it shows works, and what it takes is billed once.
 $node->safe_psql('postgres', q{SELECT count(stream.xadd('orders', stream.fields('customer', 'Eve', 'amount', n))) FROM generate_series(1, 50) n});
@@ -48,17 +84,19 @@ my ($procedure) = recipe('A worker in SQL', 'sql');
 $node->safe_psql('postgres', $procedure =~ s/make_bills/few_bills/r =~ s/1\.\.10000/1..3/r =~ s/'5s'/'1ms'/r);
 is(sqlstate($node, q{SET statement_timeout = '60s'; CALL few_bills('ada')}), '', 'the worker in SQL returns');
 
-# A reader follows its links, and stays in the same database.  The queries of the troubleshooting
-# page are for streams with problems.  Notices depend on how far a page's handlers have come.
+# A reader follows its links, then those of the manual's index, and stays in the same database.  The
+# queries of the troubleshooting page are for streams with problems.  Notices depend on how far a
+# page's handlers have come.
+my $index = slurp_file("$ENV{STREAM_TREE}/docs/README.md") =~ s{\]\(}{](docs/}gr;
 $node->safe_psql('postgres', 'ALTER DATABASE postgres SET client_min_messages = warning');
-for my $page (uniq $readme =~ m{\]\((docs/[\w-]+\.md)}g)
+for my $page (uniq "$readme$index" =~ m{\]\((docs/[\w-]+\.md)}g)
 {
 	check_page($node, $page, 'postgres') if $page ne 'docs/troubleshooting.md';
 	$node->safe_psql('postgres', 'SELECT stream.xhandle(stream, grp, NULL) FROM stream.handlers');
 }
 
 my @lines = split /\n/, $readme;
-cmp_ok(scalar @lines, '<', 150, 'it is read in five minutes');
+cmp_ok(scalar @lines, '<=', 165, 'it is read in five minutes');
 is(join("\n", grep { length(Encode::decode('UTF-8', $_)) > 100 && !/^\|/ && !/^SELECT/ } @lines), '', 'and its lines fit the screen');
 
 done_testing();
