@@ -8,6 +8,7 @@ const subjects = {
 	'after-commit': ['after commit', 'work after a commit', 'asynchronous trigger'],
 	testing: ['test', 'testing'],
 	importing: ['import', 'CSV', 'import JSON Lines', 'BOM'],
+	archiving: ['archive', 'archiving'],
 	deploying: ['deploy', 'deployment', 'deploy console', 'tracing', 'OpenTelemetry', 'Sentry'],
 	'from-redis': ['migrate', 'migrate from Redis'],
 	dashboards: ['dashboard', 'Grafana'],
