@@ -9,6 +9,9 @@
 
 #include "json_scan.h"
 
+/* The field that marks a packed entry: see types/packed.h. */
+#define PACKED_NAME		"$json"
+
 /* Is a value with this text read as JSON, unless the marker says otherwise?  See types/packed.h. */
 static inline bool
 looks_like_json(const char *s, size_t len)

@@ -53,6 +53,23 @@
 /* The gaps and groups in one step of recounting lags. */
 #define LAG_STEP			THRESHOLD(64, 1)
 
+/* --- searches --- */
+
+/* A scan makes its scan keys after this many entries, so that a short one does not pay for them. */
+#define SCAN_KEYS_AFTER		THRESHOLD(256, 2)
+
+/* The key for a list waits until the scan has read this many entries for each value. */
+#define SCAN_KEYS_PER_VALUE	THRESHOLD(128, 1)
+
+/*
+ * Once a search has skipped this many evicted bytes, it no longer validates or caches the segment
+ * rows that it skips.  A shorter one fits in the backend's cache, which serves it the next time.
+ */
+#define SKIP_ROWS_AFTER		THRESHOLD(4 * 1024 * 1024, 1)
+
+/* It skips this many in one scan of the table, for which a standby's WAL replay may wait. */
+#define SKIP_ROWS_MAX		THRESHOLD(1024, 5)
+
 /* --- deletions --- */
 
 /* The deletions of a change set that are applied together. */
