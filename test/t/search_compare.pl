@@ -1,15 +1,20 @@
 # fields @> pattern finds the same random records as a jsonb table, however they were appended.
+# A scan that skips nodes finds the same entries as a table, however their values are spelled.
 use strict;
 use warnings FATAL => 'all';
 
+use NodeTest;
+use PostgreSQL::Test::Utils;
 use RedisPort;
+use SearchTest;
 use StreamTest;
 use Test::More;
 
 my ($node, $port) = port_node('main', conf => "search_path = 'public, stream'\njit = off");
 my $seed = random_seed();
+my $dbname = 'postgres';
 
-sub sql { return $node->safe_psql('postgres', "SET ROLE app; $_[0]"); }
+sub sql { return $node->safe_psql($dbname, "SET ROLE app; $_[0]"); }
 
 $node->safe_psql('postgres',
 	'GRANT CREATE ON SCHEMA public TO app; GRANT USAGE ON FOREIGN SERVER stream TO app');
@@ -118,5 +123,141 @@ my $rows = sql(q{
 
 $client->call('XADD', 'port', '*', map { pack 'H*', $_ } split / /, $_, -1) for split /\n/, $rows;
 check('port', 'false');
+
+# --- scan keys ---
+
+my $UUID = q{'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'};
+
+# The conditions for which a scan skips nodes.
+my @SKIPPING = split /\n/, <<'SQL' =~ s/UUID/$UUID/gr;
+i = 42
+42::bigint = i
+i = 0::smallint
+i IN (-42, 2147483647, NULL)
+i = (SELECT 42)
+i = 42 AND t = '42'
+d = 42.00
+d = ANY ('{{0}, {100}}')
+u = UUID
+v = 'ada'
+v = '420'
+t IN ('ada', '', '42')
+t IN (chr(233), repeat('long', 2000))
+(fields->>'i')::int = 42
+(fields->>'d')::numeric = 42
+(fields->>'u')::uuid IN (UUID, md5('none')::uuid)
+fields->>'t' = (SELECT 'ada')
+fields @> '{"t": "ada"}'
+fields @> '{"t": "42", "i": 42, "d": null}'
+fields @> '{"d": 42}'
+fields @> '{"d": 12.5}'
+fields @> '{"d": 0.5}'
+fields @> '{"d": 0}'
+fields @> '{"j": {"a": "ada"}}'
+fields @> '{"j": {"a": "\u00e9"}}'
+fields @> '{"j": {"a": 42}}'
+fields @> '{"j": {"a": -42}}'
+fields @> '{"j": [42]}'
+fields @> '{"j": {"a": ["ada", 42]}}'
+fields#>>'{t}' = 'ada'
+fields#>>'{t}' = repeat('long', 2000)
+fields#>>'{i}' = '42'
+fields#>>'{0}' = 'ada'
+fields#>>'{j,a}' = 'ada'
+fields#>>'{j,a}' = 'a/b'
+fields#>>'{j,a}' = '4.2e1'
+fields#>>'{j,a,b}' = '[true]'
+SQL
+
+# These look similar, but a key would hide rows or raise an error.
+my @OTHERS = split /\n/, <<'SQL';
+rounded = 100
+d IN (42, 12.5)
+d = 'NaN'
+v = 'ad '
+i = d
+i = ALL ('{}')
+i = 42 OR t = 'ada'
+t IN ('ada', '{"$bytea": "\\xff00"}')
+f->>'t' = 'ada'
+f @> '{"t": "ada"}'
+(fields->>'d')::numeric(12, -2) = 100
+(fields->>'v')::varchar(2) = 'ad'
+fields @> '{"$bytea:\\xff00": "ada"}'
+fields @> '{"t": {"$bytea": "\\xff00"}}'
+fields @> '["ada"]'
+fields @> '{"d": null}'
+fields#>>'{t,$bytea}' = '\xff00'
+fields#>>'{j,a}' IN ('ada', '42')
+fields#>>'{j,a}' = '"'
+fields#>>'{j,a}' = ''
+fields#>>'{}' = '["ada"]'
+SQL
+
+sub listed { return 'unnest(ARRAY[' . join(',', map { "\$c\$$_\$c\$" } @_) . ']) c'; }
+
+sub compare_spellings
+{
+	my ($what) = @_;
+	my $scans = q{unnest(ARRAY['odd', CASE WHEN c ~ 'fields' THEN $$xrange('odd')$$ END]) source,
+		unnest('{ASC, DESC}'::text[]) way, format(' WHERE %s ORDER BY id %s', c, way) rest
+		WHERE source IS NOT NULL};
+
+	is(sql(qq{SELECT source, rest FROM @{[listed(@SKIPPING, @OTHERS)]}, $scans
+		AND (ids(source || rest) = nullif(ids('odd_copy' || rest), '{}')) IS NOT TRUE}),
+		'', "$what: each search finds the rows of a table");
+	return is(sql(qq{SELECT source, rest FROM @{[listed(@SKIPPING)]}, $scans
+		AND filtered(source || rest) > 700}), '', "$what: and skips most entries");
+}
+
+my $spellings = search_functions() . slurp_file("$ENV{STREAM_TREE}/test/data/spellings.sql");
+
+sql($spellings);
+compare_spellings('in memory');
+evict($node);
+compare_spellings('evicted');
+
+for my $source ('odd', q{xrange('odd')})
+{
+	my $i = q{(fields->>'i')::int};
+	my $each = "SELECT (SELECT count(*) FROM SOURCE WHERE $i = x), "
+	  . "(SELECT count(*) FROM SOURCE WHERE $i IN (x, 0)) FROM unnest('{42, 1007, NULL, 1}'::int[]) x";
+	my $plan = "SET plan_cache_mode = force_generic_plan;
+		PREPARE q AS SELECT count(*) FROM SOURCE WHERE $i = \$1; EXECUTE q(42); EXECUTE q(1007)";
+
+	is(sql(s/SOURCE/$source/gr), sql(s/SOURCE/odd_copy/gr), "$source: a value that changes")
+	  for $each, $plan;
+	is(sql("SELECT count(*) FROM $source WHERE fields IS NULL AND fields::text = ''
+		AND $i = (SELECT i FROM odd_copy)"), 0, "$source: an unreached subquery raises no error");
+	is(sql("CREATE TEMP SEQUENCE calls;
+		CREATE TEMP TABLE t AS SELECT FROM $source WHERE nextval('calls') > 0 AND $i = 42;
+		SELECT currval('calls') = xlen('odd')"), 't', "$source: a volatile condition sees all rows");
+	is(sql(qq{SELECT xlen('odd') = filtered(\$\$$source
+		WHERE $i = ANY ('{@{[join ',', 5000 .. 9999]}}')\$\$)}),
+		't', "$source: a short scan makes no key of a long list");
+}
+is(sql(q{SELECT count(*) FROM xrange('odd', count => 601) WHERE (fields->>'i')::int = 42}),
+	1, 'a count includes the entries that do not match');
+
+ask($node, q{CREATE ROLE viewer;
+	CREATE TABLE parent(LIKE odd); ALTER FOREIGN TABLE odd INHERIT parent;
+	ALTER TABLE parent ENABLE ROW LEVEL SECURITY; GRANT SELECT ON parent TO viewer;
+	CREATE POLICY own ON parent USING (i = current_setting('app.i')::int)});
+is(ask($node, q{SET ROLE viewer; SET app.i = 42; SELECT ids('parent'), filtered('parent') < 700}),
+	sql(q{SELECT ids('odd_copy WHERE i = 42'), true}), 'a policy of row security is a search too');
+
+my $ada = q{fields#>>'{j,a}' IS NOT DISTINCT FROM 'ada'};
+
+ask($node, 'GRANT EXECUTE ON PROCEDURE erase, compact TO app');
+sql(q{SET client_min_messages = warning; CALL erase('odd', '{j,a}', 'ada')});
+is(sql(qq{SELECT ids('odd') = ids(\$\$odd_copy WHERE NOT $ada\$\$)}), 't',
+	'erase deletes every spelling');
+
+$dbname = 'latin';
+ask($node, q{CREATE DATABASE latin OWNER app TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'});
+ask($node, 'CREATE EXTENSION stream; GRANT INSERT ON streams TO app;
+	GRANT USAGE ON FOREIGN SERVER stream TO app', $dbname);
+sql($spellings);
+compare_spellings('LATIN1');
 
 done_testing();

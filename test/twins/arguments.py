@@ -10,6 +10,21 @@ from plan import START_MS
 
 T = TypeVar('T')
 
+# For each field: a common value, and the spellings of a rare one that SEARCHES in calls.py ask for.
+UUID = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'
+SPELLINGS = {'d': ('7', ['42', '042', '+42', '4.2e1']),
+             'u': (UUID.replace('a', 'b'), [UUID, UUID.upper(), f'{{{UUID}}}']),
+             'j': ('["b"]', ['["a"]', r'["\u0061"]'])}
+
+
+def spelled_fields(n: str) -> str:
+    """Arguments of fields() that give every seventh entry the rare values."""
+    arguments = ''
+    for name, (common, rare) in SPELLINGS.items():
+        cases = ' '.join(f"WHEN {7 * i} THEN '{value}'" for i, value in enumerate(rare))
+        arguments += f", '{name}', CASE {n} % {7 * len(rare)} {cases} ELSE '{common}' END"
+    return arguments
+
 
 class Arguments:
     def __init__(self, seed: str, narrow: bool = False) -> None:
@@ -97,7 +112,7 @@ class Arguments:
         self.serial += 1
         n = n or str(self.serial)
         padding = f", 'pad', repeat(repeat('x', 100), {pad // 100 + 1})" if pad else ''
-        return f"fields('n', {n}, 'k', {n} * {self.pick(1, 2, 3)} % 3{padding})"
+        return f"fields('n', {n}, 'k', {n} * {self.pick(1, 2, 3)} % 3{spelled_fields(n)}{padding})"
 
     def refs(self) -> str:
         return "'ACKED'" if self.safe else self.pick("'ACKED'", "'DELREF'", "'KEEPREF'")

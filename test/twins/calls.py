@@ -5,7 +5,7 @@ Any change here changes the histories of all seeds, so keep a finding as an SQL 
 import json
 from typing import Callable, NamedTuple
 
-from arguments import Arguments
+from arguments import UUID, Arguments
 
 Writer = Callable[[Arguments], str]
 
@@ -248,7 +248,7 @@ def xdelex(a: Arguments) -> str:
 @call('delete', 3, lossy=True)
 def delete(a: Arguments) -> str:
     condition = a.pick(f'id < {a.id()}', f'id >= {a.id()}', f'id BETWEEN {a.id()} AND {a.id()}',
-                       f"k = '1' AND id > {a.id()}", f'{contains(a)} AND id < {a.id()}')
+                       f"k = '1' AND id > {a.id()}", f'{search(a)} AND id < {a.id()}')
     return f"DELETE FROM @ WHERE {condition}{a.pick('', ' RETURNING id')}"
 
 
@@ -365,9 +365,15 @@ def copy(a: Arguments) -> str:
 
 # --- looking ---
 
-def contains(a: Arguments) -> str:
+SEARCHES = ["(fields->>'d')::numeric = 42", """fields @> '{"d": 42}'""", "fields#>>'{j,0}' = 'a'",
+            f"(fields->>'u')::uuid = '{UUID}'", "fields->>'d' IN ('042', '42')"]
+
+
+def search(a: Arguments) -> str:
     pattern = a.pick({'k': '2'}, {'k': 2}, {'k': 1.0}, {'n': a.serial - a.count()},
                      {'to': {'x': [1]}})
+    if a.serial % 2:
+        return SEARCHES[a.serial % len(SEARCHES)]
     return f"fields @> '{json.dumps(pattern)}'"
 
 
@@ -377,7 +383,7 @@ def xrange(a: Arguments) -> str:
     count = a.options(0.5, count=a.count())
     return f'SELECT {ENTRY} FROM ' + a.pick(
         f"xrange('@', {lo}, {hi}{count})", f"xrevrange('@', {hi}, {lo}{count})",
-        f"xrange('@', {lo}) WHERE {contains(a)}",
+        f"xrange('@', {lo}) WHERE {search(a)}",
         f"xread('@', {a.pick(a.position(), repr('0'), repr('+'))}{count})")
 
 
@@ -388,7 +394,7 @@ def xcount(a: Arguments) -> str:
 
 @call('look', 2)
 def table(a: Arguments) -> str:
-    where = a.pick('true', f'id >= {a.id()}', f'id < {a.id()}', "k = '1'", contains(a))
+    where = a.pick('true', f'id >= {a.id()}', f'id < {a.id()}', "k = '1'", search(a))
     return a.pick(f'SELECT count(*) FROM @ WHERE {where}',
                   f'SELECT min(id), max(id), sum(n) FROM @ WHERE {where}',
                   f'SELECT id, n FROM @ WHERE {where} ORDER BY id DESC LIMIT {a.count()}')

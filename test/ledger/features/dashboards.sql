@@ -19,8 +19,22 @@ BEGIN
 		WHERE job::text IS DISTINCT FROM fields->>'job'), 'a join misses an entry';
 END $$;
 
+-- Searches, which skip the nodes without the job.
+CREATE PROCEDURE search_charted() LANGUAGE plpgsql AS $$
+DECLARE
+	wanted charted = c FROM charted c ORDER BY random() LIMIT 1;
+BEGIN
+	ASSERT wanted.id IS NOT DISTINCT FROM
+		(SELECT id FROM xrange('charted') WHERE (fields->>'job')::bigint = wanted.job),
+		'a search by an integer differs';
+	ASSERT wanted.id IS NOT DISTINCT FROM
+		(SELECT id FROM xrevrange('charted') WHERE fields @> jsonb_build_object('job', wanted.job)),
+		'a search by a pattern differs';
+END $$;
+
 INSERT INTO action VALUES
 	('producer', 1, $$INSERT INTO charted
 		SELECT xadd('charted', f), (f->>'job')::bigint FROM new_jobs('charted', upto(10)) f$$),
 	('consumer', 1, $$CALL consume('charted', 'g', 50)$$),
+	('admin', 1, $$CALL search_charted()$$),
 	('admin', 1, $$CALL compare_charted()$$);
