@@ -21,6 +21,7 @@ import preload
 import rates
 import release
 import scale
+import search
 import stall
 import standby
 import steady
@@ -34,7 +35,7 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
           "dashboards": list(dashboards.dashboards()), "release": list(release.release()),
           "libraries": list(libraries.libraries()),
-          "scale": list(scale.scale()),
+          "scale": list(scale.scale()), "search": list(search.search()),
           "preload": list(preload.preload()), "windows": list(windows.windows())}
 # A workload that returns True has missed its target.
 TIMED: dict[str, Callable[[], bool | None]] = {

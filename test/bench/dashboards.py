@@ -7,8 +7,8 @@ from functools import cache
 from typing import Any, Iterator
 
 from costs import Budget, Cost
-from meters import checked, collect, counting_session
-from servers import RUN, connect, postgres
+from meters import checked, count_prepared, counting_session
+from servers import connect, postgres
 
 ENTRIES = 5000
 HISTORY = int(os.environ.get("HISTORY", 20_000_000))
@@ -111,12 +111,7 @@ def instructions(query: str, source: str) -> float:
     checked(db.pgconn.exec_prepared(b"query", []))
     if "evicted" in source:
         db.run(READ_BALLAST)
-    db.run("SELECT counter_start()")
-    for statement in b"query", b"stop":
-        checked(db.pgconn.exec_prepared(statement, []))
-    db.run("DEALLOCATE query")
-    [profile] = RUN.glob(f"profile.{db.info.backend_pid}.*")
-    return collect(profile, "_".join(("dash", query, *re.findall(r"\w+", source)))) / ENTRIES
+    return count_prepared(db, "_".join(("dash", query, *re.findall(r"\w+", source)))) / ENTRIES
 
 
 @dataclass(frozen=True)

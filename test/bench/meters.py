@@ -53,16 +53,30 @@ def checked(result: pq.abc.PGresult) -> pq.abc.PGresult:
     return result
 
 
-@cache
-def counting_session(setup: tuple[str, ...]) -> Session:
-    """A session under Callgrind.  The rows of a suite share it, and with it their data."""
+def start_counting(setup: tuple[str, ...] = ()) -> Session:
+    """A session under Callgrind.  A setup replaces the database's contents."""
     postgres.use(*NO_BACKGROUND_WORK, wrapper=ON_REQUEST)
     db = connect()
-    db.reset()
+    if setup:
+        db.reset()
     db.run(*setup, *(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE C AS '{counter(False)}'"
                      for name in ("counter_start", "counter_stop")))
     checked(db.pgconn.prepare(b"stop", b"SELECT counter_stop()"))
     return db
+
+
+# The rows of a suite share a session, and with it their data.
+counting_session = cache(start_counting)
+
+
+def count_prepared(db: Session, label: str) -> int:
+    """The instructions of the prepared statement "query", which is then deallocated."""
+    db.run("SELECT counter_start()")
+    for statement in b"query", b"stop":
+        checked(db.pgconn.exec_prepared(statement, []))
+    db.run("DEALLOCATE query")
+    [profile] = RUN.glob(f"profile.{db.info.backend_pid}.*")
+    return collect(profile, label)
 
 
 @dataclass(frozen=True)

@@ -220,8 +220,9 @@ compare_spellings('evicted');
 for my $source ('odd', q{xrange('odd')})
 {
 	my $i = q{(fields->>'i')::int};
-	my $each = "SELECT (SELECT count(*) FROM SOURCE WHERE $i = x), "
-	  . "(SELECT count(*) FROM SOURCE WHERE $i IN (x, 0)) FROM unnest('{42, 1007, NULL, 1}'::int[]) x";
+	my $each = "SELECT (SELECT count(*) FROM SOURCE WHERE $i = x),
+		(SELECT count(*) FROM SOURCE WHERE $i IN (x, 0))
+		FROM unnest('{42, 1007, NULL, 1}'::int[]) x";
 	my $plan = "SET plan_cache_mode = force_generic_plan;
 		PREPARE q AS SELECT count(*) FROM SOURCE WHERE $i = \$1; EXECUTE q(42); EXECUTE q(1007)";
 
@@ -231,7 +232,8 @@ for my $source ('odd', q{xrange('odd')})
 		AND $i = (SELECT i FROM odd_copy)"), 0, "$source: an unreached subquery raises no error");
 	is(sql("CREATE TEMP SEQUENCE calls;
 		CREATE TEMP TABLE t AS SELECT FROM $source WHERE nextval('calls') > 0 AND $i = 42;
-		SELECT currval('calls') = xlen('odd')"), 't', "$source: a volatile condition sees all rows");
+		SELECT currval('calls') = xlen('odd')"),
+		't', "$source: a volatile condition sees all rows");
 	is(sql(qq{SELECT xlen('odd') = filtered(\$\$$source
 		WHERE $i = ANY ('{@{[join ',', 5000 .. 9999]}}')\$\$)}),
 		't', "$source: a short scan makes no key of a long list");
