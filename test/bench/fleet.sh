@@ -5,7 +5,8 @@
 # from sending the producer's COMMIT to the start of the handler.  With CHECK=1, a missed target is
 # a failure.  The peers ask for Node.js 22.18.
 #
-#	FLEETS="2x1 20x1"	workers x queues; by default also 50x1 and 20x100
+#	FLEETS="2x1 20x1"	workers x queues; by default also 50x1 and 20x100, and 50x100 for the
+#						transactional workers
 #	PEERS="a b"			only these workers; a name with "txn" is a transactional one
 #	SECONDS_EACH=5		how long jobs arrive, after a warm-up
 #	ROUNDS=3			the median counts
@@ -16,11 +17,14 @@
 set -euo pipefail
 source "$(dirname "$0")/workers-lib.sh"
 
-FLEETS=${FLEETS:-2x1 20x1 50x1 20x100}
+txn_only=
+[ -n "${FLEETS:-}" ] || txn_only=50x100
+FLEETS=${FLEETS:-2x1 20x1 50x1 20x100 $txn_only}
 PEERS=${PEERS:-node fair asyncio node-txn asyncio-txn graphile-worker pg-boss}
 export RATE=${RATE:-20} SLOTS=${SLOTS:-4} KEYS=${KEYS:-0}
 round_trip_ms=1 flush_ms=2
 declare -A cpu_targets=([2x1]=1.1 [20x1]=0.45 [50x1]=0.25 [20x100]=0.5)
+declare -A txn_trips=([50x100]=5)
 
 cc -O2 -DROUND_TRIP_MS=$round_trip_ms -o "$RUN/slow_network" "$ROOT/test/bench/slow_network.c"
 cc -O2 -DFLUSH_MS=$flush_ms -shared -fPIC -o "$RUN/slow_flush.so" "$ROOT/test/bench/slow_flush.c"
@@ -31,6 +35,7 @@ LD_PRELOAD=$RUN/slow_flush.so start_server "max_connections = 800" "autovacuum =
 for ((round = 1; round <= ROUNDS; round++)); do
 	for fleet in $FLEETS; do
 		for peer in $PEERS; do
+			[[ $fleet != "$txn_only" || $peer = *-txn ]] || continue
 			new_database
 			PEER=$peer WORKERS=${fleet%x*} QUEUES=${fleet#*x} SEED=$round \
 				node "$ROOT/test/bench/fleet.js" >>"$RUN/$peer-$fleet.results"
@@ -41,7 +46,9 @@ done
 # cell PEER FLEET COLUMN FORMAT: the median.  The format "ratio" divides it by the table's.
 cell()
 {
-	if [ "$4" = ratio ]; then
+	if [[ ! -f $RUN/$1-$2.results || ($4 = ratio && ! -f $RUN/fair-$2.results) ]]; then
+		echo -
+	elif [ "$4" = ratio ]; then
 		quotient "$1-$2" "fair-$2" "$3"
 	else
 		summary "$1-$2" "$3" "$4"
@@ -72,9 +79,10 @@ table 'p95 latency, ms' 5 %.1f
 echo
 for peer in $PEERS; do
 	for fleet in $FLEETS; do
+		[ -f "$RUN/$peer-$fleet.results" ] || continue
 		trips=$(summary "$peer-$fleet" 1 %.2f) cpu_target=${cpu_targets[$fleet]:-}
 		case $peer in
-			*-txn) judge "$peer-$fleet" trips "$trips" '<=' 4.5 ;;
+			*-txn) judge "$peer-$fleet" trips "$trips" '<=' "${txn_trips[$fleet]:-4.5}" ;;
 			node | asyncio)
 				judge "$peer-$fleet" trips "$trips" '<=' 3.5
 				[ -z "$cpu_target" ] || ratio "$peer-$fleet" "fair-$fleet" 3 '<=' "$cpu_target"

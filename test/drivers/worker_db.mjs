@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import hooks from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
+import { mock } from 'node:test';
+import { format } from 'node:util';
 import pg from 'pg';
 import { add, addMany } from 'pg-stream-worker';
 import {
@@ -380,6 +382,22 @@ await test('a message of several lines keeps them all', async () => {
 		'Error: invalid; caused by Error: form\nDETAIL: name required email required',
 		'Error: [ { "error": "declined" } ]']);
 });
+
+for (const transactional of [false, true]) {
+	await test(`an error without a text fails only its job: transactional ${transactional}`, async () => {
+		const bare = Object.assign(Object.create(null), { reason: 'declined' });
+		const thrown = [{ value: bare }, { get: assert.fail }].flatMap((property) =>
+			['message', 'name', 'stack', 'cause', 'code'].map((name) =>
+				Object.defineProperty(new Error('x'), name, property)));
+		const logged = [];
+		const log = mock.method(console, 'error', (...all) => logged.push(format(...all)));
+
+		await run({ transactional, onError: undefined }, ...thrown.map((error) => () => { throw error; }))
+			.finally(() => log.mock.restore());
+		assert.deepEqual([(await dead()).length, logged.length], [10, 10]);
+		assert.match((await dead())[0], /^0: Error: .*reason: 'declined'/);
+	});
+}
 
 await test('a long message keeps its end and its code', async () => {
 	const error = new Error(`insert\n${'($1), '.repeat(500)} - duplicate key`);

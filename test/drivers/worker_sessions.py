@@ -57,7 +57,7 @@ def queues(stream: str, kind: str, count: int = 2, conninfo: str = "") -> Iterat
 
 
 def change(connection: Any) -> Any:
-    return connection.execute(";".join(SQL["change"]))
+    return connection.execute(";".join(each for each in SQL["change"] if "PREPARE" not in each))
 
 
 @test()
@@ -88,39 +88,49 @@ def a_commit_that_fails_does_not_undo_the_reset(stream: str, kind: str) -> None:
     expect.assertEqual((worker.found, len(set(worker.pids))), (worker.found[:1] * 3, 1))
 
 
-@test(kind=KINDS, cause=["psycopg prepares", "the reset fails"])
-def a_session_that_cannot_be_reset_is_closed(stream: str, kind: str, cause: str) -> None:
-    def prepare(connection: Any) -> Any:
-        connection.prepare_threshold = 0
-        return connection.execute("SELECT 1")
-
-    fails = cause == "the reset fails"
-    with queues(stream, kind) as worker:
-        worker.run_job(0, change if fails else prepare)
-        if fails:
-            administer("REVOKE EXECUTE ON FUNCTION pg_advisory_unlock_all FROM PUBLIC")
-        worker.run_job(1)
-        administer("GRANT EXECUTE ON FUNCTION pg_advisory_unlock_all TO PUBLIC")
-        expect.assertEqual((worker.found, len(set(worker.pids))), (worker.found[:1] * 2, 2))
-        until(lambda: not rows("SELECT 1 FROM pg_stat_activity WHERE pid = %s", worker.pids[0]))
-    expect.assertEqual(len(worker.errors), fails)
+def until_closed(pid: int) -> None:
+    until(lambda: not rows("SELECT 1 FROM pg_stat_activity WHERE pid = %s", pid))
 
 
 @test(kind=KINDS)
-def a_worker_with_few_jobs_keeps_its_session_but_no_lock(stream: str, kind: str) -> None:
-    def close_idle(*arguments: Any, **options: Any) -> None:
-        plain(*arguments, **options)
-        rounds.append(None)
+def a_session_that_cannot_be_reset_is_closed(stream: str, kind: str) -> None:
+    with queues(stream, kind) as worker:
+        worker.run_job(0, change)
+        administer("REVOKE EXECUTE ON FUNCTION pg_advisory_unlock_all FROM PUBLIC")
+        worker.run_job(1)
+        administer("GRANT EXECUTE ON FUNCTION pg_advisory_unlock_all TO PUBLIC")
+        expect.assertEqual((worker.found, len(set(worker.pids))), (worker.found[:1] * 2, 2))
+        until_closed(worker.pids[0])
+    expect.assertEqual(len(worker.errors), 1)
 
-    rounds, plain = [], _connections.Connections.close_idle
-    with patch.object(_connections, "IDLE_SECONDS", 0), queues(stream, kind) as worker, \
-            patch.object(_connections.Connections, "close_idle", close_idle):
-        worker.run_job(0, lambda db: db.execute("SELECT pg_advisory_lock(2)"))
-        until(lambda: rows("SELECT pg_try_advisory_xact_lock(2)")[0])
-        rounds.clear()
-        until(lambda: rounds)       # the link is idle again
+
+@test(kind=KINDS, how=["PREPARE", "psycopg"], pooled=[False, True])
+def only_its_own_queue_finds_a_prepared_statement(stream: str, kind: str, how: str,
+                                                  pooled: bool) -> None:
+    def execute(connection: Any) -> Any:
+        if how == "psycopg":
+            connection.prepare_threshold = 0
+            return connection.execute("SELECT 1")
+        once = "PREPARE mine AS SELECT; " * (worker.pids[-1] not in prepared)
+        prepared.add(worker.pids[-1])
+        return connection.execute(f"{once}EXECUTE mine")
+
+    prepared: set[int] = set()
+    with queues(stream, kind, conninfo=f"host={os.environ['SESSION_POOLER']}" * pooled) as worker:
+        for _ in range(4):
+            worker.run_job(0, execute)
+            worker.run_job(1)
+    expect.assertEqual((worker.found[1::2], worker.errors), (worker.found[:1] * 4, []))
+    expect.assertEqual(worker.pids[-2:], worker.pids[-4:-2])    # neither keeps logging in
+
+
+@test(kind=KINDS)
+def a_rare_job_finds_nothing_of_its_last_run(stream: str, kind: str) -> None:
+    with patch.object(_connections, "IDLE_SECONDS", 0), queues(stream, kind) as worker:
+        worker.run_job(0, change)
+        until_closed(worker.pids[0])
         worker.run_job(0)
-    expect.assertEqual((worker.pids, worker.errors), (worker.pids[:1] * 2, []))
+    expect.assertEqual((worker.found, worker.errors), (worker.found[:1] * 2, []))
 
 
 main()

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { mock } from 'node:test';
 import pg from 'pg';
 import { addMany, drain, Fatal, Snooze, workBatch } from 'pg-stream-worker';
@@ -26,12 +27,17 @@ function watchedPool(before) {
 	return new pg.Pool({ Client });
 }
 
-// It dies once the server has acknowledged the first part.
+// The calls that find job 0 among eight, when it is bad.  For an interruption in each call, a trace
+// has the attempts that the jobs have used, or a dash for one that is finished.
+const { calls: SEARCH, traces } =
+	JSON.parse(readFileSync(new URL('worker_split.json', import.meta.url)));
+
+// It dies in the given call of that search.
 if (process.argv[2] === 'die') {
 	await workBatch(pool, process.argv[3], 'g', { splitOnError: true, policy, onError() {} },
 		(jobs) => {
-			assert(jobs.length < 8);
-			if (jobs[0].data > 0) process.kill(process.pid, 'SIGKILL');
+			if (dataOf(jobs).join('') === process.argv[4]) process.kill(process.pid, 'SIGKILL');
+			assert(jobs[0].data > 0);
 		}).stopped;
 }
 
@@ -115,7 +121,7 @@ await test('retries are separated from new jobs, and are no sign of an outage', 
 	const [a, b, retry] = ['0', '0', '1'].map((deliveries, id) => ({ id, deliveries }));
 
 	for (let n = 0; n < 20; n++) splitter.split([retry]);
-	assert.deepEqual(splitter.split([a, retry, b]), { failed: [], parts: [[a, b], [retry]] });
+	assert.deepEqual(splitter.split([a, retry, b]), { failed: [], parts: [[retry], [a, b]] });
 });
 
 await test('parts keep their slot, get fresh data, and Fatal kills only the bad job', async () => {
@@ -145,10 +151,86 @@ await test('each part has its own timeout and signal', async () => {
 	assert.deepEqual(signals.map(({ aborted }) => aborted), [true, ...Array(5).fill(false)]);
 });
 
-await test('a kill leaves the waiting parts pending', async () => {
-	await addMany(pool, stream, numbers(8));
-	assert.deepEqual(await once(fork(process.argv[1], ['die', stream]), 'exit'), [null, 'SIGKILL']);
-	assert.deepEqual(await unfinished(), ['2/1', '3/1', '4/1', '5/1', '6/1', '7/1']);
+/** Runs that search.  In one call, it awaits `interrupt` before the call has its usual result. */
+async function search(step, interrupt, options) {
+	let reached = false;
+	const worker = await start({ size: 8, splitOnError: true, policy, ...options }, async (jobs) => {
+		if (!reached && dataOf(jobs).join('') === step) {
+			reached = true;
+			await pool.query("SELECT stream.xgroup_set($1, 'g', paused => true)", [stream]);
+			await interrupt(worker, jobs);
+		}
+		assert(jobs[0].data > 0);
+	});
+
+	await until(() => reached);
+	await until(() => value(`SELECT count(*) = 0 FROM stream.xjobs($1, 'g', 'active')
+		WHERE consumer <> 'rival'`, stream));
+}
+
+/** Runs the body, which gets a function that moves the library's clock to the timeout or beyond. */
+async function withClock(body) {
+	const now = performance.now.bind(performance);
+	const timers = mock.method(globalThis, 'setTimeout');
+
+	await body((ms) => {
+		mock.method(performance, 'now', () => now() + ms);
+		timers.mock.calls.find((call) => call.arguments[1] === HOUR)?.arguments[0]();
+	}).finally(() => mock.reset());
+}
+
+const INTERRUPTIONS = {
+	'a Snooze': (step) => search(step, () => { throw new Snooze('1h'); }),
+	'a pause': (step) => search(step, () => { throw new Snooze('1h', { pause: true }); }),
+	'a stop': (step) => search(step, (worker) => void worker.stop({ timeout: HOUR })),
+	'a stop that cuts off': (step) => search(step, (worker) => worker.stop({ timeout: 0 })),
+	'a timeout': (step) =>
+		withClock((advance) => search(step, () => advance(HOUR), { timeout: HOUR })),
+	'a lost job': (step, ids) => withClock((advance) => search(step, async () => {
+		await pool.query("SELECT stream.xclaim($1, 'g', 'rival', '0', $2)", [stream, ids[7]]);
+		advance(3 * HOUR);
+	})),
+	'a kill': (step) => once(fork(process.argv[1], ['die', stream, step]), 'exit'),
+};
+
+for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
+	for (const [i, step] of SEARCH.entries()) {
+		await test(`a search makes progress despite ${name} in call ${step}`, async () => {
+			await interrupt(step, await addMany(pool, stream, numbers(8)));
+			const attempts = Object.fromEntries((await unfinished()).map((job) => job.split('/')));
+
+			assert.equal(numbers(8).map((n) => attempts[n] ?? '-').join(''), traces[name][i]);
+		});
+	}
+}
+
+for (const attempts of [1, 2, 9]) {
+	await test(`with a throttling provider and ${attempts} attempts, only the bad job dies`, async () => {
+		const sent = [];
+		let calls = 0;
+
+		await addMany(pool, stream, numbers(100));
+		await start({ size: 100, splitOnError: true, policy: { max_deliveries: attempts } }, (jobs) => {
+			if (++calls % 3 === 0) throw new Snooze(1, { pause: true });
+			if (dataOf(jobs).includes(3)) throw new Error('bad');
+			sent.push(...dataOf(jobs));
+		});
+		await until(() => sent.length >= 99 || calls > 500);
+		assert.deepEqual(sent.sort((a, b) => a - b), numbers(100).filter((n) => n !== 3));
+		await finished();
+		assert.deepEqual(await dead(), ['3: Error: bad']);
+	});
+}
+
+await test('an interrupted first part has the error of its call, and still pauses', async () => {
+	const { calls } = await startParts(() => { throw new Snooze('1h', { pause: true }); });
+
+	await until(() => calls.length === 2);
+	await noneActive();
+	assert.deepEqual(await column(`SELECT split_part(error, E'\\n', 1) FROM stream.xjobs($1, 'g')
+		WHERE error IS NOT NULL`, stream), Array(2).fill('Error: declined'));
+	await addMany(pool, stream, [8]);
+	assert.deepEqual(await run({ policy }, () => {}), []);
 });
 
 for (const cutOff of [false, true]) {

@@ -1,13 +1,16 @@
 """Batch handlers and drain with split_on_error."""
 
+import contextlib
+import json
 import os
+import pathlib
 import signal
 import subprocess
 import sys
 import threading
 import time
 import types
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 from unittest.mock import patch
 
 import psycopg
@@ -18,6 +21,7 @@ from worker_harness import (HOUR, PATIENCE, Trial, db, dead, driven, expect, mai
 
 KINDS = "threads", "asyncio"
 POLICY = {"max_deliveries": 9, "backoff": ["1h"], "retry": "3h"}
+SEARCH = json.loads(pathlib.Path(__file__).with_suffix(".json").read_text())    # see the .mjs file
 
 Jobs = list[Any]
 
@@ -102,7 +106,7 @@ def retries_are_separated_from_new_jobs_and_are_no_sign_of_an_outage(stream: str
     a, b, retry = (_group.Entry(str(n), attempt, "0") for n, attempt in enumerate([1, 1, 2]))
     for _ in range(20):
         splitter.split([retry])
-    expect.assertEqual(splitter.split([a, retry, b]), ([], [[a, b], [retry]]))
+    expect.assertEqual(splitter.split([a, retry, b]), ([], [[retry], [a, b]]))
 
 
 @test(kind=KINDS)
@@ -136,15 +140,88 @@ def each_part_has_its_own_timeout_and_signal(stream: str, kind: str) -> None:
     expect.assertEqual([each.is_set() for each in signals], [True] + [False] * 5)
 
 
-def die_after_the_first_part(jobs: Jobs) -> None:
-    if jobs[0].data > 0:
-        os.kill(os.getpid(), signal.SIGKILL)
+def search(stream: str, kind: str, cause: str, call: str) -> None:
+    """Searches eight jobs for the bad first one, and is interrupted in that call."""
+    def interrupt(jobs: Jobs) -> Any:
+        rows("SELECT stream.xgroup_set(%s, 'g', paused => true)", stream)
+        if cause in ("a Snooze", "a pause"):
+            raise Snooze("1h", pause=cause == "a pause")
+        if cause == "a kill":
+            os.kill(os.getpid(), signal.SIGKILL)
+        if cause == "a lost job":
+            rows("SELECT stream.xclaim(%s, 'g', 'rival', '0', %s)", stream, ids[7])
+            clock.monotonic = lambda: time.monotonic() + 3 * HOUR
+            return
+        threading.Thread(target=fire if cause == "a timeout" else worker.stop).start()
+        yield pause(kind, draining if cause == "a stop" else jobs[0].cancelled)
+
+    def steps(jobs: Jobs) -> Any:
+        if "".join(map(str, numbers(jobs))) == call:
+            yield from interrupt(jobs)
+        assert jobs[0].data > 0
+
+    ids, clock = add_many(db, stream, range(8)), types.SimpleNamespace(monotonic=time.monotonic)
+    worker = Trial(stop_timeout=0 if "cuts off" in cause else PATIENCE)
+    worker.batch_handler(stream, "g", split_on_error=True, policy=POLICY, timeout="1h")(
+        driven(kind, steps))
+    with manual_timeouts() as fire, patient_stops() as draining, \
+            patch.object(_batch, "time", clock):
+        worker.run(until_empty=True)
+
+
+@contextlib.contextmanager
+def patient_stops() -> Iterator[threading.Event]:
+    """Yields an event that is set when a worker has begun to stop."""
+    draining, plain = threading.Event(), _batch.BatchRunner.drain
+    with patch.object(_worker, "RELEASE_TIMEOUT", PATIENCE), patch.object(_worker, "log"), \
+            patch.object(_batch.BatchRunner, "drain", lambda self: plain(self) or draining.set()):
+        yield draining
+
+
+@test(cause=SEARCH["traces"], call=SEARCH["calls"])
+def an_interrupted_search_makes_progress(stream: str, cause: str, call: str) -> None:
+    step = SEARCH["calls"].index(call)
+    arguments = stream, KINDS[step % 2], cause, call
+    if cause == "a kill":
+        subprocess.call([sys.executable, __file__, "die", *arguments])
+    else:
+        search(*arguments)
+    attempts = dict(unfinished(stream))
+    expect.assertEqual("".join(str(attempts.get(n, "-")) for n in range(8)),
+                       SEARCH["traces"][cause][step])
 
 
 @test()
-def a_kill_leaves_the_waiting_parts_pending(stream: str) -> None:
-    expect.assertEqual(subprocess.call([sys.executable, __file__, "die", stream]), -signal.SIGKILL)
-    expect.assertEqual(unfinished(stream), [(n, 1) for n in range(2, 8)])
+def a_stop_between_a_call_and_its_first_part_uses_an_attempt(stream: str) -> None:
+    def returned(runner: Any, *arguments: Any) -> None:
+        plain(runner, *arguments)
+        runner.drain()
+        runner.abandon()
+
+    plain = _batch.BatchRunner.returned
+    with patch.object(_batch.BatchRunner, "returned", returned):
+        Parts(stream, "asyncio", expect.fail).run()
+    expect.assertEqual(unfinished(stream), [(n, int(n < 2)) for n in range(8)])
+
+
+@test(attempts=[1, 2, 9])
+def with_a_throttling_provider_only_the_bad_job_dies(stream: str, attempts: int) -> None:
+    def send(jobs: Jobs) -> None:
+        calls.append(len(jobs))
+        if len(calls) % 3 == 0:
+            raise Snooze("1ms", pause=True)
+        assert 3 not in numbers(jobs)
+        sent.extend(numbers(jobs))
+
+    calls, sent, worker = [], [], Trial()
+    add_many(db, stream, range(100))
+    worker.batch_handler(stream, "g", split_on_error=True,
+                         policy={"max_deliveries": attempts, "backoff": None})(send)
+    with worker:
+        until(lambda: len(sent) >= 99 or len(calls) > 500)
+        expect.assertEqual(sorted(sent), [n for n in range(100) if n != 3])
+        until_drained(stream)
+    expect.assertEqual([data for data, _ in dead(stream)], [3])
 
 
 @test(kind=KINDS, cuts_off=[False, True])
@@ -154,10 +231,8 @@ def a_stop_returns_the_waiting_parts(stream: str, kind: str, cuts_off: bool) -> 
             worker.stop()
             yield pause(kind, jobs[0].cancelled if cuts_off else draining)
 
-    draining, plain = threading.Event(), _batch.BatchRunner.drain
     worker = Parts(stream, kind, steps, stop_timeout=0 if cuts_off else PATIENCE)
-    with patch.object(_worker, "RELEASE_TIMEOUT", PATIENCE), patch.object(_worker, "log"), \
-            patch.object(_batch.BatchRunner, "drain", lambda self: plain(self) or draining.set()):
+    with patient_stops() as draining:
         worker.run()
     expect.assertEqual((len(worker.calls), unfinished(stream)),
                        (3, [(n, 0) for n in range(2 if cuts_off else 4, 8)]))
@@ -234,6 +309,6 @@ def drain_keeps_the_parts_that_succeed_and_raises(stream: str, error: Exception)
 
 
 if sys.argv[1:2] == ["die"]:
-    Parts(sys.argv[2], "threads", die_after_the_first_part).run()
+    search(*sys.argv[2:])
 else:
     main()

@@ -1,4 +1,5 @@
 // The Node worker of features/workers.sql.  Its arguments are the groups, and it prints its errors.
+const assert = require('node:assert/strict');
 const { once } = require('node:events');
 const { Pool } = require('pg');
 const { schedule, Snooze, work, workBatch } = require(`${process.env.STREAM_CLIENTS}/node`);
@@ -24,6 +25,7 @@ async function transactional(job) {
 		await record(own, job).finally(() => own.query('ROLLBACK'));
 	}
 	await record(db, job);
+	if (sometimes(0.02)) await db.query('SET LOCAL ledger.tenant = 1');
 	if (sometimes(0.05)) {
 		setImmediate(() => record(db, job).catch(() => {}));
 		throw new Snooze(10);
@@ -42,8 +44,17 @@ async function batch(jobs) {
 	else for (const job of jobs) await record(pool, job);
 }
 
+// A second handler of that group, which shares the first one's sessions until they are changed.
+async function withoutTenant(job) {
+	const { rows } = await job.db.query("SELECT current_setting('ledger.tenant', true) AS tenant");
+
+	assert.equal(rows[0].tenant, null, "the session has another handler's setting");
+	await record(job.db, job);
+}
+
 const kinds = [
 	['transactional', work, { transactional: true, batch: 3, timeout: '1min' }, transactional],
+	['transactional', work, { transactional: true, timeout: '1min' }, withoutTenant],
 	['external', work, { concurrency: 3, timeout: '3s' }, external],
 	['batches', workBatch, { size: 4, timeout: '3s' }, batch],
 	['batches', workBatch, { size: 6, concurrency: 2, timeout: '3s', splitOnError: true }, batch],

@@ -18,6 +18,7 @@ UNORDERED = ["handler", "rollup", "python", "node", "port", "tenants", "python-m
              "python-split", "node-split"]
 WORKED = UNORDERED + ["ordered"]
 HANDING_BACK = ["sql-xnack", "sql-exit", "python-batch", "node-batch"]
+THROTTLED = ["python-throttled", "node-throttled"]
 BATCHES = {"rollup": 50, "port": 3, "python-many": 20, "node-many": 20, "python-split": 20,
            "node-split": 20}
 PATIENCE = int(os.environ.get("PG_TEST_TIMEOUT_DEFAULT", 180))
@@ -197,9 +198,9 @@ def settle():
                 SELECT (fields->>'n')::int, false
                 FROM unnest(%s::text[]) q, xrange(q || '-dead')) outcomes
             GROUP BY 1, 2) o USING (n, sound)
-        WHERE j.count IS DISTINCT FROM o.count""", WORKED)
+        WHERE j.count IS DISTINCT FROM o.count""", WORKED + THROTTLED)
     rows("""SELECT xdiscard(q, 'g', ARRAY(SELECT id FROM xjobs_range(q, 'g', 'dead')))
-            FROM unnest(%s::text[]) q""", WORKED)
+            FROM unnest(%s::text[]) q""", WORKED + THROTTLED)
     app.execute("DELETE FROM job; DELETE FROM done")
     wait_until_none("not given back", lambda: rows("""
         SELECT stream, 'entries or keys' FROM streams
@@ -257,6 +258,8 @@ def load(cycle):
         hand_back()
         halve_batches()
     produce(HANDING_BACK, 40, "sound")
+    produce(THROTTLED, 40)
+    finish(THROTTLED)
 
 
 def run_cycle(cycle):

@@ -15,6 +15,13 @@ const performMany = (jobs) =>
 workBatch(pool, 'node-many', 'g', batches, performMany);
 workBatch(pool, 'node-split', 'g', { ...batches, splitOnError: true }, performMany);
 
+let calls = 0;
+
+workBatch(pool, 'node-throttled', 'g', { ...batches, concurrency: 1, splitOnError: true }, (jobs) => {
+	if (++calls % 2 === 0) throw new Snooze(5, { pause: true });
+	return performMany(jobs);
+});
+
 // After a serialization failure, the library hands the rest of the batch back.
 work(pool, 'node-batch', 'g', { transactional: true, batch: 20, concurrency: 1, onError },
 	({ db, text }) => db.query('SELECT perform($1)', [text]).catch((error) => {

@@ -1,8 +1,9 @@
 """The steady-state test's workers in Python."""
+import itertools
 import json
 
 import psycopg
-from pg_stream_worker import Snooze, Worker
+from pg_stream_worker import Job, Snooze, Worker
 
 
 def report(error, id):
@@ -11,6 +12,7 @@ def report(error, id):
 
 
 worker, db = Worker(on_error=report), psycopg.connect(autocommit=True)
+throttles = itertools.cycle([False, True])
 
 
 @worker.handler("python", "g", transactional=True, timeout="1 minute")
@@ -31,6 +33,13 @@ def handle_in_batch(job):
 @worker.batch_handler("python-many", "g", size=20, timeout="1 minute")
 def handle_many(jobs):
     db.execute("CALL perform_many(%s)", [json.dumps([job.data for job in jobs])])
+
+
+@worker.batch_handler("python-throttled", "g", size=20, timeout="1 minute", split_on_error=True)
+def handle_throttled(jobs: list[Job]) -> None:
+    if next(throttles):
+        raise Snooze("5ms", pause=True)
+    handle_many(jobs)
 
 
 worker.run()

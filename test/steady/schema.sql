@@ -77,6 +77,9 @@ SELECT declare_queue('node-split'), declare_queue('python-split', '{"fair_key": 
 CREATE PROCEDURE perform_many(jobs jsonb) LANGUAGE sql AS $$
 	SELECT count(perform(job, jsonb_array_length(jobs))) FROM jsonb_array_elements(jobs) job $$;
 
+-- Batch handlers whose provider throttles every second call.
+SELECT declare_queue('node-throttled'), declare_queue('python-throttled');
+
 -- Batch workers that stop at a contended job.
 SELECT declare_queue('sql-xnack'), declare_queue('sql-exit', '{"fair_key": "tenant"}');
 SELECT declare_queue('python-batch'), declare_queue('node-batch', '{"fair_key": "tenant"}');

@@ -1,5 +1,5 @@
-# The Node library's prepared reads, its guard against COMMIT and its sessions, directly and behind
-# PgBouncer.  The tests are in test/drivers/worker_{prepared,guard,sessions}.mjs.
+# The Node library's prepared reads and its guard against COMMIT, directly and behind PgBouncer.
+# The tests are in test/drivers/worker_{prepared,guard}.mjs.
 use strict;
 use warnings FATAL => 'all';
 
@@ -17,7 +17,7 @@ system_or_bail('cp', "$ENV{STREAM_TREE}/test/data/stream--0.1.0.sql", $copy->ext
 
 my $node = stream_node('workers_node_prepared', install_path => $copy->install_path,
 	conf => 'max_prepared_transactions = 2');
-my %env = map { ($_ => owned_database($node, $_)) } qw(prepared guard sessions);
+my %env = map { ($_ => owned_database($node, $_)) } qw(prepared guard);
 my $pooler = start_pgbouncer($node->host, $node->port);
 
 install_clients();
