@@ -4,6 +4,7 @@ import { mock } from 'node:test';
 import pg from 'pg';
 import { add, addMany } from 'pg-stream-worker';
 import { Connections } from 'pg-stream-worker/dist/connections.js';
+import { Group } from 'pg-stream-worker/dist/group.js';
 import time from 'pg-stream-worker/dist/time.js';
 import {
 	administer, errors, finished, gate, never, pool, start, stream, test, until, write, written,
@@ -45,6 +46,30 @@ await test('backlogs reach their concurrency with one login at a time', async ()
 	await until(() => running === 20);
 	assert.deepEqual([logins.begun, logins.most, errors], [20, 1, []]);
 	over.open();
+});
+
+await test('empty reads pass one session on', async () => {
+	const [on, all, { within }] = [newPool(), gate(), time];
+	const logins = watchLogins(() => all);
+	const reads = mock.method(Group.prototype, 'consume').mock;
+
+	mock.method(time, 'within', (ms, promise) => within(ms === 250 ? HOUR : ms, promise));
+	for (let name = 0; name < 10; name++) {
+		await backlog(on, name, 1, never);
+		await pool.query("SELECT stream.xconsume($1, 'g', 'rival')", [`${stream}.${name}`]);
+	}
+	all.open();
+	await until(() => reads.callCount() >= 10).finally(() => mock.reset());
+	assert.deepEqual([logins.begun, errors], [1, []]);
+});
+
+await test('a read that is blocked does not keep another from logging in', async () => {
+	const on = newPool();
+
+	watchLogins();
+	mock.method(Group.prototype, 'consume', never, { times: 1 });
+	for (const name of [1, 2]) await backlog(on, name, 1, () => {});
+	await finished(`${stream}.2`);
 });
 
 await test('a login that hangs delays no read that can have another session', async () => {

@@ -7,7 +7,7 @@ from typing import Any, Callable, Iterator
 from unittest.mock import patch
 
 import psycopg
-from pg_stream_worker import _connections, _link, _sessions, _worker, add, add_many
+from pg_stream_worker import _connections, _group, _link, _sessions, _worker, add, add_many
 from pg_stream_worker._threads import resolved
 from worker_harness import (HOUR, Trial, administer, db, driven, expect, main, pause, test, until,
                             until_drained)
@@ -62,6 +62,28 @@ def backlogs_reach_their_concurrency_with_one_login_at_a_time(stream: str, kind:
         until(lambda: len(worker.pids) == 15)
         worker.over.set()
     expect.assertEqual((logins, worker.errors), ([1] * 15, []))
+
+
+@test(kind=KINDS)
+def empty_reads_pass_one_session_on(stream: str, kind: str) -> None:
+    worker, rival = Backlogs(stream, kind), "SELECT stream.xconsume(%s, 'g', 'rival', count => 5)"
+    with watching_logins(lambda _: [db.execute(rival, [name]) for name in worker.names]) as logins, \
+            patch.object(_sessions, "BLOCKED_SECONDS", HOUR):
+        worker.run(until_empty=True)
+    expect.assertEqual((logins, worker.errors), ([1], []))
+
+
+@test()
+def a_read_that_is_blocked_does_not_keep_another_from_logging_in(stream: str) -> None:
+    async def read(group: Any, *arguments: Any) -> Any:
+        if group.me[0] == worker.names[0]:
+            await pause("asyncio", worker.over)
+        return await plain(group, *arguments)
+
+    worker, plain = Backlogs(stream, "asyncio"), _group.Group.read
+    with patch.object(_group.Group, "read", read), worker:
+        until(lambda: worker.pids)
+        worker.over.set()
 
 
 @test(kind=KINDS)
