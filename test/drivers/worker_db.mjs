@@ -384,7 +384,7 @@ await test('a message of several lines keeps them all', async () => {
 });
 
 for (const transactional of [false, true]) {
-	await test(`an error without a text fails only its job: transactional ${transactional}`, async () => {
+	await test(`an error without a text is stored: transactional ${transactional}`, async () => {
 		const bare = Object.assign(Object.create(null), { reason: 'declined' });
 		const thrown = [{ value: bare }, { get: assert.fail }].flatMap((property) =>
 			['message', 'name', 'stack', 'cause', 'code'].map((name) =>
@@ -392,8 +392,8 @@ for (const transactional of [false, true]) {
 		const logged = [];
 		const log = mock.method(console, 'error', (...all) => logged.push(format(...all)));
 
-		await run({ transactional, onError: undefined }, ...thrown.map((error) => () => { throw error; }))
-			.finally(() => log.mock.restore());
+		await run({ transactional, onError: undefined },
+			...thrown.map((error) => () => { throw error; })).finally(() => log.mock.restore());
 		assert.deepEqual([(await dead()).length, logged.length], [10, 10]);
 		assert.match((await dead())[0], /^0: Error: .*reason: 'declined'/);
 	});

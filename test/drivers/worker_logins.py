@@ -67,7 +67,7 @@ def backlogs_reach_their_concurrency_with_one_login_at_a_time(stream: str, kind:
 @test(kind=KINDS)
 def empty_reads_pass_one_session_on(stream: str, kind: str) -> None:
     worker, rival = Backlogs(stream, kind), "SELECT stream.xconsume(%s, 'g', 'rival', count => 5)"
-    with watching_logins(lambda _: [db.execute(rival, [name]) for name in worker.names]) as logins, \
+    with watching_logins(lambda _: [db.execute(rival, [key]) for key in worker.names]) as logins, \
             patch.object(_sessions, "BLOCKED_SECONDS", HOUR):
         worker.run(until_empty=True)
     expect.assertEqual((logins, worker.errors), ([1], []))

@@ -89,11 +89,12 @@ for (const [name, leave] of Object.entries({
 	'a listener for notices': (db) => void db.on('notice', () => {}),
 	'a listener for notifications': (db) => void db.on('notification', () => {}),
 })) {
-	await test(`on any server, only its own queue finds what a handler leaves: ${name}`, async () => {
+	await test(`on any server, only its own queue finds a handler's change: ${name}`, async () => {
 		const [first, second] = await queues(newPool());
 		const fresh = await second(stateOf);
 
-		await pool.query("SELECT stream.xgrant($1, 'UPDATE', 'pg_database_owner')", [`${stream}.0`]);
+		await pool.query("SELECT stream.xgrant($1, 'UPDATE', 'pg_database_owner')",
+			[`${stream}.0`]);
 		await first(leave);
 		const left = await first(stateOf);
 
@@ -120,7 +121,7 @@ await test("on any server, a rare job does not find its last run's temporary tab
 	assert.deepEqual(errors, []);
 });
 
-await test('queues that leave the same settings share a session, within the idle timeout', async () => {
+await test('queues with the same settings share a session, within the idle timeout', async () => {
 	const [first, second] = await queues(newPool());
 	const pid = await first(setTenant);
 	const shared = await second(setTenant);
@@ -186,7 +187,9 @@ await test('a session prepares the reads of at most 200 queues', async () => {
 	const db = sent.mock.calls.find((call) => call.this.processID === pid).this;
 
 	for (let n = 0; n < 210; n++) {
-		assert.deepEqual(await new Prepared().between(db, 'BEGIN', `SELECT ${n} AS n`, 'END'), [{ n }]);
+		const rows = await new Prepared().between(db, 'BEGIN', `SELECT ${n} AS n`, 'END');
+
+		assert.deepEqual(rows, [{ n }]);
 	}
 	assert.equal((await db.query('TABLE pg_prepared_statements')).rowCount, 200);
 });
@@ -266,7 +269,8 @@ for (const [name, makePool] of Object.entries({
 	}),
 	...hasLoginTriggers && {
 		'a login trigger': () => administer(`
-			CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN ${GREET}; END$$;
+			CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql
+				AS $$BEGIN ${GREET}; END$$;
 			CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet()`).then(newPool),
 	},
 })) {

@@ -154,7 +154,8 @@ await test('each part has its own timeout and signal', async () => {
 /** Runs that search.  In one call, it awaits `interrupt` before the call has its usual result. */
 async function search(step, interrupt, options) {
 	let reached = false;
-	const worker = await start({ size: 8, splitOnError: true, policy, ...options }, async (jobs) => {
+	const all = { size: 8, splitOnError: true, policy, ...options };
+	const worker = await start(all, async (jobs) => {
 		if (!reached && dataOf(jobs).join('') === step) {
 			reached = true;
 			await pool.query("SELECT stream.xgroup_set($1, 'g', paused => true)", [stream]);
@@ -205,12 +206,13 @@ for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
 }
 
 for (const attempts of [1, 2, 9]) {
-	await test(`with a throttling provider and ${attempts} attempts, only the bad job dies`, async () => {
+	await test(`with throttling and ${attempts} attempts, only the bad job dies`, async () => {
+		const options = { size: 100, splitOnError: true, policy: { max_deliveries: attempts } };
 		const sent = [];
 		let calls = 0;
 
 		await addMany(pool, stream, numbers(100));
-		await start({ size: 100, splitOnError: true, policy: { max_deliveries: attempts } }, (jobs) => {
+		await start(options, (jobs) => {
 			if (++calls % 3 === 0) throw new Snooze(1, { pause: true });
 			if (dataOf(jobs).includes(3)) throw new Error('bad');
 			sent.push(...dataOf(jobs));

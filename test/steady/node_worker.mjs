@@ -17,7 +17,7 @@ workBatch(pool, 'node-split', 'g', { ...batches, splitOnError: true }, performMa
 
 let calls = 0;
 
-workBatch(pool, 'node-throttled', 'g', { ...batches, concurrency: 1, splitOnError: true }, (jobs) => {
+workBatch(pool, 'node-throttled', 'g', { size: 20, splitOnError: true, onError }, (jobs) => {
 	if (++calls % 2 === 0) throw new Snooze(5, { pause: true });
 	return performMany(jobs);
 });

@@ -35,7 +35,7 @@ sub check_fleet
 			"$name: $_[0]: each job runs once");
 		ok(slurp_file($node->logfile, $logged) !~ /too many clients|remaining connection slots/,
 			'and no login is refused');
-		note('connections: ' . $sql->('SELECT count(*) FROM pg_stat_activity WHERE usename = user'));
+		note('connections: ', $sql->('SELECT count(*) FROM pg_stat_activity WHERE usename = user'));
 		$logged = -s $node->logfile;
 	};
 
