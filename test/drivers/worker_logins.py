@@ -146,4 +146,22 @@ def with_room_for_one_session_both_kinds_of_handler_take_turns(stream: str) -> N
     expect.assertEqual({type(error) for _, error in worker.errors}, {AssertionError})
 
 
+@test()
+def at_a_limit_a_backlog_gives_way_to_the_other_kind_of_handler(stream: str) -> None:
+    def has_room(links: list[Any]) -> None:
+        expect.assertLess(sum(not each.closed for each in links), 2)
+
+    worker, quiet = Trial(), [f"{stream} {number}" for number in range(3)]
+    add_many(db, stream, range(20))
+    worker.handler(stream, "g", transactional=True, concurrency=10, policy={})(
+        lambda job: add(job.db, stream, 0))
+    for name in quiet:
+        worker.handler(name, "g", transactional=True, policy={})(driven("asyncio", lambda _: None))
+    with watching_logins(has_room), worker:
+        until(lambda: worker.errors)
+        for name in quiet:
+            add(db, name, 0)
+        until_drained(*quiet)
+
+
 main()
