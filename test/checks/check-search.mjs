@@ -9,6 +9,7 @@ const subjects = {
 	testing: ['test', 'testing'],
 	importing: ['import', 'CSV', 'import JSON Lines', 'BOM'],
 	archiving: ['archive', 'archiving'],
+	searching: ['search by a field', 'index on a field'],
 	deploying: ['deploy', 'deployment', 'deploy console', 'tracing', 'OpenTelemetry', 'Sentry'],
 	'from-redis': ['migrate', 'migrate from Redis'],
 	dashboards: ['dashboard', 'Grafana'],
