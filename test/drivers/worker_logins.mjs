@@ -138,16 +138,19 @@ await test('if there is room for one session only, queues that change it take tu
 	assert.deepEqual([...new Set(errors)], ['full']);
 });
 
-await test('at a limit, a backlog gives way to queues that cannot use its sessions', async () => {
-	const [on, sockets] = [newPool(), new Set()];
-	const pin = ({ db }) => sockets.add(db.connection.stream) && db.query('LISTEN mine');
+for (const room of [1, 2]) {
+	await test(`with room for ${room}, a backlog gives sessions up for other queues`, async () => {
+		const [on, sockets] = [newPool(), new Set()];
+		const pin = ({ db }) => sockets.add(db.connection.stream) && db.query('LISTEN mine');
 
-	watchLogins(() => assert([...sockets].filter(({ destroyed }) => !destroyed).length < 2));
-	await backlog(on, 'busy', 20, (job) => pin(job).then(() => add(job.db, job.stream, 0)), 10);
-	await until(() => errors.length > 0);
-	for (const name of [1, 2, 3]) await backlog(on, name, 1, pin);
-	for (const name of [1, 2, 3]) await finished(`${stream}.${name}`);
-});
+		watchLogins(() => assert([...sockets].filter(({ destroyed }) => !destroyed).length < room));
+		await backlog(on, 'busy', 20,
+			(job) => pin(job).then(() => add(job.db, job.stream, 0)), 10);
+		await until(() => errors.length > 0);
+		for (const name of [1, 2, 3]) await backlog(on, name, 1, pin);
+		for (const name of [1, 2, 3]) await finished(`${stream}.${name}`);
+	});
+}
 
 await test("queues that change their sessions stay within a role's limit", async () => {
 	await administer('CREATE ROLE few LOGIN CONNECTION LIMIT 16 IN ROLE app');

@@ -146,10 +146,10 @@ def with_room_for_one_session_both_kinds_of_handler_take_turns(stream: str) -> N
     expect.assertEqual({type(error) for _, error in worker.errors}, {AssertionError})
 
 
-@test()
-def at_a_limit_a_backlog_gives_way_to_the_other_kind_of_handler(stream: str) -> None:
+@test(room=[1, 2])
+def at_a_limit_a_backlog_gives_way_to_the_other_kind_of_handler(stream: str, room: int) -> None:
     def has_room(links: list[Any]) -> None:
-        expect.assertLess(sum(not each.closed for each in links), 2)
+        expect.assertLess(sum(not each.closed for each in links), room)
 
     worker, quiet = Trial(), [f"{stream} {number}" for number in range(3)]
     add_many(db, stream, range(20))
