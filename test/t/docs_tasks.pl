@@ -16,6 +16,7 @@ my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.que
 
 # The guides and sections whose examples another file runs.
 my %OWN_TEST = (
+	archiving => 'docs_archiving.pl',
 	citus => 'test/citus/citus.pl',
 	dashboards => 'docs_dashboards.pl',
 	django => 'frameworks.pl',
@@ -25,6 +26,7 @@ my %OWN_TEST = (
 	orms => 'docs_recipes.pl',
 	periodic => 'workers_periodic.pl',
 	rails => 'test/rails/guide.rb',
+	searching => 'docs_searching.pl',
 	sharding => 'shards.pl',
 	'Exporting JSON Lines' => 'docs_patterns.pl',
 	'In-server handlers' => 'frameworks.pl',
