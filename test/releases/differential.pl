@@ -84,22 +84,18 @@ sub agree
 # The results that this release corrects: words of the changelog, a query, and both its results.
 my @corrections = (
 	[
-		'ran again after a move from Redis', q{
+		'saved nothing if its statement also removed the entries', q{
 		SELECT FROM xadd('s', '{"n": 1}', '1-0');
-		SELECT FROM xgroup_create('s', 'g', '0');
-		SELECT FROM xreadgroup('s', 'g', 'c');
-		SELECT FROM xnack('s', 'g', 'FATAL', '1-0');
-		COMMIT AND CHAIN;
-		SET client_min_messages = error;
-		SELECT FROM xrestore('moved', xdump('s'));
-		SELECT count(*) FROM xreadgroup('moved', 'g', 'c')}, '1', '0'
+		CREATE TABLE public.archive(id streamid);
+		WITH saved AS (INSERT INTO public.archive SELECT id FROM xrange('s'))
+		SELECT FROM xtrim('s', 0);
+		SELECT count(*) FROM public.archive}, '0', '1'
 	],
 	[
-		'a foreign table claimed to have pages', q{
+		'`tableoid` saw 0', q{
 		CREATE FOREIGN TABLE public.sales(n int) SERVER stream;
 		INSERT INTO public.sales VALUES (1);
-		ANALYZE public.sales;
-		SELECT relpages FROM pg_class WHERE oid = 'public.sales'::regclass}, '1', '0'
+		SELECT count(*) FROM public.sales WHERE tableoid = 'public.sales'::regclass}, '0', '1'
 	]);
 
 for my $correction (@corrections)
