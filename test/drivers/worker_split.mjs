@@ -166,7 +166,7 @@ async function search(step, interrupt, options) {
 
 	await until(() => reached);
 	await until(() => value(`SELECT count(*) = 0 FROM stream.xjobs($1, 'g', 'active')
-		WHERE consumer <> 'rival'`, stream));
+		WHERE consumer IS DISTINCT FROM 'rival'`, stream));
 }
 
 /** Runs the body, which gets a function that moves the library's clock to the timeout or beyond. */
