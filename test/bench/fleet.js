@@ -15,6 +15,7 @@ const EVENT = JSON.parse(process.env.EVENT);
 const MEDIAN_JOB_MS = 20;
 const WARM_UP_ROUNDS = Math.max(6, 60 / WORKERS);
 const PATIENCE_MS = 180_000;
+const QUIET_MS = 100;
 const TICK_MS = 10;
 
 const pool = new Pool({ max: 3, idleTimeoutMillis: 0 });
@@ -127,6 +128,13 @@ async function run(add, batch, rate) {
 	await sleep(MEDIAN_JOB_MS);
 }
 
+async function isQuiet(meters) {
+	const [trips] = await meters();
+
+	await sleep(QUIET_MS);
+	return (await meters())[0] === trips;
+}
+
 (async () => {
 	await pool.query('CREATE TABLE sale(n int); CREATE TABLE bill(customer text, amount numeric)');
 	const add = await peer.declare(pool);
@@ -137,6 +145,8 @@ async function run(add, batch, rate) {
 	for (let round = 0; round < WARM_UP_ROUNDS; round++) {
 		await run(add, Array.from({ length: WORKERS }, () => newJob(MEDIAN_JOB_MS)), 200);
 	}
+	// A burst leaves the workers with empty reads, which must not count for the measured jobs.
+	if (PEER.endsWith('-txn')) await until('a quiet moment', () => isQuiet(meters));
 	const measured = Array.from({ length: RATE * SECONDS_EACH }, () => newJob(duration()));
 	const before = await meters();
 

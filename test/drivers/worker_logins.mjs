@@ -5,9 +5,11 @@ import pg from 'pg';
 import { add, addMany } from 'pg-stream-worker';
 import { Connections } from 'pg-stream-worker/dist/connections.js';
 import { Group } from 'pg-stream-worker/dist/group.js';
+import sessions from 'pg-stream-worker/dist/sessions.js';
 import time from 'pg-stream-worker/dist/time.js';
 import {
-	administer, errors, finished, gate, never, pool, start, stream, test, until, write, written,
+	administer, errors, finished, gate, never, pool, start, stream, test, until, value, write,
+	written,
 } from './worker_harness.mjs';
 
 const HOUR = 3_600_000;
@@ -70,6 +72,61 @@ await test('a read that is blocked does not keep another from logging in', async
 	mock.method(Group.prototype, 'consume', never, { times: 1 });
 	for (const name of [1, 2]) await backlog(on, name, 1, () => {});
 	await finished(`${stream}.2`);
+});
+
+const waits = () => value(`SELECT count(*)::int FROM stream.activity
+	WHERE state = 'waiting' AND starts_with(stream::text, $1)`, `${stream}.`);
+
+/** Starts a plain and a transactional queue, wakes the latter, and runs the body. */
+async function afterWakeUp(blockedMs, body) {
+	const [on, { BLOCKED_MS }] = [newPool(), sessions];
+
+	await start({ on, key: `${stream}.plain` }, () => {});
+	await backlog(on, 'woken', 0, () => {});
+	await until(async () => await waits() === 2);
+	sessions.BLOCKED_MS = blockedMs;
+	await add(pool, `${stream}.woken`, 0).then(body).finally(() => {
+		sessions.BLOCKED_MS = BLOCKED_MS;
+		mock.reset();
+	});
+}
+
+const plainJobRuns = () => add(pool, `${stream}.plain`, 0).then(() => finished(`${stream}.plain`));
+
+await test('a worker stays out of the wait while the read of a woken queue runs', async () => {
+	const [began, over, { within }, { consume }] = [gate(), gate(), time, Group.prototype];
+	let ticks = 0;
+
+	watchLogins();
+	mock.method(Group.prototype, 'consume', function (...all) {
+		began.open();
+		return over.then(() => consume.apply(this, all));
+	});
+	// The login must not use up the first 10 ms.
+	mock.method(time, 'within', async (ms, promise) =>
+		(ms === 10 && ++ticks && await began, within(ms, promise)));
+	await afterWakeUp(HOUR, async () => {
+		await began;
+		await until(async () => ticks > 5 || await waits() > 0);
+		assert.equal(await waits(), 0);
+		over.open();
+		await plainJobRuns();
+	});
+});
+
+await test('a read that is blocked does not keep its worker out of the wait', async () => {
+	const [began, { within }] = [gate(), time];
+
+	mock.method(Group.prototype, 'consume', () => (began.open(), never()));
+	mock.method(time, 'within', async (ms, promise) =>
+		(ms === 10 && await began, within(ms, promise)));
+	await afterWakeUp(sessions.BLOCKED_MS, () => began.then(plainJobRuns));
+});
+
+await test('a login that hangs does not keep its worker out of the wait', async () => {
+	const logins = watchLogins(never);
+
+	await afterWakeUp(HOUR, () => until(() => logins.begun).then(plainJobRuns));
 });
 
 await test('a login that hangs delays no read that can have another session', async () => {

@@ -7,7 +7,7 @@ from typing import Any, Callable, Iterator
 from unittest.mock import patch
 
 import psycopg
-from pg_stream_worker import _connections, _group, _link, _sessions, _worker, add, add_many
+from pg_stream_worker import _connections, _group, _link, _sessions, _waiter, _worker, add, add_many
 from pg_stream_worker._threads import resolved
 from worker_harness import (HOUR, Trial, administer, db, driven, expect, main, pause, test, until,
                             until_drained)
@@ -84,6 +84,47 @@ def a_read_that_is_blocked_does_not_keep_another_from_logging_in(stream: str) ->
     with patch.object(_group.Group, "read", read), worker:
         until(lambda: worker.pids)
         worker.over.set()
+
+
+@test(obstacle=("slow read", "blocked read", "login"))
+def only_a_slow_read_keeps_a_woken_worker_out_of_the_wait(stream: str, obstacle: str) -> None:
+    async def hang(*ignored: Any) -> None:
+        began.set()
+        await pause("asyncio", over)
+
+    async def read(group: Any, *arguments: Any) -> Any:
+        if group.me[0] == woken:
+            await hang()
+        return await plain_read(group, *arguments)
+
+    async def await_returns(waiter: Any) -> None:
+        if waiter.away:     # the login must not use up the first tick
+            ticks.append(await pause("asyncio", began))
+        await plain_tick(waiter)
+
+    def waits() -> Any:
+        return db.execute("""SELECT FROM stream.activity
+            WHERE state = 'waiting' AND stream::text IN (%s, %s)""", [stream, woken]).rowcount
+
+    ticks: list[Any] = []
+    woken, began, over = f"{stream} woken", threading.Event(), threading.Event()
+    worker, plain_read, plain_tick = Trial(), _group.Group.read, _waiter.Waiter.await_returns
+    for name in stream, woken:
+        worker.handler(name, "g", transactional=name == woken, policy={})(lambda job: None)
+    with watching_logins(hang if obstacle == "login" else len), \
+            patch.object(_waiter, "BLOCKED_SECONDS", 0.25 if "blocked" in obstacle else HOUR), \
+            patch.object(_waiter.Waiter, "await_returns", await_returns), \
+            patch.object(_group.Group, "read", read), worker:
+        until(lambda: waits() == 2)
+        add(db, woken, 0)
+        until(began.is_set)
+        if obstacle == "slow read":
+            until(lambda: len(ticks) > 5 or waits())
+            expect.assertEqual(waits(), 0)
+            over.set()
+        add(db, stream, 0)
+        until_drained(stream)
+        over.set()
 
 
 @test(kind=KINDS)

@@ -5,6 +5,7 @@ import type { PoolClient } from 'pg';
 import { type Connections, ignore, isFromServer, query, sqlstate } from './connections';
 import { type Recipient, reportToAll } from './errors';
 import type { Group } from './group';
+import { BLOCKED_MS, type Sessions } from './sessions';
 import { backOff, within } from './time';
 
 const QUERY_CANCELED = '57014';
@@ -45,6 +46,7 @@ export class Waiter {
 
 	constructor(
 		private readonly connections: Connections,
+		private readonly sessions: Sessions,
 		private readonly useShared: Use,
 		private readonly onClose: () => void,
 	) {
@@ -85,6 +87,18 @@ export class Waiter {
 		return new Promise((resolve) => { this.resume = resolve; });
 	}
 
+	/**
+	 * A worker that is behind with its reads stays out of the wait.  It would be late for further
+	 * jobs too, which would then wake all other workers, and make those late.
+	 */
+	private async awaitComebacks(): Promise<void> {
+		const end = performance.now() + BLOCKED_MS;
+
+		while (!await within(COMEBACK_MS, this.resumed())) {
+			if (!this.sessions.isReading || performance.now() >= end) return;
+		}
+	}
+
 	private async run(): Promise<void> {
 		for (let failures = 0; !this.left;) {
 			if (this.sleepers.size === 0) {
@@ -92,7 +106,7 @@ export class Waiter {
 				await this.resumed();
 				continue;
 			}
-			if (this.woken.size > 0) await within(COMEBACK_MS, this.resumed());
+			if (this.woken.size > 0) await this.awaitComebacks();
 			this.woken.clear();
 			try {
 				await this.connections.use(this.closing.signal, (db) => this.wait(db));

@@ -6,14 +6,16 @@ A wait cannot take another queue.  So xwake, on another connection, ends it, and
 import asyncio
 import contextlib
 import secrets
+import time
 from typing import Callable, NamedTuple
 
 import psycopg
 
-from ._connections import Connections, back_off
+from ._connections import back_off
 from ._group import Group, names_of
 from ._link import NoAnswer
 from ._reports import Reporter
+from ._sessions import BLOCKED_SECONDS, Sessions
 
 MAX_GROUPS = 10_000
 ANSWER_SECONDS = 20
@@ -28,12 +30,13 @@ class Watch(NamedTuple):
 
 
 class Waiter:
-    def __init__(self, connections: Connections, report: Reporter) -> None:
-        self.connections = connections
+    def __init__(self, sessions: Sessions, report: Reporter) -> None:
+        self.sessions = sessions
+        self.connections = sessions.connections
         self.report = report
         self.idle: dict[Group, Watch] = {}
         self.current: dict[Group, Watch] = {}       # what the server is waiting for
-        self.away: set[Group] = set()               # woken by the last wait
+        self.away: set[Group] = set()               # woken by the last wait, and yet to read
         self.changed = asyncio.Event()
 
     def watch(self, group: Group, watch: Watch) -> None:
@@ -61,15 +64,26 @@ class Waiter:
                 self.idle.pop(group).wake()
 
     async def gather(self) -> None:
+        """A worker that is behind with its reads stays out of the wait.
+
+        It would be late for further jobs too, which would then wake all other workers, and make
+        those late.
+        """
+        end = time.monotonic() + BLOCKED_SECONDS
+        await self.await_returns()
+        while self.away and self.sessions.reading and time.monotonic() < end:
+            await self.await_returns()
+        self.away.clear()
+        while not self.idle:
+            self.changed.clear()
+            await self.changed.wait()
+
+    async def await_returns(self) -> None:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(RETURN_SECONDS):
                 while self.away:
                     self.changed.clear()
                     await self.changed.wait()
-        self.away.clear()
-        while not self.idle:
-            self.changed.clear()
-            await self.changed.wait()
 
     async def wait(self) -> list[Group]:
         """Takes no entry and holds no snapshot, so its connection can be dropped at any moment."""
