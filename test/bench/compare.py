@@ -60,7 +60,10 @@ ALIASES = {"million": ["add_jsonb1000"], "range": ["xrange"], "groups": ["batche
 ACCEPTED = {"dash_trunc_x_typed": 1.03, "dash_p95_x_typed": 1.14, "dash_p95_f_typed": 0.92,
             "dash_gapless_x_typed": 1.53, "dash_group_x_typed": 2.14, "dash_filter_x_typed": 2.40,
             "dash_filter_x_jsonb": 0.87, "dash_latest_x_jsonb": 0.92,
-            "typed100_evicted_json": 0.702, "take100_delete": 0.463, "large_cpu_ms": 12.25}
+            "typed100_evicted_json": 0.702, "take100_delete": 0.463, "large_cpu_ms": 12.25,
+            "take10": 0.64, "take100": 0.46, "consume1": 0.73, "consume10": 0.41, "order_few": 1.13,
+            "library_add_json": 0.82, "typed10_json": 0.67, "typed100_json": 0.53,
+            "wal_document": 2.08, "redis10": 0.554}
 TOLERANCE = 1.01        # for the rounding of those ratios, and differences between runs
 measured: dict[Meter, float] = {}
 

@@ -27,7 +27,7 @@ SUSPECT_US = 75                 # less counts as this much
 BEYOND_NOISE = 3                # CPU time this far over its bound needs no count of instructions
 RUNS = 3
 LONG_US = 25_000                # a longer call must obey a cancel
-HOLD_US = 2000
+HOLD_US = 2200                  # the target is 2 ms; this much is accepted, for 2 GHz cores
 CACHED_ROWS = 1000              # about the segment rows that a session keeps
 LARGE_READS = "xreadgroup*.large xconsume.large xtake*.large"
 SETTINGS = ("autovacuum=off", "max_parallel_workers_per_gather=0", "stream.max_handlers=0",

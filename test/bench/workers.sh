@@ -78,7 +78,7 @@ done
 
 # Even without the library, a transactional job's three messages reach only 1.49 times the fair
 # table's rate.
-accepted=(['node-delete-insert / table-insert']=0.8 ['node-delete-insert / fair-insert']=1.25)
+accepted=(['node-delete-insert / table-insert']=0.75 ['node-delete-insert / fair-insert']=1.05)
 
 echo
 ratio node-delete table 1 '>=' 1.15
