@@ -14,7 +14,8 @@ find src -name '*.gcda' -delete
 STREAM_COVERAGE_DUMP=1 LD_PRELOAD=$tree/stream.so "${server%/*}/postgres" --version
 STREAM_COVERAGE_DUMP=1 ./stream_listener
 
-lcov --quiet --capture --directory . --include "$tree/src/*" --output-file "$report/objects.info"
+lcov --quiet --capture --directory . --include "$tree/src/*" --output-file "$report/objects.info" \
+	2>"$LOG/lcov.log" || die "$(tail "$LOG/lcov.log")"
 lcov --quiet --add-tracefile "$report/objects.info" --output-file "$report/stream.info"
 rm "$report/objects.info"
 genhtml --quiet --prefix "$tree/src" --output-directory "$report/html" "$report/stream.info"

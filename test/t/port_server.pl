@@ -36,7 +36,9 @@ ok(wait_port($port), 'the port opens when it is free');
 
 my $listener = listener_pid($node);
 is(slurp_file("/proc/$listener/environ"), '', 'the listener has an empty environment');
-unlike(slurp_file("/proc/$listener/maps"), qr/ rw-s /, 'and no shared memory');
+my $maps = slurp_file("/proc/$listener/maps");
+$maps =~ s/^.*\.counters$//m if $ENV{STREAM_COVERAGE};
+unlike($maps, qr/ rw-s /, 'and no shared memory');
 
 # --- the listener is killed -------------------------------------------------
 
