@@ -161,6 +161,13 @@ WITH gone AS (SELECT xdel('cf-lobby', '2-0') AS n)
 UPDATE room SET preview = (SELECT fields->>'text' FROM xrevrange(name, count => 1))
 FROM gone WHERE n = 1 RETURNING preview;
 
+-- The same with an INSERT in WITH, which depends on the removal wherever that is called.
+SELECT (try(format($$WITH gone AS (SELECT %s),
+		a AS (INSERT INTO archive SELECT id FROM xrevrange('cf-lobby', count => 1), gone)
+	TABLE gone$$, format(removal, $$xdel('cf-lobby', '1-0')$$)))).saved, removal
+FROM unnest(ARRAY['%s', 'sum(%s) + 1', '(SELECT %s)', '* FROM %s', '* FROM room WHERE %s = 1',
+	'WHERE %s = 1', '* FROM (VALUES (%s), (0)) v']) removal;
+
 -- Each order takes the next voucher of its pool.
 CREATE TABLE orders AS SELECT nr, 'cf' AS pool FROM generate_series(1, 3) nr;
 WITH taken AS (SELECT fields, xdel(pool, id) FROM orders, xrange(pool, count => 1))
