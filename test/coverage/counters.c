@@ -35,7 +35,8 @@ wrap_registration(void *object)
 }
 
 /* Runs after the registrations, whose constructors have a priority. */
-static void __attribute__((constructor))
+static void
+__attribute__((constructor))
 share_counters(void)
 {
 	size_t		size = (size_t) coverage_end - (size_t) coverage_start;
