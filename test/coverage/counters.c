@@ -11,6 +11,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+/* flags.mk gives the library and the listener one each. */
+#ifndef COUNTER_FILE
+#define COUNTER_FILE "stream.counters"
+#endif
+
 /* From counters.ld. */
 extern char coverage_start[];
 extern char coverage_end[];
