@@ -86,6 +86,8 @@ CREATE FUNCTION loop_with(body text) RETURNS text RETURN try(format($$DO $b$ <<t
 	DECLARE j record; r record; i int; c CURSOR FOR SELECT 1;
 	BEGIN <<jobs>> FOR j IN WITH beat AS (INSERT INTO done VALUES (0)) TABLE job LOOP %s; END LOOP;
 	END $b$ $$, body));
+SELECT loop_with('IF j.n = 1 THEN CONTINUE; ELSIF j.n = 2 THEN i = 1; ELSE i = 2; END IF');
+SELECT loop_with('LOOP IF j.n = 1 THEN EXIT; ELSIF j.n = 2 THEN EXIT; ELSE EXIT; END IF; END LOOP');
 SELECT loop_with('CASE j.n WHEN 1 THEN CONTINUE; ELSE CONTINUE jobs; END CASE');
 SELECT loop_with('FOR i IN 1 .. 2 LOOP EXIT; END LOOP');
 SELECT loop_with('FOREACH i IN ARRAY ARRAY[1] LOOP CONTINUE jobs; END LOOP');
@@ -93,6 +95,9 @@ SELECT loop_with('<<own>> WHILE true LOOP LOOP EXIT own; END LOOP; END LOOP');
 SELECT loop_with('FOR r IN c LOOP EXIT; END LOOP; FOR r IN SELECT 1 LOOP EXIT; END LOOP');
 SELECT loop_with('<<own>> BEGIN OPEN c; FETCH c INTO i; CLOSE c; EXIT own; END');
 
+SELECT loop_with('IF j.n = 2 THEN EXIT; END IF');
+SELECT loop_with('IF j.n = 1 THEN NULL; ELSIF j.n = 2 THEN NULL; ELSIF j.n = 3 THEN EXIT; END IF');
+SELECT loop_with('IF j.n = 1 THEN NULL; ELSE RETURN; END IF');
 SELECT loop_with('CASE j.n WHEN 2 THEN EXIT; ELSE NULL; END CASE');
 SELECT loop_with('CASE j.n WHEN 1 THEN NULL; ELSE RETURN; END CASE');
 SELECT loop_with('FOR i IN 1 .. 2 LOOP EXIT jobs; END LOOP');

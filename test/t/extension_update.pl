@@ -160,6 +160,30 @@ $node->safe_psql('granted', q{
 $node->command_like([ 'pg_dump', '--role=dumper', '-d', $node->connstr('granted') ],
 	qr/^GRANT SELECT ON TABLE stream\.journal_dump TO dumper;/m, 'a backup role keeps working');
 
+# --- 0.2.0: a new overload gets the grants of the old one, and dumps check the journal
+
+query('CREATE DATABASE second');
+$node->safe_psql('second', q{
+	CREATE EXTENSION stream VERSION '0.1.0';
+	REVOKE EXECUTE ON FUNCTION stream.fields("any") FROM PUBLIC;
+	GRANT EXECUTE ON FUNCTION stream.fields("any") TO maker;
+	ALTER EXTENSION stream UPDATE TO '0.2.0';
+	SELECT stream.xadd('s', '{"n": 1}');
+	CALL stream.fold();
+	SELECT stream.xadd('s', '{"n": 2}')});
+my @dump_second = ('pg_dump', '-f', "$dir/second", '-d', $node->connstr('second'));
+command_ok(\@dump_second, 'pg_dump of the objects of 0.2.0');
+is(join(', ', slurp_file("$dir/second") =~ /ON FUNCTION stream\.fields\(.*text\[\]\) (.*);/g),
+	'FROM PUBLIC, TO maker', 'has the privileges that the update has copied');
+query('CREATE DATABASE from_second');
+$node->safe_psql('from_second', "\\i $dir/second");
+is($node->safe_psql('from_second', q{SELECT fields->>'n' FROM stream.xrange('s')}), "1\n2",
+	'and the entries from before and after a stream checkpoint');
+$node->safe_psql('second', 'SET stream.repair = on; TRUNCATE stream.journal_0, stream.journal_1');
+command_fails_like(\@dump_second, qr/a stream checkpoint has removed rows that this dump needs/,
+	'it fails if the journal has been truncated');
+query('DROP DATABASE second WITH (FORCE)');
+
 # --- 0.6.0: the owner's schema dumps, and the identity of streams that are in use
 
 my @updated = qw(owned twin following);
