@@ -34,6 +34,8 @@ $producer{later}->query_safe('COMMIT');
 $producer{early}->query_safe(q{SELECT xadd('s', fields('by', 'last'))});
 is(deliver(), $RUNS + 1, 'more entries are pending, between those and after them');
 is(answer($claimer, 'FETCH oldest'), "early: $RUNS", 'the next claim skips them too');
+is(answer($claimer, q{SELECT count(*) FROM xpending('s', 'g') WHERE consumer = 'old'}),
+	2 * $RUNS + 1, 'the skipped entries keep their owner');
 is(answer($claimer, 'FETCH newer'), 'early late: ' . 2 * $RUNS, 'a newer snapshot sees one commit');
 is(answer($claimer, "$claims LIMIT 1"), 'early last late later: ' . (3 * $RUNS + 1),
 	'a new statement sees all');

@@ -15,6 +15,13 @@ my ($node, $port) = port_node('main', conf => q{
 	stream.redis_backends = 1});
 my $other = RedisPort->login($port);
 
+sub logged
+{
+	my ($pattern) = @_;
+
+	return wait_for { slurp_file($node->logfile) =~ $pattern } "$pattern in the log";
+}
+
 # --- a blocking read waits for a lock in the only backend ---
 
 $other->call('XADD', $_, qw(1-1 n 1)) for qw(log jobs);
@@ -46,16 +53,18 @@ $limited->write_bytes("MULTI\r\nXADD refused * n 1\r\nEXEC\r\n");
 is($limited->reply, "-ERR max number of clients reached\r\n", 'no backend is an error');
 is($limited->reply, '', 'after which the client is closed');
 is($other->call(qw(EXISTS refused)), ":0\r\n", 'its commands have not run');
-like(slurp_file($node->logfile), qr/closing Redis client \S+ no backend could be started for it/,
-	'the log says why');
+ok(logged(qr/closing Redis client \S+ no backend could be started for it/), 'the log says why');
 
 # --- a warning during the login, before client_min_messages applies ---
 
 port_role($node, 'warned');
 ask($node, q{UPDATE pg_database SET datcollversion = '0' WHERE datname = 'postgres'});
 is(RedisPort->login($port, 'warned')->call('PING'), "+PONG\r\n", 'a warning reaches no client');
-my $log = slurp_file($node->logfile);
-like($log, qr/\] .*WARNING: .*collation version/, 'the server logs it');
-unlike($log, qr/^WARNING: /m, 'and the listener does not repeat it');
+ok(logged(qr/01000 WARNING: .*collation version/), 'the server logs it');
+
+# The listener's messages reach the log in order.
+RedisPort->connect($port)->call(qw(AUTH secret));
+logged(qr/it has named no role/);
+unlike(slurp_file($node->logfile), qr/LOG: .*collation version/, 'the listener does not repeat it');
 
 done_testing();

@@ -40,16 +40,15 @@ like(anonymous('x' x 17_000), qr/^(-ERR Protocol error|\z)/, 'or as long a line'
 is(anonymous("POST / HTTP/1.1\r\nAUTH app secret\r\nPING\r\n"), '', 'POST closes');
 is(anonymous("GET / HTTP/1.1\r\nHost: localhost\r\nAUTH app secret\r\n"),
 	"-NOAUTH Authentication required.\r\n", 'and so does Host:');
-for my $case ([ PING => 'POST / HTTP/1.1', "+PONG\r\n" ], [ MULTI => 'Host: localhost', $OK ])
-{
-	my ($first, $http, $reply) = @$case;
-	my $offset = -s $node->logfile;
 
-	is(replies_to(RedisPort->login($port), "$first\r\n$http\r\nXADD web * a b\r\nEXEC\r\nQUIT\r\n"),
-		$reply, "$http also closes after a login and $first");
+# Within a block, a backend sees the request instead of the listener.
+for my $http ('POST / HTTP/1.1', 'Host: localhost')
+{
+	is(replies_to(RedisPort->login($port), "MULTI\r\n$http\r\nXADD web * a b\r\nEXEC\r\nQUIT\r\n"),
+		$OK, "$http also closes within MULTI");
 	is($bystander->call(qw(EXISTS web)), ":0\r\n", 'the commands behind it do not run');
-	like(slurp_file($node->logfile, $offset), qr/it has sent an HTTP request/, 'the log says why');
 }
+
 is(anonymous("\x16\x03\x01"), '', 'TLS is refused if the server has none');
 like(anonymous("AUTH secret\r\nQUIT\r\n"), qr/^-WRONGPASS/, 'there is no default user');
 is(anonymous(encode_command('HELLO', 3, "a\r\n+b") . "\r\n\r\nQUIT\r\n"),
