@@ -1,6 +1,6 @@
 /*
  * skip_xids.c
- *	  A function for test/t/wraparound.pl that uses up 800 million transaction ids at once.
+ *	  Functions for test/t/wraparound.pl that use up transaction ids.
  */
 #include "postgres.h"
 
@@ -14,6 +14,16 @@
 
 PG_MODULE_MAGIC;
 
+/* Makes the server refuse new ids until it restarts, as it does just before a wraparound. */
+PG_FUNCTION_INFO_V1(refuse_xids);
+Datum
+refuse_xids(PG_FUNCTION_ARGS)
+{
+	TransamVariables->xidVacLimit = TransamVariables->xidStopLimit = ReadNextTransactionId();
+	PG_RETURN_VOID();
+}
+
+/* Uses up 800 million ids at once. */
 PG_FUNCTION_INFO_V1(skip_xids);
 Datum
 skip_xids(PG_FUNCTION_ARGS)

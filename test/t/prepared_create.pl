@@ -58,6 +58,14 @@ my %expected = (
 	COMMIT => 'empty={} maker SELECT t, expired={new} maker SELECT f, new={new} maker SELECT t',
 	ROLLBACK => '');
 
+# The expired streams are in memory when the transactions that replace them end.
+sub interrupt_load
+{
+	crash();
+	return is(sqlstate($server, q{SET stream.test_point = 'error:load-prepared'; SELECT xlen('s')}),
+		'P0001', 'a load is interrupted');
+}
+
 # unseen: the transactions end before the streams are loaded again
 sub scenario
 {
@@ -109,6 +117,7 @@ sub scenario
 scenario('plain', sub { sql('CALL stream.fold()') });
 scenario('crash', sub { sql('CALL stream.fold()'); crash() });
 scenario('unseen', \&crash, 1);
+scenario('interrupted', \&interrupt_load, 1);
 scenario('promoted', \&promote);
 
 done_testing();

@@ -1,4 +1,5 @@
-# Streams that rest while the server uses more than 2^31 transaction ids.
+# Streams that rest while the server uses more than 2^31 transaction ids, and a commit when it has
+# none left.
 use strict;
 use warnings FATAL => 'all';
 
@@ -32,5 +33,22 @@ cmp_ok(ask($node, 'SELECT pg_current_xact_id()'), '>', 2**31, 'half of the ids h
 ask($node, "$add; CALL fold()");
 is(ask($node, 'SELECT journal_bytes, held_by FROM folds'), '8192|', 'the journal is truncated');
 is(ask($node, q{SELECT count(fields) FROM xrange('s')}), 10000, 'all entries are visible');
+
+# A commit takes a second transaction id if a newer transaction has reserved an earlier entry id.
+# No other transaction may end meanwhile, so there are no workers.
+$node->append_conf('postgresql.conf', 'stream.max_workers = 0');
+$node->restart;
+ask($node, "CREATE FUNCTION refuse_xids() RETURNS void LANGUAGE C AS '$library'");
+my $older = session($node, 'BEGIN; SELECT pg_current_xact_id()');
+my $newer = session($node, q{BEGIN; SELECT xadd('s', '{"by":"newer"}')});
+my $added = q{SELECT fields->>'by' FROM xread('s', '0', count => 20000) OFFSET 10000};
+
+answer($older, q{SELECT xadd('s', '{"by":"older"}'), refuse_xids()});
+is(answer($older, 'COMMIT'), '54000', 'a commit fails if it gets no transaction id');
+is(answer($older, 'SELECT pg_current_xact_id_if_assigned() IS NULL'), 't', 'its transaction ends');
+is(answer($newer, "COMMIT; $added"), 'newer', 'only the other one adds its entry');
+$_->quit for $older, $newer;
+$node->restart;
+is(ask($node, $added), 'newer', 'the journal agrees');
 
 done_testing();
