@@ -166,7 +166,7 @@ SELECT (try(format($$WITH gone AS (SELECT %s),
 		a AS (INSERT INTO archive SELECT id FROM xrevrange('cf-lobby', count => 1), gone)
 	TABLE gone$$, format(removal, $$xdel('cf-lobby', '1-0')$$)))).saved, removal
 FROM unnest(ARRAY['%s', 'sum(%s) + 1', '(SELECT %s)', '* FROM %s', '* FROM room WHERE %s = 1',
-	'WHERE %s = 1', '* FROM (VALUES (%s), (0)) v']) removal;
+	'WHERE %s = 1', '* FROM (VALUES (%s), (0)) v', '* FROM coalesce(%s, 0)']) removal;
 
 -- Each order takes the next voucher of its pool.
 CREATE TABLE orders AS SELECT nr, 'cf' AS pool FROM generate_series(1, 3) nr;
