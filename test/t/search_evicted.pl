@@ -15,12 +15,14 @@ sub sql { return ask($node, "SET ROLE app; $_[0]"); }
 
 # 12 MB, so that a search from either end has passed SKIP_ROWS_AFTER before the middle third.
 ask($node, 'CREATE ROLE app; GRANT INSERT ON streams TO app; GRANT CREATE ON SCHEMA public TO app');
-sql(search_functions() . 'SELECT setseed(1.0 / (1 + ' . random_seed() . '));' . <<'SQL');
-CREATE TABLE kept(id streamid, fields streamfields);
+sql(search_functions() . 'CREATE VIEW seed AS SELECT ' . random_seed() . ' AS seed;' . <<'SQL');
+CREATE TABLE kept(id streamid, fields streamfields, preexisting boolean DEFAULT false);
+-- Entry 10000 always matches, so one match is deleted and added again under the same id.
 CREATE FUNCTION add(first int, last int) RETURNS void LANGUAGE sql AS $$
+	SELECT setseed(1 / (first::float8 + seed)) FROM seed;
 	INSERT INTO kept SELECT xadd('s', fields('i', i, 't', 't' || i, 'pad', repeat('x', 1000)),
 		(n || '-0')::streamid), fields('i', i, 't', 't' || i)
-	FROM (SELECT n, CASE WHEN random() < 0.004 OR n IN (first, last) THEN 0 ELSE n END AS i
+	FROM (SELECT n, CASE WHEN random() < 0.004 OR n IN (first, last, 10000) THEN 0 ELSE n END AS i
 		FROM generate_series(first, last) n) numbers $$;
 CREATE FUNCTION remove(first streamid, last streamid) RETURNS void LANGUAGE sql AS $$
 	WITH gone AS (DELETE FROM kept WHERE id BETWEEN first AND last RETURNING id)
@@ -72,8 +74,8 @@ for my $what (sort keys %damage)
 sub search_across
 {
 	my ($what, $change, $server) = @_;
-	my $matches = "SELECT id FROM kept WHERE $RARE ORDER BY id";
-	my @old = split /\n/, sql($matches);
+	my $matches = 'SELECT id FROM kept WHERE preexisting ORDER BY id';
+	my @old = split /\n/, sql("UPDATE kept SET preexisting = true WHERE $RARE; $matches");
 	my $half = int(@old / 2);
 	my $reader = session($server, qq{SET ROLE app; BEGIN;
 		DECLARE up NO SCROLL CURSOR FOR SELECT id FROM xrange('s') WHERE $RARE;
