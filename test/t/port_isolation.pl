@@ -337,6 +337,39 @@ subtest 'a wait for SQL holds up no other client' => sub {
 	is($sql->(q{SELECT deliveries FROM pending WHERE stream = 'jobs'}), 1, 'at no attempt');
 };
 
+# Otherwise the two could wait for each other at each repetition, until both fail.
+subtest 'a block rolls back before it waits for another' => sub {
+	my $acks = sub { return ('MULTI', (map { "XACK pair g $_" } @_), 'EXEC') };
+
+	ask($app, 'XGROUP CREATE pair g 0 MKSTREAM', (map { "XADD pair $_ n $_" } 1 .. 3),
+		'XREADGROUP GROUP g c STREAMS pair >');
+	$session->query_safe(q{BEGIN; SELECT xack('pair', 'g', '2-0')});
+	my $first = post($app, $acks->(1, 2));
+
+	waiting('transactionid', 1);
+	like(ask($impatient, $acks->(3, 1)), qr/^-TRYAGAIN .*lock timeout/, 'lock_timeout applies');
+	my $next = post($other, $acks->(3, 1));
+
+	waiting('transactionid', 2);
+	is(ask($impatient, 'XACK pair g 3'), ':1', 'others can have its entries meanwhile');
+	$session->query_safe('ROLLBACK');
+	like($first->() . ', ' . $next->(), qr/^(:1 :1, :0 :0|:0 :1, :0 :1)$/, 'both start again');
+};
+
+# If it rolled back first, busy consumers would starve it.
+subtest 'a block keeps its place while it waits for SQL' => sub {
+	my $read = q{SELECT count(*) FROM xreadgroup('place', 'g', 'c', count => 1)};
+
+	ask($app, 'XGROUP CREATE place g 0 MKSTREAM', map { "XADD place $_ n $_" } 1 .. 3);
+	$session->query_safe("BEGIN; $read");
+	my $block = post($app, 'MULTI', 'XGROUP SETID place g 0', 'EXEC');
+
+	waiting('transactionid', 1);
+	is(sqlstate($node, "SET lock_timeout = '20ms'; $read"), '55P03', 'a later consumer queues');
+	$session->query_safe('COMMIT');
+	is($block->(), '+OK', 'and the block succeeds');
+};
+
 subtest 'a commit that hangs' => sub {
 	my $careful = RedisPort->login($port, 'careful');
 

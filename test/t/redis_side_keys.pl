@@ -192,6 +192,7 @@ subtest 'MULTI blocks that change keys in opposite orders' => sub {
 	wait_for_locks(1);
 	$two->write_bytes("MULTI\r\nSET y 2\r\nSET x 2\r\nEXEC\r\n");
 	wait_for_locks(2);
+	is(ask($app, 'SET y 4'), 'OK', 'the second rolls back before it waits for the first');
 	is(ask($shop, 'MULTI', 'SET x 3', 'SET y 3', 'EXEC', 'DEL x y'),
 		'OK, QUEUED, QUEUED, OK OK, 2', 'another role does not wait');
 	$holder->query_safe('COMMIT');
