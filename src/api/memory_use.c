@@ -11,15 +11,14 @@
 void
 api_memory_use(MemoryEmit emit, void *arg)
 {
-	ArenaStats	stats;
 	MemoryUsage usage;
 	uint64		unsaved;
 
-	api_memory(&stats);
+	(void) api_use_for_view("view stream.memory");
 	strm_memory_usage(&usage);
 	unsaved = usage.savable + usage.tails;
 	emit(arg, "cached", usage.evictable);
 	emit(arg, "unsaved", unsaved);
 	emit(arg, "held", usage.held);
-	emit(arg, "state", stats.used - Min(stats.used, usage.evictable + unsaved + usage.held));
+	emit(arg, "state", usage.used - Min(usage.used, usage.evictable + unsaved + usage.held));
 }

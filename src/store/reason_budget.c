@@ -28,18 +28,16 @@ recount(ReasonBudget *budget)
 {
 	TimestampTz began = strm_monotonic_time();
 	MemoryUsage usage;
-	ArenaStats	stats;
 	uint64		evictable;
 
 	/* Meanwhile, other sessions use the old result. */
 	pg_atomic_write_u64(&budget->requested, 0);
 	pg_atomic_write_u64(&budget->valid_until, began + USECS_PER_SEC);
 
-	arena_stats(&StrmArena, &stats);
 	strm_memory_usage(&usage);
 	list_free(usage.databases);
 	evictable = usage.evictable + usage.savable + usage.tails;
-	pg_atomic_write_u64(&budget->unevictable, stats.used - Min(stats.used, evictable));
+	pg_atomic_write_u64(&budget->unevictable, usage.used - Min(usage.used, evictable));
 	pg_atomic_write_u64(&budget->valid_until,
 						began + PAUSE_FACTOR * (strm_monotonic_time() - began));
 }

@@ -71,6 +71,41 @@ sub end_outage
 	return wait_for { stored_length('FAIL', $long) eq '500' } 'complete reasons';
 }
 
+sub set_fold_size
+{
+	my ($size) = @_;
+
+	ask($node, "ALTER SYSTEM SET stream.fold_size = '$size'; SELECT pg_reload_conf()");
+	return wait_for { ask($node, 'SHOW stream.fold_size') eq $size } 'the setting';
+}
+
+# The first failure counts the memory.  A count begins with the newest stream, and can be paused
+# after 1,000 nodes.
+{
+	set_fold_size('0');
+	ask($node, qq{DO \$\$ BEGIN FOR i IN 1..101 LOOP
+			PERFORM xadd('log', fields('p', repeat('x', 1000))) FROM generate_series(1, 3 * $mb);
+			PERFORM xadd('small', '{"n": 1}') FROM generate_series(1, 1000);
+			COMMIT;
+		END LOOP; END \$\$;
+		SELECT take(1)});
+
+	my $gate = session($node, 'SELECT pg_advisory_lock(0)');
+	my $failure = background($node, qq{
+		SELECT id FROM xpending('one', 'g') \\gset
+		SET stream.test_point = 'pause:lock-yielded';
+		SELECT FROM xnack('one', 'g', 'FAIL', :'id'::streamid, reason => $long); $lengths});
+	my $view = background($node, q{SET stream.test_point = 'pause:lock-yielded';
+		SELECT bytes FROM memory_use WHERE kind = 'state'});
+
+	wait_for { ask($node, 'SELECT count(*) FROM pg_locks WHERE NOT granted') == 2 } 'both counts';
+	ask($node, q{SET stream.test_point = 'leave'; CALL fold()});
+	$gate->quit;
+	is(($failure->())[0], 500, 'entries that are evicted during the count do not shorten a reason');
+	cmp_ok(($view->())[0], '<', 100_000, 'nor does stream.memory_use show them as state');
+	set_fold_size('32MB');
+}
+
 for my $queues (1, 50)
 {
 	end_outage();
@@ -137,15 +172,6 @@ end_outage();
 as_app('SELECT take(1000)');
 
 my $blocker = session($node, 'BEGIN; LOCK stream.shelf IN SHARE MODE');
-my $worker = session($node, 'SET ROLE app');
-
-sub set_fold_size
-{
-	my ($size) = @_;
-
-	ask($node, "ALTER SYSTEM SET stream.fold_size = '$size'; SELECT pg_reload_conf()");
-	return wait_for { answer($worker, 'SHOW stream.fold_size') eq $size } 'the setting';
-}
 
 set_fold_size('0');
 like(as_app(q{DO $$ BEGIN LOOP PERFORM xadd('one', fields('p', repeat('x', 7000))); COMMIT;
@@ -166,7 +192,7 @@ $commit = background($node, q{
 	SELECT xnack('one', 'g', 'FAIL', array(SELECT id FROM xpending('one', 'g')), reason => 'kept'),
 		xgroup_create('one', 'second')});
 wait_for { ask($node, $waits) || $commit->('peek') ne '' } 'a commit that needs memory anyway';
-$_->quit for $blocker, $worker;
+$blocker->quit;
 $commit->();
 is(as_app(q{SELECT count(*) FROM pending WHERE reason = 'kept'}), 1000,
 	'one that must wait keeps them');
