@@ -113,16 +113,27 @@ eventually($reader, 'SELECT promotable FROM standby', 'it is loaded once there i
 $reader->quit;
 $standby->stop;
 
-# A session that found nothing to evict pauses its attempts.
+# Returns the most memory that is used while appends displace checkpointed entries.
+sub peak_use
+{
+	ask($node, q{SELECT xdrop('log'); TRUNCATE levels});
+	append('log', 100);
+	ask($node, 'CALL fold()');
+
+	my $error = append('log', 150, 'INSERT INTO levels SELECT used FROM memory;');
+
+	die "an append failed with $error" if $error ne '';
+	return ask($node, 'SELECT max(used) FROM levels');
+}
+
+# A session that found nothing to evict pauses its attempts.  One round can end within the pause.
 is(append('second', 300), '53200', 'memory is full');
 my $full = ask($node, 'SELECT used FROM memory');
 
 step_back();
 ask($node, q{SELECT xdrop('second'); CREATE TABLE levels(used bigint)});
-append('log', 100);
-ask($node, 'CALL fold()');
-is(append('log', 150, 'INSERT INTO levels SELECT used FROM memory;'), '', 'the session appends');
-cmp_ok(ask($node, "SELECT $full - max(used) FROM levels"), '>', 300_000, 'and evicts in advance');
+ok(eval { wait_for { $full - peak_use() > 300_000 } 'eviction' },
+	'the session appends, and evicts in advance') or diag($@);
 
 answer($sql, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT');
 my $checkpoint = background($node, q{SELECT xadd('log', '{"n": 1}'); CALL fold(); SELECT 'done'});
