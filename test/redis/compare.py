@@ -59,6 +59,16 @@ class Connection:
         return [self.read() for _ in commands]
 
 
+class PeerConnection(Connection):
+    def pipeline(self, commands):
+        """Valkey 9.1.0 can hang if part of a command arrives behind one that blocks."""
+        replies = []
+        for end, command in enumerate(commands, 1):
+            if "BLOCK" in command or end == len(commands):
+                replies += super().pipeline(commands[len(replies):end])
+        return replies
+
+
 class Generator:
     """Each gen_ method returns a list of commands that are sent together."""
 
@@ -482,7 +492,7 @@ def run_client(options, number):
     """Returns how many commands were compared, and with which server."""
     port = Connection(socket.create_connection(("127.0.0.1", options.port)))
     port.pipeline([["AUTH", "app", "secret"]])
-    redis = Connection(socket.socket(socket.AF_UNIX))
+    redis = PeerConnection(socket.socket(socket.AF_UNIX))
     redis.sock.connect(options.redis)
     redis.pipeline([["SCRIPT", "LOAD", Lock.LUA_RELEASE_SCRIPT]])
     peer = peer_of(redis)
