@@ -105,10 +105,10 @@ FROM sample WHERE value IS NOT NULL;
 CREATE TEMP TABLE returned AS SELECT * FROM xadd_json_many('json-all',
 	(SELECT '[' || string_agg(message, ', ' ORDER BY n) || ']' FROM valid)) WITH ORDINALITY r(id, n);
 SELECT count(*) = (SELECT count(*) FROM valid) AS complete,
-	string_agg(message, E'\n') FILTER (WHERE unpack_json(one.fields) <> value
-		OR unpack_text(one.fields)::jsonb <> value
+	string_agg(message, E'\n') FILTER (WHERE unpack_json(one.fields) IS DISTINCT FROM value
+		OR unpack_text(one.fields)::jsonb IS DISTINCT FROM value
 		OR (strpos(message, '\') = 0 AND NOT one.fields *= pack_text(message::json))
-		OR NOT one.fields *= many.fields OR many.id <> returned.id) AS different
+		OR NOT one.fields *= many.fields OR many.id IS DISTINCT FROM returned.id) AS different
 FROM valid JOIN returned USING (n)
 JOIN xrange('json-one') WITH ORDINALITY one(id, fields, n) USING (n)
 JOIN xrange('json-all') WITH ORDINALITY many(id, fields, n) USING (n);
@@ -139,7 +139,7 @@ BEGIN
 END $$;
 
 -- A nested key has one spelling, whichever way it was packed.
-SELECT string_agg(s, E'\n') FILTER (WHERE pack_text(j::json)->>'k' <> pack_json(j::jsonb)->>'k')
+SELECT string_agg(s, E'\n') FILTER (WHERE pack_text(j::json)->>'k' IS DISTINCT FROM pack_json(j::jsonb)->>'k')
 FROM (SELECT pg_temp.string() FROM generate_series(1, 500)) r(s), format('{"k": [%s]}', s) j
 WHERE s !~ '\\(u0000|ud83d(?!\\uDE)|ude00|u12|u00g|x)|\t'
 	AND (getdatabaseencoding() = 'UTF8' OR s !~ '\\u(?!00[0-7])');

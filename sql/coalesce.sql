@@ -54,7 +54,7 @@ SELECT xack('k', 'g', id) FROM job WHERE name = 'finished';
 SELECT xnack('k', 'g', 'FAIL', id) FROM job WHERE name = 'retrying';
 SELECT xnack('k', 'g', 'FATAL', id) FROM job WHERE name = 'dead';
 CREATE TEMP VIEW free AS
-SELECT string_agg(name, ' ') FROM job WHERE xadd_once('k', '{"n": 2}', name) <> id;
+SELECT string_agg(name, ' ') FROM job WHERE xadd_once('k', '{"n": 2}', name) IS DISTINCT FROM id;
 GRANT SELECT ON job TO regress_producer;
 SELECT xgrant('k', 'SELECT, UPDATE', 'regress_producer');
 BEGIN;
@@ -86,7 +86,7 @@ CREATE TEMP TABLE many AS
 SELECT n, xadd_once('k', '{"n": 4}', n::text) AS id FROM generate_series(1, 3000) n;
 SELECT xadd('k', '{"n": 5}', producer => 'p', iid => 'i') AS plain \gset
 SELECT xcancel('k', 'g', array_agg(id) || :'plain'::streamid) FROM many WHERE n % 3 > 0;
-SELECT count(*) FROM many WHERE xadd_once('k', '{"n": 4}', n::text) <> id;
+SELECT count(*) FROM many WHERE xadd_once('k', '{"n": 4}', n::text) IS DISTINCT FROM id;
 SELECT xadd('k', '{"n": 5}', producer => 'p', iid => 'i') = :'plain';
 SELECT xcheck('k');
 

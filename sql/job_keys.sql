@@ -48,7 +48,7 @@ FROM added;
 ROLLBACK TO a;
 SELECT sum(xcancel('many', 'g', id)) FROM added WHERE n % 4 = 0;
 SELECT count(*), bool_and(n % 4 = 0) FROM added
-WHERE xadd_once('many', fields('n', n), 'k' || n) <> id;
+WHERE xadd_once('many', fields('n', n), 'k' || n) IS DISTINCT FROM id;
 
 -- The keys have new jobs by now, so they stay taken.
 SELECT sum(xcancel('many', 'h', id)) FROM added WHERE n % 4 = 0;

@@ -17,7 +17,7 @@ SELECT xcreate('surrogates');
 
 WITH unit(hex) AS (SELECT unnest('{d7ff,d800,dbff,dc00,dfff,e000}'::text[]))
 SELECT count(*) FILTER (WHERE expected <> 'refused') AS accepted,
-	string_agg(message, ' ') FILTER (WHERE pg_temp.outcome(query, message) <> expected) AS differing
+	string_agg(message, ' ') FILTER (WHERE pg_temp.outcome(query, message) IS DISTINCT FROM expected) AS differing
 FROM unit a, unit b, unnest(ARRAY['"%s"', '{"%s": 1}', '{"k": ["%s"]}']) shape,
 	format(shape, '\u' || a.hex || '\u' || b.hex) message,
 	pg_temp.outcome('SELECT $1::jsonb', message) expected,

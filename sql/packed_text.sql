@@ -48,15 +48,15 @@ BEGIN
 		'"' || repeat('x', (random() * 70)::int) || '"');
 END $$;
 SELECT count(*), count(*) FILTER (WHERE NOT pack_text(j) *= pack_json(j::jsonb)) > 200 AS direct,
-	string_agg(j::text, E'\n') FILTER (WHERE unpack_json(pack_text(j)) <> j::jsonb
-		OR unpack_text(pack_text(j))::jsonb <> j::jsonb
-		OR unpack_text(pack_json(j::jsonb))::jsonb <> j::jsonb) AS different
+	string_agg(j::text, E'\n') FILTER (WHERE unpack_json(pack_text(j)) IS DISTINCT FROM j::jsonb
+		OR unpack_text(pack_text(j))::jsonb IS DISTINCT FROM j::jsonb
+		OR unpack_text(pack_json(j::jsonb))::jsonb IS DISTINCT FROM j::jsonb) AS different
 FROM (SELECT pg_temp.document(3)::json FROM generate_series(1, 2000)) d(j);
 
 -- Strings are copied 16 bytes at a time: a special character is found at any place, in names and
 -- in values, also in the last one.
-SELECT count(*), string_agg(j::text, E'\n') FILTER (WHERE unpack_text(pack_json(j))::jsonb <> j
-	OR j::streamfields::text::jsonb <> j) AS different
+SELECT count(*), string_agg(j::text, E'\n') FILTER (WHERE unpack_text(pack_json(j))::jsonb IS DISTINCT FROM j
+	OR j::streamfields::text::jsonb IS DISTINCT FROM j) AS different
 FROM generate_series(1, 66) len, generate_series(1, len) at,
 	unnest(ARRAY['x', '"', '\', E'\n', chr(31)]) c, overlay(repeat('x', len) PLACING c FROM at) s,
 	unnest(ARRAY[jsonb_build_object('a', s), jsonb_build_object(s, '')]) j;

@@ -69,8 +69,8 @@ FROM unnest(ARRAY[streamid '0-0', '9224318015999999-0', '9224318016000000-0', '9
                   '18446744073709551615-0']) i;
 SELECT count(*) AS wrong
 FROM generate_series(0, 4102444800000, 7777777777) ms
-WHERE to_timestamp(ms / 1000.0)::streamid <> ms::text::streamid
-   OR ms::text::streamid::timestamptz <> to_timestamp(ms / 1000.0);
+WHERE to_timestamp(ms / 1000.0)::streamid IS DISTINCT FROM ms::text::streamid
+   OR ms::text::streamid::timestamptz IS DISTINCT FROM to_timestamp(ms / 1000.0);
 CREATE TABLE casts (id streamid, t timestamptz);
 INSERT INTO casts VALUES (timestamptz '2026-01-01 00:00:00+00', streamid '1526919030474-55');
 INSERT INTO casts VALUES ('5-0'::text, now()), ('6-0'::varchar, '2026-01-01 00:00+00') RETURNING id;

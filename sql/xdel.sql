@@ -37,9 +37,9 @@ DO $$
 DECLARE r record; left_over int := 250;
 BEGIN
 	FOR r IN SELECT id, n FROM doomed ORDER BY n LOOP
-		IF xdel('f', r.id) <> 1 THEN RAISE 'entry % was not deleted', r.id; END IF;
+		IF xdel('f', r.id) IS DISTINCT FROM 1 THEN RAISE 'entry % was not deleted', r.id; END IF;
 		left_over := left_over - 1;
-		IF xlen('f') <> left_over THEN RAISE 'length % instead of %', xlen('f'), left_over; END IF;
+		IF xlen('f') IS DISTINCT FROM left_over THEN RAISE 'length % instead of %', xlen('f'), left_over; END IF;
 		IF r.n % 3 = 0 THEN COMMIT; END IF;
 		IF r.n % 50 = 0 AND (SELECT array_agg(id) FROM xrange('f')) IS DISTINCT FROM
 			(SELECT array_agg(id ORDER BY id) FROM doomed d WHERE d.n > r.n) THEN RAISE 'content differs at %', r.n; END IF;

@@ -125,7 +125,7 @@ BEGIN
 		IF (SELECT array_agg(id) FROM xrevrange('fuzz', hi, lo, n)) IS DISTINCT FROM want THEN
 			RAISE NOTICE 'xrevrange % % %', hi, lo, n; wrong := wrong + 1;
 		END IF;
-		IF xcount('fuzz', lo, hi) <> want_all THEN
+		IF xcount('fuzz', lo, hi) IS DISTINCT FROM want_all THEN
 			RAISE NOTICE 'xcount % %', lo, hi; wrong := wrong + 1;
 		END IF;
 		IF (SELECT array_agg(id) FROM xread('fuzz', lo, n)) IS DISTINCT FROM

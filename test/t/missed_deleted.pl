@@ -34,7 +34,7 @@ sub check
 	my ($on, $what) = @_;
 
 	is( sql(q{
-		SELECT count(*), string_agg(s, ', ') FILTER (WHERE missed <> lost OR pending > 0
+		SELECT count(*), string_agg(s, ', ') FILTER (WHERE missed IS DISTINCT FROM lost OR pending > 0
 			OR (lost > 0) <> (h.reason IS NOT DISTINCT FROM 'lost jobs'))
 		FROM cases JOIN groups g ON g.stream = s JOIN health h ON h.stream = s}, $on),
 		'24|', $what);
