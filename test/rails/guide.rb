@@ -105,7 +105,7 @@ class JobTest < Minitest::Test
       3.times { job.enqueue }
     end
     assert_equal [1, 3, 3],
-                 %w[cached visits rails:default].map { value("SELECT stream.xlen('#{_1}')") }
+                 %w[cached clicks rails:default].map { value("SELECT stream.xlen('#{_1}')") }
   end
 
   def test_enqueuing_declares_the_queue

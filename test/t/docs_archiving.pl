@@ -97,6 +97,49 @@ sql($archive x 3);
 is(answer($open, "$wrong COMMIT"), 0, 'a snapshot from before the copy misses no entry');
 $open->quit;
 
+# --- the same job on other streams
+
+sub archive_of
+{
+	my ($name) = @_;
+
+	return (recipe('Archiving continuously', 'sql'))[0] =~ s/visit/$name/gr;
+}
+
+for my $name (qw(early late))
+{
+	my @steps = (archive_of($name), "SELECT xqueue('${name}s', 'g');");
+
+	sql(join('', $name eq 'early' ? @steps : reverse @steps) . qq{
+		SELECT xadd('${name}s', now() - n * interval '1 hour', '{"page": "/"}')
+		FROM generate_series(960, 1, -1) n;
+		SELECT count(*) FROM xconsume('${name}s', 'g', 'c', 1000)});
+	ask($node, 'CALL upkeep()');
+	is( sql(qq{CALL archive_${name}s('719.5 hours');
+			SELECT count(*), (SELECT count(*) FROM ${name}_archive) FROM all_${name}s}),
+		'960|241', "an archive that is declared $name loses nothing to a queue's retention");
+}
+
+sql(archive_of('young') . q{
+	SELECT count(xadd('youngs', fields('page', repeat('x', 1000)))) FROM generate_series(1, 2000)});
+is( sqlstate($node,
+		q{SET work_mem = 64; SET temp_file_limit = 0; CALL archive_youngs('30 days')}),
+	'', 'a call does not store the entries that are not due');
+
+# Behind an unfinished job, each deletion needs memory until the commit.
+sql(archive_of('stuck') . q{
+	SELECT xgroup_declare('stucks', 'g');
+	SELECT count(xadd('stucks', '{"a": 1}', n || '-0')) FROM generate_series(1, 250000) n;
+	SELECT xreadgroup('stucks', 'g', 'c', count => 1), xgroup_setid('stucks', 'g', '$');
+	INSERT INTO stuck_archive SELECT * FROM xrange('stucks')});
+my $step = q{CALL archive_stucks('30 days'); SELECT xlen('stucks')};
+my $left;
+
+wait_for { ($left = sql($step)) < 250000 } 'the first trim';
+cmp_ok($left, '>=', 50000, 'behind an unfinished job, a call trims a bounded number of entries');
+is(sql($step), 2, 'and the next one catches up');
+sql(q{SELECT xdrop(name) FROM unnest('{earlys,lates,youngs,stucks}'::text[]) name});
+
 # --- all at once
 
 my $scripts = PostgreSQL::Test::Utils::tempdir();
