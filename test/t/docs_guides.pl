@@ -25,12 +25,27 @@ for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/{,reference/}*.md})
 
 # Effects that the pages describe but do not show.
 $node->safe_psql('retention', q{
-	SELECT stream.xadd('orders', '{"a": 1}'), stream.xadd('orders', '{"a": 2}', delay => '1 day')});
+	SELECT stream.xadd('orders', '{"a": 1}'), stream.xadd('orders', '{"a": 2}', delay => '1 day'),
+		stream.xadd('orders-dead', '{"a": 3}')});
 $node->safe_psql('retention', (recipe('Purging a queue', 'sql'))[0]);
-is($node->safe_psql('retention', q{SELECT stream.xlen('orders'), count(*) FROM stream.delayed}),
-	'0|0', 'a purge leaves no entries');
+is($node->safe_psql('retention', q{
+		SELECT stream.xlen('orders'), stream.xlen('orders-dead'), count(*) FROM stream.delayed}),
+	'0|0|0', 'a purge leaves no entries');
 is($node->safe_psql('types', q{SELECT count(*), stream.xlen('attic') FROM sensor}),
 	'0|1', 'a stream outlives the row that names it');
+
+# A delayed entry is changed by two transactions at once.
+my ($change) = (recipe('Delayed entries', 'sql'))[0] =~ /^(BEGIN;.*)/ms;
+my $other = $node->background_psql('producing');
+$other->query_safe($change =~ s/"amount": 6/"paid": true/r =~ s/^COMMIT;//mr);
+my $changing = background($node, $change =~ s/"amount": 6/"amount": 7/r, dbname => 'producing');
+wait_for { $node->safe_psql('postgres', 'SELECT count(*) FROM pg_locks WHERE NOT granted') } 'a wait';
+$other->query_safe('COMMIT');
+$other->quit;
+is(($changing->())[1], '', 'a change of a delayed entry waits for another');
+is($node->safe_psql('producing', q{
+		SELECT fields->>'paid', fields->>'amount' FROM stream.delayed WHERE stream = 'orders'}),
+	'true|7', 'and keeps it');
 
 # The first change of each row fails once.
 $node->safe_psql('handlers', q{
