@@ -10,7 +10,7 @@ use Workers qw(install_clients owned_database start_program output await_output 
 
 # Each program, and a text that selects among its tests.
 my %parts = (calls => '', guides => '', lifecycle => '', project => '', rollbacks => 'atomic',
-	tasks => '');
+	task_schedules => '', tasks => '');
 my $node = stream_node('frameworks');
 my %nodes = (project => stream_node('project', streaming => 1));
 my $standby = standby_node($nodes{project}, 'standby');
