@@ -423,4 +423,5 @@ class Moves(unittest.TestCase):
         self.assertEqual(claimed, [b"1-0"])
 
 
-unittest.main(argv=sys.argv[:1] + sys.argv[5:])
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1] + sys.argv[5:])

@@ -1,0 +1,115 @@
+"""Unfinished copies of the script: clients that write to them, and sources that are deleted.
+
+The arguments are those of moves.py.
+"""
+import itertools
+import sys
+import time
+import unittest
+
+import psycopg
+from moves import (BACK_URL, CONNINFO, PORT_URL, REDIS_URL, SOCKET, back, finish_with, old, port,
+                   script, state)
+
+MARKER = "migration-in-progress"
+REFUSAL = "clients are using the unfinished copy"
+TARGETS = [(port, PORT_URL), (back, BACK_URL)]
+
+
+class Copies(unittest.TestCase):
+    def setUp(self) -> None:
+        self.key = self.id().rsplit(".", 1)[1]
+
+    def fill(self, key: str, *ids: int) -> None:
+        for n in ids:
+            old("XADD", key, f"{n}-1", "n", n)
+
+    def run_script(self, url: str, *arguments: str, status: int = 0) -> str:
+        run = script(REDIS_URL, url, *arguments)
+        self.assertEqual(run.returncode, status, run.stderr)
+        return run.stdout + run.stderr
+
+    def test_entries_of_a_client_stay(self) -> None:
+        """Meanwhile the source gets no entry, an earlier one, a later one, or one of that id."""
+        for (target, url), later in itertools.product(TARGETS, [[], [2], [9], [5]]):
+            key = f"{self.key}:{url}:{later}"
+            self.fill(key, 1)
+            self.run_script(url, key)
+            target("XADD", key, "5-1", "from", "a client")
+            self.fill(key, *later)
+            before = target("XRANGE", key, "-", "+")
+            self.assertIn(REFUSAL, self.run_script(url, key, "--finish", status=1))
+            self.assertEqual(target("XRANGE", key, "-", "+"), before)
+
+        self.assertIn(REFUSAL, self.run_script(url, key, status=1))
+        target("DEL", key)
+        self.assertIn("moved", self.run_script(url, key, "--finish"))
+
+    def test_entry_of_a_client_stays_whenever_it_is_added(self) -> None:
+        """It arrives before each request of --finish in turn, which has deletions to copy."""
+        for step in itertools.count():
+            key = f"{self.key}:{step}"
+            self.fill(key, 1, 2, 3, 4)
+            back("XGROUP", "CREATE", key, MARKER, "3-1", "MKSTREAM")
+            for n in 1, 2, 3:
+                back("XADD", key, f"{n}-1", "n", n)
+            old("XDEL", key, "1-1", "3-1")
+            try:
+                if not finish_with(REDIS_URL, BACK_URL, key, step,
+                                   lambda: back("XADD", key, "9-1", "from", "a client")):
+                    break
+            except Exception as error:
+                self.assertRegex(str(error), f"{REFUSAL}|smaller than")
+            self.assertEqual(len(back("XRANGE", key, "9-1", "9-1")), 1, f"at request {step}")
+        self.assertGreater(step, 30)
+
+    def test_entries_of_the_source_beyond_the_marker_are_accepted(self) -> None:
+        """A producer writes to both servers, two runs overlap, or 0.13.0 has begun the copy."""
+        for (target, url), marker in itertools.product(TARGETS, ["2-1", "1-1", "0-0"]):
+            key = f"{self.key}:{url}:{marker}"
+            self.fill(key, 1, 2)
+            self.run_script(url, key)
+            self.fill(key, 3)
+            target("XADD", key, "3-1", "n", 3)
+            target("XGROUP", "SETID", key, MARKER, marker)
+            self.assertIn("moved", self.run_script(url, key, "--finish"))
+            self.assertEqual(state(target, key), state(old, key))
+
+    def test_unfinished_copy_is_healthy(self) -> None:
+        self.fill(self.key, int(time.time() - 3600) * 1000)
+        self.run_script(PORT_URL, self.key)
+        with psycopg.connect(CONNINFO) as connection:
+            health = "SELECT grp, status FROM stream.health WHERE stream::text = %s"
+            self.assertEqual(connection.execute(health, [self.key]).fetchall(), [(MARKER, "ok")])
+
+    def test_copies_of_deleted_streams_are_named(self) -> None:
+        def named(*arguments: str, status: int = 0) -> list[str]:
+            report = self.run_script(url, "--match", f"{self.key}:*", *arguments, status=status)
+            return [line.split("'")[1] for line in report.splitlines() if "no such stream" in line]
+
+        keys = [f"{self.key}:{n}" for n in range(3)]
+        for target, url in TARGETS:
+            for key in keys:
+                self.fill(key, 1)
+            target("XADD", f"{self.key}:no copy", "*", "n", 1)
+            self.assertEqual(named(), [])
+            old("DEL", *keys[:2])
+            self.assertEqual(named("--finish"), keys[:2])
+            old("DEL", keys[2])
+            self.assertEqual(named("--finish", status=1), keys[:2])
+            self.assertEqual(target("EXISTS", *keys), 3)
+
+    def test_target_may_refuse_the_search_for_them(self) -> None:
+        """Its user may not SCAN, or may not look at another key that matches."""
+        for user, rules in ("blind", ["-scan", "~*"]), ("narrow", [f"~{self.key}:narrow"]):
+            key = f"{self.key}:{user}"
+            back("ACL", "SETUSER", user, "on", ">secret", "+@all", *rules)
+            back("XADD", f"{key} foreign", "*", "n", 1)
+            self.fill(key, 1)
+            report = self.run_script(f"unix://{user}:secret@{SOCKET}?db=1",
+                                     "--match", f"{key}*", "--finish")
+            self.assertIn("moved", report)
+            self.assertNotIn("warning", report)
+
+
+unittest.main(argv=sys.argv[:1] + sys.argv[5:])
