@@ -1,9 +1,9 @@
 /*
  * fuzz_scan_key.c
- *	  The walk of a scan key stays within a node of which only the frame is valid.
+ *	  A scan key reads and prunes only within a node, even if just its frame is valid.
  *
- * The input chooses a key and a sound node, whose answer is known.  Its rest cuts the node short
- * and changes its bytes.  The whole input is also tried as a node's contents.
+ * The input chooses a key and a sound node, whose matching entries are known.  Its rest cuts the
+ * node short and changes its bytes.  The whole input is also tried as a node's contents.
  */
 #include "scan_key_model.h"
 
@@ -22,9 +22,9 @@ input_below(uint64_t n)
 	return value % n;
 }
 
-/* The copy has the exact size, so that the sanitizer sees any read beyond it. */
-static bool
-rejects_contents(const FieldScanKey *key, const uint8_t *contents, size_t size)
+/* The copy has the exact size, so that the sanitizer sees any access beyond it. */
+static void
+try_contents(const FieldScanKey *key, const uint8_t *contents, size_t size)
 {
 	uint8_t    *node = malloc(size + LP_EMPTY_SIZE);
 	bool		rejects;
@@ -33,8 +33,15 @@ rejects_contents(const FieldScanKey *key, const uint8_t *contents, size_t size)
 	memcpy(lp_first(node), contents, size);
 	lp_first(node)[size] = LP_EOF;
 	rejects = scan_key_rejects(key, node);
+	if (scan_key_prune(key, node) != rejects || node_bytes(node) > size + LP_EMPTY_SIZE ||
+		!lp_check_frame(node, node_bytes(node)))
+		abort();
+
+	/* A scan passes the pruned node to its next key.  What has stayed must stay again. */
+	size = node_bytes(node);
+	if (scan_key_prune(key, node) != rejects || node_bytes(node) != size)
+		abort();
 	free(node);
-	return rejects;
 }
 
 int
@@ -43,18 +50,16 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint8_t		node[MODEL_NODE_MAX];
 	const KeyCase *c;
 	FieldScanKey *key;
-	bool		has_match;
 	size_t		bytes;
 
 	input = data;
 	input_end = data + size;
 	c = &key_cases[input_below(KEY_CASES)];
 	key = model_key(c);
-	has_match = model_node(node, c, input_below);
-	bytes = node_bytes(node) - LP_EMPTY_SIZE;
-	if (rejects_contents(key, lp_first(node), bytes) == has_match)
+	if (!model_agrees(key, node, model_node(node, c, input_below)))
 		abort();
 
+	bytes = node_bytes(node) - LP_EMPTY_SIZE;
 	bytes -= input_below(bytes);
 	while (input < input_end)
 	{
@@ -62,8 +67,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 		lp_first(node)[at] = (uint8_t) input_below(256);
 	}
-	(void) rejects_contents(key, lp_first(node), bytes);
-	(void) rejects_contents(key, data, size);
+	try_contents(key, lp_first(node), bytes);
+	try_contents(key, data, size);
 	free(key);
 	return 0;
 }

@@ -1,5 +1,5 @@
 # fields @> pattern finds the same random records as a jsonb table, however they were appended.
-# A scan that skips nodes finds the same entries as a table, however their values are spelled.
+# A scan that skips entries finds the same entries as a table, however their values are spelled.
 use strict;
 use warnings FATAL => 'all';
 
@@ -136,6 +136,12 @@ i = 0::smallint
 i IN (-42, 2147483647, NULL)
 i = (SELECT 42)
 i = 42 AND t = '42'
+i < 43
+42 >= i
+i BETWEEN 0 AND 42 AND t = '42'
+d <= 12.5
+d > 1e6
+(fields->>'d')::float8 BETWEEN 0.5 AND 42
 d = 42.00
 d = ANY ('{{0}, {100}}')
 u = UUID
@@ -172,6 +178,10 @@ SQL
 # These look similar, but a key would hide rows or raise an error.
 my @OTHERS = split /\n/, <<'SQL';
 rounded = 100
+rounded BETWEEN 99 AND 101
+i <= d
+i NOT BETWEEN 0 AND 2000
+i < ANY ('{0, 43}')
 d IN (42, 12.5)
 d = 'NaN'
 v = 'ad '
@@ -221,7 +231,8 @@ for my $source ('odd', q{xrange('odd')})
 {
 	my $i = q{(fields->>'i')::int};
 	my $each = "SELECT (SELECT count(*) FROM SOURCE WHERE $i = x),
-		(SELECT count(*) FROM SOURCE WHERE $i IN (x, 0))
+		(SELECT count(*) FROM SOURCE WHERE $i IN (x, 0)),
+		(SELECT count(*) FROM SOURCE WHERE $i BETWEEN x AND 1100)
 		FROM unnest('{42, 1007, NULL, 1}'::int[]) x";
 	my $plan = "SET plan_cache_mode = force_generic_plan;
 		PREPARE q AS SELECT count(*) FROM SOURCE WHERE $i = \$1; EXECUTE q(42); EXECUTE q(1007)";
@@ -254,6 +265,65 @@ ask($node, 'GRANT EXECUTE ON PROCEDURE erase, compact TO app');
 sql(q{SET client_min_messages = warning; CALL erase('odd', '{j,a}', 'ada')});
 is(sql(qq{SELECT ids('odd') = ids(\$\$odd_copy WHERE NOT $ada\$\$)}), 't',
 	'erase deletes every spelling');
+
+# --- ranges, and single entries ---
+
+# Each way to read a number meets each bound with each operator.  The scan's kind and direction and
+# the operands' order vary at random.  Typed columns, which xrange lacks, have an underscore.
+my $numbers = slurp_file("$ENV{STREAM_TREE}/test/data/numbers.sql");
+
+sql("SELECT setseed(1.0 / (1 + $seed)); $numbers" . <<'SQL');
+CREATE TABLE comparison AS
+SELECT operand, bounds, CASE WHEN random() < 0.5 THEN format('%s %s %s', operand, op, bound)
+	ELSE format('%s %s %s', bound, op, operand) END AS c
+FROM (SELECT operand, array_agg(bound) AS bounds FROM bound GROUP BY 1) b, unnest(bounds) bound,
+	unnest('{<, <=, >, >=}'::text[]) op;
+CREATE TABLE range_search AS
+SELECT CASE WHEN c !~ '_' AND random() < 0.7 THEN $$xrange('numbers')$$ ELSE 'numbers' END source,
+	format(' WHERE %s ORDER BY id %s', c, one_of('["ASC", "DESC"]')->>0) AS rest
+FROM (SELECT c FROM comparison
+	UNION ALL SELECT format('%s BETWEEN %s AND %s', operand, one_of(to_jsonb(bounds))->>0,
+		one_of(to_jsonb(bounds))->>0) FROM comparison WHERE random() < 0.1
+	UNION ALL SELECT string_agg(c, ' AND ')
+	FROM (SELECT c, row_number() OVER (ORDER BY random()) AS n FROM comparison) shuffled
+	WHERE n < 200 GROUP BY n / 2) searches;
+SQL
+
+my @PRUNING = split /\n/, <<'SQL';
+i_int > 0
+i_int = 42
+i_int BETWEEN 1 AND 50 AND p_cents < 42
+(SELECT 42.0) <= p_cents
+(fields->>'p')::float8 < 0
+(fields->>'p')::numeric >= 42
+fields @> '{"i": 42}'
+SQL
+
+sub compare_ranges
+{
+	my ($what, $share) = @_;
+
+	is(sql(qq{SELECT source, rest FROM range_search WHERE abs(hashtext(rest) % 100) < $share
+		AND ids(source || rest) <> ids('numbers_copy' || rest) LIMIT 5}),
+		'', "$what: each range finds the rows of a table");
+	return is(sql(qq{SELECT c FROM @{[listed(@PRUNING)]}, format(' WHERE %s', c) rest
+		WHERE filtered('numbers' || rest) > 0.6 * filtered('numbers_copy' || rest)
+			OR ids('numbers' || rest) <> ids('numbers_copy' || rest)}),
+		'', "$what: keys reject single entries");
+}
+
+compare_ranges('in memory', 100);
+evict($node);
+compare_ranges('evicted', 10);
+
+# One entry has b=x, which is no number.  It lacks the other fields, but its node has them.
+for my $source ('numbers', q{xrange('numbers')})
+{
+	my ($i, $bad) = map { "(fields->>'$_')::int" } qw(i b);
+
+	is(sqlstate($node, "SET ROLE app; SELECT FROM $source WHERE $_"), '22P02', "$source: $_ fails")
+	  for "$bad < 0", "$bad <> 0 AND $i < -5000", "$bad <> 0 AND $i = 42";
+}
 
 $dbname = 'latin';
 ask($node, q{CREATE DATABASE latin OWNER app TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'});

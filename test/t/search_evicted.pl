@@ -34,6 +34,7 @@ SQL
 my $RARE = q{(fields->>'i')::int = 0};
 my $DIFFERENCES = qq{
 	SELECT rest FROM unnest(ARRAY[\$\$$RARE\$\$, \$\$fields->>'t' = 't0'\$\$,
+			\$\$(fields->>'i')::numeric < 0.5\$\$,
 			\$\$fields @> '{"i": 0}' AND id BETWEEN '1003-0' AND '9003-0'\$\$]) c,
 		unnest('{ASC, DESC}'::text[]) way, format(' WHERE %s ORDER BY id %s', c, way) rest
 	WHERE ids(\$\$xrange('s')\$\$ || rest) <> ids('kept' || rest)};

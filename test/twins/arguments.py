@@ -13,13 +13,15 @@ T = TypeVar('T')
 # For each field: a common value, and the spellings of a rare one that SEARCHES in calls.py ask for.
 UUID = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'
 SPELLINGS = {'d': ('7', ['42', '042', '+42', '4.2e1']),
+             'x': ('0.5', ['41.5', 'NaN', 'Infinity', '-Infinity', '415e-1']),
+             'p': ('7.25', ['42.00', '41.996', '42.004', '4.2e1', 'NaN']),
              'u': (UUID.replace('a', 'b'), [UUID, UUID.upper(), f'{{{UUID}}}']),
              'j': ('["b"]', ['["a"]', r'["\u0061"]'])}
 
 
 def spelled_fields(n: str) -> str:
     """Arguments of fields() that give every seventh entry the rare values."""
-    arguments = ''
+    arguments = ", 'p', 42"     # the later field of this name counts
     for name, (common, rare) in SPELLINGS.items():
         cases = ' '.join(f"WHEN {7 * i} THEN '{value}'" for i, value in enumerate(rare))
         arguments += f", '{name}', CASE {n} % {7 * len(rare)} {cases} ELSE '{common}' END"

@@ -366,7 +366,9 @@ def copy(a: Arguments) -> str:
 # --- looking ---
 
 SEARCHES = ["(fields->>'d')::numeric = 42", """fields @> '{"d": 42}'""", "fields#>>'{j,0}' = 'a'",
-            f"(fields->>'u')::uuid = '{UUID}'", "fields->>'d' IN ('042', '42')"]
+            f"(fields->>'u')::uuid = '{UUID}'", "fields->>'d' IN ('042', '42')",
+            "(fields->>'x')::numeric > 41", "(fields->>'x')::float8 < 0.5",
+            "(fields->>'d')::numeric BETWEEN 41.5 AND 42", "(fields->>'p')::numeric(10,2) >= 42"]
 
 
 def search(a: Arguments) -> str:
@@ -394,7 +396,8 @@ def xcount(a: Arguments) -> str:
 
 @call('look', 2)
 def table(a: Arguments) -> str:
-    where = a.pick('true', f'id >= {a.id()}', f'id < {a.id()}', "k = '1'", search(a))
+    column = ("k = '1'", 'p >= 42', f'p <= 42 AND n > {a.serial // 2}')[a.serial % 3]
+    where = a.pick('true', f'id >= {a.id()}', f'id < {a.id()}', column, search(a))
     return a.pick(f'SELECT count(*) FROM @ WHERE {where}',
                   f'SELECT min(id), max(id), sum(n) FROM @ WHERE {where}',
                   f'SELECT id, n FROM @ WHERE {where} ORDER BY id DESC LIMIT {a.count()}')

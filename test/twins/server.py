@@ -55,7 +55,8 @@ GRANT INSERT ON streams TO PUBLIC;
 GRANT EXECUTE ON ROUTINE keep_limits, erase, compact TO PUBLIC;
 """ + ''.join(f"""
 CREATE ROLE s{i};
-CREATE FOREIGN TABLE s{i} (id streamid, n int, k text, fields streamfields) SERVER stream;
+CREATE FOREIGN TABLE s{i} (id streamid, n int, k text, p numeric(10,2), fields streamfields)
+    SERVER stream;
 """ for i in range(BATCH)) + 'GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC'
 
 

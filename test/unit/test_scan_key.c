@@ -1,6 +1,6 @@
 /*
  * test_scan_key.c
- *	  A scan key rejects exactly the nodes without a match, and is refused where it cannot know.
+ *	  A scan key rejects exactly the entries without a match, and is refused where it cannot know.
  */
 #include "scan_key_model.h"
 #include "unit.h"
@@ -16,10 +16,80 @@ is_usable(ScanKeyKind kind, const char *name, const char *value, size_t times)
 	return usable;
 }
 
+/* Appends an entry that has the field "f" this many times, with the given value last. */
+static void
+add_entry(uint8_t *node, uint64_t index, int nfields, const char *value)
+{
+	uint8_t		fields[2048];
+
+	lp_init(fields);
+	for (int i = 1; i <= nfields; i++)
+	{
+		lp_append(fields, "f", 1);
+		lp_append(fields, i < nfields ? "0" : value, i < nfields ? 1 : strlen(value));
+	}
+	if (index == 0)
+		node_create(node, fields);
+	else
+		node_append(node, MODEL_MASTER, (StreamId) {MODEL_MASTER.ms, MODEL_MASTER.seq + index},
+					fields);
+}
+
+static void
+test_layouts(FieldScanKey *key)
+{
+	uint8_t		node[MODEL_NODE_MAX];
+
+	CHECK(scan_key_init_range(key, (JsonSpan) {"f", 1}, (NumberRange) {5, 7, 0}));
+
+	/* Of repeated names, the last counts, both among the master's and among an entry's own. */
+	add_entry(node, 0, 2, "8");
+	add_entry(node, 1, 2, "6");
+	add_entry(node, 2, 3, "8");
+	add_entry(node, 3, 3, "6");
+	CHECK(model_agrees(key, node, 0x0A));
+
+	/* The walk gives up at an entry with too many fields, and keeps it and all later ones. */
+	add_entry(node, 4, 1, "8");
+	add_entry(node, 5, 128, "8");
+	add_entry(node, 6, 1, "8");
+	CHECK(model_agrees(key, node, 0x6A));
+	add_entry(node, 0, 128, "8");
+	add_entry(node, 1, 1, "8");
+	CHECK(model_agrees(key, node, 0x03));
+}
+
+static void
+test_intersection(FieldScanKey *key)
+{
+	static const char *const values[] = {"4", "5", "7", "8", "8.5", "8.55"};
+	JsonSpan	name = {"f", 1};
+	NumberRange none = {1, 0, 0};
+	uint8_t		node[MODEL_NODE_MAX];
+
+	for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+		add_entry(node, i, 1, values[i]);
+	CHECK(scan_key_init_range(key, name, (NumberRange) {5, INFINITY, 9}));
+	CHECK(model_agrees(key, node, 0x3E));
+	CHECK(scan_key_intersect(key, name, (NumberRange) {-INFINITY, 7, 1}));
+	CHECK(scan_key_intersect(key, name, (NumberRange) {NAN, NAN, 9}));
+	CHECK(!scan_key_intersect(key, (JsonSpan) {"g", 1}, none));
+	CHECK(!scan_key_intersect(key, (JsonSpan) {"ff", 2}, none));
+	CHECK(model_agrees(key, node, 0x26));
+	CHECK(scan_key_init(key, SCAN_KEY_INTEGER, name, &(JsonSpan) {"5", 1}, 1));
+	CHECK(!scan_key_intersect(key, name, none));
+	CHECK(!scan_key_init_range(key, (JsonSpan) {"$json", 5}, none));
+}
+
 int
 main(void)
 {
+	FieldScanKey *range = malloc(scan_key_size(1));
+
 	unit_begin("scan_key");
+	test_layouts(range);
+	test_intersection(range);
+	free(range);
 	for (const KeyCase *c = key_cases; c < key_cases + KEY_CASES; c++)
 	{
 		FieldScanKey *key = model_key(c);
@@ -27,9 +97,9 @@ main(void)
 		for (int i = unit_scale(2000); i > 0; i--)
 		{
 			uint8_t		node[MODEL_NODE_MAX];
-			bool		has_match = model_node(node, c, unit_below);
+			unsigned	matching = model_node(node, c, unit_below);
 
-			CHECK_EQ(scan_key_rejects(key, node), !has_match);
+			CHECK(model_agrees(key, node, matching));
 		}
 		free(key);
 	}
