@@ -58,8 +58,7 @@ ALIASES = {"million": ["add_jsonb1000"], "range": ["xrange"], "groups": ["batche
 # Rows that miss their target for reasons that are understood, and their ratios.  In the dashboards,
 # most of the cost is PostgreSQL's own.  Such a row fails only if it gets worse.
 ACCEPTED = {"dash_trunc_x_typed": 1.03, "dash_p95_x_typed": 1.14, "dash_p95_f_typed": 0.92,
-            "dash_gapless_x_typed": 1.53, "dash_group_x_typed": 2.14, "dash_filter_x_typed": 2.40,
-            "dash_filter_x_jsonb": 0.87, "dash_latest_x_jsonb": 0.92,
+            "dash_gapless_x_typed": 1.53, "dash_group_x_typed": 2.14, "dash_latest_x_jsonb": 0.92,
             "typed100_evicted_json": 0.702, "take100_delete": 0.463, "large_cpu_ms": 12.25,
             "take10": 0.64, "take100": 0.46, "consume1": 0.73, "consume10": 0.41, "order_few": 1.13,
             "library_add_json": 0.82, "typed10_json": 0.67, "typed100_json": 0.53,

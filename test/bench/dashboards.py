@@ -4,11 +4,13 @@ import os
 import re
 from dataclasses import dataclass
 from functools import cache
-from typing import Any, Iterator
+from statistics import median
+from typing import Any, Callable, Iterator
 
 from costs import Budget, Cost
-from meters import checked, count_prepared, counting_session
-from servers import connect, postgres
+from meters import NO_BACKGROUND_WORK, checked, count_prepared, counting_session, start_counting
+from port import cpu_ms
+from servers import Session, connect, postgres
 
 ENTRIES = 5000
 HISTORY = int(os.environ.get("HISTORY", 20_000_000))
@@ -69,7 +71,7 @@ QUERIES: dict[str, tuple[Targets, str]] = {
         FROM generate_series({START} + '60 min', {START} + '79 min', '1 min') t
         LEFT JOIN {{source}} ON {{at}} >= t AND {{at}} < t + '1 min' GROUP BY 1 ORDER BY 1"""),
     "group": (FIELDS, "SELECT {status}, sum({amount}), avg({quantity}) FROM {source} GROUP BY 1"),
-    "filter": (FIELDS, "SELECT count(*), true FROM {source} WHERE {amount} > 450"),
+    "filter": ((0.8, 0.85), "SELECT count(*), true FROM {source} WHERE {amount} > 450"),
     "latest": (FIELDS, """SELECT DISTINCT ON (1) {customer}, {status} FROM {source}
         ORDER BY 1, {at} DESC"""),
     "join": (FIELDS, """SELECT region, sum({amount})
@@ -78,7 +80,7 @@ QUERIES: dict[str, tuple[Targets, str]] = {
     "nested": (NONE, "SELECT {country}, count(*) FROM {source} GROUP BY 1"),
     "arrow": (NONE, "SELECT {shipping}->>'country', count(*) FROM {source} GROUP BY 1"),
     "ends": (NONE, "SELECT count(*), min({at}), max({at}) FROM {source}")}
-FOREIGN_TARGETS = {"dash_nested_f": 1.5, "dash_ends_f": 0.05}
+FOREIGN_TARGETS = {"dash_filter_f": 0.65, "dash_nested_f": 1.5, "dash_ends_f": 0.05}
 TEXTS = {query: text for query, (_, text) in QUERIES.items()} | {
     kind: f"SELECT count({column}) FROM {{source}}" for kind, (column, _) in TYPES.items()}
 
@@ -125,6 +127,116 @@ class Panel:
         return cost - instructions(self.query, self.minus) if self.minus else cost
 
 
+# Evicted web requests of nine fields, far more than a session caches.
+COUNTED_REQUESTS, TIMED_REQUESTS, ROUNDS = 300_000, 1_000_000, 3
+REQUEST = """at timestamptz, method text, path text, status int, duration numeric, bytes int,
+    user_id int, ip text, country text, agent text"""
+ADD_REQUESTS = f"""WITH added AS (INSERT INTO typed
+    SELECT {START} + n * interval '10 ms', ('{{GET,GET,GET,POST,PUT}}'::text[])[1 + a % 5],
+        '/api/' || ('{{orders,users,items,search}}'::text[])[1 + a / 5 % 4] || '/' || a / 20 % 5000,
+        CASE b % 20 WHEN 0 THEN 500 WHEN 1 THEN 404 ELSE 200 END, round(b / 20 % 10000 / 10.0, 1),
+        c % 50000, d % 10000, format('10.0.%s.%s', d % 10000 / 250, d % 250), 'C' || d % 20,
+        ('{{Chrome,Firefox,Safari,curl}}'::text[])[1 + c / 50000 % 4]
+    FROM generate_series(FIRST, FIRST + 49999) n, abs(hashint4(4 * n)) a,
+        abs(hashint4(4 * n + 1)) b, abs(hashint4(4 * n + 2)) c, abs(hashint4(4 * n + 3)) d
+    ORDER BY n RETURNING *) INSERT INTO requests TABLE added"""
+
+# The query on the table, that on the stream if it differs by more than the source, and the target.
+COUNT = "SELECT count(*) FROM typed WHERE "
+COUNT_XRANGE = "SELECT count(*) FROM xrange('requests') WHERE "
+WEB = {"range_f": (COUNT + "duration BETWEEN 900 AND 950", "", 1.1),        # 5 % of the entries
+       "range_x": (COUNT + "duration BETWEEN 900 AND 950",
+                   COUNT_XRANGE + "(fields->>'duration')::numeric BETWEEN 900 AND 950", 1.2),
+       "two": (COUNT + "status >= 400 AND duration > 700", "", 1.3),        # 3 %
+       "match": (COUNT + "status = 500", COUNT_XRANGE + """fields @> '{"status": 500}'""", 1.8),
+       "sums": ("SELECT country, sum(bytes), sum(duration) FROM typed GROUP BY 1", "", 1.55)}
+
+
+def web_queries(name: str) -> dict[str, str]:
+    typed, ours, _ = WEB[name]
+    return {name: ours or typed.replace("typed", "requests"), f"{name}.table": typed}
+
+
+@cache
+def load_requests(entries: int) -> None:
+    """Replaces the database's contents, so all rows of one size must be measured in turn."""
+    postgres.use(*NO_BACKGROUND_WORK)
+    with connect() as db:
+        db.reset()
+        db.run(f"CREATE TABLE typed({REQUEST})",
+               f"CREATE FOREIGN TABLE requests({REQUEST}) SERVER stream",
+               *(ADD_REQUESTS.replace("FIRST", str(first)) for first in range(0, entries, 50_000)),
+               "VACUUM ANALYZE typed", "ANALYZE requests(status, duration, country)", "CALL fold()")
+
+
+def scan_twice(db: Session, name: str, measure: Callable[[str], float]) -> dict[str, float]:
+    """The costs of both sides' first and second scans.  `measure` runs the statement "query"."""
+    figures = {}
+    for side, query in web_queries(name).items():
+        db.run(f"EXPLAIN {query}")      # fills the catalog caches
+        for label in f"{side}.first", side:
+            checked(db.pgconn.prepare(b"query", query.encode()))
+            figures[label] = measure(label)
+    return figures
+
+
+@cache
+def web_instructions(name: str) -> dict[str, float]:
+    """Per entry.  A restart evicts the stream, and forgets which rows were validated."""
+    load_requests(COUNTED_REQUESTS)
+    postgres.stop()
+    with start_counting() as db:
+        figures = scan_twice(db, name, lambda label: count_prepared(db, f"dash_web_{label}")
+                             / COUNTED_REQUESTS)
+        ours, theirs = (sorted(db.execute(query)) for query in web_queries(name).values())
+        db.run("DROP FUNCTION counter_start, counter_stop")
+    if ours != theirs:
+        raise SystemExit(f"dash_web_{name}: the stream gives another result than the table")
+    return figures
+
+
+def scan_times(name: str) -> dict[str, float]:
+    def nanoseconds(label: str) -> float:
+        start = cpu_ms(db.info.backend_pid)
+        db.run("EXECUTE query", "DEALLOCATE query")
+        return (cpu_ms(db.info.backend_pid) - start) * 1e6 / TIMED_REQUESTS
+
+    postgres.stop()
+    # The server would not keep a table that takes over a quarter of its buffers.
+    postgres.use(*NO_BACKGROUND_WORK, "shared_buffers=1GB")
+    with connect() as db:
+        return scan_twice(db, name, nanoseconds)
+
+
+@cache
+def web_times(name: str) -> dict[str, float]:
+    """Nanoseconds of the backend's CPU time per entry."""
+    load_requests(TIMED_REQUESTS)
+    rounds = [scan_times(name) for _ in range(ROUNDS)]
+    return {label: median(figures[label] for figures in rounds) for label in rounds[0]}
+
+
+@dataclass(frozen=True)
+class WebPanel:
+    figures: Callable[[str], dict[str, float]]
+    query: str
+    suffix: str
+
+    def measure(self, label: str) -> float:
+        return self.figures(self.query)[self.query + self.suffix]
+
+
+def web_panels() -> Iterator[Cost]:
+    """A name ends in "first" for the first scan after a restart."""
+    for prefix, figures in ("dash_web", web_instructions), ("dash_cpu", web_times):
+        for name, (_, _, target) in WEB.items():
+            for scan in "", ".first":
+                yield Cost(f"{prefix}_{name}{scan}".replace(".", "_"),
+                           WebPanel(figures, name, scan),
+                           "typed", WebPanel(figures, name, f".table{scan}"),
+                           target if prefix == "dash_web" and not scan else None)
+
+
 def dashboards() -> Iterator[Cost]:
     """A name ends in x for xrange or f for the foreign table, and then in what is compared."""
     for query, ((typed, jsonb), _) in QUERIES.items():
@@ -138,6 +250,7 @@ def dashboards() -> Iterator[Cost]:
     for kind, (_, target) in TYPES.items():
         yield Cost(f"dash_type_{kind}", Panel(kind, "invoices"),
                    "typed", Panel(kind, "typed_invoices"), target)
+    yield from web_panels()     # last, since they end the session of the others
 
 
 def entries_read(plan: dict[str, Any]) -> float:
