@@ -12,7 +12,8 @@ use warnings FATAL => 'all';
 
 use Exporter 'import';
 
-our @EXPORT = qw(buckets enclosed_queries guarded_queries partition_queries queries);
+our @EXPORT = qw(buckets correlated_queries enclosed_queries guarded_queries partition_queries
+  queries);
 
 my $sum = q{sum((fields->>'n')::numeric)};
 
@@ -216,6 +217,39 @@ sub guarded_queries
 		("SELECT id FROM @ WHERE ($_) OR TIME >= \$2 <ORDER>",
 			"SELECT id FROM @ WHERE (TIME <= \$1 AND $other) OR (TIME >= \$1 AND $_) <ORDER>")
 	} @guarded_arms;
+}
+
+# The source of these reads other entries for each row of "d o".
+my $correlated = <<"END";
+SELECT k, (SELECT count(*) FROM @) FROM d o ORDER BY 1;
+SELECT k, (SELECT md5(string_agg(fields::text, '' ORDER BY id)) FROM @ WHERE PERIOD)
+	FROM d o ORDER BY 1;
+SELECT k, count(id), $sum FROM d o LEFT JOIN LATERAL @ ON true GROUP BY 1 ORDER BY 1;
+SELECT k, (SELECT count(id) FROM generate_series(START, START + 12 * STEP, STEP) t
+	JOIN @ ON TIME >= t AND fields->>'n' LIKE '%1') FROM d o ORDER BY 1;
+END
+
+# Each holds for some of those rows.
+my @outer_conditions = split /\n/, <<'END';
+o.k = 'b'
+(SELECT o.k) = 'b'
+o.k IN (SELECT k FROM d WHERE k < 'b')
+'a' IN (SELECT k FROM d WHERE k = o.k)
+'b' NOT IN (SELECT o.k FROM d)
+'b' < ANY (SELECT k FROM d WHERE k <= o.k)
+'b' > ALL (SELECT k FROM d WHERE k <= o.k)
+EXISTS (SELECT FROM d WHERE k > o.k)
+'z' IN (SELECT k FROM d WHERE k IN (SELECT k FROM d WHERE k > o.k))
+END
+
+# Pairs of a query, and the condition that is to choose an argument of its source.
+sub correlated_queries
+{
+	return map {
+		my $query = $_;
+
+		map { [ $query, $_ ] } @outer_conditions
+	} split /;\n/, $correlated;
 }
 
 # These need a source with the columns tableoid and part.  Parts 1 and 2 are streams and 3 is a

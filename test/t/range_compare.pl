@@ -132,6 +132,21 @@ sub time_of
 	return strftime("timestamptz '%F %T", gmtime($ms / 1000)) . sprintf(".%03dZ'", $ms % 1000);
 }
 
+# A call with an argument that depends on the condition, and its equivalent on the table.
+sub correlated_source
+{
+	my ($name, $condition) = @_;
+	my $plain = "SELECT * FROM plain_$name";
+	my ($key, $time, $count) =
+	  map { "CASE WHEN $condition THEN $_ END" } "'$name' ELSE 'none'", '$1 ELSE $2', '7 ELSE 300';
+
+	return pick(
+		[ "xrange($key)", "($plain WHERE $condition)" ],
+		[ "xrange('$name', $time)", "($plain WHERE id::timestamptz >= $time)" ],
+		[ "xrevrange('$name', $time)", "($plain WHERE id::timestamptz <= $time)" ],
+		[ "xrange('$name', count => $count)", "($plain ORDER BY id LIMIT $count)" ]);
+}
+
 # Prepares a query for the stream and for the table.  $1 and $2 are times, and $3 is an id.
 sub make_case
 {
@@ -149,6 +164,7 @@ sub make_case
 	my ($source, $copy) = @{ $sources[ $fixed{source} // pick(0, 0, 0, 2, 0 .. $#sources) ] };
 
 	($source, $copy) = ($fixed{parent}, "plain_$fixed{parent}") if $fixed{parent};
+	($source, $copy) = @{ correlated_source($name, $fixed{condition}) } if $fixed{condition};
 	my $order = $source =~ /^xrev/ ? 'ORDER BY x.id DESC' : 'ORDER BY x.id';
 	my %common = (
 		PLAIN => $plain,
@@ -244,6 +260,15 @@ sub compare_windows
 	return;
 }
 
+sub compare_correlated
+{
+	my ($what, $setup) = @_;
+
+	return compare($node, "correlated arguments $what", $setup,
+		map { make_case($_->[0], condition => $_->[1]) }
+		map { correlated_queries() } 1 .. $ENV{ROUNDS} // 1);
+}
+
 sub compare_partitions
 {
 	my ($what, $setup) = @_;
@@ -267,6 +292,7 @@ my $all_buckets = 'SELECT ' . join(', ', grep { !/'(0|1 month 1) s'/ } buckets()
 compare($node, 'in memory', '', sample(1, source => 0), sample(1));
 compare_windows($node, 'in memory', '');
 compare_partitions('in memory', '');
+compare_correlated('in memory', '');
 compare($node, 'enclosing ranges', '',
 	map { make_case($_) } map { enclosed_queries() } 1 .. 40 * ($ENV{ROUNDS} // 1));
 compare($node, 'guarded bounds', '',
@@ -287,6 +313,7 @@ ask($node, delete_some() . $evict . delete_some());
 compare($node, 'evicted, with deletions', '', sample(0.7));
 compare_windows($node, 'over evicted entries', '');
 compare_partitions('evicted, in parallel', $parallel);
+compare_correlated('over evicted entries, in parallel', $parallel);
 compare($node, 'evicted, in parallel', $parallel, sample(0.4),
 	map { make_case($sum, stream => 'burst', source => $_ % 5) } 1 .. 15);
 
