@@ -19,8 +19,8 @@ sub join_on
 	return "SELECT t, $digest FROM $starts LEFT JOIN @ ON $_[0] GROUP BY 1 ORDER BY 1";
 }
 
-# The join runs once for each row of d, which the condition may name.  Beside a subquery, only
-# aggregates that ignore the order let a join drive the scan.
+# The join runs once for each row of d, which the condition may name.  With a subquery in the
+# filter, only aggregates that ignore the order let the join read windows.
 sub rescanned
 {
 	return "SELECT k, (SELECT md5(string_agg(s::text, '')) FROM ("
