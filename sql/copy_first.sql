@@ -38,12 +38,17 @@ SELECT try(:'save' || removal), removal FROM unnest(ARRAY[
 	$$SELECT xackdel('cf', 'g', ARRAY(SELECT id FROM xreadgroup('cf', 'g', 'c', count => 600)))$$,
 	$$SELECT xdrop('cf')$$]) removal;
 
--- And however the INSERT reads them.
+-- And however the INSERT reads them.  A user's functions are PARALLEL UNSAFE by default.
+CREATE FUNCTION halve(n text, OUT half int, OUT rest int) LANGUAGE sql IMMUTABLE
+	AS 'SELECT n::int / 2, n::int % 2';
+CREATE FUNCTION repeated(n text) RETURNS SETOF text LANGUAGE plpgsql AS 'BEGIN RETURN NEXT n; END';
 SELECT try('WITH ' || copy || ' SELECT ' || :'trim'), copy FROM unnest(ARRAY[
 	$$a AS (INSERT INTO archive SELECT * FROM xrange('cf', count => 600))$$,
 	$$a AS (INSERT INTO archive SELECT * FROM xrevrange('cf', '600') ORDER BY fields->>'n')$$,
 	$$a AS (INSERT INTO archive SELECT id FROM xrange('cf', '-', '600') WITH ORDINALITY)$$,
 	$$a AS (INSERT INTO archive SELECT unnest(ARRAY(SELECT id FROM old)))$$,
+	$$a AS (INSERT INTO archive SELECT id FROM old, halve(fields->>'n'))$$,
+	$$a AS (INSERT INTO archive SELECT id FROM old, repeated(fields->>'n'))$$,
 	$$o AS MATERIALIZED (TABLE old), a AS (INSERT INTO archive TABLE o)$$,
 	$$a AS (INSERT INTO archive TABLE old LIMIT 9), b AS (INSERT INTO archive TABLE old OFFSET 9)$$
 	]) copy;
@@ -57,6 +62,12 @@ SELECT :trim, (SELECT count(*) FROM saved) AS saved, (SELECT count(*) FROM logge
 	(SELECT count(*) FROM saved a JOIN saved b USING (id)) AS joined;
 TABLE outcome;
 ROLLBACK;
+
+-- So does a reader that another INSERT has left at the last row so far.
+SELECT try(:'save' || format($$, ids AS (TABLE saved),
+		noted AS (INSERT INTO removed SELECT count(*) FROM (TABLE ids LIMIT %s) i)
+	SELECT sum(xdel('cf', id)) FROM ids$$, n)), n
+FROM unnest('{1,7,600}'::int[]) n;
 
 -- EXPLAIN runs nothing, and with ANALYZE runs the INSERT once.
 SELECT try('EXPLAIN ' || :'save' || 'SELECT ' || :'trim');
