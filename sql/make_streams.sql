@@ -28,6 +28,13 @@ INSERT INTO stream.append(key, fields, id) VALUES ('appended', '{"a":1}', '1-0')
 INSERT INTO stream.streams(stream) VALUES ('inserted');
 INSERT INTO stream.streams(stream) SELECT 'many' || n FROM generate_series(1, 3) n RETURNING stream;
 SELECT stream, owner, length FROM stream.streams ORDER BY stream;
+-- other columns are ignored, with one warning for each statement
+BEGIN;
+INSERT INTO stream.streams(stream, maxlen, maxage)
+VALUES ('plain', NULL, NULL), ('log1', 10, '7 days'), ('log2', 10, NULL);
+INSERT INTO stream.streams(stream, publish) VALUES ('log3', true);
+INSERT INTO stream.streams(stream, maxlen) VALUES ('log4', NULL);
+ROLLBACK;
 -- as xcreate does it
 INSERT INTO stream.streams(stream) VALUES ('inserted');
 INSERT INTO stream.streams(stream) VALUES (NULL);
