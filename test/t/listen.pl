@@ -6,7 +6,7 @@ use NodeTest;
 use StreamTest;
 use Test::More;
 
-my $node = primary_node('listen', conf => "max_prepared_transactions = 2\n");
+my $node = primary_node('listen', conf => "max_prepared_transactions = 2\nstream.memory = 8MB\n");
 
 ask($node, q{
 	CREATE ROLE reader; CREATE ROLE stranger; CREATE DATABASE bare TEMPLATE template0;
@@ -97,11 +97,21 @@ for my $privilege ('EXECUTE ON FUNCTION xlisten', 'USAGE ON SCHEMA stream')
 }
 is(($node->psql('bare', 'LISTEN "stream.a"'))[2], '', 'without the extension, nothing warns');
 
-my $thousand = q{DO $$BEGIN FOR n IN 1 .. 1000 LOOP EXECUTE format('LISTEN "stream.%s"', n);
-	END LOOP; END$$};
+sub listen_to
+{
+	return qq{DO \$\$BEGIN FOR n IN 1 .. $_[0] LOOP EXECUTE format('LISTEN "stream.%s"', n);
+		END LOOP; END\$\$};
+}
+
+# A session can exceed 1000 names until the server has one for each 4 kB.  The observer has one.
+my $all = listen_to(8 * 1024 / 4 - 1);
 my $used = ask($node, 'SELECT used FROM memory');
-check("$thousand; LISTEN A; SELECT xlisten('b')", 'b', 'WARNING 54000');
-check(qq{$thousand; UNLISTEN "stream.7"; LISTEN A}, 'a');
+check(listen_to(1000) . '; LISTEN A', 'a');
+check("$all; LISTEN A; SELECT xlisten('b')", 'b', 'WARNING 54000');
+is(($node->psql('postgres', 'LISTEN "stream.a"'))[2], '', 'other sessions can still listen');
+like(($node->psql('postgres', listen_to(1000) . '; LISTEN "stream.a"'))[2],
+	qr/exceed 1000 only while all sessions together listen to fewer than 2048/, 'to 1000 names');
+check(qq{$all; UNLISTEN "stream.7"; LISTEN A}, 'a');
 $session->query_safe('UNLISTEN *');
 cmp_ok(ask($node, 'SELECT used FROM memory'), '<', $used + 16384, 'UNLISTEN frees the names');
 
