@@ -82,6 +82,13 @@ my @cases = (
 		after => 'SELECT xlen(:q) = :n / 2 AND count(*) = :n / 2 AS ok FROM saved; ROLLBACK'
 	},
 	{
+		name => 'listing the streams that the transaction has used', size => 100, bound => $linear,
+		setup => $add,
+		before => q{BEGIN; SELECT count(xcreate('room' || n)) FROM generate_series(1, :n) n},
+		call => 'REASSIGN OWNED BY app TO app',
+		after => q{SELECT xexists('room' || :n) AS ok; ROLLBACK}
+	},
+	{
 		name => 'a loop that commits', size => 500, bound => $flat,
 		setup => "$retry; $add",
 		call => q{DO $$ DECLARE job record; BEGIN FOR batch IN 1..10 LOOP
