@@ -293,6 +293,38 @@ class TransactionSurvey(Survey):
             self.caller.run(self.ROLLBACK)
 
 
+class RollbackSurvey(Survey):
+    """One large batch is rolled back after the restart, which would forget that.
+
+    Only the views run, because a group read would record its jobs as retrying.
+    """
+
+    STEPS = ()
+
+    @staticmethod
+    @cache
+    def calls() -> dict[str, Call]:
+        return {name: call for name, call in calls().items()
+                if matches(name, "view.* xinfo_* xpending_summary") and not is_large(name)}
+
+    def begin(self, restart: str | None) -> None:
+        super().begin(restart)
+        size = DIMENSIONS[self.state.dimension][0] * self.factor
+        self.other.run(f"BEGIN; SELECT count(*) FROM xconsume('q', 'g', 'c', {size}); ROLLBACK")
+        if (failing := int(self.other.run("SELECT failing FROM groups"))) != size:
+            raise SystemExit(f"{self.label}: {failing} jobs are rolled back instead of {size}")
+
+    def prepared(self, name: str) -> ContextManager[str]:
+        self.other.run(self.append)
+        return prepared(self.call(name), self.other.run)
+
+
+def survey_of(state: State) -> type[Survey]:
+    if state.dimension == "rolled_back":
+        return RollbackSurvey
+    return TransactionSurvey if state.transaction else Survey
+
+
 def search(state: State) -> list[str]:
     """Returns the findings."""
     def compare(names: Collection[str], counting: bool) -> tuple[dict[str, Cost], Survey]:
@@ -330,7 +362,7 @@ def search(state: State) -> list[str]:
                 del holds[key]
 
     dimension, place = state
-    survey = TransactionSurvey if state.transaction else Survey
+    survey = survey_of(state)
     names = [name for name in (*survey.calls(), *survey.STEPS)
              if re.search(os.environ.get("GROWTH_CALLS", ""), name) and not state.refuses(name)
              and (dimension in growth_large.DIMENSIONS or not is_large(name))]
@@ -343,7 +375,8 @@ def search(state: State) -> list[str]:
              if excess(name, unit) > 1]
     found += [f"{name}: delays a cancel" for name in linear
               if name in survey.calls() and name not in growth_large.LISTS
-              and not name.startswith("xcheck")     # it may hold the lock, which defers a cancel
+              # These may hold the lock, which defers a cancel.
+              and not name.startswith("xcheck") and dimension != "rolled_back"
               and large.costs[name].work > LONG_US and large.ignores_cancel(name)]
     if "background" in names:
         large.probe_workers()

@@ -28,6 +28,7 @@ DIMENSIONS = {
              "FROM generate_series(1, 40 * :n) i", FINISH),
     "pending": (4000, ADD, f"SELECT count(*) {READ}"),
     "retrying": (4000, ADD, FAIL),
+    "rolled_back": (20_000, ADD),       # growth.py rolls them back after the restart
     "delayed": (2000, f"SELECT count(xadd('q', payload(), delay => '1 day')) {EACH}"),
     "dead": (2500, ADD, FAIL.replace("FAIL", "FATAL"), "SELECT xreclaim('q', 'g', count => :n)"),
     "tombstones": (2000, ADD, ADD, "CALL fold()", """SELECT xdel('q', array_agg(id))
@@ -55,7 +56,7 @@ APPENDS = {"gaps": "SELECT xadd_many('q', array_fill(payload(), '{3}'), maxlen =
 
 OF_QUEUE = " ".join(DIMENSIONS.keys() - {"streams", "handlers"})
 
-# After own changes, these recount a group.
+# After own changes or a rollback, these recount a group.
 SUMMARIES = "view.* xinfo_* xpending_summary xdump xcopy xhandle xrename xsetid"
 GROUP_READS = "xreadgroup* xconsume xtake*"
 # These read entries or need the stream's length, as an append does at maxlen.
@@ -80,7 +81,7 @@ LINEAR = {
     "replay": "groups",
     "xreclaim_all keep_limits xrename view.*[!q] view.activity.q": "groups streams handlers",
     "*.large": "*",
-    SUMMARIES: "own_* changed",
+    SUMMARIES: "own_* changed rolled_back",
     f"{GROUP_READS} xautoclaim xreclaim* xpending* xjobs* xgroup_delconsumer": "own_*",
     LENGTHS: "own_deleted",
 }
@@ -96,6 +97,7 @@ LONG_HOLDS = (
     ("take_pairs", "xexport xdump xcopy", "keys job_keys"),
     ("copy_state", "*", "gaps pending retrying tombstones keys job_keys consumers groups"),
     ("*", SUMMARIES, "own_* changed"),
+    ("strm_queue_ages", SUMMARIES, "rolled_back"),                  # it counts them in one hold
     ("*", LENGTHS, "own_deleted"),
 )
 
@@ -131,6 +133,8 @@ class State(NamedTuple):
 
 
 def places(dimension: str) -> list[str]:
+    if dimension == "rolled_back":
+        return ["evicted"]
     return ["memory"] if dimension in ("nodes", *TRANSACTIONS) else ["memory", "evicted"]
 
 
