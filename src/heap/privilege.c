@@ -31,6 +31,7 @@
 #include "utils/snapmgr.h"
 
 #include "heap/heap.h"
+#include "heap/latest.h"
 #include "heap/rows.h"
 
 /* --- privileges as text --- */
@@ -208,18 +209,18 @@ List *
 strm_default_owners(Oid grantee)
 {
 	Relation	rel = strm_table_open(TABLE_DEFAULT_PRIVILEGE, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(rel, InvalidOid, false, SnapshotSelf, 0, NULL);
+	LatestScan	scan = latest_begin(rel, InvalidOid, 0, NULL);
 	List	   *owners = NIL;
 	HeapTuple	tuple;
 
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	while (HeapTupleIsValid(tuple = latest_next(&scan)))
 	{
 		Oid			of;
 
 		if (default_grant(rel, tuple, &of).role == grantee)
 			owners = lappend_oid(owners, of);
 	}
-	systable_endscan(scan);
+	latest_end(&scan);
 	table_close(rel, NoLock);
 	return owners;
 }

@@ -6,8 +6,8 @@
  * to older snapshots.  The server locks a statement's tables before it takes the snapshot, but it
  * does not know which ones our functions will open.  So a reader must do one of these:
  *
- *	- use SnapshotSelf or a dirty snapshot;
- *	- lock the table, and then take a new snapshot;
+ *	- use SnapshotSelf or a dirty snapshot, if test/checks/check-layers.sh allows that;
+ *	- lock the table, and then take a new snapshot, as latest.h does;
  *	- pass its snapshot through one of the functions below, with the table locked.
  */
 #ifndef STREAM_REWRITE_H
