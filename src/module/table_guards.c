@@ -1,0 +1,223 @@
+/*
+ * table_guards.c
+ *	  Refusing DDL that would break the extension's tables.
+ *
+ * The library uses its tables below the executor, as the extension's scripts have laid them out.
+ * The rule: a statement fails with 0A000 if the library would crash, misread rows or lose changes
+ * after it.  All other DDL stays allowed, such as a plain or partial index, a storage parameter or
+ * another tablespace.  So these are refused:
+ *
+ *	- A trigger.  It would not fire, so a tool that tracks changes with one, as pg_repack does,
+ *	  would silently lose or repeat entries.
+ *	- A change to the columns, or to another kind of table access method.
+ *	- An expression index that the library would have to maintain.  Evaluating it would run a user's
+ *	  code in a superuser's worker.
+ *	- A new name for the schema.  Our queries name it, some run as a superuser, and any role might
+ *	  take a name that is free.
+ *
+ * Existing databases may have such changes, which heap/layout.h checks for.  pg_dump omits them,
+ * except for pg_upgrade, which is therefore exempt, as are extension scripts.  stream.repair allows
+ * columns to be changed, and so to be changed back.
+ */
+#include "postgres.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/dependency.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_type.h"
+#include "commands/extension.h"
+#include "miscadmin.h"
+#include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+
+#include "heap/latest.h"
+#include "heap/layout.h"
+#include "heap/outbox.h"
+#include "load/load.h"
+#include "module/hooks.h"
+
+/* Is this one of our tables, and the statement not exempt?  Users can have tables in our schema. */
+static bool
+is_guarded(Oid table)
+{
+	Oid			extension;
+
+	if (creating_extension || IsBinaryUpgrade ||
+		get_rel_namespace(table) != get_namespace_oid("stream", true) ||
+		get_rel_relkind(table) != RELKIND_RELATION)
+		return false;
+	extension = get_extension_oid("stream", true);
+	return OidIsValid(extension) && getExtensionOfObject(RelationRelationId, table) == extension;
+}
+
+/* --- triggers --- */
+
+void
+guard_trigger(const FormData_pg_trigger *trigger)
+{
+	/*
+	 * A restore creates the triggers of foreign keys.  Those on the outbox are for the rows of a
+	 * subscription, which do fire them.
+	 */
+	if (!trigger->tgisinternal && is_guarded(trigger->tgrelid) && trigger->tgrelid != outbox_oid())
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot create trigger \"%s\" on table \"stream.%s\"",
+						NameStr(trigger->tgname), get_rel_name(trigger->tgrelid)),
+				 errdetail("The extension writes to this table without firing triggers, so the "
+						   "trigger would miss changes."),
+				 errhint("Run pg_repack with --exclude-extension=stream, and use VACUUM to reclaim "
+						 "space. To react to new entries, use stream.xhandle().")));
+}
+
+/* --- columns --- */
+
+/*
+ * ALTER TABLE is judged by its result, because many of its subcommands change columns, also those
+ * of other tables than the one that it names.
+ */
+typedef struct OldTable
+{
+	Oid			oid;
+	const struct TableAmRoutine *method;
+	TupleDesc	columns;
+} OldTable;
+
+static AlteredTables *altered;	/* of the innermost utility statement, or NULL */
+
+AlteredTables *
+guard_collect_in(AlteredTables *tables)
+{
+	AlteredTables *outer = altered;
+
+	altered = tables;
+	return outer;
+}
+
+/* The server calls its hook before a change becomes visible, so the first call sees none. */
+static void
+remember_table(Oid table)
+{
+	MemoryContext context;
+	Relation	rel;
+	OldTable   *old;
+
+	for (int i = 0; i < list_length(altered->old); i++)
+		if (((OldTable *) list_nth(altered->old, i))->oid == table)
+			return;
+	rel = table_open(table, AccessShareLock);
+	context = MemoryContextSwitchTo(altered->context);
+	old = palloc(sizeof(OldTable));
+	*old = (OldTable) {table, rel->rd_tableam, CreateTupleDescCopy(RelationGetDescr(rel))};
+	altered->old = lappend(altered->old, old);
+	MemoryContextSwitchTo(context);
+	table_close(rel, AccessShareLock);
+}
+
+/* A dropped column has no type.  Values of plain storage are read without detoasting. */
+static bool
+is_unchanged(const OldTable *old, Relation rel)
+{
+	TupleDesc	columns = RelationGetDescr(rel);
+
+	if (columns->natts != old->columns->natts || rel->rd_tableam != old->method)
+		return false;
+	for (int i = 0; i < columns->natts; i++)
+	{
+		Form_pg_attribute was = TupleDescAttr(old->columns, i);
+		Form_pg_attribute is = TupleDescAttr(columns, i);
+
+		if (is->atttypid != was->atttypid || is->attcollation != was->attcollation ||
+			(was->attstorage == TYPSTORAGE_PLAIN && is->attstorage != TYPSTORAGE_PLAIN))
+			return false;
+	}
+	return true;
+}
+
+void
+guard_columns(const AlteredTables *tables)
+{
+	for (int i = 0; i < list_length(tables->old); i++)
+	{
+		const OldTable *old = list_nth(tables->old, i);
+		Relation	rel;
+
+		CommandCounterIncrement();
+		rel = table_open(old->oid, AccessShareLock);
+		if (!is_unchanged(old, rel))
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot change how table \"stream.%s\" stores its rows",
+							RelationGetRelationName(rel)),
+					 errdetail("The extension could not read them afterwards."),
+					 errhint("Leave schema \"stream\" out. For logical replication, its tables "
+							 "need no further key.")));
+		table_close(rel, AccessShareLock);
+	}
+}
+
+/* --- indexes --- */
+
+/* The table on which this new relation is an expression index, or InvalidOid. */
+static Oid
+table_of_expression_index(Oid relation)
+{
+	Relation	indexes = table_open(IndexRelationId, AccessShareLock);
+	Oid			table = InvalidOid;
+	ScanKeyData key;
+	LatestScan	scan;
+	HeapTuple	row;
+
+	ScanKeyInit(&key, Anum_pg_index_indexrelid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(relation));
+	scan = latest_begin(indexes, IndexRelidIndexId, 1, &key);
+	row = latest_next(&scan);
+	if (row != NULL && !heap_attisnull(row, Anum_pg_index_indexprs, NULL))
+		table = ((Form_pg_index) GETSTRUCT(row))->indrelid;
+	latest_end(&scan);
+	table_close(indexes, AccessShareLock);
+	return table;
+}
+
+/* The hook also sees the indexes of constraints and partitions. */
+static void
+guard_index(Oid relation)
+{
+	Oid			table = table_of_expression_index(relation);
+
+	if (OidIsValid(table) && is_guarded(table) && layout_bars_expressions(get_rel_name(table)))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot create an expression index on table \"stream.%s\"",
+						get_rel_name(table)),
+				 errdetail("The extension writes to this table without evaluating expressions."),
+				 errhint("Index only columns.")));
+}
+
+void
+guards_at_access(ObjectAccessType access, Oid class, Oid object, int subid)
+{
+	if (class != RelationRelationId)
+		return;
+	if (access == OAT_POST_CREATE && subid == 0)
+		guard_index(object);
+	else if (altered != NULL && !strm_repair && is_guarded(object))
+		remember_table(object);
+}
+
+/* --- the schema --- */
+
+void
+guard_rename(const RenameStmt *stmt)
+{
+	if (stmt->renameType == OBJECT_SCHEMA && strcmp(stmt->subname, "stream") == 0 &&
+		is_guarded(get_relname_relid("catalog", get_namespace_oid("stream", true))))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot rename schema \"stream\""),
+				 errdetail("The extension finds its tables by that name.")));
+}
