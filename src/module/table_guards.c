@@ -10,8 +10,8 @@
  *	- A trigger.  It would not fire, so a tool that tracks changes with one, as pg_repack does,
  *	  would silently lose or repeat entries.
  *	- A change to the columns, or to another kind of table access method.
- *	- An expression index that the library would have to maintain.  Evaluating it would run a user's
- *	  code in a superuser's worker.
+ *	- An expression index that the library would have to maintain.  Evaluating it would run a
+ *	  user's code in a superuser's worker.
  *	- A new name for the schema.  Our queries name it, some run as a superuser, and any role might
  *	  take a name that is free.
  *
