@@ -44,4 +44,12 @@ $holder->quit;
 ask($node, q{SELECT xadd_json('jobs', '{}')});
 ok((wait_for { ask($node, 'SELECT count(*) FROM done') } 'the job'), 'handlers start nevertheless');
 
+# Checking the tables' columns must not make a load wait for one that it does not read.
+$node->append_conf('postgresql.conf', 'stream.max_workers = 0');
+$node->restart;
+$holder = session($node, 'BEGIN; LOCK default_privilege');
+is(ask($node, q{SET lock_timeout = '1s'; BEGIN READ ONLY; SELECT xlen('s')}),
+	3, 'a read-only load passes over a locked table');
+$holder->quit;
+
 done_testing();
