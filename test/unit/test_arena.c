@@ -210,7 +210,7 @@ test_random(size_t memory, size_t big)
 static void
 test_runs(void)
 {
-	static const uint32_t hole[] = {5, 3, 9, 4, 6, 2, 17, 16};
+	static const uint32_t hole[] = {5, 3, 9, 4, 6, 2, 17, 16, 8};
 	enum
 	{
 		HOLES = sizeof(hole) / sizeof(hole[0])
@@ -239,6 +239,15 @@ test_runs(void)
 		CHECK_EQ(h, block[i]);
 		arena_free(&t.arena, h);
 		CHECK_SOUND(arena_check(&t.arena));
+	}
+
+	/* also if no run fits exactly, whichever run of its bin was freed last */
+	for (uint32_t last = 8; last <= 9; last++)
+	{
+		arena_free(&t.arena, arena_alloc(&t.arena, last * ARENA_PAGE, ARENA_NORMAL));
+		h = arena_alloc(&t.arena, 7 * ARENA_PAGE, ARENA_NORMAL);
+		CHECK_EQ(h, block[8] + ARENA_PAGE);
+		arena_free(&t.arena, h);
 	}
 
 	/* single pages take the shortest runs, from the low end: 2, 3, then 4 */
