@@ -143,8 +143,7 @@ take_group(GroupTarget *gt, const GroupView *view, DumpGroup *g, List **waiting)
 	if (n < 0)
 		return false;
 	*g = (DumpGroup) {{view->name, view->len}, view->cursor, view->entries_read};
-	if (g->entries_read >= 0)
-		g->entries_read += (int64) gaps.n;
+	g->entries_read = entries_read_add(g->entries_read, gaps.n);
 	take_consumers(gt, g);
 	g->records = new_array(n + gaps.n, sizeof(DumpRecord));
 	for (int i = 0; i < n || gap < gaps.n;)
