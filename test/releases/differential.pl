@@ -84,18 +84,11 @@ sub agree
 # The results that this release corrects: words of the changelog, a query, and both its results.
 my @corrections = (
 	[
-		'saved nothing if its statement also removed the entries', q{
-		SELECT FROM xadd('s', '{"n": 1}', '1-0');
-		CREATE TABLE public.archive(id streamid);
-		WITH saved AS (INSERT INTO public.archive SELECT id FROM xrange('s'))
-		SELECT FROM xtrim('s', 0);
-		SELECT count(*) FROM public.archive}, '0', '1'
-	],
-	[
-		'`tableoid` saw 0', q{
-		CREATE FOREIGN TABLE public.sales(n int) SERVER stream;
-		INSERT INTO public.sales VALUES (1);
-		SELECT count(*) FROM public.sales WHERE tableoid = 'public.sales'::regclass}, '0', '1'
+		'rewound below a pending job', q{
+		SELECT FROM xqueue('s', 'g'), xadd('s', '{"n": 1}', '1-0');
+		SELECT FROM xnack('s', 'g', 'FAIL', ARRAY(SELECT id FROM xreadgroup('s', 'g', 'c')));
+		SELECT FROM xgroup_setid('s', 'g', '0');
+		SELECT deliveries FROM xreadgroup('s', 'g', 'c')}, '1', '0'
 	]);
 
 for my $correction (@corrections)

@@ -111,6 +111,18 @@ def come_and_go(cycle):
     assert sum(total for total, in buckets) == 3000 * 3001 // 2
 
 
+def rewind() -> None:
+    """Failed and abandoned jobs leave nothing behind once a rewind has replayed them."""
+    rows("SELECT xadd('rewound', fields('tenant', i % 100)) FROM generate_series(1, 300) i")
+    rows("SELECT xfail(key, 'g', 'c', id, 'no') FROM xreadgroup('rewound', 'g', 'c', count => 50)")
+    rows("SELECT FROM xreadgroup('rewound', 'g', 'gone', count => 30)")
+    rows("SELECT xgroup_setid('rewound', 'g', '0')")
+    replayed = 0
+    while batch := rows("SELECT id FROM xconsume('rewound', 'g', 'c')"):
+        replayed += len(batch)
+    assert replayed == 300, replayed
+
+
 def exceed_memory():
     """A transaction that appends more than stream.memory rolls back, and another commits."""
     for rolls_back in True, False:
@@ -246,6 +258,7 @@ def load(cycle):
     overlap_producers(100 if cycle > 0 else 20)
     overlap_often(cycle)
     come_and_go(cycle)
+    rewind()
     if cycle % 10 == 0:
         allow_attempts(1000000)
         suffer_outage(WORKED[:3], WORKED[3:])

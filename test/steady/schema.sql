@@ -84,6 +84,9 @@ SELECT declare_queue('node-throttled'), declare_queue('python-throttled');
 SELECT declare_queue('sql-xnack'), declare_queue('sql-exit', '{"fair_key": "tenant"}');
 SELECT declare_queue('python-batch'), declare_queue('node-batch', '{"fair_key": "tenant"}');
 
+-- A queue that is rewound below its pending jobs.
+SELECT declare_queue('rewound', '{"order_key": "tenant"}');
+
 -- A log for dashboards and one for slow commits, which no group reads.
 SELECT stream.xdeclare('log', '{"maxage": "100ms"}');
 SELECT stream.xdeclare('audit', '{"maxage": "100ms"}');

@@ -87,8 +87,8 @@ is(shown('index_bytes'), 0, 'another key drops it');
 
 backlog(50, '0');
 sql("CALL work(5); $read; SELECT xnack('s', 'g', 'FAIL', '6-0'), xgroup_setid('s', 'g', '0')");
-is(sql($read), '6-0', 'after a rewind, the entry that holds the key comes first');
-is(sql("SELECT xack('s', 'g', '6-0'); $read"), "1\n1-0", 'then the oldest');
+is(sql($read), '1-0', 'after a rewind, the oldest entry comes before the one that has failed');
+is(sql($read), '', 'and holds the key');
 is(sql("SELECT xack('s', 'g', '1-0'); BEGIN; SELECT xdel('s', '2-0'); $read; COMMIT"),
 	"1\n1\n3-0", 'a read skips what its transaction has deleted');
 

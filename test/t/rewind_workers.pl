@@ -1,0 +1,176 @@
+# The manual's recipe for rebuilding a projection is exact after failures: with a handler in the
+# server, both libraries and a Redis worker, beside a running job and across a crash.
+#
+# Each way to consume has its own group and table, which are named after it.
+use strict;
+use warnings FATAL => 'all';
+
+use NodeTest qw(ask session);
+use RedisPort;
+use StreamTest;
+use Test::More;
+use Workers qw(install_clients start_program end_program);
+
+my @running = qw(handler node python);
+my @ways = (@running, 'port');
+my ($node, $port) = port_node('main',
+	conf => "search_path = 'public, stream'\nmax_worker_processes = 24\nstream.max_handlers = 8");
+my ($recipe) = recipe('Rebuilding a projection', 'sql');
+my $jobs = 0;
+
+sub sql { return ask($node, "SET ROLE app; $_[0]") }
+
+sub await
+{
+	my ($condition) = @_;
+
+	return wait_for { ask($node, "SELECT $condition") eq 't' } $condition;
+}
+
+sub rebuild { return "SET ROLE app; $recipe" =~ s/turnover/$_[0]/gr }
+
+sub rebuild_at_port
+{
+	is(RedisPort->login($port)->call(qw(XGROUP SETID bookings port 0)), "+OK\r\n", 'XGROUP SETID');
+	sql('DELETE FROM port');
+	return;
+}
+
+sub book
+{
+	my ($count) = @_;
+
+	sql(qq{
+		SELECT xadd_json('bookings', jsonb_build_object('n', n, 'k', n % 3))
+		FROM generate_series($jobs + 1, $jobs + $count) n});
+	$jobs += $count;
+	return;
+}
+
+# A Redis worker claims idle jobs first, and then reads.  This returns when nothing is ready.
+sub work_at_port
+{
+	my $redis = RedisPort->login($port);
+	my $db = session($node, 'SET ROLE app');
+	my $entry = qr/(\d+-\d+)\r\n\*\d+\r\n\$.*?\nn\r\n\$\d+\r\n(\d+)/s;
+
+	while (1)
+	{
+		my ($id, $n) = $redis->call(qw(XAUTOCLAIM bookings port w 3600000 0 COUNT 1)) =~ $entry;
+
+		($id, $n) = $redis->call(qw(XREADGROUP GROUP port w COUNT 1 STREAMS bookings >)) =~ $entry
+		  if !$id;
+		last if !$id;
+		if ($db->query_safe("SELECT $n IN (TABLE broken)") eq 't')
+		{
+			$redis->call(qw(XNACK bookings port FAIL IDS 1), $id);
+			next;
+		}
+		$db->query_safe("INSERT INTO port VALUES ($n)");
+		$redis->call(qw(XACK bookings port), $id);
+	}
+	$db->quit;
+	return;
+}
+
+# Adds jobs, of which one fails twice in each group and then has an hour to wait.
+sub fail_twice
+{
+	sql("INSERT INTO broken VALUES ($jobs + 4)");
+	book(9);
+	wait_for {
+		work_at_port();
+		sql(q{SELECT count(*) FROM pending WHERE deliveries = 2 AND consumer IS NULL}) == @ways;
+	} 'the second failures';
+	await(q{bool_and(waiting = 1 AND active = 0) FROM queues});
+	sql('DELETE FROM broken');
+	return;
+}
+
+sub check_projections
+{
+	my ($when) = @_;
+	my $right = join ' ', sort { $a % 3 <=> $b % 3 || $a <=> $b } 1 .. $jobs;
+
+	work_at_port();
+	await('sum(lag + pending + in_flight) = 0 FROM groups');
+	for my $way (@ways)
+	{
+		is(sql("SELECT string_agg(n::text, ' ' ORDER BY n % 3, seq) FROM $way"),
+			$right, "$when, $way: each job counts once, in the order of its key");
+	}
+	return;
+}
+
+sub await_blocked
+{
+	my ($kind, $count) = @_;
+
+	return await("count(*) >= $count FROM pg_locks WHERE locktype = '$kind' AND NOT granted");
+}
+
+ask($node, 'GRANT CREATE ON SCHEMA public TO app; GRANT EXECUTE ON FUNCTION xhandle TO app');
+sql(<<'SQL');
+CREATE TABLE broken(n int);
+
+-- After its write, a job waits for the test's lock.
+CREATE FUNCTION project(way text, n int) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	ASSERT n NOT IN (TABLE broken);
+	EXECUTE format('INSERT INTO %I VALUES (%s)', way, n);
+	PERFORM pg_advisory_xact_lock_shared(1);
+END $$;
+CREATE FUNCTION handle(job job) RETURNS void LANGUAGE sql AS $$
+	SELECT project(job.grp, (job.fields->>'n')::int) $$;
+SQL
+for my $way (@ways)
+{
+	sql(qq{
+		CREATE TABLE $way(n int, seq serial);
+		SELECT xqueue('bookings', '$way', '{"order_key": "k", "backoff": ["10ms", "1h"]}')});
+}
+sql(q{SELECT xhandle('bookings', 'handler', 'handle', '{"timeout": "1h"}')});
+
+install_clients();
+my %env = (PGHOST => $node->host, PGPORT => $node->port, PGDATABASE => 'postgres', PGUSER => 'app');
+my @workers = map { start_program(\%env, "worker_rewind.$_") } qw(mjs py);
+
+# --- after a job has failed twice ---
+
+fail_twice();
+ask($node, rebuild($_)) for @running;
+rebuild_at_port();
+check_projections('after failures');
+
+# --- beside a running job, and the job of a Redis worker that has died ---
+
+fail_twice();
+my $gate = session($node, 'SELECT pg_advisory_lock(1)');
+
+book(2);
+like(RedisPort->login($port)->call(qw(XREADGROUP GROUP port gone STREAMS bookings >)),
+	qr/\n$jobs\r/, 'the Redis worker has a job');
+await_blocked(advisory => scalar @running);
+my @rebuilds = map { background($node, rebuild($_)) } @running;
+
+await_blocked(transactionid => scalar @running);
+$gate->quit;
+is(join('', map { ($_->())[1] } @rebuilds), '', 'the rewinds wait for the running jobs');
+rebuild_at_port();
+check_projections('beside a worker');
+
+# --- a crash at the start of the replay ---
+
+fail_twice();
+$gate = session($node, 'SELECT pg_advisory_lock(1)');
+ask($node, rebuild($_)) for @running;
+rebuild_at_port();
+await(q{bool_and(in_flight > 0) FROM groups WHERE grp <> 'port'});
+kill_process($node, $gate->query_safe('SELECT pg_backend_pid()'));
+$gate->{run}->kill_kill;
+wait_port($port);
+check_projections('across a crash');
+is(sql('SELECT * FROM xcheck()'), '', 'xcheck finds nothing');
+end_program($_, 'KILL') for @workers;
+
+done_testing();
