@@ -48,6 +48,7 @@ extern uint64 strm_clock_shown(uint64 ms);	/* a time of it by the server's clock
 /* testpoint.c */
 extern char *strm_test_point;
 extern void strm_test_point_hit(const char *name);
+extern void strm_test_point_unlocked(void); /* a stream's lock has been released */
 extern bool strm_test_point_is(const char *name);
 #define TEST_POINT(name) \
 	do { \
