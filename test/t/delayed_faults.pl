@@ -108,10 +108,14 @@ is(sql(q{SELECT count(*), count(DISTINCT fields->>'n') FROM xrange('jobs')}),
 
 is(sqlstate($node, q{SELECT xadd('huge', fields('v', repeat('x', 17000000)), delay => '1 day')}),
 	'54000', 'an entry larger than stream.memory is refused at once');
+$node->append_conf('postgresql.conf', "stream.memory = '32MB'");
+$node->restart;
+sql(q{SELECT xadd('huge', fields('v', repeat('x', 16500000)), delay => '1 day')});
+$node->append_conf('postgresql.conf', "stream.memory = '16MB'");
+$node->restart;
 sql(q{
 	DO $$ BEGIN FOR i IN 1..2000 LOOP
 		PERFORM xadd('user:' || i, '{"n":1}', delay => '1 day'); COMMIT; END LOOP; END $$;
-	SELECT xadd('huge', fields('v', repeat('x', 16500000)), delay => '1 day');
 	SELECT xadd('huge', '{"n":2}', delay => '1 day');
 	SELECT xadd('large', fields('v', repeat('x', 40000)), delay => '1 day')
 	FROM generate_series(1, 600);
@@ -119,7 +123,7 @@ sql(q{
 wait_for { sql('SELECT entries FROM overdue') eq '2' } 'all entries that fit';
 is(sql(q{SELECT sum(length), xlen('large') FROM streams WHERE stream LIKE 'user:%'}),
 	'2000|600', 'many streams and large entries arrive');
-ok(task_error('stream "huge"'), 'an entry that can never fit is reported');
+ok(task_error('stream "huge"'), 'an entry that no longer fits is reported');
 sql('DELETE FROM delayed WHERE id = (SELECT min(id) FROM delayed)');
 drained();
 is(numbers('huge'), 2, 'cancelling it unblocks its stream');
