@@ -66,6 +66,14 @@ BURIALS = function_calls("""
     xreadgroup('q', 'g', 'c', count => 1) -- dead
     xreclaim('q', 'g') -- dead""", before=f"SELECT xnack('q', 'g', 'FATAL', id) FROM {READ}")
 
+# These delete in several rounds, and go on after the first has found the stream missing.
+DELETIONS = function_calls("""
+    xdelex('q', ARRAY[ :oldest, :oldest]::streamid[]) -- repeated
+    xtrim('q', :length, refs => 'ACKED') -- rounds""")
+DELETIONS["table.batches"] = Call(
+    "DELETE FROM q WHERE id > :oldest",
+    "SELECT xadd_many('q', array_fill(fields('k', 5), '{1000}'))")
+
 INTERNAL_ERROR, TIMED_OUT = "XX", "57014"
 
 
@@ -196,7 +204,7 @@ class Trials:
 
 def main() -> None:
     trials = Trials(int(sys.argv[2]))
-    for name, call in (BURIALS | all_calls(trials.other.run) | WAITS).items():
+    for name, call in (BURIALS | DELETIONS | all_calls(trials.other.run) | WAITS).items():
         if re.search("".join(sys.argv[3:]), name):
             trials.check(name, call._replace(sql=call.sql.replace("block => '1 hour'",
                                                                   "block => '1 ms'")))
