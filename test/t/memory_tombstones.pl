@@ -64,14 +64,21 @@ sub shop_works
 # --- the limit, and the ways out ---
 
 create('events', 480_000);
+create('small', 10_000);
+sql('BEGIN; ' . deletion('events', 478_000, 1000) . q{; PREPARE TRANSACTION 'deletion'});
 my $deleted = 0;
 my $delete_more = sub { deletion('events', 2 * ($deleted + $_[0]), $_[1]) };
 
 $deleted += until_full($delete_more);
 cmp_ok($deleted, '>', 150_000, 'tombstones can take all of stream.memory');
 shop_works('beside them');
+is(sql(deletion('small', 0, 4000)), 4000, 'and so do deletions in a small stream');
+ask($node, 'CALL fold()');
 $node->restart;
-is(sql(q{SELECT xlen('events')}), 480_000 - $deleted, 'the stream loads again');
+is(sql(q{SELECT xlen('events'); COMMIT PREPARED 'deletion'; SELECT xlen('events')}),
+	join("\n", 480_000 - $deleted, 479_000 - $deleted),
+	'a prepared deletion is recovered, although a new one would not fit');
+sql(q{SELECT xdrop('small')});
 shop_works('after a restart');
 like(($node->psql('postgres', 'SET ROLE app; ' . $delete_more->(0, 10_000)))[2],
 	qr/HINT:  Trim the stream .* xcopy/, 'the hint names trimming and xcopy');
@@ -90,28 +97,14 @@ is(sql($contents), $before, 'a copy has all entries');
 is(sql($delete_more->(0, 30_000)), 30_000, 'and room for more deletions');
 sql(q{SELECT xdrop('events')});
 
-# --- many tombstones, while other streams fill the memory ---
-
-sub read_until_full
-{
-	my ($key) = @_;
-
-	return until_full(sub { "SELECT count(*) FROM xreadgroup('$key', 'g', 'w', count => $_[1])" });
-}
+# --- many tombstones, while another stream fills the memory ---
 
 create('log', 110_000);
 create('jobs', 300_000);
-create('more', 100_000);
-sql(q{SELECT xgroup_create('jobs', 'g'), xgroup_create('more', 'g')});
+sql(q{SELECT xgroup_create('jobs', 'g')});
 sql(deletion('log', 0, 45_000) . '; RESET ROLE; CALL fold()');
-sql('BEGIN; ' . deletion('log', 90_000, 2500) . q{; PREPARE TRANSACTION 'deletion'});
-read_until_full('jobs');
+until_full(sub { "SELECT count(*) FROM xreadgroup('jobs', 'g', 'w', count => $_[1])" });
 is(sql(deletion('log', 100_000, 2000)), 2000, 'deletions go on beside a stream that is full');
-read_until_full('more');
-ask($node, 'CALL fold()');
-$node->restart;
-is(sql(q{SELECT xlen('log'); COMMIT PREPARED 'deletion'; SELECT xlen('log')}),
-	"63000\n60500", 'a prepared deletion is recovered, although a new one would not fit');
 
 # --- a copy that becomes a large transaction only after several megabytes ---
 
