@@ -84,8 +84,8 @@ sub crash
 {
 	await_writes();
 	unlike(slurp_file("$dir/writers.log"), qr/error/i, 'no writer has had an error');
-	kill_process($node,
-		sql(q{SELECT min(pid) FROM pg_stat_activity WHERE application_name = 'pgbench'}));
+	kill_process($node, ask($node, q{SELECT min(pid) FROM pg_stat_activity
+		WHERE usename = 'app' AND backend_type = 'client backend'}));
 	return $writers->kill_kill;
 }
 
@@ -127,12 +127,12 @@ my %LOGS = (
 	index => '(SELECT e.* FROM shop_total, events_of(shop) e) found');
 
 append_to_file("$dir/clock", '');
-set_day(0);
 {
 	local @ENV{qw(LD_PRELOAD CLOCK_BACK_FILE)} = (compile_library('clock_back'), "$dir/clock");
 
 	$node = primary_node('main', conf => "jit = off\n");
 }
+set_day(0);    # only now, or pg_ctl would take the server for an older one
 ask($node, q{
 	CREATE ROLE app LOGIN;
 	GRANT CREATE ON SCHEMA public TO app;
@@ -154,7 +154,7 @@ sql(adapted('An index on a field', "'events'" => $KEY, "'customer'" => "'shop'")
 my $open = session($node, "$AS_APP BEGIN; UPDATE sale SET cents = 0 WHERE id = 51");
 my $backfill = background($node, $AS_APP . adapted('Backfilling existing rows',
 	"'account-changes'" => $KEY, account => 'sale', 'owner, balance' => 'shop, cents'));
-wait_for { sql(q{SELECT count(*) FROM pg_stat_activity
+wait_for { ask($node, q{SELECT count(*) FROM pg_stat_activity
 	WHERE wait_event = 'transactionid' AND query LIKE 'DO%'}) } 'the wait of the backfill';
 $open->query_safe('COMMIT');
 $open->quit;
