@@ -85,6 +85,7 @@ export class Session {
 		return server !== undefined && server.room !== 'true';
 	}
 
+	/** Releases the connection that `logIn` has kept. */
 	rest(): void {
 		this.held?.release();
 		this.held = undefined;
