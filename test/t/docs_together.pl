@@ -137,7 +137,7 @@ ask($node, q{
 	CREATE ROLE app LOGIN;
 	GRANT CREATE ON SCHEMA public TO app;
 	GRANT INSERT ON streams TO app;
-	GRANT EXECUTE ON FUNCTION xhandle TO app});
+	GRANT EXECUTE ON ROUTINE xhandle, erase, compact TO app});
 
 # --- capture, a rollup, a copy and an index begin on a busy table
 

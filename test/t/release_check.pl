@@ -48,7 +48,7 @@ echo "\$*\$TESTS" >>'$dir/ran'
 [[ \$* != "\$EDIT" ]] || echo edit >>src/a.c
 END
 chmod 0755, "$dir/bin/make" or die "chmod: $!";
-shell(qq{git init -q; mkdir -p src docs test/releases; touch src/a.c docs/a.md
+shell(qq{git init -q; mkdir -p src docs test/releases; touch src/a.c docs/page
 	echo "default_version = '1.2.3'" >stream.control
 	cp '$ENV{STREAM_TREE}/test/suites.sh' test
 	cp '$ENV{STREAM_TREE}/test/releases/check.sh' test/releases
@@ -69,7 +69,7 @@ $repo = "$dir/second";
 is(commands_of(), 'passed, test-pg19', 'another clone runs only what has not passed');
 is(commands_of(), 'passed', 'and then nothing');
 
-shell('echo edit >>docs/a.md');
+shell('echo edit >>docs/page');
 is(commands_of(), 'failed', 'uncommitted changes are refused');
 shell('git commit -qam docs');
 is(commands_of(), 'passed, test', 'a change of the manual repeats the short suite');
