@@ -11,6 +11,7 @@ my $dir = PostgreSQL::Test::Utils::tempdir();
 my $repo = "$dir/first";
 
 local $ENV{PATH} = "$dir/bin:$ENV{PATH}";
+local @ENV{qw(TESTS FILES)} = (' narrowed') x 2;
 local @ENV{ map { ("GIT_${_}_NAME", "GIT_${_}_EMAIL") } qw(AUTHOR COMMITTER) } = ('test') x 4;
 
 sub shell
@@ -23,10 +24,10 @@ sub shell
 # Returns whether the check passed, its output, and the commands that it ran.
 sub release_check
 {
-	my (%env) = @_;
+	my (%faults) = @_;
 
-	local @ENV{ keys %env } = values %env;
-	unlink "$dir/ran";
+	unlink "$dir/ran", "$dir/faults";
+	append_to_file("$dir/faults", join ' ', map { "$_='$faults{$_}'" } keys %faults);
 	append_to_file("$dir/ran", '');
 	my $passed = IPC::Run::run([ 'bash', "$repo/test/releases/check.sh" ], '>&', \my $output);
 	return ($passed ? 'passed' : 'failed', $output, split /\n/, slurp_file("$dir/ran"));
@@ -42,20 +43,21 @@ sub commands_of
 mkdir $_ or die "$_: $!" for $repo, "$dir/bin";
 append_to_file("$dir/bin/make", <<"END");
 #!/bin/bash
-echo "\$*\$TESTS" >>'$dir/ran'
+source '$dir/faults'
+echo "\$*\$TESTS\$FILES" >>'$dir/ran'
 [[ \$* != "\$FAIL" ]] || exit 1
 [[ \$* != "\$KILL" ]] || kill -KILL \$PPID
 [[ \$* != "\$EDIT" ]] || echo edit >>src/a.c
 END
 chmod 0755, "$dir/bin/make" or die "chmod: $!";
-shell(qq{git init -q; mkdir -p src docs test/releases; touch src/a.c docs/page
+shell(qq{git init -q; mkdir -p src docs test/releases; touch src/a.c docs/{tested,faq}.md
 	echo "default_version = '1.2.3'" >stream.control
 	cp '$ENV{STREAM_TREE}/test/suites.sh' test
 	cp '$ENV{STREAM_TREE}/test/releases/check.sh' test/releases
 	cp '$dir/bin/make' test/releases/roots.sh
 	git add .; git commit -qm first});
 
-is(commands_of(KILL => 'test-all STAGES=platforms', TESTS => ' narrowed'),
+is(commands_of(KILL => 'test-all STAGES=platforms'),
 	'failed, test, test-all STAGES=tap-long, test-all STAGES=platforms',
 	"the caller's choice of tests is ignored");
 
@@ -69,15 +71,22 @@ $repo = "$dir/second";
 is(commands_of(), 'passed, test-pg19', 'another clone runs only what has not passed');
 is(commands_of(), 'passed', 'and then nothing');
 
-shell('echo edit >>docs/page');
+shell('echo edit >>docs/tested.md');
 is(commands_of(), 'failed', 'uncommitted changes are refused');
 shell('git commit -qam docs');
-is(commands_of(), 'passed, test', 'a change of the manual repeats the short suite');
+is(commands_of(), 'passed, test', 'the record of results repeats only the short suite');
+shell('echo edit >>docs/faq.md; git commit -qam docs');
+like(commands_of(), qr/^passed, test, .*STAGES=tap-long, .*STAGES=lint$/,
+	'another page repeats both suites, which run its examples');
 
 shell('echo edit >>src/a.c; git commit -qam source');
 is(commands_of(EDIT => 'test'), 'failed, test', 'an edit during a command ends the check');
 shell('git checkout -q src');
 like(commands_of(), qr/^passed, test, .*STAGES=fuzz, .*test-pg19, bench [^,]*$/,
 	'that command is not recorded, and a change of the source repeats what depends on it');
+
+shell(q{sed -i s/1.2.3/1.3.0/ stream.control; git commit -qam version});
+like(commands_of(), qr/^passed, test, .*tap ledger, bare, bare, 17, test-image$/,
+	'a new version repeats everything');
 
 done_testing();
