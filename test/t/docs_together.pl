@@ -139,13 +139,15 @@ ask($node, q{
 	GRANT INSERT ON streams TO app;
 	GRANT EXECUTE ON ROUTINE xhandle, erase, compact TO app});
 
-# --- capture, a rollup, a copy and an index begin on a busy table
+# --- a log, a copy, an index and a rollup begin on a busy table
 
 sql(adapted('The handler') . q{
 	INSERT INTO sale(shop, cents)
 	SELECT CASE WHEN n <= 50 THEN 'Ada' ELSE 'shop ' || n % 20 END, n FROM generate_series(3, 3000) n});
 start_writers();
-sql(adapted('Start it', '"delete_acked": true, ' => ''));
+sql(qq{CREATE TRIGGER changes AFTER INSERT OR UPDATE OR DELETE ON sale
+	FOR EACH ROW EXECUTE FUNCTION xcapture($KEY, 'json', 'old')});
+await_writes();
 sql(adapted('Keeping order',
 	'CREATE (TABLE price\(|TRIGGER)[^;]*;' => '', "'prices'" => $KEY, '\bprice\b' => 'sale'));
 sql(adapted('An index on a field', "'events'" => $KEY, "'customer'" => "'shop'"));
@@ -159,6 +161,7 @@ wait_for { ask($node, q{SELECT count(*) FROM pg_stat_activity
 $open->query_safe('COMMIT');
 $open->quit;
 is(($backfill->())[1], '', 'the backfill succeeds');
+sql(adapted('Start it', '"delete_acked": true, ' => '', 'CREATE TRIGGER[^;]*;' => ''));
 crash();
 check_results('after the backfill', %LOGS);
 cmp_ok(sql('SELECT count(*) FROM event_block'), '>=', 25, 'the index covers the backfill');
