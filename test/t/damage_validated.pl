@@ -14,7 +14,7 @@ CREATE ROLE app;
 GRANT INSERT ON streams TO app;
 GRANT EXECUTE ON PROCEDURE compact TO app;
 
-CREATE FUNCTION crc32c(data bytea) RETURNS int LANGUAGE plpgsql AS $$
+CREATE FUNCTION row_crc(data bytea) RETURNS int LANGUAGE plpgsql AS $$
 DECLARE
 	crc bigint := x'FFFFFFFF'::bigint;
 BEGIN
@@ -69,7 +69,7 @@ my %damage = (
 	'a wrong byte' => q{bytes = flip(bytes, '\x0100')},
 	'a wrong checksum' => 'crc = ~crc',
 	'invalid bytes under a right checksum' =>
-	  q{bytes = flip(bytes, '\x01'), crc = crc32c(flip(bytes, '\x01'))});
+	  q{bytes = flip(bytes, '\x01'), crc = row_crc(flip(bytes, '\x01'))});
 
 for my $what (sort keys %damage)
 {
@@ -81,7 +81,7 @@ for my $what (sort keys %damage)
 
 # Adding the checksum's polynomial leaves the checksum as it was.
 damage(q{bytes = flip(bytes, '\xF176EC0501')});
-is(ask($node, "SELECT crc = crc32c(bytes) FROM stream.shelf WHERE $middle"), 't', 'a collision');
+is(ask($node, "SELECT crc = row_crc(bytes) FROM stream.shelf WHERE $middle"), 't', 'a collision');
 is(outcome($READ), ask($node, 'SHOW debug_assertions') eq 'on' ? 'XX001' : '',
 	'only a server with assertions validates the row again');
 like(ask($node, 'SELECT * FROM xcheck()'), qr/^s\|stream\.shelf \(\d+,\d+\)\|.*malformed/,
