@@ -39,7 +39,8 @@ sub snapshot_node
 				('xrevrange',
 					array(SELECT id FROM xrevrange($1, count => 5)) = array(TABLE latest)),
 				('xcount', NOT EXISTS (SELECT FROM latest l
-					WHERE xcount($1, l.id) IS DISTINCT FROM (SELECT count(*) FROM k WHERE id >= l.id))),
+					WHERE xcount($1, l.id)
+						IS DISTINCT FROM (SELECT count(*) FROM k WHERE id >= l.id))),
 				('xread', (SELECT count(*) = (SELECT count(*) FROM k WHERE id <= max(r.id))
 					FROM xread($1, '0') r))) reads(read, agrees)
 			WHERE agrees IS NOT TRUE

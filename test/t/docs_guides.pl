@@ -39,7 +39,8 @@ my ($change) = (recipe('Delayed entries', 'sql'))[0] =~ /^(BEGIN;.*)/ms;
 my $other = $node->background_psql('producing');
 $other->query_safe($change =~ s/"amount": 6/"paid": true/r =~ s/^COMMIT;//mr);
 my $changing = background($node, $change =~ s/"amount": 6/"amount": 7/r, dbname => 'producing');
-wait_for { $node->safe_psql('postgres', 'SELECT count(*) FROM pg_locks WHERE NOT granted') } 'a wait';
+wait_for { $node->safe_psql('postgres', 'SELECT count(*) FROM pg_locks WHERE NOT granted') }
+'a wait';
 $other->query_safe('COMMIT');
 $other->quit;
 is(($changing->())[1], '', 'a change of a delayed entry waits for another');

@@ -143,7 +143,8 @@ ask($node, q{
 
 sql(adapted('The handler') . q{
 	INSERT INTO sale(shop, cents)
-	SELECT CASE WHEN n <= 50 THEN 'Ada' ELSE 'shop ' || n % 20 END, n FROM generate_series(3, 3000) n});
+	SELECT CASE WHEN n <= 50 THEN 'Ada' ELSE 'shop ' || n % 20 END, n
+	FROM generate_series(3, 3000) n});
 start_writers();
 sql(qq{CREATE TRIGGER changes AFTER INSERT OR UPDATE OR DELETE ON sale
 	FOR EACH ROW EXECUTE FUNCTION xcapture($KEY, 'json', 'old')});
@@ -220,7 +221,7 @@ for my $case ([ 10, 0 ], [ 35, $old ])
 	sql($archive x 2);
 	crash();
 	check_results("on day $day", archive => 'all_visits');
-	is(sql('SELECT count(*) FROM visit_archive'), $archived, "day $day: the old entries are copied");
+	is(sql('SELECT count(*) FROM visit_archive'), $archived, "day $day: old entries are copied");
 }
 wait_for { sql("$archive SELECT count(*) FROM xrange($KEY) JOIN visit_archive USING (id)") <= 1 }
 'the trim';

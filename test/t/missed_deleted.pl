@@ -34,8 +34,8 @@ sub check
 	my ($on, $what) = @_;
 
 	is( sql(q{
-		SELECT count(*), string_agg(s, ', ') FILTER (WHERE missed IS DISTINCT FROM lost OR pending > 0
-			OR (lost > 0) <> (h.reason IS NOT DISTINCT FROM 'lost jobs'))
+		SELECT count(*), string_agg(s, ', ') FILTER (WHERE missed IS DISTINCT FROM lost
+			OR pending > 0 OR (lost > 0) <> (h.reason IS NOT DISTINCT FROM 'lost jobs'))
 		FROM cases JOIN groups g ON g.stream = s JOIN health h ON h.stream = s}, $on),
 		'24|', $what);
 	return;
