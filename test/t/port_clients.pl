@@ -112,9 +112,10 @@ subtest 'cancels among blocks' => sub {
 		END $$});
 	my ($done, @odd) = (0);
 
+	# No cancel is sent between two polls, so each poll has many blocks.
 	wait_for {
-		$client->write_bytes("MULTI\r\nXADD debits * a 1\r\nXADD credits * a 1\r\nEXEC\r\n" x 50);
-		for (1 .. 50)
+		$client->write_bytes("MULTI\r\nXADD debits * a 1\r\nXADD credits * a 1\r\nEXEC\r\n" x 1000);
+		for (1 .. 1000)
 		{
 			my $replies = join('', map { $client->reply } 1 .. 4);
 
