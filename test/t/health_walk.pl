@@ -10,14 +10,14 @@ use Test::More;
 
 my $node = primary_node('main');
 
-# All jobs are 400 days old, apart from the last, which is 2 days old.  They are evicted.
+# All jobs are 400.5 days old, apart from the last, which is 2 days old.  They are evicted.
 sub fill
 {
 	my ($key, $jobs, $bytes) = @_;
 
 	ask($node, qq{
 		SELECT xgroup_declare('$key', 'g', '{"backoff": ["1 day"]}');
-		SELECT count(xadd('$key', now() - interval '401 days' + n * interval '1 s',
+		SELECT count(xadd('$key', now() - interval '9612 hours' + n * interval '1 s',
 			fields('body', repeat('x', $bytes)))) FROM generate_series(1, $jobs) n;
 		SELECT xadd('$key', now() - interval '49 hours', '{"body": "last"}')});
 	return evict($node);
@@ -27,11 +27,12 @@ sub take { return "SELECT count(*) FROM xconsume('$_[0]', 'g', 'import', count =
 
 sub days { return "SELECT extract(epoch FROM age)::int / 86400 FROM health WHERE stream = '$_[0]'" }
 
-# 24 MB of jobs come before the last.  A session's cache of rows has 4 MB.
+# 24 MB of jobs come before the last.  A session's cache of rows has 4 MB.  The resident size would
+# also count the shared buffers that the walk touches.
 sub check_walk
 {
 	my ($key, $days) = @_;
-	my $peak_kb = q{substring(pg_read_file('/proc/self/status') FROM 'VmHWM:\s*(\d+)')::int};
+	my $peak_kb = q{substring(pg_read_file('/proc/self/status') FROM 'VmPeak:\s*(\d+)')::int};
 
 	is(ask($node, days($key)), $days, "$key: the age is that of the job that is due longest");
   SKIP:
