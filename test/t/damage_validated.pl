@@ -4,28 +4,17 @@ use strict;
 use warnings FATAL => 'all';
 
 use NodeTest;
+use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
 my $node = primary_node('main');
 
+ask($node, slurp_file("$ENV{STREAM_TREE}/test/data/checksum.sql"));
 ask($node, <<'SQL');
 CREATE ROLE app;
 GRANT INSERT ON streams TO app;
 GRANT EXECUTE ON PROCEDURE compact TO app;
-
-CREATE FUNCTION row_crc(data bytea) RETURNS int LANGUAGE plpgsql AS $$
-DECLARE
-	crc bigint := x'FFFFFFFF'::bigint;
-BEGIN
-	FOR i IN 0 .. length(data) - 1 LOOP
-		crc := crc # get_byte(data, i);
-		FOR j IN 1 .. 8 LOOP
-			crc := (crc >> 1) # ((crc & 1) * x'82F63B78'::bigint);
-		END LOOP;
-	END LOOP;
-	RETURN (~crc)::bit(32)::int;
-END $$;
 
 -- Flips the mask's bits in the last value of a node.  Its last byte meets that value's back length,
 -- which makes the node invalid, but which a forward read does not use.
@@ -69,7 +58,7 @@ my %damage = (
 	'a wrong byte' => q{bytes = flip(bytes, '\x0100')},
 	'a wrong checksum' => 'crc = ~crc',
 	'invalid bytes under a right checksum' =>
-	  q{bytes = flip(bytes, '\x01'), crc = row_crc(flip(bytes, '\x01'))});
+	  q{bytes = flip(bytes, '\x01'), crc = checksum(flip(bytes, '\x01'))});
 
 for my $what (sort keys %damage)
 {
@@ -81,7 +70,7 @@ for my $what (sort keys %damage)
 
 # Adding the checksum's polynomial leaves the checksum as it was.
 damage(q{bytes = flip(bytes, '\xF176EC0501')});
-is(ask($node, "SELECT crc = row_crc(bytes) FROM stream.shelf WHERE $middle"), 't', 'a collision');
+is(ask($node, "SELECT crc = checksum(bytes) FROM stream.shelf WHERE $middle"), 't', 'a collision');
 is(outcome($READ), ask($node, 'SHOW debug_assertions') eq 'on' ? 'XX001' : '',
 	'only a server with assertions validates the row again');
 like(ask($node, 'SELECT * FROM xcheck()'), qr/^s\|stream\.shelf \(\d+,\d+\)\|.*malformed/,

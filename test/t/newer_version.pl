@@ -2,6 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
+use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
@@ -43,20 +44,9 @@ sub shift_format
 	return;
 }
 
+query(slurp_file("$ENV{STREAM_TREE}/test/data/checksum.sql"));
 query(
 	q{
-	CREATE FUNCTION checksum(data bytea) RETURNS int LANGUAGE plpgsql AS $$
-	DECLARE
-		crc bigint := x'FFFFFFFF'::bigint;
-	BEGIN
-		FOR i IN 0 .. length(data) - 1 LOOP
-			crc := crc # get_byte(data, i);
-			FOR j IN 1 .. 8 LOOP
-				crc := (crc >> 1) # ((crc & 1) * x'82F63B78'::bigint);
-			END LOOP;
-		END LOOP;
-		RETURN (~crc)::bit(32)::int;
-	END $$;
 	SELECT stream.xadd('s', '{"a":1}');
 	CALL stream.fold();
 	SELECT stream.xadd('s', '{"a":2}')});
