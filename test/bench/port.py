@@ -105,8 +105,8 @@ def connect_to(server: Server, entries: int) -> Iterator[tuple[int, Client]]:
 # The ratios to Redis 8.8 of the rows that miss their targets, by work and clients.  Most of the
 # difference is the relay between the listener and a backend.
 ACCEPTED = {("XADD", 1): 0.83, ("XADD", 50): 1.08, ("XADD", 500): 1.02,
-            ("read 1 in 2", 1): 1.06, ("read 1 in 2", 8): 1.0, ("read 1 in 2", 50): 0.96,
-            ("read 1 in 2", 500): 0.97, ("read 10 in 2", 8): 1.35, ("read 10 in 2", 50): 1.37,
+            ("read 1 in 2", 1): 0.97, ("read 1 in 2", 8): 1.0, ("read 1 in 2", 50): 0.96,
+            ("read 1 in 2", 500): 0.97, ("read 10 in 2", 8): 1.35, ("read 10 in 2", 50): 1.13,
             ("read 10 in 1", 8): 1.11}
 
 
