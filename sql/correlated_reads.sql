@@ -46,6 +46,19 @@ SELECT name, (SELECT fields->>'n' FROM xconsume(
 FROM users u;
 SELECT stream, lag, pending FROM groups WHERE stream LIKE '%-news' ORDER BY 1;
 
+-- The outer row may also reach a filter of the read through a subquery.
+CREATE TABLE feeds AS SELECT name, name || '-feed' AS feed FROM users;
+ANALYZE users, feeds, roles;
+SELECT count(xgroup_declare(feed, 'g')) FROM feeds;
+SELECT count(xadd(feed, fields('role', role))) FROM feeds, unnest('{guest,staff,guest}'::text[]) role;
+SELECT u.name, job.role FROM users u, LATERAL (
+	SELECT c.fields->>'role' AS role FROM feeds f, xconsume(f.feed, 'g', 'c', 2) c
+	WHERE f.name = u.name AND c.fields->>'role' NOT IN (SELECT role FROM roles WHERE name = u.name)
+	LIMIT 2) job
+ORDER BY 1, 2;
+SELECT stream, lag, pending FROM groups WHERE stream LIKE '%-feed' ORDER BY 1;
+SELECT count(xdrop(feed)) FROM feeds;
+
 SELECT xdrop('staff-news'), xdrop('public-news');
 RESET ROLE;
 SET client_min_messages = warning;
