@@ -4,6 +4,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use NodeTest;
+use StandbyTest qw(pause_at);
 use StreamTest;
 use Test::More;
 
@@ -70,5 +71,24 @@ for my $case ([ 14_000, 'at its commit' ], [ 26_000, 'while it appends' ])
 	is(sql(append('import', $count)), $count, "a transaction that lacks room $when commits");
 	is(ask($node, $last_round, 'other'), $before, 'without a checkpoint of another database');
 }
+
+sql(q{ROLLBACK PREPARED 'deletion'}, 'other');
+
+# Nothing behind an open producer can be saved.  A small transaction cannot become large instead, so
+# it waits even for a checkpoint of a few entries, during which that producer may end.
+sql(q{SELECT xdrop('import'), xdrop('audit'); SELECT xcreate('import'), xcreate('audit')});
+ask($node, 'CALL fold()', $_) for qw(postgres other);
+sql(q{BEGIN; SELECT xadd('import', '{"n": 0}'); PREPARE TRANSACTION 'open'});
+wait_for { error_of(append('import', 500)) eq '53200' } 'a full memory';
+my $checkpoint = pause_at($node, 'round-changed', q{SELECT xadd('audit', '{"n": 1}'); CALL fold()});
+my $producer =
+  background($node, 'SET ROLE app; ' . append('import', 500) . q{; SELECT 'done'}, go_on => 1);
+my $waits = q{SELECT count(*) FROM pg_stat_activity
+	WHERE query LIKE '%generate_series%' AND wait_event IN ('Extension', 'StreamMemory')};
+
+wait_for { $producer->('peek') || ask($node, $waits) } 'the producer';
+sql(q{ROLLBACK PREPARED 'open'});
+$checkpoint->();
+is_deeply([ $producer->() ], [ "500\ndone", '' ], 'a small transaction waits, and then commits');
 
 done_testing();
