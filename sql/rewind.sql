@@ -109,7 +109,7 @@ CALL drain();
 
 -- Rollbacks are forgotten above the position, but not at it.
 CALL fill('{"max_deliveries": 5}', 3);
-SELECT xnack('s', 'g', 'SILENT', take(1));
+SELECT xnack('s', 'g', 'SILENT', take(2));
 BEGIN;
 SELECT take();
 ROLLBACK;
@@ -138,6 +138,34 @@ CALL fill('{}', 3);
 SELECT xnack('s', 'g', 'FAIL', take()), xgroup_setid('s', 'g', '0');
 SELECT xcancel('s', 'g', '1-0'), xrun('s', 'g', '3-0');
 CALL drain();
+
+-- The same in the rewind's transaction, where finished and pending jobs alternate.
+CALL fill('{"max_deliveries": 5, "backoff": ["1h"]}', 8);
+SELECT cardinality(take()), xack('s', 'g', '1-0', '3-0'), xnack('s', 'g', 'FAIL', '{2-0,4-0}');
+BEGIN;
+SELECT xgroup_setid('s', 'g', '0');
+SELECT xcancel('s', 'g', '{1-0,2-0,3-0,4-0}');
+SAVEPOINT trial;
+SELECT xcancel('s', 'g', '5-0');
+ROLLBACK TO trial;
+SELECT xreplace('s', 'g', '6-0', '{"k": "new"}') > '8-0', xrun('s', 'g', '8-0');
+SELECT pending, lag FROM xinfo_groups('s');
+COMMIT;
+SELECT pending, lag FROM xinfo_groups('s');
+SELECT CASE WHEN id <= '8-0' THEN id END, fields->>'k' FROM xconsume('s', 'g', 'c');
+SELECT pending, lag FROM xinfo_groups('s');
+SELECT * FROM xcheck('s');
+
+-- A consumer that seeks to its stored position at each start still buries a job that rolls back.
+CALL fill('{"max_deliveries": 2, "dead_letter": "s-dead"}', 1);
+DO $$ BEGIN
+	FOR n IN 1..3 LOOP
+		PERFORM xgroup_setid('s', 'g', '0');
+		COMMIT;
+		IF EXISTS (SELECT FROM xconsume('s', 'g', 'c')) THEN ROLLBACK; ELSE COMMIT; END IF;
+	END LOOP;
+END $$;
+SELECT xlen('s-dead');
 
 -- It redrives more jobs than a batch has, and those of its own transaction.
 CALL fill('{"max_deliveries": 5}', 2500);
