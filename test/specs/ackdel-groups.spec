@@ -1,6 +1,8 @@
 # The race: two groups finish the same entries with xackdel.  Its deletion waits for other groups
 # that have the entry in flight.  If both had acknowledged by then, each would wait for the other.
 # A reader of a third group holds both calls up, so that they overlap.
+#
+# Beside any other transaction the call acknowledges before it waits, or its jobs could time out.
 
 setup
 {
@@ -19,6 +21,7 @@ teardown
 session audit
 step read { BEGIN; SELECT id FROM stream.xconsume('orders', 'audit', 'c'); }
 step commit { COMMIT; }
+step finish { BEGIN; SELECT * FROM stream.xackdel('orders', 'shipping', ARRAY['2-0'], 'ACKED'); }
 step length { SELECT stream.xlen('orders'); }
 
 session billing
@@ -27,5 +30,8 @@ step bill { SELECT * FROM stream.xackdel('orders', 'billing', ARRAY['1-0', '2-0'
 session shipping
 step ship { SELECT * FROM stream.xackdel('orders', 'shipping', ARRAY['1-0', '2-0'], 'ACKED'); }
 step shipped { }
+step reclaim { SELECT id FROM stream.xautoclaim('orders', 'billing', 'other', '0s'); }
 
 permutation read bill ship(bill) commit shipped length
+permutation read bill reclaim commit
+permutation finish bill reclaim commit
