@@ -34,6 +34,27 @@ for my $case ([ 'ALTER DATABASE postgres CONNECTION LIMIT 50', '' ],
 	answer($admin, 'ROLLBACK');
 }
 
+# A handler that always has a job must leave a database that is closed.
+ask($node, 'CREATE ROLE app LOGIN; CREATE DATABASE closing OWNER app');
+ask($node, q{CREATE EXTENSION stream; GRANT INSERT ON streams TO app;
+	GRANT EXECUTE ON FUNCTION xhandle TO app; SET ROLE app;
+	CREATE FUNCTION again(job job) RETURNS void LANGUAGE sql
+		AS $$ SELECT pg_sleep(0.01), stream.xadd('endless', '{"n": 1}') $$;
+	SELECT xqueue('endless', 'g'), xhandle('endless', 'g', 'again'), xadd('endless', '{"n": 1}')},
+	'closing');
+for my $option ('ALLOW_CONNECTIONS false', 'CONNECTION LIMIT 0')
+{
+	my $busy = q{SELECT pid FROM pg_stat_activity WHERE usename = 'app' AND wait_event = 'PgSleep'};
+	my $pid;
+
+	wait_for { $pid = ask($node, $busy) } 'the handler';
+	ask($node, "ALTER DATABASE closing $option");
+	ok((wait_for { !ask($node, "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid") } 'its end'),
+		"$option ends a handler's process");
+	ask($node, 'ALTER DATABASE closing ALLOW_CONNECTIONS true CONNECTION LIMIT -1');
+}
+ask($node, 'DROP DATABASE closing');
+
 ask($node, q{SELECT xqueue('jobs', 'g')});
 answer($admin, 'BEGIN; LOCK handler');
 my $caller = background($node, q{SELECT xhandle('jobs', 'g', NULL)});
