@@ -68,6 +68,12 @@ layout_bars_expressions(const char *table)
 	return false;
 }
 
+bool
+layout_maintains_indexes(const char *table)
+{
+	return layout_bars_expressions(table) || strcmp(table, "delay") == 0;
+}
+
 /* False also if the index has been dropped concurrently. */
 static bool
 has_expressions(Oid index)

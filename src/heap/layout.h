@@ -33,6 +33,9 @@ extern void layout_check(Relation rel, const Layout *layout);
 /* Would the library have to evaluate an index expression of the extension's table of that name? */
 extern bool layout_bars_expressions(const char *table);
 
+/* Does the library add its rows to that table's indexes? */
+extern bool layout_maintains_indexes(const char *table);
+
 /* Can rows be inserted into the table's indexes? */
 extern void layout_check_indexes(Relation rel);
 

@@ -12,6 +12,7 @@
  *	- A change to the columns, or to another kind of table access method.
  *	- An expression index that the library would have to maintain.  Evaluating it would run a
  *	  user's code in a superuser's worker.
+ *	- CLUSTER on an index that the library does not maintain.  It would drop the newer rows.
  *	- A new name for the schema.  Our queries name it, some run as a superuser, and any role might
  *	  take a name that is free.
  *
@@ -198,14 +199,52 @@ guard_index(Oid relation)
 				 errhint("Index only columns.")));
 }
 
+/* The table whose rows will be copied into this new relation, or InvalidOid. */
+static Oid
+rewritten_table(Oid relation)
+{
+	Relation	classes = table_open(RelationRelationId, AccessShareLock);
+	ScanKeyData key;
+	LatestScan	scan;
+	HeapTuple	row;
+	Oid			table;
+
+	ScanKeyInit(&key, Anum_pg_class_oid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(relation));
+	scan = latest_begin(classes, ClassOidIndexId, 1, &key);
+	row = latest_next(&scan);
+	table = row != NULL ? ((Form_pg_class) GETSTRUCT(row))->relrewrite : InvalidOid;
+	latest_end(&scan);
+	table_close(classes, AccessShareLock);
+	return table;
+}
+
+/* CLUSTER need not name its tables, but it creates a relation for each. */
+static void
+guard_cluster(Oid relation)
+{
+	Oid			table = rewritten_table(relation);
+
+	if (OidIsValid(table) && is_guarded(table) && !layout_maintains_indexes(get_rel_name(table)))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot cluster table \"stream.%s\"", get_rel_name(table)),
+				 errdetail("The extension does not maintain its indexes, so rows would be lost."),
+				 errhint("Drop the index, and use VACUUM to reclaim space.")));
+}
+
 void
 guards_at_access(ObjectAccessType access, Oid class, Oid object, int subid)
 {
 	if (class != RelationRelationId)
 		return;
 	if (access == OAT_POST_CREATE && subid == 0)
+	{
 		guard_index(object);
-	else if (altered != NULL && !strm_repair && is_guarded(object))
+		if (altered != NULL && altered->clusters)
+			guard_cluster(object);
+	}
+	else if (altered != NULL && !altered->clusters && !strm_repair && is_guarded(object))
 		remember_table(object);
 }
 

@@ -70,10 +70,34 @@ is(outcome($partial), 'ok', 'a partial index is allowed');
 ask($node, $partial) if ask($node, 'SHOW debug_assertions') eq 'off';
 ask($node, "CREATE INDEX ON stream.$_ ((1))") for @accepting;
 ask($node, qq{SELECT xadd('log', '{"n": 1}', delay => '1 day'); $add; CALL fold(); $add});
+for my $table (@accepting)
+{
+	my $index = "${table}_expr_idx";
+
+	is(outcome("CLUSTER stream.$table USING $index"), $table eq 'delay' ? 'ok' : '0A000',
+		"CLUSTER cannot lose the rows that $index lacks");
+}
+is(outcome($_), 'ok', "allowed: $_")
+  for 'CLUSTER state USING state_pkey', 'CLUSTER pg_class USING pg_class_oid_index';
+ask($node, "ALTER TABLE journal_$_ CLUSTER ON journal_${_}_expr_idx") for 0, 1;
+is(sqlstate($node, 'CLUSTER'), '0A000', 'an index that is already marked is refused too');
+ask($node, 'VACUUM FULL journal_0, journal_1');
 $admin->quit;
 $node->restart;
 is(ask($node, q{SELECT count(fields) FROM xrange('log')}), 1500, 'these indexes do no harm');
 $admin = session($node, 'SET client_min_messages = error');
+
+# A script has dropped the indexes that it took for unused.
+my $definition = q{SELECT pg_get_indexdef('delay_due'::regclass)};
+my $original = ask($node, $definition);
+
+ask($node, q{DROP INDEX delay_due; SELECT xadd('late', '{"n": 1}', delay => '1 ms')});
+my ($repair) = ($node->psql('postgres', 'CALL upkeep()'))[2] =~ /HINT: +Run (CREATE INDEX .*)\./;
+
+ask($node, $repair // die 'the error has no CREATE INDEX');
+is(ask($node, $definition), $original, 'the hint creates a missing index again');
+ask($node, 'CALL upkeep()');
+ok((wait_for { ask($node, q{SELECT xlen('late')}) } 'the delayed entry'), 'and its entries arrive');
 
 # --- the schema ---
 
