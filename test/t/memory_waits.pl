@@ -78,7 +78,8 @@ sql(q{ROLLBACK PREPARED 'deletion'}, 'other');
 # it waits even for a checkpoint of a few entries, during which that producer may end.
 sql(q{SELECT xdrop('import'), xdrop('audit'); SELECT xcreate('import'), xcreate('audit')});
 ask($node, 'CALL fold()', $_) for qw(postgres other);
-sql(q{BEGIN; SELECT xadd('import', '{"n": 0}'); PREPARE TRANSACTION 'open'});
+my $open = session($node, q{BEGIN; SELECT xadd('import', '{"n": 0}')});
+
 wait_for { error_of(append('import', 500)) eq '53200' } 'a full memory';
 my $checkpoint = pause_at($node, 'round-changed', q{SELECT xadd('audit', '{"n": 1}'); CALL fold()});
 my $producer =
@@ -87,7 +88,8 @@ my $waits = q{SELECT count(*) FROM pg_stat_activity
 	WHERE query LIKE '%generate_series%' AND wait_event IN ('Extension', 'StreamMemory')};
 
 wait_for { $producer->('peek') || ask($node, $waits) } 'the producer';
-sql(q{ROLLBACK PREPARED 'open'});
+answer($open, 'COMMIT');
+$open->quit;
 $checkpoint->();
 is_deeply([ $producer->() ], [ "500\ndone", '' ], 'a small transaction waits, and then commits');
 
