@@ -48,9 +48,10 @@ for my $option ('ALLOW_CONNECTIONS false', 'CONNECTION LIMIT 0')
 	my $pid;
 
 	wait_for { $pid = ask($node, $busy) } 'the handler';
+	my $connected = "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid";
+
 	ask($node, "ALTER DATABASE closing $option");
-	ok((wait_for { !ask($node, "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid") } 'its end'),
-		"$option ends a handler's process");
+	ok((wait_for { !ask($node, $connected) } 'its end'), "$option ends a handler's process");
 	ask($node, 'ALTER DATABASE closing ALLOW_CONNECTIONS true CONNECTION LIMIT -1');
 }
 ask($node, 'DROP DATABASE closing');

@@ -76,21 +76,28 @@ sql(q{ROLLBACK PREPARED 'deletion'}, 'other');
 
 # Nothing behind an open producer can be saved.  A small transaction cannot become large instead, so
 # it waits even for a checkpoint of a few entries, during which that producer may end.
-sql(q{SELECT xdrop('import'), xdrop('audit'); SELECT xcreate('import'), xcreate('audit')});
-ask($node, 'CALL fold()', $_) for qw(postgres other);
-my $open = session($node, q{BEGIN; SELECT xadd('import', '{"n": 0}')});
-
-wait_for { error_of(append('import', 500)) eq '53200' } 'a full memory';
-my $checkpoint = pause_at($node, 'round-changed', q{SELECT xadd('audit', '{"n": 1}'); CALL fold()});
-my $producer =
-  background($node, 'SET ROLE app; ' . append('import', 500) . q{; SELECT 'done'}, go_on => 1);
 my $waits = q{SELECT count(*) FROM pg_stat_activity
 	WHERE query LIKE '%generate_series%' AND wait_event IN ('Extension', 'StreamMemory')};
 
-wait_for { $producer->('peek') || ask($node, $waits) } 'the producer';
-answer($open, 'COMMIT');
-$open->quit;
-$checkpoint->();
-is_deeply([ $producer->() ], [ "500\ndone", '' ], 'a small transaction waits, and then commits');
+# The second size reserves more than a sixteenth of the memory, but appends less.
+for my $count (500, 1500)
+{
+	my $import = append('import', $count);
+
+	sql(q{SELECT xdrop('import'), xdrop('audit'); SELECT xcreate('import'), xcreate('audit')});
+	ask($node, 'CALL fold()', $_) for qw(postgres other);
+	my $open = session($node, q{BEGIN; SELECT xadd('import', '{"n": 0}')});
+
+	wait_for { error_of($import) eq '53200' } 'a full memory';
+	my $checkpoint =
+	  pause_at($node, 'round-changed', q{SELECT xadd('audit', '{"n": 1}'); CALL fold()});
+	my $producer = background($node, "SET ROLE app; $import; SELECT 'done'", go_on => 1);
+
+	wait_for { $producer->('peek') || ask($node, $waits) } 'the producer';
+	answer($open, 'COMMIT');
+	$open->quit;
+	$checkpoint->();
+	is_deeply([ $producer->() ], [ "$count\ndone", '' ], "$count entries wait, and then commit");
+}
 
 done_testing();
