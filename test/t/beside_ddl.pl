@@ -39,15 +39,15 @@ ask($node, 'CREATE ROLE app LOGIN; CREATE DATABASE closing OWNER app');
 ask($node, q{CREATE EXTENSION stream; GRANT INSERT ON streams TO app;
 	GRANT EXECUTE ON FUNCTION xhandle TO app; SET ROLE app;
 	CREATE FUNCTION again(job job) RETURNS void LANGUAGE sql
-		AS $$ SELECT pg_sleep(0.01), stream.xadd('endless', '{"n": 1}') $$;
+		AS $$ SELECT stream.xadd('endless', '{"n": 1}') $$;
 	SELECT xqueue('endless', 'g'), xhandle('endless', 'g', 'again'), xadd('endless', '{"n": 1}')},
 	'closing');
 for my $option ('ALLOW_CONNECTIONS false', 'CONNECTION LIMIT 0')
 {
-	my $busy = q{SELECT pid FROM pg_stat_activity WHERE usename = 'app' AND wait_event = 'PgSleep'};
+	my $handler = q{SELECT pid FROM pg_stat_activity WHERE usename = 'app' LIMIT 1};
 	my $pid;
 
-	wait_for { $pid = ask($node, $busy) } 'the handler';
+	wait_for { $pid = ask($node, $handler) } 'the handler';
 	my $connected = "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid";
 
 	ask($node, "ALTER DATABASE closing $option");
