@@ -65,10 +65,15 @@ sub prepares
 	return scalar(() = $commands =~ /issuing PREPARE TRANSACTION/g);
 }
 
+# Kills the backends too.  If one outlived the postmaster, Citus could raise an error after its
+# commit, which is a PANIC.
 sub kill_server
 {
 	my ($name) = @_;
+	my ($postmaster) = slurp_file($node{$name}->data_dir . '/postmaster.pid') =~ /^(\d+)/;
 
+	kill('STOP', $postmaster);
+	kill('KILL', split ' ', (run_command([ 'pgrep', '-P', $postmaster ]))[0]);
 	$node{$name}->kill9;
 	return start_again($node{$name});
 }
