@@ -57,12 +57,12 @@ shell(qq{git init -q; mkdir -p src docs test/releases; touch src/a.c docs/{teste
 	cp '$dir/bin/make' test/releases/roots.sh
 	git add .; git commit -qm first});
 
-append_to_file("$repo/.git/info/exclude", "*.o\n");
-append_to_file("$repo/src/a.o", 'unoptimized');
+my @built = qw(src/api/a.o stream.so stream_listener);
+shell("mkdir src/api; touch @built; printf '%s\\n' @built >>.git/info/exclude");
 is(commands_of(KILL => 'test-all STAGES=platforms'),
 	'failed, test, test-all STAGES=tap-long, test-all STAGES=platforms',
 	"the caller's choice of tests is ignored");
-ok(!-e "$repo/src/a.o", 'and so is an earlier build');
+is(join(' ', grep { -e "$repo/$_" } @built), '', 'and so is an earlier build');
 
 my ($result, $output, @ran) = release_check(FAIL => 'test-pg19');
 is("$result, $ran[0], $ran[-1]", 'failed, test-all STAGES=platforms, test-image',
