@@ -258,10 +258,16 @@ await test('drain runs a batch handler, and a failure counts for all its jobs', 
 });
 
 await test('it says at startup what it needs', async () => {
+	const refuses = async (message) => {
+		for (const mode of [{ size: 2 }, {}, { transactional: true }]) {
+			await assert.rejects(start(mode, never), message);
+		}
+	};
+
 	await administer('REVOKE EXECUTE ON FUNCTION stream.xtake_text FROM PUBLIC');
-	await assert.rejects(start({ size: 2 }, never), /permission denied for function xtake_text/);
+	await refuses(/permission denied for function xtake_text/);
 	await administer('ALTER FUNCTION stream.xtake_text RENAME TO missing');
-	await assert.rejects(start({ size: 2 }, never), /a batch handler needs version 0\.11\.0/);
+	await refuses(/needs version 0\.14\.0/);
 });
 
 await pool.end();

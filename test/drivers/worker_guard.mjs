@@ -35,21 +35,17 @@ async function runJobs(config, batch, escape) {
 	await on.end();
 }
 
-async function testGuard(name, config, refusal, ended) {
+for (const [name, config] of Object.entries(ROUTES)) {
 	for (const [i, sql] of ENDS.entries()) {
 		await test(`${name}: ${sql} acknowledges nothing`, async () => {
 			await runJobs(config, i % 2 ? 3 : 1, (client) => client.query(sql));
-			assert.match(errors[0], refusal);
+			assert.match(errors[0], /^a job handler must not COMMIT$/);
 		});
 	}
 	await test(`${name}: after ROLLBACK AND CHAIN, the worker commits nothing`, async () => {
 		await runJobs(config, 1, (client) => client.query('ROLLBACK AND CHAIN'));
-		assert.match(errors[0], ended);
+		assert.match(errors[0], /has already ended/);
 	});
-}
-
-for (const [route, config] of Object.entries(ROUTES)) {
-	await testGuard(route, config, /^a job handler must not COMMIT$/, /has already ended/);
 }
 
 await test('a handler may switch to a role that cannot use the extension', async () => {
@@ -58,9 +54,5 @@ await test('a handler may switch to a role that cannot use the extension', async
 	await runJobs({}, 1, (client) => client.query('SET LOCAL ROLE tenant'));
 	assert.deepEqual(errors, []);
 });
-
-// Without xtake_text, as on an older extension, a cursor is the guard.
-await administer('REVOKE EXECUTE ON FUNCTION stream.xtake_text FROM PUBLIC');
-await testGuard('with the cursor', {}, /must not COMMIT|cannot PREPARE/, /"stream_guard" does not exist/);
 
 await pool.end();

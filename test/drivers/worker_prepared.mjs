@@ -110,7 +110,7 @@ await test("a handler's DEALLOCATE ALL costs no attempt", async () => {
 	assert.deepEqual(counts, [0, 1, 1, 1, ...Array(JOBS - 4).fill(0)]);
 });
 
-await test('prepared reads go on across an update of the extension', async () => {
+await test('prepared reads go on when an update of the extension replaces their function', async () => {
 	const on = watchedPool();
 	const keys = [[`${stream}.default`, false], [`${stream}.transactional`, true]];
 	const attempts = [];
@@ -119,15 +119,13 @@ await test('prepared reads go on across an update of the extension', async () =>
 		await finished(key);
 	}));
 
-	await administer('DROP EXTENSION stream');
-	await administer(`CREATE EXTENSION stream VERSION '0.6.0';
-		GRANT INSERT ON stream.streams TO app`);
 	for (const [key, transactional] of keys) {
 		await start({ on, key, transactional }, ({ attempt }) => attempts.push(attempt));
 	}
 	await round();
 	assert(on.named.splice(0).length > JOBS);
-	await administer('ALTER EXTENSION stream UPDATE');
+	await administer(`DO $$ DECLARE definition text := pg_get_functiondef('stream.xtake_text'::regproc);
+		BEGIN ALTER FUNCTION stream.xtake_text RENAME TO replaced; EXECUTE definition; END $$`);
 	await round();
 	assert(on.named.length >= 2 * (JOBS - 1));
 	assert.deepEqual([attempts, errors], [Array(4 * JOBS).fill(1), []]);

@@ -1,7 +1,4 @@
-"""What the library relies on in the server: the rows of a read, and the guard of a commit.
-
-Version 0.6.0 of the extension has neither, so the library makes up for them there.
-"""
+"""What the library relies on in the server: the rows of a read, and the guard of a commit."""
 
 import contextlib
 import functools
@@ -12,12 +9,11 @@ import random
 import unittest.mock
 
 import psycopg
-from pg_stream_worker import StartupError, _group, _json, add_many
+from pg_stream_worker import StartupError, _group, add_many
 from worker_harness import PATIENCE, Trial, administer, driven, expect, main, test, until
 
 SEED = int(os.environ.get("SEED", 1))
 POOLED = f"host={os.environ['POOLER']}"
-VERSIONS = "current", "0.6.0"
 
 # Letters of each encoding.  Python takes some of them for line breaks or spaces.
 LETTERS = {"UTF8": "é€😀\x85\xa0\u2028", "SQL_ASCII": "é€😀\u2028", "LATIN1": "éÿ\x85\xa0",
@@ -31,13 +27,13 @@ ENDINGS = "COMMIT", "END", "COMMIT AND CHAIN", "PREPARE TRANSACTION 'stray'", "R
 
 
 @functools.cache
-def database(version, encoding):
+def database(encoding):
     """Returns a connection to a database of the role app."""
-    name = f"{os.environ['PGDATABASE']}_{version.replace('.', '')}_{encoding.lower()}"
+    name = f"{os.environ['PGDATABASE']}_{encoding.lower()}"
     administer(f"CREATE DATABASE {name} OWNER app TEMPLATE template0 "
                f"ENCODING {encoding} LOCALE 'C'")
     with psycopg.connect(dbname=name, user=os.environ["ADMIN"]) as admin:
-        admin.execute("CREATE EXTENSION stream" + f" VERSION '{version}'" * (version != "current"))
+        admin.execute("CREATE EXTENSION stream")
         admin.execute("GRANT INSERT ON stream.streams TO app")
     db = psycopg.connect(dbname=name, autocommit=True, client_encoding="UTF8")
     db.execute("CREATE TABLE done(stream text, n int)")
@@ -80,12 +76,12 @@ def add_odd_payloads(db, stream, encoding, chance):
                    [stream, names, values])
 
 
-@test(encoding=LETTERS, mode=["batch", "transactional", "0.6.0"])
+@test(encoding=LETTERS, mode=["batch", "transactional", "default"])
 def each_payload_arrives_as_the_server_has_it(stream, encoding, mode):
     def note(job):
         seen.append((job.id, job.attempt, job.text))
 
-    db, seen = database("0.6.0" if mode == "0.6.0" else "current", encoding), []
+    db, seen = database(encoding), []
     add_odd_payloads(db, stream, encoding, random.Random(f"{SEED} {stream}"))
     stored = []
     for id, in db.execute("SELECT id::text FROM stream.xrange(%s)", [stream]):
@@ -94,9 +90,6 @@ def each_payload_arrives_as_the_server_has_it(stream, encoding, mode):
                                "FROM stream.xrange(%s, %s, %s)", [stream, id, id]).fetchone()
         except psycopg.DataError:       # it has no form in UTF-8
             text = None
-            if mode == "0.6.0":         # there it fails the whole read
-                db.execute("SELECT stream.xdel(%s, %s)", [stream, id])
-                continue
         stored.append((id, 1, text))
     if mode == "batch":
         worker = run(db, stream, lambda jobs: [note(job) for job in jobs], "batch_handler", size=40)
@@ -118,23 +111,8 @@ def a_header_may_get_more_words(stream):
     expect.assertEqual(delivery, (entries, True, (2, True)))
 
 
-@test()
-def a_payload_is_parsed_as_by_json_loads(stream):
-    def outcome(loads, text):
-        try:
-            return repr(loads(text))
-        except ValueError as error:
-            return type(error), str(error)
-
-    chance = random.Random(SEED)
-    parts = [*' \t\n\r\f\x1e\xa0\ufeff[]{}",:-.e1', '"a"', '{"a": [1]}', "null", "NaN", "9" * 5000]
-    for _ in range(5000):
-        text = "".join(chance.choices(parts, k=chance.randrange(5)))
-        assert outcome(_json.loads, text) == outcome(json.loads, text), f"seed {SEED}: {text!r}"
-
-
-@test(version=VERSIONS, pooled=[False, True], kind=["threads", "asyncio"])
-def a_handler_cannot_end_the_transaction_of_its_batch(stream, version, pooled, kind):
+@test(pooled=[False, True], kind=["threads", "asyncio"])
+def a_handler_cannot_end_the_transaction_of_its_batch(stream, pooled, kind):
     """A commit in the second job would acknowledge the third, which has not run."""
     def steps(job):
         yield job.db.execute("INSERT INTO done VALUES (%s, %s)", [job.stream, job.data])
@@ -145,26 +123,26 @@ def a_handler_cannot_end_the_transaction_of_its_batch(stream, version, pooled, k
             except psycopg.Error as error:
                 answers[job.stream] = str(error)
 
-    db, answers, host = database(version, "UTF8"), {}, POOLED * pooled
+    db, answers, host = database("UTF8"), {}, POOLED * pooled
     for ending in ENDINGS:
         add_many(db, name := f"{stream} {ending}", [1, 2, 3])
         run(db, name, driven(kind, steps), host=host, transactional=True, batch=3)
         done = db.execute("SELECT n FROM done WHERE stream = %s ORDER BY n", [name]).fetchall()
         expect.assertEqual(done, [(1,), (2,), (3,)], ending)
         expect.assertRegex(answers[name], "accepted" if "ROLLBACK" in ending else
-                           "a job handler must not COMMIT|cannot PREPARE")
+                           "a job handler must not COMMIT")
     expect.assertEqual(db.execute("TABLE pg_prepared_xacts").fetchall(), [])
 
 
-@test(version=VERSIONS)
-def a_last_job_cannot_commit_in_another_transaction(stream, version):
+@test()
+def a_last_job_cannot_commit_in_another_transaction(stream):
     def handler(job):
         if not seen:
             job.db.execute("SELECT; ROLLBACK AND CHAIN")
         seen.append(job.id)
         job.db.execute("INSERT INTO done VALUES (%s, %s)", [stream, len(seen)])
 
-    db, seen = database(version, "UTF8"), []
+    db, seen = database("UTF8"), []
     add_many(db, stream, [1])
     run(db, stream, handler, transactional=True)
     expect.assertEqual(db.execute("SELECT n FROM done WHERE stream = %s", [stream]).fetchall(),
@@ -178,7 +156,7 @@ def the_guard_does_not_reach_the_next_client_of_a_pooler(stream, ending):
         if len(pids) == 1:
             job.db.execute(f"SELECT; {ending}")
 
-    db, pids, host = database("current", "UTF8"), [], POOLED
+    db, pids, host = database("UTF8"), [], POOLED
     add_many(db, stream, [1])
     with unittest.mock.patch("pg_stream_worker._worker.LEAVE_TIMEOUT", PATIENCE):
         run(db, stream, handler, host=host, transactional=True)     # and drops no busy connection
@@ -194,10 +172,18 @@ def the_guard_does_not_reach_the_next_client_of_a_pooler(stream, ending):
                                   [stream]).fetchone(), (len(reached),))
 
 
-@test()
-def a_batch_handler_names_the_version_that_it_needs(stream):
-    expect.assertRaisesRegex(StartupError, "a batch handler needs version 0.11.0.*ALTER EXTENSION",
-                             run, database("0.6.0", "UTF8"), stream, id, "batch_handler")
+@test(register=["handler", "batch_handler"])
+def a_worker_says_at_startup_that_it_needs_xtake_text(stream, register):
+    db = database("UTF8")
+    with psycopg.connect(dbname=db.info.dbname, user=os.environ["ADMIN"], autocommit=True) as admin:
+        admin.execute("REVOKE EXECUTE ON FUNCTION stream.xtake_text FROM PUBLIC")
+        expect.assertRaisesRegex(StartupError, "permission denied for function xtake_text",
+                                 run, db, stream, id, register)
+        admin.execute("ALTER FUNCTION stream.xtake_text RENAME TO missing")
+        expect.assertRaisesRegex(StartupError, "needs version 0.14.0.*ALTER EXTENSION",
+                                 run, db, stream, id, register)
+        admin.execute("""ALTER FUNCTION stream.missing RENAME TO xtake_text;
+            GRANT EXECUTE ON FUNCTION stream.xtake_text TO PUBLIC""")
 
 
 main()

@@ -44,7 +44,7 @@ function json(letters, depth = 2) {
 }
 
 /** An expression of type streamfields.  With its own "$json" field, an entry can be malformed. */
-function fields(letters, bytes) {
+function fields(letters) {
 	const literal = pg.escapeLiteral;
 	const pairs = (...texts) => `stream.fields(${texts.map(literal)})`;
 	const spaced = () => JSON.stringify(json(letters), null, pick(0, 1, '\t'));
@@ -53,20 +53,20 @@ function fields(letters, bytes) {
 		() => `stream.pack_json(${literal(spaced())}::jsonb)`,
 		() => `stream.pack_text(${literal(spaced())})`,
 		() => pairs(text(letters), text(letters)),
-		() => `stream.fields('v', '\\x${some(4, () => pick(...bytes)).join('')}'::bytea)`,
+		() => `stream.fields('v', '\\x${some(4, () => pick('1e', '00', '20', '81', 'ff')).join('')}'::bytea)`,
 		() => pairs('v', pick('[1,\x1e2]', '["\x1e"]', '1\x1e', '[1,\n2]', spaced(), text(letters)),
 			'$json', pick('{}', '', text(letters))),
 	)();
 }
 
-async function compare(on, letters, bytes, modes, prefix) {
-	for (const [i, mode] of modes.entries()) {
-		const key = `${prefix}.${i}`;
+async function compare(on, letters) {
+	for (const [i, mode] of MODES.entries()) {
+		const key = `${stream}.${i}`;
 		const seen = new Map();
 		const ids = [...Array(JOBS - 1).keys()].map((n) => `${n + 1}-${pick(0, 7, 2 ** 53)}`);
 
 		await on.query([...ids, '18446744073709551615-18446744073709551615']
-			.map((id) => `SELECT stream.xadd('${key}', ${fields(letters, bytes)}, '${id}')`).join(';'));
+			.map((id) => `SELECT stream.xadd('${key}', ${fields(letters)}, '${id}')`).join(';'));
 		const { rows } = await on.query({
 			text: 'SELECT id::text, payload(fields) FROM stream.xrange($1)',
 			values: [key], rowMode: 'array',
@@ -91,11 +91,7 @@ for (const [encoding, letters] of Object.entries(LETTERS)) {
 		await administer(`CREATE DATABASE ${database} OWNER app
 			TEMPLATE template0 ENCODING '${encoding}' LOCALE 'C'`);
 		await administer(SET_UP, database);
-		await compare(on, letters, ['1e', '00', '20', '81', 'ff'], MODES, stream);
-
-		// The statement for older extensions makes the same rows, but fails for such bytes as 0xff.
-		await administer('REVOKE EXECUTE ON FUNCTION stream.xtake_text FROM PUBLIC', database);
-		await compare(on, letters, ['1e', '00', '20'], MODES.slice(0, 1), `${stream}.old`);
+		await compare(on, letters);
 		await on.end();
 	});
 }

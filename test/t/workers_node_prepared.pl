@@ -4,19 +4,11 @@ use strict;
 use warnings FATAL => 'all';
 
 use PgBouncer qw(start_pgbouncer);
-use PostgreSQL::Test::Utils;
-use ServerCopy;
 use StreamTest;
 use Test::More;
 use Workers qw(install_clients owned_database start_program check_program);
 
-# One test updates the extension, and reaches an older version through the first one's script.
-my $copy = ServerCopy->new;
-
-system_or_bail('cp', "$ENV{STREAM_TREE}/test/data/stream--0.1.0.sql", $copy->extension_dir);
-
-my $node = stream_node('workers_node_prepared', install_path => $copy->install_path,
-	conf => 'max_prepared_transactions = 2');
+my $node = stream_node('workers_node_prepared', conf => 'max_prepared_transactions = 2');
 my %env = map { ($_ => owned_database($node, $_)) } qw(prepared guard);
 my $pooler = start_pgbouncer($node->host, $node->port);
 

@@ -11,7 +11,7 @@ import type { Pool, PoolClient } from 'pg';
 import { add, toJson } from './add';
 import { checkOptions, type Duration } from './arguments';
 import { ignore, PERMISSION_DENIED, query } from './connections';
-import { needs, reporter } from './errors';
+import { needsExtension, reporter } from './errors';
 import { Hub } from './hub';
 import { isolated } from './isolate';
 import type { Payload, StreamName } from './job';
@@ -66,7 +66,7 @@ interface State {
 	since: number;
 	/** The slot of the last job, whatever its definition. */
 	last: number;
-	/** The slot of the next job.  Libraries before 0.9.0 leave it out. */
+	/** The slot of the next job.  A stored state may lack it. */
 	next?: number;
 }
 
@@ -151,7 +151,7 @@ class Ticker {
 			hub.schedules.delete(this.key);
 			hub.leave(this.report);
 		};
-		const first = needs('schedule', '0.6.0', tick());
+		const first = needsExtension(tick());
 		const ended = first.then((wait) => this.repeat(tick, wait, stopping.signal), close);
 
 		hub.schedules.add(this.key);

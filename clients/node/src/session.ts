@@ -1,8 +1,8 @@
 // A session in which transactional handlers run, and what they have left in it.
 //
 // The server describes that with a mark, which is equal for sessions with equal settings, and empty
-// if a session holds an object.  There is none before 0.13.0 or behind a pooler, so there any job
-// counts as a change.
+// if a session holds an object.  There is none behind a pooler, so there any job counts as a
+// change.
 import type { Pool, PoolClient, QueryResult } from 'pg';
 
 import {

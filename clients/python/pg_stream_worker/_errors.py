@@ -12,6 +12,10 @@ FIRST_LINE_BYTES = 440
 MOST_CAUSES = 4
 FRAMES = 3
 
+NEEDS_VERSION = "0.14.0"
+TOO_OLD = (f'pg_stream_worker needs version {NEEDS_VERSION} or later of extension "stream"; run '
+           "CREATE EXTENSION stream, or ALTER EXTENSION stream UPDATE")
+
 
 class TimedOut(TimeoutError):
     """A handler has exceeded its timeout."""
@@ -74,16 +78,11 @@ def in_full(error: BaseException) -> str:
 
 
 @contextlib.contextmanager
-def needs(what: str, version: str, kind: type[Exception] = RuntimeError) -> Iterator[None]:
+def needs_extension(kind: type[Exception] = RuntimeError) -> Iterator[None]:
     """Names the version, if a statement fails for an undefined function or schema."""
     try:
         yield
     except Exception as error:
         if not re.search("SQLSTATE (42883|3F000)", describe(error)):
             raise
-        raise kind(too_old(what, version)) from error
-
-
-def too_old(what: str, version: str) -> str:
-    return (f'{what} needs version {version} or later of extension "stream"; run '
-            "CREATE EXTENSION stream, or ALTER EXTENSION stream UPDATE")
+        raise kind(TOO_OLD) from error

@@ -10,19 +10,6 @@ from datetime import date, time
 from decimal import Decimal
 from typing import Any
 
-decode_prefix = json.JSONDecoder().raw_decode
-
-
-def loads(text: str) -> Any:
-    """json.loads, without its two searches for white space, which are a quarter of its time."""
-    try:
-        data, end = decode_prefix(text)
-        if not text[end:].strip(" \t\n\r"):
-            return data
-    except json.JSONDecodeError:
-        pass
-    return json.loads(text)
-
 
 def is_model(value: Any) -> bool:
     """Whether it is a model of Pydantic 2.  This does not import Pydantic."""

@@ -7,7 +7,8 @@ from django.core import checks
 from django.db import connections
 from django.tasks import task_backends
 
-from ._backend import NEEDS_VERSION, StreamBackend
+from .._errors import NEEDS_VERSION
+from ._backend import StreamBackend
 
 
 def numbers(version: str) -> list[int]:
