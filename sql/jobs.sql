@@ -120,7 +120,7 @@ RESET ROLE;
 SELECT xowner('mail:dead', 'regress_jobs');
 SELECT refused();
 SELECT name, refused_without(name)
-FROM unnest('{xreadgroup,xack,xnack,xclaim,xgroup_set,xrange,xpending,group_rows}'::text[]) name;
+FROM unnest('{xreadgroup,xack,xnack,xclaim,xgroup_set,xrange,xpending}'::text[]) name;
 
 SELECT xdrop('mail'), xdrop('mail:dead');
 DROP VIEW counts;

@@ -49,7 +49,7 @@ CREATE TEMP TABLE argument AS SELECT * FROM jsonb_each_text('{
 	"duration": "1s", "publish": true, "mkstream": true, "approx": false, "refs": "DELREF",
 	"xadd.id": "9-0", "xadd_many.ids": null, "xread_many.after": "{0}",
 	"xread_bounded.after": "{0}", "xtrim.maxlen": 1, "xcfgset.maxlen": 1, "xcheck.key": "vault",
-	"xcfgset_0_1.idmp_maxsize": 5, "xgroup_set.retry": "1s", "xgroup_set_0_1.retry": "1s",
+	"xgroup_set.retry": "1s",
 	"xgroup_create.grp": "new", "xcreate.if_not_exists": true, "xrestore.replace": true,
 	"ximport.replace": true, "xreplace.id": "2-0", "xrun.ids": "2-0", "xcancel.ids": "2-0",
 	"dead_letter_count.grp": "h"}');

@@ -183,10 +183,6 @@ CREATE TEMP VIEW released_calls AS SELECT
 SELECT count(*) FROM pg_depend d JOIN pg_proc p ON p.oid = d.refobjid AND p.tableoid = d.refclassid
 WHERE proname = 'xredrive' AND pronargs = 5 AND deptype = 'n';
 DROP VIEW released_calls;
-BEGIN;
-REVOKE EXECUTE ON FUNCTION stream.xredrive FROM PUBLIC;
-SELECT has_function_privilege('public', 'xredrive(stream, text, streamids, bigint)', 'EXECUTE');
-ROLLBACK;
 
 -- Nor is a delayed job once it is due.
 SELECT xschedule('r', fields('n', 'due'), '2100-01-01') AS later \gset

@@ -81,14 +81,16 @@ SELECT state, pg_temp.pages_agree(format($$xjobs('paged', 'g', %L)$$, state)),
 FROM unnest('{NULL,waiting,active,retrying,dead,delayed}'::text[]) state;
 EXPLAIN (COSTS OFF) SELECT id FROM xjobs_range('paged', 'g', 'waiting') ORDER BY id LIMIT 25;
 
-\echo -- A LIMIT reads one page: the privilege for delayed jobs is not asked for.
-CREATE ROLE regress_job_pages;
-SELECT xgrant('paged', 'SELECT', 'regress_job_pages');
+\echo -- A LIMIT reads one page: the table of delayed jobs is not read.
 BEGIN;
-REVOKE EXECUTE ON FUNCTION may_read FROM PUBLIC;
-SET LOCAL ROLE regress_job_pages;
+CREATE TEMP VIEW delay_reads AS
+	SELECT seq_tup_read + idx_tup_fetch AS n FROM pg_stat_xact_all_tables
+	WHERE relid = 'stream.delay'::regclass;
+SELECT n AS before FROM delay_reads \gset
 SELECT id FROM xjobs('paged', 'g') LIMIT 1;
-SELECT count(*) FROM xjobs('paged', 'g');
+SELECT n > :before FROM delay_reads;
+SELECT count(*) > 0 FROM xjobs('paged', 'g');
+SELECT n > :before FROM delay_reads;
 ROLLBACK;
 
 \echo -- A search skips nodes, and finds what a full read finds.
@@ -129,4 +131,3 @@ ROLLBACK;
 SELECT count(*) FROM (SELECT xadd('paged', fields) FROM xjobs_range('paged', 'g', 'waiting')
 	WHERE id > '900-0' LIMIT (SELECT 5000)) copies;
 SELECT xdrop('paged'), xdrop('paged-dead');
-DROP ROLE regress_job_pages;

@@ -27,7 +27,7 @@ ALTER TABLE seat REPLICA IDENTITY USING INDEX seat_code_key, ADD tg_schema text 
 UPDATE seat SET code = 'z';
 SELECT fields FROM xrange('seat');
 
--- Partitions write to the stream of the table that has the trigger, unless they have one already.
+-- Partitions write to the stream of the table that has the trigger, even if they have one too.
 CREATE TABLE sale(n int) PARTITION BY LIST (n);
 CREATE TABLE sale_old PARTITION OF sale FOR VALUES IN (0);
 CREATE TABLE sale_new PARTITION OF sale DEFAULT PARTITION BY LIST (n);

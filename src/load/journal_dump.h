@@ -29,9 +29,6 @@ extern uint32 journal_dump_marker_bit(int32 generation);
 /* Of the tables with these markers, the name of one that the restore has not filled; or NULL. */
 extern const char *journal_dump_left_out(uint32 markers);
 
-/* Raise 72000: a journal table that the dump needs has been truncated. */
-pg_noreturn extern void journal_dump_incomplete(void);
-
 /* For a row that is about to be inserted into rel.  True if it has gone to the journal instead. */
 extern bool journal_dump_redirect(Relation rel, HeapTuple row);
 

@@ -11,7 +11,7 @@
 extern bool updates_extension(const Node *stmt);
 extern void check_updated_extension(void);
 
-/* The statement, or a copy with today's signatures of our functions (old_signatures.c). */
+/* The statement, a copy with today's signatures, or NULL if nothing is left to do (old_dumps.c). */
 extern PlannedStmt *replace_old_signatures(PlannedStmt *pstmt);
 
 #endif							/* STREAM_UPGRADE_H */

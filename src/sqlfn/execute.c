@@ -1,11 +1,12 @@
 /*
  * execute.c
- *	  EXECUTE checks for functions that are a new route to a released one.
+ *	  EXECUTE checks for functions that are another route to a documented one.
  *
  * A new function is executable by PUBLIC, so it would bypass a REVOKE on the
  * function that it extends.  Copying privileges in the update script is not
  * enough: an old dump or provisioning script revokes only the functions that
  * it knows.  The new function therefore checks the released one on each call.
+ * The manual's "Privileges" lists these checks; no other function needs one.
  */
 #include "postgres.h"
 

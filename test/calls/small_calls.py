@@ -214,10 +214,10 @@ LEFT_OUT = {
     "only the Redis port can call it": "redis_serve",
 }
 
-# Without callbacks, functions of values alone, the rows of views, and the forms of 0.1.0.
+# Without callbacks, functions of values alone, and the rows of views.
 ROUTINES = """
 SELECT string_agg(proname, ' ') FROM pg_proc p
-WHERE pronamespace = 'stream'::regnamespace AND proname !~ '_(rows|0_1)$'
+WHERE pronamespace = 'stream'::regnamespace AND proname !~ '_rows$'
     AND (provolatile = 'v' OR provolatile = 's' AND 'key' = ANY (proargnames))
     AND prorettype <> ALL ('{trigger, internal, fdw_handler}'::regtype[])
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_rewrite'::regclass

@@ -49,7 +49,7 @@ WITH parallel_unsafe AS (SELECT unnest('{
 	xrun, xschedule, xschedule_many, xsetid, xtake, xtake_text, xtrim, xunlisten, xwait,
 	xwaitgroup, xwaitgroup_many, xwake}'::text[]))
 SELECT is(p.proparallel::text || p.provolatile::text,
-	CASE WHEN regexp_replace(p.proname, '_0_1$', '') IN (TABLE parallel_unsafe) THEN 'uv' ELSE 'rv' END,
+	CASE WHEN p.proname IN (TABLE parallel_unsafe) THEN 'uv' ELSE 'rv' END,
 	format('%s is marked right', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_support$' ORDER BY p.oid;
 

@@ -225,7 +225,6 @@ my @on_jobs = (
 		reason => 'again')}, on => { to('retrying', @pending) } },
 	{ sql => q{SELECT xnack(:key, 'g', 'FAIL', :ids)}, on => { active => 'retrying' }, only => 1,
 		before => q{SELECT xgroup_declare(:key, 'g', '{"backoff": ["1 day"], "jitter": 0.2}')} },
-	{ sql => q{SELECT xnack_0_1(:key, 'g', 'SILENT', :ids)}, on => { active => 'due' }, only => 1 },
 	{ sql => q{SELECT xnack_owned(:key, 'g', 'old', 'FATAL', :ids)}, on => { active => 'parked' } },
 	{ port => 'XACK :key g :ids', %ack },
 	{ port => 'XACKDEL :key g DELREF IDS :n :ids', %ackdel },
@@ -271,7 +270,6 @@ my @on_jobs = (
 		on => { same('active') }, plain => 1 },
 	{ sql => q{SELECT id FROM xjobs(:key, 'g')}, gives => 'ids',
 		on => { same('waiting', @pending, qw(letter orphan delayed)) } },
-	{ sql => q{SELECT id FROM job_rows(:key, 'g', 'waiting', :n)}, %range },
 	{ sql => q{SELECT id FROM unnest('{waiting,active,retrying,delayed,dead}'::text[]) s,
 		xjobs_range(:key, 'g', s, count => :n)}, gives => 'ids',
 		on => { same('waiting', @pending, qw(letter orphan delayed)) } },
@@ -317,9 +315,6 @@ my $ids = q{ARRAY(SELECT i || '-1' FROM generate_series(1, :n) i)};
 my @on_others = (
 	# Many new entries
 	{ sql => q{SELECT count(DISTINCT id) FROM xadd_many(:key, entries(:n)) id}, %added },
-	{ sql => q{SELECT count(*) FROM xadd_many_0_1(:key, entries(:n))}, %added },
-	{ sql => q{SELECT count(*) FROM xadd_many(:key, entries(:n), NULL, true, NULL, NULL,
-		false::legacy_boolean, 'DELREF'::legacy_text, NULL::bigint)}, %added },
 	{ sql => q{SELECT count(*) FROM xadd_many(:key, entries(:n), producer => 'p', iids => :names)},
 		%added },
 	{ sql => q{SELECT count(DISTINCT id) FROM xadd_json_many(:key,

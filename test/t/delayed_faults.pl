@@ -98,7 +98,7 @@ my $consumer = background($node, q{
 	DO $$ BEGIN WHILE EXISTS (SELECT FROM delay) LOOP
 		PERFORM xack('jobs', 'g', id) FROM xreadgroup('jobs', 'g', 'c', count => 5); COMMIT;
 	END LOOP; END $$});
-is(sql(q{SELECT count(*) FROM generate_series(1, 300000) n WHERE may_read('jobs' || left('', n))}),
+is(sql(q{SELECT count(*) FROM generate_series(1, 300000) n WHERE xexists('jobs' || left('', n))}),
 	300000, 'a stream never looks missing while changes are applied');
 $consumer->();
 is(sql(q{SELECT count(*), count(DISTINCT fields->>'n') FROM xrange('jobs')}),

@@ -32,7 +32,6 @@ my $functions = $node->safe_psql('postgres', q{
 			coalesce(' → ' || pg_get_function_result(p.oid), ''), 'timestamp with time zone', 'timestamptz')
 	FROM pg_proc p
 	WHERE pronamespace = 'stream'::regnamespace AND proname !~ '_support$' AND
-		obj_description(p.oid, 'pg_proc') IS DISTINCT FROM 'Kept for compatibility with 0.1.0.' AND
 		(proname ~ '^(x|pack_|unpack_)' OR proname IN ('fields', 'fields_from', 'field_bytes', 'channel', 'fold', 'erase', 'upkeep', 'follow', 'promote', 'force_promote', 'fence', 'unfence', 'last_change'))
 	ORDER BY 1, 3});
 for (split /\n/, $functions)

@@ -18,10 +18,10 @@ LEFT_OUT = {
     'is for followers': 'fence follow force_promote promote unfence',
 }
 
-# Without callbacks, the rows of views, and the forms of 0.1.0.
+# Without callbacks and the rows of views.
 ROUTINES = """
 SELECT DISTINCT proname FROM pg_proc p
-WHERE pronamespace = 'stream'::regnamespace AND provolatile = 'v' AND proname !~ '_(rows|0_1)$'
+WHERE pronamespace = 'stream'::regnamespace AND provolatile = 'v' AND proname !~ '_rows$'
     AND prorettype <> ALL ('{trigger, internal, fdw_handler}'::regtype[])
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_rewrite'::regclass
                     AND (refclassid, refobjid) = (p.tableoid, p.oid))
