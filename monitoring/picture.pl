@@ -30,8 +30,7 @@ my $node = stream_node('orders', conf => "stream.memory = '8MB'\nstream.fold_siz
 $node->safe_psql('postgres', q{
 	CREATE ROLE watcher LOGIN IN ROLE pg_monitor;
 	SELECT stream.xgroup_create('orders', 'billing', mkstream => true);
-	SELECT stream.xgroup_set('orders', 'billing', retry => '1 minute', max_deliveries => 3,
-		dead_letter => 'orders-dead')});
+	SELECT stream.xgroup_declare('orders', 'billing', '{"retry": "1 minute", "max_deliveries": 3, "dead_letter": "orders-dead"}')});
 start_prometheus(start_exporter($node));
 
 # Runs a script of pgbench again and again; returns what waits for its end.

@@ -46,7 +46,7 @@ def stream_add(arguments: str, setup: Script = stream(1000), value: str = EVENT)
 
 
 def behind_limit(entries: int) -> Instructions:
-    limit = "SELECT xcfgset('q', maxlen => 1000, refs => 'ACKED')"
+    limit = """SELECT xdeclare('q', '{"maxlen": 1000, "refs": "ACKED"}')"""
     return stream_add("$1::streamfields", (*stream(entries), limit))
 
 
@@ -76,7 +76,7 @@ def producing() -> Iterator[Cost]:
                "table", replace(insert, parameter=document, runs=20))
     yield Cost("add_behind_limit", behind_limit(100_000), "table", insert, 0.85)
     plain = stream_add("$1::streamfields")
-    published = (*plain.setup, "SELECT xcfgset('q', publish => true)")
+    published = (*plain.setup, """SELECT xdeclare('q', '{"publish": true}')""")
     refresh = ("SELECT xadd('q', $1::streamfields), xexpire('q', '1 hour')",)
     yield Cost("add_published", replace(plain, setup=published), "unpublished", plain, 1.5)
     yield Cost("add_expiring", replace(plain, script=refresh), "no TTL", plain)
@@ -209,7 +209,7 @@ def ordered(entries: int, key: str, done: int = 0) -> Instructions:
     """Takes of ten with order_key.  The key of entry n is an SQL expression."""
     return Instructions((
         *stream(entries, f"payload || jsonb_build_object('customer', 'customer-' || {key})"),
-        "SELECT xgroup_set('q', 'g', order_key => 'customer')",
+        """SELECT xgroup_declare('q', 'g', '{"order_key": "customer"}')""",
         f"""DO $$ BEGIN FOR i IN 1..{done // 10} LOOP
             PERFORM xack('q', 'g', id) FROM {read(10)}; COMMIT; END LOOP; END $$"""), take(10), 50)
 
@@ -391,7 +391,8 @@ def storage() -> Iterator[Cost]:
 def parking(entries: int) -> Instructions:
     """Reads, while this many entries are due to be parked."""
     return Instructions((
-        *stream(entries), "SELECT xgroup_set('q', 'g', max_deliveries => 5)",
+        *stream(entries),
+        """SELECT xgroup_declare('q', 'g', '{"max_deliveries": 5}')""",
         f"SELECT xnack('q', 'g', 'FATAL', array_agg(id)) FROM {read(0)}"),
         take(100), runs=10, warmup=1, progress="SELECT parked FROM stream.groups")
 
@@ -400,7 +401,7 @@ def redriven(entries: int) -> Instructions:
     """Takes with order_key, after this many parked entries of five keys were redriven."""
     *load, order, _ = ordered(entries, "n % 5").setup
     return Instructions((
-        *load, "SELECT xgroup_set('q', 'g', max_deliveries => 5)",
+        *load, """SELECT xgroup_declare('q', 'g', '{"max_deliveries": 5}')""",
         f"SELECT xnack('q', 'g', 'FATAL', array_agg(id)) FROM {read(0)}",
         f"""DO $$ BEGIN WHILE (SELECT parked FROM stream.groups) < {entries} LOOP
             PERFORM FROM {read(10)}; COMMIT; END LOOP; END $$""",
@@ -413,7 +414,7 @@ def leftovers(entries: int, statement: str, released: bool = False) -> Instructi
     end = "xnack('q', 'g', 'FAIL', array_agg(id))" if released else "count(*)"
     return Instructions(
         (*load, f"SELECT {end} FROM {read(0, 'stopped')}", order,
-         "SELECT xgroup_set('q', 'g', retry => '1 ms')"),
+         """SELECT xgroup_declare('q', 'g', '{"retry": "1 ms"}')"""),
         (f"SELECT id, xack('q', 'g', id) FROM {statement}",), runs=50)
 
 
@@ -514,7 +515,7 @@ def cliffs() -> Iterator[Cost]:
             (*stream(0), DELETE_ACKED), (stream(10)[1], *queues.consume(100) * 2), runs=50,
             warmup=n // 10, old_snapshot=True)),
         "maxlen": (10_000, lambda n: bulk_add(
-            "fields", (*stream(n), f"SELECT xcfgset('q', maxlen => {n})"))),
+            "fields", (*stream(n), f"SELECT xdeclare('q', jsonb_build_object('maxlen', {n}))"))),
         "behind_limit": (10_000, behind_limit),
         "parking": (3000, parking),
         "pending_limit": (5000, lambda n: Instructions(

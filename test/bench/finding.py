@@ -20,7 +20,8 @@ def once(setup: Script, query: str) -> Instructions:
 
 def dead_letters(entries: int) -> Script:
     return (*stream(entries),
-            "SELECT xgroup_set('q', 'g', max_deliveries => 3, dead_letter => 'dead')",
+            """SELECT xgroup_declare('q', 'g',
+                '{"max_deliveries": 3, "dead_letter": "dead"}')""",
             f"SELECT xnack('q', 'g', 'FATAL', array_agg(id)) FROM {read(0)}",
             "SELECT xreclaim('q', 'g', '1 hour')")
 

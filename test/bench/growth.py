@@ -150,7 +150,8 @@ def build(dimension: str, factor: int) -> None:
             CREATE FUNCTION counter_stop() RETURNS void LANGUAGE C AS '{counter(False)}';
             RESET ROLE; SET track_counts = off""")
         for statement in (*statements, f"{APPEND} FROM generate_series(1, 300)",
-                          "SELECT xcfgset('q', maxlen => xlen('q') - 200)", "CALL fold()",
+                          "SELECT xdeclare('q', jsonb_build_object('maxlen', xlen('q') - 200))",
+                          "CALL fold()",
                           "SET ROLE NONE; ANALYZE delay, handler, shelf, state"):
             db.run(statement.replace(":n", str(size * factor)))
 

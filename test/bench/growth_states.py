@@ -22,7 +22,7 @@ DIMENSIONS = {
     "finished": (4000, ADD, FINISH),
     "waiting": (4000, ADD),
     # About as many nodes as the default memory holds.  They are not measured evicted.
-    "nodes": (700, "SELECT xcfgset('q', node_max_entries => 1)", *[ADD] * 10),
+    "nodes": (700, """SELECT xdeclare('q', '{"node_max_entries": 1}')""", *[ADD] * 10),
     "gaps": (200, options('"priority_key": "k"'),
              "SELECT count(xadd('q', payload(5 * least(i % 40, 1)))) "
              "FROM generate_series(1, 40 * :n) i", FINISH),
@@ -33,9 +33,10 @@ DIMENSIONS = {
     "dead": (2500, ADD, FAIL.replace("FAIL", "FATAL"), "SELECT xreclaim('q', 'g', count => :n)"),
     "tombstones": (2000, ADD, ADD, "CALL fold()", """SELECT xdel('q', array_agg(id))
         FROM xrange('q') WITH ORDINALITY WHERE ordinality % 2 = 0"""),
-    "keys": (1000, "SELECT xcfgset('q', idmp_duration => '1 hour', idmp_maxsize => :n)",
+    "keys": (1000,
+             """SELECT xdeclare('q', '{"idmp_duration": "1 hour", "idmp_maxsize": :n}')""",
              f"SELECT count(xadd('q', payload(), producer => 'p', iid => i::text)) {EACH}"),
-    "job_keys": (2000, "SELECT xcfgset('q', idmp_duration => '1 hour')",
+    "job_keys": (2000, """SELECT xdeclare('q', '{"idmp_duration": "1 hour"}')""",
                  f"SELECT count(xadd_once('q', payload(), i::text)) {EACH}"),
     "consumers": (200, *[ADD] * 10,
                   f"SELECT count(*) {EACH}, xreadgroup('q', 'g', 'c' || i, count => 10)"),

@@ -44,7 +44,7 @@ SETUP = ("SELECT xgroup_declare('acked', 'g')", fill("acked", 500_001, 90),
          fill("sales", ENTRIES - UNSAVED, 380), "ALTER SYSTEM SET stream.fold_size = 0",
          "SELECT pg_reload_conf()", "CALL fold()",
          fill("sales", UNSAVED, 380, after=ENTRIES - UNSAVED))
-KEYS = ("SELECT xcreate('keys'), xcfgset('keys', idmp_duration => '1 day')",
+KEYS = ("""SELECT xdeclare('keys', '{"idmp_duration": "1 day"}')""",
         in_steps(300_000, "count(xadd_once('keys', fields('n', n), n::text))"))
 LATEST = "SELECT amount FROM sales WHERE at > {} ORDER BY id DESC LIMIT 1"
 

@@ -399,7 +399,7 @@ wake(char **arg)
 		writer = pg_connect(arg[1]);
 		if (with_stream)
 		{
-			pg_run(writer, "SELECT stream.xdrop('wake'), stream.xcreate('wake')");
+			pg_run(writer, "SELECT stream.xdrop('wake'), stream.xdeclare('wake')");
 			pg_prepare(reader, "read", "SELECT id, fields FROM stream.xread('wake', $1, block => '10 s')");
 			pg_prepare(writer, "add", "SELECT stream.xadd('wake', '*', 'data', 'x')");
 		}

@@ -7,7 +7,7 @@ one column count as entries received.
 
 Script = tuple[str, ...]
 
-DELETE_ACKED = "SELECT xcfgset('q', delete_acked => true)"
+DELETE_ACKED = """SELECT xdeclare('q', '{"delete_acked": true}')"""
 
 
 def stream(entries: int, fields: str = "fields", source: str = "") -> Script:

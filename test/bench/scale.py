@@ -161,7 +161,7 @@ class LockedAppend:
             sessions = [stack.enter_context(connect()) for _ in range(self.producers)]
             db = sessions[0]
             db.reset()
-            db.run("SELECT xcreate('q')",
+            db.run("SELECT xdeclare('q')",
                    *(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE C AS '{counter(True)}'"
                      for name in ("counter_start", "counter_stop")))
             event = db.value("SELECT quote_literal(fields) FROM sample.events(1)")

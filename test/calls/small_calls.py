@@ -165,14 +165,13 @@ CALLS |= select("""
 CALLS |= select("""
     xpause('q', 'g', 'c', :active, '1 hour')
     xgroup_declare('q', 'g', '{"retry": "2 days"}')
-    xgroup_set('q', 'g', paused => true)
-    xgroup_set_consumer_ttl('q', 'g', '2 hours')""",
+    xgroup_declare('q', 'g', '{"paused": true}')      -- paused
+    xgroup_declare('q', 'g', '{"consumer_ttl": "2 hours"}')  -- consumer_ttl""",
                 after=options('"paused": false, "retry": "1 day", "consumer_ttl": "1 hour"'))
+CALLS |= select("""xdeclare('q', '{"maxage": "8 days"}')""",
+                after="""SELECT xdeclare('q', '{"maxage": "7 days"}')""")
 CALLS |= select("""
-    xdeclare('q', '{"maxage": "8 days"}')
-    xcfgset('q', maxage => '8 days')""", after="SELECT xcfgset('q', maxage => '7 days')")
-CALLS |= select("""
-    xcreate('new')
+    xdeclare('new')     -- new
     ximport('new', xexport('small'))
     xrestore('new', xdump('small'))""", after="SELECT xdrop('new')")
 CALLS |= select("xgroup_create('q', 'new', '$')", after="SELECT xgroup_destroy('q', 'new')")

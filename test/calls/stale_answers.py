@@ -66,7 +66,7 @@ ARGUMENTS = {"dead": "1-0", "retrying": "2-0", "second": "4-0", "length": "3", "
 
 TAKE = f"(SELECT 1 / count(*) FROM {READ} WHERE id = '3-0')"
 HELD = "xgroup_createconsumer(@, 'side', 'holder')"         # does not concern group g
-PAUSE = "xgroup_set(@, 'g', paused => true)"
+PAUSE = """xgroup_declare(@, 'g', '{"paused": true}')"""
 
 # The last is the action.  The others commit before the hold begins.
 ACTIONS = {
@@ -101,7 +101,7 @@ ACTIONS = {
     "run.waiting": ["xrun(@, 'g', '4-0')"],
     "pause": [PAUSE],
     "pause.timed": [TAKE, "xpause(@, 'g', 'c', '3-0', '1 day')"],
-    "resume": [PAUSE, "xgroup_set(@, 'g', paused => false)"],
+    "resume": [PAUSE, """xgroup_declare(@, 'g', '{"paused": false}')"""],
     "options": [TAKE, """xgroup_declare(@, 'g', '{"max_active": 2, "max_deliveries": 1}')"""],
     "setid": ["xgroup_setid(@, 'g', '4')"],
     "consumer.create": ["xgroup_createconsumer(@, 'g', 'key')"],

@@ -19,7 +19,7 @@ END $$;
 
 SELECT stream.xgroup_declare('orders', 'billing',
 	'{"max_deliveries": 5, "dead_letter": "orders-dead"}');
-SELECT stream.xcreate('orders-dead');
+SELECT stream.xdeclare('orders-dead');
 SELECT stream.xgroup_declare('orders', 'shipping'), stream.xgroup_declare('orders', 'analytics');
 SELECT stream.xgroup_declare('emails', 'senders', '{"retry": "5 min", "backoff": ["10 min"]}');
 SELECT stream.xgroup_declare('webhooks', 'delivery',
@@ -51,7 +51,7 @@ CALL make_bills(1800);
 SELECT stream.xreclaim('orders', 'billing', '0');
 SELECT count(*) FROM stream.xconsume('orders', 'shipping', 'shipping-1', count => 1480);
 SELECT count(*) FROM stream.xconsume('orders', 'analytics', 'analytics-1', count => 900);
-SELECT stream.xgroup_set('orders', 'analytics', paused => true);
+SELECT stream.xgroup_declare('orders', 'analytics', '{"paused": true}');
 SELECT count(*) FROM stream.xreadgroup('emails', 'senders', 'sender-1', count => 16);
 SELECT count(stream.xnack('webhooks', 'delivery', 'FAIL', id, reason => '503 Service Unavailable'))
 FROM stream.xreadgroup('webhooks', 'delivery', 'delivery-1', count => 23);

@@ -158,7 +158,7 @@ async function search(step, interrupt, options) {
 	const worker = await start(all, async (jobs) => {
 		if (!reached && dataOf(jobs).join('') === step) {
 			reached = true;
-			await pool.query("SELECT stream.xgroup_set($1, 'g', paused => true)", [stream]);
+			await pool.query(`SELECT stream.xgroup_declare($1, 'g', '{"paused": true}')`, [stream]);
 			await interrupt(worker, jobs);
 		}
 		assert(jobs[0].data > 0);

@@ -143,7 +143,7 @@ def each_part_has_its_own_timeout_and_signal(stream: str, kind: str) -> None:
 def search(stream: str, kind: str, cause: str, call: str) -> None:
     """Searches eight jobs for the bad first one, and is interrupted in that call."""
     def interrupt(jobs: Jobs) -> Any:
-        rows("SELECT stream.xgroup_set(%s, 'g', paused => true)", stream)
+        rows("""SELECT stream.xgroup_declare(%s, 'g', '{"paused": true}')""", stream)
         if cause in ("a Snooze", "a pause"):
             raise Snooze("1h", pause=cause == "a pause")
         if cause == "a kill":

@@ -2,7 +2,7 @@
 -- its own, in which only this stream may fail for lack of memory.
 
 CALL subscribe('flood', 'g');
-SELECT xcfgset('flood', delete_acked => true), xowner('flood', 'flooder');
+SELECT xdeclare('flood', '{"delete_acked": true}'), xowner('flood', 'flooder');
 
 INSERT INTO client VALUES ('flooder', 'produce', 1, 10);
 INSERT INTO action VALUES

@@ -347,7 +347,7 @@ class Namer(Writer):
             self.sql("WITH a AS MATERIALIZED (SELECT stream.xadd(%s, stream.fields('v', %s::text), mkstream => %s) id) "
                      "INSERT INTO mc_name SELECT %s, id, %s FROM a WHERE id IS NOT NULL", (key, v, r.random() < 0.8, key, v))
         elif k < 0.75:
-            self.sql("SELECT stream.xcreate(%s, true)", (key,))
+            self.sql("SELECT stream.xdeclare(%s)", (key,))
         elif k < 0.9:
             newkey = r.choice([n for n in NAMED if n != key])
             self.sql("SELECT stream.xrename(%s, %s)", (key, newkey))
@@ -633,7 +633,7 @@ def main():
     for key in ADDED + [EXPLICIT, OVERLAPPED, BIG] + DELETED + NAMED:
         final.cur.execute("SELECT stream.xdrop(%s)", (key,))
     for key in ADDED + [EXPLICIT, OVERLAPPED] + DELETED:
-        final.cur.execute("SELECT stream.xcreate(%s)", (key,))
+        final.cur.execute("SELECT stream.xdeclare(%s)", (key,))
     final.conn.close()
 
     shared = Shared(args)

@@ -236,9 +236,10 @@ class Model(single.Model):
         g.anew = bool(self.stack)
         return ""
 
-    def xgroup_set(self, key, grp, in_order):
+    def xgroup_declare(self, key, grp, in_order):
+        made = self.xgroup_create(key, grp, "0", True, in_order, True)
         self.group(key, grp)[1].in_order = in_order
-        return ""
+        return made
 
     def xgroup_createconsumer(self, key, grp, consumer):
         g = self.group(key, grp)[1]
@@ -509,7 +510,7 @@ class Runner(single.Runner):
             "xgroup_create": lambda pos, mk, in_order, ine: "%s, mkstream => %s, in_order => %s, if_not_exists => %s"
                 % (q(pos), q(mk), q(in_order), q(ine)),
             "xgroup_setid": lambda pos: q(pos),
-            "xgroup_set": lambda in_order: "in_order => " + q(in_order),
+            "xgroup_declare": lambda in_order: "jsonb_build_object('in_order', %s)" % q(in_order),
             "xgroup_delconsumer": lambda c, release: "%s, %s" % (q(c), q(release)),
             "xgroup_createconsumer": lambda c: q(c),
             "read": lambda c, count, noack, claim: "%s, '>', %d, noack => %s, claim => %s"
@@ -684,7 +685,7 @@ class Runner(single.Runner):
                     json.dumps(g and {k: g[k] for k in which or g})))
 
 
-OPERATIONS = ["xgroup_create", "xgroup_destroy", "xgroup_setid", "xgroup_set", "xgroup_createconsumer",
+OPERATIONS = ["xgroup_create", "xgroup_destroy", "xgroup_setid", "xgroup_declare", "xgroup_createconsumer",
               "xgroup_delconsumer", "read", "history", "xack", "xnack", "xclaim", "xautoclaim", "xreclaim", "xdelex"]
 
 
@@ -723,7 +724,7 @@ class Chooser(single.Chooser):
         if k < 0.92:
             return ("xgroup_setid", key, grp, r.choice(["0-0", "$", id_text(self.id_near(key))]))
         if k < 0.93:
-            return ("xgroup_set", key, grp, r.random() < 0.5)
+            return ("xgroup_declare", key, grp, r.random() < 0.5)
         if k < 0.95:
             return ("xgroup_createconsumer", key, grp, c)
         if k < 0.98:

@@ -252,11 +252,9 @@ class Model:
         s.max_deleted = max([s.max_deleted, *gone])
         return len(gone)
 
-    def xcreate(self, key, if_not_exists):
+    def xdeclare(self, key):
         if key in self.streams:
-            if if_not_exists:
-                return False
-            raise Error("42710")
+            return False
         self.streams[key] = Stream()
         return True
 
@@ -471,8 +469,8 @@ class Runner:
         if kind == "xdel":
             ids = resolve(self.model, op[1], op[2])
             return "stream.xdel(%s, %s)" % (q(op[1]), q("{" + ",".join(map(id_text, ids)) + "}"))
-        if kind == "xcreate":
-            return "stream.xcreate(%s, %s)" % (q(op[1]), q(op[2]))
+        if kind == "xdeclare":
+            return "stream.xdeclare(%s)" % q(op[1])
         if kind == "xrename":
             return "stream.xrename(%s, %s)" % (q(op[1]), q(op[2]))
         return "stream.xdrop(%s)" % q(op[1])
@@ -749,7 +747,7 @@ class Chooser:
             approx = star and r.random() < 0.3
             return ("xtrim", key, maxlen, minid, approx, r.choice([None, 0, 1, 5, 50]) if approx else None)
         if k < 0.94:
-            return ("xcreate", key, r.random() < 0.6)
+            return ("xdeclare", key)
         if k < 0.97:
             # "limits" has its own kind of ids, and keeps its name
             return ("xrename", r.choice(NAMES[:3]), r.choice(NAMES[:3]))

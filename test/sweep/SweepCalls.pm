@@ -357,8 +357,9 @@ my @on_others = (
 	{ sql => qq{SELECT count(*) FROM xdelex(:key, ${ids}::varchar[])}, before => $one_entry },
 	{ sql => qq{SELECT cardinality(streamids_out(${ids}::streamids)::text::text[])} },
 	{ sql => qq{SELECT length(streamids_send(${ids}::streamids)) >= 16 * :n}, gives => 't' },
-	{ sql => q{SELECT xgroup_set(:key, 'g', backoff => array_fill(interval '1s', ARRAY[:n]))},
-		before => $one_entry, gives => '', limit => 16 },
+	{ sql => q{SELECT xgroup_declare(:key, 'g',
+		jsonb_build_object('backoff', array_fill(interval '1s', ARRAY[:n])))},
+		before => $one_entry, gives => 'f', limit => 16 },
 	{ port => 'XADD :key 2-0 :pairs', %wide, gives => '$3 2-0' },
 
 	# Many streams

@@ -65,7 +65,7 @@ sub check_background_work
 
 	ask($node, qq{
 		SELECT xadd('jobs', fields('round', '$round'), delay => '100 ms');
-		SELECT xadd('aged $round', '{"n": 1}'), xcfgset('aged $round', maxage => '1 s')});
+		SELECT xadd('aged $round', '{"n": 1}'), xdeclare('aged $round', '{"maxage": "1 s"}')});
 	ok(eval { wait_for { answer($listener, 'SELECT') =~ /"$id"/ } 'NOTIFY' }, "$round: NOTIFY");
 	eventually($sql, "SELECT '$round' IN (TABLE handled)", "$round: a delayed job is handled");
 	eventually($sql, "SELECT xlen('aged $round') = 0", "$round: retention");

@@ -95,7 +95,8 @@ erases('trimmed entries', 'log');
 
 ask($node, q{
 	SELECT xadd('jobs', fields('v', v)) FROM unnest('{secret,plain}'::text[]) v;
-	SELECT xgroup_declare('jobs', 'g'), xcfgset('jobs', idmp_duration => '1 day', publish => true);
+	SELECT xgroup_declare('jobs', 'g'),
+		xdeclare('jobs', '{"idmp_duration": "1 day", "publish": true}');
 	SELECT xadd('jobs', '{"v": "secret"}', producer => 'secret', iid => 'secret');
 	SELECT xschedule('jobs', '{"v": "secret"}', now() + '1 day', dedup_key => 'secret');
 	SELECT xnack('jobs', 'g', 'FATAL', id, reason => 'bad ' || (fields->>'v'))
@@ -107,7 +108,7 @@ erases('failure reasons, keys and delayed entries', 'jobs');
 is(ask($node, q{SELECT string_agg(coalesce(error, '-'), ',') FROM xjobs('jobs', 'g')}),
 	'-,bad plain,-', 'the reason of a live entry stays');
 ask($node, q{
-	SELECT xdel('jobs', xadd('jobs', '{"v": "plain"}')), xcfgset('jobs', publish => false);
+	SELECT xdel('jobs', xadd('jobs', '{"v": "plain"}')), xdeclare('jobs', '{"publish": false}');
 	CALL compact('jobs')});
 is(ask($node, 'SELECT count(*) FROM stream.outbox'), 0, 'the outbox is empty');
 

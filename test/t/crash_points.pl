@@ -26,7 +26,7 @@ random_seed();
 start_load($node, 0, 0);				# the table
 $node->safe_psql('postgres', q{
 	SET search_path = public, stream;
-	SELECT xcreate('load');
+	SELECT xdeclare('load');
 	SELECT count(xadd('other', fields('n', n), n || '-0')) FROM generate_series(1, 100) n});
 
 for my $busy (0, 1)

@@ -78,7 +78,7 @@ sub fill
 		TRUNCATE bill, cron.job_run_details;
 		SELECT xdrop(name) FROM catalog;
 		SELECT xgroup_declare('news', name) FROM string_to_table('@{[ keys %waiting ]}', ' ') name;
-		SELECT xgroup_declare('orders', 'billing'), xcreate('keyed');
+		SELECT xgroup_declare('orders', 'billing'), xdeclare('keyed');
 		SELECT xadd('orders', fields('n', n)) FROM generate_series(1, 2000) n;
 		SELECT xadd('people', fields('name', name)) FROM unnest('{Ada,Bob}'::text[]) name;
 		BEGIN; $keyed; PREPARE TRANSACTION 'keyed'});

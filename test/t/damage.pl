@@ -16,7 +16,7 @@ $node->safe_psql('postgres', q{
 	SELECT stream.xdel('s', '3-0'), stream.xtrim('s', 15);
 	SELECT stream.xadd('other', stream.fields('big', string_agg(md5(n::text), '')), '1-0')
 	FROM generate_series(1, 940) n;		-- incompressible, so that it is stored out of line
-	SELECT stream.xcfgset('other', idmp_duration => '1 day'),
+	SELECT stream.xdeclare('other', '{"idmp_duration": "1 day"}'),
 		stream.xadd('other', stream.fields('a', 'b'), producer => 'p', iid => 'i');
 	SELECT stream.xsetid('s', '100-0');
 	CREATE TABLE journal AS SELECT * FROM stream.journal_0;
@@ -69,7 +69,7 @@ $node->safe_psql('postgres', q{
 	SELECT stream.xadd('s', stream.fields('n', repeat('n', 500), 'm', n)) FROM generate_series(1, 100) n;
 	CALL stream.fold();
 	SELECT stream.xadd('s', '{"n":"after"}');
-	SELECT stream.xgroup_create(key, 'g'), stream.xgroup_set(key, 'g', retry => '1 day') FROM unnest('{other,s}'::text[]) key;
+	SELECT stream.xgroup_create(key, 'g'), stream.xgroup_declare(key, 'g', '{"retry": "1 day"}') FROM unnest('{other,s}'::text[]) key;
 	CREATE TABLE shelf AS SELECT * FROM stream.shelf;
 	CREATE TABLE state AS SELECT * FROM stream.state});
 $state = logical_state($node);

@@ -79,7 +79,8 @@ $dump->query_safe('COMMIT');
 $dump->quit;
 check_slot_during_checkpoint('journal');
 
-query(q{SELECT xcfgset('events', publish => true); CALL fold(); SELECT xadd('events', '{"n": 2}')});
+query(q{SELECT xdeclare('events', '{"publish": true}');
+	CALL fold(); SELECT xadd('events', '{"n": 2}')});
 check_slot_during_checkpoint('outbox');
 
 my $markers = q{SELECT count(*) FROM (TABLE journal_0 UNION ALL TABLE journal_1) j};

@@ -90,7 +90,7 @@ for my $due (q{now() - interval '1 day'}, q{'1970-01-01'})
 # The next row lies behind more cancelled ones than a pass looks at.
 sql(q{
 	BEGIN;
-	SELECT xcreate('behind');
+	SELECT xdeclare('behind');
 	SELECT xschedule('behind', fields('n', n), clock_timestamp() + interval '300 ms')
 	FROM generate_series(1, 100) n;
 	DELETE FROM delayed WHERE (fields->>'n')::int < 100;

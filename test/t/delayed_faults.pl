@@ -69,13 +69,13 @@ for my $db ('one_session', 'two_sessions')
 
 my $holder = $node->background_psql('postgres');
 for my $case (
-	[ q{xcfgset('a', maxlen => 2000)}, 'a' ],
+	[ q{xdeclare('a', '{"maxlen": 2000}')}, 'a' ],
 	[ q{xrename('a', 'c')}, 'c' ],
 	[ q{xrename('a', 'c'), xrename('b', 'a'), xrename('c', 'b')}, 'b' ])
 {
 	my ($change, $name) = @$case;
 
-	sql(q{SELECT xdrop(s) FROM unnest('{a,b,c,other}'::text[]) s; SELECT xcreate('b');
+	sql(q{SELECT xdrop(s) FROM unnest('{a,b,c,other}'::text[]) s; SELECT xdeclare('b');
 		SELECT xadd('a', fields('n', n), delay => '1 day') FROM generate_series(1, 1500) n;
 		SELECT xadd('other', '{"n":1}', delay => '1 day')});
 	$holder->query_safe("BEGIN; SELECT $change");

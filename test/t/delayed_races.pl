@@ -84,7 +84,7 @@ sql(qq{
 			PERFORM xadd_once($job, clock_timestamp() + '1 day', replace => true);
 			COMMIT;
 		END LOOP;
-		PERFORM xcreate('done');
+		PERFORM xdeclare('done');
 	END \$\$});
 is(($adder->())[1], '', 'xadd_once runs beside the rescheduling of its job');
 is(sql(q{SELECT xlen('sync'), count(*) FROM delayed WHERE stream = 'sync'}), '0|1',

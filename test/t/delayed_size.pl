@@ -9,7 +9,7 @@ use Test::More;
 my $memory = 8 * 1024 * 1024;
 my $node = primary_node('main', conf => 'stream.memory = 8MB');
 
-ask($node, q{CREATE ROLE app; GRANT INSERT ON streams TO app; SET ROLE app; SELECT xcreate('s')});
+ask($node, q{CREATE ROLE app; GRANT INSERT ON streams TO app; SET ROLE app; SELECT xdeclare('s')});
 
 my $session = session($node, 'SET ROLE app');
 

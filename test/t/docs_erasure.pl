@@ -47,7 +47,7 @@ sub erases_across
 my $ada = q{fields('customer', 'Ada', 'address', 'Elm Street')};
 
 sql(qq{
-	SELECT xcreate('tickets-dead');
+	SELECT xdeclare('tickets-dead');
 	SELECT xgroup_declare('tickets', 'g', '{"max_deliveries": 5, "dead_letter": "tickets-dead"}');
 	SELECT xadd('tickets', $ada, '1-0'), xadd('tickets', fields('customer', 'Bob'), '2-0');
 	SELECT xreadgroup('tickets', 'g', 'c', count => 1);

@@ -116,7 +116,7 @@ for my $name (sort keys %command)
 query($_) for recipe('Effects outside the database', 'sql');
 # Somebody takes ten and is not seen again.
 is(query(q{SELECT count(*) FROM stream.xreadgroup('orders', 'letters', 'gone', count => 10)}), '10', 'ten are with a worker that died');
-query(q{SELECT stream.xgroup_set('orders', 'letters', retry => '1 s')});
+query(q{SELECT stream.xgroup_declare('orders', 'letters', '{"retry": "1 s"}')});
 
 my @letters = ('Effects outside the database', 'python', '/usr/bin/python3', 'FILE', '');
 # The second comes when the first has sent one: it might leave him none.
@@ -169,7 +169,8 @@ for (['producer.py', 'python', '/usr/bin/python3', '-c', 'CODE', ''],
 	my $code = code($heading, $language);
 
 	@command = map { $_ eq 'CODE' ? $code : $_ } @command;
-	query(q{TRUNCATE orders; SELECT stream.xcreate('mark', true), stream.xsetid('mark', stream.xtail('orders'))});
+	query(q{TRUNCATE orders; SELECT stream.xdeclare('mark'),
+		stream.xsetid('mark', stream.xtail('orders'))});
 	is((run_command(\@command))[1], '', "$heading takes an order");
 	is(query($taken), '1|1', 'which is in the table and in the stream');
 	is(query(q{SELECT stream.unpack_json(fields) FROM stream.xrevrange('orders', count => 1)}),

@@ -21,13 +21,13 @@ query(q{
 query(q{SELECT count(xadd('orders', fields('number', n), now() - interval '1 hour')) FROM generate_series(1, 12) n});
 query(q{
 	SELECT xgroup_create('orders', 'billing');
-	SELECT xgroup_set('orders', 'billing', retry => '5 minutes', max_deliveries => 5, dead_letter => 'orders-dead')});
+	SELECT xgroup_declare('orders', 'billing', '{"retry": "5 minutes", "max_deliveries": 5, "dead_letter": "orders-dead"}')});
 # anna has acknowledged three of four; one of bert's is dead, of three he has two since long.
 query(q{SELECT xack('orders', 'billing', (array_agg(id))[1:3]) FROM xreadgroup('orders', 'billing', 'anna', count => 4)});
 query(q{SELECT xnack('orders', 'billing', 'FAIL', id, retrycount => 5, reason => 'no such customer') FROM xreadgroup('orders', 'billing', 'bert', count => 1)});
 query(q{SELECT xclaim('orders', 'billing', 'bert', '0', (array_agg(id))[1:2], idle => '2 hours') FROM xreadgroup('orders', 'billing', 'bert', count => 3)});
 # Of the letters one is parked, one is sent and one fails.
-query(q{SELECT xgroup_set('orders', 'letters', max_deliveries => 3)});
+query(q{SELECT xgroup_declare('orders', 'letters', '{"max_deliveries": 3}')});
 query(q{SELECT xnack('orders', 'letters', 'FAIL', id, retrycount => 3, reason => 'no address') FROM xreadgroup('orders', 'letters', 'dora', count => 1)});
 query(q{SELECT xack('orders', 'letters', id) FROM xreadgroup('orders', 'letters', 'dora', count => 1)});
 query(q{BEGIN; SELECT count(*) FROM xreadgroup('orders', 'letters', 'dora', count => 1); ROLLBACK});

@@ -103,7 +103,8 @@ for my $key (sort keys %races)
 
 	# The first entry stays, so that the trim id cannot stand in for the tombstones.
 	add($key, 1, 300);
-	ask($node, qq{SELECT xcfgset('$key', delete_acked => true), xgroup_create('$key', 'g', '0');
+	ask($node, qq{SELECT xdeclare('$key', '{"delete_acked": true}'),
+		xgroup_create('$key', 'g', '0');
 		SELECT FROM xreadgroup('$key', 'g', 'c', count => 1); $setup});
 	answer($sessions[0], $one);
 	answer($sessions[1], $two);

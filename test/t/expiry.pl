@@ -21,10 +21,10 @@ sub wait_dropped
 
 # --- the worker ---
 
-query(q{SELECT xcreate('stays')});
+query(q{SELECT xdeclare('stays')});
 
 # The slot of a dropped stream is kept for the next one, so the slots are made beforehand.
-query("SELECT count($_('job:' || n)) FROM generate_series(1, 1000) n") for qw(xcreate xdrop);
+query("SELECT count($_('job:' || n)) FROM generate_series(1, 1000) n") for qw(xdeclare xdrop);
 my $used = query('SELECT used FROM memory');
 query(q{
 	SELECT count(xadd('job:' || n, fields('v', repeat('v', 2000))))
@@ -48,7 +48,7 @@ sub race
 	{
 		$holder = background($node, qq{
 			SELECT xdrop('raced'), xdrop('go'), xadd('raced', '{"n":1}', '1-0'),
-				xexpire('raced', '$ttl ms'), xcreate('later', true), xexpire('later', '$ttl ms');
+				xexpire('raced', '$ttl ms'), xdeclare('later'), xexpire('later', '$ttl ms');
 			BEGIN;
 			SELECT $early;
 			SELECT xcount('raced', '1-0', '1-0') = 1 AS in_time \\gset
@@ -119,11 +119,11 @@ $standby->init_from_backup($node, 'base', has_streaming => 1);
 $standby->start;
 
 query(q{
-	SELECT xcreate(key), xexpireat(key, '2100-01-01') FROM unnest('{d:1,d:2,d:3,d:4}'::text[]) key;
-	SELECT xcfgset('d:2', maxlen => 5);
+	SELECT xdeclare(key), xexpireat(key, '2100-01-01') FROM unnest('{d:1,d:2,d:3,d:4}'::text[]) key;
+	SELECT xdeclare('d:2', '{"maxlen": 5}');
 	CALL fold();
 	SELECT xexpireat('d:3', '2101-01-01', 'GT'), xpersist('d:4'),
-		xcreate('d:5'), xexpireat('d:5', '2102-01-01')});
+		xdeclare('d:5'), xexpireat('d:5', '2102-01-01')});
 my $deadlines = q{
 	SELECT string_agg(coalesce(to_char(expires_at, 'YYYY'), 'never') || coalesce('/' || maxlen, ''),
 		' ' ORDER BY stream)

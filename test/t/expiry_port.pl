@@ -34,7 +34,7 @@ for my $multi (0, 1)
 	# Hold the middle stream until both clients have come to it.
 	my $holder = background($node, q{
 		BEGIN;
-		SELECT stream.xcreate('chat:50');
+		SELECT stream.xdeclare('chat:50');
 		SELECT FROM stream.xread('go', '0', block => '0');
 		ROLLBACK;
 		SELECT stream.xdrop('go')});

@@ -62,7 +62,7 @@ evict($node);
 like(($node->psql('postgres', q{SELECT length(xdump('orders'))}))[2],
 	qr/leaves out: stream options, group options, which entries are parked, delayed entries\./,
 	'xdump warns of what it leaves out');
-is(($node->psql('postgres', q{SELECT xcreate('plain'); SELECT xdump('plain')}))[2], '',
+is(($node->psql('postgres', q{SELECT xdeclare('plain'); SELECT xdump('plain')}))[2], '',
 	'and only then');
 
 is( ask($node, q{
@@ -101,7 +101,7 @@ is(sqlstate($node, q{SET ROLE app; SELECT xexport('orders')}), '42501', 'an expo
 is(sqlstate($node, q{SET ROLE app; SELECT ximport('orders', bytes, true) FROM saved}),
 	'42501', 'replacing needs ownership');
 is( sqlstate($node, q{
-		BEGIN; REVOKE EXECUTE ON FUNCTION xdump FROM PUBLIC; SELECT xcreate('mine');
+		BEGIN; REVOKE EXECUTE ON FUNCTION xdump FROM PUBLIC; SELECT xdeclare('mine');
 		SELECT xowner('mine', 'app'); SET ROLE app; SELECT xexport('mine')}),
 	'42501', 'a REVOKE on xdump also closes xexport');
 
@@ -153,7 +153,7 @@ is(ask($node, q{SELECT xexists('x') OR xexists('dead')}), 'f', 'a refused import
 
 my $before = describe('postgres');
 like($before, qr/\|dead\|.*bad 1$/m, 'the stream has a parked entry');
-ask($node, q{SELECT xcreate('orders')}, 'new');
+ask($node, q{SELECT xdeclare('orders')}, 'new');
 like(move(), qr/already exists/, 'the recipe stops if the name is taken');
 is(describe('postgres'), $before, 'and keeps the original');
 ask($node, q{SELECT xdrop('orders')}, 'new');

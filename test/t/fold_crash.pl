@@ -17,7 +17,7 @@ my $most_in_flight = 0;
 
 random_seed();
 start_load($node, 0, 0);				# the table
-$node->safe_psql('postgres', q{SELECT stream.xcreate('load')});
+$node->safe_psql('postgres', q{SELECT stream.xdeclare('load')});
 for my $round (1 .. $rounds)
 {
 	change_streams($node);

@@ -18,7 +18,7 @@ my $in_flight = 0;
 
 random_seed();
 start_load($node, 0, 0);				# the table
-$node->safe_psql('postgres', q{SELECT stream.xcreate('load')});
+$node->safe_psql('postgres', q{SELECT stream.xdeclare('load')});
 
 # The load changes its stream all the time.
 sub state

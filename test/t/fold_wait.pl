@@ -45,7 +45,8 @@ my @alone = (
 	[ q{SELECT xtrim('s', 0); SELECT xsetid('s', '10-0', max_deleted_id => '5-0')}, q{SELECT xadd('s', '{"a":1}', '11-0'); SELECT xlen('s')}, "11-0\n1" ],
 	[ q{SELECT xdrop('s')}, q{SELECT xexists('s')}, 'f' ],
 	[ q{SELECT xrename('s', 't')}, q{SELECT xexists('s'), xlen('t')}, 'f|1000' ],
-	[ q{SELECT xcfgset('s', node_max_entries => 7)}, q{SELECT xinfo_stream('s')->>'node-max-entries'}, '7' ]);
+	[ q{SELECT xdeclare('s', '{"node_max_entries": 7}')},
+		q{SELECT xinfo_stream('s')->>'node-max-entries'}, '7' ]);
 
 for my $end ('commits', 'is cancelled', 'is killed')
 {

@@ -53,7 +53,7 @@ on_old(q{
 	SELECT xgrant('mixed', 'SELECT', 'reader'), xgrant('mixed', 'INSERT', '-'),
 		xgrant('load', 'ALL', 'reader'), xowner('short', 'writer'),
 		xgrant_default('SELECT', 'reader'), xgrant_default('INSERT', 'writer');
-	SELECT xcreate('later'), xadd('later', '{"n": 1}', delay => '1 day');
+	SELECT xdeclare('later'), xadd('later', '{"n": 1}', delay => '1 day');
 	CALL fold();
 	CREATE PUBLICATION everything FOR ALL TABLES});
 

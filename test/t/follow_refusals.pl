@@ -225,7 +225,7 @@ my $third = [ $publisher, 'third' ];
 my $both = database('two_sources', 'CALL follow()');
 run_in($third, q{
 	CREATE EXTENSION stream; CREATE PUBLICATION entries FOR TABLE outbox;
-	SELECT xcreate('s'), xcfgset('s', publish => true)});
+	SELECT xdeclare('s', '{"publish": true}')});
 subscribe($source, $both);
 subscribe($third, $both, name => 'entries', publication => 'entries', with => 'copy_data = false');
 wait_copied($both);

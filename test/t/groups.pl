@@ -19,7 +19,7 @@ $node->safe_psql('postgres', q{
 	SELECT count(xadd('s', fields('n', n), n || '-0')) FROM generate_series(1, 100) n;
 	SELECT xgroup_create('s', 'new'), xgroup_create('s', 'middle', '50-0', entries_read => 50), xgroup_create('s', 'end', '$'),
 	       xgroup_create('s', 'ahead', '1000-0'), xgroup_create('s', '', '0'), xgroup_create('s', 'ключ', '7-0', in_order => false);
-	SELECT xgroup_create('s', 'work'), xgroup_set('s', 'work', retry => '1 hour', max_deliveries => 4, dead_letter => 's:dead');
+	SELECT xgroup_create('s', 'work'), xgroup_declare('s', 'work', '{"retry": "1 hour", "max_deliveries": 4, "dead_letter": "s:dead"}');
 	SELECT count(*) FROM xreadgroup('s', 'work', 'a', count => 20);
 	SELECT count(*) FROM xreadgroup('s', 'work', 'b', count => 20);
 	SELECT count(*) FROM xreadgroup('s', 'work', 'a', count => 5, noack => true);

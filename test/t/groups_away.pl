@@ -26,7 +26,7 @@ $node->start;
 is($sql->($lags), 'deletes 238, deletes2 235, trims 235|0', 'and after a crash');
 
 # A session keeps the last row, which goes on when more is saved.
-$sql->(q{SELECT xcreate('row'), xcfgset('row', node_max_entries => 4)});
+$sql->(q{SELECT xdeclare('row', '{"node_max_entries": 4}')});
 $add->('row', 1, 13);
 $sql->(q{SELECT xgroup_create('row', 'g', '8-0'); CALL fold()});
 my $session = $node->background_psql('postgres');

@@ -25,7 +25,7 @@ my $ahead = sub { $node->safe_psql('postgres', 'SELECT round(extract(epoch FROM 
 is($ahead->(), 't', 'the clock is ahead');
 $node->safe_psql('postgres', q{
 	SELECT stream.xadd('s', '{"n":1}', '1-0'), stream.xadd('s', '{"n":2}', '2-0');
-	SELECT stream.xgroup_create('s', 'g'), stream.xgroup_set('s', 'g', retry => '1 s')});
+	SELECT stream.xgroup_create('s', 'g'), stream.xgroup_declare('s', 'g', '{"retry": "1 s"}')});
 is($node->safe_psql('postgres', q{SELECT id FROM stream.xreadgroup('s', 'g', 'dies')}), "1-0\n2-0", 'a consumer reads, and dies');
 
 $set->('+0');
@@ -41,12 +41,12 @@ is($node->safe_psql('postgres', q{SELECT count(*) FROM stream.xpending('s', 'g')
 is($node->safe_psql('postgres', q{
 	SELECT FROM stream.xadd('recent', now() - interval '90 minutes', '{"n":1}');
 	SELECT FROM stream.xadd('recent', '{"n":2}');
-	SELECT FROM stream.xcfgset('recent', maxage => '1 hour');
+	SELECT FROM stream.xdeclare('recent', '{"maxage": "1 hour"}');
 	CALL stream.upkeep();
 	SELECT fields->>'n' FROM stream.xrange('recent')}), 2, 'maxage follows the corrected clock');
 
 $node->safe_psql('postgres', q{
-	SELECT stream.xcreate(key) FROM unnest('{at,in,over}'::text[]) key;
+	SELECT stream.xdeclare(key) FROM unnest('{at,in,over}'::text[]) key;
 	SELECT stream.xexpireat('at', now() + '1 hour'), stream.xexpire('in', '1 hour'), stream.xexpire('over', '1 ms')});
 is($node->safe_psql('postgres', q{
 	SELECT count(*) FROM stream.streams

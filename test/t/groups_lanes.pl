@@ -55,8 +55,9 @@ for my $round (1 .. 3)
 
 	sql(q{SELECT xdrop('jobs'); TRUNCATE done, jobs});
 	sql(qq{
-		SELECT xcreate('jobs'), xgroup_create('jobs', 'g', in_order => @{[ $round == 2 ? 'false' : 'true' ]}),
-			xgroup_set('jobs', 'g', order_key => 'k', backoff => '{5 ms}');
+		SELECT xdeclare('jobs'),
+			xgroup_create('jobs', 'g', in_order => @{[ $round == 2 ? 'false' : 'true' ]}),
+			xgroup_declare('jobs', 'g', '{"order_key": "k", "backoff": ["5 ms"]}');
 		SELECT count(xadd('jobs', fields('n', n, 'k', 'key ' || (random() * $keys)::int))) FROM generate_series(1, 1500) n;
 		INSERT INTO jobs SELECT id, fields->>'k' FROM xrange('jobs'); ANALYZE jobs});
 	my @workers = map { background($node, "CALL work('$_')", go_on => 1) } 1 .. 4;

@@ -26,14 +26,14 @@ sub is_everywhere
 }
 
 sql(q{SELECT count(xadd('q', fields('n', n), n || '-0')) FROM generate_series(1, 3) n;
-	SELECT xgroup_create('q', 'g'), xgroup_set('q', 'g', max_deliveries => 5)});
+	SELECT xgroup_create('q', 'g'), xgroup_declare('q', 'g', '{"max_deliveries": 5}')});
 $node->backup('base');
 $standby->init_from_backup($node, 'base', has_streaming => 1);
 $standby->append_conf('postgresql.conf', "wal_retrieve_retry_interval = '50ms'");
 $standby->start;
 
 sql(q{BEGIN; SELECT xconsume('q', 'g', 'c', 1);
-	SELECT xgroup_set('q', 'g', paused => true); COMMIT});
+	SELECT xgroup_declare('q', 'g', '{"paused": true}'); COMMIT});
 is(sql('SELECT get_byte(bytes, 0) FROM journal_0 WHERE num > 0 ORDER BY num DESC LIMIT 1'),
 	3, 'its journal row has a format that older libraries refuse');
 is_everywhere('t|5|1', 'paused');
@@ -42,7 +42,7 @@ is_everywhere('t|5|1', 'paused, and checkpointed');
 
 my $reader = background($node, q{SELECT id FROM xconsume('q', 'g', 'c', 1, block => '3 min')});
 wait_for { sql(q{SELECT count(*) FROM activity WHERE state = 'waiting'}) } 'the reader';
-sql(q{SELECT xgroup_set('q', 'g', paused => false)});
+sql(q{SELECT xgroup_declare('q', 'g', '{"paused": false}')});
 like(($reader->())[0], qr/^2-0$/m, 'resuming wakes a blocked reader');
 is_everywhere('f|5|2', 'resumed');
 

@@ -20,19 +20,21 @@ sub sql
 sub begin_again
 {
 	sql(q{SELECT xdrop(k) FROM unnest('{a,b,c,b-dead}'::text[]) k});
-	sql(q{SELECT xcreate('b-dead'), xadd('b-dead', fields('n', 0))});
+	sql(q{SELECT xdeclare('b-dead'), xadd('b-dead', fields('n', 0))});
 	sql(qq{
-		SELECT xadd('$_', fields('n', 1), '1-0'), xgroup_create('$_', 'g'), xgroup_set('$_', 'g', retry => '1 h');
+		SELECT xadd('$_', fields('n', 1), '1-0'), xgroup_create('$_', 'g'),
+			xgroup_declare('$_', 'g', '{"retry": "1 h"}');
 		SELECT id FROM xreadgroup('$_', 'g', 'x');
 		SELECT id FROM xclaim('$_', 'g', 'x', '0', '1-0', idle => '2 h', justid => true)}) for 'a' .. 'c';
-	sql(q{SELECT xgroup_set('b', 'g', max_deliveries => 1, dead_letter => 'b-dead')});
+	sql(q{SELECT xgroup_declare('b', 'g', '{"max_deliveries": 1, "dead_letter": "b-dead"}')});
 	return;
 }
 
 my $all = 'SELECT key, released, dead FROM xreclaim_all() ORDER BY key';
 
 for my $held (
-	q{xgroup_set('b', 'g', retry => '2 h')}, q{xgroup_setid('b', 'g', '0')}, q{xgroup_delconsumer('b', 'g', 'x')},
+	q{xgroup_declare('b', 'g', '{"retry": "2 h"}')},
+	q{xgroup_setid('b', 'g', '0')}, q{xgroup_delconsumer('b', 'g', 'x')},
 	q{xsetid('b', '9-0')}, q{xdrop('b')}, q{xrename('b', 'b2')}, q{xsetid('b-dead', '9999999999999-0')}, q{xdrop('b-dead')})
 {
 	begin_again();

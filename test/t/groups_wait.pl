@@ -113,19 +113,21 @@ my %wakes = (
 		q{SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x')},
 		q{SELECT xgroup_delconsumer('KEY', 'g', 'x')}, '1|1' ],
 	'an xclaim that makes it old' => [
-		q{SELECT xgroup_set('KEY', 'g', '1 h', 0, NULL, true); SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x')},
+		q{SELECT xgroup_declare('KEY', 'g', '{"retry": "1 h", "max_deliveries": null, "in_order": true}'); SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x')},
 		q{SELECT * FROM xclaim('KEY', 'g', 'y', '0', (SELECT array_agg(id) FROM xpending('KEY', 'g')), idle => '2 h')}, '1|2' ],
 	'xreclaim' => [
 		q{SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x')},
 		q{SELECT * FROM xreclaim('KEY', 'g', '0')}, '1|1' ],
 	'the retry of the group' => [
-		q{SELECT xgroup_set('KEY', 'g', '300 ms', 0, NULL, true)},
+		q{SELECT xgroup_declare('KEY', 'g',
+			'{"retry": "300 ms", "max_deliveries": null, "in_order": true}')},
 		# The entry is already pending at its commit, so only the timeout can free it.
 		q{BEGIN; SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x');
 		  COMMIT}, '1|1' ],
 	'a retry that is set' => [
 		q{SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x')},
-		q{SELECT xgroup_set('KEY', 'g', '100 ms', 0, NULL, true)}, '1|1' ],
+		q{SELECT xgroup_declare('KEY', 'g',
+			'{"retry": "100 ms", "max_deliveries": null, "in_order": true}')}, '1|1' ],
 	'xgroup_setid' => [
 		q{SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x', noack => true)},
 		q{SELECT xgroup_setid('KEY', 'g', '0')}, '1|0' ],
@@ -176,7 +178,7 @@ for my $end ('ROLLBACK', 'COMMIT')
 # A read writes down what waits after a failure, while a reader sleeps that does not know of it.
 {
 	my $key = stream_with_group();
-	sql("SELECT xgroup_set('$key', 'g', backoff => '{1 s}')");
+	sql(qq{SELECT xgroup_declare('$key', 'g', '{"backoff": ["1 s"]}')});
 	add($key, 1, 2);
 	sql("BEGIN; SELECT id FROM xreadgroup('$key', 'g', 'a', count => 1); ROLLBACK");
 	my $other = session('BEGIN', "SELECT id FROM xreadgroup('$key', 'g', 'a')");
@@ -198,7 +200,7 @@ for my $case ([ 'retry', 'before' ], [ 'retry', 'during' ], [ 'claim', 'before' 
 	my $started;
 	my @others;
 
-	sql("SELECT xgroup_set('$key', 'g', '400 ms', 0, NULL, true)") if $by eq 'retry';
+	sql(qq{SELECT xgroup_declare('$key', 'g', '{"retry": "400 ms", "max_deliveries": null, "in_order": true}')}) if $by eq 'retry';
 	@others = (reader($key, '', 'SET application_name = other;')) if $by eq 'mixed';
 	waiting($key, 1) if $by eq 'mixed';
 	$started = Time::HiRes::time();
@@ -235,7 +237,8 @@ for my $case ([ 'retry', 'before' ], [ 'retry', 'during' ], [ 'claim', 'before' 
 # is waited for without looking again and again.
 {
 	my $key = stream_with_group();
-	sql("SELECT xgroup_set('$key', 'g', '300 ms', 0, NULL, true)");
+	sql(qq{SELECT xgroup_declare('$key', 'g',
+		'{"retry": "300 ms", "max_deliveries": null, "in_order": true}')});
 	add($key, 1, 2);
 	sql("SELECT id FROM xreadgroup('$key', 'g', 'x', count => 1)");
 	my $holder = session();
@@ -291,7 +294,8 @@ is(sqlstate($node, q{BEGIN; CALL xwaitgroup('s1', 'g')}), '25001', 'xwaitgroup i
 # Time spent waiting for somebody who has the group, or the stream, to himself
 # counts.  What there is is not read then, and no consumer is made.
 for my $change (
-	"xgroup_destroy('KEY', 'g')", "xgroup_setid('KEY', 'g', '0')", "xgroup_set('KEY', 'g', retry => '1 h')",
+	"xgroup_destroy('KEY', 'g')", "xgroup_setid('KEY', 'g', '0')",
+	q{xgroup_declare('KEY', 'g', '{"retry": "1 h"}')},
 	"xgroup_delconsumer('KEY', 'g', 'x')", "xsetid('KEY', '9999999999999-0')", "xdrop('KEY')")
 {
 	my $key = stream_with_group();

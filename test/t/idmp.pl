@@ -1,4 +1,4 @@
-# What idempotent producers, xsetid and xcfgset leave behind is there after a restart
+# What idempotent producers, xsetid and xdeclare leave behind is there after a restart
 # and after a crash; concurrent repetitions add each pair once.
 use strict;
 use warnings FATAL => 'all';
@@ -56,13 +56,14 @@ is(sql(q{SELECT count(*) FROM activity}), 0, 'at rest');
 # The other things of a header, alone and mixed with entries.
 sql(q{SELECT xadd('set', '{"n":1}', '1-0'), xsetid('set', '50-0', 9, '40-0')});
 sql(q{BEGIN; SELECT xadd('mix', '{"n":1}', '1-0'), xdel('mix', '1-0'), xsetid('mix', '5-0', 7),
-	xadd('mix', '{"n":2}', '5-*'), xcfgset('mix', '900 s', 5, 200, 3), xsetid('mix', '6-0'),
+	xadd('mix', '{"n":2}', '5-*'), xdeclare('mix', '{"idmp_duration": "900 s", "idmp_maxsize": 5, "node_max_bytes": 200, "node_max_entries": 3}'), xsetid('mix', '6-0'),
 	xadd('mix', '{"n":3}', producer => 'p', iid => 'a'); COMMIT});
 sql(q{SELECT count(xadd('mix', '{"n":3}', producer => 'p', iid => 'i' || n)) FROM generate_series(1, 12) n});
-sql(q{BEGIN; SELECT xadd('made', '{"n":1}', producer => 'p', iid => 'a'), xcfgset('made', '1 day'); COMMIT});
+sql(q{BEGIN; SELECT xadd('made', '{"n":1}', producer => 'p', iid => 'a'), xdeclare('made', '{"idmp_duration": "1 day"}'); COMMIT});
 sql(q{SELECT xadd('low', '{"n":1}', '900-0'), xtrim('low', 0)});
 sql(q{SELECT xsetid('low', '3-0'), xadd('low', '{"n":2}', '3-*')});
-sql(q{BEGIN; SELECT xsetid('s', '99999999999999-0'), xcfgset('s', '8 s'); ROLLBACK});
+sql(q{BEGIN; SELECT xsetid('s', '99999999999999-0'),
+	xdeclare('s', '{"idmp_duration": "8 s"}'); ROLLBACK});
 
 my $ids = sql(q{SELECT string_agg(id::text, ' ' ORDER BY id) FROM xrange('s')});
 my ($headers, $state) = (headers(), logical_state($node));
@@ -101,7 +102,7 @@ BEGIN
 	ELSIF what < 68 THEN PERFORM xtrim(s, what % 10);
 	ELSIF what < 70 THEN PERFORM xtrim(s, minid => some_id(s, 20));
 	ELSIF what < 85 THEN PERFORM xsetid(s, some_id(s, 5), CASE WHEN what < 75 THEN what END, CASE WHEN what > 80 THEN some_id(s, 9) END);
-	ELSIF what < 90 THEN PERFORM xcfgset(s, idmp_maxsize => what, node_max_entries => 1 + what % 5, node_max_bytes => 64 + what * 10);
+	ELSIF what < 90 THEN PERFORM xdeclare(s, jsonb_build_object('idmp_maxsize', what, 'node_max_entries', 1 + what % 5, 'node_max_bytes', 64 + what * 10));
 	ELSE PERFORM some_op(s), some_op(s);
 	END IF;
 	IF random() < 0.2 THEN RAISE EXCEPTION 'back'; END IF;
@@ -116,7 +117,7 @@ for my $i (1 .. 150)
 {
 	my $s = 'r' . $i % 5;
 
-	$script .= "BEGIN; SELECT xcreate('$s', true); SELECT count(some_op('$s')) FROM generate_series(1, " . (1 + int(rand(12))) . ");"
+	$script .= "BEGIN; SELECT xdeclare('$s'); SELECT count(some_op('$s')) FROM generate_series(1, " . (1 + int(rand(12))) . ");"
 		. " INSERT INTO seen SELECT '$s', state('$s'); COMMIT;\n"
 		. "SELECT count(*) AS differs FROM (SELECT state FROM seen) x WHERE state <> state('$s');\n"
 		. "TRUNCATE seen;\n";

@@ -11,7 +11,7 @@ my $max = '18446744073709551615';
 
 sub add { return qq{SELECT xadd('s', '{"n":1}', producer => 'p', iid => '$_[0]');} }
 
-ask($node, q{SELECT xcreate('s'), xcfgset('s', idmp_duration => '1 day')});
+ask($node, q{SELECT xdeclare('s', '{"idmp_duration": "1 day"}')});
 
 # The append waits for the transaction that has reserved the last possible id.
 my $holder = session($node, qq{BEGIN; SELECT xadd('s', '{"n":0}', '$max-$max')});

@@ -44,10 +44,11 @@ CREATE FUNCTION random_call() RETURNS text RETURN pick(
 	pick(
 		$$xgroup_setid('s', 'g', coalesce((some_ids())[1], '0-0')::text::streampos)$$,
 		$$xgroup_delconsumer('s', 'g', 'a', random() < 0.5)$$,
-		$$xgroup_set('s', 'g', paused => random() < 0.2)$$,
-		$$xgroup_set('s', 'g', retry => pick('0', '1h')::interval,
-			backoff => pick('{}', '{0,1h}')::interval[], max_deliveries => pick('0', '3')::int,
-			dead_letter => pick('', 'dlq'), order_key => pick('', 'key'))$$));
+		$$xgroup_declare('s', 'g', jsonb_build_object('paused', random() < 0.2))$$,
+		$$xgroup_declare('s', 'g',
+			jsonb_build_object('retry', pick('0', '1h')::interval,
+			'backoff', pick('{}', '{0,1h}')::interval[], 'max_deliveries', pick('0', '3')::int,
+			'dead_letter', pick('', 'dlq'), 'order_key', pick('', 'key')))$$));
 
 CREATE FUNCTION step() RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
@@ -106,7 +107,7 @@ sub run_round
 	my @history;
 	my $open = 0;
 
-	ask('worker', q{SELECT xdrop('s'), xdrop('dlq'); SELECT xcreate('dlq');
+	ask('worker', q{SELECT xdrop('s'), xdrop('dlq'); SELECT xdeclare('dlq');
 		SELECT xgroup_create('s', 'g', mkstream => true);} . 'SELECT setseed(' . rand() . ')');
 	for my $step (1 .. 100)
 	{

@@ -52,7 +52,7 @@ is(sql(q{SELECT count(*), min(id), count(fields) FROM xjobs('s', 'g', 'waiting',
 	'2998|3-0|2998', 'evicted jobs are listed');
 
 sql(q{SELECT xreadgroup('s', 'g', 'owner', count => 1), xgroup_createconsumer('s', 'forever', 'c');
-	SELECT xgroup_set_consumer_ttl('s', 'g', '1s')});
+	SELECT xgroup_declare('s', 'g', '{"consumer_ttl": "1s"}')});
 my $open = blocked(q{BEGIN; SELECT id FROM xreadgroup('s', 'g', 'done', count => 1);
 	SELECT id FROM xread('go', '0', block => '0'); COMMIT;});
 wait_for { consumers('g') eq 'owner' } 'expiry while a transaction uses the group';

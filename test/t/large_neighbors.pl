@@ -15,7 +15,7 @@ ask($node, 'CREATE DATABASE other');
 
 sub in_other { return $node->safe_psql('other', $_[0]) }
 
-in_other(q{CREATE EXTENSION stream; SELECT xcreate('events')});
+in_other(q{CREATE EXTENSION stream; SELECT xdeclare('events')});
 
 # Sessions that take turns, each with one of these statements.  Returns the errors of their ends.
 sub alternate
@@ -50,7 +50,7 @@ sub application { return [ 'SELECT', $_[0], 'SELECT' ] }
 # --- interleaved ids ---
 
 my $row = q{SELECT add('import', 1, 10)};
-ask($node, q{SELECT xcreate('import')});
+ask($node, q{SELECT xdeclare('import')});
 is(alternate(2000, importer($row), application($row)), '', 'short interleaved entries commit');
 is_exact($node, 'import', 4000, 'with all entries');
 like(alternate(2000, importer($row, q{PREPARE TRANSACTION 'p'}), application($row)),
@@ -89,7 +89,7 @@ in_other(q{CREATE TABLE feed (n int); CREATE PUBLICATION feed FOR TABLE feed;
 ask($node, qq{
 	ALTER SYSTEM SET wal_retrieve_retry_interval = '100ms'; SELECT pg_reload_conf();
 	CREATE TABLE feed (n int);
-	SELECT xcreate('fed');
+	SELECT xdeclare('fed');
 	CREATE FUNCTION feed() RETURNS trigger LANGUAGE plpgsql SET search_path = public, stream
 		AS 'BEGIN PERFORM add(''fed'', NEW.n); RETURN NEW; END';
 	CREATE TRIGGER feed BEFORE INSERT ON feed FOR EACH ROW EXECUTE FUNCTION feed();

@@ -52,7 +52,7 @@ is_exact($node, 'undo', 12_107, 'and commits what they have left');
 my $session = session($node, 'SET ROLE app');
 my $activity = q{SELECT state FROM activity WHERE stream = 'back'};
 
-sql(q{SELECT xcreate('back')});
+sql(q{SELECT xdeclare('back')});
 answer($session, q{BEGIN; SELECT add('back', 100); SAVEPOINT a; SELECT add('back')});
 is(temp_files($node) . ask($node, $activity), '1spilled', 'stream.activity shows the file');
 answer($session, q{ROLLBACK TO a; SELECT add('back', 1)});
@@ -60,7 +60,7 @@ is(ask($node, $activity), 'open', 'a rollback to a savepoint makes it a small on
 answer($session, 'COMMIT');
 is_exact($node, 'back', 101, 'which commits from the file');
 
-sql(q{SELECT xcreate('capped'), xcfgset('capped', maxlen => 5000); SELECT add('capped', 50);
+sql(q{SELECT xdeclare('capped', '{"maxlen": 5000}'); SELECT add('capped', 50);
 	BEGIN; SELECT add('capped'); SELECT xtrim('capped', 4321); COMMIT;
 	DELETE FROM kept WHERE key = 'capped' AND id <
 		(SELECT id FROM kept WHERE key = 'capped' ORDER BY id DESC OFFSET 4320 LIMIT 1)});
@@ -73,7 +73,7 @@ ask($node, q{SELECT add('lowered', 500); CALL fold();
 	SELECT add('lowered')});
 is_exact($node, 'lowered', 12_250, 'it cuts the rows above a last id that was lowered earlier');
 
-sql(q{BEGIN; SELECT add('settings', 6000); SELECT xcfgset('settings', maxlen => 50000);
+sql(q{BEGIN; SELECT add('settings', 6000); SELECT xdeclare('settings', '{"maxlen": 50000}');
 	SELECT add('settings', 6000); COMMIT});
 is( sql(q{SELECT entries_added,
 			xtail('settings') = (SELECT max(id) FROM kept WHERE key = 'settings')
@@ -104,7 +104,7 @@ for my $refusal (
 	[ "$large; PREPARE TRANSACTION 'p'", 'being prepared.*HINT:  Commit it without PREPARE' ],
 	[ "$large; SELECT xdel('first', xtail('first'))", 'deletes some of its own.*HINT:  Delete' ],
 	[ "$large; SELECT xdrop('first')", 'drops the stream.*HINT:  Drop the stream in a later' ],
-	[ q{SELECT xcreate('low'), xsetid('low', '9-0'), xsetid('low', '1-0'); SELECT add('low')},
+	[ q{SELECT xdeclare('low'), xsetid('low', '9-0'), xsetid('low', '1-0'); SELECT add('low')},
 		'lowers the last id.*HINT:  Commit xsetid separately' ],
 	[ qq{$large; SELECT xadd('first', '{"n": 1}', '18446744073709551615-18446744073709551615')},
 		'greatest possible id.*HINT:  Append the entry with that id in a later' ],

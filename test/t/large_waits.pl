@@ -122,7 +122,7 @@ is_exact($node, 'new', 30, 'until it can count the new entries');
 # --- consumers that pass its ids ---
 
 sql(q{SELECT xgroup_create('q', 'g', mkstream => true, in_order => false);
-	SELECT xcfgset('q', delete_acked => true)});
+	SELECT xdeclare('q', '{"delete_acked": true}')});
 for my $cancelled (1, 0)
 {
 	my $gate = session($node, 'SELECT pg_advisory_lock(0)');
@@ -144,7 +144,7 @@ for my $cancelled (1, 0)
 }
 is(sql(q{SELECT lag FROM xinfo_groups('q')}), 12_015, 'the group has those behind its cursor');
 
-sql(q{SELECT xcreate('passed')});
+sql(q{SELECT xdeclare('passed')});
 answer($large, q{BEGIN; SELECT add('passed', 7000)});
 sql(q{SELECT add('passed', 1);
 	SELECT xgroup_create('passed', 'g', id::text::streampos) FROM kept WHERE key = 'passed'});

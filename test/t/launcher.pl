@@ -36,7 +36,7 @@ sub arrives
 configure('stream.max_workers', '0');
 wait_for { sql("SELECT count(*) $workers") eq '0' } 'no workers';
 sql(delay_sql('0') . q{;
-	SELECT stream.xadd('old', '{"a":1}'), stream.xcfgset('old', maxage => '1 s')});
+	SELECT stream.xadd('old', '{"a":1}'), stream.xdeclare('old', '{"maxage": "1 s"}')});
 is(sql(q{SELECT state, late > '0' FROM stream.tasks WHERE task = 'delayed'}),
 	'waiting|t', 'a task without a worker shows as waiting');
 sql(q{ALTER SYSTEM RESET stream.max_workers; ALTER SYSTEM SET stream.fold_age = '1s'});

@@ -11,7 +11,7 @@ my $node = primary_node('listen', conf => "max_prepared_transactions = 2\nstream
 ask($node, q{
 	CREATE ROLE reader; CREATE ROLE stranger; CREATE DATABASE bare TEMPLATE template0;
 	CREATE TABLE once(n int UNIQUE DEFERRABLE INITIALLY DEFERRED);
-	SELECT xcreate(key), xgrant(key, 'SELECT', 'reader') FROM unnest('{a,b}'::text[]) key});
+	SELECT xdeclare(key), xgrant(key, 'SELECT', 'reader') FROM unnest('{a,b}'::text[]) key});
 
 # Runs statements, and returns the SQLSTATEs of their warnings and errors.
 sub complaints

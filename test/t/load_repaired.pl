@@ -13,7 +13,7 @@ ask($node, q{
 	CREATE TABLE done(id streamid);
 	CREATE FUNCTION run(job job) RETURNS void LANGUAGE sql
 		AS 'INSERT INTO public.done VALUES (job.id)';
-	SELECT xcreate('other')});
+	SELECT xdeclare('other')});
 ask($node, $add x 2);
 
 # A checkpoint that cannot save one stream saves the others, and keeps the journal.

@@ -192,7 +192,7 @@ ask($node, q{SELECT xdrop('feed')});
 
 ask($node, q{
 	SELECT xqueue('jobs', 'g', '{"backoff": ["1 day"]}');
-	SELECT xcfgset('jobs', idmp_duration => '1 hour');
+	SELECT xdeclare('jobs', '{"idmp_duration": "1 hour"}');
 	SELECT count(xadd_once('jobs', fields('n', n), n::text)) FROM generate_series(1, 20000) n;
 	SELECT xnack('jobs', 'g', 'FAIL', array_agg(id), reason => 'connection refused')
 	FROM xreadgroup('jobs', 'g', 'worker', count => 20000)});

@@ -47,7 +47,7 @@ is(sql("$import(1, 60) n"), 60, 'works with fewer');
 
 my $keys = q{SELECT count(xadd('keys', '{"n": 1}', producer => 'p', iid => n::text))
 	FROM generate_series(1, 100000) n};
-my $streams = q{SELECT count(xcreate('empty:' || n)) FROM generate_series(1, 4500) n};
+my $streams = q{SELECT count(xdeclare('empty:' || n)) FROM generate_series(1, 4500) n};
 like(hint($keys), qr/^Append fewer entries with idempotency keys/, 'keyed appends');
 like(hint("$keys; $streams"), qr/^(Use smaller transactions|Acknowledge)/,
 	'which are not blamed for the next transaction');

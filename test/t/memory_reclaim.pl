@@ -38,7 +38,7 @@ sub restart_with
 	return;
 }
 
-like(error_of(q{SELECT xcreate(n::text) FROM generate_series(1, 100000) n}),
+like(error_of(q{SELECT xdeclare(n::text) FROM generate_series(1, 100000) n}),
 	qr/The largest is a stream that an open transaction has created/, 'cause: new streams');
 $node->restart;    # releases their slots
 
@@ -50,8 +50,8 @@ like(error_of(q{SELECT add('s', 1, 20000000)}), qr/A single entry must fit/,
 
 query(q{
 	SELECT xadd('jobs', fields('n', n)) FROM generate_series(1, 200) n;
-	SELECT xgroup_create('jobs', 'g'), xcreate('dead');
-	SELECT xgroup_set('jobs', 'g', max_deliveries => 2, dead_letter => 'dead')});
+	SELECT xgroup_create('jobs', 'g'), xdeclare('dead');
+	SELECT xgroup_declare('jobs', 'g', '{"max_deliveries": 2, "dead_letter": "dead"}')});
 
 # A transaction for each stream, since all streams that one holds share a part of the spare.
 my (@holders, @pids);
@@ -110,11 +110,11 @@ like(error_of($fill), qr/stream\.fold_size is 0/, 'cause: checkpoints are off');
 # The tombstones of these entries exceed the spare, which acknowledgements may use.
 query(qq{
 	CALL fold();
-	SELECT xcreate('$_'), xgroup_create('$_', 'g');
+	SELECT xdeclare('$_'), xgroup_create('$_', 'g');
 	CALL run(8, \$\$SELECT add('$_', 10000, 1)\$\$);
 	CALL run(8, \$\$SELECT count(*) FROM xreadgroup('$_', 'g', 'c', count => 10000)\$\$)})
   for qw(plain deleting);
-query(q{SELECT xcfgset('deleting', delete_acked => true); CALL fold()});
+query(q{SELECT xdeclare('deleting', '{"delete_acked": true}'); CALL fold()});
 like(error_of($fill), qr/ is full/, 'memory is full again');
 
 my @batches = (1, 1999, 4000, 6000, (4000) x 17);
@@ -135,7 +135,7 @@ restart_with("stream.fold_size = '32MB'");
 is(query($state), "0|$spared", 'replay gives the same result');
 is(query("CALL fold(); CALL upkeep(); $state"), '0|0', 'upkeep deletes the rest');
 
-like(error_of(q{CALL run(1000, $$SELECT xcreate($1 || ':' || n) FROM generate_series(1, 50) n$$)}),
+like(error_of(q{CALL run(1000, $$SELECT xdeclare($1 || ':' || n) FROM generate_series(1, 50) n$$)}),
 	qr/\d{5} streams .* cannot be evicted/, 'cause: too many streams');
 
 done_testing();

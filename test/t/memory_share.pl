@@ -37,7 +37,7 @@ shop(q{
 	SELECT xadd('orders', '{"n": 1}', '1-0');
 	SELECT xgroup_declare('orders', 'billing', '{"max_deliveries": 2}')});
 my $holder = $node->background_psql('web');
-$holder->query_safe(q{SET ROLE tenant; SELECT xcreate('clicks'), xcreate('views')});
+$holder->query_safe(q{SET ROLE tenant; SELECT xdeclare('clicks'), xdeclare('views')});
 my $pid = $holder->query_safe(
 	q{BEGIN; SELECT pg_backend_pid() FROM add('clicks', 1) a, add('views', 1) b});
 

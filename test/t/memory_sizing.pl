@@ -39,13 +39,13 @@ costs('a consumer', 20, qq{
 	FROM generate_series(1, $n) n});
 costs('a tombstone', 0,
 	"SELECT xdel('s', array_agg(1000 * ($n + 2 * n) || '-0')) FROM generate_series(1, $n) n");
-costs('a stream', 0, "SELECT count(xcreate('user:' || n)) FROM generate_series(1, $n) n");
+costs('a stream', 0, "SELECT count(xdeclare('user:' || n)) FROM generate_series(1, $n) n");
 
 my $jobs = "FROM generate_series(1, $n) n, fields('v', md5(n::text)) f";
 
 $node->safe_psql('postgres', qq{
-	SELECT xgroup_declare('plain', 'g'), xqueue('once', 'g'), xcreate('keyed');
-	SELECT xcfgset('keyed', idmp_duration => '1 day', idmp_maxsize => $n)});
+	SELECT xgroup_declare('plain', 'g'), xqueue('once', 'g'), xdeclare('keyed');
+	SELECT xdeclare('keyed', '{"idmp_duration": "1 day", "idmp_maxsize": $n}')});
 my $entry = 32 + costs('an entry', 32, "SELECT count(xadd('plain', f)) $jobs");
 
 costs('an idempotency key', $entry,

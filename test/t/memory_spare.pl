@@ -21,7 +21,7 @@ sub others_work
 	is(sqlstate($node, qq{
 		SELECT xadd('orders', fields('v', repeat('x', 2000)), producer => 'p', iid => '$name');
 		SELECT xadd('mails', fields('n', n)) FROM generate_series(1, 100) n;
-		SELECT xcreate('after $name'), xlisten('after $name');
+		SELECT xdeclare('after $name'), xlisten('after $name');
 		SELECT FROM xread_many('{orders,mails}', '{\$,\$}', block => '1 ms');
 		SELECT FROM xconsume('orders', 'g', 'w', count => 100);
 		SELECT 1 / (count(*) / 100) FROM xconsume('mails', 'g', 'w', count => 100)}),
@@ -63,7 +63,7 @@ beside_transaction('many idempotency keys',
 	q{PERFORM xadd('keyed', '{"n": 1}', producer => 'p', iid => i || '.' || k)
 	  FROM generate_series(1, n) k});
 beside_transaction('many uncommitted streams',
-	q{PERFORM xcreate('open' || i || '.' || k) FROM generate_series(1, n) k});
+	q{PERFORM xdeclare('open' || i || '.' || k) FROM generate_series(1, n) k});
 
 # The slots of those streams would stay until a restart.
 $node->restart;

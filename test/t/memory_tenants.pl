@@ -23,11 +23,11 @@ sub as_app { my ($sql) = @_; return sqlstate($node, "SET ROLE app; $sql") }
 my $each = q{SELECT count(add('tenant' || t, 1)) FROM generate_series(1, 64) t};
 my $batch = $node->background_psql('postgres');
 
-is(as_app("SELECT xcreate('mails'), xcreate('audit'); $each"), '', 'a role has 66 streams');
+is(as_app("SELECT xdeclare('mails'), xdeclare('audit'); $each"), '', 'a role has 66 streams');
 
 # A second holder, of a large stream and of one in which nothing waits for it.
 my $second = $node->background_psql('postgres');
-$node->safe_psql('postgres', q{SELECT xcreate('large'), xcreate('quiet')});
+$node->safe_psql('postgres', q{SELECT xdeclare('large'), xdeclare('quiet')});
 $second->query_safe(q{BEGIN; SELECT FROM add('large', 1) a, add('quiet', 1) b});
 $node->safe_psql('postgres', q{CALL run(300, $$SELECT add('large', 3000)$$)});
 

@@ -26,7 +26,7 @@ sub append
 
 sub error_of { return sqlstate($node, "SET ROLE app; $_[0]") }
 
-sql(q{SELECT xcreate('import'), xcreate('audit'); RESET ROLE; CALL fold()});
+sql(q{SELECT xdeclare('import'), xdeclare('audit'); RESET ROLE; CALL fold()});
 
 # The checkpoint frees less than a sixteenth of what this needs, but all that it lacks.
 sql(append('audit', 1500));
@@ -84,7 +84,7 @@ for my $count (500, 1500)
 {
 	my $import = append('import', $count);
 
-	sql(q{SELECT xdrop('import'), xdrop('audit'); SELECT xcreate('import'), xcreate('audit')});
+	sql(q{SELECT xdrop('import'), xdrop('audit'); SELECT xdeclare('import'), xdeclare('audit')});
 	ask($node, 'CALL fold()', $_) for qw(postgres other);
 	my $open = session($node, q{BEGIN; SELECT xadd('import', '{"n": 0}')});
 

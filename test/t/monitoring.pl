@@ -36,17 +36,18 @@ query(q{SELECT count(*) FROM xreadgroup('orders', 'billing', 'bert', count => 2)
 # Of four mails one is missed, one is parked, one is pending and one fails.
 query(q{
 	SELECT count(xadd('mails', fields('number', n))) FROM generate_series(1, 4) n;
-	SELECT xgroup_create('mails', 'sender'), xgroup_set('mails', 'sender', max_deliveries => 5);
+	SELECT xgroup_create('mails', 'sender'),
+		xgroup_declare('mails', 'sender', '{"max_deliveries": 5}');
 	SELECT xtrim('mails', 3)});
 query(q{SELECT xnack('mails', 'sender', 'FATAL', id) FROM xreadgroup('mails', 'sender', 'eve', count => 1)});
 query(q{SELECT count(*) FROM xreadgroup('mails', 'sender', 'eve', count => 1)});
 query(q{BEGIN; SELECT count(*) FROM xreadgroup('mails', 'sender', 'eve', count => 1); ROLLBACK});
-query(q{SELECT xgroup_set('mails', 'sender', paused => true)});
+query(q{SELECT xgroup_declare('mails', 'sender', '{"paused": true}')});
 
 # A misspelt order_key.
 query(q{
 	SELECT xadd('carts', '{"customer":1}'), xgroup_create('carts', 'ordered');
-	SELECT xgroup_set('carts', 'ordered', order_key => 'custmer');
+	SELECT xgroup_declare('carts', 'ordered', '{"order_key": "custmer"}');
 	SELECT count(*) FROM xconsume('carts', 'ordered', 'eve')});
 
 # Schedules' states.  workers_periodic.pl has those that the libraries write.
@@ -57,7 +58,7 @@ query(q{
 		('odd', fields_from('{next}', ARRAY['\\xff00'::bytea]))) s(name, fields);
 	SELECT xgrant(stream, 'SELECT', 'pg_monitor') FROM streams WHERE stream ~ ':periodic:[^p]'});
 
-query(q{SELECT xcfgset('mails', publish => true)});
+query(q{SELECT xdeclare('mails', '{"publish": true}')});
 query(q{SELECT xdeclare('carts', '{"maxage": "1 day"}')});
 query('CREATE PUBLICATION mails FOR TABLE outbox');
 query("SELECT pg_create_logical_replication_slot('$_', 'pgoutput')") for 'shop', 'warehouse';
@@ -195,7 +196,8 @@ $node->safe_psql('users', q{
 	CREATE EXTENSION stream;
 	SELECT count(stream.xgroup_declare('user:' || n, 'g', '{"order_key": "n"}'))
 	FROM generate_series(1, 1200) n;
-	SELECT stream.xgroup_set('user:999', 'g', paused => true), stream.xadd('user:998', '{"n": 1}')});
+	SELECT stream.xgroup_declare('user:999', 'g', '{"paused": true}'),
+		stream.xadd('user:998', '{"n": 1}')});
 my %answers = map { $_ => $node->safe_psql('users', $_) } @queries;
 is(join('', grep { $answers{$_} =~ tr/\n// >= 500 } @queries), '', 'no query has over 500 rows');
 like($answers{ (grep { /lag_seconds,/ } @queries)[0] }, qr/^users\|user:999\|g\|/m,

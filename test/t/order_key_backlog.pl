@@ -22,7 +22,7 @@ sub backlog
 	return sql(qq{
 		SELECT xdrop('$stream'); TRUNCATE done;
 		SELECT xgroup_create('$stream', 'g', mkstream => true, in_order => false);
-		SELECT xgroup_set('$stream', 'g', order_key => 'k');
+		SELECT xgroup_declare('$stream', 'g', '{"order_key": "k"}');
 		DO \$\$ BEGIN FOR i IN 1 .. $count BY 5000 LOOP
 			PERFORM xadd('$stream', fields(CASE WHEN k IS NULL THEN 'x' ELSE 'k' END, concat(k)),
 				n || '-0')
@@ -82,7 +82,7 @@ my $index_bytes = shown('index_bytes');
 sql(q{SELECT xgroup_declare('s', 'g', '{"retry": "1 day"}')});
 ok($index_bytes > 0 && shown('index_bytes') == $index_bytes, 'another option keeps the index');
 is(sql($read), '', 'and the keys stay busy');
-sql(q{SELECT xgroup_set('s', 'g', order_key => 'other')});
+sql(q{SELECT xgroup_declare('s', 'g', '{"order_key": "other"}')});
 is(shown('index_bytes'), 0, 'another key drops it');
 
 backlog(50, '0');
@@ -101,7 +101,7 @@ $producer->quit;
 is(sql($read), '60-0', 'and finds it after its commit');
 
 backlog(1000, '0');
-sql(q{SELECT xgroup_set('s', 'g', order_key => '', max_deliveries => 5);
+sql(q{SELECT xgroup_declare('s', 'g', '{"order_key": null, "max_deliveries": 5}');
 	SELECT xnack('s', 'g', CASE WHEN id < '999-0' THEN 'FATAL' ELSE 'FAIL' END, id)
 	FROM xreadgroup('s', 'g', 'c', count => 999)});
 is(sql($read), '999-0 1000-0', 'a retry and a new entry are delivered while many await parking');
@@ -129,7 +129,8 @@ for my $groups (1, 2)
 {
 	backlog(6000, $skewed);
 	sql(qq{SELECT xgroup_create('hot', 'g' || n, '100000', if_not_exists => true),
-			xgroup_set('hot', 'g' || n, order_key => 'k'), xgroup_setid('hot', 'g' || n, '105000')
+			xgroup_declare('hot', 'g' || n, '{"order_key": "k"}'),
+			xgroup_setid('hot', 'g' || n, '105000')
 		FROM generate_series(1, 22 * $groups) n;
 		SELECT count(*) FROM generate_series(1, 22 * $groups) n, xreadgroup('hot', 'g' || n, 'c');
 		BEGIN; SELECT count(*) FROM xreadgroup('s', 'g', 'c', count => 0); ROLLBACK});

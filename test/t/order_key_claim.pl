@@ -18,7 +18,7 @@ ask($node, q{
 	SELECT count(*) FROM xclaim('s', 'g', 'c', '0', '2-0', retrycount => 100);
 	SELECT xnack('s', 'g', 'FAIL', '1-0', delay => '1 day');
 	SELECT xnack('s', 'g', 'FAIL', array(SELECT id FROM xrange('s', '2')));
-	SELECT xgroup_set('s', 'g', order_key => 'k', max_deliveries => 100)});
+	SELECT xgroup_declare('s', 'g', '{"order_key": "k", "max_deliveries": 100}')});
 
 sub claim { return "SELECT id FROM xclaim('s', 'g', 'd', '0', '$_[0]');" }
 

@@ -84,7 +84,7 @@ my @cases = (
 	{
 		name => 'listing the streams that the transaction has used', size => 100, bound => $linear,
 		setup => $add,
-		before => q{BEGIN; SELECT count(xcreate('room' || n)) FROM generate_series(1, :n) n},
+		before => q{BEGIN; SELECT count(xdeclare('room' || n)) FROM generate_series(1, :n) n},
 		call => 'REASSIGN OWNED BY app TO app',
 		after => q{SELECT xexists('room' || :n) AS ok; ROLLBACK}
 	},

@@ -165,7 +165,7 @@ my $adder = background($node, q{
 wait_for { $adder->('peek') =~ /^1-1$/m } 'the entry';
 $holder = background($node, q{
 	BEGIN;
-	SELECT stream.xcfgset('woken', maxlen => 10);
+	SELECT stream.xdeclare('woken', '{"maxlen": 10}');
 	SELECT count(*) FROM stream.xread('release', '0', block => '0');
 	ROLLBACK});
 wait_for { $lock_waits->() == 1 } 'the wait for the stream';

@@ -99,7 +99,7 @@ subtest 'a pipeline that is sent in pieces before any reply is read' => sub {
 
 # A backend that has run no command yet is spared: repeated cancels of its start close the client.
 subtest 'cancels among blocks' => sub {
-	$sql->(q{SET ROLE app; SELECT xcreate('cancels')});
+	$sql->(q{SET ROLE app; SELECT xdeclare('cancels')});
 	my $canceller = background($node, q{
 		DO $$ BEGIN
 			WHILE NOT xexists('enough') LOOP
@@ -124,7 +124,7 @@ subtest 'cancels among blocks' => sub {
 		}
 		@odd || $client->call(qw(XLEN cancels)) =~ /\d{4}/
 	} 'a thousand cancels';
-	$sql->(q{SELECT xcreate('enough')});
+	$sql->(q{SELECT xdeclare('enough')});
 	$canceller->();
 	is($odd[0], undef, 'hit only EXEC');
 	is($sql->(q{SELECT xlen('debits'), xlen('credits')}), "$done|$done", 'and roll back the block');

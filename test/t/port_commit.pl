@@ -106,7 +106,7 @@ is( sqlstate($node, q{
 		SET ROLE app;
 		DO $$ BEGIN
 			FOR n IN 1 .. 20000 LOOP
-				PERFORM stream.xcreate('key:' || n);
+				PERFORM stream.xdeclare('key:' || n);
 				IF n % 50 = 0 THEN COMMIT; END IF;
 			END LOOP;
 		END $$}),

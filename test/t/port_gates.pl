@@ -20,7 +20,7 @@ port_role($node, $_) for qw(careful stranger guest);
 port_role($node, $_, 'IN ROLE careful') for qw(member slow worker);
 $sql->("ALTER ROLE $_ SET synchronous_commit = on") for qw(careful slow);
 $sql->("ALTER ROLE $_ SET lock_timeout = '20ms'") for qw(stranger guest member);
-$sql->(q{SELECT count(xcreate('own' || n)), count(xowner('own' || n, 'careful'))
+$sql->(q{SELECT count(xdeclare('own' || n)), count(xowner('own' || n, 'careful'))
 	FROM generate_series(1, 300) n});
 $sql->(q{SELECT xgrant('own300', 'INSERT', 'guest'), xgroup_create('own1', 'g')});
 my %client = map { $_ => RedisPort->login($port, $_) } qw(careful stranger guest member slow);

@@ -68,7 +68,7 @@ $client->call(qw(XADD jobs 1-1 a b));
 woken($reader, qr/1-1/, 'a worker is woken by an entry');
 
 $reader = worker('');
-$sql->(q{SELECT xgroup_set('jobs', 'g', retry => '1 hour')});
+$sql->(q{SELECT xgroup_declare('jobs', 'g', '{"retry": "1 hour"}')});
 $client->call(qw(XCLAIM jobs g other 0 1-1 IDLE 3599700));
 woken($reader, qr/1-1/, 'by a visibility timeout that ends');
 
@@ -76,7 +76,7 @@ $reader = worker('');
 $sql->(q{SELECT xnack('jobs', 'g', 'FAIL', '1-1', delay => '300 ms')});
 woken($reader, qr/1-1/, 'by a delay that ends');
 
-$sql->(q{SELECT xack('jobs', 'g', '1-1'), xgroup_set('jobs', 'g', backoff => '{300 ms}')});
+$sql->(q{SELECT xack('jobs', 'g', '1-1'), xgroup_declare('jobs', 'g', '{"backoff": ["300 ms"]}')});
 $client->call(qw(XADD jobs 2-1 a b));
 $holder = $node->background_psql('postgres');
 $holder->query_safe(q{BEGIN; SELECT count(*) FROM xreadgroup('jobs', 'g', 'failing')});
@@ -147,9 +147,10 @@ my $read = 'XREADGROUP GROUP g w BLOCK 0 STREAMS';
 my ($healthy, @workers) = park(map { "$read q$_ >" } 0 .. 20);
 my @holders = map { $node->background_psql('postgres') } 0, 1;
 $_->query_safe(q{BEGIN}) for @holders;
-$holders[ $_ % 2 ]->query_safe(qq{SELECT xgroup_set('q$_', 'g', retry => '1 hour')}) for 1 .. 26;
+$holders[ $_ % 2 ]->query_safe(qq{SELECT xgroup_declare('q$_', 'g', '{"retry": "1 hour"}')})
+  for 1 .. 26;
 $client->call('XADD', "q$_", qw(1-1 a b)) for 1 .. 30;
-$holders[ $_ % 2 ]->query_safe(qq{SELECT xcfgset('q$_', maxlen => 10)}) for 27 .. 30;
+$holders[ $_ % 2 ]->query_safe(qq{SELECT xdeclare('q$_', '{"maxlen": 10}')}) for 27 .. 30;
 $client->call(qw(XADD q0 1-1 a b));
 woken($healthy, qr/1-1/, 'parked readers of locked queues hold up no other');
 push @workers, park(map { "$read q$_ >" } 21 .. 30);

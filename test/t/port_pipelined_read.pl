@@ -38,7 +38,7 @@ is(pipeline('XACK s g 3-1', 'XREADGROUP GROUP g c STREAMS s missing > >', "$READ
 is($sql->('SELECT id, deliveries FROM stream.pending'), '4-1|1', 'nor counts as an attempt');
 is(pipeline('XACK s g 4-1', "$READ 0"), ':1 *1', 'the history lacks the acknowledged entry');
 
-$sql->(q{SELECT stream.xgroup_set('s', 'g', order_key => 'k')});
+$sql->(q{SELECT stream.xgroup_declare('s', 'g', '{"order_key": "k"}')});
 is(pipeline('XADD s 6-1 k same', "$READ >", "$READ >"), '6-1 5-1 *-1', 'an order key holds back');
 is(pipeline('XACK s g 5-1', "$READ >"), ':1 6-1', 'the entry that the acknowledgement releases');
 

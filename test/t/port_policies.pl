@@ -44,7 +44,7 @@ sub run
 		$session->query_safe(qq{
 			SET ROLE app;
 			SELECT xgroup_declare('$stream', 'g', '$options');
-			SELECT xcfgset('$stream', delete_acked => $deletes);
+			SELECT xdeclare('$stream', '{"delete_acked": $deletes}');
 			SELECT count(xadd('$stream', fields('k', (n % $case{keys})::text), n || '-0'))
 			FROM generate_series(1, $case{entries}) n;
 			RESET ROLE});

@@ -98,7 +98,7 @@ subtest 'a pipeline of 100 jobs' => sub {
 		[ 'XADD a:ID * a b', 'EXPIREAT a:ID 9000000000', 'EXPIRETIME a:ID', 'UNLINK a:ID' ]);
 
 	pipeline(map { "XGROUP CREATE $_ g 0 MKSTREAM" } qw(p v w));
-	$sql->(q{SELECT xgroup_set('w', 'g', retry => '1 hour')});
+	$sql->(q{SELECT xgroup_declare('w', 'g', '{"retry": "1 hour"}')});
 	for my $job (@jobs)
 	{
 		my @commands = map { my $id = "$_-0"; map { s/\bID\b/$id/gr } @$job } 1 .. 100;
@@ -124,7 +124,7 @@ subtest 'a command of a pipeline answers as it would alone' => sub {
 	like(join('|', pipeline('XREADGROUP GROUP g c COUNT 1 STREAMS q >', 'XLEN q', 'XADD q 1 a b')),
 		qr/^q 1-0 a b\|:3\|-ERR The ID/, 'an error follows a delivery');
 	is($sql->(q{SELECT deliveries FROM pending WHERE stream = 'q'}), 1, 'which is not repeated');
-	$sql->(q{SELECT xcfgset('q', delete_acked => true)});
+	$sql->(q{SELECT xdeclare('q', '{"delete_acked": true}')});
 	is(join('|', pipeline('XACK q g 1', 'XLEN q')), ':1|:2', 'delete_acked has acted');
 	is(join('|', pipeline('XDEL q 3', 'XSETID q 9', 'XSETID q 4')), ':1|+OK|+OK', 'XSETID');
 	pipeline('XGROUP CREATE r g 0 MKSTREAM', 'XADD r 1 a b');
@@ -134,13 +134,14 @@ subtest 'a command of a pipeline answers as it would alone' => sub {
 	  ('XREADGROUP GROUP g c STREAMS u >', 'XTRIM u MAXLEN 1', 'XDELEX u ACKED IDS 2 1 2');
 	like((pipeline('MULTI', @acked, 'EXEC'))[-1], qr/ :1 :2 :-1$/, 'and inside MULTI');
 	pipeline('XGROUP CREATE n g 0 MKSTREAM', 'XADD n 1 a b', 'XADD n 2 a b');
-	$sql->(q{SELECT xgroup_set('n', 'g', max_deliveries => 1, dead_letter => 'n-dead')});
+	$sql->(q{SELECT xgroup_declare('n', 'g', '{"max_deliveries": 1, "dead_letter": "n-dead"}')});
 	my $read = 'XREADGROUP GROUP g c COUNT 1 STREAMS n >';
 	is((pipeline($read, 'XNACK n g FAIL IDS 1 1-0', $read, 'XLEN n-dead'))[-1],
 		':1', 'a read moves what XNACK has released to the dead-letter queue');
 
 	pipeline('XGROUP CREATE k g 0 MKSTREAM', map { "XADD k $_ key same" } 1 .. 3);
-	$sql->(q{SELECT xgroup_set('k', 'g', order_key => 'key'), xcfgset('k', delete_acked => true)});
+	$sql->(q{SELECT xgroup_declare('k', 'g', '{"order_key": "key"}'),
+		xdeclare('k', '{"delete_acked": true}')});
 	$read = 'XREADGROUP GROUP g c STREAMS k >';
 	is((pipeline($read, 'XACK k g 1', 'MULTI', $read, 'EXEC'))[-1],
 		'k 2-0 key same', 'a read in MULTI gets what an acknowledgement has released');
@@ -216,7 +217,7 @@ subtest 'many writers of one side key' => sub {
 
 subtest 'a commit that fails' => sub {
 	port_role($node, 'doomed');
-	$sql->(q{SELECT xcreate('doomed'), xowner('doomed', 'doomed');
+	$sql->(q{SELECT xdeclare('doomed'), xowner('doomed', 'doomed');
 		ALTER ROLE doomed SET stream.test_point = 'error:xact-journaled'});
 	my @doomed = map { RedisPort->login($port, 'doomed') } 1 .. 30;
 
@@ -375,7 +376,7 @@ subtest 'INFO counts many streams only now and then' => sub {
 	};
 
 	is($growth->('few'), 1, 'few are counted each time');
-	$sql->(q{SELECT count(xcreate('user:' || n)) FROM generate_series(1, 1000) n});
+	$sql->(q{SELECT count(xdeclare('user:' || n)) FROM generate_series(1, 1000) n});
 	is($growth->('many'), 0, 'many are not, even if they belong to another role');
 };
 

@@ -24,7 +24,7 @@ else
 SKIP:
 {
 	skip 'extension not created', 8 if $status != 0;
-	for my $call ("xadd('s', '{\"a\":1}')", "xlen('s')", "xcreate('s')", "xtrim('s', 1)", "xlisten('s')", "xunlisten('s')")
+	for my $call ("xadd('s', '{\"a\":1}')", "xlen('s')", "xdeclare('s')", "xtrim('s', 1)", "xlisten('s')", "xunlisten('s')")
 	{
 		is(sqlstate($node, "SELECT stream.$call"), '55000', "$call is 55000");
 	}

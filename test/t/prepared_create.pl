@@ -79,7 +79,7 @@ sub scenario
 		sql(qq{SELECT xexpire('$p:expired', '1 ms')});
 		wait_for { sql(qq{SELECT xexists('$p:expired')}) eq 'f' } 'the expiry';
 		sql(qq{BEGIN; SET LOCAL ROLE maker;
-			SELECT xadd('$p:new', '{"v":"new"}'), xcreate('$p:empty');
+			SELECT xadd('$p:new', '{"v":"new"}'), xdeclare('$p:empty');
 			SELECT xadd('$p:expired', '{"v":"new"}'), xexpire('$p:expired', '1 day');
 			PREPARE TRANSACTION '$p'});
 	}
@@ -90,7 +90,7 @@ sub scenario
 			SET lock_timeout = '5ms';
 			SELECT xadd('$p:new', '{"v":"other"}');
 			SELECT xadd('$p:expired', '{"v":"other"}');
-			SELECT xcreate('$p:empty');}, on_error_stop => 0);
+			SELECT xdeclare('$p:empty');}, on_error_stop => 0);
 
 		is(scalar(() = $errors =~ /55P03/g), 3, "$p: other creators wait");
 		is(contents($p), '', "$p: nothing shows in doubt");

@@ -13,7 +13,7 @@ my $node = stream_node('main',
 my $setup = q{
 	CREATE TABLE job (n int);
 	CREATE TABLE done (n int);
-	SELECT xgroup_create('jobs', 'g', mkstream => true), xcreate('other');};
+	SELECT xgroup_create('jobs', 'g', mkstream => true), xdeclare('other');};
 my $jobs = 0;
 
 sub ask { return $node->safe_psql($_[1] // 'postgres', $_[0]); }
@@ -138,7 +138,7 @@ for my $signal (qw(cancel terminate))
 
 # --- under load, a snapshot sees the entries of exactly the rows that it sees
 
-ask(q{CREATE TABLE busy (n int); SELECT xcreate('busy')});
+ask(q{CREATE TABLE busy (n int); SELECT xdeclare('busy')});
 unlink $script;
 append_to_file($script, <<'END');
 BEGIN;
@@ -271,7 +271,7 @@ consistent('durably', 'restored');
 
 $node->append_conf('postgresql.conf', "stream.memory = '8MB'");
 $node->restart;
-ask(q{SELECT xcreate('full')});
+ask(q{SELECT xdeclare('full')});
 ask(q{BEGIN; SELECT xadd('full', fields('v', repeat('p', 500000))); PREPARE TRANSACTION 'p'});
 my $add = q{SELECT count(xadd('full', fields('v', repeat('x', 1000))))
 	FROM generate_series(1, 50);};
@@ -291,7 +291,7 @@ ask(q{CREATE TABLE feed (n int); CREATE PUBLICATION feed FOR TABLE feed;
 	SELECT pg_create_logical_replication_slot('feed', 'pgoutput', twophase => true)}, 'source');
 ask(qq{
 	CREATE TABLE feed (n int);
-	SELECT xcreate('fed');
+	SELECT xdeclare('fed');
 	CREATE FUNCTION feed() RETURNS trigger LANGUAGE plpgsql
 		AS 'BEGIN PERFORM stream.xadd(''fed'', stream.fields(''n'', NEW.n)); RETURN NEW; END';
 	CREATE TRIGGER feed BEFORE INSERT ON feed FOR EACH ROW EXECUTE FUNCTION feed();

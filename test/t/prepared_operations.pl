@@ -24,7 +24,7 @@ my %cases = (
 	},
 	pair => {
 		work => q{SELECT xadd(K, '{"n":301}', producer => 'p', iid => 'i')},
-		setup => q{SELECT xcfgset(K, idmp_duration => '1 day')},
+		setup => q{SELECT xdeclare(K, '{"idmp_duration": "1 day"}')},
 		blocked => q{SELECT xadd(K, '{"n":0}', producer => 'p', iid => 'i')}
 	},
 	delete => {
@@ -62,7 +62,7 @@ my %cases = (
 		work => q{SELECT xadd(K, '{"n":301}', '301-0'); SELECT xconsume(K, 'g', 'a', count => 500)}
 	},
 	delete_acked => {
-		setup => q{SELECT xcfgset(K, delete_acked => true)},
+		setup => q{SELECT xdeclare(K, '{"delete_acked": true}')},
 		work => q{SELECT xack(K, 'g', '1-0'); SELECT xconsume(K, 'g', 'a', count => 150)}
 	},
 	ack => {
@@ -78,31 +78,32 @@ my %cases = (
 			SELECT xgroup_createconsumer(K, 'g', 'idle')}
 	},
 	dead_letter => {
-		setup => q{SELECT xcreate('dead'), xgroup_set(K, 'g', max_deliveries => 1,
-			dead_letter => 'dead')},
+		setup => q{SELECT xdeclare('dead'),
+			xgroup_declare(K, 'g', '{"max_deliveries": 1, "dead_letter": "dead"}')},
 		work => q{SELECT xreclaim(K, 'g', '0')}
 	},
 	redrive => {
-		setup => q{SELECT xgroup_set(K, 'g', max_deliveries => 1); SELECT xreclaim(K, 'g', '0')},
+		setup => q{SELECT xgroup_declare(K, 'g', '{"max_deliveries": 1}');
+			SELECT xreclaim(K, 'g', '0')},
 		work => q{SELECT xredrive(K, 'g')}
 	},
 	order_key => {
-		setup => q{SELECT xgroup_set(K, 'g', order_key => 'key')},
+		setup => q{SELECT xgroup_declare(K, 'g', '{"order_key": "key"}')},
 		work => q{SELECT xack(K, 'g', '1-0'); SELECT xconsume(K, 'g', 'a', count => 4)}
 	},
 	order_own => {
-		setup => q{SELECT xtrim(K, 0); SELECT xgroup_set(K, 'g', order_key => 'key')},
+		setup => q{SELECT xtrim(K, 0); SELECT xgroup_declare(K, 'g', '{"order_key": "key"}')},
 		work => q{SELECT xadd(K, '{"key":1}', '301-0'); SELECT xreadgroup(K, 'g', 'a')},
 		meanwhile => q{SELECT xadd(K, '{"key":1}', '401-0'), xadd(K, '{"key":2}', '402-0')}
 	},
 	pause => {
 		work => q{SELECT xconsume(K, 'g', 'a', count => 2);
-			SELECT xgroup_set(K, 'g', paused => true)},
-		blocked => q{SELECT xgroup_set(K, 'g', retry => '1 day')}
+			SELECT xgroup_declare(K, 'g', '{"paused": true}')},
+		blocked => q{SELECT xgroup_declare(K, 'g', '{"retry": "1 day"}')}
 	},
 	resume => {
-		setup => q{SELECT xgroup_set(K, 'g', paused => true)},
-		work => q{SELECT xgroup_set(K, 'g', paused => false)}
+		setup => q{SELECT xgroup_declare(K, 'g', '{"paused": true}')},
+		work => q{SELECT xgroup_declare(K, 'g', '{"paused": false}')}
 	},
 	delay => { work => q{SELECT xschedule(K, '{"n":"due"}', now())} },
 	expire => { work => q{SELECT xexpireat(K, '2100-01-01')} },

@@ -15,7 +15,7 @@ ask($primary, q{
 	CREATE TABLE job (id streamid, n int);
 	CREATE INDEX ON job (id);
 	CREATE FUNCTION n_of(streamfields) RETURNS int RETURN ($1->>'n')::int;
-	SELECT xcreate('s'), xcreate('load')});
+	SELECT xdeclare('s'), xdeclare('load')});
 my $standby = standby_node($primary, 'standby',
 	"stream.max_workers = 3\nhot_standby_feedback = on\n");
 
@@ -95,7 +95,7 @@ $_->quit for $preparing, $open;
 my $lazy = standby_node($primary, 'lazy', "hot_standby_feedback = on\n");
 my $snapshot = 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1';
 my $join = q{SELECT xcount('between'), (SELECT count(*) FROM job WHERE n = 0)};
-ask($primary, q{SELECT xcreate('between')});
+ask($primary, q{SELECT xdeclare('between')});
 for my $bytes (1, 20000)
 {
 	ask($primary, qq{BEGIN; SELECT xadd('between', fields('v', repeat('x', $bytes)));
@@ -228,7 +228,7 @@ ask($primary, q{ROLLBACK PREPARED 'large'});
 # --- promotion, with connected readers
 
 prepare(11);
-ask($primary, q{SELECT xcreate('alone'); CALL fold(); BEGIN; SELECT xadd('alone', '{"n":12}');} .
+ask($primary, q{SELECT xdeclare('alone'); CALL fold(); BEGIN; SELECT xadd('alone', '{"n":12}');} .
 	  add(12) . q{PREPARE TRANSACTION '12'});
 prepare(13);
 ask($primary, add(14));

@@ -35,7 +35,7 @@ sub crash
 
 my $reads = q{SELECT count(*), xlen('jobs'), (SELECT count(*) FROM xread('jobs', '0')) FROM job};
 ask($node, q{CREATE TABLE job (n int);
-	SELECT xgroup_create('jobs', 'g', mkstream => true), xcreate('large'), xcreate('other')});
+	SELECT xgroup_create('jobs', 'g', mkstream => true), xdeclare('large'), xdeclare('other')});
 
 # --- reads
 

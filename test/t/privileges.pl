@@ -75,7 +75,8 @@ is(sqlstate($node, q{SET ROLE reader; SELECT stream.xadd('a', '{"n":2}')}), '425
 is(sqlstate($node, q{SET ROLE "Heir, the"; SELECT stream.xlen('c')}), '', 'nor is the owner forgotten');
 
 # A default that came with the start applies, and the grants change on.
-$node->safe_psql('postgres', q{SET ROLE maker; SELECT stream.xcreate('d'), stream.xrevoke('a', 'ALL', 'gone')});
+$node->safe_psql('postgres', q{SET ROLE maker; SELECT stream.xdeclare('d'),
+	stream.xrevoke('a', 'ALL', 'gone')});
 $rights = rights('postgres');
 like($rights, qr/^d\|maker\|reader=SELECT; writer=DELETE$/m, 'defaults apply after a restart');
 unlike($rights, qr/^a.*gone/m, 'and grants can be taken back');

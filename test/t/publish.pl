@@ -37,7 +37,7 @@ sub published
 
 # --- the outbox ---
 
-on_shop(q{SELECT xcreate('a'), xcfgset('a', publish => true, maxlen => 100), xcreate('b')});
+on_shop(q{SELECT xdeclare('a', '{"publish": true, "maxlen": 100}'), xdeclare('b')});
 is( published(q{
 		BEGIN;
 		SELECT xadd('a', '{"n":1}', '1-0'), xadd('b', '{"n":1}', '1-0');
@@ -47,8 +47,8 @@ is( published(q{
 		BEGIN; SELECT xadd('a', '{"n":4}', '4-0'); ROLLBACK}),
 	'a 1-0, a 3-0', 'committed entries of published streams become rows, even if trimmed');
 is( published(q{
-		SELECT xadd('b', '{"n":1}', '2-0'), xcfgset('b', publish => true),
-			xadd('b', '{"n":1}', '3-0'), xcfgset('b', publish => false),
+		SELECT xadd('b', '{"n":1}', '2-0'), xdeclare('b', '{"publish": true}'),
+			xadd('b', '{"n":1}', '3-0'), xdeclare('b', '{"publish": false}'),
 			xadd('b', '{"n":1}', '4-0')}),
 	'b 3-0', 'the setting applies from its place in the transaction');
 is( published(q{
@@ -61,7 +61,7 @@ is( published(q{
 	'a 5-0, a 5-1, z 5-2, c 5-3', 'an entry is published under the name that it was added to');
 is( published(q{
 		SELECT xcopy('c', 'a'), xadd('a', '{"n":1}', '6-0');
-		SELECT xcfgset('a', publish => true), xrename('a', 'x'), xadd('x', '{"n":1}', '6-1'),
+		SELECT xdeclare('a', '{"publish": true}'), xrename('a', 'x'), xadd('x', '{"n":1}', '6-1'),
 			xdrop('x')}),
 	'x 6-1', 'also if its stream is dropped; a copy is not published');
 is( published(q{
@@ -119,7 +119,7 @@ arrives($hub, $sorted, on_shop($sorted), 'their entries arrive all the same');
 on_hub(q{SELECT xdrop('orders')});
 on_shop(q{SELECT xtrim('orders', 0), xadd('orders', '{"n":1}')});
 wait_for { slurp_file($hub->logfile) =~ /42704 ERROR:  stream "orders" does not exist/ } 'an error';
-on_hub(q{SELECT xcreate('orders')});
+on_hub(q{SELECT xdeclare('orders')});
 arrives($hub, $contents, on_shop($contents), 'a missing stream only delays its entries');
 
 # --- both directions, and an initial copy ---
@@ -142,9 +142,9 @@ on_shop('DROP SUBSCRIPTION hub');
 on_shop(q{
 	CREATE TABLE customer (n int); CREATE PUBLICATION customers FOR TABLE customer;
 	CREATE PUBLICATION early FOR TABLE outbox WHERE (stream = 'early');
-	SELECT xcreate('early'), xcfgset('early', publish => true)});
+	SELECT xdeclare('early', '{"publish": true}')});
 on_hub(q{
-	CREATE TABLE customer (n int); SELECT xcreate('early');
+	CREATE TABLE customer (n int); SELECT xdeclare('early');
 	ALTER SYSTEM SET max_sync_workers_per_subscription = 0; SELECT pg_reload_conf()});
 my $create = "CREATE SUBSCRIPTION early CONNECTION '$connection' PUBLICATION customers";
 my $sent = 0;
@@ -171,7 +171,7 @@ on_hub('ALTER SYSTEM RESET max_sync_workers_per_subscription; SELECT pg_reload_c
 
 on_hub((recipe('Subscribing', 'trigger-sql'))[0] . q{SELECT xtrim('orders', 0)});
 on_shop((recipe('Sending existing entries', 'history-sql'))[0] . q{
-	SELECT xcfgset('orders', publish => false), xtrim('orders', 0);
+	SELECT xdeclare('orders', '{"publish": false}'), xtrim('orders', 0);
 	SELECT count(xadd('orders', fields('n', n))) FROM generate_series(1, 10500) n;
 	CALL publish_with_history('orders');
 	SELECT xadd('orders', '{"n":"new"}')});
@@ -292,7 +292,7 @@ $hub->restart;
 on_hub('CREATE DATABASE fresh');
 is( sqlstate($hub, q{
 		BEGIN; CREATE EXTENSION stream;
-		SELECT xcreate('s'), xcfgset('s', publish => true), xadd('s', '{"n":1}');
+		SELECT xdeclare('s', '{"publish": true}'), xadd('s', '{"n":1}');
 		COMMIT}, dbname => 'fresh'),
 	'', 'the transaction that creates the extension can add to a published stream');
 

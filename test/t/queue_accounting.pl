@@ -32,7 +32,7 @@ sub counts
 # Dead letters alternate with pending entries.
 fill('bulk', 12_000);
 sql(q{
-	SELECT xgroup_set('bulk', 'g', dead_letter => 'dlq');
+	SELECT xgroup_declare('bulk', 'g', '{"dead_letter": "dlq"}');
 	SELECT xnack('bulk', 'g', 'FATAL', array_agg(id))
 	FROM xreadgroup('bulk', 'g', 'c', count => 0) WHERE (fields->>'n')::int % 2 = 0});
 is(sql(q{SELECT xredrive('bulk', 'g')}), 6000, 'parked entries are redriven in one transaction');
@@ -62,7 +62,7 @@ is(counts('gap'), '650|0|100|0|250', 'missed evicted entries survive a checkpoin
 
 # The first backoff is over at once, the second lasts.
 fill('poison', 1001);
-sql(q{SELECT xgroup_set('poison', 'g', backoff => '{0s,1h}')});
+sql(q{SELECT xgroup_declare('poison', 'g', '{"backoff": ["0s", "1h"]}')});
 sql(q{BEGIN; SELECT count(*) FROM xreadgroup('poison', 'g', 'c', count => 1000); ROLLBACK;} x 3);
 is(sql(q{SELECT id FROM xreadgroup('poison', 'g', 'c')}),
 	'1001-0', '1000 entries that keep rolling back do not stop the group');

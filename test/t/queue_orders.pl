@@ -49,7 +49,8 @@ sub begin_again
 		SELECT xdrop(k) FROM unnest('{orders,orders-dead}'::text[]) k;
 		SELECT count(xadd('orders', fields('customer', 'Eve', 'amount', n))) FROM generate_series(1, 30) n;
 		SELECT xgroup_create('orders', 'billing');
-		SELECT xgroup_set('orders', 'billing', backoff => '{20 ms,40 ms,80 ms}', max_deliveries => $max)});
+		SELECT xgroup_declare('orders', 'billing',
+			'{"backoff": ["20 ms", "40 ms", "80 ms"], "max_deliveries": $max}')});
 	return;
 }
 

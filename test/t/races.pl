@@ -114,7 +114,7 @@ for my $n (1 .. 60)
 	wait_for { $node->safe_psql('postgres', "SELECT count(*) >= 3 FROM pg_stat_activity WHERE query LIKE '%xread(''late$n''%' AND wait_event_type = 'Extension'") eq 't' } 'three waiters';
 	$node->safe_psql('postgres', $n % 2
 		? "BEGIN; SELECT stream.xadd('late$n', '{\"n\":1}'); SELECT stream.xdrop('late$n'); SELECT stream.xadd('late$n', '{\"n\":2}'); COMMIT"
-		: "SELECT stream.xcreate('late$n'); SELECT stream.xdrop('late$n'); SELECT stream.xadd('late$n', '{\"n\":2}')");
+		: "SELECT stream.xdeclare('late$n'); SELECT stream.xdrop('late$n'); SELECT stream.xadd('late$n', '{\"n\":2}')");
 }
 is(join(' ', $_->()), join("\n", (1) x 60) . ' ', 'a waiter was woken every time') for @waiting;
 
@@ -134,11 +134,11 @@ SELECT stream.xadd('busy', '{"a":1}');
 \sleep 50 ms
 COMMIT;
 });
-$node->safe_psql('postgres', q{SELECT stream.xcreate('busy')});
+$node->safe_psql('postgres', q{SELECT stream.xdeclare('busy')});
 my $load = IPC::Run::start(
 	[ 'pgbench', '-n', '-c', 6, '-j', 1, '-T', 600, '-f', "$scripts/busy.sql", '-d', $node->connstr('postgres') ],
 	'>', "$scripts/busy.out", '2>', "$scripts/busy.err");
-for my $change ("xcfgset('busy', node_max_entries => 50)", "xsetid('busy', '9999999999999-0')", "xrename('busy', 'calm')",
+for my $change (qq{xdeclare('busy', '{"node_max_entries": 50}')}, "xsetid('busy', '9999999999999-0')", "xrename('busy', 'calm')",
 	"xdrop('busy')")
 {
 	wait_for { $node->safe_psql('postgres', q{SELECT count(*) >= 4 FROM stream.activity WHERE stream = 'busy'}) eq 't' } 'a busy stream';

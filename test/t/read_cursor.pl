@@ -17,7 +17,7 @@ $node->safe_psql('postgres', q{
 	SET search_path = public, stream;
 	CREATE TABLE sent(id streamid);
 	CREATE TABLE seen(reader int, n int GENERATED ALWAYS AS IDENTITY, id streamid);
-	SELECT xcreate('c');
+	SELECT xdeclare('c');
 
 	-- Follows the stream until told to stop and nothing is left.
 	CREATE PROCEDURE follow(reader int, wait interval, batch int) LANGUAGE plpgsql AS $$

@@ -17,7 +17,7 @@ $node->safe_psql('postgres', q{
 	ALTER DATABASE postgres SET search_path = public, stream;
 	SET search_path = public, stream;
 	CREATE TABLE rows(id streamid PRIMARY KEY, n int);
-	SELECT xcreate('j');
+	SELECT xdeclare('j');
 
 	-- How many of the newest entries and rows have no counterpart, in one statement.
 	CREATE FUNCTION unmatched(lo streamid) RETURNS bigint LANGUAGE sql VOLATILE AS $$

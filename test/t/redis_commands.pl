@@ -192,7 +192,7 @@ subtest 'settings of the role' => sub {
 	sql(q{ALTER ROLE hasty SET default_transaction_isolation = 'serializable';
 		ALTER ROLE impatient SET lock_timeout = '10ms';
 		ALTER ROLE reading SET default_transaction_read_only = on;
-		SELECT xcreate('held'), xcreate('free'), xgroup_create('held', 'g');
+		SELECT xdeclare('held'), xdeclare('free'), xgroup_create('held', 'g');
 		SELECT xgrant(key, 'ALL', role) FROM unnest('{held,free}'::text[]) key,
 			unnest('{app,hasty,impatient,reading}'::regrole[]) role});
 
@@ -229,7 +229,7 @@ subtest 'settings of the role' => sub {
 
 subtest 'privileges' => sub {
 	port_role($node, 'guest');
-	sql(q{SELECT xcreate('secret'), xcreate('inbox'), xgrant('inbox', 'INSERT', 'guest');
+	sql(q{SELECT xdeclare('secret'), xdeclare('inbox'), xgrant('inbox', 'INSERT', 'guest');
 		SELECT xgrant(key, 'SELECT', 'guest') FROM unnest('{held,free}'::text[]) key;
 		REVOKE INSERT ON stream.streams FROM guest});
 
@@ -246,8 +246,8 @@ subtest 'privileges' => sub {
 
 subtest 'policies set in SQL' => sub {
 	ask($client, 'XADD jobs 1 n 1', 'XGROUP CREATE jobs g 0');
-	sql(q{SELECT xgroup_set('jobs', 'g', retry => '50 ms', max_deliveries => 2,
-		dead_letter => 'dlq')});
+	sql(q{SELECT xgroup_declare('jobs', 'g',
+		'{"retry": "50 ms", "max_deliveries": 2, "dead_letter": "dlq"}')});
 	is(ask($client, ('XREADGROUP GROUP g c BLOCK 0 STREAMS jobs >') x 2),
 		'jobs 1-0 n 1 | jobs 1-0 n 1', 'the visibility timeout redelivers');
 	post($client, 'XREADGROUP GROUP g c BLOCK 0 STREAMS jobs >');
@@ -255,7 +255,7 @@ subtest 'policies set in SQL' => sub {
 	sql(q{SELECT xschedule('jobs', fields('n', 2), now() + '50 ms')});
 	like(flat($client), qr/^jobs [\d-]+ n 2$/, 'a read that dead-letters waits on');
 
-	sql(q{SELECT xgroup_set('jobs', 'g', paused => true)});
+	sql(q{SELECT xgroup_declare('jobs', 'g', '{"paused": true}')});
 	like(ask($client, ('XAUTOCLAIM jobs g d 0 0') x 2, 'XREADGROUP GROUP g d STREAMS jobs 0'),
 		qr/( n 2\b.*){3}/, 'claims and the history are not subject to policies');
 
@@ -264,9 +264,9 @@ subtest 'policies set in SQL' => sub {
 		'XNACK nack g FAIL IDS 1 2');
 	is(ask($client, 'XREADGROUP GROUP g c STREAMS nack >'),
 		'nack 2-0 n 2', 'plain reads get released entries, except FATAL ones');
-	sql(q{SELECT xgroup_set('nack', 'g', max_deliveries => 5)});
+	sql(q{SELECT xgroup_declare('nack', 'g', '{"max_deliveries": 5}')});
 	is(ask($client, 'XAUTOCLAIM nack g d 3600000 0 JUSTID'), '0-0', 'max_deliveries parks those');
-	sql(q{SELECT xgroup_set('nack', 'g', max_deliveries => 0)});
+	sql(q{SELECT xgroup_declare('nack', 'g', '{"max_deliveries": null}')});
 	is(ask($client, 'XAUTOCLAIM nack g d 3600000 0 JUSTID'), '0-0 1-0', 'or a claim gets them');
 	ask($client, 'XNACK nack g FATAL IDS 1 1');
 	like(ask($client, 'XREADGROUP GROUP g d CLAIM 3600000 STREAMS nack >'),

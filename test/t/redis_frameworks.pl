@@ -86,7 +86,7 @@ client = redis.Redis.from_url(url, decode_responses=True)
 client.response_callbacks.clear()
 with psycopg.connect(conninfo, autocommit=True, client_encoding="utf8") as db:
     db.execute("SET client_min_messages = error")
-    db.execute("SELECT stream.xcreate('packed'), stream.xcfgset('packed', publish => true),"
+    db.execute("SELECT stream.xdeclare('packed', jsonb_build_object('publish', true)),"
                "stream.xgrant('packed', 'ALL', 'app')")
     for message in messages:
         id, = db.execute("SELECT stream.xadd('packed', stream.pack_json(%s::jsonb))::text",

@@ -56,7 +56,7 @@ for my $way (sort keys %ways)
 	{
 		sql(qq{SELECT xdrop('s'), xdrop('dead'), xdrop('h-dead');
 			SELECT xgroup_declare('s', 'g', '{"dead_letter": "dead"}'), xgroup_declare('s', 'h');
-			SELECT xcfgset('s', delete_acked => true);
+			SELECT xdeclare('s', '{"delete_acked": true}');
 			SELECT xadd('s', fields('n', n), n || '-0') FROM generate_series(1, $JOBS) n;
 			SELECT FROM xreadgroup('s', 'g', 'c', count => 0);
 			SELECT xreclaim('s', 'g', '0', 1, count => 10000);

@@ -21,7 +21,8 @@ $node->safe_psql('postgres', q{
 	SELECT xadd('emptied', '{"a":1}', '77-7'), xtrim('emptied', 0);
 	SELECT count(xadd('large', fields('v', repeat(chr(64 + n), n * 100000)))) FROM generate_series(1, 20) n;
 	SELECT xadd('odd', fields('', '', 'z', '\x00ff'::bytea, 'z', 'twice', 'ключ', '値')), xadd('odd', '{"a":{"b":[1,null]}}');
-	SELECT xcreate('unused'), xcreate('dropped'), xadd('again', '{"a":1}', '9-9'), xdrop('dropped'), xdrop('again');
+	SELECT xdeclare('unused'), xdeclare('dropped'),
+		xadd('again', '{"a":1}', '9-9'), xdrop('dropped'), xdrop('again');
 	SELECT xadd('again', '{"a":2}', '1-0');
 });
 # One entry a transaction, ids below the top, rolled-back ones in between.

@@ -19,9 +19,9 @@ $node->safe_psql('postgres', q{
 	INSERT INTO orders SELECT n, xadd('orders', fields('n', n, 'v', repeat('v', n))), fields('raw', '\x00ff'::bytea, 'n', n), 'orders'
 		FROM generate_series(1, 500) n;
 	SELECT sum(xdel('orders', id)) FROM orders WHERE n % 5 = 0;
-	SELECT xadd('odd', fields('a', '\x00ff'::bytea, 'a', 'twice', '', 'ключ')), xadd('emptied', '{"a":1}', '9-9'), xtrim('emptied', 0), xcreate('new');
+	SELECT xadd('odd', fields('a', '\x00ff'::bytea, 'a', 'twice', '', 'ключ')), xadd('emptied', '{"a":1}', '9-9'), xtrim('emptied', 0), xdeclare('new');
 	SELECT xadd('big', fields('v', repeat('x', 3000000)));
-	SELECT xgroup_create('orders', 'g'), xgroup_create('orders', 'end', '$'), xgroup_set('orders', 'g', retry => '1 day', max_deliveries => 3, dead_letter => 'dead');
+	SELECT xgroup_create('orders', 'g'), xgroup_create('orders', 'end', '$'), xgroup_declare('orders', 'g', '{"retry": "1 day", "max_deliveries": 3, "dead_letter": "dead"}');
 	SELECT count(xack('orders', 'g', id)) FROM xreadgroup('orders', 'g', 'c') WHERE (fields->>'n')::int % 2 = 0;
 	SELECT xnack('orders', 'g', 'FAIL', array(SELECT id FROM xpending('orders', 'g', count => 3)));
 	CREATE INDEX ON orders(id);

@@ -36,10 +36,10 @@ sub restore
 }
 
 # What was restored is not folded before somebody writes.
-sub use_it { return $node->safe_psql($_[0], q{SELECT stream.xcreate('x'); SELECT stream.xdrop('x')}) }
+sub use_it { return $node->safe_psql($_[0], q{SELECT stream.xdeclare('x'); SELECT stream.xdrop('x')}) }
 
 start_load($node, 0, 0);				# the table
-$node->safe_psql('postgres', q{SELECT stream.xcreate('load')});
+$node->safe_psql('postgres', q{SELECT stream.xdeclare('load')});
 
 # Saved once, and changed since in part; the journal tables take turns.
 for my $format (sort keys %formats)

@@ -26,9 +26,9 @@ for my $format ('plain', 'custom')
 	command_ok($format eq 'plain'
 		? [ 'psql', '-Xq', '-v', 'ON_ERROR_STOP=1', '-f', $file, '-d', $node->connstr($db) ]
 		: [ 'pg_restore', '--exit-on-error', '-d', $node->connstr($db), $file ], "$format: it is restored");
-	is($node->safe_psql($db, q{SET ROLE app; SELECT stream.xadd('theirs', '{"n":2}') IS NOT NULL, stream.xcreate('new')}), 't|t',
+	is($node->safe_psql($db, q{SET ROLE app; SELECT stream.xadd('theirs', '{"n":2}') IS NOT NULL, stream.xdeclare('new')}), 't|t',
 		"$format: who could make streams can");
-	is(sqlstate($node, q{SET ROLE other; SELECT stream.xcreate('newer')}, dbname => $db), '42501', "$format: and nobody else");
+	is(sqlstate($node, q{SET ROLE other; SELECT stream.xdeclare('newer')}, dbname => $db), '42501', "$format: and nobody else");
 }
 
 done_testing();

@@ -19,11 +19,11 @@ my $dump = $origin->basedir . '/dump';
 ask($origin, q{
 	SELECT xadd(s, fields('n', n), n || '-0')
 	FROM unnest('{audit,aged,capped}'::text[]) s, generate_series(1, 1000) n;
-	SELECT xcfgset('audit', maxage => '1 hour'), xcfgset('aged', maxage => '1 hour');
-	SELECT xcfgset('capped', maxlen => 10);
+	SELECT xdeclare('audit', '{"maxage": "1 hour"}'), xdeclare('aged', '{"maxage": "1 hour"}');
+	SELECT xdeclare('capped', '{"maxlen": 10}');
 	SELECT xadd(s, '{"a": 1}'), xexpire(s, '100 ms') FROM unnest('{chat,session}'::text[]) s;
 	SELECT xgroup_create('mail', 'g', mkstream => true), xgroup_createconsumer('mail', 'g', 'idle');
-	SELECT xgroup_set_consumer_ttl('mail', 'g', '1 s');
+	SELECT xgroup_declare('mail', 'g', '{"consumer_ttl": "1 s"}');
 	SELECT xadd('mail', '{"a": 1}', delay => '1 s')});
 wait_for {
 	ask($origin, q{SELECT NOT xexists('session') AND min(due) < now() FROM delayed}) eq 't'
@@ -55,7 +55,7 @@ for my $db ('postgres', 'dumped')
 	my %runs;
 
 	# In a restored dump, retention begins with the first write.
-	ask($node, q{SELECT xcreate('written'); SELECT xdrop('written')}, $db);
+	ask($node, q{SELECT xdeclare('written'); SELECT xdrop('written')}, $db);
 	wait_for { $runs{ ask($node, $due, $db) } = 1; grep({ $_ } keys %runs) > 1 } 'the workers';
 	is(ask($node, $contents, $db), $backed_up, "$db: background work changes nothing");
 	is(ask($node, q{SELECT length(xdump('chat')) > 0}, $db), 't', "$db: they can be copied out");

@@ -112,7 +112,7 @@ is_kept('scheduling', 'went_live', 'one that a client has written to after that'
 $node->safe_psql(restore('earlier', 'adopted'), q{SELECT xgroup_create('orders', 'g')});
 is_kept('earlier', 'adopted', 'one that a client has written to');
 
-create('unrelated', q{SELECT xcreate('it''s {"a", \b}')}, 'postgres');
+create('unrelated', q{SELECT xdeclare('it''s {"a", \b}')}, 'postgres');
 is_kept('unrelated', restore('earlier', 'other_names'), 'one whose streams the publisher lacks');
 $node->safe_psql('unrelated', $forget_identity);
 is_stale('unrelated', restore('unrelated', 'odd_names'), 'one with names that need quoting');

@@ -15,7 +15,7 @@ my ($node, $port) = port_node('main', conf => "search_path = 'public, stream'\nw
 # Entries of one node share their field names, so "wide" takes 2 MB to store and 1.1 GB to list.
 $node->safe_psql('postgres', q{
 	SET ROLE app;
-	SELECT xcreate('wide'), xcfgset('wide', node_max_bytes => 8192, node_max_entries => 1000);
+	SELECT xdeclare('wide', '{"node_max_bytes": 8192, "node_max_entries": 1000}');
 	SELECT count(xadd('wide', f)) FROM fields(repeat('n', 4500), 1) f, generate_series(1, 245000);
 	SELECT count(xadd('long', fields('a', n, 'b', 1, 'c', 1))) FROM generate_series(1, 200000) n;
 	SELECT xgroup_create('long', 'g');

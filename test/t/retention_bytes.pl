@@ -29,7 +29,7 @@ $node->safe_psql('postgres', q{
 			ELSE 'fits' END FROM entries;
 	END $$});
 
-my $reset = "SELECT xdrop('s'); SELECT xcreate('s'), xcfgset('s', maxbytes => $limit);";
+my $reset = qq{SELECT xdrop('s'); SELECT xdeclare('s', '{"maxbytes": $limit}');};
 my $evict = "SET stream.test_point = 'leave-all'; CALL fold();";
 my $delete_large = q{SELECT xdel('s', array(SELECT id FROM entries WHERE bytes > 9000));};
 my %removal = (

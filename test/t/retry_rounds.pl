@@ -25,7 +25,7 @@ sub start
 	return sql(qq{
 		SELECT xdrop('jobs');
 		SELECT xgroup_declare('jobs', 'g', '{$options}');
-		SELECT xcfgset('jobs', node_max_entries => 5);
+		SELECT xdeclare('jobs', '{"node_max_entries": 5}');
 		SELECT count(xadd('jobs', fields('n', n, 'tenant', n % 3,
 			'k', CASE WHEN n > 30 THEN n % 50 ELSE n + 100 END), n || '-0'))
 		FROM generate_series(1, $jobs) n});

@@ -18,7 +18,7 @@ sub read_after
 	$session->query_safe(q{SELECT xdrop('s');
 		SELECT xadd('s', fields('key', 'ada'), n || '-0') FROM generate_series(1, 2) n;
 		SELECT xgroup_create('s', 'g');
-		SELECT xgroup_set('s', 'g', order_key => 'key', backoff => '{1h}');}
+		SELECT xgroup_declare('s', 'g', '{"order_key": "key", "backoff": ["1h"]}');}
 		. $setup);
 	my $reader = background($node,
 		"SELECT id FROM xreadgroup('s', 'g', 'b', block => '0'" . ($options // '') . ');');
@@ -35,13 +35,13 @@ my $fail = q{SELECT xnack('s', 'g', 'FAIL', '1-0');};
 is(read_after($read . $fail, q{SELECT xdelex('s', '1-0', 'KEEPREF')}),
 	'2-0', 'the deletion of an entry that is backing off');
 is(read_after($read . q{SELECT xtrim('s', 1, refs => 'KEEPREF')},
-		q{SELECT xgroup_set('s', 'g', retry => '10 ms')}),
+		q{SELECT xgroup_declare('s', 'g', '{"retry": "10 ms"}')}),
 	'2-0', 'the timeout of a trimmed entry');
 is(read_after(q{SELECT xdel('s', '2-0');} . $read, q{SELECT xnack('s', 'g', 'FATAL', '1-0')},
 		q{, claim => '1h'}),
 	'1-0', 'FATAL, for a reader that claims');
 
-my $only_attempt = q{SELECT xdel('s', '2-0'), xgroup_set('s', 'g', max_deliveries => 1);};
+my $only_attempt = q{SELECT xdel('s', '2-0'), xgroup_declare('s', 'g', '{"max_deliveries": 1}');};
 
 for my $case ([ $read, $fail, 'xnack' ], [ "BEGIN; $read", 'ROLLBACK', 'a rollback' ])
 {

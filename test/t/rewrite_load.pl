@@ -33,7 +33,7 @@ ask($node, $as_app . q{
 		WHILE EXISTS (TABLE running) LOOP
 			PERFORM xadd('jobs', new_job()), xschedule('jobs', new_job(), now());
 			id = xschedule('jobs', fields('n', 0), now() + '1 day');
-			PERFORM xgrant('brief', 'SELECT', 'pg_monitor') FROM xcreate('brief');
+			PERFORM xgrant('brief', 'SELECT', 'pg_monitor') FROM xdeclare('brief');
 			COMMIT;
 			ASSERT xcancel('jobs', 'g', ARRAY[id]) = 1, 'a delayed job is missing';
 			ASSERT xdrop('brief'), 'a stream is missing';

@@ -139,7 +139,7 @@ for my $case (
 # The rewriter queues behind the producer, so it has the lock before the worker can see the jobs.
 for my $table (qw(catalog delay))
 {
-	sql("SELECT xcreate('$table')");
+	sql("SELECT xdeclare('$table')");
 	$app->query_safe(
 		"BEGIN; SELECT xschedule('$table', fields('n', n), now()) FROM generate_series(1, 5) n");
 	$admin->query_until(qr/locking/, "BEGIN;\n\\echo locking\nLOCK delay;\n");

@@ -57,8 +57,8 @@ sql(<<"SQL");
 	CREATE FOREIGN TABLE copied(a jsonb, b text, fields streamfields) SERVER stream;
 	SELECT xadd('jobs', pack_json(j)::text), xadd('later', pack_json(j), delay => '1 ms') FROM sent;
 	INSERT INTO copied TABLE jobs;
-	SELECT xcreate('dead'), xgroup_create('jobs', 'g', '0');
-	SELECT xgroup_set('jobs', 'g', max_deliveries => 20, dead_letter => 'dead');
+	SELECT xdeclare('dead'), xgroup_create('jobs', 'g', '0');
+	SELECT xgroup_declare('jobs', 'g', '{"max_deliveries": 20, "dead_letter": "dead"}');
 SQL
 my $sent = 'SELECT j::text FROM sent';
 my $unpack = 'SELECT unpack_json(fields)::text FROM';

@@ -100,7 +100,7 @@ my %plain = (
 		'note', note, 'more', more)) FROM item},
 	pack_row => 'SELECT xadd(KEY, pack_row(item)) FROM item',
 	capture => by_trigger('xcapture(KEY)'),
-	inserted => q{SELECT xcreate(KEY);
+	inserted => q{SELECT xdeclare(KEY);
 		CREATE FOREIGN TABLE inserted(n int, amount numeric, ratio float8, paid boolean, note text,
 			more jsonb) SERVER stream;
 		INSERT INTO inserted TABLE item});

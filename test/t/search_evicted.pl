@@ -27,7 +27,7 @@ CREATE FUNCTION add(first int, last int) RETURNS void LANGUAGE sql AS $$
 CREATE FUNCTION remove(first streamid, last streamid) RETURNS void LANGUAGE sql AS $$
 	WITH gone AS (DELETE FROM kept WHERE id BETWEEN first AND last RETURNING id)
 	SELECT xdel('s', array_agg(id)) FROM gone $$;
-SELECT xcreate('s');
+SELECT xdeclare('s');
 SELECT add(1, 12000);
 SQL
 

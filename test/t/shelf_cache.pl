@@ -21,7 +21,7 @@ for my $key (sort keys %removal)
 		SELECT count(xadd('$key', fields('n', n), n || '-1')) FROM generate_series(1, 6000) n;
 		SELECT xgroup_create('$key', 'g', '1000-1')});
 }
-$node->safe_psql('postgres', q{SELECT xcfgset('acked', delete_acked => true); CALL fold()});
+$node->safe_psql('postgres', q{SELECT xdeclare('acked', '{"delete_acked": true}'); CALL fold()});
 $node->restart;
 
 for my $key (sort keys %removal)

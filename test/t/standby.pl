@@ -75,7 +75,7 @@ is(ask($primary, 'SELECT * FROM standby'), '', 'the primary has no such row');
 
 for my $write (
 	q{SELECT xadd('before', '{"a":1}')}, q{SELECT xdel('before', '200-1')},
-	q{SELECT xtrim('before', 0)}, q{SELECT xcreate('x')}, q{SELECT xdrop('before')},
+	q{SELECT xtrim('before', 0)}, q{SELECT xdeclare('x')}, q{SELECT xdrop('before')},
 	q{SELECT xreadgroup('before', 'g', 'c')}, q{SELECT xconsume('before', 'g', 'c')},
 	q{SELECT xack('before', 'g', '103-1')}, q{CALL xwaitgroup('before', 'g')},
 	q{SELECT xlisten('before')}, q{INSERT INTO before (n) VALUES (1)}, q{CALL fold()},
@@ -98,7 +98,7 @@ is(logical_state($cascade), logical_state($primary), 'a standby that has restart
 
 # A transaction that is open when the primary fails is not on the other side.
 ask($primary, q{
-	SELECT xadd('aging', '{"n":1}'), xcfgset('aging', maxage => '1 day');
+	SELECT xadd('aging', '{"n":1}'), xdeclare('aging', '{"maxage": "1 day"}');
 	SELECT xadd('due', '{"n":1}', delay => '1 day')});
 my $open = session($primary, q{BEGIN; SELECT xadd('before', '{"n":"open"}')});
 ask($primary, q{SELECT xadd('before', '{"n":1002}')});
@@ -109,7 +109,7 @@ ask($primary, q{ALTER SYSTEM SET stream.max_workers = 0; SELECT pg_reload_conf()
 wait_for { ask($primary, 'SHOW stream.max_workers') eq '0' } 'the reload';
 ask($primary, q{
 	UPDATE delayed SET due = now() WHERE stream = 'due';
-	SELECT xcfgset('aging', maxage => '1 ms')});
+	SELECT xdeclare('aging', '{"maxage": "1 ms"}')});
 replay($primary, $standby, $cascade);
 $primary->stop('immediate');
 promote($standby);

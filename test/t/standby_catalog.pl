@@ -39,7 +39,7 @@ my $reader = background($standby, q{
 	END $$});
 my $replace = $swap . q{SELECT xdrop('a'), xadd('a', '{"is":"new"}');};
 ask($primary, $replace x 300);
-ask($primary, q{SELECT xcreate('stop')});
+ask($primary, q{SELECT xdeclare('stop')});
 is(($reader->())[1], '', 'a name that passes to another stream is never missing');
 
 my $as_analyst = q{SET ROLE analyst; SELECT xlen('a')};
@@ -90,7 +90,7 @@ ask($primary, q{SELECT xrevoke('a', 'SELECT', 'analyst')});
 agrees('a revoke beside an invalid index');
 
 # After a restart, a new stream can get the number of one that the standby still has.
-my $creator = session($primary, q{BEGIN; SELECT xcreate('never')});
+my $creator = session($primary, q{BEGIN; SELECT xdeclare('never')});
 ask($primary, q{SELECT xadd('old', '{"is":"old"}')});
 my $number = ask($primary, q{SELECT id FROM stream.catalog WHERE name = 'old'});
 agrees('before a drop');

@@ -9,7 +9,7 @@ use StreamTest;
 use Test::More;
 
 my $primary = primary_node('primary');
-ask($primary, q{SELECT xcreate('other')});
+ask($primary, q{SELECT xdeclare('other')});
 my $standby = standby_node($primary, 'standby');
 
 sub add

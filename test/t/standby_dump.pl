@@ -16,7 +16,7 @@ my $other = stream_node('other');			# dumps are restored there
 my $dir = PostgreSQL::Test::Utils::tempdir();
 
 start_load($primary, 0, 0);				# the table
-$primary->safe_psql('postgres', q{SELECT stream.xcreate('load')});
+$primary->safe_psql('postgres', q{SELECT stream.xdeclare('load')});
 $primary->backup('b');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
 $standby->init_from_backup($primary, 'b', has_streaming => 1);

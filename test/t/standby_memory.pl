@@ -15,7 +15,7 @@ stream.fold_size = '1MB'
 wal_keep_size = '128MB'
 hot_standby_feedback = on
 });
-ask($primary, q{SELECT xcreate('s')});
+ask($primary, q{SELECT xdeclare('s')});
 my $standby = standby_node($primary, 'standby', q{stream.memory = '8MB'});
 my $report = session($standby, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
 

@@ -10,7 +10,7 @@ use Test::More;
 
 my $node = snapshot_node('8MB');
 
-as_app($node, q{SELECT xcreate('s')});
+as_app($node, q{SELECT xdeclare('s')});
 my $horizon = snapshot($node);    # prevents recovery conflicts, and truncations of the journal
 my $slow = session($node, q{SET ROLE app; BEGIN; SELECT add('s', 1, 0)});
 

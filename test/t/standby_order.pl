@@ -9,13 +9,13 @@ use StreamTest;
 use Test::More;
 
 my $primary = primary_node('primary');
-ask($primary, q{SELECT xcreate('other')});
+ask($primary, q{SELECT xdeclare('other')});
 my $standby = standby_node($primary, 'standby');
 
 # Group g has 1 to 10 pending, group h has 1 to 4.  Operations name different entries, unless they
 # can work on the same ones without waiting for each other.
 my $setup = q{
-	SELECT xcreate(KEY), xcfgset(KEY, delete_acked => DELETE);
+	SELECT xdeclare(KEY, jsonb_build_object('delete_acked', DELETE));
 	SELECT xadd(KEY, fields('n', n), n || '-0') FROM generate_series(1, 30) n;
 	SELECT xgroup_create(KEY, 'g'), xgroup_create(KEY, 'h', in_order => false);
 	SELECT xreadgroup(KEY, 'g', 'a', count => 10), xreadgroup(KEY, 'h', 'a', count => 4);

@@ -62,8 +62,8 @@ my $behind = qr/55000: cannot promote.*only come to.*force_promote/s;
 $_->safe_psql('postgres', 'CREATE ROLE watcher IN ROLE pg_monitor') for $old_node, $new_node;
 on_old(q{
 	CREATE PUBLICATION everything FOR ALL TABLES;
-	SELECT xadd('s', '{"n": 1}'), xgroup_create('s', 'g'), xcreate('later');
-	SELECT xcreate('aging'), xcfgset('aging', maxage => '1 s')});
+	SELECT xadd('s', '{"n": 1}'), xgroup_create('s', 'g'), xdeclare('later');
+	SELECT xdeclare('aging', '{"maxage": "1 s"}')});
 
 # --- without a fence ---
 
@@ -151,7 +151,7 @@ like(messages($new, "CALL $_()"), qr/55000.*follows another/, "a follower refuse
 
 my %open = (
 	'an entry' => q{SELECT xadd('s', '{"n": "late"}')},
-	'a new stream' => q{SELECT xcreate('late')},
+	'a new stream' => q{SELECT xdeclare('late')},
 	'a delayed entry' => q{SELECT xadd('later', '{"n": "late"}', delay => '1 day')});
 my %session = map { ($_ => $old_node->background_psql('postgres', on_error_stop => 0)) } keys %open;
 on_old(q{BEGIN; SELECT xadd('s', '{"n": 6}'); PREPARE TRANSACTION 'before'});

@@ -108,7 +108,7 @@ is(outcome('DROP EXTENSION stream; ALTER SCHEMA stream RENAME TO queues'),
 # --- tables that have been altered nevertheless ---
 
 my %writes = (
-	catalog => q{SELECT xcreate('new'); COMMIT},
+	catalog => q{SELECT xdeclare('new'); COMMIT},
 	default_privilege => q{SELECT xgrant_default('SELECT', 'app')},
 	delay => q{SELECT xadd('log', '{"n": 1}', delay => '1 day')},
 	handler => q{SELECT xhandle('log', 'g', NULL)},
@@ -119,7 +119,7 @@ is(outcome("SET LOCAL stream.repair = on; ALTER TABLE stream.$_ ADD extra text; 
 	'55000', "a write to $_ with an added column fails")
   for sort keys %writes;
 is( outcome(q{SET LOCAL stream.repair = on; ALTER TABLE catalog ALTER node_max_bytes TYPE numeric;
-		SELECT xcreate('new'); COMMIT}),
+		SELECT xdeclare('new'); COMMIT}),
 	'55000', 'so does one with a changed column');
 $admin->quit;
 

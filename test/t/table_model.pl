@@ -576,7 +576,7 @@ sub write_round
 	raw("SET $_ = '" . pick(@{ $settings{$_} }) . "'") for sort keys %settings;
 	raw('TRUNCATE h, o');
 	raw("SELECT xdrop('s')");
-	raw("SELECT xcreate('s'), xcfgset('s', node_max_entries => " . pick(2, 5, 20, 100) . ')');
+	raw(sprintf(q{SELECT xdeclare('s', '{"node_max_entries": %d}')}, pick(2, 5, 20, 100)));
 	raw('CREATE OR REPLACE VIEW x AS ' . from_xrange(pick("xrange('s')", "xrevrange('s')")));
 	for (1 .. 1 + rand(12))
 	{

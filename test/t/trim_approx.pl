@@ -97,7 +97,7 @@ for ([ 1, 0 ], [ 7, 0 ], [ 35, 0 ], [ 7, 300 ])
 {
 	my ($turns, $older) = @$_;
 
-	sql(q{SELECT xdrop('s'); SELECT xcreate('s');} . add($older));
+	sql(q{SELECT xdrop('s'); SELECT xdeclare('s');} . add($older));
 	$session->query_safe('BEGIN');
 	for (1 .. $turns)
 	{

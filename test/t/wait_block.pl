@@ -74,7 +74,7 @@ add('y', 9);
 is(($reader->())[0], 'y|{"n": "9"}', 'whichever is first');
 
 # The newest entry of an empty stream.
-$node->safe_psql('postgres', q{SELECT stream.xcreate('empty')});
+$node->safe_psql('postgres', q{SELECT stream.xdeclare('empty')});
 $reader = background($node, q{SELECT fields FROM stream.xread('empty', '+', block => '1 h')});
 waiting(1);
 add('empty', 1);

@@ -79,7 +79,7 @@ for my $error (sort keys %errors)
 		my $admin = $node->background_psql('postgres', timeout => 60);
 		$admin->query_safe("SET deadlock_timeout = '100 s'");
 		$admin->query_safe('BEGIN');
-		$admin->query_safe("SELECT xgroup_set('$key', 'g', retry => '1 h')");
+		$admin->query_safe(qq{SELECT xgroup_declare('$key', 'g', '{"retry": "1 h"}')});
 
 		# For a deadlock the other is the first to wait.
 		my $gate = $node->background_psql('postgres', timeout => 60);

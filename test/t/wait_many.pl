@@ -68,7 +68,7 @@ for my $case (
 # Of the positions of a repeated name the lowest counts, wherever it stands.
 for my $after ('{5-0,9-0}', '{9-0,5-0}')
 {
-	sql(q{SELECT xdrop('twice'); SELECT xcreate('twice')});
+	sql(q{SELECT xdrop('twice'); SELECT xdeclare('twice')});
 	my $reader = background($node, "SELECT id FROM xread_many('{twice,twice}', '$after', block => '1 h')");
 	wait_for { sql(q{SELECT count(*) FROM activity WHERE stream = 'twice' AND state = 'waiting'}) ne '0' } 'the reader';
 	sql(q{SELECT xadd('twice', fields('n', 1), '7-0')});

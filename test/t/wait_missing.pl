@@ -14,7 +14,7 @@ $node->safe_psql('postgres', q{
 	ALTER DATABASE postgres SET search_path = public, stream;
 	CREATE ROLE reader; CREATE ROLE other; CREATE ROLE watcher IN ROLE pg_monitor;
 	GRANT USAGE ON SCHEMA stream TO reader, other, watcher});
-$node->safe_psql('postgres', q{SELECT xcreate('there'), xgrant('there', 'SELECT', 'reader')});
+$node->safe_psql('postgres', q{SELECT xdeclare('there'), xgrant('there', 'SELECT', 'reader')});
 
 sub seen
 {

@@ -16,7 +16,7 @@ my $add = q{SELECT count(xadd('s', fields('p', md5(n::text)))) FROM generate_ser
 ask($node, qq{
 	CREATE FUNCTION skip_xids() RETURNS bigint LANGUAGE C AS '$library';
 	ALTER DATABASE template0 ALLOW_CONNECTIONS true;
-	SELECT xcreate('jobs');
+	SELECT xdeclare('jobs');
 	$add});
 
 my $report = session($node, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');

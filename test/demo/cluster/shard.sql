@@ -3,7 +3,7 @@ CREATE EXTENSION stream;
 CREATE FOREIGN TABLE quakes (id stream.streamid, n int, region text, mag numeric, place text)
 	SERVER stream;
 SELECT stream.xgroup_create('quakes', 'recording', mkstream => true),
-	stream.xgroup_set('quakes', 'recording', order_key => 'region') \gset
+	stream.xgroup_declare('quakes', 'recording', '{"order_key": "region"}') \gset
 
 CREATE TABLE recorded (turn bigserial, n int, region text, worker text);
 

@@ -2,7 +2,7 @@
 
 CALL subscribe('archived', 'g');
 INSERT INTO subscription VALUES ('archived', 'view'), ('saved', 'copy');
-SELECT xcreate('saved');
+SELECT xdeclare('saved');
 CREATE TABLE archive (id streamid PRIMARY KEY, fields streamfields);
 CREATE TABLE saved (LIKE archive);
 

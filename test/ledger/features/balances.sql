@@ -2,8 +2,8 @@
 -- the balance that the account's previous job wrote.
 
 CALL subscribe('postings', 'g');
-SELECT xgroup_set('postings', 'g', order_key => 'account');
-SELECT xcfgset('postings', delete_acked => true);
+SELECT xgroup_declare('postings', 'g', '{"order_key": "account"}');
+SELECT xdeclare('postings', '{"delete_acked": true}');
 
 CREATE TABLE posting (job bigint PRIMARY KEY, account int, amount int);
 CREATE TABLE balance (

@@ -3,7 +3,7 @@
 -- Each beat is one transaction on all three streams.  Waking the reader of one stream tends to
 -- preempt the producer before it has applied its commit to the next.  Whichever process locks
 -- that stream first, a background worker included, must then apply it and wake the reader.
-SELECT xcreate('beat'), xcreate('tick'), xcfgset('tick', maxlen => 100);
+SELECT xdeclare('beat'), xdeclare('tick', '{"maxlen": 100}');
 INSERT INTO subscription VALUES ('beat', 'cursor');
 CALL subscribe('pulse', 'g');
 

@@ -2,8 +2,8 @@
 -- the jobs that were redriven in place, nor, because of those that were appended, any others.
 
 CALL subscribe('capped', 'g');
-SELECT xcreate('capped:dead');
-SELECT xgroup_set('capped', 'g', max_deliveries => 2, dead_letter => 'capped:dead');
+SELECT xdeclare('capped:dead');
+SELECT xgroup_declare('capped', 'g', '{"max_deliveries": 2, "dead_letter": "capped:dead"}');
 
 CREATE TABLE capped_turn (appends boolean, excess bigint);
 INSERT INTO capped_turn VALUES (true, 0);

@@ -2,8 +2,8 @@
 -- resumes, and repair.sql corrects and discards.
 
 CALL subscribe('console', 'g');
-SELECT xcreate('console:dead');
-SELECT xgroup_set('console', 'g', max_deliveries => 2, dead_letter => 'console:dead');
+SELECT xdeclare('console:dead');
+SELECT xgroup_declare('console', 'g', '{"max_deliveries": 2, "dead_letter": "console:dead"}');
 
 CREATE TABLE bulk_retry (jobs bigint);
 

@@ -4,10 +4,9 @@ CALL subscribe('throttled', 'g');
 
 -- Declaring what is in force writes nothing, and so cannot wait for a transaction or block one.
 CREATE PROCEDURE declare_throttled() LANGUAGE sql AS $$
-	SELECT xcreate('throttled', if_not_exists => true);
-	SELECT xcfgset('throttled', delete_acked => true, idmp_duration => '10 s');
+	SELECT xdeclare('throttled', '{"delete_acked": true, "idmp_duration": "10 s"}');
 	SELECT xgroup_create('throttled', 'g', mkstream => true, if_not_exists => true);
-	SELECT xgroup_set('throttled', 'g', backoff => '{5 ms}', order_key => 'key');
+	SELECT xgroup_declare('throttled', 'g', '{"backoff": ["5 ms"], "order_key": "key"}');
 	SELECT xgrant('throttled', 'SELECT', 'pg_monitor');
 $$;
 CALL declare_throttled();
@@ -15,7 +14,7 @@ CALL declare_throttled();
 CREATE TABLE throttling (paused boolean);
 
 CREATE PROCEDURE throttle(paused boolean) LANGUAGE sql AS $$
-	SELECT xgroup_set('throttled', 'g', paused => paused);
+	SELECT xgroup_declare('throttled', 'g', jsonb_build_object('paused', paused));
 	INSERT INTO throttling VALUES (paused);
 $$;
 

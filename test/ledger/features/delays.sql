@@ -1,7 +1,7 @@
 -- Delayed entries that are cancelled, rescheduled, or added while consumers commit rapidly.
 
 CALL subscribe('delayed', 'g');
-SELECT xcfgset('delayed', delete_acked => true);
+SELECT xdeclare('delayed', '{"delete_acked": true}');
 
 CREATE PROCEDURE consume_rapidly() LANGUAGE plpgsql AS $$
 BEGIN

@@ -2,7 +2,7 @@
 
 -- One slow consumer reads so little that it keeps segments cached after they have been deleted.
 CALL subscribe('archive', 'g');
-SELECT xcfgset('archive', delete_acked => true);
+SELECT xdeclare('archive', '{"delete_acked": true}');
 SELECT count(xadd('archive', f)) FROM new_jobs('archive', 3000, 100) f;
 
 INSERT INTO client VALUES ('archivist', 'consume', 1, 30);
@@ -13,7 +13,7 @@ INSERT INTO action VALUES
 	('archivist', 1, $$SELECT xinfo_stream('archive')$$);
 
 CALL subscribe('backlog', 'g');
-SELECT xcfgset('backlog', delete_acked => true);
+SELECT xdeclare('backlog', '{"delete_acked": true}');
 SELECT count(xadd('backlog', f)) FROM new_jobs('backlog', 3000, 1000) f;
 
 -- The consumers work on evicted entries, whose segments each checkpoint then deletes.

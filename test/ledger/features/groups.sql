@@ -2,8 +2,8 @@
 
 CALL subscribe('fanout', 'prompt');
 CALL subscribe('fanout', 'careless');
-SELECT xcfgset('fanout', delete_acked => true);
-SELECT xgroup_set('fanout', 'careless', retry => '300 ms', in_order => false);
+SELECT xdeclare('fanout', '{"delete_acked": true}');
+SELECT xgroup_declare('fanout', 'careless', '{"retry": "300 ms", "in_order": false}');
 
 INSERT INTO action VALUES
 	('producer', 2, $$CALL produce('fanout', 30)$$),

@@ -1,7 +1,7 @@
 -- The streams keep their identity through checkpoints, kills, dumps, switchovers and failovers.
 -- A subscriber recognizes a stale copy by it.
 
-SELECT xcreate('identified');
+SELECT xdeclare('identified');
 CREATE TABLE first_identity AS SELECT stored_identity() AS bytes;
 
 CREATE VIEW covered.streams_have_an_identity AS SELECT FROM first_identity WHERE bytes IS NOT NULL;

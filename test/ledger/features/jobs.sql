@@ -2,10 +2,10 @@
 
 CALL subscribe('tasks', 'committing');
 CALL subscribe('tasks', 'leasing');
-SELECT xcfgset('tasks', delete_acked => true);
-SELECT xgroup_set('tasks', 'committing', order_key => 'key', backoff => '{5 ms}');
-SELECT xgroup_set('tasks', 'leasing', retry => '10 ms');
-SELECT xgroup_set_consumer_ttl('tasks', 'committing', '1 s');
+SELECT xdeclare('tasks', '{"delete_acked": true}');
+SELECT xgroup_declare('tasks', 'committing', '{"order_key": "key", "backoff": ["5 ms"]}');
+SELECT xgroup_declare('tasks', 'leasing', '{"retry": "10 ms"}');
+SELECT xgroup_declare('tasks', 'committing', '{"consumer_ttl": "1 s"}');
 
 -- There are so many consumer names that they keep expiring and coming back.
 CREATE PROCEDURE work_in_transaction() LANGUAGE plpgsql AS $$

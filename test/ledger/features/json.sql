@@ -1,8 +1,8 @@
 -- JSON documents keep their types and structure, also through a dead-letter queue and back.
 
 CALL subscribe('json', 'g');
-SELECT xcreate('json:dead'), xcfgset('json', delete_acked => true);
-SELECT xgroup_set('json', 'g', max_deliveries => 5, dead_letter => 'json:dead');
+SELECT xdeclare('json:dead'), xdeclare('json', '{"delete_acked": true}');
+SELECT xgroup_declare('json', 'g', '{"max_deliveries": 5, "dead_letter": "json:dead"}');
 
 CREATE FUNCTION document(job bigint) RETURNS jsonb RETURN jsonb_build_object(
 	'job', job, 'size', 20, 'payload', payload(job, 20), 'text', job::text, 'none', NULL,

@@ -4,7 +4,7 @@ CALL subscribe('large', 'keyed');
 CALL subscribe('large', 'unordered');
 SELECT xgroup_declare('large', 'keyed', '{"fair_key": "key"}');
 SELECT xgroup_declare('large', 'unordered', '{"in_order": false}');
-SELECT xcfgset('large', delete_acked => true);
+SELECT xdeclare('large', '{"delete_acked": true}');
 
 -- Only one is in the queue at a time, which bounds the time to drain.
 CREATE PROCEDURE produce_large() LANGUAGE sql AS $$

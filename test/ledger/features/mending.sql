@@ -3,7 +3,7 @@
 
 CALL subscribe('mended', 'g');
 CALL subscribe('mended', 'bystander');
-SELECT xgroup_set('mended', 'g', backoff => '{200ms}');
+SELECT xgroup_declare('mended', 'g', '{"backoff": ["200ms"]}');
 SELECT xgroup_declare('mended', 'bystander', '{"fair_key": "key", "max_active_per_key": 3}');
 
 -- Never reached, but every replacement records its headroom.

@@ -1,8 +1,9 @@
 -- Per-key FIFO order, with failures, backoff and abandoned entries.
 
 CALL subscribe('ordered', 'g');
-SELECT xgroup_set('ordered', 'g', order_key => 'key', backoff => '{5 ms,20 ms}', retry => '300 ms');
-SELECT xcfgset('ordered', maxlen => 100, refs => 'ACKED');
+SELECT xgroup_declare('ordered', 'g',
+	'{"order_key": "key", "backoff": ["5 ms", "20 ms"], "retry": "300 ms"}');
+SELECT xdeclare('ordered', '{"maxlen": 100, "refs": "ACKED"}');
 
 INSERT INTO action VALUES
 	('producer', 2, $$CALL produce('ordered', 30)$$),

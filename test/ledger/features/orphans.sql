@@ -2,7 +2,8 @@
 -- drain all the same, keep each key in order, and count what it missed.
 
 CALL subscribe('orphaned', 'g', 'once or missed');
-SELECT xgroup_set('orphaned', 'g', order_key => 'key', retry => '200 ms', backoff => '{50 ms}');
+SELECT xgroup_declare('orphaned', 'g',
+	'{"order_key": "key", "retry": "200 ms", "backoff": ["50 ms"]}');
 
 -- The pending ids that a trim has left without an entry.
 CREATE TABLE orphan (id streamid);

@@ -1,7 +1,7 @@
 -- A queue whose role keeps being replaced as PostgreSQL's manual describes, while it is in use.
 
 CALL subscribe('reassigned', 'g');
-SELECT xcfgset('reassigned', delete_acked => true), xowner('reassigned', 'owner_a');
+SELECT xdeclare('reassigned', '{"delete_acked": true}'), xowner('reassigned', 'owner_a');
 
 CREATE TABLE current_owner AS SELECT 'owner_a' AS name, 0 AS changes;
 

@@ -2,8 +2,8 @@
 
 CALL subscribe('parcels', 'acking');
 CALL subscribe('parcels', 'noack');
-SELECT xcfgset('parcels', delete_acked => true);
-SELECT xgroup_set('parcels', 'acking', order_key => 'key');
+SELECT xdeclare('parcels', '{"delete_acked": true}');
+SELECT xgroup_declare('parcels', 'acking', '{"order_key": "key"}');
 
 -- The condition keeps a LIMIT from reducing the batch.
 CREATE FUNCTION parcel_query(grp text) RETURNS text RETURN format(

@@ -1,7 +1,7 @@
 -- A published queue.  In one database, a replication slot must yield each of its jobs once.
 
 CALL subscribe('published', 'g');
-SELECT xcfgset('published', publish => true, delete_acked => true);
+SELECT xdeclare('published', '{"publish": true, "delete_acked": true}');
 CREATE PUBLICATION published FOR TABLE stream.outbox;
 SELECT pg_create_logical_replication_slot('published', 'pgoutput')
 WHERE current_database() = 'first';

@@ -8,11 +8,13 @@ SELECT xgroup_create('redis.relayed', 'relay', mkstream => true);
 -- Many relays at once, whose blocks also deliver.  Now and then an open SQL transaction has locked
 -- their queue, and that of two producers.  The role redis_impatient then gets TRYAGAIN.
 CALL subscribe('blocks', 'relay');
-SELECT xgroup_create('blocks.relayed', 'relay', mkstream => true), xcreate('blocks.tickets');
+SELECT xgroup_create('blocks.relayed', 'relay', mkstream => true), xdeclare('blocks.tickets');
 CREATE PROCEDURE lock_blocks(whole_stream boolean) LANGUAGE sql AS $$
-	SELECT xcfgset('blocks.tickets', maxlen => 1000000 + upto(1000000));
-	SELECT xcfgset('blocks', maxlen => 1000000 + upto(1000000)) WHERE whole_stream;
-	SELECT xgroup_set('blocks', 'relay', max_deliveries => 1000 + upto(1000)) WHERE NOT whole_stream;
+	SELECT xdeclare('blocks.tickets', jsonb_build_object('maxlen', 1000000 + upto(1000000)));
+	SELECT xdeclare('blocks',
+		jsonb_build_object('maxlen', 1000000 + upto(1000000))) WHERE whole_stream;
+	SELECT xgroup_declare('blocks', 'relay',
+		jsonb_build_object('max_deliveries', 1000 + upto(1000))) WHERE NOT whole_stream;
 $$;
 CREATE VIEW covered.redis_blocks AS SELECT FROM outcome WHERE queue = 'blocks';
 
@@ -27,7 +29,7 @@ $$;
 
 -- A crowd of clients, some of them slow, shares transactions.  They work like the above, and add
 -- entries with unique tickets.  A kill may take a reply, but not an entry that has had one.
-SELECT xcreate('redis.crowd');
+SELECT xdeclare('redis.crowd');
 CREATE TABLE redis_answered (id streamid, ticket text);
 CREATE TABLE redis_refused (ticket text);
 CREATE VIEW redis_added AS
@@ -43,7 +45,7 @@ CREATE VIEW checks."an XADD that got TRYAGAIN has added nothing" AS
 	TABLE redis_refused INTERSECT SELECT ticket FROM redis_added;
 
 -- Reads from "$".  The ids are explicit, so their time does not tell which entries are new.
-SELECT xcreate('redis.tail');
+SELECT xdeclare('redis.tail');
 CREATE TABLE redis_tailed (added streamid, got streamid);
 CREATE VIEW covered.redis_tail AS SELECT FROM redis_tailed;
 CREATE VIEW checks."XREAD from $ gets the first entry after its arrival" AS
@@ -53,7 +55,7 @@ CREATE VIEW checks."XREAD from $ gets the first entry after its arrival" AS
 CREATE PROCEDURE create_or_drop(key text) LANGUAGE plpgsql AS $$
 BEGIN
 	IF NOT xdrop(key) THEN
-		PERFORM xcreate(key), xgrant(key, 'SELECT', 'redis_user');
+		PERFORM xdeclare(key), xgrant(key, 'SELECT', 'redis_user');
 	END IF;
 END $$;
 SELECT format('CALL create_or_drop(%L)', 'scanned:' || n) FROM generate_series(1, 12) n \gexec
@@ -66,7 +68,7 @@ CREATE VIEW checks."SCAN returns every stream that exists throughout" AS
 -- SQL transactions and Redis clients of two roles add to three streams.  One is read in pages.  The
 -- others are drained by blocks that read them and then trim or delete them.  Only redis_user
 -- creates the deleted one again, so that all keep their privileges.
-SELECT xcreate(key), xowner(key, 'redis_user')
+SELECT xdeclare(key), xowner(key, 'redis_user')
 FROM unnest('{redis.paged,redis.buffer}'::text[]) key;
 CREATE TABLE redis_buffered (ticket text);
 CREATE PROCEDURE spool_ticket(ticket text) LANGUAGE sql SECURITY DEFINER AS $$
@@ -102,7 +104,7 @@ CREATE VIEW checks."a block deletes only what it has read" AS
 
 -- A block of many keys adds one entry between two counts.  A stream of one entry is never empty,
 -- although SQL transactions add to it.
-SELECT xcreate(key), xowner(key, 'redis_user'), xadd(key, fields('n', '0'))
+SELECT xdeclare(key), xowner(key, 'redis_user'), xadd(key, fields('n', '0'))
 FROM unnest('{redis.wide,redis.capped}'::text[]) key;
 CREATE TABLE redis_counted (growth int);
 CREATE TABLE redis_capped (shown int);

@@ -1,8 +1,8 @@
 -- A stream that keeps changing its name.  Clients that use a stale name get 42704.
 
 CALL subscribe('renamed', 'g');
-SELECT xcreate('renamed:dead');
-SELECT xgroup_set('renamed', 'g', max_deliveries => 3, dead_letter => 'renamed:dead');
+SELECT xdeclare('renamed:dead');
+SELECT xgroup_declare('renamed', 'g', '{"max_deliveries": 3, "dead_letter": "renamed:dead"}');
 
 CREATE TABLE current_name AS SELECT 'renamed' AS name;
 CREATE FUNCTION current_name() RETURNS text RETURN (SELECT name FROM current_name);

@@ -2,9 +2,10 @@
 
 CALL subscribe('repaired:parked', 'g');
 CALL subscribe('repaired:moved', 'g');
-SELECT xcreate('repaired:dead');
-SELECT xgroup_set('repaired:parked', 'g', max_deliveries => 2);
-SELECT xgroup_set('repaired:moved', 'g', max_deliveries => 2, dead_letter => 'repaired:dead');
+SELECT xdeclare('repaired:dead');
+SELECT xgroup_declare('repaired:parked', 'g', '{"max_deliveries": 2}');
+SELECT xgroup_declare('repaired:moved', 'g',
+	'{"max_deliveries": 2, "dead_letter": "repaired:dead"}');
 
 CREATE TABLE repair (queue text, replaced boolean);
 

@@ -3,12 +3,12 @@
 CALL subscribe('maxlen', 'g', 'once or missed');
 CALL subscribe('maxbytes', 'g', 'once or missed');
 CALL subscribe('maxage', 'g', 'once or missed');
-SELECT xcfgset('maxlen', maxlen => 100, node_max_entries => 10);
-SELECT xcfgset('maxbytes', maxbytes => 30000, node_max_entries => 10);
-SELECT xcfgset('maxage', maxage => '1 s');
+SELECT xdeclare('maxlen', '{"maxlen": 100, "node_max_entries": 10}');
+SELECT xdeclare('maxbytes', '{"maxbytes": 30000, "node_max_entries": 10}');
+SELECT xdeclare('maxage', '{"maxage": "1 s"}');
 
 CREATE VIEW limited (queue) AS VALUES ('maxlen'), ('maxbytes'), ('maxage');
-SELECT xgroup_set(queue, 'g', backoff => '{100 ms}') FROM limited;
+SELECT xgroup_declare(queue, 'g', '{"backoff": ["100 ms"]}') FROM limited;
 
 INSERT INTO action
 	SELECT 'producer', 1,

@@ -3,16 +3,17 @@
 -- These entries stay in their stream, so a redrive releases them to one group.
 CALL subscribe('retried', 'parking');
 CALL subscribe('retried', 'moving');
-SELECT xcreate('retried:dead');
-SELECT xgroup_set('retried', 'parking', backoff => '{5 ms,50 ms}', max_deliveries => 3);
-SELECT xgroup_set('retried', 'moving', backoff => '{10 ms}', max_deliveries => 3,
-	dead_letter => 'retried:dead');
+SELECT xdeclare('retried:dead');
+SELECT xgroup_declare('retried', 'parking', '{"backoff": ["5 ms", "50 ms"], "max_deliveries": 3}');
+SELECT xgroup_declare('retried', 'moving',
+	'{"backoff": ["10 ms"], "max_deliveries": 3, "dead_letter": "retried:dead"}');
 
 -- These are deleted.  A redrive adds them again, and then the other group also gets them again.
 CALL subscribe('redriven', 'moving');
 CALL subscribe('redriven', 'bystander', 'at least once');
-SELECT xcreate('redriven:dead'), xcfgset('redriven', delete_acked => true);
-SELECT xgroup_set('redriven', 'moving', max_deliveries => 2, dead_letter => 'redriven:dead');
+SELECT xdeclare('redriven:dead'), xdeclare('redriven', '{"delete_acked": true}');
+SELECT xgroup_declare('redriven', 'moving',
+	'{"max_deliveries": 2, "dead_letter": "redriven:dead"}');
 
 INSERT INTO action VALUES
 	('producer', 1, $$SELECT xadd('retried', f)

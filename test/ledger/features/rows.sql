@@ -10,7 +10,7 @@ IMPORT FOREIGN SCHEMA streams LIMIT TO (row_jobs) FROM SERVER stream INTO public
 SELECT xtrim('row_jobs', 0);
 
 CALL subscribe('row_jobs', 'g');
-SELECT xgroup_set('row_jobs', 'g', order_key => 'customer.id');
+SELECT xgroup_declare('row_jobs', 'g', '{"order_key": "customer.id"}');
 
 CREATE FUNCTION settle_row(id streamid, f streamfields) RETURNS streamid LANGUAGE plpgsql AS $$
 BEGIN

@@ -3,7 +3,7 @@
 
 CALL subscribe('scattered', 'ranked');
 CALL subscribe('scattered', 'fair');
-SELECT xcfgset('scattered', delete_acked => true);
+SELECT xdeclare('scattered', '{"delete_acked": true}');
 SELECT xgroup_declare('scattered', 'ranked', '{"priority_key": "size"}');
 SELECT xgroup_declare('scattered', 'fair', '{"fair_key": "key"}');
 

@@ -2,7 +2,7 @@
 -- never be refused, and those that only join must be refused before they lose one.
 
 CALL subscribe('tolls', 'g');
-SELECT xcfgset('tolls', delete_acked => true);
+SELECT xdeclare('tolls', '{"delete_acked": true}');
 
 CREATE TABLE booth AS SELECT generate_series(0, 4) AS booth;
 CREATE TABLE toll_handed_back (entry streamid);

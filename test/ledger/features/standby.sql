@@ -1,7 +1,7 @@
 -- Dashboards.  They read on a standby where there is one, and so cannot write to the ledger.
 
 CREATE TABLE logged (id streamid PRIMARY KEY);
-SELECT xcreate('log');
+SELECT xdeclare('log');
 
 CREATE PROCEDURE write_log() LANGUAGE plpgsql AS $$
 BEGIN

@@ -1,7 +1,7 @@
 -- A foreign table used as a queue, and change data capture.
 
 INSERT INTO subscription VALUES ('foreign', 'delete');
-SELECT xcreate('foreign');
+SELECT xdeclare('foreign');
 CREATE FOREIGN TABLE foreign_job (id streamid, job bigint, size int, payload text)
 	SERVER stream OPTIONS (stream 'foreign');
 
