@@ -3,7 +3,7 @@
 \pset tuples_only on
 SET search_path = public, stream;
 CREATE ROLE regress_json_producer;
-SELECT xcreate('json-in');
+SELECT xdeclare('json-in');
 SELECT xgrant('json-in', 'INSERT, SELECT', 'regress_json_producer');
 SET ROLE regress_json_producer;
 

@@ -122,8 +122,9 @@ SELECT xlen('dead:not'), pel('s', 'g');
 ROLLBACK;
 SELECT xexists('dead:not'), pel('s', 'g');
 -- The policy instead of arguments; xreclaim_all for whoever has one.
-SELECT xgroup_set('s', 'g', retry => '30 min', max_deliveries => 2, dead_letter => 'dead');
-SELECT xgroup_create('dead', 'none'), xadd('t', '{"n":1}', '1-0'), xgroup_create('t', 'g'), xgroup_set('t', 'g', retry => '0.000001 s');
+SELECT xgroup_declare('s', 'g', '{"retry": "30 min", "max_deliveries": 2, "dead_letter": "dead"}');
+SELECT xgroup_create('dead', 'none'), xadd('t', '{"n":1}', '1-0'), xgroup_create('t', 'g'),
+	xgroup_declare('t', 'g', '{"retry": "0.000001 s"}');
 SELECT * FROM xreclaim('s', 'g', max_deliveries => 2);
 SELECT given('s', 'g', 'c', 4), given('t', 'g', 'c');
 SELECT id FROM xclaim('s', 'g', 'c', '0', '{1-0,2-0}', idle => '1 hour', justid => true);
@@ -134,7 +135,7 @@ SELECT pel('s', 'g'), pel('t', 'g');
 SELECT fields->>'n' AS n, fields->>'dead-deliveries' AS deliveries FROM xrevrange('dead', count => 2);
 -- Reads put aside what was delivered so often: nothing is left for xreclaim.
 CALL begin_again();
-SELECT xgroup_set('s', 'g', retry => '30 min', max_deliveries => 1, dead_letter => 'dead');
+SELECT xgroup_declare('s', 'g', '{"retry": "30 min", "max_deliveries": 1, "dead_letter": "dead"}');
 BEGIN;
 SELECT given('s', 'g', 'c');
 ROLLBACK;
@@ -144,7 +145,7 @@ SELECT * FROM xreclaim('s', 'g');
 SELECT pel('s', 'g'), lag FROM xinfo_groups('s');
 -- The last attempt is made with the entry alone: here 2-0 fails, and the others were only read with it.
 SELECT xdrop('t'), xadd('t', '{"n":1}', '1-0'), xadd('t', '{"n":2}', '2-0'), xadd('t', '{"n":3}', '3-0'), xgroup_create('t', 'g');
-SELECT xgroup_set('t', 'g', retry => '30 min', max_deliveries => 3, dead_letter => 'dead');
+SELECT xgroup_declare('t', 'g', '{"retry": "30 min", "max_deliveries": 3, "dead_letter": "dead"}');
 BEGIN;
 SELECT given('t', 'g', 'c');
 ROLLBACK;

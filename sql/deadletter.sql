@@ -6,14 +6,15 @@ SET client_min_messages = warning;
 CREATE ROLE dl_one; CREATE ROLE dl_two;
 GRANT INSERT ON stream.streams TO dl_one, dl_two;
 CREATE FUNCTION stuck(key text, dead text) RETURNS boolean LANGUAGE sql AS $$
-	SELECT xcreate(key), xgroup_create(key, 'g');
+	SELECT xdeclare(key), xgroup_create(key, 'g');
 	SELECT xadd(key, fields('of', key)) FROM generate_series(1, 2);
 	SELECT count(*) FROM xreadgroup(key, 'g', 'c');
 	SELECT count(*) FROM xclaim(key, 'g', 'c', '0', ARRAY(SELECT id FROM xrange(key))::streamids, idle => '2 hours', justid => true);
-	SELECT xgroup_set(key, 'g', retry => '1 hour', max_deliveries => 1, dead_letter => dead);
+	SELECT xgroup_declare(key, 'g',
+		jsonb_build_object('retry', '1 hour', 'max_deliveries', 1, 'dead_letter', dead));
 	SELECT true $$;
 
-SELECT xcreate('payments');
+SELECT xdeclare('payments');
 SET ROLE dl_one;
 -- Where one may not add one does not send dead letters.
 SELECT stuck('d-a', 'payments');
@@ -22,7 +23,7 @@ SELECT stuck('d-b', 'd-later');
 -- Its own dead letters, by a change of its name.
 SELECT stuck('d-c', 'd-other'), xrename('d-c', 'd-other');
 RESET ROLE;
-SELECT xcreate('d-later');
+SELECT xdeclare('d-later');
 SET ROLE dl_two;
 SELECT stuck('d-z', 'd-z-dead');
 RESET ROLE;

@@ -43,12 +43,11 @@ SELECT xadd('e', '{"a":1}', producer => 'p', iid => '');
 SELECT xadd('e', '{"a":1}', '6-0', producer => 'p', iid => 'i');
 SELECT xadd_many('e', array['{"a":1}']::streamfields[], producer => 'p', iids => '{a,b}');
 SELECT xadd_many('e', array['{"a":1}']::streamfields[], ids => '{6-0}', producer => 'p', iids => '{a}');
-SELECT xcfgset('e');
-SELECT xcfgset('e', '0 s');
-SELECT xcfgset('e', '2 days');
-SELECT xcfgset('e', idmp_maxsize => 0);
-SELECT xcfgset('e', node_max_bytes => 1);
-SELECT xcfgset('e', node_max_entries => 0);
+SELECT xdeclare('e', '{"idmp_duration": "0 s"}');
+SELECT xdeclare('e', '{"idmp_duration": "2 days"}');
+SELECT xdeclare('e', '{"idmp_maxsize": 0}');
+SELECT xdeclare('e', '{"node_max_bytes": 1}');
+SELECT xdeclare('e', '{"node_max_entries": 0}');
 SELECT xsetid('e', '4-0');
 SELECT xsetid('e', '6-0', -1);
 SELECT xsetid('e', '6-0', 0);
@@ -63,14 +62,13 @@ SELECT xlen(NULL);
 SELECT xexists(NULL);
 SELECT xdrop(NULL);
 SELECT xsetid('e', NULL);
-SELECT xcfgset(NULL, '1 s');
+SELECT xdeclare(NULL, '{"idmp_duration": "1 s"}');
 SELECT xadd_many('e', array['{"a":1}']::streamfields[], producer => 'p', iids => array[NULL]::text[]);
 
 -- 42704 and 42710: no such stream, stream exists.
 SELECT xinfo_stream('missing');
 SELECT xsetid('missing', '1-0');
-SELECT xcfgset('missing', '1 s');
-SELECT xcreate('e');
+INSERT INTO streams (stream) VALUES ('e');
 
 -- ST001: not above the newest id.  54000: no id left, or too large.
 SELECT xadd('e', '{"a":1}', '5-0');
@@ -102,7 +100,7 @@ SELECT id FROM xrange('e');
 
 -- The messages follow the server's style: what, detail, hint.
 SELECT xadd('e', '{"a":1}', '5-0');
-SELECT xcreate('e');
+INSERT INTO streams (stream) VALUES ('e');
 SELECT xinfo_stream('missing');
 SELECT 'x'::streamid;
 SELECT xread('e', '>');

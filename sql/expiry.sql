@@ -68,7 +68,8 @@ SELECT xexpire('e', '1 day');
 ROLLBACK;
 
 -- Other changes keep the deadline; a rename and a copy take it along.
-SELECT xadd('e', '{"n":2}', '2-0'), xcfgset('e', maxlen => 10), xsetid('e', '3-0'), xtrim('e', 0);
+SELECT xadd('e', '{"n":2}', '2-0'), xdeclare('e', '{"maxlen": 10}'),
+	xsetid('e', '3-0'), xtrim('e', 0);
 SELECT xrename('e', 'f'), xcopy('f', 'e');
 SELECT days('e'), days('f');
 SELECT xrestore('f', xdump('e'), replace => true);
@@ -97,7 +98,6 @@ SELECT (SELECT count(*) FROM xrange('e')), (SELECT count(*) FROM xread('e', '0')
 	(SELECT count(*) FROM delayed WHERE stream = 'e');
 SELECT * FROM xreadgroup('e', 'g', 'c');
 SELECT xrename('e', 'f');
-SELECT xcfgset('e', maxlen => 1);
 
 -- Every way to create a stream starts a new one.
 CREATE VIEW e AS SELECT array(SELECT id FROM xrange('e')) AS ids, xttl('e'),
@@ -113,7 +113,7 @@ SELECT xexists('e');
 SELECT xadd('e', '{"n":1}', '1-0');
 TABLE e;
 CALL expired('e');
-SELECT xcreate('e');
+SELECT xdeclare('e');
 TABLE e;
 CALL expired('e');
 SELECT xgroup_create('e', 'new', mkstream => true);
@@ -152,7 +152,7 @@ SELECT xadd('f', '{"n":1}', '1-0'), xexpire('f', '1 day');
 RESET ROLE;
 SELECT owner FROM streams WHERE stream = 'f';
 
-SELECT xcreate('e'), xdrop('e'), xdrop('f');
+SELECT xdeclare('e'), xdrop('e'), xdrop('f');
 DROP VIEW e;
 DROP ROUTINE days, try, expired, expire_now;
 REVOKE INSERT ON streams FROM regress_expiry;

@@ -27,7 +27,7 @@ SELECT given('s'), given('s'), given('s');
 SELECT xack('s', 'g', VARIADIC ARRAY(SELECT id::text::streamids FROM xpending('s', 'g'))), waits('s');
 
 -- with pauses what failed waits, and the others do not
-SELECT xgroup_setid('s', 'g', '0'), xgroup_set('s', 'g', backoff => '{1 hour}');
+SELECT xgroup_setid('s', 'g', '0'), xgroup_declare('s', 'g', '{"backoff": ["1 hour"]}');
 SELECT backoff, paused FROM stream.groups WHERE stream = 's';
 CALL fail('s', 2);
 SELECT * FROM tell('s');
@@ -49,7 +49,7 @@ SELECT xdrop('s');
 
 -- the pauses are those of so many failures; what is pending already fails, too
 SELECT count(xadd('s', fields('n', n), n || '-0')) FROM generate_series(1, 6) n;
-SELECT xgroup_create('s', 'g'), xgroup_set('s', 'g', backoff => '{0 s,0 s,1 hour}');
+SELECT xgroup_create('s', 'g'), xgroup_declare('s', 'g', '{"backoff": ["0 s", "0 s", "1 hour"]}');
 CALL fail('s', 1); CALL fail('s', 1);
 SELECT given('s', 1), xnack('s', 'g', 'FAIL', '1-0', delay => '0'), waits('s');
 CALL fail('s', 1);
@@ -72,10 +72,11 @@ SELECT waits('s');
 SELECT * FROM tell('s');
 
 -- a group that pauses hands out nothing
-SELECT xadd('s', '{"n":7}', '7-0'), xgroup_set('s', 'g', paused => true), xgroup_set('s', 'g', backoff => '{}');
+SELECT xadd('s', '{"n":7}', '7-0'), xgroup_declare('s', 'g', '{"paused": true}'),
+	xgroup_declare('s', 'g', '{"backoff": null}');
 SELECT given('s'), (SELECT count(*) FROM xreadgroup('s', 'g', 'c', claim => '0', block => '1 ms')) AS claimed;
 SELECT lag, paused, backoff FROM stream.groups WHERE stream = 's';
-SELECT xgroup_set('s', 'g', paused => false), given('s');
+SELECT xgroup_declare('s', 'g', '{"paused": false}'), given('s');
 
 -- what is done does not fail, should a transaction set the group back and fail itself
 SELECT count(xack('s', 'g', id::text::streamids)) > 0 AS acked FROM stream.pending WHERE stream = 's';
@@ -92,14 +93,15 @@ SELECT failing, (SELECT max(deliveries) FROM xpending('s', 'g')) AS deliveries F
 SELECT xgroup_delconsumer('s', 'g', 'c', release => false) > 0 AS had, waits('s');
 SELECT * FROM tell('s');
 
-SELECT xgroup_set('s', 'g', backoff => '{-1 s}');
-SELECT xgroup_set('s', 'g', backoff => '{NULL}');
-SELECT xgroup_set('s', 'g', backoff => array_fill('1 s'::interval, '{17}'));
+SELECT xgroup_declare('s', 'g', '{"backoff": ["-1 s"]}');
+SELECT xgroup_declare('s', 'g', '{"backoff": [null]}');
+SELECT xgroup_declare('s', 'g', jsonb_build_object('backoff', array_fill('1 s'::interval, '{17}')));
 SELECT xdrop('s');
 
 -- several streams in one call: what has failed is alone among all of them
 SELECT xadd(k, fields('n', n), n || '-0') FROM unnest('{u,v}'::text[]) k, generate_series(1, 3) n;
-SELECT xgroup_create(k, 'g'), xgroup_set(k, 'g', max_deliveries => 3) FROM unnest('{u,v}'::text[]) k;
+SELECT xgroup_create(k, 'g'),
+	xgroup_declare(k, 'g', '{"max_deliveries": 3}') FROM unnest('{u,v}'::text[]) k;
 BEGIN; SELECT key, id, deliveries FROM xreadgroup_many('{u,v}', 'g', 'c', count => 2); ROLLBACK;
 BEGIN; SELECT key, id, deliveries FROM xreadgroup_many('{u,v}', 'g', 'c', count => 2); ROLLBACK;
 SELECT key, id, deliveries FROM xreadgroup_many('{u,v}', 'g', 'c', count => 2);

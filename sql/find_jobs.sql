@@ -33,7 +33,7 @@ DO $$ BEGIN
 	PERFORM xack('o', 'billing', '1-0'), xdel('o', '9-0');
 	PERFORM xnack('o', 'billing', 'FAIL', '3-0', delay => '1h', reason => 'timeout');
 	PERFORM xnack('o', 'billing', 'FATAL', '{4-0,7-0}', reason => 'parked');
-	PERFORM xgroup_set('o', 'billing', max_deliveries => 5, dead_letter => 'o-dead');
+	PERFORM xgroup_declare('o', 'billing', '{"max_deliveries": 5, "dead_letter": "o-dead"}');
 	PERFORM xadd('o-dead', fields('n', n, 'dead-stream', 'o', 'dead-group', 'billing',
 		'dead-id', n || '-0', 'dead-deliveries', 5, 'dead-reason', 'bad'), id)
 	FROM (VALUES (6, '1001-0'), (5, '1002-0')) v(n, id);
@@ -49,7 +49,8 @@ SELECT pg_temp.state('1-0');
 
 \echo -- An entry that another key has overtaken is still waiting.
 DO $$ BEGIN
-	PERFORM xgroup_create('keyed', 'g', mkstream => true), xgroup_set('keyed', 'g', order_key => 'k');
+	PERFORM xgroup_create('keyed', 'g', mkstream => true),
+		xgroup_declare('keyed', 'g', '{"order_key": "k"}');
 	PERFORM xadd('keyed', fields('k', k), id)
 	FROM (VALUES ('1-0', 'a'), ('2-0', 'a'), ('3-0', 'b')) v(id, k);
 END $$;

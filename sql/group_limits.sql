@@ -18,7 +18,7 @@ BEGIN;
 SELECT xgroup_declare(stream, grp, options) FROM options WHERE stream = 'lim' AND grp = 'o';
 SELECT pg_current_xact_id_if_assigned() IS NULL;
 COMMIT;
-SELECT xgroup_set('lim', 'o', retry => '1 h'), xcopy('lim', 'lim-copy');
+SELECT xgroup_declare('lim', 'o', '{"retry": "1 h"}'), xcopy('lim', 'lim-copy');
 SELECT options FROM options WHERE stream = 'lim-copy' AND grp = 'o';
 SELECT xgroup_declare('lim', 'o', '{"rate": null, "rate_period": null, "burst": null,
 	"max_active": null, "jitter": null, "paused_until": null}');
@@ -137,10 +137,10 @@ SELECT pg_temp.read('p', 1), (SELECT count(*) FROM xautoclaim('lim', 'p', 'd', '
 SELECT * FROM why;
 SELECT q.paused, g.paused FROM queues q JOIN groups g USING (stream, grp)
 WHERE stream = 'lim' AND grp = 'p';
-\echo -- Declaring "paused" false resumes it, as do xgroup_set and a time in the past.
+\echo -- Declaring "paused" false resumes it, as does a time in the past.
 SELECT xgroup_declare('lim', 'p', '{"paused": false}'), pg_temp.read('p', 1);
 SELECT xgroup_declare('lim', 'p', jsonb_build_object('paused_until', now() + '1 h'));
-SELECT xgroup_set('lim', 'p', paused => false), pg_temp.read('p', 1);
+SELECT xgroup_declare('lim', 'p', '{"paused": false}'), pg_temp.read('p', 1);
 SELECT xgroup_declare('lim', 'p', jsonb_build_object('paused_until', now() + '1 h'));
 SELECT xgroup_declare('lim', 'p', '{"paused_until": "2000-01-01"}'), pg_temp.read('p', 1);
 

@@ -5,7 +5,8 @@ SET search_path = public, stream;
 CREATE ROLE many_one;
 GRANT USAGE ON SCHEMA stream TO many_one;
 SELECT count(xadd(k, fields('n', 1), '1-0')), count(xgroup_create(k, 'g')) FROM unnest('{m-a,m-b}'::text[]) k;
-SELECT xcreate('m-none'), xadd('m-other', fields('n', 1), '1-0'), xgroup_create('m-other', 'g'), xgrant('m-a', 'UPDATE', 'many_one');
+SELECT xdeclare('m-none'),
+	xadd('m-other', fields('n', 1), '1-0'), xgroup_create('m-other', 'g'), xgrant('m-a', 'UPDATE', 'many_one');
 -- no group, no stream, no privilege, not the name of a stream
 SELECT * FROM xreadgroup_many('{m-a,m-b,m-none}', 'g', 'c');
 SELECT * FROM xreadgroup_many('{m-a,m-b,m-missing}', 'g', 'c');

@@ -220,21 +220,20 @@ SELECT xgroup_setid('missing', 'm', '1');
 \set VERBOSITY default
 
 -- The policy.
-SELECT xgroup_set('t', 'm', retry => '5 min', max_deliveries => 3, dead_letter => 't:dead');
+SELECT xgroup_declare('t', 'm', '{"retry": "5 min", "max_deliveries": 3, "dead_letter": "t:dead"}');
 SELECT retry, max_deliveries, dead_letter, in_order FROM xinfo_groups('t');
-SELECT xgroup_set('t', 'm', in_order => false, retry => '0'), xgroup_set('t', 'm', max_deliveries => 0), xgroup_set('t', 'm', dead_letter => '');
+SELECT xgroup_declare('t', 'm', '{"in_order": false, "retry": null}'),
+	xgroup_declare('t', 'm', '{"max_deliveries": null}'),
+	xgroup_declare('t', 'm', '{"dead_letter": null}');
 SELECT retry, max_deliveries, dead_letter, in_order FROM xinfo_groups('t');
 \set VERBOSITY sqlstate
-SELECT xgroup_set('t', 'm', NULL, NULL, NULL, NULL);
-SELECT xgroup_set('t', 'm', retry => '-1 s');
-SELECT xgroup_set('t', 'm', max_deliveries => -1);
-SELECT xgroup_set('t', 'm', max_deliveries => 3);
-SELECT xgroup_set('t', 'm', dead_letter => 't');
-SELECT xgroup_set('t', 'm', dead_letter => repeat('x', 513));
-SELECT xgroup_set('t', 'nogroup', retry => '1 s');
-SELECT xgroup_set('missing', 'm', retry => '1 s');
+SELECT xgroup_declare('t', 'm', '{"retry": "-1 s"}');
+SELECT xgroup_declare('t', 'm', '{"max_deliveries": -1}');
+SELECT xgroup_declare('t', 'm', '{"max_deliveries": 3}');
+SELECT xgroup_declare('t', 'm', '{"dead_letter": "t"}');
+SELECT xgroup_declare('t', 'm', jsonb_build_object('dead_letter', repeat('x', 513)));
 \set VERBOSITY default
-SELECT xgroup_set('t', 'm', max_deliveries => 3);
+SELECT xgroup_declare('t', 'm', '{"max_deliveries": 3}');
 SELECT retry, max_deliveries, dead_letter, in_order FROM xinfo_groups('t');
 
 -- The views.

@@ -81,7 +81,7 @@ SELECT id, deliveries FROM xreadgroup('s', 'g', 'd', claim => '0', noack => true
 SELECT * FROM state('d');
 -- the group's own retry
 CALL begin_again();
-SELECT xgroup_set('s', 'g', retry => '30 min');
+SELECT xgroup_declare('s', 'g', '{"retry": "30 min"}');
 SELECT id, deliveries FROM xreadgroup('s', 'g', 'd', count => 1);
 SELECT * FROM state('d');
 -- XCLAIM

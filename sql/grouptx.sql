@@ -75,7 +75,7 @@ SELECT name, pending FROM xinfo_consumers('s', 'g');
 BEGIN;
 SELECT xgroup_create('s', 'new', '4-0');
 SAVEPOINT a;
-SELECT given('s', 'new', 'c', 2), xgroup_set('s', 'new', retry => '1 min');
+SELECT given('s', 'new', 'c', 2), xgroup_declare('s', 'new', '{"retry": "1 min"}');
 ROLLBACK TO a;
 SELECT given('s', 'new', 'c', 1), pel('s', 'new');
 SELECT xgroup_destroy('s', 'new'), xgroup_destroy('s', 'new');

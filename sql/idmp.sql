@@ -85,8 +85,8 @@ SELECT info('i');
 SELECT xdrop('i');
 
 -- the oldest is forgotten beyond the size, of each producer for itself
-SELECT xcreate('i');
-SELECT xcfgset('i', idmp_maxsize => 8);
+SELECT xdeclare('i');
+SELECT xdeclare('i', '{"idmp_maxsize": 8}');
 SELECT count(xadd('i', '{"n":1}', producer => 'p' || n % 2, iid => n::text)) FROM generate_series(1, 30) n;
 SELECT info('i');
 SELECT count(xadd('i', '{"again":1}', producer => 'p' || n % 2, iid => n::text)) FROM generate_series(15, 30) n;

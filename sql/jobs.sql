@@ -10,7 +10,7 @@ CREATE FUNCTION touch(consumer text, ids streamids) RETURNS bigint[] RETURN ARRA
 CREATE VIEW counts AS SELECT grp, waiting, active, retrying, delayed, dead, paused
 	FROM queues WHERE stream = 'mail';
 SELECT count(xadd('mail', fields('n', i), i || '-0')) FROM generate_series(1, 10) i;
-SELECT xgroup_create('mail', 'g'), xgroup_set('mail', 'g', retry => '1h');
+SELECT xgroup_create('mail', 'g'), xgroup_declare('mail', 'g', '{"retry": "1h"}');
 
 -- Two entries time out.  a extends the first in time, and b gets the second.
 SELECT take('a', 2);
@@ -32,7 +32,7 @@ SELECT xack_owned('missing', 'g', 'a', '2-0');
 
 -- Every state.  The dead-letter queue is shared with another group.
 SELECT xgroup_create('mail', 'h');
-SELECT xgroup_set('mail', g, dead_letter => 'mail:dead') FROM unnest('{g,h}'::text[]) g;
+SELECT xgroup_declare('mail', g, '{"dead_letter": "mail:dead"}') FROM unnest('{g,h}'::text[]) g;
 SELECT take('a', 5), xnack('mail', 'g', 'FATAL', '3-0', reason => 'bad address');
 SELECT count(*) FROM xreadgroup('mail', 'h', 'z', count => 2);
 SELECT xreclaim('mail', 'g', '1h', 5), xreclaim('mail', 'h', '0', 1);
@@ -44,7 +44,7 @@ SELECT id, consumer FROM xjobs('mail', 'g', 'active');
 ROLLBACK;
 SELECT xnack('mail', 'g', 'SILENT', '5-0'), xdelex('mail', '7-0', 'KEEPREF');
 SELECT xschedule('mail', '{"n": 11}', now() + '1h') IS NULL;
-SELECT xgroup_set('mail', 'h', paused => true);
+SELECT xgroup_declare('mail', 'h', '{"paused": true}');
 SELECT * FROM counts;
 SELECT state, CASE WHEN state <> 'delayed' THEN id END, fields, deliveries, consumer,
 	due BETWEEN now() + '30 min' AND now() + '61 min', error
@@ -65,13 +65,13 @@ SELECT xadd('mail', '{"n": 12}', '12-0');
 SELECT *, ARRAY(SELECT id FROM xjobs('mail', grp, 'waiting')) FROM counts;
 ROLLBACK;
 
-SELECT xgroup_set_consumer_ttl('mail', 'g', '1h'), xgroup_set('mail', 'g', retry => '2h');
+SELECT xgroup_declare('mail', 'g', '{"consumer_ttl": "1h"}'),
+	xgroup_declare('mail', 'g', '{"retry": "2h"}');
 SELECT grp, consumer_ttl FROM groups WHERE stream = 'mail';
-SELECT xgroup_set_consumer_ttl('mail', 'g', '0');
+SELECT xgroup_declare('mail', 'g', '{"consumer_ttl": null}');
 SELECT count(consumer_ttl) FROM groups WHERE stream = 'mail';
-SELECT xgroup_set_consumer_ttl('mail', 'g', '1ms');
-SELECT xgroup_set_consumer_ttl('mail', 'g', '-1h');
-SELECT xgroup_set_consumer_ttl('mail', 'g', NULL);
+SELECT xgroup_declare('mail', 'g', '{"consumer_ttl": "1ms"}');
+SELECT xgroup_declare('mail', 'g', '{"consumer_ttl": "-1h"}');
 
 -- Privileges: each call lists the statements that are refused.
 CREATE ROLE regress_jobs;
@@ -83,7 +83,7 @@ BEGIN
 	FOREACH statement IN ARRAY ARRAY[
 		$$xconsume('mail', 'h', 'x')$$, $$xextend('mail', 'g', 'x', '1-0')$$,
 		$$xack_owned('mail', 'g', 'x', '1-0')$$, $$xnack_owned('mail', 'g', 'x', 'FAIL', '1-0')$$,
-		$$xgroup_set_consumer_ttl('mail', 'g', '0')$$, $$xjobs('mail', 'g')$$, 'queues']
+		$$xgroup_declare('mail', 'g', '{"consumer_ttl": null}')$$, $$xjobs('mail', 'g')$$, 'queues']
 	LOOP
 		BEGIN
 			EXECUTE 'SELECT * FROM ' || statement;
@@ -120,7 +120,7 @@ RESET ROLE;
 SELECT xowner('mail:dead', 'regress_jobs');
 SELECT refused();
 SELECT name, refused_without(name)
-FROM unnest('{xreadgroup,xack,xnack,xclaim,xgroup_set,xrange,xpending}'::text[]) name;
+FROM unnest('{xreadgroup,xack,xnack,xclaim,xgroup_delconsumer,xrange,xpending}'::text[]) name;
 
 SELECT xdrop('mail'), xdrop('mail:dead');
 DROP VIEW counts;

@@ -35,7 +35,9 @@ BEGIN;
 SELECT xadd('journal', '{"a":1}', '258-6');
 SELECT xadd('journal', '{"a":1}', producer => 'p', iid => '1') IS NOT NULL AS added;
 SELECT xsetid('journal', '9999999999999-7', 9, '5-1');
-SELECT xcfgset('journal', '10 s', 20, 1000, 30);
+SELECT xdeclare('journal',
+	'{"idmp_duration": "10 s", "idmp_maxsize": 20, "node_max_bytes": 1000,
+	"node_max_entries": 30}');
 COMMIT;
 SELECT encode(substr(bytes, 14, 1), 'hex') AS parts,
 	encode(substr(bytes, 15, 12), 'hex') AS counts,

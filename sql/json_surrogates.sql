@@ -13,7 +13,7 @@ EXCEPTION WHEN invalid_text_representation THEN
 END $$;
 CREATE FUNCTION pg_temp.stored(id streamid) RETURNS jsonb LANGUAGE sql AS $$
 	SELECT unpack_text(fields)::jsonb FROM xrange('surrogates', $1, $1) $$;
-SELECT xcreate('surrogates');
+SELECT xdeclare('surrogates');
 
 WITH unit(hex) AS (SELECT unnest('{d7ff,d800,dbff,dc00,dfff,e000}'::text[]))
 SELECT count(*) FILTER (WHERE expected <> 'refused') AS accepted,

@@ -13,7 +13,7 @@ BEGIN
 END $$;
 
 -- Done means gone: with the acknowledgement after which no group needs it.
-SELECT xcreate('s'), xcfgset('s', delete_acked => true, node_max_entries => 4);
+SELECT xdeclare('s', '{"delete_acked": true, "node_max_entries": 4}');
 SELECT add('s', 1, 10), xgroup_create('s', 'a'), xgroup_create('s', 'b');
 SELECT count(*) FROM xreadgroup('s', 'a', 'c', count => 6);
 SELECT xack('s', 'a', '{1-0,2-0,3-0}');
@@ -27,7 +27,7 @@ SELECT xack('s', 'b', '3-0'), xlen('s');
 ROLLBACK;
 SELECT xlen('s'), * FROM tell('s');
 -- a failed one is needed, a parked one too
-SELECT xnack('s', 'a', 'FATAL', '4-0'), xgroup_set('s', 'a', max_deliveries => 3);
+SELECT xnack('s', 'a', 'FATAL', '4-0'), xgroup_declare('s', 'a', '{"max_deliveries": 3}');
 SELECT id FROM xreadgroup('s', 'b', 'c', noack => true);
 SELECT id FROM xreadgroup('s', 'a', 'c', noack => true);
 SELECT id FROM xrange('s');
@@ -49,7 +49,7 @@ SELECT xdrop('s');
 
 -- Limits: each add keeps them, as far as whole nodes go, and needs no DELETE.
 CREATE ROLE adder;
-SELECT xcreate('l'), xcfgset('l', maxlen => 10, node_max_entries => 5), xgrant('l', 'INSERT', 'adder');
+SELECT xdeclare('l', '{"maxlen": 10, "node_max_entries": 5}'), xgrant('l', 'INSERT', 'adder');
 SELECT xgroup_create('l', 'slow'), add('l', 1, 12);
 SET ROLE adder;
 SELECT xadd('l', fields('n', 13), '13-0');
@@ -61,14 +61,14 @@ SELECT add('l', 31, 31), add('l', 32, 32);
 -- added = acked + pending + lag + missed
 SELECT delivered, lag, missed, acked + pending + lag + missed AS added, pending FROM stream.groups WHERE stream = 'l';
 -- not past what a group needs
-SELECT xcfgset('l', refs => 'ACKED');
+SELECT xdeclare('l', '{"refs": "ACKED"}');
 SELECT add('l', n, n) > 10 AS more FROM generate_series(33, 60) n ORDER BY n DESC LIMIT 1;
 SELECT missed, xlen('l') = lag + pending AS all_there FROM stream.groups WHERE stream = 'l';
 SELECT xack('l', 'slow', array_agg(id)) FROM xreadgroup('l', 'slow', 'c', count => 20);
 SELECT add('l', 61, 61);
 SELECT xlen('l'), * FROM tell('l');
 -- a parked entry holds nothing back
-SELECT xgroup_set('l', 'slow', max_deliveries => 1);
+SELECT xgroup_declare('l', 'slow', '{"max_deliveries": 1}');
 SELECT id FROM xreadgroup('l', 'slow', 'c');
 SELECT count(*) FROM xnack('l', 'slow', 'FAIL', ARRAY(SELECT id FROM xpending('l', 'slow'))::streamids);
 SELECT count(*) FROM xreadgroup('l', 'slow', 'c', noack => true);
@@ -78,9 +78,10 @@ SELECT add('l', 63, 63), xlen('l') <= 15 AS small, parked FROM stream.groups WHE
 SELECT xdrop('l');
 
 -- where nobody adds, a job does it
-SELECT xcreate('l'), xcfgset('l', node_max_entries => 2);
+SELECT xdeclare('l', '{"node_max_entries": 2}');
 SELECT add('l', 1, 20);
-SELECT xcfgset('l', maxlen => 4, delete_acked => true), xgroup_create('l', 'g'), xgroup_create('l', 'gone');
+SELECT xdeclare('l', '{"maxlen": 4, "delete_acked": true}'),
+	xgroup_create('l', 'g'), xgroup_create('l', 'gone');
 CALL upkeep();
 SELECT xlen('l');
 SELECT count(*) FROM xreadgroup('l', 'g', 'c', count => 2, noack => true);
@@ -89,18 +90,19 @@ CALL upkeep();
 SELECT xlen('l'), xdrop('l');
 
 -- by age and by bytes
-SELECT xcreate('l'), xcfgset('l', maxage => '1 hour', node_max_entries => 2);
+SELECT xdeclare('l', '{"maxage": "1 hour", "node_max_entries": 2}');
 SELECT xadd('l', now() - n * interval '10 min', fields('n', n)) IS NOT NULL AS added FROM generate_series(12, 1, -1) n;
 SELECT xadd('l', fields('n', 0)) IS NOT NULL AS added;
 SELECT xlen('l') BETWEEN 6 AND 8 AS an_hour;
-SELECT xcfgset('l', maxage => '0', maxbytes => 20000, node_max_bytes => 1000, node_max_entries => 100);
+SELECT xdeclare('l',
+	'{"maxage": null, "maxbytes": 20000, "node_max_bytes": 1000, "node_max_entries": 100}');
 SELECT count(*) FROM (SELECT xadd('l', fields('v', repeat('x', 100))) FROM generate_series(1, 1000)) x;
 SELECT xadd('l', fields('n', 1)) IS NOT NULL AS added;
 SELECT xadd('l', fields('n', 1)) IS NOT NULL AS added, xlen('l') BETWEEN 150 AND 250 AS twenty_kb;
-SELECT xcfgset('l', maxage => '1 day', delete_acked => true);
+SELECT xdeclare('l', '{"maxage": "1 day", "delete_acked": true}');
 SELECT key, value FROM jsonb_each(xinfo_stream('l')) WHERE key ~ '^max|^refs|^del' ORDER BY key COLLATE "C";
-SELECT xcfgset('l', maxlen => -1);
-SELECT xcfgset('l', refs => 'KEEPREF');
+SELECT xdeclare('l', '{"maxlen": -1}');
+SELECT xdeclare('l', '{"refs": "KEEPREF"}');
 SELECT xdrop('l');
 DROP ROLE adder;
 DROP FUNCTION tell, add;

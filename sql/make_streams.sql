@@ -10,7 +10,7 @@ SET ROLE m_schema;
 SELECT xadd('s', '{"a":1}');
 SET ROLE m_maker;
 SELECT xadd('s', '{"a":1}');
-SELECT xcreate('s');
+SELECT xdeclare('s');
 SELECT xgroup_create('s', 'g', mkstream => true);
 INSERT INTO stream.append(key, fields) VALUES ('s', '{"a":1}');
 INSERT INTO stream.streams(stream) VALUES ('s');
@@ -22,7 +22,8 @@ SELECT r, has_schema_privilege(r, 'stream', 'CREATE') AS creates, has_table_priv
 FROM unnest('{m_maker,m_member,m_stranger}'::name[]) r;
 SET ROLE m_maker;
 CREATE FUNCTION stream.mine() RETURNS int LANGUAGE sql AS 'SELECT 1';
-SELECT xadd('added', '{"a":1}', '1-0'), xcreate('created'), xgroup_create('grouped', 'g', mkstream => true);
+SELECT xadd('added', '{"a":1}', '1-0'), xdeclare('created'),
+	xgroup_create('grouped', 'g', mkstream => true);
 INSERT INTO stream.append(key, fields, id) VALUES ('appended', '{"a":1}', '1-0');
 -- an INSERT makes one, too
 INSERT INTO stream.streams(stream) VALUES ('inserted');
@@ -35,7 +36,7 @@ VALUES ('plain', NULL, NULL), ('log1', 10, '7 days'), ('log2', 10, NULL);
 INSERT INTO stream.streams(stream, publish) VALUES ('log3', true);
 INSERT INTO stream.streams(stream, maxlen) VALUES ('log4', NULL);
 ROLLBACK;
--- as xcreate does it
+-- the name must be new and valid
 INSERT INTO stream.streams(stream) VALUES ('inserted');
 INSERT INTO stream.streams(stream) VALUES (NULL);
 INSERT INTO stream.streams(stream) VALUES (repeat('x', 513));
@@ -71,7 +72,7 @@ RESET ROLE;
 REVOKE INSERT ON stream.streams FROM m_maker; REVOKE m_stranger FROM m_maker;
 SET ROLE m_maker;
 SELECT xadd('created', '{"a":1}', '1-0');
-SELECT xcreate('again');
+SELECT xdeclare('again');
 RESET ROLE;
 SELECT count(xdrop(stream)) FROM stream.streams;
 REVOKE INSERT ON stream.streams FROM m_stranger;

@@ -23,10 +23,10 @@ SELECT id FROM xreadgroup_bounded('{big_b}', 'g', 'd', claim => '0', maxsize => 
 SELECT id, consumer, deliveries FROM xpending('big_b', 'g');
 
 -- Per-key FIFO holds across the steps of one read.
-SELECT xgroup_create('big_a', 'ordered'), xgroup_set('big_a', 'ordered', order_key => 'k');
+SELECT xgroup_create('big_a', 'ordered'), xgroup_declare('big_a', 'ordered', '{"order_key": "k"}');
 SELECT id FROM xreadgroup_bounded('{big_a}', 'ordered', 'c', maxsize => 1);
 SELECT id FROM xreadgroup_bounded('{big_a}', 'ordered', 'd', maxsize => 100000);
-SELECT xgroup_create('big_a', 'control'), xgroup_set('big_a', 'control', order_key => 'k');
+SELECT xgroup_create('big_a', 'control'), xgroup_declare('big_a', 'control', '{"order_key": "k"}');
 SELECT id FROM xreadgroup('big_a', 'control', 'c', count => 1);
 SELECT id FROM xreadgroup('big_a', 'control', 'd');
 

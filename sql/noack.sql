@@ -30,7 +30,7 @@ SELECT pel('g');
 
 -- a group with retry: what is abandoned or given back is delivered once
 SELECT xgroup_create('s', 'h', '4-0');
-SELECT xgroup_set('s', 'h', retry => '1 ms');
+SELECT xgroup_declare('s', 'h', '{"retry": "1 ms"}');
 SELECT count(*) FROM xreadgroup('s', 'h', 'alice');
 SELECT xnack('s', 'h', 'FAIL', '6-0');
 SELECT count(*) FROM xclaim('s', 'h', 'alice', '0', '5-0', idle => '1 hour');

@@ -13,7 +13,7 @@ END $$;
 
 SELECT count(xadd('s', fields('n', n, 'k', k), n || '-0')) FROM unnest('{a,b,a,c,b,a}'::text[]) WITH ORDINALITY x(k, n);
 SELECT xadd('s', '{"n":7}', '7-0'), xadd('s', '{"n":8}', '8-0');
-SELECT xgroup_create('s', 'g'), xgroup_set('s', 'g', order_key => 'k');
+SELECT xgroup_create('s', 'g'), xgroup_declare('s', 'g', '{"order_key": "k"}');
 SELECT order_key FROM stream.groups WHERE stream = 's';
 -- entries without the field are free
 SELECT given();
@@ -31,7 +31,8 @@ SELECT xack('s', 'g', '{4-0,5-0,6-0,7-0,8-0}');
 SELECT lag, pending FROM stream.groups WHERE stream = 's';
 
 -- what fails keeps its key waiting, and nobody else's
-SELECT xgroup_setid('s', 'g', '0'), xgroup_set('s', 'g', backoff => '{1 hour}', max_deliveries => 2);
+SELECT xgroup_setid('s', 'g', '0'),
+	xgroup_declare('s', 'g', '{"backoff": ["1 hour"], "max_deliveries": 2}');
 SET client_min_messages = notice;
 CALL fail(1);
 SELECT given();
@@ -50,8 +51,8 @@ SELECT xack('s', 'g', '1-0');
 SELECT given();
 
 -- another order, or none
-SELECT xgroup_set('s', 'g', order_key => ''), given();
-SELECT xgroup_set('s', 'g', order_key => repeat('k', 101));
+SELECT xgroup_declare('s', 'g', '{"order_key": null}'), given();
+SELECT xgroup_declare('s', 'g', jsonb_build_object('order_key', repeat('k', 101)));
 SELECT xdrop('s');
 
 -- whatever is out, one of a key can always go on
@@ -60,20 +61,20 @@ CREATE FUNCTION again() RETURNS void LANGUAGE sql AS $$
 	SELECT xadd('s', fields('k', k), n || '-0') FROM unnest('{a,a,a,b}'::text[]) WITH ORDINALITY x(k, n);
 	SELECT xgroup_create('s', 'g') $$;
 SELECT again(), given(2);
-SELECT xgroup_set('s', 'g', order_key => 'k');
+SELECT xgroup_declare('s', 'g', '{"order_key": "k"}');
 SELECT id FROM xreadgroup('s', 'g', 'd', count => 1, claim => '0');
-SELECT again(), xgroup_set('s', 'g', order_key => 'k'), given(1);
+SELECT again(), xgroup_declare('s', 'g', '{"order_key": "k"}'), given(1);
 SELECT xack('s', 'g', '1-0');
 SELECT given(1);
 SELECT xnack('s', 'g', 'FAIL', '2-0'), xgroup_setid('s', 'g', '0');
 SELECT given();
 -- what is rolled back does not count: another key, the deletion of what is out
-SELECT again(), given(1), xgroup_set('s', 'g', order_key => 'k');
+SELECT again(), given(1), xgroup_declare('s', 'g', '{"order_key": "k"}');
 BEGIN;
-SELECT xgroup_set('s', 'g', order_key => 'none'), given(1);
+SELECT xgroup_declare('s', 'g', '{"order_key": "none"}'), given(1);
 ROLLBACK;
 SELECT given();
-SELECT again(), given(1), xgroup_set('s', 'g', order_key => 'k');
+SELECT again(), given(1), xgroup_declare('s', 'g', '{"order_key": "k"}');
 BEGIN;
 SELECT xdel('s', '1-0'), given(1);
 ROLLBACK;

@@ -72,14 +72,14 @@ END $$;
 -- Park all entries and redrive them.  The group learns its lanes 'before' or 'after' that.
 CREATE PROCEDURE model_redrive(learn text) LANGUAGE plpgsql AS $$
 BEGIN
-	PERFORM xgroup_set('s', 'g', order_key => '', max_deliveries => 1000);
+	PERFORM xgroup_declare('s', 'g', '{"order_key": null, "max_deliveries": 1000}');
 	PERFORM xnack('s', 'g', 'FATAL', array_agg(id)) FROM xreadgroup('s', 'g', 'c', count => 0);
 	COMMIT;
 	WHILE (SELECT parked < pending FROM stream.groups WHERE stream = 's') LOOP
 		PERFORM xreadgroup('s', 'g', 'c');
 		COMMIT;
 	END LOOP;
-	PERFORM xgroup_set('s', 'g', order_key => 'k', max_deliveries => 0);
+	PERFORM xgroup_declare('s', 'g', '{"order_key": "k", "max_deliveries": null}');
 	COMMIT;
 	IF learn = 'before' THEN
 		CALL model_add(1, 1);
@@ -93,7 +93,7 @@ CREATE PROCEDURE model_run(keys int, in_order bool, rollbacks bool, redrive text
 LANGUAGE plpgsql AS $$
 BEGIN
 	PERFORM xgroup_create('s', 'g', mkstream => true, in_order => in_order),
-		xgroup_set('s', 'g', order_key => 'k');
+		xgroup_declare('s', 'g', '{"order_key": "k"}');
 	CALL model_add(300, keys);
 	IF redrive IS NOT NULL THEN
 		CALL model_redrive(redrive);

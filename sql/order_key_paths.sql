@@ -16,7 +16,7 @@ SELECT count(xadd('s', pack_json(j::jsonb), n || '-0')) FROM (VALUES
 	(8, '{"customer": {"id": null}}'),
 	(9, '{"customer": 7}'),
 	(10, '{"customer": "{\"id"}')) v(n, j);
-SELECT count(xgroup_set('s', k, order_key => k))
+SELECT count(xgroup_declare('s', k, jsonb_build_object('order_key', k)))
 FROM unnest('{customer.id,items.0.sku,client.id}'::text[]) k WHERE xgroup_create('s', k);
 SELECT xgroup_create('s', 'unordered');
 SELECT given('customer.id');
@@ -28,7 +28,7 @@ SELECT given('customer.id');
 
 -- The counts belong to the current key, and need the privilege to read the stream.
 BEGIN;
-SELECT xgroup_set('s', 'client.id', order_key => 'customer');
+SELECT xgroup_declare('s', 'client.id', '{"order_key": "customer"}');
 SELECT order_key, with_key, without_key FROM order_keys WHERE grp = 'client.id';
 COMMIT;
 CREATE ROLE regress_order_keys;

@@ -15,7 +15,8 @@ BEGIN
 	PERFORM xdrop('s');
 	PERFORM xadd('s', fields('key', 'ada'), i || '-0') FROM generate_series(1, n) i;
 	PERFORM xgroup_create('s', 'g'),
-		xgroup_set('s', 'g', retry => '1h', backoff => backoff, order_key => 'key');
+		xgroup_declare('s', 'g',
+			jsonb_build_object('retry', '1h', 'backoff', backoff, 'order_key', 'key'));
 	COMMIT;
 	PERFORM take();
 END $$;

@@ -10,7 +10,8 @@ BEGIN
 END $$;
 CREATE TEMP VIEW counts AS SELECT grp, lag, pending, failing FROM groups WHERE stream = 'o';
 SELECT count(xadd('o', fields('n', n), n || '-0')) FROM generate_series(1, 3000) n;
-SELECT xgroup_create('o', g), xgroup_set('o', g, backoff => '{1h}') FROM unnest('{fails,defers}'::text[]) g;
+SELECT xgroup_create('o', g),
+	xgroup_declare('o', g, '{"backoff": ["1h"]}') FROM unnest('{fails,defers}'::text[]) g;
 CALL consume('fails', 'FAIL');
 CALL consume('defers', 'SILENT', '1h');
 TABLE counts;

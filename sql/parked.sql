@@ -17,7 +17,7 @@ END $$;
 CREATE PROCEDURE begin_again() LANGUAGE sql AS $$
 	SELECT xdrop(k) FROM unnest('{s,s-dead}'::text[]) k;
 	SELECT xadd('s', fields('n', n), n || '-0') FROM generate_series(1, 4) n;
-	SELECT xgroup_create('s', 'g'), xgroup_set('s', 'g', max_deliveries => 2) $$;
+	SELECT xgroup_create('s', 'g'), xgroup_declare('s', 'g', '{"max_deliveries": 2}') $$;
 SET client_min_messages = notice;
 
 -- every delivery was rolled back
@@ -53,7 +53,7 @@ SELECT xack('s', 'g', '1-0'), xdel('s', '2-0'), waits('s');
 
 -- moved to another stream by the read
 CALL begin_again();
-SELECT xgroup_set('s', 'g', dead_letter => 's-dead');
+SELECT xgroup_declare('s', 'g', '{"dead_letter": "s-dead"}');
 CALL fail('s', 1); CALL fail('s', 1);
 SELECT given('s', 1), waits('s');
 SELECT fields FROM xrange('s-dead');
@@ -75,8 +75,8 @@ SELECT fields FROM xreadgroup('s', 'other', 'c');
 -- where that cannot be, they stay parked, and the read goes on
 CALL begin_again();
 CREATE ROLE parker;
-SELECT xgrant('s', 'UPDATE', 'parker'), xcreate('s-dead'), xowner('s', 'parker');
-SELECT xgroup_set('s', 'g', dead_letter => 's-dead');
+SELECT xgrant('s', 'UPDATE', 'parker'), xdeclare('s-dead'), xowner('s', 'parker');
+SELECT xgroup_declare('s', 'g', '{"dead_letter": "s-dead"}');
 CALL fail('s', 1); CALL fail('s', 1);
 SELECT given('s', 2), waits('s');
 -- later the reclaimer moves them
@@ -85,13 +85,15 @@ SELECT * FROM xreclaim('s', 'g', '1 hour');
 SELECT waits('s'), xlen('s-dead');
 -- what was idle goes with what was given back
 CALL begin_again();
-SELECT xgroup_set('s', 'g', max_deliveries => 1), given('s'), given('s'), xnack('s', 'g', 'FATAL', '1-0');
+SELECT xgroup_declare('s', 'g',
+	'{"max_deliveries": 1}'), given('s'), given('s'), xnack('s', 'g', 'FATAL', '1-0');
 SELECT count(*) FROM xreadgroup('s', 'g', 'c', claim => '0');
 SELECT waits('s');
 -- however many others wait before it
 CALL begin_again();
 SELECT count(xadd('s', fields('n', n), n || '-0')) FROM generate_series(5, 150) n;
-SELECT xgroup_set('s', 'g', backoff => '{1 hour}'), xnack('s', 'g', 'FATAL', '150-0', force => true);
+SELECT xgroup_declare('s', 'g', '{"backoff": ["1 hour"]}'),
+	xnack('s', 'g', 'FATAL', '150-0', force => true);
 SET client_min_messages = warning;
 CALL fail('s', 200);
 SET client_min_messages = notice;
@@ -101,7 +103,8 @@ SELECT failing, parked FROM stream.groups WHERE stream = 's';
 -- count is of what was parked
 SELECT xredrive('s', 'g', '{1-0,150-0}', count => 1);
 -- an entry that lacks a part of the history is no dead letter
-SELECT xgroup_set('s', 'g', dead_letter => 's-dead'), xadd('s-dead', '{"n":1,"dead-stream":"s"}', '1-0');
+SELECT xgroup_declare('s', 'g', '{"dead_letter": "s-dead"}'),
+	xadd('s-dead', '{"n":1,"dead-stream":"s"}', '1-0');
 SELECT xadd('s-dead', '{"n":1,"dead-stream":"s","dead-group":"g"}', '2-0'), xredrive('s', 'g');
 SELECT xdrop(k) FROM unnest('{s,s-dead}'::text[]) k;
 DROP ROLE parker;

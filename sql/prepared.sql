@@ -62,7 +62,8 @@ SELECT count(*), sum(length(fields->>'v')) FROM xread('tp', '8-0');
 
 -- The read that meets a poison message creates the dead-letter stream, and can be prepared.
 SELECT count(xadd('tq', fields('n', n), n || '-0')) FROM generate_series(1, 3) n;
-SELECT xgroup_create('tq', 'g'), xgroup_set('tq', 'g', max_deliveries => 1, dead_letter => 'tq:dead');
+SELECT xgroup_create('tq', 'g'),
+	xgroup_declare('tq', 'g', '{"max_deliveries": 1, "dead_letter": "tq:dead"}');
 BEGIN; SELECT id FROM xconsume('tq', 'g', 'c', count => 1); ROLLBACK;
 BEGIN; SELECT id FROM xconsume('tq', 'g', 'c', count => 1); PREPARE TRANSACTION 'stream dead';
 SELECT xexists('tq:dead');
@@ -79,22 +80,22 @@ SELECT xdrop('tq'), xdrop('tq:dead');
 -- Administration is refused, unless a savepoint has undone it.
 BEGIN; SELECT xgroup_create('tp', 'h'); PREPARE TRANSACTION 'stream no';
 \set VERBOSITY sqlstate
-BEGIN; SELECT xcreate('tp:new'), xcfgset('tp:new', maxlen => 5); PREPARE TRANSACTION 'stream no';
-BEGIN; SELECT xcreate('tp:new'), xrename('tp:new', 'tp:newer'); PREPARE TRANSACTION 'stream no';
-BEGIN; SELECT xdrop('tp'), xcreate('tp'); PREPARE TRANSACTION 'stream no';
+BEGIN; SELECT xdeclare('tp:new', '{"maxlen": 5}'); PREPARE TRANSACTION 'stream no';
+BEGIN; SELECT xdeclare('tp:new'), xrename('tp:new', 'tp:newer'); PREPARE TRANSACTION 'stream no';
+BEGIN; SELECT xdrop('tp'), xdeclare('tp'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xdrop('tp'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xrename('tp', 'tp:new'); PREPARE TRANSACTION 'stream no';
-BEGIN; SELECT xcfgset('tp', maxlen => 5); PREPARE TRANSACTION 'stream no';
+BEGIN; SELECT xdeclare('tp', '{"maxlen": 5}'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xsetid('tp', '99999999999999-0'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xgrant('tp', 'SELECT', 'pg_monitor'); PREPARE TRANSACTION 'stream no';
-BEGIN; SELECT xgroup_set('tp', 'g', retry => '1 min'); PREPARE TRANSACTION 'stream no';
+BEGIN; SELECT xgroup_declare('tp', 'g', '{"retry": "1 min"}'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xgroup_setid('tp', 'g', '0'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xgroup_delconsumer('tp', 'g', 'c'); PREPARE TRANSACTION 'stream no';
 BEGIN; SELECT xgroup_destroy('tp', 'g'); PREPARE TRANSACTION 'stream no';
 BEGIN;
 SELECT xtrim('tp', 1);
 SAVEPOINT a;
-SELECT xcreate('tp:new'), xgroup_destroy('tp', 'g');
+SELECT xdeclare('tp:new'), xgroup_destroy('tp', 'g');
 ROLLBACK TO a;
 PREPARE TRANSACTION 'stream yes';
 COMMIT PREPARED 'stream yes';

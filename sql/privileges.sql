@@ -11,7 +11,10 @@ GRANT INSERT ON stream.streams TO p_owner;
 
 SET ROLE p_owner;
 SELECT count(xadd('s', fields('n', n), n || '-0')) FROM generate_series(1, 3) n;
-SELECT xgroup_create('s', 'g'), xgroup_set('s', 'g', retry => '1 day'), (SELECT count(*) FROM xreadgroup('s', 'g', 'c', count => 2)), xcreate('dead');
+SELECT xgroup_create('s', 'g'),
+	xgroup_declare('s', 'g',
+	'{"retry": "1 day"}'), (SELECT count(*) FROM xreadgroup('s', 'g', 'c', count => 2)),
+	xdeclare('dead');
 SELECT xgrant('s', 'SELECT', 'p_select'), xgrant('s', 'INSERT', 'p_insert'), xgrant('s', 'UPDATE', 'p_update'),
        xgrant('s', 'DELETE', 'p_delete'), xgrant('s', 'ALL', 'p_all'), xgrant('s', 'select, insert', 'p_group');
 RESET ROLE;
@@ -50,7 +53,7 @@ SELECT * FROM matrix(array[
 	$$SELECT channel('s')$$,
 	$$SELECT xinfo_stream_full('s')$$,
 	$$SELECT xexists('s')$$,
-	$$SELECT xcreate('s', if_not_exists => true)$$,
+	$$SELECT xdeclare('s')$$,
 	$$SELECT xadd('s', '{"a":1}')$$,
 	$$SELECT xadd('s', '{"a":1}', mkstream => false)$$,
 	$$SELECT xadd('s', '*', 'a', '1')$$,
@@ -64,7 +67,7 @@ SELECT * FROM matrix(array[
 	$$INSERT INTO stream.append(key, fields) VALUES ('s', '{"a":1}')$$,
 	$$SELECT xadd('s', '{"a":1}', producer => 'p', iid => 'i')$$,
 	$$SELECT xgroup_create('s', 'h')$$,
-	$$SELECT xgroup_set('s', 'g', retry => '1 min')$$,
+	$$SELECT xgroup_declare('s', 'g', '{"retry": "1 min"}')$$,
 	$$SELECT xgroup_setid('s', 'g', '0')$$,
 	$$SELECT xgroup_destroy('s', 'g')$$,
 	$$SELECT xgroup_createconsumer('s', 'g', 'd')$$,
@@ -88,7 +91,7 @@ SELECT * FROM matrix(array[
 	$$SELECT xinfo_consumers('s', 'g')$$,
 	$$SELECT xgroup_create('new', 'g', mkstream => true)$$,
 	$$SELECT xsetid('s', '9-0')$$,
-	$$SELECT xcfgset('s', idmp_maxsize => 7)$$,
+	$$SELECT xdeclare('s', '{"idmp_maxsize": 7}')$$,
 	$$SELECT xdrop('s')$$,
 	$$SELECT xrename('s', 's')$$,
 	$$SELECT xrename('s', 'new')$$,
@@ -97,7 +100,7 @@ SELECT * FROM matrix(array[
 	$$SELECT xowner('s', 'p_owner')$$,
 	$$SELECT xgrant_default('SELECT', 'p_stranger', 'p_owner')$$,
 	$$SELECT xrevoke_default('SELECT', 'p_stranger', 'p_owner')$$,
-	$$SELECT xcreate('new')$$,
+	$$SELECT xdeclare('new')$$,
 	$$SELECT xadd('new', '{"a":1}')$$,
 	$$SELECT 1 / count(*) FROM stream.streams$$,
 	$$SELECT 1 / count(*) FROM stream.grants$$,
@@ -221,12 +224,13 @@ SELECT attempt('p_stranger', $$SELECT xlen('made')$$), attempt('p_stranger', $$S
 COMMIT;
 SELECT attempt('p_stranger', $$SELECT xlen('made')$$), attempt('p_stranger', $$SELECT xtrim('made', 0)$$);
 BEGIN;
-SELECT xgrant('made', 'ALL', 'p_insert'), xdrop('made'), xcreate('made'), xgrant('made', 'SELECT', 'p_delete');
+SELECT xgrant('made', 'ALL', 'p_insert'), xdrop('made'), xdeclare('made'),
+	xgrant('made', 'SELECT', 'p_delete');
 COMMIT;
 SELECT * FROM stream.grants WHERE stream = 'made';
 SELECT count(*) FROM stream.privilege p WHERE NOT EXISTS (SELECT FROM stream.catalog c WHERE c.id = p.stream_id);
 BEGIN;
-SELECT xcreate('made too'), xowner('made too', 'p_owner'), xdrop('made');
+SELECT xdeclare('made too'), xowner('made too', 'p_owner'), xdrop('made');
 COMMIT;
 SELECT stream, owner FROM stream.streams ORDER BY 1;
 SELECT count(*) FROM stream.privilege p WHERE NOT EXISTS (SELECT FROM stream.catalog c WHERE c.id = p.stream_id);
@@ -262,11 +266,11 @@ COMMIT;
 BEGIN;
 SELECT xgrant_default('ALL', 'p_stranger');
 ROLLBACK;
-SELECT xcreate('later');
+SELECT xdeclare('later');
 RESET ROLE;
 SELECT * FROM stream.grants WHERE stream <> 's' ORDER BY stream, grantee::text COLLATE "C";
 SELECT * FROM stream.default_privilege ORDER BY grantee::text COLLATE "C";
-SELECT xcreate('not theirs');
+SELECT xdeclare('not theirs');
 SELECT * FROM stream.grants WHERE stream = 'not theirs';
 SELECT xgrant_default('SELECT', 'p_group');
 SELECT owner::text = current_user AS mine, privileges FROM stream.default_privilege WHERE grantee::text = 'p_group';

@@ -3,7 +3,8 @@ SET search_path = public, stream;
 \pset format unaligned
 \pset tuples_only on
 CREATE PROCEDURE queue(key text) LANGUAGE sql AS $$
-	SELECT xgroup_create(key, 'g', mkstream => true), xgroup_set(key, 'g', dead_letter => 'dlq') $$;
+	SELECT xgroup_create(key, 'g', mkstream => true),
+		xgroup_declare(key, 'g', '{"dead_letter": "dlq"}') $$;
 CREATE PROCEDURE bury(key text, job text, at streampos DEFAULT '*') LANGUAGE sql AS $$
 	SELECT xadd(key, fields('job', job), at);
 	SELECT xnack(key, 'g', 'FATAL', id) FROM xreadgroup(key, 'g', 'c');
@@ -39,7 +40,7 @@ SELECT count(xadd('dlq', f)) FROM (VALUES
 SELECT xredrive('qa', 'g'), work('qa'), xlen('qa'), xtrim('dlq', 0);
 
 -- delete_acked removes the original when the redriving transaction commits
-SELECT xtrim('qa', 0), xcfgset('qa', delete_acked => true);
+SELECT xtrim('qa', 0), xdeclare('qa', '{"delete_acked": true}');
 BEGIN; CALL bury('qa', 'same transaction'); SELECT xredrive('qa', 'g'); COMMIT;
 SELECT xlen('qa'), work('qa');
 SELECT xgroup_create('qa', 'h');
@@ -53,7 +54,7 @@ SELECT xgrant('qa', 'UPDATE', 'redriver');
 CALL bury('qa', 'trusted');
 SET ROLE redriver;
 SELECT xredrive('qa', 'g'), work('qa');
-SELECT xgroup_set('qa', 'g', dead_letter => 'missing');
+SELECT xgroup_declare('qa', 'g', '{"dead_letter": "missing"}');
 RESET ROLE;
 CALL bury('qa', 'doubtful');
 SELECT xgrant('dlq', 'INSERT', 'redriver');

@@ -82,7 +82,7 @@ CALL begin_again();
 SELECT count(*) FROM xadd_many('s', array['{"n":7}', '{"n":8}']::streamfields[], '{7-0,8-0}', maxlen => 3, refs => 'ACKED');
 SELECT ids('s');
 -- Approximate trims: with ACKED they are exact, as entries go from the middle of nodes.
-SELECT xcreate('nodes'), xcfgset('nodes', node_max_entries => 2);
+SELECT xdeclare('nodes', '{"node_max_entries": 2}');
 SELECT count(xadd('nodes', fields('n', n), n || '-0')) FROM generate_series(1, 9) n;
 SELECT xgroup_create('nodes', 'g'), (SELECT count(*) FROM xreadgroup('nodes', 'g', 'c', count => 4));
 SELECT xack('nodes', 'g', '1-0', '2-0', '4-0'), xtrim('nodes', 2, approx => true, refs => 'ACKED'), ids('nodes');

@@ -5,7 +5,7 @@ CREATE PROCEDURE fill(key text, entries int) LANGUAGE sql AS
 	$$ SELECT xadd(key, fields('n', n)) FROM generate_series(1, entries) n $$;
 
 -- an append with a looser trim of its own
-SELECT xcreate('r'), xcfgset('r', maxlen => 20, node_max_entries => 5);
+SELECT xdeclare('r', '{"maxlen": 20, "node_max_entries": 5}');
 DO $$ BEGIN FOR i IN 1..100 LOOP PERFORM xadd('r', '{"a":1}', maxlen => 1000); COMMIT; END LOOP; END $$;
 SELECT xlen('r') BETWEEN 20 AND 25 AS kept;
 DO $$ BEGIN FOR i IN 1..100 LOOP PERFORM xadd('r', '{"a":1}', minid => '1'); COMMIT; END LOOP; END $$;
@@ -14,15 +14,16 @@ SELECT xlen('r') BETWEEN 20 AND 25 AS kept;
 CALL fill('r', 1000);
 SELECT xlen('r') BETWEEN 20 AND 25 AS kept;
 -- a limit that the transaction has lifted no longer applies
-SELECT xcfgset('r', maxlen => 1), xlen('r') AS before \gset
+SELECT xdeclare('r', '{"maxlen": 1}'), xlen('r') AS before \gset
 BEGIN;
-SELECT xcfgset('r', maxlen => 0);
+SELECT xdeclare('r', '{"maxlen": null}');
 CALL fill('r', 1);
 COMMIT;
 SELECT xlen('r') - :before AS grown, xdrop('r');
 
 -- ACKED, where the consumer is the only producer
-SELECT xgroup_create('r', 'g', mkstream => true), xcfgset('r', maxlen => 20, node_max_entries => 5, refs => 'ACKED');
+SELECT xgroup_create('r', 'g', mkstream => true),
+	xdeclare('r', '{"maxlen": 20, "node_max_entries": 5, "refs": "ACKED"}');
 CALL fill('r', 1);
 DO $$ BEGIN FOR i IN 1..100 LOOP
 	PERFORM xack('r', 'g', id) FROM xreadgroup('r', 'g', 'c');
@@ -49,7 +50,8 @@ SELECT xdrop('r');
 
 -- parked, backing off, owned and undelivered entries all count as missed
 CALL fill('r', 10);
-SELECT xgroup_create('r', 'g'), xgroup_set('r', 'g', max_deliveries => 5, backoff => '{1h}');
+SELECT xgroup_create('r', 'g'),
+	xgroup_declare('r', 'g', '{"max_deliveries": 5, "backoff": ["1h"]}');
 SELECT xnack('r', 'g', 'FATAL', id) FROM xreadgroup('r', 'g', 'c', count => 1);
 SELECT xnack('r', 'g', 'FAIL', id) FROM xreadgroup('r', 'g', 'c', count => 1);
 SELECT xack('r', 'g', id) FROM xreadgroup('r', 'g', 'c', count => 1);
@@ -61,6 +63,6 @@ DROP PROCEDURE fill;
 
 -- upkeep enforces maxage exactly, even within one node
 SELECT count(xadd('r', now() - n * interval '1 hour', fields('n', n))) FROM generate_series(9, 0, -1) n;
-SELECT xcfgset('r', maxage => '150 minutes');
+SELECT xdeclare('r', '{"maxage": "150 minutes"}');
 CALL upkeep();
 SELECT xlen('r'), xdrop('r');

@@ -13,22 +13,22 @@ CREATE PROCEDURE fill(n int) LANGUAGE sql AS $$
 
 -- A backoff is stored as given, or refused.
 CALL fill(1);
-SELECT xgroup_set('s', 'g', backoff => '{49 days 17:02:47.295}');
-SELECT xgroup_set('s', 'g', backoff => '{1s,49 days 17:02:47.296}');
+SELECT xgroup_declare('s', 'g', '{"backoff": ["49 days 17:02:47.295"]}');
+SELECT xgroup_declare('s', 'g', '{"backoff": ["1s", "49 days 17:02:47.296"]}');
 SELECT backoff = '{49 days 17:02:47.295}' FROM groups WHERE stream = 's';
 SELECT xnack('s', 'g', 'FAIL', take(), delay => '60 days');
 SELECT due - now() BETWEEN '59 days' AND '61 days' FROM xjobs('s', 'g');
 
 -- Jobs that are postponed with a delay do not trip the circuit breaker.
 CALL fill(1300);
-SELECT xgroup_set('s', 'g', backoff => '{1h}');
+SELECT xgroup_declare('s', 'g', '{"backoff": ["1h"]}');
 SELECT xnack('s', 'g', 'FAIL', take(1200), delay => '1h');
 SELECT cardinality(take(1000));
 
 -- The last attempt is not followed by a backoff.
 CALL fill(2);
-SELECT xgroup_set('s', 'g', backoff => '{0,1h}', max_deliveries => 2, dead_letter => 'dlq',
-	order_key => 'key');
+SELECT xgroup_declare('s', 'g',
+	'{"backoff": ["0s", "1h"], "max_deliveries": 2, "dead_letter": "dlq", "order_key": "key"}');
 SELECT xnack('s', 'g', 'FAIL', take());
 SELECT xnack('s', 'g', 'FAIL', take());
 SELECT take(), jobs();
@@ -36,7 +36,7 @@ SELECT take(), xredrive('s', 'g');
 
 -- Nor by a delay.  The other entries of the call wait.
 CALL fill(5);
-SELECT take(), xgroup_set('s', 'g', backoff => '{1h}', max_deliveries => 3);
+SELECT take(), xgroup_declare('s', 'g', '{"backoff": ["1h"], "max_deliveries": 3}');
 SELECT count(*) FROM xclaim('s', 'g', 'c', '0', '{1-0,3-0,4-0}', retrycount => 3);
 BEGIN;
 SELECT xnack('s', 'g', 'FAIL', '{1-0,2-0,3-0,4-0,5-0}', delay => '1h'), take(), jobs();
@@ -63,17 +63,18 @@ BEGIN
 	RAISE NOTICE '%', batches;
 END $$;
 CALL fill(20);
-SELECT xgroup_set('s', 'g', retry => '1h');
+SELECT xgroup_declare('s', 'g', '{"retry": "1h"}');
 CALL crash_and_restart(10, 25);
 SELECT jobs();
 CALL fill(4);
-SELECT xgroup_set('s', 'g', retry => '1h');
+SELECT xgroup_declare('s', 'g', '{"retry": "1h"}');
 CALL crash_and_restart(1, 9);
 SELECT jobs();
 
 -- A job that is released each time still comes with others, or they would never be delivered.
 CALL fill(9);
-SELECT xgroup_set('s', 'g', retry => '1h'), take(1), xnack('s', 'g', 'FAIL', '1-0', retrycount => 9);
+SELECT xgroup_declare('s', 'g',
+	'{"retry": "1h"}'), take(1), xnack('s', 'g', 'FAIL', '1-0', retrycount => 9);
 SELECT take(3);
 
 -- Without max_deliveries, FATAL parks an entry for plain reads and hands it to explicit claims.
@@ -87,19 +88,19 @@ SELECT id FROM xclaim('s', 'g', 'reaper', '1 min', '3-0');
 SELECT jobs();
 
 -- A claim that rolls back leaves the entry parked, also during the backoff that follows.
-SELECT xgroup_set('s', 'g', backoff => '{1h}');
+SELECT xgroup_declare('s', 'g', '{"backoff": ["1h"]}');
 BEGIN; SELECT take(1, '1 min'); ROLLBACK;
 SELECT xadd('s', fields('key', 'ada'), '6-0'), take(10, '1 min');
 SELECT jobs();
 
 -- With max_deliveries, a parked entry is claimed only by its id.
 CALL fill(1);
-SELECT xnack('s', 'g', 'FATAL', take()), xgroup_set('s', 'g', max_deliveries => 5);
+SELECT xnack('s', 'g', 'FATAL', take()), xgroup_declare('s', 'g', '{"max_deliveries": 5}');
 SELECT take(1, '0'), (SELECT count(*) FROM xautoclaim('s', 'g', 'reaper', '0')), jobs();
 
 -- A parked entry waits for its key like any other, and does not block it.
 CALL fill(2);
-SELECT xgroup_set('s', 'g', order_key => 'key'), xnack('s', 'g', 'FATAL', take());
+SELECT xgroup_declare('s', 'g', '{"order_key": "key"}'), xnack('s', 'g', 'FATAL', take());
 SELECT xnack('s', 'g', 'FAIL', take());
 SELECT take(10, '1 min');
 SELECT take(10, '1 min');

@@ -22,7 +22,7 @@ DROP TABLE watched;
 
 -- A stream that is there, one that is not, twice, in a read-only transaction, in one
 -- that fails; what was not listened to.
-SELECT xcreate('s');
+SELECT xdeclare('s');
 SELECT xlisten('s'), xlisten('s'), xlisten('missing'), xlisten('');
 BEGIN READ ONLY;
 SELECT xlisten('s'), xunlisten('s');

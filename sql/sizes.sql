@@ -26,10 +26,10 @@ FROM (SELECT (fields->>'n')::int AS n, row_number() OVER (ORDER BY id) AS r FROM
 -- They are in full nodes.
 SELECT nodes FROM stream.streams WHERE stream = 'savepoints';
 -- So in the journal: chunks were joined, but not across ids of others, changes of the header, nor beyond the limits.
-SELECT xcfgset('savepoints', node_max_entries => 7);
+SELECT xdeclare('savepoints', '{"node_max_entries": 7}');
 BEGIN;
 CALL try_adds('savepoints', 100);
-SELECT xcfgset('savepoints', node_max_entries => 10);
+SELECT xdeclare('savepoints', '{"node_max_entries": 10}');
 CALL try_adds('savepoints', 100);
 SELECT xlen('savepoints'), (SELECT count(fields) FROM xrange('savepoints'));
 COMMIT;

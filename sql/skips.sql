@@ -53,7 +53,7 @@ SELECT count(*) FROM xcheck();
 SELECT drain('lowered', 'g');
 
 -- Gaps whose entries are gone do not hold back an ACKED retention policy.
-SELECT xgroup_declare('kept', 'g'), xcfgset('kept', node_max_entries => 1), fill('kept', 100);
+SELECT xgroup_declare('kept', 'g'), xdeclare('kept', '{"node_max_entries": 1}'), fill('kept', 100);
 SELECT xcancel('kept', 'g', array_agg(id)) FROM xrange('kept', stop => '90-0')
 WHERE fields->>'p' = '0';
 SELECT xdel('kept', array_agg(id)) FROM xrange('kept', stop => '90-0') WHERE fields->>'p' = '1';

@@ -14,7 +14,7 @@ SELECT * FROM why;
 SELECT bool_and(oldest > '50 years') AS aged, count(until) FROM stalled WHERE stream = 'stall';
 
 -- A key is held by a pending, a released or an in-flight entry, but not by a parked one.
-SELECT xgroup_set('stall', 'g', paused => false);
+SELECT xgroup_declare('stall', 'g', '{"paused": false}');
 SELECT id FROM xreadgroup('stall', 'g', 'c', count => 1);
 SELECT * FROM why;
 SELECT id FROM xreadgroup('stall', 'g', 'c', count => 1);
@@ -33,7 +33,7 @@ SELECT xgroup_destroy('stall', 'g');
 -- A job that has timed out waits too.
 SELECT xgroup_declare('stall', 'timeout', '{"retry": "1h"}');
 SELECT count(*) FROM xreadgroup('stall', 'timeout', 'c');
-SELECT xgroup_set('stall', 'timeout', paused => true);
+SELECT xgroup_declare('stall', 'timeout', '{"paused": true}');
 SELECT * FROM why;
 SELECT count(*) FROM xclaim('stall', 'timeout', 'c', '0', '{1-0}'::streamid[], idle => '2 h');
 SELECT * FROM why;
@@ -60,7 +60,7 @@ SELECT xack('stall', 'outage', '1-0');
 SELECT * FROM why;
 
 -- It shows what stream.queues shows.
-SELECT xgroup_set('stall', 'outage', paused => true);
+SELECT xgroup_declare('stall', 'outage', '{"paused": true}');
 CREATE ROLE regress_stalled;
 SET ROLE regress_stalled;
 SELECT count(*) FROM stalled WHERE stream = 'stall';

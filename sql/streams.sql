@@ -1,15 +1,15 @@
--- Streams as such: xcreate, xdrop, xinfo_stream, the views, and who may do what.
+-- Streams as such: xdeclare, xdrop, xinfo_stream, the views, and who may do what.
 SET search_path = public, stream;
 
 CREATE FUNCTION info(key text, VARIADIC names text[]) RETURNS TABLE(name text, value text) LANGUAGE sql AS
 	$$ SELECT n, coalesce(j->>n, j->>replace(n, '_', '-'))
 	   FROM (SELECT to_jsonb(x) AS j FROM xinfo_stream(key) x) i, unnest(names) n $$;
 
-SELECT xcreate('c'), xexists('c'), xlen('c'), xtail('c');
-SELECT xcreate('c', if_not_exists => true);
+SELECT xdeclare('c'), xexists('c'), xlen('c'), xtail('c');
+SELECT xdeclare('c');
 \set VERBOSITY sqlstate
-SELECT xcreate('c');
-SELECT xcreate(NULL);
+INSERT INTO streams (stream) VALUES ('c');
+SELECT xdeclare(NULL);
 \set VERBOSITY default
 SELECT xdrop('c'), xdrop('c'), xexists('c');
 
@@ -19,13 +19,13 @@ SELECT xlen(''), xlen(' '), xlen('ключ'), xlen('a:b/c"d''e'), xlen(repeat('k
 SELECT count(*) FILTER (WHERE xdrop(k)) FROM unnest(array['', ' ', 'ключ', 'a:b/c"d''e', repeat('k', 512)]) k;
 
 \set VERBOSITY sqlstate
-SELECT xcreate(repeat('k', 513));
+SELECT xdeclare(repeat('k', 513));
 SELECT xlen(repeat('k', 513));
 \set VERBOSITY default
 
 -- Creation and drop within transactions.
 BEGIN;
-SELECT xcreate('c'), xadd('c', '{"a":1}', '1-0');
+SELECT xdeclare('c'), xadd('c', '{"a":1}', '1-0');
 ROLLBACK;
 SELECT xexists('c');
 SELECT xadd('c', '{"a":1}', '5-0');
@@ -45,11 +45,11 @@ ROLLBACK TO a;
 SELECT xadd('c', '{"b":2}', '2-0'), xlen('c');
 COMMIT;
 BEGIN;
-SELECT xdrop('c'), xcreate('c'), xdrop('c'), xcreate('c'), xlen('c');
+SELECT xdrop('c'), xdeclare('c'), xdrop('c'), xdeclare('c'), xlen('c');
 COMMIT;
 SELECT xexists('c'), xlen('c');
 BEGIN;
-SELECT xcreate('twice');
+SELECT xdeclare('twice');
 SAVEPOINT a;
 SELECT xdrop('twice'), xexists('twice');
 ROLLBACK TO a;
@@ -85,7 +85,7 @@ SELECT xinfo_stream_full('i')->'entries' AS entries, xinfo_stream_full('i')->'le
 ROLLBACK;
 SELECT xadd('i', fields('\xff00'::bytea, '\xff00'::bytea), '22-0');
 SELECT xinfo_stream_full('i', 0)->'entries'->-1 AS newest;
-SELECT xcreate('empty'), xinfo_stream_full('empty')->'entries' AS entries, xdrop('empty');
+SELECT xdeclare('empty'), xinfo_stream_full('empty')->'entries' AS entries, xdrop('empty');
 \set VERBOSITY sqlstate
 SELECT xinfo_stream_full('missing');
 SELECT xinfo_stream_full(NULL);
@@ -113,7 +113,7 @@ SELECT * FROM xread_many('{mine}', '{0}');
 SELECT xdel('mine', '1-0');
 SELECT xtrim('mine', 0);
 SELECT xdrop('mine');
-SELECT xcreate('mine', if_not_exists => true);
+SELECT xdeclare('mine');
 SELECT * FROM xinfo_stream('mine');
 CALL xwait('mine', '0', '20 ms');
 -- Nor are the tables the engine keeps its state in for everyone.
@@ -122,7 +122,7 @@ SELECT count(*) FROM stream.journal_0;
 RESET ROLE;
 REVOKE INSERT ON stream.streams FROM regress_stream_other;
 SET ROLE regress_stream_other;
-SELECT xcreate('not mine');
+SELECT xdeclare('not mine');
 SELECT xadd('not mine', '{"a":1}');
 RESET ROLE;
 \set VERBOSITY default

@@ -8,12 +8,12 @@ CREATE ROLE regress_importer;
 GRANT INSERT ON stream.streams TO regress_importer;
 CREATE SCHEMA guesses AUTHORIZATION regress_importer;
 SET search_path = guesses, stream;
-SELECT xcreate('private');
+SELECT xdeclare('private');
 SET ROLE regress_importer;
-SELECT xcreate('before'), xcreate('dropped');
+SELECT xdeclare('before'), xdeclare('dropped');
 
 BEGIN;
-SELECT xrename('before', 'renamed'), xdrop('dropped'), xcreate('');
+SELECT xrename('before', 'renamed'), xdrop('dropped'), xdeclare('');
 SELECT xadd('plain', '{"price": 4, "rate": 2E-7, "hash": "12e45678", "zip": "80331", "ok": true, "mixed": 1,
     "at": "2026-12-01T10:00:00.5Z", "local": "2026-12-01 10:00:00", "leap": "2026-02-29T10:00:00Z",
     "nanos": "2026-12-01T10:00:00.123456789Z", "doc": {"a": 1}, "log": "[info] up"}', '1-0');

@@ -3,12 +3,12 @@ SET search_path = public, stream;
 SET IntervalStyle = postgres;
 
 -- maxage covers the same months from any date, with a few days to spare at most
-SELECT xcreate('ages');
+SELECT xdeclare('ages');
 CREATE TEMP TABLE ages (months int, maxage interval);
 DO $$
 BEGIN
 	FOR n IN 1..100 LOOP
-		PERFORM xcfgset('ages', maxage => make_interval(months => n));
+		PERFORM xdeclare('ages', jsonb_build_object('maxage', make_interval(months => n)));
 		COMMIT;
 		INSERT INTO ages SELECT n, maxage FROM streams WHERE stream = 'ages';
 	END LOOP;
@@ -19,10 +19,10 @@ FROM ages, generate_series(timestamptz '2028-01-01 12:00', '2032-01-01', '1 day'
 	justify_hours(maxage - (t - (t - make_interval(months => months)))) spare;
 SET timezone = 'UTC';
 SELECT * FROM ages WHERE months IN (1, 6, 12, 84);
-SELECT xcfgset('ages', maxage => '-1 month');
+SELECT xdeclare('ages', '{"maxage": "-1 month"}');
 SELECT count(xadd('ages', now() - interval '7 years' + make_interval(days => n), fields('n', n)))
 FROM unnest('{-3,1,30}'::int[]) n;
-SELECT xcfgset('ages', maxage => '7 years');
+SELECT xdeclare('ages', '{"maxage": "7 years"}');
 CALL upkeep();
 SELECT fields FROM xrange('ages');
 
@@ -82,8 +82,9 @@ SELECT length, clock_ahead FROM streams WHERE stream = 'dated';
 SELECT string_agg(fields->>'n', ' ') FROM xreadgroup('dated', 'g', 'c');
 
 -- the retention policy
-SELECT xcfgset('ages', maxlen => 5, maxage => '36 hours', maxbytes => 100000, refs => 'ACKED',
-	delete_acked => true);
+SELECT xdeclare('ages',
+	'{"maxlen": 5, "maxage": "36 hours", "maxbytes": 100000, "refs": "ACKED",
+	"delete_acked": true}');
 SELECT stream, maxlen, maxage, maxbytes, refs, delete_acked
 FROM streams WHERE stream IN ('ages', 'dated') ORDER BY 1;
 

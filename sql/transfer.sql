@@ -21,7 +21,7 @@ CREATE FUNCTION same(a text, b text) RETURNS boolean
 SELECT xdump('missing'), xcopy('missing', 'copy');
 
 -- An empty stream, in each format.
-SELECT xcreate('src');
+SELECT xdeclare('src');
 SELECT v, xdump('src', v) FROM unnest('{5,6.2.14,7.0,7.2,8.4,8.6,8.8,8.10,valkey}'::text[]) v;
 SELECT xdump('src', '4.0');
 SELECT xdump('src', 'latest');
@@ -92,7 +92,7 @@ FROM substr(xdump('src'), 1, length(xdump('src')) - 10) body,
 SELECT xlen('dst');
 
 -- Idempotency keys survive.
-SELECT xcreate('idmp'), xcfgset('idmp', idmp_duration => '1 hour', idmp_maxsize => 7);
+SELECT xdeclare('idmp', '{"idmp_duration": "1 hour", "idmp_maxsize": 7}');
 CREATE TABLE first AS SELECT n, xadd('idmp', fields('n', n), producer => 'p' || n % 2, iid => n::text)
 FROM generate_series(1, 5) n;
 CREATE FUNCTION duplicates(key text) RETURNS bigint RETURN (SELECT count(*) FROM first
@@ -102,9 +102,10 @@ SELECT duplicates('dst'), i->>'idmp-duration', i->>'idmp-maxsize' FROM xinfo_str
 SELECT xcopy('idmp', 'copy'), xcopy('copy', 'dst', replace => true), duplicates('dst');
 
 -- A copy has the settings and policies; a delayed retry stays delayed.
-SELECT xcfgset('src', maxlen => 50, refs => 'ACKED', node_max_entries => 3);
-SELECT xgroup_set('src', 'g', retry => '200 days', max_deliveries => 9, dead_letter => 'dead',
-	backoff => '{1s}', order_key => 'n');
+SELECT xdeclare('src', '{"maxlen": 50, "refs": "ACKED", "node_max_entries": 3}');
+SELECT xgroup_declare('src', 'g',
+	'{"retry": "200 days", "max_deliveries": 9, "dead_letter": "dead", "backoff": ["1s"],
+	"order_key": "n"}');
 SELECT xnack('src', 'g', 'FAIL', '5-0', delay => '1 day');
 SELECT xcopy('src', 'copy'), xcopy('src', 'copy', replace => true);
 SELECT same('src', 'copy'), maxlen, refs, node_max_entries FROM streams WHERE stream = 'copy';

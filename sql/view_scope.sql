@@ -5,7 +5,7 @@ SET search_path = public, stream;
 CREATE ROLE scope_reader;
 \o /dev/null
 SELECT xgroup_create(s, g, mkstream => true),
-	xgroup_set(s, g, order_key => 'n', max_deliveries => 5, dead_letter => 'scope-dead'),
+	xgroup_declare(s, g, '{"order_key": "n", "max_deliveries": 5, "dead_letter": "scope-dead"}'),
 	xgrant(s, 'SELECT', 'pg_monitor')
 FROM unnest('{scope1,scope2,scope3,7}'::text[]) s, unnest('{g,8}'::text[]) g;
 SELECT xadd(s, fields('n', n), n || '-0')

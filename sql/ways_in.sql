@@ -11,7 +11,7 @@ CREATE TRIGGER capture AFTER INSERT ON captured FOR EACH ROW EXECUTE FUNCTION xc
 ALTER TABLE target OWNER TO regress_sender;
 ALTER TABLE captured OWNER TO regress_sender;
 SELECT FROM xgroup_create('source', 'g', mkstream => true);
-SELECT FROM xgroup_set('source', 'g', max_deliveries => 1, dead_letter => 'target');
+SELECT FROM xgroup_declare('source', 'g', '{"max_deliveries": 1, "dead_letter": "target"}');
 SELECT FROM xowner('source', 'regress_sender');
 
 -- Each statement adds one entry.
@@ -38,15 +38,15 @@ INSERT INTO ways (way, sql) VALUES
 INSERT INTO ways (way, sql, sender) VALUES ('COPY', $$COPY target FROM PROGRAM 'echo 1'$$, 'none');
 
 -- The stream starts with ten entries from 1970, one per node.  NULL privileges: it is missing.
-CREATE TEMP TABLE cases (n serial, name text, privileges text, policy text);
+CREATE TEMP TABLE cases (n serial, name text, privileges text, policy jsonb);
 INSERT INTO cases (name, privileges, policy) VALUES
 	('missing', NULL, NULL),
-	('no INSERT', 'SELECT, UPDATE, DELETE', 'maxlen => 0'),
-	('INSERT', 'INSERT', 'maxlen => 0'),
-	('maxlen', 'INSERT', 'maxlen => 3'),
-	('maxlen, DELETE', 'INSERT, DELETE', 'maxlen => 3'),
-	('maxage', 'INSERT, DELETE', $$maxage => '1 day'$$),
-	('maxbytes', 'INSERT, DELETE', 'maxbytes => 4500');
+	('no INSERT', 'SELECT, UPDATE, DELETE', '{"maxlen": null}'),
+	('INSERT', 'INSERT', '{"maxlen": null}'),
+	('maxlen', 'INSERT', '{"maxlen": 3}'),
+	('maxlen, DELETE', 'INSERT, DELETE', '{"maxlen": 3}'),
+	('maxage', 'INSERT, DELETE', '{"maxage": "1 day"}'),
+	('maxbytes', 'INSERT, DELETE', '{"maxbytes": 4500}');
 
 -- The policy and the add share a transaction, so no background worker can do the work.
 CREATE TEMP TABLE outcomes (way text, way_n int, name text, case_n int, outcome text);
@@ -59,7 +59,7 @@ BEGIN
 	FOR c IN TABLE cases LOOP
 		PERFORM xdrop('target');
 		IF c.privileges IS NOT NULL THEN
-			PERFORM xcreate('target'), xcfgset('target', node_max_entries => 1),
+			PERFORM xdeclare('target', '{"node_max_entries": 1}'),
 				xgrant('target', c.privileges, 'regress_sender');
 			COMMIT;
 			PERFORM xadd('target', to_timestamp(i), fields('old', repeat('x', 1000)))
@@ -69,7 +69,7 @@ BEGIN
 		FOR w IN TABLE ways LOOP
 			BEGIN
 				IF c.policy IS NOT NULL THEN
-					EXECUTE format('SELECT xcfgset(''target'', %s)', c.policy);
+					PERFORM xdeclare('target', c.policy);
 				END IF;
 				PERFORM set_config('role', w.sender, true);
 				EXECUTE w.sql USING now()::streamid;

@@ -117,7 +117,7 @@ SELECT xdel('o', '1-0');
 ROLLBACK TO a;
 SELECT xtrim('o', 0);
 ROLLBACK TO a;
-SELECT xcreate('ro');
+SELECT xdeclare('ro');
 ROLLBACK TO a;
 SELECT xdrop('o');
 ROLLBACK TO a;

@@ -69,7 +69,7 @@ SELECT xadd('times', timestamptz '2018-02-07 00:00:00.123+00', 'a', '1'),
 
 -- Without mkstream a missing stream stays missing.
 SELECT xadd('none', '{"a":1}', mkstream => false) IS NULL AS refused, xexists('none');
-SELECT xcreate('none'), xadd('none', '{"a":1}', '1-1', mkstream => false);
+SELECT xdeclare('none'), xadd('none', '{"a":1}', '1-1', mkstream => false);
 
 -- Names repeat, order is kept, values are what came in.
 SELECT xadd('pairs', '{"z":"1","a":"2","z":"3","":"empty name","empty":""}', '1-0');

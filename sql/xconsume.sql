@@ -97,7 +97,8 @@ SELECT outcome();
 
 -- The commit frees order keys and applies delete_acked.
 CALL refill(6);
-SELECT xgroup_set('work', 'g', order_key => 'k'), xcfgset('work', delete_acked => true);
+SELECT xgroup_declare('work', 'g', '{"order_key": "k"}'),
+	xdeclare('work', '{"delete_acked": true}');
 SELECT take(), xnack('work', 'g', 'FAIL', '1-0', delay => '1h');
 SELECT take();
 SELECT take();
@@ -105,13 +106,13 @@ SELECT ARRAY(SELECT id FROM xrange('work')), outcome();
 
 -- Entries that the read only passes over, parks or moves are not acknowledged.
 CALL refill();
-SELECT xgroup_set('work', 'g', backoff => '{1h}', max_deliveries => 2);
+SELECT xgroup_declare('work', 'g', '{"backoff": ["1h"], "max_deliveries": 2}');
 BEGIN;
 SELECT take(1);
 ROLLBACK;
 SELECT take(1), xnack('work', 'g', 'FATAL', '2-0');
 SELECT take(1), xnack('work', 'g', 'FATAL', '3-0', reason => 'poison');
-SELECT xgroup_set('work', 'g', dead_letter => 'work:dead');
+SELECT xgroup_declare('work', 'g', '{"dead_letter": "work:dead"}');
 SELECT take();
 SELECT outcome(), fields->>'dead-id', fields->>'dead-reason' FROM xrange('work:dead');
 

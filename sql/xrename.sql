@@ -110,7 +110,7 @@ SELECT seen('a', 'b');
 
 -- of a stream that the transaction makes
 SELECT fresh();
-BEGIN; SELECT xcreate('c'), xrename('c', 'd'), seen('c', 'd'); COMMIT;
+BEGIN; SELECT xdeclare('c'), xrename('c', 'd'), seen('c', 'd'); COMMIT;
 SELECT seen('c', 'd');
 BEGIN; SELECT xdrop('d'), xadd('c', '{"n":1}', '3-0'), xrename('c', 'd'), xadd('c', '{"n":1}', '4-0'), seen('c', 'd'); COMMIT;
 SELECT seen('c', 'd'), (SELECT count(*) FROM stream.catalog WHERE name IN ('a', 'b', 'c', 'd'));
@@ -121,7 +121,7 @@ SELECT seen('c', 'e');
 SELECT fresh();
 CREATE ROLE xrename_owner; CREATE ROLE xrename_reader; GRANT INSERT ON stream.streams TO xrename_owner;
 SELECT xadd('a', '{"n":1}', producer => 'p', iid => 'i') AS id \gset
-SELECT xcfgset('a', node_max_entries => 17), xgrant('a', 'SELECT', 'xrename_reader');
+SELECT xdeclare('a', '{"node_max_entries": 17}'), xgrant('a', 'SELECT', 'xrename_reader');
 BEGIN;
 SELECT xrename('a', 'c'), xowner('c', 'xrename_owner');
 COMMIT;

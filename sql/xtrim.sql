@@ -5,7 +5,7 @@ CREATE FUNCTION refill(key text, entries int, node int) RETURNS bigint LANGUAGE 
 BEGIN
 	PERFORM xdrop(key);
 	PERFORM set_config('stream.node_max_entries', node::text, false);
-	PERFORM xcreate(key);
+	PERFORM xdeclare(key);
 	RETURN count(xadd(key, fields('xitem', n), n || '-0')) FROM generate_series(1, entries) n;
 END $$;
 

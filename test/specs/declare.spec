@@ -5,11 +5,13 @@ setup
 {
 	CREATE ROLE regress_declared;
 	CREATE PROCEDURE declare_queue() LANGUAGE sql SET search_path = stream AS $$
-		SELECT xcreate('q', if_not_exists => true);
-		SELECT xcfgset('q', maxlen => 1000, delete_acked => true, idmp_duration => '1 hour');
+		SELECT xdeclare('q');
+		SELECT xdeclare('q',
+			jsonb_build_object('maxlen', 1000, 'delete_acked', true, 'idmp_duration', '1 hour'));
 		SELECT xgroup_create('q', 'g', mkstream => true, if_not_exists => true);
-		SELECT xgroup_set('q', 'g', max_deliveries => 5, dead_letter => 'q-dead', paused => false);
-		SELECT xgroup_set_consumer_ttl('q', 'g', '1 day');
+		SELECT xgroup_declare('q', 'g',
+			jsonb_build_object('max_deliveries', 5, 'dead_letter', 'q-dead', 'paused', false));
+		SELECT xgroup_declare('q', 'g', jsonb_build_object('consumer_ttl', '1 day'));
 		SELECT xgroup_createconsumer('q', 'g', 'declared');
 		SELECT xgrant('q', 'SELECT', 'regress_declared');
 		SELECT xrevoke('q', 'DELETE', 'regress_declared');
@@ -39,7 +41,7 @@ session first
 setup { SET search_path = public, stream; }
 step b1 { BEGIN; }
 step declare1 { CALL declare_queue(); }
-step configure1 { SELECT xcfgset('q', maxlen => 2000); }
+step configure1 { SELECT xdeclare('q', jsonb_build_object('maxlen', 2000)); }
 step grant1
 {
 	SELECT xgrant('q', 'INSERT', 'regress_declared'), xgrant_default('INSERT', 'regress_declared');
@@ -51,7 +53,7 @@ setup { SET search_path = public, stream; }
 step declare2 { CALL declare_queue(); }
 step xid2 { SELECT pg_current_xact_id_if_assigned() IS NULL AS wrote_nothing; }
 step b2 { BEGIN; }
-step configure2 { SELECT xcfgset('q', maxlen => 2000); }
+step configure2 { SELECT xdeclare('q', jsonb_build_object('maxlen', 2000)); }
 step c2 { COMMIT; }
 
 session producer

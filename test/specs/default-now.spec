@@ -3,7 +3,7 @@
 
 setup
 {
-	SELECT FROM stream.xcreate('clicks');
+	SELECT FROM stream.xdeclare('clicks');
 	CREATE FOREIGN TABLE clicks (at timestamptz DEFAULT now(), page text) SERVER stream;
 	CREATE FOREIGN TABLE by_clock (at timestamptz DEFAULT clock_timestamp(), page text)
 		SERVER stream OPTIONS (stream 'clicks');

@@ -27,7 +27,7 @@ step either2 { SELECT stream.xdrop('p') IS NOT NULL AS done; }
 step x2 { SELECT stream.xdrop('p'); }
 step a2 { SELECT stream.xadd('p', stream.fields('by', '2'), '5-0'); }
 step d2 { SELECT stream.xdel('p', '2-0'); }
-step create2 { SELECT stream.xcreate('p'); }
+step create2 { SELECT stream.xdeclare('p'); }
 
 session s3
 # which of two waits longer is not said

@@ -23,7 +23,7 @@ step b2 { SELECT xadd('b', fields('n', 2)) IS NOT NULL AS added, xexpire('b', '9
 step nx2 { SELECT xexpire('a', '9 days', 'NX'); }
 step lt2 { SELECT xexpire('a', '9 days', 'LT'); }
 step now2 { SELECT xexpire('a', '0'); }
-step cfg2 { SELECT xcfgset('a', maxlen => 10); }
+step cfg2 { SELECT xdeclare('a', jsonb_build_object('maxlen', 10)); }
 step c2 { COMMIT; }
 
 session s3

@@ -23,9 +23,10 @@ step a_commit { COMMIT; }
 session b
 step b_begin { BEGIN; }
 step b_once { SELECT stream.xgroup_declare('f', 'g', jsonb_build_object('max_deliveries', 1)); }
-step b_backoff { SELECT stream.xgroup_set('f', 'g', backoff => ARRAY[interval '1d']); }
+step b_backoff { SELECT stream.xgroup_declare('f', 'g',
+	jsonb_build_object('backoff', ARRAY['1d'])); }
 step b_reset { SELECT stream.xgroup_declare('f', 'g', jsonb_build_object('backoff', NULL)); }
-step b_retry { SELECT stream.xgroup_set('f', 'g', retry => '1h'); }
+step b_retry { SELECT stream.xgroup_declare('f', 'g', jsonb_build_object('retry', '1h')); }
 step b_commit { COMMIT; }
 
 session c

@@ -38,7 +38,7 @@ step c2 { COMMIT; }
 
 session s3
 step role3 { SET ROLE owner1; }
-step new3 { SELECT stream.xcreate('new'); }
+step new3 { SELECT stream.xdeclare('new'); }
 step g3 { SELECT stream.xgrant('g', 'UPDATE', 'granted1'); }
 step reset3 { RESET ROLE; }
 

@@ -34,7 +34,7 @@ step maybe2 { SELECT stream.xgroup_create('g', 'new', '3-0', if_not_exists => tr
 step destroy2 { SELECT stream.xgroup_destroy('g', 'one'); }
 step setid2 { SELECT stream.xgroup_setid('g', 'one', '3-0'); }
 step del2 { SELECT stream.xgroup_delconsumer('g', 'one', 'c1'); }
-step set2 { SELECT stream.xgroup_set('g', 'one', retry => '1 hour'); }
+step set2 { SELECT stream.xgroup_declare('g', 'one', jsonb_build_object('retry', '1 hour')); }
 step other2 { SELECT stream.xgroup_destroy('g', 'two'); }
 step read2 { SELECT id FROM stream.xreadgroup('g', 'one', 'c2', count => 1); }
 step consumer2 { SELECT stream.xgroup_createconsumer('g', 'one', 'c2'); }

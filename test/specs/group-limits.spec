@@ -17,7 +17,7 @@ step two_tokens
 	SELECT stream.xgroup_declare('l', 'g',
 		jsonb_build_object('rate', 1, 'rate_period', '1d', 'burst', 2));
 }
-step backoff { SELECT stream.xgroup_set('l', 'g', backoff => ARRAY[interval '1d']); }
+step backoff { SELECT stream.xgroup_declare('l', 'g', jsonb_build_object('backoff', ARRAY['1d'])); }
 step a_begin { BEGIN; }
 step a_read { SELECT id FROM stream.xreadgroup('l', 'g', 'a', count => 1); }
 step a_extend { SELECT stream.xextend('l', 'g', 'a', '1-0'); }
@@ -43,7 +43,7 @@ step b_slow_down
 	SELECT stream.xgroup_declare('l', 'g',
 		jsonb_build_object('rate', 60, 'rate_period', '1min', 'max_active', 7));
 }
-step b_retry { SELECT stream.xgroup_set('l', 'g', retry => '1h'); }
+step b_retry { SELECT stream.xgroup_declare('l', 'g', jsonb_build_object('retry', '1h')); }
 step b_options { SELECT options FROM stream.options WHERE stream = 'l' AND grp = 'g'; }
 step b_commit { COMMIT; }
 

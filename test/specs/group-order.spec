@@ -34,7 +34,7 @@ step a3 { SELECT stream.xadd('g', stream.fields('a', '3'), '4-0'); }
 step loose3 { SELECT id, deliveries FROM stream.xreadgroup('g', 'loose', 'c3', count => 1); }
 step strict3 { SELECT id, deliveries FROM stream.xreadgroup('g', 'strict', 'c3', count => 1); }
 
-step inorder3 { SELECT stream.xgroup_set('g', 'loose', in_order => true); }
+step inorder3 { SELECT stream.xgroup_declare('g', 'loose', jsonb_build_object('in_order', true)); }
 
 session watch
 step groups { SELECT name, last_delivered_id, lag, pending FROM stream.xinfo_groups('g'); }

@@ -1,4 +1,4 @@
-# The race: xsetid and xcfgset while others change the stream.  They wait until they
+# The race: xsetid and xdeclare while others change the stream.  They wait until they
 # are alone in it, and who comes later waits for them and looks again; readers do not
 # wait and see nothing of it before it is committed.
 
@@ -17,8 +17,8 @@ step b1 { BEGIN; }
 step a1 { SELECT xadd('h', fields('by', '1'), '4-0'); }
 step d1 { SELECT xdel('h', '1-0'); }
 step set1 { SELECT xsetid('h', '10-0', 20); }
-step cfg1 { SELECT xcfgset('h', node_max_entries => 2); }
-step same1 { SELECT xcfgset('h', node_max_entries => 100); }
+step cfg1 { SELECT xdeclare('h', jsonb_build_object('node_max_entries', 2)); }
+step same1 { SELECT xdeclare('h', jsonb_build_object('node_max_entries', 100)); }
 step more1 { SELECT xadd('h', fields('by', '1'), '10-*'); }
 step sp1 { SAVEPOINT a; }
 step back1 { ROLLBACK TO a; }
@@ -33,12 +33,13 @@ step a2 { SELECT xadd('h', fields('by', '2'), '5-0'); }
 step d2 { SELECT xdel('h', '2-0'); }
 step t2 { SELECT xtrim('h', 1); }
 step set2 { SELECT xsetid('h', '8-0'); }
-step cfg2 { SELECT xcfgset('h', '9 s'); }
+step cfg2 { SELECT xdeclare('h', jsonb_build_object('idmp_duration', '9 s')); }
 step drop2 { SELECT xdrop('h'); }
-step create2 { SELECT xcreate('h', true); }
+step create2 { SELECT xdeclare('h'); }
 step none2 { SELECT xdel('h', '99-0'); }
 step sp2 { SAVEPOINT a; }
-step try2 { SET LOCAL lock_timeout = '10ms'; SELECT xcfgset('h', '9 s'); }
+step try2 { SET LOCAL lock_timeout = '10ms';
+	SELECT xdeclare('h', jsonb_build_object('idmp_duration', '9 s')); }
 step back2 { ROLLBACK TO a; }
 step c2 { COMMIT; }
 

@@ -4,7 +4,7 @@
 
 setup
 {
-	SELECT stream.xcreate('i');
+	SELECT stream.xdeclare('i');
 }
 teardown
 {
@@ -21,7 +21,7 @@ step sp1 { SAVEPOINT a; }
 step rel1 { RELEASE a; }
 step back1 { ROLLBACK TO a; }
 step d1 { SELECT xdel('i', VARIADIC array(SELECT id FROM xrange('i'))::streamids[]); }
-step cfg1 { SELECT xcfgset('i', '7 s'); }
+step cfg1 { SELECT xdeclare('i', jsonb_build_object('idmp_duration', '7 s')); }
 step c1 { COMMIT; }
 step r1 { ROLLBACK; }
 

@@ -18,8 +18,8 @@ step nack { SELECT xnack_owned('jobs', 'g', 'a', 'FAIL', '1-0'); }
 step consume_h { SELECT id FROM xconsume('jobs', 'h', 'a'); }
 step bury
 {
-	SELECT xgroup_create('jobs', 'h'), xcfgset('jobs', delete_acked => true),
-		xgroup_set('jobs', 'g', dead_letter => 'dlq')
+	SELECT xgroup_create('jobs', 'h'), xdeclare('jobs', jsonb_build_object('delete_acked', true)),
+		xgroup_declare('jobs', 'g', jsonb_build_object('dead_letter', 'dlq'))
 	FROM xreclaim('jobs', 'g', '0', 1, 'dlq');
 }
 step jobs

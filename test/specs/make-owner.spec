@@ -1,4 +1,4 @@
-# xcreate says that the stream is the caller's own, so who would add to it
+# xdeclare says that the stream is the caller's own, so who would add to it
 # meanwhile waits: else he could commit first, and have made it.
 
 setup
@@ -17,8 +17,8 @@ teardown
 
 session s1
 step b1 { BEGIN; SET LOCAL ROLE stream_one; }
-step x1 { SELECT stream.xcreate('n'); }
-step i1 { SELECT stream.xcreate('n', if_not_exists => true); }
+step x1 { INSERT INTO stream.streams (stream) VALUES ('n'); }
+step i1 { SELECT stream.xdeclare('n'); }
 step g1 { SELECT stream.xgrant('n', 'INSERT', '-'); }
 step p1 { SAVEPOINT a; }
 step q1 { ROLLBACK TO a; }

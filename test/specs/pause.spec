@@ -15,7 +15,7 @@ session a
 setup { SET search_path = public, stream; }
 step job_a { BEGIN; SELECT id FROM xconsume('p', 'g', 'a', count => 1); }
 step release_a { SELECT xnack('p', 'g', 'SILENT', '2-0'); }
-step pause_a { SELECT xgroup_set('p', 'g', paused => true); }
+step pause_a { SELECT xgroup_declare('p', 'g', jsonb_build_object('paused', true)); }
 step more_a { SELECT id FROM xconsume('p', 'g', 'a', count => 1); }
 step commit_a { COMMIT; }
 step rollback_a { ROLLBACK; }
@@ -23,14 +23,15 @@ step rollback_a { ROLLBACK; }
 session b
 setup { SET search_path = public, stream; }
 step job_b { BEGIN; SELECT id FROM xconsume('p', 'g', 'b', count => 1); }
-step pause_b { SELECT xgroup_set('p', 'g', paused => true); }
+step pause_b { SELECT xgroup_declare('p', 'g', jsonb_build_object('paused', true)); }
 step commit_b { COMMIT; }
 
 session operator
 setup { SET search_path = public, stream; }
 step begin { BEGIN; }
-step pause { SELECT xgroup_set('p', 'g', paused => true, max_deliveries => 0); }
-step resume { SELECT xgroup_set('p', 'g', paused => false); }
+step pause { SELECT xgroup_declare('p', 'g',
+	jsonb_build_object('paused', true, 'max_deliveries', NULL)); }
+step resume { SELECT xgroup_declare('p', 'g', jsonb_build_object('paused', false)); }
 step savepoint { SAVEPOINT s; }
 step undo { ROLLBACK TO s; }
 step try { SELECT id FROM xconsume('p', 'g', 'operator', count => 1); }
@@ -43,7 +44,7 @@ session other
 setup { SET search_path = public, stream; }
 step ack { SELECT xextend('p', 'g', 'other', '1-0'), xack('p', 'g', '1-0'); }
 step read { SELECT id FROM xconsume('p', 'g', 'other', count => 1); }
-step set { SELECT xgroup_set('p', 'g', retry => '1 hour'); }
+step set { SELECT xgroup_declare('p', 'g', jsonb_build_object('retry', '1 hour')); }
 step destroy { SELECT xgroup_destroy('p', 'g'); }
 step show { SELECT paused, retry, acked FROM stream.groups WHERE stream = 'p'; }
 

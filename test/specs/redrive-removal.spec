@@ -4,7 +4,7 @@
 setup
 {
 	SELECT stream.xadd('jobs', stream.fields('n', 1), '1-0'), stream.xgroup_create('jobs', 'g'), stream.xgroup_create('jobs', 'h');
-	SELECT stream.xgroup_set('jobs', 'g', dead_letter => 'dlq');
+	SELECT stream.xgroup_declare('jobs', 'g', jsonb_build_object('dead_letter', 'dlq'));
 	SELECT id FROM stream.xreadgroup('jobs', 'g', 'c');
 	SELECT dead FROM stream.xreclaim('jobs', 'g', '0', 1);
 }
@@ -22,9 +22,10 @@ step c1 { COMMIT; }
 step result { SELECT missed, ARRAY(SELECT fields->>'n' FROM stream.xreadgroup('jobs', 'g', 'c')) FROM stream.groups WHERE stream = 'jobs' AND grp = 'g'; }
 
 session s2
-step delete_acked { SELECT stream.xcfgset('jobs', delete_acked => true); }
-step maxlen { SELECT stream.xcfgset('jobs', maxlen => 1, node_max_entries => 1, refs => 'ACKED'); }
-step cap { SELECT stream.xcfgset('jobs', maxlen => 200); }
+step delete_acked { SELECT stream.xdeclare('jobs', jsonb_build_object('delete_acked', true)); }
+step maxlen { SELECT stream.xdeclare('jobs',
+	jsonb_build_object('maxlen', 1, 'node_max_entries', 1, 'refs', 'ACKED')); }
+step cap { SELECT stream.xdeclare('jobs', jsonb_build_object('maxlen', 200)); }
 step flood { SELECT count(stream.xadd('jobs', stream.fields('n', 0))) FROM generate_series(1, 200); }
 step r2 { ROLLBACK; }
 step b2 { BEGIN; }

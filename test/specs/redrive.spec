@@ -4,7 +4,8 @@
 setup
 {
 	SELECT stream.xadd('jobs', stream.fields('n', 1), '1-0'), stream.xgroup_create('jobs', 'g');
-	SELECT stream.xgroup_set('jobs', 'g', max_deliveries => 1, dead_letter => 'jobs-dead');
+	SELECT stream.xgroup_declare('jobs', 'g',
+		jsonb_build_object('max_deliveries', 1, 'dead_letter', 'jobs-dead'));
 	SELECT stream.xnack('jobs', 'g', 'FATAL', '1-0', force => true);
 }
 setup

@@ -17,7 +17,7 @@ step b1 { BEGIN; }
 step ren1 { SELECT stream.xrename('a', 'b'); }
 step away1 { SELECT stream.xrename('a', 'd'); }
 step swap1 { SELECT stream.xrename('a', 't'), stream.xrename('c', 'a'), stream.xrename('t', 'c'); }
-step create1 { SELECT stream.xcreate('b'); }
+step create1 { SELECT stream.xdeclare('b'); }
 step new1 { SELECT stream.xadd('b', stream.fields('by', '1'), '3-0'); }
 step there1 { SELECT stream.xadd('c', stream.fields('by', '1'), '7-0'); }
 step old1 { SELECT stream.xadd('a', stream.fields('by', '1'), '4-0'); }
@@ -33,7 +33,7 @@ step ren2 { SELECT stream.xrename('c', 'b'); }
 step same2 { SELECT stream.xrename('a', 'b'); }
 step other2 { SELECT stream.xrename('a', 'd'); }
 step onto2 { SELECT stream.xrename('c', 'a'); }
-step create2 { SELECT stream.xcreate('b'); }
+step create2 { SELECT stream.xdeclare('b'); }
 step new2 { SELECT stream.xadd('b', stream.fields('by', '2'), '5-0'); }
 step old2 { SELECT stream.xadd('a', stream.fields('by', '2'), '6-0'); }
 step nomk2 { SELECT stream.xadd('a', stream.fields('by', '2'), '6-0', mkstream => false); }

@@ -3,7 +3,8 @@
 setup
 {
 	SELECT stream.xdeclare('moving-dead'), stream.xgroup_declare('moving', 'g');
-	SELECT stream.xgroup_set('moving', 'g', max_deliveries => 1, dead_letter => 'moving-dead');
+	SELECT stream.xgroup_declare('moving', 'g',
+		jsonb_build_object('max_deliveries', 1, 'dead_letter', 'moving-dead'));
 	SELECT stream.xadd('moving', stream.fields('n', 'bad'), '1-0');
 }
 setup

@@ -14,9 +14,9 @@ session admin
 setup { SET search_path = public, stream; BEGIN; }
 step drop { SELECT xdrop('q'); }
 step rename { SELECT FROM xrename('q', 'archive'); }
-step create { SELECT xcreate('q'); }
+step create { SELECT xdeclare('q'); }
 step restore { SELECT FROM xrestore('q', xdump('q'), replace => true); }
-step configure { SELECT FROM xcfgset('q', maxlen => 10); }
+step configure { SELECT FROM xdeclare('q', jsonb_build_object('maxlen', 10)); }
 step expire { SELECT xexpire('archive', '1 day'); }
 step own
 {

@@ -4,7 +4,7 @@ setup
 {
 	SELECT stream.xgroup_declare('skips', 'g',
 		jsonb_build_object('max_deliveries', 5, 'dead_letter', 'skips-dead'));
-	SELECT stream.xcfgset('skips', node_max_entries => 1);
+	SELECT stream.xdeclare('skips', jsonb_build_object('node_max_entries', 1));
 	SELECT count(stream.xadd('skips', stream.fields('n', n), n || '-0')) FROM generate_series(1, 100) n;
 }
 teardown

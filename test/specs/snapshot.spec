@@ -5,7 +5,7 @@
 setup
 {
 	CREATE TABLE snap(id stream.streamid, n int);
-	SELECT stream.xcreate('v');
+	SELECT stream.xdeclare('v');
 	INSERT INTO snap SELECT stream.xadd('v', stream.fields('n', '1'), '1-0'), 1;
 }
 teardown

@@ -13,7 +13,8 @@ teardown { SELECT stream.xdrop('stall'); }
 session a
 setup { SET application_name = 'stalled/a'; }
 step a_add { BEGIN; SELECT stream.xadd('stall', stream.fields('n', 1), '1-0'); }
-step a_alter { BEGIN; SELECT stream.xgroup_set('stall', 'unordered', retry => '1h'); }
+step a_alter { BEGIN;
+	SELECT stream.xgroup_declare('stall', 'unordered', jsonb_build_object('retry', '1h')); }
 step a_commit { COMMIT; }
 
 session b
