@@ -56,9 +56,16 @@ discard_dead(GroupTarget *gt, const StreamId *ids, int n)
 	PushActiveSnapshot(GetLatestSnapshot());
 	discarded += discard_letters(gt, &policy, ids, n);
 	PopActiveSnapshot();
-	if (discarded == 0)
-		letter_report_own_id(ERROR, gt, &policy, ids, n);
 	return discarded;
+}
+
+void
+discard_report_letter_id(int elevel, GroupTarget *gt, const StreamId *ids, int n)
+{
+	GroupPolicy policy;
+
+	(void) strm_group_policy(gt, &policy);
+	letter_report_own_id(elevel, gt, &policy, ids, n);
 }
 
 /* A stream does not know who sends it dead letters, so this goes by its newest entry. */
