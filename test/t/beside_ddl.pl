@@ -42,9 +42,26 @@ ask($node, q{CREATE EXTENSION stream; GRANT INSERT ON streams TO app;
 		AS $$ SELECT stream.xadd('endless', '{"n": 1}') $$;
 	SELECT xqueue('endless', 'g'), xhandle('endless', 'g', 'again'), xadd('endless', '{"n": 1}')},
 	'closing');
+my $handler = q{SELECT pid FROM pg_stat_activity WHERE usename = 'app' LIMIT 1};
+
+ask($node, 'CREATE ROLE stranger CREATEDB');
+for my $case ([ stranger => 'ALTER DATABASE closing RENAME TO mine' ],
+	[ stranger => 'ALTER DATABASE closing ALLOW_CONNECTIONS false' ],
+	[ stranger => 'CREATE DATABASE mine TEMPLATE closing' ],
+	[ app => 'ALTER DATABASE closing RENAME TO mine' ])
+{
+	my ($role, $command) = @$case;
+	my $pid;
+
+	wait_for { $pid = ask($node, $handler) } 'the handler';
+	answer($admin, "SET ROLE $role");
+	is(answer($admin, $command), '42501', "$role may not $command");
+	is(ask($node, "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid"), 1,
+		'and the handler keeps its process');
+}
+answer($admin, 'RESET ROLE');
 for my $option ('ALLOW_CONNECTIONS false', 'CONNECTION LIMIT 0')
 {
-	my $handler = q{SELECT pid FROM pg_stat_activity WHERE usename = 'app' LIMIT 1};
 	my $pid;
 
 	wait_for { $pid = ask($node, $handler) } 'the handler';
