@@ -49,40 +49,64 @@ refuse_options(const RespCall *call, int i, const char *const *options)
 
 /* --- strings --- */
 
-/* SET key value [NX | XX] [EX seconds | PX milliseconds] */
+typedef struct ExpiryOption
+{
+	const char *name;
+	int64		unit;			/* in milliseconds */
+	bool		absolute;
+} ExpiryOption;
+
+/* The option at argument i, or NULL if it sets no expiry. */
+static const ExpiryOption *
+expiry_option(const RespCall *call, int i)
+{
+	static const ExpiryOption options[] = {
+		{"EX", 1000, false}, {"PX", 1, false}, {"EXAT", 1000, true}, {"PXAT", 1, true}
+	};
+
+	for (int n = 0; n < lengthof(options); n++)
+	{
+		if (call_option(call, i, options[n].name, 1))
+			return &options[n];
+	}
+	return NULL;
+}
+
+/* SET key value [NX | XX] [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds] */
 void
 cmd_set(RespCall *call)
 {
 	static const char *const unsupported[] = {
-		"GET", "KEEPTTL", "EXAT", "PXAT", "IFEQ", "IFNE", "IFDEQ", "IFDNE", NULL
+		"GET", "KEEPTTL", "IFEQ", "IFNE", "IFDEQ", "IFDNE", NULL
 	};
 	SideCondition condition = SIDE_ALWAYS;
+	const ExpiryOption *expiry = NULL;
 	int			ttl_at = 0;
-	int64		unit = 0;
 	int64		deadline = 0;
 
 	for (int i = 3; i < call->argc; i++)
 	{
+		const ExpiryOption *option = expiry_option(call, i);
+
 		refuse_options(call, i, unsupported);
 		if (call_is(call, i, "NX") && condition != SIDE_IF_PRESENT)
 			condition = SIDE_IF_MISSING;
 		else if (call_is(call, i, "XX") && condition != SIDE_IF_MISSING)
 			condition = SIDE_IF_PRESENT;
-		else if ((call_option(call, i, "EX", 1) && unit != 1) ||
-				 (call_option(call, i, "PX", 1) && unit != 1000))
+		else if (option != NULL && (expiry == NULL || expiry == option))
 		{
-			unit = call_is(call, i, "EX") ? 1000 : 1;
+			expiry = option;
 			ttl_at = ++i;
 		}
 		else
 			fail_syntax();
 	}
-	if (ttl_at != 0)
+	if (expiry != NULL)
 	{
 		int64		ttl = call_int(call, ttl_at, NULL);
 
-		if (ttl <= 0 || pg_mul_s64_overflow(ttl, unit, &ttl) ||
-			pg_add_s64_overflow(ttl, api_expiry_clock(), &deadline))
+		if (ttl <= 0 || pg_mul_s64_overflow(ttl, expiry->unit, &ttl) ||
+			pg_add_s64_overflow(ttl, expiry->absolute ? 0 : api_expiry_clock(), &deadline))
 			fail("ERR invalid expire time in 'set' command");
 	}
 	if (api_side_set(call_key(call, 1), call_bytes(call, 2), deadline, condition))

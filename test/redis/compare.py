@@ -326,6 +326,7 @@ class Generator:
         junk = self.pick("x", "nan", "1 ", "1.5.", "((1", "-")
         return [self.pick(
             ["SET", key, "v", "NX", "XX"], ["SET", key, "v", "EX", 1, "PX", 1],
+            ["SET", key, "v", "PXAT", 1, "PX", 1], ["SET", key, "v", "EXAT", self.pick(0, 2**62)],
             ["SET", key, "v", "EX", self.pick(junk, 0, -1, 2**63 - 1)], ["SET", key, "v", "PX"],
             ["HSET", key, "f", "v", "g"], ["ZADD", key, 1, "m", junk, "n"], ["ZADD", key, "NX", 1],
             ["ZADD", key, self.pick("", " 1", "1e999"), "m"], ["ZCOUNT", key, junk, 1],

@@ -104,9 +104,17 @@ subtest 'streams come first' => sub {
 	is(ask($app, 'RENAME l k', 'DEL k', 'EXISTS k'), 'OK, 1, 0', 'DEL deletes both');
 };
 
+subtest 'an absolute expiry' => sub {
+	is(ask($app, 'SET at v EXAT 4102444800', 'PEXPIRETIME at', 'SET at w PXAT 4102444800123',
+			'PEXPIRETIME at', 'GET at'),
+		'OK, 4102444800000, OK, 4102444800123, w', 'is kept as given');
+	is(ask($app, 'SET at x PXAT 1', 'GET at'), 'OK, nil', 'removes the key if it has passed');
+	ask($app, 'SET at v', 'DEL at');
+};
+
 subtest 'options that the port lacks' => sub {
 	is(ask($app, "SET lacking v NX $_"), '-ERR SET ' . uc(s/ .*//r) . ' is not supported', $_)
-	  for 'GET', 'keepttl', 'EXAT 1', 'PXAT 1', 'IFEQ a', 'IFNE a', 'IFDEQ a', 'IFDNE a';
+	  for 'GET', 'keepttl', 'IFEQ a', 'IFNE a', 'IFDEQ a', 'IFDNE a';
 	is(ask($app, 'SET lacking v NONSENSE', 'ZADD lacking GT 1 a', 'EXISTS lacking'),
 		'-ERR syntax error, -ERR ZADD GT is not supported, 0', 'are told from mistakes');
 };
