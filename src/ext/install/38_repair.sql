@@ -6,18 +6,19 @@ CREATE FUNCTION stream.xfailures(key stream.stream, grp text, id stream.streamid
 COMMENT ON FUNCTION stream.xfailures IS
     'Lists a group''s retrying and dead jobs with the error and time of their last failure.';
 
--- A status code is the one number that tells causes apart, so it is kept.
+-- A status code is the one number that tells causes apart, so it is kept.  Escape strings do not
+-- depend on standard_conforming_strings.
 CREATE FUNCTION stream.error_cause(error text) RETURNS text
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN pg_catalog.regexp_replace(
         pg_catalog.regexp_replace(
             pg_catalog.regexp_replace(error COLLATE pg_catalog."C",
-                '\n(DETAIL|HINT|CONTEXT|STACK):.*', ''),
+                E'\\n(DETAIL|HINT|CONTEXT|STACK):.*', ''),
             '[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[[:alnum:]._+-]+@[[:alnum:].-]+',
             '#', 'g'),
-        '\m(?=\w*\d)'
-        '(?!(?<=(?:HTTP|HTTP/\d|HTTP/\d\.\d|status|code|SQLSTATE)[ :=("''[]{1,4})\w{1,5}\M)'
-        '\w+([.:/-]\d\w*)*', '#', 'gi');
+        E'\\m(?=\\w*\\d)'
+        '(?!(?<=(?:HTTP|HTTP/\\d|HTTP/\\d\\.\\d|status|code|SQLSTATE)[ :=("''[]{1,4})\\w{1,5}\\M)'
+        '\\w+([.:/-]\\d\\w*)*', '#', 'gi');
 COMMENT ON FUNCTION stream.error_cause IS
     'Masks the numbers, ids and addresses in an error message, for grouping.';
 
