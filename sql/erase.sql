@@ -58,7 +58,6 @@ GRANT EXECUTE ON PROCEDURE erase TO regress_eraser;
 SET ROLE regress_eraser;
 CALL erase('e', '{customer}', 'Bob');
 RESET ROLE;
-GRANT EXECUTE ON PROCEDURE compact TO regress_eraser;
 SELECT xgrant('e', 'SELECT, DELETE', 'regress_eraser');
 SET ROLE regress_eraser;
 CALL erase('e', '{customer}', 'Bob');
