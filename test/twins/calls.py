@@ -68,8 +68,9 @@ def bulk(a: Arguments) -> str:
 def xadd_json(a: Arguments) -> str:
     a.next_id()
     message = json.dumps({'n': a.serial, 'k': a.pick(0, 1, 2, '2'), 'to': {'x': [a.pick(1, 2)]}})
+    cast = ('', '::json', '::jsonb')[a.serial % 3]
     return recorded(a, a.pick(f"SELECT xadd_json('@', '{message}')",
-                              f"SELECT xadd_json_many('@', '[{message}]')"))
+                              f"SELECT xadd_json_many('@', '[{message}]'{cast})"))
 
 
 @call('append', 3)
