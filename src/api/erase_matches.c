@@ -13,6 +13,7 @@
  */
 #include "postgres.h"
 
+#include "access/htup_details.h"
 #include "access/relation.h"
 #include "access/xact.h"
 #include "catalog/heap.h"
@@ -29,16 +30,22 @@
 
 #include "api/common.h"
 #include "api/erase.h"
+#include "api/letter.h"
 #include "heap/heap.h"
 #include "heap/rewrite.h"
+#include "types/fieldpath.h"
 
 #define MAX_PASSES			10
 #define DEFAULT_TIMEOUT_MS	60000	/* without a lock_timeout, as in compaction */
 
 /*
- * $1 has the streams' names, $2 the path and $3 the value.  Sources can share a dead-letter queue.
+ * $1 has the streams' names, $2 the path and $3 the value.  xcapture puts a row's former values
+ * under tg_old, and those of its key into tg_old_COLUMN.  Sources can share a dead-letter queue.
  */
-#define MATCHES		"fields #>> $2 = $3"
+#define IN_OLD_ROW	"array_prepend('tg_old', $2)"
+#define IN_OLD_KEY	"array_prepend('tg_old_' || $2[array_lower($2, 1)], " \
+					"$2[array_lower($2, 1) + 1:])"
+#define MATCHES		"$3 IN (fields #>> $2, fields #>> " IN_OLD_ROW ", fields #>> " IN_OLD_KEY ")"
 #define OURS		"(name = $1[1] OR coalesce(fields ->> 'dead-stream' = ANY ($1), true))"
 #define DELAYED		"stream.delayed WHERE stream = ANY ($1) AND " MATCHES
 #define ENTRIES		"unnest($1) name, stream.xrange(name) WHERE " MATCHES
@@ -54,6 +61,8 @@
 	"SELECT (SELECT count(*) FROM " DELAYED ") + count(*) FROM " ENTRIES " AND " OURS
 
 #define COUNT_KEPT	"SELECT count(*) FROM " ENTRIES " AND NOT " OURS
+
+#define OTHER_LETTERS	"SELECT name, id, fields FROM " ENTRIES " AND NOT " OURS
 
 /* ANALYZE keeps samples of a foreign table, and of the tables that it is a part of. */
 #define SAMPLED_TABLES \
@@ -74,23 +83,29 @@ result_row(uint64 row)
 }
 
 static void
+run_with(const char *query, int nargs, Oid *types, Datum *values)
+{
+	int			level = NewGUCNestLevel();
+
+	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_SAVE, true, 0, false);
+	if (SPI_execute_with_args(query, nargs, types, values, NULL, false, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not run query: %s", query);
+	AtEOXact_GUC(true, level);
+}
+
+static void
 run(const char *query, const Erasure *erasure)
 {
 	Oid			types[] = {TEXTARRAYOID, TEXTARRAYOID, TEXTOID};
 	Datum		values[] = {0, erasure->path, erasure->value};
 	ArrayBuildState *names = initArrayResult(TEXTOID, CurrentMemoryContext, false);
-	int			level = NewGUCNestLevel();
 
 	for (int i = 0; i < list_length(erasure->streams); i++)
 		(void) accumArrayResult(names, CStringGetTextDatum(list_nth(erasure->streams, i)), false,
 								TEXTOID, CurrentMemoryContext);
 	values[0] = makeArrayResult(names, CurrentMemoryContext);
-	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION,
-							 GUC_ACTION_SAVE, true, 0, false);
-	if (SPI_execute_with_args(query, lengthof(types), types, values, NULL, false, 0) !=
-		SPI_OK_SELECT)
-		elog(ERROR, "could not run query: %s", query);
-	AtEOXact_GUC(true, level);
+	run_with(query, lengthof(types), types, values);
 }
 
 static int64
@@ -109,17 +124,29 @@ is_listed(const List *names, const char *name)
 	return false;
 }
 
-/* Add the existing dead-letter queues of the listed streams, and theirs. */
-static void
+/* A group whose stream has been renamed, so that its older dead letters have another name. */
+typedef struct RenamedGroup
+{
+	GroupTarget target;
+	GroupOrigin origin;
+} RenamedGroup;
+
+/*
+ * Add the existing dead-letter queues of the listed streams, and theirs.  Returns a RenamedGroup
+ * for each such group of those streams.
+ */
+static List *
 find_streams(Erasure *erasure)
 {
 	Db		   *db = strm_use("stream.erase", true);
+	List	   *renamed = NIL;
 
 	for (int i = 0; i < list_length(erasure->streams); i++)
 	{
 		const char *name = list_nth(erasure->streams, i);
 		GroupView  *groups;
 		Target		t;
+		Target		dead;
 		int			ngroups;
 
 		if (!strm_open_read(db, name, strlen(name), PRIV_SELECT | PRIV_DELETE, &t))
@@ -131,10 +158,69 @@ find_streams(Erasure *erasure)
 				pnstrdup(g->dead_letter, g->dead_letter_len) : NULL;
 
 			if (queue != NULL && !is_listed(erasure->streams, queue) &&
-				strm_open_read(db, queue, g->dead_letter_len, 0, &t))
+				strm_open_read(db, queue, g->dead_letter_len, 0, &dead))
 				erasure->streams = lappend(erasure->streams, queue);
+			if (g->options.origin.token != 0)
+			{
+				RenamedGroup *group = palloc(sizeof(RenamedGroup));
+
+				*group = (RenamedGroup) {{t, g->name, g->len}, g->options.origin};
+				renamed = lappend(renamed, group);
+			}
 		}
 	}
+	return renamed;
+}
+
+static bool
+is_letter_of(const List *groups, StreamId id, const StreamFields *fields)
+{
+	NodeEntry	e = fields_as_entry(fields);
+	Letter		letter;
+
+	e.id = id;
+	for (int i = 0; i < list_length(groups); i++)
+	{
+		const RenamedGroup *g = list_nth(groups, i);
+
+		if (letter_parse(&g->target, &g->origin, &e, &letter))
+		{
+			pfree(letter.fields);
+			return true;
+		}
+	}
+	return false;
+}
+
+/*
+ * Deletes the matching letters that the groups wrote under a former name of their stream.  No more
+ * of those can arrive, so the final count need not look for them.
+ */
+static int64
+delete_renamed_letters(const Erasure *erasure, const List *groups)
+{
+	SPITupleTable *found;
+	int64		deleted = 0;
+
+	if (groups == NIL)
+		return 0;
+	run(OTHER_LETTERS, erasure);
+	found = SPI_tuptable;
+	for (uint64 i = 0; i < found->numvals; i++)
+	{
+		Oid			types[] = {TEXTOID, SPI_gettypeid(found->tupdesc, 2)};
+		Datum		row[3];
+		bool		nulls[3];
+
+		heap_deform_tuple(found->vals[i], found->tupdesc, row, nulls);
+		if (!is_letter_of(groups, *DatumGetStreamIdP(row[1]), DatumGetStreamFieldsP(row[2])))
+			continue;
+		run_with("SELECT stream.xdel($1, $2)", lengthof(types), types, row);
+		deleted += result_row(0);
+		SPI_freetuptable(SPI_tuptable);
+	}
+	SPI_freetuptable(found);
+	return deleted;
 }
 
 /* The first transaction that changes the stream and began before `limit`, if any. */
@@ -229,17 +315,19 @@ void
 api_erase_matches(Erasure *erasure)
 {
 	int64		deleted = 0;
+	List	   *renamed;
 
 	PushActiveSnapshot(GetTransactionSnapshot());
-	find_streams(erasure);
+	renamed = find_streams(erasure);
 	for (int pass = 1;; pass++)
 	{
+		deleted += delete_renamed_letters(erasure, renamed);
 		deleted += run_count(DELETE_DELAYED, erasure);
 		deleted += run_count(DELETE_ENTRIES, erasure);
 		restart_transaction();
 		wait_for_writers(erasure);
 		restart_transaction();
-		find_streams(erasure);
+		renamed = find_streams(erasure);
 		/* Under READ COMMITTED, the query takes a new snapshot once it has its locks. */
 		if (IsolationUsesXactSnapshot())
 			rewrite_check(strm_table_oid(TABLE_DELAY));
