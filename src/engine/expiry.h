@@ -10,13 +10,21 @@
 #include "group.h"
 #include "stream.h"
 
-/* The lowest id that a group has yet to deliver or has pending; parked entries count only with
- * `parked` or a dead-letter queue.  STREAMID_MAX if there is none.  `own` is the caller's first
- * uncommitted id, or STREAMID_MAX. */
-extern StreamId stream_first_needed(const Arena *a, const Stream *s, StreamId own, bool parked);
+/* The lowest ids that a group has yet to deliver or has pending; STREAMID_MAX if there is none. */
+typedef struct FirstNeeded
+{
+	StreamId	any;
+	StreamId	unparked;
+} FirstNeeded;
 
-/* When this entry exceeds maxage, in Unix milliseconds.  UINT64_MAX if the stream
- * has no maxage, or if LIMITS_ACKED currently protects the entry. */
+/* `own` is the caller's first uncommitted id, or STREAMID_MAX. */
+extern FirstNeeded stream_first_needed(const Arena *a, const Stream *s, StreamId own);
+
+/*
+ * When maxage next has something to remove, from this entry on, in Unix milliseconds.  UINT64_MAX
+ * if the stream has no maxage, or if a group holds it up.  A parked job counts like a finished one
+ * until a trim has looked at it.
+ */
 extern uint64_t stream_entry_expires_at(const Arena *a, const Stream *s, StreamId id);
 
 /* The same for the oldest entry.  Only a lower bound if that entry is evicted. */

@@ -137,7 +137,7 @@ static void
 check_needed(const Model *m)
 {
 	const StreamGroup *g = the_group(m);
-	size_t		trimmed = model_at(m, stream_first_needed(A(m), &m->s, STREAMID_MAX, true));
+	size_t		trimmed = model_at(m, stream_first_needed(A(m), &m->s, STREAMID_MAX).any);
 
 	for (size_t i = 0; g != NULL && i < trimmed; i++)
 		CHECK(!group_owes(A(m), g, m->item[i].id));

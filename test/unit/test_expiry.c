@@ -10,7 +10,9 @@
 static uint64_t
 first_needed(const Model *m, bool parked)
 {
-	return stream_first_needed(A(m), &m->s, STREAMID_MAX, parked).seq;
+	FirstNeeded first = stream_first_needed(A(m), &m->s, STREAMID_MAX);
+
+	return parked ? first.any.seq : first.unparked.seq;
 }
 
 static void
@@ -44,8 +46,8 @@ test_gaps(void)
 	/* An empty gap counts only if the caller's own entries may lie in it. */
 	add_gap(&m, g, 181, 185);
 	CHECK_EQ(first_needed(&m, false), 190);
-	CHECK_EQ(stream_first_needed(A(&m), &m.s, AT(185), false).seq, 181);
-	CHECK_EQ(stream_first_needed(A(&m), &m.s, AT(186), false).seq, 186);
+	CHECK_EQ(stream_first_needed(A(&m), &m.s, AT(185)).any.seq, 181);
+	CHECK_EQ(stream_first_needed(A(&m), &m.s, AT(186)).any.seq, 186);
 	add_gap(&m, g, 165, 170);
 	CHECK_EQ(first_needed(&m, false), 165);
 
@@ -74,6 +76,7 @@ test_search_is_bounded(void)
 static void
 test_pending(void)
 {
+	PendingRecord gone = {.id = {0, 55}, .consumer = 1, .deleted = true, .time = 1, .count = 1};
 	Model		m;
 	StreamGroup *g;
 
@@ -87,8 +90,13 @@ test_pending(void)
 	add_record(&m, g, 70, 0, PENDING_NEVER);
 	CHECK_EQ(first_needed(&m, false), 80);
 	CHECK_EQ(first_needed(&m, true), 70);
-	g->dead_letter = arena_alloc(A(&m), 1, ARENA_NORMAL);
-	CHECK_EQ(first_needed(&m, false), 70);
+	add_record(&m, g, 60, 1, 1);
+	CHECK_EQ(first_needed(&m, true), 60);
+
+	/* Neither a trimmed nor a deleted entry is needed. */
+	add_record(&m, g, 5, 1, 1);
+	CHECK_EQ(pending_insert(A(&m), &g->pending, &gone, 1, ARENA_NORMAL), ENG_OK);
+	CHECK_EQ(first_needed(&m, true), 60);
 	model_close(&m);
 }
 
@@ -111,6 +119,16 @@ test_entry_times(void)
 	add_record(&m, g, 10, 0, PENDING_NEVER);
 	CHECK_EQ(stream_expires_at(A(&m), &m.s), 101);
 	CHECK_EQ(stream_entry_expires_at(A(&m), &m.s, AT(20)), UINT64_MAX);
+
+	/* Parked jobs that a trim has passed are not due again until the stream changes. */
+	m.s.parked_run = (ParkedRun) {.end = AT(20), .applied = m.s.applied};
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), UINT64_MAX);
+	g->cursor = STREAMID_MAX;
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), 101);
+	m.s.parked_run.end = (StreamId) {1, 0};
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), UINT64_MAX);
+	m.s.applied++;
+	CHECK_EQ(stream_expires_at(A(&m), &m.s), 101);
 	model_trim(&m, STREAMID_MAX);
 	CHECK_EQ(stream_expires_at(A(&m), &m.s), UINT64_MAX);
 	model_close(&m);
