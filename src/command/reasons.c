@@ -15,26 +15,23 @@
 #include "shelf/away.h"
 #include "store/reason_budget.h"
 
-#define SHORT_REASON	40		/* bytes, with the ellipsis: fills a block of 48 */
+#define SHORT_REASON	40		/* bytes, with the ellipsis: fills a block of 96 */
 #define ELLIPSIS		"..."
 
 /* Collect ids from *from on.  False: that was all; otherwise *from is where to continue. */
 static bool
 collect_orphans(Batch *b, StreamId *from)
 {
-	uint8		key[RAX_KEY_MAX];
-	RaxSeek		op = RAX_GE;
 	uint32		met = 0;
 
 	AssertLocked(b->p->ss);
 	if (b->base == NULL)
 		return false;
-	sid_to_key(*from, key);
-	while (rax_seek(&StrmArena, &b->base->reasons, op, key, 16, key, NULL, NULL))
+	for (EngHandle h = 0; (h = idtree_next(&StrmArena, &b->base->reasons, *from, h)) != 0;)
 	{
 		bool		exists;
 
-		*from = sid_from_key(key);
+		*from = STRM_PTR(IdNode, h)->key;
 		if (met++ == b->room)
 			return true;
 		exists = merged_exists(b->p->ss, *from);
@@ -42,7 +39,6 @@ collect_orphans(Batch *b, StreamId *from)
 			return true;
 		if (!exists)
 			(void) batch_put(b, *from, 0, TAKE, true, false);
-		op = RAX_GT;
 	}
 	return false;
 }

@@ -5,16 +5,18 @@
  * Few records have a reason, so they lie in a tree of their own, by id.  A reason goes
  * with its record:
  *
- *		reasons --rax by id--> | time | len | text |
+ *		reasons --> | IdNode | time | len | text |
+ *
+ * Each block is a node of that tree, so a commit reserves no more than its reasons will take.
  *
  * Locking: as said in group.h.
  */
 #include "bytes.h"
 #include "group_int.h"
-#include "rax_walk.h"
 
 typedef struct Reason
 {
+	IdNode		node;
 	uint64_t	time:48;		/* ms; 0: unknown.  It is not stored. */
 	uint64_t	len:16;
 	char text[];
@@ -22,16 +24,21 @@ typedef struct Reason
 
 _Static_assert(GROUP_NAME_MAX <= UINT16_MAX, "Reason.len is too small");
 
+/* The handle of the id's reason, or 0. */
+static EngHandle
+find_handle(const Arena *a, const StreamGroup *g, StreamId id)
+{
+	EngHandle	h = g->reasons.nkeys > 0 ? idtree_next(a, &g->reasons, id, 0) : 0;
+
+	return h != 0 && sid_cmp(((Reason *) arena_ptr(a, h))->node.key, id) == 0 ? h : 0;
+}
+
 static Reason *
 find_reason(const Arena *a, const StreamGroup *g, StreamId id)
 {
-	uint8_t		key[16];
-	uint64_t	h;
+	EngHandle	h = find_handle(a, g, id);
 
-	if (g->reasons.nkeys == 0)
-		return NULL;
-	sid_to_key(id, key);
-	return rax_find(a, &g->reasons, key, 16, &h) ? arena_ptr(a, h) : NULL;
+	return h != 0 ? arena_ptr(a, h) : NULL;
 }
 
 const char *
@@ -71,15 +78,20 @@ typedef struct ReasonsOut
 } ReasonsOut;
 
 static void
-copy_reason(void *arg, const uint8_t *key, size_t len, uint64_t value)
+copy_subtree(ReasonsOut *o, EngHandle h)
 {
-	ReasonsOut *o = arg;
-	const Reason *r = arena_ptr(o->a, value);
-	size_t		at = o->size;
+	while (h != 0)
+	{
+		const Reason *r = arena_ptr(o->a, h);
+		size_t		at;
 
-	o->size += len + 2 + r->len;
-	if (o->size <= o->cap)
-		memcpy(put_num(put_sid(o->out + at, sid_from_key(key)), r->len, 2), r->text, r->len);
+		copy_subtree(o, r->node.child[0]);
+		at = o->size;
+		o->size += sizeof(StreamId) + 2 + r->len;
+		if (o->size <= o->cap)
+			memcpy(put_num(put_sid(o->out + at, r->node.key), r->len, 2), r->text, r->len);
+		h = r->node.child[1];
+	}
 }
 
 size_t
@@ -87,7 +99,7 @@ reasons_copy(const Arena *a, const StreamGroup *g, uint8_t *out, size_t cap)
 {
 	ReasonsOut	o = {.a = a, .out = out, .cap = cap};
 
-	rax_each(a, &g->reasons, copy_reason, &o);
+	copy_subtree(&o, g->reasons.root);
 	return o.size;
 }
 
@@ -95,65 +107,56 @@ bool
 reason_set(Arena *a, StreamGroup *g, StreamId id, const char *text, uint32_t len, ArenaUse use)
 {
 	EngHandle	h = arena_alloc(a, sizeof(Reason) + len, use);
-	uint8_t		key[16];
-	uint64_t	before;
-	EngStatus	st;
+	Reason	   *r;
 
 	if (h == 0)
 		return false;
-	((Reason *) arena_ptr(a, h))->time = 0;
-	((Reason *) arena_ptr(a, h))->len = len;
-	memcpy(((Reason *) arena_ptr(a, h))->text, text, len);
-	sid_to_key(id, key);
-	st = rax_insert(a, &g->reasons, key, 16, h, &before, use);
-	if (st == ENG_EXISTS)
-		arena_free(a, before);
-	else if (st != ENG_OK)
-		arena_free(a, h);
-	return st == ENG_OK || st == ENG_EXISTS;
+	r = arena_ptr(a, h);
+	*r = (Reason) {.node.key = id, .len = len};
+	memcpy(r->text, text, len);
+	reason_remove(a, g, id);
+	idtree_link(a, &g->reasons, h);
+	return true;
 }
 
 void
 reason_remove(Arena *a, StreamGroup *g, StreamId id)
 {
-	uint8_t		key[16];
-	uint64_t	h;
+	EngHandle	h = find_handle(a, g, id);
 
-	if (g->reasons.nkeys == 0)
+	if (h == 0)
 		return;
-	sid_to_key(id, key);
-	if (rax_remove(a, &g->reasons, key, 16, &h))
-		arena_free(a, h);
+	idtree_unlink(a, &g->reasons, h);
+	arena_free(a, h);
 }
 
 void
 reason_charge(ArenaCharge *c, uint32_t len, uint32_t n)
 {
 	arena_charge_exact(c, sizeof(Reason) + len, n);
-	rax_charge(c, 16, n);
-}
-
-static void
-free_reason(void *arg, uint64_t value)
-{
-	arena_free(arg, value);
 }
 
 void
 reasons_clear(Arena *a, StreamGroup *g)
 {
-	rax_clear(a, &g->reasons, free_reason, a);
+	idtree_clear(a, &g->reasons);
 }
 
 const char *
 reasons_check(const Arena *a, const StreamGroup *g)
 {
-	const char *problem = rax_check(a, &g->reasons);
-	uint8_t		key[16] = {0};
+	const char *problem = idtree_check(a, &g->reasons);
 	PendingRecord r;
 
-	for (RaxSeek op = RAX_GE; problem == NULL && rax_seek(a, &g->reasons, op, key, 16, key, NULL, NULL); op = RAX_GT)
-		if (!pending_get(a, &g->pending, sid_from_key(key), &r))
+	if (problem != NULL)
+		return problem;
+	for (EngHandle h = idtree_next(a, &g->reasons, STREAMID_MIN, 0); h != 0;)
+	{
+		StreamId	id = ((const IdNode *) arena_ptr(a, h))->key;
+
+		if (!pending_get(a, &g->pending, id, &r))
 			return "a reason belongs to no pending record";
-	return problem;
+		h = idtree_next(a, &g->reasons, id, h);
+	}
+	return NULL;
 }

@@ -167,6 +167,13 @@ is(as_app(qq{
 	SELECT min(length(reason)), max(length(reason)) FROM pending}),
 	'40|500', 'the reasons of one large transaction count');
 
+# A commit reserves no more for its reasons than they take.
+end_outage();
+is( as_app(qq{
+	SELECT FROM take(1000 * $mb) ids, xnack('one', 'g', 'FAIL', ids, reason => 'SMTP 451');
+	SELECT count(reason) FROM pending}),
+	1000 * $mb, 'one transaction keeps the short reasons of many jobs');
+
 # Memory is full of entries whose checkpoint waits for a lock.
 end_outage();
 as_app('SELECT take(1000)');

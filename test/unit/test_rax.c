@@ -4,7 +4,6 @@
  *	  against a sorted array, lack of memory at every allocation, and charges.
  */
 #include "twin.h"
-#include "rax_walk.h"
 #include "unit.h"
 #include "scarce.h"
 
@@ -209,25 +208,6 @@ check_seek(const Twin *t, const Rax *r, const Model *m, RaxSeek op, const uint8_
 }
 
 /* All keys in order, both ways. */
-typedef struct Visited
-{
-	const Model *m;
-	size_t		n;
-} Visited;
-
-static void
-check_visit(void *arg, const uint8_t *key, size_t len, uint64_t value)
-{
-	Visited    *v = arg;
-	const Item *item;
-
-	if (!CHECK(v->n < v->m->count))
-		return;
-	item = v->m->item[v->n++];
-	CHECK(key_cmp(key, len, item->key, item->len) == 0);
-	CHECK_EQ(value, item->value);
-}
-
 static void
 check_all(const Twin *t, const Rax *r, const Model *m)
 {
@@ -235,12 +215,9 @@ check_all(const Twin *t, const Rax *r, const Model *m)
 	size_t		len = 0;
 	uint64_t	value;
 	size_t		n = 0;
-	Visited		visited = {m, 0};
 
 	CHECK_SOUND(rax_check(&t->arena, r));
 	CHECK_EQ(r->nkeys, m->count);
-	rax_each(&t->arena, r, check_visit, &visited);
-	CHECK_EQ(visited.n, m->count);
 	for (bool more = rax_seek(&t->arena, r, RAX_FIRST, NULL, 0, key, &len, &value); more;
 		 more = rax_seek(&t->arena, r, RAX_GT, key, len, key, &len, &value))
 	{
