@@ -108,6 +108,9 @@ run_request(void *arg)
 	{
 		Form_pg_attribute column = TupleDescAttr(result->tupledesc, i);
 
+		if (row->tts_isnull[i])
+			ereport(ERROR,
+					(errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("its answer had a null value")));
 		request->values[i] = datumCopy(row->tts_values[i], column->attbyval, column->attlen);
 	}
 	ExecDropSingleTupleTableSlot(row);
@@ -169,11 +172,18 @@ ask(Oid subscription, Request *request)
 	return send_request(request);
 }
 
+/* A column of the subscription, as an SQL literal.  NULL also if it has been dropped. */
+static const char *
+quoted_column(Oid subscription, const char *column)
+{
+	return query_value(psprintf("SELECT quote_nullable((SELECT %s FROM pg_subscription "
+								"WHERE oid = $1))", column), subscription);
+}
+
 static const char *
 quoted_slot(Oid subscription)
 {
-	return query_value("SELECT quote_nullable(subslotname) FROM pg_subscription WHERE oid = $1",
-					   subscription);
+	return quoted_column(subscription, "subslotname");
 }
 
 const char *
@@ -256,8 +266,7 @@ describe_filter(const Request *answered)
 const char *
 publisher_filter(Oid subscription, const char **filter)
 {
-	const char *publications = query_value("SELECT quote_literal(subpublications) "
-										   "FROM pg_subscription WHERE oid = $1", subscription);
+	const char *publications = quoted_column(subscription, "subpublications");
 	Request		request = {psprintf(FILTER_QUERY, publications, "true"), 1, {TEXTOID}};
 	const char *failure = ask(subscription, &request);
 

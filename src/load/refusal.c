@@ -16,6 +16,7 @@
 #include "utils/lsyscache.h"
 
 #include "heap/heap.h"
+#include "heap/own_function.h"
 #include "load/refusal.h"
 
 #define IN_USE	"The streams of this database are in use."
@@ -37,8 +38,7 @@ captures_into(Relation triggers, HeapTuple tuple, const char *stream)
 									&isnull);
 
 	if (trigger->tgenabled == TRIGGER_DISABLED || trigger->tgnargs == 0 || isnull ||
-		get_func_namespace(trigger->tgfoid) != strm_schema_oid() ||
-		strcmp(get_func_name(trigger->tgfoid), "xcapture") != 0)
+		!is_own_function(trigger->tgfoid, "xcapture"))
 		return false;
 	return stream == NULL || strcmp(VARDATA_ANY(DatumGetByteaPP(args)), stream) == 0;
 }

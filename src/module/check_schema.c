@@ -24,8 +24,12 @@ is_open(Oid schema)
 	HeapTuple	tuple = SearchSysCache1(NAMESPACEOID, ObjectIdGetDatum(schema));
 	Datum		value;
 	bool		null;
-	bool		open = !superuser_arg(((Form_pg_namespace) GETSTRUCT(tuple))->nspowner);
+	bool		open;
 
+	if (tuple == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_SCHEMA), errmsg("schema \"stream\" does not exist")));
+	open = !superuser_arg(((Form_pg_namespace) GETSTRUCT(tuple))->nspowner);
 	value = SysCacheGetAttr(NAMESPACEOID, tuple, Anum_pg_namespace_nspacl, &null);
 	if (!null)
 	{

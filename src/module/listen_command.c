@@ -65,7 +65,7 @@ static void
 reserve(void *key)
 {
 	/* This checks USAGE. */
-	(void) LookupExplicitNamespace(get_namespace_name(api_schema()), false);
+	(void) LookupExplicitNamespace("stream", false);
 	require_execute("xlisten", "stream_xlisten");
 
 	/* The transaction's snapshot may be too old, and a DEFERRABLE one would wait for others. */

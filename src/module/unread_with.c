@@ -37,6 +37,8 @@ writing_command(Oid function)
 		get_func_namespace(function) != get_namespace_oid("stream", true))
 		return NULL;
 	name = get_func_name(function);
+	if (name == NULL)			/* dropped meanwhile */
+		return NULL;
 	for (int i = 0; i < (int) lengthof(only_read); i++)
 	{
 		if (strcmp(name, only_read[i]) == 0)
