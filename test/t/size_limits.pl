@@ -1,4 +1,4 @@
-# Entries that are too large for a value, or for the result of xinfo_stream, are refused.
+# Entries that are too large for a value, for a dump or for the result of xinfo_stream, are refused.
 use strict;
 use warnings FATAL => 'all';
 
@@ -23,6 +23,12 @@ sub error_of
 like(error_of(1023, q{fields('n', 1, 'a', repeat('x', 1024 * 1024), 'b', large) IS NULL}),
 	qr/54000: fields of an entry are too large\nDETAIL:  They can have 10737\d{5} bytes/,
 	'fields of 1 GB together');
+
+like(error_of(511, q{xadd('s', fields(1, large))}),
+	qr/54000: entry is too large\n.*limit is 511 MB/, 'an entry that pg_dump could not write');
+like( error_of(150, q{xschedule('s', fields(1, repeat(repeat(chr(1), 1024), length(large) / 1024)),
+		now() + '1 day')}),
+	qr/54000: delayed entry is too large/, 'a delayed one whose escapes would be too long');
 
 # The only entry is both the first and the last.
 like(error_of(128, q{xadd('s', fields(1, large))}, q{SELECT xinfo_stream('s') IS NULL}),
