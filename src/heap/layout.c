@@ -47,7 +47,8 @@ void
 layout_check(Relation rel, const Layout *layout)
 {
 	layout_check_readable(rel, layout);
-	layout_check_width(rel, layout->columns);
+	if (!layout->any_width)
+		layout_check_width(rel, layout->columns);
 }
 
 /*

@@ -19,6 +19,7 @@ typedef struct Layout
 {
 	int			columns;
 	int16		length[LAYOUT_COLUMNS_MAX]; /* of each column, as in pg_attribute.attlen */
+	bool		any_width;		/* the library's code leaves added columns alone */
 } Layout;
 
 /* Can the layout's columns be read singly?  Further ones are ignored. */
@@ -27,7 +28,7 @@ extern void layout_check_readable(Relation rel, const Layout *layout);
 /* The table must never have had more columns than this. */
 extern void layout_check_width(Relation rel, int columns);
 
-/* Both, so that whole rows can be formed and deformed. */
+/* Both, so that whole rows can be formed and deformed.  Only the first with any_width. */
 extern void layout_check(Relation rel, const Layout *layout);
 
 /* Would the library have to evaluate an index expression of the extension's table of that name? */

@@ -7,14 +7,17 @@
  * after it.  All other DDL stays allowed, such as a plain or partial index, a storage parameter or
  * another tablespace.  So these are refused:
  *
- *	- A trigger.  It would not fire, so a tool that tracks changes with one, as pg_repack does,
- *	  would silently lose or repeat entries.
+ *	- A trigger other than our own.  It would not fire, so a tool that tracks changes with one, as
+ *	  pg_repack does, would silently lose or repeat entries.
  *	- A change to the columns, or to another kind of table access method.
  *	- An expression index that the library would have to maintain.  Evaluating it would run a
  *	  user's code in a superuser's worker.
  *	- CLUSTER on an index that the library does not maintain.  It would drop the newer rows.
  *	- A new name for the schema.  Our queries name it, some run as a superuser, and any role might
  *	  take a name that is free.
+ *
+ * Scripts that treat all tables alike recreate triggers and set replica identities.  They succeed,
+ * and what the library depends on is put back after each statement.
  *
  * Existing databases may have such changes, which heap/layout.h checks for.  pg_dump omits them,
  * except for pg_upgrade, which is therefore exempt, as are extension scripts.  stream.repair allows
@@ -30,14 +33,19 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_type.h"
 #include "commands/extension.h"
+#include "commands/trigger.h"
+#include "executor/spi.h"
 #include "miscadmin.h"
+#include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 
+#include "compat.h"
 #include "heap/latest.h"
 #include "heap/layout.h"
 #include "heap/outbox.h"
+#include "heap/own_function.h"
 #include "load/load.h"
 #include "module/hooks.h"
 
@@ -57,6 +65,39 @@ is_guarded(Oid table)
 
 /* --- triggers --- */
 
+/* When the extension's trigger of this name and function fires, or 0 if there is none. */
+static char
+own_firing(const char *name, Oid function)
+{
+	static const struct
+	{
+		const char *name;
+		const char *function;
+		char		firing;
+	}			own[] = {
+		{"guard", "guard", TRIGGER_FIRES_ALWAYS},
+		{"guard_truncate", "guard", TRIGGER_FIRES_ALWAYS},
+		{"turn_off", "handler_off", TRIGGER_FIRES_ALWAYS},
+		{"zz_receive", "receive", TRIGGER_FIRES_ON_REPLICA}
+	};
+
+	for (Size i = 0; i < lengthof(own); i++)
+		if (strcmp(name, own[i].name) == 0 && is_own_function(function, own[i].function))
+			return own[i].firing;
+	return 0;
+}
+
+/* Only the table's owner may create one, since its WHEN condition would run as that owner. */
+static bool
+is_own_trigger(const FormData_pg_trigger *trigger)
+{
+	Relation	rel = table_open(trigger->tgrelid, NoLock);
+	bool		by_owner = has_privs_of_role(GetUserId(), rel->rd_rel->relowner);
+
+	table_close(rel, NoLock);
+	return by_owner && own_firing(NameStr(trigger->tgname), trigger->tgfoid) != 0;
+}
+
 void
 guard_trigger(const FormData_pg_trigger *trigger)
 {
@@ -64,7 +105,8 @@ guard_trigger(const FormData_pg_trigger *trigger)
 	 * A restore creates the triggers of foreign keys.  Those on the outbox are for the rows of a
 	 * subscription, which do fire them.
 	 */
-	if (!trigger->tgisinternal && is_guarded(trigger->tgrelid) && trigger->tgrelid != outbox_oid())
+	if (!trigger->tgisinternal && is_guarded(trigger->tgrelid) &&
+		trigger->tgrelid != outbox_oid() && !is_own_trigger(trigger))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("cannot create trigger \"%s\" on table \"stream.%s\"",
@@ -73,6 +115,87 @@ guard_trigger(const FormData_pg_trigger *trigger)
 						   "trigger would miss changes."),
 				 errhint("Run pg_repack with --exclude-extension=stream, and use VACUUM to reclaim "
 						 "space. To react to new entries, use stream.xhandle().")));
+}
+
+/* CREATE TRIGGER cannot say in which sessions a trigger fires. */
+void
+keep_trigger_firing(const CreateTrigStmt *stmt)
+{
+	Oid			table = RangeVarGetRelid(stmt->relation, NoLock, true);
+	char		firing = 0;
+	Relation	rel;
+
+	if (!OidIsValid(table) || !is_guarded(table))
+		return;
+	CommandCounterIncrement();
+	rel = table_open(table, ShareRowExclusiveLock);
+	for (int i = 0; rel->trigdesc != NULL && i < rel->trigdesc->numtriggers; i++)
+		if (strcmp(rel->trigdesc->triggers[i].tgname, stmt->trigname) == 0)
+			firing = own_firing(stmt->trigname, rel->trigdesc->triggers[i].tgfoid);
+	if (firing != 0)
+		SetTriggers(rel, stmt->trigname, firing, ShareRowExclusiveLock);
+	table_close(rel, NoLock);
+}
+
+/* --- replica identity --- */
+
+/*
+ * The library deletes rows past the server's check for a replica identity.  Without one, a follower
+ * would silently keep them.  Returns the identity to set, or NULL if the present one will do.
+ */
+static const char *
+needed_identity(Relation rel)
+{
+	static const struct
+	{
+		const char *name;
+		bool		has_key;	/* also on the follower */
+	}			tables[] = {
+		{"catalog", true}, {"default_privilege", false}, {"delay", true}, {"fence", false},
+		{"handler", true}, {"prepared", true}, {"privilege", false}, {"redis_keys", true},
+		{"shelf", true}, {"state", true}
+	};
+	char		identity = rel->rd_rel->relreplident;
+
+	for (Size i = 0; i < lengthof(tables) && identity != REPLICA_IDENTITY_FULL; i++)
+	{
+		if (strcmp(RelationGetRelationName(rel), tables[i].name) != 0)
+			continue;
+		if (!tables[i].has_key)
+			return "FULL";
+		if (identity != REPLICA_IDENTITY_DEFAULT)
+			return "DEFAULT";
+		return OidIsValid(RelationGetReplicaIndex(rel)) ? NULL : "FULL";
+	}
+	return NULL;
+}
+
+/* The statement that this runs comes here again, and so finds a missing primary key. */
+void
+keep_replica_identity(const AlterTableStmt *stmt)
+{
+	Oid			table = RangeVarGetRelid(stmt->relation, NoLock, true);
+	const char *identity;
+	const char *name;
+	Relation	rel;
+
+	if (!OidIsValid(table) || !is_guarded(table))
+		return;
+	CommandCounterIncrement();
+	rel = table_open(table, AccessShareLock);
+	identity = needed_identity(rel);
+	name = pstrdup(RelationGetRelationName(rel));
+	table_close(rel, AccessShareLock);
+	if (identity == NULL)
+		return;
+	ereport(NOTICE,
+			(errmsg("table \"stream.%s\" gets REPLICA IDENTITY %s", name, identity),
+			 errdetail("A follower would miss its deletions otherwise.")));
+	SPI_connect();
+	if (SPI_execute(psprintf("ALTER TABLE stream.%s REPLICA IDENTITY %s", name, identity), false,
+					0) != SPI_OK_UTILITY)
+		elog(ERROR, "could not set the replica identity of table \"stream.%s\"", name);
+	SPI_finish();
 }
 
 /* --- columns --- */

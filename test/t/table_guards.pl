@@ -110,7 +110,6 @@ is(outcome('DROP EXTENSION stream; ALTER SCHEMA stream RENAME TO queues'),
 my %writes = (
 	catalog => q{SELECT xdeclare('new'); COMMIT},
 	default_privilege => q{SELECT xgrant_default('SELECT', 'app')},
-	delay => q{SELECT xadd('log', '{"n": 1}', delay => '1 day')},
 	handler => q{SELECT xhandle('log', 'g', NULL)},
 	privilege => q{SELECT xgrant('log', 'SELECT', 'app'); COMMIT},
 	prepared => q{SELECT xadd('log', '{"n": 1}'); PREPARE TRANSACTION 'p'});

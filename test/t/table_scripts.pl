@@ -1,0 +1,121 @@
+# Scripts that treat all tables alike leave the extension's tables guarded and fit for a follower.
+# A column that one added to stream.delay under an earlier release does no harm.
+use strict;
+use warnings FATAL => 'all';
+
+use NodeTest;
+use ServerCopy;
+use StreamTest;
+use Test::More;
+
+my $copy = ServerCopy->new;
+
+$copy->add_first_script;
+my $node = primary_node('main', install_path => $copy->install_path);
+
+ask($node, q{SELECT xadd('log', '{"n": 1}'); CALL fold()});
+ask($node, 'CREATE DATABASE unused');
+ask($node, 'CREATE EXTENSION stream', 'unused');
+
+# --- triggers ---
+
+my $triggers = 'FROM pg_trigger WHERE NOT tgisinternal';
+my $firing = "SELECT pg_get_triggerdef(oid), tgenabled $triggers ORDER BY 1";
+my $drop_all = "SELECT format('DROP TRIGGER %I ON %s', tgname, tgrelid::regclass) $triggers";
+my $installed = ask($node, $firing);
+my $saved = ask($node, "SELECT pg_get_triggerdef(oid) || ';' $triggers");
+
+for my $database (qw(postgres unused))
+{
+	is(sqlstate($node, "$drop_all \\gexec\n$saved", dbname => $database),
+		'', "$database: all triggers can be dropped and created again");
+	is(ask($node, $firing, $database), $installed, 'they fire as before');
+}
+isnt(sqlstate($node, 'BEGIN; SET LOCAL session_replication_role = replica; TRUNCATE shelf'),
+	'', 'TRUNCATE is refused');
+is( sqlstate($node, q{BEGIN; CREATE ROLE app; GRANT TRIGGER ON delay TO app;
+		GRANT EXECUTE ON FUNCTION guard TO app; SET ROLE app;
+		CREATE OR REPLACE TRIGGER guard BEFORE INSERT ON delay
+			FOR EACH ROW WHEN (false) EXECUTE FUNCTION guard()}),
+	'0A000', "only the table's owner can replace a guard");
+
+# --- replica identity ---
+
+# The tables from which a follower needs deletions.
+my @tables = qw(catalog default_privilege delay fence prepared privilege redis_keys shelf state);
+my $identities = "SELECT relname, relreplident FROM pg_class
+	WHERE oid = ANY ('{@{[ join ',', @tables ]}}'::regclass[]) ORDER BY 1";
+my $ours = ask($node, $identities);
+
+sub set_all
+{
+	my ($identity) = @_;
+
+	return "SELECT format('ALTER TABLE stream.%I REPLICA IDENTITY $identity', tablename)
+		FROM pg_tables WHERE schemaname = 'stream' \\gexec\n";
+}
+
+for my $identity (qw(DEFAULT NOTHING))
+{
+	ask($node, set_all($identity));
+	is(ask($node, $identities), $ours, "REPLICA IDENTITY $identity is undone");
+}
+
+sub identity_after
+{
+	my ($table, $change) = @_;
+
+	return ask($node, "BEGIN; ALTER TABLE $table $change;
+		SELECT relreplident FROM pg_class WHERE oid = '$table'::regclass");
+}
+
+is(identity_after('delay', 'REPLICA IDENTITY USING INDEX delay_pkey'),
+	'd', 'so is an index, which could be dropped later');
+is(identity_after('delay', 'REPLICA IDENTITY FULL'), 'f', 'FULL does no harm, and stays');
+is(identity_after('delay', 'DROP CONSTRAINT delay_pkey'), 'f', 'it replaces a dropped key');
+is(identity_after('privilege', 'ADD PRIMARY KEY (stream_id, grantee), REPLICA IDENTITY DEFAULT'),
+	'f', 'a key that a follower lacks is not used');
+ask($node, 'CREATE TABLE privilege (n int)');
+is(identity_after('public.privilege', 'REPLICA IDENTITY NOTHING'), 'n', "a user's table is free");
+ask($node, 'DROP TABLE public.privilege');
+
+# --- the update repairs what scripts did under 0.14.0 ---
+
+ask($node, 'CREATE DATABASE old');
+ask($node, qq{
+	CREATE EXTENSION stream VERSION '0.14.0';
+	$drop_all AND tgrelid IN (SELECT oid FROM pg_class WHERE relkind = 'r') \\gexec
+	UPDATE pg_class SET relreplident = 'n'
+	WHERE relkind = 'r' AND relnamespace = 'stream'::regnamespace;
+	ALTER EXTENSION stream UPDATE}, 'old');
+is(ask($node, $firing, 'old'), $installed, 'the update creates missing triggers');
+is(ask($node, $identities, 'old'), $ours, 'and puts the replica identities back');
+
+# --- columns ---
+
+ask($node, 'SET stream.repair = on; ALTER TABLE catalog ALTER node_max_bytes TYPE bigint');
+$node->restart;
+is(sqlstate($node, q{SELECT xlen('log')}), '55000', 'a retyped column stops the streams');
+ask($node, 'SET stream.repair = on; ALTER TABLE catalog ALTER node_max_bytes TYPE integer');
+is(ask($node, q{SELECT xlen('log')}), 1, 'until it is changed back');
+
+ask($node, q{
+	SELECT xschedule('later', '{"n": 1}', now() + '1 day', 'old');
+	SET stream.repair = on;
+	ALTER TABLE delay ADD created_at timestamptz NOT NULL DEFAULT now(), ADD note text;
+	CREATE INDEX ON delay (created_at)});
+$node->restart;
+is(sqlstate($node, q{SELECT xlen('log')}), '', 'streams load although stream.delay has a column');
+is( sqlstate($node, q{
+		BEGIN;
+		SELECT xschedule('later', fields('n', n), now() + '1 day', 'new', replace => true)
+		FROM generate_series(2, 4) n;
+		COMMIT;
+		SELECT xschedule('later', '{"n": 5}', now() + '1 day');
+		UPDATE delayed SET due = now();
+		CALL upkeep()}),
+	'', 'entries can be delayed, replaced and moved');
+wait_for { ask($node, q{SELECT count(*) FROM delayed}) == 0 } 'the delayed entries';
+is(ask($node, q{SELECT fields->>'n' FROM xrange('later') ORDER BY 1}), "1\n4\n5", 'they arrive');
+
+done_testing();
