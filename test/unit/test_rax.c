@@ -3,8 +3,8 @@
  *	  The radix tree: the shapes of the published description, every operation
  *	  against a sorted array, lack of memory at every allocation, and charges.
  */
-#include "rax.h"
 #include "twin.h"
+#include "rax.h"
 #include "unit.h"
 #include "scarce.h"
 
