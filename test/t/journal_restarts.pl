@@ -7,7 +7,7 @@ use NodeTest;
 use Test::More;
 
 my $node = primary_node('main');
-my $append = q{SELECT count(xadd('log', fields('n', md5(n::text)))) FROM generate_series(1, 1000) n};
+my $append = q{SELECT count(xadd('log', fields('n', n))) FROM generate_series(1, 1000) n};
 my $rows = q{SELECT (SELECT count(*) FROM journal_0) + (SELECT count(*) FROM journal_1)};
 my @rows;
 
