@@ -22,6 +22,7 @@
 #include "store/crash_guard.h"
 #include "shelf/save.h"
 #include "store/due.h"
+#include "store/yield.h"
 
 typedef struct Check
 {
@@ -104,6 +105,7 @@ check_stream(Check *c, Target *t, int64 complete)
 
 	c->target = t;
 	c->found = false;
+	strm_give_way(t->ss);
 	if (!strm_lock(t->ss, t->id, LW_SHARED))
 		return;
 	problem = t->ss->broken ? "the stream was found corrupt and is refused; see the server's log"
@@ -120,6 +122,7 @@ check_stream(Check *c, Target *t, int64 complete)
 	if (problem == NULL)
 		do
 		{
+			strm_give_way(t->ss);
 			if (!strm_lock(t->ss, t->id, LW_SHARED))
 				return;
 			miscounted = merged_check_lags(t->ss);
