@@ -31,6 +31,7 @@
 #include "utils/snapmgr.h"
 
 #include "heap/heap.h"
+#include "heap/indexes.h"
 #include "heap/latest.h"
 #include "heap/rows.h"
 
@@ -128,26 +129,18 @@ says(Relation rel, HeapTuple tuple, const StreamGrant *g)
 	return strm_privileges_mask(VARDATA_ANY(t), VARSIZE_ANY_EXHDR(t)) == g->mask;
 }
 
-/* By name, because a failed REINDEX CONCURRENTLY leaves an invalid index on the table. */
-Oid
-strm_privilege_index(void)
-{
-	return get_relname_relid("privilege_stream", strm_schema_oid());
-}
-
 void
 strm_privilege_write(int64 id, const Rights *r)
 {
 	Relation	rel = strm_table_open(TABLE_PRIVILEGE, RowExclusiveLock);
 	uint32		n = r != NULL ? r->n : 0;
 	bool	   *there = palloc0(Max(n, 1) * sizeof(bool));
-	Oid			index = strm_privilege_index();
 	SysScanDesc scan;
 	ScanKeyData key;
 	HeapTuple	tuple;
 
 	ScanKeyInit(&key, Anum_privilege_stream_id, BTEqualStrategyNumber, F_INT8EQ, Int64GetDatum(id));
-	scan = systable_beginscan(rel, index, OidIsValid(index), SnapshotSelf, 1, &key);
+	scan = own_index_scan(rel, INDEX_PRIVILEGE_STREAM, SnapshotSelf, 1, &key);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
 		uint32		i = 0;

@@ -77,4 +77,19 @@ enum
 	Natts_delay = Anum_delay_dedup_key
 };
 
+/* columns of stream.redis_keys */
+enum
+{
+	Anum_side_owner = 1,
+	Anum_side_origin,
+	Anum_side_expires,
+	Anum_side_score,
+	Anum_side_type,
+	Anum_side_key,
+	Anum_side_tag,
+	Anum_side_member,
+	Anum_side_value,
+	Natts_side = Anum_side_value
+};
+
 #endif							/* STREAM_JOURNAL_ROWS_H */

@@ -14,6 +14,7 @@
 #include "miscadmin.h"
 #include "utils/fmgroids.h"
 
+#include "heap/indexes.h"
 #include "standby/pass.h"
 
 typedef struct BlockKey
@@ -119,13 +120,11 @@ remember_block(StandbyDb *standby, const BlockRows *rows)
 static SysScanDesc
 scan_stream(Pass *pass, PassTable table, int64 stored_id)
 {
-	Oid			index = table == PASS_CATALOG ? PrimaryKeyIndex(pass->table[table]) :
-		strm_privilege_index();
+	OwnIndex	index = table == PASS_CATALOG ? INDEX_CATALOG_PKEY : INDEX_PRIVILEGE_STREAM;
 	ScanKeyData key;
 
 	ScanKeyInit(&key, 1, BTEqualStrategyNumber, F_INT8EQ, Int64GetDatum(stored_id));
-	return systable_beginscan(pass->table[table], index, OidIsValid(index), pass->snapshot, 1,
-							  &key);
+	return own_index_scan(pass->table[table], index, pass->snapshot, 1, &key);
 }
 
 /* False: the stream is dropped. */

@@ -14,16 +14,17 @@
 #include "utils/snapmgr.h"
 
 #include "compat.h"
+#include "heap/indexes.h"
 #include "xact/recover_catalog.h"
 
 /* In both tables the stream's number comes first. */
 static SysScanDesc
-scan_stream(Relation rel, Oid index, int64 stored_id, Snapshot dirty)
+scan_stream(Relation rel, OwnIndex index, int64 stored_id, Snapshot dirty)
 {
 	ScanKeyData key;
 
 	ScanKeyInit(&key, 1, BTEqualStrategyNumber, F_INT8EQ, Int64GetDatum(stored_id));
-	return systable_beginscan(rel, index, OidIsValid(index), dirty, 1, &key);
+	return own_index_scan(rel, index, dirty, 1, &key);
 }
 
 /* The owner and the default grants that a new stream got.  Valid until the next call. */
@@ -39,7 +40,7 @@ read_rights(const CatalogRow *row)
 	rights.owner = row->owner;
 	rights.n = 0;
 	InitDirtySnapshot(dirty);
-	scan = scan_stream(rel, strm_privilege_index(), row->id, &dirty);
+	scan = scan_stream(rel, INDEX_PRIVILEGE_STREAM, row->id, &dirty);
 	while ((tuple = systable_getnext(scan)) != NULL)
 	{
 		StreamGrant grant;
@@ -77,7 +78,7 @@ recover_catalog(Loader *ld, int64 stored_id, Pend *p)
 	HeapTuple	tuple;
 
 	InitDirtySnapshot(dirty);
-	scan = scan_stream(rel, PrimaryKeyIndex(rel), stored_id, &dirty);
+	scan = scan_stream(rel, INDEX_CATALOG_PKEY, stored_id, &dirty);
 	tuple = systable_getnext(scan);
 	if (p->ss != NULL)
 		p->dropped = p->leaves = tuple == NULL || TransactionIdIsValid(dirty.xmax);

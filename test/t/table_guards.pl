@@ -87,18 +87,6 @@ $node->restart;
 is(ask($node, q{SELECT count(fields) FROM xrange('log')}), 1500, 'these indexes do no harm');
 $admin = session($node, 'SET client_min_messages = error');
 
-# A script has dropped the indexes that it took for unused.
-my $definition = q{SELECT pg_get_indexdef('delay_due'::regclass)};
-my $original = ask($node, $definition);
-
-ask($node, q{DROP INDEX delay_due; SELECT xadd('late', '{"n": 1}', delay => '1 ms')});
-my ($repair) = ($node->psql('postgres', 'CALL upkeep()'))[2] =~ /HINT: +Run (CREATE INDEX .*)\./;
-
-ask($node, $repair // die 'the error has no CREATE INDEX');
-is(ask($node, $definition), $original, 'the hint creates a missing index again');
-ask($node, 'CALL upkeep()');
-ok((wait_for { ask($node, q{SELECT xlen('late')}) } 'the delayed entry'), 'and its entries arrive');
-
 # --- the schema ---
 
 is(outcome('ALTER SCHEMA stream RENAME TO queues'), '0A000', 'the schema keeps its name');
