@@ -45,9 +45,7 @@ $node->safe_psql('stale', 'SET stream.repair = on; INSERT INTO stream.follower V
 $node->safe_psql(
 	'outdated', q{
 	CREATE EXTENSION stream;
-	ALTER EXTENSION stream DROP VIEW stream.health;
-	DROP VIEW stream.health;
-	UPDATE pg_extension SET extversion = '0.5.0' WHERE extname = 'stream'});
+	UPDATE pg_extension SET extversion = '0.9.0' WHERE extname = 'stream'});
 $node->safe_psql(
 	'damaged', q{
 	CREATE EXTENSION stream;

@@ -20,8 +20,8 @@ export interface Server {
 	readOnly: boolean;
 }
 
-// The first version with stream.health.
-const NEEDED = '0.6.0';
+// The oldest version of the extension that the console works with.
+const NEEDED = '0.14.0';
 
 // Anyone can attempt a login, so those have a limit of their own.
 const free = { login: 4, session: 16 };
@@ -164,22 +164,21 @@ async function begin(client: pg.Client, options: Options, write: boolean): Promi
 		SET LOCAL jit = off;
 		SET LOCAL statement_timeout = ${options.timeoutMs};
 		SET LOCAL lock_timeout = ${options.timeoutMs / 5}`);
-	type Row = Record<keyof Server | 'installed', string> & { version: string | null };
+	type Row = Record<keyof Server, string> & { version: string | null };
 	const { rows: [row] } = await client.query<Row>(`
 		SELECT current_user AS role, current_database() AS database,
 			extract(epoch FROM now()) * 1000 AS now,
 			pg_is_in_recovery() AS standby,
 			current_setting('default_transaction_read_only') AS "readOnly",
-			(SELECT extversion FROM pg_extension WHERE extname = 'stream') AS version,
-			to_regclass('stream.health') IS NOT NULL AS installed`);
+			(SELECT extversion FROM pg_extension WHERE extname = 'stream') AS version`);
 
-	if (row?.version && row.installed !== 't')
+	if (!row?.version)
+		throw new Problem(503, `Database "${row?.database}" does not have stream.`,
+			'Check PGDATABASE, or run CREATE EXTENSION stream.');
+	if (row.version.localeCompare(NEEDED, 'en', { numeric: true }) < 0)
 		throw new Problem(503,
 			`The console needs stream ${NEEDED} or later, but database "${row.database}" has `
 			+ `${row.version}.`, 'Install the new version, and run ALTER EXTENSION stream UPDATE.');
-	if (row?.installed !== 't')
-		throw new Problem(503, `Database "${row?.database}" does not have stream.`,
-			'Check PGDATABASE, or run CREATE EXTENSION stream.');
 	return {
 		role: row.role,
 		database: row.database,
