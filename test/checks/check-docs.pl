@@ -122,7 +122,7 @@ for my $file (@files)
 	{
 		check_page($file);
 	}
-	elsif ($file !~ m{^test/data/stream--})    # verbatim scripts of old releases
+	else
 	{
 		check_source($file);
 	}

@@ -95,13 +95,4 @@ sub install
 	return;
 }
 
-# Adds the install script of the first release, from which the update scripts lead to all others.
-sub add_first_script
-{
-	my ($self) = @_;
-
-	return system_or_bail('cp', '--remove-destination',
-		"$ENV{STREAM_TREE}/test/data/stream--0.1.0.sql", $self->extension_dir);
-}
-
 1;

@@ -97,30 +97,35 @@ CREATE FUNCTION add_event(n int) RETURNS SETOF streamid LANGUAGE sql AS $$
     ON CONFLICT ((body ->> 'n')) WHERE id >= '5-0' DO NOTHING RETURNING id $$;
 CREATE VIEW answers.insert AS SELECT n, add_event(n) FROM generate_series(5, 6) n;
 
+-- Set an option with the function that the installed version has for it.
+CREATE FUNCTION set_option(key text, grp text, name text, value jsonb) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    target text = concat_ws(', ', quote_literal(key), quote_literal(grp));
+BEGIN
+    IF to_regproc('stream.xdeclare') IS NULL THEN
+        EXECUTE format('SELECT stream.%s(%s, %I => %L)',
+            CASE WHEN grp IS NULL THEN 'xcfgset' ELSE 'xgroup_set' END, target, name, value ->> 0);
+    ELSE
+        EXECUTE format('SELECT stream.%s(%s, %L)',
+            CASE WHEN grp IS NULL THEN 'xdeclare' ELSE 'xgroup_declare' END, target,
+            jsonb_build_object(name, value));
+    END IF;
+END $$;
+
 -- Stored calls of the functions whose signatures 0.2.0 changed.
 CREATE FUNCTION work() RETURNS text LANGUAGE sql
 BEGIN ATOMIC
     SELECT xadd('w', '{"a":1}', '1-0', true, 9, NULL, true, 100, 'KEEPREF', NULL, NULL);
     SELECT xadd('w', '2-0', 'a', '1');
-    SELECT xadd_many('w', ARRAY[fields('a', 1)], '{3-0}');
-    SELECT xcfgset('w', '1 hour', 10, 1000, 10), xgroup_create('w', 'g');
-    SELECT xgroup_set('w', 'g', '1 hour', 5, 'w-dead', true);
+    SELECT set_option('w', NULL, 'idmp_maxsize', '10'), xgroup_create('w', 'g');
+    SELECT set_option('w', 'g', 'retry', '"1 hour"');
     SELECT count(*) FROM xreadgroup('w', 'g', 'c');
     SELECT xnack('w', 'g', 'FAIL', '2-0', 3, false, '1 hour');
-    SELECT xadd_many('w', ARRAY[fields('a', 1)], '{4-0}', maxlen => 9, approx => true,
-                     trim_limit => 100);
-    SELECT xadd_many('w', ARRAY[fields('a', 1)], '{5-0}', maxlen => 4, refs => 'KEEPREF');
     SELECT concat_ws(' ', xlen('w'), xinfo_stream('w') ->> 'idmp-maxsize', pending, released, retry)
     FROM xinfo_groups('w');
 END;
 CREATE VIEW answers.work AS SELECT work();
-
-SELECT to_regproc('groups_rows') IS NOT NULL AS has_old_rows \gset
-\if :has_old_rows
-    CREATE VIEW answers.rows AS
-        SELECT stream, grp, lag, count(id)
-        FROM groups_rows() JOIN pending_rows() USING (stream, grp) GROUP BY 1, 2, 3;
-\endif
 
 \if :is_first_script
     ALTER TABLE events ADD CHECK (body ? 'n' AND body <> '{"n":0}');
@@ -129,11 +134,14 @@ SELECT to_regproc('groups_rows') IS NOT NULL AS has_old_rows \gset
             body < '{"n":2}' AS lt, body <= '{"n":2}' AS le, body > '{"n":2}' AS gt,
             body >= '{"n":2}' AS ge, body IN ('{"n":1}', '{"n":3}') AS listed
         FROM events;
-    CREATE VIEW answers.positional AS
-        SELECT xadd_many('p', ARRAY[fields('a', 1)], '{1-0}', true, 5, NULL, false, 'KEEPREF') a,
-            xadd_many('q', ARRAY[fields('a', 1)], '{1-0}', true, 5, NULL, true, 'KEEPREF', 9) b;
     GRANT CREATE ON SCHEMA stream TO maker;
 \else
+    -- In 0.1.0 such a call stops the update; see updates.pl.
+    CREATE VIEW answers.many AS
+        SELECT xadd_many('m', ARRAY[fields('a', 1)], '{1-0}') plain,
+            xadd_many('m', ARRAY[fields('a', 1)], '{2-0}', maxlen => 9, approx => true,
+                      trim_limit => 100) limited,
+            xadd_many('m', ARRAY[fields('a', 1)], '{3-0}', maxlen => 1, refs => 'KEEPREF') kept;
     GRANT INSERT ON streams TO maker;
 \endif
 
@@ -160,9 +168,9 @@ CREATE VIEW answers.privileges AS
         unnest(ARRAY[
             $$SELECT xadd('open', fields('a', 'b'))$$,
             $$SELECT xadd_many('open', ARRAY[fields('a', 1)])$$,
-            $$SELECT xgroup_set('open', 'g', '1 hour')$$,
+            $$SELECT set_option('open', 'g', 'retry', '"1 hour"')$$,
             $$SELECT xnack('open', 'g', 'FAIL', '1-0')$$,
-            $$SELECT xcfgset('binary', '1 hour')$$,
+            $$SELECT set_option('binary', NULL, 'idmp_maxsize', '10')$$,
             $$SELECT xdrop('none')$$,
             $$SELECT max(id) FROM xrange('jobs') WHERE id > '1-1'$$,
             'TABLE activity', 'TABLE groups', 'TABLE pending', 'TABLE streams',

@@ -64,7 +64,8 @@ CREATE VIEW answers.jobs AS SELECT state, id, deliveries, consumer FROM xjobs('r
 CREATE VIEW answers.redrive AS SELECT xredrive('renamed', 'g');
 CREATE FUNCTION consume() RETURNS SETOF streamid LANGUAGE sql
 BEGIN ATOMIC
-    SELECT xgroup_create('packed', 'new'), xgroup_set('packed', 'new', order_key => 'customer.id');
+    SELECT xgroup_create('packed', 'new'),
+        set_option('packed', 'new', 'order_key', '"customer.id"');
     SELECT id FROM xconsume('packed', 'new', 'c');
 END;
 CREATE VIEW answers.consume AS SELECT consume();

@@ -60,12 +60,12 @@ sub restores_whole
 	ask($node, "CREATE DATABASE $new TEMPLATE template0");
 	ask($node, "\\i '$file'", $new);
 	is(logical_state($node, $new) . ask($node, $rest, $new), $state, "$database: a dump has all");
-	is(ask($node, "$add; CALL fold(); SELECT xcreate('new'), xlen('orders')", $new),
+	is(ask($node, "$add; CALL fold(); SELECT xdeclare('new'), xlen('orders')", $new),
 		"300\nt|900", 'and the new database works');
 	return;
 }
 
-my %tables = (keyed => 'privilege', audited => 'journal_1', delayed => 'delay');
+my %tables = (keyed => 'privilege', audited => 'journal_1');
 
 for my $database (sort keys %tables)
 {
@@ -76,22 +76,26 @@ for my $database (sort keys %tables)
 ok($node->wait_for_log(qr/\]  55000 ERROR: .* has an added column/), "so does a worker's");
 restores_whole('audited');
 
-for my $database (qw(keyed delayed))
-{
-	ask($node, q{
-		SET stream.repair = on;
-		SELECT format('ALTER TABLE stream.%I DROP COLUMN row_id', table_name)
-		FROM information_schema.columns WHERE table_schema = 'stream' AND column_name = 'row_id'
-		\gexec}, $database);
-	like(error_of($database, $add), qr/has an added column/, 'dropping them is not enough');
-	restores_whole($database);
-}
+my $drop_columns = q{
+	SET stream.repair = on;
+	SELECT format('ALTER TABLE stream.%I DROP COLUMN row_id', table_name)
+	FROM information_schema.columns WHERE table_schema = 'stream' AND column_name = 'row_id'
+	\gexec};
 
-like(error_of('indexed', q{SELECT xcreate('new')}),
+ask($node, $drop_columns, 'keyed');
+like(error_of('keyed', $add), qr/has an added column/, 'dropping them is not enough');
+restores_whole('keyed');
+
+is(logical_state($node, 'delayed') . ask($node, $rest, 'delayed'),
+	$state, 'stream.delay works with an added column');
+ask($node, $drop_columns, 'delayed');
+restores_whole('delayed');
+
+like(error_of('indexed', q{SELECT xdeclare('new')}),
 	qr/55000: table "stream.catalog" has an expression index.*Drop index "stream.by_name"/s,
 	'a write beside an expression index names it');
 restores_whole('indexed');
-is(ask($node, q{DROP INDEX by_name; SELECT xcreate('new')}, 'indexed'),
+is(ask($node, q{DROP INDEX by_name; SELECT xdeclare('new')}, 'indexed'),
 	't', 'and works without it');
 
 unlike(slurp_file($node->logfile), qr/terminated by signal/, 'nothing has crashed');

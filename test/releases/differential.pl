@@ -1,7 +1,7 @@
 # The same seeded histories give the same rows, errors and states on the last release and on this
 # one: through SQL, the Redis port and both libraries.  The programs in histories/ print them.
 #
-# Programs that a release has broken are also compared with the last one on which they worked.
+# Programs that a release once broke must keep working too.
 use strict;
 use warnings FATAL => 'all';
 
@@ -82,14 +82,7 @@ sub agree
 }
 
 # The results that this release corrects: words of the changelog, a query, and both its results.
-my @corrections = (
-	[
-		'rewound below a pending job', q{
-		SELECT FROM xqueue('s', 'g'), xadd('s', '{"n": 1}', '1-0');
-		SELECT FROM xnack('s', 'g', 'FAIL', ARRAY(SELECT id FROM xreadgroup('s', 'g', 'c')));
-		SELECT FROM xgroup_setid('s', 'g', '0');
-		SELECT deliveries FROM xreadgroup('s', 'g', 'c')}, '1', '0'
-	]);
+my @corrections;
 
 for my $correction (@corrections)
 {
@@ -155,34 +148,21 @@ for my $name (sort keys %programs)
 	agree("$name, not updated", $before, histories($new[0], @released));
 }
 
-# These worked on 0.5.0, and not on 0.6.0.
-sub check_programs
-{
-	my ($name, $node, $library) = @_;
-	my (undef, $counts, $messages) =
-	  $node->psql('postgres', slurp_file("$here/programs/loop_over_rejects.sql"));
+my (undef, $counts, $messages) =
+  $new[0]->psql('postgres', slurp_file("$here/programs/loop_over_rejects.sql"));
 
-	is_deeply(
-		[ split(' ', $counts), $messages =~ /(?:NOTICE|ERROR): +(.*)/g ],
-		[ 6, '4|2', 6, 'rejected -1', 'rejected 0' ],
-		"$name: a loop over a writing WITH may have an EXIT");
+is_deeply(
+	[ split(' ', $counts), $messages =~ /(?:NOTICE|ERROR): +(.*)/g ],
+	[ 6, '4|2', 6, 'rejected -1', 'rejected 0' ],
+	'a loop over a writing WITH may have an EXIT');
 
-	is_deeply(
-		histories($node, 'node', "$here/programs/handlers.mjs", $library),
-		[ map { "$_ {1,2,3} 0\n" } qw(rollback helper reuse) ],
-		"$name: a handler's db behaves like a pg.Client");
+is_deeply(
+	histories($new[0], 'node', "$here/programs/handlers.mjs", $current{Node}),
+	[ map { "$_ {1,2,3} 0\n" } qw(rollback helper reuse) ],
+	"a handler's db behaves like a pg.Client");
 
-	long_caller_setup($node);
-	is(long_caller($node, 'SELECT name, drain(name) FROM tenant', 'SELECT'),
-		"ann|1\nbob|2", "$name: a long statement drains each tenant's queue");
-	return;
-}
-
-$old[0]->stop;
-$copy->install('0.5.0');
-my ($earlier) = port_node('earlier', @conf, install_path => $copy->install_path);
-
-check_programs('0.5.0', $earlier, "$ENV{STREAM_RELEASES}/0.5.0/clients/node");
-check_programs('now', $new[0], $current{Node});
+long_caller_setup($new[0]);
+is(long_caller($new[0], 'SELECT name, drain(name) FROM tenant', 'SELECT'),
+	"ann|1\nbob|2", "a long statement drains each tenant's queue");
 
 done_testing();

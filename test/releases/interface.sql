@@ -1,4 +1,4 @@
--- What programs can name, one item a line.  A later version must print every line of a release.
+-- What programs can name, one item a line.  releases.pl compares it with the last release.
 SET search_path = pg_catalog;
 CREATE TEMP VIEW members AS
     SELECT classid, objid FROM pg_depend JOIN pg_extension e ON e.oid = refobjid
@@ -9,11 +9,7 @@ SELECT pg_describe_object(classid, objid, 0) FROM members;
 
 SELECT format('%s: %s', pg_describe_object(classid, objid, 0), detail)
 FROM members, LATERAL (
-    SELECT format('(%s) returns %s', CASE
-        -- Group reads take a count of NULL for 100.  xjobs wrongly stopped at 100 jobs.
-        WHEN proname ~ '^(xreadgroup|xconsume$|xjobs$)' THEN replace(pg_get_function_arguments(oid),
-            ' count bigint DEFAULT 100', ' count bigint DEFAULT NULL::bigint')
-        ELSE pg_get_function_arguments(oid) END, pg_get_function_result(oid))
+    SELECT format('(%s) returns %s', pg_get_function_arguments(oid), pg_get_function_result(oid))
     FROM pg_proc WHERE (tableoid, oid) = (classid, objid)
     UNION ALL
     SELECT format('column %s %s %s', attnum, attname, atttypid::regtype)

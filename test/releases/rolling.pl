@@ -1,68 +1,119 @@
-# A rolling upgrade from 0.2.0: the standby first, then the primary, then the extension.
+# A rolling upgrade from the last release: the standby first, then the primary, then the extension.
+# That release's libraries add and run jobs all the time, and are not restarted.
 use strict;
 use warnings FATAL => 'all';
 
 use NodeTest;
+use PostgreSQL::Test::Utils;
 use ServerCopy;
 use StandbyTest;
 use StreamTest;
 use Test::More;
+use Workers qw(owned_database start_command end_program);
 
-# For the primary.  The standby runs from the original.
-my $copy = ServerCopy->new;
+my $here = "$ENV{STREAM_TREE}/test/releases";
+my $release = (slurp_file("$here/list") =~ /^(\d\S*)/mg)[-1];
+my $libraries = "$ENV{STREAM_RELEASES}/$release/clients";
+my %copy = map { $_ => ServerCopy->new } qw(primary standby);
 
-$copy->install('0.2.0');
-my $primary = primary_node('primary', install_path => $copy->install_path);
+$_->install($release) for values %copy;
+my $primary = primary_node('primary', install_path => $copy{primary}->install_path,
+	conf => "stream.fold_size = '64kB'\nhot_standby_feedback = on\n");
+my $env = owned_database($primary, 'shop');
 my $version = q{SELECT extversion FROM pg_extension WHERE extname = 'stream'};
-my $cursor = q{SELECT string_agg(fields->>'n', ' ') FROM xread('s', '0')};
-my $contents = q{
-	SELECT stream, length, last_id, (SELECT md5(string_agg(r::text, '')) FROM xrange(stream) r)
-	FROM streams;
-	SELECT stream, grp, lag, pending, acked, least(last_delivered_id, id_below(oldest_undelivered))
-	FROM groups};
 
-is(ask($primary, $version), '0.2.0', 'the primary is old');
-ask($primary, PostgreSQL::Test::Utils::slurp_file("$ENV{STREAM_TREE}/test/releases/0.1.0.sql")
-	  =~ /(CREATE FUNCTION id_below.*?\$\$;)/s);
-change_streams($primary);
-ask($primary, q{CALL fold(); SELECT xadd('s', '{"n":1}')});
-my $standby = standby_node($primary, 'standby');
-change_streams($primary);
-replay($primary, $standby);
-is(ask($standby, $contents), ask($primary, $contents), 'the new standby reads its streams');
+ask($primary, q{
+	SET ROLE app;
+	CREATE TABLE sent (key text, n serial);
+	CREATE TABLE done (key text, n int);
+	SELECT xqueue('node', 'g'), xqueue('python', 'g')}, 'shop');
+my $standby =
+  standby_node($primary, 'standby', undef, install_path => $copy{standby}->install_path);
 
-# The old primary does not say that an id is reserved.
-my $holder = session($primary, q{BEGIN; SELECT xadd('s', '{"n":2}')});
-ask($primary, q{SELECT count(xadd('s', fields('n', 3, 'pad', repeat('x', 100000))))
-				FROM generate_series(1, 3)});
-replay($primary, $standby);
-is(sqlstate($standby, $_), '0A000', "refused: $_")
-  for $cursor, q{SELECT xread_many('{s}', '{0}')}, q{CALL xwait('s', '0')}, q{SELECT xtail('s')};
-my $reader = session($standby, q{
-	BEGIN; DECLARE c CURSOR FOR SELECT fields->>'n' FROM xrevrange('s'); FETCH 1 FROM c});
-answer($holder, 'COMMIT');
-replay($primary, $standby);
-is(ask($standby, q{SELECT xlen('s')}), 5, 'a late commit arrives');
-is(answer($reader, 'FETCH ALL FROM c; COMMIT'), "3\n3\n1", 'but not in a scan that began earlier');
+sub start_programs
+{
+	my ($task) = @_;
 
-$primary->stop;
-$copy->install;
-$primary->start;
-$holder = session($primary, q{BEGIN; SELECT xadd('s', '{"n":4}')});
-ask($primary, q{SELECT xadd('s', '{"n":5}')});
-replay($primary, $standby);
-is(answer($reader, $cursor), '0A000', 'the new library alone does not allow cursors');
-ask($primary, 'ALTER EXTENSION stream UPDATE');
-replay($primary, $standby);
-is(answer($reader, $cursor), '1 2 3 3 3', 'the update does, and an older reservation holds them');
-answer($holder, 'COMMIT');
-replay($primary, $standby);
-is(answer($reader, $cursor), '1 2 3 3 3 4 5', 'until it commits');
+	return start_command($env, "$task.mjs", 'node', "$here/programs/rolling.mjs", $task,
+		"$libraries/node"),
+	  start_command({ %$env, PYTHONPATH => "$libraries/python" },
+		"$task.py", '/usr/bin/python3', "$here/programs/rolling.py", $task);
+}
 
-my $state = logical_state($primary);
+# Streams in every state, in a database where nothing else changes them.
+sub check_quiet_streams
+{
+	my ($phase) = @_;
+
+	change_streams($primary);
+	ask($primary, 'CALL fold()');
+	replay($primary, $standby);
+	is(logical_state($standby), logical_state($primary), "$phase: the standby has the streams");
+	return;
+}
+
+sub check_jobs
+{
+	my ($phase) = @_;
+	my $newest = ask($primary, 'SELECT coalesce(max(n), 0) FROM sent', 'shop');
+	my $busy = "SELECT key FROM done WHERE n > $newest GROUP BY 1 HAVING count(*) >= 50 ORDER BY 1";
+
+	wait_for { ask($primary, $busy, 'shop') eq "node\npython" } "$phase: new jobs to finish";
+	replay($primary, $standby);
+	is( ask($standby, q{
+			SELECT key, count(*) = (SELECT count(*) FROM xrange(key))
+			FROM sent GROUP BY 1 ORDER BY 1}, 'shop'),
+		"node|t\npython|t",
+		"$phase: on the standby, each row has its job");
+	return;
+}
+
+sub upgrade
+{
+	my ($node) = @_;
+
+	$node->stop;
+	$copy{ $node->name }->install;
+	$node->start;
+	return;
+}
+
+my @workers = start_programs('work');
+my @producers = start_programs('produce');
+
+is(ask($primary, $version, 'shop'), $release, 'the extension is old');
+for my $step (
+	[ 'before', sub { } ],
+	[ 'new standby', sub { upgrade($standby) } ],
+	[ 'new primary', sub { upgrade($primary) } ],
+	[ 'updated', sub { ask($primary, 'ALTER EXTENSION stream UPDATE', $_) for qw(shop postgres) } ])
+{
+	my ($phase, $action) = @$step;
+
+	$action->();
+	check_jobs($phase);
+	check_quiet_streams($phase);
+}
+isnt(ask($standby, $version, 'shop'), $release, 'the extension is new');
+
+is(end_program($_, 'KILL'), 9, 'a producer was still running') for @producers;
+ask($primary, 'BEGIN; LOCK sent; COMMIT', 'shop');
+my $unfinished = 'SELECT sum(waiting + active + retrying + delayed) FROM queues';
+wait_for { ask($primary, $unfinished, 'shop') == 0 } 'the last jobs';
+is(end_program($_, 'KILL'), 9, 'a worker was still running') for @workers;
+
+replay($primary, $standby);
+my @state = map { logical_state($primary, $_) } qw(shop postgres);
 $primary->stop;
 promote($standby);
-is(logical_state($standby), $state, 'the standby takes over without a restart');
-is(ask($standby, 'CALL fold(); SELECT * FROM xcheck()'), '', 'and checkpoints the streams');
+is_deeply([ map { logical_state($standby, $_) } qw(shop postgres) ],
+	\@state, 'the standby takes over without a restart');
+is(ask($standby, '(TABLE sent EXCEPT ALL TABLE done) UNION ALL (TABLE done EXCEPT ALL TABLE sent)',
+		'shop'), '', 'each job has run once');
+is(ask($standby, 'CALL fold(); SELECT * FROM xcheck()', $_), '', "$_: nothing is corrupt")
+  for qw(shop postgres);
+
+is(join("\n", slurp_file($_->logfile) =~ /ERROR:.*/g), '', $_->name . ': no error in the log')
+  for $primary, $standby;
 
 done_testing();

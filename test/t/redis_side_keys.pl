@@ -6,19 +6,14 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use RedisPort;
 use Replication qw(replication_conf run_in start_follower subscribe catch_up switch_over);
-use ServerCopy;
 use StreamTest;
 use Test::More;
 
 my $release = 'EVALSHA c3f8721cbb97f72bc19e972846bd7aaf91901658 1';
 my $conf = replication_conf() . "stream.redis_backends = 4\nautovacuum = off\n";
 my ($node, $port) = port_node('main', streaming => 1, conf => $conf);
-
-# The second server is a copy of the installation that also has the first release's script.
-my $copy = ServerCopy->new;
-$copy->add_first_script;
-my ($other, $other_port) = port_node('other', install_path => $copy->install_path,
-	conf => "${conf}stream.redis_database = 'postgres,restored,followed,old'");
+my ($other, $other_port) = port_node('other',
+	conf => "${conf}stream.redis_database = 'postgres,restored,followed'");
 
 port_role($_, 'shop') for $node, $other;
 my $app = RedisPort->login($port);
@@ -315,20 +310,6 @@ subtest 'dropped roles and a dump' => sub {
 	sql(q{SET stream.repair = on; DELETE FROM stream.redis_keys
 		WHERE owner::text NOT IN (SELECT rolname FROM pg_roles)});
 	is(rows('k'), 1, 'a superuser can delete those of dropped roles');
-};
-
-subtest 'before ALTER EXTENSION UPDATE' => sub {
-	$other->safe_psql('postgres', 'CREATE DATABASE old');
-	run_in([ $other, 'old' ], q{CREATE EXTENSION stream VERSION '0.1.0';
-		ALTER EXTENSION stream UPDATE TO '0.3.0';
-		GRANT EXECUTE ON PROCEDURE stream.redis_serve TO app;
-		GRANT INSERT ON stream.streams TO app});
-	my $client = client_of(3);
-
-	is(ask($client, 'GET k', 'DEL k', 'TTL k', 'FLUSHDB', 'SET k v'),
-		'nil, 0, -2, OK, -ERR side keys need ALTER EXTENSION stream UPDATE', 'there are none');
-	run_in([ $other, 'old' ], 'ALTER EXTENSION stream UPDATE');
-	is(ask($client, 'SET k v', 'GET k'), 'OK, v', 'the update needs no new connection');
 };
 
 unlike(slurp_file($node->logfile), qr/Redis command .* failed|WARNING:.*(leak|still active)/,

@@ -21,15 +21,10 @@ POLICIES = [
 SCHEDULES = [
     {'fair_key': 'k'}, {'fair_key': 'k', 'max_active_per_key': 2},
     {'fair_key': 'k', 'order_key': 'k'}, {'priority_key': 'p'}, {'priority_key': 'p'}]
-QUEUE_OPTIONS = {'max_deliveries', 'backoff', 'order_key', 'max_active', 'max_active_per_key'}
 PRIORITIES = [-3000, -1, 0, 0, 1, 2, 2047, 3000, '1', 1.5, 'high', None]
 RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'}, {'maxlen': 300}]
 TEXTS = ['plain', 'José', 'a "quote"', 'two\nlines', "it's", '\\', '😀', '', '007']
 READ = 'SELECT id, deliveries FROM {}(%(s)s, %(g)s, %(c)s, count => %(n)s)'
-# A job whose deliveries were all rolled back has attempts too, but no pending record.
-TRIED_ABOVE = """
-    SELECT id FROM pending WHERE stream = %(s)s AND grp = %(g)s AND id > %(id)s UNION ALL
-    SELECT id FROM xjobs(%(s)s, %(g)s, 'retrying') WHERE id > %(id)s"""
 STATE = """
     PREPARE state(text) AS
     SELECT ('stream', stream, length, first_id, last_id, max_deleted_id, entries_added)::text
@@ -53,7 +48,6 @@ class History:
         self.repairs = seed % 2 == 0
         self.schedules = seed % 4 >= 2
         self.added = 0
-        self.queues = set()
 
     def query(self, text, **values):
         values.update(s=self.stream, dead=self.dead)
@@ -117,8 +111,6 @@ class History:
             if self.schedules:
                 policy.pop('order_key', None)
                 policy.update(self.pick(*SCHEDULES))
-            if QUEUE_OPTIONS & policy.keys():
-                self.queues.add(group)
             self.sql('SELECT xgroup_declare(%(s)s, %(g)s, %(o)s)', g=group, o=json.dumps(policy))
 
     def sql_add(self, _group, _consumer):
@@ -191,15 +183,9 @@ class History:
             ids=self.ids(group, 40), id=self.id(), refs=self.pick('DELREF', 'KEEPREF', 'ACKED'),
             n=200)
 
-    def move(self, group: str, position: str) -> None:
-        # corrected: rewound below a pending job
-        if group in self.queues and self.query(TRIED_ABOVE, g=group, id=position):
-            return
-        self.sql('SELECT xgroup_setid(%(s)s, %(g)s, %(id)s)', g=group, id=position)
-
     def sql_repair(self, group, _consumer):
         if not self.repairs:
-            self.move(group, self.id())
+            self.sql('SELECT xgroup_setid(%(s)s, %(g)s, %(id)s)', g=group, id=self.id())
             return
         self.sql(self.pick(
             'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',

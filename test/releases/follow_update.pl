@@ -9,7 +9,7 @@ use StreamTest;
 use Test::More;
 
 my $copy = ServerCopy->new;
-$copy->add_first_script;
+$copy->install('0.5.0');
 
 my $node = stream_node('main', install_path => $copy->install_path, extension => 0,
 	conf => replication_conf() . "search_path = 'public, stream'\n");
@@ -19,8 +19,7 @@ sub old_database
 	my ($name) = @_;
 
 	$node->safe_psql('postgres', "CREATE DATABASE $name");
-	$node->safe_psql($name,
-		q{CREATE EXTENSION stream VERSION '0.1.0'; ALTER EXTENSION stream UPDATE TO '0.5.0'});
+	$node->safe_psql($name, 'CREATE EXTENSION stream');
 	return [ $node, $name ];
 }
 
@@ -53,6 +52,9 @@ for my $name (sort keys %follower)
 	catch_up($source, $follower{$name});
 }
 
+$node->stop;
+$copy->install;
+$node->start;
 run_in($_, 'ALTER EXTENSION stream UPDATE') for values %follower, $source;
 is(messages($follower{$_}, "ALTER SUBSCRIPTION $_ REFRESH PUBLICATION"), '', "$_: a refresh works")
   for qw(listed refreshed);
