@@ -3,13 +3,16 @@
 The arguments are those of moves.py.
 """
 import itertools
+import runpy
 import sys
 import time
 import unittest
+from unittest import mock
 
 import psycopg
-from moves import (BACK_URL, CONNINFO, PORT_URL, REDIS_URL, SOCKET, back, finish_with, old, port,
-                   script, state)
+import redis
+from moves import (BACK_URL, CONNINFO, PORT_URL, REDIS_URL, SCRIPT, SOCKET, Killed, back,
+                   finish_with, old, port, script, state)
 
 MARKER = "migration-in-progress"
 REFUSAL = "clients are using the unfinished copy"
@@ -74,6 +77,93 @@ class Copies(unittest.TestCase):
             target("XGROUP", "SETID", key, MARKER, marker)
             self.assertIn("moved", self.run_script(url, key, "--finish"))
             self.assertEqual(state(target, key), state(old, key))
+
+    def test_entry_of_a_client_stays_if_a_page_passes_it(self) -> None:
+        """It arrives just before the page is written, and the script may be killed just after."""
+        tool = runpy.run_path(SCRIPT)
+        for (target, url), killed in itertools.product(TARGETS, [False, True]):
+            key = f"{self.key}:{url}:{killed}"
+            self.fill(key, 1)
+            self.run_script(url, key)
+            self.fill(key, 3)
+            source, copy = tool["Server"](REDIS_URL), tool["Server"](url)
+
+            def overtaken(commands, transaction=copy.transaction):
+                if commands[-1][0] != "XADD":
+                    return transaction(commands)
+                target("XADD", key, "2-1", "from", "a client")
+                replies = transaction(commands)
+                if killed:
+                    raise Killed
+                return replies
+
+            copy.transaction = overtaken
+            with self.assertRaises(Killed if killed else tool["MigrationError"]):
+                tool["Migration"](source, copy, key.encode()).run(False)
+            self.assertIn(REFUSAL, self.run_script(url, key, "--finish", status=1))
+            self.assertEqual(target("XLEN", key), 3)
+
+    def test_group_that_has_read_keeps_its_progress(self) -> None:
+        for (target, url), mode in itertools.product(TARGETS, [[], ["NOACK"]]):
+            key = f"{self.key}:{url}:{mode}"
+            self.fill(key, 1, 2, 3)
+            old("XGROUP", "CREATE", key, "billing", 0)
+            self.run_script(url, key)
+            target("XGROUP", "CREATE", key, "billing", 0)
+            read = ("XREADGROUP", "GROUP", "billing", "w", *mode, "STREAMS", key, ">")
+            self.assertTrue(target(*read))
+            self.assertIn("'billing' has read from the unfinished copy",
+                          self.run_script(url, key, "--finish", status=1))
+            self.assertFalse(target(*read))
+
+    def test_groups_declared_in_advance_stay(self) -> None:
+        self.fill(self.key, 1, 2, 3)
+        old("XGROUP", "CREATE", self.key, "billing", 0)
+        old("XREADGROUP", "GROUP", "billing", "w", "COUNT", 2, "STREAMS", self.key, ">")
+        old("XACK", self.key, "billing", "1-1")
+        self.run_script(PORT_URL, self.key)
+        with psycopg.connect(CONNINFO, autocommit=True) as connection:
+            for group in "billing", "audit":
+                connection.execute("SELECT stream.xgroup_declare(%s::text, %s, %s)",
+                                   [self.key, group, '{"max_deliveries": 7}'])
+            self.assertIn("moved", self.run_script(PORT_URL, self.key, "--finish"))
+            self.assertEqual(
+                connection.execute("SELECT grp, max_deliveries, lag, pending FROM stream.groups "
+                                   "WHERE stream::text = %s ORDER BY 1", [self.key]).fetchall(),
+                [("audit", 7, 3, 0), ("billing", 7, 1, 1)])
+        self.assertIn("already moved", self.run_script(PORT_URL, self.key, "--finish"))
+
+    def test_source_may_hide_other_keys(self) -> None:
+        self.fill(self.key, 1)
+        old("ACL", "SETUSER", "single", "on", ">secret", "+@all", f"~{self.key}")
+        run = script(f"unix://single:secret@{SOCKET}?db=0", PORT_URL, self.key, "--finish")
+        self.assertIn("moved", run.stdout, run.stderr)
+
+    def test_node_of_a_cluster_is_not_taken_for_all_of_it(self) -> None:
+        """Only a node's answer to INFO differs."""
+        call = redis.Redis.execute_command
+
+        def as_node(client, *command):
+            reply = call(client, *command)
+            return reply.replace(b":standalone", b":cluster") if "INFO" in command else reply
+
+        self.fill(self.key, 1)
+        arguments = [SCRIPT, REDIS_URL, PORT_URL, "--match", self.key, "--finish"]
+        with mock.patch.object(redis.Redis, "execute_command", as_node), \
+                mock.patch.object(sys, "argv", arguments), \
+                self.assertRaisesRegex(SystemExit, "Redis Cluster"):
+            runpy.run_path(SCRIPT)["main"]()
+        self.assertEqual(port("EXISTS", self.key), 0)
+
+    def test_slow_target_is_awaited(self) -> None:
+        """redis-py 8 has a timeout by default.  Here every version gets a short one."""
+        from_url = redis.Redis.from_url
+        self.fill(self.key, 1)
+        with mock.patch.object(redis.Redis, "from_url", lambda url, **options: from_url(
+                url, **{"socket_timeout": 0.05, **options})):
+            back("CLIENT", "PAUSE", 300)
+            finish_with(REDIS_URL, BACK_URL, self.key, None, None)
+        self.assertEqual(state(back, self.key), state(old, self.key))
 
     def test_unfinished_copy_is_healthy(self) -> None:
         self.fill(self.key, int(time.time() - 3600) * 1000)
