@@ -27,16 +27,20 @@ db = psycopg.connect(autocommit=True, client_encoding="UTF8")
 
 
 def check(case: str, content: str | bytes, jobs: list[str], message: str = "",
-          arguments: str = COLUMNS, name: str = "X.CSV") -> None:
+          arguments: str = COLUMNS, name: str = "X.CSV", declared: bool = True) -> None:
     """An import without jobs must fail, and one without a message must be silent."""
-    with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stderr(io.StringIO()) as err:
+    if declared:
+        db.execute("SELECT stream.xdeclare(%s)", (case,))
+    with (tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(io.StringIO()),
+          contextlib.redirect_stderr(io.StringIO()) as err):
         path = Path(folder, name)
         path.write_bytes(content.encode() if isinstance(content, str) else content)
         status = main([case, str(path), *shlex.split(arguments)])
     added = [job for job, in db.execute(
         "SELECT stream.unpack_json(fields)::text FROM stream.xrange(%s)", (case,))]
     said = err.getvalue()
-    if (status, added, bool(said)) == (0 if jobs else 1, jobs, bool(message)) and message in said:
+    if ((status, added, bool(said)) == (0 if jobs else 1, jobs, bool(message)) and message in said
+            and len(said) < 1000):
         print("ok", case, flush=True)
     else:
         print("not ok", case, ascii((status, added, said)), flush=True)
@@ -52,12 +56,14 @@ def workbook() -> bytes:
     return content.getvalue()
 
 
-for encoding in "utf-8", "utf-16-le", "utf-16-be", "utf-32-le":
-    check(f"{encoding} with a BOM", f"\ufeff{CSV}".encode(encoding), JOBS)
-for encoding in "windows-1252", "utf-16-le":
+check("UTF-8 with a BOM", f"\ufeff{CSV}", JOBS)
+for encoding in "utf-16-le", "utf-16-be", "utf-32-le":
+    check(f"{encoding} with a BOM", f"\ufeff{CSV}".encode(encoding), [], "--encoding utf-16")
+for encoding in "windows-1252", "utf-16-le", "utf-16", "utf-32":
     check(f"--encoding {encoding}", CSV.encode(encoding), JOBS, "",
           f"{COLUMNS} --encoding {encoding}")
-check("UTF-8 despite --encoding", CSV, JOBS, "", f"--encoding windows-1252 {COLUMNS}")
+check("--encoding always applies", "a\né", ['{"a": "Ã©"}'], "", "a --encoding windows-1252")
+check("a missing queue", CSV, [], 'queue "a missing queue" does not exist', declared=False)
 for end in "\r\n", "\r", "\r\r\n":
     check(f"line end {end!r}", CSV.replace("\n", end), JOBS)
 for separator in "\t", "|", ", ":
@@ -141,13 +147,11 @@ check("an unnamed last column", ",a,\n0,x,1", [], "column 3 has the value '1'", 
 for row in "1,Total,1", "Total,,1":
     check(f"the totals {row}", f",a,b\n0,x,1\n{row}", [], "like totals", "a b --row-names")
 
-check("Windows-1252", CSV.encode("cp1252"), [], "line 4: the text is not valid UTF-8; name")
+check("Windows-1252", CSV.encode("cp1252"), [], "as in --encoding windows-1252")
 check("UTF-16 without a BOM", HEADER.encode("utf-16-le"), [], "--encoding utf-16-le")
 check("a NUL", f"{CSV}a,\0,1", [], "line 5: a job cannot contain a NUL")
-check("two encodings", CSV.encode() + ROWS.encode("cp1252"), [],
-      "line 4: this line looks like UTF-8", f"{COLUMNS} --encoding windows-1252")
-check("a workbook", workbook(), [], "save the sheet as CSV")
-check("gzip", gzip.compress(CSV.encode()), [], "unpack it")
+check("a workbook", workbook(), [], "save a workbook as CSV")
+check("gzip", gzip.compress(CSV.encode()), [], "--encoding")
 check("an empty file", "", [], "found no header")
 check("no header", ROWS, [], "found no header")
 check("no columns", '"a"\n"b"', [], "needs its columns", "")
@@ -156,8 +160,21 @@ check("a duplicate column", f"\nName,{HEADER}", [], "line 2: the header has 2 co
 check("an unnamed column", f",{HEADER}x,a,b,1", [], "line 2: column 1 has the value 'x'")
 check("a row above the header", f"a,b,\n{CSV}", [], "line 1: this may be a record")
 check("an ambiguous number", f"{SEMICOLONS}a;b;1.234", [], "line 5: credit is '1.234': this may")
-for kind, value in ("date", "01/02/2027"), ("date", "2027-02-30"), ("boolean", "x"), ("json", "{"):
+for kind, value in ("boolean", "x"), ("json", "{"):
     check(f"the {kind} {value}", f"a\n{value}", [], f"line 2: a is '{value}'", f"a:{kind}")
+for kind in "number", "date":
+    check(f"a long {kind}", "a\n" + "1" * 1_000_000 + "x", [], "1111'...: ", f"a:{kind}")
+
+DAYS = ["2027-01-25", "2027/01/25", "2027-1-25", "20270125", "25 Jan 2027", "25-JAN-2027",
+        "January 25, 2027", "Monday, 25th of January 2027", "1/25/2027", "25/01/2027", "25.01.2027",
+        "2027-01-25 00:00:00", "2027-01-25T00:00:00.000Z", "1/25/2027 12:00:00 AM"]
+check("spellings of a date",
+      "a\n" + "".join(f'"{day}"\n' for day in DAYS) + "3/3/2027\n1 Sept 2027",
+      objects(*[("2027-01-25",)] * len(DAYS), ("2027-03-03",), ("2027-09-01",)), "", "a:date")
+for value, cause in {"01/02/2027": "day and month could be swapped", "46412": "this looks like a",
+                     "25-Jan-27": "a year of two digits", "2027-02-30": "there is no such day",
+                     "2027-01-25 12:00": "a date cannot hold a time"}.items():
+    check(f"the date {value}", f"a\n{value}", [], f"line 2: a is '{value}': {cause}", "a:date")
 
 # The line number counts the title, blank lines and quoted line breaks.
 for row, reason in {"a,b": "the header has 3 columns, but this row has 2",
@@ -172,8 +189,10 @@ for row, reason in {"a,b": "the header has 3 columns, but this row has 2",
     check(f"the row {row!a}", f"Contacts\n\n{CSV}\n{row}\n".replace("\n", "\r\n"), [],
           f"line 8: {reason}")
 
-check("JSON Lines", "\r\n \r\n".join(VALUES).encode("utf-16"), VALUES, "", "", "x.txt")
+check("JSON Lines", "\r\n \r\n".join(VALUES).encode("utf-16"), VALUES, "", "--encoding utf-16",
+      "x.txt")
 check("a JSON array", "[{}, {}]", [], "one JSON array", "", "x.json")
 for line, reason in {"{broken": "invalid JSON", "[NaN]": "JSON has no NaN",
+                     "1e999999999": "a number is out", "[1e-16384]": "a number is out",
                      r'"\u0000"': "a job cannot", r'"\ud800"': "a job cannot"}.items():
     check(f"the line {line}", f"{{}}\n\n{line}\n", [], f"line 3: {reason}", "", "x.jsonl")
