@@ -171,7 +171,8 @@ set_privileges(Pass *pass, SharedStream *ss, const CatalogRow *row)
 
 /*
  * A restarted primary can reuse the number of a stream whose drop a checkpoint has covered.  If no
- * pass ran in between, that looks like a rename.
+ * pass ran in between, that looks like a rename.  If none has met the old stream either, the new
+ * one would get its rows from a journal table that is not truncated yet.
  */
 static void
 check_reuse(Pass *pass, Replica *replica, const CatalogRow *row)
@@ -221,7 +222,7 @@ apply_changes(Pass *pass, const int64 *ids, Size n)
 			replica->stale = row.id <= pass->ld.whole.complete;
 			replica_visit(pass, replica);
 		}
-		else if (xmin != replica->catalog_xid)
+		if (xmin != replica->catalog_xid)
 			check_reuse(pass, replica, &row);
 		replica->catalog_xid = xmin;
 		set_privileges(pass, replica_stream(replica), &row);

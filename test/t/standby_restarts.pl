@@ -40,6 +40,27 @@ my $standby = standby_node($primary, 'standby');
 replay($primary, $standby);
 is(sqlstate($standby, q{SELECT xlen('docs')}), '', 'a standby takes the stream for sound');
 
+# --- the number of a stream ---
+
+ask($primary, 'CALL fold()');
+replay($primary, $standby);
+is(logical_state($standby), logical_state($primary), 'and has its entries');
+
+# While a creator is open, a checkpoint does not record the later streams' numbers as used.
+$holder = session($primary,
+	q{BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT xadd('never', '{"is": "never"}')});
+ask($primary, q{SELECT xadd('old', '{"is": "old"}')});
+
+my $number = ask($primary, q{SELECT id FROM stream.catalog WHERE name = 'old'});
+
+ask($primary, q{SELECT xdrop('old')});
+checkpoint_and_restart($holder);
+ask($primary, qq{SELECT xadd('new$_', '{"is": "new"}')}) for 1, 2;
+is(ask($primary, "SELECT name FROM stream.catalog WHERE id = $number"),
+	'new2', 'a new stream has the number of a dropped one');
+replay($primary, $standby);
+is(ask($standby, q{SELECT fields->>'is' FROM xrange('new2')}), 'new', 'but not its entries');
+
 promote($standby);
 is(logical_state($standby), logical_state($primary), 'a promotion keeps all streams');
 
