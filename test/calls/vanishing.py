@@ -2,7 +2,8 @@
 
 The test point pause-unlocked stops a call each time it has released a stream's lock.  In a trial,
 another session removes something during one such pause.  It brings that back at once, in the next
-pause, or never.  The call may fail, but not with an internal error, and nothing may crash or hang.
+pause, or never.  Calls that use a schema, a function or a role also meet the removal of that.
+The call may fail, but not with an internal error, and nothing may crash or hang.
 
 The arguments are the connection string of an empty database, the most pauses of one call at which
 to begin each kind of trial, and optionally a pattern for the names of the calls.
@@ -74,6 +75,36 @@ DELETIONS["table.batches"] = Call(
     "DELETE FROM q WHERE id > :oldest",
     "SELECT xadd_many('q', array_fill(fields('k', 5), '{1000}'))")
 
+# Nothing locks a function, its schema or a role while a call uses it.
+FUNCTION = """CREATE OR REPLACE FUNCTION tenant.run(job job) RETURNS void
+    LANGUAGE plpgsql AS 'BEGIN END'"""
+NEW_SCHEMA = f"CREATE SCHEMA IF NOT EXISTS tenant AUTHORIZATION app; SET ROLE app; {FUNCTION}"
+OWNERS = "CREATE ROLE owners; GRANT INSERT ON streams TO owners"
+NEW_ROLE = """DO $$ BEGIN
+    IF to_regrole('guest') IS NULL THEN CREATE ROLE guest LOGIN IN ROLE owners ROLE app; END IF;
+END $$"""
+SUPERUSER = "SET LOCAL ROLE NONE; "
+OBJECT_REMOVALS = {
+    "DROP SCHEMA tenant CASCADE": [SUPERUSER + NEW_SCHEMA],
+    "DROP FUNCTION tenant.run": [FUNCTION],
+    SUPERUSER + "DROP ROLE guest": [SUPERUSER + NEW_ROLE],
+}
+OBJECTS = f"""{SUPERUSER} {NEW_ROLE}; {NEW_SCHEMA}; SELECT xhandle('q', 'g', NULL);
+    SELECT xadd('q', payload())"""
+WITH_OBJECTS = function_calls("""
+    xhandle('q', 'g', 'tenant.run', jsonb_build_object('role', 'guest')) -- objects
+    xgrant('q', 'SELECT', 'guest') -- objects
+    xrevoke('q', 'SELECT', 'guest') -- objects""", before=OBJECTS)
+WITH_OBJECTS |= function_calls("xowner('q', 'guest') -- objects", OBJECTS,
+                               form="BEGIN; {}; ROLLBACK")
+WITH_OBJECTS["work.objects"] = Call("CALL work('q', 'g', 'tenant.run')", OBJECTS)
+WITH_OBJECTS |= {
+    f"view.{view}.objects": Call(
+        f"SELECT v::text FROM stream.{view} v",
+        f"""{OBJECTS}; SELECT xgrant('q', 'ALL', 'guest'),
+            xhandle('q', 'g', 'tenant.run', jsonb_build_object('role', 'guest'))""")
+    for view in ("handlers", "health", "grants", "streams")}
+
 INTERNAL_ERROR, TIMED_OUT = "XX", "57014"
 
 
@@ -134,6 +165,7 @@ class Trials:
         self.most_pauses = most_pauses
         self.other, self.caller = Session(), Session("-c stream.test_point=pause-unlocked")
         self.other.run(f"SET ROLE NONE; {SCHEMA}; {REFILL}")
+        self.other.run(SUPERUSER + OWNERS)
         self.changes: Counter[str] = Counter()      # how often each has committed
         self.failures = 0                           # of the current call
 
@@ -193,6 +225,8 @@ class Trials:
             raise SystemExit(f"{name} fails by itself: {self.caller.error}")
         uses_letters = self.count_pauses(call, DROP_LETTERS) != pauses
         removals = REMOVALS | LETTER_REMOVALS if uses_letters else REMOVALS
+        if name in WITH_OBJECTS:
+            removals = OBJECT_REMOVALS
         stride = max(ceil(pauses / self.most_pauses), 1)
         self.failures = 0
         for n, (removal, returns) in enumerate(removals.items()):
@@ -204,12 +238,13 @@ class Trials:
 
 def main() -> None:
     trials = Trials(int(sys.argv[2]))
-    for name, call in (BURIALS | DELETIONS | all_calls(trials.other.run) | WAITS).items():
+    calls = BURIALS | DELETIONS | all_calls(trials.other.run) | WAITS | WITH_OBJECTS
+    for name, call in calls.items():
         if re.search("".join(sys.argv[3:]), name):
             trials.check(name, call._replace(sql=call.sql.replace("block => '1 hour'",
                                                                   "block => '1 ms'")))
     for sql, count in trials.changes.items():
-        print(f"committed {count} times: {sql}")
+        print(f"committed {count} times: {' '.join(sql.split())}")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 # No call crashes or raises an internal error while its stream, its group or its dead-letter queue
-# is dropped, renamed and created again.
+# is dropped, renamed and created again, or a schema, function or role that it uses.
 use strict;
 use warnings FATAL => 'all';
 
@@ -16,7 +16,7 @@ my ($out, $err) = run_command([ @program, $node->connstr('postgres'), $ENV{PAUSE
 is($?, 0, 'no call crashes, hangs or raises an internal error') or diag($err);
 note($out);
 like($out, qr/^xfail has \d+ pauses, and failed in [1-9]/m, 'the changes came during the calls');
-is(scalar(() = $out =~ /^committed [1-9]/mg), 10, 'every kind of change was made');
+is(scalar(() = $out =~ /^committed [1-9]/mg), 16, 'every kind of change was made');
 is($node->safe_psql('postgres', 'SELECT * FROM stream.xcheck()'), '', 'the streams are intact');
 
 done_testing();
