@@ -268,6 +268,26 @@ from_release '0.3.0' => sub {
 		'a backup role keeps working');
 };
 
+from_release '0.14.0' => sub {
+	my $guards = q{
+		SELECT pg_get_triggerdef(oid), tgenabled FROM pg_trigger WHERE NOT tgisinternal ORDER BY 1;
+		SELECT relname, relreplident FROM pg_class WHERE relkind = 'r'
+			AND relnamespace = 'stream'::regnamespace AND (relhasindex OR relname ~ 'privilege|fence')
+		ORDER BY 1};
+
+	create('scripted', q{
+		SELECT format('DROP TRIGGER %I ON %s', tgname, tgrelid::regclass)
+		FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid
+		WHERE NOT tgisinternal AND relkind = 'r' \gexec
+		SELECT format('ALTER TABLE stream.%I REPLICA IDENTITY NOTHING', tablename)
+		FROM pg_tables WHERE schemaname = 'stream' \gexec});
+	upgrade();
+	ask($node, $update, 'scripted');
+	create('untouched', 'CREATE EXTENSION stream', 'TEMPLATE template0');
+	is(ask($node, $guards, 'scripted'), ask($node, $guards, 'untouched'),
+		'the update puts back the triggers and replica identities that a script has removed');
+};
+
 from_release '0.1.0' => sub {
 	my $prepare = q{SELECT xadd('s', '{"n":1}', '1-0'); PREPARE TRANSACTION 'p'};
 	my $stored = q{CREATE VIEW adds AS SELECT xadd_many('s', ARRAY[fields('a', 1)])};

@@ -4,14 +4,10 @@ use strict;
 use warnings FATAL => 'all';
 
 use NodeTest;
-use ServerCopy;
 use StreamTest;
 use Test::More;
 
-my $copy = ServerCopy->new;
-
-$copy->add_first_script;
-my $node = primary_node('main', install_path => $copy->install_path);
+my $node = primary_node('main');
 
 ask($node, q{SELECT xadd('log', '{"n": 1}'); CALL fold()});
 ask($node, 'CREATE DATABASE unused');
@@ -78,18 +74,6 @@ is(identity_after('privilege', 'ADD PRIMARY KEY (stream_id, grantee), REPLICA ID
 ask($node, 'CREATE TABLE privilege (n int)');
 is(identity_after('public.privilege', 'REPLICA IDENTITY NOTHING'), 'n', "a user's table is free");
 ask($node, 'DROP TABLE public.privilege');
-
-# --- the update repairs what scripts did under 0.14.0 ---
-
-ask($node, 'CREATE DATABASE old');
-ask($node, qq{
-	CREATE EXTENSION stream VERSION '0.14.0';
-	$drop_all AND tgrelid IN (SELECT oid FROM pg_class WHERE relkind = 'r') \\gexec
-	UPDATE pg_class SET relreplident = 'n'
-	WHERE relkind = 'r' AND relnamespace = 'stream'::regnamespace;
-	ALTER EXTENSION stream UPDATE}, 'old');
-is(ask($node, $firing, 'old'), $installed, 'the update creates missing triggers');
-is(ask($node, $identities, 'old'), $ours, 'and puts the replica identities back');
 
 # --- columns ---
 
