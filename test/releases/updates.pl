@@ -272,8 +272,8 @@ from_release '0.14.0' => sub {
 	my $guards = q{
 		SELECT pg_get_triggerdef(oid), tgenabled FROM pg_trigger WHERE NOT tgisinternal ORDER BY 1;
 		SELECT relname, relreplident FROM pg_class WHERE relkind = 'r'
-			AND relnamespace = 'stream'::regnamespace AND (relhasindex OR relname ~ 'privilege|fence')
-		ORDER BY 1};
+			AND relnamespace = 'stream'::regnamespace
+			AND (relhasindex OR relname ~ 'privilege|fence') ORDER BY 1};
 
 	create('scripted', q{
 		SELECT format('DROP TRIGGER %I ON %s', tgname, tgrelid::regclass)
