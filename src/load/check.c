@@ -19,6 +19,7 @@
 #include "compat.h"
 #include "engine/state.h"
 #include "heap/compress.h"
+#include "heap/indexes.h"
 #include "load/load.h"
 
 /* A stream that is dropped meanwhile loses its rows, but first its row in the
@@ -38,7 +39,8 @@ each_row(SavedCheck *c, OwnTable table, void (*fn) (SavedCheck *c, HeapTuple tup
 		 void *arg)
 {
 	Relation	rel = strm_table_open(table, AccessShareLock);
-	Relation	index = index_open(PrimaryKeyIndex(rel), AccessShareLock);
+	OwnIndex	key_index = table == TABLE_SHELF ? INDEX_SHELF_PKEY : INDEX_STATE_PKEY;
+	Relation	index = index_open(required_index(rel, key_index), AccessShareLock);
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "stream check", ALLOCSET_DEFAULT_SIZES);
 	ScanKeyData key;
 	SysScanDesc scan;

@@ -126,4 +126,26 @@ ok((wait_for { $sql->query_safe(q{SELECT count(DISTINCT key) FROM redis_keys}) =
 $sql->query_safe('ALTER TABLE redis_keys DROP CONSTRAINT pk_redis_keys');
 like($redis->call(qw(SET k v)), qr/^-.*redis_keys_pkey" is missing/, 'a primary key is needed');
 
+# --- other primary keys ---
+
+my $use_all = q{
+	SELECT xadd('keyed', '{"n": 1}'), xadd('gone', '{"n": 1}');
+	CALL fold();
+	SELECT xrename('gone', 'going'), xdrop('going'), xcheck();
+	CALL fold();
+	BEGIN; SELECT xadd('keyed', '{"n": 2}'); PREPARE TRANSACTION 'p'; COMMIT PREPARED 'p'};
+
+$sql->quit;
+for my $table (qw(catalog prepared shelf state))
+{
+	ask($node, "ALTER TABLE $table DROP CONSTRAINT ${table}_pkey CASCADE");
+	$node->restart;
+	my ($state, $repair) = refusal($use_all);
+
+	is($state, '55000', "stream.$table needs its primary key");
+	ask($node, $repair);
+	ask($node, "ROLLBACK PREPARED 'p'") if ask($node, 'SELECT count(*) FROM pg_prepared_xacts');
+	is_deeply([ refusal($use_all) ], [], 'and the hint repairs that');
+}
+
 done_testing();
