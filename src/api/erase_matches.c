@@ -50,6 +50,10 @@
 #define DELAYED		"stream.delayed WHERE stream = ANY ($1) AND " MATCHES
 #define ENTRIES		"unnest($1) name, stream.xrange(name) WHERE " MATCHES
 
+/* By id, because the view would lock its rows before it compares their fields. */
+#define LOCK_DELAYED \
+	"SELECT FROM stream.delayed WHERE id = ANY (ARRAY(SELECT id FROM " DELAYED ")) FOR UPDATE"
+
 #define DELETE_DELAYED \
 	"WITH gone AS (DELETE FROM " DELAYED " RETURNING id) SELECT count(*) FROM gone"
 
@@ -322,6 +326,7 @@ api_erase_matches(Erasure *erasure)
 	for (int pass = 1;; pass++)
 	{
 		deleted += delete_renamed_letters(erasure, renamed);
+		run(LOCK_DELAYED, erasure);
 		deleted += run_count(DELETE_DELAYED, erasure);
 		deleted += run_count(DELETE_ENTRIES, erasure);
 		restart_transaction();

@@ -27,13 +27,14 @@ INSERT INTO action VALUES
 			ELSE xadd_json('delayed', f::jsonb, delay => upto(500) * interval '1 ms') END)
 		FROM new_jobs('delayed', (SELECT batch('delayed', 1000, 5000) * (entries < 5000)::int
 			FROM stream.overdue)) f$$),
+	('consumer', 1, $$CALL consume('delayed', 'g', 500)$$);
+INSERT INTO action (client, weight, statement, allowed_errors) VALUES
 	('admin', 2, $$WITH d AS (
 			DELETE FROM stream.delayed WHERE stream = 'delayed' AND id = (SELECT some_delayed())
 			RETURNING id, fields)
-		SELECT settle('delayed', 'g', 'cancelled', id, fields) FROM d$$),
+		SELECT settle('delayed', 'g', 'cancelled', id, fields) FROM d$$, '{40001}'),
 	('admin', 1, $$UPDATE stream.delayed SET due = clock_timestamp() + upto(300) * interval '1 ms'
-		WHERE stream = 'delayed' AND id = (SELECT some_delayed())$$),
-	('consumer', 1, $$CALL consume('delayed', 'g', 500)$$);
+		WHERE stream = 'delayed' AND id = (SELECT some_delayed())$$, '{40001}');
 INSERT INTO action VALUES ('rapid', 1, 'CALL consume_rapidly()', 'autocommit');
 
 -- Delayed entries follow their stream through a rename (see renames.sql).

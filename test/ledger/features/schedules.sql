@@ -20,9 +20,12 @@ INSERT INTO action VALUES
 	('debouncer', 8, 'CALL schedule(random() < 0.5)'),
 	('debouncer', 1, $$SELECT xschedule_many('scheduled',
 		array(SELECT new_jobs('scheduled', upto(5))), now() + '50 ms')$$),
-	('debouncer', 1, $$UPDATE stream.delayed SET fields = fields::jsonb || '{"edited":1}'
-		WHERE stream = 'scheduled' AND dedup_key = '1'$$),
 	('consumer', 1, $$CALL consume('scheduled', 'g', 100)$$);
+
+-- The row may be replaced between the statement's read and its write.
+INSERT INTO action (client, weight, statement, allowed_errors) VALUES
+	('debouncer', 1, $$UPDATE stream.delayed SET fields = fields::jsonb || '{"edited":1}'
+		WHERE stream = 'scheduled' AND dedup_key = '1'$$, '{40001}');
 
 INSERT INTO audit VALUES
 	($$SELECT settle('scheduled', 'g', 'cancelled', id, fields) FROM (
