@@ -54,7 +54,7 @@ COPY dated FROM stdin;
 -- they remain valid bounds
 SELECT xcount('ages', '1960-05-22', 'infinity');
 
--- a future time warns once per statement
+-- a time that is over a minute ahead is refused, however it arrives
 INSERT INTO dated VALUES (now(), 1);
 SELECT clock_ahead FROM streams WHERE stream = 'dated';
 SELECT xgroup_create('dated', 'g');
@@ -66,6 +66,17 @@ COPY dated FROM stdin;
 \.
 SELECT xadd('dated', fields('n', 6), id => timestamptz '2962-01-05');
 SELECT xadd('dated', '2962-01-06', 'n', '7');
+SELECT xadd('dated', timestamptz '2962-01-06', fields('n', 7));
+SELECT xadd('nearly', clock_timestamp() + interval '30 seconds', fields('n', 1)) IS NOT NULL;
+
+-- so is such an id, but only where retention reads it as a time
+SELECT xdeclare('nearly', '{"maxage": "30 days"}');
+SELECT xadd('nearly', fields('n', 2), '31304966400000-*');
+SELECT xadd('nearly', fields('n', 2), '31304966400000-1');
+SELECT xadd_many('nearly', ARRAY[fields('n', 2)], '{31304966400000-1}');
+SELECT count(xadd('dated', fields('n', n), '31304966400000-*')) FROM generate_series(2, 7) n;
+SELECT xcopy('dated', 'nearly', replace => true), xdeclare('nearly', '{"maxage": "30 days"}');
+SELECT xcopy('nearly', 'copied'), xlen('copied'), xdrop('copied'), xdrop('nearly');
 INSERT INTO dated (n) VALUES (8);
 SELECT (now() + clock_ahead + '1 hour')::date = '2962-01-06' AS shown
 FROM streams WHERE stream = 'dated';

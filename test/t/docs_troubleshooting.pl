@@ -42,7 +42,8 @@ my $worker = background($node, q{SET application_name = 'repair'; SELECT fields-
 wait_for { query(q{SELECT count(*) FROM stream.activity WHERE state = 'waiting'}) eq '2' } 'the readers';
 
 # One entry from the future has moved the clock of its stream.
-query(q{SELECT xadd('events', '{"n":1}', now() + interval '1 year'), xadd('events', '{"n":2}')});
+query(q{SELECT xadd('events', '{"n":1}', (now() + interval '1 year')::streamid::text),
+	xadd('events', '{"n":2}')});
 
 # What is saved now leaves a journal that the open transaction keeps.
 query('CALL stream.fold()');
