@@ -45,9 +45,9 @@ my $length = q{SELECT xlen('s')};
 
 like(messages($unfenced, 'DROP SUBSCRIPTION unfenced'), qr/NOTICE: .* still a follower/,
 	'dropping an enabled subscription, without a fence');
-like(messages($unfenced, 'CALL promote()'), qr/WARNING: .*not checked that all/s,
-	'promote() warns');
-is(run_in($unfenced, $length), 100, 'and opens the streams');
+like(messages($unfenced, 'CALL promote()'), qr/ERROR: .*No fence has arrived.*force_promote/s,
+	'promote() refuses');
+is(run_in($unfenced, "CALL force_promote(); $length"), 100, 'force_promote() opens the streams');
 
 run_in($behind, 'ALTER SUBSCRIPTION behind DISABLE');
 wait_for { run_in($behind, q{SELECT pid FROM pg_stat_subscription WHERE subname = 'behind'}) eq '' }
