@@ -10,6 +10,8 @@
 
 #include "access/htup_details.h"
 #include "executor/executor.h"
+#include "optimizer/optimizer.h"
+#include "rewrite/rewriteHandler.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/fmgroids.h"
@@ -28,6 +30,7 @@ typedef struct TableInsert
 	FmgrInfo   *output;			/* [ncolumns] */
 	RowMaker   *reader;			/* NULL unless columns overlap */
 	TupleTableSlot *stored;
+	Bitmapset  *needed;			/* the id and time columns that a generated column uses */
 	MemoryContext context;		/* reset after each row */
 } TableInsert;
 
@@ -62,6 +65,40 @@ row_outputs(const TableDef *def)
 	return output;
 }
 
+static Bitmapset *
+needed_columns(Relation rel, const TableDef *def)
+{
+	Bitmapset  *used = NULL;
+	Bitmapset  *needed = NULL;
+
+	for (int i = 0; i < def->ncolumns; i++)
+		if (TupleDescAttr(RelationGetDescr(rel), i)->attgenerated == ATTRIBUTE_GENERATED_STORED &&
+			def->columns[i].kind != COLUMN_NONE)
+			pull_varattnos(build_column_default(rel, i + 1), 1, &used);
+	for (int i = 0; used != NULL && i < def->ncolumns; i++)
+		if ((def->columns[i].kind == COLUMN_ID || def->columns[i].kind == COLUMN_TIME) &&
+			bms_is_member(i + 1 - FirstLowInvalidHeapAttributeNumber, used))
+			needed = bms_add_member(needed, i);
+	return needed;
+}
+
+/* The server computes generated columns before the entry gets its id. */
+static void
+check_needed(const TableInsert *w, Relation rel, const TupleTableSlot *row)
+{
+	for (int i = -1; (i = bms_next_member(w->needed, i)) >= 0;)
+		if (row->tts_isnull[i])
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("a generated column of foreign table \"%s\" "
+							"needs a value in column \"%s\"",
+							RelationGetRelationName(rel),
+							NameStr(TupleDescAttr(RelationGetDescr(rel), i)->attname)),
+					 errdetail("It is computed before the entry gets its automatic id and time."),
+					 errhint("Insert a value, give a time column DEFAULT now(), "
+							 "or compute the column in a view.")));
+}
+
 void
 table_begin_insert(ModifyTableState *state, ResultRelInfo *result)
 {
@@ -73,6 +110,7 @@ table_begin_insert(ModifyTableState *state, ResultRelInfo *result)
 	w->def = table_def(rel);
 	w->skip_conflicts = plan != NULL && plan->onConflictAction == ONCONFLICT_NOTHING;
 	w->output = row_outputs(w->def);
+	w->needed = needed_columns(rel, w->def);
 	if (columns_overlap(w->def))
 		w->reader = row_maker_all(w->def);
 	w->stored = ExecInitExtraTupleSlot(state->ps.state, RelationGetDescr(rel), &TTSOpsVirtual);
@@ -241,6 +279,7 @@ table_insert_row(EState *estate, ResultRelInfo *result, TupleTableSlot *slot,
 	bool		added;
 
 	slot_getallattrs(slot);
+	check_needed(w, rel, slot);
 	fields = w->reader != NULL ? packed_fields(w, slot) : NULL;
 	if (fields == NULL)
 		fields = row_fields(w->def, w->output, slot);
