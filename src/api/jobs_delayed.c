@@ -27,7 +27,7 @@
 
 /* OFFSET 0 keeps the planner from walking an index over all streams for the sake of its order. */
 #define QUERY(condition, order) \
-	"SELECT * FROM (SELECT id, due, stream_id, fields FROM stream.delay " \
+	"SELECT * FROM (SELECT id, due, stream_id, fields, dedup_key FROM stream.delay " \
 	"WHERE stream_id OPERATOR(pg_catalog.=) $1 " condition " OFFSET 0) d " \
 	"ORDER BY " order " LIMIT $2"
 
@@ -134,6 +134,7 @@ emit_row(HeapTuple row, TupleDesc desc, JobEmit emit, void *arg)
 	job.id = *(StreamId *) DatumGetPointer(SPI_getbinval(row, desc, Anum_delay_id, &isnull));
 	job.due = DatumGetTimestampTz(SPI_getbinval(row, desc, Anum_delay_due, &isnull));
 	job.fields = DatumGetStreamFieldsP(SPI_getbinval(row, desc, Anum_delay_fields, &isnull));
+	job.dedup_key = SPI_getvalue(row, desc, Anum_delay_dedup_key);
 	emit(arg, &job);
 }
 
