@@ -16,8 +16,8 @@
  *	- A new name for the schema.  Our queries name it, some run as a superuser, and any role might
  *	  take a name that is free.
  *
- * Scripts that treat all tables alike recreate triggers and set replica identities.  They succeed,
- * and what the library depends on is put back after each statement.
+ * Scripts that treat all tables alike recreate triggers, set replica identities and force row-level
+ * security.  They succeed, and what the library depends on is put back after each statement.
  *
  * Existing databases may have such changes, which heap/layout.h checks for.  pg_dump omits them,
  * except for pg_upgrade, which is therefore exempt, as are extension scripts.  stream.repair allows
@@ -37,6 +37,7 @@
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "utils/acl.h"
+#include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -137,7 +138,7 @@ keep_trigger_firing(const CreateTrigStmt *stmt)
 	table_close(rel, NoLock);
 }
 
-/* --- replica identity --- */
+/* --- replica identity and row-level security --- */
 
 /*
  * The library deletes rows past the server's check for a replica identity.  Without one, a follower
@@ -170,13 +171,30 @@ needed_identity(Relation rel)
 	return NULL;
 }
 
-/* The statement that this runs comes here again, and so finds a missing primary key. */
+static void
+put_back(const char *table, const char *setting, const char *reason)
+{
+	ereport(NOTICE,
+			(errmsg("table \"stream.%s\" gets %s", table, setting),
+			 errdetail_internal("%s", reason)));
+	SPI_connect();
+	if (SPI_execute(psprintf("ALTER TABLE stream.%s %s", quote_identifier(table), setting), false,
+					0) != SPI_OK_UTILITY)
+		elog(ERROR, "could not alter table \"stream.%s\"", table);
+	SPI_finish();
+}
+
+/*
+ * The statement that this runs comes here again, and so finds the next fault, or a missing primary
+ * key.  Our queries run as the tables' owner, from whom no policy may hide rows.
+ */
 void
 keep_replica_identity(const AlterTableStmt *stmt)
 {
 	Oid			table = RangeVarGetRelid(stmt->relation, NoLock, true);
 	const char *identity;
 	const char *name;
+	bool		forced;
 	Relation	rel;
 
 	if (!OidIsValid(table) || !is_guarded(table))
@@ -184,18 +202,15 @@ keep_replica_identity(const AlterTableStmt *stmt)
 	CommandCounterIncrement();
 	rel = table_open(table, AccessShareLock);
 	identity = needed_identity(rel);
+	forced = rel->rd_rel->relforcerowsecurity;
 	name = pstrdup(RelationGetRelationName(rel));
 	table_close(rel, AccessShareLock);
-	if (identity == NULL)
-		return;
-	ereport(NOTICE,
-			(errmsg("table \"stream.%s\" gets REPLICA IDENTITY %s", name, identity),
-			 errdetail("A follower would miss its deletions otherwise.")));
-	SPI_connect();
-	if (SPI_execute(psprintf("ALTER TABLE stream.%s REPLICA IDENTITY %s", name, identity), false,
-					0) != SPI_OK_UTILITY)
-		elog(ERROR, "could not set the replica identity of table \"stream.%s\"", name);
-	SPI_finish();
+	if (identity != NULL)
+		put_back(name, psprintf("REPLICA IDENTITY %s", identity),
+				 "A follower would miss its deletions otherwise.");
+	else if (forced)
+		put_back(name, "NO FORCE ROW LEVEL SECURITY",
+				 "The extension reads and writes all its rows as its owner.");
 }
 
 /* --- columns --- */

@@ -75,6 +75,21 @@ ask($node, 'CREATE TABLE privilege (n int)');
 is(identity_after('public.privilege', 'REPLICA IDENTITY NOTHING'), 'n', "a user's table is free");
 ask($node, 'DROP TABLE public.privilege');
 
+# --- row-level security ---
+
+ask($node, q{
+	CREATE ROLE keeper;
+	SELECT format('ALTER TABLE stream.%I OWNER TO keeper, REPLICA IDENTITY NOTHING,
+		ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY', tablename)
+	FROM pg_tables WHERE schemaname = 'stream' \gexec
+	GRANT USAGE ON SCHEMA stream TO keeper}, 'unused');
+is( sqlstate($node, q{SELECT xschedule('later', '{"n": 1}', now())}, dbname => 'unused'),
+	'', 'forced row-level security does not keep an entry from being delayed');
+is(ask($node, q{CALL upkeep(); SELECT xlen('later')}, 'unused'), 1, 'nor from arriving');
+is(ask($node, 'SELECT relname FROM pg_class WHERE relforcerowsecurity', 'unused'),
+	'', 'no table keeps it');
+is(ask($node, $identities, 'unused'), $ours, 'and the same statement leaves the identities');
+
 # --- columns ---
 
 ask($node, 'SET stream.repair = on; ALTER TABLE catalog ALTER node_max_bytes TYPE bigint');
