@@ -98,8 +98,13 @@ my $consumer = background($node, q{
 	DO $$ BEGIN WHILE EXISTS (SELECT FROM delay) LOOP
 		PERFORM xack('jobs', 'g', id) FROM xreadgroup('jobs', 'g', 'c', count => 5); COMMIT;
 	END LOOP; END $$});
-is(sql(q{SELECT count(*) FROM generate_series(1, 300000) n WHERE xexists('jobs' || left('', n))}),
-	300000, 'a stream never looks missing while changes are applied');
+# One call site would look the stream up only once.
+is(sql(q{CREATE FUNCTION pg_temp.name_of(id bigint) RETURNS text LANGUAGE plpgsql AS $$
+		DECLARE name text;
+		BEGIN EXECUTE 'SELECT delayed_stream($1)' INTO name USING id; RETURN name; END $$;
+	SELECT count(*) FROM generate_series(1, 100000) n, stream.catalog
+	WHERE name = 'jobs' AND pg_temp.name_of(id + 0 * n) = 'jobs'}),
+	100000, 'a stream never looks missing while changes are applied');
 $consumer->();
 is(sql(q{SELECT count(*), count(DISTINCT fields->>'n') FROM xrange('jobs')}),
 	'40000|40000', 'no entry is lost under load');
