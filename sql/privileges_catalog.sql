@@ -46,11 +46,10 @@ CREATE TEMP TABLE argument AS SELECT * FROM jsonb_each_text('{
 	"mode": "FAIL", "min_idle": 0, "state": "retrying", "count": 9, "newkey": "vault2",
 	"ttl": "1 day", "last_id": "9-0", "privileges": "SELECT", "grantee": "regress_p0",
 	"new_owner": "regress_owner", "dedup_key": "k", "job_key": "k", "token": 1, "reason": "x",
-	"duration": "1s", "publish": true, "mkstream": true, "approx": false, "refs": "DELREF",
+	"duration": "1s", "mkstream": true, "approx": false, "refs": "DELREF",
 	"xadd.id": "9-0", "xadd_many.ids": null, "xread_many.after": "{0}",
-	"xread_bounded.after": "{0}", "xtrim.maxlen": 1, "xcfgset.maxlen": 1, "xcheck.key": "vault",
-	"xgroup_set.retry": "1s",
-	"xgroup_create.grp": "new", "xcreate.if_not_exists": true, "xrestore.replace": true,
+	"xread_bounded.after": "{0}", "xtrim.maxlen": 1, "xcheck.key": "vault",
+	"xgroup_create.grp": "new", "xrestore.replace": true,
 	"ximport.replace": true, "xreplace.id": "2-0", "xrun.ids": "2-0", "xcancel.ids": "2-0",
 	"dead_letter_count.grp": "h"}');
 INSERT INTO argument VALUES ('payload', xdump('vault')), ('export', xexport('vault'));

@@ -95,3 +95,16 @@ require_execute(const char *name, const char *symbol)
 	if (!may_execute(name, symbol))
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, name);
 }
+
+bool
+may_execute_predecessor(const char *name, const char *symbol)
+{
+	return !OidIsValid(find_function(name, symbol)) || may_execute(name, symbol);
+}
+
+void
+require_predecessor(const char *name, const char *symbol)
+{
+	if (!may_execute_predecessor(name, symbol))
+		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, name);
+}

@@ -110,7 +110,7 @@ warn_of_ignored_columns(TriggerData *data, FmgrInfo *flinfo)
 			 errhint("Use stream.xdeclare() to set a stream's options.")));
 }
 
-/* A stream of that name, as xcreate makes it; the other columns are its own. */
+/* A stream of that name, as xdeclare makes it; the other columns are its own. */
 PG_FUNCTION_INFO_V1(stream_make_row);
 Datum
 stream_make_row(PG_FUNCTION_ARGS)

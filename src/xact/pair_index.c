@@ -85,7 +85,7 @@ pairs_cut(Pend *p, int from, int to)
 	}
 }
 
-/* The newest pair that has the key or the id of `like`, unless xcfgset has forgotten it. */
+/* The newest pair that has the key or the id of `like`, unless xdeclare has forgotten it. */
 static const SetPair *
 find_newest(const Pend *p, const SetPair *like, PairPart by)
 {

@@ -2,8 +2,7 @@
 # Finds broken references to and from the documentation: Markdown links and their anchors,
 # source paths quoted in a page, page names in other files (alerts, comments, hints), and
 # pages that cannot be reached from the README.  External links are not followed.
-# Also finds hints and alerts that name a function which the reference calls superseded,
-# and guides that share the name of a stream.
+# Also finds guides that share the name of a stream.
 use strict;
 use warnings FATAL => 'all';
 
@@ -73,24 +72,6 @@ sub check_source
 	return;
 }
 
-# xdump and xrestore are not superseded for Redis payloads, so hints about those may name them.
-sub check_hints
-{
-	my $superseded = join '|',
-	  slurp('docs/reference/functions.md') =~ /^### (\w+)\n\nSuperseded(?!.*for Redis)/mg;
-
-	for my $file (glob 'src/*/*.c monitoring/*.yml')
-	{
-		my $text = slurp($file);
-
-		$text = join ' ', $text =~ /\b(?:err(?:hint|detail)\w*|bad_option)\((.*?)\);$/msg
-		  if $file =~ /\.c$/;
-		push @problems,
-		  map { "$file: a hint names the superseded function $_" } $text =~ /\b($superseded)\b/g;
-	}
-	return;
-}
-
 # A reader who follows several guides in one database must not mix their jobs.
 sub check_stream_names
 {
@@ -109,7 +90,6 @@ sub check_stream_names
 	return;
 }
 
-check_hints();
 check_stream_names();
 
 my @files = (glob('*.md'), qw(Makefile META.json));

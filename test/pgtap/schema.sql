@@ -9,18 +9,18 @@ SELECT has_type('stream', t, format('type %s', t)) FROM unnest(array['streamid',
 -- Functions by name, with the type they return.
 SELECT has_function('stream', f::name, format('function %s', f))
 FROM unnest(array['xadd', 'xadd_many', 'xlen', 'xexists', 'xtail', 'xcheck', 'xcount', 'xrange', 'xrevrange', 'xread', 'xread_many',
-	'xdel', 'xtrim', 'xcreate', 'xdrop', 'xrename', 'xsetid', 'xcfgset', 'xinfo_stream', 'xinfo_stream_full', 'xwait', 'xgrant', 'xrevoke', 'xowner', 'xgrant_default', 'xrevoke_default',
-	'xgroup_create', 'xgroup_set', 'xgroup_setid', 'xgroup_destroy', 'xgroup_createconsumer', 'xgroup_delconsumer', 'xreadgroup', 'xreadgroup_many', 'xwaitgroup', 'xack',
+	'xdel', 'xtrim', 'xdeclare', 'xdrop', 'xrename', 'xsetid', 'xinfo_stream', 'xinfo_stream_full', 'xwait', 'xgrant', 'xrevoke', 'xowner', 'xgrant_default', 'xrevoke_default',
+	'xgroup_create', 'xgroup_declare', 'xgroup_setid', 'xgroup_destroy', 'xgroup_createconsumer', 'xgroup_delconsumer', 'xreadgroup', 'xreadgroup_many', 'xwaitgroup', 'xack',
 	'xackdel', 'xnack', 'xdelex', 'xclaim', 'xautoclaim', 'xreclaim', 'xreclaim_all', 'xredrive', 'xpending', 'xpending_summary', 'xinfo_groups', 'xinfo_consumers',
 	'xjob', 'xjobs', 'xjobs_range', 'xdiscard', 'xreplace', 'xcancel', 'xrun', 'xfailures',
 	'xgroup_keys',
 	'xlisten', 'xunlisten', 'channel', 'fields', 'fields_from', 'field_bytes']) f;
 SELECT is(pg_get_function_result(p.oid), r.result, format('%s returns %s', r.name, r.result))
 FROM (VALUES ('xadd', 'stream.streamid'), ('xlen', 'bigint'), ('xexists', 'boolean'), ('xtail', 'stream.streamid'),
-	('xcount', 'bigint'), ('xdel', 'bigint'), ('xtrim', 'bigint'), ('xcreate', 'boolean'), ('xdrop', 'boolean'),
-	('xadd_many', 'SETOF stream.streamid'), ('xrename', 'void'), ('xsetid', 'void'), ('xcfgset', 'void'),
+	('xcount', 'bigint'), ('xdel', 'bigint'), ('xtrim', 'bigint'), ('xdeclare', 'boolean'), ('xdrop', 'boolean'),
+	('xadd_many', 'SETOF stream.streamid'), ('xrename', 'void'), ('xsetid', 'void'),
 	('xcheck', 'TABLE(key stream.stream, place text, problem text)'), ('xinfo_stream', 'jsonb'), ('xinfo_stream_full', 'jsonb'),
-	('xgroup_create', 'boolean'), ('xgroup_set', 'void'), ('xgroup_setid', 'void'), ('xgroup_destroy', 'boolean'), ('xgroup_createconsumer', 'boolean'),
+	('xgroup_create', 'boolean'), ('xgroup_declare', 'boolean'), ('xgroup_setid', 'void'), ('xgroup_destroy', 'boolean'), ('xgroup_createconsumer', 'boolean'),
 	('xgroup_delconsumer', 'bigint'), ('xack', 'bigint'), ('xnack', 'bigint'), ('xackdel', 'TABLE(id stream.streamid, result integer)'),
 	('xdelex', 'TABLE(id stream.streamid, result integer)'), ('xreclaim', 'TABLE(released bigint, dead bigint)'),
 	('xreadgroup', 'TABLE(key stream.stream, id stream.streamid, fields stream.streamfields, idle interval, deliveries bigint)'),
@@ -39,10 +39,10 @@ SET search_path = public, stream, pg_catalog;
 -- Writes, reads that may wait and xcheck, which has subtransactions, forbid a parallel plan, other reads stay in its leader; nothing is stable or immutable that looks at a stream.
 WITH parallel_unsafe AS (SELECT unnest('{
 	xack, xack_owned, xackdel, xadd, xadd_json, xadd_json_many, xadd_many, xadd_once,
-	xautoclaim, xcancel, xcapture, xcfgset, xcheck, xclaim, xcoalesce, xconsume, xcopy,
-	xcreate, xdeclare, xdel, xdelex, xdiscard, xdrop, xexpire, xexpireat, xextend, xfail,
+	xautoclaim, xcancel, xcapture, xcheck, xclaim, xcoalesce, xconsume, xcopy,
+	xdeclare, xdel, xdelex, xdiscard, xdrop, xexpire, xexpireat, xextend, xfail,
 	xgrant, xgrant_default, xgroup_create, xgroup_createconsumer, xgroup_declare,
-	xgroup_delconsumer, xgroup_destroy, xgroup_set, xgroup_set_consumer_ttl, xgroup_setid,
+	xgroup_delconsumer, xgroup_destroy, xgroup_setid,
 	xhandle, ximport, xjoin, xleave, xlisten, xnack, xnack_owned, xowner, xpause, xpersist,
 	xqueue, xread, xread_bounded, xread_many, xreadgroup, xreadgroup_bounded, xreadgroup_many,
 	xreclaim, xreclaim_all, xredrive, xrename, xreplace, xrestore, xrevoke, xrevoke_default,

@@ -12,7 +12,6 @@ LEFT_OUT = {
         'xwaitgroup_many xwake',
     'covers the whole database, so it runs in the pauses or in parts': 'add_due fold upkeep',
     'is a step of history.py': 'compact xcheck xqueue',
-    'superseded by a declaration': 'xcfgset xcreate xgroup_set xgroup_set_consumer_ttl',
     'changes only privileges': 'xgrant xgrant_default xowner xrevoke xrevoke_default',
     'needs other processes or a running clock; the ledger test has it': 'redis_serve work xhandle',
     'is for followers': 'fence follow force_promote promote unfence',

@@ -1,21 +1,5 @@
 -- Managing groups.
 
-CREATE FUNCTION stream.xgroup_set(
-    key stream.stream, grp text, retry interval DEFAULT NULL, max_deliveries bigint DEFAULT NULL,
-    dead_letter text DEFAULT NULL, in_order boolean DEFAULT NULL, backoff interval[] DEFAULT NULL,
-    paused boolean DEFAULT NULL, order_key text DEFAULT NULL)
-    RETURNS void
-    AS 'MODULE_PATHNAME', 'stream_xgroup_set' LANGUAGE C VOLATILE PARALLEL UNSAFE;
-COMMENT ON FUNCTION stream.xgroup_set IS
-    'Superseded by xgroup_declare: sets a group''s retry policy and ordering, or pauses it.';
-
-CREATE FUNCTION stream.xgroup_set_consumer_ttl(key stream.stream, grp text, ttl interval)
-    RETURNS void
-    AS 'MODULE_PATHNAME', 'stream_xgroup_set_consumer_ttl' LANGUAGE C VOLATILE PARALLEL UNSAFE;
-COMMENT ON FUNCTION stream.xgroup_set_consumer_ttl IS
-    'Superseded by xgroup_declare: sets the idle time after which consumers '
-    'without pending entries are deleted.';
-
 CREATE FUNCTION stream.xgroup_setid(
     key stream.stream, grp text, pos stream.streampos, entries_read bigint DEFAULT NULL)
     RETURNS void

@@ -4,12 +4,6 @@ CREATE FUNCTION stream.xdeclare(key stream.stream, options jsonb DEFAULT '{}') R
     AS 'MODULE_PATHNAME', 'stream_xdeclare' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xdeclare IS 'Creates a stream if it is missing, and sets its options.';
 
-CREATE FUNCTION stream.xcreate(key stream.stream, if_not_exists boolean DEFAULT false)
-    RETURNS boolean
-    AS 'MODULE_PATHNAME', 'stream_xcreate' LANGUAGE C VOLATILE PARALLEL UNSAFE;
-COMMENT ON FUNCTION stream.xcreate IS
-    'Superseded by xdeclare: creates an empty stream and returns whether it is new.';
-
 CREATE FUNCTION stream.xdrop(key stream.stream)
     RETURNS boolean
     AS 'MODULE_PATHNAME', 'stream_xdrop' LANGUAGE C VOLATILE PARALLEL UNSAFE;
@@ -52,15 +46,14 @@ COMMENT ON FUNCTION stream.ximport IS 'Creates a stream from the result of xexpo
 CREATE FUNCTION stream.xdump(key stream.stream, version text DEFAULT '8.8') RETURNS bytea
     AS 'MODULE_PATHNAME', 'stream_xdump' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.xdump IS
-    'Superseded by xexport, except for Redis: serializes a stream and its '
-    'groups in the format of Redis.';
+    'Serializes a stream and its groups in the format of Redis.';
 
 CREATE FUNCTION stream.xrestore(
     key stream.stream, payload bytea, replace boolean DEFAULT false, ttl interval DEFAULT NULL)
     RETURNS void
     AS 'MODULE_PATHNAME', 'stream_xrestore' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xrestore IS
-    'Superseded by ximport, except for Redis: creates a stream from the result of xdump or DUMP.';
+    'Creates a stream from the result of xdump or DUMP.';
 
 CREATE FUNCTION stream.xcopy(key stream.stream, newkey stream.stream, replace boolean DEFAULT false)
     RETURNS boolean
@@ -73,29 +66,6 @@ CREATE FUNCTION stream.xsetid(
     RETURNS void
     AS 'MODULE_PATHNAME', 'stream_xsetid' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xsetid IS 'Sets a stream''s last id and, optionally, its counters.';
-
-CREATE FUNCTION stream.xcfgset(
-    key stream.stream, idmp_duration interval DEFAULT NULL, idmp_maxsize bigint DEFAULT NULL,
-    node_max_bytes bigint DEFAULT NULL, node_max_entries bigint DEFAULT NULL, maxlen bigint DEFAULT NULL,
-    maxage interval DEFAULT NULL, maxbytes bigint DEFAULT NULL, refs text DEFAULT NULL,
-    delete_acked boolean DEFAULT NULL)
-    RETURNS void
-    AS 'MODULE_PATHNAME', 'stream_xcfgset' LANGUAGE C VOLATILE PARALLEL UNSAFE;
-COMMENT ON FUNCTION stream.xcfgset(stream.stream, interval, bigint, bigint, bigint, bigint,
-        interval, bigint, text, boolean) IS
-    'Superseded by xdeclare: changes a stream''s retention, deduplication and node settings.';
-
--- The other options keep the positions that they have in the released signature.
-CREATE FUNCTION stream.xcfgset(
-    key stream.stream, publish stream.switch, idmp_maxsize bigint DEFAULT NULL,
-    node_max_bytes bigint DEFAULT NULL, node_max_entries bigint DEFAULT NULL,
-    maxlen bigint DEFAULT NULL, maxage interval DEFAULT NULL, maxbytes bigint DEFAULT NULL,
-    refs text DEFAULT NULL, delete_acked boolean DEFAULT NULL, idmp_duration interval DEFAULT NULL)
-    RETURNS void
-    AS 'MODULE_PATHNAME', 'stream_xcfgset_publish' LANGUAGE C VOLATILE PARALLEL UNSAFE;
-COMMENT ON FUNCTION stream.xcfgset(stream.stream, stream.switch, bigint, bigint, bigint, bigint,
-        interval, bigint, text, boolean, interval) IS
-    'Superseded by xdeclare: changes a stream''s retention, deduplication and node settings.';
 
 CREATE FUNCTION stream.xinfo_stream(key stream.stream) RETURNS jsonb
     AS 'MODULE_PATHNAME', 'stream_xinfo_stream' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
