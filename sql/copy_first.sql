@@ -100,7 +100,7 @@ BEGIN;
 SELECT xgroup_declare('cf', 'late');
 WITH saved AS (
 	INSERT INTO archive
-	SELECT id FROM xconsume('cf', 'late', 'c', 1) WHERE EXISTS (SELECT FROM xrange('cf')))
+	SELECT id FROM xconsume('cf', 'late', 'c', 1) WHERE EXISTS (SELECT FROM xrevrange('cf')))
 SELECT :trim;
 SELECT id FROM archive;
 ROLLBACK;
@@ -146,8 +146,14 @@ FROM unnest(ARRAY[$$xjobs('cf-jobs', 'g', 'dead')$$, $$xjobs_range('cf-jobs', 'g
 		$$xredrive('cf-jobs', 'g')$$, $$xreplace('cf-jobs', 'g', '1-0', '{"n": 0}')$$]) repair
 ORDER BY 2, 3;
 
--- All other statements read after their own changes.
+-- All other statements read after their own changes, and fail at an entry that they have removed.
 BEGIN;
+CREATE FUNCTION failure(statement text) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+	RETURN 'none: ' || try(statement);
+EXCEPTION WHEN OTHERS THEN
+	RETURN SQLSTATE;
+END $$;
 -- Without one of our removals, an INSERT in WITH still runs last.
 CREATE FUNCTION xdiscard() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 0; END';
 SELECT try($$WITH a AS (INSERT INTO archive SELECT * FROM xrange('cf'))
@@ -155,8 +161,9 @@ SELECT try($$WITH a AS (INSERT INTO archive SELECT * FROM xrange('cf'))
 -- So does one without a stream in FROM, and an UPDATE.
 WITH a AS (INSERT INTO removed SELECT xlen('cf')) SELECT :trim;
 TABLE removed;
-WITH a AS (UPDATE removed SET n = (SELECT count(*) FROM xrange('cf'))) SELECT xtrim('cf', 3);
-TABLE removed;
+SELECT failure($$WITH a AS (UPDATE removed SET n = (SELECT count(*) FROM xrange('cf')))
+	SELECT xtrim('cf', 3)$$);
+SELECT xtrim('cf', 3);
 
 -- The average of a capped stream, also in a function that reads a foreign table.
 WITH added AS (SELECT xadd('cf', '{"n": 1001}', maxlen => 3))
@@ -165,17 +172,20 @@ CREATE FOREIGN TABLE cf(n int) SERVER stream;
 CREATE FUNCTION average() RETURNS int LANGUAGE sql STABLE AS 'SELECT avg(n) FROM cf';
 SELECT xadd('cf', '{"n": 1002}', maxlen => 3) IS NOT NULL AS added, average();
 
--- A room's preview after its last message is deleted.
+-- A room's preview after its last message is deleted needs two statements.
 CREATE TABLE room AS SELECT 'cf-lobby' AS name, 'oops' AS preview;
 SELECT xadd('cf-lobby', '1-0', 'text', 'hello'), xadd('cf-lobby', '2-0', 'text', 'oops');
-WITH gone AS (SELECT xdel('cf-lobby', '2-0') AS n)
+SELECT failure($$WITH gone AS (SELECT xdel('cf-lobby', '2-0') AS n)
+	UPDATE room SET preview = (SELECT fields->>'text' FROM xrevrange(name, count => 1))
+	FROM gone WHERE n = 1$$);
+SELECT xdel('cf-lobby', '2-0');
 UPDATE room SET preview = (SELECT fields->>'text' FROM xrevrange(name, count => 1))
-FROM gone WHERE n = 1 RETURNING preview;
+RETURNING preview;
 
 -- The same with an INSERT in WITH, which depends on the removal wherever that is called.
-SELECT (try(format($$WITH gone AS (SELECT %s),
+SELECT failure(format($$WITH gone AS (SELECT %s),
 		a AS (INSERT INTO archive SELECT id FROM xrevrange('cf-lobby', count => 1), gone)
-	TABLE gone$$, format(removal, $$xdel('cf-lobby', '1-0')$$)))).saved, removal
+	TABLE gone$$, format(removal, $$xdel('cf-lobby', '1-0')$$))), removal
 FROM unnest(ARRAY['%s', 'sum(%s) + 1', '(SELECT %s)', '* FROM %s', '* FROM room WHERE %s = 1',
 	'WHERE %s = 1', '* FROM (VALUES (%s), (0)) v', '* FROM coalesce(%s, 0)']) removal;
 

@@ -64,7 +64,8 @@ SELECT count(*) FROM xinfo_consumers('r', 'h');
 -- What is left to deliver, as a transaction sees it that removes and passes over.
 SELECT xgroup_create('many', 'lag');
 BEGIN;
-SELECT xtrim('many', 2000), xdel('many', (SELECT id FROM xrange('many', count => 1)));
+SELECT xtrim('many', 2000);
+SELECT xdel('many', (SELECT id FROM xrange('many', count => 1)));
 SELECT lag FROM xinfo_groups('many') WHERE name = 'lag';
 SELECT count(*) FROM xreadgroup('many', 'lag', 'c', count => 99);
 SELECT lag FROM xinfo_groups('many') WHERE name = 'lag';

@@ -30,6 +30,7 @@
 
 #include "api/common.h"
 #include "api/erase.h"
+#include "api/fetch.h"
 #include "api/letter.h"
 #include "heap/heap.h"
 #include "heap/rewrite.h"
@@ -86,6 +87,7 @@ result_row(uint64 row)
 	return DatumGetInt64(SPI_getbinval(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 1, &isnull));
 }
 
+/* What others remove during the query needs no erasing, so its scans do not fail for that. */
 static void
 run_with(const char *query, int nargs, Oid *types, Datum *values)
 {
@@ -93,8 +95,17 @@ run_with(const char *query, int nargs, Oid *types, Datum *values)
 
 	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION,
 							 GUC_ACTION_SAVE, true, 0, false);
-	if (SPI_execute_with_args(query, nargs, types, values, NULL, false, 0) != SPI_OK_SELECT)
-		elog(ERROR, "could not run query: %s", query);
+	api_ranges_unwatched = true;
+	PG_TRY();
+	{
+		if (SPI_execute_with_args(query, nargs, types, values, NULL, false, 0) != SPI_OK_SELECT)
+			elog(ERROR, "could not run query: %s", query);
+	}
+	PG_FINALLY();
+	{
+		api_ranges_unwatched = false;
+	}
+	PG_END_TRY();
 	AtEOXact_GUC(true, level);
 }
 

@@ -6,6 +6,7 @@
 
 #include "api/common.h"
 #include "api/retention.h"
+#include "xact/explicit.h"
 
 bool
 api_trim_spec(const TrimOptions *options, TrimSpec *spec)
@@ -45,22 +46,65 @@ api_trim_spec(const TrimOptions *options, TrimSpec *spec)
 	return true;
 }
 
-int64
-api_trim(KeyArg key, const TrimSpec *trim)
+static TrimSpec
+required_trim(const TrimSpec *trim)
 {
-	Db		   *db = strm_use("xtrim()", true);
-	Target		t;
-	TrimSpec	purge;
+	TrimSpec	spec;
 
 	if (trim == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("xtrim needs maxlen or minid")));
+	spec = *trim;
+	spec.purge = trim->by_len && trim->maxlen == 0;
+	return spec;
+}
+
+int64
+api_trim(KeyArg key, const TrimSpec *trim)
+{
+	Db		   *db = strm_use("xtrim()", true);
+	TrimSpec	spec = required_trim(trim);
+	Target		t;
+
 	if (!strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
 		return 0;
-	purge = *trim;
-	purge.purge = trim->by_len && trim->maxlen == 0;
-	return (int64) strm_trim(&t, &purge, true);
+	return (int64) strm_trim(&t, &spec, true);
+}
+
+/* If the name passes to another stream meanwhile, the snapshot needs a new look at that one. */
+int64
+api_trim_explicitly(KeyArg key, const TrimSpec *trim)
+{
+	Db		   *db = strm_use("xtrim()", true);
+	TrimSpec	spec = required_trim(trim);
+	int64		tried = 0;
+	uint64		n = 0;
+	Target		t;
+	View		v;
+
+	spec.seen = &v.cursor_hi;
+	while (n == 0 && strm_open_write(db, key.name, key.len, PRIV_DELETE, &t) && t.id != tried)
+	{
+		RemovalStart start = explicit_begin(t.pend);
+
+		tried = t.id;
+		if (!view_take(&t, &v))
+			continue;
+		n = strm_trim(&t, &spec, true);
+		explicit_end(t.pend, &start);
+	}
+	return (int64) n;
+}
+
+uint64
+delete_explicitly(Target *t, const StreamId *ids, int n, Refs refs, int32 *results)
+{
+	RemovalStart start = explicit_begin(t->pend);
+	uint64		deleted = strm_delete(t, ids, n, refs, results);
+
+	explicit_end(t->pend, &start);
+	return deleted;
 }
 
 int64
@@ -72,11 +116,11 @@ api_delete(KeyArg key, const StreamIds *ids)
 
 	if (a.n == 0 || !strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
 		return 0;
-	return (int64) strm_delete(&t, a.ids, a.n, REFS_DELETE, NULL);
+	return (int64) delete_explicitly(&t, a.ids, a.n, REFS_DELETE, NULL);
 }
 
 int32 *
-api_delete_each(KeyArg key, const StreamIds *ids, Refs refs)
+api_delete_each(KeyArg key, const StreamIds *ids, Refs refs, bool is_explicit)
 {
 	Db		   *db = strm_use("xdelex()", true);
 	IdRounds	r = id_rounds(ids);
@@ -87,7 +131,7 @@ api_delete_each(KeyArg key, const StreamIds *ids, Refs refs)
 	if (r.n > 0 && strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
 		do
 		{
-			(void) strm_delete(&t, r.ids, r.n, refs, deleted);
+			(void) (is_explicit ? delete_explicitly : strm_delete) (&t, r.ids, r.n, refs, deleted);
 			for (int i = 0; i < r.n; i++)
 				results[r.place[i]] = deleted[i];
 		} while (next_round(&r));

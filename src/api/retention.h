@@ -19,11 +19,17 @@ typedef struct TrimOptions
 /* Validate the options (22023) and fill in defaults.  False: they request no trim. */
 extern bool api_trim_spec(const TrimOptions *options, TrimSpec *spec);
 
-/* XTRIM, XDEL: how many entries were removed. */
+/* The port's XTRIM.  Returns how many entries were removed. */
 extern int64 api_trim(KeyArg key, const TrimSpec *trim);
+
+/* xtrim and xdel, which are explicit (xact/explicit.h).  xtrim obeys the active snapshot. */
+extern int64 api_trim_explicitly(KeyArg key, const TrimSpec *trim);
 extern int64 api_delete(KeyArg key, const StreamIds *ids);
 
 /* XDELEX.  For each id: -1 not found, 1 deleted, 2 kept for a group. */
-extern int32 *api_delete_each(KeyArg key, const StreamIds *ids, Refs refs);
+extern int32 *api_delete_each(KeyArg key, const StreamIds *ids, Refs refs, bool is_explicit);
+
+/* strm_delete, as an explicit removal.  Not for front ends. */
+extern uint64 delete_explicitly(Target *t, const StreamId *ids, int n, Refs refs, int32 *results);
 
 #endif							/* STREAM_API_RETENTION_H */

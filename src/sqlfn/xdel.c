@@ -35,5 +35,5 @@ stream_xtrim(PG_FUNCTION_ARGS)
 	KeyArg		key = arg_key(fcinfo, 0);
 	TrimSpec	trim;
 
-	PG_RETURN_INT64(api_trim(key, arg_trim(fcinfo, 1, &trim) ? &trim : NULL));
+	PG_RETURN_INT64(api_trim_explicitly(key, arg_trim(fcinfo, 1, &trim) ? &trim : NULL));
 }

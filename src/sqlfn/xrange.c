@@ -29,6 +29,8 @@ range_args(FunctionCallInfo fcinfo, RangeArgs *a)
 	a->lo = arg_start(fcinfo, a->reverse ? 2 : 1);
 	a->hi = arg_stop(fcinfo, a->reverse ? 1 : 2);
 	a->count = arg_int64(fcinfo, 3, PG_INT64_MAX);
+	a->watched = !api_ranges_unwatched;
+	a->since = run_first_read(fcinfo->flinfo);
 }
 
 static void

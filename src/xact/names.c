@@ -69,6 +69,17 @@ names_find(const char *name, uint32 len)
 	return NULL;
 }
 
+bool
+names_left_since(const char *name, uint32 len, uint64 since)
+{
+	for (int i = nchanges - 1; i >= 0 && changes[i].clock >= since; i--)
+	{
+		if (changes[i].id == 0 && changes[i].len == len && memcmp(changes[i].name, name, len) == 0)
+			return true;
+	}
+	return false;
+}
+
 const NameChange *
 names_of_stream(int64 id)
 {
@@ -121,7 +132,7 @@ names_change(const char *name, uint32 len, Pend *holder, int64 id)
 	copy = MemoryContextAlloc(pend_context(), Max(len, 1));
 	memcpy(copy, name, len);
 	changes[nchanges] = (NameChange) {
-		holder, id, GetCurrentSubTransactionId(), -1,
+		holder, id, pend_clock(true), GetCurrentSubTransactionId(), -1,
 		hash_bytes((const unsigned char *) name, len), len, copy
 	};
 	if (newest != NULL)

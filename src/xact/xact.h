@@ -75,6 +75,7 @@ typedef struct NameChange
 {
 	struct Pend *holder;		/* of the place that the registry leads to */
 	int64		id;				/* of the stream it leads to; 0: nowhere */
+	uint64		clock;			/* pend_clock() after it */
 	SubTransactionId sub;
 	int			before;			/* the next older of its hash, if there is an index */
 	uint32		hash;
@@ -84,6 +85,9 @@ typedef struct NameChange
 
 /* The newest change of the name; NULL: it means what the registry says. */
 extern const NameChange *names_find(const char *name, uint32 len);
+
+/* Was its stream dropped or renamed at this value of pend_clock(), or later? */
+extern bool names_left_since(const char *name, uint32 len, uint64 since);
 
 /* The change that gave stream `id` its current name; NULL: there is none. */
 extern const NameChange *names_of_stream(int64 id);

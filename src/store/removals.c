@@ -1,0 +1,84 @@
+/*
+ * removals.c
+ *	  What a stream remembers of its removals.
+ */
+#include "postgres.h"
+
+#include "access/transam.h"
+#include "storage/procarray.h"
+
+#include "store/store.h"
+
+static void
+absorb(ExplicitRemoval *newer, const ExplicitRemoval *older)
+{
+	if (sid_cmp(older->lo, newer->lo) < 0)
+		newer->lo = older->lo;
+	if (sid_cmp(older->hi, newer->hi) > 0)
+		newer->hi = older->hi;
+	newer->xid = Max(newer->xid, older->xid);
+	newer->several = true;
+}
+
+void
+removals_note_explicit(Removals *r, TransactionId xid, StreamId lo, StreamId hi)
+{
+	if (r->totals.nexplicit >= REMOVALS_KEPT)
+		absorb(&r->last[REMOVALS_KEPT - 2], &r->last[REMOVALS_KEPT - 1]);
+	memmove(&r->last[1], &r->last[0], (REMOVALS_KEPT - 1) * sizeof(ExplicitRemoval));
+	r->last[0] = (ExplicitRemoval) {
+		lo, hi, TransactionIdIsNormal(xid) ? strm_full_xid(xid) : 0,
+		U64FromFullTransactionId(SharedNextXid())
+	};
+	r->totals.nexplicit++;
+}
+
+void
+removals_note_trim(Removals *r, StreamId bound, uint64 entries)
+{
+	r->totals.trimmed += entries;
+	if (entries > 0 && sid_cmp(bound, r->totals.trimmed_to) > 0)
+		r->totals.trimmed_to = bound;
+}
+
+/* Where consumers may have deleted the oldest entries, nothing is recorded. */
+void
+removals_note_rebuild(Removals *r, const Stream *old, const Stream *rebuilt)
+{
+	uint64		before = old->entries_added - stream_length(old);
+	uint64		after = rebuilt->entries_added - stream_length(rebuilt);
+	StreamId	bound = rebuilt->first_id;
+
+	if (after <= before || (rebuilt->limits.flags & LIMITS_DELETE_ACKED) != 0 ||
+		sid_cmp(old->max_deleted_id, rebuilt->max_deleted_id) != 0)
+		return;
+	if (stream_length(rebuilt) == 0)
+	{
+		bound = rebuilt->last_id;
+		(void) sid_next(&bound);
+	}
+	removals_note_trim(r, bound, after - before);
+}
+
+/*
+ * The xids of absorbed removals are not known.  But all of them have ended, so a transaction that
+ * is still running is none of them, and does not make every retry fail.
+ */
+bool
+removal_is_seen(const ExplicitRemoval *removal, Snapshot snap)
+{
+	uint64		xmax = strm_full_xid(snap->xmax);
+
+	if (removal->xid < strm_full_xid(snap->xmin) || removal->next_xid < xmax)
+		return true;
+	if (removal->xid >= xmax)
+		return false;
+	if (!removal->several)
+		return strm_xid_seen((TransactionId) removal->xid, snap);
+	for (uint32 i = 0; i < snap->xcnt; i++)
+	{
+		if (strm_full_xid(snap->xip[i]) <= removal->xid && !TransactionIdIsInProgress(snap->xip[i]))
+			return false;
+	}
+	return true;
+}

@@ -1,0 +1,43 @@
+/*
+ * explicit.h
+ *	  Which of a transaction's removals are explicit, and which its running statement has made.
+ *
+ * A removal is explicit if SQL has asked for it with xtrim, xdel, xdelex, DELETE or TRUNCATE.
+ * Retention, trims by appends, consumers' deletions and all that the Redis port does are not.
+ *
+ * `since` is the first value of pend_clock() that belongs to a statement.
+ */
+#ifndef STREAM_EXPLICIT_H
+#define STREAM_EXPLICIT_H
+
+#include "xact/pend.h"
+
+/* The state before a removal. */
+typedef struct RemovalStart
+{
+	int64		stream;
+	uint64		clock;
+	StreamId	trim_to;
+} RemovalStart;
+
+extern RemovalStart explicit_begin(const Pend *p);
+
+/* Marks what was removed since.  If the stream was dropped, p is NULL or its heir. */
+extern void explicit_end(Pend *p, const RemovalStart *start);
+
+/*
+ * Finds the range that encloses the explicit removals, for the change set.  With `all`, every
+ * removal counts as explicit.  Returns false if there is none.
+ */
+extern bool explicit_range(const Pend *p, bool all, IdRange *ids);
+
+/* Where the first explicit trim since then began, or `from` if that is lower. */
+extern StreamId statement_trims_from(const Pend *p, uint64 since, StreamId from);
+
+/* Was the entry removed from `since` to `until`, other than by retention? */
+extern bool statement_removed(const Pend *p, StreamId id, uint64 since, uint64 until);
+
+/* The same for any id of a range, until now. */
+extern bool statement_removed_any(const Pend *p, IdRange ids, uint64 since);
+
+#endif							/* STREAM_EXPLICIT_H */
