@@ -10,7 +10,8 @@ SELECT count(stream.xadd_json('carts', m)) FROM unnest(ARRAY[
 	'{"n": 1, "order_id": 4711, "paid": true, "ship": {"zip": "01067"}, "tags": ["a", "b"]}',
 	'{"n": 2, "order_id": "4711", "paid": null, "total": 1.50}',
 	'[1, 2]', '"text"', '{}']) m;
-SELECT count(stream.xadd('carts', '{"n": 6, "order_id": 4711, "ship": {"zip": "01067"}}'));
+SELECT count(stream.xadd('carts',
+	stream.fields('n', 6, 'order_id', 4711, 'ship', '{"zip": "01067"}')));
 CREATE FOREIGN TABLE carts(id stream.streamid, n int, fields stream.streamfields) SERVER stream;
 CREATE TABLE patterns AS SELECT p::jsonb FROM unnest(ARRAY[
 	'{"order_id": 4711}', '{"order_id": "4711"}', '{"paid": true}', '{"paid": null}',
@@ -40,7 +41,7 @@ CREATE INDEX ON archive ((fields->>'n')) WHERE fields @> '{"paid": true}';
 SET LOCAL enable_seqscan = off;
 SELECT fields->>'n' FROM archive WHERE fields @> '{"paid": true}';
 
--- The released cast still makes every value a string.
+-- The cast has types only where they are recorded.
 SELECT count(*) FROM stream.xrange('carts') WHERE fields::jsonb @> '{"order_id": 4711}';
 
 -- A field without a recorded type is read as the type that the pattern asks for, and is no error.
@@ -69,7 +70,7 @@ CREATE TABLE reasons AS SELECT unnest(ARRAY['[Errno 111] refused', '{oops', '{"b
 CREATE TABLE letters AS
 SELECT reason, (m::text[] || ARRAY['dead-deliveries', '3', 'dead-reason', reason])
 	::stream.streamfields AS fields
-FROM reasons, unnest(ARRAY[stream.pack_json('{"n": 1}'), stream.pack_json('[1]'), '{"n": 1}']) m;
+FROM reasons, unnest(ARRAY[stream.pack_json('{"n": 1}'), stream.pack_json('[1]'), '{"n": "1"}']) m;
 SELECT count(*), bool_and(fields @> jsonb_build_object('dead-reason', reason, 'dead-deliveries', 3))
 FROM letters;
 

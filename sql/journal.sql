@@ -7,8 +7,8 @@ CREATE EXTENSION stream;
 SET search_path = public, stream;
 
 BEGIN;
-SELECT xadd('journal', '{"a":1,"b":"x"}', '258-3');
-SELECT xadd('journal', '{"a":2,"b":"y"}', '258-4');
+SELECT xadd('journal', '{"a":"1","b":"x"}', '258-3');
+SELECT xadd('journal', '{"a":"2","b":"y"}', '258-4');
 COMMIT;
 -- head: format, number of streams; set: parts, chunks (the id of the stream, 8 bytes before it, is
 -- left out); chunk: first id, bytes, new run, listpack.
@@ -20,7 +20,7 @@ SELECT encode(substr(bytes, 1, 5), 'hex') AS head,
 	encode(substr(bytes, 40), 'hex') AS listpack
 FROM journal_0 WHERE num IS NOT NULL ORDER BY num DESC LIMIT 1 \gx
 BEGIN;
-SELECT xadd('journal', '{"a":1,"b":"x"}', '258-5');
+SELECT xadd('journal', '{"a":"1","b":"x"}', '258-5');
 SELECT xdel('journal', '258-3'), xtrim('journal', 1);
 COMMIT;
 SELECT encode(substr(bytes, 14, 1), 'hex') AS parts,
@@ -32,8 +32,8 @@ FROM journal_0 WHERE num IS NOT NULL ORDER BY num DESC LIMIT 1 \gx
 -- A pair: the entry's id, the digests of producer and iid; a header: what comes
 -- before it, last id, entries added, greatest deleted id, limits.
 BEGIN;
-SELECT xadd('journal', '{"a":1}', '258-6');
-SELECT xadd('journal', '{"a":1}', producer => 'p', iid => '1') IS NOT NULL AS added;
+SELECT xadd('journal', '{"a":"1"}', '258-6');
+SELECT xadd('journal', '{"a":"1"}', producer => 'p', iid => '1') IS NOT NULL AS added;
 SELECT xsetid('journal', '9999999999999-7', 9, '5-1');
 SELECT xdeclare('journal',
 	'{"idmp_duration": "10 s", "idmp_maxsize": 20, "node_max_bytes": 1000,

@@ -1,4 +1,4 @@
--- Two mistakes get a WARNING when their statement is planned, and their look-alikes get none.
+-- A write in a WITH query that nothing reads gets a WARNING, and its look-alikes get none.
 \pset format unaligned
 \pset tuples_only on
 CREATE SCHEMA mistakes;
@@ -49,33 +49,6 @@ WITH unused AS (
 	SELECT xown(), xlen('mistakes'), random()
 	FROM xrange('mistakes'), xread('mistakes', '0'), xcheck('mistakes'), health)
 SELECT 1;
-
--- A nested or typed value in a cast of fields
-\set VERBOSITY default
-SELECT count(*) FROM xrange('mistakes') WHERE fields::jsonb->'user'->>'id' = '7';
-\set VERBOSITY terse
-CREATE VIEW entries AS SELECT id, fields::jsonb AS body FROM xrange('mistakes');
-CREATE FOREIGN TABLE mistakes(id streamid, fields streamfields) SERVER stream;
-SELECT count(*) FROM xrange('mistakes') WHERE fields::jsonb @> '{"paid": true}';
-SELECT count(*) FROM entries WHERE body @> '{"paid": "true", "user": {"id": "7"}}';
-SELECT count(fields::json->'user'->'id') FROM xrevrange('mistakes');
-SELECT count(to_jsonb(fields) #>> '{user,id}') FROM mistakes;
-SELECT count(fields::jsonb->'user'->>'id') FROM xreadgroup('mistakes', 'g', 'me', '0');
-CREATE FUNCTION handle(job job) RETURNS text LANGUAGE plpgsql AS $$
-BEGIN
-	RETURN job.fields::jsonb->'user'->>'id';
-END $$;
-SELECT handle(NULL);
-
--- Each of these finds the entry.
-SELECT count(*) FROM entries WHERE body->>'paid' = 'true' AND body @> '{"paid": "true"}';
-SELECT count(*) FROM entries WHERE body #>> '{paid}' = 'true' AND body->'paid'->>0 = 'true';
-SELECT count(*) FROM entries WHERE (body->>'user')::jsonb->>'id' = '7';
-SELECT count(*) FROM mistakes WHERE fields->'user'->>'id' = '7' AND fields @> '{"paid": true}';
-SELECT count(*) FROM mistakes WHERE fields #>> '{user,id}' = '7';
-SELECT count(*) FROM mistakes WHERE unpack_json(fields)->'user'->>'id' = '7';
-SELECT count(*) FROM mistakes WHERE unpack_text(fields)::jsonb @> '{"paid": true}';
-SELECT count(*) FROM mistakes m WHERE to_jsonb(m)->'fields'->>'paid' = 'true';
 
 SELECT xdrop('mistakes'), xdrop('mistakes-dead');
 SET client_min_messages = warning;

@@ -1,4 +1,5 @@
--- A value that is NULL, in whatever form it comes, means that the pair is not there.
+-- A value that is NULL, in whatever form it comes, means that the pair is not there.  Only the
+-- marker of packed JSON records it.
 SET search_path = public, stream;
 \set SHOW_CONTEXT never
 CREATE TABLE item(id int, name text, parts text);
@@ -25,15 +26,14 @@ SELECT * FROM xrange('p');
 -- the view
 INSERT INTO stream.append(key, fields, id) VALUES ('p', '{"a": null, "b": 2}', '4-0');
 SELECT fields FROM xrange('p', '4-0');
+SELECT to_jsonb(i)::streamfields FROM (SELECT NULL::int AS a) i;
 
 -- nothing is left
-SELECT '{"a": null}'::streamfields;
-SELECT '{"a": null}'::jsonb::streamfields;
+SELECT '{"a": null, "a": null}'::streamfields;
 SELECT fields('a', NULL, 'b', NULL);
 SELECT fields_from(ARRAY['a'], ARRAY[NULL]::bytea[]);
 SELECT ARRAY['a', NULL]::streamfields;
 SELECT xadd('p', '*', 'a', NULL);
-SELECT xadd('p', to_jsonb(i)) FROM (SELECT NULL::int AS a) i;
 -- names must be there, whatever the value (22004)
 SELECT fields(NULL, 1);
 SELECT fields(NULL, NULL, 'a', 1);

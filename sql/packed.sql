@@ -11,7 +11,7 @@ SELECT stream.pack_json(j) FROM unnest(ARRAY['{"n": 1.50, "ok": false, "to": {"a
 
 -- Fields may be reordered or added.  Without the marker nothing is guessed.
 SELECT stream.unpack_json('{"$json": {"zip": "string"}, "zip": 1, "n": 2}');
-SELECT stream.unpack_json('{"n": 2, "to": {"a": 1}}');
+SELECT stream.unpack_json(stream.fields('n', 2, 'to', '{"a": 1}'));
 SELECT stream.unpack_json('{"a": "[1], \"b\": 2", "$json": {}}');
 \set VERBOSITY terse
 SELECT stream.unpack_json('{"a": {"$bytea": "\\x00"}, "$json": {}}');
@@ -19,10 +19,12 @@ SELECT stream.unpack_json('{"$json": {"a": "date"}}');
 SELECT stream.unpack_json('{"$json": ""}');
 
 -- Operators on a plain entry and a packed one
+CREATE FUNCTION plain(j jsonb) RETURNS stream.streamfields
+RETURN ARRAY(SELECT unnest(ARRAY[key, value]) FROM jsonb_each_text(j));
 SELECT f -> 'to' ->> 'city', f #> '{tags,-1}', f #>> '{to,city}', f -> 'n', f -> 'c', f -> 'text',
     f -> 'broken', f -> 'none', f -> 0, f #> '{to,NULL}', f ->> 'to'
 FROM CAST('{"to": {"city": "Bern"}, "tags": [1, 2], "n": 3, "c": null, "text": "[1]", "broken": "{x"}' AS jsonb) j,
-    unnest(ARRAY[j::stream.streamfields, stream.pack_json(j)]) f;
+    unnest(ARRAY[plain(j), stream.pack_json(j)]) f;
 SELECT f -> 'raw', f -> '$bytea:\x00', f #> '{}'
 FROM CAST('{"raw": {"$bytea": "\\x00"}, "$bytea:\\x00": 1}' AS stream.streamfields) f;
 
@@ -38,7 +40,7 @@ CREATE FOREIGN TABLE parcel(tags text[], size size, raw bytea, hex bytea OPTIONS
     doc jsonb, f stream.streamfields) SERVER stream;
 INSERT INTO parcel(f) SELECT f
 FROM CAST('{"tags": ["a,b", null], "size": {"w": 2}, "raw": "\\x00", "doc": "1"}' AS jsonb) j,
-    unnest(ARRAY[j::stream.streamfields, stream.pack_json(j)]) f;
+    unnest(ARRAY[plain(j), stream.pack_json(j)]) f;
 SELECT tags, size, raw, hex, doc FROM parcel;
 INSERT INTO parcel(hex) VALUES ('\xff') RETURNING hex, f;
 ALTER FOREIGN TABLE parcel ALTER hex OPTIONS (SET encoding 'base64');

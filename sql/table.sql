@@ -165,8 +165,8 @@ DROP FOREIGN TABLE earthquakes, named, odd, bytes;
 SELECT xlen('quakes');
 
 -- all streams that one may read
-SELECT xadd('its names', '{"id": 7, "entry_id": 8, "at": "noon", "ctid": 1, "Name": "x", "price": 2.50, "zip": "01234"}', id => '1-0');
-SELECT xadd('its names', '{"id": "b", "price": 3}', id => '2-0');
+SELECT xadd('its names', '{"id": "7", "entry_id": "8", "at": "noon", "ctid": "1", "Name": "x", "price": "2.50", "zip": "01234"}', id => '1-0');
+SELECT xadd('its names', '{"id": "b", "price": "3"}', id => '2-0');
 SELECT xdeclare('empty');
 CREATE SCHEMA imported;
 IMPORT FOREIGN SCHEMA public FROM SERVER stream INTO imported;

@@ -14,10 +14,11 @@ SELECT xdeclare('before'), xdeclare('dropped');
 
 BEGIN;
 SELECT xrename('before', 'renamed'), xdrop('dropped'), xdeclare('');
-SELECT xadd('plain', '{"price": 4, "rate": 2E-7, "hash": "12e45678", "zip": "80331", "ok": true, "mixed": 1,
+SELECT xadd('plain', '{"price": "4", "rate": "2E-7", "hash": "12e45678", "zip": "80331",
+    "ok": "true", "mixed": "1",
     "at": "2026-12-01T10:00:00.5Z", "local": "2026-12-01 10:00:00", "leap": "2026-02-29T10:00:00Z",
-    "nanos": "2026-12-01T10:00:00.123456789Z", "doc": {"a": 1}, "log": "[info] up"}', '1-0');
-SELECT xadd('plain', '{"ok": "f", "mixed": true, "at": "2026-12-01 10:00:00+05:30", "doc": []}', '2-0');
+    "nanos": "2026-12-01T10:00:00.123456789Z", "doc": "{\"a\": 1}", "log": "[info] up"}', '1-0');
+SELECT xadd('plain', '{"ok": "f", "mixed": "true", "at": "2026-12-01 10:00:00+05:30", "doc": "[]"}', '2-0');
 SELECT xadd('typed', pack_json('{"zip": "80331", "n": 1, "word": "true", "fields": [1]}'), '1-0');
 SELECT xadd('names', fields(repeat('n', 70), 'a', repeat('n', 71), 'b', '', 'c', bytea '\x00', 'd'), '1-0');
 IMPORT FOREIGN SCHEMA streams FROM SERVER stream INTO guesses;

@@ -288,7 +288,7 @@ SELECT count(*) AS rows, count(*) FILTER (WHERE (a.f *= b.f::streamfields) IS NO
 FROM bin a JOIN bin_text b USING (n);
 SELECT n, id, ids, pos, f, s FROM bin_back WHERE n < 10 ORDER BY n;
 -- the listpack of a small value: version, header, "a" 1 "b" "x", end
-SELECT encode(streamfields_send('{"a":1,"b":"x"}'), 'hex'), encode(streamid_send('1-2'), 'hex'),
+SELECT encode(streamfields_send('{"a":"1","b":"x"}'), 'hex'), encode(streamid_send('1-2'), 'hex'),
        encode(streamids_send('{1-0,2-0}'), 'hex'), encode(streampos_send('(5'), 'escape');
 
 -- malformed binary values are 22P03; bytea shows its bytes in binary form, which makes the files
@@ -329,7 +329,7 @@ UPDATE bad SET b = '\x010d0000000200816102813102ff';
 UPDATE bad SET b = '\x010c00000002008161020101ff';
 \copy bad TO 'results/types.bin' (FORMAT binary)
 \copy bad_fields FROM 'results/types.bin' (FORMAT binary)
-SELECT f, f *= '{"a":1}' AS equal FROM bad_fields;
+SELECT f, f *= '{"a":"1"}' AS equal FROM bad_fields;
 -- a list of ids whose count is not that of its bytes
 UPDATE bad SET b = '\x0000000200000000000000010000000000000000';
 \copy bad TO 'results/types.bin' (FORMAT binary)
@@ -356,7 +356,7 @@ DROP TABLE bin, bin_text, bin_back, bad, bad_fields, bad_ids, bad_id, bad_pos;
 --
 SELECT fields('t', 21.5, 'n', NULL::text IS NULL, 'at', timestamptz '2026-01-01 00:00+00', 'j', '{"a": 1}'::jsonb,
               'arr', ARRAY[1, 2], 'name', 'x'::name, 'v', 'y'::varchar, 'id', streamid '1-0', 'c', 'z'::char(3));
-SELECT fields('a', '1') *= '{"a":1}' AS untyped, fields(VARIADIC ARRAY['a', '1', 'b', '2']), fields(VARIADIC ARRAY[1, 2]);
+SELECT fields('a', '1') *= '{"a":"1"}' AS untyped, fields(VARIADIC ARRAY['a', '1', 'b', '2']), fields(VARIADIC ARRAY[1, 2]);
 SELECT fields_from('{a,b}', '{"\\xff",x}'), fields_from(ARRAY[['a', 'b']], ARRAY[['1', '2']]::bytea[]);
 SELECT c, sqlstate_of('SELECT ' || c) AS sqlstate FROM unnest(ARRAY[
     'fields(''a'')', 'fields(''a'', 1, ''b'')', 'fields(NULL, 1)', 'fields(''a'', NULL)', 'fields(''a'', NULL::int)',
@@ -391,8 +391,8 @@ FROM (SELECT fields('a', 'first', 'n', 12, 'a', 'last', 'bin', '\x00ff'::bytea) 
 -- equality is that of the bytes, whatever way they came in
 SELECT a *= b AS eq, a *<> b AS ne, streamfields_hash(a) = streamfields_hash(b) AS hash,
        streamfields_hash_extended(a, 1) = streamfields_hash_extended(b, 1) AS hash_extended, streamfields_cmp(a, b) = 0 AS cmp
-FROM (VALUES (streamfields '{"a":1,"b":"x"}', fields('a', '1', 'b', 'x'::bytea)),
-             ('{"a":1,"b":2}', '{"b":2,"a":1}'), ('{"a":1}', '{"a":1,"a":1}'), ('{"a":"01"}', '{"a":1}'),
+FROM (VALUES (streamfields '{"a":"1","b":"x"}', fields('a', '1', 'b', 'x'::bytea)),
+             ('{"a":"1","b":"2"}', '{"b":"2","a":"1"}'), ('{"a":"1"}', '{"a":"1","a":"1"}'), ('{"a":"01"}', '{"a":"1"}'),
              ('{"a":"x"}', '{"a":{"$bytea":"\\x78"}}')) v(a, b);
 CREATE TABLE f (n int, f streamfields);
 INSERT INTO f SELECT g, fields('k', g % 50, 'pad', repeat('x', g % 50 * 100)) FROM generate_series(1, 1000) g;
@@ -403,11 +403,11 @@ SELECT count(*) AS wrong FROM (SELECT f, lag(f) OVER (ORDER BY f) AS p FROM f) s
 SELECT count(*) FROM f a JOIN f b ON a.f *= b.f;
 CREATE INDEX ON f USING hash (f);
 SET enable_seqscan = off;
-EXPLAIN (COSTS OFF) SELECT n FROM f WHERE f *= '{"k":1,"pad":"x"}';
+EXPLAIN (COSTS OFF) SELECT n FROM f WHERE f *= '{"k":"1","pad":"x"}';
 SELECT count(*) FROM f WHERE f *= fields('k', 2, 'pad', repeat('x', 200));
 DROP INDEX f_f_idx;
 CREATE INDEX ON f (f);
-EXPLAIN (COSTS OFF) SELECT n FROM f WHERE f *= '{"k":1,"pad":"x"}';
+EXPLAIN (COSTS OFF) SELECT n FROM f WHERE f *= '{"k":"1","pad":"x"}';
 SELECT count(*) FROM f WHERE f *= fields('k', 2, 'pad', repeat('x', 200));
 RESET enable_seqscan;
 DROP INDEX f_f_idx;

@@ -58,9 +58,8 @@ number_fits(const char **p, const char *end)
 		fraction - exponent <= JSON_FRACTION_DIGITS_MAX;
 }
 
-/* Checks each number outside the strings of a JSON text. */
-static bool
-all_numbers_fit(JsonSpan json)
+bool
+json_numbers_fit(JsonSpan json)
 {
 	const char *end = json.str + json.len;
 	bool		quoted = false;
@@ -88,9 +87,9 @@ JsonGuess
 json_guess(JsonSpan value)
 {
 	if (value.len > 0 && (value.str[0] == '{' || value.str[0] == '['))
-		return all_numbers_fit(value) ? JSON_GUESS_NESTED : JSON_GUESS_NONE;
+		return json_numbers_fit(value) ? JSON_GUESS_NESTED : JSON_GUESS_NONE;
 	if (json_is_number(value.str, value.len))
-		return all_numbers_fit(value) ? JSON_GUESS_NUMBER : JSON_GUESS_NONE;
+		return json_numbers_fit(value) ? JSON_GUESS_NUMBER : JSON_GUESS_NONE;
 	if (is_word(value, "true") || is_word(value, "t") ||
 		is_word(value, "false") || is_word(value, "f"))
 		return JSON_GUESS_BOOLEAN;

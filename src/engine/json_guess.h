@@ -11,6 +11,9 @@
 #define JSON_INTEGER_DIGITS_MAX		131072
 #define JSON_FRACTION_DIGITS_MAX	16383
 
+/* Is each number outside the strings of a JSON text within those limits? */
+extern bool json_numbers_fit(JsonSpan json);
+
 typedef enum JsonGuess
 {
 	JSON_GUESS_NONE,

@@ -2,9 +2,8 @@
  * json_hint.c
  *	  A hint for queries that treat fields as jsonb.
  *
- * The server advises a cast, but the cast to jsonb makes every value a string, so that the query
- * then finds nothing.  Defining the other operators of jsonb would change the meaning of queries
- * that use no stream, so the server's error gets another hint as it is reported.
+ * Defining the other operators of jsonb would change the meaning of queries that use no stream, so
+ * the server's error gets a hint that names the cast as it is reported.
  */
 #include "postgres.h"
 
@@ -51,7 +50,5 @@ void
 hint_at_unpack_json(ErrorData *e)
 {
 	if (e->message_id != NULL && lacks_jsonb_feature(e) && names_fields(e->message))
-		e->hint = pstrdup("To use the operators and functions of jsonb, write "
-						  "stream.unpack_json(fields). "
-						  "A cast to jsonb makes every value a string.");
+		e->hint = pstrdup("To use the operators and functions of jsonb, write fields::jsonb.");
 }

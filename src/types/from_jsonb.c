@@ -2,8 +2,8 @@
  * from_jsonb.c
  *	  The cast from jsonb to streamfields.
  *
- * The result is that of parsing the jsonb's text.  Stand-ins for binary data and invalid input
- * take that route, so that their rules exist only in the parser.
+ * The result is that of parsing the jsonb's text.  Stand-ins for binary data, a marker beside typed
+ * members and invalid input take that route, so that their rules exist only in the parser.
  */
 #include "types/packed.h"
 
@@ -36,16 +36,17 @@ fields_add_jsonb(FieldsBuilder *b, const JsonbValue *v)
 }
 
 static bool
-is_stand_in(const JsonbValue *name, const JsonbValue *v)
+is_stand_in_name(const JsonbValue *name)
+{
+	return is_reserved_name((JsonSpan) {name->val.string.val, name->val.string.len});
+}
+
+static bool
+has_member(JsonbContainer *object, const char *name)
 {
 	JsonbValue	found;
 
-	if (name->val.string.len >= (int) strlen(BYTEA_NAME_PREFIX) &&
-		memcmp(name->val.string.val, BYTEA_NAME_PREFIX, strlen(BYTEA_NAME_PREFIX)) == 0)
-		return true;
-	return v->type == jbvBinary && JsonContainerIsObject(v->val.binary.data) &&
-		JsonContainerSize(v->val.binary.data) == 1 &&
-		getKeyJsonValueFromContainer(v->val.binary.data, BYTEA_KEY, strlen(BYTEA_KEY), &found);
+	return getKeyJsonValueFromContainer(object, name, (int) strlen(name), &found) != NULL;
 }
 
 static StreamFields *
@@ -56,26 +57,72 @@ through_text(Jsonb *json)
 	return streamfields_from_json(s, strlen(s));
 }
 
+/* Converts an object with a member that is not a string. */
+static StreamFields *
+from_typed(Jsonb *json)
+{
+	JsonbIterator *it = JsonbIteratorInit(&json->root);
+	FieldsBuilder b;
+	StringInfoData marker = {0};
+	JsonbValue	name;
+	JsonbValue	v;
+
+	if (has_member(&json->root, PACKED_NAME))
+		return through_text(json);
+	fields_begin(&b);
+	(void) JsonbIteratorNext(&it, &v, true);
+	while (JsonbIteratorNext(&it, &name, true) == WJB_KEY)
+	{
+		(void) JsonbIteratorNext(&it, &v, true);
+		if (is_stand_in_name(&name) ||
+			(v.type == jbvBinary && JsonContainerIsObject(v.val.binary.data) &&
+			 has_member(v.val.binary.data, BYTEA_KEY)))
+			return through_text(json);
+		pack_member(&b, &marker, &name, &v);
+	}
+	return pack_end(&b, &marker, true);
+}
+
+/* An object's container has the entries of all names, and then those of all values. */
+static bool
+has_only_strings(const Jsonb *object)
+{
+	uint32		n = JB_ROOT_COUNT(object);
+
+	for (uint32 i = n; i < 2 * n; i++)
+		if (!JBE_ISSTRING(object->root.children[i]))
+			return false;
+	return true;
+}
+
+static StreamFields *
+from_strings(Jsonb *json)
+{
+	JsonbIterator *it = JsonbIteratorInit(&json->root);
+	FieldsBuilder b;
+	JsonbValue	name;
+	JsonbValue	v;
+
+	fields_begin(&b);
+	(void) JsonbIteratorNext(&it, &v, true);
+	while (JsonbIteratorNext(&it, &name, true) == WJB_KEY)
+	{
+		if (is_stand_in_name(&name))
+			return through_text(json);
+		(void) JsonbIteratorNext(&it, &v, true);
+		fields_add(&b, name.val.string.val, name.val.string.len);
+		fields_add(&b, v.val.string.val, v.val.string.len);
+	}
+	return fields_end(&b);
+}
+
 PG_FUNCTION_INFO_V1(stream_streamfields_from_jsonb);
 Datum
 stream_streamfields_from_jsonb(PG_FUNCTION_ARGS)
 {
 	Jsonb	   *json = PG_GETARG_JSONB_P(0);
-	JsonbIterator *it = JsonbIteratorInit(&json->root);
-	JsonbValue	name;
-	JsonbValue	value;
-	FieldsBuilder b;
 
-	if (JsonbIteratorNext(&it, &value, true) != WJB_BEGIN_OBJECT)
+	if (!JB_ROOT_IS_OBJECT(json))
 		PG_RETURN_POINTER(through_text(json));
-	fields_begin(&b);
-	while (JsonbIteratorNext(&it, &name, true) == WJB_KEY)
-	{
-		(void) JsonbIteratorNext(&it, &value, true);
-		if (is_stand_in(&name, &value))
-			PG_RETURN_POINTER(through_text(json));
-		fields_add(&b, name.val.string.val, name.val.string.len);
-		fields_add_jsonb(&b, &value);
-	}
-	PG_RETURN_POINTER(fields_end(&b));
+	PG_RETURN_POINTER(has_only_strings(json) ? from_strings(json) : from_typed(json));
 }

@@ -3,7 +3,10 @@ CREATE SCHEMA sample;
 
 -- An order of ten fields, about 265 bytes of JSON, with one accent and one line break.
 CREATE TABLE sample.event AS
-SELECT n, payload, payload::stream.streamfields AS fields
+SELECT n, payload,
+    -- As plain strings, which every release stores alike.
+    ARRAY(SELECT unnest(ARRAY[key, value]) FROM jsonb_each_text(payload))::stream.streamfields
+        AS fields
 FROM generate_series(1, 1000) n, jsonb_build_object(
     'order_id', md5(n::text)::uuid,
     'customer', 'customer-' || n * 7919 % 5000,

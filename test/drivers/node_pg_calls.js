@@ -49,9 +49,9 @@ async function run(client, p, named) {
 	await call('length', 'select {p}xlen($1)', [key], [['10']]);
 	await call('exists', 'select {p}xexists($1), {p}xexists($2)', [key, 'no ' + key], [[true, false]]);
 	await call('ids and texts', 'select id, fields from {p}xrange($1, $2, $3)', [key, '1', '2'],
-		[['1-0', '{"a": "1"}'], ['2-0', '{"b": "2", "c": "x"}']]);
-	await call('as json', 'select fields::json from {p}xrange($1, $2, $3)', [key, '1', '1'], [[{ a: '1' }]]);
-	await call('as jsonb', 'select fields::jsonb from {p}xrange($1, $2, $3)', [key, '1', '1'], [[{ a: '1' }]]);
+		[['1-0', '{"a": "1", "$json": "{}"}'], ['2-0', '{"b": "2", "c": "x", "$json": "{}"}']]);
+	await call('as json', 'select fields::json from {p}xrange($1, $2, $3)', [key, '1', '1'], [[{ a: 1 }]]);
+	await call('as jsonb', 'select fields::jsonb from {p}xrange($1, $2, $3)', [key, '1', '1'], [[{ a: 1 }]]);
 	await call('the same bytes', 'select {p}field_bytes(fields, $1) from {p}xrange($2, $3, $4)', ['raw', key, '5', '5'],
 		[[Buffer.from([0, 255])]]);
 	await call('range of times', 'select id from {p}xrange($1, $2, $3)', [key, new Date(at - 3600000), at], [['1517965323456-0']]);

@@ -62,8 +62,8 @@ def run(p):
     call('length', 'select {p}xlen(%s)', (key,), [(9,)])
     call('exists', 'select {p}xexists(%s), {p}xexists(%s)', (key, 'no ' + key), [(True, False)])
     call('ids and texts', 'select id, fields::text from {p}xrange(%s, %s, %s)', (key, '1', '2'),
-         [('1-0', '{"a": "1"}'), ('2-0', '{"b": "2", "c": "x"}')])
-    call('as json', 'select fields::json from {p}xrange(%s, %s, %s)', (key, '1', '1'), [({'a': '1'},)])
+         [('1-0', '{"a": "1", "$json": "{}"}'), ('2-0', '{"b": "2", "c": "x", "$json": "{}"}')])
+    call('as json', 'select fields::json from {p}xrange(%s, %s, %s)', (key, '1', '1'), [({'a': 1},)])
     cur.execute(f"select {p}field_bytes(fields, 'raw') from {p}xrange(%s, '5', '5')", (key,))
     same(f'the same bytes ({how})', bytes(cur.fetchone()[0]), b'\x00\xff')
     call('range of times', 'select id from {p}xrange(%s, %s, %s)', (key, at - datetime.timedelta(hours=1), at),

@@ -60,9 +60,9 @@ def run(p, prepare):
     call('length', 'select {p}xlen(%s)', (key,), [(11,)])
     call('exists', 'select {p}xexists(%s), {p}xexists(%s)', (key, 'no ' + key), [(True, False)])
     call('ids and texts', 'select id, fields::text from {p}xrange(%s, %s, %s)', (key, '1', '2'),
-         [('1-0', '{"a": "1"}'), ('2-0', '{"b": "2", "c": "x"}')])
-    call('as json', 'select fields::json from {p}xrange(%s, %s, %s)', (key, '1', '1'), [({'a': '1'},)])
-    call('as jsonb', 'select fields::jsonb from {p}xrange(%s, %s, %s)', (key, '1', '1'), [({'a': '1'},)])
+         [('1-0', '{"a": "1", "$json": "{}"}'), ('2-0', '{"b": "2", "c": "x", "$json": "{}"}')])
+    call('as json', 'select fields::json from {p}xrange(%s, %s, %s)', (key, '1', '1'), [({'a': 1},)])
+    call('as jsonb', 'select fields::jsonb from {p}xrange(%s, %s, %s)', (key, '1', '1'), [({'a': 1},)])
     call('the same bytes', 'select {p}field_bytes(fields, %s) from {p}xrange(%s, %s, %s)', ('raw', key, '5', '5'), [(b'\x00\xff',)])
     call('range of times', 'select id from {p}xrange(%s, %s, %s)', (key, at - datetime.timedelta(hours=1), at),
          [('1517965323456-0',)])

@@ -87,7 +87,7 @@ SELECT fields->>'k', y FROM @, LATERAL (SELECT fields->>'n' UNION ALL SELECT fie
 	ORDER BY id, y;
 SELECT fields->>'k', y FROM @, LATERAL (VALUES (fields->>'n'), (fields->>'odd')) l(y)
 	ORDER BY id, y;
-SELECT fields->>'k', count(key) FROM @, json_each(fields::json) GROUP BY 1 ORDER BY 1;
+SELECT fields->>'k', count(key) FROM @, json_each(fields::text::json) GROUP BY 1 ORDER BY 1;
 SELECT fields->>'k', count(*) FROM (SELECT id, fields FROM @ UNION ALL SELECT id, fields FROM @) u
 	WHERE fields->>'n' > '3' GROUP BY 1 ORDER BY 1;
 SELECT fields->>'k', $sum OVER (PARTITION BY fields->>'odd' ORDER BY id) FROM @ ORDER BY id;

@@ -180,6 +180,13 @@ arrives($hub, q{SELECT md5(string_agg(fields->>'source_id', ' ')) FROM xrange('o
 	'the history arrives in order, through the trigger');
 on_hub(q{DROP FUNCTION keep_source_id CASCADE; SELECT xtrim('orders', 0)});
 
+# A publisher that casts to json sends messages, which need not be lists of fields.
+my $messages = q|[{"n": 1}, [1], {}, "text", null, {"a": {"$bytea": 1}}]|;
+on_shop(qq{INSERT INTO outbox SELECT 'orders', '1-0', json_array_elements('$messages')});
+arrives($hub, q{SELECT jsonb_agg(fields::jsonb) FROM xrange('orders')},
+	$messages, 'a subscriber packs any JSON');
+on_hub(q{SELECT xtrim('orders', 0)});
+
 # --- a CDC reader ---
 
 SKIP:

@@ -69,7 +69,8 @@ def xadd_json(a: Arguments) -> str:
     a.next_id()
     message = json.dumps({'n': a.serial, 'k': a.pick(0, 1, 2, '2'), 'to': {'x': [a.pick(1, 2)]}})
     cast = ('', '::json', '::jsonb')[a.serial % 3]
-    return recorded(a, a.pick(f"SELECT xadd_json('@', '{message}')",
+    single = ('xadd_json', 'xadd')[a.serial % 2]
+    return recorded(a, a.pick(f"SELECT {single}('@', '{message}'{cast})",
                               f"SELECT xadd_json_many('@', '[{message}]'{cast})"))
 
 

@@ -37,7 +37,8 @@ export async function loadPayload(db: Database, source: string,
 		FROM (
 			SELECT ${json} AS json, CASE WHEN ${!raw} AND fields ->> '$json' IS NOT NULL THEN (
 				-- Later fields, such as a dead letter's, are not part of the message.
-				SELECT key = '$json' FROM json_object_keys(fields::json) WITH ORDINALITY k(key, n)
+				SELECT key = '$json' FROM json_object_keys(fields::text::json)
+					WITH ORDINALITY k(key, n)
 				ORDER BY n DESC LIMIT 1) END AS packed
 			FROM (SELECT * FROM (${source}) s WHERE fields IS NOT NULL LIMIT 1) e OFFSET 0) p`,
 	...values));

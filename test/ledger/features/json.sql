@@ -9,6 +9,9 @@ CREATE FUNCTION document(job bigint) RETURNS jsonb RETURN jsonb_build_object(
 	'escapes', E'a\n"b"',
 	'nested', jsonb_build_array(job / 7.0, job % 2 = 0, '{}'::jsonb, 'null'));
 
+CREATE FUNCTION flat(doc jsonb) RETURNS streamfields
+RETURN ARRAY(SELECT unnest(ARRAY[key, value]) FROM jsonb_each_text(doc));
+
 CREATE FUNCTION settle_json(kind text, id streamid, f streamfields) RETURNS streamid
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -16,15 +19,16 @@ DECLARE
 BEGIN
 	ASSERT doc = document((doc->'job')::bigint), format('a document changed: %s', doc);
 	ASSERT unpack_text(f)::jsonb = doc, format('its text differs: %s', unpack_text(f));
-	ASSERT f @> doc AND doc::streamfields @> (doc - 'none'), format('@> misses %s', doc);
+	ASSERT f::jsonb @> doc AND (f::jsonb = doc) = (kind <> 'dead'), format('the cast changes %s', f);
+	ASSERT f @> doc AND flat(doc) @> (doc - 'none'), format('@> misses %s', doc);
 	ASSERT f @> '{"dead-group": "g"}' = (kind = 'dead'), format('@> misreads %s', f);
 	RETURN settle('json', 'g', kind, id, doc);
 END $$;
 
 INSERT INTO action VALUES
-	('producer', 1, $$SELECT xadd('json', pack_json(document((f->>'job')::bigint)))
+	('producer', 1, $$SELECT xadd('json', document((f->>'job')::bigint))
 		FROM new_jobs('json', batch('json', 20)) f$$),
-	('producer', 1, $$SELECT xadd('json', pack_text(document((f->>'job')::bigint)::json))
+	('producer', 1, $$SELECT xadd('json', document((f->>'job')::bigint)::text)
 		FROM new_jobs('json', batch('json', 20)) f$$),
 	('producer', 1, $$SELECT xadd_json('json', document((f->>'job')::bigint)::text)
 		FROM new_jobs('json', batch('json', 20)) f$$),
