@@ -1,4 +1,4 @@
--- A write in a WITH query that nothing reads gets a WARNING, and its look-alikes get none.
+-- A write in a WITH query that nothing reads is refused, and its look-alikes are not.
 \pset format unaligned
 \pset tuples_only on
 CREATE SCHEMA mistakes;
@@ -27,7 +27,9 @@ CREATE FUNCTION place() RETURNS int LANGUAGE sql BEGIN ATOMIC
 	WITH j AS (SELECT xadd_json('mistakes', '1')) SELECT 1;
 END;
 SELECT place();
-SELECT xlen('mistakes');
+WITH j AS (SELECT xadd_json('mistakes', '1')), n AS NOT MATERIALIZED (TABLE j), unused AS (TABLE n)
+SELECT (WITH j AS (SELECT 1) TABLE j), EXISTS (SELECT FROM orders WHERE id > random());
+SELECT xlen('mistakes'), count(*) FROM orders;
 
 -- Each of these appends one entry.
 WITH j AS (SELECT xadd_json('mistakes', '1')) SELECT count(*) FROM j;
@@ -41,6 +43,21 @@ SELECT 1;
 WITH o AS (INSERT INTO orders(customer) VALUES ('Bob') RETURNING xadd_json('mistakes', '1'))
 SELECT 1;
 WITH j AS (INSERT INTO append(key, fields) VALUES ('mistakes', fields('n', 1))) SELECT 1;
+-- The parser and the planner copy the references in these unread queries.
+WITH j AS (SELECT xadd_json('mistakes', '1')), n AS NOT MATERIALIZED (TABLE j),
+	unused AS (SELECT FROM n a, n b)
+SELECT count(*) FROM n;
+WITH j AS (SELECT xadd_json('mistakes', '1')),
+	unused AS (SELECT (SELECT count(*) FROM j) IN (id, id + 1) FROM orders)
+SELECT count(*) FROM j;
+-- The only reader that runs is a subplan, or within one.
+WITH j AS (SELECT xadd_json('mistakes', '1')), unused AS (TABLE j) SELECT (SELECT count(*) FROM j);
+WITH j AS (SELECT xadd_json('mistakes', '1')), unused AS (TABLE j)
+SELECT * FROM (SELECT (WITH n AS MATERIALIZED (TABLE j) SELECT count(*) FROM n) OFFSET 0) s;
+WITH j AS (SELECT xadd_json('mistakes', '1')), unused AS (TABLE j)
+SELECT (SELECT (SELECT count(*) FROM j)) UNION ALL SELECT 0 WHERE EXISTS (TABLE j);
+WITH j AS (SELECT xadd_json('mistakes', '1')), unused AS (TABLE j)
+SELECT (SELECT max(n) FROM (SELECT (SELECT count(*) FROM j) n) s);
 SELECT xlen('mistakes');
 
 -- Reads, and the functions of others, may go unused.

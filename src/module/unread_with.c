@@ -1,9 +1,9 @@
 /*
  * unread_with.c
- *	  A warning for a write to a stream in a WITH query that nothing reads.
+ *	  Refusing a write to a stream in a WITH query that nothing reads.
  *
  * The server runs every INSERT, UPDATE and DELETE in WITH, but drops a SELECT without a reference.
- * So a statement that was written for an outbox table commits its rows without their entries.
+ * So a statement that was written for an outbox table would commit its rows without their entries.
  */
 #include "postgres.h"
 
@@ -11,6 +11,7 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_proc.h"
 #include "nodes/nodeFuncs.h"
+#include "nodes/pathnodes.h"
 #include "utils/lsyscache.h"
 
 #include "module/hooks.h"
@@ -18,14 +19,14 @@
 /* These commands are PARALLEL UNSAFE because they wait or lock, and change nothing. */
 static const char *const only_read[] = {"xcheck", "xread", "xread_bounded", "xread_many"};
 
-/* A walk over one unread query. */
-typedef struct Unread
+/* A walk that finds the references to the queries of one WITH list. */
+typedef struct Walk
 {
-	const List *queries;		/* its WITH list */
-	int		   *readers;		/* for each of those, the references that may still run */
+	const List *queries;
+	Bitmapset  *read;			/* indexes into that list */
 	Index		depth;			/* of the current subquery below the list's own query */
 	const char *command;		/* the first that writes, or NULL */
-} Unread;
+} Walk;
 
 /* The function's name if it is one of our commands that write, or else NULL. */
 static const char *
@@ -48,69 +49,116 @@ writing_command(Oid function)
 }
 
 static void
-forget_reference(Unread *u, const RangeTblEntry *rte)
+note_reference(Walk *w, const RangeTblEntry *rte)
 {
-	if (rte->rtekind != RTE_CTE || rte->ctelevelsup != u->depth || rte->self_reference)
+	if (rte->rtekind != RTE_CTE || rte->ctelevelsup != w->depth || rte->self_reference)
 		return;
-	for (int i = 0; i < list_length(u->queries); i++)
-	{
-		const CommonTableExpr *with = list_nth(u->queries, i);
-
-		if (strcmp(with->ctename, rte->ctename) == 0)
-			u->readers[i]--;
-	}
+	for (int i = 0; i < list_length(w->queries); i++)
+		if (strcmp(list_nth_node(CommonTableExpr, w->queries, i)->ctename, rte->ctename) == 0)
+			w->read = bms_add_member(w->read, i);
 }
 
 static bool
-walk_unread(Node *node, void *arg)
+walk(Node *node, void *arg)
 {
-	Unread	   *u = arg;
+	Walk	   *w = arg;
 
 	if (node == NULL)
 		return false;
 	if (IsA(node, Query))
 	{
-		u->depth++;
-		(void) query_tree_walker((Query *) node, walk_unread, u, QTW_EXAMINE_RTES_BEFORE);
-		u->depth--;
+		w->depth++;
+		(void) query_tree_walker((Query *) node, walk, w, QTW_EXAMINE_RTES_BEFORE);
+		w->depth--;
 		return false;
 	}
 	if (IsA(node, RangeTblEntry))
 	{
-		forget_reference(u, (RangeTblEntry *) node);
+		note_reference(w, (RangeTblEntry *) node);
 		return false;
 	}
-	if (IsA(node, FuncExpr) && u->command == NULL)
-		u->command = writing_command(((FuncExpr *) node)->funcid);
-	return expression_tree_walker(node, walk_unread, u);
+	if (IsA(node, FuncExpr) && w->command == NULL)
+		w->command = writing_command(((FuncExpr *) node)->funcid);
+	return expression_tree_walker(node, walk, w);
+}
+
+/* Does this subplan belong to the root's main query, rather than to one of its WITH queries? */
+static bool
+is_in_main_query(const PlannerInfo *root, const PlannerInfo *sub)
+{
+	while (sub != NULL && sub->parent_root != root)
+		sub = sub->parent_root;
+	for (int i = 0; i < list_length(root->cte_plan_ids); i++)
+	{
+		int			plan = list_nth_int(root->cte_plan_ids, i);
+
+		if (plan > 0 && list_nth(root->glob->subroots, plan - 1) == sub)
+			return false;
+	}
+	return sub != NULL;
+}
+
+/* The WITH queries that the main query names.  The planner has moved its sublinks to subplans. */
+static Bitmapset *
+read_by_main_query(const PlannerInfo *root)
+{
+	Walk		w = {root->parse->cteList};
+
+	(void) range_table_walker(root->parse->rtable, walk, &w, QTW_EXAMINE_RTES_BEFORE);
+	for (int i = 0; i < list_length(root->glob->subroots); i++)
+	{
+		const PlannerInfo *sub = list_nth(root->glob->subroots, i);
+
+		if (is_in_main_query(root, sub))
+		{
+			w.depth = sub->query_level - root->query_level - 1;
+			(void) walk((Node *) sub->parse, &w);
+		}
+	}
+	return w.read;
+}
+
+static bool
+is_unreferenced(const CommonTableExpr *with)
+{
+	return with->cterefcount == 0 && ((Query *) with->ctequery)->commandType == CMD_SELECT;
 }
 
 /*
  * A query that only unread ones read does not run either.  The parser puts each query after those
- * that it reads, so one pass from the end finds them all.
+ * that it reads, so one pass from the end finds them all.  Counting references would not do, since
+ * the parser and the planner copy some of them.
  */
 void
-warn_of_unread_with(const List *queries)
+refuse_unread_with(const PlannerInfo *root)
 {
-	int			n = list_length(queries);
-	int		   *readers = palloc(n * sizeof(int));
+	const List *queries = root->parse->cteList;
+	Walk		running = {queries};
+	Walk		unread = {queries};
+	bool		any = false;
 
-	for (int i = 0; i < n; i++)
-		readers[i] = list_nth_node(CommonTableExpr, queries, i)->cterefcount;
-	for (int i = n - 1; i >= 0; i--)
+	for (int i = 0; i < list_length(queries); i++)
+		any |= is_unreferenced(list_nth(queries, i));
+	if (!any)
+		return;
+	running.read = read_by_main_query(root);
+	for (int i = list_length(queries) - 1; i >= 0; i--)
 	{
 		const CommonTableExpr *with = list_nth(queries, i);
-		Unread		u = {.queries = queries, .readers = readers};
+		bool		skipped = is_unreferenced(with) ||
+			(((Query *) with->ctequery)->commandType == CMD_SELECT &&
+			 bms_is_member(i, unread.read) && !bms_is_member(i, running.read));
 
-		if (readers[i] > 0 || ((Query *) with->ctequery)->commandType != CMD_SELECT)
+		/* The planner has copied an inlined query into each of its readers. */
+		if (list_nth_int(root->cte_plan_ids, i) < 0 && !is_unreferenced(with))
 			continue;
-		(void) walk_unread(with->ctequery, &u);
-		if (u.command != NULL)
-			ereport(WARNING,
-					(errmsg("%s() is never called, because nothing reads the WITH query \"%s\"",
-							u.command, with->ctename),
+		(void) walk(with->ctequery, skipped ? &unread : &running);
+		if (unread.command != NULL)
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("%s() would never be called, because nothing reads the WITH query \"%s\"",
+							unread.command, with->ctename),
 					 errhint("Call it in the main SELECT, "
 							 "or in the RETURNING clause of a write.")));
 	}
-	pfree(readers);
 }

@@ -25,16 +25,12 @@ sub await_blocked
 # --- the outbox ---
 
 my ($outbox) = recipe('Transactional outbox', 'sql');
-my ($unread) = slurp_file("$ENV{STREAM_TREE}/docs/producing.md") =~ /`(WITH o AS .*?)`/;
 my $orders = q{SELECT count(*), stream.xlen('orders') FROM orders};
 
 sql("BEGIN; $outbox COMMIT; BEGIN; $outbox ROLLBACK");
 is(sql($orders), '1|1', 'an order and its entry commit or roll back together');
 is(sql(q{SELECT stream.unpack_json(fields) = to_jsonb(o) FROM orders o, stream.xrange('orders')}),
 	't', 'the entry has the row with its types');
-sql($unread =~ s/INSERT [^)]*/INSERT INTO orders(customer) VALUES ('Bob') RETURNING */r =~
-	  s/xadd_json\(\K[^)]*/'orders', to_jsonb(o)/r);
-is(sql($orders), '2|1', 'the form that the page warns of adds no entry');
 sql(q{SELECT stream.xdrop('orders')});
 
 # --- consumer groups ---
