@@ -106,10 +106,12 @@ SELECT list, refusal(ARRAY['columns=' || list]) FROM unnest(ARRAY['', ' ', 'id,'
 SELECT refusal('{columns=id, columns=thrice}');
 SELECT refusal('{columns=id, thrice}');
 
--- The first argument names the stream, as it always has.
+-- The first argument names the stream.  Only a restore accepts a list there.
 CREATE TABLE pair(a int, b int);
-CREATE TRIGGER p AFTER INSERT ON pair FOR EACH ROW EXECUTE FUNCTION xcapture('columns=a');
 CREATE TRIGGER q AFTER INSERT ON pair FOR EACH ROW EXECUTE FUNCTION xcapture('columns=a', 'old');
+SET check_function_bodies = off;
+CREATE TRIGGER p AFTER INSERT ON pair FOR EACH ROW EXECUTE FUNCTION xcapture('columns=a');
+RESET check_function_bodies;
 INSERT INTO pair VALUES (1, 2);
 SELECT fields FROM xrange('columns=a');
 

@@ -152,14 +152,12 @@ ALTER FOREIGN TABLE named OPTIONS (table 'x');
 CREATE SERVER other FOREIGN DATA WRAPPER stream OPTIONS (host 'x');
 SELECT at FROM named LIMIT 1;
 
--- a table or column of another name reads another stream or field
+-- with options, a table or column can have another name than its stream or field
+ALTER FOREIGN TABLE quakes ALTER mag OPTIONS (field 'mag');
 ALTER FOREIGN TABLE quakes RENAME mag TO magnitude;
 SELECT count(*), count(magnitude) FROM quakes;
-ALTER FOREIGN TABLE quakes ALTER magnitude OPTIONS (field 'mag');
-SELECT count(*), count(magnitude) FROM quakes;
+ALTER FOREIGN TABLE quakes OPTIONS (stream 'quakes');
 ALTER FOREIGN TABLE quakes RENAME TO earthquakes;
-SELECT count(*) FROM earthquakes;
-ALTER FOREIGN TABLE earthquakes OPTIONS (stream 'quakes');
 SELECT count(*) FROM earthquakes;
 DROP FOREIGN TABLE earthquakes, named, odd, bytes;
 SELECT xlen('quakes');

@@ -9,7 +9,7 @@ GRANT INSERT ON streams TO regress_cdc_owner;
 SET ROLE regress_cdc_owner;
 CREATE TABLE seat(hall text, n int, code text NOT NULL UNIQUE, PRIMARY KEY (hall, n) DEFERRABLE);
 GRANT ALL ON seat TO regress_cdc_app;
-CREATE TRIGGER cdc AFTER INSERT OR UPDATE ON seat FOR EACH ROW EXECUTE FUNCTION xcapture();
+CREATE TRIGGER cdc AFTER INSERT OR UPDATE ON seat FOR EACH ROW EXECUTE FUNCTION xcapture('seat');
 
 -- A grantee can write to the table, but cannot aim a trigger at the owner's streams.
 SET ROLE regress_cdc_app;
@@ -33,8 +33,11 @@ CREATE TABLE sale_old PARTITION OF sale FOR VALUES IN (0);
 CREATE TABLE sale_new PARTITION OF sale DEFAULT PARTITION BY LIST (n);
 CREATE TABLE sale_1 PARTITION OF sale_new FOR VALUES IN (1);
 SELECT xdeclare('sale_old');
+-- Only a restore creates triggers without a name.
+SET check_function_bodies = off;
 CREATE TRIGGER cdc AFTER INSERT ON sale FOR EACH ROW EXECUTE FUNCTION xcapture();
 CREATE TRIGGER deletes AFTER DELETE ON sale_new FOR EACH ROW EXECUTE FUNCTION xcapture();
+RESET check_function_bodies;
 CREATE TABLE sale_2 PARTITION OF sale_new FOR VALUES IN (2);
 GRANT ALL ON ALL TABLES IN SCHEMA cdc TO regress_cdc_app;
 SET ROLE regress_cdc_app;

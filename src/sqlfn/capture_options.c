@@ -40,8 +40,8 @@ check_columns(Relation table, const CaptureOptions *options, int elevel)
 	}
 }
 
-bool
-capture_is_column_list(const char *arg)
+static bool
+is_column_list(const char *arg)
 {
 	return strncmp(arg, COLUMNS_PREFIX, strlen(COLUMNS_PREFIX)) == 0;
 }
@@ -97,6 +97,14 @@ set_option(CaptureOptions *options, const char *name)
 	return true;
 }
 
+bool
+capture_is_option(const char *arg)
+{
+	CaptureOptions ignored;
+
+	return is_column_list(arg) || set_option(&ignored, arg);
+}
+
 CaptureOptions
 capture_read_options(Relation table, const char *trigger, char *const *args, int nargs, int elevel)
 {
@@ -110,7 +118,7 @@ capture_read_options(Relation table, const char *trigger, char *const *args, int
 				 errhint("Name the stream first, as in xcapture('changes', 'json', 'old').")));
 	for (int i = 1; i < nargs; i++)
 	{
-		if (capture_is_column_list(args[i]))
+		if (is_column_list(args[i]))
 		{
 			if (options.columns != NULL)
 				ereport(elevel,

@@ -23,7 +23,7 @@ typedef struct CaptureOptions
 extern CaptureOptions capture_read_options(Relation table, const char *trigger, char *const *args,
 										   int nargs, int elevel);
 
-extern bool capture_is_column_list(const char *arg);
+extern bool capture_is_option(const char *arg);
 
 static inline bool
 capture_has_options(const CaptureOptions *options)

@@ -222,15 +222,9 @@ sql(q{INSERT INTO early SELECT generate_series(1, 10);
 	SELECT create_distributed_table('early', 'n')});
 is(total(q{SELECT stream.xlen('early')}), 20, 'distributing a table enqueues its rows again');
 
-captured_table('nameless', '', q{SELECT create_distributed_table('nameless', 'n');});
-sql('INSERT INTO nameless SELECT generate_series(1, 100)');
-is(total(q{SELECT count(*) FROM stream.streams WHERE stream LIKE '%nameless%'}),
-	4, 'without a name, each shard gets a stream');
-
-sql(q{CREATE FOREIGN TABLE readings(n int) SERVER stream; INSERT INTO readings VALUES (1)});
-is( sql(q{SELECT count(*) FROM readings;
-		SELECT FROM citus_add_local_table_to_metadata('readings'); SELECT count(*) FROM readings}),
-	"1\n0", 'a foreign table shows another stream as a Citus table');
+sql(q{CREATE FOREIGN TABLE readings(n int) SERVER stream});
+like(error_of(q{SELECT citus_add_local_table_to_metadata('readings')}),
+	qr/2BP01: cannot rename foreign table/, 'a Citus table must name its stream');
 
 captured_table('shared', q{'shared'}, q{SELECT create_reference_table('shared');});
 sql('INSERT INTO shared VALUES (1)');

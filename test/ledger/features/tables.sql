@@ -7,7 +7,7 @@ CREATE FOREIGN TABLE foreign_job (id streamid, job bigint, size int, payload tex
 
 CALL subscribe('captured', 'g');
 CREATE TABLE captured (job bigint, size int, payload text);
-CREATE TRIGGER capture AFTER INSERT ON captured FOR EACH ROW EXECUTE FUNCTION xcapture();
+CREATE TRIGGER capture AFTER INSERT ON captured FOR EACH ROW EXECUTE FUNCTION xcapture('captured');
 CREATE FOREIGN TABLE captured_log (id streamid, at timestamptz, job bigint)
 	SERVER stream OPTIONS (stream 'captured');
 
