@@ -87,6 +87,7 @@ CREATE TABLE audit(tg_op text);
 CREATE TRIGGER x AFTER INSERT ON audit FOR EACH ROW EXECUTE FUNCTION xcapture('x', 'json');
 \echo :LAST_ERROR_SQLSTATE
 \set VERBOSITY terse
+CREATE TRIGGER x AFTER INSERT ON audit FOR EACH ROW EXECUTE FUNCTION xcapture('x');
 ALTER TABLE audit RENAME tg_op TO tg_old_id;
 CREATE TRIGGER x AFTER INSERT ON audit FOR EACH ROW EXECUTE FUNCTION xcapture('x', 'old');
 
@@ -98,6 +99,8 @@ INSERT INTO sale VALUES (1);
 SET check_function_bodies = off;
 CREATE TRIGGER x AFTER INSERT ON computed FOR EACH ROW EXECUTE FUNCTION xcapture('x', 'y');
 INSERT INTO computed VALUES (1);
+CREATE TRIGGER x AFTER INSERT ON audit FOR EACH ROW EXECUTE FUNCTION xcapture('audits');
+INSERT INTO audit VALUES ('1');
 
 RESET ROLE;
 SELECT count(xdrop(stream)) FROM streams WHERE owner = 'regress_capture_options'::regrole;

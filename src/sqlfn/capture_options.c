@@ -20,8 +20,8 @@ is_reserved(const char *name)
 		strncmp(name, "tg_old_", strlen("tg_old_")) == 0;
 }
 
-static void
-check_columns(Relation table, const CaptureOptions *options, int elevel)
+void
+capture_check_columns(Relation table, const CaptureOptions *options, int elevel)
 {
 	TupleDesc	desc = RelationGetDescr(table);
 
@@ -32,11 +32,11 @@ check_columns(Relation table, const CaptureOptions *options, int elevel)
 		if (is_reserved(name) && capture_includes(options, TupleDescAttr(desc, i)))
 			ereport(elevel,
 					(errcode(ERRCODE_RESERVED_NAME),
-					 errmsg("cannot capture column \"%s\" of table \"%s\" with options",
+					 errmsg("cannot capture column \"%s\" of table \"%s\"",
 							name, RelationGetRelationName(table)),
 					 errdetail("Entries use the names tg_op, tg_table, tg_schema, tg_old and "
 							   "tg_old_COLUMN."),
-					 errhint("Rename the column.")));
+					 errhint("Rename the column, or leave it out with 'columns=a,b'.")));
 	}
 }
 
@@ -134,6 +134,6 @@ capture_read_options(Relation table, const char *trigger, char *const *args, int
 							 "'columns=a,b', as separate arguments.")));
 	}
 	if (capture_has_options(&options))
-		check_columns(table, &options, elevel);
+		capture_check_columns(table, &options, elevel);
 	return options;
 }

@@ -23,6 +23,9 @@ typedef struct CaptureOptions
 extern CaptureOptions capture_read_options(Relation table, const char *trigger, char *const *args,
 										   int nargs, int elevel);
 
+/* That check of the columns alone.  An existing trigger without options goes on hiding them. */
+extern void capture_check_columns(Relation table, const CaptureOptions *options, int elevel);
+
 extern bool capture_is_option(const char *arg);
 
 static inline bool
