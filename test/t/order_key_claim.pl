@@ -23,20 +23,17 @@ ask($node, q{
 sub claim { return "SELECT id FROM xclaim('s', 'g', 'd', '0', '$_[0]');" }
 
 is(ask($node, claim('5-0')), '', 'a job does not overtake a due one of its key');
-is(ask($node, claim('4-0')), '', 'nor, without the index, one of another key');
+is(ask($node, claim('7-0')), '7-0', 'the jobs of other keys block no claim');
 
 my $other = session($node, 'BEGIN');
-is(answer($other, claim('3-0')), '3-0', 'jobs that are backing off or exhausted block no claim');
-is(ask($node, claim('4-0')), '4-0', 'nor does one that another transaction is claiming');
+is(answer($other, claim('4-0')), '4-0', 'the first job of the key is claimed');
+is(ask($node, claim('5-0')), '', 'and keeps the key while its transaction is open');
 answer($other, 'COMMIT');
 $other->quit;
 
 is(ask($node, claim('5-0')), '', 'the next job of the key waits');
 ask($node, q{SELECT xack('s', 'g', '4-0')});
 is(ask($node, claim('5-0')), '5-0', 'until the first is acknowledged');
-
-ask($node, q{SELECT xack('s', 'g', array(SELECT id FROM xrange('s', '100')))});
-is(ask($node, claim('7-0')), '7-0', 'once the index fits, other keys block no claim');
 is(ask($node, 'SELECT * FROM xcheck()'), '', 'the group is intact');
 
 done_testing();
