@@ -144,8 +144,22 @@ await test('bad arguments add nothing', async () => {
 	await assert.rejects(addMany(pool, stream, [1], { key: 'k' }), /unknown option "key"/);
 	await assert.rejects(addMany(pool, stream, 'ab'), /must be an array/);
 	await assert.rejects(addMany(pool, stream, [1, undefined]), /must be JSON/);
-	assert.equal(await value('SELECT stream.xexists($1)', stream), false);
+	assert.deepEqual([await due(), await delayed()], [[], []]);
 });
+
+for (const [name, db] of Object.entries(connections)) {
+	await test(`${name}: a job for a misspelt or renamed queue is refused`, async () => {
+		await pool.query('SELECT stream.xrename($1, $2)', [stream, `${stream}.renamed`]);
+		const refusal = new RegExp(`queue "${stream}" does not exist.*xqueue`);
+
+		for (const options of [{}, { delay: '1h' }, { key: 'k' }, { key: 'k', delay: '1h' },
+			{ coalesce: 'k', delay: '1h' }]) await assert.rejects(add(db, stream, 1, options), refusal);
+		for (const options of [{}, { delay: '1h' }]) {
+			await assert.rejects(addMany(db, stream, [1, 2], options), refusal);
+		}
+		assert.equal(await value('SELECT stream.xexists($1)', stream), false);
+	});
+}
 
 await test("drain runs the due jobs in the caller's transaction", async () => {
 	await transaction(async (client) => {

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { add, addMany, work } from 'pg-stream-worker';
 import {
-	column, dead, errors, finished, pool, start, stream, test, transaction, until, value,
+	column, dead, declared, errors, finished, pool, start, stream, test, transaction, until, value,
 } from './worker_harness.mjs';
 
 const CONCURRENCY = 4;
@@ -50,7 +50,9 @@ async function supervise(modes, options, condition) {
 	const policy = { retry: '1h', backoff: null, ...options };
 	let done = false;
 
-	for (const [i, [key]] of queues.entries()) await addMany(pool, key, [i ? 1 : 'poison', 2, 3, 4]);
+	for (const [i, [key]] of queues.entries()) {
+		await addMany(pool, await declared(key), [i ? 1 : 'poison', 2, 3, 4]);
+	}
 	for (let starts = 0; !done; starts++) {
 		assert(starts < STARTS_MAX, `the workers keep crashing before ${condition}`);
 		if (starts > 0) await expireJobs(queues);
@@ -86,7 +88,7 @@ for (const [transactional, reason] of [[false, 'timed out'], [true, 'connection 
 
 	// The other queue always has a job running, unless it is held back.
 	await test(`${mode}: a suspect's last attempt runs alone, between other jobs`, async () => {
-		const busy = `${stream}.busy`;
+		const busy = await declared(`${stream}.busy`);
 		const running = new Set();
 		const company = [];
 		let others = 0;

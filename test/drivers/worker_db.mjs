@@ -7,7 +7,8 @@ import { format } from 'node:util';
 import pg from 'pg';
 import { add, addMany } from 'pg-stream-worker';
 import {
-	column, dead, errors, finished, gate, pool, start, stream, test, until, value, write, written,
+	column, dead, declared, errors, finished, gate, pool, start, stream, test, transaction, until,
+	value, write, written,
 } from './worker_harness.mjs';
 
 /** Runs one job for each handler in one worker. */
@@ -78,7 +79,7 @@ await test('db passes for a client, and release and end do nothing', async () =>
 		await new Promise((done) => db.query({ text: 'INSERT INTO written VALUES (4)', callback: done }));
 		await new Promise((done) =>
 			db.query(new pg.Query('INSERT INTO written VALUES (5)')).on('end', done));
-		await add(db, 'next', db.escapeLiteral('x'));
+		await add(db, await declared('next'), db.escapeLiteral('x'));
 	});
 	assert.deepEqual([await written(), errors], [[1, 2, 3, 4, 5], []]);
 });

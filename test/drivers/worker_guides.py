@@ -20,7 +20,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from pg_stream_worker import Snooze, StartupError, Worker, add, add_many
-from worker_harness import (PATIENCE, db, driven, expect, main, pause, rows, test, until,
+from worker_harness import (PATIENCE, db, declared, driven, expect, main, pause, rows, test, until,
                             until_drained, work_off)
 
 KINDS = "threads", "asyncio"
@@ -177,7 +177,7 @@ def each_job_has_its_own_scope_in_sentry(stream: str, kind: str) -> None:
                     auto_enabling_integrations=False, release="test")
     ids = add_many(db, stream, ["succeeds", "ada", None, "bob"])
     asyncio.run(work(stream))
-    ids.append(add(db, f"{stream} slow", "hangs"))
+    ids.append(add(db, declared(f"{stream} slow"), "hangs"))
     asyncio.run(work(f"{stream} slow", timeout="10ms"))
     expect.assertEqual(
         [(event["tags"]["job"], event.get("user", {}).get("id"),

@@ -35,6 +35,12 @@ def rows(sql: str, *values: Any) -> list[Any]:
     return [row[0] if len(row) == 1 else row for row in found]
 
 
+def declared(stream: str, connection: Any = db) -> str:
+    """Creates a stream without a group, so that jobs can precede their worker."""
+    connection.execute("SELECT stream.xdeclare(%s)", [stream])
+    return stream
+
+
 def administer(sql: str) -> None:
     """Runs statements as a superuser."""
     with psycopg.connect(user=os.environ.get("ADMIN"), autocommit=True) as admin:
@@ -187,12 +193,12 @@ def manual_timeouts() -> Iterator[Callable[..., None]]:
 
 
 def test(**choices: Any) -> Callable[[Callable[..., None]], None]:
-    """Runs the function with a new stream's name, for each combination of the choices."""
+    """Runs the function with a new, empty stream, for each combination of the choices."""
     def register(function: Callable[..., None]) -> None:
         for values in itertools.product(*choices.values()):
             chosen = dict(zip(choices, values))
             name = f"{function.__name__.replace('_', ' ')} {chosen or ''}".strip()
-            tests.append((name, lambda chosen=chosen: function(next(names), **chosen)))
+            tests.append((name, lambda chosen=chosen: function(declared(next(names)), **chosen)))
 
     return register
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import psycopg
 from pg_stream_worker import StartupError, Worker, _connections, _periodic, _slots, add, add_many
-from worker_harness import (QUICK, Trial, administer, db, expect, main, rows, test, until,
+from worker_harness import (QUICK, Trial, administer, db, declared, expect, main, rows, test, until,
                             until_drained)
 
 DAY = 86_400_000
@@ -139,7 +139,18 @@ def scheduling(stream: str, **options: Any) -> Trial:
 
 
 def set_state(stream: str, definition: str, last: int) -> None:
-    add(db, f"{stream}:periodic:p", {"definition": definition, "since": 0, "last": last})
+    add(db, declared(f"{stream}:periodic:p"), {"definition": definition, "since": 0, "last": last})
+
+
+@test()
+def a_schedule_reports_a_missing_queue_until_it_is_declared(stream: str) -> None:
+    rows("SELECT stream.xdrop(%s)", stream)
+    with scheduling(stream, every=1) as worker:
+        until(lambda: len(worker.errors) > 1 or rows("SELECT stream.xexists(%s)", stream)[0])
+        expect.assertEqual(rows("SELECT stream.xexists(%s)", stream), [False])
+        expect.assertRegex(worker.own_errors()[1], f'queue "{stream}" does not exist.*xqueue')
+        declared(stream)
+        until(lambda: rows("SELECT stream.xlen(%s)", stream)[0])
 
 
 def now() -> int:
@@ -218,7 +229,7 @@ def a_failed_tick_is_reported_and_retried(stream: str) -> None:
 
 @test()
 def a_schedule_without_the_privilege_fails_at_startup(stream: str) -> None:
-    administer(f"SELECT stream.xdeclare('{stream}')")
+    administer(f"SELECT stream.xdrop('{stream}'); SELECT stream.xdeclare('{stream}')")
     expect.assertRaisesRegex(StartupError, 'schedule "p".*permission denied', within,
                              scheduling(stream, **RARELY))
 

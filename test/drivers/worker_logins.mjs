@@ -8,8 +8,8 @@ import { Group } from 'pg-stream-worker/dist/group.js';
 import sessions from 'pg-stream-worker/dist/sessions.js';
 import time from 'pg-stream-worker/dist/time.js';
 import {
-	administer, errors, finished, gate, never, pool, start, stream, test, until, value, write,
-	written,
+	administer, declared, errors, finished, gate, never, pool, start, stream, test, until, value,
+	write, written,
 } from './worker_harness.mjs';
 
 const HOUR = 3_600_000;
@@ -32,7 +32,7 @@ function watchLogins(before) {
 
 /** Starts a queue that has a backlog. */
 async function backlog(on, name, jobs, handler, concurrency = 1) {
-	const key = `${stream}.${name}`;
+	const key = await declared(`${stream}.${name}`);
 
 	await addMany(pool, key, [...Array(jobs).keys()]);
 	return start({ on, key, transactional: true, concurrency }, handler);

@@ -9,8 +9,8 @@ from unittest.mock import patch
 import psycopg
 from pg_stream_worker import _connections, _group, _link, _sessions, _waiter, _worker, add, add_many
 from pg_stream_worker._threads import resolved
-from worker_harness import (HOUR, Trial, administer, db, driven, expect, main, pause, test, until,
-                            until_drained)
+from worker_harness import (HOUR, Trial, administer, db, declared, driven, expect, main, pause,
+                            test, until, until_drained)
 
 KINDS = "threads", "asyncio"
 
@@ -41,7 +41,7 @@ class Backlogs(Trial):
         super().__init__(stop_timeout=HOUR)
         self.kind, self.over = kind, threading.Event()
         self.pids: set[int] = set()
-        self.names = [f"{stream} {number}" for number in range(3)]
+        self.names = [declared(f"{stream} {number}") for number in range(3)]
         for name in self.names:
             add_many(db, name, range(5))
             self.handler(name, "g", transactional=True, concurrency=5, policy={})(
@@ -177,7 +177,7 @@ def a_refused_login_for_a_short_statement_closes_no_session(stream: str) -> None
 def with_room_for_one_session_both_kinds_of_handler_take_turns(stream: str) -> None:
     worker = Trial()
     for kind in KINDS:
-        worker.handler(stream + kind, "g", transactional=True, policy={})(
+        worker.handler(declared(stream + kind), "g", transactional=True, policy={})(
             driven(kind, lambda job: None))
     with watching_logins(lambda earlier: expect.assertTrue(all(each.closed for each in earlier))), \
             worker:

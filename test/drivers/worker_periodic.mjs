@@ -5,7 +5,9 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import pg from 'pg';
 import { schedule } from 'pg-stream-worker';
 import { cronSlots, latestSlot } from 'pg-stream-worker/dist/slots.js';
-import { administer, column, errors, pool, stream, test, until, value } from './worker_harness.mjs';
+import {
+	administer, column, declared, errors, pool, stream, test, until, value,
+} from './worker_harness.mjs';
 
 const { CLOCK, STREAM_TREE } = process.env;
 const tables = ['slots', 'syntax'].map((name) =>
@@ -117,6 +119,17 @@ await scenario('a failed slot is tried again, and dropping the state does not re
 	await value('SELECT stream.xdrop($1)', state);
 	await until(() => value('SELECT stream.xexists($1)', state));
 	assert.deepEqual([await slots(), errors], ['01:01', ['no payload']]);
+});
+
+await scenario('a missing queue is reported, and gets its job once it is declared', async () => {
+	await value('SELECT stream.xdrop($1)', stream);
+	await begin(MINUTELY);
+	assert.match(errors.join('\n'), /^queue .* does not exist.*xqueue\(\)$/);
+	setClock('01:01');
+	await until(() => errors[1]);
+	assert.equal(await value('SELECT stream.xexists($1)', stream), false);
+	await declared(stream);
+	await until(async () => await slots() === '01:01');
 });
 
 await scenario('a missing privilege fails the startup, and those of the guide suffice', async () => {

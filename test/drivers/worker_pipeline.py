@@ -5,7 +5,7 @@ from typing import Any
 
 import psycopg
 from pg_stream_worker import add, add_async, add_many, add_many_async
-from worker_harness import db, expect, main, rows, test, work_off
+from worker_harness import db, declared, expect, main, rows, test, work_off
 
 
 def add_three(connection: Any, stream: str) -> list[str]:
@@ -23,7 +23,7 @@ async def add_three_async(stream: str) -> list[str]:
 def adding_in_a_pipeline_returns_the_ids(stream: str, on: str) -> None:
     ids: list[str] = []
     if on == "the db of a job":
-        add(db, f"{stream} first", 0)
+        add(db, declared(f"{stream} first"), 0)
         work_off(f"{stream} first", lambda job: ids.extend(add_three(job.db, stream)),
                  transactional=True)
     else:

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import pg from 'pg';
 import { add, addMany } from 'pg-stream-worker';
 import {
-	administer, dead, errors, finished, pool, start, stream, test, until,
+	administer, dead, declared, errors, finished, pool, start, stream, test, until,
 } from './worker_harness.mjs';
 
 const JOBS = 12;
@@ -29,7 +29,7 @@ function watchedPool(before = () => {}, config = {}) {
 
 /** Works off a backlog, and checks that each job runs once, in its first attempt. */
 async function runJobs(options, handler = () => {}) {
-	const key = options.key ?? stream;
+	const key = await declared(options.key ?? stream);
 	const numbers = [...Array(JOBS).keys()];
 	const seen = [];
 

@@ -10,7 +10,7 @@ import unittest.mock
 
 import psycopg
 from pg_stream_worker import StartupError, _group, add_many
-from worker_harness import PATIENCE, Trial, administer, driven, expect, main, test, until
+from worker_harness import PATIENCE, Trial, administer, declared, driven, expect, main, test, until
 
 SEED = int(os.environ.get("SEED", 1))
 POOLED = f"host={os.environ['POOLER']}"
@@ -125,7 +125,7 @@ def a_handler_cannot_end_the_transaction_of_its_batch(stream, pooled, kind):
 
     db, answers, host = database("UTF8"), {}, POOLED * pooled
     for ending in ENDINGS:
-        add_many(db, name := f"{stream} {ending}", [1, 2, 3])
+        add_many(db, name := declared(f"{stream} {ending}", db), [1, 2, 3])
         run(db, name, driven(kind, steps), host=host, transactional=True, batch=3)
         done = db.execute("SELECT n FROM done WHERE stream = %s ORDER BY n", [name]).fetchall()
         expect.assertEqual(done, [(1,), (2,), (3,)], ending)
@@ -143,7 +143,7 @@ def a_last_job_cannot_commit_in_another_transaction(stream):
         job.db.execute("INSERT INTO done VALUES (%s, %s)", [stream, len(seen)])
 
     db, seen = database("UTF8"), []
-    add_many(db, stream, [1])
+    add_many(db, declared(stream, db), [1])
     run(db, stream, handler, transactional=True)
     expect.assertEqual(db.execute("SELECT n FROM done WHERE stream = %s", [stream]).fetchall(),
                        [(2,)])
@@ -157,7 +157,7 @@ def the_guard_does_not_reach_the_next_client_of_a_pooler(stream, ending):
             job.db.execute(f"SELECT; {ending}")
 
     db, pids, host = database("UTF8"), [], POOLED
-    add_many(db, stream, [1])
+    add_many(db, declared(stream, db), [1])
     with unittest.mock.patch("pg_stream_worker._worker.LEAVE_TIMEOUT", PATIENCE):
         run(db, stream, handler, host=host, transactional=True)     # and drops no busy connection
     # Each open transaction occupies another of the pooler's connections.  Leaving commits them.

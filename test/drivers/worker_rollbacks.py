@@ -73,6 +73,7 @@ def insert(job: Any) -> str:
 
 def outcome(stream: str, handler: Any) -> Any:
     """The rows that one attempt has left, or "refused".  No job that it has added may remain."""
+    declared(f"{stream} next")
     add(db, stream, 1)
     errors = work_off(stream, handler, transactional=True, policy={"max_deliveries": 1}).errors
     expect.assertEqual(rows("SELECT stream.xlen(%s)", f"{stream} next"), [0])

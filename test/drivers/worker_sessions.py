@@ -8,8 +8,8 @@ from typing import Any, Callable, Iterator
 from unittest.mock import patch
 
 from pg_stream_worker import _connections, _transactional, add
-from worker_harness import (Trial, administer, db, driven, expect, main, rows, test, until,
-                            until_drained)
+from worker_harness import (Trial, administer, db, declared, driven, expect, main, rows, test,
+                            until, until_drained)
 
 KINDS = "threads", "asyncio"
 SQL = json.loads(pathlib.Path(__file__).with_suffix(".json").read_text())
@@ -27,7 +27,7 @@ class Queues(Trial):
         self.ended = 0
         self.action: Callable[[Any], Any] | None = None
         for name in self.names:
-            self.handler(name, "g", transactional=True, policy={"max_deliveries": 1})(
+            self.handler(declared(name), "g", transactional=True, policy={"max_deliveries": 1})(
                 driven(kind, self.steps))
 
     def steps(self, job: Any) -> Any:

@@ -30,8 +30,9 @@ import sqlalchemy.dialects.postgresql
 import sqlalchemy.ext.asyncio
 import sqlalchemy.orm
 from pg_stream_worker import (Policy, add, add_async, add_many, add_many_async, drain, drain_async)
-from worker_harness import (QUICK, administer, beside, db, dead, driven, expect, main, rows, test,
-                            until, until_drained, work_off, working, write, written)
+from pg_stream_worker._threads import run_now
+from worker_harness import (administer, beside, db, dead, declared, driven, expect, main,
+                            rows, test, until, until_drained, work_off, working, write, written)
 
 # Debian 12 has older ones, which only know psycopg 2.  The stage "python" must leave nothing out.
 NEW_DJANGO = django.VERSION >= (4, 2)
@@ -85,6 +86,11 @@ def payloads(stream: str) -> list[Any]:
     return rows("SELECT stream.unpack_json(fields) FROM stream.xrange(%s)", stream)
 
 
+def count_jobs(stream: str) -> int:
+    return rows("SELECT stream.xlen(%s) + count(*) FROM stream.delayed WHERE stream = %s",
+                stream, stream)[0]
+
+
 def notes(stream: str) -> list[Any]:
     return rows("SELECT body FROM note WHERE stream = %s ORDER BY id", stream)
 
@@ -132,6 +138,10 @@ AWAITING = ["psycopg 3 with asyncio", "asyncpg", "SQLAlchemy with asyncio",
 SOON = datetime.now(timezone.utc) + timedelta(hours=1)
 
 
+declared("mails")
+declared("beside")
+
+
 def check_added(stream: str, ids: list[str]) -> None:
     expect.assertEqual(payloads("mails"), [{"end": "COMMIT"}])
     expect.assertEqual(rows("SELECT id::text, stream.unpack_json(fields) FROM stream.xrange(%s)",
@@ -139,7 +149,7 @@ def check_added(stream: str, ids: list[str]) -> None:
     expect.assertEqual(rows("""SELECT stream.unpack_json(fields), dedup_key,
         due BETWEEN now() + '50min' AND now() + '1h' FROM stream.delayed WHERE stream = %s
         ORDER BY id""", stream), [(3, "stream.key:k", True), (4, None, True), (6, "c", True)])
-    db.execute("SELECT stream.xdrop('mails')")
+    db.execute("SELECT stream.xtrim('mails', 0)")
 
 
 @test(stack=[*BLOCKING, "any other driver"])
@@ -180,6 +190,7 @@ def adding_and_draining_work_in_an_sql_ascii_database(stream: str) -> None:
     with psycopg.connect(dbname=stream, user=os.environ["ADMIN"]) as admin:
         admin.execute("CREATE EXTENSION stream; GRANT INSERT ON stream.streams TO app")
     with psycopg.connect(dbname=stream) as conn:
+        declared("q", conn)
         ids = [add(conn, "q", data[0]), *add_many(conn, "q", data[1:])]
         drain(conn, "q", "g", handler, policy={})
         expect.assertEqual(seen, list(zip(ids, data)))
@@ -278,6 +289,29 @@ def bad_calls_add_nothing(stream: str) -> None:
         for wrong in None, db, session, django.db.connection:
             refused(add_async, wrong, stream, 1)
     expect.assertEqual(add_many(db, stream, []), [])
+    expect.assertEqual(count_jobs(stream), 0)
+
+
+@test(stack=[*BLOCKING, *AWAITING])
+def a_job_for_a_misspelt_or_renamed_queue_is_refused(stream: str, stack: str) -> None:
+    async def refuses(conn: Any, one: Any, many: Any) -> None:
+        for function, options in (
+                (one, {}), (one, {"delay": 60}), (one, {"key": "k"}),
+                (one, {"key": "k", "at": SOON}), (one, {"coalesce": "k", "delay": 60}),
+                (many, {}), (many, {"delay": 60})):
+            with expect.assertRaisesRegex(LookupError, f'queue "{stream}" does not exist.*xqueue'):
+                await awaited(function(conn, stream, [1, 2], **options))
+
+    async def run() -> None:
+        async with in_loop(stack) as (conn, transaction), transaction():
+            await refuses(conn, add_async, add_many_async)
+
+    rows("SELECT stream.xrename(%s, %s)", stream, f"{stream} renamed")
+    if stack in AWAITING:
+        asyncio.run(run())
+    else:
+        with blocking(stack) as (conn, transaction), transaction():
+            run_now(refuses(conn, add, add_many))
     expect.assertEqual(rows("SELECT stream.xexists(%s)", stream), [False])
 
 
@@ -426,6 +460,7 @@ def drain_async_does_the_same(stream: str, stack: str) -> None:
             with expect.assertRaises(Undo):
                 await drain_async(conn, stream, "g", handler)
 
+    declared(f"{stream} next")
     asyncio.run(run())
     expect.assertEqual(payloads(f"{stream} next"), [1, 2, "due"])
     expect.assertEqual(rows("SELECT acked FROM stream.groups WHERE stream = %s", stream), [3])
@@ -532,6 +567,7 @@ def django_writes_in_the_transaction_of_the_job(stream: str) -> None:
 
     if not NEW_DJANGO:
         raise unittest.SkipTest("needs Django 4.2")
+    declared(f"{stream} next")
     add(db, stream, 1)
     worker = work_off(stream, handler, transactional=True,
                       conninfo="options='-c TimeZone=Europe/Oslo'")
@@ -634,6 +670,7 @@ def warnings_of(stream: str, handler: Any, part: str) -> int:
     """Runs two jobs, and counts the warnings that contain the text."""
     if not (NEW_DJANGO and NEW_SQLALCHEMY):
         raise unittest.SkipTest("needs Django 4.2 and SQLAlchemy 2")
+    declared(f"{stream} next")
     pg_stream_worker._loan.warn_once.cache_clear()
     Warnings.texts.clear()
     add_many(db, stream, [1, 2])

@@ -9,7 +9,7 @@ import sessions from 'pg-stream-worker/dist/sessions.js';
 import { StandbyWait } from 'pg-stream-worker/dist/standby.js';
 import time from 'pg-stream-worker/dist/time.js';
 import {
-	administer, errors, finished, gate, never, pool, start, stream, test, until, value,
+	administer, declared, errors, finished, gate, never, pool, start, stream, test, until, value,
 } from './worker_harness.mjs';
 
 const HOUR = 3_600_000;
@@ -24,7 +24,7 @@ const withMocks = (name, body) => test(name, async () => {
 });
 
 async function queue(on, name, jobs, handler) {
-	await addMany(pool, `${stream}.${name}`, Array(jobs).fill(0));
+	await addMany(pool, await declared(`${stream}.${name}`), Array(jobs).fill(0));
 	await start({ on, key: `${stream}.${name}`, transactional: true }, handler);
 }
 

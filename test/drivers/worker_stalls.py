@@ -7,8 +7,8 @@ from typing import Any, Iterator
 from unittest.mock import patch
 
 from pg_stream_worker import _connections, _external, _sessions, add, add_many
-from worker_harness import (HOUR, PATIENCE, Trial, db, dead, driven, expect, main, pause, rows,
-                            test, until, until_drained)
+from worker_harness import (HOUR, PATIENCE, Trial, db, dead, declared, driven, expect, main, pause,
+                            rows, test, until, until_drained)
 
 KINDS = "threads", "asyncio"
 
@@ -34,7 +34,7 @@ def a_backlog_keeps_its_session_only_while_a_login_works(stream: str, kind: str,
     worker, logging_in, plain = Trial(), threading.Event(), _connections.Connections.open_session
     for name in "bq":
         worker.handler(stream + name, "g", transactional=True, policy={})(driven(kind, steps))
-    add_many(db, stream + "b", list("bbbbb"))
+    add_many(db, declared(stream + "b"), list("bbbbb"))
     with patch.object(_connections.Connections, "open_session", open_session), \
             setting(_sessions, RETURN_SECONDS=HOUR, STUCK_SECONDS=HOUR * (login == "works")), \
             worker:
@@ -68,7 +68,7 @@ def a_backlog_that_has_ended_keeps_no_session(stream: str) -> None:
 
     pids: set[int] = set()
     worker, all_running = Trial(), threading.Barrier(4)
-    names = [f"{stream} {number}" for number in range(16)]
+    names = [declared(f"{stream} {number}") for number in range(16)]
     for name in names:
         worker.handler(name, "g", transactional=True, concurrency=4, policy={})(handle)
     with setting(_connections, IDLE_SECONDS=HOUR), worker:

@@ -9,8 +9,8 @@ import { mock } from 'node:test';
 import pg from 'pg';
 import { add, addMany, Snooze, work } from 'pg-stream-worker';
 import {
-	administer, column, dead, errors, finished, gate, never, pool, start, stream, test, until, value,
-	write, written,
+	administer, column, dead, declared, errors, finished, gate, never, pool, start, stream, test,
+	until, value, write, written,
 } from './worker_harness.mjs';
 
 if (process.argv[2] === 'freeze') {
@@ -19,7 +19,7 @@ if (process.argv[2] === 'freeze') {
 }
 
 // The server takes five seconds, during which the other tests run.
-await add(pool, 'frozen', 1);
+await add(pool, await declared('frozen'), 1);
 const frozen = fork(process.argv[1], ['freeze', 'frozen']);
 process.on('exit', () => frozen.kill('SIGKILL'));
 

@@ -18,6 +18,7 @@ import {
 
 const manual = readFileSync(`${process.env.STREAM_TREE}/docs/clients.md`, 'utf8');
 const { PGHOST: host, PGPORT: port, PGUSER: username, PGDATABASE: database } = process.env;
+const JOBS = `SELECT (stream.xlen($1) + count(*))::int FROM stream.delayed WHERE stream = $1`;
 
 const warnings = [];
 process.on('warning', ({ message }) => warnings.push(message));
@@ -71,7 +72,9 @@ for (const [library, inTransaction] of Object.entries(transactions)) {
 			await addAll(variables);
 			throw new Error('undo');
 		}), /undo/);
-		assert.equal(await value('SELECT stream.xexists($1)', stream), false);
+		assert.equal(await value(JOBS, stream), 0);
+		await assert.rejects(inTransaction((variables) =>
+			add(fromManual(library, 1, variables), 'misspelt', 1)), /"misspelt" does not exist/);
 		await inTransaction(addAll);
 		assert.deepEqual(await column('SELECT id::text FROM stream.xrange($1)', stream),
 			ids.slice(4));
@@ -91,7 +94,7 @@ await test("an ORM's own transaction object is refused, and adds nothing", async
 			assert.rejects(add(Object.values(variables)[0], stream, 1), /unknown kind/));
 	}
 	await assert.rejects(add(sequelize, stream, 1));
-	assert.equal(await value('SELECT stream.xexists($1)', stream), false);
+	assert.equal(await value(JOBS, stream), 0);
 });
 
 // Each writes `data` directly, and in a transaction of its own that `end` may fail.

@@ -29,6 +29,8 @@ my %commands = (
 sub query { return $node->safe_psql('deploy', $_[0]) }
 sub state_has { return query("SELECT $_[0] FROM stream.xrange('jobs:periodic:tick')") eq 't' }
 
+query(q{SET ROLE app; SELECT stream.xdeclare('jobs')});
+
 # The clock always stands a second before a slot, so each process looks at it every second.
 my ($minute, @slots) = (0);
 my $now = 'extract(epoch FROM now()) * 1000';

@@ -142,6 +142,8 @@ for my $language (@languages)
 
 my %libraries = (js => 'node-postgres,Knex',
 	python => 'psycopg 3,asyncio,psycopg 2,SQLAlchemy Session,SQLAlchemy Connection,Django');
+$node->safe_psql($_, q{
+	SELECT stream.xdeclare(key) FROM unnest('{added,later,values}'::text[]) key}) for @languages;
 my %adding = map { ($_ => start($_, 'worker_add')) } @languages;
 
 for my $language (@languages)

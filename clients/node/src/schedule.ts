@@ -11,7 +11,7 @@ import type { Pool, PoolClient } from 'pg';
 import { add, toJson } from './add';
 import { checkOptions, type Duration } from './arguments';
 import { ignore, PERMISSION_DENIED, query } from './connections';
-import { needsExtension, reporter } from './errors';
+import { MissingQueue, needsExtension, reporter } from './errors';
 import { Hub } from './hub';
 import { isolated } from './isolate';
 import type { Payload, StreamName } from './job';
@@ -191,7 +191,10 @@ class Ticker {
 		await query(db, LOCK, [key]);
 		if (first) { // a missing privilege must not wait for the first slot
 			await query(db, 'SAVEPOINT probe');
-			await addJob({});
+			await addJob({}).catch((error) => {
+				if (!(error instanceof MissingQueue)) throw error;
+				this.report(error); // a worker's policy may be about to declare it
+			});
 			await query(db, 'ROLLBACK TO probe');
 		}
 

@@ -26,6 +26,7 @@ async function run(plan, mode) {
 	const calls = plan.jobs.map(() => []);
 	const options = { ...mode, policy, concurrency, onError() {} };
 
+	await pool.query('SELECT stream.xdeclare($1)', [stream]);
 	for (const job of plan.jobs.slice(0, 20)) await add(pool, stream, job);
 	await addMany(pool, stream, plan.jobs.slice(20));
 	const worker = work(pool, stream, 'g', options, async ({ data, db, attempt }) => {

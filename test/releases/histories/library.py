@@ -45,6 +45,7 @@ async def run(connection, stream, plan, transactional, threads):
             await job.db.execute(WRITE, [stream, job.data['n']])
         act(job)
 
+    connection.execute('SELECT stream.xdeclare(%s)', [stream])
     with connection.transaction():
         for job in plan['jobs'][:20]:
             add(connection, stream, job)

@@ -35,8 +35,8 @@ async function transaction(db, body) {
 const handlers = {
 	// The mail is meant to be rolled back with the coupon.
 	async rollback(db) {
-		await transaction(db, async () => {
-			await add(db, 'mails', 'coupon redeemed');
+		await transaction(db, async (client) => {
+			await add(client, 'mails', 'coupon redeemed');
 			throw new Error('the coupon has expired');
 		}).catch(() => {});
 		for (const n of [1, 2, 3]) await db.query(INSERT, [n]);
@@ -64,6 +64,7 @@ for (const [name, handler] of Object.entries(handlers)) {
 	const options = { transactional: true, policy: {}, onError: (e) => errors.push(e.message) };
 	let worker;
 
+	await pool.query("SELECT stream.xdeclare($1), stream.xdeclare('mails')", [name]);
 	await add(pool, name, {});
 	await new Promise((started) => {
 		worker = work(pool, name, 'g', options, ({ db }) => {
