@@ -1,11 +1,10 @@
 // The db of a transactional handler.
 import assert from 'node:assert/strict';
-import hooks from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import { mock } from 'node:test';
 import { format } from 'node:util';
 import pg from 'pg';
-import { add, addMany } from 'pg-stream-worker';
+import { add, addMany, drain } from 'pg-stream-worker';
 import {
 	column, dead, declared, errors, finished, gate, pool, start, stream, test, transaction, until,
 	value, write, written,
@@ -98,49 +97,75 @@ await test("a query's object is read at the call", async () => {
 	assert.deepEqual([await written(), errors], [[1, 2, 3, 4], []]);
 });
 
-/** Rolls back a write on db that follows a call of another service. */
-async function undoOwnWrite({ db }) {
-	const other = await db.connect();
+await test('a statement that fails in the driver fails the job, though nobody awaits it', async () => {
+	const types = { getTypeParser: () => () => assert.fail('no parser') };
 
-	await other.query('BEGIN');
-	await pool.query('SELECT');
-	await write(db, 1);
-	await other.query('ROLLBACK');
-	await write(db, 2);
-}
-
-await test("a rollback undoes its own code's write on another handle, and warns once", async () => {
-	const warnings = [];
-	const collect = ({ code }) => warnings.push(code);
-
-	process.on('warning', collect);
-	await run({}, undoOwnWrite, undoOwnWrite);
-	process.off('warning', collect);
-	assert.deepEqual([await written(), errors, warnings], [[2, 2], [], ['STREAM_WRITE_UNDONE']]);
+	await run({ batch: 5 }, ...[
+		(db) => db.query('INSERT INTO written VALUES ($1)', '1'),
+		(db) => db.query({ text: 'SELECT 1', types }),
+		(db) => db.query('INSERT INTO written VALUES ($1)', '1', () => {}),
+		(db) => db.query(new pg.Query('INSERT INTO written VALUES ($1)', '1')).on('error', () => {}),
+		() => {},
+	].map((act) => async ({ db, data }) => {
+		await write(db, data);
+		act(db);
+	}));
+	assert.deepEqual([await written(), errors.map((error) => /array|no parser/.test(error))],
+		[[4], [true, true, true, true]]);
 });
 
-await test('a runtime without async hooks refuses that rollback', async () => {
-	const { createHook } = hooks;
+await test("a rollback over its own code's write on another handle fails the job", async () => {
+	await run({}, async ({ db }) => {
+		const other = await db.connect();
 
-	delete hooks.createHook;
-	await run({}, undoOwnWrite).finally(() => Object.assign(hooks, { createHook }));
+		await other.query('BEGIN');
+		await write(db, 1);
+		await other.query('ROLLBACK');
+		await write(db, 2);
+	});
 	assert.deepEqual(await written(), []);
 	assert.match(errors.join(), /would also undo/);
 });
 
-await test('the async hook is on only while a savepoint is open', async () => {
-	// Node gives promises an async id only while a hook is on.
-	const isOn = () => pool.query('SELECT').then(() =>
-		Object.getOwnPropertySymbols(Promise.resolve()).length > 0);
-	const seen = [];
+const slowly = (act) => pool.query('SELECT').then(act);
+const RETURNED = {
+	'a generator': [function* () { yield; }, /returned an iterator/],
+	'an async generator': [async function* () { yield; }, /returned an iterator/],
+	'an array of generators': [() => [1].map(function* () { yield; }), /returned an iterator/],
+	'an array of promises': [() => [1, slowly(() => {}), slowly(() => assert.fail('late'))], /late/],
+};
 
+for (const [name, [handler, error]] of Object.entries(RETURNED)) {
+	for (const mode of [{}, { transactional: true }, { size: 2 }]) {
+		await test(`${name} does not finish a job: ${JSON.stringify(mode)}`, async () => {
+			await add(pool, stream, 1);
+			await transaction((db) => assert.rejects(
+				drain(db, stream, 'drained', handler, { policy: {}, size: mode.size }), error));
+			await start(mode, handler);
+			await finished();
+			assert.match((await dead()).join(), error);
+		});
+	}
+}
+
+await test('the promises that a handler returns in an array belong to its job', async () => {
+	await run({}, ({ db }) => [1, 2].map((n) => slowly(() => write(db, n))));
+	assert.deepEqual([await written(), errors], [[1, 2], []]);
+});
+
+await test('a transaction in one message can be rolled back after a syntax error', async () => {
 	await run({}, async ({ db }) => {
-		for (const sql of ['SELECT', 'BEGIN', 'COMMIT', 'BEGIN', 'ROLLBACK', 'SAVEPOINT s']) {
-			await db.query(sql);
-			seen.push(await isOn());
+		for (const handle of [db, await db.connect()]) {
+			await write(db, 1);
+			await assert.rejects(handle.query('/* a */ BEGIN; INSERT INTO written VALUES (2); SELEC; COMMIT'),
+				{ code: '42601' });
+			await handle.query('ROLLBACK');
+			const results = await handle.query({ text: 'BEGIN; SELECT 3; COMMIT', rowMode: 'array' });
+
+			assert.deepEqual(results.map(({ rows }) => rows), [[], [[3]], []]);
 		}
 	});
-	assert.deepEqual([...seen, await isOn()], [false, true, false, true, false, true, false]);
+	assert.deepEqual([await written(), errors], [[1, 1], []]);
 });
 
 await test('a cursor that is left open is closed', async () => {
@@ -195,18 +220,14 @@ await test('destroying a handle rolls back its open transaction, and nothing els
 
 // worker_handlers.py runs the same table.  A step is a connection, and a statement or a number to
 // write.  Without `written`, the attempt must fail although the handler catches every error.
-// `python` replaces it there, where a savepoint is shared between job.db and an ORM.  `warns`
-// replaces it here, where a lost lock may only cause a warning.  `error` is part of the message,
-// and `overlaps` marks two open transactions, which only Python may allow.
+// `python` replaces it there, where a savepoint is shared between job.db and an ORM.  `error` is
+// part of the message, and `overlaps` marks two open transactions, which only Python may allow.
 for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', import.meta.url)))) {
 	await test(`isolation: ${scenario.name}`, async () => {
-		const expected = !scenario.overlaps && (scenario.warns ?? scenario.written);
+		const expected = !scenario.overlaps && scenario.written;
 		const refusal = new RegExp(scenario.overlaps ? 'overlapped'
 			: scenario.error ?? "would also undo.*transaction's own handle");
-		const warnings = [];
-		const collect = ({ code }) => warnings.push(code);
 
-		process.on('warning', collect);
 		await run({}, async ({ db }) => {
 			const handles = { db, a: await db.connect(), b: await db.connect() };
 
@@ -215,8 +236,6 @@ for (const scenario of JSON.parse(readFileSync(new URL('worker_isolation.json', 
 		});
 		assert.deepEqual([await written(), errors.map((error) => refusal.test(error))],
 			expected ? [expected, []] : [[], [true]]);
-		process.off('warning', collect);
-		assert.deepEqual(warnings, scenario.warns ? ['STREAM_LOCK_RELEASED'] : []);
 	});
 }
 
@@ -234,10 +253,11 @@ await test('a rollback undoes what any task has run on its handle, as on a conne
 	assert.deepEqual([await written(), errors], [[2], []]);
 });
 
-// Such a rollback loses nothing, unless the statement has written.
+// Such a rollback loses nothing, unless the statement has written or locked.
 for (const [sql, harmless] of [
 	['SELECT count(*), random() FROM written WHERE n IN (1, 2)', true],
-	[`/* a comment */ SELECT 'insert into x; y' AS "update" FROM written FOR UPDATE;`, true],
+	[`/* a comment */ SELECT 'insert into x; y' AS "update" FROM written;`, true],
+	['TABLE written FOR UPDATE', false],
 	['INSERT INTO written VALUES (1 / 0)', true],
 	['WITH w AS (UPDATE written SET n = 1 WHERE n < 0) SELECT', true],
 	['INSERT INTO written VALUES (1); SAVEPOINT t; ROLLBACK TO t', false],
@@ -278,7 +298,7 @@ for (const [steps, expected, refusal] of [
 	['BEGIN, 1, COMMIT, BEGIN, 2, COMMIT', [1, 2]],
 	['1, BEGIN, SELECT 1 / 0, ROLLBACK, 2', [1, 2]],
 	['BEGIN, SELECT 1 / 0, COMMIT, ROLLBACK, BEGIN, 1, COMMIT', [1]],
-	['BEGIN, 1, ROLLBACK, 2', [2]],
+	['BEGIN, 1, ROLLBACK, 2', [], /would also undo/],
 	['BEGIN, 1, COMMIT, ROLLBACK', [], /must not ROLLBACK/],
 ]) {
 	await test(`each statement on a new handle: ${steps}`, async () => {

@@ -1,5 +1,5 @@
 // Handlers that catch the failure of an inner transaction, in the style of each library.  Its
-// rollback undoes what its own code wrote, and fails the attempt if other code wrote meanwhile.
+// rollback undoes what it wrote itself, and fails the attempt if it undoes any other write.
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { drizzle } from 'drizzle-orm/node-postgres';
@@ -56,6 +56,17 @@ const timer = () => sleep(5);
 const follow = (db) => add(db, 'follow', 1);
 const inCallback = (db) => new Promise((done) => setTimeout(() => db.query(UNDONE, done), 5));
 
+const own = [
+	({ fail }) => fail((run) => run(UNDONE).then(service).then(() => run(UNDONE))),
+	({ fail }) => fail((run) => run(UNDONE).then(() => run('SELECT 1 / 0'))),
+];
+
+const harmless = [
+	({ fail, db }) => fail((run) => run('SELECT').then(() => db.query('SELECT'))),
+	({ transact, db }) => transact((run) => run('SELECT'))
+		.then(() => db.query(`SAVEPOINT s; ${UNDONE}; ROLLBACK TO s`)),
+];
+
 const inside = [
 	({ fail, db }) => fail((run) => run(UNDONE).then(() => follow(db))),
 	({ fail, db }) => fail(() => db.query(UNDONE)),
@@ -66,8 +77,6 @@ const inside = [
 	({ fail, outer }) => fail(() => outer(UNDONE)),
 	({ fail, db }) => fail(() => inCallback(db)),
 	async ({ fail, db }) => { for (let n = 0; n < 3; n++) await fail(() => follow(db)); },
-	({ db, outer }) =>
-		db.query('SAVEPOINT s').then(() => outer(UNDONE)).then(() => db.query('ROLLBACK TO s')),
 ];
 
 const beside = [
@@ -107,16 +116,23 @@ async function runAll(style, programs) {
 
 await pool.query("SELECT stream.xdeclare('follow')");
 for (const [name, style] of Object.entries(styles)) {
-	await test(`${name}: a rollback undoes what its own code wrote`, async () => {
-		await runAll(style, inside);
-		assert.deepEqual([await dead(), await written(), await value("SELECT stream.xlen('follow')")],
-			[[], [...inside.keys()], '0']);
+	// Its statements cannot be told from those beside its transaction.
+	const isShared = name === 'Drizzle 0.44';
+
+	await test(`${name}: a rollback undoes the transaction's writes`, async () => {
+		const programs = isShared ? harmless : [...own, ...harmless];
+
+		await runAll(style, programs);
+		assert.deepEqual([await dead(), await written()], [[], [...programs.keys()]]);
 	});
 
-	await test(`${name}: a caught rollback does not lose the write beside it`, async () => {
-		await runAll(style, beside);
-		assert.deepEqual([await written(), errors.map((error) => /would also undo/.test(error))],
-			[[], beside.map(() => true)]);
+	await test(`${name}: a caught rollback loses no other write`, async () => {
+		const programs = [...isShared ? own : [], ...inside, ...beside];
+		const refusal = isShared ? /would also undo|update Drizzle/ : /would also undo/;
+
+		await runAll(style, programs);
+		assert.deepEqual([await written(), await value("SELECT stream.xlen('follow')"),
+			errors.map((error) => refusal.test(error))], [[], '0', programs.map(() => true)]);
 	});
 }
 

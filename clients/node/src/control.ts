@@ -85,6 +85,14 @@ function* statements(sql: string): Generator<Token[]> {
 	yield statement;
 }
 
+/** If the text is a BEGIN with more statements after it, the end of that BEGIN. */
+export function endOfLeadingBegin(sql: string, [control]: Control[]): number | undefined {
+	if (control?.kind !== 'BEGIN') return undefined;
+	const [first, second] = [...statements(sql)].filter(({ length }) => length > 0);
+
+	return second && first![0]!.start === control.start ? control.end : undefined;
+}
+
 export const isTransactionControl = ({ kind }: Control): boolean =>
 	!['SAVEPOINT', 'RELEASE', 'ROLLBACK TO'].includes(kind);
 
