@@ -56,6 +56,21 @@ def a_rollback_around_the_first_model_shifts_no_timestamp(stream: str, then: str
     expect.assertEqual(rows("SELECT at FROM meeting WHERE name = %s", stream), [NOON])
 
 
+@test()
+def a_rollback_around_the_first_model_does_not_shift_callproc(stream: str) -> None:
+    def ask(job: Any) -> None:
+        with job.db.transaction(force_rollback=True):
+            Meeting.objects.count()
+        with connection.cursor() as cursor:
+            cursor.callproc("to_timestamp", [NOON.timestamp()])
+            seen.extend(cursor.fetchone())
+
+    seen: list[datetime] = []
+    add(db, stream, 0)
+    work_off(stream, ask, transactional=True)
+    expect.assertEqual(seen, [NOON])
+
+
 @test(rolls_back=[False, True])
 def a_time_zone_that_the_handler_sets_stays(stream: str, rolls_back: bool) -> None:
     def report(job: Any) -> None:

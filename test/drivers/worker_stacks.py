@@ -29,6 +29,7 @@ import psycopg
 import sqlalchemy.dialects.postgresql
 import sqlalchemy.ext.asyncio
 import sqlalchemy.orm
+from asgiref.sync import sync_to_async
 from pg_stream_worker import (Policy, add, add_async, add_many, add_many_async, drain, drain_async)
 from pg_stream_worker._threads import run_now
 from worker_harness import (administer, beside, db, dead, declared, driven, expect, main,
@@ -42,7 +43,10 @@ assert NEW_DJANGO and NEW_SQLALCHEMY or "STREAM_PYTHON" not in os.environ
 ENGINE = {"ENGINE": "django.db.backends.postgresql", "OPTIONS": {"application_name": "django"}}
 django.conf.settings.configure(USE_TZ=True, TIME_ZONE="Asia/Tokyo", DATABASES={
     "default": {**ENGINE, "NAME": db.info.dbname},
-    "other": {**ENGINE, "NAME": db.info.dbname, "OPTIONS": {"options": "-c search_path=other"}},
+    "other": {**ENGINE, "NAME": db.info.dbname,
+              "OPTIONS": {"options": "-c search_path=other,public"}},
+    "eastern": {**ENGINE, "NAME": db.info.dbname, "TIME_ZONE": "America/New_York"},
+    "elsewhere": {**ENGINE, "NAME": "postgres"},
     "down": {**ENGINE, "NAME": db.info.dbname, "HOST": os.path.dirname(__file__), "PORT": 1}})
 django.setup()
 db.execute("CREATE TABLE note(id serial, stream text, body jsonb, at timestamptz, "
@@ -394,17 +398,7 @@ def drain_runs_the_due_jobs_in_the_transaction(stream: str, stack: str) -> None:
         expect.assertEqual(drain(conn, stream, "g", lambda job: None), 1)
         raise Undo
     expect.assertEqual(seen, [(stream, "g", n) for n in (1, 2, 3, "bad")])
-    expect.assertEqual(rows("SELECT stream.xexists(%s)", stream), [False])
-
-
-@test(stack=BLOCKING)
-def drain_warns_if_django_writes_elsewhere(stream: str, stack: str) -> None:
-    Warnings.texts.clear()
-    with blocking(stack) as (conn, transaction), transaction():
-        add_many(conn, stream, [1, 2])
-        drain(conn, stream, "g", id, {})
-    expect.assertEqual(["given another connection" in text for text in Warnings.texts],
-                       [True] * (stack != "Django"))
+    expect.assertEqual(count_jobs(stream), 0)
 
 
 @test(stack=BLOCKING, undo=[False, True])
@@ -504,8 +498,6 @@ def sqlalchemy_writes_in_the_transaction_of_the_job(stream: str, stack: str, eng
 
 @test(kind=["threads", "asyncio"])
 def django_gets_new_connections_after_a_restart(stream: str, kind: str) -> None:
-    from asgiref.sync import sync_to_async
-
     def handler(job: Any) -> None:
         Note.objects.create(stream=stream, body=job.data)
 
@@ -1057,28 +1049,44 @@ def a_server_side_reader_may_overlap_sessions_that_write(stream: str, source: st
                        ([], [True]) if "lo_create" in source else (["0", "2"], []))
 
 
-@test(kind=["threads", "asyncio"])
-def the_worker_says_where_django_cannot_join(stream: str, kind: str) -> None:
+WRITES = {
+    "create": lambda notes: notes.create(stream="outside", body=1),
+    "update": lambda notes: notes.update(body=2),
+    "delete": lambda notes: notes.delete(),
+    "executemany": lambda notes: django.db.connections[notes.db].cursor().executemany(
+        "/* a\n b */ -- c\n insert INTO note(stream) VALUES (%s)", [["outside"]]),
+    "add": lambda notes: add(django.db.connections[notes.db], "beside", 1),
+    "add_many": lambda notes: add_many(django.db.connections[notes.db], "beside", [1], delay=1)}
+
+
+@test(cause=["async def", "asyncio.run", "search_path", "time zone",
+             *["psycopg 2"] * (not NEW_DJANGO)])
+def django_must_not_write_outside_the_transaction(stream: str, cause: str) -> None:
+    """It may read there, and write to another database.  Catching the refusal does not help."""
+    def act(job: Any) -> None:
+        with django.db.transaction.atomic(alias), django.db.transaction.atomic(alias):
+            django.db.connections[alias].cursor().execute("WITH n AS (TABLE note) TABLE n")
+        django.db.connections["elsewhere"].cursor().execute(
+            "CREATE TEMP TABLE IF NOT EXISTS t(); DELETE FROM t")
+        django.db.connections["elsewhere"].cursor().execute("DELETE FROM t")
+        if job.data in WRITES:
+            with contextlib.suppress(psycopg.Error):
+                WRITES[job.data](Note.objects.using(alias).filter(stream=stream))
+
     async def coroutine(job: Any) -> None:
-        pass
+        await sync_to_async(act)(job)
 
-    def handler(job: Any) -> None:
-        other = django.db.connections["other"]
-        with django.db.transaction.atomic("other"), other.cursor() as cursor:
-            cursor.execute("SHOW search_path")
-            paths.append(cursor.fetchone()[0])
-
-    paths: list[str] = []
-    Warnings.texts.clear()
-    add_many(db, stream, [1, 2])
-    work_off(stream, coroutine if kind == "asyncio" else handler, transactional=True, policy=QUICK)
-    expect.assertEqual(paths, ["other"] * 2 * (kind == "threads"))
-    expect.assertEqual(
-        [re.search('database "(.*)" in .* because (.*?)[,;]', text).groups()
-         for text in Warnings.texts],
-        [("default", "the handler is a coroutine function")] if kind == "asyncio" else
-        [("other", "its search_path differs from the worker's")] if NEW_DJANGO else
-        [(alias, "it does not use psycopg 3") for alias in ("default", "other", "down")])
+    alias = {"search_path": "other", "time zone": "eastern"}.get(cause, "default")
+    handler = {"async def": coroutine, "asyncio.run": lambda job: asyncio.run(coroutine(job))}
+    for step in django.db.connections.close_all, Note.objects.count:
+        asyncio.run(sync_to_async(step)())      # that thread's connection is older than the worker
+    Note.objects.create(stream=stream, body=1)
+    before = count_jobs("beside")
+    add_many(db, stream, [*WRITES, "reads"])
+    work_off(stream, handler.get(cause, act), transactional=True, policy={"max_deliveries": 1})
+    expect.assertEqual([(data, f'"{alias}" would commit outside' in error)
+                        for data, error in dead(stream)], [(name, True) for name in WRITES])
+    expect.assertEqual((notes(stream), notes("outside"), count_jobs("beside")), ([1], [], before))
 
 
 print("# psycopg", psycopg.__version__, "Django", django.__version__, "SQLAlchemy",

@@ -117,6 +117,7 @@ class Loan:
         self.sessions: list[Any] = []           # the handles of job_engine()
         self.connected: list[Any] = []          # those of job.connect()
         self.collected: set[Any] = set()        # those garbage collected during a statement
+        self.identity: Any = None               # the server's answer to _django.IDENTITY
         self.kept_alive: list[object] = []      # until the attempt ends
         self.handlers = [(each, list(each))
                          for each in (connection._notice_handlers, connection._notify_handlers)]
@@ -219,9 +220,10 @@ class Handle:
             yield from self._begin()
         yield from self._follow(sql)
 
-    def _new_transaction(self) -> Savepoint:
+    def _new_transaction(self, is_atomic: bool = False) -> Savepoint:
         self._loan.savepoints += 1
-        self._loan.history.enter(start := Savepoint(self, f"{NESTED}{self._loan.savepoints}"))
+        start = Savepoint(self, f"{NESTED}{self._loan.savepoints}", is_atomic=is_atomic)
+        self._loan.history.enter(start)
         return start
 
     def _begin(self) -> Commands:

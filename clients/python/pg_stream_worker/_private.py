@@ -8,6 +8,7 @@ refuses to start.  It uses nothing private of Sentry.
     Django      the storage of caches and task backends     _django_locals      refuses
     Django      set_urlconf, set_script_prefix              _django_locals      refuses
     Django      a connection's members in WRAPPER           _django             refuses (*)
+    Django      the methods of CursorWrapper                _django             refuses (*)
     Django      a connection's error state                  _django             warns
     Django      get_connection_params                       django/_backend     refuses
     Django      TaskResult._return_value                    django/_backend     warns

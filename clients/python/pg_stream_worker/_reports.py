@@ -23,7 +23,7 @@ class Reporter:
 
     def __init__(self, on_error: Callable[..., object] | None) -> None:
         self.on_error = on_error
-        self.caller = Caller("the error callback")
+        self.caller = Caller()
         self.needs_thread = False
         self.pending: set[asyncio.Task[None]] = set()
 
