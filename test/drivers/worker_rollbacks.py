@@ -7,7 +7,6 @@ import importlib.util
 import logging
 import os
 import threading
-import unittest.mock
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, AsyncIterator, Iterator
 
@@ -15,8 +14,8 @@ import django.conf
 import django.db.transaction
 import psycopg
 from asgiref.sync import async_to_sync
-from pg_stream_worker import _loan, add, add_async, add_many, drain, drain_async, job_engine
-from worker_harness import db, expect, main, rows, test, work_off, write, written
+from pg_stream_worker import add, add_async, add_many, drain, drain_async, job_engine
+from worker_harness import db, declared, expect, main, rows, test, work_off, write, written
 
 DATABASE = {"ENGINE": "django.db.backends.postgresql", "NAME": db.info.dbname}
 django.conf.settings.configure(DATABASES={"default": DATABASE, "second": dict(DATABASE)})
@@ -112,13 +111,20 @@ def in_threads(stream: str, style: str, steps: str) -> Any:
 @test(style=["BEGIN", *DJANGO, *SQLALCHEMY],
       steps=["orm add", "orm add error", "orm lock pipeline savepoint", "read child orm",
              "orm reader add reader"])
-def a_rollback_undoes_what_its_own_code_wrote(stream: str, style: str, steps: str) -> None:
-    expect.assertEqual(in_threads(stream, style, steps), ["after"])
+def only_atomic_may_undo_what_its_code_wrote_on_db(stream: str, style: str, steps: str) -> None:
+    expect.assertEqual(in_threads(stream, style, steps),
+                       ["after"] if style == "atomic" else "refused")
 
 
 @test(style=["BEGIN", *DJANGO],
       steps=["add", "add orm", "read add", "add error", "pipeline", "savepoint", "child"])
 def an_explicit_transaction_need_not_write_first(stream: str, style: str, steps: str) -> None:
+    expect.assertEqual(in_threads(stream, style, steps),
+                       ["after"] if style == "atomic" else "refused")
+
+
+@test(style=["BEGIN", *DJANGO, *SQLALCHEMY], steps=["orm", "orm reader error"])
+def a_rollback_undoes_the_writes_of_its_handle(stream: str, style: str, steps: str) -> None:
     expect.assertEqual(in_threads(stream, style, steps), ["after"])
 
 
@@ -136,7 +142,7 @@ def atomic_keeps_a_write_beside_it_if_it_can(stream: str, style: str, steps: str
 
 @test(style=["connect", *SQLALCHEMY],
       writer=["the same task", "gather", "a timer", "an older task", "an earlier one's task"])
-def tasks_belong_to_the_transaction_that_starts_them(stream: str, style: str, writer: str) -> None:
+def a_rollback_over_the_write_of_any_task_is_refused(stream: str, style: str, writer: str) -> None:
     async def handler(job: Any) -> None:
         async def follow_up() -> None:
             await begun.wait()
@@ -165,11 +171,11 @@ def tasks_belong_to_the_transaction_that_starts_them(stream: str, style: str, wr
             await done.wait()
         await write(job, "after")
 
-    expect.assertEqual(outcome(stream, handler), "refused" if "an " in writer else ["after"])
+    expect.assertEqual(outcome(stream, handler), "refused")
 
 
 @test(end=["close", "the garbage collector", "over another's commit"])
-def an_implicit_transaction_warns_or_refuses(stream: str, end: str) -> None:
+def a_session_must_not_undo_a_write_on_db(stream: str, end: str) -> None:
     def handler(job: Any) -> None:
         write(job, "orm", handle := job.connect())
         write(job, "db")
@@ -183,10 +189,7 @@ def an_implicit_transaction_warns_or_refuses(stream: str, end: str) -> None:
                 write(job, "audit", audit)
         handle.close()
 
-    with unittest.mock.patch.object(_loan, "warn_once") as warn:
-        result = outcome(stream, handler)
-    expect.assertEqual((result, ["also undone" in each.args[0] for each in warn.mock_calls]),
-                       ([], [True]) if end == "close" else ("refused", []))
+    expect.assertEqual(outcome(stream, handler), "refused")
 
 
 @test(style=DJANGO)

@@ -642,7 +642,7 @@ def django_rolls_back_after_a_commit_and_keeps_the_error(stream: str) -> None:
 
 
 @test(outer=["lock", "lock write", "write", "lock COMMIT SELECT"], inner=["lock write", "SELECT"])
-def a_write_past_anothers_lock_is_logged_once(stream: str, outer: str, inner: str) -> None:
+def a_write_past_anothers_lock_is_refused(stream: str, outer: str, inner: str) -> None:
     def handler(job: Any) -> None:
         with job.connect() as first, job.connect() as second:
             for handle, steps in (first, outer), (second, inner):
@@ -650,12 +650,10 @@ def a_write_past_anothers_lock_is_logged_once(stream: str, outer: str, inner: st
                     handle.execute(statements.get(step, step))
 
     statements = {"lock": "TABLE done FOR UPDATE", "write": "INSERT INTO done VALUES ('', '')"}
-    pg_stream_worker._loan.warn_once.cache_clear()
-    Warnings.texts.clear()
-    add_many(db, stream, [1, 2])
-    expect.assertEqual(work_off(stream, handler, transactional=True).errors, [])
-    expect.assertEqual(sum("without waiting" in text for text in Warnings.texts),
-                       outer in ("lock", "lock write") and "write" in inner)
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    expect.assertEqual(["overlapped" in error for _, error in dead(stream)],
+                       [True] * (outer in ("lock", "lock write") and "write" in inner))
 
 
 def warnings_of(stream: str, handler: Any, part: str) -> int:

@@ -33,6 +33,7 @@ class Savepoint:
     shared: bool = False    # another handle has run a statement since
     actor: object = field(default_factory=current_actor)    # the task or thread that has set it
     kept: bool = False      # that actor has released it with a block of job.db; it can only commit
+    is_atomic: bool = False     # it stands for a block of Django
     rollbacks: int = 0      # that have reached or passed it
     writers: set[Any] = field(default_factory=set)      # after it, and before the next
     lockers: set[Any] = field(default_factory=set)      # likewise, for locks
@@ -115,8 +116,9 @@ class History(list[Savepoint]):
         """Returns whether that costs another handle a write, a lock or its open transaction.
 
         job.db, the handle with autocommit, is the connection that an ORM borrows.  So its
-        savepoints cover the ORM's statements, and the ORM's savepoints cover its own.  So do their
-        transactions, but only for their own code, and not if the garbage collector ends them.
+        savepoints cover the ORM's statements, and the ORM's savepoints cover its own.  So do its
+        transactions and Django's atomic(), but only for their own code, and not if the garbage
+        collector ends them.
         A savepoint may also release the locks of a transaction that has ended.
         """
         start = (undone := self.since(name))[0]
@@ -128,7 +130,8 @@ class History(list[Savepoint]):
         lockers = {other for each in undone for other in each.lockers
                    if other._nested or not covers}
         for other in (writers | lockers) - {handle}:
-            is_own = start.owner is handle and not (other in start.beside or _collector.is_caller())
+            is_own = start.owner is handle and (handle._autocommit or start.is_atomic) and not (
+                other in start.beside or _collector.is_caller())
             lost |= not ((covers or is_own) and (handle._autocommit or other._autocommit))
         for each in undone:
             each.rollbacks += 1

@@ -40,14 +40,10 @@ OVERLAP = ("transactions or savepoints have overlapped on the job's connection, 
            "isolate them; run them one after another")
 ABANDONED = "the handler has left a session open with uncommitted writes; commit or close it"
 
-# These are only warnings, because a correct program may send the same statements.
-UNISOLATED = ("a job handler's transaction has written without waiting for the locks of another on "
-              "the job's connection; if both change the same rows, run them one after another")
+# These are only warnings, because no write is lost.
 NOT_UNDONE = ("a job handler has used job.db during an ORM's transaction whose rollback or close "
               "did not cover it, so any such write commits with the job; use the ORM's connection "
               "there, as in add(session, ...)")
-UNDONE = ("the rollback or close of a session has also undone what the job handler wrote on job.db "
-          "during its transaction; to keep such a write, commit the session or write afterwards")
 LEFT_OPEN = ("a job handler has left a session or connection of job.connect open with uncommitted "
              "writes, which commit with the job; commit or close it")
 
@@ -316,7 +312,8 @@ class Handle:
         if not (start or self._autocommit) or commit and start and start.kept:
             return
         # Another handle's RELEASE may have taken its savepoint.
-        if not start or start not in history or commit and history.collides(start):
+        if not start or start not in history or commit and (
+                history.collides(start) or history.passes_lock(start)):
             refusal = self._loan.refuse(
                 OVERLAP if start else NOT_YOURS.format("COMMIT" if commit else "ROLLBACK"))
             if commit:
@@ -324,8 +321,6 @@ class Handle:
             return
         if not commit:
             yield from self._undo(start.name)
-        elif history.passes_lock(start):
-            warn_once(UNISOLATED)
         # RELEASE would take the later savepoints of other handles with it.
         alone = (ended := history.since(start.name)) and all(each.owner is self for each in ended)
         history.release(ended if alone else ended[:1])
@@ -338,14 +333,13 @@ class Handle:
         """
         start, history = self._nested, self._loan.history
         if start and start.shared and not (commit or self._autocommit):
-            is_block = start is self._block
             if self._status != TransactionStatus.INERROR:
                 yield from self._mark()
                 commit = not (history.has_uncommitted(self) or
-                              is_block and any(writer._autocommit for writer in start.own))
+                              start.is_atomic and any(writer._autocommit for writer in start.own))
             writers = (writer for each in history.since(start.name) for writer in each.writers)
-            if (commit or not is_block) and any(writer._autocommit for writer in writers):
-                self._loan.warnings.add(NOT_UNDONE if commit else UNDONE)
+            if commit and any(writer._autocommit for writer in writers):
+                self._loan.warnings.add(NOT_UNDONE)
         yield from self._finish(commit)
 
     def commit(self: Any) -> Any:
