@@ -8,17 +8,21 @@ import dataclasses
 import itertools
 import json
 import os
+import subprocess
+import sys
 import threading
 import unittest.mock
+import warnings
+from concurrent.futures import Future
 from datetime import timedelta
 from typing import Any
 
 import pg_stream_worker._loan
 import psycopg
 from pg_stream_worker import Snooze, StartupError, _group, add, add_many
-from worker_harness import (QUICK, Trial, administer, beside, db, dead, driven, expect, main,
-                            manual_timeouts, pause, rows, test, until, until_drained, work_off,
-                            working, write, written)
+from worker_harness import (PATIENCE, QUICK, Trial, administer, beside, db, dead, driven, expect,
+                            main, manual_timeouts, pause, rows, test, until, until_drained,
+                            work_off, working, write, written)
 
 HANG = "SELECT FROM stream.xread('never', '0', block => '1 h')"
 KINDS = "threads", "asyncio"
@@ -584,6 +588,95 @@ def too_many_overdue_handlers_stop_the_worker(stream: str) -> None:
                      policy={"max_deliveries": 1}) as worker:
             until(lambda: not worker.thread.is_alive())
     over.set()
+
+
+@test(transactional=MODES)
+def calls_that_hang_in_to_thread_count_as_overdue(stream: str, transactional: bool) -> None:
+    async def handler(job: Any) -> None:
+        await asyncio.to_thread(over.wait)
+
+    over = threading.Event()
+    add_many(db, stream, range(10))
+    with expect.assertRaisesRegex(RuntimeError, "10 handlers still run after their timeout"), \
+            contextlib.ExitStack() as afterwards:
+        worker = afterwards.enter_context(working(
+            stream, handler, concurrency=5, timeout=0.5, transactional=transactional,
+            policy={"max_deliveries": 1}))
+        afterwards.callback(over.set)
+        until(lambda: not worker.thread.is_alive())
+
+
+HANGING = """
+import asyncio, sys, threading
+from pg_stream_worker import Worker
+worker = Worker(stop_timeout=0)
+@worker.handler(sys.argv[1], "g", policy={})
+async def hang(job):
+    await asyncio.to_thread(lambda: worker.stop() or threading.Event().wait())
+worker.run()
+"""
+
+
+@test()
+def the_process_ends_although_to_thread_hangs(stream: str) -> None:
+    add(db, stream, 1)
+    subprocess.run([sys.executable, "-c", HANGING, stream], cwd=sys.path[0], check=True,
+                   capture_output=True, timeout=PATIENCE)
+
+
+@test(kind=KINDS, mode=["default", "transactional", "batch"])
+def returned_work_does_not_finish_a_job(stream: str, kind: str, mode: str) -> None:
+    def result(job: Any) -> Any:
+        (done := Future()).set_result(1)
+        (failed := Future()).set_exception(TypeError("the handler returned a failure"))
+        return {"a coroutine": lambda: asyncio.sleep(0),
+                "coroutines": lambda: [1, asyncio.sleep(0)],
+                "a generator": lambda: (n for n in [1]), "a map": lambda: map(id, [1]),
+                "a future": Future, "futures": lambda: (done, failed),
+                "results": lambda: [1, done, None]}[(job[0] if mode == "batch" else job).data]()
+
+    async def coroutine(job: Any) -> Any:
+        return result(job)
+
+    unfinished = ["a coroutine", "coroutines", "a generator", "a map", "a future", "futures"]
+    add_many(db, stream, [*unfinished, "results"])
+    worker, policy = Trial(), {"max_deliveries": 1}
+    register = (worker.batch_handler(stream, "g", size=1, policy=policy) if mode == "batch" else
+                worker.handler(stream, "g", transactional=mode == "transactional", policy=policy))
+    register(coroutine if kind == "asyncio" else result)
+    with warnings.catch_warnings(action="ignore"), worker:
+        until_drained(stream)
+    expect.assertEqual([(data, "the handler returned a" in error) for data, error in dead(stream)],
+                       [(data, True) for data in unfinished])
+
+
+@test(kind=KINDS, count=[3, 50_000])
+def a_handler_may_leave_a_stream_of_rows_early(stream: str, kind: str, count: int) -> None:
+    def in_thread(job: Any) -> None:
+        write(job, job.data)
+        for _ in job.db.cursor().stream(numbers):
+            break
+
+    async def in_loop(job: Any) -> None:
+        await write(job, job.data)
+        async for _ in job.db.cursor().stream(numbers):
+            break
+
+    numbers = f"SELECT generate_series(1, {count})"
+    add_many(db, stream, [1, 2])
+    worker = work_off(stream, in_loop if kind == "asyncio" else in_thread, transactional=True)
+    expect.assertEqual((written(stream), worker.errors), (["1", "2"], []))
+
+
+@test()
+def an_error_with_a_million_blanks_is_stored(stream: str) -> None:
+    """In quadratic time, that would take the better part of an hour."""
+    def handler(job: Any) -> None:
+        raise ValueError(f"bad{' ' * 10**6}row")
+
+    add(db, stream, 1)
+    work_off(stream, handler, policy={"max_deliveries": 1})
+    expect.assertRegex(dead(stream)[0][1], "^ValueError: bad ")
 
 
 @test()

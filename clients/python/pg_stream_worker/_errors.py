@@ -39,7 +39,8 @@ def lines(error: BaseException) -> list[str]:
     """The first line of one cause, and its other lines.  A SyntaxError's source is left out."""
     parts = traceback.format_exception_only(type(error), error)
     text = "".join(part for part in parts if not part.startswith(" "))
-    first, *rest = re.split(r"\s*\n\s*(?:DETAIL: +)?", re.sub(r"^(\S+: )\s+", r"\1", text.strip()))
+    first, *rest = (re.sub("^DETAIL: +", "", line.strip()) for line in
+                    re.sub(r"^(\S+: )\s+", r"\1", text.strip()).split("\n") if line.strip())
     if first.endswith(("{", "[")):      # indented JSON
         first, rest = " ".join([first, *rest]), []
     for label, name in ("SQLSTATE", "sqlstate"), ("SQLSTATE", "pgcode"), ("code", "code"):

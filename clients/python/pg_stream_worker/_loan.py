@@ -13,6 +13,7 @@ import contextvars
 import functools
 import inspect
 import re
+import sys
 from typing import Any, Awaitable, Callable, Generator, Iterator, cast
 
 import psycopg.sql
@@ -144,6 +145,11 @@ class Loan:
         if self.misuse and self.connection.pgconn.transaction_status == TransactionStatus.IDLE:
             raise self.misuse       # a statement would commit by itself
 
+    async def settle(self) -> None:
+        """asyncio closes an abandoned cursor.stream() in a later task, which needs the loan."""
+        async with self.connection.lock:
+            pass
+
     async def check_result(self, query: Callable[[str], Awaitable[Any]]) -> None:
         """Raises if the job must fail although its handler has returned."""
         if self.misuse:
@@ -194,8 +200,12 @@ class Handle:
         """The real connection stays open."""
 
     def cancel(self) -> None:
-        if not self._loan.ended:
+        if self._may_cancel():
             self._loan.connection.cancel()
+
+    def _may_cancel(self) -> bool:
+        """A cursor.stream() that is closed early reads on, since a cancel would abort the job."""
+        return not (self._loan.ended or isinstance(sys.exception(), GeneratorExit))
 
     def _check_connection_ok(self) -> None:
         """The refusal is the same whether or not the real connection has been closed since."""
@@ -203,7 +213,7 @@ class Handle:
         self._loan.connection._check_connection_ok()
 
     def _should_cancel(self) -> bool:
-        return not self._loan.ended and bool(self._loan.connection._should_cancel())
+        return self._may_cancel() and bool(self._loan.connection._should_cancel())
 
     def _start_query(self) -> Commands:
         """psycopg runs this before each statement, to begin a transaction if there is none."""
