@@ -52,7 +52,12 @@ strm_allowed(Oid role, const Rights *r, uint32 need)
 	if ((need & ~have & PRIV_SELECT) && has_privs_of_role(role, ROLE_PG_READ_ALL_DATA))
 		have |= PRIV_SELECT;
 	if ((need & ~have & PRIV_WRITES) && has_privs_of_role(role, ROLE_PG_WRITE_ALL_DATA))
-		have |= PRIV_WRITES;
+	{
+		/* UPDATE delivers entries.  On a table, RETURNING needs SELECT too. */
+		have |= PRIV_WRITES & ~PRIV_UPDATE;
+		if ((need & ~have & PRIV_UPDATE) && strm_allowed(role, r, PRIV_SELECT))
+			have |= PRIV_UPDATE;
+	}
 	return any ? have != 0 : (need & ~have) == 0;
 }
 
