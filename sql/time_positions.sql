@@ -11,7 +11,7 @@ SELECT count(xadd('meter', timestamptz '2020-03-02 00:00+00' + (n / 2 - 1) * int
 SELECT xgroup_declare('meter', 'waiting'), xgroup_declare('meter', 'held'),
 	xgroup_declare('meter', 'done'), xgroup_declare('meter', 'fair', '{"fair_key": "n"}');
 SELECT count(*) FROM xreadgroup('meter', 'held', 'c');
-SELECT count(*) FROM unnest('{done, fair}'::text[]) grp, xconsume('meter', grp, 'c');
+SELECT count(*) FROM unnest('{done, fair}'::text[]) grp, xconsume('meter', grp, 'c', count => 100);
 
 -- Makes the call, counts the rows of `source`, and undoes both.
 CREATE FUNCTION pg_temp.rows_after(call text, source text, t timestamptz, OUT n int)
@@ -55,6 +55,15 @@ FROM unnest('{1583107200000, 1583107200000-0, 2020-03-02T00:00:00.000Z,
 	2020-03-02T01:00:00+01:00}'::text[]) start;
 SELECT grp, last_delivered_id, lag, missed, (SELECT count(*) FROM xread('meter', grp)) AS xread
 FROM groups WHERE stream = 'meter' AND grp ~ '^\d' ORDER BY grp COLLATE "C";
+
+-- xread and xwait include a time, unless it is exclusive.
+SELECT count(xadd('noon', timestamptz '2026-01-01 12:00+00', fields('n', n))) FROM generate_series(1, 2) n;
+SELECT xadd('noon', timestamptz '2026-01-01 12:00:00.001+00', fields('n', 3));
+SELECT after, ARRAY(SELECT fields->>'n' FROM xread('noon', after)) AS n
+FROM unnest('{2026-01-01T12:00Z, (2026-01-01T12:00Z, 1767268800000}'::text[]) after;
+CALL xwait('noon', '2026-01-01T12:00:00.001Z', '1 ms');
+CALL xwait('noon', '(2026-01-01T12:00:00.001Z', '1 ms');
+SELECT xdrop('noon');
 
 -- A time far ahead warns, but only if the group is set to it.
 SELECT xgroup_declare('meter', 'ahead', '{"start": "2999-01-01 00:00+00"}');
