@@ -33,6 +33,9 @@ extern bool json_find_path(JsonSpan *json, const char *path, size_t len);
  */
 extern JsonSpan json_skip_item(JsonSpan *json);
 
+/* Are more than `levels` objects and arrays open at any point?  The text need not be valid. */
+extern bool json_nests_deeper(JsonSpan json, size_t levels);
+
 /*
  * A strict reader.  Each function skips leading white space and advances *json.
  */
