@@ -189,7 +189,7 @@ put_back(const char *table, const char *setting, const char *reason)
  * key.  Our queries run as the tables' owner, from whom no policy may hide rows.
  */
 void
-keep_replica_identity(const AlterTableStmt *stmt)
+keep_table_settings(const AlterTableStmt *stmt)
 {
 	Oid			table = RangeVarGetRelid(stmt->relation, NoLock, true);
 	const char *identity;
