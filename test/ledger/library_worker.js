@@ -7,17 +7,33 @@ const { schedule, Snooze, work, workBatch } = require(`${process.env.STREAM_CLIE
 const pool = new Pool({ max: 1 });
 const sometimes = (probability) => Math.random() < probability;
 
+const REFUSALS = /returned an iterator|would also undo|values must be an array/;
+
 function onError(error) {
-	if (error.name !== 'TimeoutError') console.log(JSON.stringify([error.code, error.message]));
+	if (error.name === 'TimeoutError' || REFUSALS.test(error.message)) return;
+	console.log(JSON.stringify([error.code, error.message]));
 }
 
 const record = (db, { group, id, text, attempt }) =>
 	db.query("CALL library_handle($1, 'node', $2, $3, $4)", [group, id, text, attempt]);
 
+// Each returns without having recorded the job, so the ledger misses it unless the attempt fails.
+const unfinished = [
+	function* lazy(job) { yield record(job.db, job); },
+	({ db }) => { db.query('SELECT $1', 'not an array'); },
+	async (job) => {
+		const other = await job.db.connect();
+
+		await other.query('BEGIN');
+		await record(job.db, job).finally(() => other.query('ROLLBACK'));
+	},
+];
+
 // If a write that should be undone or refused got through, the ledger would have the job twice.
 async function transactional(job) {
 	const { db } = job;
 
+	for (const handler of unfinished) if (sometimes(0.01)) return handler(job);
 	if (sometimes(0.05)) {
 		const own = sometimes(0.5) ? db : await db.connect();
 
@@ -40,6 +56,7 @@ function external(job) {
 // A failure leaves the rest of the jobs undone, so the ledger misses any that is acknowledged.
 async function batch(jobs) {
 	if (sometimes(0.02)) throw new Snooze(10);
+	if (sometimes(0.3)) return jobs.map((job) => record(pool, job));
 	if (sometimes(0.002)) await once(jobs[0].signal, 'abort');
 	else for (const job of jobs) await record(pool, job);
 }

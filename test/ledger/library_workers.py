@@ -19,8 +19,10 @@ LOST_CONNECTION = re.compile(r"None|E[A-Z]+|08...|57P0.|25006")
 RESTART_PROBABILITY = 0.01
 NEW_JOBS = "SELECT unpack_json(f) FROM new_jobs('library', batch('library', 4, 50)) f"
 
-# One job in this many snoozes, or hangs until its timeout, when a worker first sees it.
+# When a worker first sees it, one job in this many snoozes, is returned as work that has not run,
+# or hangs until its timeout.
 SNOOZES = 7
+RETURNS = 23
 HANGS = 31
 HANG_SECONDS = 1
 
@@ -61,6 +63,8 @@ class LibraryWorkers:
                 add(connection, "library", job, key=f"job {job['job']}",
                     delay=self.session.random.choice([None, 0, 0.05]))
             add_many(connection, "library", jobs[1:])
+            with contextlib.suppress(LookupError):
+                add(connection, "misspelt library", 1)
 
     def stop(self) -> None:
         if self.threads:
@@ -78,7 +82,7 @@ class LibraryWorkers:
         os.replace(f"{self.directory.name}/new", f"{self.directory.name}/{SOCKET}")
 
     def report(self, worker: str, sqlstate, message: str) -> None:
-        if sqlstate == PLANNED or "has lost job" in message:
+        if sqlstate == PLANNED or "has lost job" in message or "instead of running" in message:
             return
         # A worker reports a planned conflict if a kill keeps it from releasing that job.
         killed = LOST_CONNECTION.fullmatch(str(sqlstate)) or (
@@ -166,6 +170,10 @@ class LibraryWorkers:
             for job in jobs:
                 await in_loop(job)
 
+        async def wrapper(job) -> object:
+            """The ledger misses a job that is acknowledged for its generator."""
+            return (in_loop(job) for _ in [1]) if is_first(job, RETURNS) else await in_loop(job)
+
         worker = self.python = Worker(conninfo, on_error=on_error)
         for group in groups:
             if group == "batches":
@@ -174,8 +182,8 @@ class LibraryWorkers:
                                      split_on_error=True)(many_in_loop)
                 continue
             mode = {"transactional": True, "batch": 3} if group == "transactional" else {}
-            for handler in in_thread, in_loop:
-                hangs = handler is in_loop and not mode
+            for handler in in_thread, wrapper:
+                hangs = handler is wrapper and not mode
                 worker.handler("library", group, timeout=HANG_SECONDS if hangs else 600,
                                **mode)(handler)
 

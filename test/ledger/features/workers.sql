@@ -66,6 +66,8 @@ CREATE VIEW covered.both_libraries_back_off AS
 CREATE VIEW checks.libraries_back_off_where_the_group_does_not AS
 	SELECT * FROM library_retry WHERE waited < '900 ms';
 
+CREATE VIEW checks.add_creates_no_stream AS SELECT WHERE xexists('misspelt library');
+
 -- The Node worker also runs a schedule.
 SELECT xdeclare('periodic'), xdeclare('periodic:periodic:second');
 CREATE VIEW covered.periodic_jobs AS SELECT WHERE xlen('periodic') > 1;
