@@ -22,7 +22,7 @@ SELECT xcopy('reminders', 'copy', replace => true);
 SELECT count(*) FROM delayed WHERE stream = 'copy';
 SELECT xdrop('reminders'), xdrop('copy');
 
--- The recipe of limits.md keeps the grants and publish, and publishes nothing again.
+-- The recipe of docs/limits.md keeps the grants and publish, and publishes nothing again.
 CREATE ROLE regress_copy;
 SELECT FROM xadd('events', '{"n": "1"}'), xgrant('events', 'SELECT, INSERT', 'regress_copy');
 SELECT FROM xgrant('events', 'SELECT', '-'), xdeclare('events', '{"publish": true}');
