@@ -26,13 +26,16 @@ stream:
 stream_disk:
   query: |
     SELECT current_database() AS datname, stream, disk_bytes AS bytes,
-      (num_nonnulls(maxlen, maxage, maxbytes) > 0)::int AS limited
+      (num_nonnulls(maxlen, maxage, maxbytes) > 0 AND
+        (length > 1.1 * maxlen OR disk_bytes > 1.1 * maxbytes OR length > 0 AND
+          extract(epoch FROM now()) - split_part(first_id::text, '-', 1)::numeric / 1000 >
+            1.1 * extract(epoch FROM maxage)) IS NOT TRUE)::int AS limited
     FROM stream.streams ORDER BY length DESC, stream LIMIT 500
   metrics:
     - datname: {usage: LABEL}
     - stream: {usage: LABEL}
     - bytes: {usage: GAUGE, description: "Estimated size on disk at the last checkpoint"}
-    - limited: {usage: GAUGE, description: "1: the stream has maxlen, maxage or maxbytes"}
+    - limited: {usage: GAUGE, description: "1: the stream has maxlen, maxage or maxbytes, and exceeds none by over 10%"}
 
 stream_group:
   query: |

@@ -34,7 +34,7 @@ metrics:
     query_ref: stream_disk
   - metric_name: stream_disk_limited
     type: gauge
-    help: "1: the stream has maxlen, maxage or maxbytes"
+    help: "1: the stream has maxlen, maxage or maxbytes, and exceeds none by over 10%"
     key_labels: [datname, stream]
     values: [limited]
     query_ref: stream_disk
@@ -369,7 +369,10 @@ queries:
   - query_name: stream_disk
     query: |
       SELECT current_database() AS datname, stream, disk_bytes AS bytes,
-        (num_nonnulls(maxlen, maxage, maxbytes) > 0)::int AS limited
+        (num_nonnulls(maxlen, maxage, maxbytes) > 0 AND
+          (length > 1.1 * maxlen OR disk_bytes > 1.1 * maxbytes OR length > 0 AND
+            extract(epoch FROM now()) - split_part(first_id::text, '-', 1)::numeric / 1000 >
+              1.1 * extract(epoch FROM maxage)) IS NOT TRUE)::int AS limited
       FROM stream.streams ORDER BY length DESC, stream LIMIT 500
   - query_name: stream_group
     query: |

@@ -49,7 +49,8 @@ SELECT xdrop('s');
 
 -- Limits: each add keeps them, as far as whole nodes go, and needs no DELETE.
 CREATE ROLE adder;
-SELECT xdeclare('l', '{"maxlen": 10, "node_max_entries": 5}'), xgrant('l', 'INSERT', 'adder');
+SELECT xdeclare('l', '{"maxlen": 10, "refs": "DELREF", "node_max_entries": 5}'),
+	xgrant('l', 'INSERT', 'adder');
 SELECT xgroup_create('l', 'slow'), add('l', 1, 12);
 SET ROLE adder;
 SELECT xadd('l', fields('n', 13), '13-0');
@@ -80,7 +81,7 @@ SELECT xdrop('l');
 -- where nobody adds, a job does it
 SELECT xdeclare('l', '{"node_max_entries": 2}');
 SELECT add('l', 1, 20);
-SELECT xdeclare('l', '{"maxlen": 4, "delete_acked": true}'),
+SELECT xdeclare('l', '{"maxlen": 4, "delete_acked": true, "refs": "DELREF"}'),
 	xgroup_create('l', 'g'), xgroup_create('l', 'gone');
 CALL upkeep();
 SELECT xlen('l');

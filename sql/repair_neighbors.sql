@@ -54,7 +54,8 @@ BEGIN
 	PERFORM xreclaim(queue, 'g', '0', count => 1000);
 	PERFORM count(*) FROM xconsume(queue, 'other', 'c', count => 0);
 	COMMIT;
-	PERFORM xtrim(queue, 0), fill(queue, 1001, 1900), xdeclare(queue, limits);
+	PERFORM xtrim(queue, 0), fill(queue, 1001, 1900),
+		xdeclare(queue, limits || '{"refs": "DELREF"}');
 END $$;
 CREATE FUNCTION lags(key text) RETURNS text LANGUAGE sql AS $$
 	SELECT string_agg(format('%s: lag %s, missed %s', grp, lag, missed), '; ' ORDER BY grp)
@@ -123,7 +124,7 @@ SELECT count(xadd('bytes', fields('n', n, 'pad', repeat('x', 1000)))) FROM gener
 CALL produce('bytes', 2);
 SELECT xlen('bytes') < 30;
 
--- Replacing one group's dead jobs leaves those of another, which "ACKED" does not protect.
+-- Replacing one group's dead jobs leaves those of another, even with "DELREF".
 CREATE PROCEDURE park(queue text, limits jsonb) LANGUAGE plpgsql AS $$
 BEGIN
 	PERFORM xgroup_declare(queue, 'g'), xgroup_declare(queue, 'other'), xdeclare(queue, limits),
@@ -135,7 +136,7 @@ BEGIN
 	PERFORM xreplace(queue, 'g', (n || '-0')::streamid, fields('n', 0))
 	FROM generate_series(601, 1000) n;
 END $$;
-CALL park('parked', '{"maxlen": 1000}');
+CALL park('parked', '{"maxlen": 1000, "refs": "DELREF"}');
 CALL park('spared', '{"maxlen": 1000, "refs": "ACKED"}');
 SELECT stream, grp, dead, waiting FROM queues WHERE stream IN ('parked', 'spared') ORDER BY 1, 2;
 

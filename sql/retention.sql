@@ -56,7 +56,7 @@ SELECT xnack('r', 'g', 'FATAL', id) FROM xreadgroup('r', 'g', 'c', count => 1);
 SELECT xnack('r', 'g', 'FAIL', id) FROM xreadgroup('r', 'g', 'c', count => 1);
 SELECT xack('r', 'g', id) FROM xreadgroup('r', 'g', 'c', count => 1);
 SELECT count(*) FROM xreadgroup('r', 'g', 'c', count => 1);
-SELECT xtrim('r', 2);
+SELECT xtrim('r', 2, refs => 'DELREF');
 SELECT lag, pending, acked, dead, missed FROM groups WHERE stream = 'r';
 SELECT xdrop('r');
 DROP PROCEDURE fill;

@@ -35,7 +35,6 @@ SELECT grp, in_order FROM groups WHERE stream = 'q-keys' ORDER BY 1;
 
 -- Bad options create nothing.
 SELECT xqueue('q-bad', 'g', '{"refs": "DELREF"}');
-SELECT xqueue('q-bad', 'g', '{"dead_letter": null}');
 \set VERBOSITY terse
 SELECT xqueue('q-bad', 'g', '{"max_age": "1d"}');
 SELECT xqueue('q-bad', 'g', '{"dead_letter": "q-bad"}');
@@ -45,7 +44,8 @@ SELECT xqueue('q-bad', NULL);
 SELECT count(*) FROM streams WHERE stream LIKE 'q-bad%';
 
 -- Retention spares the unfinished and dead jobs of each group, also if a worker has another role.
-SELECT xqueue('q-old', 'a'), xqueue('q-old', 'b'), xdeclare('q-capped', '{"maxlen": 10}');
+SELECT xqueue('q-old', 'a'), xqueue('q-old', 'b'),
+	xdeclare('q-capped', '{"maxlen": 10, "refs": "DELREF"}');
 SELECT xgrant(key, 'UPDATE', 'regress_queue_worker') FROM unnest('{q-old,q-capped}'::text[]) key;
 SELECT count(xadd('q-old', now() - interval '8 days', fields('n', n)))
 FROM generate_series(1, 2000) n;

@@ -17,7 +17,7 @@ typedef struct ConfigChange
 	OptInt		maxlen;
 	const Interval *maxage;
 	OptInt		maxbytes;
-	int			refs;			/* a Refs */
+	int			refs;			/* a Refs; REFS_SQL_DEFAULT removes the option */
 	int			delete_acked;	/* a bool */
 	OptInt		publish;		/* a bool */
 } ConfigChange;

@@ -177,7 +177,7 @@ call_id_list(const RespCall *call, int i, Refs *refs)
 	int			first = 0;
 	int64		count = 0;
 
-	*refs = REFS_KEEP;
+	*refs = REFS_PORT_DEFAULT;
 	for (; i < call->argc; i++)
 	{
 		if (!has_refs && call_refs(call, i, refs))

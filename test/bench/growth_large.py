@@ -50,12 +50,13 @@ RANGES |= select("xgroup_create('q', 'new', :second)", after="SELECT xgroup_dest
 RANGES |= select("xgroup_setid('q', 'new', :second)",
                  "SELECT xgroup_create('q', 'new')", "SELECT xgroup_destroy('q', 'new')")
 RANGES |= select("""
-    xtrim('q', 10)
-    xtrim('q', 10, approx => true) -- approx
-    xtrim('q', minid => :waiting) -- minid
+    xtrim('q', 10, refs => 'DELREF')
+    xtrim('q', 10) -- spares
+    xtrim('q', 10, approx => true, refs => 'DELREF') -- approx
+    xtrim('q', minid => :waiting, refs => 'DELREF') -- minid
     xtrim('q', minid => :waiting, refs => 'ACKED') -- acked
     xtrim('q', 10, refs => 'ACKED') -- acked_maxlen
-    xadd('q', payload(), maxlen => 10)""", form="BEGIN; {}; ROLLBACK")
+    xadd('q', payload(), maxlen => 10, refs => 'DELREF')""", form="BEGIN; {}; ROLLBACK")
 RANGES = large(RANGES | {
     "table.select": Call("SELECT * FROM q WHERE id > :second ORDER BY id DESC LIMIT 1"),
     "table.count": Call("SELECT count(*) FROM q WHERE id > :second"),
@@ -88,7 +89,7 @@ LISTS = select("""
 LISTS |= select("""
     xack('q', 'g', chosen())
     xack_owned('q', 'g', 'c', chosen())
-    xackdel('q', 'g', chosen())
+    xackdel('q', 'g', chosen(), refs => 'DELREF')
     xextend('q', 'g', 'c', chosen())
     xclaim('q', 'g', 'c', '0', chosen())
     xautoclaim('q', 'g', 'c', '0', (chosen())[1], n())

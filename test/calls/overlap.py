@@ -20,8 +20,8 @@ PATIENCE = 180                  # seconds; ends a call that polls instead of wai
 HISTORY = 65536                 # appends that the server remembers
 
 # The stream's options, and the producers' further arguments.
-CAPS = {"xadd": ("{}", f", maxlen => {LENGTH}"),
-        "policy": (f'{{"maxlen": {LENGTH}, "node_max_entries": 5}}', ""),
+CAPS = {"xadd": ("{}", f", maxlen => {LENGTH}, refs => 'DELREF'"),
+        "policy": (f'{{"maxlen": {LENGTH}, "refs": "DELREF", "node_max_entries": 5}}', ""),
         "delete_acked": ('{"delete_acked": true}', "")}
 
 

@@ -69,7 +69,7 @@ def options(members: str) -> str:
 
 CALLS = select(f"""
     xadd('q', payload())
-    xadd('q', payload(), maxlen => :length) -- maxlen
+    xadd('q', payload(), maxlen => :length, refs => 'DELREF') -- maxlen
     xadd('q', payload(), producer => 'p', iid => :unique) -- iid
     xadd('q', payload(), delay => '1 day') -- delay
     xadd_many('q', ARRAY[payload(), payload()])
@@ -93,14 +93,14 @@ CALLS = select(f"""
     xunlisten('q')
     xdel('q', :oldest)
     xdelex('q', :finished, 'ACKED')
-    xtrim('q', :length)
-    xtrim('q', minid => :second) -- minid
+    xtrim('q', :length, refs => 'DELREF')
+    xtrim('q', minid => :second, refs => 'DELREF') -- minid
     xtrim('q', minid => :second, refs => 'ACKED') -- acked
     xqueue('q', 'g')
     xconsume('q', 'g', 'c', 1, block => '1 hour')
     xack('q', 'g', :active)
     xack_owned('q', 'g', 'c', :active)
-    xackdel('q', 'g', :active)
+    xackdel('q', 'g', :active, refs => 'DELREF')
     xnack('q', 'g', 'FAIL', :active, reason => 'failed')
     xnack_owned('q', 'g', 'c', 'FAIL', :active)
     xfail('q', 'g', 'c', :active, 'failed')

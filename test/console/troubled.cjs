@@ -17,7 +17,7 @@ async function prepare(db) {
 		FROM (VALUES ('lost', 3001), ('failing', 50), ('hung', 50), ('orphan', 1), ('busy', 500),
 			('slow', 2), ('names', 1), ('flaky', 50), ('greedy', 3), ('purged', 9)) q(name, jobs),
 			generate_series(1, jobs) n`);
-	await db.query(`SELECT stream.xadd('ill-lost', '{"n": 0}', maxlen => 101),
+	await db.query(`SELECT stream.xadd('ill-lost', '{"n": 0}', maxlen => 101, refs => 'DELREF'),
 		stream.xtrim('ill-purged', 0);
 		SELECT stream.xnack('ill-failing', 'g', 'FAIL', id, reason => 'HTTP 503')
 		FROM stream.xreadgroup('ill-failing', 'g', 'w', count => 50)`);

@@ -375,7 +375,7 @@ def xadd_sql(op):
     _, key, pairs, pos, mkstream, maxlen, minid = op
     if mkstream and maxlen is None and minid is None and len(pairs[0][0]) % 3 == 1:
         return "stream.xadd(%s, %s, %s)" % (q(key), q(pos), ", ".join(q(x) for x in flat(pairs)))
-    return "stream.xadd(%s, %s, %s, mkstream => %s, maxlen => %s, minid => %s)" % (
+    return "stream.xadd(%s, %s, %s, mkstream => %s, maxlen => %s, minid => %s, refs => 'DELREF')" % (
         q(key), q(pairs_json(pairs)), q(pos), q(mkstream), q(maxlen), q(minid))
 
 
@@ -383,13 +383,13 @@ def many_sql(op):
     _, key, many, poss, mkstream, maxlen, minid = op
     ids = "NULL" if all(p == "*" for p in poss) else \
         "ARRAY[%s]::stream.streamid[]" % ", ".join(q(None if p == "*" else p) for p in poss)
-    return "stream.xadd_many(%s, ARRAY[%s]::stream.streamfields[], %s, %s, %s, %s)" % (
+    return "stream.xadd_many(%s, ARRAY[%s]::stream.streamfields[], %s, %s, %s, %s, refs => 'DELREF')" % (
         q(key), ", ".join(q(pairs_json(p)) for p in many), ids, q(mkstream), q(maxlen), q(minid))
 
 
 def xtrim_sql(op):
     _, key, maxlen, minid, approx, limit = op
-    return "stream.xtrim(%s, %s, %s, %s, %s)" % (q(key), q(maxlen), q(minid), q(approx), q(limit))
+    return "stream.xtrim(%s, %s, %s, %s, %s, 'DELREF')" % (q(key), q(maxlen), q(minid), q(approx), q(limit))
 
 
 ROWS = "SELECT id::text, (fields::text[]) FROM "

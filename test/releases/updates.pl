@@ -177,6 +177,37 @@ from_release '0.6.0' => sub {
 		'the update names a stream that has no group');
 };
 
+from_release '0.14.0' => sub {
+	my $add = q{SELECT count(xadd(key, fields('n', n)))
+		FROM unnest('{capped,folded}'::text[]) key, generate_series(1, 500) n};
+	my $refs = q{SELECT string_agg(stream || ' ' || coalesce(refs, 'none'), ', ' ORDER BY stream)
+		FROM streams};
+
+	create('caps', q{
+		SELECT xdeclare('folded', '{"maxlen": 9}'); CALL fold();
+		SELECT xdeclare('capped', '{"maxlen": 9}'), xdeclare('log', '{"maxage": "1 day"}');
+		SELECT xqueue('queue', 'g');
+		SELECT xgroup_declare(key, 'g') FROM unnest('{capped,folded,plain}'::text[]) key});
+	my $dump = dump_of('caps');
+	my $export = ask($node, q{SELECT xexport('capped')}, 'caps');
+
+	upgrade();
+	like(messages('caps', $update), qr/WARNING: .* unfinished jobs: 'capped', 'folded'$/m,
+		'the update names the streams whose limits can overtake a group');
+	restore('caps_restored', $dump);
+	for my $db (qw(caps caps_restored))
+	{
+		is(ask($node, $refs, $db),
+			'capped DELREF, folded DELREF, log DELREF, plain none, queue ACKED', "$db: refs");
+		is(ask($node, "$add; SELECT max(length) < 200 FROM streams", $db),
+			"1000\nt", 'stored limits stay hard');
+		is( ask($node, qq{SELECT count(xdeclare(stream, '{"refs": null}')) FROM streams;
+				$add; SELECT xlen('capped') >= 500}, $db), "5\n1000\nt", 'until refs is reset');
+	}
+	ask($node, "SELECT ximport('imported', '$export')", 'caps');
+	like(ask($node, $refs, 'caps'), qr/imported DELREF/, 'so does the limit in an export');
+};
+
 sub check_refusals
 {
 	my $standby = standby_node($node, 'standby', undef, install_path => $copy->install_path);

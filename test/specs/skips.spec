@@ -31,7 +31,8 @@ step discard_each
 }
 step add_capped
 {
-	SELECT count(xadd('skips', fields('n', n), maxlen => 100)) FROM generate_series(1, 10) n;
+	SELECT count(xadd('skips', fields('n', n), maxlen => 100, refs => 'DELREF'))
+	FROM generate_series(1, 10) n;
 	SELECT xlen('skips');
 }
 step commit1 { COMMIT; }
@@ -61,7 +62,7 @@ step kill2
 	FROM xreadgroup('skips', 'g', 'c', count => 20);
 	SELECT * FROM xreclaim('skips', 'g', '1 hour');
 }
-step trim2 { SELECT xtrim('skips', 95); }
+step trim2 { SELECT xtrim('skips', 95, refs => 'DELREF'); }
 
 session s3
 setup { SET search_path = stream; }

@@ -123,6 +123,16 @@ def rewind() -> None:
     assert replayed == 300, replayed
 
 
+def park() -> None:
+    """Retention waits for a slow group, and then removes all but the parked jobs."""
+    rows("SELECT xadd('parking', fields('i', i)) FROM generate_series(1, 1000) i")
+    rows("""SELECT CASE WHEN fields->>'i' IN ('1', '500') THEN xnack(key, 'g', 'FATAL', id)
+                ELSE xack(key, 'g', id) END FROM xreadgroup('parking', 'g', 'c', count => 0)""")
+    assert len(rows("SELECT id FROM xconsume('parking', 'slow', 'c', count => 0)")) == 1000
+    wait_for_no_rows("finished jobs are left", "SELECT WHERE xlen('parking') <> 2")
+    rows("SELECT xdiscard('parking', 'g', array_agg(id)) FROM xrange('parking')")
+
+
 def exceed_memory():
     """A transaction that appends more than stream.memory rolls back, and another commits."""
     for rolls_back in True, False:
@@ -259,6 +269,7 @@ def load(cycle):
     overlap_often(cycle)
     come_and_go(cycle)
     rewind()
+    park()
     if cycle % 10 == 0:
         allow_attempts(1000000)
         suffer_outage(WORKED[:3], WORKED[3:])

@@ -87,6 +87,10 @@ SELECT declare_queue('python-batch'), declare_queue('node-batch', '{"fair_key": 
 -- A queue that is rewound below its pending jobs.
 SELECT declare_queue('rewound', '{"order_key": "tenant"}');
 
+-- A limited stream whose groups fall behind, and park jobs.
+SELECT stream.xdeclare('parking', '{"maxage": "100ms"}'), stream.xgroup_declare('parking', 'g'),
+	stream.xgroup_declare('parking', 'slow');
+
 -- A log for dashboards and one for slow commits, which no group reads.
 SELECT stream.xdeclare('log', '{"maxage": "100ms"}');
 SELECT stream.xdeclare('audit', '{"maxage": "100ms"}');

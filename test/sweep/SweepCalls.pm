@@ -220,7 +220,7 @@ my @on_jobs = (
 	{ sql => q{BEGIN; SELECT xack(:key, 'g', :ids); PREPARE TRANSACTION :key; COMMIT PREPARED :key},
 		on => { active => 'finished' }, only => 1 },
 	{ sql => q{SELECT xack_owned(:key, 'g', 'old', :ids)}, on => { active => 'finished' } },
-	{ sql => q{SELECT result FROM xackdel(:key, 'g', :ids)}, %ackdel },
+	{ sql => q{SELECT result FROM xackdel(:key, 'g', :ids, 'DELREF')}, %ackdel },
 	{ sql => q{SELECT xnack(:key, 'g', 'FAIL', :ids, retrycount => 1, delay => '1 day',
 		reason => 'again')}, on => { to('retrying', @pending) } },
 	{ sql => q{SELECT xnack(:key, 'g', 'FAIL', :ids)}, on => { active => 'retrying' }, only => 1,
@@ -232,7 +232,8 @@ my @on_jobs = (
 
 	# Repairs
 	{ sql => q{SELECT xredrive(:key, 'g', :ids)}, on => \%redrive },
-	{ sql => q{SELECT xredrive(:key, 'g')}, then => q{SELECT :n - xtrim(:key, 1, approx => true)},
+	{ sql => q{SELECT xredrive(:key, 'g')},
+		then => q{SELECT :n - xtrim(:key, 1, approx => true, refs => 'DELREF')},
 		on => { to('due', qw(parked letter)) }, only => 1, rest => 'deleted' },
 	{ sql => q{SELECT xredrive(:key, 'g', all_groups => true)},
 		on => { %redrive, orphan => 'waiting' } },
@@ -332,7 +333,8 @@ my @on_others = (
 		%scheduled },
 	{ sql => q{SELECT count(xcoalesce(:key, '{"a": "b"}', k, now() + '1 day'))
 		FROM unnest(:names) k}, %scheduled },
-	{ sql => q{SELECT count(*) - :n FROM xadd_many(:key, entries(2 * :n), maxlen => :n)}, %added },
+	{ sql => q{SELECT count(*) - :n FROM xadd_many(:key, entries(2 * :n), maxlen => :n,
+		refs => 'DELREF')}, %added },
 	{ sql => q{INSERT INTO :table(job) SELECT unnest(:names)}, %added, gives => '',
 		before => "$one_entry; $table{before}" },
 	{ sql => q{INSERT INTO :table SELECT unnest(:names)}, %added, gives => '', before => qq{

@@ -34,7 +34,7 @@ my %scripts = (
 	back => q{BEGIN; SELECT xadd('s' || :s, '{"r":1}'), xtrim('s' || :s, 0); ROLLBACK; },
 	pair => q{SELECT xadd('s' || :s, fields('n', :n), producer => 'p' || :n % 3, iid => 'i' || :n); },
 	configure => q{SELECT xdeclare('s' || :s, jsonb_build_object('idmp_maxsize', 1 + :n % 4, 'node_max_entries', 10 * (1 + :n),
-		'maxlen', CASE :n % 4 WHEN 0 THEN 300 ELSE 0 END, 'refs', CASE :n % 3 WHEN 0 THEN 'ACKED' END, 'delete_acked', :n % 5 = 0)) WHERE xexists('s' || :s); },
+		'maxlen', CASE :n % 4 WHEN 0 THEN 300 ELSE 0 END, 'refs', CASE :n % 3 WHEN 0 THEN 'ACKED' WHEN 1 THEN 'DELREF' END, 'delete_acked', :n % 5 = 0)) WHERE xexists('s' || :s); },
 	group => q{
 		SELECT xgroup_create('s' || :s, 'g' || :n % 3, '0', mkstream => true, in_order => :n % 2 = 0, if_not_exists => true),
 		       xgroup_declare('s' || :s, 'g' || :n % 3, jsonb_build_object('retry', '3 ms', 'max_deliveries', 2, 'dead_letter', 's' || :s % 6 + 1)) WHERE :n % 20 < 10 AND :n % 3 < 2;

@@ -144,7 +144,7 @@ for my $damage (
 my $behind = $node->safe_psql('postgres', qq{
 	DELETE FROM stream.shelf WHERE stream_id = $s AND id = (SELECT id FROM stream.shelf WHERE stream_id = $s ORDER BY id OFFSET 3 LIMIT 1);
 	SELECT id FROM stream.shelf WHERE stream_id = $s ORDER BY id OFFSET 3 LIMIT 1});
-cmp_ok($node->safe_psql('postgres', qq{SELECT stream.xtrim('s', minid => '$behind')}), '>', 0, 'what is lost can be trimmed away');
+cmp_ok($node->safe_psql('postgres', qq{SELECT stream.xtrim('s', minid => '$behind', refs => 'DELREF')}), '>', 0, 'what is lost can be trimmed away');
 is($node->safe_psql('postgres', q{SELECT count(fields) = stream.xlen('s'), min(id) FROM stream.xrange('s')}), "t|$behind", 'and the rest is there');
 
 $node->safe_psql('postgres', "DELETE FROM stream.state WHERE stream_id = $s");

@@ -90,7 +90,7 @@ for my $case (
 	[ q{xrestore('x', bytes)}, '22P03' ],
 	[ q{ximport('x', substr(bytes, 1, length(bytes) - 1))}, '22P03' ],
 	[ q{ximport('x', set_byte(bytes, 900, 255 - get_byte(bytes, 900)))}, '22P03' ],
-	[ q{ximport('x', set_byte(bytes, 8, 2))}, '0A000' ],
+	[ q{ximport('x', set_byte(bytes, 8, 3))}, '0A000' ],
 	[ q{ximport('dead', bytes)}, '22023' ])
 {
 	is(sqlstate($node, "SELECT $case->[0] FROM saved"), $case->[1], $case->[0]);
@@ -121,19 +121,32 @@ sub crc32c
 # The SQLSTATE of importing these items, in the layout of docs/internals/dump.md.
 sub import_items
 {
-	my ($items, $encoding) = @_;
+	my ($items, $encoding, $format, $check) = @_;
 	my ($payload, $ours) = split /\|/,
 	  ask($node, q{SELECT encode(xdump('plain'), 'hex'), getdatabaseencoding()});
-	my $bytes = pack('a8 C N/a N/a a*', 'PGSTREAM', 1, $encoding // $ours, pack('H*', $payload),
-		$items);
+	my $bytes = pack('a8 C N/a N/a a*', 'PGSTREAM', $format // 2, $encoding // $ours,
+		pack('H*', $payload), $items);
 	my $hex = unpack('H*', $bytes . pack('N', crc32c($bytes)));
 
+	return ask($node, "SELECT FROM ximport('x', '\\x$hex'); $check; SELECT FROM xdrop('x')")
+	  if $check;
 	return sqlstate($node, "BEGIN; SELECT ximport('x', '\\x$hex'); ROLLBACK");
 }
 
 my $options = pack('a N/a', 'S', '{}');
 is(import_items($options), '', 'the documented layout');
 is(import_items($options, 'KOI8U'), '0A000', 'another encoding');
+is(import_items($options, undef, 3), '0A000', 'a later format');
+for (
+	[ 1, '{"maxlen": 9}', 'DELREF' ], [ 1, '{"maxlen": 9, "refs": "ACKED"}', 'ACKED' ],
+	[ 1, '{}', 'none' ], [ 2, '{"maxlen": 9}', 'none' ])
+{
+	my ($format, $limits, $refs) = @$_;
+
+	is(import_items(pack('a N/a', 'S', $limits), undef, $format,
+			q{SELECT coalesce(refs, 'none') FROM streams WHERE stream = 'x'}),
+		$refs, "the refs of $limits in format $format");
+}
 is(import_items(''), '22P03', 'no options');
 is(import_items("${options}Z"), '22P03', 'an unknown item');
 is(import_items(pack('a N', 'S', 1000)), '22P03', 'a string beyond the end');

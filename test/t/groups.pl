@@ -114,7 +114,7 @@ for my $n (1 .. 3)
 		SELECT xnack('large', 'g', 'FAIL', array(SELECT id FROM xpending('large', 'g', count => 50, consumer => 'c')));
 		SELECT * FROM xreclaim('s', 'work', '0', count => 3);
 		SELECT count(*) FROM xreadgroup('s', 'work', 'd', count => 2);
-		SELECT xtrim('s', 95 - $n * 5), xadd('s', '{"n":1}')});
+		SELECT xtrim('s', 95 - $n * 5, refs => 'DELREF'), xadd('s', '{"n":1}')});
 	$state = logical_state($node);
 	$node->stop('immediate');
 	$node->start;

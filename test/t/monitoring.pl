@@ -38,7 +38,7 @@ query(q{
 	SELECT count(xadd('mails', fields('number', n))) FROM generate_series(1, 4) n;
 	SELECT xgroup_create('mails', 'sender'),
 		xgroup_declare('mails', 'sender', '{"max_deliveries": 5}');
-	SELECT xtrim('mails', 3)});
+	SELECT xtrim('mails', 3, refs => 'DELREF')});
 query(q{SELECT xnack('mails', 'sender', 'FATAL', id) FROM xreadgroup('mails', 'sender', 'eve', count => 1)});
 query(q{SELECT count(*) FROM xreadgroup('mails', 'sender', 'eve', count => 1)});
 query(q{BEGIN; SELECT count(*) FROM xreadgroup('mails', 'sender', 'eve', count => 1); ROLLBACK});
@@ -60,6 +60,13 @@ query(q{
 
 query(q{SELECT xdeclare('mails', '{"publish": true}')});
 query(q{SELECT xdeclare('carts', '{"maxage": "1 day"}')});
+
+# An abandoned group holds each of these beyond its limit.
+query(q{
+	SELECT xgroup_declare(key, 'gone'), xdeclare(key, jsonb_build_object(key, value))
+	FROM jsonb_each('{"maxlen": 2, "maxbytes": 10, "maxage": "1 day"}');
+	SELECT count(xadd(key, fields('n', n), n || '-0'))
+	FROM unnest('{maxlen,maxbytes,maxage}'::text[]) key, generate_series(1, 9) n});
 query('CREATE PUBLICATION mails FOR TABLE outbox');
 query("SELECT pg_create_logical_replication_slot('$_', 'pgoutput')") for 'shop', 'warehouse';
 
@@ -102,6 +109,9 @@ for (
 	'stream_slot_publishes slot="shop" 1',
 	'stream_disk_limited stream="orders" 0',
 	'stream_disk_limited stream="carts" 1',
+	'stream_disk_limited stream="maxlen" 0',
+	'stream_disk_limited stream="maxbytes" 0',
+	'stream_disk_limited stream="maxage" 0',
 	'stream_follower_stopped datname="postgres" 0',
 	'stream_blocking_transactions stream="orders" 1',
 	'stream_blocking_transactions stream="carts" 1',

@@ -1,4 +1,4 @@
-# A job that is redriven in place is retained as long as a new one would be, and no longer.
+# With DELREF, a job that is redriven in place is retained as long as a new one, and no longer.
 use strict;
 use warnings FATAL => 'all';
 
@@ -28,7 +28,8 @@ sub kill_jobs
 	my ($dead) = @_;
 	my $options = $dead eq 'letters' ? '{"max_deliveries": 2, "dead_letter": "dead"}' : '{}';
 
-	sql(qq{SELECT xdrop('s'), xdrop('dead'); SELECT xgroup_declare('s', 'g', '$options')});
+	sql(qq{SELECT xdrop('s'), xdrop('dead'); SELECT xgroup_declare('s', 'g', '$options');
+		SELECT xdeclare('s', '{"refs": "DELREF"}')});
 	produce(1, 3000);
 	sql(q{SELECT xnack('s', 'g', 'FATAL', array_agg(id) FILTER (WHERE dies)),
 			xack('s', 'g', array_agg(id) FILTER (WHERE NOT dies))

@@ -21,7 +21,7 @@ sub produce
 }
 
 # Each group has 300 dead letters whose originals are gone.
-sql(q{SELECT xdeclare('s', '{"maxlen": 1000}')});
+sql(q{SELECT xdeclare('s', '{"maxlen": 1000, "refs": "DELREF"}')});
 sql(qq{SELECT xgroup_declare('s', '$_', '{"max_deliveries": 2, "dead_letter": "dead-$_"}')})
 	for qw(g h);
 sql(produce(300));

@@ -128,7 +128,7 @@ for my $case (
 	[ 901, q{SELECT xadd_many('q', ARRAY[fields('n', 1)], maxlen => 1000)} ],
 	[ 900, 'XTRIM q MAXLEN 1000' ],
 	[ 900, q{SELECT xtrim('q', 1000, approx => true)} ],
-	[ 900, q{SELECT xdeclare('q', '{"maxlen": 1000}'); CALL upkeep()} ])
+	[ 900, q{SELECT xdeclare('q', '{"maxlen": 1000, "refs": "DELREF"}'); CALL upkeep()} ])
 {
 	my ($lag, $call) = @$case;
 

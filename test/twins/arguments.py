@@ -117,7 +117,7 @@ class Arguments:
         return f"fields('n', {n}, 'k', {n} * {self.pick(1, 2, 3)} % 3{spelled_fields(n)}{padding})"
 
     def refs(self) -> str:
-        return "'ACKED'" if self.safe else self.pick("'ACKED'", "'DELREF'", "'KEEPREF'")
+        return "'ACKED'" if self.safe else self.pick("'ACKED'", "'DELREF'", "'KEEPREF'", 'NULL')
 
     def limit(self) -> str:
         maxlen = self.pick(0, self.count(), f"greatest(0, xlen('@') - {self.count()})")

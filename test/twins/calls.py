@@ -316,7 +316,8 @@ def stream_option(a: Arguments) -> str:
     chosen = a.pick({'delete_acked': a.maybe(0.8)}, {'delete_acked': True},
                     {'maxlen': a.count() * a.pick(1, 4)}, {'maxage': a.pick('2 s', '20 s')},
                     {'maxbytes': 40 * a.count()}, {'idmp_duration': '5 s'},
-                    {'node_max_entries': a.pick(1, 4)})
+                    {'node_max_entries': a.pick(1, 4)},
+                    {'refs': 'ACKED' if a.safe else a.pick('DELREF', 'DELREF', None)})
     return f"SELECT xdeclare('@', '{json.dumps(chosen)}')"
 
 

@@ -38,7 +38,11 @@ export const RETENTION: Setting[] = [
 	{ name: 'maxbytes', label: 'Bytes at most', kind: 'bytes', example: 'such as 1GB' },
 	{
 		name: 'refs', label: 'Beyond these limits', kind: 'choice',
-		choices: [['', 'Delete any entry'], ['"ACKED"', 'Keep unfinished jobs']],
+		choices: [
+			['', 'Keep unfinished jobs'],
+			['"ACKED"', 'Keep unfinished jobs, and all without a group'],
+			['"DELREF"', 'Delete any entry'],
+		],
 	},
 	{
 		name: 'delete_acked', label: 'Finished jobs', kind: 'choice',

@@ -2,7 +2,7 @@
 -- the jobs that were redriven in place, nor, because of those that were appended, any others.
 
 CALL subscribe('capped', 'g');
-SELECT xdeclare('capped:dead');
+SELECT xdeclare('capped', '{"refs": "DELREF"}'), xdeclare('capped:dead');
 SELECT xgroup_declare('capped', 'g', '{"max_deliveries": 2, "dead_letter": "capped:dead"}');
 
 CREATE TABLE capped_turn (appends boolean, excess bigint);

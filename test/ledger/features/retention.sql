@@ -1,11 +1,11 @@
--- Each retention limit overtakes a slow, failing group, which must count what it missed.
+-- With DELREF, each limit overtakes a slow, failing group, which must count what it missed.
 
 CALL subscribe('maxlen', 'g', 'once or missed');
 CALL subscribe('maxbytes', 'g', 'once or missed');
 CALL subscribe('maxage', 'g', 'once or missed');
-SELECT xdeclare('maxlen', '{"maxlen": 100, "node_max_entries": 10}');
-SELECT xdeclare('maxbytes', '{"maxbytes": 30000, "node_max_entries": 10}');
-SELECT xdeclare('maxage', '{"maxage": "1 s"}');
+SELECT xdeclare('maxlen', '{"maxlen": 100, "refs": "DELREF", "node_max_entries": 10}');
+SELECT xdeclare('maxbytes', '{"maxbytes": 30000, "refs": "DELREF", "node_max_entries": 10}');
+SELECT xdeclare('maxage', '{"maxage": "1 s", "refs": "DELREF"}');
 
 CREATE VIEW limited (queue) AS VALUES ('maxlen'), ('maxbytes'), ('maxage');
 SELECT xgroup_declare(queue, 'g', '{"backoff": ["100 ms"]}') FROM limited;

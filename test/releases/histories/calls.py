@@ -22,7 +22,8 @@ SCHEDULES = [
     {'fair_key': 'k'}, {'fair_key': 'k', 'max_active_per_key': 2},
     {'fair_key': 'k', 'order_key': 'k'}, {'priority_key': 'p'}, {'priority_key': 'p'}]
 PRIORITIES = [-3000, -1, 0, 0, 1, 2, 2047, 3000, '1', 1.5, 'high', None]
-RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'}, {'maxlen': 300}]
+RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'},
+             {'maxlen': 300, 'refs': 'DELREF'}]
 TEXTS = ['plain', 'José', 'a "quote"', 'two\nlines', "it's", '\\', '😀', '', '007']
 READ = 'SELECT id, deliveries FROM {}(%(s)s, %(g)s, %(c)s, count => %(n)s)'
 STATE = """
@@ -208,7 +209,7 @@ class History:
         command = self.pick(
             ['XADD', stream, '*', 'k', self.random.randint(1, 6), 'text', self.pick(*TEXTS),
              'p', self.random.randint(-2, 2)],
-            ['XADD', stream, 'MAXLEN', 500, '*', 'k', 1],
+            ['XADD', stream, 'KEEPREF', 'MAXLEN', 500, '*', 'k', 1],
             ['XADD', stream, self.id(), 'k', 1],
             ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 3, 'STREAMS', stream, '>'],
             ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', 3, 'STREAMS', stream, '0'],
