@@ -29,12 +29,12 @@ INSERT INTO stream.append(key, fields, id) VALUES ('appended', '{"a":1}', '1-0')
 INSERT INTO stream.streams(stream) VALUES ('inserted');
 INSERT INTO stream.streams(stream) SELECT 'many' || n FROM generate_series(1, 3) n RETURNING stream;
 SELECT stream, owner, length FROM stream.streams ORDER BY stream;
--- other columns are ignored, with one warning for each statement
-BEGIN;
+-- other columns must be NULL
 INSERT INTO stream.streams(stream, maxlen, maxage)
-VALUES ('plain', NULL, NULL), ('log1', 10, '7 days'), ('log2', 10, NULL);
-INSERT INTO stream.streams(stream, publish) VALUES ('log3', true);
-INSERT INTO stream.streams(stream, maxlen) VALUES ('log4', NULL);
+VALUES ('plain', NULL, NULL), ('log1', NULL, '7 days');
+INSERT INTO stream.streams(stream, publish) VALUES ('log2', true);
+BEGIN;
+INSERT INTO stream.streams(stream, maxlen) VALUES ('plain', NULL);
 ROLLBACK;
 -- the name must be new and valid
 INSERT INTO stream.streams(stream) VALUES ('inserted');

@@ -87,30 +87,21 @@ stream_append_row(PG_FUNCTION_ARGS)
 													 1, &attnum, &value, &isnull));
 }
 
-/* Warn if the row sets more than the name.  The trigger's flinfo lasts for one statement. */
 static void
-warn_of_ignored_columns(TriggerData *data, FmgrInfo *flinfo)
+refuse_other_columns(TriggerData *data)
 {
 	TupleDesc	desc = RelationGetDescr(data->tg_relation);
-	StringInfoData names;
 
-	if (flinfo->fn_extra != NULL)
-		return;
-	initStringInfo(&names);
 	for (int attnum = Anum_streams_stream + 1; attnum <= desc->natts; attnum++)
 		if (!heap_attisnull(data->tg_trigtuple, attnum, desc))
-			appendStringInfo(&names, "%s%s", names.len > 0 ? ", " : "",
-							 NameStr(TupleDescAttr(desc, attnum - 1)->attname));
-	if (names.len == 0)
-		return;
-	flinfo->fn_extra = flinfo;	/* any pointer will do */
-	ereport(WARNING,
-			(errmsg("INSERT into stream.streams uses only the column \"stream\""),
-			 errdetail("These columns are ignored: %s.", names.data),
-			 errhint("Use stream.xdeclare() to set a stream's options.")));
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot insert into column \"%s\" of stream.streams",
+							NameStr(TupleDescAttr(desc, attnum - 1)->attname)),
+					 errhint("Use stream.xdeclare() to set a stream's options.")));
 }
 
-/* A stream of that name, as xdeclare makes it; the other columns are its own. */
+/* Creates an empty stream of that name. */
 PG_FUNCTION_INFO_V1(stream_make_row);
 Datum
 stream_make_row(PG_FUNCTION_ARGS)
@@ -118,7 +109,7 @@ stream_make_row(PG_FUNCTION_ARGS)
 	TriggerData *data = check_view(fcinfo, "make_row", "streams");
 	KeyArg		key = key_from_text(DatumGetTextPP(column(data, Anum_streams_stream, "stream")));
 
+	refuse_other_columns(data);
 	(void) api_create("INSERT into stream.streams", key, false);
-	warn_of_ignored_columns(data, fcinfo->flinfo);
 	return PointerGetDatum(data->tg_trigtuple);
 }
