@@ -156,7 +156,8 @@ refuse_unread_with(const PlannerInfo *root)
 		if (unread.command != NULL)
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("%s() would never be called, because nothing reads the WITH query \"%s\"",
+					 errmsg("%s() would never be called, "
+							"because nothing reads the WITH query \"%s\"",
 							unread.command, with->ctename),
 					 errhint("Call it in the main SELECT, "
 							 "or in the RETURNING clause of a write.")));
