@@ -10,6 +10,7 @@ from allowed import FORGETTABLE
 from arguments import Arguments
 from calls import CALLS, ENTRY
 from plan import History, Pause, Plan, Step
+from scans import scan_steps
 
 KINDS = sorted({call.kind for call in CALLS.values()} - {'erase'})
 CHANGES = [kind for kind in KINDS if kind != 'look']
@@ -36,7 +37,7 @@ def make_history(seed: int, number: int, plan: Plan) -> History:
         else:
             draft.work()
     draft.wind_up()
-    return draft.steps
+    return sorted(draft.steps + scan_steps(f'{seed} {number}', plan), key=lambda step: step.epoch)
 
 
 class Draft:

@@ -3,7 +3,7 @@
 
 Each seed is a batch of histories; plan.py has the terms, and twin.py the twins.  The servers are
 created in $TMPDIR.  Not covered: races within a statement or a checkpoint, background workers,
-blocking reads, open cursors, followers and the Redis port.
+blocking reads, cursors across pauses, followers and the Redis port.
 """
 import argparse
 import os
