@@ -69,7 +69,7 @@ CREATE VIEW listed AS
 	UNION ALL
 	SELECT j.state FROM xpending('s', 'g') p, xjob('s', p.id) j
 	WHERE p.id = ANY (current_setting('test.committed', true)::streamid[])
-		AND p.id NOT IN (SELECT id FROM xrange('s'));
+		AND p.id <> ALL (current_setting('test.seen', true)::streamid[]);
 
 -- The jobs in each state by every account.  A job that is pending and undelivered counts once.
 CREATE VIEW accounts AS
@@ -118,7 +118,9 @@ sub run_round
 			$sql = !$open ? 'BEGIN' : rand() < 0.5 ? 'COMMIT' : 'ROLLBACK';
 			$open = !$open;
 		}
-		ask('snapshot', 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1') if $step % 20 == 1;
+		ask('snapshot', q{BEGIN ISOLATION LEVEL REPEATABLE READ;
+			SELECT set_config('test.seen', ARRAY(SELECT id FROM xrange('s'))::text, false)})
+		  if $step % 20 == 1;
 		push @history, ask('worker', $sql) || $sql;
 		my $committed = ask('other', q{SELECT ARRAY(SELECT id FROM xrange('s'))});
 

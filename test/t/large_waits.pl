@@ -116,8 +116,8 @@ is(sql(q{SELECT xlen('new')}), 51, 'while rows are written, an append does not t
 start($small, q{SELECT xtrim('new', 30)});
 wait_for { sql("SELECT pg_blocking_pids($pid{$small})") ne '{}' } 'the wait of xtrim';
 is(($resume->())[1] . outcome($small), 'ok', 'and xtrim waits');
-keep_last('new', 30);
-is_exact($node, 'new', 30, 'until it can count the new entries');
+keep_last('new', 30 + 12_001);
+is_exact($node, 'new', 30 + 12_001, 'and keeps all from the first entry that it does not see');
 
 # --- consumers that pass its ids ---
 
