@@ -198,11 +198,12 @@ from_release '0.14.0' => sub {
 	for my $db (qw(caps caps_restored))
 	{
 		is(ask($node, $refs, $db),
-			'capped DELREF, folded DELREF, log DELREF, plain none, queue ACKED', "$db: refs");
+			'capped DELREF, folded DELREF, log DELREF, plain none, queue ACKED, queue-dead none',
+			"$db: refs");
 		is(ask($node, "$add; SELECT max(length) < 200 FROM streams", $db),
 			"1000\nt", 'stored limits stay hard');
 		is( ask($node, qq{SELECT count(xdeclare(stream, '{"refs": null}')) FROM streams;
-				$add; SELECT xlen('capped') >= 500}, $db), "5\n1000\nt", 'until refs is reset');
+				$add; SELECT xlen('capped') >= 500}, $db), "6\n1000\nt", 'until refs is reset');
 	}
 	ask($node, "SELECT ximport('imported', '$export')", 'caps');
 	like(ask($node, $refs, 'caps'), qr/imported DELREF/, 'so does the limit in an export');
