@@ -27,7 +27,7 @@ SELECT count(*) FROM xreadgroup('renamed', 'g', 'c', count => 1);
 
 SELECT xexpireat('rows', '2999-01-01 00:00+00'), xcfgset('rows', publish => true);
 SELECT xschedule('packed', pack_json('{"n": 0}'), '2999-01-01 00:00+00', dedup_key => 'once');
-SELECT xadd('automatic', '{"a":1}', producer => 'p');
+SELECT xadd('automatic', '{"a":"1"}', producer => 'p');
 SELECT xcopy('renamed', 'copied'), xrestore('restored', xdump('packed'));
 GRANT EXECUTE ON PROCEDURE redis_serve TO reader;
 
@@ -71,7 +71,7 @@ END;
 CREATE VIEW answers.consume AS SELECT consume();
 CREATE VIEW answers.duplicates AS
     SELECT xschedule('packed', '{"n":1}', '2999-06-01 00:00+00', dedup_key => 'once'),
-        xadd('automatic', '{"a":1}', producer => 'p');
+        xadd('automatic', '{"a":"1"}', producer => 'p');
 CREATE VIEW answers.port AS
     SELECT role, has_function_privilege(role, 'redis_serve()', 'EXECUTE')
     FROM unnest('{reader,stranger}'::text[]) role;

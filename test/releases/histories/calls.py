@@ -101,6 +101,11 @@ class History:
             'more': self.pick(None, True, 1.5, [1, self.pick(*TEXTS)], {'b': 1, 'a': 'é'})
         }, ensure_ascii=self.pick(True, False))
 
+    def strings(self):
+        # corrected: with a member that is not a string is packed
+        return json.dumps({name: value if isinstance(value, str) else json.dumps(value)
+                           for name, value in json.loads(self.message()).items()})
+
     def begin(self):
         self.sql('SELECT xdeclare(%(s)s, %(o)s), xdeclare(%(dead)s)',
                  o=json.dumps(self.pick(*RETENTION)))
@@ -127,10 +132,11 @@ class History:
             self.sql('SELECT xadd_json(%(s)s, %(m)s)', m=self.message())
         elif kind == 'once':
             self.sql("SELECT xadd(%(s)s, %(m)s, producer => 'p', iid => %(i)s)",
-                     m=self.message(), i=self.pick(*'xyz'))
+                     m=self.strings(), i=self.pick(*'xyz'))
+        elif kind == 'plain':
+            self.sql('SELECT xadd(%(s)s, %(m)s)', m=self.strings())
         else:
-            self.sql('SELECT xadd(%(s)s, ' + ('%(m)s)' if kind == 'plain' else 'pack_text(%(m)s))'),
-                     m=self.message())
+            self.sql('SELECT xadd(%(s)s, pack_text(%(m)s))', m=self.message())
 
     def sql_read(self, group, consumer):
         call = self.pick('xreadgroup', 'xreadgroup', 'xreadgroup', 'xconsume')
@@ -193,7 +199,7 @@ class History:
             'SELECT xcancel(%(s)s, %(g)s, %(ids)s::streamid[])',
             'SELECT xrun(%(s)s, %(g)s, %(ids)s::streamid[])',
             'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
-            """SELECT xreplace(%(s)s, %(g)s, (%(ids)s::streamid[])[1], '{"k": 1}')"""),
+            """SELECT xreplace(%(s)s, %(g)s, (%(ids)s::streamid[])[1], '{"k": "1"}')"""),
             g=group, ids=self.ids(group))
 
     def transaction(self, _group, _consumer):
