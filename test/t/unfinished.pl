@@ -102,7 +102,8 @@ for my $case (
 
 	for my $options ('{}', '{"retry": "1h"}')
 	{
-		sql(qq{SELECT xdrop('p'); SELECT xgroup_declare('p', 'g', '$options'), xgroup_declare('p', 'h');
+		sql(qq{SELECT xdrop('p'); SELECT xgroup_declare('p', 'g', '$options');
+			SELECT xgroup_declare('p', 'h');
 			SELECT xadd('p', fields('n', n), n || '-0') FROM generate_series(1, 10) n;
 			SELECT FROM unnest('{g,h}'::text[]) g, xreadgroup('p', g, 'w', count => 1)});
 		$redis->call(split ' ', $command);
