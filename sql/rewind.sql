@@ -1,4 +1,4 @@
--- A queue's rewind redrives the pending jobs above its position, so that the replay is exact.
+-- A move of a queue's cursor changes no job until the replay reaches it, and the replay is exact.
 SET search_path = public, stream;
 \pset format unaligned
 \pset tuples_only on
@@ -35,7 +35,7 @@ BEGIN
 	END LOOP;
 END $$;
 
--- Running, retrying, snoozed and parked jobs stay pending, without owner, attempts or error.
+-- Running, retrying and snoozed jobs stay as they are, and a parked one waits with new attempts.
 CALL fill('{"max_deliveries": 3, "backoff": ["1h"]}', 7);
 SELECT take(6);
 SELECT xnack('s', 'g', 'FAIL', '{1-0,3-0}', reason => 'no'),
@@ -53,12 +53,13 @@ SELECT waiting, active, retrying, delayed, dead FROM queues WHERE stream = 's';
 CALL drain();
 SELECT pel();
 
--- Each of these options makes a group a queue.  Any other group keeps owners, as in Redis.
+-- Only order_key and concurrency limits take a job from its owner.  Each option of the first two
+-- lines makes a group a queue, whose replay goes on counting attempts; Redis starts again.
 CREATE FUNCTION rewound(options jsonb) RETURNS text LANGUAGE plpgsql AS $$
 BEGIN
 	CALL fill(options, 1);
 	PERFORM take(), xgroup_setid('s', 'g', '0');
-	RETURN pel();
+	RETURN concat_ws(' -> ', pel(), take(), pel());
 END $$;
 SELECT options, rewound(options) FROM unnest(ARRAY[
 	'{"max_deliveries": 5}', '{"backoff": ["1s"]}', '{"order_key": "k"}', '{"max_active": 5}',
@@ -107,7 +108,7 @@ SELECT xack('s', 'g', take());
 SELECT take(), xgroup_setid('s', 'g', '0');
 CALL drain();
 
--- Rollbacks are forgotten above the position, but not at it.
+-- Rollbacks count on both sides of the position.
 CALL fill('{"max_deliveries": 5}', 3);
 SELECT xnack('s', 'g', 'SILENT', take(2));
 BEGIN;
@@ -116,7 +117,7 @@ ROLLBACK;
 SELECT xgroup_setid('s', 'g', '1-0');
 CALL drain();
 
--- A move forward leaves all attempts, and loses no job that a rewind has redriven.
+-- A move forward leaves all attempts, and loses no job that a rewind has released.
 CALL fill('{"max_deliveries": 5}', 4);
 BEGIN;
 SELECT take();
@@ -141,7 +142,8 @@ CALL drain();
 
 -- The same in the rewind's transaction, where finished and pending jobs alternate.
 CALL fill('{"max_deliveries": 5, "backoff": ["1h"]}', 8);
-SELECT cardinality(take()), xack('s', 'g', '1-0', '3-0'), xnack('s', 'g', 'FAIL', '{2-0,4-0}');
+SELECT cardinality(take()), xack('s', 'g', '1-0', '3-0'),
+	xnack('s', 'g', 'FAIL', '{2-0,4-0,5-0,6-0,7-0,8-0}');
 BEGIN;
 SELECT xgroup_setid('s', 'g', '0');
 SELECT xcancel('s', 'g', '{1-0,2-0,3-0,4-0}');
@@ -167,8 +169,8 @@ DO $$ BEGIN
 END $$;
 SELECT xlen('s-dead');
 
--- It redrives more jobs than a batch has, and those of its own transaction.
-CALL fill('{"max_deliveries": 5}', 2500);
+-- It releases more jobs than a batch has, and those of its own transaction.
+CALL fill('{"max_active": 5000}', 2500);
 SELECT cardinality(take(2400));
 BEGIN;
 SELECT count(*) FROM xconsume('s', 'g', 'c', count => 50);
@@ -179,7 +181,122 @@ SELECT count(*), count(DISTINCT id), max(deliveries) FROM xconsume('s', 'g', 'c'
 SELECT pending, lag FROM xinfo_groups('s');
 SELECT * FROM xcheck('s');
 
-SELECT xdrop('s');
+
+-- A consumer that seeks below its poison job at each start buries it, however the job fails.
+CREATE PROCEDURE keep_seeking(options jsonb, how text, INOUT attempts int DEFAULT 0)
+LANGUAGE plpgsql AS $$
+DECLARE
+	ids streamid[];
+BEGIN
+	CALL fill(options || '{"max_deliveries": 3, "dead_letter": "s-dead"}', 2);
+	FOR start IN 1..10 LOOP
+		EXIT WHEN xlen('s-dead') > 0;
+		PERFORM xgroup_setid('s', 'g', '0');
+		COMMIT;
+		PERFORM xack('s', 'g', take(1));
+		COMMIT;
+		ids = take(1);
+		attempts = attempts + cardinality(ids);
+		PERFORM xnack('s', 'g', 'FAIL', ids) WHERE how = 'fails';
+		IF how = 'rolls back' AND ids <> '{}' THEN ROLLBACK; ELSE COMMIT; END IF;
+	END LOOP;
+END $$;
+CALL keep_seeking('{"backoff": ["1h"]}', 'fails');
+CALL keep_seeking('{"backoff": ["1h"]}', 'dies');
+CALL keep_seeking('{"backoff": ["1h"]}', 'rolls back');
+CALL keep_seeking('{"order_key": "k"}', 'fails');
+CALL keep_seeking('{"order_key": "k"}', 'dies');
+CALL keep_seeking('{"order_key": "k"}', 'rolls back');
+
+-- A replay that ends below them leaves snoozed, parked, dead and running jobs as they were.
+CREATE FUNCTION jobs() RETURNS text RETURN (
+	SELECT string_agg(concat_ws(' ', id, state, consumer, deliveries, error), ', ' ORDER BY id)
+	FROM xjobs('s', 'g'));
+CALL fill('{"max_deliveries": 1}', 5);
+SELECT xack('s', 'g', take(1)), xnack('s', 'g', 'FAIL', take(1), reason => 'parked'), take(1);
+SELECT xgroup_declare('s', 'g', '{"dead_letter": "s-dead"}');
+SELECT xnack('s', 'g', 'FAIL', take(1), reason => 'moved');
+SELECT xnack('s', 'g', 'SILENT', take(1), delay => '1h');
+SELECT jobs(), xlen('s-dead');
+SELECT xgroup_setid('s', 'g', '0');
+SELECT jobs(), xlen('s-dead');
+SELECT waiting, active, delayed, dead FROM queues WHERE stream = 's';
+SELECT * FROM xreclaim('s', 'g'), xredrive('s', 'g'), xdiscard('s', 'g', '{2-0,4-0}');
+SELECT count(*) FROM xautoclaim('s', 'g', 'other', '0');
+SELECT xack('s', 'g', take(1));
+BEGIN;
+SELECT xgroup_setid('s', 'g', '$');
+SELECT waiting, active, delayed, dead FROM queues WHERE stream = 's';
+COMMIT;
+SELECT jobs(), take();
+SELECT * FROM xreclaim('s', 'g');
+SELECT jobs(), xlen('s-dead');
+
+-- A job is dead or replayed, never both.  The letters of other groups stay, and so do those below
+-- the position and those whose original is gone.
+CALL fill('{"max_deliveries": 1, "dead_letter": "s-dead"}', 4);
+SELECT xgroup_declare('s', 'other', '{"max_deliveries": 1, "dead_letter": "s-dead"}');
+SELECT count(xnack('s', grp, 'FATAL', id, reason => 'error ' || id))
+FROM unnest('{g,g,g,g,other,other,other,other}'::text[]) grp, xreadgroup('s', grp, 'c', count => 1);
+SELECT sum(dead) FROM xreclaim_all() WHERE key = 's';
+SELECT xdel('s', '3-0');
+BEGIN;
+SELECT xgroup_setid('s', 'g', '1-0');
+SELECT jobs();
+ROLLBACK;
+SELECT xlen('s-dead');
+SELECT xgroup_setid('s', 'g', '1-0');
+SELECT fields->>'dead-group', string_agg(fields->>'dead-id', ' ') FROM xrange('s-dead')
+GROUP BY 1 ORDER BY 1;
+CALL drain();
+SELECT xredrive('s', 'g', '{2-0,4-0}');
+
+-- It takes back more letters than a batch has, each with its own error.
+CALL fill('{"max_deliveries": 5, "dead_letter": "s-dead"}', 2500);
+SELECT sum(xnack('s', 'g', 'FATAL', id, reason => 'error ' || left(id::text, 2)))
+FROM unnest(take(2500)) id;
+SELECT dead FROM xreclaim('s', 'g');
+SELECT xgroup_setid('s', 'g', '0');
+SELECT xgroup_setid('s', 'g', '$');
+SELECT count(*), xlen('s-dead') FROM xjobs('s', 'g', 'dead')
+WHERE error = 'error ' || left(id::text, 2);
+
+-- After a move forward, and within it, a retry keeps its key although its hold was given up.
+CALL fill('{"order_key": "k", "backoff": ["1h"]}', 3);
+SELECT xack('s', 'g', take());
+SELECT xnack('s', 'g', 'FAIL', take());
+SELECT xgroup_setid('s', 'g', '0');
+SELECT xack('s', 'g', take());
+BEGIN;
+SELECT xgroup_setid('s', 'g', '2-0');
+SELECT take();
+ROLLBACK;
+SELECT xgroup_setid('s', 'g', '2-0');
+SELECT take();
+
+-- A job that was only rolled back waits for the older ones of its key, and then runs at once.
+CALL fill('{"order_key": "k", "backoff": ["1h"]}', 3);
+SELECT xack('s', 'g', take());
+BEGIN;
+SELECT take();
+ROLLBACK;
+SELECT xgroup_setid('s', 'g', '0');
+CALL drain();
+
+-- Jobs that the group had passed are due from the rewind on.  The others keep their age.
+CREATE VIEW ages AS SELECT status, age > '1 day' FROM health WHERE stream = 's';
+CALL fill('{"max_deliveries": 5, "dead_letter": "s-dead"}', 3);
+SELECT xack('s', 'g', take(1)), xnack('s', 'g', 'FATAL', take(1));
+SELECT dead FROM xreclaim('s', 'g');
+SELECT xgroup_setid('s', 'g', '0');
+TABLE ages;
+CALL drain();
+SELECT xgroup_setid('s', 'g', '0');
+TABLE ages;
+SELECT xnack('s', 'g', 'SILENT', take(1));
+TABLE ages;
+SELECT * FROM xcheck('s');
+SELECT xdrop('s'), xdrop('s-dead');
 RESET ROLE;
 SET client_min_messages = warning;
 DROP OWNED BY regress_rewind;

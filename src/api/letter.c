@@ -175,6 +175,18 @@ letter_parse(const GroupTarget *gt, const GroupOrigin *origin, const NodeEntry *
 	return ours;
 }
 
+bool
+letter_has_original(const Letter *l, const NodeEntry *e)
+{
+	const uint8 *want = streamfields_lp(l->fields);
+	StreamFields *fields = entry_fields(e);
+	const uint8 *have = streamfields_lp(fields);
+	bool		same = lp_bytes(have) == lp_bytes(want) && memcmp(have, want, lp_bytes(want)) == 0;
+
+	pfree(fields);
+	return same;
+}
+
 static KeyArg
 value_text(const uint8 *p)
 {

@@ -11,7 +11,8 @@
 static Verdict
 decide_discard(Batch *b, StreamId id, const SeenRecord *r, uint64 *count, void *arg)
 {
-	if (r == NULL || r->owned)
+	/* A replay would deliver the job even without its record. */
+	if (r == NULL || r->owned || overlay_undelivered(b->gp, b->base, id))
 		return PASS_OVER;
 	return record_is_parked(r) || batch_exhausted(b, r->count - r->attempts) ? TAKE : PASS_OVER;
 }

@@ -8,6 +8,7 @@
  */
 #include "postgres.h"
 
+#include "command/groups.h"
 #include "command/lock.h"
 #include "command/pause.h"
 
@@ -68,6 +69,8 @@ strm_group_limit(GroupTarget *gt, const int64 *values)
 	for (GroupLimit which = 0; which < GROUP_LIMITS; which++)
 		if (values[which] >= 0)
 			record_pause(gt, &(Gop) {.kind = GOP_LIMIT, .flags = which, .time = values[which]});
+	if (!policy_holds_back(&policy.options))
+		strm_group_release_ahead(gt, STREAMID_MIN);
 }
 
 void

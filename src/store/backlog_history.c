@@ -23,7 +23,8 @@ count_jobs(const SharedStream *ss, const StreamGroup *group, uint64 snoozed)
 	if (group->uncounted)
 		return -1;
 	return (int64) (group_lag(&ss->stream, group) + pending->n - pending->parked - snoozed -
-					group_pending_in_lag(&StrmArena, &ss->stream, group));
+					group_pending_in_lag(&StrmArena, &ss->stream, group) +
+					group_parked_in_lag(&StrmArena, group));
 }
 
 /* Count the snoozes that end in each of the n minutes after the time `from`. */

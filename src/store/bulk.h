@@ -14,6 +14,9 @@ extern void bulk_note_keys(uint32 keys);
 /* A redrive takes these jobs, and appends entries of this total size for them. */
 extern void bulk_note_redrive(uint32 jobs, uint64 bytes);
 
+/* A rewind takes these jobs out of the dead-letter queue. */
+extern void bulk_note_rewind(uint32 jobs);
+
 /* An ACKED trim deletes these entries one by one. */
 extern void bulk_note_trim(uint32 entries);
 

@@ -14,6 +14,7 @@ share_ptr(EngHandle h)
 }
 
 extern void strm_hints_lower(GroupShare *g, StreamId id);
+extern void strm_flight_rewind(GroupShare *g, StreamId pos);
 extern void strm_flight_prune(GroupShare *g, StreamId lo, StreamId hi, const StreamGroup *group);
 
 /*

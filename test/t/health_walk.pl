@@ -58,7 +58,7 @@ fill('rewound', 2400, 10000);
 ask($node, q{
 	SELECT count(*) FROM xreadgroup('rewound', 'g', 'worker', count => 2400);
 	SELECT xgroup_setid('rewound', 'g', '0')});
-check_walk('rewound', 400);
+check_walk('rewound', 2);
 ask($node, q{SELECT xdrop('rewound')});
 
 fill('rolled back', 2400, 10000);
