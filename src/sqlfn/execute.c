@@ -35,13 +35,16 @@ typedef struct CachedFunction
 static CachedFunction cache[CACHE_SIZE];
 static int	next_slot;
 
+/* A function whose defaults changed in 0.15.0 has its symbol with a suffix from the update on. */
 static bool
 has_symbol(HeapTuple function, const char *symbol)
 {
 	bool		isnull;
 	Datum		source = SysCacheGetAttr(PROCOID, function, Anum_pg_proc_prosrc, &isnull);
+	const char *its = isnull ? "" : TextDatumGetCString(source);
+	Size		len = strlen(symbol);
 
-	return !isnull && strcmp(TextDatumGetCString(source), symbol) == 0;
+	return strncmp(its, symbol, len) == 0 && (its[len] == '\0' || strcmp(its + len, "_0_15") == 0);
 }
 
 static Oid

@@ -5,7 +5,7 @@
  * Text is one id, or ids in braces as an array of them would be written:
  * separated by commas, spaces around them, double quotes allowed.  There is
  * nothing to escape in an id, so backslashes are not.  Brackets may replace the braces, which
- * admits a JSON array.
+ * admits a JSON array.  "*" stands for all ids, and has no binary form.
  */
 #include "types/streamids.h"
 
@@ -20,6 +20,26 @@
 #include "types/idtext.h"
 
 #define STREAMIDS_MAX	((int64) ((MaxAllocSize - offsetof(StreamIds, ids)) / sizeof(StreamId)))
+#define COUNT_OF_ALL	(-1)
+
+bool
+streamids_is_all(Datum value)
+{
+	return ((StreamIds *) PG_DETOAST_DATUM(value))->count == COUNT_OF_ALL;
+}
+
+StreamIds *
+DatumGetStreamIdsP(Datum value)
+{
+	StreamIds  *list = (StreamIds *) PG_DETOAST_DATUM(value);
+
+	if (list->count == COUNT_OF_ALL)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_TEXT_REPRESENTATION),
+				 errmsg("only xredrive() accepts \"*\" for all ids"),
+				 errhint("List the ids.")));
+	return list;
+}
 
 /* Room for `count` ids, to be filled in; 54000: too many for one value. */
 static StreamIds *
@@ -144,16 +164,25 @@ PG_FUNCTION_INFO_V1(stream_streamids_in);
 Datum
 stream_streamids_in(PG_FUNCTION_ARGS)
 {
-	PG_RETURN_POINTER(parse_list(PG_GETARG_CSTRING(0), fcinfo->context));
+	StreamIds  *all;
+
+	if (strcmp(PG_GETARG_CSTRING(0), "*") != 0)
+		PG_RETURN_POINTER(parse_list(PG_GETARG_CSTRING(0), fcinfo->context));
+	all = ids_make(0);
+	all->count = COUNT_OF_ALL;
+	PG_RETURN_POINTER(all);
 }
 
 PG_FUNCTION_INFO_V1(stream_streamids_out);
 Datum
 stream_streamids_out(PG_FUNCTION_ARGS)
 {
-	StreamIds  *list = PG_GETARG_STREAMIDS(0);
+	StreamIds  *list;
 	StringInfoData buf;
 
+	if (streamids_is_all(PG_GETARG_DATUM(0)))
+		PG_RETURN_CSTRING(pstrdup("*"));
+	list = PG_GETARG_STREAMIDS(0);
 	initStringInfo(&buf);
 	appendStringInfoChar(&buf, '{');
 	for (int i = 0; i < list->count; i++)

@@ -14,7 +14,10 @@ typedef struct StreamIds
 	StreamId	ids[FLEXIBLE_ARRAY_MEMBER];
 } StreamIds;
 
-#define DatumGetStreamIdsP(d)	((StreamIds *) PG_DETOAST_DATUM(d))
+/* Is this value "*"?  DatumGetStreamIdsP refuses that one with 22P02. */
+extern bool streamids_is_all(Datum value);
+extern StreamIds *DatumGetStreamIdsP(Datum value);
+
 #define PG_GETARG_STREAMIDS(n)	DatumGetStreamIdsP(PG_GETARG_DATUM(n))
 
 /* All ids of an array streamids[] (what VARIADIC streamids[] receives) in

@@ -124,6 +124,6 @@ sql(q{
 is(sql(recipe('Redrive', 'sql')), 0, 'a redrive whose filter matches no job leaves the others');
 is(sql((recipe('Discarding and correcting dead jobs', 'sql'))[1] =~ s/;/ WHERE false/r),
 	0, 'so does a cancellation');
-is(sql(q{SELECT stream.xredrive('invoices', 'billing', NULL)}), 2, 'NULL redrives them all');
+is(sql(q{SELECT stream.xredrive('invoices', 'billing')}), 2, 'without ids, all are redriven');
 
 done_testing();

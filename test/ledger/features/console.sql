@@ -10,12 +10,13 @@ CREATE TABLE bulk_retry (jobs bigint);
 -- One transaction counts the dead jobs, and a later one retries those that are still dead.
 CREATE PROCEDURE retry_all() LANGUAGE plpgsql AS $$
 DECLARE
-	ids streamid[] = array(SELECT id FROM xjobs_range('console', 'g', 'dead') LIMIT 20);
+	ids streamid[] = (		-- NULL if there are none
+		SELECT array_agg(id) FROM (SELECT id FROM xjobs_range('console', 'g', 'dead') LIMIT 20) j);
 	retried bigint;
 BEGIN
 	COMMIT;
 	retried = xredrive('console', 'g', ids, all_groups => random() < 0.5);
-	ASSERT retried <= cardinality(ids), 'xredrive took jobs that were not confirmed';
+	ASSERT retried <= coalesce(cardinality(ids), 0), 'xredrive took jobs that were not confirmed';
 	INSERT INTO bulk_retry VALUES (retried);
 END $$;
 
