@@ -92,7 +92,7 @@ SELECT xgroup_declare('cf-requests', 'g');
 SELECT count(xadd('cf-requests', fields('n', n), n || '-0')) FROM generate_series(1, 3) n;
 :save SELECT id, :trim FROM xconsume('cf-requests', 'g', 'c') LIMIT 1;
 TABLE outcome;
-SELECT id FROM xconsume('cf-requests', 'g', 'c');
+SELECT id FROM xconsume('cf-requests', 'g', 'c', count => 100);
 ROLLBACK;
 
 -- An INSERT that consumes keeps its place, after the trim.

@@ -8,7 +8,7 @@ SELECT xgroup_declare('corner', 'g');
 
 -- A query that is known to drop rows is refused before its loop has run for any of them.
 DO $$ DECLARE e record; BEGIN
-	FOR e IN SELECT id FROM xconsume('corner', 'g', 'w') ORDER BY fields->>'n' LIMIT 2 LOOP
+	FOR e IN SELECT id FROM (SELECT * FROM xconsume('corner', 'g', 'w') LIMIT 100) b ORDER BY fields->>'n' LIMIT 2 LOOP
 		RAISE NOTICE 'ran %', e.id;
 	END LOOP;
 END $$;

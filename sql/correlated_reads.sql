@@ -35,7 +35,7 @@ SELECT DISTINCT source,
 FROM is_staff, unnest(ARRAY[
 	'xrange(%s)', 'xrevrange(%s)', 'xrange(%s) WITH ORDINALITY', $$xread(%s, '0')$$,
 	$$xread_many(ARRAY[%s], '{0}')$$, $$xjobs(%s, 'g')$$, $$xjobs_range(%s, 'g', 'waiting')$$,
-	$$xreadgroup(%s, 'g', 'c')$$, $$xconsume(%s, 'g', 'c')$$]) source
+	$$xreadgroup(%s, 'g', 'c')$$, $$xconsume(%s, 'g', 'c', count => 100)$$]) source
 ORDER BY 1, 2;
 
 -- Each user's read finishes the job that it has returned, and no other.

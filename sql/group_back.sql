@@ -29,7 +29,7 @@ SELECT xgroup_setid('back', 'g', '0'), xdelex('back', '5-0', 'KEEPREF');
 SELECT xsetid('back', '2-0', max_deleted_id => '2-0');
 SELECT id, consumer FROM xpending('back', 'g');
 SELECT xadd('back', '{"new":1}', '5-0');
-SELECT id FROM xreadgroup('back', 'g', 'new', noack => true);
+SELECT id FROM xreadgroup('back', 'g', 'new', noack => true, count => 100);
 SELECT id, consumer FROM xpending('back', 'g');
 SELECT xdrop('back');
 -- nor are those that the transaction which lowers the last id gives out again

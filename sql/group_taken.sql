@@ -9,7 +9,7 @@ RESET stream.test_point;
 
 SELECT lag, pending, in_flight, acked FROM stream.groups WHERE stream = 'taken';
 SELECT id FROM xconsume('taken', 'g', 'bob', count => 1);
-SELECT id FROM xconsume('taken', 'g', 'bob');
+SELECT id FROM xconsume('taken', 'g', 'bob', count => 100);
 SELECT lag, pending, in_flight, acked FROM stream.groups WHERE stream = 'taken';
 SELECT xdrop('taken');
 

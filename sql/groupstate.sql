@@ -39,7 +39,7 @@ SELECT * FROM state();
 SELECT consumer, deliveries FROM xpending('s', 'g', '2', '2');
 -- the same without a pending record (NOACK)
 CALL begin_again();
-SELECT id FROM xreadgroup('s', 'g', 'c', noack => true);
+SELECT id FROM xreadgroup('s', 'g', 'c', noack => true, count => 100);
 SELECT * FROM state();
 -- the same, and it had a record, after the cursor was set back
 CALL begin_again();
@@ -77,7 +77,7 @@ SELECT id, deliveries FROM xreadgroup('s', 'g', 'd', claim => '2 hours');
 SELECT * FROM state('d');
 -- claimed with NOACK it stays pending
 CALL begin_again();
-SELECT id, deliveries FROM xreadgroup('s', 'g', 'd', claim => '0', noack => true);
+SELECT id, deliveries FROM xreadgroup('s', 'g', 'd', claim => '0', noack => true, count => 100);
 SELECT * FROM state('d');
 -- the group's own retry
 CALL begin_again();

@@ -28,8 +28,8 @@ ROLLBACK;
 SELECT xlen('s'), * FROM tell('s');
 -- a failed one is needed, a parked one too
 SELECT xnack('s', 'a', 'FATAL', '4-0'), xgroup_declare('s', 'a', '{"max_deliveries": 3}');
-SELECT id FROM xreadgroup('s', 'b', 'c', noack => true);
-SELECT id FROM xreadgroup('s', 'a', 'c', noack => true);
+SELECT id FROM xreadgroup('s', 'b', 'c', noack => true, count => 100);
+SELECT id FROM xreadgroup('s', 'a', 'c', noack => true, count => 100);
 SELECT id FROM xrange('s');
 SELECT xack('s', 'a', '{4-0,5-0,6-0}');
 SELECT xlen('s'), * FROM tell('s');
@@ -41,7 +41,7 @@ SELECT xack('s', 'b', array_agg(id)) FROM xreadgroup('s', 'b', 'c', count => 13)
 SELECT xlen('s');
 SELECT id FROM xrange('s', count => 1);
 CALL fold();
-SELECT count(*) FROM xreadgroup('s', 'b', 'c', noack => true);
+SELECT count(*) FROM xreadgroup('s', 'b', 'c', noack => true, count => 100);
 SELECT xlen('s'), (SELECT count(*) FROM xcheck('s')) AS damage;
 -- a group made later gets what is left; without groups nothing goes
 SELECT xgroup_destroy('s', 'a'), xgroup_destroy('s', 'b'), add('s', 31, 33);
@@ -72,7 +72,7 @@ SELECT xlen('l'), * FROM tell('l');
 SELECT xgroup_declare('l', 'slow', '{"max_deliveries": 1}');
 SELECT id FROM xreadgroup('l', 'slow', 'c');
 SELECT count(*) FROM xnack('l', 'slow', 'FAIL', ARRAY(SELECT id FROM xpending('l', 'slow'))::streamids);
-SELECT count(*) FROM xreadgroup('l', 'slow', 'c', noack => true);
+SELECT count(*) FROM xreadgroup('l', 'slow', 'c', noack => true, count => 100);
 SELECT parked > 0 AS parked FROM stream.groups WHERE stream = 'l';
 SELECT xgroup_setid('l', 'slow', '$'), add('l', 62, 62);
 SELECT add('l', 63, 63), xlen('l') <= 15 AS small, parked FROM stream.groups WHERE stream = 'l';

@@ -12,11 +12,11 @@ SELECT count(*) FROM xclaim('s', 'g', 'alice', '0', '1-0', retrycount => 7);
 SELECT xnack('s', 'g', 'FAIL', '3-0');
 SELECT xgroup_setid('s', 'g', '0');
 BEGIN;
-SELECT id, deliveries FROM xreadgroup('s', 'g', 'bob', noack => true);
+SELECT id, deliveries FROM xreadgroup('s', 'g', 'bob', noack => true, count => 100);
 SELECT pel('g');
 COMMIT;
 SELECT pel('g');
-SELECT id FROM xreadgroup('s', 'g', 'bob', noack => true);
+SELECT id FROM xreadgroup('s', 'g', 'bob', noack => true, count => 100);
 
 -- without noack they go to the reader; as pending ones if they are claimed
 SELECT xgroup_setid('s', 'g', '0');
@@ -25,7 +25,7 @@ SELECT id, deliveries FROM xreadgroup('s', 'g', 'bob', count => 1);
 SELECT pel('g');
 
 -- what `claim` asks for stays pending with noack, too
-SELECT id, deliveries FROM xreadgroup('s', 'g', 'carl', claim => '0', noack => true);
+SELECT id, deliveries FROM xreadgroup('s', 'g', 'carl', claim => '0', noack => true, count => 100);
 SELECT pel('g');
 
 -- a group with retry: what is abandoned or given back is delivered once
@@ -34,15 +34,15 @@ SELECT xgroup_declare('s', 'h', '{"retry": "1 ms"}');
 SELECT count(*) FROM xreadgroup('s', 'h', 'alice');
 SELECT xnack('s', 'h', 'FAIL', '6-0');
 SELECT count(*) FROM xclaim('s', 'h', 'alice', '0', '5-0', idle => '1 hour');
-SELECT id, deliveries FROM xreadgroup('s', 'h', 'bob', noack => true);
+SELECT id, deliveries FROM xreadgroup('s', 'h', 'bob', noack => true, count => 100);
 SELECT pel('h'), acked, redelivered FROM xinfo_groups('s') WHERE name = 'h';
-SELECT id FROM xreadgroup('s', 'h', 'bob', noack => true);
+SELECT id FROM xreadgroup('s', 'h', 'bob', noack => true, count => 100);
 -- and given back by a rollback it is there again
 SELECT xgroup_setid('s', 'h', '5-0');
 SELECT count(*) FROM xreadgroup('s', 'h', 'alice');
 SELECT count(*) FROM xclaim('s', 'h', 'alice', '0', '6-0', idle => '1 hour');
 BEGIN;
-SELECT id FROM xreadgroup('s', 'h', 'bob', noack => true);
+SELECT id FROM xreadgroup('s', 'h', 'bob', noack => true, count => 100);
 SELECT pel('h');
 ROLLBACK;
 SELECT pel('h');

@@ -73,7 +73,7 @@ CALL begin_again();
 SELECT xtrim('s', 0, refs => 'ACKED'), ids('s');
 SELECT xack('s', 'g', '1-0', '3-0'), xack('s', 'h', '1-0');
 SELECT xtrim('s', 0, refs => 'ACKED'), ids('s'), pel('s', 'g'), pel('s', 'h');
-SELECT xack('s', 'g', '2-0', '4-0'), xack('s', 'h', '2-0'), (SELECT count(*) FROM xreadgroup('s', 'h', 'd', noack => true)), (SELECT count(*) FROM xreadgroup('s', 'g', 'd', noack => true));
+SELECT xack('s', 'g', '2-0', '4-0'), xack('s', 'h', '2-0'), (SELECT count(*) FROM xreadgroup('s', 'h', 'd', noack => true, count => 100)), (SELECT count(*) FROM xreadgroup('s', 'g', 'd', noack => true, count => 100));
 SELECT xadd('s', '{"n":7}', '7-0', maxlen => 2, refs => 'ACKED'), ids('s');
 CALL begin_again();
 SELECT xadd('s', '{"n":7}', '7-0', maxlen => 2, refs => 'KEEPREF'), ids('s'), pel('s', 'g');

@@ -5,7 +5,7 @@ SET search_path = public, stream;
 CREATE FUNCTION pg_temp.add(n int) RETURNS streamid LANGUAGE sql AS $$
 	SELECT xadd('around', fields('n', n), n || '-0') $$;
 CREATE FUNCTION pg_temp.drain() RETURNS SETOF text LANGUAGE sql AS $$
-	SELECT format('%s: %s', grp, ARRAY(SELECT id FROM xconsume('around', grp, 'c')))
+	SELECT format('%s: %s', grp, ARRAY(SELECT id FROM xconsume('around', grp, 'c', count => 100)))
 	FROM groups WHERE stream = 'around' ORDER BY grp $$;
 SELECT xgroup_declare('around', 'ordered', '{"in_order": true}'),
 	xgroup_declare('around', 'unordered', '{"in_order": false}');

@@ -134,7 +134,7 @@ CALL drain();
 CALL fill('{"max_deliveries": 5, "backoff": ["1h"]}', 3);
 SELECT xnack('s', 'g', 'FAIL', take()), xgroup_setid('s', 'g', '0');
 SELECT xcancel('s', 'g', '1-0'), xreplace('s', 'g', '2-0', '{"k": "new"}') > '3-0';
-SELECT fields->>'k' FROM xconsume('s', 'g', 'c');
+SELECT fields->>'k' FROM xconsume('s', 'g', 'c', count => 100);
 CALL fill('{}', 3);
 SELECT xnack('s', 'g', 'FAIL', take()), xgroup_setid('s', 'g', '0');
 SELECT xcancel('s', 'g', '1-0'), xrun('s', 'g', '3-0');
@@ -154,7 +154,7 @@ SELECT xreplace('s', 'g', '6-0', '{"k": "new"}') > '8-0', xrun('s', 'g', '8-0');
 SELECT pending, lag FROM xinfo_groups('s');
 COMMIT;
 SELECT pending, lag FROM xinfo_groups('s');
-SELECT CASE WHEN id <= '8-0' THEN id END, fields->>'k' FROM xconsume('s', 'g', 'c');
+SELECT CASE WHEN id <= '8-0' THEN id END, fields->>'k' FROM xconsume('s', 'g', 'c', count => 100);
 SELECT pending, lag FROM xinfo_groups('s');
 SELECT * FROM xcheck('s');
 
@@ -164,7 +164,7 @@ DO $$ BEGIN
 	FOR n IN 1..3 LOOP
 		PERFORM xgroup_setid('s', 'g', '0');
 		COMMIT;
-		IF EXISTS (SELECT FROM xconsume('s', 'g', 'c')) THEN ROLLBACK; ELSE COMMIT; END IF;
+		IF EXISTS (SELECT FROM xconsume('s', 'g', 'c', count => 100)) THEN ROLLBACK; ELSE COMMIT; END IF;
 	END LOOP;
 END $$;
 SELECT xlen('s-dead');

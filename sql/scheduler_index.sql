@@ -9,9 +9,9 @@ SELECT count(xadd('due', fields('k', n), n || '-0')) FROM generate_series(1, 4) 
 SELECT count(*) FROM xreadgroup('due', 'g', 'leaves');
 SELECT xnack('due', 'g', 'FAIL', '1-0', delay => '1 day');
 SELECT xnack('due', 'g', 'FAIL', '2-0');
-SELECT id FROM xconsume('due', 'g', 'c');
+SELECT id FROM xconsume('due', 'g', 'c', count => 100);
 SELECT xgroup_delconsumer('due', 'g', 'leaves');
-SELECT id FROM xconsume('due', 'g', 'c') ORDER BY id;
+SELECT id FROM xconsume('due', 'g', 'c', count => 100) ORDER BY id;
 SELECT xdrop('due');
 
 -- A read parks only some exhausted jobs.  One of the rest gets attempts back, and waits its turn.

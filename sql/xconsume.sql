@@ -23,7 +23,7 @@ SELECT take(), outcome();
 COMMIT;
 SELECT outcome();
 SELECT take(), pg_current_xact_id_if_assigned() IS NULL;
-SELECT id, deliveries FROM xconsume('work', 'g', 'd', claim => '0');
+SELECT id, deliveries FROM xconsume('work', 'g', 'd', claim => '0', count => 100);
 SELECT outcome();
 
 -- A plain LIMIT limits the read, so that nothing is acknowledged unseen.
@@ -60,7 +60,7 @@ SELECT xgroup_create('work', 'h');
 BEGIN;
 SELECT take(), xnack('work', 'g', 'SILENT', '{1-0,2-0,3-0}'), take(1);
 SELECT id FROM xreadgroup('work', 'g', 'c', count => 1);
-SELECT sum(xnack('work', 'h', 'FAIL', id)) FROM xconsume('work', 'h', 'c');
+SELECT sum(xnack('work', 'h', 'FAIL', id)) FROM xconsume('work', 'h', 'c', count => 100);
 COMMIT;
 SELECT outcome();
 
@@ -125,7 +125,7 @@ COMMIT;
 SELECT outcome();
 SELECT * FROM xcheck('work');
 
-SELECT xconsume('work', 'missing', 'c');
-SELECT xconsume('work', 'g', NULL);
+SELECT xconsume('work', 'missing', 'c', count => 100);
+SELECT xconsume('work', 'g', NULL, count => 100);
 SELECT xdrop('work'), xdrop('work:dead');
 DROP ROUTINE refill, take, outcome;

@@ -51,7 +51,7 @@ TABLE unfinished;
 -- A refused CLOSE leaves a cursor that cannot be run, and a transaction that cannot commit.
 CALL refill();
 BEGIN;
-DECLARE c CURSOR FOR SELECT id FROM xconsume('fetched', 'g', 'w') ORDER BY fields->>'n';
+DECLARE c CURSOR FOR SELECT id FROM (SELECT * FROM xconsume('fetched', 'g', 'w') LIMIT 100) b ORDER BY fields->>'n';
 FETCH c;
 SAVEPOINT s;
 CLOSE c;
@@ -66,7 +66,7 @@ TABLE unfinished;
 CALL refill();
 BEGIN;
 DECLARE c CURSOR WITH HOLD FOR
-	SELECT id FROM xconsume('fetched', 'g', 'w') ORDER BY fields->>'n';
+	SELECT id FROM (SELECT * FROM xconsume('fetched', 'g', 'w') LIMIT 100) b ORDER BY fields->>'n';
 FETCH c;
 SAVEPOINT s;
 CLOSE ALL;
@@ -79,7 +79,7 @@ CALL refill();
 DO $$
 DECLARE
 	c CURSOR FOR SELECT n FROM (SELECT (fields->>'n')::int AS n
-		FROM xconsume('fetched', 'g', 'w') ORDER BY 1 OFFSET 0) sorted WHERE 1 / (2 - n) <> 5;
+		FROM (SELECT * FROM xconsume('fetched', 'g', 'w') LIMIT 100) b ORDER BY 1 OFFSET 0) sorted WHERE 1 / (2 - n) <> 5;
 BEGIN
 	OPEN c;
 	MOVE c;

@@ -22,12 +22,15 @@ CREATE FUNCTION random_query(simple boolean) RETURNS text LANGUAGE plpgsql AS $f
 DECLARE
 	source text = format(pick($$xconsume(KEY, 'g', %s)$$, $$xconsume(KEY, 'g', %s)$$,
 		$$xreadgroup(KEY, 'g', %s, noack => true)$$, $$xreadgroup_many(ARRAY[KEY], 'g', %s, noack => true)$$),
-		pick($$'w'$$, $$'w' || random()$$) || CASE WHEN simple THEN pick('', ', count => 7') ELSE '' END);
+		pick($$'w'$$, $$'w' || random()$$) || CASE WHEN simple THEN pick(', count => 100', ', count => 7') ELSE '' END);
 	q text = pick('SELECT id FROM %s', 'SELECT id FROM %s WITH ORDINALITY',
 		$$SELECT (to_jsonb(j)->>'id')::streamid AS id FROM %s j$$, 'SELECT (%s).id',
 		'SELECT id FROM ROWS FROM (%s, generate_series(1, 1)) WHERE id IS NOT NULL');
 	layer text;
 BEGIN
+	IF NOT simple AND random() < 0.7 THEN		-- a batch without a count
+		q = 'SELECT id FROM (SELECT * FROM %s LIMIT 100) b';
+	END IF;
 	q = format(q, source);
 	IF NOT simple AND random() < 0.25 THEN
 		q = format('SELECT id FROM slots, LATERAL (%s %s) s', q, pick('', 'LIMIT 2'));
@@ -52,6 +55,9 @@ BEGIN
 			q = format(layer, q);
 		END IF;
 	END LOOP;
+	IF NOT simple AND random() < 0.3 THEN
+		q = format('SELECT id FROM (%s) s LIMIT %s', q, upto(14));
+	END IF;
 	RETURN q;
 END $f$;
 

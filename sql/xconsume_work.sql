@@ -72,7 +72,7 @@ TRUNCATE account;
 INSERT INTO account SELECT generate_series(5, 1, -1);
 ANALYZE account;
 CREATE VIEW listed AS
-	SELECT ((j).fields->>'n')::int AS n FROM (SELECT xconsume('jobs', 'g', 'w') AS j OFFSET 0) s;
+	SELECT ((j).fields->>'n')::int AS n FROM (SELECT xconsume('jobs', 'g', 'w', count => 100) AS j OFFSET 0) s;
 SELECT try('SELECT FROM account a LEFT JOIN listed l ON l.n BETWEEN a.n AND a.n LIMIT 1');
 SELECT try('SELECT FROM account a LEFT JOIN listed l ON l.n BETWEEN a.n AND a.n');
 SELECT try('SELECT FROM account a, LATERAL (SELECT FROM listed WHERE n = a.n OFFSET 0) l LIMIT 1');

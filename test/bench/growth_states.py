@@ -41,7 +41,7 @@ DIMENSIONS = {
     "consumers": (200, *[ADD] * 10,
                   f"SELECT count(*) {EACH}, xreadgroup('q', 'g', 'c' || i, count => 10)"),
     "groups": (100, f"SELECT xqueue('q', 'g' || i) {EACH}", APPEND,
-               f"SELECT count(*) {EACH}, xconsume('q', 'g' || i, 'c')"),
+               f"SELECT count(*) {EACH}, xconsume('q', 'g' || i, 'c', count => 100)"),
     "tenants": (4000, options('"fair_key": "k"'), TENANTS),
     "streams": (200, QUEUES),
     "handlers": (500, QUEUES, f"SELECT xhandle('q' || i, 'g', 'handle') {EACH}"),

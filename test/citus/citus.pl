@@ -162,7 +162,7 @@ sql(q{
 	SELECT create_reference_table('offer');
 	SELECT stream.xqueue('sales', 'billing')});
 my $tenant = tenant_on('coordinator', 'sale');
-my $read = q{SELECT fields FROM stream.xconsume('sales', 'billing', 'w', block => '1 hour')};
+my $read = q{SELECT fields FROM stream.xconsume('sales', 'billing', 'w', block => '1 hour', count => 100)};
 my $n = 0;
 
 for my $table (qw(sale offer))
@@ -189,7 +189,7 @@ for my $table (qw(sale offer))
 
 sql(q{SELECT stream.xqueue('visits', 'g');
 	SELECT stream.xadd('visits', stream.fields('n', 1)) FROM generate_series(1, 5)});
-is( sql(q{SELECT n FROM stream.xconsume('visits', 'g', 'w')
+is( sql(q{SELECT n FROM stream.xconsume('visits', 'g', 'w', count => 100)
 		JOIN sale ON n = (fields->>'n')::int LIMIT 1;
 		SELECT waiting FROM stream.queues WHERE stream = 'visits'}),
 	"1\n0", 'LIMIT does not release the other jobs');

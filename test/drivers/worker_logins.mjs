@@ -58,7 +58,7 @@ await test('empty reads pass one session on', async () => {
 	mock.method(time, 'within', (ms, promise) => within(ms === 250 ? HOUR : ms, promise));
 	for (let name = 0; name < 10; name++) {
 		await backlog(on, name, 1, never);
-		await pool.query("SELECT stream.xconsume($1, 'g', 'rival')", [`${stream}.${name}`]);
+		await pool.query("SELECT stream.xconsume($1, 'g', 'rival', count => 100)", [`${stream}.${name}`]);
 	}
 	all.open();
 	await until(() => reads.callCount() >= 10).finally(() => mock.reset());

@@ -4,7 +4,7 @@
 In the mode "once", no layer filters or multiplies rows, so each job must be seen exactly once: by
 the query, or by a later read as a first attempt.
 
-A query that stops early above a buffer may be refused instead.  One that has a count and itself
+A query that stops early above a buffer may be refused instead.  One that itself
 sorts may drop jobs, with a warning that gives their number.  A join that repeats a call in a select
 list may be refused too.
 
@@ -133,14 +133,14 @@ class Query:
 
     def __init__(self, rnd, cursor, race, more=(), write=WRITE):
         self.more, self.write, self.stops = more, write, False
-        self.count = rnd.choice([None, 1, 4, 10])
-        self.batch = self.rows = self.count or JOBS
+        self.count = rnd.choice([JOBS, 1, 4, 10])
+        self.batch = self.rows = self.count
         self.buffers = self.sorts = False
         self.may_refuse = self.may_warn = self.may_recall = False
         # A call in a select list may be repeated, and would then wait for ever.  How often depends
         # on the plan, so two runs could not be compared either.
         self.in_from = race == "waits" or bool(more)
-        options = f", count => {self.count}" if self.count else ""
+        options = f", count => {self.count}"
         call = rnd.choice(CALLS).format(options + (", block => '0'" if race == "waits" else ""))
         self.text = rnd.choice(SOURCES[:-1] if self.in_from else SOURCES).format(call)
         self.functions = []
@@ -181,10 +181,10 @@ class Query:
         self.sorts |= kind == "sort"
 
     def stop_after(self, rows):
-        """With a count, a stop beyond the last row is never a reason to refuse."""
-        if self.buffers and (self.count is None or rows <= self.batch):
+        """A stop beyond the last row is never a reason to refuse."""
+        if self.buffers and rows <= self.batch:
             self.may_refuse = True
-            self.may_warn |= self.sorts and self.count is not None
+            self.may_warn |= self.sorts
         self.stops |= rows < self.batch
         self.rows = min(self.rows, rows)
 

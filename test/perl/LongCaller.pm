@@ -21,7 +21,7 @@ sub long_caller_setup
 		CREATE FUNCTION drain(queue text) RETURNS int LANGUAGE plpgsql AS $$
 		DECLARE job record; n int = 0;
 		BEGIN
-			FOR job IN SELECT * FROM stream.xconsume(queue, 'g', 'w') LOOP
+			FOR job IN SELECT * FROM stream.xconsume(queue, 'g', 'w', count => 100) LOOP
 				PERFORM pg_advisory_xact_lock(1);
 				n = n + 1;
 			END LOOP;

@@ -24,9 +24,9 @@ step add
 	FROM generate_series(3, 5) n;
 }
 step add_last { SELECT stream.xadd('payouts', stream.fields('n', 7), '7-0'); }
-step run { SELECT array_agg(id) FROM stream.xconsume('payouts', 'g', 'c'); }
+step run { SELECT array_agg(id) FROM stream.xconsume('payouts', 'g', 'c', count => 100); }
 step run_two { SELECT array_agg(id) FROM stream.xconsume('payouts', 'g', 'c', count => 2); }
-step fail { BEGIN; SELECT array_agg(id) FROM stream.xconsume('payouts', 'g', 'c'); ROLLBACK; }
+step fail { BEGIN; SELECT array_agg(id) FROM stream.xconsume('payouts', 'g', 'c', count => 100); ROLLBACK; }
 step suspects
 {
 	SELECT array_agg(id) FROM stream.xtake('payouts', 'g', 'c', 1, suspects => 5, consume => true);

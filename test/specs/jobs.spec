@@ -15,7 +15,7 @@ step read { SELECT id FROM xreadgroup('jobs', 'g', 'a'); }
 step extend { SELECT xextend('jobs', 'g', 'a', '1-0'); }
 step ack { SELECT xack_owned('jobs', 'g', 'a', '1-0'); }
 step nack { SELECT xnack_owned('jobs', 'g', 'a', 'FAIL', '1-0'); }
-step consume_h { SELECT id FROM xconsume('jobs', 'h', 'a'); }
+step consume_h { SELECT id FROM xconsume('jobs', 'h', 'a', count => 100); }
 step bury
 {
 	SELECT xgroup_create('jobs', 'h'), xdeclare('jobs', jsonb_build_object('delete_acked', true)),
@@ -33,7 +33,7 @@ session b
 setup { SET search_path = stream; BEGIN; }
 step claim { SELECT id FROM xreadgroup('jobs', 'g', 'b', claim => '0'); }
 step add { SELECT xadd('jobs', fields('n', 2), '2-0'); }
-step consume { SELECT id FROM xconsume('jobs', 'g', 'b'); }
+step consume { SELECT id FROM xconsume('jobs', 'g', 'b', count => 100); }
 step redrive { SELECT xredrive('jobs', 'g'); }
 step commit { COMMIT; }
 step rollback { ROLLBACK; }

@@ -10,7 +10,7 @@ setup
 		INSERT INTO purchase VALUES (id); SELECT stream.xadd('orders', stream.fields('id', id)) $$;
 	CALL buy(1);
 	CREATE FUNCTION gate() RETURNS boolean RETURN pg_advisory_xact_lock_shared(1) IS NOT NULL;
-	CREATE VIEW job AS SELECT (fields->>'id')::int AS id FROM stream.xconsume('orders', 'g', 'w');
+	CREATE VIEW job AS SELECT (fields->>'id')::int AS id FROM stream.xconsume('orders', 'g', 'w', count => 100);
 	CREATE FUNCTION in_sql() RETURNS SETOF int LANGUAGE sql AS 'TABLE job';
 	CREATE FUNCTION in_loop() RETURNS SETOF int LANGUAGE plpgsql AS $$ DECLARE n int; BEGIN
 		FOR n IN SELECT * FROM in_sql() LOOP RETURN NEXT n; END LOOP; END $$;

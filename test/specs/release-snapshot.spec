@@ -44,7 +44,7 @@ step back { SELECT FROM stream.xrename('drafts', 'letters'); COMMIT; }
 
 session worker
 step snapshot { BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT; }
-step read { SELECT n, street FROM stream.xconsume('letters', 'g', 'l') JOIN address ON n = (fields->>'n')::int ORDER BY n; }
+step read { SELECT n, street FROM stream.xconsume('letters', 'g', 'l', count => 100) JOIN address ON n = (fields->>'n')::int ORDER BY n; }
 step commit { COMMIT; }
 
 permutation release1 snapshot release2 read commit read

@@ -9,12 +9,12 @@ teardown { SELECT stream.xdrop('slots'); }
 
 session first
 setup { BEGIN; }
-step one { SELECT fields->>'n' AS n FROM stream.xconsume('slots', 'g', 'a') WHERE deliveries = 0 LIMIT 1; }
+step one { SELECT fields->>'n' AS n FROM stream.xconsume('slots', 'g', 'a', count => 100) WHERE deliveries = 0 LIMIT 1; }
 step more { SELECT count(*) FROM stream.xconsume('slots', 'g', 'a', 4); }
 teardown { COMMIT; }
 
 session second
-step rest { SELECT count(*) FROM stream.xconsume('slots', 'g', 'b'); }
+step rest { SELECT count(*) FROM stream.xconsume('slots', 'g', 'b', count => 100); }
 
 permutation one rest
 permutation one more rest

@@ -81,7 +81,7 @@ def overlap_producers(jobs):
 def overlap_often(cycle):
     """The same with many short transactions, and with consumers that never return."""
     def consume(name):
-        rows("SELECT perform(unpack_json(fields)) FROM xconsume('sql', 'g', %s)", name)
+        rows("SELECT perform(unpack_json(fields)) FROM xconsume('sql', 'g', %s, count => 100)", name)
 
     for i in range(60):
         with slow.transaction():
@@ -118,7 +118,7 @@ def rewind() -> None:
     rows("SELECT FROM xreadgroup('rewound', 'g', 'gone', count => 30)")
     rows("SELECT xgroup_setid('rewound', 'g', '0')")
     replayed = 0
-    while batch := rows("SELECT id FROM xconsume('rewound', 'g', 'c')"):
+    while batch := rows("SELECT id FROM xconsume('rewound', 'g', 'c', count => 100)"):
         replayed += len(batch)
     assert replayed == 300, replayed
 

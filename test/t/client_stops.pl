@@ -149,11 +149,12 @@ is(sql($next), '1-0|0', 'a read whose client left during a lock wait takes nothi
 for (['', 'DDs', '3-0|0'], ['ORDER BY id DESC', 'DDsE', "1-0|0\n2-0|0\n3-0|0"])
 {
 	my ($order, $replies, $rest) = @$_;
+	my $batch = q{(SELECT * FROM xconsume('s', 'g', 'c') LIMIT 100) b};
 
 	reset_stream();
 	sql(q{SELECT xadd('s', fields('n', n), n || '-0') FROM generate_series(1, 3) n});
 	$socket = connect_raw();
-	send_message($socket, 'P', "\0SELECT id FROM xconsume('s', 'g', 'c') $order\0" . pack('n', 0));
+	send_message($socket, 'P', "\0SELECT id FROM $batch $order\0" . pack('n', 0));
 	send_message($socket, 'B', "\0\0" . pack('n3', 0, 0, 0));
 	send_message($socket, 'E', "\0" . pack('N', 2));
 	send_message($socket, 'S', '');

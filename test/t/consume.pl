@@ -57,7 +57,7 @@ for my $ending (sort keys %endings)
 	$node->psql(
 		'postgres', qq{
 		DO \$\$ DECLARE j record; BEGIN
-			FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w') LOOP
+			FOR j IN SELECT * FROM xconsume('jobs', 'g', 'w', count => 100) LOOP
 				IF j.id = '3-0' THEN $endings{$ending}; END IF;
 				COMMIT;
 			END LOOP;
@@ -73,7 +73,7 @@ for my $ending (sort keys %endings)
 }
 
 refill();
-ask(q{DECLARE c CURSOR WITH HOLD FOR SELECT id FROM xconsume('jobs', 'g', 'w'); FETCH 2 c});
+ask(q{DECLARE c CURSOR WITH HOLD FOR SELECT id FROM xconsume('jobs', 'g', 'w', count => 100); FETCH 2 c});
 is(deliverable(), '3-0 4-0 5-0', 'so it is when the client of a held cursor leaves');
 
 # --- a client that limits the rows of Execute, as JDBC's setMaxRows does ---
@@ -113,9 +113,10 @@ sub first_row_then
 }
 
 exchange(message('', pack('N', 3 << 16) . "user\0postgres\0\0"));
-my $sorted = q{SELECT id FROM xconsume('jobs', 'g', 'w') ORDER BY id};
-my $bad_second_row = q{SELECT 1 / (2 - n) FROM (
-	SELECT (fields->>'n')::int AS n FROM xconsume('jobs', 'g', 'w') ORDER BY id OFFSET 0) s};
+my $batch = q{(SELECT * FROM xconsume('jobs', 'g', 'w') LIMIT 100) b};
+my $sorted = "SELECT id FROM $batch ORDER BY id";
+my $bad_second_row = qq{SELECT 1 / (2 - n) FROM (
+	SELECT (fields->>'n')::int AS n FROM $batch ORDER BY id OFFSET 0) s};
 my $all = '1-0 2-0 3-0 4-0 5-0';
 
 is(first_row_then($sorted, 'COMMIT'), '0A000 I', 'COMMIT refuses rows that are left in a sort');

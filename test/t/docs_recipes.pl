@@ -204,12 +204,12 @@ order(2);
 query("$noack WHERE fields->>'amount' = ''");
 is(query($noack), '', 'entries that a WHERE drops are lost');
 order(2);
-query(q{DO $$ BEGIN PERFORM FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true) o JOIN bill ON bill.id = o.id; END $$});
+query(q{DO $$ BEGIN PERFORM FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true, count => 100) o JOIN bill ON bill.id = o.id; END $$});
 is(query($noack), '', 'and those that a join drops');
 order(20);
 query(q{DO $$ DECLARE o record; BEGIN
-	FOR o IN SELECT * FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true) LOOP EXIT; END LOOP; END $$});
-is(query(q{SELECT count(*) FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true)}), 19,
+	FOR o IN SELECT * FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true, count => 100) LOOP EXIT; END LOOP; END $$});
+is(query(q{SELECT count(*) FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true, count => 100)}), 19,
 	'but not those behind the end of a loop');
 
 for (['', 0, ''], [', force => true', 1, "$ordered.5"])
@@ -220,7 +220,7 @@ for (['', 0, ''], [', force => true', 1, "$ordered.5"])
 	$back =~ s/^\d+/$ordered/;
 	is(query(qq{
 		BEGIN;
-		SELECT id FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true) \\gset
+		SELECT id FROM stream.xreadgroup('orders', 'turnover', 'ada', noack => true, count => 100) \\gset
 		SAVEPOINT one;
 		INSERT INTO turnover VALUES ('Eve', 1);
 		ROLLBACK TO one;

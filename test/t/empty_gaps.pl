@@ -53,7 +53,7 @@ my $before;
 for my $round (1 .. 100)
 {
 	my $add = sub { qq{SELECT xadd('busy', '{"n": 0}', '${round}$_[0]-5');} };
-	my $take = "SELECT count(*) FROM xconsume('busy', 'g', 'c');";
+	my $take = "SELECT count(*) FROM xconsume('busy', 'g', 'c', count => 100);";
 
 	$slow->query_safe('BEGIN;' . $add->(0));
 	sql($add->(1) . $take . $add->(2) . $take);

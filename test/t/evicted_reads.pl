@@ -24,7 +24,7 @@ for my $case ([ 1, 'resident' ], [ 1, 'evicted' ], [ 1000, 'resident' ], [ 1000,
 		SELECT xnack($queue, 'SILENT', array_agg(id), delay => '0')
 		FROM xpending($queue, count => $n)});
 	evict($node) if $where eq 'evicted';
-	is(ask($node, "SELECT count(*) FROM xconsume($queue, 'c', 2000);
+	is(ask($node, "SELECT count(*) FROM xconsume($queue, 'c', 2000, count => 100);
 		SELECT id, deliveries FROM xpending($queue)"),
 		"$n\n$last-0|1", "a read of $n $where jobs records the rolled-back attempt behind them");
 }

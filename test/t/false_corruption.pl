@@ -81,7 +81,7 @@ for my $round ([ 'evicted', 'leave-all' ], [ 'in memory', '' ])
 ask($primary, fill('left', 10) . q{
 	SELECT xgroup_declare('left', 'g'), xdeclare('left', '{"delete_acked": true}');
 	BEGIN;
-	SELECT * FROM xconsume('left', 'g', 'c');
+	SELECT * FROM xconsume('left', 'g', 'c', count => 100);
 	SELECT xgroup_delconsumer('left', 'g', 'c');
 	COMMIT});
 is(ask($primary, "SELECT xlen('left')"), 0, 'delete_acked applies if the consumer is gone');

@@ -70,9 +70,9 @@ my $again = q{
 	ROLLBACK};
 sql(q{SELECT xgroup_declare('jobs', 'g', '{"backoff": ["300 ms"]}')});
 sql($again);
-is(sql(q{SELECT deliveries FROM xreadgroup('jobs', 'g', 'c', block => '1 min', noack => true)}), 1, 'a waiting reader is given it when it is due');
+is(sql(q{SELECT deliveries FROM xreadgroup('jobs', 'g', 'c', block => '1 min', noack => true, count => 100)}), 1, 'a waiting reader is given it when it is due');
 my $reader = $node->background_psql('postgres', timeout => 60);
-$reader->query_until(qr/asked/, qq{\\echo asked\nSELECT deliveries FROM xreadgroup('jobs', 'g', 'c', block => '1 min', noack => true);\n});
+$reader->query_until(qr/asked/, qq{\\echo asked\nSELECT deliveries FROM xreadgroup('jobs', 'g', 'c', block => '1 min', noack => true, count => 100);\n});
 wait_for { sql(q{SELECT count(*) FROM stream.activity WHERE state ~ 'wait'}) eq '1' } 'a reader that waits';
 sql(q{SELECT xgroup_declare('jobs', 'g', '{"paused": true}')});
 sql($again);

@@ -129,7 +129,7 @@ my %wakes = (
 		q{SELECT xgroup_declare('KEY', 'g',
 			'{"retry": "100 ms", "max_deliveries": null, "in_order": true}')}, '1|1' ],
 	'xgroup_setid' => [
-		q{SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x', noack => true)},
+		q{SELECT xadd('KEY', fields('n', 1)); SELECT * FROM xreadgroup('KEY', 'g', 'x', noack => true, count => 100)},
 		q{SELECT xgroup_setid('KEY', 'g', '0')}, '1|0' ],
 );
 

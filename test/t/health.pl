@@ -79,7 +79,7 @@ query(q{
 my $worker = $node->background_psql('postgres');
 my $pid = $worker->query_safe(
 	q{BEGIN; SELECT pg_backend_pid() FROM stream.xconsume('hung', 'g', 'a', count => 1)});
-query(q{SELECT count(*) FROM xconsume('hung', 'g', 'b')});
+query(q{SELECT count(*) FROM xconsume('hung', 'g', 'b', count => 100)});
 ok( $node->poll_query_until(
 		'postgres', qq{SELECT reason = 'hung handler' AND detail LIKE '% by process $pid.'
 		FROM stream.health WHERE stream = 'hung'}),
@@ -90,9 +90,9 @@ is(verdict('hung'), 'ok', 'until it commits');
 query(q{
 	SELECT xgroup_declare('tenant', 'g', '{"fair_key": "k", "backoff": ["1 ms", "1 h"]}');
 	SELECT xadd('tenant', now() - interval '1 h', fields('k', 'bad'))});
-query(q{BEGIN; SELECT count(*) FROM xconsume('tenant', 'g', 'c', block => '1 min'); ROLLBACK})
+query(q{BEGIN; SELECT count(*) FROM xconsume('tenant', 'g', 'c', block => '1 min', count => 100); ROLLBACK})
   for 1 .. 2;
-query(q{SELECT xadd('tenant', fields('k', 'good')); SELECT xconsume('tenant', 'g', 'c')});
+query(q{SELECT xadd('tenant', fields('k', 'good')); SELECT xconsume('tenant', 'g', 'c', count => 100)});
 is(verdict('tenant'), 'warning failing', 'a tenant whose jobs are rolled back is failing');
 
 # A consumer with an old snapshot reads and gets nothing.

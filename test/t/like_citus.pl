@@ -31,7 +31,7 @@ sql(q{
 		AS $$ SELECT id FROM xconsume('sales', 'billing', 'w', 1, block => '1 hour') $$;
 	SELECT xqueue('sales', 'billing')});
 
-my $read = q{SELECT id FROM xconsume('sales', 'billing', 'w', block => '1 hour')};
+my $read = q{SELECT id FROM xconsume('sales', 'billing', 'w', block => '1 hour', count => 100)};
 my %subqueries = (
 	'a read' => $read,
 	'a read in a function' => 'SELECT FROM take() id WHERE id IS NOT NULL',

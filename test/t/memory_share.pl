@@ -55,7 +55,7 @@ is(error_in('shop', q{CALL run(100, $$SELECT add('log', 2000)$$)}), '', 'and lea
 
 # More than is left, but not the cause.
 my $append = q{SELECT add('log', 3000000)};
-my $take = q{SELECT FROM xconsume('orders', 'billing', 'w', block => '1 min')};
+my $take = q{SELECT FROM xconsume('orders', 'billing', 'w', block => '1 min', count => 100)};
 my $jobs = q{SELECT dead, waiting + retrying FROM queues WHERE stream = 'orders'};
 my $error;
 

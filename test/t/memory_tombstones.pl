@@ -56,7 +56,7 @@ sub shop_works
 	my ($when) = @_;
 	my (undef, $out, $err) = $node->psql('shop', q{
 		SELECT FROM xadd_json('orders', '{"amount": 1}');
-		SELECT count(*) FROM xconsume('orders', 'billing', 'worker')});
+		SELECT count(*) FROM xconsume('orders', 'billing', 'worker', count => 100)});
 
 	return is("$out$err", 1, "a queue in another database works $when");
 }

@@ -48,7 +48,7 @@ query(q{SELECT xgroup_declare('mails', 'sender', '{"paused": true}')});
 query(q{
 	SELECT xadd('carts', '{"customer":1}'), xgroup_create('carts', 'ordered');
 	SELECT xgroup_declare('carts', 'ordered', '{"order_key": "custmer"}');
-	SELECT count(*) FROM xconsume('carts', 'ordered', 'eve')});
+	SELECT count(*) FROM xconsume('carts', 'ordered', 'eve', count => 100)});
 
 # Schedules' states.  workers_periodic.pl has those that the libraries write.
 query(q{

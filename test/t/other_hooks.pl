@@ -26,7 +26,7 @@ for my $call (q{xrange('s')}, q{xconsume('s', 'g', 'c', 1)}, q{xjobs('s', 'g', '
 }
 
 # Only PL/pgSQL fetches rows ahead of its code, so only it gets them one at a time.
-my $fetch = q{fetch_once($q$SELECT id FROM xconsume('s', 'g', 'c')$q$, 4)};
+my $fetch = q{fetch_once($q$SELECT id FROM xconsume('s', 'g', 'c', count => 100)$q$, 4)};
 is($node->safe_psql('postgres', "SELECT $fetch"), 4, 'another language gets what it fetches');
 $node->safe_psql('postgres', "DO \$\$ BEGIN ASSERT $fetch = 4; END \$\$");
 is($node->safe_psql('postgres', 'SELECT waiting + retrying FROM queues'),

@@ -24,7 +24,7 @@ sub work
 	my $n = ++$jobs;
 
 	return qq{BEGIN;
-		INSERT INTO done SELECT (fields->>'n')::int FROM xconsume('jobs', 'g', 'c');
+		INSERT INTO done SELECT (fields->>'n')::int FROM xconsume('jobs', 'g', 'c', count => 100);
 		INSERT INTO job VALUES ($n);
 		SELECT xadd('other', fields('n', $n, 'v', repeat('x', 20000)));
 		SELECT xadd('jobs', fields('n', $n));};

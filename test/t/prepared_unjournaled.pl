@@ -55,7 +55,7 @@ is(ask($node, $reads), '1|1|1', 'also after a crash');
 
 # --- writes
 
-my $consume = q{SELECT count(*) FROM xconsume('jobs', 'g', 'c');};
+my $consume = q{SELECT count(*) FROM xconsume('jobs', 'g', 'c', count => 100);};
 is(sqlstate($node, $consume), 'P0001', 'a change to the stream fails like the finish');
 is(sqlstate($node, "SET lock_timeout = '50ms'; BEGIN; $consume PREPARE TRANSACTION 'q'"), '55P03',
 	'and cannot be prepared');

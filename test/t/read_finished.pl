@@ -94,7 +94,7 @@ ask($node, q{ALTER SYSTEM SET synchronous_commit = local;
 $node->restart;
 
 my @returning = (
-	[ 'a plain queue', '{}', q{SELECT FROM xreadgroup('q', 'g', 'c', noack => true)}, $read ],
+	[ 'a plain queue', '{}', q{SELECT FROM xreadgroup('q', 'g', 'c', noack => true, count => 100)}, $read ],
 	[ 'a blocking read', $limits{order_key}, $ack, $read =~ s/count => 1/block => '1 ms'/r ],
 	[
 		'the record of a rollback', '{"max_active": 2}',
@@ -102,7 +102,7 @@ my @returning = (
 	],
 	map { [ $_, $limits{order_key}, "SELECT FROM $_", $read ] }
 	  q{xgroup_createconsumer('q', 'g', 'd')}, q{xextend('q', 'g', 'c', '1-0')},
-	q{xreadgroup('q', 'other', 'c', noack => true)});
+	q{xreadgroup('q', 'other', 'c', noack => true, count => 100)});
 
 for my $case (@returning)
 {

@@ -157,7 +157,7 @@ ask($node, q{
 			'{"maxbytes": 100000}', '{"delete_acked": true}'])[1 + i % 4]::jsonb);
 		PERFORM xadd_json('tenant' || i, '{}') WHERE i % 3 = 0;
 		COMMIT;
-		PERFORM FROM xconsume('tenant' || i, 'workers', 'w');
+		PERFORM FROM xconsume('tenant' || i, 'workers', 'w', count => 100);
 		COMMIT;
 	END LOOP; END $$});
 my $peak_kb = q{substring(pg_read_file('/proc/self/status') FROM 'VmHWM:\s*(\d+)')::int};

@@ -76,7 +76,7 @@ is(ask($primary, 'SELECT * FROM standby'), '', 'the primary has no such row');
 for my $write (
 	q{SELECT xadd('before', '{"a":1}')}, q{SELECT xdel('before', '200-1')},
 	q{SELECT xtrim('before', 0)}, q{SELECT xdeclare('x')}, q{SELECT xdrop('before')},
-	q{SELECT xreadgroup('before', 'g', 'c')}, q{SELECT xconsume('before', 'g', 'c')},
+	q{SELECT xreadgroup('before', 'g', 'c')}, q{SELECT xconsume('before', 'g', 'c', count => 100)},
 	q{SELECT xack('before', 'g', '103-1')}, q{CALL xwaitgroup('before', 'g')},
 	q{SELECT xlisten('before')}, q{INSERT INTO before (n) VALUES (1)}, q{CALL fold()},
 	q{CALL upkeep()}, q{SELECT xexpire('before', '1 day')})
