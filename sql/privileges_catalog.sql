@@ -51,7 +51,7 @@ CREATE TEMP TABLE argument AS SELECT * FROM jsonb_each_text('{
 	"xread_bounded.after": "{0}", "xtrim.maxlen": 1, "xcheck.key": "vault",
 	"xgroup_create.grp": "new", "xrestore.replace": true,
 	"ximport.replace": true, "xreplace.id": "2-0", "xrun.ids": "2-0", "xcancel.ids": "2-0",
-	"dead_letter_count.grp": "h"}');
+	"dead_letter_count.grp": "h", "start": "-", "stop": "+"}');
 INSERT INTO argument VALUES ('payload', xdump('vault')), ('export', xexport('vault'));
 
 CREATE TEMP TABLE subject AS

@@ -13,4 +13,10 @@
  */
 extern int64 redrive(GroupTarget *gt, IdsArg ids, int64 count, bool all_groups);
 
+/*
+ * Redrive the dead letters whose jobs have ids in the range.  A job that is pending only loses its
+ * letter, and does not count.
+ */
+extern int64 redrive_letters_between(GroupTarget *gt, IdRange range);
+
 #endif							/* STREAM_API_REDRIVE_H */

@@ -31,4 +31,7 @@ extern int64 api_discard(GroupRef group, const StreamIds *ids);
 /* Deliver dead jobs again; NULL ids mean all.  Returns how many.  Needs only UPDATE. */
 extern int64 api_redrive(GroupRef group, const StreamIds *ids, OptInt count, bool all_groups);
 
+/* Redrive the finished and dead jobs of a range.  Returns how many.  Needs only UPDATE. */
+extern int64 api_replay(GroupRef group, IdRange range);
+
 #endif							/* STREAM_API_REPAIR_H */

@@ -115,6 +115,7 @@ CALLS = select(f"""
     xreclaim('q', 'g', count => 1)
     xreclaim_all()
     xredrive('q', 'g', :dead)
+    xreplay('q', 'g', '-', '+')
     xdiscard('q', 'g', :dead)
     xjoin('q', 'g', 'c')
     xwake('q', 'g', 1)

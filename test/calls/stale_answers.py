@@ -25,7 +25,7 @@ ALLOWED = {
     "a blocking read is woken when the commit is applied":
         "xreadgroup.block xconsume.block xwaitgroup xwaitgroup_many",
     "these skip the jobs that another transaction has in flight":
-        "xreadgroup.claim xautoclaim xredrive xtrim.acked",
+        "xreadgroup.claim xautoclaim xredrive xreplay xtrim.acked",
     "the job's key or slot is still taken": "xclaim.force",
     "an append waits for no commit, and leaves the excess to the next one": "xadd.maxlen",
     "these only inform": "xgroup_createconsumer held_for",

@@ -11,7 +11,7 @@ SELECT has_function('stream', f::name, format('function %s', f))
 FROM unnest(array['xadd', 'xadd_many', 'xlen', 'xexists', 'xtail', 'xcheck', 'xcount', 'xrange', 'xrevrange', 'xread', 'xread_many',
 	'xdel', 'xtrim', 'xdeclare', 'xdrop', 'xrename', 'xsetid', 'xinfo_stream', 'xinfo_stream_full', 'xwait', 'xgrant', 'xrevoke', 'xowner', 'xgrant_default', 'xrevoke_default',
 	'xgroup_create', 'xgroup_declare', 'xgroup_setid', 'xgroup_destroy', 'xgroup_createconsumer', 'xgroup_delconsumer', 'xreadgroup', 'xreadgroup_many', 'xwaitgroup', 'xack',
-	'xackdel', 'xnack', 'xdelex', 'xclaim', 'xautoclaim', 'xreclaim', 'xreclaim_all', 'xredrive', 'xpending', 'xpending_summary', 'xinfo_groups', 'xinfo_consumers',
+	'xackdel', 'xnack', 'xdelex', 'xclaim', 'xautoclaim', 'xreclaim', 'xreclaim_all', 'xredrive', 'xreplay', 'xpending', 'xpending_summary', 'xinfo_groups', 'xinfo_consumers',
 	'xjob', 'xjobs', 'xjobs_range', 'xdiscard', 'xreplace', 'xcancel', 'xrun', 'xfailures',
 	'xgroup_keys',
 	'xlisten', 'xunlisten', 'channel', 'fields', 'fields_from', 'field_bytes']) f;
@@ -45,7 +45,7 @@ WITH parallel_unsafe AS (SELECT unnest('{
 	xgroup_delconsumer, xgroup_destroy, xgroup_setid,
 	xhandle, ximport, xjoin, xleave, xlisten, xnack, xnack_owned, xowner, xpause, xpersist,
 	xqueue, xread, xread_bounded, xread_many, xreadgroup, xreadgroup_bounded, xreadgroup_many,
-	xreclaim, xreclaim_all, xredrive, xrename, xreplace, xrestore, xrevoke, xrevoke_default,
+	xreclaim, xreclaim_all, xredrive, xrename, xreplace, xreplay, xrestore, xrevoke, xrevoke_default,
 	xrun, xschedule, xschedule_many, xsetid, xtake, xtake_text, xtrim, xunlisten, xwait,
 	xwaitgroup, xwaitgroup_many, xwake}'::text[]))
 SELECT is(p.proparallel::text || p.provolatile::text,

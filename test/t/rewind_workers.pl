@@ -1,5 +1,5 @@
-# The manual's recipe for rebuilding a projection is exact after failures: with a handler in the
-# server, both libraries and a Redis worker, beside a running job and across a crash.
+# The manual's recipes for rebuilding a projection and for replaying a period are exact: with a
+# handler in the server, both libraries and a Redis worker, beside a running job and across a crash.
 #
 # Each way to consume has its own group and table, which are named after it.
 use strict;
@@ -66,7 +66,7 @@ sub work_at_port
 			$redis->call(qw(XNACK bookings port FAIL IDS 1), $id);
 			next;
 		}
-		$db->query_safe("INSERT INTO port VALUES ($n)");
+		$db->query_safe("INSERT INTO port VALUES (outcome($n))");
 		$redis->call(qw(XACK bookings port), $id);
 	}
 	$db->quit;
@@ -112,12 +112,15 @@ sub await_blocked
 ask($node, 'GRANT CREATE ON SCHEMA public TO app; GRANT EXECUTE ON FUNCTION xhandle TO app');
 sql(<<'SQL');
 CREATE TABLE broken(n int);
+CREATE TABLE mishandled(n int);
+CREATE FUNCTION outcome(n int) RETURNS int
+	RETURN CASE WHEN n IN (TABLE mishandled) THEN -n ELSE n END;
 
 -- After its write, a job waits for the test's lock.
 CREATE FUNCTION project(way text, n int) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
 	ASSERT n NOT IN (TABLE broken);
-	EXECUTE format('INSERT INTO %I VALUES (%s)', way, n);
+	EXECUTE format('INSERT INTO %I VALUES (%s)', way, outcome(n));
 	PERFORM pg_advisory_xact_lock_shared(1);
 END $$;
 CREATE FUNCTION handle(job job) RETURNS void LANGUAGE sql AS $$
@@ -170,6 +173,74 @@ kill_process($node, $gate->query_safe('SELECT pg_backend_pid()'));
 $gate->{run}->kill_kill;
 wait_port($port);
 check_projections('across a crash');
+
+# --- a bug kills some jobs and mishandles the others, and its period is replayed ---
+
+sub allow_attempts
+{
+	sql(qq{SELECT xgroup_declare('bookings', '$_', '{"max_deliveries": $_[0]}')}) for @ways;
+	return;
+}
+
+sub settle
+{
+	work_at_port();
+	return await('sum(lag + pending + in_flight) = 0 FROM groups');
+}
+
+my ($first, $last) = ($jobs + 1, $jobs + 12);
+
+allow_attempts(1);
+sql(qq{
+	INSERT INTO broken SELECT generate_series($first, $last, 4);
+	INSERT INTO mishandled SELECT generate_series($first, $last)});
+book(12);
+wait_for {
+	work_at_port();
+	sql("SELECT xlen('bookings-dead')") == 3 * @ways;
+} 'the dead letters';
+settle();
+sql('DELETE FROM broken; DELETE FROM mishandled');
+allow_attempts(10);
+book(3);
+settle();
+
+my ($start, $stop) = split /\|/, sql(qq{
+	SELECT min(id), max(id) FROM xrange('bookings')
+	WHERE (fields->>'n')::int BETWEEN $first AND $last});
+
+$gate = session($node, 'SELECT pg_advisory_lock(1)');
+book(1);
+await_blocked(advisory => scalar @running);
+for my $way (@ways)
+{
+	is(sql(qq{
+		BEGIN;
+		DELETE FROM $way WHERE abs(n) BETWEEN $first AND $last;
+		SELECT xreplay('bookings', '$way', '$start', '$stop');
+		COMMIT}), 12, "$way: xreplay takes the period's jobs, and waits for no running one");
+	book(2);
+}
+is(sql(q{SELECT count(*) FROM health WHERE stream = 'bookings' AND reason = 'dead jobs'}),
+	0, 'no job is dead any more');
+kill_process($node, $gate->query_safe('SELECT pg_backend_pid()'));
+$gate->{run}->kill_kill;
+wait_port($port);
+book(3);
+settle();
+
+my @ordered = sort { $a % 3 <=> $b % 3 || $a <=> $b } $first .. $last, $last + 5 .. $jobs;
+
+for my $way (@ways)
+{
+	is(sql("SELECT string_agg(n::text, ' ' ORDER BY n) FROM $way"),
+		join(' ', 1 .. $jobs), "$way: after the replay and a crash, each job counts once");
+	is(sql(qq{
+		SELECT string_agg(n::text, ' ' ORDER BY n % 3, seq) FROM $way
+		WHERE n BETWEEN $first AND $last OR n > $last + 4}),
+		"@ordered", "$way: the replayed jobs precede the later ones of their keys");
+	is(sql("SELECT xredrive('bookings', '$way')"), 0, "$way: a redrive finds nothing to repeat");
+}
 is(sql('SELECT * FROM xcheck()'), '', 'xcheck finds nothing');
 end_program($_, 'KILL') for @workers;
 

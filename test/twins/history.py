@@ -20,7 +20,7 @@ CHANGES = [kind for kind in KINDS if kind != 'look']
 NARROW = [['delete'], ['delete'], ['delete', 'repair'], ['move', 'trim']]
 
 # The calls that enforce a retention policy, which they do inexactly.
-TRIMMING = 'xadd|INSERT|keep_limits|xreplace|xredrive|xrun'
+TRIMMING = 'xadd|INSERT|keep_limits|xreplace|xredrive|xreplay|xrun'
 
 MISCOUNTED = "SELECT xlen('@'), count(*) FROM xrange('@') HAVING count(fields->>'n') <> xlen('@')"
 
