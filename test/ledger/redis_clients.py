@@ -410,6 +410,15 @@ class RedisClient:
         self.execute("UPDATE redis_lock SET holder = NULL")
         lock.release()
 
+    def set_until(self) -> None:
+        key, token = f"dated:{self.consumer}", uuid.uuid4().hex
+        option, per_second = self.random.choice([("EXAT", 1), ("PXAT", 1000)])
+        for seconds in 3600, -3600:
+            deadline = int((time.time() + seconds) * per_second)
+            self.redis.execute_command("SET", key, token, option, deadline)
+            self.query("INSERT INTO redis_dated VALUES (%s, %s, %s)",
+                       option, seconds > 0, self.redis.get(key) == token)
+
     def schedule(self) -> None:
         members = {uuid.uuid4().hex: self.random.randrange(3) for _ in range(3)}
         self.redis.zadd("due", members, nx=True)

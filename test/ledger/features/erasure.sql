@@ -25,6 +25,21 @@ BEGIN
 	INSERT INTO erasure SELECT unnest(jobs);
 END $$;
 
+-- Any Redis client can add a value that is too deep for the server's parser.
+SELECT xadd('erased:deep', fields('customer', repeat('[', 30000)));
+
+CREATE TABLE deep_erasure ();
+
+CREATE PROCEDURE erase_beside_deep() LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM set_config('lock_timeout', '3s', false);
+	PERFORM xadd('erased:deep', '{"customer": {"name": "Ada"}}');
+	COMMIT;
+	CALL stream.erase('erased:deep', '{customer,name}', 'Ada');
+	ASSERT xlen('erased:deep') = 1, 'only the deep entry stays';
+	INSERT INTO deep_erasure DEFAULT VALUES;
+END $$;
+
 -- The one call that finds a job wherever it is.
 CREATE PROCEDURE erase_one() LANGUAGE plpgsql AS $$
 DECLARE
@@ -43,6 +58,8 @@ INSERT INTO action VALUES
 	('producer', 1, $$CALL produce('erased', 30)$$, 'transaction', '{}'),
 	('consumer', 1, $$CALL consume('erased', 'g', 30, 0.5)$$, 'transaction', '{}'),
 	('eraser', 1, 'CALL erase_one()', 'autocommit', '{55P03}'),
+	('eraser', 1, 'CALL erase_beside_deep()', 'autocommit', '{55P03}'),
 	('eraser', 2, 'CALL erase_finished()', 'autocommit', '{55P03}');
 
 CREATE VIEW covered.jobs_are_erased AS SELECT FROM erasure;
+CREATE VIEW covered.erased_beside_deep_json AS SELECT FROM deep_erasure;

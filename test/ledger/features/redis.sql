@@ -123,6 +123,12 @@ $$;
 CREATE VIEW covered.redis_lock AS SELECT FROM redis_lock WHERE entered > 0;
 CREATE VIEW checks."a lock has one holder at a time" AS SELECT * FROM redis_lock WHERE intruded > 0;
 
+-- Keys that SET has given a time of expiry, an hour ahead or behind.
+CREATE TABLE redis_dated (option text, ahead boolean, found boolean);
+CREATE VIEW covered.redis_dated AS SELECT FROM redis_dated HAVING count(DISTINCT ahead) = 2;
+CREATE VIEW checks."a key exists until its EXAT or PXAT" AS
+	SELECT * FROM redis_dated WHERE found <> ahead;
+
 -- A kill can take the reply of a ZPOPMIN, so each unfinished attempt excuses one member.
 CREATE TABLE redis_scheduled (member text);
 CREATE TABLE redis_popping (attempt text PRIMARY KEY);
@@ -160,7 +166,7 @@ INSERT INTO action (client, weight, statement, mode) VALUES
 	('redis', 2, 'relay', 'redis'), ('redis', 2, 'work', 'redis'), ('redis', 1, 'reclaim', 'redis'),
 	('redis_crowd', 1, 'crowd_add', 'redis'), ('redis_crowd', 1, 'crowd_work', 'redis'),
 	('redis_side', 3, 'hold_lock', 'redis'), ('redis_side', 1, 'schedule', 'redis'),
-	('redis_side', 3, 'pop', 'redis'),
+	('redis_side', 3, 'pop', 'redis'), ('redis_side', 1, 'set_until', 'redis'),
 	('redis_blocks', 1, 'relay_together', 'redis'), ('redis_blocks', 1, 'relay_under_lock', 'redis'),
 	('redis_sharing', 2, 'share', 'redis'), ('redis_sharing', 2, 'drain', 'redis'),
 	('redis_sharing', 1, 'spool', 'redis'), ('redis_sharing', 1, 'count_widely', 'redis'),
