@@ -40,4 +40,7 @@ SELECT fields('customer', pg_temp.nest(5000, '{"a":', '}')) @> '{"customer": {"n
 SELECT unpack_json(pack_json(doc)) = doc, unpack_text(pack_json(doc))::jsonb = doc
 FROM unnest(ARRAY[repeat('[', 5001) || repeat(']', 5001), pg_temp.nest(5002, '[', ']')]::jsonb[]) doc;
 
+-- Such an array is no malformed message, so it does not fail a search for an object.
+SELECT pack_json((repeat('[', 5001) || repeat(']', 5001))::jsonb) @> '{"name": "Ada"}';
+
 SELECT xdrop('deep');
