@@ -9,6 +9,7 @@ SET parallel_setup_cost = 0;
 SET parallel_tuple_cost = 0;
 SET min_parallel_table_scan_size = 0;
 SET max_parallel_workers_per_gather = 2;
+SET stream.test_point = 'no-columns';
 -- How many workers took part, and how many rows they and the leader read in all.
 CREATE FUNCTION workers(query text) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE

@@ -176,7 +176,7 @@ bucket_is_sorted(Node *expr, ColumnPart part, void *arg)
 
 /* --- evaluating --- */
 
-typedef struct CachedBucket
+struct CachedBucket
 {
 	TimeBucket	bucket;
 	int			column;			/* of the scan's result, from 0 */
@@ -186,7 +186,7 @@ typedef struct CachedBucket
 	TimestampTz until;			/* exclusive */
 	pg_tz	   *zone;			/* which can change between a cursor's fetches */
 	bool		verified;		/* the value is known to hold throughout the step */
-} CachedBucket;
+};
 
 /* Takes the place of a scan's projection. */
 typedef struct BucketProjection
@@ -225,6 +225,40 @@ still_holds(CachedBucket *c, TimestampTz t)
 	return c->verified;
 }
 
+static void
+begin_step(CachedBucket *c, TimestampTz t)
+{
+	c->zone = session_timezone;
+	c->verified = !c->bucket.local;
+	c->from = c->until = 0;
+
+	/* Before the origin, minor versions of the server differ in how date_bin rounds. */
+	if (t >= c->bucket.origin && t < MILLENNIUM)
+	{
+		c->from = t - (t - c->bucket.origin) % c->bucket.step;
+		c->until = c->from + c->bucket.step;
+	}
+}
+
+CachedBucket *
+bucket_begin(Node *expr, ColumnPart part, void *arg)
+{
+	CachedBucket *c = palloc0(sizeof(CachedBucket));
+
+	return find_bucket(expr, part, arg, &c->bucket) ? c : NULL;
+}
+
+uint64
+bucket_lasts(CachedBucket *c, uint64 ms)
+{
+	TimestampTz t = timestamptz_from_ms(ms);
+
+	if (still_holds(c, t))
+		return ms + (uint64) (c->until - t + 999) / 1000;
+	begin_step(c, t);
+	return 0;
+}
+
 /* Computes the bucket for the current row, whose time is t, and keeps the value. */
 static pg_noinline void
 evaluate(CachedBucket *c, TimestampTz t, ExprContext *econtext, TupleDesc columns)
@@ -243,16 +277,7 @@ evaluate(CachedBucket *c, TimestampTz t, ExprContext *econtext, TupleDesc column
 	if (!type->attbyval && !c->value.isnull)
 		pfree(DatumGetPointer(c->value.value));
 	c->value = fresh;
-	c->zone = session_timezone;
-	c->verified = !c->bucket.local;
-	c->from = c->until = 0;
-
-	/* Before the origin, minor versions of the server differ in how date_bin rounds. */
-	if (t >= c->bucket.origin && t < MILLENNIUM)
-	{
-		c->from = t - (t - c->bucket.origin) % c->bucket.step;
-		c->until = c->from + c->bucket.step;
-	}
+	begin_step(c, t);
 }
 
 /* Fills the result slot.  A projection has no value, and from PostgreSQL 18 on isnull is NULL. */

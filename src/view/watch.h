@@ -36,6 +36,7 @@ typedef struct RemovalWatch
 
 	/* for retention, which is measured within one range */
 	bool		measures;
+	bool		in_spans;		/* the reader's ranges are consecutive parts of one */
 	uint64		trimmed;		/* RemovalTotals.trimmed at its start; in reverse, at the last
 								 * batch */
 	uint64		work;			/* reader_work at its start */
@@ -64,11 +65,11 @@ extern WatchMark watch_mark(const Target *t);
 extern void watch_join(RemovalWatch *w, const WatchMark *start, IdRange (*taken) (const void *),
 					   const void *arg);
 
-/* A reader begins another range.  It is measured anew, unless the scan is parallel. */
+/* A reader begins another range.  It is measured anew, unless it is a part of a larger one. */
 static inline void
 watch_begin_range(RemovalWatch *w)
 {
-	w->measures = w->taken != NULL;
+	w->measures = w->taken != NULL || (w->in_spans && w->measures);
 }
 
 /* Copies what watch_batch needs of the stream.  Lock held. */

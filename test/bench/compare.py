@@ -19,6 +19,7 @@ import repairs
 import port
 import preload
 import rates
+import refreshes
 import release
 import scale
 import search
@@ -33,8 +34,8 @@ PEERS = ("redis", "pgq", "pgmq", "release")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
           "storage": list(costs.storage()), "finding": list(finding.finding()),
           "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
-          "dashboards": list(dashboards.dashboards()), "release": list(release.release()),
-          "libraries": list(libraries.libraries()),
+          "dashboards": [*dashboards.dashboards(), *refreshes.refreshes()],
+          "release": list(release.release()), "libraries": list(libraries.libraries()),
           "scale": list(scale.scale()), "search": list(search.search()),
           "preload": list(preload.preload()), "windows": list(windows.windows())}
 # A workload that returns True has missed its target.
@@ -76,7 +77,7 @@ def measure(meter: Meter, label: str) -> float:
 def report(cost: costs.Cost) -> bool:
     """Prints a line, and returns False if a target is missed."""
     if cost.peer in PEERS and not version(cost.peer):
-        print(f"{cost.name:22} skipped: {cost.peer} is not installed")
+        print(f"{cost.name:32} skipped: {cost.peer} is not installed")
         return True
     ours, theirs = measure(cost.ours, cost.name), measure(cost.theirs, f"{cost.name}.peer")
     ratio = ours / theirs
@@ -84,7 +85,7 @@ def report(cost: costs.Cost) -> bool:
     verdict = f"{cost.target:7.2f} {'met' if met else 'MISSED'}" if cost.target else ""
     if not met and ratio <= ACCEPTED.get(cost.name, 0) * TOLERANCE:
         met, verdict = True, f"{cost.target:7.2f} accepted at {ACCEPTED[cost.name]:g}"
-    print(f"{cost.name:22}{ours:11,.0f}{theirs:11,.0f} {cost.peer:9}{ratio:6.3f}{verdict}")
+    print(f"{cost.name:32}{ours:11,.0f}{theirs:11,.0f} {cost.peer:9}{ratio:6.3f}{verdict}")
     return met
 
 
@@ -113,7 +114,7 @@ def main(patterns: list[str]) -> int:
     missed = 0
     for suite, members in SUITES.items():
         if selected := [cost for cost in members if chosen(suite, cost.name)]:
-            print(f"\n{suite:22}{'stream':>11}{'peer':>11}{'ratio':>16} target")
+            print(f"\n{suite:32}{'stream':>11}{'peer':>11}{'ratio':>16} target")
             missed += sum(not report(cost) for cost in selected)
     missed += sum(growth.growth(GROWTH[name]) for name in GROWTH if chosen("growth", name))
     for name, workload in TIMED.items():

@@ -172,6 +172,7 @@ def load_requests(entries: int) -> None:
 def scan_twice(db: Session, name: str, measure: Callable[[str], float]) -> dict[str, float]:
     """The costs of both sides' first and second scans.  `measure` runs the statement "query"."""
     figures = {}
+    db.run("SET stream.test_point = 'no-columns'")      # refreshes.py measures the cache
     for side, query in web_queries(name).items():
         db.run(f"EXPLAIN {query}")      # fills the catalog caches
         for label in f"{side}.first", side:

@@ -70,6 +70,7 @@ QUERIES = {"guide": "SELECT * FROM events_of($1)",
 
 def count_scan(db: Session, label: str, source: str) -> tuple[int, int]:
     """The number of rows, and the instructions of the second execution."""
+    db.run("SET stream.test_point = 'no-columns'")      # which would otherwise fill the cache
     checked(db.pgconn.prepare(b"query", f"SELECT count(*) FROM {source}".encode()))
     [(rows,)] = db.execute("EXECUTE query")
     return rows, count_prepared(db, label)

@@ -19,8 +19,8 @@ use constant { LENGTH => 10000, RETRIES => 3 };
 my $seconds = $ENV{LOAD_SECONDS} || 8;
 my @steady = qw(capped delete_acked xackdel);
 my $as_app = 'SET SESSION AUTHORIZATION app;';
-my $parallel = 'SET parallel_setup_cost = 0; SET parallel_tuple_cost = 0;
-	SET min_parallel_table_scan_size = 0;';
+my $parallel = q{SET parallel_setup_cost = 0; SET parallel_tuple_cost = 0;
+	SET min_parallel_table_scan_size = 0; SET stream.test_point = 'no-columns';};
 
 random_seed();
 my $node = stream_node('main', streaming => 1, conf => join("\n",
@@ -30,6 +30,7 @@ my $node = stream_node('main', streaming => 1, conf => join("\n",
 ask($node, q{
 	CREATE EXTENSION postgres_fdw;
 	CREATE ROLE app LOGIN;
+	GRANT SET ON PARAMETER stream.test_point TO app;
 	GRANT CREATE ON SCHEMA public TO app;
 	GRANT EXECUTE ON PROCEDURE erase, compact TO app;
 	GRANT EXECUTE ON FUNCTION xexport TO app;} . (recipe('Granting privileges', 'pgsql'))[0]);
@@ -214,7 +215,7 @@ sub steps
 	push @steps, "$parallel\n";
 	$add->("$_ in parallel", $reads{$_}) for sort keys %reads;
 	return @steps, "RESET parallel_setup_cost; RESET parallel_tuple_cost;
-		RESET min_parallel_table_scan_size;\n";
+		RESET min_parallel_table_scan_size; RESET stream.test_point;\n";
 }
 
 # An erasure is an explicit removal, so the sessions of a server have different steady streams.

@@ -107,12 +107,13 @@ class Lab:
         with open(self.folder / 'clock', 'r+b') as clock:
             clock.write(struct.pack('q', ms))
 
-    def new_server(self, memory: str = '96MB') -> 'Server':
+    def new_server(self, memory: str = '96MB', cached: bool = False) -> 'Server':
         self.set_clock(START_MS)
         self.log.write_text('')
         shutil.rmtree(self.folder / 'twin', ignore_errors=True)
         subprocess.run(['cp', '-a', self.folder / 'template', self.folder / 'twin'], check=True)
-        return Server(self, 'twin', f'--stream.memory={memory}', '--wal_keep_size=1GB')
+        return Server(self, 'twin', f'--stream.memory={memory}', '--wal_keep_size=1GB',
+                      *(['--stream.test_point=small-chunks'] if cached else []))
 
 
 class Server:

@@ -9,7 +9,7 @@ from session import Answer, ServerError, Session
 
 class Kind(NamedTuple):
     equals: str
-    checkpoints: bool = True    # and evictions and compactions
+    checkpoints: bool = True    # and evictions, compactions and, unless spilled, cached columns
     restarts: bool = False
 
 
@@ -46,7 +46,8 @@ def run_twin(lab: Lab, name: str, plan: Plan, histories: list[History]) -> list[
 class Twin:
     def __init__(self, lab: Lab, name: str) -> None:
         self.lab, self.name, self.kind = lab, name, TWINS[name]
-        self.server = lab.new_server(SPILLED_MEMORY) if name == 'spilled' else lab.new_server()
+        self.server = lab.new_server(SPILLED_MEMORY) if name == 'spilled' else \
+            lab.new_server(cached=self.kind.checkpoints)
         self.standby: Optional[Server] = None
         self.now = START_MS
 

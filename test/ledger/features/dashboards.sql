@@ -19,6 +19,15 @@ BEGIN
 		WHERE job::text IS DISTINCT FROM fields->>'job'), 'a join misses an entry';
 END $$;
 
+-- From its second call on, this reads cached columns.
+CREATE PROCEDURE compare_cached() LANGUAGE plpgsql SET stream.test_point = 'small-chunks' AS $$
+BEGIN
+	ASSERT ARRAY(SELECT (count(*), sum((fields->>'job')::bigint))::text FROM xrange('charted')
+			GROUP BY (fields->>'job')::bigint % 5 ORDER BY 1)
+		= ARRAY(SELECT (count(*), sum(job))::text FROM charted GROUP BY job % 5 ORDER BY 1),
+		'the cached sums differ';
+END $$;
+
 -- Searches, which skip the nodes without the job.
 CREATE PROCEDURE search_charted() LANGUAGE plpgsql AS $$
 DECLARE
@@ -36,5 +45,6 @@ INSERT INTO action VALUES
 	('producer', 1, $$INSERT INTO charted
 		SELECT xadd('charted', f), (f->>'job')::bigint FROM new_jobs('charted', upto(10)) f$$),
 	('consumer', 1, $$CALL consume('charted', 'g', 50)$$),
+	('admin', 1, $$CALL compare_cached()$$),
 	('admin', 1, $$CALL search_charted()$$),
 	('admin', 1, $$CALL compare_charted()$$);

@@ -1,0 +1,108 @@
+/*
+ * final.c
+ *	  The part of a scan's range that can only lose entries, of which copies can be checked.
+ */
+#include "postgres.h"
+
+#include "api/final.h"
+#include "shelf/away.h"
+#include "standby/standby.h"
+#include "store/yield.h"
+#include "view/reader.h"
+#include "view/unseen.h"
+
+void
+final_read_span(WhereScan *s, IdRange ids)
+{
+	List	   *keys = s->filter.keys;
+
+	s->range.lo = ids.lo;
+	s->range.hi = ids.hi;
+	where_rewind(s);
+	s->filter.keys = keys;
+}
+
+/*
+ * A reader must take its first look while the server still remembers what the snapshot does not
+ * see.  The spans that need it may come much later.
+ */
+static void
+open_reader(WhereScan *s)
+{
+	RemovalWatch before = s->watch;
+	NodeEntry	e;
+
+	final_read_span(s, (IdRange) {s->range.lo, s->range.lo});
+	(void) where_next(s, &e);
+	s->watch = before;
+	s->watch.measures = false;
+	s->watch.in_spans = true;
+}
+
+/* A standby's counts can include trimmed entries. */
+bool
+final_begin(WhereScan *s, FinalPart *part)
+{
+	Target	   *t = &s->t;
+	Unseen		unseen = {0};
+	bool		live;
+
+	StrmAssert(!s->reverse && s->range.n < 0 && s->share == NULL);
+	s->watch.in_spans = false;
+	if (t->ss == NULL || t->pend != NULL || t->ours || standby_active(t->db) ||
+		s->snap->takenDuringRecovery || !unseen_look(t, &unseen, LW_SHARED, LOOK_ENTRIES, s->snap))
+		return false;
+	*part = (FinalPart) {view_cursor_hi(t, &unseen, t->ss->stream.last_id), t->ss->lowered};
+	live = t->ss->state == SS_LIVE;
+	strm_unlock(t->ss);
+	if (unseen.range != NULL)
+		pfree(unseen.range);
+	if (live)
+		open_reader(s);
+	return live;
+}
+
+Reader *
+final_reader(WhereScan *s, const FinalPart *part, IdRange ids)
+{
+	StrmAssert(sid_cmp(ids.hi, part->upto) <= 0);
+	return reader_open_settled(&s->t, s->snap, ids, part->lowered);
+}
+
+bool
+final_count(WhereScan *s, const FinalPart *part, IdRange ids, FinalCount *count)
+{
+	SharedStream *ss = s->t.ss;
+	bool		same;
+
+	StrmAssert(sid_cmp(ids.hi, part->upto) <= 0);
+	count->batch = (WatchedBatch) {.ids = ids, .unread = ids, .work = where_work(s)};
+	do
+	{
+		strm_give_way(ss);
+		if (!strm_lock(ss, s->t.id, LW_SHARED))
+			return false;
+		same = ss->state == SS_LIVE && !ss->broken && ss->lowered == part->lowered;
+		if (same)
+		{
+			count->entries = merged_count(ss, ids.lo, ids.hi);
+			watch_look(&s->watch, ss, &count->batch);
+		}
+		strm_unlock(ss);
+	} while (away_fetch());
+	return same;
+}
+
+void
+final_pass(WhereScan *s, const FinalCount *count)
+{
+	StreamId	barrier;
+
+	if (s->unwatched)
+		return;
+	if (watch_batch(&s->watch, &s->t, s->snap, &(Unseen) {0}, &count->batch, &barrier))
+		watch_raise_removed(&s->t);
+
+	/* They count as read since the watch began, although no reader has seen them. */
+	s->watch.work -= count->entries;
+}

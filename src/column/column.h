@@ -1,0 +1,20 @@
+/*
+ * column.h
+ *	  Scans that read cached columns, and aggregate them.  See the README.
+ */
+#ifndef STREAM_COLUMN_H
+#define STREAM_COLUMN_H
+
+#include "nodes/extensible.h"
+#include "nodes/pathnodes.h"
+
+/* node.c */
+extern const CustomScanMethods column_plan_methods;
+extern void column_init(void);
+
+/* paths.c */
+extern void add_column_rows_path(PlannerInfo *root, RelOptInfo *rel);
+extern void add_column_groups_path(PlannerInfo *root, RelOptInfo *rel, RelOptInfo *grouped,
+								   const GroupPathExtraData *extra);
+
+#endif							/* STREAM_COLUMN_H */

@@ -1,0 +1,342 @@
+/*
+ * memo.c
+ *	  An expression over one field, evaluated once for each distinct value of a chunk.
+ *
+ * A value is only evaluated when an entry first needs it.  If types/shortcut.c declines it, the
+ * scan converts an entry that has only this value, so that results and errors are the scan's own.
+ */
+#include "postgres.h"
+
+#include "catalog/pg_type.h"
+#include "executor/executor.h"
+#include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "nodes/nodeFuncs.h"
+#include "optimizer/clauses.h"
+#include "optimizer/optimizer.h"
+#include "utils/builtins.h"
+#include "utils/datum.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+
+#include "column/memo.h"
+
+extern Datum stream_streamfields_get(PG_FUNCTION_ARGS);
+
+static Column id_and_fields[] = {{COLUMN_ID}, {COLUMN_FIELDS}};
+const TableDef range_columns = {.ncolumns = lengthof(id_and_fields), .columns = id_and_fields};
+
+/* --- what an expression reads --- */
+
+typedef struct Reads
+{
+	const TableDef *def;
+	const char *field;
+	const Var  *column;			/* through which it reads the field */
+	Node	   *access;			/* the column, or ->> with its cast */
+	bool		varies;			/* there is also another access */
+	bool		id;
+} Reads;
+
+static const Column *
+column_of(const Node *node, const TableDef *def)
+{
+	static const Column none = {COLUMN_NONE};
+
+	return IsA(node, Var) && ((const Var *) node)->varattno > 0
+		? &def->columns[((const Var *) node)->varattno - 1] : &none;
+}
+
+EntryPart
+column_entry_part(const Var *column, void *def)
+{
+	ColumnKind	kind = column_of((const Node *) column, def)->kind;
+
+	return kind == COLUMN_ID ? PART_ID : kind == COLUMN_TIME ? PART_TIME : PART_OTHER;
+}
+
+/*
+ * The field whose value alone gives the node's value, or NULL.  JSON and bytea columns also depend
+ * on whether the entry is packed.  A domain's constraints must run for each row.
+ */
+static const char *
+accessed_field(Node *node, const TableDef *def, const Var **column)
+{
+	const Column *c = column_of(node, def);
+	const OpExpr *op = IsA(node, CoerceViaIO) ? (OpExpr *) ((CoerceViaIO *) node)->arg
+		: (OpExpr *) node;
+	const Const *name;
+	FmgrInfo	function;
+
+	*column = (const Var *) node;
+	if (c->kind == COLUMN_FIELD)
+		return c->type != JSONOID && c->type != JSONBOID && c->type != BYTEAOID &&
+			getBaseType(c->type) == c->type ? c->name : NULL;
+	if (!IsA(op, OpExpr) || column_of(linitial(op->args), def)->kind != COLUMN_FIELDS)
+		return NULL;
+	*column = linitial(op->args);
+	name = llast(op->args);
+	fmgr_info(get_opcode(op->opno), &function);
+	return function.fn_addr == stream_streamfields_get && IsA(name, Const) && !name->constisnull
+		? TextDatumGetCString(name->constvalue) : NULL;
+}
+
+/* Does it read anything but one field and the id? */
+static bool
+reads_more(Node *node, void *arg)
+{
+	Reads	   *r = arg;
+	const Var  *column;
+	const char *field;
+
+	if (node == NULL)
+		return false;
+	if ((field = accessed_field(node, r->def, &column)) != NULL)
+	{
+		if (field[0] == '$' || strlen(field) >= NAMEDATALEN ||
+			(r->field != NULL && (strcmp(r->field, field) != 0 || !equal(r->column, column))))
+			return true;
+		r->varies |= r->access != NULL && !equal(r->access, node);
+		r->field = field;
+		r->column = column;
+		r->access = node;
+		return false;
+	}
+	if (!IsA(node, Var) && !IsA(node, PlaceHolderVar))
+		return expression_tree_walker(node, reads_more, arg);
+	r->id = true;
+	return column_entry_part((Var *) node, unconstify(TableDef *, r->def)) == PART_OTHER;
+}
+
+int
+memo_count_fields(List *exprs, const TableDef *def)
+{
+	List	   *fields = NIL;
+
+	if (contain_volatile_functions((Node *) exprs) || contain_subplans((Node *) exprs) ||
+		expression_returns_set((Node *) exprs))
+		return -1;
+	for (int i = 0; i < list_length(exprs); i++)
+	{
+		Reads		r = {def};
+
+		if (reads_more(list_nth(exprs, i), &r) || (r.id && r.field != NULL))
+			return -1;
+		if (r.field != NULL)
+			fields = list_append_unique(fields, makeString(pstrdup(r.field)));
+	}
+	return list_length(fields) <= COLUMN_FIELDS_MAX ? list_length(fields) : -1;
+}
+
+/* --- preparing --- */
+
+static Node *
+replace_access(Node *node, void *access)
+{
+	if (node != NULL && equal(node, access))
+		return (Node *) makeVar(INNER_VAR, 1, exprType(node), exprTypmod(node),
+								exprCollation(node), 0);
+	return expression_tree_mutator(node, replace_access, access);
+}
+
+static void
+prepare_access(Memo *m, const Reads *r)
+{
+	shortcut_init(&m->shortcut, exprType(r->access), exprTypmod(r->access),
+				  column_of(r->access, r->def)->guessed);
+	m->access = ExecInitExpr((Expr *) r->access, NULL);
+	if (r->access == m->source)
+		return;
+	m->rest = ExecInitExpr((Expr *) replace_access(m->source, r->access), NULL);
+	m->slot = ExecInitExtraTupleSlot(m->memos->scan->node->ps.state,
+									 ExecTypeFromExprList(list_make1(r->access)), &TTSOpsVirtual);
+	ExecStoreAllNullTuple(m->slot)->tts_isnull[0] = false;
+}
+
+Memo *
+memo_make(Memos *memos, Node *expr)
+{
+	Reads		r = {memos->def};
+	Memo	   *m;
+
+	for (int i = 0; i < list_length(memos->all); i++)
+		if (equal(((Memo *) list_nth(memos->all, i))->source, expr))
+			return list_nth(memos->all, i);
+	if (reads_more(expr, &r))
+		elog(ERROR, "the expression needs more than one field");
+	m = palloc(sizeof(Memo));
+	*m = (Memo) {ExecInitExpr((Expr *) expr, NULL), .memos = memos, .source = expr};
+	get_typlenbyval(exprType(expr), &m->typlen, &m->byval);
+	m->reads_id = r.id;
+	if (r.id)
+		m->bucket = bucket_begin(expr, column_entry_part, unconstify(TableDef *, r.def));
+	if (r.field != NULL)
+	{
+		m->field = r.field;
+		m->vector = spans_want(memos->spans, r.field);
+		m->column = r.column->varattno;
+		if (!r.varies)
+			prepare_access(m, &r);
+	}
+	memos->all = lappend(memos->all, m);
+	return m;
+}
+
+/* Entries share a code while they share a time bucket. */
+static void
+number_runs(Memo *m, const Spans *spans)
+{
+	uint64		until = 0;
+	uint16		code = 0;
+
+	m->codes = palloc0(spans->end * sizeof(uint16));
+	for (int i = spans->begin; m->reads_id && i < spans->end; i++)
+	{
+		uint64		ms = chunk_id(&spans->copy, i).ms;
+
+		if (ms >= until && (m->bucket == NULL || (until = bucket_lasts(m->bucket, ms)) == 0))
+			code++;
+		m->codes[i] = code;
+	}
+	m->ncodes = code + 1;
+}
+
+void
+memos_forget(Memos *memos)
+{
+	MemoryContext before = MemoryContextSwitchTo(memos->context);
+
+	MemoryContextReset(memos->context);
+	for (int i = 0; i < list_length(memos->all); i++)
+	{
+		Memo	   *m = list_nth(memos->all, i);
+
+		if (m->vector == NULL)
+			number_runs(m, memos->spans);
+		else
+		{
+			m->codes = m->vector->codes;
+			m->ncodes = m->vector->ncodes;
+		}
+		m->known = palloc0(m->ncodes);
+		m->values = palloc(m->ncodes * sizeof(Datum));
+	}
+	MemoryContextSwitchTo(before);
+}
+
+/* --- evaluating --- */
+
+/* An entry needs a field, so one that lacks the value has a name that no memo reads. */
+static pg_noinline Datum
+evaluate_in_scan(Memo *m, ExprState *expr, int position, const uint8 *value, bool *isnull)
+{
+	static const uint8 zero[] = {0, 1};
+	Memos	   *memos = m->memos;
+	StringInfo	entry = &memos->entry;
+	ScanState  *scan = memos->scan->node;
+	const char *name = value != NULL ? m->field : "$";
+	NodeEntry	e = {chunk_id(&memos->spans->copy, position), 1};
+
+	value = value != NULL ? value : zero;
+	resetStringInfo(entry);
+	enlargeStringInfo(entry, (int) lp_str_size(name, strlen(name)));
+	entry->len = (int) lp_str_write((uint8 *) entry->data, name, strlen(name));
+	appendBinaryStringInfo(entry, (const char *) value, (int) lp_elem_bytes(value));
+	e.names = (uint8 *) entry->data;
+	e.values = lp_next(e.names);
+	e.fields_end = e.names + entry->len;
+	memos->econtext->ecxt_scantuple = ExecClearTuple(scan->ss_ScanTupleSlot);
+	memos->scan->put(scan, &e, m->column);
+	return ExecEvalExpr(expr, memos->econtext, isnull);
+}
+
+/*
+ * The scan's needle and keys can skip a malformed value, so only the scan knows whether it is an
+ * error.  The types with a shortcut are built in, and their input functions hold no resources.
+ */
+static pg_noinline bool
+converts(Memo *m, int position, const uint8 *value)
+{
+	volatile bool fits = true;
+	bool		isnull;
+
+	PG_TRY();
+	{
+		(void) evaluate_in_scan(m, m->access, position, value, &isnull);
+	}
+	PG_CATCH();
+	{
+		if (ERRCODE_TO_CATEGORY(geterrcode()) != ERRCODE_DATA_EXCEPTION)
+			PG_RE_THROW();
+		MemoryContextSwitchTo(m->memos->econtext->ecxt_per_tuple_memory);
+		FlushErrorState();
+		fits = false;
+	}
+	PG_END_TRY();
+	return fits;
+}
+
+/* With `careful`, the result stays unknown if the value does not fit its type. */
+static void
+evaluate(Memo *m, int position, bool careful)
+{
+	ExprContext *econtext = m->memos->econtext;
+	MemoryContext before = MemoryContextSwitchTo(econtext->ecxt_per_tuple_memory);
+	uint16		code = m->codes[position];
+	const uint8 *value = m->vector != NULL ? vector_value(m->vector, code) : NULL;
+	bool		fits = true;
+	bool		isnull = false;
+	Datum		result = 0;
+
+	CHECK_FOR_INTERRUPTS();
+	if (value != NULL && shortcut_scalar(&m->shortcut, value))
+	{
+		result = m->shortcut.value;
+		if (m->rest != NULL)
+		{
+			m->slot->tts_values[0] = result;
+			econtext->ecxt_innertuple = m->slot;
+			result = ExecEvalExpr(m->rest, econtext, &isnull);
+		}
+	}
+	else if ((fits = !careful || m->shortcut.convert == NULL || converts(m, position, value)))
+		result = evaluate_in_scan(m, m->expr, position, value, &isnull);
+	if (fits)
+	{
+		MemoryContextSwitchTo(m->memos->context);
+		m->values[code] = isnull || m->byval ? result : datumCopy(result, false, m->typlen);
+		m->known[code] = isnull ? KNOWN_NULL : result != 0 ? KNOWN_NONZERO : KNOWN_ZERO;
+	}
+	MemoryContextSwitchTo(before);
+	ResetExprContext(econtext);
+}
+
+void
+memo_evaluate(Memo *m, int position)
+{
+	evaluate(m, position, false);
+}
+
+int
+memo_select(Memo *m, uint16 *positions, int n)
+{
+	const uint16 *codes = m->codes;
+	const uint8 *known = m->known;
+	int			kept = 0;
+
+	for (int i = 0; i < n; i++)
+	{
+		uint16		position = positions[i];
+		uint16		code = codes[position];
+
+		if (unlikely(known[code] == KNOWN_NOT))
+		{
+			evaluate(m, position, true);
+			if (known[code] == KNOWN_NOT)
+				return -1;
+		}
+		positions[kept] = position;
+		kept += known[code] == KNOWN_NONZERO;
+	}
+	return kept;
+}

@@ -1,0 +1,90 @@
+/*
+ * memo.h
+ *	  An expression over one field, evaluated once for each distinct value of a chunk.
+ */
+#ifndef STREAM_COLUMN_MEMO_H
+#define STREAM_COLUMN_MEMO_H
+
+#include "column/spans.h"
+#include "plan/bucket.h"
+#include "table/lend.h"
+
+/* The columns of xrange, as if it were a foreign table. */
+extern const TableDef range_columns;
+
+extern EntryPart column_entry_part(const Var *column, void *def);
+
+/*
+ * Can each expression be evaluated from one field, or from the id?  Returns the number of fields
+ * that they read, or -1.
+ */
+extern int	memo_count_fields(List *exprs, const TableDef *def);
+
+/* What the memos of a node share. */
+typedef struct Memos
+{
+	const TableDef *def;
+	Search	   *scan;
+	Spans	   *spans;
+	ExprContext *econtext;
+	MemoryContext context;		/* of the results */
+	StringInfoData entry;
+	List	   *all;
+} Memos;
+
+typedef enum Known
+{
+	KNOWN_NOT, KNOWN_NULL, KNOWN_ZERO, KNOWN_NONZERO
+} Known;
+
+typedef struct Memo
+{
+	ExprState  *expr;			/* over the scan's slot */
+	int16		typlen;
+	bool		byval;
+	Vector	   *vector;			/* NULL: it reads no field, and a code stands for a run of ids */
+
+	/* in the current chunk */
+	uint32		ncodes;
+	uint16	   *codes;			/* by position */
+	uint8	   *known;			/* by code */
+	Datum	   *values;			/* likewise */
+
+	/* private */
+	Memos	   *memos;
+	Node	   *source;
+	const char *field;
+	AttrNumber	column;			/* that shows the field; 0: none */
+	ExprState  *access;			/* reads and casts the field; NULL: that is done in several ways */
+	Shortcut	shortcut;		/* does the same */
+	ExprState  *rest;			/* the expression over that value; NULL: there is no more */
+	TupleTableSlot *slot;		/* holds the value */
+	bool		reads_id;
+	CachedBucket *bucket;
+} Memo;
+
+/* Equal expressions share one. */
+extern Memo *memo_make(Memos *memos, Node *expr);
+
+/* Forgets all results, for a new cached span. */
+extern void memos_forget(Memos *memos);
+
+extern void memo_evaluate(Memo *m, int position);
+
+static inline NullableDatum
+memo_value(Memo *m, int position)
+{
+	uint16		code = m->codes[position];
+
+	if (unlikely(m->known[code] == KNOWN_NOT))
+		memo_evaluate(m, position);
+	return (NullableDatum) {m->values[code], m->known[code] == KNOWN_NULL};
+}
+
+/*
+ * Keeps the positions at which a condition holds, and returns their number.  Returns -1 if it meets
+ * a value that does not fit its type.
+ */
+extern int	memo_select(Memo *m, uint16 *positions, int n);
+
+#endif							/* STREAM_COLUMN_MEMO_H */

@@ -1,0 +1,285 @@
+/*
+ * node.c
+ *	  The executor's node, which returns either rows or partial aggregates.
+ *
+ * Its child is the ordinary scan.  That opens the stream, checks privileges, evaluates the range,
+ * and reads all spans that are not cached.
+ */
+#include "postgres.h"
+
+#include "executor/executor.h"
+#include "miscadmin.h"
+#include "optimizer/tlist.h"
+#include "utils/memutils.h"
+
+#include "column/column.h"
+#include "column/groups.h"
+#include "scan/scan.h"
+
+typedef struct ColumnScan
+{
+	CustomScanState css;
+	PlanState  *child;
+	Spans		spans;
+	Memos		memos;
+	List	   *conditions;		/* of Memo, in the scan's order */
+	List	   *columns;		/* of Memo, if it returns rows */
+	Groups	   *groups;			/* NULL: it does */
+	bool		begun;
+	SpanKind	kind;
+	uint16	   *selected;		/* the positions of a cached span that pass the conditions */
+	int			nselected;
+	int			next;
+} ColumnScan;
+
+static EntryPart
+returned_part(const Var *column, void *arg)
+{
+	const ColumnScan *s = arg;
+	const TargetEntry *source = list_nth(s->child->plan->targetlist, column->varattno - 1);
+
+	return column_entry_part((Var *) source->expr, unconstify(TableDef *, s->memos.def));
+}
+
+/*
+ * The child's target list has all inputs, so that the planner has prepared them for its slot.  But
+ * it may only compute the keys, because a FILTER can guard an argument.
+ */
+static void
+begin_scan(CustomScanState *node, EState *estate, int eflags)
+{
+	ColumnScan *s = (ColumnScan *) node;
+	CustomScan *plan = (CustomScan *) node->ss.ps.plan;
+	Plan	   *child = copyObject((Plan *) linitial(plan->custom_plans));
+	List	   *inputs = get_tlist_exprs(child->targetlist, true);
+	int			nkeys = intVal(linitial(plan->custom_private));
+	Search	   *scan;
+	List	   *conditions;
+
+	if (nkeys >= 0)
+		child->targetlist = list_truncate(child->targetlist, nkeys);
+	s->child = ExecInitNode(child, estate, eflags);
+	node->custom_ps = list_make1(s->child);
+	if (eflags & EXEC_FLAG_EXPLAIN_ONLY)
+		return;
+	s->memos = (Memos) {
+		&range_columns, NULL, &s->spans, CreateExprContext(estate),
+			AllocSetContextCreate(CurrentMemoryContext, "stream memos", ALLOCSET_DEFAULT_SIZES)
+	};
+	initStringInfo(&s->memos.entry);
+	scan = s->memos.scan = IsA(child, ForeignScan) ? table_lend(s->child, &s->memos.def)
+		: range_lend(s->child);
+	conditions = list_concat_copy(scan->early_quals, child->qual);
+	for (int i = 0; i < list_length(conditions); i++)
+		s->conditions = lappend(s->conditions, memo_make(&s->memos, list_nth(conditions, i)));
+	s->selected = palloc(CHUNK_ENTRIES * sizeof(uint16));
+	if (nkeys >= 0)
+	{
+		List	   *results = get_tlist_exprs(plan->custom_scan_tlist, true);
+
+		s->groups = groups_make(&s->memos, nkeys, list_copy_tail(results, nkeys), inputs);
+		return;
+	}
+	for (int i = 0; i < list_length(inputs); i++)
+		s->columns = lappend(s->columns, memo_make(&s->memos, list_nth(inputs, i)));
+	bucket_project(&node->ss.ps, returned_part, s);
+}
+
+/* Returns false if only the scan can tell what the conditions make of the cached span. */
+static bool
+select_positions(ColumnScan *s)
+{
+	int			n = s->spans.end - s->spans.begin;
+
+	memos_forget(&s->memos);
+	for (int i = 0; i < n; i++)
+		s->selected[i] = (uint16) (s->spans.begin + i);
+	for (int i = 0; i < list_length(s->conditions) && n > 0; i++)
+		n = memo_select(list_nth(s->conditions, i), s->selected, n);
+	s->nselected = Max(n, 0);
+	return n >= 0;
+}
+
+static void
+next_span(ColumnScan *s)
+{
+	s->next = s->nselected = 0;
+	s->kind = spans_next(&s->spans);
+	if (s->kind != SPAN_CACHED)
+		return;
+	if (!select_positions(s))
+	{
+		s->kind = spans_read_instead(&s->spans);
+		return;
+	}
+	spans_accept(&s->spans);
+	search_count_entries(s->memos.scan, s->spans.end - s->spans.begin);
+}
+
+static pg_noinline void
+start(ColumnScan *s)
+{
+	Search	   *scan = s->memos.scan;
+
+	spans_start(&s->spans, scan->scan, scan->start(scan->node));
+	if (s->groups != NULL)
+		groups_start(s->groups);
+	s->begun = true;
+	next_span(s);
+}
+
+/* The scan's next row, or NULL if the span is cached or has ended. */
+static inline TupleTableSlot *
+read_row(ColumnScan *s)
+{
+	TupleTableSlot *row = s->kind == SPAN_READ ? ExecProcNode(s->child) : NULL;
+
+	return TupIsNull(row) ? NULL : row;
+}
+
+static bool
+put_row(ColumnScan *s, TupleTableSlot *slot)
+{
+	for (; s->kind != SPAN_NONE; next_span(s))
+	{
+		TupleTableSlot *row = read_row(s);
+
+		if (row == NULL && s->next == s->nselected)
+			continue;
+		for (int i = 0; i < list_length(s->columns); i++)
+		{
+			NullableDatum value;
+
+			if (row != NULL)
+				value = (NullableDatum) {row->tts_values[i], row->tts_isnull[i]};
+			else
+				value = memo_value(list_nth(s->columns, i), s->selected[s->next]);
+			slot->tts_values[i] = value.value;
+			slot->tts_isnull[i] = value.isnull;
+		}
+		s->next += row == NULL;
+		return true;
+	}
+	return false;
+}
+
+/* Adds entries until some groups are due. */
+static void
+aggregate(ColumnScan *s)
+{
+	for (; s->kind != SPAN_NONE; next_span(s))
+	{
+		TupleTableSlot *row;
+
+		while ((row = read_row(s)) != NULL)
+			if (groups_add_row(s->groups, row))
+				return;
+		while (s->next < s->nselected)
+		{
+			int			n = Min(s->nselected - s->next, GROUPS_BATCH);
+
+			CHECK_FOR_INTERRUPTS();
+			s->next += n;
+			if (groups_add_cached(s->groups, s->selected + s->next - n, n))
+				return;
+		}
+	}
+	groups_finish(s->groups);
+}
+
+static bool
+put_group(ColumnScan *s, TupleTableSlot *slot)
+{
+	for (bool ended = false;; ended = s->kind == SPAN_NONE)
+	{
+		MemoryContext memory = s->css.ss.ps.ps_ExprContext->ecxt_per_tuple_memory;
+		MemoryContext before = MemoryContextSwitchTo(memory);
+		bool		found = groups_take(s->groups, slot);
+
+		MemoryContextSwitchTo(before);
+		if (found || ended)
+			return found;
+		aggregate(s);
+	}
+}
+
+static TupleTableSlot *
+next_tuple(ScanState *ss)
+{
+	ColumnScan *s = (ColumnScan *) ss;
+	TupleTableSlot *slot = ExecClearTuple(ss->ss_ScanTupleSlot);
+
+	if (!s->begun)
+		start(s);
+	if (s->groups != NULL ? put_group(s, slot) : put_row(s, slot))
+		ExecStoreVirtualTuple(slot);
+	return slot;
+}
+
+/* EvalPlanQual takes a scan without a relation for a join, whose recheck must fill the slot. */
+static bool
+recheck(ScanState *ss, TupleTableSlot *slot)
+{
+	return !TTS_EMPTY(next_tuple(ss));
+}
+
+static TupleTableSlot *
+exec_scan(CustomScanState *node)
+{
+	return ExecScan(&node->ss, next_tuple, recheck);
+}
+
+static void
+restart_scan(CustomScanState *node)
+{
+	ColumnScan *s = (ColumnScan *) node;
+
+	if (node->ss.ps.chgParam != NULL)
+		UpdateChangedParamSet(s->child, node->ss.ps.chgParam);
+	ExecReScan(s->child);
+	ExecScanReScan(&node->ss);
+	s->begun = false;
+}
+
+static void
+end_scan(CustomScanState *node)
+{
+	ExecEndNode(((ColumnScan *) node)->child);
+}
+
+static void
+explain_scan(CustomScanState *node, List *ancestors, ExplainState *es)
+{
+	const Spans *spans = &((ColumnScan *) node)->spans;
+
+	if (!es->analyze)
+		return;
+	ExplainPropertyInteger("Cached Chunks", NULL, spans->ncached, es);
+	ExplainPropertyInteger("Built Chunks", NULL, spans->nbuilt, es);
+}
+
+static const CustomExecMethods exec_methods = {
+	.CustomName = "stream columns",
+	.BeginCustomScan = begin_scan,
+	.ExecCustomScan = exec_scan,
+	.EndCustomScan = end_scan,
+	.ReScanCustomScan = restart_scan,
+	.ExplainCustomScan = explain_scan,
+};
+
+static Node *
+create_state(CustomScan *plan)
+{
+	ColumnScan *s = (ColumnScan *) newNode(sizeof(ColumnScan), T_CustomScanState);
+
+	s->css.methods = &exec_methods;
+	return (Node *) s;
+}
+
+const CustomScanMethods column_plan_methods = {"stream columns", create_state};
+
+void
+column_init(void)
+{
+	RegisterCustomScanMethods(&column_plan_methods);
+}

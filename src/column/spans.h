@@ -1,0 +1,52 @@
+/*
+ * spans.h
+ *	  Dividing a scan's range into spans that come from the cache, and spans that it reads itself.
+ */
+#ifndef STREAM_COLUMN_SPANS_H
+#define STREAM_COLUMN_SPANS_H
+
+#include "column/chunk.h"
+
+typedef enum SpanKind
+{
+	SPAN_NONE,					/* the range has ended */
+	SPAN_CACHED,
+	SPAN_READ					/* the scan now returns its entries */
+} SpanKind;
+
+/* All zero at first. */
+typedef struct Spans
+{
+	ChunkSource source;
+	ChunkCopy	copy;			/* of a cached span */
+	int			begin;			/* its positions there */
+	int			end;
+	int64		ncached;		/* for EXPLAIN */
+	int64		nbuilt;
+
+	/* private */
+	SpanKind	kind;
+	IdRange		span;
+	IdRange		left;
+	bool		ended;
+	bool		caches;
+	bool		builds;
+	StreamId	merged_upto;	/* the chunks up to here have been considered for merging */
+	uint64		work;			/* where_work before the span */
+	FinalCount	count;
+	MemoryContext context;		/* for building */
+} Spans;
+
+/* Returns the vector that will have this field in each cached span. */
+extern Vector *spans_want(Spans *s, const char *field);
+
+/* The scan has evaluated its range.  Its reader will live in `context`. */
+extern void spans_start(Spans *s, WhereScan *scan, MemoryContext context);
+
+extern SpanKind spans_next(Spans *s);
+
+/* After a cached span, call one of these two. */
+extern void spans_accept(Spans *s);
+extern SpanKind spans_read_instead(Spans *s);
+
+#endif							/* STREAM_COLUMN_SPANS_H */

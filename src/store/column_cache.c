@@ -1,0 +1,455 @@
+/*
+ * column_cache.c
+ *	  Chunks of entries in shared memory, field by field.
+ *
+ *		ColumnCache | slots | links | blocks
+ *
+ * A slot describes one chunk.  Each of its items is a chain of blocks, and so is the free space.
+ *
+ * A new item may only evict items that nobody has used since the new one was last missed.  So if
+ * dashboards need more than there is room for, a part of them stays cached, and nothing is built
+ * for the rest.
+ */
+#include "postgres.h"
+
+#include "common/hashfn.h"
+#include "miscadmin.h"
+
+#include "store/column_cache.h"
+
+#define BLOCK_BYTES		8192
+#define BLOCKS_PER_MB	(1024 * 1024 / BLOCK_BYTES)
+#define SLOTS_PER_MB	8
+#define SLOT_ITEMS		32
+#define MISSES			2048
+#define CHUNK_BYTES		(4 * 1024 * 1024)
+#define NO_BLOCK		PG_UINT32_MAX
+
+typedef struct Item
+{
+	pg_atomic_uint64 used_at;	/* also written under the shared lock */
+	uint32		bytes;			/* 0: there is no item */
+	uint32		first;			/* block */
+	char		field[NAMEDATALEN];
+} Item;
+
+typedef struct Slot
+{
+	ColumnChunk chunk;			/* serial 0: the slot is free */
+	Oid			database;
+	int64		stream;
+	uint32		lowered;
+	uint32		lost;			/* see column_cache_note_loss */
+	uint64		lost_at;
+	int			nitems;
+	Item		items[SLOT_ITEMS];	/* the first has the ids */
+} Slot;
+
+typedef struct Miss
+{
+	uint64		key;			/* a hash; a collision only builds a chunk early */
+	IdRange		ids;
+	uint64		at;
+} Miss;
+
+typedef struct ColumnCache
+{
+	uint64		serials;
+	uint64		erasures;
+	int			nslots;			/* those beyond have never been used */
+	uint32		nblocks;		/* likewise */
+	uint32		taken;			/* blocks in items */
+	uint32		free;			/* the chain of the others below nblocks */
+	uint64		nmisses;
+	Miss		misses[MISSES]; /* a ring */
+	Slot		slots[FLEXIBLE_ARRAY_MEMBER];
+} ColumnCache;
+
+int			column_cache_mb = 64;
+
+static ColumnCache *cache;
+static LWLock *cache_lock;
+static uint32 *links;
+static char *blocks;
+
+#define SLOTS			((Size) column_cache_mb * SLOTS_PER_MB)
+#define BLOCKS			((Size) column_cache_mb * BLOCKS_PER_MB)
+#define BLOCK(n)		(blocks + (Size) (n) * BLOCK_BYTES)
+#define BLOCKS_FOR(n)	(((n) + BLOCK_BYTES - 1) / BLOCK_BYTES)
+
+Size
+column_cache_size(void)
+{
+	return sizeof(ColumnCache) + SLOTS * sizeof(Slot) + BLOCKS * (sizeof(uint32) + BLOCK_BYTES);
+}
+
+void
+column_cache_init(void *region, bool found, LWLock *lock)
+{
+	cache = region;
+	cache_lock = lock;
+	links = (uint32 *) (cache->slots + SLOTS);
+	blocks = (char *) (links + BLOCKS);
+	if (found)
+		return;
+	memset(cache, 0, offsetof(ColumnCache, misses));
+	cache->free = NO_BLOCK;
+}
+
+/* What has been used or has changed within this time is left alone. */
+static uint64
+patience_us(void)
+{
+	return strm_test_point_is("small-chunks") ? 0 : 60 * 1000 * 1000;
+}
+
+/* --- reading --- */
+
+static bool
+is_of(const Slot *slot, const ColumnKey *key)
+{
+	return slot->chunk.serial != 0 && slot->stream == key->stream && slot->lowered == key->lowered;
+}
+
+static Slot *
+slot_of(const ColumnChunk *chunk)
+{
+	Slot	   *slot = &cache->slots[chunk->slot];
+
+	StrmAssert(chunk->serial != 0);
+	return slot->chunk.serial == chunk->serial ? slot : NULL;
+}
+
+static Item *
+find_item(Slot *slot, const char *field)
+{
+	if (field == NULL)
+		return slot->items;
+	for (Item *item = slot->items + 1; item < slot->items + slot->nitems; item++)
+		if (item->bytes > 0 && strcmp(item->field, field) == 0)
+			return item;
+	return NULL;
+}
+
+uint32
+column_cache_find(const ColumnKey *key, StreamId id, ColumnChunk *chunk)
+{
+	uint32		lacking = 0;
+
+	*chunk = (ColumnChunk) {{id, STREAMID_MAX}};
+	LWLockAcquire(cache_lock, LW_SHARED);
+	for (Slot *slot = cache->slots; slot < cache->slots + cache->nslots; slot++)
+	{
+		const IdRange *ids = &slot->chunk.ids;
+
+		if (!is_of(slot, key) || sid_cmp(ids->hi, id) < 0 || sid_cmp(ids->lo, chunk->ids.hi) > 0)
+			continue;
+		if (sid_cmp(ids->lo, id) <= 0)
+		{
+			*chunk = slot->chunk;
+			for (int i = 0; i < key->nfields; i++)
+				lacking |= (uint32) (find_item(slot, key->fields[i]) == NULL) << i;
+			break;
+		}
+		chunk->ids.hi = ids->lo;
+		(void) sid_prev(&chunk->ids.hi);
+	}
+	LWLockRelease(cache_lock);
+	return lacking;
+}
+
+static void
+copy_out(Item *item, char *to)
+{
+	uint32		block = item->first;
+
+	for (uint32 done = 0; done < item->bytes; done += BLOCK_BYTES, block = links[block])
+		memcpy(to + done, BLOCK(block), Min(item->bytes - done, BLOCK_BYTES));
+	pg_atomic_write_u64(&item->used_at, strm_monotonic_us());
+}
+
+bool
+column_cache_get(const ColumnChunk *chunk, const char *field, StringInfo out)
+{
+	for (;;)
+	{
+		Slot	   *slot;
+		Item	   *item;
+		int			bytes;
+
+		LWLockAcquire(cache_lock, LW_SHARED);
+		slot = slot_of(chunk);
+		item = slot != NULL ? find_item(slot, field) : NULL;
+		bytes = item != NULL ? (int) item->bytes : 0;
+		if (bytes > 0 && bytes < out->maxlen)
+			copy_out(item, out->data);
+		LWLockRelease(cache_lock);
+		if (bytes < out->maxlen)
+		{
+			out->len = bytes;
+			return bytes > 0;
+		}
+		resetStringInfo(out);
+		enlargeStringInfo(out, bytes);
+	}
+}
+
+/* --- misses --- */
+
+static uint64
+hash_key(const ColumnKey *key)
+{
+	uint64		hash = hash_bytes_uint32_extended(key->lowered, key->stream);
+
+	for (int i = 0; i < key->nfields; i++)
+		hash += hash_bytes_extended((const uint8 *) key->fields[i],
+									(int) strlen(key->fields[i]), 0);
+	return hash;
+}
+
+void
+column_cache_note_miss(const ColumnKey *key, IdRange ids)
+{
+	Miss		miss = {hash_key(key), ids, strm_monotonic_us()};
+
+	LWLockAcquire(cache_lock, LW_EXCLUSIVE);
+	cache->misses[cache->nmisses % MISSES] = miss;
+	cache->nmisses++;
+	LWLockRelease(cache_lock);
+}
+
+uint64
+column_cache_missed(const ColumnKey *key, StreamId id, StreamId *upto)
+{
+	uint64		hash = hash_key(key);
+	uint64		at = 0;
+
+	LWLockAcquire(cache_lock, LW_SHARED);
+	for (uint64 age = 1; age <= Min(cache->nmisses, MISSES) && at == 0; age++)
+	{
+		const Miss *miss = &cache->misses[(cache->nmisses - age) % MISSES];
+
+		if (miss->key == hash && sid_cmp(miss->ids.lo, id) <= 0 && sid_cmp(id, miss->ids.hi) <= 0)
+		{
+			at = miss->at;
+			*upto = miss->ids.hi;
+		}
+	}
+	LWLockRelease(cache_lock);
+	return at;
+}
+
+/* --- evicting --- */
+
+/* A free block keeps no value, so that an erasure need only find the chunks. */
+static void
+drop_item(Item *item)
+{
+	for (uint32 n = BLOCKS_FOR(item->bytes); n > 0; n--)
+	{
+		uint32		block = item->first;
+
+		memset(BLOCK(block), 0, BLOCK_BYTES);
+		item->first = links[block];
+		links[block] = cache->free;
+		cache->free = block;
+		cache->taken--;
+	}
+	item->bytes = 0;
+}
+
+static void
+drop_chunk(Slot *slot)
+{
+	while (slot->nitems > 0)
+		drop_item(&slot->items[--slot->nitems]);
+	slot->chunk.serial = 0;
+}
+
+static uint64
+used_at(Item *item)
+{
+	return pg_atomic_read_u64(&item->used_at);
+}
+
+/* Evicts the least recently used chunk or item, if it is idle.  It never takes from `spared`. */
+static bool
+evict(const ColumnRoom *room, bool whole_chunk, const Slot *spared)
+{
+	uint64		oldest = room->idle_since;
+	Slot	   *owner = NULL;
+	int			victim = 0;
+
+	for (Slot *slot = cache->slots; slot < cache->slots + cache->nslots; slot++)
+		for (int i = 0; slot != spared && i < Min(slot->nitems, whole_chunk ? 1 : SLOT_ITEMS); i++)
+			if (slot->items[i].bytes > 0 && used_at(&slot->items[i]) < oldest)
+			{
+				oldest = used_at(&slot->items[i]);
+				owner = slot;
+				victim = i;
+			}
+	if (owner != NULL && victim == 0)
+		drop_chunk(owner);
+	else if (owner != NULL)
+		drop_item(&owner->items[victim]);
+	return owner != NULL;
+}
+
+bool
+column_cache_room(uint64 since, ColumnRoom *room)
+{
+	uint64		now = strm_monotonic_us();
+	bool		has_slot;
+	Size		needed;
+	Size		available;
+
+	room->bytes = Min(CHUNK_BYTES, BLOCKS * BLOCK_BYTES / 8);
+	room->idle_since = Min(since, now - Min(now, patience_us()));
+	needed = BLOCKS_FOR(room->bytes) + COLUMN_FIELDS_MAX;
+	LWLockAcquire(cache_lock, LW_SHARED);
+	room->erasures = cache->erasures;
+	has_slot = (Size) cache->nslots < SLOTS;
+	available = BLOCKS - cache->taken;
+	for (int n = 0; n < cache->nslots && !(has_slot && available >= needed); n++)
+	{
+		Slot	   *slot = &cache->slots[n];
+
+		has_slot |= slot->nitems == 0 || used_at(slot->items) < room->idle_since;
+		for (int i = 0; i < slot->nitems; i++)
+			if (used_at(&slot->items[i]) < room->idle_since)
+				available += BLOCKS_FOR(slot->items[i].bytes);
+	}
+	LWLockRelease(cache_lock);
+	return has_slot && available >= needed;
+}
+
+/* --- storing --- */
+
+/* Returns NULL if all slots are in use. */
+static Slot *
+add_chunk(const ColumnKey *key, const ColumnChunk *chunk, const ColumnRoom *room)
+{
+	Slot	   *slot;
+
+	for (slot = cache->slots; slot < cache->slots + cache->nslots; slot++)
+		if (is_of(slot, key) && sid_cmp(slot->chunk.ids.lo, chunk->ids.hi) <= 0 &&
+			sid_cmp(chunk->ids.lo, slot->chunk.ids.hi) <= 0)
+			drop_chunk(slot);
+	do
+	{
+		for (slot = cache->slots; slot < cache->slots + cache->nslots && slot->nitems > 0;)
+			slot++;
+	} while (slot == cache->slots + SLOTS && evict(room, true, NULL));
+	if (slot == cache->slots + SLOTS)
+		return NULL;
+	cache->nslots += slot == cache->slots + cache->nslots;
+	*slot = (Slot) {*chunk, MyDatabaseId, key->stream, key->lowered};
+	slot->chunk.slot = (int) (slot - cache->slots);
+	slot->chunk.serial = ++cache->serials;
+	return slot;
+}
+
+/* If the slot is full, its least recently used field gives way, unless that is not idle. */
+static Item *
+free_item(Slot *slot, const ColumnRoom *room)
+{
+	Item	   *oldest = slot->items + 1;
+
+	for (Item *item = oldest; item < slot->items + slot->nitems; item++)
+		if (item->bytes == 0)
+			return item;
+		else if (used_at(item) < used_at(oldest))
+			oldest = item;
+	if (slot->nitems < SLOT_ITEMS)
+		return &APPEND(slot->items, slot->nitems, SLOT_ITEMS);
+	if (used_at(oldest) >= room->idle_since)
+		return NULL;
+	drop_item(oldest);
+	return oldest;
+}
+
+static bool
+add_item(Slot *slot, const char *field, const StringInfoData *data, const ColumnRoom *room)
+{
+	Item	   *item;
+	uint32	   *link;
+
+	while (BLOCKS - cache->taken < (Size) BLOCKS_FOR(data->len))
+		if (!evict(room, false, slot))
+			return false;
+	if ((item = free_item(slot, room)) == NULL)
+		return false;
+	pg_atomic_init_u64(&item->used_at, strm_monotonic_us());
+	item->bytes = (uint32) data->len;
+	strlcpy(item->field, field, sizeof(item->field));
+	link = &item->first;
+	for (int done = 0; done < data->len; done += BLOCK_BYTES, link = &links[*link])
+	{
+		if ((*link = cache->free) == NO_BLOCK)
+			*link = cache->nblocks++;
+		else
+			cache->free = links[*link];
+		StrmAssert(*link < BLOCKS);
+		cache->taken++;
+		memcpy(BLOCK(*link), data->data + done, Min(data->len - done, BLOCK_BYTES));
+	}
+	return true;
+}
+
+bool
+column_cache_put(const ColumnKey *key, const ColumnChunk *chunk, const ColumnRoom *room,
+				 const StringInfoData *ids, StringInfo *items)
+{
+	Slot	   *slot = NULL;
+	bool		stored;
+
+	LWLockAcquire(cache_lock, LW_EXCLUSIVE);
+	if (room->erasures == cache->erasures)
+		slot = ids != NULL ? add_chunk(key, chunk, room) : slot_of(chunk);
+	stored = slot != NULL && (ids == NULL || add_item(slot, "", ids, room));
+	for (int i = 0; i < key->nfields && stored; i++)
+		if (items[i] != NULL && find_item(slot, key->fields[i]) == NULL)
+			stored = add_item(slot, key->fields[i], items[i], room);
+	if (!stored && slot != NULL && ids != NULL)
+		drop_chunk(slot);
+	LWLockRelease(cache_lock);
+	return stored;
+}
+
+/* While entries keep being deleted from a chunk, a new one would be outdated before it has paid. */
+void
+column_cache_note_loss(const ColumnChunk *chunk, uint32 lost)
+{
+	uint64		now = strm_monotonic_us();
+	Slot	   *slot;
+
+	LWLockAcquire(cache_lock, LW_EXCLUSIVE);
+	if ((slot = slot_of(chunk)) != NULL)
+	{
+		if (lost == chunk->entries || (lost == slot->lost && now >= slot->lost_at + patience_us()))
+			drop_chunk(slot);
+		else if (lost != slot->lost)
+			slot->lost_at = now;
+		slot->lost = lost;
+	}
+	LWLockRelease(cache_lock);
+}
+
+/* The chunks of dropped streams must go too, and they are known only by their database. */
+void
+column_cache_erase(void)
+{
+	int			nslots;
+
+	LWLockAcquire(cache_lock, LW_EXCLUSIVE);
+	cache->erasures++;
+	nslots = cache->nslots;
+	LWLockRelease(cache_lock);
+	for (Slot *slot = cache->slots; slot < cache->slots + nslots; slot++)
+	{
+		LWLockAcquire(cache_lock, LW_EXCLUSIVE);
+		if (slot->database == MyDatabaseId)
+			drop_chunk(slot);
+		LWLockRelease(cache_lock);
+	}
+}

@@ -1,0 +1,153 @@
+"""Dashboards that are refreshed, in CPU time: the column cache beside a typed table.
+
+All entries are evicted at first.  Before each refresh the stream gains and loses a thousandth of
+its entries, and the window slides.  "uncached" is the same query with plans that ignore the cache.
+"""
+
+import os
+from dataclasses import dataclass
+from functools import cache
+from statistics import median
+from typing import Iterator
+
+from costs import Cost
+from dashboards import START
+from meters import NO_BACKGROUND_WORK
+from port import cpu_ms
+from servers import Session, connect, postgres
+
+ENTRIES = int(os.environ.get("REFRESH_ENTRIES", 1_000_000))
+STEP, REFRESHES, ONCE = ENTRIES // 1000, 3, 1.15
+SETTINGS = (*NO_BACKGROUND_WORK, "shared_buffers=1GB", "jit=off")
+COLUMNS = {"kind": "text", "place": "text", "device": "int", "amount": "numeric", "total": "bigint"}
+TYPED = "at timestamptz, " + ", ".join(f"{name} {kind}" for name, kind in COLUMNS.items())
+
+# Both have those columns: 4, 50, 20,000, 10,000 and nearly all values are distinct.
+ROWS = f"""SELECT {START} + n * interval '10 ms' AS at,
+        ('{{order,order,refund,visit,login}}'::text[])[1 + a % 5] AS kind,
+        'P' || a / 5 % 50 AS place, b % 20000 AS device, round(c % 10000 / 10.0, 1) AS amount,
+        d::bigint AS total
+    FROM generate_series(FIRST, LAST) n, abs(hashint4(4 * n)) a, abs(hashint4(4 * n + 1)) b,
+        abs(hashint4(4 * n + 2)) c, abs(hashint4(4 * n + 3)) d ORDER BY n"""
+DATA = {
+    "events": """pack_json(to_jsonb(r) - 'at' || CASE kind
+        WHEN 'order' THEN jsonb_build_object('sku', md5(total::text), 'shipping',
+            jsonb_build_object('country', place, 'express', device % 5 = 0))
+        WHEN 'refund' THEN jsonb_build_object('reason', 'damaged in transit', 'approved', true)
+        ELSE jsonb_build_object('path', '/items/' || device, 'agent', 'Firefox') END)""",
+    "readings": """fields('kind', kind, 'place', place, 'device', device, 'amount', amount,
+        'total', total, 'unit', 'C', 'ok', device % 7 > 0)"""}
+
+WINDOW = "FROM {source} WHERE {at} >= {since}"
+QUERIES: dict[str, tuple[float, str]] = {
+    "filter": (0.25, f"SELECT count(*) {WINDOW} AND {{amount}} BETWEEN 900 AND 950"),
+    "field": (0.25, f"SELECT {{place}}, count(*), sum({{amount}}) {WINDOW} GROUP BY 1"),
+    "bucket": (0.25, f"""SELECT date_trunc('minute', {{at}}), {{kind}}, sum({{amount}}) {WINDOW}
+        GROUP BY 1, 2"""),
+    "unique": (0.5, f"SELECT {{kind}}, sum({{total}}), max({{total}}) {WINDOW} GROUP BY 1"),
+    "many": (1, f"SELECT {{device}}, sum({{amount}}) {WINDOW} GROUP BY 1 ORDER BY 2, 1 LIMIT 10"),
+    "p95": (0.95, f"""SELECT {{kind}}, percentile_disc(0.95) WITHIN GROUP (ORDER BY {{device}})
+        {WINDOW} GROUP BY 1"""),
+    "join": (0.95, """SELECT region, sum({amount}) FROM {source} JOIN regions ON name = {place}
+        WHERE {at} >= {since} GROUP BY 1""")}
+FOREIGN_ONLY = "p95", "join"
+PANELS = [text for _, text in QUERIES.values()] + [
+    f"SELECT count(*) {WINDOW} AND {{kind}} = 'refund'",
+    f"SELECT date_bin('5 min', {{at}}, '2001-01-01'), count(*) {WINDOW} GROUP BY 1",
+    f"SELECT {{kind}}, {{place}}, avg({{amount}}) {WINDOW} GROUP BY 1, 2"]
+
+
+def spell(query: str, source: str, first: int) -> str:
+    words = {name: name for name in ("at", *COLUMNS)}
+    if source.startswith("xrange"):
+        words = {name: f"((fields->>'{name}')::{kind})" for name, kind in COLUMNS.items()}
+        words["at"] = "id::timestamptz"
+    return query.format(source=source, since=f"{START} + interval '{10 * first} ms'", **words)
+
+
+def append(db: Session, data: str, first: int, count: int) -> None:
+    rows = ROWS.replace("FIRST", str(first)).replace("LAST", str(first + count - 1))
+    db.run(f"""WITH r AS (INSERT INTO typed {rows} RETURNING *)
+        SELECT count(xadd('panel', at, {DATA[data]})) FROM r""")
+
+
+@cache
+def load(data: str) -> None:
+    """Replaces the database's contents, so all rows of one data set must be measured in turn."""
+    postgres.use(*SETTINGS)
+    with connect() as db:
+        db.reset()
+        db.run(f"CREATE TABLE typed({TYPED})", f"CREATE FOREIGN TABLE panel({TYPED}) SERVER stream",
+               """CREATE TABLE regions AS
+                   SELECT 'P' || n AS name, n % 5 AS region FROM generate_series(0, 49) n""",
+               f"""SELECT xdeclare('panel', '{{"maxlen": {ENTRIES}}}')""")
+        for first in range(0, ENTRIES, 50_000):
+            append(db, data, first, min(50_000, ENTRIES - first))
+        db.run("VACUUM ANALYZE typed, regions", f"ANALYZE panel({', '.join(COLUMNS)})",
+               "CALL fold()")
+
+
+@cache
+def times(data: str, queries: tuple[str, ...], source: str, size: str) -> dict[str, float]:
+    """Nanoseconds per entry.  The restart empties the cache."""
+    def draw(target: str, first: int) -> float:
+        start = cpu_ms(db.info.backend_pid)
+        results[target] = [sorted(db.execute(spell(query, target, first))) for query in queries]
+        return (cpu_ms(db.info.backend_pid) - start) * 1e6 / ENTRIES
+
+    def window_start() -> int:
+        return int(db.value("SELECT count(*) FROM typed")) - ENTRIES + STEP
+
+    load(data)
+    postgres.stop()
+    postgres.use(*SETTINGS, f"stream.column_cache={size}")
+    results: dict[str, list[list[tuple[object, ...]]]] = {}
+    with connect() as db:
+        first = window_start()
+        db.run("SET stream.test_point = 'no-columns'")
+        figures = {"uncached": min(draw(source, first) for _ in range(2))}
+        db.run("RESET stream.test_point")
+        figures |= {"first": draw(source, first), "second": draw(source, first)}
+        refreshes = []
+        for _ in range(REFRESHES):
+            append(db, data, first - STEP + ENTRIES, STEP)
+            first += STEP
+            refreshes.append(draw(source, first))
+        figures |= {"again": median(refreshes),
+                    "typed": min(draw("typed", first) for _ in range(2))}
+    if results[source] != results["typed"]:
+        raise SystemExit(f"{source} gives another result than the table: {queries}")
+    return figures
+
+
+@dataclass(frozen=True)
+class Drawing:
+    figure: str
+    data: str
+    queries: tuple[str, ...]
+    source: str = "panel"
+    size: str = "64MB"
+
+    def measure(self, label: str) -> float:
+        return times(self.data, self.queries, self.source, self.size)[self.figure]
+
+
+def refreshes() -> Iterator[Cost]:
+    """A name has x for xrange or f for the foreign table."""
+    def row(name: str, figure: str, peer: str, target: float | None, queries: tuple[str, ...],
+            source: str = "panel", size: str = "64MB") -> Cost:
+        return Cost(f"refresh_{data}_{name}", Drawing(figure, data, queries, source, size),
+                    peer, Drawing(peer, data, queries, source, size), target)
+
+    for data in DATA:
+        for query, (target, text) in QUERIES.items():
+            for route, source in ("f", "panel"), ("x", "xrange('panel')"):
+                if route == "f" or query not in FOREIGN_ONLY:
+                    name = f"{query}_{route}"
+                    yield row(name, "again", "typed", target, (text,), source)
+                    yield row(f"{name}_first", "first", "uncached", ONCE, (text,), source)
+                    yield row(f"{name}_second", "second", "uncached", None, (text,), source)
+        yield row("ten", "again", "typed", None, tuple(PANELS))
+        yield row("ten_first", "first", "typed", 1.4, tuple(PANELS))
+        yield row("ten_small", "again", "uncached", ONCE, tuple(PANELS),
+                  size=f"{max(1, ENTRIES * 16 >> 20)}MB")

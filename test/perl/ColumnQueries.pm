@@ -1,0 +1,66 @@
+# Random aggregates over the stream "sales", through xrange and a foreign table.
+package ColumnQueries;
+
+use strict;
+use warnings FATAL => 'all';
+
+use Exporter 'import';
+
+our @EXPORT = qw(column_query);
+
+sub pick { return $_[ rand @_ ] }
+
+my %types = (shop => 'text', n => 'int', price => 'numeric', flag => 'boolean', odd => 'text');
+
+# %name% stands for a field, or for the entry's time.
+my @keys = (
+	'%shop%', 'upper(%shop%)', '%n%', '%n% % 3', '%flag%', '%odd%', q{coalesce(%shop%, '-')},
+	'round(%price%)', q{date_trunc('minute', %at%)}, q{date_bin('7 s', %at%, '1970-01-01')},
+	'floor(extract(epoch FROM %at%) / 30) * 30', 'extract(second FROM %at%)::int % 2');
+my @conditions = (
+	q{%shop% = 'a'}, q{%shop% <> 'b'}, '%shop% IS NULL', '%n% > 4', '%n% IN (1, 2, 7)', '%flag%',
+	'%price% BETWEEN 10 AND 60', '%n% IS DISTINCT FROM 3', '%n% < (SELECT 6)', q{%odd% LIKE '1%'},
+	q{CASE WHEN %odd% ~ '^ ?\d{1,5}$' THEN %odd%::int > 3 END},
+	'extract(second FROM %at%) < 40');
+my @aggregates = (
+	'count(*)', 'count(%n%)', 'sum(%n%)', 'avg(%n%)', 'sum(%price%)', 'avg(%price%)', 'max(%n%)',
+	'stddev(%price%)', 'min(%shop%)', 'max(%odd%)', 'bool_or(%flag%)', 'bit_xor(%n%)', 'max(%at%)',
+	'sum(%n%::float8)', 'avg(%n%::float8)', 'sum(%n%::bigint)', q{sum(%n% * interval '1 h')},
+	'max(ARRAY[%n%])', 'sum(1)');
+
+# The node does not aggregate these, but returns a foreign table's rows for them.
+my @others = (
+	'count(DISTINCT %shop%)', 'percentile_disc(0.9) WITHIN GROUP (ORDER BY %price%)',
+	'sum(%n% * %price%)', q{string_agg(%odd%, ',' ORDER BY id)});
+
+sub aggregate
+{
+	my $aggregate = rand() < 0.1 ? pick(@others) : pick(@aggregates);
+
+	return rand() < 0.2 ? "$aggregate FILTER (WHERE " . pick(@conditions) . ')' : $aggregate;
+}
+
+# Bounds are in seconds since 1970, up to $seconds.
+sub column_query
+{
+	my ($seconds) = @_;
+	my $foreign = rand() < 0.5;
+	my @by = map { pick(@keys) } 1 .. rand 3.3;
+	my @where = map { pick(@conditions) } 1 .. rand 2.5;
+	my $from = $foreign ? 'sales' : q{xrange('sales')};
+
+	push @where, '%at% >= to_timestamp(' . int(rand $seconds / 2) . ')' if rand() < 0.4;
+	push @where, '%at% < to_timestamp(' . int($seconds / 2 + rand $seconds) . ')' if rand() < 0.3;
+	$from .= q{ JOIN (VALUES ('a'), ('c'), ('c')) v(name) ON name = %shop%} if rand() < 0.1;
+
+	my $query = 'SELECT ' . join(', ', @by, map { aggregate() } 0 .. rand 3) . " FROM $from";
+
+	$query .= ' WHERE ' . join(' AND ', @where) if @where;
+	$query .= ' GROUP BY ' . join(', ', 1 .. @by) if @by;
+	$query .= ' HAVING count(%price%) > 1' if rand() < 0.15;
+	$query =~ s/%at%/$foreign ? 'at' : 'id::timestamptz'/ge;
+	$query =~ s/%([a-z]+)%/$foreign ? $1 : "((fields->>'$1')::$types{$1})"/ge;
+	return $query;
+}
+
+1;

@@ -1,0 +1,267 @@
+# Aggregates give the same result with and without the column cache, whatever has happened to the
+# stream since its chunks were built.  ROUNDS=n compares n times as many.
+use strict;
+use warnings FATAL => 'all';
+
+use ColumnQueries;
+use NodeTest;
+use PostgreSQL::Test::Utils;
+use StandbyTest;
+use StreamTest;
+use Test::More;
+
+random_seed();
+
+my $node = primary_node(
+	'main',
+	conf => q{
+		jit = off
+		max_parallel_workers_per_gather = 0
+		stream.node_max_entries = 20
+		stream.test_point = 'small-chunks'});
+
+# An entry's id is its number times 300 ms.  Each call gives other values.
+ask($node, <<'END');
+CREATE ROLE panel;
+GRANT SET ON PARAMETER stream.test_point TO panel;
+CREATE TABLE query(text text);
+CREATE SEQUENCE salt;
+CREATE FOREIGN TABLE sales(id streamid, at timestamptz, shop text, n int, price numeric,
+	flag boolean, odd text) SERVER stream;
+GRANT SELECT ON query, sales TO panel;
+
+CREATE FUNCTION sell(first int, last int, key text = 'sales') RETURNS void LANGUAGE sql AS $$
+	SELECT count(xadd(key, CASE WHEN h % 11 = 0 THEN fields('n', 1, 'other', i, 'n', h % 7)
+		ELSE fields('shop', ('{a,b,c,A,ü,NULL}'::text[])[1 + h % 6], 'n', nullif(h / 6 % 12, 11),
+			'price', (h / 72 % 900 / 10.0)::numeric(4, 1), 'flag', h % 5 > 1,
+			'odd', ('{1,12," 4",007,1e3,"",x}'::text[])[1 + h / 7 % 7]) END,
+		i * 300 || '-' || i % 3))
+	FROM generate_series(first, last) i, LATERAL abs(hashint8(nextval('salt') + 0 * i)) h;
+	SELECT xgrant(key, 'SELECT', 'panel') $$;
+
+CREATE FUNCTION result(query text, point text, OUT result text) LANGUAGE plpgsql AS $$
+DECLARE
+	context text;
+BEGIN
+	PERFORM set_config('stream.test_point', point, true);
+	EXECUTE format('SELECT array_agg(r::text ORDER BY r::text) FROM (%s) r', query) INTO result;
+EXCEPTION WHEN data_exception OR insufficient_privilege THEN
+	GET STACKED DIAGNOSTICS context = PG_EXCEPTION_CONTEXT;
+	result = concat_ws(' ', SQLSTATE, SQLERRM, substring(context FROM '^field[^\n]*'));
+END $$;
+
+-- The first runs meet the old chunks, and the last one new ones.
+CREATE FUNCTION differs(query text) RETURNS boolean LANGUAGE sql RETURN
+	(SELECT count(DISTINCT coalesce(result(query, point), '')) > 1
+	 FROM unnest('{no-columns,small-chunks,small-chunks,small-chunks}'::text[]) point);
+
+CREATE FUNCTION chunks(query text, kind text = 'Cached') RETURNS int LANGUAGE plpgsql AS $$
+DECLARE
+	plan jsonb;
+BEGIN
+	PERFORM set_config('stream.test_point', 'small-chunks', true);
+	EXECUTE 'EXPLAIN (ANALYZE, TIMING OFF, FORMAT JSON) ' || query INTO plan;
+	plan = jsonb_path_query_first(plan, 'strict $.** ? (exists(@."Cached Chunks"))');
+	RETURN CASE kind WHEN 'Old' THEN (plan->'Cached Chunks')::int - (plan->'Built Chunks')::int
+		ELSE (plan->(kind || ' Chunks'))::int END;
+END $$;
+SELECT sell(1, 400);
+END
+
+my $total = 'SELECT shop, count(*), sum(n), sum(price) FROM sales GROUP BY 1';
+my $differences = 'SELECT text FROM query WHERE differs(text)';
+
+sub quoted { return "\$q\$$_[0]\$q\$" }
+
+# Half of the queries stay, so that they find their chunks.
+sub renew_queries
+{
+	my @queries = map { column_query(120) } 1 .. 8 * ($ENV{ROUNDS} // 1);
+
+	ask($node,
+			'DELETE FROM query WHERE ctid IN (SELECT ctid FROM query ORDER BY md5(text) OFFSET '
+		  . @queries
+		  . '); INSERT INTO query VALUES '
+		  . join(',', map { '(' . quoted($_) . ')' } $total, @queries));
+	return;
+}
+
+sub as_panel { return ask($_[1] // $node, "SET ROLE panel; $_[0]") }
+
+sub chunks
+{
+	my ($query, $kind, $times) = @_;
+
+	return join ' ',
+	  map { as_panel('SELECT chunks(' . quoted($query) . ", '$kind')") } 1 .. $times // 1;
+}
+
+sub agrees_after
+{
+	my ($name, $sql) = @_;
+
+	ask($node, $sql) if $sql;
+	is(as_panel("SELECT 'total' WHERE differs('$total') UNION ALL $differences"), '', $name);
+	renew_queries();
+	return;
+}
+
+# --- what is cached when ---
+
+is(chunks($total, 'Built', 3), '0 7 0', 'the second run builds the chunks');
+is(chunks(q{SELECT sum((fields->>'n')::int) FROM xrange('sales')}, 'Cached'),
+	7, 'xrange shares them');
+is(chunks('SELECT mode() WITHIN GROUP (ORDER BY n) FROM sales', 'Cached'), 7, 'and so do rows');
+is(chunks("SELECT sum(n) FROM sales WHERE id > '40000-0'", 'Cached'), 5, 'and a shorter window');
+is(chunks('SELECT bool_or(flag), sum(n) FROM sales', 'Built', 3), '0 7 0', 'a field is added');
+is(chunks($total, 'Cached'), 7, 'which keeps the others');
+
+for my $first (map { 401 + 3 * $_ } 0 .. 19)
+{
+	ask($node, "SELECT sell($first, $first + 2); SELECT chunks('$total'), chunks('$total')");
+}
+cmp_ok(chunks($total, 'Cached'), '<=', 15, 'the short chunks of a growing stream are merged');
+
+ask($node, q{SELECT xtrim('sales', 430)});
+is(chunks($total, 'Built', 3), '0 0 0', 'a trim outdates no chunk');
+
+# --- changes ---
+
+renew_queries();
+agrees_after('at first');
+cmp_ok(as_panel('SELECT avg((coalesce(chunks(text), 0) > 0)::int) FROM query WHERE result(text, '
+	  . q{'small-chunks') <> '' AND NOT differs(text)}), '>', 0.5, 'most queries use the cache');
+agrees_after('after appends', 'SELECT sell(461, 500)');
+agrees_after('after a deletion', q{SELECT xdel('sales', '30000-1')});
+agrees_after('after deletions', 'DELETE FROM sales WHERE n = 3');
+evict($node);
+agrees_after('after eviction');
+agrees_after('after a trim', q{SELECT xtrim('sales', 380)});
+agrees_after('after a trim and a deletion in one chunk', q{
+	SELECT xtrim('sales', 377);
+	DELETE FROM sales WHERE id = (SELECT id FROM sales OFFSET 2 LIMIT 1)});
+agrees_after('under retention', q{SELECT xdeclare('sales', '{"maxlen": 370}'), sell(501, 530)});
+agrees_after('after xsetid, with the same ids again', q{
+	SELECT xdeclare('sales', '{"maxlen": null}');
+	DELETE FROM sales WHERE id >= '150300-0';
+	SELECT xsetid('sales', '150299-0', max_deleted_id => '0-1');
+	SELECT sell(501, 530)});
+agrees_after('after a drop', q{SELECT xdrop('sales')});
+agrees_after('after its re-creation', 'SELECT sell(1, 400)');
+agrees_after('after a restore with the same ids', q{
+	SELECT sell(1, 400, 'other');
+	SELECT xrestore('sales', xdump('other'), replace => true), xdrop('other');
+	SELECT xgrant('sales', 'SELECT', 'panel')});
+agrees_after('after a rename', q{
+	SELECT sell(1, 400, 'other'); SELECT xdrop('sales'); SELECT xrename('other', 'sales')});
+is(as_panel("SET work_mem = 64; SET hash_mem_multiplier = 1; SET enable_sort = off;
+	SELECT differs('SELECT price, odd, n, avg(n), sum(price), min(shop) FROM sales
+		GROUP BY 1, 2, 3')"),
+	'f', 'when the groups overflow');
+
+# --- transactions ---
+
+my ($one, $two) = map { session($node) } 1, 2;
+
+answer($one, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
+agrees_after('beside an old snapshot', 'SELECT sell(401, 450)');
+is(answer($one, $differences), '', 'in the old snapshot');
+ask($node, q{SELECT xtrim('sales', 445)});
+is(answer($one, $total), '40001', 'which fails after a removal that it does not see');
+answer($one, 'ROLLBACK; BEGIN; SELECT sell(451, 460); DELETE FROM sales WHERE n = 5');
+is(answer($one, $differences), '', 'with own changes');
+answer($one, 'ROLLBACK');
+agrees_after('after their rollback');
+
+my $add = q{SELECT count(xadd('sales', fields('shop', 'late', 'n', 1))) FROM generate_series(1, 9)};
+
+answer($one, "BEGIN; $add");
+agrees_after('behind an open append', $add);
+answer($one, 'COMMIT');
+agrees_after('after its commit');
+
+# The join returns its first row after one chunk.
+sub beside_cursor
+{
+	my ($sql) = @_;
+
+	ask($node, q{SELECT xdrop('sales'); SELECT sell(1, 900)});
+	chunks('SELECT count(DISTINCT n) FROM sales', 'Built', 2);
+	answer($two, q{BEGIN; SET LOCAL cursor_tuple_fraction = 1; DECLARE c CURSOR FOR
+		SELECT date_bin('1 s', at, '1970-01-01'), count(DISTINCT n) FROM sales
+		GROUP BY 1 ORDER BY 1; MOVE c});
+	ask($node, $sql);
+
+	my $outcome = answer($two, q{MOVE ALL c; SELECT 'finished'});
+
+	answer($two, 'ROLLBACK');
+	return $outcome;
+}
+
+is(beside_cursor(q{SELECT xtrim('sales', 500)}), '40001', 'a trim does not tear a cached scan');
+is(beside_cursor(q{SELECT xdeclare('sales', '{"maxlen": 100}'), sell(901, 902)}),
+	'40001', 'nor does retention');
+is(beside_cursor(q{SELECT xdrop('sales')}), '40001', 'nor a drop');
+is(beside_cursor(q{SELECT xtrim('sales', 890)}), 'finished', 'a trim behind it does no harm');
+$_->quit for $one, $two;
+
+# --- errors and privileges ---
+
+ask($node, q{
+	SELECT xadd('sales', fields('shop', 'z', 'n', 'bad'), '300000-0'); SELECT sell(1001, 1100);
+	CREATE FOREIGN TABLE twice(n int, raw text OPTIONS (field 'n')) SERVER stream
+		OPTIONS (stream 'sales');
+	CREATE VIEW visible WITH (security_barrier) AS SELECT * FROM sales WHERE shop IN ('a', 'b');
+	GRANT SELECT ON twice, visible TO panel});
+for my $case (
+	[ 'SELECT sum(n) FROM sales', qr/^22P02 .*"bad" field "n" of entry 300000-0/ ],
+	[ 'SELECT count(*) FROM sales WHERE n + 1 > 3', qr/^22P02 .*"bad" .* entry 300000-0/ ],
+	[ q{SELECT sum((fields->>'n')::int) FROM xrange('sales')}, qr/^22P02/ ],
+	[q{SELECT sum((fields->>'n')::int) FILTER (WHERE fields->>'shop' < 'z') FROM xrange('sales')}],
+	[q{SELECT sum(n) FROM sales WHERE shop <> 'z'}],
+	[q{SELECT sum(n) FROM twice WHERE raw <> 'bad'}],
+	['SELECT count(*) FROM visible WHERE n > 1'],
+	[q{SELECT string_to_table(odd, 'e'), count(*) FROM sales GROUP BY 1}],
+	[q{SELECT i, (SELECT sum(price) FROM sales WHERE price > i AND at > to_timestamp(i))
+		FROM generate_series(0, 90, 30) i}],
+	[q{SELECT count(*) FROM xrange('sales') WHERE (fields->>'n')::int + 1 > 2
+		AND fields->>'shop' = 'none' AND id > '200000-0'}])
+{
+	my ($query, $expected) = (quoted($case->[0]), $case->[1] // qr/^\{/);
+
+	chunks('SELECT count(raw) FROM twice', 'Built', 2);
+	is(as_panel("SELECT differs($query)"), 'f', "the same outcome: $case->[0]");
+	like(as_panel("SELECT result($query, 'small-chunks')"), $expected, 'which is the right one')
+	  if $case->[0] !~ /'none'/;
+}
+agrees_after('after the malformed entry is deleted', q{SELECT xdel('sales', '300000-0')});
+
+my $counted = quoted(q{SELECT count(fields->>'n') FROM xrange('sales')});
+
+ask($node, q{SELECT xrevoke('sales', 'SELECT', 'panel'); REVOKE SELECT ON sales FROM panel});
+like(as_panel("SELECT result($_, 'small-chunks')"), qr/^42501/, 'cached chunks need privileges')
+  for $counted, quoted($total);
+ask($node, q{SELECT xgrant('sales', 'SELECT', 'panel'); GRANT SELECT ON sales TO panel});
+
+for my $call (q{erase('sales', '{shop}', 'b')}, q{compact('sales')})
+{
+	cmp_ok((split ' ', chunks($total, 'Old', 3))[-1], '>', 10, 'the stream is cached');
+	ask($node, "CALL $call");
+	is(chunks($total, 'Old'), 0, "until $call");
+}
+
+# --- a cache of eight chunks, and a promotion ---
+
+my $standby = standby_node($node, 'standby', q{stream.column_cache = '1MB'});
+
+replay($node, $standby);
+is(as_panel("SELECT chunks('$total') FROM generate_series(1, 3)", $standby) =~ s/\n//gr,
+	'', 'a standby does not cache');
+promote($standby);
+$node->stop;
+$node = $standby;
+is(chunks($total, 'Built', 5), '0 8 0 0 0', 'what does not fit is not built again and again');
+is(chunks($total, 'Cached'), 8, 'and what does is used');
+agrees_after('after a promotion, while queries evict each other');
+
+done_testing();
