@@ -15,7 +15,7 @@ SELECT count(xadd('s', fields('n', n, 'k', k), n || '-0')) FROM unnest('{a,b,a,c
 SELECT xadd('s', '{"n":7}', '7-0'), xadd('s', '{"n":8}', '8-0');
 SELECT xgroup_create('s', 'g'), xgroup_declare('s', 'g', '{"order_key": "k"}');
 SELECT order_key FROM stream.groups WHERE stream = 's';
--- entries without the field are free
+-- entries without the field share one key
 SELECT given();
 SELECT given();
 SELECT xack('s', 'g', '1-0');
@@ -27,7 +27,9 @@ COMMIT;
 SELECT given();
 SELECT xack('s', 'g', '2-0');
 SELECT given(), given();
-SELECT xack('s', 'g', '{4-0,5-0,6-0,7-0,8-0}');
+SELECT xack('s', 'g', '{4-0,5-0,6-0,7-0}');
+SELECT given();
+SELECT xack('s', 'g', '8-0');
 SELECT lag, pending FROM stream.groups WHERE stream = 's';
 
 -- what fails keeps its key waiting, and nobody else's
@@ -58,7 +60,8 @@ SELECT xdrop('s');
 -- whatever is out, one of a key can always go on
 CREATE FUNCTION again() RETURNS void LANGUAGE sql AS $$
 	SELECT xdrop('s');
-	SELECT xadd('s', fields('k', k), n || '-0') FROM unnest('{a,a,a,b}'::text[]) WITH ORDINALITY x(k, n);
+	SELECT xadd('s', fields('k', k, 'n', n), n || '-0')
+	FROM unnest('{a,a,a,b}'::text[]) WITH ORDINALITY x(k, n);
 	SELECT xgroup_create('s', 'g') $$;
 SELECT again(), given(2);
 SELECT xgroup_declare('s', 'g', '{"order_key": "k"}');
@@ -71,7 +74,7 @@ SELECT given();
 -- what is rolled back does not count: another key, the deletion of what is out
 SELECT again(), given(1), xgroup_declare('s', 'g', '{"order_key": "k"}');
 BEGIN;
-SELECT xgroup_declare('s', 'g', '{"order_key": "none"}'), given(1);
+SELECT xgroup_declare('s', 'g', '{"order_key": "n"}'), given(1);
 ROLLBACK;
 SELECT given();
 SELECT again(), given(1), xgroup_declare('s', 'g', '{"order_key": "k"}');

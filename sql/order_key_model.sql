@@ -6,7 +6,7 @@ CREATE SEQUENCE model_id;
 CREATE PROCEDURE model_add(n int, keys int) LANGUAGE sql AS $$
 	INSERT INTO model
 	SELECT xadd('s', CASE WHEN k IS NULL THEN fields('other', 1) ELSE fields('k', k) END,
-			format('%s-%s', i / 3 * 2 + 1, i % 3)::streampos), hashtext(k) & 4095
+			format('%s-%s', i / 3 * 2 + 1, i % 3)::streampos), coalesce(hashtext(k) & 4095, -1)
 	FROM (SELECT nextval('model_id') i,
 			CASE WHEN random() > 0.1 THEN floor(random() ^ 3 * keys)::text END k
 		FROM generate_series(1, n)) e $$;
@@ -19,7 +19,7 @@ DECLARE
 	got streamid[] := ARRAY(SELECT id FROM xreadgroup('s', 'g', 'c', count => n));
 	expected streamid[] := ARRAY(
 		SELECT id FROM (SELECT *, rank() OVER (PARTITION BY lane ORDER BY id) FROM model) m
-		WHERE state = 'new' AND (rank = 1 OR lane IS NULL) ORDER BY id
+		WHERE state = 'new' AND rank = 1 ORDER BY id
 		LIMIT CASE WHEN exact THEN n ELSE greatest(cardinality(got), 1) END);
 BEGIN
 	ASSERT got = expected, format('got %s, expected %s', got, expected);

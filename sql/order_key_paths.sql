@@ -11,7 +11,7 @@ SELECT count(xadd('s', pack_json(j::jsonb), n || '-0')) FROM (VALUES
 	-- A field named like the whole path takes precedence.
 	(5, '{"customer.id": 9, "customer": {"id": 7}}'),
 	(6, '{"customer.id": 9}'),
-	-- These have no key.
+	-- These have no key, so they wait for each other.
 	(7, '{"customer": {"id": null}}'),
 	(8, '{"customer": {"id": null}}'),
 	(9, '{"customer": 7}'),

@@ -84,14 +84,12 @@ count_job(void *arg, const JobInfo *job)
 {
 	Census	   *census = arg;
 	NodeEntry	e;
-	int			lane;
 
 	if (++census->examined[job->state] > census->most[job->state] || job->fields == NULL)
 		return;
 	e = fields_as_entry(job->fields);
 	key_of(census, &e)->jobs[job->state]++;
-	lane = entry_lane(&e, &census->key);
-	census->in_lane[lane >= 0 ? lane : KEYLESS_LANE] += job->state == JOB_WAITING;
+	census->in_lane[entry_lane(&e, &census->key)] += job->state == JOB_WAITING;
 }
 
 /* Keep the ESTIMATED_MAX longest, in descending order. */

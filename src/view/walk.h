@@ -41,10 +41,10 @@ typedef struct LiveWalk
 	bool		drained;
 	OwnWalk		own;
 	const OrderKey *order_key;	/* if set after the walk has begun, */
-	int			lane;			/* this is that of the entry given last; -1: it has no such field */
+	int			lane;			/* this is that of the entry given last */
 } LiveWalk;
 
-/* The lane of an entry (store/lanes.c). */
+/* The lane of an entry (store/lanes.c).  Those without the key share KEYLESS_LANE. */
 extern int	entry_lane(const NodeEntry *e, const OrderKey *key);
 
 extern void live_walk(LiveWalk *w, SharedStream *ss, Pend *p, StreamId from);

@@ -28,6 +28,10 @@ sub pipeline
 	return map { $client->reply } @commands;
 }
 
+# No two of these share a bucket.
+my $UNRELATED_KEYS =
+  'SELECT min(k) FROM generate_series(1, 2000) k GROUP BY hashtext(k::text) & 4095 ORDER BY 1';
+
 # The streams @a and @b have entries 1-0 and so on, and a group g that has delivered the first ones.
 # Entries that are `keys` apart have the same field k.  Returns the commits and all that was seen.
 sub run
@@ -45,8 +49,8 @@ sub run
 			SET ROLE app;
 			SELECT xgroup_declare('$stream', 'g', '$options');
 			SELECT xdeclare('$stream', '{"delete_acked": $deletes}');
-			SELECT count(xadd('$stream', fields('k', (n % $case{keys})::text), n || '-0'))
-			FROM generate_series(1, $case{entries}) n;
+			SELECT count(xadd('$stream', fields('k', k[n % $case{keys} + 1]), n || '-0'))
+			FROM generate_series(1, $case{entries}) n, (SELECT array($UNRELATED_KEYS)) keys (k);
 			RESET ROLE});
 		pipeline("XREADGROUP GROUP g c COUNT $case{held} STREAMS $stream >");
 	}
@@ -83,15 +87,14 @@ my $RETRIED = '{"backoff": ["1h"], "max_deliveries": 5, "dead_letter": "@dead", 
 
 # --- reads after acknowledgements that may free an order key or a slot ---
 
-# Of 100 keys some would share a bucket and wait, so these entries have none.
-my %keyless = (group => $ORDERED =~ s/"k"/"absent"/r, job => [ $ACK, $READ ]);
-check('order_key, drained', %keyless, entries => 100, commits => 100);
-check('order_key, draining', %keyless, entries => 150, commits => 100);
+my %ordered = (group => $ORDERED, job => [ $ACK, $READ ]);
+check('order_key, drained', %ordered, entries => 100, commits => 100);
+check('order_key, draining', %ordered, entries => 150, commits => 100);
 check('max_active, another stream',
 	group => '{"max_active": 100}', job => [ $ACK, 'XLEN @b' ], commits => 1);
 check('options that no acknowledgement affects',
 	group => $RETRIED, job => [ $ACK, $READ ], commits => 1);
-check('reads with an order key', %keyless, job => [$READ], commits => 1);
+check('reads with an order key', %ordered, job => [$READ], commits => 1);
 
 my %one_key = (group => $ORDERED, keys => 1, entries => 1, held => 1, jobs => 1);
 check('an entry waits for its key', %one_key, entries => 4, jobs => 3, job => [ $ACK, $READ ]);
