@@ -37,6 +37,21 @@ SELECT entries_read(statement), statement FROM unnest(ARRAY[
 	'SELECT FROM device d LEFT JOIN recent USING (name) FOR KEY SHARE OF d',
 	$$DELETE FROM device USING xrevrange('pings') WHERE id <= to_timestamp(0.01) AND name = fields->>'n'$$]) statement;
 
+-- So it does for a query that uses the whole row.
+SELECT entries_read(statement), statement FROM unnest(ARRAY[
+	$$SELECT to_jsonb(e) FROM xrange('pings') e WHERE id > '4990-0'$$,
+	$$SELECT json_agg(e) FROM xrevrange('pings') e WHERE id <= to_timestamp(0.01)$$,
+	$$SELECT count(e), count(*) FROM xrange('pings') e WHERE id > '4990-0'$$,
+	$$SELECT e FROM xrange('pings') e ORDER BY id DESC LIMIT 10$$,
+	$$SELECT name, e::text FROM device LEFT JOIN xrange('pings') e ON id = seen$$]) statement;
+SELECT e, to_json(e), data->>'n' AS n FROM xrange('pings') e(at, data) WHERE at > '4998-0';
+SELECT e FROM (SELECT e FROM xrange('pings') e WHERE id < '2-0'
+	UNION ALL SELECT e FROM xrevrange('pings') e WHERE id > '4999-0') u;
+SELECT n, e FROM unnest('{7-0,7-1}'::streamid[]) n LEFT JOIN xrange('pings') e ON id = n ORDER BY n;
+WITH plain AS MATERIALIZED (SELECT * FROM xrange('pings'))
+SELECT (SELECT array_agg(e::text ORDER BY e::text) FROM xrange('pings') e WHERE fields->>'device' = '3')
+	= (SELECT array_agg(p::text ORDER BY p::text) FROM plain p WHERE fields->>'device' = '3') AS same;
+
 -- And a join on the id one for each row.
 SELECT entries_read($$DELETE FROM device USING xrange('pings') WHERE id = seen AND name > '6'$$);
 
