@@ -230,6 +230,12 @@ def xredrive(a: Arguments) -> str:
 
 
 @call('repair', 1)
+def xreplay(a: Arguments) -> str:
+    lo, hi = a.bounds()
+    return f'SELECT xreplay({a.queue()}, {lo}, {hi})'
+
+
+@call('repair', 1)
 def xdiscard(a: Arguments) -> str:
     a.accounts = a.group
     return a.with_ids(f'xdiscard({a.queue()}, ids)', 'dead')
