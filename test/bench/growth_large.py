@@ -100,6 +100,7 @@ LISTS |= select("""
 LISTS |= select("xreclaim('q', 'g', count => n())", FATAL)
 LISTS |= select("""
     xdiscard('q', 'g', chosen())
+    xreplay('q', 'g', (chosen())[1], (chosen())[n()])
     xredrive('q', 'g', chosen())""", DEAD)
 LISTS |= select(f"""
     xadd_many('q', payloads())

@@ -3,7 +3,7 @@
 Each row compares the instructions per job, commit included, with those at a tenth the size.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Callable, Iterator
 
 from costs import Cost
@@ -91,6 +91,21 @@ def release_skipped(jobs: int) -> Instructions:
     return BesideLock(alone.setup, alone.script, runs=1, warmup=0, progress=alone.progress)
 
 
+def replays(jobs: int = 100_000) -> Iterator[Cost]:
+    """A handler runs evicted jobs again.  The lock is compared for the call and its commit."""
+    handler = """CREATE FUNCTION handle(job stream.job) RETURNS void LANGUAGE sql AS
+        $$ INSERT INTO done VALUES (1) $$"""
+    work, again = "CALL work('q', 'g', 'handle')", "xreplay('q', 'g', '-', '+')"
+    finish = "SELECT count(*) FROM xconsume('q', 'g', 'c', count => 0)"
+    first = replace(once(jobs, "", handler), script=(work,), evicted=True)
+    yield Cost("replay", replace(first, setup=(*first.setup, finish),
+                                 script=(f"SELECT {again}", work)), "first run", first, 1.5)
+    yield Cost("replay_locked",
+               replace(once(jobs, f"SELECT {again}", finish), evicted=True, locked_only=True),
+               "xredrive", replace(once(jobs, "SELECT xredrive('q', 'g')", *KILL), evicted=True,
+                                   locked_only=True), 1.0)
+
+
 def repairs() -> Iterator[Cost]:
     dead = "FROM xjobs_range('q', 'g', 'dead')"
     workloads: dict[str, Callable[[int], Instructions]] = {
@@ -98,6 +113,8 @@ def repairs() -> Iterator[Cost]:
             n, f"SELECT xcancel('q', 'g', array_agg(id), all_groups => true) {EVERY_OTHER}"),
         "run": lambda n: once(n, f"SELECT xrun('q', 'g', array_agg(id)) {EVERY_OTHER}"),
         "redrive": lambda n: once(n, "SELECT xredrive('q', 'g')", *KILL, "SELECT xtrim('q', 0)"),
+        "replay": lambda n: once(n, "SELECT xreplay('q', 'g', '-', '+')",
+                                 "SELECT xgroup_setid('q', 'g', '$')"),
         "release_skipped": release_skipped,
         "cancel_delayed": lambda n: once(
             1, """SELECT xcancel('q', 'g', array_agg(id), all_groups => true)
@@ -126,3 +143,4 @@ def repairs() -> Iterator[Cost]:
                 FROM generate_series(1, {10 * n}) n""")}
     for name, workload in workloads.items():
         yield Cost(f"growth_{name}", workload(10 * SIZE), f"at {SIZE}", workload(SIZE), 1.5)
+    yield from replays()
