@@ -66,7 +66,7 @@ RANGES = large(RANGES | {
     "table.parallel": Call("""BEGIN; SET LOCAL max_parallel_workers_per_gather = 2;
         SET LOCAL parallel_setup_cost = 0; SET LOCAL parallel_tuple_cost = 0;
         SET LOCAL min_parallel_table_scan_size = 0; SET LOCAL parallel_leader_participation = off;
-        SELECT sum(k) FROM q; ROLLBACK""")})
+        SET LOCAL stream.test_point = 'no-columns'; SELECT sum(k) FROM q; ROLLBACK""")})
 
 WAITING = committed(choose("xadd_many('q', payloads()) id"))
 ACTIVE = WAITING + committed(choose("xreadgroup('q', 'g', 'c', count => n())"))
