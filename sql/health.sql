@@ -218,7 +218,20 @@ CREATE ROLE regress_health;
 GRANT SELECT ON verdict TO regress_health;
 SET ROLE regress_health;
 TABLE verdict;
+-- If that leaves no group, one row says so.
+SELECT * FROM health;
+SELECT count(*) FROM health WHERE stream = 'h-option';
+RESET ROLE;
+SELECT xgrant('h-option', 'SELECT', 'regress_health');
+SET ROLE regress_health;
+SELECT DISTINCT stream FROM health;
 RESET ROLE;
 DROP OWNED BY regress_health;
+CALL pg_temp.clear();
+-- Without any group, nothing is hidden.
+SELECT xdeclare('h-log');
+SET ROLE regress_health;
+SELECT count(*) FROM health;
+RESET ROLE;
 DROP ROLE regress_health;
 CALL pg_temp.clear();

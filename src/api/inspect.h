@@ -87,4 +87,7 @@ extern void api_memory(ArenaStats *stats);
 /* As api_use, for a view.  NULL on a follower, whose views have no rows. */
 extern Db  *api_use_for_view(const char *what);
 
+/* Do the views leave out a group for lack of privileges?  An unloaded stream may have one. */
+extern bool api_hides_groups(Db *db);
+
 #endif							/* STREAM_API_INSPECT_H */

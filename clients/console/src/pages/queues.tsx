@@ -125,7 +125,8 @@ export async function queuesPage(request: Request): Promise<Page> {
 	const { name, show, refresh } = params;
 	const { queues, unlisted, complete } = await loadQueues(db,
 		"strpos(lower(concat_ws(' / ', stream, grp)), lower($1)) > 0", name ?? '');
-	const ranked = [...unlisted, ...queues].sort((a, b) =>
+	const hidden = unlisted.find((row) => row.reason === 'hidden');
+	const ranked = [...unlisted.filter((row) => row !== hidden), ...queues].sort((a, b) =>
 		severity(a) - severity(b) || Number(b.age ?? -1) - Number(a.age ?? -1));
 	const troubled = ranked.filter(needsAttention);
 	const listed = show === 'attention' ? troubled : ranked;
@@ -136,7 +137,8 @@ export async function queuesPage(request: Request): Promise<Page> {
 		[<>Need attention <small>{number(troubled.length)}</small></>,
 			link('/', { name, refresh, show: 'attention' }), show === 'attention'],
 	]} />;
-	const empty = name || show || params.offset
+	const empty = hidden ? <Empty title="Queues are hidden">{hidden.detail}</Empty>
+		: name || show || params.offset
 		? <Empty title="No queue matches"><a href="/">Show all queues</a></Empty>
 		: <Empty title="No queues yet">
 			Create one with <code>SELECT stream.xqueue('orders', 'billing')</code>.
