@@ -17,6 +17,13 @@ typedef struct FirstNeeded
 	StreamId	unparked;
 } FirstNeeded;
 
+/*
+ * Has the stream the group with which tools/migrate.py marks its copy?  That stands for the
+ * source's groups, which arrive last and may need any entry.  A backlog or a pending id could say
+ * so too, but would make the copy a late queue.
+ */
+extern bool stream_is_unfinished_copy(const Arena *a, const Stream *s);
+
 /* `own` is the caller's first uncommitted id, or STREAMID_MAX. */
 extern FirstNeeded stream_first_needed(const Arena *a, const Stream *s, StreamId own);
 

@@ -172,6 +172,21 @@ class Copies(unittest.TestCase):
             health = "SELECT grp, status FROM stream.health WHERE stream::text = %s"
             self.assertEqual(connection.execute(health, [self.key]).fetchall(), [(MARKER, "ok")])
 
+    def test_retention_spares_an_unfinished_copy(self) -> None:
+        self.fill(self.key, *range(1, 301))
+        old("XGROUP", "CREATE", self.key, "billing", 0)
+        self.run_script(PORT_URL, self.key)
+        with psycopg.connect(CONNINFO, autocommit=True) as connection:
+            connection.execute("SELECT stream.xdeclare(%s, %s)",
+                               [self.key, '{"maxlen": 100, "maxage": "1s", "refs": "ACKED"}'])
+            connection.execute("CALL stream.upkeep()")
+            port("XTRIM", self.key, "MAXLEN", 10, "ACKED")
+            self.assertEqual(port("XLEN", self.key), 300)
+            old("XTRIM", self.key, "MAXLEN", 250)
+            self.assertNotIn("starting over", self.run_script(PORT_URL, self.key, "--finish"))
+            row = "SELECT length, maxlen FROM stream.streams WHERE stream::text = %s"
+            self.assertEqual(connection.execute(row, [self.key]).fetchall(), [(250, 100)])
+
     def test_copies_of_deleted_streams_are_named(self) -> None:
         def named(*arguments: str, status: int = 0) -> list[str]:
             report = self.run_script(url, "--match", f"{self.key}:*", *arguments, status=status)
