@@ -87,7 +87,12 @@ SELECT xdrop('i');
 -- the oldest is forgotten beyond the size, of each producer for itself
 SELECT xdeclare('i');
 SELECT xdeclare('i', '{"idmp_maxsize": 8}');
-SELECT count(xadd('i', '{"n":1}', producer => 'p' || n % 2, iid => n::text)) FROM generate_series(1, 30) n;
+DO $$ BEGIN
+	FOR n IN 1..30 LOOP
+		PERFORM xadd('i', '{"n":1}', producer => 'p' || n % 2, iid => n::text);
+		COMMIT;
+	END LOOP;
+END $$;
 SELECT info('i');
 SELECT count(xadd('i', '{"again":1}', producer => 'p' || n % 2, iid => n::text)) FROM generate_series(15, 30) n;
 SELECT xlen('i');
@@ -97,6 +102,21 @@ SELECT xadd('i', '{"again":1}', producer => 'p0', iid => '20') IS NOT NULL AS ad
 SELECT xadd('i', '{"again":1}', producer => 'p1', iid => '15') IS NOT NULL AS added, xlen('i');
 SELECT info('i');
 SELECT xdrop('i');
+
+-- A transaction keeps all of its keys, until the producer's next one.
+SELECT xdeclare('i', '{"idmp_maxsize": 8}');
+PREPARE send AS SELECT count(*) FROM xadd_many('i', array_fill('{"n":1}'::streamfields, '{30}'),
+	producer => 'p', iids => ARRAY(SELECT generate_series(1, 30)::text));
+EXECUTE send;
+SELECT count(xadd('i', '{"n":1}', producer => 'q', iid => n::text)) FROM generate_series(1, 20) n;
+EXECUTE send;
+SELECT count(xadd('i', '{"n":1}', producer => 'q', iid => n::text)) FROM generate_series(1, 20) n;
+SELECT info('i');
+SELECT xadd('i', '{"n":1}', producer => 'p', iid => '31') IS NOT NULL AS added;
+SELECT info('i');
+SELECT * FROM xcheck('i');
+SELECT xdrop('i');
+DEALLOCATE send;
 
 -- one that has outlived the duration is forgotten: time is that of the ids
 SELECT xadd('i', '{"n":1}', producer => 'p', iid => 'a') AS a \gset

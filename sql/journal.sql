@@ -6,6 +6,10 @@ CREATE DATABASE regress_journal;
 CREATE EXTENSION stream;
 SET search_path = public, stream;
 
+-- A creation: its parts, and the bit in the number of headers that gives its idmp_maxsize.
+SELECT xdeclare('journal') AS created \gset
+SELECT encode(substr(bytes, 14), 'hex') AS creation FROM journal_0 WHERE num IS NOT NULL;
+
 BEGIN;
 SELECT xadd('journal', '{"a":"1","b":"x"}', '258-3');
 SELECT xadd('journal', '{"a":"2","b":"y"}', '258-4');

@@ -16,6 +16,7 @@ typedef struct ConfigChange
 	OptInt		node_max_entries;
 	OptInt		maxlen;
 	const Interval *maxage;
+	MaxageOrigin maxage_origin;
 	OptInt		maxbytes;
 	int			refs;			/* a Refs; REFS_SQL_DEFAULT removes the option */
 	int			delete_acked;	/* a bool */
@@ -29,6 +30,7 @@ extern bool api_drop(KeyArg key);
 /* XSETID, XCFGSET, RENAMENX */
 extern void api_set_id(KeyArg key, StreamId last, OptInt added, const StreamId *max_deleted);
 extern void api_configure(KeyArg key, const ConfigChange *change);
+extern void api_set_maxage_origin(KeyArg key, MaxageOrigin origin);
 extern void api_rename(KeyArg from, KeyArg to);
 
 /* Grant or revoke a comma-separated list of privileges.  InvalidOid is PUBLIC. */

@@ -54,6 +54,9 @@ extern void open_group(Db *db, KeyArg key, NameArg grp, uint32 need, bool write,
 /* 22023: a stream as its own dead-letter stream. */
 pg_noreturn extern void refuse_dead_letter(KeyArg key);
 
+/* A group names this dead-letter queue, which ends a default maxage of it. */
+extern void adopt_dead_letter(Db *db, KeyArg queue);
+
 /* Add an entry, then trim if asked to (produce.c).  False: the stream is missing
  * and not to be made.  *repeated: pair was there, nothing was added or
  * trimmed. */

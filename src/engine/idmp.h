@@ -9,7 +9,8 @@
  *	   are digests of 16 bytes, made outside (sqlfn/xadd.c).  They must come
  *	   from a good hash: the trees rely on it for their shape.
  *	2. A producer's pairs form a line in the order of adding; beyond
- *	   `maxsize` the oldest is forgotten.
+ *	   `maxsize` the oldest is forgotten.  A batch, which is the pairs of one transaction,
+ *	   never forgets its own, so a line can be longer until the producer's next batch.
  *	3. All pairs of the stream are also in a tree by the id of their entry.  Adding a pair
  *	   whose entry has the time t forgets those with times at or below t - duration.  No clock
  *	   is read: replay forgets the same pairs.  A pair may thus outlive the duration, and it
@@ -34,7 +35,8 @@
 #define IDMP_DURATION_MAX		86400	/* seconds, from 1 */
 #define IDMP_DURATION_DEFAULT	100
 #define IDMP_MAXSIZE_MAX		10000	/* pairs of a producer, from 1 */
-#define IDMP_MAXSIZE_DEFAULT	100
+#define IDMP_MAXSIZE_DEFAULT	100 /* as in Redis */
+#define IDMP_MAXSIZE_SQL		10000	/* of a stream that SQL creates */
 
 typedef struct IdmpKey
 {
@@ -85,6 +87,9 @@ extern void idmp_charge(ArenaCharge *c, uint32_t n);
  * in both cases. */
 extern EngStatus idmp_add(Arena *a, Idmp *d, const IdmpKey *key, StreamId id, ArenaUse use);
 
+/* After the last idmp_add of a batch, call this for each of its keys. */
+extern void idmp_end_batch(const Arena *a, const Idmp *d, const IdmpKey *key);
+
 /* When the oldest pair expires, in ms; UINT64_MAX: never, or there is none. */
 extern uint64_t idmp_expires_at(const Arena *a, const Idmp *d);
 
@@ -101,7 +106,7 @@ typedef struct IdmpLoad
 } IdmpLoad;
 
 /*
- * Put back a pair that was saved, behind those put back before.  None is forgotten for its age.
+ * Put back a pair that was saved, behind those put back before.  None is forgotten.
  * ENG_EXISTS: it is here.  Call idmp_load_end before any other function, also after a failure.
  */
 extern EngStatus idmp_load(Arena *a, Idmp *d, IdmpLoad *load, const IdmpKey *key, StreamId id,

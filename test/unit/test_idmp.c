@@ -208,6 +208,16 @@ some_id(uint64_t *ms)
 	return (StreamId) {unit_one_in(10) ? *ms - unit_below(*ms < 5000 ? *ms : 5000) : *ms, unit_rand()};
 }
 
+/* A batch of one pair. */
+static EngStatus
+add_alone(Model *m, const IdmpKey *key, StreamId id, ArenaUse use)
+{
+	EngStatus	st = idmp_add(A(m), &m->d, key, id, use);
+
+	idmp_end_batch(A(m), &m->d, key);
+	return st;
+}
+
 static void
 test_random(void)
 {
@@ -229,7 +239,7 @@ test_random(void)
 		else if (at == m.count && m.count > 0 && unit_one_in(5))
 			id = m.item[unit_below(m.count)].id;	/* an id that was used again */
 		check_pairs_of(&m, id);
-		CHECK_EQ(idmp_add(A(&m), &m.d, &key, id, ARENA_NORMAL), same ? ENG_EXISTS : ENG_OK);
+		CHECK_EQ(add_alone(&m, &key, id, ARENA_NORMAL), same ? ENG_EXISTS : ENG_OK);
 		model_add(&m, &key, id);
 		check_find(&m);
 		check_pairs_of(&m, id);
@@ -272,7 +282,7 @@ test_failures(void)
 			Idmp		before = m.d;
 
 			scarce_begin(at, false);
-			st = idmp_add(A(&m), &m.d, &key, id, ARENA_NORMAL);
+			st = add_alone(&m, &key, id, ARENA_NORMAL);
 			scarce_end();
 			if (st != ENG_NOMEM)
 				break;
@@ -315,10 +325,10 @@ test_charge(void)
 
 			if (!full_seen && !idmp_find(A(&m), &m.d, &key, &found))
 			{
-				CHECK_EQ(idmp_add(A(&m), &m.d, &key, id, ARENA_NORMAL), ENG_NOMEM);
+				CHECK_EQ(add_alone(&m, &key, id, ARENA_NORMAL), ENG_NOMEM);
 				full_seen = true;
 			}
-			CHECK(idmp_add(A(&m), &m.d, &key, id, ARENA_CHARGED) != ENG_NOMEM);
+			CHECK(add_alone(&m, &key, id, ARENA_CHARGED) != ENG_NOMEM);
 			model_add(&m, &key, id);
 		}
 		check(&m);
@@ -447,6 +457,19 @@ test_load_and_expire(void)
 		CHECK_EQ(idmp_load(A(&m), &m.d, &load, &key, (StreamId) {times[i], 1}, ARENA_NORMAL), ENG_OK);
 	}
 	idmp_load_end(A(&m), &m.d, &load);
+	CHECK_EQ(m.d.npairs, 2 * IDMP_MAXSIZE_DEFAULT);
+
+	/* They last until its next batch, which keeps all of its own. */
+	for (uint64_t i = 0; i < IDMP_MAXSIZE_DEFAULT + 5; i++)
+	{
+		digest(&m, key.iid, 1000 + i);
+		CHECK_EQ(idmp_add(A(&m), &m.d, &key, (StreamId) {1, i}, ARENA_NORMAL), ENG_OK);
+	}
+	idmp_end_batch(A(&m), &m.d, &key);
+	CHECK_EQ(m.d.npairs, IDMP_MAXSIZE_DEFAULT + 5);
+	CHECK_SOUND(idmp_check(A(&m), &m.d));
+	digest(&m, key.iid, 2000);
+	CHECK_EQ(add_alone(&m, &key, (StreamId) {2, 0}, ARENA_NORMAL), ENG_OK);
 	CHECK_EQ(m.d.npairs, IDMP_MAXSIZE_DEFAULT);
 	model_close(&m);
 }
