@@ -61,3 +61,16 @@ SELECT id, consumer FROM xpending('back', 'g');
 COMMIT;
 SELECT id, consumer FROM xpending('back', 'g');
 SELECT xdrop('back');
+-- so do committed records above the cursor, and the transaction can acknowledge them
+SELECT count(xadd('back', '{"a":1}', (n || '-0')::streamid)) FROM generate_series(1, 4) n;
+SELECT xgroup_create('back', 'g');
+SELECT id FROM xclaim('back', 'g', 'c', '0', '{2-0,3-0,4-0}', force => true);
+SELECT xdelex('back', '4-0', 'KEEPREF');
+BEGIN;
+SELECT xsetid('back', '3-0', max_deleted_id => '3-0');
+SELECT id, consumer FROM xpending('back', 'g');
+SELECT pending FROM xinfo_groups('back');
+SELECT xack('back', 'g', '{2-0,4-0}');
+COMMIT;
+SELECT id, consumer FROM xpending('back', 'g');
+SELECT xdrop('back');
