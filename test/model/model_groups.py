@@ -237,7 +237,7 @@ class Model(single.Model):
         return ""
 
     def xgroup_declare(self, key, grp, in_order):
-        made = self.xgroup_create(key, grp, "0", True, in_order, True)
+        made = self.xgroup_create(key, grp, "0-0", True, in_order, True)
         self.group(key, grp)[1].in_order = in_order
         return made
 
