@@ -629,8 +629,8 @@ def returned_work_does_not_finish_a_job(stream: str, kind: str, mode: str) -> No
     def result(job: Any) -> Any:
         (done := Future()).set_result(1)
         (failed := Future()).set_exception(TypeError("the handler returned a failure"))
-        return {"a coroutine": lambda: asyncio.sleep(0),
-                "coroutines": lambda: [1, asyncio.sleep(0)],
+        return {"a coroutine": asyncio.Event().wait,
+                "coroutines": lambda: [1, asyncio.Event().wait()],
                 "a generator": lambda: (n for n in [1]), "a map": lambda: map(id, [1]),
                 "a future": Future, "futures": lambda: (done, failed),
                 "results": lambda: [1, done, None]}[(job[0] if mode == "batch" else job).data]()
