@@ -1,8 +1,11 @@
 // add, addMany and drain.
 import assert from 'node:assert/strict';
 import Knex from 'knex';
+import pg from 'pg';
 import { add, addMany, drain } from 'pg-stream-worker';
-import { column, pool, stream, test, transaction, until, value, write, written } from './worker_harness.mjs';
+import {
+	column, pool, start, stream, test, transaction, until, value, write, written,
+} from './worker_harness.mjs';
 
 const knex = Knex({ client: 'pg', connection: {} });
 const asFunction = async (sql, values) => (await pool.query(sql, values)).rows;
@@ -32,6 +35,17 @@ for (const [name, db] of Object.entries(connections)) {
 			['1 in 1 h', '2 in 2 h', '5 in 5 h', '6 in 6 h', '7 in 6 h', '9 in 8 h']);
 	});
 }
+
+await test('a pool with binary results gives ids as text, and its worker finds jobs', async () => {
+	const on = new pg.Pool({ binary: true });
+	const ids = [await add(on, stream, 1), ...await addMany(on, stream, [2])];
+	const seen = [];
+
+	assert.deepEqual(ids, await column('SELECT id::text FROM stream.xrange($1)', stream));
+	await (await start({ on, untilEmpty: true }, ({ id }) => seen.push(id))).stopped;
+	assert.deepEqual(seen, ids);
+	await on.end();
+});
 
 await test('a key is remembered behind many others', () => transaction(async (client) => {
 	await client.query("SELECT stream.xdeclare($1, '{\"idmp_duration\": \"1h\", \"idmp_maxsize\": 2}')", [stream]);
