@@ -1053,6 +1053,12 @@ WRITES = {
     "delete": lambda notes: notes.delete(),
     "executemany": lambda notes: django.db.connections[notes.db].cursor().executemany(
         "/* a\n b */ -- c\n insert INTO note(stream) VALUES (%s)", [["outside"]]),
+    **{sql: lambda notes, sql=sql: django.db.connections[notes.db].cursor().execute(sql)
+       for sql in (
+        "WITH n AS (INSERT INTO note(stream) VALUES ('outside') RETURNING 1) TABLE n",
+        "WITH n AS (SELECT '--') /* ' */ update note AS m SET body = '2' FROM n",
+        'WITH "\'" AS MATERIALIZED(DELETE FROM note RETURNING 1) SELECT \'\'',
+        "SET LOCAL lock_timeout = 0; DELETE FROM note")},
     "add": lambda notes: add(django.db.connections[notes.db], "beside", 1),
     "add_many": lambda notes: add_many(django.db.connections[notes.db], "beside", [1], delay=1)}
 
@@ -1063,7 +1069,9 @@ def django_must_not_write_outside_the_transaction(stream: str, cause: str) -> No
     """It may read there, and write to another database.  Catching the refusal does not help."""
     def act(job: Any) -> None:
         with django.db.transaction.atomic(alias), django.db.transaction.atomic(alias):
-            django.db.connections[alias].cursor().execute("WITH n AS (TABLE note) TABLE n")
+            django.db.connections[alias].cursor().execute(
+                "WITH n AS (SELECT max(id) update, '(DELETE FROM t)', $a$; DELETE FROM t$a$, "
+                "E'\\'; DELETE FROM t' FROM note) SELECT FROM n, note FOR UPDATE OF note")
         django.db.connections["elsewhere"].cursor().execute(
             "CREATE TEMP TABLE IF NOT EXISTS t(); DELETE FROM t")
         django.db.connections["elsewhere"].cursor().execute("DELETE FROM t")
