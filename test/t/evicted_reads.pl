@@ -20,11 +20,11 @@ for my $case ([ 1, 'resident' ], [ 1, 'evicted' ], [ 1000, 'resident' ], [ 1000,
 		SELECT xgroup_declare($queue, '{"backoff": ["1 hour"]}');
 		SELECT FROM generate_series(1, $last) n, xadd('$n $where', fields('n', n), n || '-0');
 		SELECT FROM xreadgroup($queue, 'c', count => $n);
-		BEGIN; SELECT FROM xconsume($queue, 'c'); ROLLBACK;
+		BEGIN; SELECT FROM xconsume($queue, 'c', 100); ROLLBACK;
 		SELECT xnack($queue, 'SILENT', array_agg(id), delay => '0')
 		FROM xpending($queue, count => $n)});
 	evict($node) if $where eq 'evicted';
-	is(ask($node, "SELECT count(*) FROM xconsume($queue, 'c', 2000, count => 100);
+	is(ask($node, "SELECT count(*) FROM xconsume($queue, 'c', 2000);
 		SELECT id, deliveries FROM xpending($queue)"),
 		"$n\n$last-0|1", "a read of $n $where jobs records the rolled-back attempt behind them");
 }

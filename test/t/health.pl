@@ -123,6 +123,17 @@ query(q{
 	SELECT xnack('snoozed', 'g', 'SILENT', id, delay => '1 d')
 	FROM xreadgroup('snoozed', 'g', 'c')});
 
+# A query: does the age count from a redrive that has just happened, whenever it is run?
+sub counts_from_now
+{
+	my ($stream) = @_;
+	my $time = query(q{SELECT clock_timestamp() + '2 ms'});
+
+	return "SELECT age BETWEEN now() - '$time' AND '30 min' FROM stream.health
+		WHERE stream = '$stream'";
+}
+
+my $redriven = counts_from_now('redriven');
 my $snoozed = q{SELECT status, retrying, delayed, failing FROM stream.health
 	JOIN stream.queues USING (stream, grp) JOIN stream.groups USING (stream, grp)
 	WHERE stream = 'snoozed'};
@@ -132,7 +143,7 @@ for my $source ('the journal', 'a checkpoint')
 	query('CALL fold()') if $source eq 'a checkpoint';
 	$node->stop('immediate');
 	$node->start;
-	like(verdict('redriven'), qr/^critical/, "loading $source does not make a job younger");
+	is(query($redriven), 't', "loading $source does not make a job younger");
 	is(query($snoozed), 'ok|0|1|0', "a snooze after failures survives in $source");
 	is(verdict('purged') . ', ' . verdict('lost'),
 		'ok, critical lost jobs', "a purge differs from a loss in $source");
@@ -145,6 +156,7 @@ query(q{
 	CALL fold();
 	SELECT xnack('replayed', 'g', 'FATAL', id) FROM xreadgroup('replayed', 'g', 'c');
 	SELECT xredrive('replayed', 'g')});
+my $replayed = counts_from_now('replayed');
 $node->backup('base');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
 $standby->init_from_backup($node, 'base', has_streaming => 1);
@@ -154,8 +166,7 @@ is_deeply([ split /\n/, $standby->safe_psql('postgres', $verdicts) ],
 is($standby->safe_psql('postgres', $snoozed), 'ok|0|1|0', 'also about a snooze');
 is($standby->safe_psql('postgres', q{SELECT reason FROM stream.health WHERE stream = 'paused'}),
 	'paused', 'and knows of a pause');
-is($standby->safe_psql('postgres', q{SELECT status FROM stream.health WHERE stream = 'replayed'}),
-	'critical', 'replaying a redrive does not make a job younger');
+is($standby->safe_psql('postgres', $replayed), 't', 'replaying a redrive does not make a job younger');
 $standby->stop;
 
 # --- handlers ---
