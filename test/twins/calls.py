@@ -124,7 +124,8 @@ def xreadgroup_many(a: Arguments) -> str:
 
 @call('deliver', 8)
 def xconsume(a: Arguments) -> str:
-    return f'SELECT {ENTRY}, deliveries FROM xconsume({a.worker()}, {a.count()}{a.claim()})'
+    count = a.pick('', *[f', {a.count()}'] * 3)
+    return f'SELECT {ENTRY}, deliveries FROM xconsume({a.worker()}{count}{a.claim()})'
 
 
 @call('deliver', 1)
@@ -226,7 +227,8 @@ def xreplace(a: Arguments) -> str:
 
 @call('repair', 3)
 def xredrive(a: Arguments) -> str:
-    return a.pick(f'SELECT xredrive({a.queue()})', repair(a, 'xredrive', 'dead'))
+    ids = a.pick('', '', ", '*'", ', NULL')
+    return a.pick(f'SELECT xredrive({a.queue()}{ids})', repair(a, 'xredrive', 'dead'))
 
 
 @call('repair', 1)
