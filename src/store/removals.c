@@ -17,20 +17,62 @@ absorb(ExplicitRemoval *newer, const ExplicitRemoval *older)
 	if (sid_cmp(older->hi, newer->hi) > 0)
 		newer->hi = older->hi;
 	newer->xid = Max(newer->xid, older->xid);
+	newer->wide_number = Max(newer->wide_number, older->wide_number);
 	newer->several = true;
+}
+
+/* Roughly how far a lies above b, or 0.  A millisecond counts as a million sequence numbers. */
+static double
+distance_above(StreamId a, StreamId b)
+{
+	if (sid_cmp(a, b) <= 0)
+		return 0;
+	return a.ms > b.ms ? (double) (a.ms - b.ms) * 1e6 : (double) (a.seq - b.seq);
+}
+
+/*
+ * Returns which of REMOVALS_KEPT + 1 removals grows least by absorbing the one before it in time.
+ * Always taking the oldest would charge every later scan with the range of a long past removal.
+ */
+static int
+best_absorber(const ExplicitRemoval *all)
+{
+	int			best = 0;
+	double		least = 0;
+
+	for (int i = 0; i < REMOVALS_KEPT; i++)
+	{
+		double		growth = distance_above(all[i].lo, all[i + 1].lo) +
+			distance_above(all[i + 1].hi, all[i].hi);
+
+		if (i == 0 || growth <= least)
+		{
+			best = i;
+			least = growth;
+		}
+	}
+	return best;
 }
 
 void
 removals_note_explicit(Removals *r, TransactionId xid, StreamId lo, StreamId hi)
 {
-	if (r->totals.nexplicit >= REMOVALS_KEPT)
-		absorb(&r->last[REMOVALS_KEPT - 2], &r->last[REMOVALS_KEPT - 1]);
-	memmove(&r->last[1], &r->last[0], (REMOVALS_KEPT - 1) * sizeof(ExplicitRemoval));
-	r->last[0] = (ExplicitRemoval) {
+	ExplicitRemoval all[REMOVALS_KEPT + 1];
+	uint64		number = ++r->totals.nexplicit;
+
+	all[0] = (ExplicitRemoval) {
 		lo, hi, TransactionIdIsNormal(xid) ? strm_full_xid(xid) : 0,
-		U64FromFullTransactionId(SharedNextXid())
+		U64FromFullTransactionId(SharedNextXid()), number, sid_cmp(lo, hi) < 0 ? number : 0
 	};
-	r->totals.nexplicit++;
+	memcpy(&all[1], r->last, sizeof(r->last));
+	if (number > REMOVALS_KEPT)
+	{
+		int			i = best_absorber(all);
+
+		absorb(&all[i], &all[i + 1]);
+		memmove(&all[i + 1], &all[i + 2], (REMOVALS_KEPT - 1 - i) * sizeof(ExplicitRemoval));
+	}
+	memcpy(r->last, all, sizeof(r->last));
 }
 
 void

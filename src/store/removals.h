@@ -21,6 +21,8 @@ typedef struct ExplicitRemoval
 	StreamId	hi;
 	uint64		xid;			/* the greatest, as a full xid; 0: every snapshot sees it */
 	uint64		next_xid;		/* when the last one was applied */
+	uint64		number;			/* RemovalTotals.nexplicit after the last one */
+	uint64		wide_number;	/* after the last one of more than one id, or 0 */
 	bool		several;
 } ExplicitRemoval;
 
@@ -35,7 +37,7 @@ typedef struct RemovalTotals
 typedef struct Removals
 {
 	RemovalTotals totals;
-	ExplicitRemoval last[REMOVALS_KEPT];	/* newest first; the oldest absorbs earlier ones */
+	ExplicitRemoval last[REMOVALS_KEPT];	/* newest first; each may have absorbed earlier ones */
 } Removals;
 
 /* These cannot fail.  The stream's lock is held exclusively. */

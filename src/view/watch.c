@@ -127,11 +127,12 @@ watch_look(const RemovalWatch *w, const SharedStream *ss, WatchedBatch *batch)
 
 /* Under READ COMMITTED: may the scan have returned a part of the removal, and miss the rest? */
 static bool
-may_tear(const RemovalWatch *w, const WatchedBatch *batch, IdRange removed)
+may_tear(const RemovalWatch *w, const WatchedBatch *batch, const ExplicitRemoval *removal)
 {
+	IdRange		removed = {removal->lo, removal->hi};
 	IdRange		read = w->taken != NULL ? w->taken(w->taken_arg) : w->read;
 
-	if (sid_cmp(removed.lo, removed.hi) == 0)
+	if (removal->wide_number <= w->known)
 		return false;
 
 	/* No other process reads our piece. */
@@ -141,14 +142,15 @@ may_tear(const RemovalWatch *w, const WatchedBatch *batch, IdRange removed)
 static pg_noinline void
 note_removals(RemovalWatch *w, Snapshot snap, const WatchedBatch *batch)
 {
-	uint64		n = Min(batch->removals.totals.nexplicit - w->known, REMOVALS_KEPT);
+	uint64		n = Min(batch->removals.totals.nexplicit, REMOVALS_KEPT);
 
-	for (uint64 i = 0; i < n; i++)
+	for (uint64 i = 0; i < n && batch->removals.last[i].number > w->known; i++)
 	{
 		const ExplicitRemoval *removal = &batch->removals.last[i];
 		IdRange		ids = {removal->lo, removal->hi};
 
-		if (IsolationUsesXactSnapshot() ? removal_is_seen(removal, snap) : !may_tear(w, batch, ids))
+		if (IsolationUsesXactSnapshot() ? removal_is_seen(removal, snap)
+			: !may_tear(w, batch, removal))
 			continue;
 		if (w->nnoted < lengthof(w->noted))
 			APPEND(w->noted, w->nnoted, lengthof(w->noted)) = ids;

@@ -98,6 +98,36 @@ for my $case (
 	is(beside($node, $scan, $removal), $result, "beside $name");
 }
 
+# The record has room for four removals.  Making room must not turn harmless ones into an error.
+sub deletions { return join '', map { "SELECT xdel('events', $_);" } @_; }
+
+my $earlier = deletions(q{'4000-0', '4001-0'});
+my $at_head = deletions(map { "'1$_-0', '2$_-0'" } 5, 4, 3, 2, 1, 6, 7, 8);
+
+for my $case (
+	[   'scattered single deletions', $forward,
+		deletions(map { "'$_-0'" } 1, 4900, 2, 3000, 3, 4),
+		4996
+	],
+	[   'small trims', $forward,
+		join('', map { "SELECT xtrim('events', minid => '$_');" } 2 .. 9), 4998
+	],
+	[ 'deletions of what it has read', $forward, $at_head, 4998 ],
+	[   'deletions outside an old snapshot\'s range',
+		"$rr SELECT count(*) FROM xrange('events', '1001') WHERE pause(id, '1005-0');",
+		$at_head, 3998
+	])
+{
+	my ($name, $scan, $removals, $result) = @$case;
+
+	refill($earlier);
+	is(beside($node, $scan, $removals), $result, "after a deletion ahead, beside $name");
+}
+refill();
+is( beside($node, $forward,
+		deletions(q{'1-0', '5000-0'}, map { "'$_-0'" } 2, 4999, 3, 4998, 4, 4997)),
+	40001, 'single deletions do not hide a larger one');
+
 my $kept = q{SELECT xcount('events', '-', '5000')};
 
 refill($cap);
