@@ -10,6 +10,7 @@ from allowed import FORGETTABLE
 from arguments import Arguments
 from calls import CALLS, ENTRY
 from plan import History, Pause, Plan, Step
+from promises import promise_steps
 from scans import scan_steps
 
 KINDS = sorted({call.kind for call in CALLS.values()} - {'erase'})
@@ -37,7 +38,10 @@ def make_history(seed: int, number: int, plan: Plan) -> History:
         else:
             draft.work()
     draft.wind_up()
-    return sorted(draft.steps + scan_steps(f'{seed} {number}', plan), key=lambda step: step.epoch)
+    steps = draft.steps + scan_steps(f'{seed} {number}', plan)
+    if number % 5 == 0:
+        steps += promise_steps(f'{seed} {number}', plan)
+    return sorted(steps, key=lambda step: step.epoch)
 
 
 class Draft:

@@ -11,6 +11,7 @@ from typing import Any, Callable, Union
 
 from psycopg2 import OperationalError
 
+import promises
 import scans
 from plan import BATCH, START_MS
 from session import PATIENCE, ServerError, Session
@@ -54,7 +55,7 @@ CREATE TABLE archive (id streamid);
 CREATE INDEX ON added (name);
 GRANT INSERT ON streams TO PUBLIC;
 GRANT EXECUTE ON ROUTINE keep_limits, erase, compact TO PUBLIC;
-""" + scans.SCHEMA + ''.join(f"""
+""" + promises.SCHEMA + scans.SCHEMA + ''.join(f"""
 CREATE ROLE s{i};
 CREATE FOREIGN TABLE s{i} (id streamid, n int, k text, p numeric(10,2), fields streamfields)
     SERVER stream;
