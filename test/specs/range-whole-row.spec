@@ -1,5 +1,5 @@
-# A plain SELECT with a whole-row reference reads its range at once, so its cursor keeps the entries
-# that are trimmed meanwhile, and can move backward.
+# A plain SELECT with a whole-row reference reads its range like any other: its cursor moves backward
+# with SCROLL, and is not torn by a trim.
 
 setup
 {
@@ -11,13 +11,14 @@ teardown
 }
 
 session reader
-setup			{ BEGIN; DECLARE c CURSOR FOR SELECT to_json(e) FROM stream.xrange('exported') e; }
+setup			{ BEGIN; DECLARE c SCROLL CURSOR FOR SELECT to_json(e) FROM stream.xrange('exported') e; }
 step first		{ FETCH c; }
-step trimmed	{ MOVE 4000 c; FETCH c; }
+step far		{ MOVE 4000 c; FETCH c; }
 step prior		{ FETCH PRIOR c; }
 teardown		{ COMMIT; }
 
 session trimmer
 step trim		{ SELECT stream.xtrim('exported', 100); }
 
-permutation first trim trimmed prior
+permutation first far prior
+permutation first trim far
