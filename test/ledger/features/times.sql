@@ -6,5 +6,13 @@ INSERT INTO action VALUES
 	('producer', 1, $$SELECT xadd('dated', now(), f) FROM new_jobs('dated', upto(10)) f$$),
 	('consumer', 1, $$CALL consume('dated', 'g', 50)$$);
 
+-- These must be refused.  The first would advance the clock, and the second would lose its job.
+INSERT INTO action VALUES
+	('producer', 1, $$SELECT xadd('dated', now() + '1 hour', f) FROM new_jobs('dated', 1) f$$,
+		'transaction', '{22023}'),
+	('producer', 1, $$WITH job AS (SELECT * FROM new_jobs('dated', 1) f),
+			unread AS (SELECT xadd('dated', f) FROM job)
+		SELECT count(*) FROM job$$, 'transaction', '{0A000}');
+
 CREATE VIEW checks.now_does_not_advance_the_clock AS
 	SELECT clock_ahead FROM stream.streams WHERE stream = 'dated' AND clock_ahead > '1 s';
