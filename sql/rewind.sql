@@ -251,6 +251,23 @@ GROUP BY 1 ORDER BY 1;
 CALL drain();
 SELECT xredrive('s', 'g', '{2-0,4-0}');
 
+-- A group that is destroyed and declared again repeats its jobs too, so it takes back the letters
+-- above its start.
+CALL fill('{"max_deliveries": 5, "dead_letter": "s-dead"}', 3);
+SELECT xnack('s', 'g', 'FATAL', take(), reason => 'old');
+SELECT dead FROM xreclaim('s', 'g');
+BEGIN;
+SELECT xgroup_destroy('s', 'g');
+SELECT xgroup_declare('s', 'g', '{"start": "2-0", "max_deliveries": 1, "dead_letter": "s-dead"}');
+SELECT jobs(), xlen('s-dead');
+ROLLBACK;
+SELECT xgroup_destroy('s', 'g');
+SELECT xqueue('s', 'g', '{"start": "1-0", "maxlen": 10}');
+SELECT jobs(), xlen('s-dead');
+CALL drain();
+SELECT xredrive('s', 'g');
+CALL drain();
+
 -- It takes back more letters than a batch has, each with its own error.
 CALL fill('{"max_deliveries": 5, "dead_letter": "s-dead"}', 2500);
 SELECT sum(xnack('s', 'g', 'FATAL', id, reason => 'error ' || left(id::text, 2)))

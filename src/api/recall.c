@@ -1,6 +1,6 @@
 /*
  * recall.c
- *	  Taking dead letters back when their group is moved below them.
+ *	  Taking dead letters back when their group is moved or recreated below them.
  *
  * The replay will run those jobs, so a redrive of their letters would run them twice.  Each letter
  * therefore becomes a parked record again.  That is a waiting job until the replay reaches it
@@ -152,7 +152,11 @@ void
 recall_letters(GroupTarget *gt, StreamId pos)
 {
 	Recall		rc = {.gt = gt, .pos = pos};
+	View		view;
 
+	/* A new queue need not scan a dead-letter queue that it shares with others. */
+	if (!view_take(&gt->t, &view) || sid_cmp(view.last_id, pos) <= 0)
+		return;
 	(void) strm_group_policy(gt, &rc.policy);
 	if (rc.policy.dead_letter_len == 0)
 		return;

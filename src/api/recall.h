@@ -1,13 +1,13 @@
 /*
  * recall.h
- *	  Taking dead letters back when their group is moved below them.
+ *	  Taking dead letters back when their group is moved or recreated below them.
  */
 #ifndef STREAM_API_RECALL_H
 #define STREAM_API_RECALL_H
 
 #include "api/common.h"
 
-/* This transaction has moved the group back to `pos`, and so has it alone. */
+/* This transaction has the group alone, whose cursor is at `pos`. */
 extern void recall_letters(GroupTarget *gt, StreamId pos);
 
 #endif							/* STREAM_API_RECALL_H */

@@ -80,7 +80,7 @@ update_groups(Rename *r, KeyArg key, const KeyArg *only, PolicyUpdate update)
 		if (v->dead_letter_len > 0 &&
 			(only == NULL || is_key(*only, v->dead_letter, v->dead_letter_len)) &&
 			strm_open_group(r->db, key.name, key.len, v->name, v->len, 0, true, &gt))
-			strm_group_set(&gt, update, r);
+			(void) strm_group_set(&gt, update, r);
 	}
 	pfree(views);
 }
