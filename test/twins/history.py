@@ -120,6 +120,9 @@ class Draft:
         refs = ', "refs": "ACKED"' * (a.safe or a.maybe(0.3))
         self.add('-', 'set up', f"""SELECT xdeclare('@', '{{"node_max_entries": {node}{refs}}}'),
             xdeclare('@-dead', '{{"node_max_entries": 2}}')""")
+        if not self.durable and a.maybe():
+            # It gets the default maxage, which ends with its first dead letter or sender.
+            self.add('-', 'set up', "SELECT xqueue('@-dead', 'alerts')")
         if a.maybe(0.7):
             self.call('-', 'xadd_several')
         for a.group in self.groups:
@@ -275,8 +278,8 @@ class Draft:
         self.add('-', 'stored', 'SELECT grp, lag, pending, released, consumers, last_delivered_id, '
                  'entries_read, delivered, acked, dead, parked, missed FROM groups '
                  "WHERE stream = '@' ORDER BY 1")
-        self.add('-', 'stored', 'SELECT length, first_id, last_id, max_deleted_id, entries_added '
-                 "FROM streams WHERE stream IN ('@', '@-dead') ORDER BY stream")
+        self.add('-', 'stored', 'SELECT length, first_id, last_id, max_deleted_id, entries_added, '
+                 "maxage FROM streams WHERE stream IN ('@', '@-dead') ORDER BY stream")
         self.add('-', 'stored', "SELECT string_agg(id || ' ' || hashtext(fields::text), ', ') "
                  "AS entries FROM xrange('@')")
         for self.a.group in self.groups:
