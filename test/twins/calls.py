@@ -329,12 +329,12 @@ def stream_option(a: Arguments) -> str:
     return f"SELECT xdeclare('@', '{json.dumps(chosen)}')"
 
 
-@call('manage', 2)
+@call('manage', 1)
 def keyed_batch(a: Arguments) -> str:
     """More keys than the producer remembers.  Most repeat those of an earlier batch."""
     a.next_id()
-    keys = f'generate_series({a.pick(1, 1, 3)}, {a.pick(5, 5, 8)}) n'
-    return ("""SELECT xdeclare('@', '{"idmp_maxsize": 2}'); """
+    keys = f'generate_series({a.pick(1, 4)}, {a.pick(5, 8)}) n'
+    return ("""SELECT xdeclare('@', '{"idmp_maxsize": 2, "idmp_duration": "1 day"}'); """
             f"SELECT xadd('@', {a.fields()}, producer => 'p', iid => 'key' || n) FROM {keys}")
 
 

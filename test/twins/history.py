@@ -69,6 +69,7 @@ class Draft:
             ['ROLLBACK', 'ROLLBACK', 'SAVEPOINT s', 'SAVEPOINT s', 'PREPARE'], a.rng.randint(0, 4))
         self.endings += ['ROLLBACK TO s'] * self.endings.count('SAVEPOINT s')
         self.weights = self.choose_calls()
+        self.retries_batches = not a.narrow and a.maybe(0.4)    # after each restart
         self.looks_back = a.pick(0, 0.2, 0.5)       # under an old snapshot, after each call
 
     def choose_calls(self) -> dict[str, float]:
@@ -120,9 +121,6 @@ class Draft:
         refs = ', "refs": "ACKED"' * (a.safe or a.maybe(0.3))
         self.add('-', 'set up', f"""SELECT xdeclare('@', '{{"node_max_entries": {node}{refs}}}'),
             xdeclare('@-dead', '{{"node_max_entries": 2}}')""")
-        if not self.durable and a.maybe():
-            # It gets the default maxage, which ends with its first dead letter or sender.
-            self.add('-', 'set up', "SELECT xqueue('@-dead', 'alerts')")
         if a.maybe(0.7):
             self.call('-', 'xadd_several')
         for a.group in self.groups:
@@ -132,6 +130,21 @@ class Draft:
                 self.call('-', 'group_option')
         for _ in range(0 if a.narrow else a.pick(0, 1, 2)):
             self.call('-', 'stream_option')
+        if not a.narrow and not self.durable and a.maybe():
+            self.watch_dead_letters()
+        if self.retries_batches:
+            self.call('-', 'keyed_batch')
+            self.call('-', 'keyed_batch')
+
+    def watch_dead_letters(self) -> None:
+        """A queue on the dead-letter queue gets the default maxage, which the first letter ends."""
+        a = self.a
+        self.add('-', 'set up', f'SELECT xqueue({a.queue()})', a.group)
+        self.add('-', 'set up', "SELECT xqueue('@-dead', 'alerts')")
+        self.call('-', 'xadd')
+        self.add('-', 'read_and_fail', f"SELECT id, xnack({a.queue()}, 'FATAL', id) "
+                 f'FROM xreadgroup({a.worker()}, count => 1)', a.group)
+        self.add('-', 'xreclaim', f'SELECT * FROM xreclaim({a.queue()})')
 
     def work(self) -> None:
         a = self.a
@@ -173,6 +186,8 @@ class Draft:
         if pause.restart and not self.restarted or \
                 self.a.maybe(0.3 + self.watched if pause.restart else self.watched):
             self.look_at_stored()
+        if pause.restart and self.retries_batches:
+            self.call('-', 'keyed_batch')
         self.restarted |= bool(pause.restart)
 
     def wind_up(self) -> None:
