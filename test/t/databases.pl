@@ -129,11 +129,12 @@ cmp_ok($used->(), '<', $before + 100_000, 'and so does DROP DATABASE');
 $node->safe_psql('postgres', "CREATE DATABASE $_") for 'mine', 'theirs';
 $node->safe_psql($_, 'CREATE EXTENSION stream') for 'mine', 'theirs';
 $node->safe_psql('mine', q{SELECT count(stream.xadd('s', stream.fields('v', repeat('a', 200)), n || '-1')) FROM generate_series(1, 20000) n});
-my $reader = $node->background_psql('mine');
+my $reader = $node->background_psql('mine', on_error_stop => 0);
 $reader->query_safe(q{BEGIN; DECLARE c CURSOR FOR SELECT id, fields FROM stream.xrange('s'); FETCH 2 FROM c});
 $node->safe_psql('mine', q{SELECT stream.xdrop('s')});
 $node->safe_psql('theirs', q{SELECT count(stream.xadd('x', stream.fields('v', 'secret'), n || '-1')) FROM generate_series(10000, 20000) n});
 unlike($reader->query('FETCH ALL FROM c'), qr/secret/, 'a stream is read by its own database alone');
+like($reader->{stderr}, qr/dropped during the scan/, 'and the scan does not end silently');
 $reader->quit;
 
 done_testing();

@@ -259,9 +259,10 @@ is($keys->($mail =~ s/(?=maxcount)/count => 8, /r), join(' ', ('urgent') x 8, ('
 my @alert = map { query((recipe('Deduplication', 'sql'))[0]) =~ s/\s*(t|f)\s*//r } 1, 2;
 is($alert[1], $alert[0], 'the second alert is the first');
 is(query(q{SELECT stream.xlen('alerts')}), '1', 'and adds nothing');
-query(q{SELECT stream.xadd('mails', '{"a":1}', producer => 'p', iid => n::text) FROM generate_series(1, 101) n});
+query(q{SELECT stream.xadd('mails', '{"a":1}', producer => 'p', iid => n::text) FROM generate_series(1, 10000) n;
+	SELECT stream.xadd('mails', '{"a":1}', producer => 'p', iid => 'one more')});
 is(query(q{SELECT stream.xadd('mails', '{"a":1}', producer => 'p', iid => n::text) < stream.xtail('mails') FROM unnest('{2,1}'::int[]) n}),
-	"t\nf", 'by default, a hundred calls are remembered');
+	"t\nf", 'by default, 10,000 calls are remembered');
 
 # --- models of ORMs -------------------------------------------------------
 

@@ -54,7 +54,7 @@ for my $end ('commits', 'is cancelled', 'is killed')
 	{
 		my ($command, $question, $answer) = @$c;
 		my ($holder, $fold) = held_fold();
-		my ($name) = $command =~ /(x(?:setid|drop|rename|cfgset).*)/;
+		my ($name) = $command =~ /(x(?:setid|drop|rename|declare).*)/;
 		my $waiter = background($node, "SET search_path = public, stream;\n$command;\n\\echo done");
 
 		waits('transactionid', $name);

@@ -142,7 +142,7 @@ is(($node->psql('postgres', q{SELECT xtrim('s', 0, approx => true)}))[2], '', 'a
 is(oldest(), '', '... and complete');
 
 # A read moves only some of the jobs that have no attempts left.
-for my $ids ('NULL', q{ARRAY(SELECT id FROM xrange('s'))})
+for my $ids (q{'*'}, q{ARRAY(SELECT id FROM xrange('s'))})
 {
 	kill_jobs('letters');
 	sql(qq{$redrive;
