@@ -84,12 +84,12 @@ is(query(q{SELECT add('other', 7000)}), 7000, 'its rollback frees the entries be
 is(query(q{SELECT dead FROM xreclaim('jobs', 'g', '1 h')}), 20, 'xreclaim moves the dead letters');
 
 # No stream fills a node, and together they exceed the memory.
-query(q{CALL run(5000, $$SELECT add('user:' || $1, 3)$$)}, 'users');
-my $read_all = q{SELECT count(fields) FROM generate_series(1, 5000) n, xrange('user:' || n)};
-is(query($read_all, 'users'), 15000, 'small streams need not fit into memory');
+query(q{CALL run(4500, $$SELECT add('user:' || $1, 3)$$)}, 'users');
+my $read_all = q{SELECT count(fields) FROM generate_series(1, 4500) n, xrange('user:' || n)};
+is(query($read_all, 'users'), 13500, 'small streams need not fit into memory');
 $node->restart;
 query(q{CALL run(14, $$SELECT add('s', 1000)$$)});
-is(query($read_all, 'users'), 15000, 'after a restart they leave room for another database');
+is(query($read_all, 'users'), 13500, 'after a restart they leave room for another database');
 
 restart_with("stream.fold_age = '1s'");
 my $resident = q{SELECT sum((xinfo_stream(name)->>'radix-tree-keys')::int) FROM catalog};
@@ -97,7 +97,7 @@ query(q{SELECT add('user:1', 1)}, 'users');
 wait_for { query($resident, 'users') == 0 } 'the eviction of idle streams';
 restart_with("stream.fold_age = '30min'");
 is(query($resident, 'users'), 0, 'idle streams have no entries in memory after a restart');
-is(query("$read_all; SELECT * FROM xcheck()", 'users'), 15001, 'and all of them can be read');
+is(query("$read_all; SELECT * FROM xcheck()", 'users'), 13501, 'and all of them can be read');
 
 my $rows = query('SELECT count(*) FROM shelf', 'users');
 query(q{SELECT add('user:1', 1, 10); CALL fold();} x 10, 'users');

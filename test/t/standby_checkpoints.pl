@@ -68,7 +68,7 @@ replay($primary, $standby);
 ask($standby, $both);
 ask($primary, 'CALL fold()');
 replay($primary, $standby);
-like(answer($old, 'FETCH ALL FROM c'), qr/^1\n(1\n)*1$/, 'a scan outlives its segment rows');
+is(answer($old, 'FETCH ALL FROM c'), '40001', 'a scan that has lost its segment rows is not torn');
 answer($old, 'COMMIT');
 
 # Here the standby does not even know of the trim when it reads the segment table.
