@@ -66,7 +66,7 @@ CREATE FUNCTION consume() RETURNS SETOF streamid LANGUAGE sql
 BEGIN ATOMIC
     SELECT xgroup_create('packed', 'new'),
         set_option('packed', 'new', 'order_key', '"customer.id"');
-    SELECT id FROM xconsume('packed', 'new', 'c');
+    SELECT id FROM xconsume('packed', 'new', 'c', count => 100);
 END;
 CREATE VIEW answers.consume AS SELECT consume();
 CREATE VIEW answers.duplicates AS

@@ -49,6 +49,7 @@ class History:
         self.repairs = seed % 2 == 0
         self.schedules = seed % 4 >= 2
         self.added = 0
+        self.queues = set()
 
     def query(self, text, **values):
         values.update(s=self.stream, dead=self.dead)
@@ -117,6 +118,8 @@ class History:
             if self.schedules:
                 policy.pop('order_key', None)
                 policy.update(self.pick(*SCHEDULES))
+            if policy.keys() - {'in_order'}:
+                self.queues.add(group)
             self.sql('SELECT xgroup_declare(%(s)s, %(g)s, %(o)s)', g=group, o=json.dumps(policy))
 
     def sql_add(self, _group, _consumer):
@@ -190,9 +193,20 @@ class History:
             ids=self.ids(group, 40), id=self.id(), refs=self.pick('DELREF', 'KEEPREF', 'ACKED'),
             n=200)
 
+    def position(self, group):
+        if group not in self.queues:
+            return self.id()
+        # corrected: A move back no longer resets the attempts
+        # corrected: A move back deletes the group's dead letters
+        return self.query("""
+            SELECT greatest(%(id)s::streamid,
+                (SELECT max(id) FROM pending WHERE stream = %(s)s AND grp = %(g)s),
+                (SELECT max(id) FROM xjobs_range(%(s)s, %(g)s, 'dead')))""",
+                          g=group, id=self.id())[0][0]
+
     def sql_repair(self, group, _consumer):
         if not self.repairs:
-            self.sql('SELECT xgroup_setid(%(s)s, %(g)s, %(id)s)', g=group, id=self.id())
+            self.sql('SELECT xgroup_setid(%(s)s, %(g)s, %(id)s)', g=group, id=self.position(group))
             return
         self.sql(self.pick(
             'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
