@@ -52,11 +52,9 @@ required_trim(const TrimSpec *trim)
 	TrimSpec	spec;
 
 	if (trim == NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("xtrim needs maxlen or minid")));
+		bad_option("xtrim needs maxlen or minid", NULL);
 	spec = *trim;
-	spec.purge = trim->by_len && trim->maxlen == 0;
+	spec.purge = spec.by_len && spec.maxlen == 0;
 	return spec;
 }
 

@@ -162,7 +162,7 @@ sql(q{
 	SELECT create_reference_table('offer');
 	SELECT stream.xqueue('sales', 'billing')});
 my $tenant = tenant_on('coordinator', 'sale');
-my $read = q{SELECT fields FROM stream.xconsume('sales', 'billing', 'w', block => '1 hour', count => 100)};
+my $read = q{SELECT fields FROM stream.xconsume('sales', 'billing', 'w', block => '1 hour')};
 my $n = 0;
 
 for my $table (qw(sale offer))

@@ -92,7 +92,7 @@ is(ask('primary', q{
 	CREATE TABLE done (n int);
 	SELECT xgroup_create('jobs', 'g', mkstream => true)}), 't', 'the leader has the extension');
 
-my $consume = q{INSERT INTO done SELECT (fields->>'n')::int FROM xconsume('jobs', 'g', 'c', count => 100);};
+my $consume = q{INSERT INTO done SELECT (fields->>'n')::int FROM xconsume('jobs', 'g', 'c', 100);};
 append_to_file("$dir/load.sql", join '', map {
 	"SELECT $_ FROM xadd('jobs', fields('n', $_));\n" . ($_ % 10 ? '' : "$consume\n")
 } 1 .. 200_000);

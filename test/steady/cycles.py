@@ -81,7 +81,7 @@ def overlap_producers(jobs):
 def overlap_often(cycle):
     """The same with many short transactions, and with consumers that never return."""
     def consume(name):
-        rows("SELECT perform(unpack_json(fields)) FROM xconsume('sql', 'g', %s, count => 100)", name)
+        rows("SELECT perform(unpack_json(fields)) FROM xconsume('sql', 'g', %s, 100)", name)
 
     for i in range(60):
         with slow.transaction():

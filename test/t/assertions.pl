@@ -32,7 +32,7 @@ sub fill
 
 sub drained
 {
-	return sql("SELECT count(*), max(deliveries) FROM xconsume('$_[0]', 'g', 'other', count => 100)");
+	return sql("SELECT count(*), max(deliveries) FROM xconsume('$_[0]', 'g', 'other', 100)");
 }
 
 my $kinds = 0;

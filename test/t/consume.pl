@@ -73,7 +73,7 @@ for my $ending (sort keys %endings)
 }
 
 refill();
-ask(q{DECLARE c CURSOR WITH HOLD FOR SELECT id FROM xconsume('jobs', 'g', 'w', count => 100); FETCH 2 c});
+ask(q{DECLARE c CURSOR WITH HOLD FOR SELECT id FROM xconsume('jobs', 'g', 'w', 100); FETCH 2 c});
 is(deliverable(), '3-0 4-0 5-0', 'so it is when the client of a held cursor leaves');
 
 # --- a client that limits the rows of Execute, as JDBC's setMaxRows does ---

@@ -93,7 +93,8 @@ $_->disconnect for @workers;
 call('XACK jobs plain ' . join(' ', map { "$_-1" } 1 .. 17));
 is(ids(call('XAUTOCLAIM jobs plain heir 0 0')), '18 19 20', '11: unacknowledged entries remain');
 
-for ([ 'XDEL jobs 9-1', 19 ], [ 'XTRIM jobs MINID 3 KEEPREF', 17 ], [ 'XGROUP SETID jobs behind 5-1', 14 ])
+for ([ 'XDEL jobs 9-1', 19 ], [ 'XTRIM jobs MINID 3 KEEPREF', 17 ],
+	[ 'XGROUP SETID jobs behind 5-1', 14 ])
 {
 	my ($command, $lag) = @$_;
 

@@ -90,9 +90,9 @@ is(verdict('hung'), 'ok', 'until it commits');
 query(q{
 	SELECT xgroup_declare('tenant', 'g', '{"fair_key": "k", "backoff": ["1 ms", "1 h"]}');
 	SELECT xadd('tenant', now() - interval '1 h', fields('k', 'bad'))});
-query(q{BEGIN; SELECT count(*) FROM xconsume('tenant', 'g', 'c', block => '1 min', count => 100); ROLLBACK})
+query(q{BEGIN; SELECT count(*) FROM xconsume('tenant', 'g', 'c', block => '1 min'); ROLLBACK})
   for 1 .. 2;
-query(q{SELECT xadd('tenant', fields('k', 'good')); SELECT xconsume('tenant', 'g', 'c', count => 100)});
+query(q{SELECT xadd('tenant', fields('k', 'good')); SELECT xconsume('tenant', 'g', 'c', 100)});
 is(verdict('tenant'), 'warning failing', 'a tenant whose jobs are rolled back is failing');
 
 # A consumer with an old snapshot reads and gets nothing.
@@ -166,7 +166,8 @@ is_deeply([ split /\n/, $standby->safe_psql('postgres', $verdicts) ],
 is($standby->safe_psql('postgres', $snoozed), 'ok|0|1|0', 'also about a snooze');
 is($standby->safe_psql('postgres', q{SELECT reason FROM stream.health WHERE stream = 'paused'}),
 	'paused', 'and knows of a pause');
-is($standby->safe_psql('postgres', $replayed), 't', 'replaying a redrive does not make a job younger');
+is($standby->safe_psql('postgres', $replayed), 't',
+	'replaying a redrive does not make a job younger');
 $standby->stop;
 
 # --- handlers ---

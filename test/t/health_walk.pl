@@ -86,7 +86,8 @@ sub days_across
 }
 
 is(days_across('appended', q{SELECT xadd('appended', '{"body": "new"}')}), 2, 'an append passes');
-is(days_across('trimmed', q{SELECT xtrim('trimmed', 5, refs => 'DELREF'); CALL fold()}), 2, 'so does a trim');
+is(days_across('trimmed', q{SELECT xtrim('trimmed', 5, refs => 'DELREF'); CALL fold()}),
+	2, 'so does a trim');
 is(days_across('destroyed', q{SELECT xgroup_destroy('destroyed', 'g')}), '',
 	'the walk ends if its group is destroyed');
 is(days_across('dropped', q{SELECT xdrop('dropped')}), '', 'or its stream is dropped');

@@ -69,7 +69,7 @@ is(consumers('forever'), 'c', 'so does a consumer of another group');
 is(sql('SELECT * FROM xcheck()'), '', 'the stream is consistent');
 
 my $consume = q{SELECT xadd('t', '{"a":1}', '1-0'), xgroup_create('t', 'g');
-	SELECT xowner('t', 'worker'); SET ROLE worker; SELECT xconsume('t', 'g', 'c', count => 100); RESET ROLE;};
+	SELECT xowner('t', 'worker'); SET ROLE worker; SELECT xconsume('t', 'g', 'c'); RESET ROLE;};
 sql('CREATE ROLE worker');
 is(sqlstate($node, "$consume DROP EXTENSION stream; CREATE EXTENSION stream; $consume"),
 	'', 'a session finds the functions of a recreated extension');

@@ -184,7 +184,8 @@ ask($node, q{
 	SELECT count(xadd('feed', fields('p', 5 * least(n % 100, 1)))) FROM generate_series(0, 20000) n;
 	SELECT count(*) FROM xconsume('feed', 'g', 'worker', 200)});
 evict($node);
-cmp_ok(rise_of($fetched, q{SELECT xtrim('feed', 19900, refs => 'DELREF'); SELECT FROM xreclaim_all()}),
+cmp_ok(rise_of($fetched, q{SELECT xtrim('feed', 19900, refs => 'DELREF');
+		SELECT FROM xreclaim_all()}),
 	'<', 50, 'xreclaim_all counts no lag');
 ask($node, q{SELECT xdrop('feed')});
 

@@ -23,7 +23,7 @@ for my $function (qw(call_now call_in_hook))
 			SELECT xadd('s', fields('n', n), n || '-0') FROM generate_series(1, 5) n});
 		like(($node->psql('postgres', $call))[2], qr/NOTICE:  3 rows$/, "$function: $read");
 		is($node->safe_psql('postgres', $left), '2|0|0', 'they are acknowledged');
-		is($node->safe_psql('postgres', q{SELECT id FROM xconsume('s', 'g', 'c', count => 100)}), "4-0\n5-0",
+		is($node->safe_psql('postgres', q{SELECT id FROM xconsume('s', 'g', 'c', 100)}), "4-0\n5-0",
 			'and not delivered again');
 	}
 }

@@ -28,7 +28,8 @@ is(ask($source, 'SELECT count(DISTINCT xid) FROM prepared'), 1, 'it is not in th
 system_or_bail('pg_dump', '-f', $dump, $source->connstr('postgres'));
 ask($target, 'CREATE DATABASE copy');
 system_or_bail('psql', '-Xq', '-v', 'ON_ERROR_STOP=1', '-f', $dump, $target->connstr('copy'));
-is( $target->safe_psql('copy', q{SELECT string_agg(id::text, ' ') FROM xconsume('jobs', 'g', 'w', count => 100)}),
+is( $target->safe_psql('copy',
+		q{SELECT string_agg(id::text, ' ') FROM xconsume('jobs', 'g', 'w', 100)}),
 	'2-0 4-0 6-0',
 	'each key goes on');
 

@@ -94,7 +94,8 @@ ask($node, q{ALTER SYSTEM SET synchronous_commit = local;
 $node->restart;
 
 my @returning = (
-	[ 'a plain queue', '{}', q{SELECT FROM xreadgroup('q', 'g', 'c', noack => true, count => 100)}, $read ],
+	[ 'a plain queue', '{}',
+		q{SELECT FROM xreadgroup('q', 'g', 'c', noack => true, count => 100)}, $read ],
 	[ 'a blocking read', $limits{order_key}, $ack, $read =~ s/count => 1/block => '1 ms'/r ],
 	[
 		'the record of a rollback', '{"max_active": 2}',

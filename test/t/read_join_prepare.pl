@@ -19,7 +19,7 @@ ask($node, q{
 	CREATE TABLE orders (n int); CREATE TABLE shipped (n int); CREATE TABLE other ();
 	CREATE FUNCTION next_order() RETURNS SETOF int LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_advisory_xact_lock_shared(1);
-		RETURN QUERY SELECT (fields->>'n')::int FROM xconsume('orders', 'shipping', 'w', count => 100);
+		RETURN QUERY SELECT (fields->>'n')::int FROM xconsume('orders', 'shipping', 'w', 100);
 	END $$;
 	CREATE FUNCTION one_order() RETURNS int LANGUAGE sql AS 'SELECT next_order()';
 	CREATE FUNCTION look_up(wanted int) RETURNS int LANGUAGE plpgsql STABLE AS $$ BEGIN

@@ -101,7 +101,8 @@ is(reported('held'), '7-3', 'until it commits');
 
 sql(q{SELECT xgroup_declare('late', 'g', '{"in_order": false}')});
 $open->query_safe(q{BEGIN; SELECT xadd('late', fields('n', 1), '7-1')});
-sql(q{SELECT xadd('late', fields('n', 2), '7-2'); SELECT count(*) FROM xconsume('late', 'g', 'c', count => 100)});
+sql(q{SELECT xadd('late', fields('n', 2), '7-2');
+	SELECT count(*) FROM xconsume('late', 'g', 'c', 100)});
 is(reported('late'), '7-0', 'so does an entry that may still commit');
 $open->query_safe('ROLLBACK');
 is(reported('late'), '7-2', 'until it rolls back');

@@ -28,7 +28,7 @@ sub work
 		sql(qq{
 			SELECT xadd('s' || n, '{"a": 1}') FROM generate_series(1, $groups / 100) n;
 			DO \$\$ BEGIN FOR s IN 1..$groups / 100 LOOP
-				PERFORM FROM generate_series(1, 100) g, xconsume('s' || s, 'g' || g, 'c', count => 100);
+				PERFORM FROM generate_series(1, 100) g, xconsume('s' || s, 'g' || g, 'c', 100);
 				COMMIT;
 			END LOOP; END \$\$});
 	}
