@@ -114,7 +114,8 @@ class Arguments:
         self.serial += 1
         n = n or str(self.serial)
         padding = f", 'pad', repeat(repeat('x', 100), {pad // 100 + 1})" if pad else ''
-        return f"fields('n', {n}, 'k', {n} * {self.pick(1, 2, 3)} % 3{spelled_fields(n)}{padding})"
+        key = f"CASE {n} % 5 WHEN 0 THEN 'not k' ELSE 'k' END, {n} * {self.pick(1, 2, 3)} % 3"
+        return f"fields('n', {n}, {key}{spelled_fields(n)}{padding})"
 
     def refs(self) -> str:
         return "'ACKED'" if self.safe else self.pick("'ACKED'", "'DELREF'", "'KEEPREF'", 'NULL')
