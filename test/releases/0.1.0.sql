@@ -49,9 +49,11 @@ CREATE VIEW answers.entries AS
         (SELECT md5(string_agg(streamid_send(id) || streamfields_send(fields), ''))
          FROM xrange(key))
     FROM keys;
+-- Before 0.15.0, a stream without a limit showed DELREF as refs, although it was not set.
 CREATE VIEW answers.info AS
-    SELECT key, name, left(xinfo_stream(key) ->> name, 100) FROM keys, info_fields
-    WHERE key <> 'binary';
+    SELECT key, name, left(info ->> name, 100) FROM keys, xinfo_stream(key) info, info_fields
+    WHERE key <> 'binary' AND (name <> 'refs' OR info ->> 'refs' = 'ACKED' OR
+        NOT info @> '{"maxlen": 0, "maxage": 0, "maxbytes": 0}');
 -- Since 0.6.0, last_delivered_id stays below the oldest waiting entry.
 CREATE FUNCTION id_below(id streamid) RETURNS streamid LANGUAGE sql AS $$
     SELECT (CASE WHEN seq > 0 THEN ms || '-' || seq - 1 ELSE ms - 1 || '-0' END)::stream.streamid

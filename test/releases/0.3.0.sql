@@ -66,7 +66,8 @@ CREATE FUNCTION consume() RETURNS SETOF streamid LANGUAGE sql
 BEGIN ATOMIC
     SELECT xgroup_create('packed', 'new'),
         set_option('packed', 'new', 'order_key', '"customer.id"');
-    SELECT id FROM xconsume('packed', 'new', 'c', count => 100);
+    -- Since 0.15.0, 302-0 waits for 301-0, because both lack the key.
+    SELECT id FROM xconsume('packed', 'new', 'c', count => 100) WHERE id <> '302-0';
 END;
 CREATE VIEW answers.consume AS SELECT consume();
 CREATE VIEW answers.duplicates AS

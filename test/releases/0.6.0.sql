@@ -49,10 +49,11 @@ CREATE VIEW answers.six_messages AS SELECT unpack_text(fields) FROM xrange('six-
 
 -- A pin stops an approximate trim, and repairs raise its limit.
 CREATE FUNCTION trimmed(key text) RETURNS bigint LANGUAGE sql
-    RETURN xtrim(key, maxlen => 10, approx => key ~ 'pinned');
+    RETURN xtrim(key, maxlen => 10, approx => key ~ 'pinned', refs => 'DELREF');
 CREATE VIEW answers.six_trims AS SELECT key, trimmed(key) FROM keys WHERE key ~ '^six';
 CREATE VIEW answers.six_imports AS
-    SELECT key, ximport(key || '-again', payload)::text, xtrim(key || '-again', maxlen => 10)
+    SELECT key, ximport(key || '-again', payload)::text,
+        xtrim(key || '-again', maxlen => 10, refs => 'DELREF')
     FROM six_exports;
 CREATE VIEW answers.six_coalesce AS
     SELECT xcoalesce('six-snoozed', fields('n', 3), 'key', '2999-06-01 00:00+00');

@@ -2,7 +2,7 @@
 CREATE EXTENSION stream;
 
 CREATE TABLE inbox (f streamfields, "odd (name)" streamfields, j jsonb, t text);
-CREATE UNIQUE INDEX by_key ON inbox ((f #>> '{key}'));    -- only the changelog names this one
+CREATE UNIQUE INDEX by_key ON inbox ((f #>> '{key}'));
 CREATE UNIQUE INDEX by_text ON inbox ((f ->> 'key'), (t::json #>> '{a,b}'));
 CREATE UNIQUE INDEX by_member ON inbox (((f -> 'key')::text));
 CREATE UNIQUE INDEX by_path ON inbox (("odd (name)" #>> '{a,b}'));
