@@ -79,6 +79,9 @@ BEGIN
 	COMMIT;
 	PERFORM xadd(key, fields('n', 501)), xadd('log', fields('n', 501));
 	COMMIT;
+	ASSERT NOT kept(key) @> 3, 'the append has removed nothing';
+	CALL upkeep();		-- behind parked jobs, an append removes only a batch
+	COMMIT;
 	RAISE NOTICE 'kept: %, log is trimmed: %', kept(key), xlen('log') <= 30;
 END $$;
 CALL limited('s', '{"maxage": "1 day"}');
@@ -120,9 +123,9 @@ SELECT xadd('q', fields('n', 22), '22-0', maxlen => 5), kept('q');
 -- An id that is pending without an entry holds nothing back.
 SELECT count(*) FROM xreadgroup('q', 'g', 'w');
 SELECT * FROM xdelex('q', '22-0', 'KEEPREF');
-CALL fill('q', 23, 30);
+CALL fill('q', 23, 28);
 CALL run('q', 'g', 0);
-SELECT xadd('q', fields('n', 31), '31-0', maxlen => 2), kept('q');
+SELECT xadd('q', fields('n', 29), '29-0', maxlen => 2), kept('q');
 
 -- DELREF is a hard cap until it is reset.
 CALL limited('s', '{"maxlen": 10, "refs": "DELREF"}');
