@@ -38,4 +38,7 @@ extern void api_grant(KeyArg key, const char *privileges, Oid grantee, bool give
 extern void api_grant_default(Oid owner, const char *privileges, Oid grantee, bool give);
 extern void api_set_owner(KeyArg key, Oid owner);
 
+/* From now on, the streams that this session creates get Redis' idmp_maxsize. */
+extern void api_create_as_redis(void);
+
 #endif							/* STREAM_API_ADMIN_H */
