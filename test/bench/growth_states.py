@@ -64,7 +64,7 @@ GROUP_READS = "xreadgroup* xconsume xtake*"
 LENGTHS = ("xlen xcount* xtail xrange xread* xtrim* xqueue xgroup_create* xgroup_setid* table.* "
            "keep_limits upkeep xadd* append xcapture add_due xreplace.*")
 
-# Patterns of calls, and the dimensions in which they are linear.  docs/limits.md explains them.
+# Patterns of calls, and the dimensions in which they are linear: docs/internals/costs.md.
 LINEAR = {
     "xexport xdump xcopy xcheck view.memory_use view.streams*": OF_QUEUE,
     "xcheck.all fold compact erase upkeep load": "*",
@@ -87,7 +87,7 @@ LINEAR = {
     LENGTHS: "own_deleted",
 }
 
-# The holds that appends may wait for, as docs/limits.md lists them: a function that is among the
+# The holds that appends may wait for, as in docs/internals/costs.md: a function that is among the
 # callers when the lock is released, or "*", and patterns of the calls and dimensions.
 LONG_HOLDS = (
     ("check_stream", "xcheck*", "*"),

@@ -137,7 +137,8 @@ def append_us(db: Session) -> float:
 @cache
 def indexed(entries: int) -> dict[str, float]:
     """Adds the guide's index to a full stream, and lets its handler catch up."""
-    guide = (HERE.parent.parent / "docs/guides/searching.md").read_text()
+    guide = (HERE.parent.parent / "docs/patterns.md").read_text()
+    guide = guide.split("## An index on a field")[1]
     postgres.use("autovacuum=off")
     with connect() as db:
         load(db, entries)

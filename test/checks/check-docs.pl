@@ -58,7 +58,7 @@ sub check_page
 	# A path with capitals has a placeholder in it.
 	push @problems, map { "$page: no such file $_" }
 	  grep { !-e && !-e "src/$_" }
-	  $text =~ m{`((?:src|sql|test|clients|monitoring|packaging|$layers)/[a-z\d_./-]+)[` ]}g;
+	  $text =~ m{`((?:src|sql|test|clients|monitoring|packaging|tools|$layers)/[a-z\d_./-]+(?:README\.md)?)[` ]}g;
 	return;
 }
 
@@ -68,7 +68,7 @@ sub check_source
 
 	push @problems, map { "$file: no such page or section $_" }
 	  grep { !resolves($_) }
-	  slurp($file) =~ m{((?:(?:docs|monitoring)/(?:\w+/)?)?\w[\w-]*\.md\b(?:#[\w-]+)?)}g;
+	  slurp($file) =~ m{((?:(?:docs|monitoring|tools|clients)/(?:\w+/)*)?\w[\w-]*\.md\b(?:#[\w-]+)?)}g;
 	return;
 }
 
@@ -95,7 +95,7 @@ check_stream_names();
 my @files = (glob('*.md'), qw(Makefile META.json));
 
 find({ no_chdir => 1, wanted => sub { push @files, $_ if -f && -T } },
-	qw(docs monitoring packaging sql src test));
+	qw(clients/examples docs monitoring packaging sql src test tools));
 for my $file (@files)
 {
 	if ($file =~ /\.md$/)

@@ -3,24 +3,17 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { createContext, runInContext } from 'node:vm';
 
 const subjects = {
-	webhooks: ['webhook', 'webhooks'],
-	rollup: ['rollup', 'rollups', 'materialized view'],
-	'after-commit': ['after commit', 'work after a commit', 'asynchronous trigger'],
-	testing: ['test', 'testing'],
-	importing: ['import', 'CSV', 'import JSON Lines', 'BOM'],
-	archiving: ['archive', 'archiving'],
-	searching: ['search by a field', 'index on a field'],
-	deploying: ['deploy', 'deployment', 'deploy console', 'tracing', 'OpenTelemetry', 'Sentry'],
-	'from-redis': ['migrate', 'migrate from Redis'],
-	dashboards: ['dashboard', 'Grafana'],
-	sharding: ['shard', 'sharding'],
-	citus: ['Citus'],
-	orms: ['ORM'],
-	django: ['Django tasks'],
-	fastapi: ['FastAPI'],
-	rails: ['Rails', 'Active Job'],
-	periodic: ['periodic jobs'],
-	erasing: ['erase', 'GDPR'],
+	'guides/dashboards': ['dashboard', 'Grafana', 'rollup', 'rollups', 'materialized view'],
+	'guides/deploying':
+		['deploy', 'deployment', 'deploy console', 'tracing', 'OpenTelemetry', 'Sentry'],
+	'guides/frameworks': ['ORM', 'Django tasks', 'FastAPI', 'Rails', 'Active Job'],
+	'guides/testing': ['test', 'testing'],
+	clients: ['periodic jobs'],
+	migrating: ['migrate', 'migrate from Redis'],
+	patterns: ['index on a field'],
+	reading: ['search by a field'],
+	retention: ['archive', 'archiving', 'erase', 'GDPR'],
+	scaling: ['shard', 'sharding', 'Citus'],
 };
 
 const root = new URL('../../', import.meta.url);
@@ -36,15 +29,16 @@ const worker = createContext({
 worker.importScripts('worker.js');
 worker.onJSONLoaded.call({ responseText: read('search_index.json') });
 
-const problems = readdirSync(new URL('docs/guides', root)).flatMap((file) => {
-	const guide = file.replace(/\.md$/, '');
+const problems = Object.entries(subjects).flatMap(([page, queries]) => queries
+	.map((query) => [query, worker.search(query)[0]?.location])
+	.filter(([, first]) => !first?.startsWith(`${page}.html`))
+	.map(([query, first]) => `${page}.md: a search for "${query}" finds ${first} first`));
 
-	if (!subjects[guide]) return [`${file}: no subject to search for`];
-	return subjects[guide]
-		.map((query) => [query, worker.search(query)[0]?.location])
-		.filter(([, first]) => !first?.startsWith(`guides/${guide}.html`))
-		.map(([query, first]) => `${file}: a search for "${query}" finds ${first} first`);
-});
+for (const file of readdirSync(new URL('docs/guides', root))) {
+	if (!subjects[`guides/${file.replace(/\.md$/, '')}`]) {
+		problems.push(`${file}: no subject to search for`);
+	}
+}
 
 if (problems.length > 0) {
 	console.error(problems.join('\n'));

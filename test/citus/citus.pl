@@ -1,4 +1,4 @@
-# The example and the limits of docs/guides/citus.md on a Citus cluster: make test-citus
+# The example and the limits of docs/scaling.md#citus on a Citus cluster: make test-citus
 use strict;
 use warnings FATAL => 'all';
 

@@ -46,8 +46,10 @@ TRACING = Path(os.environ["STREAM_TREE"], "clients", "examples", "tracing")
 os.environ["PYTHONPATH"] = str(Path(pg_stream_worker.__file__).parents[1])
 
 
-def examples(guide: str, language: str) -> list[str]:
+def examples(guide: str, language: str, heading: str = "") -> list[str]:
     text = Path(os.environ["STREAM_TREE"], "docs", "guides", f"{guide}.md").read_text()
+    if heading:
+        text = text.split(f"\n## {heading}\n")[1].split("\n## ")[0]
     return re.findall(f"^```{language}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
 
 
@@ -98,7 +100,8 @@ def a_django_project_runs_from_the_guide(stream: str) -> None:
         run(sys.executable, "-m", "django", "startproject", "mysite", ".")
         Path("shop/management/commands").mkdir(parents=True)
         Path("shop/__init__.py").touch()
-        for source in f"# mysite/settings.py{SETTINGS}", *examples("django", "python"):
+        sources = examples("frameworks", "python", "Django tasks")
+        for source in f"# mysite/settings.py{SETTINGS}", *sources:
             with open(re.findall(r"[\w/]+\.py", source)[0], "a") as file:
                 file.write(source.replace("'1 day'", "'1s'"))
         expect.assertIn("Ran 2 tests", run(*MANAGE, "test"))
@@ -114,10 +117,10 @@ def a_django_project_runs_from_the_guide(stream: str) -> None:
 
 @test()
 def fastapi_learns_of_a_failed_start_and_starts_again(stream: str) -> None:
-    app = load(*examples("fastapi", "python")).app
+    app = load(*examples("frameworks", "python", "FastAPI")).app
     with expect.assertRaisesRegex(StartupError, "does not exist"), TestClient(app):
         pass
-    psql(*examples("fastapi", "sql"))
+    psql(*examples("frameworks", "sql", "FastAPI"))
     for name in "Ada", "Bob":
         with TestClient(app) as client:
             client.post("/orders", json={"customer": name, "speed": "express", "amount": "0.10"})

@@ -346,8 +346,9 @@ class Moves(unittest.TestCase):
     def test_commands_of_the_manual(self):
         """Runs the guide's examples as printed, apart from the addresses and Redis' version."""
         tree, keys = os.environ["STREAM_TREE"], ("orders", "invoices")
-        with open(f"{tree}/docs/guides/from-redis.md", encoding="utf-8") as page:
-            command, pipes, paged = re.findall(r"^```\w+\n(.*?)^```$", page.read(), re.M | re.S)
+        with open(f"{tree}/docs/migrating.md", encoding="utf-8") as page:
+            section = page.read().split("## Migrating streams from Redis")[1].split("\n## ")[0]
+        command, pipes, paged = re.findall(r"^```\w+\n(.*?)^```$", section, re.M | re.S)
 
         def shell(text):
             for printed, ours in [("redis://old:6379", shlex.quote(REDIS_URL)),

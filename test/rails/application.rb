@@ -3,8 +3,9 @@ require "fileutils"
 require "open3"
 
 # The code blocks of a page in one language.
-def blocks(page, language)
-  File.read("#{__dir__}/#{page}").scan(/^```#{language}\n(.*?)^```$/m).flatten
+def blocks(page, heading, language)
+  section = File.read("#{__dir__}/#{page}").split(/^## /).find { _1.start_with?(heading) }
+  section.scan(/^```#{language}\n(.*?)^```$/m).flatten
 end
 
 def run!(*command, **options)
@@ -12,8 +13,9 @@ def run!(*command, **options)
   status.success? ? output : raise("#{command.join(" ")} failed:\n#{output}")
 end
 
+template, = blocks("docs/guides/testing.md", "A test database", "psql")
 run!(*%w[psql -X -U postgres -v ON_ERROR_STOP=1],
-     stdin_data: "CREATE ROLE app LOGIN;\n#{blocks("docs/guides/testing.md", "psql").first}")
+     stdin_data: "CREATE ROLE app LOGIN;\n#{template}")
 run!(*%w[rails new shop --api --database=postgresql --skip-bundle --skip-git --skip-bootsnap
          --skip-action-mailer --skip-action-mailbox --skip-action-text --skip-active-storage
          --skip-action-cable --skip-docker --skip-ci --skip-rubocop --skip-brakeman])

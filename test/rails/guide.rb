@@ -1,9 +1,10 @@
-# Runs the blocks of docs/guides/rails.md.  run.sh starts it in Debian 13.
+# Runs the blocks of docs/guides/frameworks.md#rails-and-active-job.  run.sh starts it in Debian 13.
 require_relative "application"
 
-INITIALIZER, ADD_VISIT, SELECT_ADAPTER, SIGN_UP = blocks("docs/guides/rails.md", "ruby")
-TEMPLATE, = blocks("docs/guides/rails.md", "yaml")
-START_WORKER, = blocks("docs/guides/rails.md", "sh")
+GUIDE = ["docs/guides/frameworks.md", "Rails and Active Job"].freeze
+INITIALIZER, ADD_VISIT, SELECT_ADAPTER, SIGN_UP = blocks(*GUIDE, "ruby")
+TEMPLATE, = blocks(*GUIDE, "yaml")
+START_WORKER, = blocks(*GUIDE, "sh")
 DATABASE_YML = File.read("config/database.yml")
 
 def configure(template: true, initializer: true)

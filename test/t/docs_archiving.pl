@@ -1,5 +1,5 @@
-# The SQL of docs/guides/archiving.md, run by an ordinary role: each entry is in the view once at
-# every moment, and the stream returns to its length.
+# The SQL of docs/retention.md#archiving-old-entries, run by an ordinary role: each entry is in the
+# view once at every moment, and the stream returns to its length.
 use strict;
 use warnings FATAL => 'all';
 
@@ -45,7 +45,8 @@ sql(q{
 	FROM unnest('{400,40,4}'::int[]) days, generate_series(1, 200) ORDER BY days DESC});
 {
 	local $ENV{PGUSER} = 'app';
-	is(check_page($node, 'docs/guides/archiving.md', 'postgres'), 2, 'all examples ran');
+	is(check_page($node, 'docs/retention.md#archiving-old-entries', 'postgres'),
+		2, 'all examples ran');
 }
 is(sql(q{SELECT fields->>'days', count(*), xlen('visits') FROM old_visits GROUP BY 1}),
 	'400|200|400', 'the first example moves the old entries');

@@ -1,4 +1,4 @@
-# The erasure of docs/guides/erasing.md, while a customer's entries move between its places.
+# Runs docs/retention.md#erasing-personal-data while a customer's entries move between its places.
 use strict;
 use warnings FATAL => 'all';
 
@@ -68,7 +68,8 @@ erases_across('a move out of the delayed entries');
 sql(q{SELECT xadd('tickets', fields('email', 'Kim@example.org', 'address', 'Elm Street'))});
 sql(q{CALL compact('tickets')});
 ok(is_dumped(), 'a dump has the address of another customer');
-is(check_page($node, 'docs/guides/erasing.md', 'postgres'), 3, 'all examples ran');
+is(check_page($node, 'docs/retention.md#erasing-personal-data', 'postgres'),
+	3, 'all examples ran');
 ok(!is_dumped(), 'deleting and compacting erases that address');
 
 done_testing();

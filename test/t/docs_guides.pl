@@ -31,8 +31,6 @@ $node->safe_psql('retention', (recipe('Purging a queue', 'sql'))[0]);
 is($node->safe_psql('retention', q{
 		SELECT stream.xlen('orders'), stream.xlen('orders-dead'), count(*) FROM stream.delayed}),
 	'0|0|0', 'a purge leaves no entries');
-is($node->safe_psql('types', q{SELECT count(*), stream.xlen('attic') FROM sensor}),
-	'0|1', 'a stream outlives the row that names it');
 
 # A delayed entry is changed by two transactions at once.
 my ($change) = (recipe('Delayed entries', 'sql'))[0] =~ /^(BEGIN;.*)/ms;

@@ -101,7 +101,7 @@ is(sql('SELECT stream, grp FROM stream.groups WHERE consumers = 0'),
 
 # --- the queue of a batch handler ---
 
-is(check_page($node, 'docs/clients.md', 'postgres'), 1, 'the page on the libraries declares one');
+is(check_page($node, 'docs/clients.md#handlers', 'postgres'), 1, 'its section declares one');
 
 # --- finding and correcting jobs ---
 

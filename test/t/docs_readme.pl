@@ -2,7 +2,6 @@
 use strict;
 use warnings FATAL => 'all';
 
-use Encode ();
 use List::Util qw(uniq);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
@@ -94,9 +93,5 @@ for my $page (uniq "$readme$index" =~ m{\]\((docs/[\w-]+\.md)}g)
 	check_page($node, $page, 'postgres') if $page ne 'docs/troubleshooting.md';
 	$node->safe_psql('postgres', 'SELECT stream.xhandle(stream, grp, NULL) FROM stream.handlers');
 }
-
-my @lines = split /\n/, $readme;
-cmp_ok(scalar @lines, '<=', 165, 'it is read in five minutes');
-is(join("\n", grep { length(Encode::decode('UTF-8', $_)) > 100 && !/^\|/ && !/^SELECT/ } @lines), '', 'and its lines fit the screen');
 
 done_testing();

@@ -10,10 +10,13 @@ use Test::More;
 
 my $node = stream_node('main');
 my $page = join '', map { slurp_file("$ENV{STREAM_TREE}/$_") }
-  qw(docs/reference/functions.md docs/reference/views.md);
+  qw(docs/reference/functions.md docs/reference/views.md docs/internals/libraries.md);
 my %section = $page =~ /^###? (\S+)\n\n(.*?)(?=^#|\z)/msg;
 
 cmp_ok(check_page($node, 'docs/reference/functions.md', 'postgres'), '>=', 15, 'the page has examples');
+is($node->safe_psql('postgres', q{SELECT count(*), stream.xlen('attic') FROM sensor}),
+	'0|1', 'a stream outlives the row that names it');
+check_page($node, 'docs/internals/libraries.md', 'postgres');
 
 sub first_sentence
 {

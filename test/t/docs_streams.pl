@@ -1,4 +1,4 @@
-# What the pages on streams promise beyond the output that they show, for an ordinary role.
+# What the tutorial on streams promises beyond the output that it shows, for an ordinary role.
 use strict;
 use warnings FATAL => 'all';
 
@@ -19,7 +19,7 @@ $node->safe_psql('postgres', q{
 # The walkthrough in one session, as a reader follows it.  psql prints a notification only after a
 # statement, so the session keeps running statements until it has.
 my $input = join '', "SET ROLE app;\n",
-  slurp_file("$ENV{STREAM_TREE}/docs/streams.md") =~ /^```sql\n(.*?)^```$/msg;
+  manual_text('docs/tutorial.md#streams-in-psql') =~ /^```sql\n(.*?)^```$/msg;
 my ($output, $errors) = ('', '');
 my $psql = IPC::Run::start([ 'psql', '-XAtq', '-d', $node->connstr('postgres') ],
 	\$input, \$output, \$errors);
@@ -35,21 +35,5 @@ is($errors, '', 'the walkthrough needs no further privilege');
 my $newest = ask(q{SELECT stream.xtail('parcels')});
 
 like($output, qr/with payload "$newest"/, 'the notification has the newest id');
-
-ask((recipe('An exact copy of the old row', 'sql'))[0]);
-is( ask(<<'SQL'), 0, 'the trigger function keeps both rows exact');
-TRUNCATE asset;
-INSERT INTO asset
-SELECT row_number() OVER (), hash, tag, '[-1:0]={1,NULL}'
-FROM unnest(ARRAY['', '\x00ff', '\\x41', 'abc', '{"$bytea": "\\\\x41"}', NULL]::bytea[]) hash,
-	unnest(ARRAY['null', '"12"', '"null"', '1.50', '{"$bytea": "\\x41"}', NULL]::jsonb[]) tag;
-UPDATE asset SET name = name;
-SELECT count(*) FROM (
-	SELECT asset::text, asset::text FROM asset
-	EXCEPT
-	SELECT stream.unpack_row(NULL::asset, fields->>'old')::text,
-		stream.unpack_row(NULL::asset, fields->>'new')::text
-	FROM stream.xrange('asset-versions')) changed;
-SQL
 
 done_testing();

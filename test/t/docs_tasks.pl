@@ -1,9 +1,8 @@
-# Runs the program of each page in docs/guides, as printed and with an ordinary role.
+# Runs the programs of the guides to common tasks, as printed and with an ordinary role.
 use strict;
 use warnings FATAL => 'all';
 
 use Digest::SHA qw(hmac_sha256_hex);
-use File::Basename qw(basename);
 use IPC::Run ();
 use JSON::PP qw(decode_json);
 use PostgreSQL::Test::Utils;
@@ -14,20 +13,15 @@ use Workers qw(install_clients owned_database start_program start_command output
 
 my $UNFINISHED = 'SELECT sum(waiting + active + retrying + dead) FROM stream.queues';
 
-# The guides and sections whose examples another file runs.
+my %GUIDES = (
+	deploying => 'docs/guides/deploying.md',
+	importing => 'tools/README.md#importing-csv-and-json-lines',
+	rollup => 'docs/guides/dashboards.md#keeping-a-rollup-current',
+	testing => 'docs/guides/testing.md',
+	webhooks => 'clients/examples/webhooks/README.md');
+
+# Their sections whose examples another file runs.
 my %OWN_TEST = (
-	archiving => 'docs_archiving.pl',
-	citus => 'test/citus/citus.pl',
-	dashboards => 'docs_dashboards.pl',
-	django => 'frameworks.pl',
-	erasing => 'docs_erasure.pl',
-	fastapi => 'frameworks.pl',
-	'from-redis' => 'migration.pl',
-	orms => 'docs_recipes.pl',
-	periodic => 'workers_periodic.pl',
-	rails => 'test/rails/guide.rb',
-	searching => 'docs_searching.pl',
-	sharding => 'shards.pl',
 	'Exporting JSON Lines' => 'docs_patterns.pl',
 	'In-server handlers' => 'frameworks.pl',
 	'A test database for an ordinary role' => 'frameworks.pl',
@@ -37,13 +31,11 @@ my $dir = install_clients();
 my $node = stream_node('tasks');
 my ($guide, $env, %unused, %text);
 
-for my $path (glob qq{"$ENV{STREAM_TREE}"/docs/guides/*.md})
+for my $name (keys %GUIDES)
 {
-	my ($name, $text) = (basename($path, '.md'), slurp_file($path));
+	my $text = $text{$name} = manual_text($GUIDES{$name});
 
-	next if $OWN_TEST{$name};
-	$text{$name} = $text;
-	$text =~ s/^## \Q$_\E\n.*?(?=^## |\z)//ms for keys %OWN_TEST;
+	$text =~ s/^##+ \Q$_\E\n.*?(?=^##|\z)//ms for keys %OWN_TEST;
 	push @{ $unused{$name}{$1} }, $2 while $text =~ /^```(\w+)\n(.*?)^```$/msg;
 }
 
@@ -154,17 +146,6 @@ follow rollup => sub {
 	is( ask(q{BEGIN; ALTER TABLE sale ADD currency text; UPDATE sale SET currency = 'NOK';
 			SELECT stream.xlen('sale-changes'); COMMIT}),
 		0, 'the backfill of another column adds no job');
-};
-
-follow 'after-commit' => sub {
-	allow_handlers();
-	ask(example('sql')) for 1 .. 2;
-	await_example();
-	wait_for { ask(q{SELECT stream.xlen('payments-dead')}) } 'the dead letter';
-	ask('BEGIN; UPDATE purchase SET paid = false; UPDATE purchase SET paid = true; ROLLBACK');
-	ask(example('sql'));
-	wait_for { ask($UNFINISHED) == 0 } 'the second invoice';
-	is(ask('TABLE invoice ORDER BY 1'), "1|1000|250\n2|2000|440", 'each payment has one invoice');
 };
 
 follow testing => sub {

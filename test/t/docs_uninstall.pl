@@ -1,4 +1,4 @@
-# docs/uninstall.md and tools/uninstall.sql, pasted into a psql that goes on after errors.
+# docs/install.md#uninstalling and tools/uninstall.sql, in a psql that goes on after errors.
 use strict;
 use warnings FATAL => 'all';
 

@@ -137,7 +137,8 @@ for my $stream (@steady, 'trimmed')
 				  qw(main standby)),
 			$stream));
 }
-sql($_) for slurp_file("$ENV{STREAM_TREE}/docs/guides/rollup.md") =~ /^```sql\n(.*?)^```$/msg;
+sql($_)
+  for manual_text('docs/guides/dashboards.md#keeping-a-rollup-current') =~ /^```sql\n(.*?)^```$/msg;
 
 replay($node, $standby);
 for my $server ($node, $standby)

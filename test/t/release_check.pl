@@ -50,7 +50,7 @@ echo "\$*\$TESTS\$FILES" >>'$dir/ran'
 [[ \$* != "\$EDIT" ]] || echo edit >>src/a.c
 END
 chmod 0755, "$dir/bin/make" or die "chmod: $!";
-shell(qq{git init -q; mkdir -p src docs test/releases; touch src/a.c docs/{tested,faq}.md
+shell(qq{git init -q; mkdir -p src docs test/releases; touch src/a.c docs/{install,concepts}.md
 	echo "default_version = '1.2.3'" >stream.control
 	cp '$ENV{STREAM_TREE}/test/suites.sh' test
 	cp '$ENV{STREAM_TREE}/test/releases/check.sh' test/releases
@@ -74,11 +74,11 @@ $repo = "$dir/second";
 is(commands_of(), 'passed, test-pg19', 'another clone runs only what has not passed');
 is(commands_of(), 'passed', 'and then nothing');
 
-shell('echo edit >>docs/tested.md');
+shell('echo edit >>docs/install.md');
 is(commands_of(), 'failed', 'uncommitted changes are refused');
 shell('git commit -qam docs');
 is(commands_of(), 'passed, test', 'the record of results repeats only the short suite');
-shell('echo edit >>docs/faq.md; git commit -qam docs');
+shell('echo edit >>docs/concepts.md; git commit -qam docs');
 like(commands_of(), qr/^passed, test, .*STAGES=tap-long, .*STAGES=lint$/,
 	'another page repeats both suites, which run its examples');
 

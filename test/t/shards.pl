@@ -1,4 +1,4 @@
-# Runs the recipes of docs/guides/sharding.md on a router and two shards, and moves one shard.
+# Runs the recipes of docs/scaling.md#sharding and its routers on two shards, and moves one.
 use strict;
 use warnings FATAL => 'all';
 

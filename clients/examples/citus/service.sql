@@ -1,5 +1,5 @@
 -- A multi-tenant service on Citus.  Each order enqueues a job on its own node, in its own
--- transaction, and a handler on that node bills it exactly once.  See docs/guides/citus.md.
+-- transaction, and a handler on that node bills it exactly once.  See docs/scaling.md#citus.
 --
 -- Run it with psql as a superuser on the coordinator, after the nodes have been registered with
 -- citus_set_coordinator_host and citus_add_node.
