@@ -116,7 +116,9 @@ strm_active_count(const Limited *l)
 		Flight		f;
 
 		(void) strm_flight_get(g, id, &f);
-		if (f.part != 0 ? f.aside || is_held(l, id) : f.due > now && is_held(l, id))
+		if (f.aside)
+			active--;
+		if ((f.part != 0 || f.due > now) && is_held(l, id))
 			active--;
 	}
 	return active;

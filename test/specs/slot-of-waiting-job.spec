@@ -1,0 +1,23 @@
+# A takeover that was rolled back leaves its job waiting for the backoff.  That job has no slot of
+# max_active, also while another transaction records its wait.
+
+setup
+{
+	SELECT stream.xadd('slots', stream.fields('n', n), n || '-0') FROM generate_series(1, 3) n;
+	SELECT stream.xgroup_declare('slots', 'g',
+		jsonb_build_object('max_active', 2, 'max_deliveries', 5, 'retry', '1h', 'backoff', ARRAY['1h']));
+}
+setup { SELECT count(*) FROM stream.xreadgroup('slots', 'g', 'gone', count => 2); }
+teardown { SELECT stream.xdrop('slots'); }
+
+session first
+step time_out_1 { SELECT id FROM stream.xclaim('slots', 'g', 'gone', '0', '1-0', idle => '2h', justid => true); }
+step take_over { BEGIN; SELECT id FROM stream.xreadgroup('slots', 'g', 'a', count => 1); ROLLBACK; }
+step use_free_slot { BEGIN; SELECT id FROM stream.xreadgroup('slots', 'g', 'a', count => 3); }
+step commit { COMMIT; }
+
+session second
+step time_out_2 { SELECT id FROM stream.xclaim('slots', 'g', 'gone', '0', '2-0', idle => '2h', justid => true); }
+step read { SELECT id FROM stream.xreadgroup('slots', 'g', 'b', count => 3); }
+
+permutation time_out_1 take_over use_free_slot time_out_2 read commit
