@@ -40,14 +40,15 @@ is(sql(q{SELECT lag, pending, redelivered, acked FROM stream.groups WHERE grp = 
 	'0|0|2|3', 'the claim takes both entries, and all are acknowledged');
 is(sql('SELECT amount FROM billed'), 5, 'xconsume gets only the new order');
 is(sql(q{SELECT fields->>'customer' FROM stream.xjobs_range('bookings', 'audit', 'active')}),
-	"Ada\nBob\nCleo", 'a new subscriber gets the replayed orders');
+	"Ada\nBob\nCleo", 'a new subscriber gets the orders since its start');
 
 # --- rebuilding a projection ---
 
 my ($consume) = (recipe('No acknowledgement', 'sql'))[0] =~ /^(INSERT.*)/ms;
-my ($rebuild) = recipe('Rebuilding a projection', 'sql');
+my ($rebuild) = map { s/'scans', 'tracking'/'bookings', 'turnover'/r =~ s/tracked/turnover/r }
+  recipe('Rebuilding a projection', 'sql');
 
-sql(q{
+sql($rebuild . q{
 	SELECT stream.xadd('bookings', stream.fields('customer', n % 7, 'amount', n))
 	FROM generate_series(1, 3000) n});
 my $totals = sql(q{

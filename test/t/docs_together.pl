@@ -180,7 +180,7 @@ wait_for { sql("SELECT count(*) FROM xjobs($KEY, 'copy', 'retrying') WHERE deliv
 sql('ALTER TABLE price_copy DROP CONSTRAINT bug');
 
 my $rebuild = adapted('Rebuilding a projection',
-	"'bookings', 'turnover'" => "$KEY, 'copy'", turnover => 'price_copy');
+	"'scans', 'tracking'" => "$KEY, 'copy'", tracked => 'price_copy');
 sql($rebuild);
 crash();
 check_results('after a rebuild', %LOGS);

@@ -15,7 +15,7 @@ my @running = qw(handler node python);
 my @ways = (@running, 'port');
 my ($node, $port) = port_node('main',
 	conf => "search_path = 'public, stream'\nmax_worker_processes = 24\nstream.max_handlers = 8");
-my ($recipe) = recipe('Rebuilding a projection', 'sql');
+my ($recipe) = map { s/scans/bookings/r } recipe('Rebuilding a projection', 'sql');
 my $jobs = 0;
 
 sub sql { return ask($node, "SET ROLE app; $_[0]") }
@@ -27,7 +27,7 @@ sub await
 	return wait_for { ask($node, "SELECT $condition") eq 't' } $condition;
 }
 
-sub rebuild { return "SET ROLE app; $recipe" =~ s/turnover/$_[0]/gr }
+sub rebuild { return "SET ROLE app; $recipe" =~ s/tracking|tracked/$_[0]/gr }
 
 sub rebuild_at_port
 {
