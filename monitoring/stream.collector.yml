@@ -450,7 +450,7 @@ queries:
         coalesce(max(extract(epoch FROM a.xact_age)) FILTER (WHERE a.state = 'prepared'), 0)
           AS prepared_seconds
       FROM stream.streams s LEFT JOIN stream.activity a ON a.stream = s.stream
-        AND a.state NOT IN ('waiting', 'told') AND (a.state <> 'open' OR a.reserved > 0)
+        AND a.state NOT IN ('waiting', 'woken') AND (a.state <> 'open' OR a.reserved > 0)
       GROUP BY s.stream ORDER BY seconds DESC, max(s.entries_added) DESC, s.stream LIMIT 500
   - query_name: stream_memory
     query: |

@@ -18,7 +18,7 @@ api_memory_use(MemoryEmit emit, void *arg)
 	strm_memory_usage(&usage);
 	unsaved = usage.savable + usage.tails;
 	emit(arg, "cached", usage.evictable);
-	emit(arg, "unsaved", unsaved);
+	emit(arg, "dirty", unsaved);
 	emit(arg, "held", usage.held);
 	emit(arg, "state", usage.used - Min(usage.used, usage.evictable + unsaved + usage.held));
 }

@@ -148,9 +148,9 @@ check_place(SavedCheck *c, StreamId id, const uint8 *lp, uint64 before, uint64 b
 	if (problem != NULL || !c->state_sound)
 		return problem;
 	if (sid_cmp(last, f->saved) > 0)
-		return "its ids reach above the saved id";
+		return "its ids reach above the last checkpointed id";
 	if (c->put > f->put || c->put_bytes > f->put_bytes || edition > f->edition)
-		return "it counts more than was saved";
+		return "it counts more than was checkpointed";
 	if (sid_cmp(id, f->trimmed) > 0 && shelf_mark_around(&c->arena, f, id, &m) &&
 		sid_cmp(m.first, id) < 0)
 		return "it begins inside a merged tombstone";

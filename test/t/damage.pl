@@ -104,7 +104,7 @@ for my $damage (
 	is(sqlstate($node, 'CALL stream.fold()'), '', "$what: the others are saved");
 	is($node->safe_psql('postgres', 'SELECT DISTINCT stream FROM stream.groups'), 'other', "$what: the views show their groups");
 	is($node->safe_psql('postgres', 'SELECT key FROM stream.xreclaim_all()'), 'other', "$what: and those are reclaimed");
-	like($node->safe_psql('postgres', 'SELECT held_by FROM stream.folds'), qr/damaged/, "$what: the view says what keeps the journal");
+	like($node->safe_psql('postgres', 'SELECT held_by FROM stream.folds'), qr/corrupt/, "$what: the view says what keeps the journal");
 	$node->safe_psql('postgres', $restore);
 	$node->restart;
 	is(logical_state($node), $state, "$what: mended, all of it is there");
@@ -167,7 +167,7 @@ $node->safe_psql('postgres', q{
 	CALL stream.fold()});
 is(check(), '', 'all is well');
 $node->safe_psql('postgres', "UPDATE stream.shelf SET before = before + 1000 WHERE $newest");
-like(check(), qr/^s\|stream\.shelf \(\d+,\d+\)\|it counts more than was saved$/, 'a row counts too much');
+like(check(), qr/^s\|stream\.shelf \(\d+,\d+\)\|it counts more than was checkpointed$/, 'a row counts too much');
 $node->safe_psql('postgres', qq{
 	UPDATE stream.shelf SET crc = crc + 1 WHERE stream_id <> $s
 		AND id = (SELECT max(id) FROM stream.shelf WHERE stream_id <> $s AND length(bytes) < 8000)});
@@ -182,7 +182,7 @@ sub cut_off
 	return;
 }
 cut_off('reltoastrelid', 'aside');
-like(check(), qr/^other\|tables\|could not read .*\nother\|stream\.shelf \(\d+,\d+\)\|the checksum is wrong\ns\|.*it counts more than was saved$/,
+like(check(), qr/^other\|tables\|could not read .*\nother\|stream\.shelf \(\d+,\d+\)\|the checksum is wrong\ns\|.*it counts more than was checkpointed$/,
 	'a row cannot be read');
 cut_off('oid', 'pg_default');
 like(check(), qr/^other\|tables\|could not read [^\n]*\ns\|tables\|could not read [^\n]*$/, 'nor can any');

@@ -88,7 +88,7 @@ END
 	q{SELECT held_by FROM stream.folds;} => <<'END',
                          held_by
 ----------------------------------------------------------
- a snapshot or a transaction is older than the last round
+ a snapshot or a transaction is older than the last checkpoint
 END
 	q{SELECT grp, lag, pending} => <<'END',
    grp   | lag | pending | in_flight | failing | parked

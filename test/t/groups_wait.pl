@@ -548,7 +548,7 @@ for my $then ('reads', 'ends', 'idles')
 			$next->();
 			next;
 		}
-		is($states, 'told waiting', "one is told, the next is not ($then)");
+		is($states, 'woken waiting', "one is told, the next is not ($then)");
 		if ($then eq 'reads')
 		{
 			like($told->query_safe("SELECT fields->>'n' FROM xreadgroup('$key', 'g', 'c')"), qr/^1$/m, 'he comes for it');

@@ -44,7 +44,7 @@ for my $node ($primary, $standby)
 }
 is(sqlstate($primary, q{SELECT xadd('s', '{"n":4}')}), 'XX001', 'appends are refused too');
 is(ask($primary, 'SELECT DISTINCT key FROM xcheck()'), 's', 'xcheck names the stream');
-like(ask($primary, 'CALL fold(); SELECT held_by FROM folds'), qr/damaged/,
+like(ask($primary, 'CALL fold(); SELECT held_by FROM folds'), qr/corrupt/,
 	'a checkpoint keeps the journal');
 
 ask($primary, 'SET stream.repair = on; INSERT INTO journal_0 SELECT * FROM lost');
