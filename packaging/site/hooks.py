@@ -21,7 +21,8 @@ LANGUAGES = {
     'systemd': ('systemd unit', 'ini'),
     'nginx': ('nginx', 'nginx'),
 }
-CHANGELOG = 'CHANGELOG.md'
+# Pages that are outside docs/ in the source.
+TOP_PAGES = ('CHANGELOG.md', 'UPGRADING.md')
 BLOCK = re.compile(r'<pre><code class="language-([\w-]+)">(.*?)</code></pre>', re.DOTALL)
 
 
@@ -36,16 +37,19 @@ def colour(block: re.Match[str]) -> str:
 
 def on_files(files: Files, config: Mapping[str, str]) -> Files:
     top = os.path.dirname(config['docs_dir'])
-    files.append(File(CHANGELOG, top, config['site_dir'], use_directory_urls=False))
+    for name in TOP_PAGES:
+        files.append(File(name, top, config['site_dir'], use_directory_urls=False))
     return files
 
 
 def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
-    """Links the changelog with the other pages, which are in a different folder of the source."""
-    if page.file.src_uri == CHANGELOG:
+    """Links the top pages with the others, which are in a different folder of the source."""
+    if page.file.src_uri in TOP_PAGES:
         return markdown.replace('](docs/', '](')
     to_top = '../' * page.file.src_uri.count('/')
-    return markdown.replace(f'`{CHANGELOG}`', f'[`{CHANGELOG}`]({to_top}{CHANGELOG})')
+    for name in TOP_PAGES:
+        markdown = markdown.replace(f'`{name}`', f'[`{name}`]({to_top}{name})')
+    return markdown
 
 
 def on_post_page(output: str, **_: object) -> str:

@@ -103,7 +103,7 @@ class History:
         }, ensure_ascii=self.pick(True, False))
 
     def strings(self):
-        # corrected: with a member that is not a string is packed
+        # corrected: is not a string is stored as typed JSON
         return json.dumps({name: value if isinstance(value, str) else json.dumps(value)
                            for name, value in json.loads(self.message()).items()})
 
@@ -196,8 +196,8 @@ class History:
     def position(self, group):
         if group not in self.queues:
             return self.id()
-        # corrected: A move back no longer resets the attempts
-        # corrected: A move back deletes the group's dead letters
+        # corrected: A rewind no longer resets the attempts
+        # corrected: A rewind deletes the group's dead letters
         return self.query("""
             SELECT greatest(%(id)s::streamid,
                 (SELECT max(id) FROM pending WHERE stream = %(s)s AND grp = %(g)s),
