@@ -18,6 +18,9 @@ is($node->safe_psql('postgres', q{SELECT count(*), stream.xlen('attic') FROM sen
 	'0|1', 'a stream outlives the row that names it');
 check_page($node, 'docs/internals/libraries.md', 'postgres');
 
+my ($common) = $page =~ /^(\| to \| call \|\n.*?)\n\n/ms;
+like($section{$_}, qr/^```sql$/m, "$_ has an example") for $common =~ /\[`(\w+)`\]/g;
+
 sub first_sentence
 {
 	my ($text) = @_;

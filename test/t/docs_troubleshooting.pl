@@ -81,7 +81,7 @@ END
  64 MB | 3328 bytes
 END
 	q{SELECT pg_size_pretty(unsaved_bytes)} => <<'END',
- unsaved | failed_at | error
+ dirty   | failed_at | error
 ---------+-----------+-------
  0 bytes |           |
 END

@@ -100,7 +100,7 @@ assert unpack([("n", "1")]) == {"n": "1"}
 PYTHON
 
 	output_of('is decoded from the port and from the outbox', '/usr/bin/python3', '-c',
-		(recipe('Decoding packed JSON', 'python'))[0] . $check,
+		(recipe('Decoding typed JSON', 'python'))[0] . $check,
 		$messages, $url, $node->connstr('postgres'));
 };
 

@@ -79,12 +79,12 @@ REVOKE EXECUTE ON PROCEDURE stream.follow FROM PUBLIC;
 
 CREATE PROCEDURE stream.promote() LANGUAGE C AS 'MODULE_PATHNAME', 'stream_promote';
 COMMENT ON PROCEDURE stream.promote IS
-    'Checks the copy that a follower has received and opens its streams for use.';
+    'Checks the copy that a logical replica has received and opens its streams for use.';
 REVOKE EXECUTE ON PROCEDURE stream.promote FROM PUBLIC;
 
 CREATE PROCEDURE stream.force_promote() LANGUAGE C AS 'MODULE_PATHNAME', 'stream_force_promote';
 COMMENT ON PROCEDURE stream.force_promote IS
-    'Promotes a follower without asking its publisher whether changes are missing.';
+    'Promotes a logical replica without asking its publisher whether changes are missing.';
 REVOKE EXECUTE ON PROCEDURE stream.force_promote FROM PUBLIC;
 
 -- Not dumped, but followers receive it: see src/heap/fence_table.h.
@@ -112,7 +112,7 @@ REVOKE EXECUTE ON PROCEDURE stream.unfence FROM PUBLIC;
 CREATE FUNCTION stream.last_change(OUT lsn pg_lsn, OUT fenced boolean)
     AS 'MODULE_PATHNAME', 'stream_last_change' LANGUAGE C VOLATILE PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.last_change IS
-    'Returns the WAL position that a follower must reach, and whether this database is fenced.';
+    'Returns the WAL position that a replica must reach, and whether this database is fenced.';
 GRANT EXECUTE ON FUNCTION stream.last_change TO PUBLIC;
 
 CREATE FUNCTION stream.following_rows(OUT subid oid, OUT applied_lsn pg_lsn)
@@ -142,7 +142,7 @@ CREATE VIEW stream.following AS
     LATERAL (SELECT pg_catalog.min(pid) AS pid,
                     pg_catalog.max(last_msg_receipt_time) AS last_message
              FROM pg_catalog.pg_stat_subscription WHERE subid = f.subid AND relid IS NULL) w;
-COMMENT ON VIEW stream.following IS 'On a follower, one row that says how far it has come.';
+COMMENT ON VIEW stream.following IS 'On a logical replica, one row that says how far it has come.';
 COMMENT ON COLUMN stream.following.subscription IS 'the subscription that delivers the streams';
 COMMENT ON COLUMN stream.following.state IS
     'unsubscribed, copying, streaming, disabled, stale, or stopped (see the server log)';

@@ -3,7 +3,7 @@
 CREATE PROCEDURE stream.redis_serve()
     AS 'MODULE_PATHNAME', 'stream_redis_serve' LANGUAGE C;
 COMMENT ON PROCEDURE stream.redis_serve IS
-    'Serves a client of the Redis port. EXECUTE on it lets a role log in there.';
+    'Serves a client of the Redis endpoint. EXECUTE on it lets a role log in there.';
 REVOKE EXECUTE ON PROCEDURE stream.redis_serve FROM PUBLIC;
 
 -- ALTER DEFAULT PRIVILEGES must not admit anyone either.
