@@ -16,9 +16,13 @@ absorb(ExplicitRemoval *newer, const ExplicitRemoval *older)
 		newer->lo = older->lo;
 	if (sid_cmp(older->hi, newer->hi) > 0)
 		newer->hi = older->hi;
-	newer->xid = Max(newer->xid, older->xid);
 	newer->wide_number = Max(newer->wide_number, older->wide_number);
-	newer->several = true;
+
+	/* A snapshot that sees a transaction also sees those that had ended before it got its xid. */
+	if (older->next_xid <= newer->xid)
+		return;
+	newer->xid = Max(newer->xid, older->xid);
+	newer->min_xid = Min(newer->min_xid, older->min_xid);
 }
 
 /* Roughly how far a lies above b, or 0.  A millisecond counts as a million sequence numbers. */
@@ -59,10 +63,11 @@ removals_note_explicit(Removals *r, TransactionId xid, StreamId lo, StreamId hi)
 {
 	ExplicitRemoval all[REMOVALS_KEPT + 1];
 	uint64		number = ++r->totals.nexplicit;
+	uint64		full_xid = TransactionIdIsNormal(xid) ? strm_full_xid(xid) : 0;
 
 	all[0] = (ExplicitRemoval) {
-		lo, hi, TransactionIdIsNormal(xid) ? strm_full_xid(xid) : 0,
-		U64FromFullTransactionId(SharedNextXid()), number, sid_cmp(lo, hi) < 0 ? number : 0
+		lo, hi, full_xid, full_xid, U64FromFullTransactionId(SharedNextXid()), number,
+		sid_cmp(lo, hi) < 0 ? number : 0
 	};
 	memcpy(&all[1], r->last, sizeof(r->last));
 	if (number > REMOVALS_KEPT)
@@ -103,23 +108,22 @@ removals_note_rebuild(Removals *r, const Stream *old, const Stream *rebuilt)
 }
 
 /*
- * The xids of absorbed removals are not known.  But all of them have ended, so a transaction that
- * is still running is none of them, and does not make every retry fail.
+ * Of overlapping removals, only a range of xids is known.  But all of them have ended, so a
+ * transaction that is still running is none of them, and does not make every retry fail.
  */
 bool
 removal_is_seen(const ExplicitRemoval *removal, Snapshot snap)
 {
-	uint64		xmax = strm_full_xid(snap->xmax);
-
-	if (removal->xid < strm_full_xid(snap->xmin) || removal->next_xid < xmax)
+	if (removal->xid < strm_full_xid(snap->xmin) || removal->next_xid < strm_full_xid(snap->xmax))
 		return true;
-	if (removal->xid >= xmax)
+	if (!strm_xid_seen((TransactionId) removal->xid, snap))
 		return false;
-	if (!removal->several)
-		return strm_xid_seen((TransactionId) removal->xid, snap);
 	for (uint32 i = 0; i < snap->xcnt; i++)
 	{
-		if (strm_full_xid(snap->xip[i]) <= removal->xid && !TransactionIdIsInProgress(snap->xip[i]))
+		uint64		xid = strm_full_xid(snap->xip[i]);
+
+		if (xid >= removal->min_xid && xid < removal->xid &&
+			!TransactionIdIsInProgress(snap->xip[i]))
 			return false;
 	}
 	return true;

@@ -20,10 +20,10 @@ typedef struct ExplicitRemoval
 	StreamId	lo;
 	StreamId	hi;
 	uint64		xid;			/* the greatest, as a full xid; 0: every snapshot sees it */
+	uint64		min_xid;		/* the least that a snapshot can miss although it sees `xid` */
 	uint64		next_xid;		/* when the last one was applied */
 	uint64		number;			/* RemovalTotals.nexplicit after the last one */
 	uint64		wide_number;	/* after the last one of more than one id, or 0 */
-	bool		several;
 } ExplicitRemoval;
 
 /* Running totals, which a scan compares between its batches. */

@@ -263,6 +263,22 @@ $_->query_safe('COMMIT'), $_->quit for @deleters;
 is(sql("$rr SELECT xcount('events')"), 4994, 'a new snapshot succeeds beside an open transaction');
 $old->query_safe('ROLLBACK');
 
+# Nor is one that ends after the snapshot, if the removals have followed each other.  The first
+# three are far apart, so the last two share an item.
+my $scattered = deletions(map { "'${_}000-0'" } 2, 4, 3);
+my $later_count = "$rr SELECT pause('5-0', '5-0'); SELECT xcount('events');";
+
+refill();
+$old->query_safe('BEGIN; SELECT pg_current_xact_id()');
+sql($scattered . deletions(q{'1-0'}, q{'2-0'}));
+is(beside($node, $later_count, sub { $old->query_safe('COMMIT') }),
+	4995, 'a snapshot that sees all removals succeeds after an unrelated commit');
+refill();
+$old->query_safe(q{BEGIN; SELECT xdel('events', '2-0')});
+sql($scattered . deletions(q{'1-0'}));
+is(beside($node, $later_count, sub { $old->query_safe('COMMIT') }),
+	40001, 'a removal does not hide one that began before it');
+
 # --- a trim obeys its snapshot
 
 my $copy = q{INSERT INTO saved SELECT id FROM xrange('events') WHERE pause(id, '5-0')};
