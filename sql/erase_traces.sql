@@ -42,6 +42,14 @@ CALL erase('traces-3', '{who}', 'Ada');
 SELECT fields->>'dead-stream', fields->>'who' FROM xrange('traces-dead');
 SELECT xredrive('traces-3', 'g');
 
+-- The search skips entries by scan keys, instead of extracting three values from each.
+SELECT count(xadd('traces-long', fields('who', 'user ' || n))) FROM generate_series(1, 20000) n;
+SET track_functions = 'all';
+CALL erase('traces-long', '{who}', 'user 12345');
+RESET track_functions;
+SELECT FROM pg_stat_force_next_flush();
+SELECT sum(calls) BETWEEN 1 AND 10000 FROM pg_stat_user_functions WHERE funcname LIKE '%path_text';
+
 SET client_min_messages = warning;
 SELECT count(xdrop(stream)) FROM streams WHERE stream LIKE 'traces-%';
 DROP SCHEMA traces CASCADE;
