@@ -19,22 +19,32 @@ struct Needle
 typedef uint8 Bytes16 __attribute__((vector_size(16), aligned(1), may_alias));
 typedef uint64 Words2 __attribute__((vector_size(16)));
 
-Needle *
-needle_make(const char *value, size_t len)
+List *
+needles_add(List *needles, const char *value, size_t len)
 {
 	Needle	   *needle;
 
 	/* Bytes that are not text are shown as a JSON object. */
 	if (len > VALUE_MAX || (len > 0 && value[0] == '{'))
-		return NULL;
+		return needles;
 	needle = palloc(offsetof(Needle, bytes) + lp_str_size(value, len));
 	needle->size = lp_str_write(needle->bytes, value, len);
-	return needle;
+	for (int i = 0; i < list_length(needles); i++)
+	{
+		const Needle *other = list_nth(needles, i);
+
+		if (other->size == needle->size && memcmp(other->bytes, needle->bytes, needle->size) == 0)
+		{
+			pfree(needle);
+			return needles;
+		}
+	}
+	return lappend(needles, needle);
 }
 
 /* memmem is slow for short needles, so this first compares three bytes at 32 places at once. */
-bool
-needle_may_be_in(const Needle *needle, const uint8 *lp)
+static bool
+may_be_in(const Needle *needle, const uint8 *lp)
 {
 	const uint8 *end = lp + lp_bytes(lp);
 	size_t		size = needle->size;
@@ -55,4 +65,20 @@ needle_may_be_in(const Needle *needle, const uint8 *lp)
 			return true;
 	}
 	return memmem(p, end - p, needle->bytes, size) != NULL;
+}
+
+bool
+needles_may_be_in(List *needles, const uint8 *lp)
+{
+	for (int i = 0; i < list_length(needles); i++)
+	{
+		Needle	   *needle = list_nth(needles, i);
+
+		if (may_be_in(needle, lp))
+			continue;
+		list_nth_cell(needles, i)->ptr_value = linitial(needles);
+		linitial(needles) = needle;
+		return false;
+	}
+	return true;
 }

@@ -5,13 +5,18 @@
 #ifndef STREAM_NEEDLE_H
 #define STREAM_NEEDLE_H
 
+#include "nodes/pg_list.h"
+
 /* A value as a listpack stores it.  Equal values have equal bytes there. */
 typedef struct Needle Needle;
 
-/* For a value as the operator ->> returns it; palloc'd.  NULL: its bytes cannot be predicted. */
-extern Needle *needle_make(const char *value, size_t len);
+/*
+ * Adds a palloc'd needle for a value as the operator ->> returns it, unless the list has that or
+ * its bytes cannot be predicted.
+ */
+extern List *needles_add(List *needles, const char *value, size_t len);
 
-/* False only if no element of the listpack is that value. */
-extern bool needle_may_be_in(const Needle *needle, const uint8 *lp);
+/* False only if one of the values is no element of the listpack.  It is then tried first. */
+extern bool needles_may_be_in(List *needles, const uint8 *lp);
 
 #endif							/* STREAM_NEEDLE_H */
