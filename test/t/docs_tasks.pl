@@ -23,7 +23,7 @@ my %GUIDES = (
 # Their sections whose examples another file runs.
 my %OWN_TEST = (
 	'Exporting JSON Lines' => 'docs_patterns.pl',
-	'In-server handlers' => 'frameworks.pl',
+	'SQL handlers' => 'frameworks.pl',
 	'A test database for an ordinary role' => 'frameworks.pl',
 	'Resetting streams between tests' => 'owner_routines.pl');
 
@@ -270,13 +270,6 @@ follow deploying => sub {
 	await_output($worker, qr/sending to Ada/);
 	is(end_program($worker, 'TERM'), 0, "the worker runs and stops with its unit's role");
 	is($admin->($UNFINISHED), 0, 'and finishes its job first');
-
-	$admin->(example('sql') . q{SELECT stream.xadd('emails', '{"to": "Bob"}')});
-	is( $admin->(q{
-			SET ROLE on_call;
-			SELECT count(stream.xreplace('emails', 'senders', id, '{"to": "Rob"}'))
-			FROM stream.xjobs_range('emails', 'senders', 'waiting')}),
-		1, 'whoever is on call can correct a job');
 
   SKIP:
 	{

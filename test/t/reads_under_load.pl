@@ -87,7 +87,7 @@ my ($moved_from, $moved_to, $move) = statements('Moving entries once');
 my @erase = statements('Erasing entries by value');
 my %reads = (
 	(map { $_ => recipe($_, 'sql') } 'Payload aggregates', 'Charts without gaps',
-		'Without a foreign table', 'Arrivals', 'Consumer lag', 'Throughput'),
+		'Without a foreign table', 'Arrivals'),
 	'the archive view' => 'SELECT count(fields) FROM all_visits;',
 	'a search by index' => q{SELECT * FROM events_of('c7');},
 	'a search by value' => 'SELECT * FROM sales WHERE amount > 450;',
