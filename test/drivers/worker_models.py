@@ -88,6 +88,18 @@ def a_time_zone_that_the_handler_sets_stays(stream: str, rolls_back: bool) -> No
 
 
 @test()
+def every_job_has_one_time_zone_although_django_cannot_join(stream: str) -> None:
+    def read(job: Any) -> None:
+        Meeting.objects.exists()
+        zones.extend(job.db.execute("SHOW TimeZone").fetchone())
+
+    zones: list[str] = []
+    add_many(db, stream, [1, 2, 3])
+    work_off(stream, read, transactional=True, conninfo="options='-c search_path=other,public'")
+    expect.assertEqual(zones, ["UTC"] * 3)
+
+
+@test()
 def an_overdue_on_commit_callback_is_reported_and_keeps_its_slot(stream: str) -> None:
     def send(order: int) -> None:
         if order == 2:
