@@ -9,6 +9,7 @@ import beside
 import cluster
 import costs
 import dashboards
+import everyday
 import finding
 import growth
 import growth_states
@@ -37,7 +38,8 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "dashboards": [*dashboards.dashboards(), *refreshes.refreshes()],
           "release": list(release.release()), "libraries": list(libraries.libraries()),
           "scale": list(scale.scale()), "search": list(search.search()),
-          "preload": list(preload.preload()), "windows": list(windows.windows())}
+          "preload": list(preload.preload()), "windows": list(windows.windows()),
+          "everyday": list(everyday.everyday())}
 # A workload that returns True has missed its target.
 TIMED: dict[str, Callable[[], bool | None]] = {
     "batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,

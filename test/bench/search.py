@@ -64,6 +64,13 @@ OTHER = {"common_text": "recent WHERE status = 'paid'",
          "rescans": RESCANS.format("quantity = 3"),
          "long_list": RESCANS.format(f"account IN {tuple(range(0, 30_000, 3))}")}
 
+# A source, a common condition and a rare one.  Their order must not matter.
+TEXTS = "fields->>'status' = 'paid'", "fields->>'customer' = 'customer-4711'"
+PAIRS = {"order_text": ("xrange('recent')", *TEXTS),
+         "order_evicted": ("xrange('events')", *TEXTS),
+         "order_columns": ("recent", "status = 'paid'", "customer = 'customer-4711'"),
+         "order_numbers": ("recent", "quantity = 3", "account = 4711")}
+
 QUERIES = {"guide": "SELECT * FROM events_of($1)",
            "btree": "SELECT * FROM typed WHERE customer = $1 ORDER BY at"}
 
@@ -97,11 +104,27 @@ def rare_scans() -> dict[str, float]:
     return figures
 
 
+def copy_to_memory(db: Session) -> None:
+    db.run(f"CREATE FOREIGN TABLE recent({COLUMNS}) SERVER stream",
+           "SELECT count(xadd('recent', id, fields)) FROM xrange('events')")
+
+
+@cache
+def paired_scans() -> dict[str, float]:
+    figures = {}
+    with evicted_session(FEW) as db:
+        copy_to_memory(db)
+        for name, (source, common, rare) in PAIRS.items():
+            for label, first, second in (name, common, rare), (f"{name}.swapped", rare, common):
+                query = f"{source} WHERE {first} AND {second}"
+                figures[label] = count_scan(db, f"search_{label}", query)[1] / FEW
+    return figures
+
+
 @cache
 def other_scans(released: bool) -> dict[str, float]:
     with on_last_release() if released else nullcontext(), evicted_session(FEW) as db:
-        db.run(f"CREATE FOREIGN TABLE recent({COLUMNS}) SERVER stream",
-               "SELECT count(xadd('recent', id, fields)) FROM xrange('events')")
+        copy_to_memory(db)
         return {name: count_scan(db, f"search_{name}{'.peer' * released}", source)[1] / FEW
                 for name, source in OTHER.items()}
 
@@ -179,6 +202,9 @@ def search() -> Iterator[Cost]:
     for name in OTHER:
         yield Cost(f"search_{name}", Figure(other_scans, (False,), name),
                    "release", Figure(other_scans, (True,), name), 1.03)
+    for name in PAIRS:
+        yield Cost(f"search_{name}", Figure(paired_scans, (), name),
+                   "swapped", Figure(paired_scans, (), f"{name}.swapped"), 1.05)
     for size in SIZES:
         for name, peer, limit in (("lookup", "table", 6), ("prepared", "table", None),
                                   ("bytes", "table", None), ("append", "plain", None)):
