@@ -18,7 +18,7 @@ ADDED = "SELECT entries_added FROM stream.streams WHERE stream = 'q'"
 ROWS = "SELECT count(*) FROM q"
 EVENTS = "SELECT json_agg(payload)::text FROM sample.events(100)"
 # What the worker libraries send, except that the stream's name is a parameter there.
-LIBRARY_ADD = "SELECT stream.xadd_json('q',$1)::text AS id"
+LIBRARY_ADD = "SELECT stream.xadd_text('q',$1) id"
 LIBRARY_ADD_MANY = "SELECT stream.xadd_json_many('q',$1)::text AS id"
 INSERT_MANY = "INSERT INTO q(payload) SELECT * FROM {}_array_elements($1) RETURNING id"
 SKEWED = "CASE WHEN n % 3 = 0 THEN 0 ELSE n END"

@@ -76,6 +76,7 @@ CALLS = select(f"""
     xadd_json('q', jsonb_build_object('k', 5))
     xadd_json_many('q', '[1, 2]')
     xadd_once('q', payload(), :unique)
+    xadd_text('q', '[1]')
     xschedule('q', payload(), {LATER}, :unique)
     xschedule_many('q', ARRAY[payload()], {LATER})
     xcoalesce('q', payload(), 'key', {LATER})

@@ -38,7 +38,7 @@ SET search_path = public, stream, pg_catalog;
 
 -- Writes, reads that may wait and xcheck, which has subtransactions, forbid a parallel plan, other reads stay in its leader; nothing is stable or immutable that looks at a stream.
 WITH parallel_unsafe AS (SELECT unnest('{
-	xack, xack_owned, xackdel, xadd, xadd_json, xadd_json_many, xadd_many, xadd_once,
+	xack, xack_owned, xackdel, xadd, xadd_json, xadd_json_many, xadd_many, xadd_once, xadd_text,
 	xautoclaim, xcancel, xcapture, xcheck, xclaim, xcoalesce, xconsume, xcopy,
 	xdeclare, xdel, xdelex, xdiscard, xdrop, xexpire, xexpireat, xextend, xfail,
 	xgrant, xgrant_default, xgroup_create, xgroup_createconsumer, xgroup_declare,
@@ -57,8 +57,8 @@ FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x
 SELECT is(proparallel::text || provolatile::text, 'si', 'channel is marked right') FROM pg_proc WHERE pronamespace = 'stream'::regnamespace AND proname = 'channel';
 
 -- The key comes first everywhere, and is of type stream; defaults are of no stream.
--- The libraries prepare xtake_text, and a parameter of type text outlasts the extension's types.
-SELECT is(p.proargtypes[0], CASE p.proname WHEN 'xtake_text' THEN 'text' ELSE 'stream.stream' END::regtype::oid, format('first argument of %s', p.proname))
+-- The libraries prepare xadd_text and xtake_text, and a parameter of type text outlasts the extension's types.
+SELECT is(p.proargtypes[0], CASE WHEN p.proname IN ('xadd_text', 'xtake_text') THEN 'text' ELSE 'stream.stream' END::regtype::oid, format('first argument of %s', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|many|bounded|default|all)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
 SELECT is(p.proargnames[1], 'key', format('its name in %s', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|default|all)$' AND p.proname !~ '^x(read|readgroup|waitgroup)_(many|bounded)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;

@@ -70,7 +70,10 @@ def xadd_json(a: Arguments) -> str:
     message = json.dumps({'n': a.serial, 'k': a.pick(0, 1, 2, '2'), 'to': {'x': [a.pick(1, 2)]}})
     cast = ('', '::json', '::jsonb')[a.serial % 3]
     single = ('xadd_json', 'xadd')[a.serial % 2]
-    return recorded(a, a.pick(f"SELECT {single}('@', '{message}'{cast})",
+    one = f"{single}('@', '{message}'{cast})"
+    if a.serial % 5 == 0:
+        one = f"coalesce(xadd_text('@', '{message}')::streamid, {one})"
+    return recorded(a, a.pick(f"SELECT {one}",
                               f"SELECT xadd_json_many('@', '[{message}]'{cast})"))
 
 

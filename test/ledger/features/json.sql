@@ -32,6 +32,8 @@ INSERT INTO action VALUES
 		FROM new_jobs('json', batch('json', 20)) f$$),
 	('producer', 1, $$SELECT xadd_json('json', document((f->>'job')::bigint)::text)
 		FROM new_jobs('json', batch('json', 20)) f$$),
+	('producer', 1, $$SELECT xadd_text('json', document((f->>'job')::bigint)::text)
+		FROM new_jobs('json', batch('json', 20)) f$$),
 	('producer', 1, $$SELECT xadd_json_many('json', (
 		SELECT coalesce(jsonb_agg(document((f->>'job')::bigint)), '[]')
 		FROM new_jobs('json', batch('json', 20)) f))$$),
