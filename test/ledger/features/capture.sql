@@ -79,3 +79,14 @@ CREATE VIEW checks.captured_changes_are_in_order AS
 		FROM xrange('stock'), stock_sides(unpack_json(fields))
 		WINDOW w AS (PARTITION BY (r).id ORDER BY id, sign)) s
 	WHERE sign = last_sign OR (sign = -1 AND version <> last_version);
+
+-- The concatenation keeps the last search from skipping entries.
+CREATE VIEW checks.a_search_for_two_values_finds_all_changes AS
+	SELECT id FROM (
+		SELECT id FROM xrange('stock') WHERE fields->>'tg_op' = 'UPDATE' AND fields->>'units' = '7'
+		UNION ALL
+		SELECT id FROM xrange('stock') WHERE fields->>'units' = '7' AND fields->>'tg_op' = 'UPDATE'
+		UNION ALL
+		SELECT id FROM xrange('stock')
+		WHERE concat(fields->>'tg_op', fields->>'units') = 'UPDATE7') s
+	GROUP BY id HAVING count(*) <> 3;

@@ -1,4 +1,4 @@
--- xcoalesce and the keys of cancelled jobs, racing with the worker that appends due entries.
+-- xcoalesce, xadd_once and the keys of cancelled jobs, racing with the worker of due entries.
 
 SELECT xgroup_create('sync', 'g', mkstream => true);
 CREATE TABLE synced_edit (document int, edit bigserial);
@@ -46,3 +46,25 @@ END $$;
 CREATE VIEW covered.cancelled_keys_are_used_again AS SELECT FROM rekeyed HAVING count(*) > 2;
 
 INSERT INTO action VALUES ('editor', 1, 'CALL add_or_cancel()', 'autocommit');
+
+-- Several sessions add jobs under the same keys, at once or for later.
+SELECT xdeclare('once');
+CREATE TABLE asked_once (key text, id streamid);
+
+CREATE PROCEDURE add_once() LANGUAGE sql AS $$
+	INSERT INTO asked_once
+	SELECT key, xadd_once('once', fields('key', key), key,
+		clock_timestamp() + (upto(4) - 1) * interval '100 ms')
+	FROM to_char(clock_timestamp(), 'HH24:MI:SS') key
+$$;
+
+CREATE VIEW covered.a_delayed_job_keeps_its_key AS
+	SELECT FROM asked_once WHERE id < '1-0' GROUP BY id HAVING count(*) > 1;
+CREATE VIEW drained.each_key_has_a_job AS
+	SELECT key FROM asked_once EXCEPT SELECT fields->>'key' FROM xrange('once');
+CREATE VIEW checks.no_key_has_two_jobs AS
+	SELECT fields->>'key' FROM xrange('once') GROUP BY 1 HAVING count(*) > 1;
+
+INSERT INTO action VALUES
+	('editor', 2, 'CALL add_once()', 'autocommit'),
+	('producer', 1, 'CALL add_once()', 'autocommit');
