@@ -112,6 +112,22 @@ SELECT xreplace('r', 'g', '6-0', fields('n', '6b'), all_groups => true) IS NOT N
 SELECT xrun('r', 'g', '8-0', all_groups => true);
 SELECT pg_temp.jobs('r', 'g'), pg_temp.drain('r', 'other');
 
+-- A replacement for all groups also discards the original where it is parked or a dead letter.
+SELECT count(xgroup_declare('twice', grp, options::jsonb))
+FROM (VALUES ('g', '{}'), ('parks', '{}'),
+	('moves', '{"max_deliveries": 1, "dead_letter": "twice-dead"}')) g(grp, options);
+SELECT count(xadd('twice', fields('n', n), n || '-0')) FROM generate_series(1, 2) n;
+SELECT count(xnack('twice', grp, 'FATAL', id))
+FROM unnest('{g,parks,moves}'::text[]) grp, xreadgroup('twice', grp, 'w');
+SELECT dead FROM xreclaim('twice', 'moves', '0');
+BEGIN;
+SELECT xreplace('twice', 'g', '1-0', fields('n', '1a'), all_groups => true) IS NOT NULL;
+ROLLBACK;
+SELECT xreplace('twice', 'g', '1-0', fields('n', '1b'), all_groups => true) IS NOT NULL;
+SELECT xreplace('twice', 'g', '2-0', fields('n', '2b')) IS NOT NULL;
+SELECT grp, pg_temp.jobs('twice', grp) FROM unnest('{g,parks,moves}'::text[]) grp;
+SELECT xdrop('twice'), xdrop('twice-dead');
+
 -- A rollback leaves every job as it was.
 CALL pg_temp.fill();
 BEGIN;

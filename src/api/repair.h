@@ -16,8 +16,9 @@ extern int64 api_run(GroupRef group, const StreamIds *ids, bool all_groups);
 extern int64 api_cancel(GroupRef group, const StreamIds *ids, bool all_groups);
 
 /*
- * Cancel a job and append an entry, which other groups get only with all_groups.  A delayed job is
- * changed in place.  Also needs INSERT.  55000 if there is no such job.
+ * Cancel a job and append an entry.  Only with all_groups do other groups get it, and they then
+ * lose the original even if it is dead there.  A delayed job is changed in place.  Also needs
+ * INSERT.  55000 if there is no such job.
  */
 extern StreamId api_replace(GroupRef group, StreamId id, const StreamFields *fields,
 							bool all_groups);

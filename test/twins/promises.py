@@ -17,11 +17,15 @@ END $$;
 
 MESSAGE = """'{"n": 1.50, "zip": "10115", "paid": false, "coupon": null, "to": {"x": [1]}}'"""
 
-# Five entries of one millisecond in three nodes, and a delayed one.
+# Five entries of one millisecond in three nodes, and a delayed one.  A job is dead in two groups.
 FILL = f"""SELECT xdeclare('@-known', '{{"node_max_entries": 2}}');
     SELECT xadd('@-known', to_timestamp(1000), f) FROM unnest(ARRAY[{MESSAGE}, {MESSAGE},
         {MESSAGE}::jsonb, {MESSAGE}::json, pack_json({MESSAGE}::jsonb)]::streamfields[]) f;
-    SELECT xschedule('@-known', {MESSAGE}, now() + '30 days', 'key') IS NULL"""
+    SELECT xschedule('@-known', {MESSAGE}, now() + '30 days', 'key') IS NULL;
+    SELECT xgroup_declare('@-twice', grp) FROM unnest(ARRAY['g', 'h']) grp;
+    SELECT xadd('@-twice', fields('n', 1), '1-0');
+    SELECT xnack('@-twice', grp, 'FATAL', id)
+    FROM unnest(ARRAY['g', 'h']) grp, xreadgroup('@-twice', grp, 'w')"""
 
 # Each query with its result or SQLSTATE, in the order in which they run.
 PROMISES = [
@@ -33,6 +37,8 @@ PROMISES = [
     ('CREATE FOREIGN TABLE pg_temp.@ (n int) SERVER stream', '42710'),
     ("SELECT count(*) FROM xread('@-known', to_timestamp(1000))", '5'),
     ("SELECT count(*) FROM xread('@-known', '(' || to_timestamp(1000))", '0'),
+    ("SELECT xreplace('@-twice', 'g', '1-0', fields('n', 2), all_groups => true) > '1-0'", 'true'),
+    ("SELECT string_agg(state, ' ') FROM xjobs('@-twice', 'h')", 'waiting'),
     ("SELECT xcopy('@-known', '@-copied')", 'true'),
     (f"""SELECT count(*) FROM xrange('@-copied')
         WHERE fields::jsonb = {MESSAGE} AND to_jsonb(fields) = {MESSAGE}""", '5'),

@@ -68,6 +68,50 @@ CREATE VIEW checks.repairs_move_no_cursor AS
 	SELECT * FROM xinfo_groups('mended:idle')
 	WHERE last_delivered_id <> '0-0' OR delivered > 0 OR lag > 0 OR pending > 0;
 
+-- A job that is dead in several groups is replaced in all, so each runs only the replacement.
+CALL subscribe('mended:dead', 'parks');
+CALL subscribe('mended:dead', 'moves');
+CALL subscribe('mended:dead', 'g');
+SELECT xdeclare('mended:dead:letters');
+SELECT xgroup_declare('mended:dead', 'moves',
+	'{"max_deliveries": 1, "dead_letter": "mended:dead:letters"}');
+
+-- Every other job dies in each group.
+CREATE PROCEDURE finish_or_die(grp text) LANGUAGE plpgsql AS $$
+DECLARE
+	e record;
+BEGIN
+	FOR e IN SELECT * FROM xreadgroup('mended:dead', grp, me(), count => 30) LOOP
+		IF (e.fields->>'job')::bigint % 2 = 0 THEN
+			PERFORM xnack('mended:dead', grp, 'FATAL', e.id);
+		ELSE
+			PERFORM xack('mended:dead', grp, settle('mended:dead', grp, 'done', e.id, e.fields));
+		END IF;
+	END LOOP;
+END $$;
+
+CREATE PROCEDURE replace_dead() LANGUAGE plpgsql AS $$
+DECLARE
+	j record;
+BEGIN
+	SELECT * INTO j FROM xjobs('mended:dead', 'g', 'dead') d
+	WHERE (SELECT count(*) FROM xjob('mended:dead', d.id) WHERE state = 'dead') = 3
+		AND NOT EXISTS (SELECT FROM xpending('mended:dead', 'moves', d.id, d.id))
+	LIMIT 1;
+	IF FOUND THEN
+		PERFORM xreplace('mended:dead', 'g', j.id, new_jobs('mended:dead', 1), all_groups => true);
+		-- A group counts a discarded parked job as acknowledged.
+		PERFORM settle(queue, grp, CASE grp WHEN 'moves' THEN 'cancelled' ELSE 'done' END, j.id,
+			j.fields)
+		FROM subscription WHERE queue = 'mended:dead';
+		INSERT INTO mending VALUES ('dead');
+	END IF;
+END $$;
+
+INSERT INTO audit VALUES ($$
+	SELECT settle(queue, grp, 'dead', id, fields) FROM subscription, xjobs(queue, grp, 'dead')
+	WHERE queue = 'mended:dead'$$);
+
 -- A minute never has more than the running total.
 CREATE PROCEDURE check_throughput() LANGUAGE plpgsql AS $$
 DECLARE
@@ -88,7 +132,12 @@ INSERT INTO action VALUES
 	('admin', 2, $$CALL mend('retrying')$$, 'transaction', '{55000}'),
 	('admin', 1, 'CALL mend_everywhere()', 'transaction', '{}'),
 	('admin', 1, 'CALL mend_beside_idle()', 'transaction', '{}'),
+	('producer', 1, $$CALL produce('mended:dead', 4)$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL finish_or_die('g')$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL finish_or_die('moves')$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL finish_or_die('parks')$$, 'transaction', '{}'),
+	('admin', 1, 'CALL replace_dead()', 'transaction', '{55000}'),
 	('admin', 1, 'CALL check_throughput()', 'autocommit', '{}');
 
 CREATE VIEW covered.jobs_are_run_cancelled_and_corrected AS
-	SELECT FROM mending HAVING count(DISTINCT kind) = 5;
+	SELECT FROM mending HAVING count(DISTINCT kind) = 6;
