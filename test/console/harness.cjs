@@ -59,4 +59,15 @@ function advanceClock(seconds) {
 	fs.renameSync(`${CLOCK}.new`, CLOCK);
 }
 
-module.exports = { advanceClock, command, startConsole, startBrowser, newPage, patience };
+// Runs the scenarios, prints a line of JSON for each, and exits.  An argument selects them by name.
+async function report(scenarios, browser) {
+	for (const { name, run } of scenarios.filter(({ name }) => name.match(process.argv[2]))) {
+		const error = await run().then(() => undefined, (failure) => failure.stack);
+
+		console.log(JSON.stringify({ name, error }));
+	}
+	await browser.close();
+	process.stdout.write('', () => process.exit());
+}
+
+module.exports = { advanceClock, command, startConsole, startBrowser, newPage, patience, report };

@@ -2,9 +2,9 @@
 use strict;
 use warnings FATAL => 'all';
 
+use ConsoleTest qw(require_browser run_scenarios);
 use FakeClock qw(clock_file set_clock with_fake_clock);
 use IPC::Run ();
-use JSON::PP ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use StreamTest;
@@ -12,17 +12,7 @@ use Test::More;
 
 my $here = "$ENV{STREAM_TREE}/test/console";
 
-# Ubuntu's Chromium is a snap, which does not run in a container.  CI must have a browser.
-unless ($ENV{CI})
-{
-	my ($failure) = run_command([ 'node', '-e', q{
-		require(process.argv[1]).startBrowser()
-			.then((browser) => browser.close(), (error) => console.log(error.message))},
-		"$here/harness.cjs" ]);
-
-	$failure =~ s/\n.*//s;
-	plan skip_all => "the console's tests need Chromium (or set CHROMIUM): $failure" if $failure;
-}
+require_browser();
 
 # The servers' clock moves only when a scenario advances it.
 local $ENV{TZ} = 'UTC';
@@ -96,16 +86,14 @@ with_fake_clock(sub { $standby->start });
 local @ENV{qw(TLS_PORT TLS_CERT TLS_OTHER_CERT)} = ($standby->port, "$own.crt", "$other.crt");
 local @ENV{qw(PGHOST PGPORT PGDATABASE STANDBY_PORT)} =
   ($node->host, $node->port, 'postgres', $standby->port);
-my ($out, $err);
 
-ok(IPC::Run::run([ 'node', "$here/scenarios.cjs" ], '>', \$out, '2>', \$err), 'all scenarios ran')
-  or diag($err);
-is($_->{error}, undef, $_->{name}) for map { JSON::PP->new->decode($_) } split /\n/, $out;
+run_scenarios('scenarios.cjs');
 
 SKIP:
 {
 	skip 'systemd is not installed', 1 unless -x '/usr/bin/systemd-analyze';
 	my $unit = $node->basedir . '/stream-console.service';
+	my $out;
 
 	append_to_file($unit, slurp_file("$ENV{STREAM_TREE}/docs/console.md") =~ /```systemd\n([^`]*)/);
 	my $ok = IPC::Run::run([ qw(systemd-analyze verify), $unit ], '>&', \$out);

@@ -4,13 +4,16 @@ import { createRequire } from 'node:module';
 import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { secureHeaders } from 'hono/secure-headers';
-import { type Action, correct, discard, pause, resume, retry } from './actions.js';
+import { type Action, discard, pause, resume, retry } from './actions.js';
 import { transaction } from './database.js';
+import { correct } from './editor.js';
+import { runOnce } from './form.js';
 import { Alert, render } from './layout.js';
 import { addLogin } from './login.js';
 import { closedPage } from './pages/closed.js';
 import { confirmPage } from './pages/confirm.js';
-import { correctPage, draftPage } from './pages/correct.js';
+import { correctPage } from './pages/correct.js';
+import { draftPage } from './pages/draft.js';
 import { jobPage } from './pages/job.js';
 import { jobsPage } from './pages/jobs.js';
 import { queuePage } from './pages/queue.js';
@@ -20,11 +23,16 @@ import { settingsPage } from './pages/settings.js';
 import { streamPage } from './pages/stream.js';
 import { streamsPage } from './pages/streams.js';
 import { MAX_EDIT_BYTES } from './payload.js';
-import { describe, Problem } from './problem.js';
-import { type Config, type Env, link, type Page, type Params, type Request } from './request.js';
-import { saveSettings } from './settings.js';
+import { describe, Problem, Question } from './problem.js';
+import {
+	amend, type Config, type Env, link, localPath, type Outcome, type Page, type Params, parse,
+	type Request,
+} from './request.js';
+import { saveSettings } from './save-settings.js';
 
-const PAGES: Record<string, (request: Request) => Promise<Page>> = {
+type PageOf = (request: Request) => Page | Promise<Page>;
+
+const PAGES: Record<string, PageOf> = {
 	'/': queuesPage,
 	'/schedules': schedulesPage,
 	'/streams': streamsPage,
@@ -41,6 +49,9 @@ const ACTIONS: Record<string, Action> = {
 	pause, resume, retry, discard, correct, settings: saveSettings,
 };
 
+/** The pages whose forms are posted to their own address, and hold text that must not be lost. */
+const EDITORS = ['/correct', '/settings'];
+
 const ASSETS: [path: string, type: string, file: string | URL][] = [
 	['/pico.css', 'text/css',
 		createRequire(import.meta.url).resolve('@picocss/pico/css/pico.indigo.min.css')],
@@ -53,8 +64,10 @@ const TITLES: Record<number, string> = {
 	409: 'Not possible now', 413: 'Too large', 503: 'Unavailable',
 };
 
-const parse = (query: string): Params => Object.fromEntries(new URLSearchParams(query));
 const queryOf = (c: Context): Params => parse(new URL(c.req.url).search);
+
+/** Without done, which names an outcome, and which the page's own links must not repeat. */
+const addressOf = (c: Context): string => link(c.req.path, { ...queryOf(c), done: undefined });
 
 function addGuards(app: Hono<Env>, { origins }: Config): void {
 	const hosts = origins.map((origin) => new URL(origin).host);
@@ -83,24 +96,52 @@ function addGuards(app: Hono<Env>, { origins }: Config): void {
 	}));
 }
 
-async function show(c: Context<Env>, config: Config, page: (request: Request) => Promise<Page>,
-	params: Params, problem?: Problem): Promise<Response> {
+async function show(c: Context<Env>, config: Config, page: PageOf, params: Params,
+	{ notice, problem }: Pick<Request, 'notice' | 'problem'> = {}): Promise<Response> {
 	const session = c.get('session');
 	const html = await transaction(config, session.login, 'read', async (db) => {
-		const request = { db, config, params, session };
+		const request = { db, config, params, session, here: addressOf(c), notice, problem };
 
 		return render(await closedPage(request) ?? await page(request),
-			{ path: c.req.path, params, server: db.server, session, problem });
+			{ path: c.req.path, params, server: db.server, session, notice, problem });
 	});
 
-	session.notice = undefined;
 	return c.html(html, problem?.status);
 }
 
-/** Runs an action and logs its outcome, but no payload. */
-async function act(c: Context<Env>, config: Config, action: Action): Promise<Response> {
+/** Shows an editor again with the fields that were submitted, or at least keeps those. */
+function showEdits(c: Context<Env>, config: Config, fields: Params,
+	problem: Problem): Promise<Response> {
+	const query = queryOf(c);
+	const frame = { session: c.get('session'), problem };
+
+	return show(c, config, PAGES[c.req.path]!, { ...fields, ...query }, { problem }).catch(() =>
+		c.html(render(draftPage(addressOf(c), query, fields), frame), problem.status));
+}
+
+async function get(c: Context<Env>, config: Config, page: PageOf): Promise<Response> {
 	const session = c.get('session');
-	const params = { ...parse(await c.req.text()), ...queryOf(c) };
+	const { draft } = session;
+	const { keep, done = '', ...params } = queryOf(c);
+
+	// See SearchForm.
+	if (keep !== undefined) return c.redirect(link(c.req.path, { ...parse(keep), ...params }));
+	if (draft?.to === addressOf(c)) {
+		session.draft = undefined;
+		return showEdits(c, config, draft.fields, new Problem(409, 'Nothing has been saved yet.',
+			'Your session had ended. Check your changes, and save them again.'));
+	}
+	// The notice of an action lasts until the next refresh.
+	if (params.refresh) c.header('Refresh', done ? `10; url=${link('', params)}` : '10');
+	const outcome = await session.outcomes.get(done)?.catch(() => undefined);
+
+	return show(c, config, page, params, { notice: outcome?.notice });
+}
+
+/** Runs an action and logs its outcome, but no payload. */
+async function perform(c: Context<Env>, config: Config, action: Action,
+	params: Params): Promise<Outcome> {
+	const session = c.get('session');
 	let role = session.login?.user;
 	const log = (outcome: object) => console.log(JSON.stringify({
 		time: new Date(), role, action: c.req.path.slice(1),
@@ -108,21 +149,33 @@ async function act(c: Context<Env>, config: Config, action: Action): Promise<Res
 	}));
 
 	try {
-		const { notice, next } = await transaction(config, session.login, 'write', (db) => {
+		const outcome = await transaction(config, session.login, 'write', (db) => {
 			role = db.server.role;
-			return action({ db, config, params, session });
+			return action({ db, config, params, session, here: addressOf(c) });
 		});
-		log({ result: notice });
-		session.notice = notice;
-		return c.redirect(next, 303);
-	} catch (error) {
-		const problem = describe(error);
 
-		log({ failed: problem.status });
-		if (action === saveSettings) return show(c, config, settingsPage, params, problem);
-		if (action !== correct) throw error;
-		return show(c, config, correctPage, params, problem).catch(() =>
-			c.html(render(draftPage(params), { session, problem }), problem.status));
+		log({ result: outcome.notice });
+		return outcome;
+	} catch (error) {
+		if (!(error instanceof Question)) log({ failed: describe(error).status });
+		throw error;
+	}
+}
+
+async function post(c: Context<Env>, config: Config, action: Action): Promise<Response> {
+	const fields = parse(await c.req.text());
+	const params = { ...fields, ...queryOf(c) };
+
+	try {
+		const [done, { next }] = await runOnce(c.get('session'), c.req.path, params,
+			() => perform(c, config, action, params));
+
+		return c.redirect(amend(next, { done }), 303);
+	} catch (error) {
+		if (error instanceof Question)
+			return c.html(render(error.page, { session: c.get('session') }));
+		if (!EDITORS.includes(c.req.path)) throw error;
+		return showEdits(c, config, fields, describe(error));
 	}
 }
 
@@ -159,27 +212,20 @@ export function createApp(config: Config): Hono<Env> {
 		app.get(path, (c) =>
 			c.body(content, 200, { 'Content-Type': type, 'Cache-Control': 'max-age=600' }));
 	}
-	addLogin(app, config);
+	addLogin(app, config, EDITORS);
 
-	for (const [path, page] of Object.entries(PAGES))
-		app.get(path, async (c) => {
-			const { keep, ...params } = queryOf(c);
-
-			// See SearchForm.
-			if (keep !== undefined) return c.redirect(link(path, { ...parse(keep), ...params }));
-			if (params.refresh) c.header('Refresh', '10');
-			return show(c, config, page, params);
-		});
+	for (const [path, page] of Object.entries(PAGES)) app.get(path, (c) => get(c, config, page));
 	for (const [name, action] of Object.entries(ACTIONS))
-		app.post(`/${name}`, (c) => act(c, config, action));
+		app.post(`/${name}`, (c) => post(c, config, action));
 
 	app.notFound(() => { throw new Problem(404, 'There is no such page.'); });
 	app.onError((error, c) => {
 		const problem = describe(error);
 		const session = c.get('session');
+		const { back } = queryOf(c);
 		const body = <>
 			<Alert problem={problem} />
-			{session && <a href="/">Back to the queues</a>}
+			{session && <a href={localPath(back)}>{back ? 'Go back' : 'Back to the queues'}</a>}
 		</>;
 
 		if (problem.status === 500) console.error(error);

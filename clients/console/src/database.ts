@@ -21,7 +21,7 @@ export interface Server {
 }
 
 // The oldest version of the extension that the console works with.
-const NEEDED = '0.14.0';
+const NEEDED = '0.15.0';
 
 // Anyone can attempt a login, so those have a limit of their own.
 const free = { login: 4, session: 16 };
@@ -59,6 +59,14 @@ export class Database {
 		}
 	}
 
+	/** Returns the result of some work, and undoes its changes. */
+	async rehearse<T>(work: () => Promise<T>): Promise<T> {
+		await this.client.query('SAVEPOINT rehearsal');
+		const result = await work();
+		await this.client.query('ROLLBACK TO rehearsal; RELEASE rehearsal');
+		return result;
+	}
+
 	/**
 	 * Those of the streams on which the role has a privilege.  This only decides what a page reads
 	 * and which buttons it shows; the server checks each action.
@@ -75,7 +83,8 @@ export class Database {
 				OR stream::text IN (SELECT stream::text FROM stream.grants
 					WHERE strpos(privileges, $2) > 0
 						AND (grantee::oid = 0 OR pg_has_role(grantee, 'USAGE'))))`,
-		streams, privilege, reads ? 'pg_read_all_data' : 'pg_write_all_data'));
+		streams, privilege,
+		privilege === 'OWNER' ? null : reads ? 'pg_read_all_data' : 'pg_write_all_data'));
 
 		return new Set(rows?.map((row) => row.stream) ?? streams);
 	}

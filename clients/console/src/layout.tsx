@@ -2,6 +2,7 @@
 import { html } from 'hono/html';
 import type { Child, FC, PropsWithChildren } from 'hono/jsx';
 import type { Server } from './database.js';
+import { Form } from './form.js';
 import { capitalize, number, relative, timestamp } from './format.js';
 import type { Problem } from './problem.js';
 import { link, type Page, type Params, type Session } from './request.js';
@@ -11,6 +12,7 @@ interface Frame {
 	path?: string;
 	params?: Params;
 	server?: Server;
+	notice?: string;
 	problem?: Problem;
 }
 
@@ -69,8 +71,7 @@ export function render(page: Page, frame?: Frame): ReturnType<typeof html> {
 							{frame?.server && !page.form && <Refresh {...frame} />}
 						</div>
 					</div>
-					{frame?.server && frame.session.notice &&
-						<p role="status" class="message good">{frame.session.notice}</p>}
+					{frame?.notice && <p role="status" class="message good">{frame.notice}</p>}
 					{frame?.problem && <Alert problem={frame.problem} />}
 					{page.body}
 				</main>
@@ -93,8 +94,8 @@ export const State: FC<{ state: string }> = ({ state }) =>
 export const Time: FC<{ ms: number; now: number }> = ({ ms, now }) =>
 	<span class="nowrap" title={timestamp(ms)}>{relative(ms, now)}</span>;
 
-export const Post: FC<PropsWithChildren<{ to: string }>> = ({ to, children }) =>
-	<form method="post" action={to}><button class="button">{children}</button></form>;
+export const Post: FC<PropsWithChildren<{ to: string; shows?: unknown }>> = (props) =>
+	<Form to={props.to} shows={props.shows}><button class="button">{props.children}</button></Form>;
 
 export const Card: FC<PropsWithChildren<{ title?: string; tools?: Child }>> = (props) => (
 	<section class="card">

@@ -1,6 +1,8 @@
 // Errors, as the user is told about them.
 import type { ContentfulStatusCode } from 'hono/utils/http-status';
 import pg from 'pg';
+import { isForSql } from './labels.js';
+import type { Page } from './request.js';
 
 export class Problem extends Error {
 	constructor(
@@ -13,14 +15,31 @@ export class Problem extends Error {
 	}
 }
 
-// By SQLSTATE or its class.  The server's own hint takes precedence.
+/** The form comes back with this field marked. */
+export class InvalidField extends Problem {
+	constructor(readonly field: string, message: string, hint?: string) {
+		super(400, message, hint);
+	}
+}
+
+export const isAbout = (problem: Problem | undefined, field: string): boolean =>
+	problem instanceof InvalidField && problem.field === field;
+
+/** Rolls an action back, and shows a page that asks whether to go ahead. */
+export class Question extends Error {
+	constructor(readonly page: Page) {
+		super(page.title);
+	}
+}
+
+// By SQLSTATE or its class.  The server's own hint takes precedence, unless it is about SQL.
 const SQL_ERRORS: Record<string, [ContentfulStatusCode, string?]> = {
 	'22': [400],
 	'25006': [403, 'This database is read-only. Connect the console to the primary.'],
 	'28': [401],
 	'3D000': [503, 'Set PGDATABASE to the database that has your streams.'],
 	'40': [409, 'Nothing was changed. Try again.'],
-	'42501': [403, 'The owner of the stream can grant privileges with stream.xgrant().'],
+	'42501': [403, 'Ask the owner of the stream for the privilege.'],
 	'42704': [404, 'It may have been dropped or renamed.'],
 	'53': [503],
 	'54': [400],
@@ -40,5 +59,6 @@ export function describe(error: unknown): Problem {
 
 	const code = sqlState(error);
 	const [status, hint] = SQL_ERRORS[code] ?? SQL_ERRORS[code.slice(0, 2)] ?? [500];
-	return new Problem(status, error.message, error.hint ?? hint, error.detail);
+	return new Problem(status, error.message,
+		error.hint && !isForSql(error.hint) ? error.hint : hint, error.detail);
 }

@@ -2,6 +2,7 @@
 import type { FC } from 'hono/jsx';
 import type { Database } from './database.js';
 import { duration, relative } from './format.js';
+import { inLabels, reasonLabel } from './labels.js';
 import { Badge, Post, Tabs } from './layout.js';
 import { Problem } from './problem.js';
 import { link, type Page, type Params, type Request, required } from './request.js';
@@ -67,6 +68,9 @@ export const keyOf = ({ stream, grp }: Unlisted): string => JSON.stringify([stre
 
 const ms = (column: string): string => `extract(epoch FROM ${column}) * 1000 AS ${column}`;
 
+const RESUMES = `CASE WHEN (options -> 'paused')::boolean IS NOT TRUE THEN
+	extract(epoch FROM (options ->> 'paused_until')::timestamptz) * 1000 END AS resumes`;
+
 /** The queues that meet an SQL condition.  complete is false if some details are missing. */
 export async function loadQueues(db: Database, condition: string,
 	...values: string[]): Promise<Loaded> {
@@ -94,10 +98,7 @@ export async function loadQueues(db: Database, condition: string,
 	// A standby does not see the primary's progress.
 	if (!db.server.standby)
 		await add(`recent_finished, recent_failed, ${ms('last_finished')}`, 'progress');
-	if (queues.some((queue) => queue.paused === 't'))
-		await add(`CASE WHEN (options -> 'paused')::boolean IS NOT TRUE THEN
-			extract(epoch FROM (options ->> 'paused_until')::timestamptz) * 1000 END AS resumes`,
-		'options');
+	if (queues.some((queue) => queue.paused === 't')) await add(RESUMES, 'options');
 	await add('missed', 'groups');
 	await add('delayed, dead', 'queues');
 	return { queues, unlisted: verdicts.filter((row) => !byKey.has(keyOf(row))), complete };
@@ -120,15 +121,17 @@ function pauseText({ resumes }: Queue, now: number): string {
 }
 
 export const Status: FC<{ of: Details }> = ({ of }) => <>
-	<Badge tone={TONES[rankOf(of)] ?? 'warn'}>{statusOf(of)}{of.reason && `: ${of.reason}`}</Badge>
-	{of.detail && <small class="detail">{of.detail}</small>}
+	<Badge tone={TONES[rankOf(of)] ?? 'warn'}>
+		{statusOf(of)}{of.reason && `: ${reasonLabel(of.reason)}`}
+	</Badge>
+	{of.detail && <small class="detail">{inLabels(of.detail)}</small>}
 </>;
 
 /** If the handler is the queue's reason, the verdict has its error already. */
 function handlerText({ handler, handler_state, handler_error, reason }: Queue): string {
-	const why = handler_error && reason !== 'handler' ? `: ${handler_error}` : '';
+	const why = handler_error && reason !== 'handler' ? `: ${inLabels(handler_error)}` : '';
 
-	return `Handler ${handler} (${handler_state}${why})`;
+	return `SQL handler ${handler} (${handler_state}${why})`;
 }
 
 export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => (
@@ -144,14 +147,27 @@ export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => (
 	</div>
 );
 
+/** What the buttons for a pause depend on: whether there is one, and whether it ends by itself. */
+const pauseOf = ({ paused, resumes }: Pick<Queue, 'paused' | 'resumes'>): boolean[] =>
+	[paused === 't', paused === 't' && Boolean(resumes)];
+
+export async function loadPause(db: Database, stream: string, grp: string): Promise<unknown> {
+	const [queue] = await db.rows<Queue>(`
+		SELECT paused, ${RESUMES} FROM stream.groups g JOIN stream.options o USING (grp)
+		WHERE g.stream = $1::text AND o.stream = $1::text AND grp = $2`, stream, grp);
+
+	return pauseOf(queue ?? { paused: 'f' });
+}
+
 export const PauseButtons: FC<{ queue: Queue; back: string }> = ({ queue, back }) => {
 	const { stream, grp, paused, resumes } = queue;
-	const to = (path: string) => link(path, { stream, grp, back });
+	const button = (path: string, text: string) =>
+		<Post to={link(path, { stream, grp, back })} shows={pauseOf(queue)}>{text}</Post>;
 
-	return paused !== 't' ? <Post to={to('/pause')}>Pause</Post> : (
+	return paused !== 't' ? button('/pause', 'Pause') : (
 		<div class="buttons">
-			{resumes && <Post to={to('/pause')}>Keep paused</Post>}
-			<Post to={to('/resume')}>Resume</Post>
+			{resumes && button('/pause', 'Keep paused')}
+			{button('/resume', 'Resume')}
 		</div>
 	);
 };
@@ -159,15 +175,14 @@ export const PauseButtons: FC<{ queue: Queue; back: string }> = ({ queue, back }
 const SECTIONS = [['Overview', '/queue'], ['Jobs', '/jobs'], ['Settings', '/settings']] as const;
 
 /** The heading, verdict and tabs that the pages of one queue share. */
-export function queueFrame({ db, params }: Request, queue: Queue, path: string,
+export function queueFrame({ db, here }: Request, queue: Queue, path: string,
 	writable: boolean, body: Page['body']): Page {
 	const { stream, grp } = queue;
 
 	return {
 		title: `${stream} / ${grp}`,
 		trail: [['Queues', '/'], [stream, link('/stream', { stream })]],
-		tools: writable &&
-			<PauseButtons queue={queue} back={link(path, { stream, grp, state: params.state })} />,
+		tools: writable && <PauseButtons queue={queue} back={here} />,
 		body: <>
 			<div class="heading">
 				<Tabs label="Queue" tabs={SECTIONS.map(([text, href]) =>

@@ -11,13 +11,28 @@ export interface Config extends Options {
 	token?: string;
 }
 
+/** What an action has done, and the page that says so. */
+export interface Outcome {
+	notice: string;
+	next: string;
+}
+
+/** A form that was submitted after its session had ended: its address and its fields. */
+export interface Draft {
+	to: string;
+	fields: Params;
+}
+
 export interface Session {
 	login?: Credentials;
 	lastUsed: number;
-	/** The outcome of the last action, for the next page. */
-	notice?: string;
-	/** The ids that recent confirmation pages have counted, by a random token. */
-	counted: Map<string, string>;
+	/** The recent actions that are running or have succeeded; see runOnce. */
+	outcomes: Map<string, Promise<Outcome>>;
+	/** The jobs that recent confirmation pages have counted, by a random token. */
+	counted: Map<string, Record<'versions' | 'selection', string>>;
+	/** Where the last bulk retry of a selection ended, if it left jobs out. */
+	retriedUpTo: Map<string, string | undefined>;
+	draft?: Draft;
 }
 
 export interface Env {
@@ -31,6 +46,11 @@ export interface Request {
 	config: Config;
 	params: Params;
 	session: Session;
+	/** The address of the page or form. */
+	here: string;
+	/** What the action that led to this page has done, or why it was refused. */
+	notice?: string;
+	problem?: Problem;
 }
 
 export interface Page {
@@ -50,6 +70,15 @@ export function link(path: string, params: Params = {}): string {
 	for (const [name, value] of Object.entries(params))
 		if (value !== undefined) query.set(name, value);
 	return query.toString() ? `${path}?${query.toString()}` : path;
+}
+
+export const parse = (query: string): Params => Object.fromEntries(new URLSearchParams(query));
+
+/** A local address with some parameters changed. */
+export function amend(address: string, params: Params): string {
+	const [path = '', query = ''] = address.split(/\?(.*)/);
+
+	return link(path, { ...parse(query), ...params });
 }
 
 export function required(params: Params, name: string): string {

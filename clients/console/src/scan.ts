@@ -1,7 +1,7 @@
 // Lists and searches.  A scan reads slices of growing size until the page is full, or it has used
 // up its entries or its time.  It then says how far it came, so that the user can continue.
 import { previewOf, unpacking } from './payload.js';
-import type { Request } from './request.js';
+import { type Request, required } from './request.js';
 
 const PAGE_ROWS = 25;
 const FIRST_SLICE = 4;
@@ -104,19 +104,26 @@ function matched(source: Source, json: string, raw: boolean): string {
 const terms = ({ params }: Request): (string | null)[] =>
 	[params.field?.trim() ?? '', params.value ?? '', params.cause ?? null];
 
-/** The oldest jobs in a state that match the request's id or search. */
-export async function matchingIds(request: Request, stream: string, grp: string, state: string,
-	limit: number): Promise<string[]> {
-	const { db, params: { id } } = request;
-	const source = jobs(stream, grp, state);
-	const rows = id !== undefined
-		? await db.rows<Row>('SELECT id FROM stream.xjobs_range($1, $2, $3, $4, $4)',
-			stream, grp, state, id)
-		: await unpacking(db, (json, raw) => db.rows<Row>(
-			`WITH ${matched(source, json, raw)} SELECT id FROM matched WHERE hit LIMIT ${limit}`,
-			source.start, isSearch(request) ? null : limit, ...terms(request), ...source.values));
+/** A job's id and, if it can be changed in place, a space and a hash of its payload. */
+export const VERSION = `CASE WHEN state = 'delayed' AND id < '1-0'
+	THEN concat(id, ' ', hashtextextended(fields::text, 0)) ELSE id::text END`;
 
-	return rows.map((row) => row.id);
+export type Match = Record<'id' | 'version', string>;
+
+/** The first jobs after an id that match the request's state, and its id or search. */
+export function matchingJobs(request: Request, limit: number, after?: string): Promise<Match[]> {
+	const { db, params } = request;
+	const source = jobs(required(params, 'stream'), required(params, 'grp'), params.state ?? 'dead');
+	const columns = `id, ${VERSION} AS version`;
+
+	if (params.id !== undefined)
+		return db.rows(`SELECT ${columns} FROM stream.xjobs_range($1, $2, $3, $4, $4)`,
+			...source.values, params.id);
+	return unpacking(db, (json, raw) => db.rows<Match>(`
+		WITH ${matched(source, json, raw)}
+		SELECT ${columns} FROM matched WHERE hit LIMIT ${limit}`,
+	after ? `(${after}` : source.start, isSearch(request) ? null : limit, ...terms(request),
+	...source.values));
 }
 
 function readSlice(request: Request, source: Source, position: string, size: number,

@@ -47,11 +47,11 @@ export async function workersCard({ db }: Request, { stream, grp }: Queue): Prom
 	];
 
 	return (
-		<Card title="Workers">
+		<Card title="Consumers">
 			{rows.length > 0 ? <Table rows={rows}
-				columns={[['Worker', 'wide'], ['Holds', 'n'], ['Oldest job', 'id'],
+				columns={[['Consumer', 'wide'], ['Holds', 'n'], ['Oldest job', 'id'],
 					['Held for', 'time'], ['Last received', 'time'], ['Last seen', 'time']]} />
-				: <Empty title={consumers ? 'No worker has read this queue' : 'Not available'} />}
+				: <Empty title={consumers ? 'No consumer has read this queue' : 'Not available'} />}
 			{total > MAX_WORKERS &&
 				<Note>Showing {MAX_WORKERS} of {plural(total, 'consumer')}, busy ones first.</Note>}
 		</Card>

@@ -75,12 +75,11 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 					is due.
 				</Empty>}
 				{payload && !payload.complete && <Note>
-					Showing the first {number(MAX_EDIT_BYTES)} characters. Read the rest with
-					stream.xjob() or stream.xrange() in SQL.
+					Showing the first {number(MAX_EDIT_BYTES)} characters. Read the rest in SQL.
 				</Note>}
 				{payload && !payload.editable && repairable && <Note>
-					Only short payloads from pack_json() or pack_text() can be corrected here. Use
-					stream.xreplace() in SQL for this one.
+					Only jobs of up to {bytes(MAX_EDIT_BYTES)} that were added as JSON can be
+					corrected here. Replace this one in SQL.
 				</Note>}
 			</Card>
 		</>,

@@ -158,7 +158,7 @@ export async function queuesPage(request: Request): Promise<Page> {
 					permitted. Filter by name to see fewer queues.
 				</Note>}
 				{complete && queues.some((queue) => !queue.dead) &&
-					<Note>A dead-letter queue could not be read. Run stream.xcheck().</Note>}
+					<Note>A dead-letter queue could not be read, and may be corrupt.</Note>}
 				<Pager path="/" params={params} total={listed.length} />
 			</Card>
 		</>,

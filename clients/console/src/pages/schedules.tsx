@@ -56,7 +56,7 @@ export async function schedulesPage({ db, params }: Request): Promise<Page> {
 
 	const table = <Table
 		columns={[['Schedule', 'wide'], ['Status', 'wide'], ['Definition', 'wide'],
-			['Last slot', 'time'], ['Next slot', 'time']]}
+			['Last scheduled', 'time'], ['Next scheduled', 'time']]}
 		rows={rows.map((schedule) => cells(schedule, db.server.now))} />;
 	const empty = params.name || params.offset
 		? <Empty title="No schedule matches"><a href="/schedules">Show all schedules</a></Empty>

@@ -1,0 +1,7 @@
+// The program of test/t/console_on_call.pl.
+const { run } = require('./desk.cjs');
+
+require('./forms.cjs');
+require('./outage.cjs');
+
+run();
