@@ -22,12 +22,43 @@ final_read_span(WhereScan *s, IdRange ids)
 	s->filter.keys = keys;
 }
 
+/* A standby's counts can include trimmed entries. */
+static FinalPart
+look(WhereScan *s)
+{
+	Target	   *t = &s->t;
+	Unseen		unseen = {0};
+	FinalPart	part = {0};
+
+	if (t->ss == NULL || t->pend != NULL || t->ours || standby_active(t->db) ||
+		s->snap->takenDuringRecovery || !unseen_look(t, &unseen, LW_SHARED, LOOK_ENTRIES, s->snap))
+		return part;
+	part.exists = t->ss->state == SS_LIVE;
+	part.upto = view_cursor_hi(t, &unseen, t->ss->stream.last_id);
+	part.lowered = t->ss->lowered;
+	strm_unlock(t->ss);
+	if (unseen.range != NULL)
+		pfree(unseen.range);
+	return part;
+}
+
+/* A rescan that keeps its reader keeps the part too, since a later look might come too late. */
+bool
+final_begin(WhereScan *s, FinalPart *part)
+{
+	StrmAssert(!s->reverse && s->range.n < 0 && s->share == NULL);
+	s->watch.in_spans = false;
+	if (s->reader == NULL)
+		*part = look(s);
+	return part->exists;
+}
+
 /*
- * A reader must take its first look while the server still remembers what the snapshot does not
+ * The reader must take its first look while the server still remembers what the snapshot does not
  * see.  The spans that need it may come much later.
  */
-static void
-open_reader(WhereScan *s)
+void
+final_divide(WhereScan *s)
 {
 	RemovalWatch before = s->watch;
 	NodeEntry	e;
@@ -37,29 +68,6 @@ open_reader(WhereScan *s)
 	s->watch = before;
 	s->watch.measures = false;
 	s->watch.in_spans = true;
-}
-
-/* A standby's counts can include trimmed entries. */
-bool
-final_begin(WhereScan *s, FinalPart *part)
-{
-	Target	   *t = &s->t;
-	Unseen		unseen = {0};
-	bool		live;
-
-	StrmAssert(!s->reverse && s->range.n < 0 && s->share == NULL);
-	s->watch.in_spans = false;
-	if (t->ss == NULL || t->pend != NULL || t->ours || standby_active(t->db) ||
-		s->snap->takenDuringRecovery || !unseen_look(t, &unseen, LW_SHARED, LOOK_ENTRIES, s->snap))
-		return false;
-	*part = (FinalPart) {view_cursor_hi(t, &unseen, t->ss->stream.last_id), t->ss->lowered};
-	live = t->ss->state == SS_LIVE;
-	strm_unlock(t->ss);
-	if (unseen.range != NULL)
-		pfree(unseen.range);
-	if (live)
-		open_reader(s);
-	return live;
 }
 
 Reader *

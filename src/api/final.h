@@ -13,15 +13,19 @@
 
 typedef struct FinalPart
 {
+	bool		exists;
 	StreamId	upto;
 	uint32		lowered;		/* SharedStream.lowered */
 } FinalPart;
 
 /*
- * Prepares a forward scan to be read in consecutive spans, some of them from copies.  Returns false
- * on a standby, and if the stream is missing or the transaction has changed it.
+ * Begins or repeats a forward scan.  Returns false on a standby, and if the stream is missing or
+ * the transaction has changed it.
  */
 extern bool final_begin(WhereScan *s, FinalPart *part);
+
+/* Then prepares it to be read in consecutive spans, some of them from copies. */
+extern void final_divide(WhereScan *s);
 
 /* Makes where_next return these ids. */
 extern void final_read_span(WhereScan *s, IdRange ids);

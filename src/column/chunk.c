@@ -52,12 +52,18 @@ chunk_load(ChunkCopy *copy, const ColumnKey *key, uint32 lacking)
 
 /* --- building --- */
 
+/*
+ * Values are first collected, and get their codes later in one go.  Reading entries would push the
+ * hash table out of the processor's cache.
+ */
 typedef struct Dictionary
 {
 	uint32		ncodes;
-	uint16	   *codes;
+	uint16	   *codes;			/* from position `coded` on, 1 if there is a value */
 	uint32	   *offsets;
-	StringInfoData values;
+	StringInfoData values;		/* the distinct ones, and then those without a code */
+	int			distinct_bytes;
+	uint32		coded;
 	uint16	   *slots;			/* a hash table of codes */
 } Dictionary;
 
@@ -111,20 +117,45 @@ is_same(const uint8 *a, const uint8 *b)
 }
 
 static uint16
-code_of(Builder *b, Dictionary *d, const uint8 *value)
+code_of(Builder *b, Dictionary *d, const uint8 *value, int bytes)
 {
-	int			bytes = (int) lp_elem_bytes(value);
 	uint32		nslots = DICTIONARY_SLOTS(b->capacity);
 	uint32		i = (uint32) ((uint64) hash_bytes(value, bytes) * nslots >> 32);
 
 	for (; d->slots[i] != 0; i = i + 1 < nslots ? i + 1 : 0)
 		if (is_same((uint8 *) d->values.data + d->offsets[d->slots[i]], value))
+		{
+			b->room += sizeof(uint32) + bytes;
 			return d->slots[i];
+		}
 	d->slots[i] = (uint16) d->ncodes;
-	APPEND(d->offsets, d->ncodes, b->capacity + 1) = (uint32) d->values.len;
-	appendBinaryStringInfo(&d->values, (const char *) value, bytes);
-	b->room -= sizeof(uint32) + bytes;
+	APPEND(d->offsets, d->ncodes, b->capacity + 1) = (uint32) d->distinct_bytes;
+	memmove(d->values.data + d->distinct_bytes, value, bytes);
+	d->distinct_bytes += bytes;
 	return d->slots[i];
+}
+
+/* Gives codes to the values before this position, and takes back the room of repeated ones. */
+static void
+assign_codes(Builder *b, uint32 end)
+{
+	for (int i = 0; i < b->key->nfields; i++)
+	{
+		Dictionary *d = b->fields[i];
+
+		if (d == NULL)
+			continue;
+		for (int at = d->distinct_bytes; d->coded < end; d->coded++)
+			if (d->codes[d->coded] != 0)
+			{
+				const uint8 *value = (uint8 *) d->values.data + at;
+				int			bytes = (int) lp_elem_bytes(value);
+
+				d->codes[d->coded] = code_of(b, d, value, bytes);
+				at += bytes;
+			}
+		d->values.len = d->distinct_bytes;
+	}
 }
 
 /* Returns false, and adds nothing, if the entry might not fit. */
@@ -132,27 +163,33 @@ static bool
 add_entry(Builder *b, uint32 position, const NodeEntry *e)
 {
 	const uint8 *const *values = row_found(b->finder);
-	Size		fixed = sizeof(uint64) + b->key->nfields * sizeof(uint16);
-	Size		most = fixed;
+	Size		most = sizeof(uint64) + b->key->nfields * sizeof(uint16);
 
 	row_look(b->finder, e);
 	for (int i = 0; i < b->key->nfields; i++)
 		if (b->fields[i] != NULL && values[i] != NULL)
 			most += sizeof(uint32) + lp_elem_bytes(values[i]);
+	if (most > b->room)
+		assign_codes(b, position);
 	if (position == b->capacity || most > b->room)
 		return false;
-	b->room -= fixed;
+	b->room -= most;
 	for (int i = 0; i < b->key->nfields; i++)
 		if (b->fields[i] != NULL && values[i] != NULL)
-			b->fields[i]->codes[position] = code_of(b, b->fields[i], values[i]);
+		{
+			b->fields[i]->codes[position] = 1;
+			appendBinaryStringInfo(&b->fields[i]->values, (const char *) values[i],
+								   (int) lp_elem_bytes(values[i]));
+		}
 	return true;
 }
 
 static bool
-store(const Builder *b, const ColumnChunk *chunk, const StringInfoData *ids, const ColumnRoom *room)
+store(Builder *b, const ColumnChunk *chunk, const StringInfoData *ids, const ColumnRoom *room)
 {
 	StringInfo	items[COLUMN_FIELDS_MAX] = {0};
 
+	assign_codes(b, chunk->entries);
 	for (int i = 0; i < b->key->nfields; i++)
 	{
 		const Dictionary *d = b->fields[i];

@@ -16,6 +16,7 @@
 #include "common/hashfn.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
+#include "port/pg_bitutils.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/fmgroids.h"
@@ -24,8 +25,6 @@
 #include "utils/syscache.h"
 
 #include "column/groups.h"
-
-#define HINTS			(CHUNK_ENTRIES + 1)
 
 typedef struct State
 {
@@ -40,9 +39,8 @@ typedef struct KeyGroup
 	NullableDatum key;
 	const Memo *memo;			/* of the key */
 	uint32		hash;
-	uint16		code;			/* of the key, in the chunk that `era` tells */
+	uint16		code;			/* of the key, if a hint points here */
 	bool		overflows;
-	uint64		era;
 	State		states[FLEXIBLE_ARRAY_MEMBER];	/* only on the last level */
 } KeyGroup;
 
@@ -57,7 +55,8 @@ static inline bool
 has_key(const KeyGroup *g, const KeyGroup *parent, NullableDatum key)
 {
 	return g->parent == parent && g->key.isnull == key.isnull &&
-		(key.isnull || datum_image_eq(g->key.value, key.value, g->memo->byval, g->memo->typlen));
+		(key.isnull || g->key.value == key.value ||
+		 (!g->memo->byval && datum_image_eq(g->key.value, key.value, false, g->memo->typlen)));
 }
 
 #define SH_PREFIX		keyed
@@ -86,7 +85,7 @@ typedef struct Level
 {
 	Memo	   *key;
 	KeyGroup   *last;			/* of the previous row, or NULL */
-	KeyGroup  **hints;			/* by the code and the parent; NULL until a span is cached */
+	KeyGroup  **hints;			/* by the code and the parent, in the current cached span */
 } Level;
 
 typedef struct Transition
@@ -109,6 +108,7 @@ struct Groups
 	AggState   *agg;			/* only so that transition functions find their memory */
 	int			nlevels;
 	Level	   *levels;
+	uint32		nhints;			/* of each level; a power of two */
 	int			ntransitions;
 	Transition *transitions;
 	List	   *results;		/* for each aggregate, the index of its transition */
@@ -223,7 +223,8 @@ static KeyGroup *
 find_group(Groups *g, const Level *level, KeyGroup *parent, NullableDatum key)
 {
 	const Memo *m = level->key;
-	uint32		hash = key.isnull ? 0 : datum_image_hash(key.value, m->byval, m->typlen);
+	uint32		hash = key.isnull ? 0 : m->byval ? (uint32) (key.value ^ key.value >> 32)
+		: datum_image_hash(key.value, false, m->typlen);
 	KeyGroup	like = {parent, key, m, murmurhash32(hash_combine(parent->hash, hash))};
 	Table	   *table = g->kept.full ? &g->overflow : &g->kept;
 	GroupSlot  *slot;
@@ -237,27 +238,33 @@ find_group(Groups *g, const Level *level, KeyGroup *parent, NullableDatum key)
 	return slot->group;
 }
 
+void
+groups_begin_span(Groups *g, int entries)
+{
+	g->nhints = pg_nextpower2_32(Max(entries, 1));
+	for (int k = 0; k < g->nlevels; k++)
+		g->levels[k].hints = MemoryContextAllocZero(g->memos->context,
+													g->nhints * sizeof(KeyGroup *));
+}
+
 /* Moves the batch down one level.  A hint saves evaluating and hashing the key. */
 static void
 divide_batch(Groups *g, Level *level, const uint16 *positions, int n)
 {
 	const uint16 *codes = level->key->codes;
-	uint64		era = g->memos->spans->ncached;
+	uint32		mask = g->nhints - 1;
 
-	if (level->hints == NULL)
-		level->hints = MemoryContextAllocZero(GetMemoryChunkContext(g), HINTS * sizeof(KeyGroup *));
 	for (int i = 0; i < n; i++)
 	{
 		KeyGroup   *parent = g->batch[i];
 		uint16		code = codes[positions[i]];
-		KeyGroup  **hint = &level->hints[(parent->hash + code) % HINTS];
+		KeyGroup  **hint = &level->hints[(parent->hash + code) & mask];
 		KeyGroup   *group = *hint;
 
-		if (group == NULL || group->parent != parent || group->code != code || group->era != era)
+		if (group == NULL || group->parent != parent || group->code != code)
 		{
 			group = find_group(g, level, parent, memo_value(level->key, positions[i]));
 			group->code = code;
-			group->era = era;
 			if (!group->overflows)
 				*hint = group;
 		}
@@ -402,9 +409,6 @@ groups_start(Groups *g)
 {
 	empty_table(g, &g->kept);
 	empty_table(g, &g->overflow);
-	for (int k = 0; k < g->nlevels; k++)
-		if (g->levels[k].hints != NULL)
-			memset(g->levels[k].hints, 0, HINTS * sizeof(KeyGroup *));
 	g->root = add_group(g, &g->kept, &(KeyGroup) {.key.isnull = true}, g->nlevels == 0);
 	g->finished = false;
 }

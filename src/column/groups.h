@@ -18,6 +18,9 @@ extern Groups *groups_make(Memos *memos, int nkeys, List *aggregates, List *inpu
 /* Begins without entries. */
 extern void groups_start(Groups *g);
 
+/* Call this after memos_forget, with the number of entries that the cached span will add. */
+extern void groups_begin_span(Groups *g, int entries);
+
 /* These return true if some groups must be taken out before more is added. */
 extern bool groups_add_cached(Groups *g, const uint16 *positions, int n);
 extern bool groups_add_row(Groups *g, TupleTableSlot *keys);	/* the scan's current row */

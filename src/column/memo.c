@@ -207,6 +207,7 @@ memos_forget(Memos *memos)
 	MemoryContext before = MemoryContextSwitchTo(memos->context);
 
 	MemoryContextReset(memos->context);
+	memos->room = 0;
 	for (int i = 0; i < list_length(memos->all); i++)
 	{
 		Memo	   *m = list_nth(memos->all, i);
@@ -276,6 +277,25 @@ converts(Memo *m, int position, const uint8 *value)
 	return fits;
 }
 
+/* Results are fetched at random, so they are packed closely, to fit the processor's cache. */
+static Datum
+keep(Memo *m, Datum value)
+{
+	Memos	   *memos = m->memos;
+	Size		bytes;
+
+	if (m->typlen == -1)
+		value = PointerGetDatum(PG_DETOAST_DATUM(value));
+	bytes = datumGetSize(value, false, m->typlen);
+	if (MAXALIGN(bytes) > memos->room)
+	{
+		memos->room = Max(MAXALIGN(bytes), ALLOCSET_DEFAULT_INITSIZE);
+		memos->block = MemoryContextAlloc(memos->context, memos->room);
+	}
+	memos->room -= MAXALIGN(bytes);
+	return PointerGetDatum(memcpy(memos->block + memos->room, DatumGetPointer(value), bytes));
+}
+
 /* With `careful`, the result stays unknown if the value does not fit its type. */
 static void
 evaluate(Memo *m, int position, bool careful)
@@ -303,8 +323,7 @@ evaluate(Memo *m, int position, bool careful)
 		result = evaluate_in_scan(m, m->expr, position, value, &isnull);
 	if (fits)
 	{
-		MemoryContextSwitchTo(m->memos->context);
-		m->values[code] = isnull || m->byval ? result : datumCopy(result, false, m->typlen);
+		m->values[code] = isnull || m->byval ? result : keep(m, result);
 		m->known[code] = isnull ? KNOWN_NULL : result != 0 ? KNOWN_NONZERO : KNOWN_ZERO;
 	}
 	MemoryContextSwitchTo(before);

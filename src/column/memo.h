@@ -30,6 +30,8 @@ typedef struct Memos
 	MemoryContext context;		/* of the results */
 	StringInfoData entry;
 	List	   *all;
+	char	   *block;			/* of the context, filled from its end */
+	Size		room;			/* the bytes that are left in it */
 } Memos;
 
 typedef enum Known

@@ -113,6 +113,8 @@ next_span(ColumnScan *s)
 		return;
 	}
 	spans_accept(&s->spans);
+	if (s->groups != NULL)
+		groups_begin_span(s->groups, s->nselected);
 	search_count_entries(s->memos.scan, s->spans.end - s->spans.begin);
 }
 

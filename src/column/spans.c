@@ -30,6 +30,20 @@ spans_want(Spans *s, const char *field)
 	return &s->copy.vectors[key->nfields - 1];
 }
 
+/*
+ * Copying a chunk costs as much as reading hundreds of entries.  Even counting them is too much for
+ * a loop over short ranges, so one of those lets the next be read unasked.
+ */
+static bool
+is_worth_caching(Spans *s)
+{
+	ChunkSource *source = &s->source;
+	IdRange		ids = {s->left.lo, lower(s->left.hi, source->final.upto)};
+
+	return !s->was_short && final_count(source->scan, &source->final, ids, &s->count) &&
+		s->count.entries >= chunk_limits().fewest;
+}
+
 void
 spans_start(Spans *s, WhereScan *scan, MemoryContext context)
 {
@@ -47,7 +61,9 @@ spans_start(Spans *s, WhereScan *scan, MemoryContext context)
 	s->merged_upto = STREAMID_MIN;
 	s->source.scan = scan;
 	before = MemoryContextSwitchTo(context);
-	s->caches = s->builds = !s->ended && final_begin(scan, &s->source.final);
+	s->caches = s->builds = !s->ended && final_begin(scan, &s->source.final) && is_worth_caching(s);
+	if (s->caches)
+		final_divide(scan);
 	MemoryContextSwitchTo(before);
 	s->source.key.stream = scan->t.id;
 	s->source.key.lowered = s->source.final.lowered;
@@ -88,6 +104,7 @@ fill(Spans *s, uint32 lacking)
 {
 	const ColumnChunk *chunk = &s->copy.chunk;
 	bool		exists = chunk->serial != 0;
+	bool		completes = exists && lacking != 0;
 	IdRange		ids = s->span;
 	uint64		since = PG_UINT64_MAX;
 	StreamId	upto = STREAMID_MAX;
@@ -95,17 +112,17 @@ fill(Spans *s, uint32 lacking)
 	MemoryContext before;
 
 	if (exists && lacking == 0 ? !finds_short_chunks(s, &ids)
-		: (since = column_cache_missed(&s->source.key, ids.lo, &upto)) == 0)
+		: (since = column_cache_missed(&s->source.key, lacking, ids.lo, &upto)) == 0)
 		return false;
-	if (lacking != 0 && (sid_cmp(chunk->ids.hi, s->source.final.upto) > 0 ||
-						 !chunk_load(&s->copy, &s->source.key, lacking)))
+	if (completes && (sid_cmp(chunk->ids.hi, s->source.final.upto) > 0 ||
+					  !chunk_load(&s->copy, &s->source.key, lacking)))
 		return false;
 	if (!column_cache_room(since, &room))
 		return false;
 	if (!exists)
 		ids.hi = lower(lower(ids.hi, chunk->ids.hi), upto);
 	before = MemoryContextSwitchTo(s->context);
-	s->builds = lacking != 0 ? chunk_complete(&s->source, &s->copy, lacking, &room)
+	s->builds = completes ? chunk_complete(&s->source, &s->copy, lacking, &room)
 		: chunk_build(&s->source, ids, &room);
 	MemoryContextSwitchTo(before);
 	MemoryContextReset(s->context);
@@ -203,9 +220,14 @@ spans_next(Spans *s)
 	bool		cached = false;
 
 	CHECK_FOR_INTERRUPTS();
-	if (s->kind == SPAN_READ && starts_final(s) &&
-		where_work(s->source.scan) - s->work >= chunk_limits().fewest)
-		column_cache_note_miss(&s->source.key, s->span);
+	if (s->kind == SPAN_READ)
+	{
+		bool		is_short = where_work(s->source.scan) - s->work < chunk_limits().fewest;
+
+		s->was_short = is_short && !s->caches;
+		if (!is_short && starts_final(s))
+			column_cache_note_miss(&s->source.key, s->span);
+	}
 	if (s->ended)
 		return s->kind = SPAN_NONE;
 	s->span = s->left;

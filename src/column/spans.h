@@ -31,6 +31,7 @@ typedef struct Spans
 	bool		ended;
 	bool		caches;
 	bool		builds;
+	bool		was_short;		/* the previous range was too short for the cache */
 	StreamId	merged_upto;	/* the chunks up to here have been considered for merging */
 	uint64		work;			/* where_work before the span */
 	FinalCount	count;

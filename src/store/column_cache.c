@@ -47,9 +47,12 @@ typedef struct Slot
 
 typedef struct Miss
 {
-	uint64		key;			/* a hash; a collision only builds a chunk early */
+	int64		stream;
+	uint32		lowered;
 	IdRange		ids;
 	uint64		at;
+	int			nfields;
+	uint32		fields[COLUMN_FIELDS_MAX];	/* hashes; a collision only builds a field early */
 } Miss;
 
 typedef struct ColumnCache
@@ -134,7 +137,7 @@ find_item(Slot *slot, const char *field)
 uint32
 column_cache_find(const ColumnKey *key, StreamId id, ColumnChunk *chunk)
 {
-	uint32		lacking = 0;
+	uint32		lacking = (1 << key->nfields) - 1;
 
 	*chunk = (ColumnChunk) {{id, STREAMID_MAX}};
 	LWLockAcquire(cache_lock, LW_SHARED);
@@ -148,7 +151,7 @@ column_cache_find(const ColumnKey *key, StreamId id, ColumnChunk *chunk)
 		{
 			*chunk = slot->chunk;
 			for (int i = 0; i < key->nfields; i++)
-				lacking |= (uint32) (find_item(slot, key->fields[i]) == NULL) << i;
+				lacking ^= (uint32) (find_item(slot, key->fields[i]) != NULL) << i;
 			break;
 		}
 		chunk->ids.hi = ids->lo;
@@ -196,21 +199,20 @@ column_cache_get(const ColumnChunk *chunk, const char *field, StringInfo out)
 
 /* --- misses --- */
 
-static uint64
-hash_key(const ColumnKey *key)
+static Miss
+make_miss(const ColumnKey *key, IdRange ids)
 {
-	uint64		hash = hash_bytes_uint32_extended(key->lowered, key->stream);
+	Miss		miss = {key->stream, key->lowered, ids, strm_monotonic_us(), key->nfields};
 
 	for (int i = 0; i < key->nfields; i++)
-		hash += hash_bytes_extended((const uint8 *) key->fields[i],
-									(int) strlen(key->fields[i]), 0);
-	return hash;
+		miss.fields[i] = hash_bytes((const uint8 *) key->fields[i], (int) strlen(key->fields[i]));
+	return miss;
 }
 
 void
 column_cache_note_miss(const ColumnKey *key, IdRange ids)
 {
-	Miss		miss = {hash_key(key), ids, strm_monotonic_us()};
+	Miss		miss = make_miss(key, ids);
 
 	LWLockAcquire(cache_lock, LW_EXCLUSIVE);
 	cache->misses[cache->nmisses % MISSES] = miss;
@@ -218,22 +220,38 @@ column_cache_note_miss(const ColumnKey *key, IdRange ids)
 	LWLockRelease(cache_lock);
 }
 
-uint64
-column_cache_missed(const ColumnKey *key, StreamId id, StreamId *upto)
+/* A bit for each of a's fields that b has too. */
+static uint32
+common_fields(const Miss *a, const Miss *b)
 {
-	uint64		hash = hash_key(key);
+	uint32		common = 0;
+
+	for (int i = 0; i < a->nfields; i++)
+		for (int k = 0; k < b->nfields; k++)
+			common |= (uint32) (a->fields[i] == b->fields[k]) << i;
+	return common;
+}
+
+uint64
+column_cache_missed(const ColumnKey *key, uint32 lacking, StreamId id, StreamId *upto)
+{
+	Miss		wanted = make_miss(key, (IdRange) {id, id});
 	uint64		at = 0;
 
 	LWLockAcquire(cache_lock, LW_SHARED);
 	for (uint64 age = 1; age <= Min(cache->nmisses, MISSES) && at == 0; age++)
 	{
 		const Miss *miss = &cache->misses[(cache->nmisses - age) % MISSES];
+		uint32		left;
 
-		if (miss->key == hash && sid_cmp(miss->ids.lo, id) <= 0 && sid_cmp(id, miss->ids.hi) <= 0)
-		{
-			at = miss->at;
+		if (miss->stream != key->stream || miss->lowered != key->lowered ||
+			sid_cmp(miss->ids.lo, id) > 0 || sid_cmp(id, miss->ids.hi) > 0)
+			continue;
+		left = lacking & ~common_fields(&wanted, miss);
+		if ((left != lacking || left == 0) && sid_cmp(miss->ids.hi, *upto) < 0)
 			*upto = miss->ids.hi;
-		}
+		if ((lacking = left) == 0)
+			at = miss->at;
 	}
 	LWLockRelease(cache_lock);
 	return at;

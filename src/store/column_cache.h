@@ -52,7 +52,8 @@ extern void column_cache_init(void *region, bool found, LWLock *lock);
 
 /*
  * Finds the chunk that contains the id, and returns a bit for each of the key's fields that it
- * lacks.  If there is none, chunk->serial is 0, and chunk->ids reaches from the id to the next one.
+ * lacks.  If there is none, it lacks all: chunk->serial is 0, and chunk->ids reaches from the id to
+ * the next chunk.
  */
 extern uint32 column_cache_find(const ColumnKey *key, StreamId id, ColumnChunk *chunk);
 
@@ -62,8 +63,12 @@ extern bool column_cache_get(const ColumnChunk *chunk, const char *field, String
 /* Notes that a scan has read these ids without the cache. */
 extern void column_cache_note_miss(const ColumnKey *key, IdRange ids);
 
-/* If the id has been missed, returns when that last happened, and sets *upto.  Otherwise 0. */
-extern uint64 column_cache_missed(const ColumnKey *key, StreamId id, StreamId *upto);
+/*
+ * If the id has been missed with each of the lacking fields, by whatever scans, returns since when
+ * that holds, and lowers *upto to the last id for which it does.  Otherwise 0.
+ */
+extern uint64 column_cache_missed(const ColumnKey *key, uint32 lacking, StreamId id,
+								  StreamId *upto);
 
 /* Is there room for a chunk, without evicting what was used after that time? */
 extern bool column_cache_room(uint64 since, ColumnRoom *room);

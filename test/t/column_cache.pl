@@ -115,6 +115,18 @@ is(chunks('SELECT mode() WITHIN GROUP (ORDER BY n) FROM sales', 'Cached'), 7, 'a
 is(chunks("SELECT sum(n) FROM sales WHERE id > '40000-0'", 'Cached'), 5, 'and a shorter window');
 is(chunks('SELECT bool_or(flag), sum(n) FROM sales', 'Built', 3), '0 7 0', 'a field is added');
 is(chunks($total, 'Cached'), 7, 'which keeps the others');
+is(join(' ', map { chunks("SELECT count(fields->>'odd'), count(fields->>'$_') FROM xrange('sales')",
+	'Built') } qw(other none n)), '0 0 7', 'a field is built at its second use, by whatever query');
+
+# Windows of 1 entry and of 30.
+for ([ '0.1, 0.1', 0 ], [ '9, 9', 2 ])
+{
+	my ($widths, $cached) = @$_;
+
+	is(chunks("SELECT (SELECT sum(n) FROM sales WHERE at >= to_timestamp(0.3)
+		AND at < to_timestamp(0.3 + width)) FROM unnest(ARRAY[$widths]) width", 'Cached'),
+		$cached, "windows of $widths seconds copy $cached chunks");
+}
 
 for my $first (map { 401 + 3 * $_ } 0 .. 19)
 {
@@ -146,6 +158,12 @@ agrees_after('after xsetid, with the same ids again', q{
 	DELETE FROM sales WHERE id >= '150300-0';
 	SELECT xsetid('sales', '150299-0', max_deleted_id => '0-1');
 	SELECT sell(501, 530)});
+ask($node, q{DELETE FROM sales WHERE id >= '150300-0'});
+agrees_after('after xsetid and those appends in one transaction', q{
+	BEGIN;
+	SELECT xsetid('sales', '150299-0', max_deleted_id => '0-1');
+	SELECT sell(501, 530);
+	COMMIT});
 agrees_after('after a drop', q{SELECT xdrop('sales')});
 agrees_after('after its re-creation', 'SELECT sell(1, 400)');
 agrees_after('after a restore with the same ids', q{
@@ -263,5 +281,19 @@ $node = $standby;
 is(chunks($total, 'Built', 5), '0 8 0 0 0', 'what does not fit is not built again and again');
 is(chunks($total, 'Cached'), 8, 'and what does is used');
 agrees_after('after a promotion, while queries evict each other');
+
+# Here a chunk may take 128 kB.  That is twelve of these values, however often they repeat.
+ask($node, q{
+	SELECT count(xadd(key, fields('v', repeat(md5((i % kinds)::text), 320))))
+	FROM (VALUES ('few', 5), ('many', 20)) s(key, kinds), generate_series(1, 60) i;
+	SELECT xgrant(key, 'SELECT', 'panel') FROM unnest('{few,many}'::text[]) key});
+for ([ few => 1 ], [ many => 5 ])
+{
+	my ($key, $chunks) = @$_;
+	my $query = "SELECT md5(fields->>'v'), count(*) FROM xrange('$key') GROUP BY 1";
+
+	is(as_panel('SELECT differs(' . quoted($query) . ')'), 'f', "$key long values");
+	is(chunks($query, 'Cached'), $chunks, "take $chunks chunks");
+}
 
 done_testing();

@@ -51,10 +51,13 @@ sub reader
 
 # Nobody else has anything open in the stream.
 my @readers = (reader(q{xrange('s')}, 1), reader(q{xrevrange('s')}, 20000));
+my $rescans = reader(q{xrange('s', count => 3) o WHERE 20000 = (SELECT count(i.fields->>'n')
+	FROM stream.xrange('s') i WHERE i.fields->>'n' <> o.id::text)}, 1);
 $node->safe_psql('postgres', q{SELECT stream.xadd('s', '{"n":"late"}', '20001-0')});
 $node->safe_psql('other', 'CALL fill()');
 $node->safe_psql('postgres', q{SELECT stream.xadd('s', '{"n":"later"}', '20002-0')});
 is($_->(), '20000 ', 'a long read goes on, without what came later') for @readers;
+is($rescans->(), '3 ', 'and so does an aggregate that is repeated for each row');
 
 # What commits during the read may lie below entries that are shown.
 my $open = $node->background_psql('postgres');
