@@ -1,19 +1,20 @@
 """Dashboards that are refreshed, in CPU time: the column cache beside a typed table.
 
 All entries are evicted at first.  Before each refresh the stream gains and loses a thousandth of
-its entries, and the window slides.  "uncached" is the same query with plans that ignore the cache.
+its entries, and the window slides.  The last release has no cache, so its figure is for any read.
 """
 
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from statistics import median
 from typing import Iterator
 
 from costs import Cost
 from dashboards import START
-from meters import NO_BACKGROUND_WORK
+from meters import NO_BACKGROUND_WORK, Meter
 from port import cpu_ms
+from release import Released
 from servers import Session, connect, postgres
 
 ENTRIES = int(os.environ.get("REFRESH_ENTRIES", 1_000_000))
@@ -27,8 +28,8 @@ ROWS = f"""SELECT {START} + n * interval '10 ms' AS at,
         ('{{order,order,refund,visit,login}}'::text[])[1 + a % 5] AS kind,
         'P' || a / 5 % 50 AS place, b % 20000 AS device, round(c % 10000 / 10.0, 1) AS amount,
         d::bigint AS total
-    FROM generate_series(FIRST, LAST) n, abs(hashint4(4 * n)) a, abs(hashint4(4 * n + 1)) b,
-        abs(hashint4(4 * n + 2)) c, abs(hashint4(4 * n + 3)) d ORDER BY n"""
+    FROM (SELECT n, abs(hashint4(4 * n)) a, abs(hashint4(4 * n + 1)) b, abs(hashint4(4 * n + 2)) c,
+        abs(hashint4(4 * n + 3)) d FROM generate_series(FIRST, LAST) n) hashes"""
 DATA = {
     "events": """pack_json(to_jsonb(r) - 'at' || CASE kind
         WHEN 'order' THEN jsonb_build_object('sku', md5(total::text), 'shipping',
@@ -72,8 +73,8 @@ def append(db: Session, data: str, first: int, count: int) -> None:
 
 
 @cache
-def load(data: str) -> None:
-    """Replaces the database's contents, so all rows of one data set must be measured in turn."""
+def load(data: str, _cluster: str) -> None:
+    """Replaces the cluster's contents, so all rows of one data set must be measured in turn."""
     postgres.use(*SETTINGS)
     with connect() as db:
         db.reset()
@@ -87,67 +88,90 @@ def load(data: str) -> None:
                "CALL fold()")
 
 
-@cache
-def times(data: str, queries: tuple[str, ...], source: str, size: str) -> dict[str, float]:
-    """Nanoseconds per entry.  The restart empties the cache."""
-    def draw(target: str, first: int) -> float:
-        start = cpu_ms(db.info.backend_pid)
-        results[target] = [sorted(db.execute(spell(query, target, first))) for query in queries]
-        return (cpu_ms(db.info.backend_pid) - start) * 1e6 / ENTRIES
-
-    def window_start() -> int:
-        return int(db.value("SELECT count(*) FROM typed")) - ENTRIES + STEP
-
-    load(data)
-    postgres.stop()
-    postgres.use(*SETTINGS, f"stream.column_cache={size}")
-    results: dict[str, list[list[tuple[object, ...]]]] = {}
-    with connect() as db:
-        first = window_start()
-        db.run("SET stream.test_point = 'no-columns'")
-        figures = {"uncached": min(draw(source, first) for _ in range(2))}
-        db.run("RESET stream.test_point")
-        figures |= {"first": draw(source, first), "second": draw(source, first)}
-        refreshes = []
-        for _ in range(REFRESHES):
-            append(db, data, first - STEP + ENTRIES, STEP)
-            first += STEP
-            refreshes.append(draw(source, first))
-        figures |= {"again": median(refreshes),
-                    "typed": min(draw("typed", first) for _ in range(2))}
-    if results[source] != results["typed"]:
-        raise SystemExit(f"{source} gives another result than the table: {queries}")
-    return figures
-
-
 @dataclass(frozen=True)
-class Drawing:
-    figure: str
+class Dashboard:
     data: str
     queries: tuple[str, ...]
     source: str = "panel"
     size: str = "64MB"
 
+
+class Viewer:
+    """Draws a dashboard after a restart, which empties the cache and evicts all entries."""
+
+    def __init__(self, board: Dashboard, *settings: str) -> None:
+        load(board.data, postgres.directory)
+        postgres.stop()
+        postgres.use(*SETTINGS, *settings)
+        self.board, self.db = board, connect()
+        self.first = int(self.db.value("SELECT count(*) FROM typed")) - ENTRIES + STEP
+        self.results: dict[str, list[list[tuple[object, ...]]]] = {}
+        # Validates the entries and fills the buffers.  A volatile condition avoids the cache.
+        self.db.run(f"SELECT count(*) FROM {board.source} WHERE random() < 0")
+
+    def draw(self, source: str) -> float:
+        """Nanoseconds per entry."""
+        start = cpu_ms(self.db.info.backend_pid)
+        self.results[source] = [sorted(self.db.execute(spell(query, source, self.first)))
+                                for query in self.board.queries]
+        return (cpu_ms(self.db.info.backend_pid) - start) * 1e6 / ENTRIES
+
+    def refresh(self) -> float:
+        append(self.db, self.board.data, self.first - STEP + ENTRIES, STEP)
+        self.first += STEP
+        return self.draw(self.board.source)
+
+
+@cache
+def times(board: Dashboard) -> dict[str, float]:
+    viewer = Viewer(board, f"stream.column_cache={board.size}")
+    with viewer.db:
+        figures = {"first": viewer.draw(board.source), "second": viewer.draw(board.source),
+                   "again": median(viewer.refresh() for _ in range(REFRESHES)),
+                   "typed": min(viewer.draw("typed") for _ in range(2))}
+    if viewer.results[board.source] != viewer.results["typed"]:
+        raise SystemExit(f"the stream gives another result than the table: {board}")
+    return figures
+
+
+@dataclass(frozen=True)
+class Drawing:
+    board: Dashboard
+    figure: str
+
     def measure(self, label: str) -> float:
-        return times(self.data, self.queries, self.source, self.size)[self.figure]
+        return times(self.board)[self.figure]
+
+
+@dataclass(frozen=True)
+class Uncached:
+    """For the last release."""
+
+    board: Dashboard
+
+    def measure(self, label: str) -> float:
+        viewer = Viewer(self.board)
+        with viewer.db:
+            return min(viewer.draw(self.board.source) for _ in range(2))
 
 
 def refreshes() -> Iterator[Cost]:
     """A name has x for xrange or f for the foreign table."""
-    def row(name: str, figure: str, peer: str, target: float | None, queries: tuple[str, ...],
-            source: str = "panel", size: str = "64MB") -> Cost:
-        return Cost(f"refresh_{data}_{name}", Drawing(figure, data, queries, source, size),
-                    peer, Drawing(peer, data, queries, source, size), target)
+    def row(name: str, board: Dashboard, figure: str, peer: str, target: float | None) -> Cost:
+        theirs: Meter = Drawing(board, peer) if peer == "typed" else Released(Uncached(board))
+        return Cost(f"refresh_{board.data}_{name}", Drawing(board, figure), peer, theirs, target)
 
     for data in DATA:
         for query, (target, text) in QUERIES.items():
             for route, source in ("f", "panel"), ("x", "xrange('panel')"):
                 if route == "f" or query not in FOREIGN_ONLY:
-                    name = f"{query}_{route}"
-                    yield row(name, "again", "typed", target, (text,), source)
-                    yield row(f"{name}_first", "first", "uncached", ONCE, (text,), source)
-                    yield row(f"{name}_second", "second", "uncached", None, (text,), source)
-        yield row("ten", "again", "typed", None, tuple(PANELS))
-        yield row("ten_first", "first", "typed", 1.4, tuple(PANELS))
-        yield row("ten_small", "again", "uncached", ONCE, tuple(PANELS),
-                  size=f"{max(1, ENTRIES * 16 >> 20)}MB")
+                    name, board = f"{query}_{route}", Dashboard(data, (text,), source)
+                    yield row(name, board, "again", "typed", target)
+                    yield row(f"{name}_first", board, "first", "release", ONCE)
+                    yield row(f"{name}_second", board, "second", "release", None)
+        board = Dashboard(data, tuple(PANELS))
+        yield row("ten", board, "again", "typed", None)
+        yield row("ten_first", board, "first", "typed", 1.4)
+        yield row("ten_once", board, "first", "release", ONCE)
+        yield row("ten_small", replace(board, size=f"{max(1, ENTRIES * 16 >> 20)}MB"), "again",
+                  "release", ONCE)
