@@ -76,11 +76,12 @@ for my $database (sort keys %tables)
 ok($node->wait_for_log(qr/\]  55000 ERROR: .* has an added column/), "so does a worker's");
 restores_whole('audited');
 
-my $drop_columns = q{
-	SET stream.repair = on;
-	SELECT format('ALTER TABLE stream.%I DROP COLUMN row_id', table_name)
+my ($repair, $drop) = split /\n/, (recipe('Remove an added column', 'pgsql'))[0];
+my $drop_columns = qq{
+	$repair
+	SELECT replace('$drop', 'privilege', table_name)
 	FROM information_schema.columns WHERE table_schema = 'stream' AND column_name = 'row_id'
-	\gexec};
+	\\gexec};
 
 ask($node, $drop_columns, 'keyed');
 like(error_of('keyed', $add), qr/has an added column/, 'dropping them is not enough');

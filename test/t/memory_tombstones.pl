@@ -64,6 +64,7 @@ sub shop_works
 # --- the limit, and the ways out ---
 
 create('events', 480_000);
+sql(q{SELECT xgrant('events', 'SELECT', 'pg_monitor')});
 create('small', 10_000);
 sql('BEGIN; ' . deletion('events', 478_000, 1000) . q{; PREPARE TRANSACTION 'deletion'});
 my $deleted = 0;
@@ -91,8 +92,8 @@ $deleted += until_full($delete_more);
 my $contents = q{SELECT count(*), sum((fields->>'n')::bigint) FROM xrange('events')};
 my $before = sql($contents);
 
-sql(q{BEGIN; SELECT xcopy('events', 'copy'); SELECT xdrop('events');
-	SELECT xrename('copy', 'events'); COMMIT});
+sql((recipe('Scattered deletions', 'pgsql'))[0]);
+is(sql(q{SELECT grantee FROM grants WHERE stream = 'events'}), 'pg_monitor', 'the grants stay');
 is(sql($contents), $before, 'a copy has all entries');
 is(sql($delete_more->(0, 30_000)), 30_000, 'and room for more deletions');
 sql(q{SELECT xdrop('events')});

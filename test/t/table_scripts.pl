@@ -95,7 +95,7 @@ is(ask($node, $identities, 'unused'), $ours, 'and the same statement leaves the 
 ask($node, 'SET stream.repair = on; ALTER TABLE catalog ALTER node_max_bytes TYPE bigint');
 $node->restart;
 is(sqlstate($node, q{SELECT xlen('log')}), '55000', 'a retyped column stops the streams');
-ask($node, 'SET stream.repair = on; ALTER TABLE catalog ALTER node_max_bytes TYPE integer');
+ask($node, (recipe("Change a column's type back", 'pgsql'))[0]);
 is(ask($node, q{SELECT xlen('log')}), 1, 'until it is changed back');
 
 ask($node, q{
