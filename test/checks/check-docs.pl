@@ -39,6 +39,7 @@ sub check_page
 {
 	my ($page) = @_;
 	my $text = prose($page);
+	my $folders = 'src|sql|test|clients|monitoring|packaging|tools';
 	my $layers = join '|', map { s{^src/}{}r } grep { -d } glob 'src/*';
 
 	for my $link ($text =~ /\]\((?!https?:)([^)]+)\)/g)
@@ -58,7 +59,7 @@ sub check_page
 	# A path with capitals has a placeholder in it.
 	push @problems, map { "$page: no such file $_" }
 	  grep { !-e && !-e "src/$_" }
-	  $text =~ m{`((?:src|sql|test|clients|monitoring|packaging|tools|$layers)/[a-z\d_./-]+(?:README\.md)?)[` ]}g;
+	  $text =~ m{`((?:$folders|$layers)/[a-z\d_./-]+(?:README\.md)?)[` ]}g;
 	return;
 }
 
@@ -68,7 +69,8 @@ sub check_source
 
 	push @problems, map { "$file: no such page or section $_" }
 	  grep { !resolves($_) }
-	  slurp($file) =~ m{((?:(?:docs|monitoring|tools|clients)/(?:\w+/)*)?\w[\w-]*\.md\b(?:#[\w-]+)?)}g;
+	  slurp($file) =~
+	  m{((?:(?:docs|monitoring|tools|clients)/(?:\w+/)*)?\w[\w-]*\.md\b(?:#[\w-]+)?)}g;
 	return;
 }
 
