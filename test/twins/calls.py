@@ -87,8 +87,12 @@ def xadd_trimming(a: Arguments) -> str:
 def xadd_keyed(a: Arguments) -> str:
     a.next_id()
     key = f"'key{a.pick(1, 2, 3, 4)}'"
+    at = ('', '', ", now() + '2 s'")[a.serial % 3]
+
+    # The ids of delayed entries depend on the other histories.
+    once = "SELECT nullif(split_part(id::text, '-', 1), '0') FROM %s id" if at else 'SELECT %s'
     return a.pick(f"SELECT xadd('@', {a.fields()}, producer => 'p', iid => {key})",
-                  f"SELECT xadd_once('@', {a.fields()}, {key})")
+                  once % f"xadd_once('@', {a.fields()}, {key}{at})")
 
 
 @call('append', 1)
@@ -104,7 +108,8 @@ def xschedule(a: Arguments) -> str:
 @call('append', 1)
 def insert(a: Arguments) -> str:
     a.next_id()
-    return a.pick(f"INSERT INTO @(n, k) VALUES ({a.serial}, '1') RETURNING id",
+    table = ('@', 'captured_@')[a.serial % 2]
+    return a.pick(f"INSERT INTO {table}(n, k) VALUES ({a.serial}, '1') RETURNING id",
                   f"INSERT INTO append(key, fields) VALUES ('@', {a.fields()})")
 
 
@@ -391,7 +396,9 @@ def copy(a: Arguments) -> str:
 SEARCHES = ["(fields->>'d')::numeric = 42", """fields @> '{"d": 42}'""", "fields#>>'{j,0}' = 'a'",
             f"(fields->>'u')::uuid = '{UUID}'", "fields->>'d' IN ('042', '42')",
             "(fields->>'x')::numeric > 41", "(fields->>'x')::float8 < 0.5",
-            "(fields->>'d')::numeric BETWEEN 41.5 AND 42", "(fields->>'p')::numeric(10,2) >= 42"]
+            "(fields->>'d')::numeric BETWEEN 41.5 AND 42", "(fields->>'p')::numeric(10,2) >= 42",
+            "fields->>'k' = '0' AND fields->>'d' = '042'",
+            "(fields->>'k')::numeric = 1 AND (fields->>'d')::numeric = 42"]
 
 
 def search(a: Arguments) -> str:

@@ -59,6 +59,10 @@ GRANT EXECUTE ON ROUTINE keep_limits, erase, compact TO PUBLIC;
 CREATE ROLE s{i};
 CREATE FOREIGN TABLE s{i} (id streamid, n int, k text, p numeric(10,2), fields streamfields)
     SERVER stream;
+CREATE TABLE captured_s{i} (id int, n int, k text, at timestamptz DEFAULT now());
+CREATE TRIGGER capture AFTER INSERT ON captured_s{i} FOR EACH ROW
+    EXECUTE FUNCTION xcapture('s{i}', 'json');
+ALTER TABLE captured_s{i} OWNER TO s{i};
 """ for i in range(BATCH)) + 'GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC'
 
 
