@@ -6,7 +6,7 @@ use NodeTest;
 use StreamTest;
 use Test::More;
 
-my $ENTRIES = 300;
+my $ENTRIES = 2000;
 my $node = primary_node('main');
 
 ask($node, 'CREATE ROLE app; GRANT INSERT ON streams TO app');
@@ -46,13 +46,13 @@ sub check_commits
 check_commits('planned', qq{
 	SELECT count(xschedule('planned', fields('due', due), due))
 	FROM generate_series(1, $ENTRIES) n,
-		LATERAL (SELECT now() + (100 + n) * interval '1 ms') d(due)});
+		LATERAL (SELECT now() + (1000 + n) * interval '200 us') d(due)});
 
-# Each of these commits asks for a pass at once.  Not a wait: the sleep spreads them out.
+# Each of these commits asks for a pass at once.
 check_commits('immediate', qq{
 	DO \$\$ BEGIN
 		FOR n IN 1 .. $ENTRIES LOOP
-			PERFORM xschedule('immediate', fields('due', now()), now()), pg_sleep(0.001);
+			PERFORM xschedule('immediate', fields('due', now()), now());
 			COMMIT;
 		END LOOP;
 	END \$\$});
