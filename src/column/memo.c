@@ -47,14 +47,6 @@ column_of(const Node *node, const TableDef *def)
 		? &def->columns[((const Var *) node)->varattno - 1] : &none;
 }
 
-EntryPart
-column_entry_part(const Var *column, void *def)
-{
-	ColumnKind	kind = column_of((const Node *) column, def)->kind;
-
-	return kind == COLUMN_ID ? PART_ID : kind == COLUMN_TIME ? PART_TIME : PART_OTHER;
-}
-
 /*
  * The field whose value alone gives the node's value, or NULL.  JSON and bytea columns also depend
  * on whether the entry is packed.  A domain's constraints must run for each row.
@@ -105,7 +97,8 @@ reads_more(Node *node, void *arg)
 	if (!IsA(node, Var) && !IsA(node, PlaceHolderVar))
 		return expression_tree_walker(node, reads_more, arg);
 	r->id = true;
-	return column_entry_part((Var *) node, unconstify(TableDef *, r->def)) == PART_OTHER;
+	return column_of(node, r->def)->kind != COLUMN_ID &&
+		column_of(node, r->def)->kind != COLUMN_TIME;
 }
 
 int
@@ -162,6 +155,8 @@ memo_make(Memos *memos, Node *expr)
 	for (int i = 0; i < list_length(memos->all); i++)
 		if (equal(((Memo *) list_nth(memos->all, i))->source, expr))
 			return list_nth(memos->all, i);
+
+	/* The planner has asked memo_count_fields, and any change of the table replaces the plan. */
 	if (reads_more(expr, &r))
 		elog(ERROR, "the expression needs more than one field");
 	m = palloc(sizeof(Memo));
@@ -169,7 +164,7 @@ memo_make(Memos *memos, Node *expr)
 	get_typlenbyval(exprType(expr), &m->typlen, &m->byval);
 	m->reads_id = r.id;
 	if (r.id)
-		m->bucket = bucket_begin(expr, column_entry_part, unconstify(TableDef *, r.def));
+		m->bucket = bucket_begin(expr, table_entry_part, unconstify(TableDef *, r.def));
 	if (r.field != NULL)
 	{
 		m->field = r.field;
@@ -296,9 +291,8 @@ keep(Memo *m, Datum value)
 	return PointerGetDatum(memcpy(memos->block + memos->room, DatumGetPointer(value), bytes));
 }
 
-/* With `careful`, the result stays unknown if the value does not fit its type. */
-static void
-evaluate(Memo *m, int position, bool careful)
+void
+memo_evaluate(Memo *m, int position, bool careful)
 {
 	ExprContext *econtext = m->memos->econtext;
 	MemoryContext before = MemoryContextSwitchTo(econtext->ecxt_per_tuple_memory);
@@ -330,12 +324,6 @@ evaluate(Memo *m, int position, bool careful)
 	ResetExprContext(econtext);
 }
 
-void
-memo_evaluate(Memo *m, int position)
-{
-	evaluate(m, position, false);
-}
-
 int
 memo_select(Memo *m, uint16 *positions, int n)
 {
@@ -350,7 +338,7 @@ memo_select(Memo *m, uint16 *positions, int n)
 
 		if (unlikely(known[code] == KNOWN_NOT))
 		{
-			evaluate(m, position, true);
+			memo_evaluate(m, position, true);
 			if (known[code] == KNOWN_NOT)
 				return -1;
 		}

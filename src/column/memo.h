@@ -12,8 +12,6 @@
 /* The columns of xrange, as if it were a foreign table. */
 extern const TableDef range_columns;
 
-extern EntryPart column_entry_part(const Var *column, void *def);
-
 /*
  * Can each expression be evaluated from one field, or from the id?  Returns the number of fields
  * that they read, or -1.
@@ -71,7 +69,8 @@ extern Memo *memo_make(Memos *memos, Node *expr);
 /* Forgets all results, for a new cached span. */
 extern void memos_forget(Memos *memos);
 
-extern void memo_evaluate(Memo *m, int position);
+/* With `careful`, the result stays unknown if the value does not fit its type. */
+extern void memo_evaluate(Memo *m, int position, bool careful);
 
 static inline NullableDatum
 memo_value(Memo *m, int position)
@@ -79,7 +78,7 @@ memo_value(Memo *m, int position)
 	uint16		code = m->codes[position];
 
 	if (unlikely(m->known[code] == KNOWN_NOT))
-		memo_evaluate(m, position);
+		memo_evaluate(m, position, false);
 	return (NullableDatum) {m->values[code], m->known[code] == KNOWN_NULL};
 }
 

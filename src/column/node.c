@@ -38,7 +38,7 @@ returned_part(const Var *column, void *arg)
 	const ColumnScan *s = arg;
 	const TargetEntry *source = list_nth(s->child->plan->targetlist, column->varattno - 1);
 
-	return column_entry_part((Var *) source->expr, unconstify(TableDef *, s->memos.def));
+	return table_entry_part((Var *) source->expr, unconstify(TableDef *, s->memos.def));
 }
 
 /*

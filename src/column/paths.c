@@ -154,7 +154,7 @@ add_keys(PlannerInfo *root, const TableDef *def, PathTarget *states, PathTarget 
 		SortGroupClause *clause = list_nth(root->parse->groupClause, i);
 		Node	   *key = get_sortgroupclause_expr(clause, root->processed_tlist);
 
-		if (where_part(key, column_entry_part, unconstify(TableDef *, def)) != PART_OTHER)
+		if (where_part(key, table_entry_part, unconstify(TableDef *, def)) != PART_OTHER)
 			return false;
 		add_column_to_pathtarget(inputs, (Expr *) key, 0);
 		add_column_to_pathtarget(states, (Expr *) key, clause->tleSortGroupRef);

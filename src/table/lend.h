@@ -8,6 +8,9 @@
 #include "plan/search.h"
 #include "table/table.h"
 
+/* A ColumnPart, whose argument is the TableDef. */
+extern EntryPart table_entry_part(const Var *column, void *def);
+
 /*
  * A new path that reads the range forward, and the entries in that.  NULL if the relation is no
  * such table, or has a list of ids.

@@ -242,6 +242,16 @@ for my $case (
 	[q{SELECT string_to_table(odd, 'e'), count(*) FROM sales GROUP BY 1}],
 	[q{SELECT i, (SELECT sum(price) FROM sales WHERE price > i AND at > to_timestamp(i))
 		FROM generate_series(0, 90, 30) i}],
+	[q{SELECT count(DISTINCT e::text) FROM xrange('sales') e WHERE e IS NOT NULL}],
+	[q{SELECT max(fields->>(SELECT 'shop')) FROM xrange('sales')}],
+	[q{SELECT count(DISTINCT tableoid), count(*) FILTER (WHERE shop < odd) FROM sales}],
+	[q{SELECT sum(price) FROM sales WHERE (id, shop) > ('30000-0', 'a') OR flag}],
+	[q{SELECT count(DISTINCT x) FROM (VALUES (1)) v
+		LEFT JOIN (SELECT coalesce(shop, odd) x FROM sales) s ON x > column1::text}],
+	[q{SELECT shop, rank() OVER (ORDER BY sum(price)), (SELECT max(price)) FROM sales GROUP BY 1}],
+	[q{SELECT * FROM unnest('{a,b}'::text[]) s,
+		LATERAL (SELECT max(s || shop) FROM sales) f,
+		LATERAL (SELECT min(fields->>s) FROM xrange('sales')) x}],
 	[q{SELECT count(*) FROM xrange('sales') WHERE (fields->>'n')::int + 1 > 2
 		AND fields->>'shop' = 'none' AND id > '200000-0'}])
 {
@@ -253,6 +263,14 @@ for my $case (
 	  if $case->[0] !~ /'none'/;
 }
 agrees_after('after the malformed entry is deleted', q{SELECT xdel('sales', '300000-0')});
+
+my $prepared = session($node);
+my $count = answer($prepared, 'PREPARE p AS SELECT count(raw) FROM twice; EXECUTE p');
+
+like($count, qr/^\d{3}$/, 'a prepared aggregate');
+is(answer($prepared, 'ALTER FOREIGN TABLE twice ALTER raw TYPE bytea; EXECUTE p'),
+	$count, 'follows a column that can no longer be cached');
+$prepared->quit;
 
 my $counted = quoted(q{SELECT count(fields->>'n') FROM xrange('sales')});
 
