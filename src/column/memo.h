@@ -82,6 +82,14 @@ memo_value(Memo *m, int position)
 	return (NullableDatum) {m->values[code], m->known[code] == KNOWN_NULL};
 }
 
+/* Brings what memo_value needs into the processor's cache.  Unless inlined, gcc drops it. */
+static pg_attribute_always_inline void
+memo_prefetch(const Memo *m, int position)
+{
+	__builtin_prefetch(&m->known[m->codes[position]]);
+	__builtin_prefetch(&m->values[m->codes[position]]);
+}
+
 /*
  * Keeps the positions at which a condition holds, and returns their number.  Returns -1 if it meets
  * a value that does not fit its type.

@@ -16,6 +16,8 @@
 #include "column/groups.h"
 #include "scan/scan.h"
 
+#define ROWS_AHEAD	8
+
 typedef struct ColumnScan
 {
 	CustomScanState css;
@@ -139,6 +141,18 @@ read_row(ColumnScan *s)
 	return TupIsNull(row) ? NULL : row;
 }
 
+/* The nodes above, such as a sort, keep pushing the values out of the processor's cache. */
+static inline NullableDatum
+cached_value(const ColumnScan *s, Memo *column)
+{
+	NullableDatum value = memo_value(column, s->selected[s->next]);
+
+	if (!column->byval)
+		__builtin_prefetch(DatumGetPointer(value.value));
+	memo_prefetch(column, s->selected[Min(s->next + ROWS_AHEAD, s->nselected - 1)]);
+	return value;
+}
+
 static bool
 put_row(ColumnScan *s, TupleTableSlot *slot)
 {
@@ -150,12 +164,9 @@ put_row(ColumnScan *s, TupleTableSlot *slot)
 			continue;
 		for (int i = 0; i < list_length(s->columns); i++)
 		{
-			NullableDatum value;
+			NullableDatum value = row == NULL ? cached_value(s, list_nth(s->columns, i))
+				: (NullableDatum) {row->tts_values[i], row->tts_isnull[i]};
 
-			if (row != NULL)
-				value = (NullableDatum) {row->tts_values[i], row->tts_isnull[i]};
-			else
-				value = memo_value(list_nth(s->columns, i), s->selected[s->next]);
 			slot->tts_values[i] = value.value;
 			slot->tts_isnull[i] = value.isnull;
 		}
