@@ -75,7 +75,7 @@ async function run(browser) {
 	await page.goto(site.url);
 	await follow('payments / g');
 	await save('early');
-	await shows(/ok\s+Jobs are failing, but none for longer than the target of 5 min/);
+	await shows(/failing\s+Jobs are failing, but none for longer than the target of 5 min/);
 	advanceClock(301);
 	assert.deepEqual(await notices(), [unread]);
 

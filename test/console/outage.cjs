@@ -20,6 +20,7 @@ scenario('open pages outlast a restart of the database, and keep their text', as
 	try {
 		const response = await list.visit('/jobs', { stream: 'restart', refresh: '1' });
 		assert.deepEqual([response.status(), response.headers().refresh], [503, '10']);
+		await list.visit('/jobs', { stream: 'restart' });
 		await list.shows(/Cannot connect to the database/);
 		await tab.click('Save and retry');
 		await tab.shows(/Cannot connect to the database/);

@@ -2,8 +2,8 @@
 const { newPage, startBrowser, startConsole } = require('./harness.cjs');
 
 const LOOKS = {
-	light: { viewport: { width: 1200, height: 700 } },
-	dark: { viewport: { width: 1200, height: 700 }, colorScheme: 'dark' },
+	light: { viewport: { width: 1200, height: 730 } },
+	dark: { viewport: { width: 1200, height: 730 }, colorScheme: 'dark' },
 	phone: { viewport: { width: 390, height: 1100 } },
 };
 

@@ -124,6 +124,8 @@ async function get(c: Context<Env>, config: Config, page: PageOf): Promise<Respo
 	const { draft } = session;
 	const { keep, done = '', ...params } = queryOf(c);
 
+	// Spaces around a filter usually come from pasting.
+	if (params.name) params.name = params.name.trim();
 	// See SearchForm.
 	if (keep !== undefined) return c.redirect(link(c.req.path, { ...parse(keep), ...params }));
 	if (draft?.to === addressOf(c)) {

@@ -5,7 +5,7 @@ import type { Database } from './database.js';
 import { refuseIfChanged } from './form.js';
 import { loadPayload, unindent } from './payload.js';
 import { InvalidField, Problem, sqlState } from './problem.js';
-import { link, type Request, required } from './request.js';
+import { link, paramsOf, type Request, required } from './request.js';
 
 export interface Original {
 	text: string;
@@ -55,9 +55,10 @@ export const correct: Action = async (request) => {
 	const payload = unindent(await validJson(db, required(params, 'payload')));
 	const id = await db.value('SELECT stream.xreplace($1, $2, $3, stream.pack_text($4), $5)',
 		stream, required(params, 'grp'), original, payload, params.all_groups !== undefined);
+	const { refresh } = paramsOf(params.back ?? '');
 
 	return {
 		notice: id === original ? `Changed job ${id}.` : `Replaced job ${original} with job ${id}.`,
-		next: link('/job', { stream, id }),
+		next: link('/job', { stream, id, acted: params.grp, refresh }),
 	};
 };

@@ -10,7 +10,8 @@ const MAX_CAUSES = 20;
 type Row = Record<'state' | 'cause' | 'jobs' | 'total', string>
 	& Record<'first' | 'last', string | null>;
 
-export async function errorsCard({ db }: Request, queue: Queue, writable: boolean): Promise<Child> {
+export async function errorsCard({ db, here: back }: Request, queue: Queue,
+	writable: boolean): Promise<Child> {
 	const { stream, grp } = queue;
 	// Masking is the costly part, so equal errors are joined first.
 	const rows = await db.optional(() => db.rows<Row>(`
@@ -25,14 +26,13 @@ export async function errorsCard({ db }: Request, queue: Queue, writable: boolea
 		"SELECT FROM stream.xjobs_range($1, $2, 'dead', '0-1', '0-1')", stream, grp));
 	const time = (ms: string | null) => ms && <Time ms={Number(ms)} now={db.server.now} />;
 	const total = Number(rows?.[0]?.total ?? 0);
-	const back = link('/queue', { stream, grp });
 
 	if (rows?.length === 0 && !partial) return null;
 	return (
 		<Card title="Errors by cause">
 			{!rows ? <Empty title="Counting took too long, or is not permitted" />
 				: rows.length > 0 && <Table
-				columns={[['Cause', 'wide'], ['State', 'time'], ['Jobs', 'n'],
+				columns={[['Cause', 'wide lines'], ['State', 'time'], ['Jobs', 'n'],
 					['Latest failures from', 'time'], ['To', 'time'], ['', 'end']]}
 				rows={rows.map(({ state, cause, jobs, first, last }) => [
 					<a href={link('/jobs', { stream, grp, state, cause })}>

@@ -14,7 +14,8 @@ type Name = Record<'stream' | 'grp', string>;
 /** Missing if they took too long or are not permitted.  Times are in milliseconds. */
 type Details = Partial<Record<'delayed' | 'dead' | 'missed' | 'resumes' | 'recent_finished'
 	| 'recent_failed' | 'last_finished' | 'status' | 'reason' | 'detail' | 'age' | 'target'
-	| 'handler' | 'handler_state' | 'handler_error', string | null>>;
+	| 'failed_in_a_row' | 'limit' | 'limit_detail' | 'handler' | 'handler_state' | 'handler_error',
+	string | null>>;
 
 export interface Queue extends Name, Details,
 	Record<'waiting' | 'active' | 'retrying' | 'oldest', string | null> {
@@ -37,15 +38,21 @@ const TONES: Record<string, string> = {
 
 const statusOf = (queue: Details): string => queue.status ?? 'unknown';
 
+/** So many failed attempts in a row count, however well the queue did before. */
+const FAILING_ATTEMPTS = 5;
+
 /** Every recent attempt has failed, and jobs are still being retried. */
 const onlyFails = (queue: Details & { retrying?: string | null }): boolean =>
-	Number(queue.recent_failed) > 1 && queue.recent_finished === '0' && Number(queue.retrying) > 0;
+	Number(queue.retrying) > 0 && (Number(queue.failed_in_a_row) >= FAILING_ATTEMPTS
+		|| (Number(queue.recent_failed) > 1 && queue.recent_finished === '0'));
 
 const RANKS =
 	['outage', 'critical', 'unknown', 'only fails', 'held back', 'warning', 'dead jobs', 'ok'];
 
+const LIMITS = ['rate', 'max_active', 'max_active_per_key'];
+
 /** The reasons for being late that someone has asked for. */
-const INTENDED = ['paused', 'rate', 'max_active', 'max_active_per_key'];
+const INTENDED = ['paused', ...LIMITS];
 
 /** A late queue may catch up by itself, unlike one whose attempts fail. */
 function rankOf(queue: Details): string {
@@ -59,7 +66,8 @@ function rankOf(queue: Details): string {
 export const severity = (queue: Details): number => Math.min(
 	RANKS.indexOf(rankOf(queue)), RANKS.indexOf(onlyFails(queue) ? 'only fails' : 'ok'));
 
-export const needsAttention = (queue: Details): boolean => statusOf(queue) !== 'ok';
+export const needsAttention = (queue: Details): boolean =>
+	statusOf(queue) !== 'ok' || onlyFails(queue);
 
 export const backlogOf = (queue: Queue): number =>
 	Number(queue.waiting) + Number(queue.active) + Number(queue.retrying);
@@ -97,8 +105,14 @@ export async function loadQueues(db: Database, condition: string,
 	await add('handler, state AS handler_state, error AS handler_error', 'handlers');
 	// A standby does not see the primary's progress.
 	if (!db.server.standby)
-		await add(`recent_finished, recent_failed, ${ms('last_finished')}`, 'progress');
+		await add(`recent_finished, recent_failed, failed_in_a_row, ${ms('last_finished')}`,
+			'progress');
 	if (queues.some((queue) => queue.paused === 't')) await add(RESUMES, 'options');
+	// The verdict names a limit only once the queue is late, and it names a corrupt stream.
+	const stalls = await db.attempt(/^XX001$/,
+		() => optional<Details>('reason AS limit, detail AS limit_detail', 'stalled'));
+	for (const row of stalls ?? [])
+		if (LIMITS.includes(row.limit ?? '')) Object.assign(byKey.get(keyOf(row)) ?? {}, row);
 	await add('missed', 'groups');
 	await add('delayed, dead', 'queues');
 	return { queues, unlisted: verdicts.filter((row) => !byKey.has(keyOf(row))), complete };
@@ -134,18 +148,37 @@ function handlerText({ handler, handler_state, handler_error, reason }: Queue): 
 	return `SQL handler ${handler} (${handler_state}${why})`;
 }
 
-export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => (
-	<div class="verdict">
-		<Status of={queue} />
-		{queue.status === 'ok' && Number(queue.retrying) > 0 && <small class="detail">
-			Jobs are failing, but none for longer than the target
-			of {duration(Number(queue.target))}.
-		</small>}
-		{queue.handler && <small class="detail">{handlerText(queue)}</small>}
-		{queue.paused === 't' && (queue.resumes || queue.reason !== 'paused') &&
-			<small class="detail">{pauseText(queue, now)}</small>}
-	</div>
-);
+/** What holds the queue up right now, unless its status says so.  A status waits for the target. */
+function conditionsOf(queue: Queue): string[] {
+	const { paused, limit, reason } = queue;
+	const all: [reason: string, text: string, holds: boolean][] = [
+		['failing', 'failing', onlyFails(queue)],
+		['paused', 'paused', paused === 't'],
+		[limit ?? '', `limited: ${reasonLabel(limit ?? '')}`, Boolean(limit)],
+	];
+
+	return all.filter(([name, , holds]) => holds && name !== reason).map(([, text]) => text);
+}
+
+export const Verdict: FC<{ queue: Queue; now: number }> = ({ queue, now }) => {
+	const conditions = conditionsOf(queue);
+
+	return (
+		<div class="verdict">
+			{(queue.status !== 'ok' || conditions.length === 0) && <Status of={queue} />}
+			{conditions.map((text) => <><Badge tone="warn">{text}</Badge>{' '}</>)}
+			{queue.status === 'ok' && Number(queue.retrying) > 0 && <small class="detail">
+				Jobs are failing, but none for longer than the target
+				of {duration(Number(queue.target))}.
+			</small>}
+			{queue.limit_detail && queue.limit !== queue.reason &&
+				<small class="detail">{inLabels(queue.limit_detail)}</small>}
+			{queue.handler && <small class="detail">{handlerText(queue)}</small>}
+			{queue.paused === 't' && (queue.resumes || queue.reason !== 'paused') &&
+				<small class="detail">{pauseText(queue, now)}</small>}
+		</div>
+	);
+};
 
 /** What the buttons for a pause depend on: whether there is one, and whether it ends by itself. */
 const pauseOf = ({ paused, resumes }: Pick<Queue, 'paused' | 'resumes'>): boolean[] =>

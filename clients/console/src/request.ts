@@ -74,12 +74,11 @@ export function link(path: string, params: Params = {}): string {
 
 export const parse = (query: string): Params => Object.fromEntries(new URLSearchParams(query));
 
-/** A local address with some parameters changed. */
-export function amend(address: string, params: Params): string {
-	const [path = '', query = ''] = address.split(/\?(.*)/);
+export const paramsOf = (address: string): Params => parse(address.replace(/^[^?]*/, ''));
 
-	return link(path, { ...parse(query), ...params });
-}
+/** A local address with some parameters changed. */
+export const amend = (address: string, params: Params): string =>
+	link(address.split('?')[0]!, { ...paramsOf(address), ...params });
 
 export function required(params: Params, name: string): string {
 	const value = params[name];

@@ -1,23 +1,17 @@
 // Lists and searches.  A scan reads slices of growing size until the page is full, or it has used
 // up its entries or its time.  It then says how far it came, so that the user can continue.
+import { type Origin, originOf } from './letter.js';
 import { previewOf, unpacking } from './payload.js';
 import { type Request, required } from './request.js';
+import { jobsById, type Source } from './sources.js';
 
-const PAGE_ROWS = 25;
+export const PAGE_ROWS = 25;
 const FIRST_SLICE = 4;
 const MAX_SLICE = 100_000;
 
-/** In sql, $1 is the position to start from and $2 the number of rows; values follow from $6. */
-export interface Source {
-	sql: string;
-	values: string[];
-	start: '-' | '+';
-	/** A value is looked for only in the error, because the entries are searched elsewhere. */
-	onlyErrors?: boolean;
-}
-
-export interface Row {
+export interface Row extends Origin {
 	id: string;
+	position: string;
 	preview: string | null;
 	size: string | null;
 	deliveries: string | null;
@@ -29,36 +23,11 @@ export interface Row {
 export interface Scan {
 	rows: Row[];
 	examined: number;
-	/** The last id examined, if more may follow. */
+	/** The position of the last row examined, if more may follow. */
 	last?: string;
 }
 
 type SliceRow = Row & Record<'hit' | 'n' | 'total', string>;
-
-const NO_ATTEMPTS = 'NULL AS deliveries, NULL AS consumer, NULL::text AS error';
-
-export const entries = (stream: string): Source => ({
-	sql: `SELECT id, fields, NULL::timestamptz AS due, ${NO_ATTEMPTS}
-		FROM stream.xrevrange($6, $1, '-', $2)`,
-	values: [stream],
-	start: '+',
-});
-
-export const jobs = (stream: string, grp: string, state: string): Source => ({
-	sql: `SELECT * FROM stream.xjobs_range($6, $7, $8, $1, '+', $2)`,
-	values: [stream, grp, state],
-	start: '-',
-});
-
-/** For a stream without groups.  The view reads the delayed entries of all streams. */
-export const delayedEntries = (stream: string): Source => ({
-	sql: `SELECT id, fields, due, ${NO_ATTEMPTS} FROM stream.delayed
-		WHERE stream = $6::text
-			AND id > coalesce(nullif(ltrim($1, '('), '-'), '0-0')::stream.streamid
-		ORDER BY id LIMIT $2`,
-	values: [stream],
-	start: '-',
-});
 
 export const isSearch = ({ params }: Request): boolean =>
 	Boolean(params.field || params.value) || params.cause !== undefined;
@@ -113,7 +82,8 @@ export type Match = Record<'id' | 'version', string>;
 /** The first jobs after an id that match the request's state, and its id or search. */
 export function matchingJobs(request: Request, limit: number, after?: string): Promise<Match[]> {
 	const { db, params } = request;
-	const source = jobs(required(params, 'stream'), required(params, 'grp'), params.state ?? 'dead');
+	const source =
+		jobsById(required(params, 'stream'), required(params, 'grp'), params.state ?? 'dead');
 	const columns = `id, ${VERSION} AS version`;
 
 	if (params.id !== undefined)
@@ -133,7 +103,8 @@ function readSlice(request: Request, source: Source, position: string, size: num
 	return unpacking(db, (json, raw) => db.rows<SliceRow>(`
 		WITH ${matched(source, json, raw)}, shortened AS (
 			SELECT id, hit, deliveries, consumer, error, extract(epoch FROM due) * 1000 AS due,
-				CASE WHEN hit THEN ${previewOf(json)} END AS preview, pg_column_size(fields) AS size
+				${source.position ?? 'id'} AS position, pg_column_size(fields) AS size,
+				CASE WHEN hit THEN ${previewOf(json)} END AS preview, ${originOf('hit')}
 			FROM matched OFFSET 0
 		), numbered AS (
 			SELECT *, row_number() OVER () AS n, count(*) OVER () AS total FROM shortened
@@ -142,15 +113,16 @@ function readSlice(request: Request, source: Source, position: string, size: num
 	position, size, ...terms(request), ...source.values));
 }
 
-/** Scans from the id after, exclusive.  share is its part of the request's entries and time. */
+/** Scans what follows the position after.  share is its part of the request's entries and time. */
 export async function scan(request: Request, source: Source, after?: string,
 	share = 1): Promise<Scan> {
 	const { db, config } = request;
 	const deadline = Date.now() + config.timeoutMs * 0.4 * share;
 	const limit = isSearch(request) ? Math.ceil(config.scanLimit * share) : PAGE_ROWS + 1;
 	const result: Scan = { rows: [], examined: 0, last: after };
+	const first = source.sorts ? MAX_SLICE : FIRST_SLICE;
 
-	for (let size = FIRST_SLICE; ; size = Math.min(size * 8, MAX_SLICE)) {
+	for (let size = first; ; size = Math.min(size * 8, MAX_SLICE)) {
 		const count = Math.min(size, limit - result.examined);
 		const position = result.last === undefined ? source.start : `(${result.last}`;
 		const read = () =>
@@ -164,7 +136,7 @@ export async function scan(request: Request, source: Source, after?: string,
 			if (row.hit === 't' && result.rows.length === PAGE_ROWS) return result;
 			if (row.hit === 't') result.rows.push(row);
 			result.examined = before + Number(row.n);
-			result.last = row.id;
+			result.last = row.position;
 		}
 		if (result.examined - before < count) return { ...result, last: undefined };
 		if (result.examined >= limit || Date.now() > deadline) return result;

@@ -9,7 +9,8 @@ export const draftPage = (to: string, { stream, grp }: Params,
 	body: (
 		<Form to={to} class="card padded">
 			<Carried fields={fields} />
-			{payload === undefined ? <p>This page keeps what you have entered.</p> : <>
+			<p>This page keeps what you have entered.</p>
+			{payload !== undefined && <>
 				<label for="payload">Payload</label>
 				<textarea id="payload" name="payload" rows={13} spellcheck={false}>
 					{`\n${payload}`}

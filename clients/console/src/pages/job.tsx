@@ -1,9 +1,11 @@
 // One job: its payload, and what has become of it in each group.
+import type { Child } from 'hono/jsx';
 import { bytes, idTime, number, timestamp } from '../format.js';
 import { Card, Empty, Note, State, Table, Time } from '../layout.js';
+import { LetterLink, type Origin, originOf } from '../letter.js';
 import { Json, loadPayload, MAX_EDIT_BYTES } from '../payload.js';
 import { attempts, JobButtons, REPAIRABLE } from '../queue.js';
-import { link, type Page, type Request, required } from '../request.js';
+import { amend, link, type Page, type Request, required } from '../request.js';
 
 const MAX_GROUPS = 100;
 
@@ -16,11 +18,23 @@ const MEANINGS: Record<string, string> = {
 	unknown: 'It may have a new id, or be a dead letter that you cannot read',
 };
 
-export async function jobPage({ db, params }: Request): Promise<Page> {
+/** After an action in the group grp, the job may have left its id.  That is no cause for alarm. */
+const movedOn = (stream: string, grp: string): Child => (
+	<Card>
+		<Empty title="The job no longer has this id">
+			It has joined the queue under a new id, or it is finished, cancelled or discarded. See
+			the jobs of{' '}
+			<a href={link('/jobs', { stream, grp, state: 'waiting' })}>
+				<bdi>{stream}</bdi> / <bdi>{grp}</bdi>
+			</a>.
+		</Empty>
+	</Card>
+);
+
+export async function jobPage({ db, params, here }: Request): Promise<Page> {
 	const { now } = db.server;
 	const stream = required(params, 'stream');
 	const id = await db.value('SELECT $1::stream.streamid', required(params, 'id')) ?? '';
-	const back = link('/job', { stream, id });
 	const rows = await db.optional(() => db.rows<Row>(`
 		SELECT grp, state, deliveries, consumer, extract(epoch FROM due) * 1000 AS due, error,
 			total, CASE WHEN state IN ('retrying', 'dead') THEN (
@@ -34,6 +48,8 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 	const payload = entry ?? (rows && await from(rows.length > 0
 		? 'stream.xjob($1, $2)'
 		: 'stream.delayed WHERE stream = $1::text AND id = $2::stream.streamid'));
+	const [origin] = await db.rows<Origin>(
+		`SELECT ${originOf('true')} FROM stream.xrange($1, $2, $2)`, stream, id);
 	const total = Number(rows?.[0]?.total ?? 0);
 	const dead = rows?.some((row) => row.state === 'dead');
 	const repairable = rows?.some((row) => REPAIRABLE.includes(row.state));
@@ -53,18 +69,26 @@ export async function jobPage({ db, params }: Request): Promise<Page> {
 			row.failed && <Time ms={Number(row.failed)} now={now} />,
 			row.error,
 			REPAIRABLE.includes(state) && writable &&
-				<JobButtons job={{ stream, grp, id, state, back }} editable={editable} />,
+				<JobButtons editable={editable}
+					job={{ stream, grp, id, state, back: amend(here, { acted: grp }) }} />,
 		])} />;
 
+	const frame: Omit<Page, 'body'> = {
+		title: `Job ${id}`, trail: [['Streams', '/streams'], [stream, link('/stream', { stream })]],
+	};
+
+	if (params.acted !== undefined && !payload && rows?.every((row) => row.state in MEANINGS))
+		return { ...frame, body: movedOn(stream, params.acted) };
 	return {
-		title: `Job ${id}`,
-		trail: [['Streams', '/streams'], [stream, link('/stream', { stream })]],
+		...frame,
 		// The id of a delayed entry is not a time, and an unknown id may never have been added.
 		tools: (entry ?? dead) && <span class="muted">Added {timestamp(idTime(id))}</span>,
 		body: <>
+			<LetterLink of={origin} />
 			<Card title="State in each group">
-				{total > 0 ? table : <Empty title={rows ? 'This stream has no consumer groups'
-					: 'The lookup took too long, or is not permitted'} />}
+				{total > 0 ? <div class="dense groups">{table}</div>
+					: <Empty title={rows ? 'This stream has no consumer groups'
+						: 'The lookup took too long, or is not permitted'} />}
 				{total > MAX_GROUPS &&
 					<Note>Showing {MAX_GROUPS} of {number(total)} groups, dead jobs first.</Note>}
 			</Card>

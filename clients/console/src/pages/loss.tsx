@@ -32,7 +32,7 @@ export async function lossPage({ db, params, here }: Request, { entries, unfinis
 				</p>}
 				{jobs > 0 && <p class="message warn">
 					Of these, {number(jobs)} will never be processed
-					by <bdi>{groups.slice(0, MAX_NAMES).join(', ')}</bdi>
+					by <strong><bdi>{groups.slice(0, MAX_NAMES).join(', ')}</bdi></strong>
 					{groups.length > MAX_NAMES && ' and other groups'}.
 				</p>}
 				{await sampleOf(db, stream, first, jobs, 'stream.xrange($1, $2, $2)')}

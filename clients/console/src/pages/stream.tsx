@@ -1,40 +1,52 @@
 // One stream: its arrivals, its newest entries, and a search.
 import type { Child, FC } from 'hono/jsx';
 import { Chart, loadArrivals, type Position, RANGES } from '../chart.js';
-import {
-	bytes, capitalize, idTime, isTime, number, plural, relative, timestamp,
-} from '../format.js';
-import { Card, Empty, Note, SearchForm, Table, Tabs, Tile, Time } from '../layout.js';
+import { bytes, idTime, isTime, number, plural, relative, timestamp } from '../format.js';
+import { Card, Empty, Note, SearchForm, State, Table, Tabs, Tile, Time } from '../layout.js';
+import { LetterLink } from '../letter.js';
+import { type Listing, loadListing, PageLinks } from '../paging.js';
 import { Preview } from '../payload.js';
 import { Problem } from '../problem.js';
 import { link, type Page, type Request, required } from '../request.js';
-import {
-	delayedEntries, entries, isSearch, jobs, type Row, scan, searchHint, type Source,
-} from '../scan.js';
+import { isSearch, type Row, scan, searchHint } from '../scan.js';
+import { delayedEntries, entries, jobs, type Source } from '../sources.js';
 
 const MAX_GROUPS = 8;
-const DELAYED = 'Delayed entries';
 
 type Stream = Record<'length' | 'bytes' | 'last_id', string>
 	& { first_id: string | null };
 type Group = Position & { dead_letter: string | null; total: string };
 
-interface EntriesProps {
-	stream: string;
-	rows: Row[];
-	now: number;
-	/** The id of a delayed entry is not a time. */
-	delayed?: boolean;
+/** A list of delayed or failed jobs.  All groups have the same delayed ones. */
+interface Place {
+	state: string;
+	grp?: string;
+	source: Source;
 }
 
-const Entries: FC<EntriesProps> = ({ stream, rows, now, delayed }) => (
-	<Table columns={[['Id', 'id'], [delayed ? 'Due' : 'Added', 'time'], ['Payload', 'wide']]}
-		rows={rows.map((row) => [
-			<a href={link('/job', { stream, id: row.id })}>{row.id}</a>,
-			<Time ms={delayed ? Number(row.due) : idTime(row.id)} now={now} />,
-			<Preview text={row.preview} size={row.size} />,
-		])} />
-);
+type Entry = Row & { places: Place[] };
+
+interface Results {
+	rows: Entry[];
+	/** On the places that were not searched to their end. */
+	notes: Child[];
+}
+
+const Entries: FC<{ stream: string; rows: Entry[]; now: number }> = ({ stream, rows, now }) => {
+	const isDue = ({ places }: Entry) => places[0]?.state === 'delayed';
+	const columns: [string, string][] = [['Id', 'id'],
+		[rows.some(isDue) ? 'Added or due' : 'Added', 'time'], ['Payload', 'wide']];
+
+	if (rows.some(({ places }) => places.length > 0)) columns.push(['State', 'wide']);
+	return <Table columns={columns} rows={rows.map((row) => [
+		<a href={link('/job', { stream, id: row.id })}>{row.id}</a>,
+		<Time ms={isDue(row) ? Number(row.due) : idTime(row.id)} now={now} />,
+		<><Preview text={row.preview} size={row.size} /><LetterLink of={row} /></>,
+		row.places.map(({ state, grp }) => <div>
+			<State state={state} />{state !== 'delayed' && <> in <bdi>{grp}</bdi></>}
+		</div>),
+	])} />;
+};
 
 async function arrivalsCard({ db, params }: Request, stream: string, info: Stream,
 	groups: Group[]): Promise<Child> {
@@ -64,61 +76,98 @@ async function arrivalsCard({ db, params }: Request, stream: string, info: Strea
 	);
 }
 
-/** Delayed entries, errors and dead letters are not in the stream. */
-async function searchElsewhere(request: Request, stream: string, groups: Group[]): Promise<Child> {
-	const { db, params: { field, value } } = request;
-	const grp = groups[0]?.grp;
-	const more = (grp: string, state: string) =>
-		link('/jobs', { stream, grp, state, field, value });
-	const place = (grp: string, state: string, onlyErrors: boolean): [string, Source, string] => [
-		`${capitalize(state)} jobs of ${grp}`, { ...jobs(stream, grp, state), onlyErrors },
-		more(grp, state),
-	];
-	const byError = !field?.trim();
-	const places: [string, Source, string?][] = [
-		grp === undefined ? [DELAYED, delayedEntries(stream)]
-			: [DELAYED, jobs(stream, grp, 'delayed'), more(grp, 'delayed')],
+function placesOf({ params }: Request, stream: string, groups: Group[]): Place[] {
+	const place = (grp: string, state: string, onlyErrors: boolean): Place =>
+		({ state, grp, source: { ...jobs(stream, grp, state), onlyErrors } });
+	const byError = !params.field?.trim();
+
+	return [
+		groups[0] ? place(groups[0].grp, 'delayed', false)
+			: { state: 'delayed', source: delayedEntries(stream) },
 		...groups.filter(() => byError).map(({ grp }) => place(grp, 'retrying', true)),
 		...groups.filter((group) => byError || group.dead_letter)
 			.map(({ grp, dead_letter }) => place(grp, 'dead', !dead_letter)),
 	];
-	const cards: Child[] = [];
+}
+
+/** Delayed entries, errors and dead letters are not in the stream. */
+async function searchElsewhere(request: Request, stream: string,
+	groups: Group[]): Promise<Results> {
+	const { db, params: { field, value } } = request;
+	const results: Results = { rows: [], notes: [] };
 	let failed = false;
 
-	for (const [title, source, href] of places) {
+	for (const place of placesOf(request, stream, groups)) {
+		const { state, grp, source } = place;
 		// One timeout is enough for a page.
 		const found = failed ? undefined : await db.attempt(/^(57014|55P03)$/, async () =>
 			await db.attempt(/^42501$/, () => scan(request, source, undefined, 0.1)) ?? null);
 
 		if (found === undefined) failed = true;
-		if (found && found.rows.length === 0 && found.last === undefined) continue;
-		cards.push(
-			<Card title={title}>
-				{found?.rows[0] && <Entries stream={stream} rows={found.rows} now={db.server.now}
-					delayed={title === DELAYED} />}
-				{(!found || found.last) && <Note>
-					<span>
-						{found ? `Searched the first ${number(found.examined)}.` : found === null
-							? 'Not searched: your role cannot read them.' : 'Not searched in time.'}
-					</span>
-					{href && found !== null && <a class="button" href={href}>Search these</a>}
-				</Note>}
-			</Card>);
+		results.rows.push(...found?.rows.map((row) => ({ ...row, places: [place] })) ?? []);
+		if (found && !found.last) continue;
+		results.notes.push(<Note>
+			<span>
+				{found ? `Searched only the first ${number(found.examined)}` : 'Not searched: the'}
+				{' '}{state} jobs{state !== 'delayed' && <> of <bdi>{grp}</bdi></>}
+				{found ? '.' : found === null ? ', which your role cannot read.'
+					: ', for lack of time.'}
+			</span>
+			{grp !== undefined && found !== null && <a class="button"
+				href={link('/jobs', { stream, grp, state, field, value })}>Search these</a>}
+		</Note>);
 	}
-	return <>
-		{cards}
-		{Number(groups[0]?.total) > groups.length &&
-			<p class="muted">The failed jobs of groups that are not shown were not searched.</p>}
-	</>;
+	if (Number(groups[0]?.total) > groups.length)
+		results.notes.push(
+			<Note>Searched the failed jobs of only {groups.length} of the groups.</Note>);
+	return results;
+}
+
+/** One list, in which a job that was found in several places has one row. */
+async function entriesCard(request: Request, stream: string, listing: Listing,
+	groups: Group[]): Promise<Child> {
+	const { db, here } = request;
+	const searching = isSearch(request);
+	const { rows: others, notes } = searching && listing.isFirst
+		? await searchElsewhere(request, stream, groups) : { rows: [], notes: [] };
+	const rows = new Map<string, Entry>();
+
+	for (const row of [...others, ...listing.rows.map((each) => ({ ...each, places: [] }))]) {
+		const known = rows.get(row.id);
+
+		if (known) known.places.push(...row.places);
+		else rows.set(row.id, row);
+	}
+	return (
+		<Card title={searching ? 'Matches' : listing.isFirst ? 'Newest entries' : 'Entries'}
+			tools={searching &&
+				<a class="button" href={link('/stream', { stream })}>Back to the stream</a>}>
+			{rows.size > 0
+				? <Entries stream={stream} rows={[...rows.values()]} now={db.server.now} />
+				: <Empty title={!searching ? 'No entries' : listing.last || notes.length > 0
+					? 'No match so far' : listing.isFirst ? 'No match' : 'No further match'}>
+					{searchHint(request)}
+				</Empty>}
+			{(searching || listing.last || !listing.isFirst) && <Note>
+				<span>
+					{searching ? 'Searched' : 'Showing'}{' '}
+					{plural(listing.examined, 'entry', 'entries')}, back to{' '}
+					{listing.last ? timestamp(idTime(listing.last)) : 'the start of the stream'}.
+				</span>
+				<PageLinks request={request} listing={listing} address={here}
+					labels={['Newest', 'Newer', 'Older', 'Oldest']} />
+			</Note>}
+			{notes}
+		</Card>
+	);
 }
 
 export async function streamPage(request: Request): Promise<Page> {
 	const { db, params } = request;
 	const { now } = db.server;
 	const stream = required(params, 'stream');
-	const searching = isSearch(request);
 	// First, because it tells a missing privilege from a missing stream.
-	const found = await scan(request, entries(stream), params.after);
+	const listing = await loadListing(request, entries(stream));
 	const [info] = await db.rows<Stream>(`
 		SELECT length, bytes, last_id, CASE WHEN length > 0 THEN first_id END AS first_id
 		FROM stream.streams WHERE stream = $1::text`, stream);
@@ -137,37 +186,16 @@ export async function streamPage(request: Request): Promise<Page> {
 		trail: [['Streams', '/streams']],
 		tools: <SearchForm keep={{ stream, range: params.range }} params={params} />,
 		body: <>
-			{!searching && params.after === undefined && <>
+			{!isSearch(request) && listing.isFirst && <>
 				<dl class="tiles">
 					<Tile label="Entries" value={number(info.length)} />
 					<Tile label="Oldest" value={age(info.first_id ?? '')} />
-					<Tile label="Newest" value={age(found.rows[0]?.id ?? info.last_id)} />
+					<Tile label="Newest" value={age(listing.rows[0]?.id ?? info.last_id)} />
 					<Tile label="In memory" value={bytes(info.bytes)} />
 				</dl>
 				{await arrivalsCard(request, stream, info, groups)}
 			</>}
-			<Card title={searching ? 'Matching entries' : 'Newest entries'}
-				tools={(searching || params.after) &&
-					<a class="button" href={link('/stream', { stream })}>Back to the stream</a>}>
-				{found.rows.length > 0 ? <Entries stream={stream} rows={found.rows} now={now} />
-					: <Empty title={!searching ? 'No entries'
-						: found.last ? 'No match so far' : 'No match in the stream'}>
-						{searchHint(request)}
-					</Empty>}
-				{(searching || found.last) && <Note>
-					<span>
-						{searching ? 'Searched' : 'Showing'}{' '}
-						{plural(found.examined, 'entry', 'entries')}, back to{' '}
-						{found.last ? timestamp(idTime(found.last)) : 'the start of the stream'}.
-					</span>
-					{found.last &&
-						<a class="button" href={link('/stream', { ...params, after: found.last })}>
-							{searching ? 'Continue searching' : 'Older entries'}
-						</a>}
-				</Note>}
-			</Card>
-			{searching && params.after === undefined &&
-				await searchElsewhere(request, stream, groups)}
+			{await entriesCard(request, stream, listing, groups)}
 		</>,
 	};
 }
