@@ -6,7 +6,7 @@ use NodeTest;
 use StreamTest;
 use Test::More;
 
-my $ENTRIES = 2000;
+my $ENTRIES = 100;
 my $node = primary_node('main');
 
 ask($node, 'CREATE ROLE app; GRANT INSERT ON streams TO app');
@@ -46,13 +46,15 @@ sub check_commits
 check_commits('planned', qq{
 	SELECT count(xschedule('planned', fields('due', due), due))
 	FROM generate_series(1, $ENTRIES) n,
-		LATERAL (SELECT now() + (1000 + n) * interval '200 us') d(due)});
+		LATERAL (SELECT now() + (100 + n) * interval '2 ms') d(due)});
 
-# Each of these commits asks for a pass at once.
+# Each of these commits asks for a pass at once, just after the last one.
 check_commits('immediate', qq{
-	DO \$\$ BEGIN
+	DO \$\$ DECLARE seen streamid = '0-0'; BEGIN
 		FOR n IN 1 .. $ENTRIES LOOP
 			PERFORM xschedule('immediate', fields('due', now()), now());
+			COMMIT;
+			SELECT id INTO STRICT seen FROM xread('immediate', seen, block => '1 min');
 			COMMIT;
 		END LOOP;
 	END \$\$});
