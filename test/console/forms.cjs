@@ -266,6 +266,25 @@ scenario('a double click acts once, and shows that result', async (tab) => {
 	await tab.shows(/Saved. Rate limit: 5/);
 });
 
+// Back can restore a page from the browser's cache, which is off here, with its used token.
+scenario('a form that is sent again after its result was seen acts again', async (tab) => {
+	await addJobs('again', 1);
+	await tab.visit('/jobs', { stream: 'again' });
+	const token = tab.page.locator('form[action^="/pause"] [name=once]');
+	const used = await token.inputValue();
+
+	await tab.click('Pause');
+	await tab.click('Resume');
+	const deadline = Date.now() + patience * 1000;
+
+	while (await jobs('again', 'paused') === 'false' && Date.now() < deadline) {
+		await tab.visit('/jobs', { stream: 'again' });
+		await token.evaluate((input, value) => { input.value = value; }, used);
+		await tab.click('Pause');
+	}
+	assert.equal(await jobs('again', 'paused'), 'true');
+});
+
 scenario('a repeated bulk retry goes on where the last one ended', async (tab) => {
 	const retry = async (button) => {
 		await tab.visit('/confirm', { stream: 'bulk', action: 'retry', cause: 'boom' });

@@ -7,7 +7,7 @@ import { secureHeaders } from 'hono/secure-headers';
 import { type Action, discard, pause, resume, retry } from './actions.js';
 import { transaction } from './database.js';
 import { correct } from './editor.js';
-import { runOnce } from './form.js';
+import { forgetOutcome, runOnce } from './form.js';
 import { Alert, render } from './layout.js';
 import { addLogin } from './login.js';
 import { closedPage } from './pages/closed.js';
@@ -136,8 +136,10 @@ async function get(c: Context<Env>, config: Config, page: PageOf): Promise<Respo
 	// The notice of an action lasts until the next refresh.
 	if (params.refresh) c.header('Refresh', done ? `10; url=${link('', params)}` : '10');
 	const outcome = await session.outcomes.get(done)?.catch(() => undefined);
+	const response = await show(c, config, page, params, { notice: outcome?.notice });
 
-	return show(c, config, page, params, { notice: outcome?.notice });
+	if (outcome) forgetOutcome(session, done);
+	return response;
 }
 
 /** Runs an action and logs its outcome, but no payload. */

@@ -10,6 +10,9 @@ import type { Outcome, Params, Session } from './request.js';
 
 const MAX_OUTCOMES = 100;
 
+/** The second click of a double click can arrive after the first one's result has been sent. */
+const DOUBLE_CLICK_MS = 2000;
+
 export const randomToken = (): string => randomBytes(12).toString('hex');
 
 export const fingerprint = (state: unknown): string =>
@@ -70,4 +73,12 @@ export async function runOnce(session: Session, path: string, params: Params,
 		session.outcomes.delete(key);
 		throw error;
 	}
+}
+
+/**
+ * Call this once a page has shown an outcome.  Back can restore the form with its token, and
+ * whoever sends it again then wants it to act.
+ */
+export function forgetOutcome(session: Session, key: string): void {
+	setTimeout(() => session.outcomes.delete(key), DOUBLE_CLICK_MS).unref();
 }
