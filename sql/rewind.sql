@@ -300,6 +300,14 @@ ROLLBACK;
 SELECT xgroup_setid('s', 'g', '0');
 CALL drain();
 
+-- A last attempt runs alone, but does not let an older job overtake a more urgent one.
+SELECT xdrop('s');
+SELECT xgroup_declare('s', 'g', '{"priority_key": "p", "max_deliveries": 2}');
+SELECT xadd('s', fields('p', p), id) FROM (VALUES (1, '1-0'), (0, '2-0')) j(p, id);
+SELECT id FROM xreadgroup('s', 'g', 'c', count => 1);
+SELECT xgroup_setid('s', 'g', '0');
+SELECT id FROM xreadgroup('s', 'g', 'c', count => 10);
+
 -- Jobs that the group had passed are due from the rewind on.  The others keep their age.
 CREATE VIEW ages AS SELECT status, age > '1 day' FROM health WHERE stream = 's';
 CALL fill('{"max_deliveries": 5, "dead_letter": "s-dead"}', 3);
