@@ -87,6 +87,14 @@ SELECT count(*) FROM xclaim('s', 'g', 'other', '0', '3-0');
 SELECT xrun('s', 'g', '3-0');
 CALL drain();
 
+-- A consumer cannot take over its own job that has timed out either, but it can extend it.
+CALL fill('{"max_deliveries": 5}', 1);
+SELECT count(*) FROM xclaim('s', 'g', 'c', '0', take(), idle => '2h', justid => true);
+SELECT xgroup_setid('s', 'g', '0');
+SELECT count(*) FROM xclaim('s', 'g', 'c', '1h', '1-0');
+SELECT count(*) FROM xclaim('s', 'g', 'c', '0', '1-0', justid => true);
+CALL drain();
+
 -- A claim still takes the jobs below the position.
 CALL fill('{"max_deliveries": 5}', 3);
 SELECT take();
