@@ -64,12 +64,15 @@ sub statements { return map { /^(\w.*?;)(?:\s+--[^\n]*)?$/msg } recipe($_[0], 's
 # Fills in the templates of the console's search.
 sub console_search
 {
-	my $source = slurp_file("$ENV{STREAM_CLIENTS}/console/dist/scan.js");
+	my $source = join '', map { slurp_file("$ENV{STREAM_CLIENTS}/console/dist/$_.js") }
+	  qw(scan sources);
 	my $text_after = sub { return $source =~ /\Q$_[0]\E.*?([`"'])(.*?)\1/s ? $2 : die "no $_[0]"; };
 	my %parts = (
 		'matched(source, json, raw)' => $text_after->('payloads out of the window'),
 		'source.sql' => $text_after->('const entries'),
 		'source.onlyErrors ?? false' => 'false',
+		"source.position ?? 'id'" => 'id',
+		"originOf('hit')" => 'NULL AS origin',
 		'previewOf(json)' => 'fields::text',
 		NO_ATTEMPTS => $text_after->('const NO_ATTEMPTS'),
 		value => $text_after->('const value'),
