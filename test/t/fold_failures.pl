@@ -88,7 +88,8 @@ add('bad', 2001, 4000);
 like(task_error(), qr/duplicate key/, 'stream.tasks has the error');
 is(ask($node, $saved), 'people before after', 'the other streams are saved');
 like(ask($node, 'SELECT held_by, error FROM folds'),
-	qr/could not be checkpointed: stream number $bad\|duplicate key/, 'stream.folds names the stream');
+	qr/could not be checkpointed: stream number $bad\|duplicate key/,
+	'stream.folds names the stream');
 survives_crash('the journal still has its entries');
 
 add('bad', 4001, 6000);
