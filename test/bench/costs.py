@@ -31,6 +31,7 @@ class Cost:
     peer: str
     theirs: Meter
     target: float | None = None
+    forget: Callable[[], None] | None = None    # for times: lets the meters measure again
 
 
 @dataclass(frozen=True)

@@ -159,7 +159,8 @@ def refreshes() -> Iterator[Cost]:
     """A name has x for xrange or f for the foreign table."""
     def row(name: str, board: Dashboard, figure: str, peer: str, target: float | None) -> Cost:
         theirs: Meter = Drawing(board, peer) if peer == "typed" else Released(Uncached(board))
-        return Cost(f"refresh_{board.data}_{name}", Drawing(board, figure), peer, theirs, target)
+        return Cost(f"refresh_{board.data}_{name}", Drawing(board, figure), peer, theirs, target,
+                    times.cache_clear)
 
     for data in DATA:
         for query, (target, text) in QUERIES.items():
