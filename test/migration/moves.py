@@ -248,6 +248,16 @@ class Moves(unittest.TestCase):
             self.assert_script(REDIS_URL, PORT_URL, self.key, status=1, says="cannot move")
             old("XGROUP", "DELCONSUMER", self.key, "g", name)
 
+    def test_script_does_not_finish_without_delayed_messages(self):
+        command = REDIS_URL, PORT_URL, self.key, "--finish"
+        old("XADD", self.key, 1, "n", 1)
+        old("ZADD", self.key + "__queue", 1, "later")
+        self.assert_script(*command, status=1, says="let them come due")
+        old("ZPOPMIN", self.key + "__queue")
+        old("XADD", self.key, 2, "n", "later")
+        self.assert_script(*command)
+        self.assertEqual(port("XLEN", self.key), 2)
+
     def test_script_names_side_keys(self):
         old("XADD", self.key, 1, "n", 1)
         port("SET", self.key, "v")
