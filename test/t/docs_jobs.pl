@@ -45,7 +45,7 @@ is(sql(q{SELECT fields->>'customer' FROM stream.xjobs_range('bookings', 'audit',
 # --- rebuilding a projection ---
 
 my ($consume) = (recipe('No acknowledgement', 'sql'))[0] =~ /^(INSERT.*)/ms;
-my ($rebuild) = map { s/'scans', 'tracking'/'bookings', 'turnover'/r =~ s/tracked/turnover/r }
+my ($rebuild) = map { s/scans/bookings/gr =~ s/tracking|tracked/turnover/gr }
   recipe('Rebuilding a projection', 'sql');
 
 sql($rebuild . q{
@@ -74,6 +74,13 @@ is(join('', map { ($_->())[1] } $rebuilding, $arriving), '', 'a rebuild runs bes
 wait_for { sql("$consume SELECT lag + pending FROM stream.groups WHERE grp = 'turnover'") == 0 }
 'the replay';
 is(sql('TABLE turnover ORDER BY 1'), $totals, 'the rebuilt projection counts each entry once');
+
+sql(q{SELECT stream.xdeclare('bookings', '{"maxlen": 1000, "refs": "DELREF"}')});
+sql(q{SELECT stream.xadd('bookings', stream.fields('customer', 0, 'amount', 0))});
+like(($node->psql('postgres', $rebuild, on_error_stop => 0))[2],
+	qr/ERROR:  entries have been removed/, 'a rebuild is refused after retention');
+is(sql('TABLE turnover ORDER BY 1'), $totals, 'the projection stays');
+is(sql(q{SELECT lag FROM stream.groups WHERE grp = 'turnover'}), 1, 'so does the cursor');
 
 # --- order and limits ---
 

@@ -180,7 +180,7 @@ wait_for { sql("SELECT count(*) FROM xjobs($KEY, 'copy', 'retrying') WHERE deliv
 sql('ALTER TABLE price_copy DROP CONSTRAINT bug');
 
 my $rebuild = adapted('Rebuilding a projection',
-	"'scans', 'tracking'" => "$KEY, 'copy'", tracked => 'price_copy');
+	"'scans'" => $KEY, tracking => 'copy', tracked => 'price_copy');
 sql($rebuild);
 crash();
 check_results('after a rebuild', %LOGS);
@@ -197,7 +197,7 @@ wait_for {
 sql(adapted('Erasing entries by value',
 	'(?s)SELECT stream.xadd[^;]*"email".*' => '', 'SELECT stream.xadd[^;]*;' => '',
 	"'tickets'" => $KEY, customer => 'shop'));
-sql(adapted('Rebuilding the index', "'events'" => $KEY) . $rebuild);
+sql(adapted('Rebuilding the index', "'events'" => $KEY) . $rebuild =~ s/^DO .*^END \$\$;//msr);
 crash();
 check_results('after an erasure', %LOGS);
 is( sql(qq{SELECT count(*) FROM xrange($KEY) WHERE fields::text LIKE '%Ada%';

@@ -15,7 +15,7 @@ my @running = qw(handler node python);
 my @ways = (@running, 'port');
 my ($node, $port) = port_node('main',
 	conf => "search_path = 'public, stream'\nmax_worker_processes = 24\nstream.max_handlers = 8");
-my ($recipe) = map { s/scans/bookings/r } recipe('Rebuilding a projection', 'sql');
+my ($recipe) = map { s/scans/bookings/gr } recipe('Rebuilding a projection', 'sql');
 my $jobs = 0;
 
 sub sql { return ask($node, "SET ROLE app; $_[0]") }
