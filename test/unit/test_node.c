@@ -509,6 +509,31 @@ test_many_elements(void)
 	free(f);
 }
 
+/* Every byte of a name counts, whatever its length. */
+static void
+test_similar_names(void)
+{
+	for (size_t len = 1; len <= 20; len++)
+		for (size_t at = 0; at <= len; at++)
+		{
+			char		name[22] = {0};
+			uint8_t		node[100];
+			uint8_t    *f;
+			NodeAdd		add;
+
+			memset(name, 'a', len);
+			f = GEN(name, "v");
+			node_create(node, f);
+			free(f);
+			if (at < len)
+				name[at] = 'b';
+			f = GEN(name, "v");
+			(void) node_add_size(&add, node, STREAMID_MIN, (StreamId) {1, 0}, f);
+			CHECK(add.same == (at == len));
+			free(f);
+		}
+}
+
 /* An integer that is stored as a string would not equal its canonical form. */
 static void
 test_integer_as_string(void)
@@ -675,6 +700,7 @@ main(void)
 	test_example();
 	test_many_elements();
 	test_ids();
+	test_similar_names();
 	test_integer_as_string();
 	test_broken();
 	for (int i = unit_scale(150); i > 0; i--)
