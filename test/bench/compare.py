@@ -67,7 +67,6 @@ ACCEPTED = {"dash_trunc_x_typed": 1.03, "dash_p95_x_typed": 1.14, "dash_p95_f_ty
             "library_add_json": 0.82, "typed10_json": 0.67, "typed100_json": 0.53,
             "wal_document": 2.08, "redis10": 0.554}
 TOLERANCE = 1.01        # for the rounding of those ratios, and differences between runs
-REPEATS = 4             # of both sides, if a time misses its target; the lowest of each counts
 measured: dict[Meter, float] = {}
 
 
@@ -83,11 +82,6 @@ def report(cost: costs.Cost) -> bool:
         print(f"{cost.name:32} skipped: {cost.peer} is not installed")
         return True
     ours, theirs = measure(cost.ours, cost.name), measure(cost.theirs, f"{cost.name}.peer")
-    if cost.forget and cost.target and ours > cost.target * theirs:
-        for _ in range(REPEATS):
-            cost.forget()
-            ours = min(ours, cost.ours.measure(cost.name))
-            theirs = min(theirs, cost.theirs.measure(f"{cost.name}.peer"))
     ratio = ours / theirs
     met = cost.target is None or ratio <= cost.target
     verdict = f"{cost.target:7.2f} {'met' if met else 'MISSED'}" if cost.target else ""

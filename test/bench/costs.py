@@ -31,7 +31,6 @@ class Cost:
     peer: str
     theirs: Meter
     target: float | None = None
-    forget: Callable[[], None] | None = None    # for times: lets the meters measure again
 
 
 @dataclass(frozen=True)

@@ -5,17 +5,19 @@ its entries, and the window slides.  The last release has no cache, so its figur
 """
 
 import os
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cache
-from statistics import median
-from typing import Iterator
+from statistics import mean
+from typing import Callable, Iterator
 
 from costs import Cost
 from dashboards import START
-from meters import NO_BACKGROUND_WORK, Meter
+from meters import NO_BACKGROUND_WORK
 from port import cpu_ms
-from release import Released
-from servers import Session, connect, postgres
+from release import on_last_release
+from servers import Postgres, Session, connect, postgres
 
 ENTRIES = int(os.environ.get("REFRESH_ENTRIES", 1_000_000))
 STEP, REFRESHES, ONCE = ENTRIES // 1000, 3, 1.15
@@ -97,39 +99,75 @@ class Dashboard:
 
 
 class Viewer:
-    """Draws a dashboard after a restart, which empties the cache and evicts all entries."""
+    """A session that draws a dashboard, on the same core as all other viewers."""
 
-    def __init__(self, board: Dashboard, *settings: str) -> None:
-        load(board.data, postgres.directory)
-        postgres.stop()
-        postgres.use(*SETTINGS, *settings)
-        self.board, self.db = board, connect()
-        self.first = int(self.db.value("SELECT count(*) FROM typed")) - ENTRIES + STEP
-        self.results: dict[str, list[list[tuple[object, ...]]]] = {}
+    def __init__(self, db: Session, board: Dashboard, source: str) -> None:
+        self.db, self.board, self.source = db, board, source
+        self.first = int(db.value("SELECT count(*) FROM typed")) - ENTRIES + STEP
+        self.results: list[list[tuple[object, ...]]] = []
         # Validates the entries and fills the buffers.  A volatile condition avoids the cache.
-        self.db.run(f"SELECT count(*) FROM {board.source} WHERE random() < 0")
+        db.run(f"SELECT count(*) FROM {source} WHERE random() < 0")
+        os.sched_setaffinity(db.info.backend_pid, {max(os.sched_getaffinity(0))})
 
-    def draw(self, source: str) -> float:
+    def draw(self) -> float:
         """Nanoseconds per entry."""
         start = cpu_ms(self.db.info.backend_pid)
-        self.results[source] = [sorted(self.db.execute(spell(query, source, self.first)))
-                                for query in self.board.queries]
+        self.results = [sorted(self.db.execute(spell(query, self.source, self.first)))
+                        for query in self.board.queries]
         return (cpu_ms(self.db.info.backend_pid) - start) * 1e6 / ENTRIES
 
     def refresh(self) -> float:
         append(self.db, self.board.data, self.first - STEP + ENTRIES, STEP)
         self.first += STEP
-        return self.draw(self.board.source)
+        return self.draw()
+
+
+def together(ours: Callable[[], float], theirs: Callable[[], float]) -> tuple[float, float]:
+    """Repeats their work for as long as ours runs.
+
+    A virtual machine's speed can change by half from one second to the next.  Two processes that
+    share a core take turns every few milliseconds, so such a change affects them alike.
+    """
+    with ThreadPoolExecutor(1) as pool:
+        mine = pool.submit(ours)
+        others = [theirs()]
+        while not mine.done():
+            others.append(theirs())
+        return mine.result(), mean(others)
+
+
+@contextmanager
+def peer_viewer(board: Dashboard, peer: str) -> Iterator[Viewer]:
+    """Restarts our server, which empties the cache and evicts all entries."""
+    last = Postgres("released/data")
+    if peer == "release":
+        with on_last_release():
+            load(board.data, postgres.directory)
+            last.bindir = postgres.bindir
+    load(board.data, postgres.directory)
+    postgres.stop()
+    postgres.use(*SETTINGS, f"stream.column_cache={board.size}")
+    try:
+        if peer == "release":
+            last.use(*SETTINGS, "port=5433")
+        with connect(port=5433) if last.process else connect() as db:
+            yield Viewer(db, board, board.source if last.process else "typed")
+    finally:
+        last.stop()
 
 
 @cache
-def times(board: Dashboard) -> dict[str, float]:
-    viewer = Viewer(board, f"stream.column_cache={board.size}")
-    with viewer.db:
-        figures = {"first": viewer.draw(board.source), "second": viewer.draw(board.source),
-                   "again": median(viewer.refresh() for _ in range(REFRESHES)),
-                   "typed": min(viewer.draw("typed") for _ in range(2))}
-    if viewer.results[board.source] != viewer.results["typed"]:
+def times(board: Dashboard, peer: str, refreshed: bool) -> dict[str, tuple[float, float]]:
+    with peer_viewer(board, peer) as other, connect() as db:
+        viewer = Viewer(db, board, board.source)
+        figures = {"first": together(viewer.draw, other.draw)}
+        figures["second"] = together(viewer.draw, other.draw)
+        if refreshed:
+            figures["again"] = together(lambda: mean(viewer.refresh() for _ in range(REFRESHES)),
+                                        other.draw)
+        table = Viewer(db, board, "typed")
+        table.draw()
+    if viewer.results != table.results:
         raise SystemExit(f"the stream gives another result than the table: {board}")
     return figures
 
@@ -137,30 +175,20 @@ def times(board: Dashboard) -> dict[str, float]:
 @dataclass(frozen=True)
 class Drawing:
     board: Dashboard
+    peer: str
     figure: str
+    side: int       # 0 is ours
 
     def measure(self, label: str) -> float:
-        return times(self.board)[self.figure]
-
-
-@dataclass(frozen=True)
-class Uncached:
-    """For the last release."""
-
-    board: Dashboard
-
-    def measure(self, label: str) -> float:
-        viewer = Viewer(self.board)
-        with viewer.db:
-            return min(viewer.draw(self.board.source) for _ in range(2))
+        refreshed = self.peer == "typed" or self.figure == "again"
+        return times(self.board, self.peer, refreshed)[self.figure][self.side]
 
 
 def refreshes() -> Iterator[Cost]:
     """A name has x for xrange or f for the foreign table."""
     def row(name: str, board: Dashboard, figure: str, peer: str, target: float | None) -> Cost:
-        theirs: Meter = Drawing(board, peer) if peer == "typed" else Released(Uncached(board))
-        return Cost(f"refresh_{board.data}_{name}", Drawing(board, figure), peer, theirs, target,
-                    times.cache_clear)
+        return Cost(f"refresh_{board.data}_{name}", Drawing(board, peer, figure, 0), peer,
+                    Drawing(board, peer, figure, 1), target)
 
     for data in DATA:
         for query, (target, text) in QUERIES.items():
@@ -168,7 +196,8 @@ def refreshes() -> Iterator[Cost]:
                 if route == "f" or query not in FOREIGN_ONLY:
                     name, board = f"{query}_{route}", Dashboard(data, (text,), source)
                     yield row(name, board, "again", "typed", target)
-                    yield row(f"{name}_first", board, "first", "release", ONCE)
+                    yield row(f"{name}_first", board, "first", "typed", None)
+                    yield row(f"{name}_once", board, "first", "release", ONCE)
                     yield row(f"{name}_second", board, "second", "release", None)
         board = Dashboard(data, tuple(PANELS))
         yield row("ten", board, "again", "typed", None)

@@ -109,8 +109,8 @@ class Session(psycopg.Connection[Any]):
                  "DROP SCHEMA IF EXISTS public, pgq, pgmq CASCADE", "CREATE SCHEMA public")
 
 
-def connect() -> Session:
-    return Session.connect(CONNINFO, autocommit=True, prepare_threshold=None)
+def connect(port: int | None = None) -> Session:
+    return Session.connect(CONNINFO, port=port, autocommit=True, prepare_threshold=None)
 
 
 class Redis:
