@@ -5,7 +5,8 @@ import time
 from statistics import median
 
 from rates import ROUNDS, SECONDS, prepare, spread
-from servers import CONNINFO, RUN, connect, postgres
+from release import on_last_release
+from servers import CONNINFO, LAST_RELEASE, RUN, connect, postgres, version
 from steady import percentile
 
 ENTRIES, STEP = 400_000, 10_000     # they fill most of the default stream.memory
@@ -63,15 +64,20 @@ def beside() -> bool:
     """Returns whether the target is missed."""
     prepare(SETUP)
     rounds = [[latencies(*side) for side in SIDES.values()] for _ in range(ROUNDS)]
+    sides = dict(zip(SIDES, zip(*rounds)))
+    if version("release"):
+        with on_last_release():
+            prepare(SETUP)
+            sides[LAST_RELEASE] = tuple(latencies(*SIDES["stream"]) for _ in range(ROUNDS))
     print(f"\n{RATE} appends a second beside {DASHBOARDS} dashboards and checkpoints: ms, "
           f"median of {ROUNDS} runs of {2 * SECONDS:g} s")
-    medians = []
-    for name, runs in zip(SIDES, zip(*rounds)):
+    medians = {}
+    for name, runs in sides.items():
         p99s, maxima = zip(*runs)
-        medians.append(median(p99s))
+        medians[name] = median(p99s)
         print(f"  {name:16}p99 {median(p99s):7.1f} {spread(p99s, '.1f'):20}"
               f"maximum {median(maxima):7.1f} {spread(maxima, '.1f')}")
-    ratio = float(medians[1] / medians[0])
+    ratio = float(medians["stream"] / medians["outbox table"])
     print(f"  stream ÷ table, p99 {ratio:7.2f} (target {TARGET})",
           "met" if ratio <= TARGET else "MISSED")
     return ratio > TARGET
