@@ -1,6 +1,6 @@
 # A takeover that was rolled back leaves its job waiting for the backoff.  That job has no slot of
 # max_active, also while another transaction records its wait.  Nor has a dead job that another
-# transaction moves to the dead-letter queue.
+# transaction moves to the dead-letter queue.  Only a delivery gives such a job a slot again.
 
 setup
 {
@@ -17,6 +17,8 @@ step time_out_1 { SELECT id FROM stream.xclaim('slots', 'g', 'gone', '0', '1-0',
 step take_over { BEGIN; SELECT id FROM stream.xreadgroup('slots', 'g', 'a', count => 1); ROLLBACK; }
 step fail_1 { SELECT stream.xnack('slots', 'g', 'FATAL', '1-0'); }
 step use_free_slot { BEGIN; SELECT id FROM stream.xreadgroup('slots', 'g', 'a', count => 3); }
+step run_1 { SELECT stream.xrun('slots', 'g', '1-0'); }
+step release_1 { SELECT stream.xnack('slots', 'g', 'FAIL', '1-0'); }
 step commit { COMMIT; }
 
 session second
@@ -25,3 +27,5 @@ step read { SELECT id FROM stream.xreadgroup('slots', 'g', 'b', count => 3); }
 
 permutation time_out_1 take_over use_free_slot time_out_2 read commit
 permutation fail_1 use_free_slot time_out_2 read commit
+permutation time_out_1 take_over use_free_slot run_1 time_out_2 read commit
+permutation time_out_1 take_over use_free_slot release_1 time_out_2 read commit
