@@ -248,6 +248,16 @@ END $$;
 SELECT xnack('rounds', 'g', 'SILENT', '700-0', delay => '0');
 CALL pg_temp.steps('snooze', 2, 1500);
 
+-- Reads that leave suspects out pass 2, between two deferred jobs.  It is still next for the others.
+CALL pg_temp.start('{"fair_key": "one"}', 6);
+CALL pg_temp.step('snooze', 6, 6);
+CALL pg_temp.step('snooze', 6, 6);
+SELECT xnack('rounds', 'g', 'SILENT', '{4-0,5-0,6-0}', delay => '0', retrycount => 1);
+SELECT xnack('rounds', 'g', 'FAIL', '2-0', delay => '0', retrycount => 2, reason => 'timed out');
+SELECT id FROM xtake('rounds', 'g', 'c', 1, suspects => 0);
+SELECT id FROM xtake('rounds', 'g', 'c', 1, suspects => 0);
+SELECT id, suspect FROM xtake('rounds', 'g', 'c', 1);
+
 SELECT xdrop('rounds');
 RESET ROLE;
 DROP OWNED BY regress_rounds;

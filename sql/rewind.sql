@@ -316,6 +316,42 @@ SELECT id FROM xreadgroup('s', 'g', 'c', count => 1);
 SELECT xgroup_setid('s', 'g', '0');
 SELECT id FROM xreadgroup('s', 'g', 'c', count => 10);
 
+-- Nor if the first attempt is the last.
+SELECT xdrop('s');
+SELECT xgroup_declare('s', 'g', '{"priority_key": "p", "max_deliveries": 1}');
+SELECT xadd('s', fields('p', p), id) FROM (VALUES (1, '1-0'), (0, '2-0')) j(p, id);
+SELECT take();
+
+-- A job that this transaction has parked takes a slot once a claim or a replay starts it again.
+CREATE PROCEDURE exhaust() LANGUAGE plpgsql AS $$
+BEGIN
+	CALL fill('{"max_active": 1, "max_deliveries": 3}', 1);
+	COMMIT;
+	PERFORM xnack('s', 'g', 'FATAL', take());
+	COMMIT;
+END $$;
+CALL exhaust();
+BEGIN;
+SELECT take(), xadd('s', fields('k', 0), '2-0');
+SELECT id FROM xclaim('s', 'g', 'c', '0', '1-0');
+SELECT take();
+COMMIT;
+CALL exhaust();
+BEGIN;
+SELECT take(), xadd('s', fields('k', 0), '2-0');
+SELECT xgroup_setid('s', 'g', '0');
+SELECT take(1);
+SELECT take(1);
+COMMIT;
+
+-- A consumer that seeks to 0 before its first job gets none that was cancelled.  xreplay runs those.
+CALL fill('{"max_deliveries": 5}', 2);
+SELECT xcancel('s', 'g', '{1-0,2-0}');
+SELECT xgroup_setid('s', 'g', '0');
+SELECT take();
+SELECT xreplay('s', 'g', '-', '+');
+SELECT take();
+
 -- Jobs that the group had passed are due from the rewind on.  The others keep their age.
 CREATE VIEW ages AS SELECT status, age > '1 day' FROM health WHERE stream = 's';
 CALL fill('{"max_deliveries": 5, "dead_letter": "s-dead"}', 3);

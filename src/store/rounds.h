@@ -13,7 +13,12 @@
 typedef struct BucketRound
 {
 	RetryRound	round;
-	StreamId	deferred_to[DUE_KINDS]; /* the due records up to here wait for the next round */
+
+	/*
+	 * The due records up to here wait for the next round.  Reads that do not see the marked
+	 * suspects (store/due.h) cannot say that of them, so they have the second bookmark.
+	 */
+	StreamId	deferred_to[DUE_KINDS][2];
 } BucketRound;
 
 static inline bool
