@@ -207,6 +207,46 @@ SELECT count(*) FROM xread('r', '0', block => '3 min');
 SELECT state FROM xjob('r', :'later') WHERE grp = 'g';
 SELECT xdrop('r'), xdrop('r-dead');
 
+-- A copy for all groups stands for the other groups' dead letters too, so each runs the job once.
+CREATE PROCEDURE pg_temp.bury(grp text, first int, last int) LANGUAGE sql AS $$
+	SELECT xnack('r', grp, 'FATAL', array_agg(id)) FROM xpending('r', grp)
+	WHERE id BETWEEN (first || '-0')::streamid AND (last || '-0')::streamid;
+	SELECT xreclaim('r', grp, count => 2000) $$;
+CREATE FUNCTION pg_temp.runs(grp text, OUT runs bigint, OUT jobs bigint) LANGUAGE sql AS $$
+	SELECT count(*), count(DISTINCT fields->>'n') FROM xconsume('r', grp, 'w', count => 0) $$;
+SELECT xgroup_declare('r', grp, jsonb_build_object('max_deliveries', 2, 'dead_letter', dead))
+FROM (VALUES ('g', 'r-dead'), ('h', 'r-dead'), ('i', 'i-dead')) v(grp, dead);
+SELECT count(xadd('r', fields('n', n), n || '-0')) FROM generate_series(1, 1201) n;
+SELECT count(*) FROM unnest('{g,h,i}'::text[]) grp, xreadgroup('r', grp, 'w', count => 0);
+CALL pg_temp.bury('g', 601, 1201);
+CALL pg_temp.bury('g', 1, 600);
+CALL pg_temp.bury('h', 1, 1201);
+CALL pg_temp.bury('i', 1, 1201);
+SELECT xtrim('r', 1);
+
+-- A job that is appended for one group, or keeps its id, stays dead in the others.
+SELECT xredrive('r', 'g', '1-0'), xredrive('r', 'g', '1201-0', all_groups => true);
+SELECT xrun('r', 'g', '2-0', all_groups => true), xlen('i-dead');
+SELECT xredrive('r', 'g', all_groups => true);
+SELECT xredrive('r', 'h'), xredrive('r', 'i');
+SELECT grp, runs, jobs FROM unnest('{g,h,i}'::text[]) grp, pg_temp.runs(grp);
+
+-- The letter of another job with the same id stays.
+SELECT xtrim('r', 0);
+SELECT xsetid('r', '0-1', max_deleted_id => '0-0');
+SELECT xadd('r', fields('n', 'old'), '1-0');
+SELECT count(*) FROM xreadgroup('r', 'h', 'w');
+CALL pg_temp.bury('h', 1, 1);
+SELECT xtrim('r', 0);
+SELECT xsetid('r', '0-1', max_deleted_id => '0-0');
+SELECT xadd('r', fields('n', 'new'), '1-0');
+SELECT count(*) FROM xreadgroup('r', 'g', 'w');
+CALL pg_temp.bury('g', 1, 1);
+SELECT xtrim('r', 0);
+SELECT xredrive('r', 'g', all_groups => true), xredrive('r', 'h');
+SELECT pg_temp.drain('r', 'h');
+SELECT xdrop('r'), xdrop('r-dead'), xdrop('i-dead');
+
 SELECT error_cause(e) FROM unnest(ARRAY[
 	'connect ETIMEDOUT 10.0.3.17:443', 'HTTP 503 after 1200ms', 'no user ada@example.com',
 	'invoice 6f1c2d9e-abcd-4a7e-beef-0123456789ab of cus_9XbT2 at 2026-01-05T10:00:00Z',
