@@ -43,6 +43,7 @@ sub port_role
 	return;
 }
 
+# For other clients than this one, which waits by itself.
 sub wait_port
 {
 	my ($port) = @_;
@@ -81,14 +82,20 @@ sub encode_command
 	return '*' . @arguments . "\r\n" . join('', map { '$' . length($_) . "\r\n$_\r\n" } @arguments);
 }
 
+# A server accepts SQL before its listener has started, so this waits while the port is closed.
 # Options: from => another loopback address to connect from, tls => options of IO::Socket::SSL.
 sub connect    ## no critic (ProhibitBuiltinHomonyms)
 {
 	my ($class, $port, %opt) = @_;
-	my $socket = IO::Socket::INET->new(
-		PeerAddr => '127.0.0.1', PeerPort => $port, $opt{from} ? (LocalAddr => $opt{from}) : ())
-	  or die "could not connect to port $port: $!";
+	my @from = $opt{from} ? (LocalAddr => $opt{from}) : ();
+	my $socket;
 
+	wait_for {
+		$socket = IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port, @from);
+		die "could not connect to port $port: $!" unless $socket || $!{ECONNREFUSED};
+		$socket;
+	}
+	"port $port to open";
 	if ($opt{tls})
 	{
 		require IO::Socket::SSL;

@@ -32,7 +32,7 @@ $node->restart;
 wait_for { slurp_file($node->logfile) =~ /could not listen for Redis clients.*in use/ } 'the error';
 is($sql->(q{SELECT stream.xlen('s')}), 0, 'SQL works while the port is taken');
 close($squatter);
-ok(wait_port($port), 'the port opens when it is free');
+is(RedisPort->connect($port)->call('QUIT'), "+OK\r\n", 'the port opens when it is free');
 
 my $listener = listener_pid($node);
 is(slurp_file("/proc/$listener/environ"), '', 'the listener has an empty environment');

@@ -88,7 +88,6 @@ for my $step ('SELECT', 'CALL fold()',
 
 # --- the port ---
 
-wait_port($port);
 my $redis = RedisPort->login($port);
 for my $case (
 	[ 'XTRIM p MAXLEN 2', 2, 10 ],
