@@ -127,6 +127,12 @@ scenario('a confirmation skips jobs whose state or payload has changed', async (
 	assert.equal(await scheduled('moving'), '2');
 });
 
+scenario('the settings page has no other form, which would drop its edits', async (tab) => {
+	await addJobs('alone', 0);
+	await tab.visit('/settings', { stream: 'alone' });
+	assert.deepEqual(await tab.page.locator('main button').allTextContents(), ['Save']);
+});
+
 scenario('one form saves a limit and the retention', async (tab) => {
 	await addJobs('both', 0);
 	await tab.visit('/settings', { stream: 'both' });

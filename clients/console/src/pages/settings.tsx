@@ -73,6 +73,8 @@ export async function settingsPage(request: Request): Promise<Page> {
 					{writable && <button class="button primary">Save</button>}
 				</Form>
 			</Card>),
+		// Pause and Resume are forms of their own, and would drop the edits.
+		tools: undefined,
 		form: true,
 	};
 }
