@@ -70,9 +70,20 @@ SELECT xreplay('s', 'g', '-', '+');
 SELECT status, age < '1 hour' FROM health WHERE stream = 's';
 
 -- They take at most an eighth of stream.memory, together with those of earlier calls.
-SELECT count(xadd('s', fields('k', 0), n || '-0')) FROM generate_series(12001, 50000) n;
+SELECT setting::bigint * 1024 * 1024 / 8 / 174 AS room FROM pg_settings
+WHERE name = 'stream.memory' \gset
+SELECT count(xadd('s', fields('k', 0), n || '-0')) > 0 FROM generate_series(12001, :room + 1) n;
 SELECT xgroup_setid('s', 'g', '$');
-SELECT xreplay('s', 'g', '-', '+');
+DO $$
+DECLARE
+	detail text;
+	hint text;
+BEGIN
+	PERFORM xreplay('s', 'g', '-', '+');
+EXCEPTION WHEN out_of_memory THEN
+	GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL, hint = PG_EXCEPTION_HINT;
+	RAISE NOTICE '%', SQLERRM USING DETAIL = regexp_replace(detail, '\d+', 'N'), HINT = hint;
+END $$;
 SELECT count(*), count(DISTINCT id) FROM xconsume('s', 'g', 'c', count => 20000);
 SELECT * FROM xcheck('s');
 
