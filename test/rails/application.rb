@@ -4,7 +4,7 @@ require "open3"
 
 # The code blocks of a page in one language.
 def blocks(page, heading, language)
-  section = File.read("#{__dir__}/#{page}").split(/^## /).find { _1.start_with?(heading) }
+  section = File.read("#{__dir__}/#{page}", encoding: "UTF-8").split(/^## /).find { _1.start_with?(heading) }
   section.scan(/^```#{language}\n(.*?)^```$/m).flatten
 end
 
