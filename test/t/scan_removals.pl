@@ -137,6 +137,14 @@ refill();
 evict($node);
 is(beside($node, $forward, $purge), 40001, 'evicted entries beside a trim');
 
+refill();
+evict($node);
+sql(q{DELETE FROM events WHERE id > '4000-0'; CALL add(5001, 5100)});
+is( beside($node,
+		"$rr SELECT pause('1-0', '1-0'); SELECT count(*) FROM xrange('events', '4500');",
+		q{SELECT xtrim('events', 100)}),
+	100, 'a range above the last evicted entry, beside a trim of them all');
+
 refill(q{INSERT INTO saved SELECT id FROM events});
 is( beside($node,
 		q{SET enable_hashjoin = off; SET enable_mergejoin = off; SET enable_material = off;
