@@ -122,7 +122,8 @@ def background_work(on: bool) -> Iterator[None]:
 def calls() -> dict[str, Call]:
     """In the order in which they run.  Also prepares the cluster."""
     with connect() as admin:
-        admin.run(ROLE, "GRANT SET ON PARAMETER track_counts TO app", "CREATE DATABASE growth")
+        admin.run(ROLE, "GRANT SET ON PARAMETER track_counts, stream.test_point TO app",
+                  "CREATE DATABASE growth")
         growth_large.require_large_calls(admin.value)
         return growth_large.RANGES | LOOP | all_calls(admin.value) | growth_large.LISTS
 
