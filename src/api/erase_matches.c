@@ -68,10 +68,10 @@
 	"SELECT coalesce(sum(stream.xdel(name, ids)), 0)::bigint FROM " \
 	"(SELECT name, array_agg(id) AS ids FROM " ENTRIES " WHERE " OURS " GROUP BY name) found"
 
+/* The first row counts the matches that are left, and the second those of other streams. */
 #define COUNT_MATCHES \
-	"SELECT (SELECT count(*) FROM " DELAYED ") + count(*) FROM " ENTRIES " WHERE " OURS
-
-#define COUNT_KEPT	"SELECT count(DISTINCT (name, id)) FROM " ENTRIES " WHERE NOT " OURS
+	"SELECT unnest(ARRAY[(SELECT count(*) FROM " DELAYED ") + count(*) FILTER (WHERE " OURS "), " \
+	"count(DISTINCT (name, id)) FILTER (WHERE NOT " OURS ")]) FROM " ENTRIES
 
 #define OTHER_LETTERS	"SELECT name, id, fields FROM " ENTRIES " WHERE NOT " OURS
 
@@ -300,10 +300,8 @@ restart_transaction(void)
 }
 
 static void
-report(const Erasure *erasure, int64 deleted)
+report(int64 deleted, int64 kept)
 {
-	int64		kept = list_length(erasure->streams) > 1 ? run_count(COUNT_KEPT, erasure) : 0;
-
 	ereport(deleted > 0 ? NOTICE : WARNING,
 			(errmsg_plural("deleted %lld matching entry", "deleted %lld matching entries", deleted,
 						   (long long) deleted)));
@@ -361,7 +359,7 @@ api_erase_matches(Erasure *erasure)
 					 errmsg("matching entries keep arriving"),
 					 errhint("Stop adding and redriving them, and call it again.")));
 	}
-	report(erasure, deleted);
+	report(deleted, result_row(1));
 
 	run(SAMPLED_TABLES, erasure);
 	for (uint64 i = 0; i < SPI_processed; i++)
