@@ -309,6 +309,7 @@ for my $case (
 refill("BEGIN; $purge; PREPARE TRANSACTION 'purge'");
 $old->quit;
 $node->restart;
+sql(q{SELECT xlen('events')});		# or a wait for the load would pass for the pause
 is(beside($node, $forward, q{COMMIT PREPARED 'purge'}), 40001, 'beside a recovered trim');
 
 # --- a standby applies changes when another session reads
