@@ -40,6 +40,10 @@ step counts
 	UPDATE job SET n = c FROM (SELECT count(*) c FROM rechecked UNION ALL SELECT count(*) FROM rechecked WHERE id > '9') e
 	WHERE c > 0 RETURNING n;
 }
+# The test point gives these few entries to the column cache.
+step columns	{ SET stream.test_point = 'small-chunks'; }
+step plan		{ EXPLAIN (COSTS OFF) SELECT sum(n) FROM rechecked WHERE n > 0; }
+step sums		{ UPDATE job j SET n = (SELECT sum(r.n) FROM rechecked r WHERE r.n > j.n) RETURNING n; }
 step still		{ UPDATE job j SET n = r.n FROM rechecked r WHERE r.id > pos AND r.n = 5 RETURNING j.n; }
 step no_longer	{ UPDATE job j SET n = r.n FROM rechecked r WHERE r.id >= pos AND r.n = j.n + 3 RETURNING j.n; }
 step add_again	{ INSERT INTO rechecked VALUES ('6-0', 7) ON CONFLICT DO NOTHING RETURNING n; }
@@ -51,3 +55,4 @@ permutation advance still commit
 permutation advance no_longer commit
 permutation add add_again commit
 permutation add add_again rollback
+permutation columns plan advance sums commit
