@@ -72,7 +72,7 @@ LINEAR = {
     "view.handlers.q view.health.q view.stalled.q": "handlers",
     "xreclaim*": "retrying",
     "xjobs xjobs_range.delayed xdrop ximport view.delayed view.queues*": "delayed",
-    "*.dead xredrive xdiscard xfailures xjob.finished view.queues* view.health*": "dead",
+    "*.dead xredrive xreplay xdiscard xfailures xjob.finished view.queues* view.health*": "dead",
     "xpending_summary xinfo_consumers xinfo_stream_full view.consumers* keep_limits": "consumers",
     "xpending_summary xjob xjob.* xinfo_groups xinfo_stream* xgroup_setid xreclaim_all "
     "xhandle view.* replay": "gaps",
