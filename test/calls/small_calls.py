@@ -116,7 +116,6 @@ CALLS = select(f"""
     xreclaim('q', 'g', count => 1)
     xreclaim_all()
     xredrive('q', 'g', :dead)
-    xreplay('q', 'g', :finished, :finished)
     xdiscard('q', 'g', :dead)
     xjoin('q', 'g', 'c')
     xwake('q', 'g', 1)
@@ -193,6 +192,7 @@ CALLS |= {
     "table.insert": Call("INSERT INTO q(k) VALUES (5)"),
     "table.delete": Call("DELETE FROM q WHERE id = :waiting"),
     "table.trim": Call("DELETE FROM q WHERE id <= :oldest"),
+    "xreplay": Call("SELECT xreplay('q', 'g', id, id) FROM (SELECT :finished::streamid AS id) job"),
     "append": Call("INSERT INTO append(key, fields) VALUES ('q', payload())"),
     "xcapture": Call("INSERT INTO captured VALUES (5)"),
     "xwait": Call("CALL xwait('q', '0')"),
