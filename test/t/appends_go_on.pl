@@ -102,7 +102,8 @@ ask($node, q{
 	CREATE FOREIGN TABLE log(id streamid, n int) SERVER stream});
 my $resume = pause_at($node, 'read-locked', q{SELECT id FROM xrange('log', count => 1)});
 my $append = background($node, q{SELECT xadd('log', '{"n": 0}') IS NOT NULL});
-my $waiting = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'StreamEntries'};
+my $waiting = q{SELECT count(*) FROM pg_stat_activity
+	WHERE wait_event = 'StreamEntries' AND backend_type = 'client backend'};
 
 wait_for { ask($node, $waiting) == 1 } 'the append to wait';
 

@@ -149,7 +149,8 @@ ask($node, q{SELECT xdrop('recent')});
 
 # One reader stops under the lock, and an append waits for it.
 my $scan = q{SELECT count(fields) FROM xrange('log')};
-my $waiting = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'StreamEntries'};
+my $waiting = q{SELECT count(*) FROM pg_stat_activity
+	WHERE wait_event = 'StreamEntries' AND backend_type = 'client backend'};
 
 ok(!reaches('lock-given-way', $scan), 'a scan does not pause while nobody waits');
 my $resume = pause_at($node, 'read-locked', q{SELECT id FROM xrange('log', count => 1)});
