@@ -48,6 +48,8 @@ def in_transaction(calls: dict[str, Call]) -> dict[str, Call]:
         if name not in OUTSIDE and f"{name}.q" not in calls:    # one form of a view is enough
             sql = call.sql.removeprefix("BEGIN; ").removesuffix("; ROLLBACK")
             sql = sql.replace(", block => '1 hour'", "")        # an old snapshot cannot wait
+            if name == "xdeclare":      # it is rolled back, and another would wait for the caller
+                call = call._replace(after="")
             inside[name] = call._replace(sql=sql)
             if ID_ARGUMENT.search(sql):
                 inside[name + OWN] = call._replace(sql=ID_ARGUMENT.sub(":own", sql))
