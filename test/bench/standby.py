@@ -13,15 +13,15 @@ from costs import EVENT
 from meters import NO_BACKGROUND_WORK, ON_REQUEST, checked, collect, counter
 from queues import stream
 from rates import ROUNDS, spread
-from servers import (CONNINFO, RESULTS, RUN, Postgres, Session, connect, output, pg_config,
-                     postgres, server_user)
+from servers import (RESULTS, RUN, Postgres, Session, connect, output, pg_config, postgres,
+                     server_user)
 
 WRITERS = 8
 ADD = "SELECT xadd('q', '{\"a\": 1}')"
 
 
 def connect_standby() -> Session:
-    return Session.connect(f"{CONNINFO} port=5433", autocommit=True, prepare_threshold=None)
+    return connect(port=5433)
 
 
 @contextmanager
