@@ -49,13 +49,7 @@
 #define MATCHES		"$3 IN (fields #>> $2, fields #>> " IN_OLD_ROW ", fields #>> " IN_OLD_KEY ")"
 #define OURS		"(name = $1[1] OR coalesce(fields ->> 'dead-stream' = ANY ($1), true))"
 #define DELAYED		"stream.delayed WHERE stream = ANY ($1) AND " MATCHES
-
-/* One scan for each place, because OR would get no scan key.  An entry can be found in several. */
-#define FOUND_AT(path) \
-	"SELECT name, id, fields FROM unnest($1) name, stream.xrange(name) " \
-	"WHERE fields #>> " path " = $3"
-#define ENTRIES \
-	"(" FOUND_AT("$2") " UNION ALL " FOUND_AT(IN_OLD_ROW) " UNION ALL " FOUND_AT(IN_OLD_KEY) ") e"
+#define ENTRIES		"unnest($1) name, stream.xrange(name) WHERE " MATCHES
 
 /* By id, because the view would lock its rows before it compares their fields. */
 #define LOCK_DELAYED \
@@ -66,14 +60,14 @@
 
 #define DELETE_ENTRIES \
 	"SELECT coalesce(sum(stream.xdel(name, ids)), 0)::bigint FROM " \
-	"(SELECT name, array_agg(id) AS ids FROM " ENTRIES " WHERE " OURS " GROUP BY name) found"
+	"(SELECT name, array_agg(id) AS ids FROM " ENTRIES " AND " OURS " GROUP BY name) found"
 
 /* The first row counts the matches that are left, and the second those of other streams. */
 #define COUNT_MATCHES \
 	"SELECT unnest(ARRAY[(SELECT count(*) FROM " DELAYED ") + count(*) FILTER (WHERE " OURS "), " \
-	"count(DISTINCT (name, id)) FILTER (WHERE NOT " OURS ")]) FROM " ENTRIES
+	"count(*) FILTER (WHERE NOT " OURS ")]) FROM " ENTRIES
 
-#define OTHER_LETTERS	"SELECT name, id, fields FROM " ENTRIES " WHERE NOT " OURS
+#define OTHER_LETTERS	"SELECT name, id, fields FROM " ENTRIES " AND NOT " OURS
 
 /* ANALYZE keeps samples of a foreign table, and of the tables that it is a part of. */
 #define SAMPLED_TABLES \

@@ -173,6 +173,11 @@ fields#>>'{j,a}' = 'ada'
 fields#>>'{j,a}' = 'a/b'
 fields#>>'{j,a}' = '4.2e1'
 fields#>>'{j,a,b}' = '[true]'
+i = 42 OR t = 'ada'
+t = 'none' OR u = UUID OR i IN (-42, 2147483647)
+(i = 42 OR v = 'none') AND (t = 'none' OR t = '42') AND i > 0
+fields @> '{"t": "42", "i": 42}' OR fields @> '{"j": {"a": -42}}'
+'ada' IN (fields#>>'{none}', fields#>>'{j,a}', fields#>>'{t}')
 SQL
 
 # These look similar, but a key would hide rows or raise an error.
@@ -187,7 +192,11 @@ d = 'NaN'
 v = 'ad '
 i = d
 i = ALL ('{}')
-i = 42 OR t = 'ada'
+i = 42 OR t IS NULL
+i = 42 OR i > 1000
+i > 0 AND (i < 43 OR t = 'ada')
+i = 42 OR v = 'ad '
+fields->>'t' = 'ada' OR fields @> '{"d": null}'
 t IN ('ada', '{"$bytea": "\\xff00"}')
 f->>'t' = 'ada'
 f @> '{"t": "ada"}'

@@ -81,6 +81,29 @@ test_intersection(FieldScanKey *key)
 	CHECK(!scan_key_init_range(key, (JsonSpan) {"$json", 5}, none));
 }
 
+static void
+test_alternative(FieldScanKey *key)
+{
+	FieldScanKey *other = malloc(scan_key_size(1));
+	JsonSpan	name = {"f", 1};
+	uint8_t		node[MODEL_NODE_MAX];
+	uint8_t		before[MODEL_NODE_MAX];
+
+	CHECK(scan_key_init(key, SCAN_KEY_TEXT, name, &(JsonSpan) {"5", 1}, 1));
+	CHECK(scan_key_init(other, SCAN_KEY_TEXT, name, &(JsonSpan) {"6", 1}, 1));
+	scan_key_set_alternative(key, other);
+	add_entry(node, 0, 1, "4");
+	CHECK(scan_key_rejects(key, node) && scan_key_prune(key, node));
+	add_entry(node, 0, 1, "5");
+	CHECK(!scan_key_rejects(key, node));
+	add_entry(node, 0, 1, "4");
+	add_entry(node, 1, 1, "6");
+	memcpy(before, node, node_bytes(node));
+	CHECK(!scan_key_rejects(key, node) && !scan_key_prune(key, node));
+	CHECK(memcmp(before, node, node_bytes(before)) == 0);
+	free(other);
+}
+
 int
 main(void)
 {
@@ -89,6 +112,7 @@ main(void)
 	unit_begin("scan_key");
 	test_layouts(range);
 	test_intersection(range);
+	test_alternative(range);
 	free(range);
 	for (const KeyCase *c = key_cases; c < key_cases + KEY_CASES; c++)
 	{
