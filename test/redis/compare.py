@@ -262,12 +262,16 @@ class Generator:
             ["GROUPS", self.key()], ["CONSUMERS", self.key(), self.group()])]]
 
     def gen_setid(self):
-        """After a deletion, Redis 7.0 lowers the last id too far, and the port not in MULTI."""
+        """After a deletion, Redis 7.0 lowers the last id too far, and the port not in MULTI.
+
+        Only the port rewinds the groups with it, so they are moved on both servers.
+        """
         raises = self.in_multi or not self.modern
         last = f"{BASE_MS + self.top + 1}-99" if raises else self.id()
         self.top += 2 * raises
-        return [["XSETID", self.key(), last,
-                 *self.maybe("ENTRIESADDED", self.pick(1, 1000))]]
+        key = self.key()
+        return [["XSETID", key, last, *self.maybe("ENTRIESADDED", self.pick(1, 1000))],
+                *(["XGROUP", "SETID", key, group, "$"] for group in GROUPS if not raises)]
 
     def gen_keys(self):
         key, other = self.key(), self.key()
