@@ -343,7 +343,7 @@ class Fuzzer:
             code = e.pgcode or "?"
             if self.conn.closed or code == "?" and "server closed" in str(e) or code.startswith("XX") or code in ("57P01", "57P02", "57P03"):
                 self.fail(data, "%s %s" % (code, str(e).strip()[:500]))
-        except (ValueError, OverflowError):     # beyond what the driver knows
+        except (ValueError, OverflowError, RecursionError):     # beyond what the driver knows
             code = "decode"
         if time.time() - begin > PATIENCE:
             self.fail(data, "took %.1f s" % (time.time() - begin))
