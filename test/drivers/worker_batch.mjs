@@ -68,6 +68,8 @@ for (const [count, Failure] of [[1, Error], [20, Error], [20, Fatal]]) {
 			}
 			done.push(...dataOf(jobs));
 		});
+		// Last attempts run alone, so this takes 1,000 calls.  Each part gets its own time limit.
+		for (const part of numbers(10)) await until(() => done.length >= 100 * part);
 		await finished();
 		assert.deepEqual(await dead(), bad.map((n) => `${n}: ${Failure.name}: bad`));
 		assert.deepEqual(done.sort((a, b) => a - b), numbers(1000).filter((n) => !bad.includes(n)));
