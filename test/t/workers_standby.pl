@@ -16,6 +16,7 @@ use Workers qw(install_clients owned_database start_program output await_output 
 # In seconds.  The outage outlasts the limits of a statement and of the question about it.
 my ($limit, $outage) = (6, 20);
 my $gate = install_clients() . '/gate';
+my $heartbeat_gate = "$gate.heartbeat";
 my $node = stream_node('primary', streaming => 1, conf => 'max_connections = 200');
 my $pooler = start_pgbouncer($node->host, $node->port, default_pool_size => 6);
 my %transactional = (transactional => JSON::PP::true);
@@ -26,7 +27,12 @@ my %scenarios = (
 	direct => { queues => 20, most => 10, pool => { query_timeout => 5000 } },
 	pooled => { queues => 20, most => 6, host => $pooler, errors => ['no answer from the server'] },
 	transactional => { queues => 2, most => 2, options => \%transactional },
-	expired => { options => { concurrency => 8 }, retry => '10s', gate => $gate },
+	expired => {
+		options => { concurrency => 8 },
+		retry => '10s',
+		gate => $gate,
+		heartbeat_gate => $heartbeat_gate
+	},
 	cut_off => {
 		options => \%transactional,
 		pool => { query_timeout => 5000 },
@@ -55,7 +61,8 @@ for my $case (@cases)
 {
 	my $env = owned_database($node, $case->{name});
 	my $held = encode_json({ $case->{gate} ? (gate => $gate) : () });
-	my %config = (%$case{qw(kind pool)}, limit => $limit, stop_timeout => 600, refusals => [],
+	my %config = (%$case{qw(kind pool heartbeat_gate)},
+		limit => $limit, stop_timeout => 600, refusals => [],
 		streams => { map { ("q$_" => $case->{options}) } 1 .. $case->{queues} });
 
 	ask($case, qq{SET ROLE app;
@@ -96,13 +103,27 @@ for my $case (@cases)
 }
 $standby->start;
 
-# Their reads have outlasted the visibility timeout.  The new job makes them read again.
-for my $case (grep { $_->{gate} } @cases)
+# Their reads have outlasted the visibility timeout.  The first heartbeat is held up until the next
+# is due, and meanwhile another consumer finishes one of the jobs.
+my @expired = grep { $_->{gate} } @cases;
+
+await_output($_->{worker}, qr/^heartbeat/m) for @expired;
+
+my $due = ask($cases[0], q{SELECT now() + interval '10s' / 3});
+
+ask($_, q{SELECT stream.xack('q1', 'g', id::text) FROM stream.xrange('q1')
+	WHERE fields->>'name' = 'flaky.1.1'}) for @expired;
+await($cases[0], "now() > '$due'");
+append_to_file($heartbeat_gate, '');
+
+# The new job makes them read again.
+for my $case (@expired)
 {
 	ask($case, q{SELECT stream.xadd_json('q1', '{"name": "new"}')});
 	await_output($case->{worker}, qr/^end new/m);
 	is(ask($case, 'SELECT max(deliveries) FROM stream.pending'), 2,
 		"$case->{name}: a running job is not delivered again");
+	unlike(output($case->{worker}), qr/^aborted/m, "$case->{name}: nor is it aborted");
 }
 append_to_file($gate, '');
 
@@ -112,9 +133,10 @@ for my $case (@cases)
 	is(end_program($case->{worker}, 'TERM'), 0, "$case->{name}: finishes all jobs, and exits");
 
 	my ($output, $jobs, %starts) = (output($case->{worker}), 2 * $case->{queues});
+	my $retried = $case->{gate} ? $jobs - 1 : $jobs;
 
 	$starts{"$1 $2"}++ while $output =~ /^start (flaky|snooze)\S* (\d+)/mg;
-	is_deeply(\%starts, { 'flaky 1' => $jobs, 'flaky 2' => $jobs, 'snooze 1' => 2 * $jobs },
+	is_deeply(\%starts, { 'flaky 1' => $jobs, 'flaky 2' => $retried, 'snooze 1' => 2 * $jobs },
 		"$case->{name}: no attempt is skipped or repeated");
 	is_deeply([ $output =~ /^error worker ([^,\n]*)/mg ], $case->{errors},
 		"$case->{name}: reports the wait once");
