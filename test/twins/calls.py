@@ -398,6 +398,7 @@ SEARCHES = ["(fields->>'d')::numeric = 42", """fields @> '{"d": 42}'""", "fields
             "(fields->>'x')::numeric > 41", "(fields->>'x')::float8 < 0.5",
             "(fields->>'d')::numeric BETWEEN 41.5 AND 42", "(fields->>'p')::numeric(10,2) >= 42",
             "fields->>'k' = '0' AND fields->>'d' = '042'",
+            "(fields->>'k' = '2' OR fields->>'d' = '042')",
             "(fields->>'k')::numeric = 1 AND (fields->>'d')::numeric = 42"]
 
 

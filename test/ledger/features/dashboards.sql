@@ -39,6 +39,9 @@ BEGIN
 	ASSERT wanted.id IS NOT DISTINCT FROM
 		(SELECT id FROM xrevrange('charted') WHERE fields @> jsonb_build_object('job', wanted.job)),
 		'a search by a pattern differs';
+	ASSERT wanted.id IS NOT DISTINCT FROM (SELECT id FROM xrange('charted')
+		WHERE fields->>'job' = 'none' OR fields->>'job' = wanted.job::text),
+		'a search with OR differs';
 END $$;
 
 INSERT INTO action VALUES
