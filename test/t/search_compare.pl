@@ -194,6 +194,7 @@ i = d
 i = ALL ('{}')
 i = 42 OR t IS NULL
 i = 42 OR i > 1000
+i = 42 OR i = -42 OR t = 'ada' OR t = 'none'
 i > 0 AND (i < 43 OR t = 'ada')
 i = 42 OR v = 'ad '
 fields->>'t' = 'ada' OR fields @> '{"d": null}'
@@ -257,6 +258,9 @@ for my $source ('odd', q{xrange('odd')})
 	is(sql(qq{SELECT xlen('odd') = filtered(\$\$$source
 		WHERE $i = ANY ('{@{[join ',', 5000 .. 9999]}}')\$\$)}),
 		't', "$source: a short scan makes no key of a long list");
+	is(sql(qq{SELECT xlen('odd') = filtered(\$\$$source
+		WHERE @{[join ' OR ', map { "$i = $_" } 5000 .. 5003]}\$\$)}),
+		't', "$source: a long OR gets no keys, since each would walk every node");
 }
 is(sql(q{SELECT count(*) FROM xrange('odd', count => 601) WHERE (fields->>'i')::int = 42}),
 	1, 'a count includes the entries that do not match');
