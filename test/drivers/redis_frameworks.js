@@ -1,4 +1,5 @@
-// Moleculer Channels and Socket.IO's Redis Streams adapter.  Argument: the URL of the Redis port.
+// Moleculer Channels and Socket.IO's Redis Streams adapter.
+// Arguments: the URL of the Redis port, and the manual's code that sets up the adapter.
 'use strict';
 
 const assert = require('node:assert/strict');
@@ -12,7 +13,8 @@ const { ServiceBroker } = require('moleculer');
 const { Server } = require('socket.io');
 const { io } = require('socket.io-client');
 
-const url = process.argv[2];
+const [url, recipe] = process.argv.slice(2);
+const attachAdapter = new Function('server', 'url', 'Redis', 'createAdapter', recipe);
 
 // A message whose handler throws is retried, and the one behind it is not blocked.
 async function moleculer() {
@@ -46,11 +48,9 @@ async function moleculer() {
 
 async function socketServer() {
   const http = createServer();
-  const server = new Server(http, {
-    adapter: createAdapter(new Redis(url)),
-    connectionStateRecovery: {},
-  });
+  const server = new Server(http, { connectionStateRecovery: {} });
 
+  attachAdapter(server, url, Redis, createAdapter);
   await once(http.listen(0, '127.0.0.1'), 'listening');
   return { server, address: `http://127.0.0.1:${http.address().port}` };
 }
@@ -81,5 +81,29 @@ async function socketIo() {
   assert.equal(await redis.exists(`sio:session:${socket.pid}`), 0);
 }
 
+// The calls that the manual lists as failing, because they need pub/sub.
+async function socketIoLimits() {
+  const { server } = await socketServer();
+  const unhandled = async (call) => {
+    const rejection = once(process, 'unhandledRejection');
+
+    call();
+    return (await rejection)[0].message;
+  };
+
+  await assert.rejects(server.fetchSockets(), /unknown command 'PUBSUB'/);
+  assert.match(await unhandled(() => server.serverSideEmit('news')), /unknown command 'publish'/);
+  assert.match(await unhandled(() => new Server({ adapter: createAdapter(new Redis(url)) })),
+    /unknown command 'subscribe'/);
+
+  // This one sends two commands, so its listener stays.
+  process.on('unhandledRejection', (error) => assert.match(error.message, /command 'pub/i));
+  assert.match(await unhandled(() => server.timeout(1e5).emit('news', () => {})),
+    /unknown command 'publish'/);
+}
+
 // The adapter never stops reading.
-moleculer().then(socketIo).then(() => process.exit(0));
+moleculer().then(socketIo).then(socketIoLimits).then(() => process.exit(0), (error) => {
+  console.error(error);
+  process.exit(1);
+});

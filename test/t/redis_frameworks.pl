@@ -1,4 +1,4 @@
-# Stream frameworks run unchanged, and readers outside SQL decode packed JSON as the manual says.
+# Stream frameworks run, and readers outside SQL decode packed JSON, as the manual says.
 use strict;
 use warnings FATAL => 'all';
 
@@ -45,7 +45,8 @@ my $client = RedisPort->login($port);
 is($client->call(qw(XLEN jobs)) . $client->call(qw(ZCARD jobs__queue)), ":0\r\n:1\r\n",
 	'only the job that is not due remains');
 
-output_of('Moleculer Channels and Socket.IO', 'node', "$dir/redis_frameworks.js", $url);
+output_of('Moleculer Channels and Socket.IO', 'node', "$dir/redis_frameworks.js", $url,
+	(recipe('Socket.IO', 'js'))[0]);
 output_of("redis-py's lock", '/usr/bin/python3', "$dir/redis_py_lock.py", $url);
 
 subtest 'redis_exporter' => sub {
