@@ -1,4 +1,4 @@
-// A producer and two workers written with ioredis, and with node-redis in RESP2 and RESP3.
+// A producer and two workers written with ioredis and with node-redis, in RESP2 and RESP3.
 //
 // redis_node_calls.js PORT; exits with 0 if good.
 'use strict';
@@ -16,13 +16,8 @@ async function untilBlocked(client) {
 		assert(Date.now() < deadline, 'the reader does not block');
 }
 
-// ioredis 6 speaks RESP3, so a reply is compared without its nesting.
-function assertFlat(reply, expected) {
-	assert.deepStrictEqual(reply.flat(Infinity), expected);
-}
-
-async function withIoRedis() {
-	const client = new IoRedis(url);
+async function withIoRedis(protocol) {
+	const client = new IoRedis(url, { protocol });
 	const worker = client.duplicate();
 
 	await client.xgroup('CREATE', 'io', 'g', '$', 'MKSTREAM');
@@ -30,10 +25,12 @@ async function withIoRedis() {
 	const waiting = worker.xreadgroup('GROUP', 'g', 'a', 'BLOCK', 0, 'STREAMS', 'io', '>');
 	await untilBlocked(client);
 	const id = await client.xadd('io', '*', 'n', 1);
-	assertFlat(await waiting, ['io', id, 'n', '1']);
+	assert.deepStrictEqual(await waiting, [['io', [[id, ['n', '1']]]]]);
 
-	assertFlat(await client.xautoclaim('io', 'g', 'b', 0, '0'), ['0-0', id, 'n', '1']);
-	assertFlat(await client.multi().xack('io', 'g', id).xlen('io').exec(), [null, 1, null, 1]);
+	assert.deepStrictEqual(await client.xautoclaim('io', 'g', 'b', 0, '0'),
+		['0-0', [[id, ['n', '1']]], []]);
+	assert.deepStrictEqual(await client.multi().xack('io', 'g', id).xlen('io').exec(),
+		[[null, 1], [null, 1]]);
 	await client.pipeline().xadd('io', '*', 'n', 2).xadd('io', '*', 'raw', Buffer.of(255)).exec();
 	const [[, [, raw]]] = await client.xrevrangeBuffer('io', '+', '-', 'COUNT', 1);
 	assert.deepStrictEqual(raw, Buffer.of(255));
@@ -49,15 +46,13 @@ async function withNodeRedis(RESP) {
 	const waiting = worker.xReadGroup('g', 'a', { key: 'node', id: '>' }, { BLOCK: 0 });
 	await untilBlocked(client);
 	const id = await client.xAdd('node', '*', { n: '1' });
-	// node-redis 5 returns this reply in another shape in RESP3.
-	assert.deepStrictEqual(
-		JSON.stringify(await waiting).match(/[\w-]+/g).filter((w) => !/^(name|id|messages?)$/.test(w)),
-		['node', id, 'n', '1']);
+	assert.deepStrictEqual(await waiting,
+		[{ name: 'node', messages: [{ id, message: { n: '1' } }] }]);
 
 	const claimed = await client.xAutoClaim('node', 'g', 'b', 0, '0');
-	assertFlat([claimed.nextId, claimed.messages[0].id], ['0-0', id]);
+	assert.deepStrictEqual([claimed.nextId, claimed.messages[0].id], ['0-0', id]);
 	assert.strictEqual((await client.xPending('node', 'g')).consumers[0].name, 'b');
-	assertFlat(await client.multi().xAck('node', 'g', id).xLen('node').exec(), [1, 1]);
+	assert.deepStrictEqual(await client.multi().xAck('node', 'g', id).xLen('node').exec(), [1, 1]);
 	await Promise.all([2, 3].map((n) => client.xAdd('node', '*', { n: `${n}` })));
 	assert.strictEqual((await client.xInfoStream('node')).length, 3);
 	assert.strictEqual((await client.xInfoGroups('node'))[0].lag, 2);
@@ -65,7 +60,14 @@ async function withNodeRedis(RESP) {
 	await Promise.all([client.close(), worker.close()]);
 }
 
-withIoRedis().then(() => withNodeRedis(2)).then(() => withNodeRedis(3)).catch((error) => {
+async function main() {
+	for (const protocol of [2, 3]) {
+		await withIoRedis(protocol);
+		await withNodeRedis(protocol);
+	}
+}
+
+main().catch((error) => {
 	console.error(error);
 	process.exit(1);
 });
