@@ -26,8 +26,8 @@
 /* A member writes no more than two elements of the longest short string. */
 #define WRITE_MAX		(2 * (1 + LP_SHORT_MAX + 1))
 
-_Static_assert(NUMBER_MAX < READ_MARGIN, "a number and its delimiter lie within the margin");
-_Static_assert(NOT_SHORT % BLOCK == 0, "the last block ends with the longest element");
+static_assert(NUMBER_MAX < READ_MARGIN, "a number and its delimiter lie within the margin");
+static_assert(NOT_SHORT % BLOCK == 0, "the last block ends with the longest element");
 
 typedef uint8_t Block __attribute__((vector_size(BLOCK), aligned(1), may_alias));
 typedef uint64_t BlockWords __attribute__((vector_size(BLOCK)));

@@ -5,7 +5,6 @@
 #ifndef STREAM_JSON_SCAN_H
 #define STREAM_JSON_SCAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

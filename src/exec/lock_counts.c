@@ -11,6 +11,7 @@
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
 
+#include "compat.h"
 #include "exec/lock_counts.h"
 
 /* The server does not export this function.  A node that has another one is not wrapped. */

@@ -9,7 +9,6 @@
 #ifndef STREAM_LISTENER_BUFFER_H
 #define STREAM_LISTENER_BUFFER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define BUFFER_READ_SIZE	((size_t) 16 * 1024)

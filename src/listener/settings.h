@@ -5,7 +5,6 @@
 #ifndef STREAM_LISTENER_SETTINGS_H
 #define STREAM_LISTENER_SETTINGS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Wait for the first settings.  Later ones arrive in the event loop, which calls on_reload. */

@@ -14,6 +14,7 @@
 #include "nodes/pathnodes.h"
 #include "utils/lsyscache.h"
 
+#include "compat.h"
 #include "module/hooks.h"
 
 /* These commands are PARALLEL UNSAFE because they wait or lock, and change nothing. */

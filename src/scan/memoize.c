@@ -15,6 +15,7 @@
 #include "utils/builtins.h"
 #include "utils/syscache.h"
 
+#include "compat.h"
 #include "scan/memoize.h"
 
 static bool reads_group(Node *node, void *depth);

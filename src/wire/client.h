@@ -5,7 +5,6 @@
 #ifndef STREAM_WIRE_CLIENT_H
 #define STREAM_WIRE_CLIENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CLIENT_NAME_MAX		255

@@ -5,7 +5,6 @@
 #ifndef STREAM_WIRE_LZF_H
 #define STREAM_WIRE_LZF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

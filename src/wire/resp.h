@@ -9,7 +9,6 @@
 #ifndef STREAM_WIRE_RESP_H
 #define STREAM_WIRE_RESP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -16,7 +16,6 @@
  * times at which it was acknowledged and due are printed, in seconds from the start.
  */
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +44,7 @@ static double start;
 static double seconds;
 static double rate;
 
-static _Noreturn void
+[[noreturn]] static void
 die(const char *message)
 {
 	fprintf(stderr, "client: %s\n", message);

@@ -19,7 +19,6 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,7 +61,7 @@ static int	batch;				/* JOBS or COUNT */
 static int	trips;
 static char **commands;
 
-static _Noreturn void
+[[noreturn]] static void
 die(const char *message)
 {
 	fprintf(stderr, "redis_client: %s\n", message);

@@ -32,7 +32,7 @@ lint()
 # The analyzer's default budget for a function, 225,000 nodes, takes seven minutes in all.
 clang_tidy()
 {
-	printf '%s\n' "$@" | xargs -P "$(nproc)" -I {} clang-tidy --quiet {} -- \
+	printf '%s\n' "$@" | xargs -P "$(nproc)" -I {} clang-tidy-22 --quiet {} -- -std=gnu23 \
 		-Xclang -analyzer-config -Xclang max-nodes=20000 \
 		-Isrc -Isrc/engine -Itest/unit -isystem "$("$PG_CONFIG" --includedir-server)" \
 		-isystem /usr/include/postgresql -D_GNU_SOURCE -DENGINE_TEST -DSTREAM_VERSION='"0"' 2>&1 |

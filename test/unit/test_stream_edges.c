@@ -39,7 +39,7 @@ reports(const Model *m, const char *words)
 /* While the field has this value, stream_check must report a problem with these words. */
 #define CHECK_REPORTS(m, field, value, words) \
 	do { \
-		__typeof__(field) sound = (field); \
+		typeof(field) sound = (field); \
 		(field) = (value); \
 		CHECK(reports(m, words)); \
 		(field) = sound; \

@@ -6,7 +6,7 @@
  * caller go on with the other one: a pointer that found its way into the
  * region faults when it is followed.
  *
- * Include it first in a test: it needs more than C11 from the headers.
+ * Include it first in a test: it needs more than C23 from the headers.
  */
 #ifndef STREAM_TWIN_H
 #define STREAM_TWIN_H
