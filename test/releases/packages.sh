@@ -2,9 +2,9 @@
 # Checks the package that `make package` has built, installs it, and runs the SQL tests and
 # the statements of the README on it.
 #
-# It installs into the system, so let it run on new machines with Debian 12 and 13:
+# It installs into the system, so let it run on a new machine with Debian 13:
 #
-#	COMMANDS=test-package test/releases/roots.sh 15 17
+#	COMMANDS=test-package test/releases/roots.sh 17
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

@@ -8,15 +8,15 @@
 #	LOGIN=root ...					as root, not as a user with sudo
 #	KEEP=1 ...						the roots stay
 #
-# A bare machine has git, make and sudo.  One with libpq also has Debian's server
-# and libpq-dev, but not the server's headers.  A number is a version of PostgreSQL:
+# A bare machine has git, make, sudo, GCC 16 and Node.js 26.  One with libpq also has Debian's
+# server and libpq-dev, but not the server's headers.  A number is a version of PostgreSQL:
 # its server and headers, on the release of Debian that has them.
 #
 # A command fails if it enables a service other than PostgreSQL.  After a whole `make test`, the
 # files of the long suite that depend most on the system's packages run too.
 #
 # What is committed is tried.  STAGES, TESTS and COPT are passed on to make.
-# It needs root, but no server on this machine.  Logs are in build/log.
+# It needs root and micromamba, but no server on this machine.  Logs are in build/log.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -73,6 +73,7 @@ make_root()
 	in_root root update-ca-certificates
 	# Debian's own cluster is not started: it would listen to the network.
 	install -m 755 <(printf '#!/bin/sh\nexit 101\n') "$root/usr/sbin/policy-rc.d"
+	[[ $COMMANDS == *package* ]] || test/conda-toolchain.sh "$root"
 	case $state in
 		libpq) add_packages postgresql libpq-dev ;;
 		[0-9]*) add_packages "postgresql-$state" "postgresql-server-dev-$state" ;;
