@@ -138,12 +138,15 @@ async function connectBy(options: Options, host: string, ssl: Transport,
 	return client;
 }
 
+/** Node.js tries every address of a host, and gathers the errors in one that has no message. */
+const byAddress = (error: unknown): NodeJS.ErrnoException[] =>
+	(error instanceof AggregateError ? error.errors : [error]) as NodeJS.ErrnoException[];
+
 /** Another transport may help if TLS failed or pg_hba.conf refused, but not for a password. */
 function mayTryAnother(error: unknown): boolean {
-	const { syscall, message } = error as NodeJS.ErrnoException;
-
 	if (sqlState(error)) return sqlState(error) === '28000';
-	return !(error instanceof Problem) && syscall !== 'connect' && message !== 'timeout expired';
+	return !(error instanceof Problem) && byAddress(error).some(({ syscall, message }) =>
+		syscall !== 'connect' && message !== 'timeout expired');
 }
 
 async function connect(options: Options, login?: Credentials): Promise<pg.Client> {
@@ -161,8 +164,8 @@ async function connect(options: Options, login?: Credentials): Promise<pg.Client
 	const error = errors.at(-1) instanceof Problem ? errors.at(-1)
 		: errors.filter(sqlState).at(-1) ?? errors.at(-1);
 	if (sqlState(error) || error instanceof Problem) throw error;
-	const { message, code } = error as NodeJS.ErrnoException;
-	throw new Problem(503, `Cannot connect to the database: ${message || code}`,
+	const reasons = byAddress(error).map(({ message, code }) => message || code);
+	throw new Problem(503, `Cannot connect to the database: ${reasons.join('; ')}`,
 		'Check that the server is running, and the PG… variables of the console.');
 }
 
