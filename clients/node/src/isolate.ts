@@ -1,4 +1,4 @@
-import { AsyncResource } from 'node:async_hooks';
+import { AsyncLocalStorage } from 'node:async_hooks';
 
 /**
  * Wraps a function of the application.  Each call finds the stores of AsyncLocalStorage as they are
@@ -7,9 +7,8 @@ import { AsyncResource } from 'node:async_hooks';
 export function isolated<Args extends unknown[], Result>(
 	callback: (...args: Args) => Result,
 ): (...args: Args) => Result {
-	const origin = new AsyncResource('StreamWorker');
+	const runAsNow = AsyncLocalStorage.snapshot();
 
-	// Up to Node 22, enterWith changes the current resource, so each call needs its own.
-	return (...args) => origin.runInAsyncScope(() =>
-		new AsyncResource('StreamCall').runInAsyncScope(callback, undefined, ...args));
+	// AsyncLocalStorage.bind would hand the caller's `this` to the application.
+	return (...args) => runAsNow(callback, ...args);
 }
