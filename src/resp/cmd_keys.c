@@ -125,9 +125,9 @@ cmd_memory_usage(RespCall *call)
 	Target		stream;
 	View		view;
 
-	for (int i = 3; i < call->argc; i++)
+	for (int i = 3; i < call->argc; i += 2)
 	{
-		if (!call_option(call, i, "SAMPLES", 1) || call_int(call, ++i, NULL) < 0)
+		if (!call_option(call, i, "SAMPLES", 1) || call_int(call, i + 1, NULL) < 0)
 			fail_syntax();
 	}
 	if (!names_stream(call, 2))

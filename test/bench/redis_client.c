@@ -84,6 +84,7 @@ reserve(Buffer *buffer, size_t length)
 	if (buffer->length + length < buffer->size)
 		return;
 	buffer->size = 2 * (buffer->length + length + 1);
+	/* NOLINTNEXTLINE(bugprone-suspicious-realloc-usage): a failure ends the program. */
 	buffer->data = realloc(buffer->data, buffer->size);
 	if (buffer->data == NULL)
 		die("out of memory");

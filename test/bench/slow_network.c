@@ -123,7 +123,8 @@ count_round_trips(struct Side *server, const unsigned char *data, size_t size)
 			round_trips += data[i] == 'Z';
 		else if (server->seen < HEADER_SIZE)
 			server->length = server->length << 8 | data[i];
-		if (++server->seen >= HEADER_SIZE && server->seen > server->length)
+		server->seen++;
+		if (server->seen >= HEADER_SIZE && server->seen > server->length)
 			server->seen = server->length = 0;
 	}
 }
