@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { PrismaPg } from '@prisma/adapter-pg';
+import { defineContract, postgres15, postgresDriver } from '@prisma/orm-postgres/contract-builder';
+import prismaPostgres from '@prisma/orm-postgres/runtime';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable } from 'drizzle-orm/pg-core';
 import Knex from 'knex';
@@ -11,7 +13,7 @@ import { add, addMany, drain } from 'pg-stream-worker';
 import postgres from 'postgres';
 import { QueryTypes, Sequelize } from 'sequelize';
 import { DataSource } from 'typeorm';
-import { PrismaClient } from '../prisma/index.js';
+import { PrismaClient } from '../prisma/client.mts';
 import {
 	column, dead, errors, finished, pool, start, stream, test, transaction, value,
 } from './worker_harness.mjs';
@@ -26,6 +28,8 @@ process.on('warning', ({ message }) => warnings.push(message));
 const knex = Knex({ client: 'pg', connection: {} });
 const kysely = new Kysely({ dialect: new PostgresDialect({ pool }) });
 const prisma = new PrismaClient({ adapter: new PrismaPg({}) });
+const prisma8 = prismaPostgres({ pg: pool, transactionOptions: { timeout: 1e5 },
+	contract: defineContract({ requiredCapabilities: [...postgres15, ...postgresDriver] }) });
 const postgresJs = postgres();
 const sequelize = new Sequelize({ dialect: 'postgres', host, port, username, database,
 	logging: false });
@@ -33,7 +37,8 @@ const typeorm = await new DataSource({ type: 'postgres' }).initialize();
 const invoice = pgTable('invoice', { cents: integer() });
 
 function fromManual(library, cell, variables) {
-	const row = manual.split('\n').find((line) => line.startsWith(`| ${library} |`));
+	// A comma after the library's name starts a remark.
+	const row = manual.split('\n').find((line) => line.split(/ \||,/)[0] === `| ${library}`);
 	const [, code] = /`(.*)`/.exec(row.split('|')[cell + 1]);
 	const scope = {
 		knex, sequelize, drizzle, CompiledQuery, Kysely, PostgresDialect, QueryTypes, ...variables,
@@ -50,6 +55,7 @@ const transactions = {
 	Kysely: (body) => kysely.transaction().execute((trx) => body({ trx })),
 	Drizzle: (body) => drizzle(pool).transaction((tx) => body({ tx })),
 	Prisma: (body) => prisma.$transaction((tx) => body({ tx }), { maxWait: 1e5, timeout: 1e5 }),
+	'Prisma 8': (body) => prisma8.transaction((tx) => body({ tx, db: prisma8 })),
 	'postgres.js': (body) => postgresJs.begin((tx) => body({ tx })),
 	Sequelize: (body) => sequelize.transaction((transaction) => body({ transaction })),
 	TypeORM: (body) => typeorm.transaction((manager) => body({ manager })),
@@ -82,8 +88,17 @@ for (const [library, inTransaction] of Object.entries(transactions)) {
 			stream), 2);
 
 		const seen = [];
-		await inTransaction((variables) => drain(fromManual(library, 1, variables), stream, 'g',
-			({ data }) => seen.push(data), { policy: {} }));
+		const drainWith = (name) => transactions[name]((variables) =>
+			drain(fromManual(name, 1, variables), stream, 'g', ({ data }) => seen.push(data),
+				{ policy: {} }));
+
+		// Prisma 8 needs each statement's columns declared, and the manual declares those of add.
+		if (library === 'Prisma 8') {
+			await assert.rejects(drainWith(library), { code: 'RUNTIME.RAW_ROW_COLUMN_MISSING' });
+			await drainWith('node-postgres');
+		} else {
+			await drainWith(library);
+		}
 		assert.deepEqual(seen, [odd, '1', 2, odd]);
 	});
 }
@@ -93,7 +108,10 @@ await test("an ORM's own transaction object is refused, and adds nothing", async
 		await transactions[library]((variables) =>
 			assert.rejects(add(Object.values(variables)[0], stream, 1), /unknown kind/));
 	}
+
+	// These have a method `query`, as a client of node-postgres does, and raise their own errors.
 	await assert.rejects(add(sequelize, stream, 1));
+	await prisma8.transaction((tx) => assert.rejects(add(tx, stream, 1), TypeError));
 	assert.equal(await value(JOBS, stream), 0);
 });
 
