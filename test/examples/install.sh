@@ -5,7 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 root=$PWD
-packages=(@sentry/node@10.27.0 @opentelemetry/api@1.9.0 @opentelemetry/sdk-trace-node@2.2.0)
+# OpenTelemetry's SDK accepts its API only below 1.10.
+packages=(@sentry/node@11.31.0 @opentelemetry/api@1.9.1 @opentelemetry/sdk-trace-node@2.12.2)
 
 # producer LANGUAGE FILE: prints the file with the manual's statement in place of its marker.
 producer()

@@ -1,6 +1,6 @@
 // The Node wrappers of clients/examples/tracing, with the real SDKs and transports in memory.
 import assert from 'node:assert/strict';
-import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
+import { SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import {
 	InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-node';
@@ -46,7 +46,6 @@ for (const transactional of [false, true]) {
 
 const events = [];
 
-for (const api of [trace, context, propagation]) api.disable(); // Sentry registers its own
 Sentry.init({
 	dsn: 'http://key@127.0.0.1/1',
 	transport: () => ({
