@@ -3,7 +3,7 @@
 # workers.sh, graphile-worker and pg-boss.  Jobs arrive one by one, each in a transaction that also
 # inserts a row, and their handlers sleep.  The network and the flush are simulated.  Latency runs
 # from sending the producer's COMMIT to the start of the handler.  With CHECK=1, a missed target is
-# a failure.  The peers ask for Node.js 22.18.
+# a failure.
 #
 #	FLEETS="2x1 20x1"	workers x queues; by default also 50x1 and 20x100, and 50x100 for the
 #						transactional workers

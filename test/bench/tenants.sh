@@ -9,7 +9,7 @@ set -euo pipefail
 PG_CONFIG=$("$(dirname "$0")/../own-server.sh")
 source "$(dirname "$0")/../lib.sh"
 
-packages=(pg@8.13.1 pg-boss@12.40.0)
+packages=(pg@8.23.1 pg-boss@12.45.0)
 modules=$BUILD/bench-pg-boss-12
 
 "$ROOT/clients/build.sh" node

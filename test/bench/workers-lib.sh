@@ -7,7 +7,7 @@ source "$(dirname "$0")/../lib.sh"
 
 export SECONDS_EACH=${SECONDS_EACH:-5}
 ROUNDS=${ROUNDS:-3}
-packages=(pg@8.23.1 pg-boss@12.40.0 graphile-worker@0.18.0 bullmq@6.9.0)
+packages=(pg@8.23.1 pg-boss@12.45.0 graphile-worker@0.18.1 bullmq@6.9.14)
 modules=$BUILD/bench-node
 
 "$ROOT/clients/build.sh" node python

@@ -3,7 +3,7 @@
 # queues, in a private copy of the server: jobs per second from a backlog, the worker's CPU time for
 # each, and the latency from adding a job to the end of its handler.  Then come the ratios that have
 # a target; with CHECK=1, a missed one is a failure.
-# workers.js and workers.py describe the workers.  The peers ask for Node.js 22.18.
+# workers.js and workers.py describe the workers.
 #
 #	SECONDS_EACH=5		how long the rate is measured, after a warm-up of a quarter of that; the
 #						latency takes half as long
