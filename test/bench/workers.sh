@@ -105,7 +105,7 @@ rm -rf "$old" "$new"
 mkdir -p "$old" "$new"
 git -C "$ROOT" archive "$commit" clients | tar -C "$old" -xf - --strip-components=1
 ln -s "$ROOT/clients/node/node_modules" "$old/node/node_modules"
-"$old/node/node_modules/.bin/tsc" -p "$old/node"
+"$old/node/node_modules/.bin/tsc" -p "$old/node" --noCheck --rootDir "$old/node/src"
 ln -s node "$old/pg-stream-worker"
 ln -s "$BUILD/clients/node" "$new/pg-stream-worker"
 ln -s "$PYTHONPATH" "$new/python"
