@@ -1,5 +1,5 @@
 // Moleculer Channels and Socket.IO's Redis Streams adapter.
-// Arguments: the URL of the Redis port, and the manual's code that sets up the adapter.
+// Arguments: the URL of the Redis port, the adapter's package, and the code that sets it up.
 'use strict';
 
 const assert = require('node:assert/strict');
@@ -7,13 +7,13 @@ const { EventEmitter, once } = require('node:events');
 const { createServer } = require('node:http');
 
 const Channels = require('@moleculer/channels');
-const { createAdapter } = require('@socket.io/redis-streams-adapter');
 const Redis = require('ioredis');
 const { ServiceBroker } = require('moleculer');
 const { Server } = require('socket.io');
 const { io } = require('socket.io-client');
 
-const [url, recipe] = process.argv.slice(2);
+const [url, adapter, recipe] = process.argv.slice(2);
+const { createAdapter } = require(adapter);
 const attachAdapter = new Function('server', 'url', 'Redis', 'createAdapter', recipe);
 
 // A message whose handler throws is retried, and the one behind it is not blocked.
@@ -102,8 +102,11 @@ async function socketIoLimits() {
     /unknown command 'publish'/);
 }
 
+const tests = adapter.endsWith('0.2') ? socketIo()
+  : moleculer().then(socketIo).then(socketIoLimits);
+
 // The adapter never stops reading.
-moleculer().then(socketIo).then(socketIoLimits).then(() => process.exit(0), (error) => {
+tests.then(() => process.exit(0), (error) => {
   console.error(error);
   process.exit(1);
 });

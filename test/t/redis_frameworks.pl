@@ -46,7 +46,10 @@ is($client->call(qw(XLEN jobs)) . $client->call(qw(ZCARD jobs__queue)), ":0\r\n:
 	'only the job that is not due remains');
 
 output_of('Moleculer Channels and Socket.IO', 'node', "$dir/redis_frameworks.js", $url,
-	(recipe('Socket.IO', 'js'))[0]);
+	'@socket.io/redis-streams-adapter', (recipe('Socket.IO', 'js'))[0]);
+is($client->call(qw(DEL socket.io)), ":1\r\n", "the adapter's stream is removed");
+output_of("Socket.IO's adapter 0.2, unchanged", 'node', "$dir/redis_frameworks.js", $url,
+	'streams-adapter-0.2', 'server.adapter(createAdapter(new Redis(url)))');
 output_of("redis-py's lock", '/usr/bin/python3', "$dir/redis_py_lock.py", $url);
 
 subtest 'redis_exporter' => sub {
