@@ -15,6 +15,11 @@ install_clients();
 my %programs =
   map { ($_ => start_program(owned_database($node, "node_$_"), "worker_$_.mjs")) } @names;
 
+# With this flag, enterWith changes the current resource instead of the current call's context.
+my $flagged =
+  { %{ owned_database($node, 'node_hooks') }, NODE_OPTIONS => '--no-async-context-frame' };
+
+check_program(start_program($flagged, 'worker_context.mjs'), 'context without frames');
 check_program($programs{$_}, $_) for @names;
 
 done_testing();

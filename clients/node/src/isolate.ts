@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncResource } from 'node:async_hooks';
 
 /**
  * Wraps a function of the application.  Each call finds the stores of AsyncLocalStorage as they are
@@ -7,8 +7,9 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 export function isolated<Args extends unknown[], Result>(
 	callback: (...args: Args) => Result,
 ): (...args: Args) => Result {
-	const runAsNow = AsyncLocalStorage.snapshot();
+	const origin = new AsyncResource('StreamWorker');
 
-	// AsyncLocalStorage.bind would hand the caller's `this` to the application.
-	return (...args) => runAsNow(callback, ...args);
+	// With --no-async-context-frame, enterWith changes the resource, so each call needs its own.
+	return (...args) => origin.runInAsyncScope(() =>
+		new AsyncResource('StreamCall').runInAsyncScope(callback, undefined, ...args));
 }
