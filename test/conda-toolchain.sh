@@ -5,7 +5,7 @@
 set -euo pipefail
 
 root=${1:-}
-prefix=/usr/local/toolchain
+gcc=/usr/local/conda/gcc node=/usr/local/conda/node
 case $(uname -m) in
 	x86_64) platform=linux-64 ;;
 	*) platform=linux-$(uname -m) ;;
@@ -13,12 +13,21 @@ esac
 
 export MAMBA_ROOT_PREFIX=${XDG_CACHE_HOME:-$HOME/.cache}/stream-conda
 mkdir -p "$MAMBA_ROOT_PREFIX"
-flock "$MAMBA_ROOT_PREFIX.lock" micromamba create --yes --prefix "$root$prefix" \
-	--relocate-prefix "$prefix" --override-channels --channel conda-forge \
-	"gcc_impl_$platform=16" nodejs=26 </dev/null
+
+# create PREFIX PACKAGE
+create()
+{
+	flock "$MAMBA_ROOT_PREFIX.lock" micromamba create --yes --prefix "$root$1" \
+		--relocate-prefix "$1" --override-channels --channel conda-forge "$2" </dev/null
+}
+
+# Apart, because what this GCC links looks in its prefix first, and Node.js brings an OpenSSL.
+create $gcc "gcc_impl_$platform=16"
+create $node nodejs=26
 
 # The extension must be built against the system's libraries, as its server was.
-printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' "$prefix/bin/$(uname -m)-conda-linux-gnu-gcc" |
+tools=$gcc/bin/$(uname -m)-conda-linux-gnu
+printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' "$tools-gcc" |
 	install /dev/stdin "$root/usr/local/bin/gcc"
-ln -sf gcc "$root/usr/local/bin/cc"
-ln -sf "$prefix"/bin/{node,npm,npx} "$root/usr/local/bin"
+ln -sf "$tools-gcov" "$root/usr/local/bin/gcov"
+ln -sf $node/bin/{node,npm,npx} "$root/usr/local/bin"

@@ -5,10 +5,11 @@ set -euo pipefail
 
 missing=
 
-# On macOS, gcc is Clang.
 check_gcc()
 {
-	gcc -std=gnu23 -E - &>/dev/null <<-'C' || missing+=$'\n    GCC 16 or later, as gcc'
+	local wanted='GCC 16 or later, as gcc (on macOS, a current Clang)'
+
+	gcc -std=gnu23 -E - &>/dev/null <<-'C' || missing+=$'\n    '$wanted
 		#if !defined(__clang__) && __GNUC__ < 16
 		#error
 		#endif
@@ -21,7 +22,7 @@ check_node()
 		command -v npm >/dev/null || missing+=$'\n    Node.js 26 or later, with npm'
 }
 
-# The package and the images are built with their distribution's compiler.
+# The package and the images can be built with their distribution's compiler.
 case $1 in
 	docs | font | image | package) ;;
 	console | examples) check_node ;;

@@ -26,8 +26,8 @@ round_trip_ms=1 flush_ms=2
 declare -A cpu_targets=([2x1]=1.1 [20x1]=0.45 [50x1]=0.25 [20x100]=0.5)
 declare -A txn_trips=([50x100]=5)
 
-cc -O2 -DROUND_TRIP_MS=$round_trip_ms -o "$RUN/slow_network" "$ROOT/test/bench/slow_network.c"
-cc -O2 -DFLUSH_MS=$flush_ms -shared -fPIC -o "$RUN/slow_flush.so" "$ROOT/test/bench/slow_flush.c"
+gcc -O2 -DROUND_TRIP_MS=$round_trip_ms -o "$RUN/slow_network" "$ROOT/test/bench/slow_network.c"
+gcc -O2 -DFLUSH_MS=$flush_ms -shared -fPIC -o "$RUN/slow_flush.so" "$ROOT/test/bench/slow_flush.c"
 chmod a+rx "$RUN/slow_flush.so"
 LD_PRELOAD=$RUN/slow_flush.so start_server "max_connections = 800" "autovacuum = off" \
 	"wal_sync_method = fdatasync"

@@ -13,7 +13,7 @@ group_tables()
 	unit+=([wake]="us" [pending]="bytes/entry")
 	declare -gA extra_peers=([depth]="10k 1m" [depth10m]="10k 1m 10m" [wake]="notify select")
 	for program in peers client; do
-		cc -std=gnu23 -O2 -pthread -I"$("$PG_CONFIG" --includedir)" -I/usr/include/postgresql "$ROOT/test/bench/$program.c" \
+		gcc -std=gnu23 -O2 -pthread -I"$("$PG_CONFIG" --includedir)" -I/usr/include/postgresql "$ROOT/test/bench/$program.c" \
 			-o "$BUILD/bench-$program" -L"$("$PG_CONFIG" --libdir)" -lpq
 	done
 }

@@ -46,7 +46,7 @@ def session(*setup: str) -> Iterator[Session]:
 @cache
 def slow_clock() -> tuple[str, str]:
     library = RUN / "slow_clock.so"
-    output("cc", "-O2", "-shared", "-fPIC", HERE / "slow_clock.c", "-o", library)
+    output("gcc", "-O2", "-shared", "-fPIC", HERE / "slow_clock.c", "-o", library)
     return "env", f"LD_PRELOAD={library}"
 
 

@@ -23,7 +23,7 @@ NO_BACKGROUND_WORK = ("autovacuum=off", "stream.fold_size=0", "stream.max_worker
 @cache
 def counter(locked_only: bool) -> Path:
     library = RUN / f"counter{locked_only:d}.so"
-    output("cc", "-O2", "-shared", "-fPIC", "-D_GNU_SOURCE", "-I", pg_config("includedir-server"),
+    output("gcc", "-O2", "-shared", "-fPIC", "-D_GNU_SOURCE", "-I", pg_config("includedir-server"),
            *(["-DLOCKED_ONLY"] if locked_only else []), HERE / "counter.c", "-o", library)
     return library
 

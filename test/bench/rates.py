@@ -23,7 +23,7 @@ Side = Callable[[], int]
 
 @cache
 def program(name: str) -> Path:
-    output("cc", "-O2", "-pthread", "-I", pg_config("includedir"), "-I/usr/include/postgresql",
+    output("gcc", "-O2", "-pthread", "-I", pg_config("includedir"), "-I/usr/include/postgresql",
            HERE / f"{name}.c", "-o", RUN / name, "-L", pg_config("libdir"), "-lpq")
     return RUN / name
 

@@ -63,6 +63,9 @@ make_root()
 		printf '%s\n' "Package: src:postgresql-$state" 'Pin: release a=experimental' \
 			'Pin-Priority: 990' >"$apt/preferences.d/server"
 	fi
+	# An installed Debian has this suite too, and Clang 22 comes from it.
+	[[ $suite =~ sid|experimental ]] ||
+		sed -i "p; s| $suite |-security $suite-security |" "$apt/sources.list"
 	# Lists of sid are valid for a week; those of a mirror may be older.
 	echo 'Acquire::Check-Valid-Until "false";' >"$apt/apt.conf.d/90mirror"
 	mount -t proc proc "$root/proc"
@@ -71,6 +74,7 @@ make_root()
 	# Whom this machine trusts, npm must trust there.
 	cp -r /usr/local/share/ca-certificates "$root/usr/local/share"
 	in_root root update-ca-certificates
+	echo NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt >>"$root/etc/environment"
 	# Debian's own cluster is not started: it would listen to the network.
 	install -m 755 <(printf '#!/bin/sh\nexit 101\n') "$root/usr/sbin/policy-rc.d"
 	[[ $COMMANDS == *package* ]] || test/conda-toolchain.sh "$root"

@@ -84,7 +84,7 @@ class Lab:
             owner = pwd.getpwnam(os.environ.get('SERVER_USER', 'postgres'))
             self.as_owner |= {'user': owner.pw_uid, 'group': owner.pw_gid, 'extra_groups': []}
             os.chown(folder, owner.pw_uid, owner.pw_gid)
-        subprocess.run(['cc', '-O2', '-shared', '-fPIC', '-o', folder / 'clock.so',
+        subprocess.run(['gcc', '-O2', '-shared', '-fPIC', '-o', folder / 'clock.so',
                         Path(__file__).with_name('clock.c')], check=True)
         (folder / 'clock').touch()
         self.set_clock(START_MS)
