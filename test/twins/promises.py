@@ -27,6 +27,15 @@ FILL = f"""SELECT xdeclare('@-known', '{{"node_max_entries": 2}}');
     SELECT xnack('@-twice', grp, 'FATAL', id)
     FROM unnest(ARRAY['g', 'h']) grp, xreadgroup('@-twice', grp, 'w')"""
 
+# A job whose entry is gone has a dead letter in two groups.
+BURY = """SELECT xgroup_declare('@-gone', grp, '{"max_deliveries": 1, "dead_letter": "@-letters"}')
+    FROM unnest(ARRAY['g', 'h']) grp;
+    SELECT xadd('@-gone', fields('n', 1), '1-0');
+    SELECT xnack('@-gone', grp, 'FATAL', id)
+    FROM unnest(ARRAY['g', 'h']) grp, xreadgroup('@-gone', grp, 'w');
+    SELECT xreclaim('@-gone', grp) FROM unnest(ARRAY['g', 'h']) grp;
+    SELECT xdel('@-gone', '1-0')"""
+
 # Each query with its result or SQLSTATE, in the order in which they run.
 PROMISES = [
     ("SELECT xadd('@-known', now() + '2 min', fields('n', 1))", '22023'),
@@ -39,6 +48,8 @@ PROMISES = [
     ("SELECT count(*) FROM xread('@-known', '(' || to_timestamp(1000))", '0'),
     ("SELECT xreplace('@-twice', 'g', '1-0', fields('n', 2), all_groups => true) > '1-0'", 'true'),
     ("SELECT string_agg(state, ' ') FROM xjobs('@-twice', 'h')", 'waiting'),
+    ("SELECT xredrive('@-gone', 'g', all_groups => true)", '1'),
+    ("SELECT string_agg(state, ' ') FROM xjobs('@-gone', 'h')", 'waiting'),
     ("SELECT xcopy('@-known', '@-copied')", 'true'),
     (f"""SELECT count(*) FROM xrange('@-copied')
         WHERE fields::jsonb = {MESSAGE} AND to_jsonb(fields) = {MESSAGE}""", '5'),
@@ -49,7 +60,7 @@ PROMISES = [
 def promise_steps(seed: str, plan: Plan) -> History:
     """The checks follow a pause, in which a twin has moved the entries."""
     epoch = random.Random(f'promises {seed}').randrange(len(plan))
-    return [Step(epoch, '-', 'known', FILL)] + [
+    return [Step(epoch, '-', 'known', FILL), Step(epoch, '-', 'known', BURY)] + [
         Step(epoch + 1, '-', 'wrong',
              f"SELECT * FROM outcome($q${query}$q$) WHERE result IS DISTINCT FROM '{result}'")
         for query, result in PROMISES]

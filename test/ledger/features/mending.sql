@@ -77,15 +77,15 @@ SELECT xgroup_declare('mended:dead', 'moves',
 	'{"max_deliveries": 1, "dead_letter": "mended:dead:letters"}');
 
 -- Every other job dies in each group.
-CREATE PROCEDURE finish_or_die(grp text) LANGUAGE plpgsql AS $$
+CREATE PROCEDURE finish_or_die(queue text, grp text) LANGUAGE plpgsql AS $$
 DECLARE
 	e record;
 BEGIN
-	FOR e IN SELECT * FROM xreadgroup('mended:dead', grp, me(), count => 30) LOOP
+	FOR e IN SELECT * FROM xreadgroup(queue, grp, me(), count => 30) LOOP
 		IF (e.fields->>'job')::bigint % 2 = 0 THEN
-			PERFORM xnack('mended:dead', grp, 'FATAL', e.id);
+			PERFORM xnack(queue, grp, 'FATAL', e.id);
 		ELSE
-			PERFORM xack('mended:dead', grp, settle('mended:dead', grp, 'done', e.id, e.fields));
+			PERFORM xack(queue, grp, settle(queue, grp, 'done', e.id, e.fields));
 		END IF;
 	END LOOP;
 END $$;
@@ -108,9 +108,29 @@ BEGIN
 	END IF;
 END $$;
 
+-- A dead job whose entry is gone is redriven for both groups.  It dies again, and is then dead only
+-- once in each.
+CALL subscribe('mended:gone', 'g');
+CALL subscribe('mended:gone', 'h');
+SELECT xdeclare('mended:gone:' || grp), xgroup_declare('mended:gone', grp,
+	jsonb_build_object('max_deliveries', 1, 'dead_letter', 'mended:gone:' || grp))
+FROM unnest('{g,h}'::text[]) grp;
+
+CREATE PROCEDURE redrive_gone() LANGUAGE plpgsql AS $$
+DECLARE
+	ids streamid[] = ARRAY(
+		SELECT (fields->>'dead-id')::streamid FROM xrange('mended:gone:g')
+		INTERSECT SELECT (fields->>'dead-id')::streamid FROM xrange('mended:gone:h') LIMIT 3);
+BEGIN
+	PERFORM xdel('mended:gone', ids);
+	IF xredrive('mended:gone', 'g', ids, all_groups => true) > 0 THEN
+		INSERT INTO mending VALUES ('gone');
+	END IF;
+END $$;
+
 INSERT INTO audit VALUES ($$
 	SELECT settle(queue, grp, 'dead', id, fields) FROM subscription, xjobs(queue, grp, 'dead')
-	WHERE queue = 'mended:dead'$$);
+	WHERE queue IN ('mended:dead', 'mended:gone')$$);
 
 -- A minute never has more than the running total.
 CREATE PROCEDURE check_throughput() LANGUAGE plpgsql AS $$
@@ -133,11 +153,15 @@ INSERT INTO action VALUES
 	('admin', 1, 'CALL mend_everywhere()', 'transaction', '{}'),
 	('admin', 1, 'CALL mend_beside_idle()', 'transaction', '{}'),
 	('producer', 1, $$CALL produce('mended:dead', 4)$$, 'transaction', '{}'),
-	('consumer', 1, $$CALL finish_or_die('g')$$, 'transaction', '{}'),
-	('consumer', 1, $$CALL finish_or_die('moves')$$, 'transaction', '{}'),
-	('consumer', 1, $$CALL finish_or_die('parks')$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL finish_or_die('mended:dead', 'g')$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL finish_or_die('mended:dead', 'moves')$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL finish_or_die('mended:dead', 'parks')$$, 'transaction', '{}'),
 	('admin', 1, 'CALL replace_dead()', 'transaction', '{55000}'),
+	('producer', 1, $$CALL produce('mended:gone', 4)$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL finish_or_die('mended:gone', 'g')$$, 'transaction', '{}'),
+	('consumer', 1, $$CALL finish_or_die('mended:gone', 'h')$$, 'transaction', '{}'),
+	('admin', 1, 'CALL redrive_gone()', 'transaction', '{}'),
 	('admin', 1, 'CALL check_throughput()', 'autocommit', '{}');
 
 CREATE VIEW covered.jobs_are_run_cancelled_and_corrected AS
-	SELECT FROM mending HAVING count(DISTINCT kind) = 6;
+	SELECT FROM mending HAVING count(DISTINCT kind) = 7;
