@@ -53,3 +53,16 @@ SELECT xtrim('due', 1, refs => 'KEEPREF');
 SELECT id FROM xpending('due', 'g');
 SELECT id FROM xclaim('due', 'g', 'c', '0', '2-0');
 SELECT xdrop('due');
+
+-- A forced claim leaves a job undelivered, and the older jobs of its key wait for it.  The index
+-- must find it in the middle of that key's queue.
+SELECT xgroup_declare('due', 'g', '{"order_key": "k"}');
+SELECT count(xadd('due', fields('k', 'a'), n || '-0')) FROM generate_series(1, 10) n;
+SELECT id FROM xreadgroup('due', 'g', 'c');
+SELECT count(xadd('due', fields('k', 'b'), n || '-0')) FROM generate_series(11, 14) n;
+SELECT id FROM xclaim('due', 'g', 'forces', '0', '13-0', force => true);
+SELECT index_bytes > 0 FROM order_keys WHERE stream = 'due';
+SELECT id FROM xreadgroup('due', 'g', 'c');
+SELECT xack('due', 'g', '13-0');
+SELECT id FROM xreadgroup('due', 'g', 'c');
+SELECT xdrop('due');
