@@ -14,6 +14,7 @@ import finding
 import growth
 import growth_states
 import handlers
+import keys
 import libraries
 import long_holds
 import repairs
@@ -39,7 +40,7 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "release": list(release.release()), "libraries": list(libraries.libraries()),
           "scale": list(scale.scale()), "search": list(search.search()),
           "preload": list(preload.preload()), "windows": list(windows.windows()),
-          "everyday": list(everyday.everyday())}
+          "everyday": list(everyday.everyday()), "keys": list(keys.keys())}
 # A workload that returns True has missed its target.
 TIMED: dict[str, Callable[[], bool | None]] = {
     "batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,
