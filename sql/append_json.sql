@@ -171,6 +171,15 @@ SELECT pg_temp.together(o, true, '["eu","a/b\n"]', '[ "\u0065u" , "a\/b\u000A" ]
 		'{"a":1,"b":2}', '{"a":2,"b":1}', '{"1":"a"}', '{"a":"1"}')
 FROM unnest(ARRAY['{"order_key": "k"}', '{"order_key": "in.k"}',
 	'{"fair_key": "k", "max_active_per_key": 1}']::jsonb[]) o;
+SELECT pg_temp.together(o, true, '"a/b\n"', '"\u0061\/b\u000A"'),
+	pg_temp.together(o, true, format('"%s/"', repeat('a', 300)), format('"%s\/"', repeat('\u0061', 300))),
+	pg_temp.together(o, true, '"a\n"', '"a\\n"', '"an"')
+FROM unnest(ARRAY['{"order_key": "in.k"}', '{"fair_key": "in.k", "max_active_per_key": 1}']::jsonb[]) o;
+SELECT xgroup_declare('json-keys', 'g', '{"order_key": "in.a/b"}'),
+	count(xadd('json-keys', format('{"in": {"%s": %s}}', name, n)::streamfields))
+FROM unnest(ARRAY['a/b', 'a\/b', '\u0061/b']) name, generate_series(1, 2) n;
+SELECT count(*) FROM xreadgroup('json-keys', 'g', 'c');
+SELECT xdrop('json-keys');
 SELECT max(pg_temp.together('{"order_key": "k"}', false, repeat('[ ', n) || repeat(']', n)))
 FROM generate_series(30, 35) n;
 SELECT count(*) > 200, string_agg(message, E'\n') FILTER (WHERE

@@ -69,7 +69,8 @@ static BusyKey *
 key_of(Census *census, const NodeEntry *e)
 {
 	LpValue		v;
-	bool		has = fields_find_path(e, census->key.name, census->key.len, &v);
+	bool		is_json;
+	bool		has = fields_find_path(e, census->key.name, census->key.len, &v, &is_json);
 	uint64		hash = has ? hash_bytes_extended((const uint8 *) v.str, (int) v.len, 0) | 1 : 0;
 	bool		found;
 	Tally	   *tally = hash_search(census->tallies, &hash, HASH_ENTER, &found);

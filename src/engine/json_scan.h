@@ -8,6 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "siphash.h"
+
 typedef struct JsonSpan
 {
 	const char *str;
@@ -16,13 +18,19 @@ typedef struct JsonSpan
 
 extern bool json_is_number(const char *s, size_t len);
 
+/*
+ * Rounds a number, which may have a plus sign or leading zeros, to an integer in -most..most.  Halves
+ * round away from zero.  Returns false for any other text.
+ */
+extern bool json_round(JsonSpan number, int32_t most, int32_t *rounded);
+
 /* jsonb drops the sign of a zero.  Any other text is returned as it is. */
 extern JsonSpan json_unsigned_zero(JsonSpan scalar);
 
 /*
  * Narrows *json to the value at a path of names and array indexes, such as "items.0.sku".  A string
- * loses its quotes.  Escapes are not decoded, in names or values.  Returns false if the value is
- * missing or null.  The text need not be valid; the result always lies within it.
+ * loses its quotes, but keeps its escapes.  Returns false if the value is missing or null.  The text
+ * need not be valid; the result always lies within it.
  */
 extern bool json_find_path(JsonSpan *json, const char *path, size_t len);
 
@@ -102,10 +110,22 @@ json_read_value(JsonSpan *json, JsonSpan *value, int depth)
  */
 extern JsonSpan json_unescape(JsonSpan escaped, bool stays_json, char *out);
 
+#define JSON_CHAR_MAX	4		/* bytes of a decoded escape */
+
+/*
+ * The same without stays_json, for any text and a piece at a time: advances *escaped until fewer than
+ * JSON_CHAR_MAX bytes of `room` are left, and returns how many it has written.  An invalid escape
+ * stands for itself.
+ */
+extern size_t json_decode_some(JsonSpan *escaped, char *out, size_t room);
+
+/* Hashes what json_decode_some makes of the text. */
+extern uint64_t json_hash_string(JsonSpan escaped, const SipSecret *secret);
+
 /*
  * Hashes an object or array, whatever its spacing, its escapes and the order of its members.
  * Returns false for any other text, and if it nests more than `depth` levels.
  */
-extern bool json_hash_nested(JsonSpan json, int depth, uint32_t *hash);
+extern bool json_hash_nested(JsonSpan json, int depth, const SipSecret *secret, uint64_t *hash);
 
 #endif							/* STREAM_JSON_SCAN_H */

@@ -38,7 +38,7 @@ fields_find(const NodeEntry *e, const char *name, size_t len)
 }
 
 bool
-fields_find_path(const NodeEntry *e, const char *path, size_t len, LpValue *v)
+fields_find_path(const NodeEntry *e, const char *path, size_t len, LpValue *v, bool *is_json)
 {
 	const uint8 *value = fields_find(e, path, len);
 	const char *dot = value == NULL ? memchr(path, '.', len) : NULL;
@@ -54,5 +54,6 @@ fields_find_path(const NodeEntry *e, const char *path, size_t len, LpValue *v)
 		return false;
 	v->str = member.str;
 	v->len = member.len;
+	*is_json = dot != NULL;
 	return true;
 }

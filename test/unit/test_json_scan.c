@@ -1,6 +1,6 @@
 /*
  * test_json_scan.c
- *	  The strict reader's strings, which it scans eight bytes at a time.
+ *	  The strict reader's strings, which it scans eight bytes at a time, and their hashes.
  */
 #include "unit.h"
 #include "json_scan.h"
@@ -25,6 +25,17 @@ check_string(size_t len, size_t at, int c, int filler)
 	free(quoted);
 }
 
+/* The expected hashes are Python's with PYTHONHASHSEED=0, which is SipHash-1-3 without a secret. */
+static void
+check_hash(const char *escaped, uint64_t expected)
+{
+	JsonSpan	text = {escaped, strlen(escaped)};
+
+	CHECK(json_hash_string(text, &(SipSecret) {0}) == expected);
+	CHECK(json_hash_string(text, &(SipSecret) {{1, 0}}) != expected);
+	CHECK(json_hash_string(text, &(SipSecret) {{0, 1}}) != expected);
+}
+
 int
 main(void)
 {
@@ -36,5 +47,8 @@ main(void)
 			for (size_t at = 0; at < len; at++)
 				for (int c = 0; c < 256; c++)
 					check_string(len, at, c, fillers[f]);
+	check_hash("a", UINT64_C(0x407448d2b89b1813));
+	check_hash("abcdefgh", UINT64_C(0x3f7b849c0b8e35ea));
+	check_hash("The quick \\u0062rown fox", UINT64_C(0x975e410714568333));
 	return unit_end();
 }
