@@ -7,6 +7,7 @@ import dataclasses
 import functools
 import gc
 import inspect
+import io
 import json
 import logging
 import os
@@ -1047,7 +1048,38 @@ def a_server_side_reader_may_overlap_sessions_that_write(stream: str, source: st
                        ([], [True]) if "lo_create" in source else (["0", "2"], []))
 
 
+db.execute("""CREATE FUNCTION add_note() RETURNS int LANGUAGE sql
+        AS $$INSERT INTO note(stream) VALUES ('outside') RETURNING 1$$;
+    CREATE PROCEDURE make_note() LANGUAGE sql AS 'SELECT add_note()'""")
+
+
+def copy_note(notes: Any, debug: bool) -> None:
+    own, sql = django.db.connections[notes.db], "COPY note(stream) FROM STDIN"
+    with unittest.mock.patch.object(own, "force_debug_cursor", debug), own.cursor() as cursor:
+        if NEW_DJANGO:
+            with cursor.copy(sql) as copy:
+                copy.write_row(["outside"])
+        else:
+            cursor.copy_expert(sql, io.StringIO("outside"))
+
+
+def in_atomic(notes: Any) -> None:
+    with django.db.transaction.atomic(notes.db):
+        with django.db.transaction.atomic(notes.db):
+            notes.count()
+        django.db.connections[notes.db].cursor().execute("SELECT add_note()")
+
+
 WRITES = {
+    "COPY": functools.partial(copy_note, debug=False),
+    "COPY with DEBUG": functools.partial(copy_note, debug=True),
+    "stream or copy_from": lambda notes: (
+        list(django.db.connections[notes.db].cursor().stream("SELECT add_note()")) if NEW_DJANGO
+        else django.db.connections[notes.db].cursor().copy_from(
+            io.StringIO("outside"), "note", columns=["stream"])),
+    "callproc": lambda notes: django.db.connections[notes.db].cursor().callproc("add_note"),
+    "iterator": lambda notes: list(notes.extra(select={"n": "add_note()"}).iterator()),
+    "atomic": in_atomic,
     "create": lambda notes: notes.create(stream="outside", body=1),
     "update": lambda notes: notes.update(body=2),
     "delete": lambda notes: notes.delete(),
@@ -1058,6 +1090,7 @@ WRITES = {
         "WITH n AS (INSERT INTO note(stream) VALUES ('outside') RETURNING 1) TABLE n",
         "WITH n AS (SELECT '--') /* ' */ update note AS m SET body = '2' FROM n",
         'WITH "\'" AS MATERIALIZED(DELETE FROM note RETURNING 1) SELECT \'\'',
+        "SELECT add_note()", "CALL make_note()", "TRUNCATE note", "SELECT FROM note FOR UPDATE",
         "SET LOCAL lock_timeout = 0; DELETE FROM note")},
     "add": lambda notes: add(django.db.connections[notes.db], "beside", 1),
     "add_many": lambda notes: add_many(django.db.connections[notes.db], "beside", [1], delay=1)}
@@ -1071,7 +1104,8 @@ def django_must_not_write_outside_the_transaction(stream: str, cause: str) -> No
         with django.db.transaction.atomic(alias), django.db.transaction.atomic(alias):
             django.db.connections[alias].cursor().execute(
                 "WITH n AS (SELECT max(id) update, '(DELETE FROM t)', $a$; DELETE FROM t$a$, "
-                "E'\\'; DELETE FROM t' FROM note) SELECT FROM n, note FOR UPDATE OF note")
+                "E'\\'; DELETE FROM t' FROM note) SELECT FROM n, note")
+        expect.assertEqual(len(list(Note.objects.using(alias).filter(stream=stream).iterator())), 1)
         django.db.connections["elsewhere"].cursor().execute(
             "CREATE TEMP TABLE IF NOT EXISTS t(); DELETE FROM t")
         django.db.connections["elsewhere"].cursor().execute("DELETE FROM t")
@@ -1093,6 +1127,32 @@ def django_must_not_write_outside_the_transaction(stream: str, cause: str) -> No
     expect.assertEqual([(data, f'"{alias}" would commit outside' in error)
                         for data, error in dead(stream)], [(name, True) for name in WRITES])
     expect.assertEqual((notes(stream), notes("outside"), count_jobs("beside")), ([1], [], before))
+
+
+@test(begin=["atomic", "BEGIN"])
+def django_reads_outside_in_its_own_transaction_and_may_write_later(stream: str,
+                                                                    begin: str) -> None:
+    def read() -> None:
+        django.db.connection.close()        # the guard must identify a new connection
+        with django.db.connection.cursor() as cursor, contextlib.ExitStack() as block:
+            if begin == "atomic":
+                block.enter_context(django.db.transaction.atomic())
+            else:
+                cursor.execute("BEGIN")
+                block.callback(cursor.execute, "COMMIT")
+            cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+            cursor.execute("SHOW transaction_isolation")
+            levels.extend(cursor.fetchone())
+        Note.objects.count()
+
+    async def handler(job: Any) -> None:
+        await sync_to_async(read)()
+
+    levels: list[str] = []
+    add(db, stream, 1)
+    work_off(stream, handler, transactional=True)
+    asyncio.run(sync_to_async(Note.objects.create)(stream=stream, body=1))
+    expect.assertEqual((levels, dead(stream), notes(stream)), (["repeatable read"], [], [1]))
 
 
 print("# psycopg", psycopg.__version__, "Django", django.__version__, "SQLAlchemy",
