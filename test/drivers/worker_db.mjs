@@ -153,6 +153,20 @@ await test('the promises that a handler returns in an array belong to its job', 
 	assert.deepEqual([await written(), errors], [[1, 2], []]);
 });
 
+await test('a large array of plain values is not awaited one by one', async () => {
+	const { allSettled } = Promise;
+	const sizes = [];
+
+	// With the whole array, the real function would never return.
+	Promise.allSettled = (all) => allSettled.call(Promise, all.slice(0, sizes.push(all.length)));
+	try {
+		await run({}, ({ db }) => [slowly(() => write(db, 1))].concat(new Array(2 ** 21).fill(0)));
+	} finally {
+		Promise.allSettled = allSettled;
+	}
+	assert.deepEqual([await written(), errors, Math.max(...sizes)], [[1], [], 1]);
+});
+
 await test('a transaction in one message can be rolled back after a syntax error', async () => {
 	await run({}, async ({ db }) => {
 		for (const handle of [db, await db.connect()]) {
