@@ -2,6 +2,8 @@
 
 The arguments are those of moves.py.
 """
+import contextlib
+import io
 import itertools
 import runpy
 import sys
@@ -11,7 +13,7 @@ from unittest import mock
 
 import psycopg
 import redis
-from moves import (BACK_URL, CONNINFO, PORT_URL, REDIS_URL, SCRIPT, SOCKET, Killed, back,
+from moves import (BACK_URL, CONNINFO, PORT, PORT_URL, REDIS_URL, SCRIPT, SOCKET, Killed, back,
                    finish_with, old, port, script, state)
 
 MARKER = "migration-in-progress"
@@ -138,6 +140,42 @@ class Copies(unittest.TestCase):
         old("ACL", "SETUSER", "single", "on", ">secret", "+@all", f"~{self.key}")
         run = script(f"unix://single:secret@{SOCKET}?db=0", PORT_URL, self.key, "--finish")
         self.assertIn("moved", run.stdout, run.stderr)
+        self.assertNotIn("Symfony", run.stderr)
+
+    def test_symfony_must_show_its_delayed_messages(self) -> None:
+        """By default it deletes each message that it has handled, so its stream may be empty."""
+        command = f"unix://php:secret@{SOCKET}?db=0", PORT_URL, self.key, "--finish"
+        old("ACL", "SETUSER", "php", "on", ">secret", "+@all", f"~{self.key}")
+        old("XADD", self.key, "1-1", "message", "{}")
+        old("XGROUP", "CREATE", self.key, "workers", 0)
+        for _ in "with its message", "empty":
+            run = script(*command)
+            self.assertEqual(run.returncode, 1, run.stderr)
+            self.assertIn("let the source's user read that key", run.stderr)
+            old("XDEL", self.key, "1-1")
+        old("ACL", "SETUSER", "php", f"~{self.key}__queue")
+        self.assertIn("moved", script(*command).stdout)
+
+    def test_delayed_messages_are_found_on_another_node(self) -> None:
+        """The port plays both nodes, and the first connection is redirected."""
+        call, asked = redis.Redis.execute_command, []
+
+        def as_node(client, *command):
+            if command == ("TYPE", self.key.encode() + b"__queue"):
+                asked.append(client)
+                if len(asked) == 1:
+                    raise redis.ResponseError(f"MOVED 1 127.0.0.1:{PORT}")
+            return call(client, *command)
+
+        port("XADD", self.key, "1-1", "n", 1)
+        port("ZADD", self.key + "__queue", 1, "later")
+        arguments = [SCRIPT, PORT_URL, BACK_URL, self.key, "--finish"]
+        with mock.patch.object(redis.Redis, "execute_command", as_node), \
+                mock.patch.object(sys, "argv", arguments), \
+                contextlib.redirect_stderr(io.StringIO()) as report:
+            self.assertEqual(runpy.run_path(SCRIPT)["main"](), 1)
+        self.assertIn("let them come due", report.getvalue())
+        self.assertEqual(len(set(map(id, asked))), 2)
 
     def test_node_of_a_cluster_is_not_taken_for_all_of_it(self) -> None:
         """Only a node's answer to INFO differs."""
