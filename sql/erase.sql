@@ -64,6 +64,31 @@ CALL erase('e', '{customer}', 'Bob');
 RESET ROLE;
 SELECT xlen('e');
 
+-- The default dead-letter queue is searched even if no group names it any more.  Its name proves
+-- nothing, so only the stream's own letters are deleted there.
+SELECT xqueue('left', 'g'), xadd_json('left', '{"customer": "Zebulon"}') IS NOT NULL;
+CALL bury('left');
+SELECT xgroup_destroy('left', 'g'), xlen('left-dead');
+CALL fold();
+CALL erase('left', '{customer}', 'Zebulon');
+SELECT xlen('left'), xlen('left-dead');
+SELECT count(*) FROM (SELECT bytes FROM shelf UNION ALL SELECT bytes FROM state) b
+WHERE position('Zebulon' IN bytes) > 0;
+SELECT FROM xadd('left-dead', '{"customer": "Ada"}'),
+	xschedule('left-dead', '{"customer": "Ada"}', '2100-01-01');
+CALL erase('left', '{customer}', 'Ada');
+SELECT xlen('left-dead'), count(*) FROM delayed WHERE stream = 'left-dead';
+SELECT xgrant('left', 'SELECT, DELETE', 'regress_eraser');
+SET ROLE regress_eraser;
+CALL erase('left', '{customer}', 'Ada');
+RESET ROLE;
+SELECT xdrop('left'), xdrop('left-dead');
+
+-- The longest name leaves no room for such a queue.
+SELECT FROM xadd(repeat('l', 512), '{"customer": "Ada"}');
+CALL erase(repeat('l', 512), '{customer}', 'Ada');
+SELECT xdrop(repeat('l', 512));
+
 -- Turning delete_acked on says how to remove the finished entries, if there are any.
 SELECT xdeclare('e-other', '{"delete_acked": true}');
 SELECT count(*) FROM xconsume('e', 'g', 'c', count => 10);

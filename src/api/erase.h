@@ -18,6 +18,7 @@ typedef struct Erasure
 	List	   *streams;		/* C strings; the caller's stream comes first */
 	Datum		path;			/* text[] */
 	Datum		value;			/* text */
+	List	   *named;			/* of streams: the caller's, and those that their groups name */
 } Erasure;
 
 /*

@@ -9,6 +9,10 @@
  *	2. Wait for the transactions that are changing any of the streams.
  *	3. Count the matches under one snapshot, and start again unless there are none.
  *
+ * A group that has been destroyed, or has got another dead-letter queue, leaves its letters behind.
+ * So the queue with the default name is always searched.  Unless a group names it, it may be an
+ * unrelated stream, and only the letters that give one of ours as their source are deleted there.
+ *
  * The statements run as the caller, so they need the privileges of the functions that they call.
  */
 #include "postgres.h"
@@ -32,6 +36,7 @@
 #include "api/erase.h"
 #include "api/fetch.h"
 #include "api/letter.h"
+#include "api/queue.h"
 #include "heap/heap.h"
 #include "heap/rewrite.h"
 #include "types/fieldpath.h"
@@ -40,15 +45,16 @@
 #define DEFAULT_TIMEOUT_MS	60000	/* without a lock_timeout, as in compaction */
 
 /*
- * $1 has the streams' names, $2 the path and $3 the value.  xcapture puts a row's former values
- * under tg_old, and those of its key into tg_old_COLUMN.  Sources can share a dead-letter queue.
+ * $1 is Erasure.streams, $2 the path, $3 the value and $4 Erasure.named.  xcapture puts a row's
+ * former values under tg_old, and those of its key into tg_old_COLUMN.  Sources can share a
+ * dead-letter queue.
  */
 #define IN_OLD_ROW	"array_prepend('tg_old', $2)"
 #define IN_OLD_KEY	"array_prepend('tg_old_' || $2[array_lower($2, 1)], " \
 					"$2[array_lower($2, 1) + 1:])"
 #define MATCHES		"$3 IN (fields #>> $2, fields #>> " IN_OLD_ROW ", fields #>> " IN_OLD_KEY ")"
-#define OURS		"(name = $1[1] OR coalesce(fields ->> 'dead-stream' = ANY ($1), true))"
-#define DELAYED		"stream.delayed WHERE stream = ANY ($1) AND " MATCHES
+#define OURS		"(name = $1[1] OR coalesce(fields ->> 'dead-stream', name) = ANY ($4))"
+#define DELAYED		"stream.delayed WHERE stream = ANY ($4) AND " MATCHES
 #define ENTRIES		"unnest($1) name, stream.xrange(name) WHERE " MATCHES
 
 /* By id, because the view would lock its rows before it compares their fields. */
@@ -109,17 +115,25 @@ run_with(const char *query, int nargs, Oid *types, Datum *values)
 	AtEOXact_GUC(true, level);
 }
 
+static Datum
+text_array(const List *names)
+{
+	ArrayBuildState *array = initArrayResult(TEXTOID, CurrentMemoryContext, false);
+
+	for (int i = 0; i < list_length(names); i++)
+		(void) accumArrayResult(array, CStringGetTextDatum(list_nth(names, i)), false, TEXTOID,
+								CurrentMemoryContext);
+	return makeArrayResult(array, CurrentMemoryContext);
+}
+
 static void
 run(const char *query, const Erasure *erasure)
 {
-	Oid			types[] = {TEXTARRAYOID, TEXTARRAYOID, TEXTOID};
-	Datum		values[] = {0, erasure->path, erasure->value};
-	ArrayBuildState *names = initArrayResult(TEXTOID, CurrentMemoryContext, false);
+	Oid			types[] = {TEXTARRAYOID, TEXTARRAYOID, TEXTOID, TEXTARRAYOID};
+	Datum		values[] = {
+		text_array(erasure->streams), erasure->path, erasure->value, text_array(erasure->named)
+	};
 
-	for (int i = 0; i < list_length(erasure->streams); i++)
-		(void) accumArrayResult(names, CStringGetTextDatum(list_nth(erasure->streams, i)), false,
-								TEXTOID, CurrentMemoryContext);
-	values[0] = makeArrayResult(names, CurrentMemoryContext);
 	run_with(query, lengthof(types), types, values);
 }
 
@@ -139,6 +153,27 @@ is_listed(const List *names, const char *name)
 	return false;
 }
 
+static List *
+with_name(List *names, char *name)
+{
+	return is_listed(names, name) ? names : lappend(names, name);
+}
+
+/* Add the existing streams that have the name of a listed one's default dead-letter queue. */
+static void
+add_default_queues(Db *db, Erasure *erasure)
+{
+	for (int i = 0; i < list_length(erasure->streams); i++)
+	{
+		char	   *queue = psprintf("%s" DEAD_SUFFIX, (const char *) list_nth(erasure->streams, i));
+		Target		t;
+
+		if (strlen(queue) <= STREAM_NAME_MAX &&
+			strm_open_read(db, queue, strlen(queue), PRIV_SELECT | PRIV_DELETE, &t))
+			erasure->streams = with_name(erasure->streams, queue);
+	}
+}
+
 /* A group whose stream has been renamed, so that its older dead letters have another name. */
 typedef struct RenamedGroup
 {
@@ -156,9 +191,9 @@ find_streams(Erasure *erasure)
 	Db		   *db = strm_use("stream.erase", true);
 	List	   *renamed = NIL;
 
-	for (int i = 0; i < list_length(erasure->streams); i++)
+	for (int i = 0; i < list_length(erasure->named); i++)
 	{
-		const char *name = list_nth(erasure->streams, i);
+		char	   *name = list_nth(erasure->named, i);
 		GroupView  *groups;
 		Target		t;
 		Target		dead;
@@ -166,15 +201,15 @@ find_streams(Erasure *erasure)
 
 		if (!strm_open_read(db, name, strlen(name), PRIV_SELECT | PRIV_DELETE, &t))
 			strm_raise_missing(name, strlen(name));
+		erasure->streams = with_name(erasure->streams, name);
 		ngroups = strm_groups_view(&t, &groups);
 		for (const GroupView *g = groups; g < groups + ngroups; g++)
 		{
 			char	   *queue = g->dead_letter ?
 				pnstrdup(g->dead_letter, g->dead_letter_len) : NULL;
 
-			if (queue != NULL && !is_listed(erasure->streams, queue) &&
-				strm_open_read(db, queue, g->dead_letter_len, 0, &dead))
-				erasure->streams = lappend(erasure->streams, queue);
+			if (queue != NULL && strm_open_read(db, queue, g->dead_letter_len, 0, &dead))
+				erasure->named = with_name(erasure->named, queue);
 			if (g->options.origin.token != 0)
 			{
 				RenamedGroup *group = palloc(sizeof(RenamedGroup));
@@ -184,6 +219,7 @@ find_streams(Erasure *erasure)
 			}
 		}
 	}
+	add_default_queues(db, erasure);
 	return renamed;
 }
 
@@ -330,6 +366,7 @@ api_erase_matches(Erasure *erasure)
 	int64		deleted = 0;
 	List	   *renamed;
 
+	erasure->named = list_copy(erasure->streams);
 	PushActiveSnapshot(GetTransactionSnapshot());
 	renamed = find_streams(erasure);
 	for (int pass = 1;; pass++)

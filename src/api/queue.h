@@ -8,6 +8,9 @@
 #include "api/admin.h"
 #include "api/group_admin.h"
 
+/* The default dead-letter queue has the name of its stream, followed by this. */
+#define DEAD_SUFFIX	"-dead"
+
 typedef struct QueueOptions
 {
 	ConfigChange config;
