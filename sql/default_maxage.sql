@@ -10,7 +10,8 @@ CREATE PROCEDURE pg_temp.kill(key stream, dead_letter text DEFAULT NULL) AS $$
 $$ LANGUAGE sql;
 
 -- Its first dead letter ends it, but not one that is rolled back.  A new declaration leaves it so.
-SELECT xqueue('dm-a', 'g'), xqueue('dm-a-dead', 'alerts');
+-- Only a stream that xqueue creates gets the default, hence the xdrop.
+SELECT xqueue('dm-a', 'g'), xdrop('dm-a-dead'), xqueue('dm-a-dead', 'alerts');
 BEGIN;
 CALL pg_temp.kill('dm-a');
 ROLLBACK;
@@ -24,7 +25,7 @@ SELECT xqueue('dm-failures', 'alerts'), xdeclare('dm-failures', '{"maxlen": 1000
 SELECT xqueue('dm-b', 'g', '{"dead_letter": "dm-failures"}');
 
 -- A named limit stays, even if it was named later and equals the default.
-SELECT xqueue('dm-c', 'g'), xqueue('dm-c-dead', 'alerts');
+SELECT xqueue('dm-c', 'g'), xdrop('dm-c-dead'), xqueue('dm-c-dead', 'alerts');
 SELECT xdeclare('dm-c-dead', '{"maxage": "7 days"}');
 CALL pg_temp.kill('dm-c');
 
@@ -39,7 +40,7 @@ CALL pg_temp.kill('dm-d', 'dm-imported');
 CALL pg_temp.kill('dm-d', 'dm-copied');
 
 -- A change of options in the same transaction does not bring it back.
-SELECT xqueue('dm-e', 'g'), xqueue('dm-e-dead', 'alerts');
+SELECT xqueue('dm-e', 'g'), xdrop('dm-e-dead'), xqueue('dm-e-dead', 'alerts');
 BEGIN;
 CALL pg_temp.kill('dm-e');
 SELECT xdeclare('dm-e-dead', '{"maxlen": 1000}');

@@ -27,6 +27,20 @@ SELECT xjoin('q-late', 'g', NULL, NULL, worker_defaults()), xadd_json('q-late', 
 SELECT xqueue('q-late', 'g');
 SELECT pg_temp.show('q-late');
 
+-- Nor does an empty one, however it was created.
+SELECT xdeclare('q-log', '{"maxage": null}'), xgroup_declare('q-group', 'g');
+INSERT INTO streams(stream) VALUES ('q-row');
+SELECT xqueue(key, 'g') FROM unnest('{q-log,q-group,q-row,q-dead}'::text[]) key;
+SELECT xdeclare('q-same'), xqueue('q-same', 'g');
+-- A foreign table creates no stream.
+RESET ROLE;
+CREATE FOREIGN TABLE "q-table"(n int) SERVER stream;
+SET ROLE regress_queue_app;
+SELECT xqueue('q-table', 'g');
+SELECT stream, maxage, refs FROM streams
+WHERE stream IN ('q-log', 'q-group', 'q-row', 'q-dead', 'q-same', 'q-table')
+ORDER BY stream::text COLLATE "C";
+
 -- Per-key order waits for open producers, whenever the key is set.
 SELECT xqueue('q-keys', 'a', '{"order_key": "k"}'), xqueue('q-keys', 'b'),
 	xqueue('q-keys', 'b', '{"order_key": "k"}'),
@@ -76,5 +90,6 @@ SELECT owner, length FROM streams WHERE stream = 'q-capped-dead';
 SELECT options FROM options WHERE stream = 'q-capped' AND grp IS NULL;
 
 SELECT count(xdrop(stream)) FROM streams WHERE owner::text = 'regress_queue_app';
+DROP FOREIGN TABLE "q-table";
 DROP OWNED BY regress_queue_app;
 DROP ROLE regress_queue_app, regress_queue_worker;

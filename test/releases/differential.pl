@@ -82,7 +82,14 @@ sub agree
 }
 
 # The results that this release corrects: words of the changelog, a query, and both its results.
-my @corrections;
+my @corrections = (
+	[
+		"`xqueue` gave a week's retention",
+		q{DO 'BEGIN PERFORM xdeclare(''log''), xqueue(''log'', ''g''); END';
+			SELECT count(maxage) FROM streams WHERE stream = 'log'},
+		1, 0
+	],
+);
 
 for my $correction (@corrections)
 {

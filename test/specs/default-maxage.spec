@@ -1,9 +1,10 @@
-# A dead letter that arrives while xqueue waits for it keeps the stream from getting the default
-# maxage.  One that ends that default waits for no other writer.
+# A stream that a dead letter creates while xqueue waits for it gets no default maxage.  A letter
+# that ends that default waits for no other writer.
 
 setup
 {
 	SELECT stream.xqueue('jobs', 'g');
+	SELECT stream.xdrop('jobs-dead');
 	SELECT stream.xadd_json('jobs', '1');
 	SELECT stream.xnack('jobs', 'g', 'FATAL', id) FROM stream.xreadgroup('jobs', 'g', 'w');
 }

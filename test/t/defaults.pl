@@ -38,7 +38,7 @@ sub kill_job
 }
 
 sql(q{SELECT xdeclare('bare'), xdeclare('small', '{"idmp_maxsize": 5}')});
-sql(qq{SELECT xqueue('$_', 'g'), xqueue('$_-dead', 'alerts')}) for qw(a b c);
+sql(qq{SELECT xqueue('$_', 'g'), xdrop('$_-dead'), xqueue('$_-dead', 'alerts')}) for qw(a b c);
 replay($node, $standby);
 settings($standby);    # from now on, it applies each commit
 send_batch();

@@ -137,9 +137,10 @@ class Draft:
             self.call('-', 'keyed_batch')
 
     def watch_dead_letters(self) -> None:
-        """A queue on the dead-letter queue gets the default maxage, which the first letter ends."""
+        """A dead-letter queue that xqueue creates has the default maxage until its first letter."""
         a = self.a
         self.add('-', 'set up', f'SELECT xqueue({a.queue()})', a.group)
+        self.add('-', 'set up', "SELECT xdrop('@-dead')")
         self.add('-', 'set up', "SELECT xqueue('@-dead', 'alerts')")
         self.call('-', 'xadd')
         self.add('-', 'read_and_fail', f"SELECT id, xnack({a.queue()}, 'FATAL', id) "

@@ -22,10 +22,16 @@ CREATE VIEW checks.xqueue_keeps_the_options AS
 	SELECT * FROM stream.groups WHERE stream = 'queued' AND max_deliveries <> 3;
 
 -- A queue that reports the dead jobs gets no default maxage that could remove them.
-SELECT xqueue('queued-dead', 'alerts');
+SELECT xdrop('queued-dead'), xqueue('queued-dead', 'alerts');
 INSERT INTO action VALUES
 	('admin', 1, $$SELECT xqueue('queued-dead', 'alerts')$$),
 	('consumer', 1, $$SELECT xack('queued-dead', 'alerts', id)
 		FROM xreadgroup('queued-dead', 'alerts', me(), count => 1000)$$);
 CREATE VIEW checks.dead_jobs_have_no_default_maxage AS
 	SELECT * FROM stream.streams WHERE stream = 'queued-dead' AND length > 0 AND maxage IS NOT NULL;
+
+-- Nor does a log that was declared before its queue.
+SELECT xdeclare('queued:log');
+INSERT INTO action VALUES ('admin', 1, $$SELECT xqueue('queued:log', 'g')$$);
+CREATE VIEW checks.a_declared_log_has_no_default_maxage AS
+	SELECT * FROM stream.streams WHERE stream = 'queued:log' AND maxage IS NOT NULL;
