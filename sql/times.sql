@@ -114,6 +114,14 @@ SELECT xtrim('bulky', 10000);
 CALL fold();
 TABLE disk;
 
+-- It does not count the rows that were deleted behind a parked job.
+SELECT xgroup_declare('bulky', 'g'), xdeclare('bulky', '{"refs": "ACKED"}');
+SELECT xnack('bulky', 'g', 'FATAL', id) FROM xreadgroup('bulky', 'g', 'c', count => 1);
+SELECT count(*) FROM xconsume('bulky', 'g', 'c', count => 0);
+SELECT xtrim('bulky', 4000) > 5000 AS trimmed;
+CALL fold();
+TABLE disk;
+
 DROP VIEW disk;
 DROP TABLE misdated;
 DROP FOREIGN TABLE dated;

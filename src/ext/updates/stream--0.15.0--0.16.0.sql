@@ -2,3 +2,27 @@
 
 -- In 0.1.0, ordinary roles could have functions in schema stream.  Keep those out of the lookup.
 SET LOCAL search_path = pg_catalog, pg_temp;
+
+-- disk_bytes no longer counts the rows that were deleted behind a parked job.
+CREATE OR REPLACE VIEW stream.streams AS
+    SELECT s.*,
+        (SELECT COALESCE(pg_catalog.sum(pg_catalog.pg_column_size(t.bytes)), 0)
+         FROM stream.state t WHERE t.stream_id = s.stream_id) +
+        (SELECT COALESCE(size, 0) + COALESCE(CASE WHEN ratio IS NOT NULL THEN
+                    (SELECT ((start - f.bytes_before)::float8 * ratio *
+                             LEAST(1, GREATEST(0, s.length - (newest - oldest))::float8 /
+                                      GREATEST(1, oldest - f.before)::float8))::bigint
+                     FROM stream.shelf f
+                     WHERE f.stream_id = s.stream_id AND f.id <= s.first_id
+                     ORDER BY f.id DESC LIMIT 1) END, 0)
+         FROM (SELECT pg_catalog.sum(size) AS size, pg_catalog.min(bytes_before) AS start,
+                      pg_catalog.min(before) AS oldest, pg_catalog.max(before) AS newest,
+                      (pg_catalog.sum(size) FILTER (WHERE raw IS NOT NULL))::float8 /
+                          NULLIF(pg_catalog.sum(raw)::float8, 0::float8) AS ratio
+               FROM (SELECT pg_catalog.pg_column_size(f.bytes) AS size, f.before, f.bytes_before,
+                            pg_catalog.lag(f.bytes_before) OVER (ORDER BY f.id DESC) -
+                                f.bytes_before AS raw
+                     FROM stream.shelf f WHERE f.stream_id = s.stream_id AND f.id >= s.first_id
+                     ORDER BY f.id DESC LIMIT 32) recent) sample)
+        AS disk_bytes
+    FROM stream.stream_details() s;
