@@ -1,4 +1,4 @@
-# xcapture of json values with escapes that the database's encoding may be unable to represent.
+# xcapture and casts of JSON with escapes that the database's encoding may be unable to represent.
 use strict;
 use warnings FATAL => 'all';
 
@@ -37,6 +37,13 @@ DELETE FROM doc;
 SELECT count(stream.unpack_json(fields)) FROM stream.xrange('docs');
 SQL
 	is("$out$error", "$types{$encoding}|t|t\n12", "$encoding: all changes are captured");
+
+	is($node->safe_psql($db, <<'SQL'), "$types{$encoding}|$types{$encoding}", "$encoding: casts");
+SELECT string_agg(json_typeof(f::json->'body'), ' ' ORDER BY n),
+	string_agg(jsonb_typeof(f::jsonb->'body'), ' ' ORDER BY n)
+FROM unnest(ARRAY['["\u00e9"]', '["\u20ac"]', '["\ud83d\ude00"]', '["\u0041"]'])
+	WITH ORDINALITY doc(body, n), stream.fields('body', body, '$json', '{}') f;
+SQL
 }
 
 done_testing();
