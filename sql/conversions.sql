@@ -31,9 +31,9 @@ EXCEPTION WHEN invalid_text_representation THEN
     GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL;
     RETURN SQLERRM || detail;
 END $$;
-SELECT count(*), bool_and(outcome(j) = outcome(j::text))
+SELECT count(*), bool_and(outcome(j) = outcome(j::json))
 FROM string, jsonb_build_object(s, s, 'nested', ARRAY[s]) j;
-SELECT count(*), bool_and(outcome(j) = outcome(j::text))
+SELECT count(*), bool_and(outcome(j) = outcome(j::json))
 FROM unnest(ARRAY['', 'a', '7', '$', '$json', '$bytea', '$bytea:', '$bytea:\x00', '$bytea:\xz']) k,
     unnest(ARRAY['null', 'true', 'false', '0', '-0', '1.50', '1e30', '""', '"12"', '[]', '{}',
         '["$bytea"]', '{"$bytea": "\\x00ff"}', '{"$bytea": "x"}', '{"$bytea": 1}',

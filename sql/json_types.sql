@@ -25,6 +25,24 @@ WHERE fields::jsonb = :doc AND fields::json::jsonb = :doc AND unpack_json(fields
 	AND fields::jsonb @> '{"user": {"id": 7}}' AND fields::jsonb @? '$.amount ? (@ > 5)';
 SELECT fields::json, fields::text::json FROM xrange('typed', count => 1);
 
+-- An assignment to jsonb is the cast too, and not a conversion of the text form.
+CREATE FUNCTION returned(f streamfields) RETURNS jsonb LANGUAGE plpgsql AS 'BEGIN RETURN f; END';
+CREATE FUNCTION assigned(f streamfields) RETURNS SETOF jsonb LANGUAGE plpgsql AS $$
+DECLARE
+	payload jsonb := f;
+BEGIN
+	RETURN NEXT payload;
+	SELECT f INTO payload;
+	RETURN NEXT payload;
+	FOR payload IN SELECT f LOOP
+		RETURN NEXT payload;
+	END LOOP;
+	RETURN NEXT returned(f);
+END $$;
+SELECT payload = :doc FROM xrange('typed', count => 1), assigned(fields) payload;
+CREATE TABLE copied(payload jsonb);
+INSERT INTO copied SELECT fields FROM xrange('typed', count => 1) RETURNING payload = :doc;
+
 -- The marker only follows the fields, which keep their order and spelling.  It is left out if all
 -- members are strings, and if it could not describe the entry.
 SELECT j::streamfields FROM unnest(ARRAY[
@@ -56,6 +74,28 @@ SELECT bool_and(pack_json(doc)::jsonb = doc), bool_and(pack_json(doc)::json::jso
 SELECT pack_json(j)::json, pack_json(j)::jsonb
 FROM unnest(ARRAY['{}', '[1, "2"]', '"text"', '7', 'null']::jsonb[]) j;
 
+-- A json or jsonb object of strings is typed if one has the form of a bytea.  Text never is.
+SELECT j, j::json::streamfields::text ~ 'json', j::jsonb::streamfields::text ~ 'json',
+	j::streamfields::text ~ 'json'
+FROM unnest(ARRAY[
+	'{"a": "\\x"}', '{"a": "7", "b": "\\x00fF"}', '{"a": "\u005c\u007800"}', '{"\u0061": "\\x00"}',
+	'{"$byteas": "\\x00"}', '{"a": "\\x0"}', '{"a": "\\xzz"}', '{"a": "\\X00"}', '{"a": " \\x00"}',
+	'{"a": "\\"}', '{"\\x00": "a"}', '{"a": "\\x00", "$bytea:\\x00": "b"}']) j;
+SELECT '{"a": "\\x00", "a": "b"}'::json::streamfields,
+	'{"a": "\\x00", "$json": "?"}'::jsonb::streamfields;
+
+-- So a row comes back the same, whether or not another of its columns is NULL.
+CREATE TABLE upload(note text, hash bytea, tag jsonb);
+INSERT INTO upload VALUES (NULL, '\xdeadbeef', '"12"'), ('final', '\xdeadbeef', '"12"');
+INSERT INTO append(key, fields) SELECT 'uploads', to_jsonb(u) FROM upload u;
+SELECT FROM upload u, xadd('uploads', to_json(u));
+CREATE FOREIGN TABLE uploads(note text, hash bytea, tag jsonb) SERVER stream;
+TABLE uploads;
+SELECT u.* FROM xrange('uploads'), unpack_row(NULL::upload, fields) u;
+
+-- Plain fields that have been through jsonb stay plain, so a search still finds their numbers.
+SELECT (fields('n', 12)::jsonb || '{"m": "x"}')::streamfields @> '{"n": 12}';
+
 -- Later fields are strings.
 SELECT FROM xqueue('typed-jobs', 'g'), xadd('typed-jobs', '{"n": 1}', '1-0');
 SELECT FROM xreadgroup('typed-jobs', 'g', 'me') job, xnack('typed-jobs', 'g', 'FATAL', job.id);
@@ -82,6 +122,9 @@ CREATE TRIGGER changes AFTER UPDATE ON file FOR EACH ROW EXECUTE FUNCTION xcaptu
 INSERT INTO file VALUES (1, '\xdeadbeef');
 UPDATE file SET id = 2;
 SELECT id, hash FROM xrange('files') e(entry), unpack_row(NULL::file, fields->'tg_old');
+ALTER TABLE file ALTER id TYPE text;
+UPDATE file SET id = 'c';
+SELECT id, hash FROM xrevrange('files', count => 1) e(entry), unpack_row(NULL::file, fields->'tg_old');
 
 RESET ROLE;
 SET client_min_messages = warning;

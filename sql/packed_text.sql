@@ -56,7 +56,7 @@ FROM (SELECT pg_temp.document(3)::json FROM generate_series(1, 2000)) d(j);
 -- Strings are copied 16 bytes at a time: a special character is found at any place, in names and
 -- in values, also in the last one.
 SELECT count(*), string_agg(j::text, E'\n') FILTER (WHERE unpack_text(pack_json(j))::jsonb IS DISTINCT FROM j
-	OR j::streamfields::text::jsonb IS DISTINCT FROM j) AS different
+	OR j::text::streamfields::text::jsonb IS DISTINCT FROM j) AS different
 FROM generate_series(1, 66) len, generate_series(1, len) at,
 	unnest(ARRAY['x', '"', '\', E'\n', chr(31)]) c, overlay(repeat('x', len) PLACING c FROM at) s,
 	unnest(ARRAY[jsonb_build_object('a', s), jsonb_build_object(s, '')]) j;

@@ -86,7 +86,7 @@ FROM (VALUES ('text', 'streamid', 'i'), ('varchar', 'streamid', 'i'), ('streamid
 	('text', 'streamids', 'i'), ('varchar', 'streamids', 'i'), ('streamid', 'streamids', 'i'), ('text[]', 'streamids', 'i'),
 	('varchar[]', 'streamids', 'i'), ('streamid[]', 'streamids', 'i'),
 	('text', 'streamfields', 'i'), ('varchar', 'streamfields', 'i'), ('json', 'streamfields', 'i'), ('jsonb', 'streamfields', 'i'),
-	('text[]', 'streamfields', 'i'), ('streamfields', 'json', 'i'), ('streamfields', 'jsonb', 'e'), ('streamfields', 'text[]', 'e'),
+	('text[]', 'streamfields', 'i'), ('streamfields', 'json', 'i'), ('streamfields', 'jsonb', 'a'), ('streamfields', 'text[]', 'e'),
 	('stream', 'text', 'i'), ('text', 'stream', 'i'), ('varchar', 'stream', 'i')) w(f, t, context)
 LEFT JOIN pg_cast c ON c.castsource = w.f::regtype AND c.casttarget = w.t::regtype;
 

@@ -84,6 +84,19 @@ sub agree
 # The results that this release corrects: words of the changelog, a query, and both its results.
 my @corrections = (
 	[
+		'assigning fields to a `jsonb` variable',
+		q{CREATE FUNCTION pg_temp.payload(f streamfields) RETURNS jsonb LANGUAGE plpgsql
+			AS 'BEGIN RETURN f; END';
+			SELECT pg_temp.payload('{"n": 1}')->'n'},
+		'"1"', '1'
+	],
+	[
+		'object of only strings',
+		q{CREATE TEMP TABLE file AS SELECT sha256('') AS hash;
+			SELECT length(u.hash) FROM file, unpack_row(NULL::file, to_json(file)) u},
+		66, 32
+	],
+	[
 		"`xqueue` gave a week's retention",
 		q{DO 'BEGIN PERFORM xdeclare(''log''), xqueue(''log'', ''g''); END';
 			SELECT count(maxage) FROM streams WHERE stream = 'log'},

@@ -26,3 +26,17 @@ CREATE OR REPLACE VIEW stream.streams AS
                      ORDER BY f.id DESC LIMIT 32) recent) sample)
         AS disk_bytes
     FROM stream.stream_details() s;
+
+-- Views and indexes depend on a cast's function, if any, and not on the cast.
+CREATE FUNCTION stream.streamfields_from_json(json) RETURNS stream.streamfields
+    LANGUAGE C IMMUTABLE STRICT PARALLEL SAFE
+    AS 'MODULE_PATHNAME', 'stream_streamfields_from_json';
+COMMENT ON FUNCTION stream.streamfields_from_json IS 'fields from json';
+GRANT EXECUTE ON FUNCTION stream.streamfields_from_json TO PUBLIC;
+DROP CAST (json AS stream.streamfields);
+CREATE CAST (json AS stream.streamfields)
+    WITH FUNCTION stream.streamfields_from_json(json) AS IMPLICIT;
+
+DROP CAST (stream.streamfields AS jsonb);
+CREATE CAST (stream.streamfields AS jsonb)
+    WITH FUNCTION stream.streamfields_to_jsonb(stream.streamfields) AS ASSIGNMENT;

@@ -16,10 +16,12 @@ CREATE FUNCTION settle_json(kind text, id streamid, f streamfields) RETURNS stre
 LANGUAGE plpgsql AS $$
 DECLARE
 	doc jsonb = unpack_json(f);
+	assigned jsonb = f;
 BEGIN
 	ASSERT doc = document((doc->'job')::bigint), format('a document changed: %s', doc);
 	ASSERT unpack_text(f)::jsonb = doc, format('its text differs: %s', unpack_text(f));
 	ASSERT f::jsonb @> doc AND (f::jsonb = doc) = (kind <> 'dead'), format('the cast changes %s', f);
+	ASSERT assigned = f::jsonb, format('an assignment gives %s', assigned);
 	ASSERT f @> doc AND flat(doc) @> (doc - 'none'), format('@> misses %s', doc);
 	ASSERT f @> '{"dead-group": "g"}' = (kind = 'dead'), format('@> misreads %s', f);
 	RETURN settle('json', 'g', kind, id, doc);
