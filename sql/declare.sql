@@ -59,6 +59,13 @@ SELECT count(CASE WHEN grp IS NULL THEN xdeclare(stream, nulls) ELSE xgroup_decl
 FROM saved_options, LATERAL (SELECT jsonb_object_agg(name, NULL::int) FROM jsonb_object_keys(options) name) n(nulls);
 SELECT DISTINCT options FROM declared;
 
+-- The groups of a new stream show at once, like those of an old one.
+BEGIN;
+SELECT xgroup_declare('decl-own', 'g', '{"order_key": "k"}');
+SELECT * FROM options WHERE stream = 'decl-own';
+SELECT DISTINCT stream FROM options WHERE stream = 'decl';
+ROLLBACK;
+
 -- Privileges are those of the calls that they replace.
 CREATE ROLE declarer;
 SELECT xgrant('decl', 'SELECT, UPDATE', 'declarer');

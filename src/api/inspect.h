@@ -57,6 +57,9 @@ extern void api_each_grant(const StreamNames *only, GrantEmit emit, void *arg);
 extern void api_each_actor(ActorEmit emit, void *arg);
 extern void api_each_group(const char *what, const StreamNames *only, GroupEmit emit, void *arg);
 
+/* The groups of the streams that the current role has created in this transaction. */
+extern void api_each_new_group(const char *what, GroupEmit emit, void *arg);
+
 /* The streams that api_each_group leaves out: corrupt, or too large for this standby's memory. */
 extern void api_each_unusable(const char *what, const StreamNames *only, UnusableEmit emit,
 							  void *arg);

@@ -131,6 +131,48 @@ await test('drain works beside another open test, or says why not', async () => 
 	}
 });
 
+const ofTwoKeys = (length) => Array.from({ length }, (_, n) => ({ c: { id: n % 2 }, n }));
+
+for (const policy of [
+	{ order_key: 'c.id', in_order: true }, { max_active: 1 }, { rate: 1, rate_period: '1h' },
+	{ fair_key: 'c.id', max_active_per_key: 1 },
+]) {
+	await test(`drain runs all jobs despite ${JSON.stringify(policy)}`, async () => {
+		const run = async (db, key) => {
+			const seen = [];
+
+			await addMany(db, key, ofTwoKeys(5));
+			assert.equal(await drain(db, key, 'g', ({ data }) => seen.push(data.n)), 5);
+			assert.deepEqual(seen, [0, 1, 2, 3, 4]);
+		};
+		const declare = (db, key) => db.query("SELECT stream.xgroup_declare($1, 'g', $2)", [key, policy]);
+
+		await declare(pool, stream);
+		await transaction((first) => transaction(async (second) => {
+			await run(first, stream);
+			await run(second, stream);
+			await declare(second, `${stream} new`);
+			await run(second, `${stream} new`);
+			await add(second, `${stream} new`, 1);
+			assert.equal(await drain(second, `${stream} new`, 'g', assert.fail,
+				{ policy: { ...policy, paused_until: '2100-01-01' } }), 0);
+		}));
+	});
+}
+
+for (const [max_deliveries, expected] of [[2, [[1], [3]]], [1, [[1, 2], [3]]]]) {
+	await test(`in drain, a failed job blocks its key until it is dead: ${max_deliveries}`, () =>
+		transaction(async (db) => {
+			const policy = { order_key: 'c.id', backoff: ['1h'], max_deliveries };
+			const calls = [];
+
+			await addMany(db, stream, ofTwoKeys(4));
+			await assert.rejects(drain(db, stream, 'g', () => assert.fail('bad'), { policy }), /bad/);
+			await drain(db, stream, 'g', (jobs) => calls.push(jobs.map(({ data }) => data.n)), { size: 9 });
+			assert.deepEqual(calls, expected);
+		}));
+}
+
 await test('drain runs delayed jobs once they are due', () => transaction(async (client) => {
 	const seen = [];
 	const run = () => drain(client, stream, 'g', ({ data }) => seen.push(data), { policy: {} });

@@ -236,14 +236,62 @@ def each_test_gets_the_jobs_of_its_class(stream: str, policy: Any, committed: bo
             expect.assertEqual(sorted(seen), [(n, 1) for n in range(4) if n not in failed])
 
 
-@test()
-def attempts_count_within_a_test(stream: str) -> None:
+LIMITS = [{"order_key": "c.id", "in_order": True}, {"max_active": 1},
+          {"rate": 1, "rate_period": "1h"}, {"fair_key": "c.id", "max_active_per_key": 1}]
+
+
+@test(policy=LIMITS, is_new=[False, True])
+def drain_runs_all_jobs_whatever_the_limits(stream: str, policy: Any, is_new: bool) -> None:
+    def handler(job: Any) -> None:
+        seen.append(job.data["n"])
+        if job.data["n"] == 0:
+            add(db, stream, {"c": {"id": 0}, "n": 6})
+
+    seen: list[int] = []
+    with contextlib.ExitStack() as stack:
+        if is_new:
+            stack.enter_context(db.transaction(force_rollback=True))
+            stream = declared(f"{stream} new")
+        declare(stream, **policy)
+        if not is_new:      # another test has run a job of the same key, and is still open
+            other = stack.enter_context(psycopg.connect())
+            add(other, stream, {"c": {"id": 0}})
+            expect.assertEqual(drain(other, stream, "g", id), 1)
+        stack.enter_context(db.transaction(force_rollback=True))
+        add_many(db, stream, [{"c": {"id": n % 2}, "n": n} for n in range(6)])
+        expect.assertEqual((drain(db, stream, "g", handler), seen), (7, list(range(7))))
+        add(db, stream, {"n": 7})
+        declare(stream, **policy, paused=True)
+        expect.assertEqual(drain(db, stream, "g", handler), 0)
+
+
+@test(attempts=[1, 2], size=[None, 9])
+def a_failed_job_blocks_its_key_in_drain_until_it_is_dead(stream: str, attempts: int,
+                                                          size: int | None) -> None:
+    def fail(job: Any) -> None:
+        raise Undo
+
+    def handler(jobs: Any) -> None:
+        calls.append([job.data["n"] for job in (jobs if size else [jobs])])
+
+    calls: list[list[int]] = []
+    declare(stream, order_key="c.id", max_deliveries=attempts)
+    with db.transaction(force_rollback=True):
+        add_many(db, stream, [{"c": {"id": n % 2}, "n": n} for n in range(4)])
+        expect.assertRaises(Undo, drain, db, stream, "g", fail)
+        drain(db, stream, "g", handler, size=size)
+    expect.assertEqual(calls, [[1], [3]] if attempts > 1 else
+                       [[1, 2], [3]] if size else [[1], [2], [3]])
+
+
+@test(policy=[{}, {"order_key": "n"}])
+def attempts_count_within_a_test(stream: str, policy: Any) -> None:
     def fail(job: Any) -> None:
         attempts.append(job.attempt)
         raise Undo
 
     attempts: list[int] = []
-    declare(stream, backoff=None)
+    declare(stream, backoff=None, **policy)
     with db.transaction(force_rollback=True):
         add(db, stream, 1)
         for _ in range(2):
