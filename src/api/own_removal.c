@@ -13,7 +13,7 @@
 uint64
 api_statement_start(void)
 {
-	return pend_clock(false) + 1;
+	return statement_mark();
 }
 
 void

@@ -5,6 +5,7 @@
  * A statement that deletes from a table still sees the rows.  Our functions see every earlier call,
  * so a copy that happens to run after the removal would save nothing.  Only the first read of a
  * call is checked, because later ones may be meant to see what the rows before them have removed.
+ * If only DELETE has removed entries, that read gets them as from a table, and is not refused.
  */
 #ifndef STREAM_API_OWN_REMOVAL_H
 #define STREAM_API_OWN_REMOVAL_H

@@ -84,24 +84,30 @@ api_trim_explicitly(KeyArg key, const TrimSpec *trim)
 	spec.seen = &v.cursor_hi;
 	while (n == 0 && strm_open_write(db, key.name, key.len, PRIV_DELETE, &t) && t.id != tried)
 	{
-		RemovalStart start = explicit_begin(t.pend);
-
 		tried = t.id;
-		if (!view_take(&t, &v))
-			continue;
-		n = strm_trim(&t, &spec, true);
-		explicit_end(t.pend, &start);
+		if (view_take(&t, &v))
+			n = trim_for(REMOVED_BY_CALL, &t, &spec);
 	}
 	return (int64) n;
 }
 
 uint64
-delete_explicitly(Target *t, const StreamId *ids, int n, Refs refs, int32 *results)
+trim_for(RemovalCause cause, Target *t, const TrimSpec *spec)
+{
+	RemovalStart start = explicit_begin(t->pend);
+	uint64		trimmed = strm_trim(t, spec, cause != REMOVED_BY_APPEND);
+
+	explicit_end(t->pend, &start, cause);
+	return trimmed;
+}
+
+uint64
+delete_for(RemovalCause cause, Target *t, const StreamId *ids, int n, Refs refs, int32 *results)
 {
 	RemovalStart start = explicit_begin(t->pend);
 	uint64		deleted = strm_delete(t, ids, n, refs, results);
 
-	explicit_end(t->pend, &start);
+	explicit_end(t->pend, &start, cause);
 	return deleted;
 }
 
@@ -114,13 +120,14 @@ api_delete(KeyArg key, const StreamIds *ids)
 
 	if (a.n == 0 || !strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
 		return 0;
-	return (int64) delete_explicitly(&t, a.ids, a.n, REFS_DELETE, NULL);
+	return (int64) delete_for(REMOVED_BY_CALL, &t, a.ids, a.n, REFS_DELETE, NULL);
 }
 
 int32 *
 api_delete_each(KeyArg key, const StreamIds *ids, Refs refs, bool is_explicit)
 {
 	Db		   *db = strm_use("xdelex()", true);
+	RemovalCause cause = is_explicit ? REMOVED_BY_CALL : REMOVED_IMPLICITLY;
 	IdRounds	r = id_rounds(ids);
 	int32	   *results = no_results(r.ngiven);
 	int32	   *deleted = no_results(r.n);
@@ -129,7 +136,7 @@ api_delete_each(KeyArg key, const StreamIds *ids, Refs refs, bool is_explicit)
 	if (r.n > 0 && strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
 		do
 		{
-			(void) (is_explicit ? delete_explicitly : strm_delete) (&t, r.ids, r.n, refs, deleted);
+			(void) delete_for(cause, &t, r.ids, r.n, refs, deleted);
 			for (int i = 0; i < r.n; i++)
 				results[r.place[i]] = deleted[i];
 		} while (next_round(&r));

@@ -6,6 +6,7 @@
 #define STREAM_API_RETENTION_H
 
 #include "api/api.h"
+#include "xact/pend.h"
 
 typedef struct TrimOptions
 {
@@ -29,7 +30,9 @@ extern int64 api_delete(KeyArg key, const StreamIds *ids);
 /* XDELEX.  For each id: -1 not found, 1 deleted, 2 kept for a group. */
 extern int32 *api_delete_each(KeyArg key, const StreamIds *ids, Refs refs, bool is_explicit);
 
-/* strm_delete, as an explicit removal.  Not for front ends. */
-extern uint64 delete_explicitly(Target *t, const StreamId *ids, int n, Refs refs, int32 *results);
+/* strm_trim and strm_delete, which also record the cause.  Not for front ends. */
+extern uint64 trim_for(RemovalCause cause, Target *t, const TrimSpec *spec);
+extern uint64 delete_for(RemovalCause cause, Target *t, const StreamId *ids, int n, Refs refs,
+						 int32 *results);
 
 #endif							/* STREAM_API_RETENTION_H */
