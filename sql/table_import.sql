@@ -27,8 +27,23 @@ SELECT table_name, string_agg(column_name || ' ' || udt_name, ', ' ORDER BY ordi
 FROM information_schema.columns WHERE table_schema = 'guesses' GROUP BY 1 ORDER BY 1;
 SELECT to_jsonb(n) - '{id,at,fields}'::text[] FROM names n;
 
+-- A guessed type could change what is written, so it must be confirmed first.
+INSERT INTO plain(zip) VALUES ('01067');
+\set VERBOSITY terse
+INSERT INTO plain(ok) VALUES ('yes');
+INSERT INTO plain(at) VALUES ('today');
+COPY plain(zip) FROM stdin;
+01067
+\.
+\set VERBOSITY default
+SAVEPOINT unconfirmed;
+INSERT INTO plain(mixed, zip) VALUES ('no guess is used', NULL) RETURNING mixed;
+ALTER FOREIGN TABLE plain ALTER zip TYPE text, ALTER price OPTIONS (DROP guessed);
+INSERT INTO plain(zip, price) VALUES ('01067', '01.50') RETURNING zip, price;
+ROLLBACK TO unconfirmed;
+
 -- Later values come back unchanged, or raise an error.
-INSERT INTO plain(id, price, rate, ok, at) VALUES ('3-0', 0.25, 'NaN', true, 'infinity');
+SELECT xadd('plain', '{"price": "0.25", "rate": "NaN", "ok": "t", "at": "infinity"}', '3-0');
 SELECT price, rate, ok, at, doc FROM plain;
 SELECT xadd('plain', '{"zip": "04109", "ok": "no", "at": "today"}', '4-0');
 SELECT zip FROM plain;
@@ -46,6 +61,13 @@ SELECT xadd('paid', pack_json('{"paid": true, "amount": 1, "by": {"id": 1}}'), '
 IMPORT FOREIGN SCHEMA streams LIMIT TO (paid) FROM SERVER stream INTO public;
 INSERT INTO public.paid(paid, amount, by) VALUES (false, 12.5, '{"id": 2}');
 SELECT unpack_json(fields) FROM xrange('paid');
+
+-- JSON has no type for times, and one plain entry makes a number a guess again.
+SELECT xadd('partly', '{"n": 1}', '1-0');
+SELECT xadd('partly', pack_json('{"n": 2, "m": 3, "due": "2026-12-01T10:00:00Z"}'), '2-0');
+IMPORT FOREIGN SCHEMA streams LIMIT TO (partly) FROM SERVER stream INTO public;
+SELECT attname, attfdwoptions FROM pg_attribute
+WHERE attrelid = 'public.partly'::regclass AND attname IN ('n', 'm', 'due') ORDER BY 1;
 ROLLBACK;
 SELECT xdrop('before'), xdrop('dropped'), xdrop('private');
 DROP OWNED BY regress_importer;

@@ -7,6 +7,7 @@ CREATE FUNCTION row_of(job bigint) RETURNS row_job
 -- IMPORT infers the columns from a sample entry.
 SELECT xadd('row_jobs', pack_row(row_of(1)));
 IMPORT FOREIGN SCHEMA streams LIMIT TO (row_jobs) FROM SERVER stream INTO public;
+ALTER FOREIGN TABLE row_jobs ALTER job OPTIONS (DROP guessed), ALTER size OPTIONS (DROP guessed);
 SELECT xtrim('row_jobs', 0);
 
 CALL subscribe('row_jobs', 'g');
