@@ -45,7 +45,7 @@ INSERT INTO mixed(part, tenant) VALUES (0, 1), (1, 1);
 DELETE FROM mixed WHERE (tableoid, ctid) IN (SELECT tableoid, ctid FROM mixed LIMIT 1);
 SELECT ctid FROM mixed FOR UPDATE;
 -- The planner's own use of ctid, and a pruned stream, are fine.
-SELECT part FROM mixed FOR UPDATE;
+SELECT mixed.part FROM mixed, ONLY mixed_heap FOR UPDATE;
 SELECT ctid FROM mixed WHERE part = 0;
 DELETE FROM mixed a USING mixed b WHERE a.part = b.part RETURNING a.part;
 

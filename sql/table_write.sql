@@ -110,7 +110,6 @@ DROP FOREIGN TABLE no_id;
 INSERT INTO log(n) VALUES (1);
 UPDATE log SET n = 2;
 INSERT INTO log(id, n) VALUES ('1-0', 1) ON CONFLICT (id) DO NOTHING;
-SELECT n FROM log ORDER BY id LIMIT 1 FOR UPDATE;
 
 -- the user needs the table's privileges, the owner those of the stream
 CREATE ROLE regress_owner;

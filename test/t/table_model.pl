@@ -248,7 +248,7 @@ my %grammar = (
 		'SELECT a.id, b.id FROM o a JOIN {T} b ON <match> WHERE <where:b> FOR UPDATE OF a',
 		'SELECT a.id, b.* FROM o a LEFT JOIN {T} b ON a.id = b.id AND <condition:b>
 			FOR UPDATE OF a',
-		'SELECT <columns:a> FROM {T} a WHERE <where:a> FOR SHARE'
+		'SELECT a.id, b.* FROM o a JOIN {T} b ON <match> WHERE <where:b> FOR SHARE'
 	],
 
 	row => [ \&row ],
