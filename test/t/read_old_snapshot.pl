@@ -12,6 +12,7 @@ use Test::More;
 my $node = stream_node('main', conf => "synchronous_commit = off\nstream.memory = '256MB'\n");
 $node->safe_psql('postgres', q{
 	CREATE TABLE made(n int);
+	CREATE TABLE report(n int);
 	CREATE PROCEDURE work(first int, last int) LANGUAGE plpgsql AS $$
 	BEGIN
 		FOR n IN first..last LOOP
@@ -29,7 +30,15 @@ $old->query_safe('BEGIN ISOLATION LEVEL REPEATABLE READ');
 my $held = sub { $old->query_safe(q{SELECT stream.xlen('busy'), (SELECT count(*) FROM made)}) };
 is($held->(), '100|100', 'the snapshot sees what was there');
 
-$node->safe_psql('postgres', 'CALL work(101, 20000)');
+# Two serializable scans begin now, and miss an append of which the engine will have lost the record.
+my ($reporter, $onlooker) = map { $node->background_psql('postgres', on_error_stop => 0) } 1, 2;
+$_->query_safe(q{BEGIN ISOLATION LEVEL SERIALIZABLE;
+	DECLARE scan CURSOR FOR SELECT id FROM stream.xrange('busy'); MOVE 1 IN scan})
+  for $reporter, $onlooker;
+$node->safe_psql('postgres', q{BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE report;
+	SELECT stream.xadd('busy', stream.fields('n', 101)); INSERT INTO made VALUES (101); COMMIT});
+
+$node->safe_psql('postgres', 'CALL work(102, 20000)');
 is($held->(), '100|100', 'and still does, twenty thousand transactions later');
 is($old->query_safe(q{SELECT count(fields) FROM stream.xrange('busy')}), 100, 'entry by entry');
 is($old->query_safe(q{SELECT count(*) FROM stream.xread('busy', '0')}), 100, 'by cursor');
@@ -46,5 +55,11 @@ $old->{stderr} = '';
 $old->query_safe('ROLLBACK');
 is($old->query_safe($new), '90000|90000|90000', 'in the next transaction it is readable again');
 $old->quit;
+
+is(scalar(split /\n/, $onlooker->query_safe('FETCH ALL FROM scan; COMMIT')), 99,
+	'a serializable scan outlasts that record');
+$reporter->query('MOVE ALL IN scan; INSERT INTO report VALUES (1); COMMIT');
+like($reporter->{stderr}, qr{read/write dependencies}, 'but its conflict is still found');
+$_->quit for $reporter, $onlooker;
 
 done_testing();
