@@ -7,7 +7,8 @@
 
 /*
  * If the database is a copy of its publisher, makes it a follower, or failing that closes its
- * streams.  Otherwise warns that the subscription discards rows.  Needs a superuser and SPI.
+ * streams, as it does if there have never been any.  Otherwise warns that the subscription discards
+ * rows.  Needs a superuser and SPI.
  */
 extern void copied_subscribe(Oid subscription);
 

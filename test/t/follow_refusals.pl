@@ -81,12 +81,25 @@ refuses($plain, 'CALL follow()', qr/55000/, 'a database with an open writer');
 $writer->query_safe('ROLLBACK');
 $writer->quit;
 
+run_in($source, q{CREATE ROLE absent; SELECT xgrant('s', 'SELECT', 'absent')});
 subscribe($source, $plain);
 logged(qr/WARNING: +subscription "plain" discards the streams.*\n.*stream\.follow/,
 	'an ordinary subscriber warns');
-wait_copied($plain);
+ok(wait_copied($plain), 'and needs none of the roles that streams name');
+refuses($plain, q{SELECT xdeclare('s')}, qr/55000: this database lacks/, 'its streams are closed');
 refuses($plain, 'CALL follow()', qr/55000: a subscription already/, 'a subscription made before');
+is(sqlstate($node, "ALTER SUBSCRIPTION plain SKIP (lsn = 'FF/0');
+		ALTER SUBSCRIPTION plain SKIP (lsn = NONE)", dbname => 'plain'),
+	'', 'it may skip a transaction');
+
+my $before_entry = -s $node->logfile;
+run_in($source, q{SELECT xdeclare('sent', '{"publish": true}'); SELECT xadd('sent', '{"n": 1}')});
+$node->wait_for_log(qr/ERROR: +this database lacks the streams/, $before_entry);
+run_in($plain, q{CALL force_promote(); SELECT xdeclare('sent')});
+ok((wait_for { run_in($plain, q{SELECT xlen('sent')}) == 1 } 'the published entry'),
+	'a published entry waits until they are opened');
 run_in($plain, 'DROP SUBSCRIPTION plain');
+run_in($source, q{SELECT xdrop('sent'), xrevoke('s', 'SELECT', 'absent')});
 
 # --- a follower ---
 

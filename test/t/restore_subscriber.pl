@@ -1,4 +1,5 @@
-# A restored dump that subscribes to its source refuses its streams.  Unrelated ones stay usable.
+# A restored dump or a database without streams refuses them once it subscribes to its source.
+# Unrelated streams stay usable.
 use strict;
 use warnings FATAL => 'all';
 
@@ -84,6 +85,29 @@ $node->safe_psql('schema_only', $add);
 is_kept('old', 'sibling', 'a clone of the same empty template');
 is_kept('old', 'schema_only', 'a restored schema');
 is_kept('old', restore('sibling', 'namesake'), 'a dump of another database with the same names');
+
+# The usual move copies the schema, and then subscribes.
+my $declare = q{SELECT xqueue('orders', 'g')};
+my $lacks = qr/lacks the streams of its publisher.*follow\(\).*force_promote/s;
+
+like(subscribe('old', restore('old', 'bare', '--schema-only')), qr/WARNING: .*$lacks/,
+	'a database that has never had streams is warned');
+$node->safe_psql('bare', 'DROP SUBSCRIPTION bare');
+like(($node->psql('bare', $declare))[2], qr/ERROR: .*$lacks/, 'and cannot declare an empty queue');
+like($node->safe_psql('bare', 'SELECT status, reason, detail FROM stream.health'),
+	qr/^critical\|stale copy\|.*$lacks/, 'which stream.health reports');
+like(($node->psql('bare', 'CALL promote()'))[2], qr/ERROR: .*has none of its publisher's streams/s,
+	'it cannot be promoted');
+is($node->safe_psql('bare', 'CALL follow(); SELECT state FROM following'), 'unsubscribed',
+	'but it can still follow');
+like(($node->psql('written', 'CALL follow()'))[2], qr/has had streams/, 'unlike a stale dump');
+
+subscribe('old', create('reporting', '', 'postgres'));
+$node->safe_psql('reporting', 'ALTER SUBSCRIPTION reporting RENAME TO first');
+$node->safe_psql('reporting', 'CALL force_promote()');
+like(subscribe('sibling', 'reporting'), qr/WARNING: .* discards the streams/,
+	'a replica that was forced open stays open for a second publisher');
+is($node->safe_psql('reporting', "$add; $length"), "100\n100", 'and can have its own streams');
 
 # What 0.5.0 has stored: streams in use, without an identity.
 my $forget_identity = 'SET stream.repair = on; DELETE FROM state WHERE stream_id = -3';
