@@ -4,15 +4,19 @@
  */
 #include "postgres.h"
 
+#include "access/genam.h"
 #include "access/heapam.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/index.h"
 #include "catalog/indexing.h"
+#include "catalog/pg_publication.h"
 #include "catalog/pg_subscription_rel.h"
 #include "catalog/pg_type.h"
 #include "commands/tablecmds.h"
+#include "miscadmin.h"
 #include "pgstat.h"
+#include "replication/slot.h"
 #include "replication/worker_internal.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
@@ -83,6 +87,48 @@ outbox_close(Relation rel)
 	ResourceOwnerRelease(owner, RESOURCE_RELEASE_LOCKS, false, false);
 	ResourceOwnerRelease(owner, RESOURCE_RELEASE_AFTER_LOCKS, true, false);
 	ResourceOwnerDelete(owner);
+}
+
+static bool
+has_slot_of_other_plugin(void)
+{
+	bool		found = false;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots && !found; i++)
+	{
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		if (!slot->in_use)
+			continue;
+		SpinLockAcquire(&slot->mutex);
+		found = slot->data.database == MyDatabaseId &&
+			strcmp(NameStr(slot->data.plugin), "pgoutput") != 0;
+		SpinLockRelease(&slot->mutex);
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return found;
+}
+
+static bool
+has_publications(void)
+{
+	Relation	catalog = table_open(PublicationRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+	bool		any = systable_getnext(scan) != NULL;
+
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return any;
+}
+
+bool
+outbox_is_left_out(Relation rel)
+{
+	PublicationDesc published;
+
+	RelationBuildPublicationDesc(rel, &published);
+	return !published.pubactions.pubinsert && !has_slot_of_other_plugin() && has_publications();
 }
 
 void

@@ -87,18 +87,42 @@ my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump.sql';
 system_or_bail('pg_dump', "--file=$dump", '--dbname', $shop->connstr('postgres'));
 ask($shop, 'CREATE DATABASE restored');
 ask($shop, "\\i '$dump'", 'restored');
-if ($shop->pg_version < 18)
+
+sub append_to
 {
-	is(ask($shop, $problem, 'restored'), 'orders|{}|{}|no publication', 'a dump leaves it out');
-	ask($shop, (recipe('After restoring a dump', 'restored-sql'))[0], 'restored');
+	my ($stream, $database) = @_;
+
+	return sqlstate($shop, qq{SELECT xadd('$stream', '{"n": 0}')}, dbname => $database);
 }
+
+# pg_dump of earlier versions has the same effect.
+my $drop_outbox = 'ALTER PUBLICATION orders DROP TABLE outbox;';
+ask($shop, $drop_outbox, 'restored') if $shop->pg_version >= 18;
+is(ask($shop, $problem, 'restored'), 'orders|{}|{}|no publication', 'a dump leaves it out');
+is(append_to('orders', 'restored'), '55000', 'so an append is refused');
+is(append_to('plain', 'restored'), '', 'unless the stream is not published');
+ask($shop, (recipe('Publishing a stream', 'publisher-sql'))[0] =~ s/^CREATE.*//r, 'restored');
+is(append_to('orders', 'restored'), '55000', 'declaring it at startup changes nothing');
+ask($shop, q{SELECT xadd('orders', '{"n": 0}', delay => '1 ms')}, 'restored');
+$shop->wait_for_log(qr/delayed entries to stream "orders".*no publication includes/);
+ask($shop, (recipe('After restoring a dump', 'restored-sql'))[0], 'restored');
 is(ask($shop, $problem, 'restored'), 'orders|{orders}|{}|no slot', 'then only the slot is missing');
-is( ask($shop, q{
-		DROP PUBLICATION orders;
+is(append_to('orders', 'restored'), '', 'and appends are accepted');
+ok((wait_for { ask($shop, q{SELECT xlen('orders')}, 'restored') == 2 } 'the delayed entry'),
+	'a delayed entry has waited for that');
+is( ask($shop, $drop_outbox . q{
 		SELECT FROM pg_create_logical_replication_slot('cdc', 'test_decoding');} . $problem,
 		'restored'),
 	'orders|{}|{cdc}|', 'other output plugins need no publication');
-ask($shop, q{SELECT pg_drop_replication_slot('cdc')}, 'restored');
+is(append_to('orders', 'restored'), '', 'and get their entries');
+ask($shop, q{SELECT pg_drop_replication_slot('cdc'); DROP PUBLICATION orders}, 'restored');
+is(append_to('orders', 'restored'), '', 'a dump without publications has lost no table of one');
+
+ask($shop, 'CREATE DATABASE original');
+ask($shop, q{
+	CREATE EXTENSION stream; CREATE PUBLICATION other;
+	SELECT xdeclare('orders', '{"publish": true}')}, 'original');
+is(append_to('orders', 'original'), '', 'nor has a database that was not restored');
 
 # --- a failover ---
 
