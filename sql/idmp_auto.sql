@@ -21,6 +21,26 @@ FROM xadd_many('auto', ARRAY[fields('n', 1), fields('a', 1, 'b', 'x'), fields('n
 ORDER BY n;
 SELECT xlen('auto'), xinfo_stream('auto')->'iids-duplicates' AS duplicates;
 
+-- Nor does the order of the members that $json lists.  All orders have the digest of jsonb.
+WITH member(m) AS (
+	VALUES ('"note": null'), ('"zip": "10115"'), ('"\"\n": "true"'), ('"zap": null'))
+SELECT count(*) AS orders, count(DISTINCT id) AS ids
+FROM member a, member b, member c, member d,
+	format('{%s, %s, %s, %s}', a.m, b.m, c.m, d.m) message, LATERAL (VALUES
+		(xadd('auto', message::jsonb, producer => 'j')),
+		(xadd('auto', message::json, producer => 'j')),
+		(xadd('auto', message, producer => 'j')),
+		((SELECT xadd_many('auto', ARRAY[pack_text(message::json)], producer => 'j')))) added(id)
+WHERE a.m NOT IN (b.m, c.m, d.m) AND b.m NOT IN (c.m, d.m) AND c.m <> d.m;
+
+-- The entry is stored as it was given.  Other types count, and so does any byte of a malformed list.
+SELECT xadd('auto', '{"b": null, "a": null}', producer => 'j') AS unsorted \gset
+SELECT fields FROM xrange('auto', :'unsorted');
+SELECT count(*) AS entries, count(DISTINCT xadd('auto', fields('$json', list), producer => 'k')) AS ids
+FROM unnest(ARRAY['{"b":"null","a":"string"}', '{"b":"string","a":"null"}', '{"b":"null","a":"null"',
+	'{"a":"null","b":"null"', '{"b":"null","a":"null"}x', '{"a":"null","b":"null"}x', '{', '{}', '7',
+	'{"\u0000":"null","a":"null"}', '[2,1]', '[1,2]']) list;
+
 SELECT xadd('auto', fields('a', 1), '9-9', producer => 'p');
 SELECT xadd_many('auto', ARRAY[fields('a', 1)], '{9-9}', producer => 'p');
 SELECT xdrop('auto');

@@ -14,3 +14,9 @@ CREATE VIEW answers.fifteen_casts AS
         to_regclass('public.fifteen_by_doc') IS NOT NULL AND
             to_regclass('public.fifteen_by_jsonb') IS NOT NULL AS indexed
     FROM fifteen WHERE f::jsonb = '{"n": 2, "none": null}';
+
+-- The digest of a jsonb message stays the same.
+SELECT xdeclare('digested', '{"idmp_duration": "1 day"}');
+CREATE VIEW answers.fifteen_digest AS
+    SELECT xadd('digested', '{"zip": "10115", "note": null, "\"": null}'::jsonb, producer => 'p');
+TABLE answers.fifteen_digest;

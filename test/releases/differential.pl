@@ -84,6 +84,12 @@ sub agree
 # The results that this release corrects: words of the changelog, a query, and both its results.
 my @corrections = (
 	[
+		'in another order',
+		q{SELECT count(DISTINCT xadd('digests', message, producer => 'p'))
+			FROM (VALUES ('{"a": null, "b": null}'), ('{"b": null, "a": null}')) m(message)},
+		2, 1
+	],
+	[
 		'assigning fields to a `jsonb` variable',
 		q{CREATE FUNCTION pg_temp.payload(f streamfields) RETURNS jsonb LANGUAGE plpgsql
 			AS 'BEGIN RETURN f; END';

@@ -11,8 +11,11 @@ CREATE PROCEDURE relay_twice() LANGUAGE plpgsql AS $$
 DECLARE
 	sender text := gen_random_uuid();
 	ids streamid[] := relay(sender);
+	digested streamid := xadd('relayed', '{"a": null, "b": "7"}', producer => sender || '+');
 BEGIN
 	COMMIT;
+	ASSERT xadd('relayed', '{"b": "7", "a": null}', producer => sender || '+') = digested,
+		'a message was appended again with its members in another order';
 	ASSERT relay(sender) = ids, 'a repeated batch was appended again';
 END $$;
 
