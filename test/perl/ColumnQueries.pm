@@ -21,7 +21,8 @@ my @conditions = (
 	q{%shop% = 'a'}, q{%shop% <> 'b'}, '%shop% IS NULL', '%n% > 4', '%n% IN (1, 2, 7)', '%flag%',
 	'%price% BETWEEN 10 AND 60', '%n% IS DISTINCT FROM 3', '%n% < (SELECT 6)', q{%odd% LIKE '1%'},
 	q{CASE WHEN %odd% ~ '^ ?\d{1,5}$' THEN %odd%::int > 3 END},
-	'extract(second FROM %at%) < 40');
+	'extract(second FROM %at%) < 40', q{%shop% = left(current_user, 0) || 'c'},
+	q{%odd% = (SELECT '12')}, '%n% < length(current_user)');
 my @aggregates = (
 	'count(*)', 'count(%n%)', 'sum(%n%)', 'avg(%n%)', 'sum(%price%)', 'avg(%price%)', 'max(%n%)',
 	'stddev(%price%)', 'min(%shop%)', 'max(%odd%)', 'bool_or(%flag%)', 'bit_xor(%n%)', 'max(%at%)',
@@ -40,6 +41,27 @@ sub aggregate
 	return rand() < 0.2 ? "$aggregate FILTER (WHERE " . pick(@conditions) . ')' : $aggregate;
 }
 
+# Something that is computed from a key after the aggregation.
+sub over_key
+{
+	my ($key) = @_;
+
+	return pick(
+		"coalesce(($key)::text, '?')", "($key) IS NULL", "NOT (($key) IS NULL)",
+		"label(($key)::text)", "rank() OVER (ORDER BY $key)", "sum(count(*)) OVER (ORDER BY $key)",
+		"($key)::text || sum(count(%n%)) OVER (PARTITION BY $key)", "($key)::text IN (SELECT 'a')",
+		'100 * count(*) / sum(count(*)) OVER ()', '(SELECT max(%n%) + 1)');
+}
+
+# The order is total, so that the first rows are always the same.
+sub top
+{
+	my ($columns) = @_;
+	my @order = (pick(1, $columns) . pick('', ' DESC'), 1 .. $columns);
+
+	return ' ORDER BY ' . join(', ', @order) . ' LIMIT ' . pick(1, 3, 150);
+}
+
 # Bounds are in seconds since 1970, up to $seconds.
 sub column_query
 {
@@ -53,11 +75,15 @@ sub column_query
 	push @where, '%at% < to_timestamp(' . int($seconds / 2 + rand $seconds) . ')' if rand() < 0.3;
 	$from .= q{ JOIN (VALUES ('a'), ('c'), ('c')) v(name) ON name = %shop%} if rand() < 0.1;
 
-	my $query = 'SELECT ' . join(', ', @by, map { aggregate() } 0 .. rand 3) . " FROM $from";
+	my @columns = (@by, (map { over_key($_) } grep { rand() < 0.3 } @by),
+		map { aggregate() } 0 .. rand 3);
+	my @having = ('count(%price%) > 1', map { "(NOT (($_) IS NULL) OR count(*) > 30)" } @by);
+	my $query = 'SELECT ' . 'DISTINCT ' x (rand() < 0.1) . join(', ', @columns) . " FROM $from";
 
 	$query .= ' WHERE ' . join(' AND ', @where) if @where;
 	$query .= ' GROUP BY ' . join(', ', 1 .. @by) if @by;
-	$query .= ' HAVING count(%price%) > 1' if rand() < 0.15;
+	$query .= ' HAVING ' . pick(@having) if rand() < 0.2;
+	$query .= top(scalar @columns) if rand() < 0.2;
 	$query =~ s/%at%/$foreign ? 'at' : 'id::timestamptz'/ge;
 	$query =~ s/%([a-z]+)%/$foreign ? $1 : "((fields->>'$1')::$types{$1})"/ge;
 	return $query;

@@ -18,6 +18,7 @@ my $node = primary_node(
 		jit = off
 		max_parallel_workers_per_gather = 0
 		stream.node_max_entries = 20
+		track_functions = pl
 		stream.test_point = 'small-chunks'});
 
 # An entry's id is its number times 300 ms.  Each call gives other values.
@@ -136,6 +137,126 @@ cmp_ok(chunks($total, 'Cached'), '<=', 15, 'the short chunks of a growing stream
 
 ask($node, q{SELECT xtrim('sales', 430)});
 is(chunks($total, 'Built', 3), '0 0 0', 'a trim outdates no chunk');
+
+# --- plans ---
+
+ask($node, <<'END');
+CREATE VIEW ranged AS SELECT id::timestamptz AS at, fields->>'shop' AS shop,
+	(fields->>'n')::int AS n FROM xrange('sales');
+CREATE TABLE copied AS SELECT * FROM sales;
+CREATE FUNCTION label(text) RETURNS text LANGUAGE plpgsql STABLE AS 'BEGIN RETURN lower($1); END';
+GRANT SELECT ON ranged, copied TO panel;
+END
+
+# Here the planner needs a key's columns above the aggregation.
+for my $query (
+	'SELECT at::date + 1, sum(sum(n)) OVER (ORDER BY at::date) FROM @ GROUP BY at::date',
+	'SELECT n / 4 * 4, sum(count(*)) OVER (ORDER BY n / 4) FROM @ GROUP BY n / 4',
+	'SELECT coalesce(shop, $$?$$), 100 * count(*) / sum(count(*)) OVER () FROM @ GROUP BY shop',
+	'SELECT label(shop), sum(n) FROM @ GROUP BY shop ORDER BY 2 DESC, shop LIMIT 2',
+	'SELECT (SELECT c FROM lower($$A$$) c WHERE c = shop), sum(n) FROM @ GROUP BY shop',
+	'SELECT NOT (n > 4), count(*) FROM @ GROUP BY n > 4',
+	'SELECT count(*) FROM @ GROUP BY n > 4 HAVING NOT (n > 4) OR count(*) < 100')
+{
+	my ($table, @streams) =
+	  map { 'result(' . quoted($query =~ s/@/$_/r) . q{, 'small-chunks')} } qw(copied sales ranged);
+
+	is(as_panel("SELECT $table LIKE '{%' AND $table = ALL (ARRAY[" . join(',', @streams) . '])'),
+		't', "a table's result: $query");
+}
+
+ask($node, <<'END');
+CREATE FOREIGN TABLE ticks(at timestamptz, shop text, n int) SERVER stream;
+INSERT INTO ticks SELECT to_timestamp(i), i % 2, i % 7 FROM generate_series(1, 6000) i;
+CREATE VIEW ranged_ticks AS SELECT id::timestamptz AS at, fields->>'shop' AS shop,
+	(fields->>'n')::int AS n FROM xrange('ticks');
+END
+
+# "stops" means that the scan is aggregated in its order, and only up to the 150th group.
+sub plan_of
+{
+	my $plan = ask($node, "EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) $_[0]");
+
+	return $plan =~ /Finalize/ ? 'uses the node'
+	  : $plan =~ /GroupAggregate \(actual rows=150\b/ ? 'stops' : $plan;
+}
+
+for my $source (qw(ticks ranged_ticks))
+{
+	my $buckets = "SELECT date_bin('20 s', at, '1970-01-01') b, max(n) FROM $source GROUP BY 1";
+
+	is(plan_of($_->[0]), $_->[1], "$_->[1]: $_->[0]")
+	  for (
+		[ "$buckets ORDER BY 1 LIMIT 150", 'stops' ],
+		[ "$buckets LIMIT 150", 'stops' ],
+		[ "$buckets, shop ORDER BY 1 LIMIT 150", 'stops' ],
+		[ "SELECT * FROM ($buckets ORDER BY 1) v LIMIT 150", 'stops' ],
+		[ "SELECT * FROM ($buckets) v ORDER BY b LIMIT 150", 'stops' ],
+		[ "$buckets ORDER BY 1", 'uses the node' ],
+		[ "$buckets ORDER BY 1 DESC LIMIT 150", 'uses the node' ],
+		[ "$buckets ORDER BY 2 LIMIT 10", 'uses the node' ],
+		[ "SELECT * FROM ($buckets) v ORDER BY b DESC LIMIT 150", 'uses the node' ],
+		[ "SELECT * FROM ($buckets) v ORDER BY max LIMIT 10", 'uses the node' ],
+		[ "SELECT n / 4 * 4 FROM $source GROUP BY n / 4 HAVING n / 4 < sum(n)", 'uses the node' ]);
+}
+ask($node, q{SELECT xdrop('ticks')});
+
+# --- searches ---
+
+ask($node, <<'END');
+CREATE FOREIGN TABLE orders(customer text, number int, cents int, kind text) SERVER stream;
+INSERT INTO orders SELECT md5(i::text), i, i % 10, i % 4 FROM generate_series(1, 3000) i;
+SELECT xadd('orders', fields('customer', '\xff'::bytea, 'cents', 1)),
+	xadd('orders', fields('customer', 12, 'cents', 1)), xadd('orders', fields('cents', 1));
+SELECT xgrant('orders', 'SELECT', 'panel');
+GRANT SELECT ON orders TO panel;
+END
+for my $condition (q{customer = md5('77')}, 'number IN (7, 2000)')
+{
+	is(chunks("SELECT sum(cents) FROM orders WHERE $condition", 'Built', 3),
+		'0 0 0', "a search that skips nearly all builds nothing: $condition");
+}
+is(chunks(q{SELECT sum(cents) FROM orders WHERE kind = '3'}, 'Built', 2), '0 48',
+	'one for a common value does');
+is(chunks('SELECT count(*) FROM orders WHERE number > 2999', 'Built', 2), '0 48',
+	'and so does a range');
+is(chunks('SELECT count(customer) FROM orders', 'Built', 2), '0 48', 'and another aggregate');
+ask($node, q{INSERT INTO orders(kind) SELECT i % 4 FROM generate_series(1, 400) i});
+is(chunks(q{SELECT sum(cents) FROM orders WHERE kind = '3'}, 'Built', 2), '0 7',
+	'a common value also has new entries cached');
+
+# The planner's estimate and the scan's own search also call the function, but not 3,000 times.
+for my $case (
+	[ q{SELECT sum(cents) FROM orders WHERE customer = label(md5('77'))}, 7 ],
+	[ q{SELECT count(*) FROM xrange('orders') WHERE label(md5('77')) = fields->>'customer'}, 1 ],
+	[ q{SELECT sum(cents) FROM orders WHERE number = label('77')::int}, 7 ],
+	[ q{SELECT count(*) FROM orders WHERE customer IN (label('12'), label(md5('7')))}, 2 ],
+	[ q{SELECT count(*) FILTER (WHERE customer = label('12')) FROM orders}, 1 ],
+	[ q{SELECT max(number * label('2')::int) FROM orders}, 6000 ],
+	[ q{SELECT count(*) FROM orders WHERE number > 3000 AND cents = label((SELECT 'x'))::int}, 0 ],
+	[ q{SELECT max(CASE WHEN number < 0 THEN label((SELECT 'x'))::int ELSE 1 END) FROM orders}, 1 ],
+	[ q{SELECT string_agg((SELECT sum(cents) FROM orders
+		WHERE customer = label(md5(i::text)))::text, '') FROM generate_series(1, 3) i}, 123 ])
+{
+	my ($query, $result) = @$case;
+	my ($got, $calls) = split /\n/, as_panel("BEGIN; $query;
+		SELECT coalesce(pg_stat_get_xact_function_calls('label'::regproc), 0); COMMIT");
+
+	is($got, $result, $query);
+	cmp_ok($calls, '<', 10, 'computes its values once for each scan');
+	cmp_ok(chunks($query, 'Cached'), '>=', 48, 'from the cache');
+}
+
+# Each text is compared as the field shows it, even if that is a number or no text.
+for my $value (q{'12'}, q{'012'}, q{''}, 'NULL', q{fields('v', '\xff'::bytea)->>'v'})
+{
+	my @queries = map {
+		quoted("SELECT $_->[0] = (SELECT ${value}::text), count(*) FROM $_->[1] GROUP BY 1")
+	} [qw(customer orders)], [ q{fields->>'customer'}, q{xrange('orders')} ];
+
+	is(as_panel('SELECT ' . join(' OR ', map { "differs($_)" } @queries)), 'f', "equal to $value");
+}
+ask($node, q{SELECT xdrop('orders')});
 
 # --- changes ---
 
