@@ -434,6 +434,23 @@ def table(a: Arguments) -> str:
                   f'SELECT id, n FROM @ WHERE {where} ORDER BY id DESC LIMIT {a.count()}')
 
 
+@call('look', 2)
+def report(a: Arguments) -> str:
+    """An aggregate with more work above it.  It runs three times, to meet the column cache."""
+    source = a.pick('@', "(SELECT (fields->>'n')::int AS n, fields->>'k' AS k FROM xrange('@')) e")
+    key = a.pick('k', 'n % 3', 'n / 4', 'n > 5', "k = '1'")
+    label = a.pick(key, f"coalesce(({key})::text, '?')", f'NOT (({key}) IS NULL)',
+                   f'({key})::text IN (SELECT v::text FROM generate_series(0, 1) v)')
+    value = a.pick('sum(n)', 'count(DISTINCT k)', f'sum(sum(n)) OVER (ORDER BY {key})',
+                   '100 * count(*) / sum(count(*)) OVER ()', '(SELECT max(n) + 1)')
+    where = a.pick('true', 'true', "k = (SELECT '1')", "n > length(current_setting('jit'))")
+    having = a.pick('true', 'count(*) > 1', f'({key}) IS NULL OR min(n) > 2')
+    return '; '.join(3 * [
+        f"SELECT {a.pick('', '', 'DISTINCT ')}{label} AS label, {value} AS value FROM {source} "
+        f"WHERE {where} GROUP BY {key} HAVING {having} ORDER BY {a.pick('1, 2', '2 DESC, 1')} "
+        f"LIMIT {a.pick('ALL', 'ALL', a.count())}"])
+
+
 @call('look', 3)
 def view(a: Arguments) -> str:
     rows = a.pick('* FROM groups', '* FROM groups', '* FROM queues', '* FROM pending',
