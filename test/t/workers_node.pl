@@ -8,7 +8,7 @@ use Test::More;
 use Workers qw(install_clients owned_database start_program check_program);
 
 my $node = stream_node('workers_node');
-my @names = qw(db time crash queues adding turn context batch split empty rows);
+my @names = qw(db time crash queues adding turn context batch split empty rows feed);
 
 install_clients();
 
