@@ -19,7 +19,7 @@ from typing import Any
 
 import pg_stream_worker._loan
 import psycopg
-from pg_stream_worker import Snooze, StartupError, _group, add, add_many
+from pg_stream_worker import Retry, Snooze, StartupError, _group, add, add_many
 from worker_harness import (PATIENCE, QUICK, Trial, administer, beside, db, dead, driven, expect,
                             main, manual_timeouts, pause, rows, test, until, until_drained,
                             work_off, working, write, written)
@@ -687,6 +687,30 @@ def the_server_limits_a_transaction_that_has_a_timeout(stream: str) -> None:
     add(db, stream, 1)
     work_off(stream, handler, transactional=True, timeout=timedelta(seconds=100))
     expect.assertEqual(written(stream), ["105s"])
+
+
+@test(kind=KINDS, transactional=MODES)
+def retry_has_its_own_delay_and_uses_an_attempt(stream: str, kind: str,
+                                                transactional: bool) -> None:
+    def steps(job: Any) -> Any:
+        calls.append((job.data, job.attempt))
+        if transactional:
+            yield write(job, job.data)
+        if job.data == "later":
+            raise ExceptionGroup("tasks", [Retry("2 days"), KeyError(), Retry(0)])
+        raise Retry(0, "HTTP 429")
+
+    calls: list[Any] = []
+    add_many(db, stream, ["later", "soon"])
+    with working(stream, driven(kind, steps), transactional=transactional,
+                 policy={"backoff": ["1h"], "max_deliveries": 3}) as worker:
+        until(lambda: len(calls) >= 4 and dead(stream))
+    expect.assertEqual(calls, [("later", 1), ("soon", 1), ("soon", 2), ("soon", 3)])
+    expect.assertRegex(dead(stream)[0][1], "Retry: HTTP 429$")
+    expect.assertEqual(rows("""SELECT deliveries, due > now() + '47h'
+        FROM stream.xjobs(%s, 'g', 'retrying')""", stream), [(1, True)])
+    expect.assertEqual((written(stream), len(worker.errors)), ([], 4))
+    expect.assertRaisesRegex(ValueError, "duration of Retry", Retry, "soon")
 
 
 @test(kind=KINDS, transactional=MODES)

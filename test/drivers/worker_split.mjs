@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { mock } from 'node:test';
 import pg from 'pg';
-import { addMany, drain, Fatal, Snooze, workBatch } from 'pg-stream-worker';
+import { addMany, drain, Fatal, Retry, Snooze, workBatch } from 'pg-stream-worker';
 import {
 	column, dead, errors, finished, gate, never, pool, start, stream, test, transaction, until,
 	value, write,
@@ -313,6 +313,29 @@ for (const [error, healthy] of [[new Error('bad'), [0, 1, 3, 4, 5, 6, 7]], [new 
 		});
 		assert.deepEqual([await column('TABLE written ORDER BY n'), await unfinished()],
 			[healthy, numbers(8).filter((n) => !healthy.includes(n)).map((n) => `${n}/1`)]);
+	});
+}
+
+for (const [way, splitOnError] of ['worker', 'drain'].flatMap((way) => [[way, false], [way, true]])) {
+	await test(`Retry fails a whole call with its delay: ${way}, ${splitOnError}`, async () => {
+		const options = { size: 8, splitOnError, policy };
+		const failed = (splitOnError ? [2, 3] : numbers(8)).map((n) => `${n}/1`);
+		const calls = [];
+		const handler = (jobs) => {
+			calls.push(dataOf(jobs).join(''));
+			if (splitOnError && jobs.length === 8) throw new Error('whole');
+			if (dataOf(jobs).includes(2)) throw new Retry('2 days');
+		};
+
+		await addMany(pool, stream, numbers(8));
+		if (way === 'worker') await (await start({ ...options, untilEmpty: true }, handler)).stopped;
+		else {
+			await transaction((db) => assert.rejects(drain(db, stream, 'g', handler, options), Retry)
+				.then(() => db.query('COMMIT')));
+		}
+		assert.deepEqual(calls.slice(1), splitOnError ? ['01', '23', '45', '67'] : []);
+		assert.deepEqual(await unfinished(), failed);
+		assert(await value("SELECT every(due > now() + '47h') FROM stream.xjobs($1, 'g')", stream));
 	});
 }
 

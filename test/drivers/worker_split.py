@@ -14,7 +14,8 @@ from typing import Any, Callable, Iterator
 from unittest.mock import patch
 
 import psycopg
-from pg_stream_worker import Fatal, Snooze, _batch, _external, _group, _worker, add_many, drain
+from pg_stream_worker import (Fatal, Retry, Snooze, _batch, _external, _group, _worker, add_many,
+                              drain)
 from pg_stream_worker._split import Splitter
 from worker_harness import (HOUR, PATIENCE, Trial, db, dead, driven, expect, main, manual_timeouts,
                             pause, rows, test, until, until_drained, write, written)
@@ -288,6 +289,33 @@ def a_waiting_job_that_is_lost_does_not_run(stream: str, kind: str, noticed: str
         worker.run(until_empty=True)
     expect.assertEqual(seen, [(n, 1, False) for n in range(8) if n != 2])
     expect.assertEqual(rows("SELECT consumer FROM stream.xpending(%s, 'g')", stream), ["rival"])
+
+
+@test(way=[*KINDS, "drain", "drain with limits"], splits=[False, True])
+def retry_fails_a_whole_call_with_its_delay(stream: str, way: str, splits: bool) -> None:
+    def steps(jobs: Jobs) -> None:
+        calls.append(numbers(jobs))
+        if splits and len(jobs) == 8:
+            raise ValueError
+        if 2 in numbers(jobs):
+            raise Retry("2 days")
+
+    calls: list[list[int]] = []
+    add_many(db, stream, range(8))
+    if way in KINDS:
+        worker = Trial()
+        worker.batch_handler(stream, "g", size=8, split_on_error=splits, policy=POLICY)(
+            driven(way, steps))
+        worker.run(until_empty=True)
+    else:
+        policy = {**POLICY, "max_active": 1} if "limits" in way else POLICY
+        with db.transaction(), expect.assertRaises(Retry):
+            drain(db, stream, "g", steps, policy, size=8, split_on_error=splits)
+    failed = [2, 3] if splits else range(8)
+    expect.assertEqual(calls[1:], [[0, 1], [2, 3], [4, 5], [6, 7]] if splits else [])
+    expect.assertEqual(unfinished(stream), [(n, 1) for n in failed])
+    expect.assertEqual(
+        rows("SELECT DISTINCT due > now() + '47h' FROM stream.xjobs(%s, 'g')", stream), [True])
 
 
 @test(error=[KeyError(), Snooze(1)])

@@ -22,7 +22,7 @@ from django.tasks import signals, task
 from django.tasks.exceptions import InvalidTask
 from django.test import override_settings
 from django.utils import timezone
-from pg_stream_worker import Fatal, Snooze, StartupError, add_many
+from pg_stream_worker import Fatal, Retry, Snooze, StartupError, add_many
 from pg_stream_worker._errors import TimedOut
 from worker_harness import (QUICK, administer, db, expect, main, rows, test, until, until_drained,
                             written)
@@ -265,6 +265,16 @@ def tasks_go_on_with_one_warning_if_a_result_takes_no_value(queue: str) -> None:
         work(queue)
     expect.assertEqual((written(queue), len(logged.output)), (["a 1", "b 1"], 1))
     expect.assertIn(f"Django {django.__version__}", logged.output[0])
+
+
+@test(transactional=[False, True])
+def a_task_chooses_the_delay_of_its_retry(queue: str, transactional: bool) -> None:
+    with (configured(queue, transactional=transactional, policy={"backoff": ["1h"]}) as each,
+          expect.assertLogs("django.tasks", "ERROR")):
+        errors.append(Retry(0))
+        each.enqueue("a")
+        work(queue)
+    expect.assertEqual(written(queue), ["a 2"] if transactional else ["a 1", "a 2"])
 
 
 @test()

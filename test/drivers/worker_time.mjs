@@ -1,4 +1,4 @@
-// timeout and Snooze.
+// timeout, Retry and Snooze.
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { mock } from 'node:test';
 import pg from 'pg';
-import { add, addMany, Snooze, work } from 'pg-stream-worker';
+import { add, addMany, Retry, Snooze, work } from 'pg-stream-worker';
 import {
 	administer, column, dead, declared, errors, finished, gate, never, pool, start, stream, test,
 	until, value, write, written,
@@ -48,6 +48,26 @@ function timeOutIn(timers, db, sql) {
 	void until(() => value("SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE pid = $1",
 		db.processID)).then(() => fire(...rest));
 	return db.query(sql);
+}
+
+for (const transactional of [false, true]) {
+	await test(`Retry has its own delay, and uses an attempt: ${transactional}`, async () => {
+		const calls = [];
+
+		await addMany(pool, stream, ['later', 'soon']);
+		await start({ transactional, policy: { backoff: ['1h'], max_deliveries: 3 } }, async (job) => {
+			calls.push(`${job.data} ${job.attempt}`);
+			if (transactional) await write(job.db, 1);
+			throw job.data === 'later' ? new Retry('2 days') : new Retry(0, 'HTTP 429');
+		});
+		await until(async () => (await dead()).length > 0);
+		assert.deepEqual(calls, ['later 1', 'soon 1', 'soon 2', 'soon 3']);
+		assert.deepEqual([await dead(), await written(), errors.length],
+			[['"soon": Retry: HTTP 429'], [], 4]);
+		assert.deepEqual(await column(`SELECT deliveries = 1 AND due > now() + '47h'
+			FROM stream.xjobs($1, 'g', 'retrying')`, stream), [true]);
+		assert.throws(() => new Retry('soon'), /duration of a Retry/);
+	});
 }
 
 for (const transactional of [false, true]) {

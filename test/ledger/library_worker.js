@@ -2,7 +2,7 @@
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
 const { Pool } = require('pg');
-const { schedule, Snooze, work, workBatch } = require(`${process.env.STREAM_CLIENTS}/node`);
+const { Retry, schedule, Snooze, work, workBatch } = require(`${process.env.STREAM_CLIENTS}/node`);
 
 const pool = new Pool({ max: 1 });
 const sometimes = (probability) => Math.random() < probability;
@@ -10,7 +10,7 @@ const sometimes = (probability) => Math.random() < probability;
 const REFUSALS = /returned an iterator|would also undo|values must be an array/;
 
 function onError(error) {
-	if (error.name === 'TimeoutError' || REFUSALS.test(error.message)) return;
+	if (['Retry', 'TimeoutError'].includes(error.name) || REFUSALS.test(error.message)) return;
 	console.log(JSON.stringify([error.code, error.message]));
 }
 
@@ -46,16 +46,17 @@ async function transactional(job) {
 		setImmediate(() => record(db, job).catch(() => {}));
 		throw new Snooze(10);
 	}
+	if (sometimes(0.02)) throw new Retry(10);
 }
 
 function external(job) {
-	if (sometimes(0.02)) throw new Snooze(10);
+	if (sometimes(0.02)) throw sometimes(0.5) ? new Snooze(10) : new Retry(10);
 	return sometimes(0.002) ? once(job.signal, 'abort') : record(pool, job);
 }
 
 // A failure leaves the rest of the jobs undone, so the ledger misses any that is acknowledged.
 async function batch(jobs) {
-	if (sometimes(0.02)) throw new Snooze(10);
+	if (sometimes(0.02)) throw sometimes(0.5) ? new Snooze(10) : new Retry(10);
 	if (sometimes(0.3)) return jobs.map((job) => record(pool, job));
 	if (sometimes(0.002)) await once(jobs[0].signal, 'abort');
 	else for (const job of jobs) await record(pool, job);

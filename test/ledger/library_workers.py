@@ -19,9 +19,10 @@ LOST_CONNECTION = re.compile(r"None|E[A-Z]+|08...|57P0.|25006")
 RESTART_PROBABILITY = 0.01
 NEW_JOBS = "SELECT unpack_json(f) FROM new_jobs('library', batch('library', 4, 50)) f"
 
-# When a worker first sees it, one job in this many snoozes, is returned as work that has not run,
-# or hangs until its timeout.
+# When a worker first sees it, one job in this many snoozes, asks for a retry, is returned as work
+# that has not run, or hangs until its timeout.
 SNOOZES = 7
+RETRIES = 13
 RETURNS = 23
 HANGS = 31
 HANG_SECONDS = 1
@@ -108,7 +109,7 @@ class LibraryWorkers:
     def start_python(self, groups: list[str]):
         find_library()
         import psycopg
-        from pg_stream_worker import Snooze, StartupError, Worker
+        from pg_stream_worker import Retry, Snooze, StartupError, Worker
 
         conninfo = (f"dbname={self.session.database} application_name={self.session.name}/python "
                     "target_session_attrs=primary")
@@ -118,7 +119,7 @@ class LibraryWorkers:
                 self.report("python", error.sqlstate, str(error))
             elif isinstance(error, TimeoutError):
                 self.session.report.count("library jobs that timed out")
-            elif not isinstance(error, asyncio.CancelledError):     # a lost job
+            elif not isinstance(error, (Retry, asyncio.CancelledError)):    # or a lost job
                 self.report("python", type(error).__name__, str(error))
 
         seen, earlier = set(), []
@@ -132,6 +133,9 @@ class LibraryWorkers:
             if is_first(job, SNOOZES):
                 self.session.report.count("library jobs that snoozed")
                 raise Snooze(0.01, pause=int(job.data["job"]) % SNOOZES**2 == 0)
+            if is_first(job, RETRIES):
+                self.session.report.count("library jobs that asked for a retry")
+                raise Retry(0.01)
 
         def in_thread(job) -> None:
             if hasattr(job, "db"):

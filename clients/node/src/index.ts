@@ -3,7 +3,7 @@ export type { Duration } from './arguments';
 export type { Connection, QueryFunction } from './caller';
 export { drain, type DrainOptions } from './drain';
 export {
-	type BatchOptions, Fatal, type Job, type JobDb, type Policy, type Queues, Snooze,
+	type BatchOptions, Fatal, type Job, type JobDb, type Policy, type Queues, Retry, Snooze,
 	type TransactionalJob, type WorkOptions,
 } from './job';
 export { schedule, type Schedule, type ScheduleOptions } from './schedule';

@@ -2,10 +2,10 @@
 
 from ._add import add, add_async, add_many, add_many_async
 from ._drain import drain, drain_async
-from ._job import AsyncJob, Fatal, Job, Snooze, StartupError
+from ._job import AsyncJob, Fatal, Job, Retry, Snooze, StartupError
 from ._options import Policy
 from ._sqlalchemy import job_engine
 from ._worker import Worker
 
-__all__ = ["AsyncJob", "Fatal", "Job", "Policy", "Snooze", "StartupError", "Worker", "add",
+__all__ = ["AsyncJob", "Fatal", "Job", "Policy", "Retry", "Snooze", "StartupError", "Worker", "add",
            "add_async", "add_many", "add_many_async", "drain", "drain_async", "job_engine"]
