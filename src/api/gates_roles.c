@@ -4,7 +4,8 @@
  *
  * A role may use a stream if it has the privileges of a *principal*: the owner or a grantee.  A
  * stream that is missing can be shared only if its creator is the current role or a login role
- * whose privileges that has, so these are always principals.  Side keys belong to one role.
+ * whose privileges that has, so these are always principals.  So is any other such role that owns
+ * side keys.
  */
 #include "postgres.h"
 
@@ -20,6 +21,7 @@
 #include "api/common.h"
 #include "api/gates_roles.h"
 #include "api/inspect.h"
+#include "heap/side_table.h"
 #include "xact/xact.h"
 
 /* The committed owner and grants of a stream, or NULL.  Valid until the next call. */
@@ -77,7 +79,7 @@ stream_principals(const StringInfoData *keys, bool all_owned)
 	return principals;
 }
 
-/* Returns all roles.  Those whose new streams the current role can use become principals. */
+/* Returns all roles.  Those whose new streams or side keys we can use become principals. */
 static List *
 scan_roles(List **principals)
 {
@@ -91,7 +93,8 @@ scan_roles(List **principals)
 		Form_pg_authid role = (Form_pg_authid) GETSTRUCT(tuple);
 
 		roles = lappend_oid(roles, role->oid);
-		if (role->rolcanlogin && strm_allowed(GetUserId(), &(Rights) {role->oid}, PRIV_ANY))
+		if (strm_allowed(GetUserId(), &(Rights) {role->oid}, PRIV_ANY) &&
+			(role->rolcanlogin || side_role_has_keys(role->oid)))
 			*principals = lappend_oid(*principals, role->oid);
 	}
 	systable_endscan(scan);

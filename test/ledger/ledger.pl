@@ -87,6 +87,7 @@ stream.redis_database = '$redis_databases'
 
 	$new->safe_psql('postgres', $owners . q{;
 		CREATE ROLE redis_user LOGIN PASSWORD 'secret';
+		CREATE ROLE redis_member LOGIN PASSWORD 'secret' IN ROLE redis_user;
 		CREATE ROLE redis_impatient LOGIN PASSWORD 'secret' IN ROLE redis_user;
 		ALTER ROLE redis_impatient SET lock_timeout = '50ms'});
 	return $new;

@@ -15,6 +15,7 @@ IMPATIENT_EVERY = 4
 READERS = 6
 WIDE = 300          # keys, more than a transaction locks one by one
 SCANNED = 20        # names that scan() creates and drops
+LOCKERS = ("redis_user", "redis_member")
 
 
 class WrongReply(redis.RedisError):
@@ -146,6 +147,8 @@ class RedisClient:
             client_name=session.name, decode_responses=True, socket_timeout=timeout)
         self.redis = redis.Redis(username="redis_user", **settings)
         self.consumer = session.name.split("/", 1)[1]       # the same in a restored database
+        self.locker = redis.Redis(
+            username=LOCKERS[sum(self.consumer.encode()) % len(LOCKERS)], **settings)
         self.session = session
         self.random = session.random
         self.execute = execute
@@ -401,11 +404,14 @@ class RedisClient:
 
     def hold_lock(self) -> None:
         """The lock has no timeout.  After a kill, its holder recognizes it by the token."""
-        lock = self.redis.lock("lock", thread_local=False)
-        if self.redis.get("lock") == self.consumer:
-            lock.local.token = self.consumer
-        elif not lock.acquire(blocking=False, token=self.consumer):
-            return
+        lock = self.locker.lock("lock", thread_local=False)
+        try:
+            if self.locker.get("lock") == self.consumer:
+                lock.local.token = self.consumer
+            elif not lock.acquire(blocking=False, token=self.consumer):
+                return
+        except redis.exceptions.NoPermissionError:
+            return          # redis_member holds it, and redis_user lacks that role's privileges
         self.execute(f"CALL enter_lock('{self.consumer}')")
         self.execute("UPDATE redis_lock SET holder = NULL")
         lock.release()

@@ -320,6 +320,20 @@ from_release '0.14.0' => sub {
 		'the update puts back the triggers and replica identities that a script has removed');
 };
 
+from_release '0.15.0' => sub {
+	create('keys', q{
+		CREATE ROLE gone;
+		INSERT INTO redis_keys
+		SELECT owner::stream.role, 0, expires, NULL, 's', key::bytea, '', '', ''
+		FROM (VALUES ('app', 'lock', NULL), ('dumper', 'lock', NULL), ('gone', 'left', NULL),
+			('app', 'left', NULL), ('app', 'late', NULL), ('dumper', 'late', 1))
+			k(owner, key, expires);
+		DROP ROLE gone});
+	upgrade();
+	like(messages('keys', $update), qr/WARNING: .* several roles have .* these names: lock$/m,
+		'the update names the live keys that several roles have stored');
+};
+
 from_release '0.1.0' => sub {
 	my $prepare = q{SELECT xadd('s', '{"n":1}', '1-0'); PREPARE TRANSACTION 'p'};
 	my $stored = q{CREATE VIEW adds AS SELECT xadd_many('s', ARRAY[fields('a', 1)])};

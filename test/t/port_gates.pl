@@ -118,6 +118,17 @@ subtest 'a block of many keys' => sub {
 	like(ask('stranger', adds('own', 2)), $WAITS, 'and everybody, if its second one is public');
 	$end->();
 	$sql->(q{SELECT xrevoke('own2', 'INSERT', '-')});
+
+	port_role($node, 'team', 'ROLE careful');
+	port_role($node, 'teammate', 'IN ROLE team');
+	$sql->(q{ALTER ROLE team NOLOGIN; ALTER ROLE teammate SET role = team;
+		ALTER ROLE teammate SET lock_timeout = '20ms'});
+	$client{teammate} = RedisPort->login($port, 'teammate');
+	ask('teammate', 'SET shared 1');
+	$end = hang('careful', 'MULTI', adds('own', 1 .. 299), 'GET shared', 'EXEC');
+	like(ask('teammate', 'SET shared 2'), $WAITS, 'and a group role that owns one of its keys');
+	$end->();
+	$sql->('REVOKE team FROM careful');
 };
 
 subtest 'clients that wait' => sub {

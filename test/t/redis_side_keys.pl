@@ -81,15 +81,63 @@ subtest 'expiry' => sub {
 
 subtest 'privileges' => sub {
 	is(ask($app, 'SET k mine'), 'OK', 'a role writes a key');
-	is(ask($shop, 'GET k', 'EXISTS k', 'DEL k', 'ZADD k 1 m'), 'nil, 0, 0, 1', 'so does another');
-	is(ask($app, 'GET k'), 'mine', 'each has its own');
+	like(ask($shop, $_), qr/^-NOPERM .*"k" of role "app"/, "another role cannot $_")
+	  for 'GET k', 'GETDEL k', 'SET k v', 'SET k v NX', 'SET k v XX', 'HSET k a 1', 'HGETALL k',
+	  'ZADD k 1 m', 'ZCOUNT k 0 1', 'ZPOPMIN k', 'ZREM k m', 'EXISTS k', 'TYPE k', 'TTL k',
+	  'EXPIRE k 1', 'PERSIST k', 'DEL k', "$release k mine";
+	is(ask($shop, 'XADD k 1 n 1', 'DEL k', 'ZADD z 1 m'), '1-0, 1, 1', 'but can drop its stream');
+	is(ask($app, 'GET k'), 'mine', 'which leaves the key');
 	is(sqlstate($node, 'SET ROLE app; TABLE stream.redis_keys'), '42501', 'the table is closed');
 	sql('REVOKE INSERT ON stream.streams FROM shop');
 	like(ask($shop, $_), qr/^-NOPERM/, "$_ needs the privilege to create streams")
-	  for 'SET a b', 'HSET a b c', 'ZADD k 2 n';
-	is(ask($shop, 'ZPOPMIN k'), 'm 1', 'removal does not');
+	  for 'SET a b', 'HSET a b c', 'ZADD z 2 n';
+	is(ask($shop, 'ZPOPMIN z'), 'm 1', 'removal does not');
 	sql('GRANT INSERT ON stream.streams TO shop');
 };
+
+subtest 'roles that share keys' => sub {
+	port_role($_, 'clerk', 'IN ROLE shop') for $node, $other;
+	port_role($_, 'web', 'IN ROLE shop') for $node, $other;
+	sql('ALTER ROLE web SET role = shop');
+	my ($clerk, $web) = map { RedisPort->login($port, $_) } qw(clerk web);
+	my $owners = q{SELECT DISTINCT owner::text FROM stream.redis_keys WHERE key IN ('due', 'mutex')};
+
+	ask($web, 'ZADD due 1 m', 'SET mutex web NX EX 9000');
+	is(ask($clerk, 'ZCOUNT due 0 9', 'SET mutex clerk NX', 'ZADD due 2 n', 'SET mutex clerk'),
+		'1, nil, 1, OK', 'a member uses the keys of its role');
+	is(ask($shop, 'ZCARD due', 'GET mutex') . ' ' . sql($owners), '2, clerk shop',
+		'which keeps them');
+	is(ask($clerk, 'DEL due mutex', 'SET mutex clerk'), '2, OK', 'a new key is its creator\'s');
+	like(ask($shop, 'GET mutex'), qr/^-NOPERM/, 'alone');
+	ask($clerk, 'PEXPIRE mutex 1');
+	wait_for { ask($clerk, 'EXISTS mutex') eq '0' } 'the deadline';
+	is(ask($shop, 'GET mutex', 'SET mutex shop NX', 'DEL mutex'), 'nil, OK, 1', 'until it expires');
+};
+
+# Releases before 0.16.0 gave each role its own names, and their SQL objects lack the index.
+for my $change ('SELECT', 'DROP INDEX stream.redis_keys_name')
+{
+	subtest "one name of two roles after $change" => sub {
+		my $holder = $node->background_psql('postgres');
+
+		sql($change);
+		$holder->query_safe(q{BEGIN; SET stream.repair = on;
+			INSERT INTO stream.redis_keys VALUES ('app', 0, NULL, NULL, 's', 'twice', '', '', 'a')});
+		is(ask($shop, 'GET twice'), 'nil', 'an uncommitted key is invisible');
+		$shop->send(qw(SET twice b NX));
+		wait_for_locks(1);
+		$holder->query_safe('COMMIT');
+		like(flat($shop), qr/^-NOPERM/, 'but another role cannot create it meanwhile');
+		$holder->query_safe(q{INSERT INTO stream.redis_keys
+			VALUES ('shop', 0, NULL, NULL, 's', 'twice', '', '', 'b')});
+		$holder->quit;
+		is(ask($shop, 'SET twice c', 'GET twice') . ' ' . ask($app, 'GET twice'),
+			'OK, c a', 'each role keeps a key that it already has');
+		like(ask($shop, 'DEL twice', 'SET twice d'), qr/^1, -NOPERM/, 'until it is deleted');
+		ask($app, 'DEL twice');
+	};
+}
+sql('CREATE INDEX redis_keys_name ON stream.redis_keys (key, tag, owner, origin)');
 
 subtest 'streams come first' => sub {
 	is(ask($app, 'XADD k 1 n 1', 'TYPE k'), '1-0, stream', 'a stream hides a side key');
@@ -145,11 +193,14 @@ subtest 'expired keys of idle and dropped roles' => sub {
 	port_role($node, 'gone');
 	ask(RedisPort->login($port, 'gone'), 'SET idle v PX 1', 'SET stays v EX 9000');
 	sql('DROP OWNED BY gone; DROP ROLE gone');
+	is(ask($shop, 'GET stays', 'SET stays w NX', 'DEL stays'), 'nil, OK, 1', 'block no name');
 	ok((wait_for { rows('idle%') == 0 } 'the sweep'), 'are deleted in the background');
 
 	# Only EXPIRE follows these, since a new key would delete them.
-	ask($_, map { "HSET idle$_ a 1 b 2" } 1 .. 120) for $app, $shop;
-	ask($_, map { "PEXPIRE idle$_ 100" } 1 .. 120) for $app, $shop;
+	ask($app, map { "HSET idle$_ a 1 b 2" } 1 .. 120);
+	ask($shop, map { "HSET idle$_ a 1 b 2" } 121 .. 240);
+	ask($app, map { "PEXPIRE idle$_ 100" } 1 .. 120);
+	ask($shop, map { "PEXPIRE idle$_ 100" } 121 .. 240);
 	ok((wait_for { rows('idle%') == 0 } 'the sweep'), 'with their members, in several batches');
 	sql(q{SET stream.repair = on;
 		UPDATE stream.redis_keys SET owner = 'app' WHERE owner::text NOT IN
@@ -196,8 +247,7 @@ subtest 'MULTI blocks that change keys in opposite orders' => sub {
 	$two->write_bytes("MULTI\r\nSET y 2\r\nSET x 2\r\nEXEC\r\n");
 	wait_for_locks(2);
 	is(ask($app, 'SET y 4'), 'OK', 'the second rolls back before it waits for the first');
-	is(ask($shop, 'MULTI', 'SET x 3', 'SET y 3', 'EXEC', 'DEL x y'),
-		'OK, QUEUED, QUEUED, OK OK, 2', 'another role does not wait');
+	like(ask($shop, 'SET x 3'), qr/^-NOPERM/, 'another role does not wait');
 	$holder->query_safe('COMMIT');
 	$holder->quit;
 	is((map { flat($one) } 1 .. 5)[-1], 'OK OK OK', 'the first commits');
@@ -299,17 +349,17 @@ subtest 'dropped roles and a dump' => sub {
 	for my $round (1, 2)
 	{
 		port_role($node, 'gone');
-		is(ask(RedisPort->login($port, 'gone'), 'SET k v NX'), 'OK', 'a new role has no keys');
+		is(ask(RedisPort->login($port, 'gone'), 'SET left v NX'), 'OK', 'a new role has no keys');
 		sql('DROP OWNED BY gone; DROP ROLE gone');
 	}
 	system_or_bail('pg_dump', '--no-publications', "--file=$file", $node->connstr('postgres'));
 	$other->safe_psql('postgres', 'CREATE DATABASE restored');
 	run_in([ $other, 'restored' ], "SET client_min_messages = error;\n\\i '$file'");
 	is(ask(client_of(1), @reads), $contents, 'the dump has the keys');
-	is(ask(client_of(1, 'shop'), 'GET k', 'GET s'), 'theirs, nil', 'with their owners');
+	like(ask(client_of(1, 'shop'), 'GET k', 'GET s'), qr/^theirs, -NOPERM/, 'with their owners');
 	sql(q{SET stream.repair = on; DELETE FROM stream.redis_keys
 		WHERE owner::text NOT IN (SELECT rolname FROM pg_roles)});
-	is(rows('k'), 1, 'a superuser can delete those of dropped roles');
+	is(rows('left') . ' ' . rows('k'), '0 1', 'a superuser can delete those of dropped roles');
 };
 
 unlike(slurp_file($node->logfile), qr/Redis command .* failed|WARNING:.*(leak|still active)/,

@@ -40,3 +40,23 @@ CREATE CAST (json AS stream.streamfields)
 DROP CAST (stream.streamfields AS jsonb);
 CREATE CAST (stream.streamfields AS jsonb)
     WITH FUNCTION stream.streamfields_to_jsonb(stream.streamfields) AS ASSIGNMENT;
+
+-- Non-stream keys have one name space for all roles.
+CREATE INDEX redis_keys_name ON stream.redis_keys (key, tag, owner, origin);
+DO $$
+DECLARE
+    names text[] := ARRAY(
+        SELECT encode(key, 'escape') FROM stream.redis_keys
+        WHERE tag = '' AND owner::text IN (SELECT rolname FROM pg_roles)
+            AND (expires_ms IS NULL OR expires_ms > extract(epoch FROM now()) * 1000)
+        GROUP BY key HAVING count(DISTINCT owner::text) > 1 ORDER BY key LIMIT 20);
+BEGIN
+    IF names <> '{}' THEN
+        RAISE WARNING 'several roles have non-stream keys with these names: %',
+            array_to_string(names, ', ')
+            USING DETAIL = 'Each keeps its key until that is deleted or expires, and then gets '
+                    'NOPERM for the name. At most 20 names are listed.',
+                HINT = 'Give separate applications different names. Let logins that share keys '
+                    'work as one role with ALTER ROLE ... SET role.';
+    END IF;
+END $$;

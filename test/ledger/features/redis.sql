@@ -114,7 +114,7 @@ CREATE VIEW checks."a block of many keys is isolated" AS
 	SELECT * FROM redis_counted WHERE growth <> 1;
 CREATE VIEW checks."a capped stream shows an entry" AS SELECT * FROM redis_capped WHERE shown <> 1;
 
--- Side keys.  The holder of a lock enters its name here, and removes it before the release.
+-- Side keys.  Two roles compete for a lock.  Its holder enters its name here until the release.
 CREATE TABLE redis_lock AS SELECT NULL::text AS holder, 0 AS entered, 0 AS intruded;
 CREATE PROCEDURE enter_lock(who text) LANGUAGE sql AS $$
 	UPDATE redis_lock
