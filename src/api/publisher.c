@@ -4,9 +4,11 @@
  */
 #include "postgres.h"
 
+#include "catalog/pg_subscription.h"
 #include "catalog/pg_type.h"
 #include "executor/executor.h"
 #include "fmgr.h"
+#include "foreign/foreign.h"
 #include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "storage/latch.h"
@@ -67,7 +69,8 @@ typedef struct Request
 	int			ncolumns;
 	Oid			types[MAX_COLUMNS];
 	Datum		values[MAX_COLUMNS];
-	const char *conninfo;
+	Oid			subscription;
+	const CreateSubscriptionStmt *planned;	/* instead, if it is yet to be created */
 	bool		needs_password;
 	WalReceiverConn *connection;
 } Request;
@@ -84,17 +87,31 @@ cancel_request(void)
 	SetLatch(MyLatch);
 }
 
+/* This can fail if a foreign server is named, for example for lack of a user mapping. */
+static const char *
+connection_string(const Request *request)
+{
+	Subscription *subscription;
+
+	if (request->planned != NULL)
+		return PlannedConninfo(request->planned);
+	subscription = GetSubscription(request->subscription, true);
+	if (subscription == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT), errmsg("the subscription has been dropped")));
+	return SubscriptionConninfo(subscription);
+}
+
 static void
 run_request(void *arg)
 {
 	Request    *request = arg;
-	char	   *error = "The subscription has no connection string.";
+	char	   *error = NULL;
 	WalRcvExecResult *result;
 	TupleTableSlot *row;
 
-	if (request->conninfo != NULL)
-		request->connection = ConnectToPublisher(request->conninfo, request->needs_password,
-												 "stream promote", &error);
+	request->connection = ConnectToPublisher(connection_string(request), request->needs_password,
+											 "stream promote", &error);
 	if (request->connection == NULL)
 		ereport(ERROR, (errcode(ERRCODE_CONNECTION_FAILURE), errmsg_internal("%s", error)));
 	result = walrcv_exec(request->connection, request->query, request->ncolumns, request->types);
@@ -162,8 +179,7 @@ send_request(Request *request)
 static const char *
 ask(Oid subscription, Request *request)
 {
-	request->conninfo = query_value("SELECT subconninfo FROM pg_subscription WHERE oid = $1",
-									subscription);
+	request->subscription = subscription;
 	/* The column is new in PostgreSQL 16. */
 	request->needs_password =
 		query_value("SELECT true FROM pg_subscription s JOIN pg_roles r ON r.oid = subowner "
@@ -275,9 +291,10 @@ publisher_filter(Oid subscription, const char **filter)
 }
 
 const char *
-publisher_filter_before(const char *conninfo, const List *publications)
+publisher_filter_before(const CreateSubscriptionStmt *stmt)
 {
-	Request		request = {.ncolumns = 1, .types = {TEXTOID}, .conninfo = conninfo};
+	const List *publications = stmt->publication;
+	Request		request = {.ncolumns = 1, .types = {TEXTOID}, .planned = stmt};
 	StringInfoData names;
 
 	initStringInfo(&names);

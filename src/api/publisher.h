@@ -7,7 +7,7 @@
 
 #include "access/xlogdefs.h"
 #include "datatype/timestamp.h"
-#include "nodes/pg_list.h"
+#include "nodes/parsenodes.h"
 
 /*
  * A follower needs what a dump has, with the journal in its own tables, and the encoding.  Handlers
@@ -36,7 +36,7 @@ typedef struct PublisherIdentity
 } PublisherIdentity;
 
 /*
- * These use the subscription's connection string, and give up after wal_receiver_timeout.  They
+ * These connect as the subscription does, and give up after wal_receiver_timeout.  They
  * return NULL, or why there is no answer.  They need an SPI connection.
  */
 extern const char *publisher_ask(Oid subscription, PublisherReport *report);
@@ -49,7 +49,7 @@ extern const char *publisher_identify(Oid subscription, PublisherIdentity *ident
 extern const char *publisher_filter(Oid subscription, const char **filter);
 
 /* The filter of a subscription that a superuser is about to create, if it has any such table. */
-extern const char *publisher_filter_before(const char *conninfo, const List *publications);
+extern const char *publisher_filter_before(const CreateSubscriptionStmt *stmt);
 
 /* The earliest time in its stream.in_use, or infinity.  This needs SELECT on that table. */
 extern const char *publisher_first_use(Oid subscription, TimestampTz *since);

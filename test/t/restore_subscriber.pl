@@ -4,7 +4,7 @@ use strict;
 use warnings FATAL => 'all';
 
 use PostgreSQL::Test::Utils;
-use Replication qw(replication_conf);
+use Replication qw(replication_conf wait_copied);
 use StreamTest;
 use Test::More;
 
@@ -143,5 +143,37 @@ is_stale('unrelated', restore('unrelated', 'odd_names'), 'one with names that ne
 
 $node->safe_psql('old', 'REVOKE EXECUTE ON FUNCTION stored_identity FROM PUBLIC');
 is_stale('old', restore('old', 'denied'), 'a dump whose source denies it', 'replicator');
+
+# Since PostgreSQL 19, a subscription can name a foreign server instead of a connection string.
+if ($node->safe_psql('postgres', 'SHOW server_version_num') >= 190000)
+{
+	my $server = sprintf(q{
+		CREATE EXTENSION postgres_fdw;
+		CREATE SERVER old FOREIGN DATA WRAPPER postgres_fdw
+			OPTIONS (host '%s', port '%s', dbname 'old');
+		CREATE USER MAPPING FOR CURRENT_USER SERVER old;}, $node->host, $node->port);
+	my $subscribe = 'CREATE SUBSCRIPTION s SERVER old PUBLICATION';
+	my $idle = 'WITH (slot_name = NONE, create_slot = false, enabled = false)';
+
+	$node->safe_psql(restore('old', 'by_server'), "$add; $server $subscribe everything $idle");
+	is(sqlstate($node, $length, dbname => 'by_server'), '55000',
+		'a dump that subscribes through a foreign server is recognized');
+
+	$node->safe_psql('old', q{
+		CREATE PUBLICATION inserts FOR ALL TABLES WITH (publish = 'insert');
+		SELECT FROM pg_create_logical_replication_slot('s', 'pgoutput')});
+	create('replica', "$server CALL follow()", 'postgres');
+	like(($node->psql('replica', "$subscribe inserts WITH (slot_name = 'unwanted')"))[2],
+		qr/a follower needs all changes/, 'a filter is refused before the slot is created');
+	$node->safe_psql('replica', "$subscribe everything WITH (create_slot = false)");
+	wait_copied([ $node, 'replica' ]);
+	$node->safe_psql('replica', 'ALTER SUBSCRIPTION s DISABLE');
+	$node->safe_psql('replica', 'DROP USER MAPPING FOR CURRENT_USER SERVER old');
+	like(($node->psql('replica', 'CALL promote()'))[2],
+		qr/could not be asked.*user mapping not found/, 'an unusable server gives no answer');
+	is( $node->safe_psql('replica',
+			"CREATE USER MAPPING FOR CURRENT_USER SERVER old; CALL promote(); $length"),
+		200, 'and a usable one allows the promotion');
+}
 
 done_testing();
