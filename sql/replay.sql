@@ -1,4 +1,4 @@
--- xreplay runs the finished and dead jobs of a range again, and changes nothing else.
+-- xreplay runs the finished and dead jobs of a range or a list again, and changes nothing else.
 SET search_path = public, stream;
 \pset format unaligned
 \pset tuples_only on
@@ -30,6 +30,11 @@ BEGIN;
 SELECT xreplay('s', 'g', '(2-0', '3');
 SELECT jobs();
 ROLLBACK;
+BEGIN;
+SELECT xreplay('s', 'g', '{8-0,4-0,1-0,1-0}');
+SELECT jobs();
+SELECT xreplay('s', 'g', '{1-0,3-0,5-0,6-0,7-0,9-0,99-0}');
+ROLLBACK;
 SELECT xreplay('s', 'g', '2-0', '+');
 SELECT jobs(), xlen('s-dead');
 SELECT name, lag, pending FROM xinfo_groups('s') ORDER BY 1;
@@ -42,6 +47,11 @@ SELECT xreplay('s', 'g', '-', NULL);
 SELECT xreplay('s', 'g', '-', '$');
 SELECT xreplay('s', 'none', '-', '+');
 SELECT xreplay('none', 'g', '-', '+');
+
+-- No ids mean no jobs.
+SELECT xreplay('s', 'g', NULL), xreplay('s', 'g', '{}');
+SELECT xreplay('s', 'g', '*');
+SELECT xreplay('s', 'none', '1-0');
 
 -- It needs UPDATE, and no privilege on the dead-letter queue.
 SET ROLE regress_replay_other;
@@ -62,6 +72,23 @@ SELECT id FROM xconsume('s', 'g', 'c');
 SELECT id FROM xconsume('s', 'g', 'c');
 SELECT id FROM xconsume('s', 'g', 'c');
 SELECT id FROM xconsume('s', 'g', 'c');
+
+-- So they do for a read in the replay's own transaction.
+CALL fill('{"order_key": "k"}', 6);
+SELECT id FROM xconsume('s', 'g', 'c') \g /dev/null
+SELECT id FROM xconsume('s', 'g', 'c') \g /dev/null
+SELECT id FROM xconsume('s', 'g', 'c');
+BEGIN;
+SELECT xreplay('s', 'g', '-', '+');
+SELECT id FROM xconsume('s', 'g', 'c');
+COMMIT;
+
+-- The call says if a part of its range has been trimmed.  xrun points to it.
+CALL fill('{"max_deliveries": 5}', 6);
+SELECT xack('s', 'g', take(6)), xtrim('s', minid => '3-0');
+SELECT xreplay('s', 'g', '2-0', '4-0');
+SELECT xreplay('s', 'g', '3-0', '5-0');
+SELECT xrun('s', 'g', '6-0');
 
 -- They are due from the call on, however many there are.
 CALL fill('{"max_deliveries": 5}', 12000);

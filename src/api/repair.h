@@ -35,4 +35,7 @@ extern int64 api_redrive(GroupRef group, const StreamIds *ids, OptInt count, boo
 /* Redrive the finished and dead jobs of a range.  Returns how many.  Needs only UPDATE. */
 extern int64 api_replay(GroupRef group, IdRange range);
 
+/* The same for a list, which must not be NULL. */
+extern int64 api_replay_ids(GroupRef group, const StreamIds *ids);
+
 #endif							/* STREAM_API_REPAIR_H */

@@ -14,7 +14,7 @@
 
 #include "stream.h"
 
-#define STATE_FORMAT	1		/* the highest that can be read */
+#define STATE_FORMAT	2		/* the highest that can be read; 1 has no cancelled jobs */
 
 /* Copy it as it will be once the fold has committed, whose rows count then:
  * `written`.  Returns the bytes it takes.  If there are more than `cap`, what

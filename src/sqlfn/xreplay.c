@@ -1,6 +1,6 @@
 /*
  * xreplay.c
- *	  xreplay: run the finished and dead jobs of a range again.
+ *	  xreplay: run the finished and dead jobs of a range or a list again.
  */
 #include "postgres.h"
 
@@ -23,7 +23,7 @@ arg_bound(FunctionCallInfo fcinfo, int n, const char *name)
 /*
  * xreplay(key, grp, start, stop).  Not in Redis.
  *
- * Returns how many jobs were redriven.  22004, 22023, 42704, 42622, 42501, 53200.
+ * Returns how many jobs were redriven.  22004, 22023, 42704, 42622, 42501, 53200, 55000.
  */
 PG_FUNCTION_INFO_V1(stream_xreplay);
 Datum
@@ -36,4 +36,17 @@ stream_xreplay(PG_FUNCTION_ARGS)
 	range.lo = streampos_start(arg_bound(fcinfo, 2, "start"));
 	range.hi = streampos_stop(arg_bound(fcinfo, 3, "stop"));
 	PG_RETURN_INT64(api_replay(group, range));
+}
+
+/* xreplay(key, grp, ids).  NULL means none. */
+PG_FUNCTION_INFO_V1(stream_xreplay_ids);
+Datum
+stream_xreplay_ids(PG_FUNCTION_ARGS)
+{
+	static const StreamIds none = {0};
+	GroupRef	group = arg_group(fcinfo);
+
+	require_execute("xredrive", "stream_xredrive");
+	require_execute("xreplay", "stream_xreplay");
+	PG_RETURN_INT64(api_replay_ids(group, PG_ARGISNULL(2) ? &none : PG_GETARG_STREAMIDS(2)));
 }

@@ -116,6 +116,7 @@ CALLS = select(f"""
     xreclaim('q', 'g', count => 1)
     xreclaim_all()
     xredrive('q', 'g', :dead)
+    xreplay('q', 'g', :finished) -- ids
     xdiscard('q', 'g', :dead)
     xjoin('q', 'g', 'c')
     xwake('q', 'g', 1)

@@ -137,7 +137,7 @@ made(Input *in)
 		[GOP_ACK] = GOP_DEAD, [GOP_SETID] = GOP_KEEP, [GOP_REASON] = 0,
 		[GOP_PAUSE] = GOP_PAUSED, [GOP_PAUSE_UNTIL] = 0, [GOP_LIMIT] = GOP_WHICH_LIMIT,
 		[GOP_FAILURES] = GOP_SETS_MAX | GOP_SETS_BACKOFF | GOP_SETS_JITTER,
-		[GOP_HEADROOM] = GOP_ONE_COUNT, [GOP_PIN] = 0
+		[GOP_HEADROOM] = GOP_ONE_COUNT, [GOP_PIN] = 0, [GOP_CANCEL] = GOP_UNDO | GOP_FORGET
 	};
 	static const uint64_t counts[] = {0, 1, 2, 65534, 65535, 70000, INT64_MAX, 1};
 	static GopRun runs[RECORDS_MAX];
@@ -148,7 +148,7 @@ made(Input *in)
 	StreamId	id = next_id(in);
 	size_t		size;
 	uint8_t    *bytes;
-	Gop			g = {.kind = what % GOP_PIN + 1};
+	Gop			g = {.kind = what % GOP_CANCEL + 1};
 
 	g.flags = next_byte(in);
 	if (!(who & 32))
@@ -188,6 +188,16 @@ made(Input *in)
 				i += run->n;
 				run->last = records[i - 1].id;
 			}
+	}
+	for (int n = much % 8; g.kind == GOP_CANCEL && n >= 0; n--)
+	{
+		GopRun	   *run = &runs[g.nruns++];
+
+		run->after = id;
+		sid_prev(&run->after);
+		id.seq += next_byte(in) % 6;
+		run->last = id;
+		id = (StreamId) {id.ms + 1, id.seq & 3};
 	}
 	size = gop_size(&g);
 	bytes = malloc(size);

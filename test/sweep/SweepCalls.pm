@@ -239,6 +239,7 @@ my @on_jobs = (
 		on => { %redrive, orphan => 'waiting' } },
 	{ sql => q{SELECT xreplay(:key, 'g', '-', '+')}, rest => 'deleted',
 		on => { %redrive, finished => 'due' } },
+	{ sql => q{SELECT xreplay(:key, 'g', :ids)}, on => { %redrive, finished => 'due' } },
 	{ sql => q{SELECT xdiscard(:key, 'g', :ids)}, on => \%discard },
 	{ sql => q{SELECT xcancel(:key, 'g', :ids)}, on => \%cancel, except => 'delayed' },
 	{ sql => q{SELECT xcancel(:key, 'g', :ids, all_groups => true)}, only => 1,

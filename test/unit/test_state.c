@@ -216,7 +216,7 @@ static const struct
 	uint8_t		byte;
 	const char *what;
 }			wrong[] = {
-	{0, 2, "another format"},
+	{0, STATE_FORMAT + 1, "another format"},
 	{1, 1, "more than this version knows"},
 	{10, 3, "an entry above the last id"},
 	{33, 0x80, "too many entries added"},

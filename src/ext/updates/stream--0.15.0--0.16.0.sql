@@ -60,3 +60,11 @@ BEGIN
                     'work as one role with ALTER ROLE ... SET role.';
     END IF;
 END $$;
+
+COMMENT ON FUNCTION stream.xreplay(stream.stream, text, stream.streampos, stream.streampos) IS
+    'Runs a group''s finished and dead jobs again and returns how many.';
+CREATE FUNCTION stream.xreplay(key stream.stream, grp text, ids stream.streamids) RETURNS bigint
+    AS 'MODULE_PATHNAME', 'stream_xreplay_ids' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xreplay(stream.stream, text, stream.streamids) IS
+    'Runs a group''s finished and dead jobs again and returns how many.';
+GRANT EXECUTE ON FUNCTION stream.xreplay(stream.stream, text, stream.streamids) TO PUBLIC;
