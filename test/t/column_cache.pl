@@ -248,10 +248,12 @@ for my $case (
 }
 
 # Each text is compared as the field shows it, even if that is a number or no text.
-for my $value (q{'12'}, q{'012'}, q{''}, 'NULL', q{fields('v', '\xff'::bytea)->>'v'})
+for my $value (
+	(map { "(SELECT ${_}::text)" } q{'12'}, q{'012'}, 'NULL', q{fields('v', '\xff'::bytea)->>'v'}),
+	(map { "ANY (ARRAY[$_]::text[])" } q{'x', '', md5('7'), '12'}, q{'12', NULL}, '', q{['12']}))
 {
 	my @queries = map {
-		quoted("SELECT $_->[0] = (SELECT ${value}::text), count(*) FROM $_->[1] GROUP BY 1")
+		quoted("SELECT $_->[0] = $value, count(*) FROM $_->[1] GROUP BY 1")
 	} [qw(customer orders)], [ q{fields->>'customer'}, q{xrange('orders')} ];
 
 	is(as_panel('SELECT ' . join(' OR ', map { "differs($_)" } @queries)), 'f', "equal to $value");
