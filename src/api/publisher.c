@@ -96,10 +96,10 @@ connection_string(const Request *request)
 	if (request->planned != NULL)
 		return PlannedConninfo(request->planned);
 	subscription = GetSubscription(request->subscription, true);
-	if (subscription == NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_OBJECT), errmsg("the subscription has been dropped")));
-	return SubscriptionConninfo(subscription);
+	if (subscription != NULL)
+		return SubscriptionConninfo(subscription);
+	ereport(ERROR,
+			(errcode(ERRCODE_UNDEFINED_OBJECT), errmsg("the subscription has been dropped")));
 }
 
 static void

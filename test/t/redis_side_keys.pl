@@ -100,7 +100,8 @@ subtest 'roles that share keys' => sub {
 	port_role($_, 'web', 'IN ROLE shop') for $node, $other;
 	sql('ALTER ROLE web SET role = shop');
 	my ($clerk, $web) = map { RedisPort->login($port, $_) } qw(clerk web);
-	my $owners = q{SELECT DISTINCT owner::text FROM stream.redis_keys WHERE key IN ('due', 'mutex')};
+	my $owners = q{SELECT DISTINCT owner::text FROM stream.redis_keys
+		WHERE key IN ('due', 'mutex')};
 
 	ask($web, 'ZADD due 1 m', 'SET mutex web NX EX 9000');
 	is(ask($clerk, 'ZCOUNT due 0 9', 'SET mutex clerk NX', 'ZADD due 2 n', 'SET mutex clerk'),
@@ -121,8 +122,8 @@ for my $change ('SELECT', 'DROP INDEX stream.redis_keys_name')
 		my $holder = $node->background_psql('postgres');
 
 		sql($change);
-		$holder->query_safe(q{BEGIN; SET stream.repair = on;
-			INSERT INTO stream.redis_keys VALUES ('app', 0, NULL, NULL, 's', 'twice', '', '', 'a')});
+		$holder->query_safe(q{BEGIN; SET stream.repair = on; INSERT INTO stream.redis_keys
+			VALUES ('app', 0, NULL, NULL, 's', 'twice', '', '', 'a')});
 		is(ask($shop, 'GET twice'), 'nil', 'an uncommitted key is invisible');
 		$shop->send(qw(SET twice b NX));
 		wait_for_locks(1);
