@@ -1,8 +1,8 @@
 /*
  * decision.c
- *	  What a handler has decided for its job, by calling fatal() or snooze().
+ *	  What a handler has decided for its job, by calling fatal(), retry() or snooze().
  *
- * Both end the handler with an error, which EXCEPTION WHEN OTHERS catches like any other.  So the
+ * Each ends the handler with an error, which EXCEPTION WHEN OTHERS catches like any other.  So the
  * decision is also kept here.  The first one holds, whatever the handler does afterwards.
  */
 #include "postgres.h"
@@ -11,7 +11,7 @@
 
 #include "handler/handler.h"
 
-#define SNOOZE_DEFAULT_MS	1000	/* if SJ002 was not raised by snooze() */
+#define DEFAULT_DELAY_MS	1000	/* if the handler has raised the SQLSTATE itself */
 
 static struct
 {
@@ -59,5 +59,5 @@ decision_override(ErrorData *error)
 int64
 decision_delay(void)
 {
-	return decision.message != NULL ? Max(decision.delay, 1) : SNOOZE_DEFAULT_MS;
+	return decision.message != NULL ? Max(decision.delay, 1) : DEFAULT_DELAY_MS;
 }

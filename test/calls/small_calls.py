@@ -211,7 +211,7 @@ CHECKPOINTS = {
 }
 
 LEFT_OUT = {
-    "uses no stream": "fatal snooze undo_settings table_validator",
+    "uses no stream": "fatal retry snooze undo_settings table_validator",
     "runs once, while nobody may write": "fence unfence follow promote force_promote",
     "only the Redis port can call it": "redis_serve",
 }

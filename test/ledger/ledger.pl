@@ -427,6 +427,7 @@ sub check_follower
 
 # Processes without an application name are background workers, autovacuum (57014) included.
 # A parallel worker's error goes to its client, unless the test has terminated that.
+# SJ003 is a retry that features/handlers.sql asks for.
 sub background_errors
 {
 	my ($server, $offset) = @_;
@@ -434,7 +435,7 @@ sub background_errors
 	my %parallel = map { ($_ => 1) } $log =~ /"parallel worker" \(PID (\d+)\) exited/g;
 
 	return grep { !(/\[(\d+)\]/ && $parallel{$1}) }
-	  $log =~ /^.*\]  (?!57014)\w{5} (?:ERROR|WARNING):.*/mg;
+	  $log =~ /^.*\]  (?!57014|SJ003)\w{5} (?:ERROR|WARNING):.*/mg;
 }
 
 sub run_round

@@ -171,6 +171,34 @@ is( sql(q{SELECT catch('fatal'), stream.xadd('work_catch_one', '{"n": 91, "kind"
 		CALL stream.work('work_catch_one', 'g', 'catch_one')}),
 	'1|0', 'fatal outside a handler affects no later job');
 
+# Job 1 asks for no wait until it is dead.  Job 2 asks for a day, and catches that error.
+sql(<<'SQL');
+CREATE FUNCTION retry_one(job stream.job) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+	INSERT INTO done VALUES (job.stream, (job.fields->>'n')::int, job.attempt);
+	IF job.fields->>'n' = '1' THEN PERFORM stream.retry('0', 'HTTP 429'); END IF;
+	BEGIN
+		IF job.fields->>'n' = '2' THEN PERFORM stream.retry('1 day'); END IF;
+	EXCEPTION WHEN OTHERS THEN
+	END;
+END $$;
+CREATE FUNCTION retry_many(jobs stream.job[]) RETURNS void LANGUAGE sql AS $$
+	SELECT retry_one(j) FROM unnest(jobs) j $$;
+SQL
+for my $key (qw(retry_one retry_many))
+{
+	my $jobs = "FROM stream.xjobs('$key', 'g')";
+
+	sql(qq{SELECT stream.xgroup_declare('$key', 'g', '{"backoff": ["1h"], "max_deliveries": 3}')});
+	add($key, 5, q{'sound'::text});
+	sql("SELECT stream.xhandle('$key', 'g', '$key')");
+	until_true("SELECT array_agg(state ORDER BY id) = '{dead,retrying}' $jobs");
+	is( done($key) . "\n"
+		  . root("SELECT deliveries, due > now() + '23h', error $jobs ORDER BY id"),
+		"3|3|1\n3||HTTP 429\n1|t|the handler has asked for a retry",
+		"$key: retry has its own delay, and uses an attempt");
+}
+
 sql(q{CREATE SCHEMA other; CREATE TABLE other.o(); SET search_path = other, public;
 	CREATE FUNCTION public.lost(stream.job) RETURNS void LANGUAGE sql AS 'DELETE FROM o';
 	SELECT stream.xgroup_declare('lost', 'g', '{"max_deliveries": 1}');

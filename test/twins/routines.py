@@ -7,9 +7,9 @@ from server import Lab
 
 LEFT_OUT = {
     'changes no stream or group':
-        'fatal held_for last_change snooze table_validator undo_settings write_mark xexists '
-        'xfailures xinfo_consumers xlisten xread_bounded xread_many xunlisten xwait xwaitgroup '
-        'xwaitgroup_many xwake',
+        'fatal held_for last_change retry snooze table_validator undo_settings write_mark '
+        'xexists xfailures xinfo_consumers xlisten xread_bounded xread_many xunlisten xwait '
+        'xwaitgroup xwaitgroup_many xwake',
     'covers the whole database, so it runs in the pauses or in parts': 'add_due fold upkeep',
     'is a step of history.py': 'compact xcheck xqueue',
     'changes only privileges': 'xgrant xgrant_default xowner xrevoke xrevoke_default',

@@ -68,3 +68,9 @@ CREATE FUNCTION stream.xreplay(key stream.stream, grp text, ids stream.streamids
 COMMENT ON FUNCTION stream.xreplay(stream.stream, text, stream.streamids) IS
     'Runs a group''s finished and dead jobs again and returns how many.';
 GRANT EXECUTE ON FUNCTION stream.xreplay(stream.stream, text, stream.streamids) TO PUBLIC;
+
+CREATE FUNCTION stream.retry(delay interval, reason text DEFAULT NULL) RETURNS void
+    AS 'MODULE_PATHNAME', 'stream_retry' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.retry IS
+    'Ends a handler with a failure, and retries its job after the delay.';
+GRANT EXECUTE ON FUNCTION stream.retry TO PUBLIC;

@@ -10,6 +10,8 @@ BEGIN
 	PERFORM settle('handled', j.grp, 'done', j.id, j.fields);
 	IF (j.fields->>'job')::bigint % 11 = 0 AND random() < 0.5 THEN
 		PERFORM snooze('5ms');
+	ELSIF (j.fields->>'job')::bigint % 13 = 0 AND j.attempt < 3 THEN
+		PERFORM retry('5ms');
 	END IF;
 END $$;
 
@@ -34,6 +36,10 @@ SELECT xhandle('handled', 'each', 'handle_job', '{"workers": 2}'),
 
 CREATE VIEW covered.handlers_have_run AS
 	SELECT FROM outcome WHERE queue = 'handled' AND grp = 'array' LIMIT 1;
+
+-- The writes of a job that has asked for a retry count twice unless they are rolled back.
+CREATE VIEW covered.handlers_have_retried AS
+	SELECT FROM outcome WHERE queue = 'handled' AND job % 13 = 0 LIMIT 1;
 
 -- Restored dumps and promoted followers need the second action.
 INSERT INTO action VALUES
