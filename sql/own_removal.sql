@@ -58,10 +58,14 @@ SELECT saves(s), s FROM unnest(ARRAY[
 SELECT saves($$SELECT xadd(@, '{"n": 101}', '101-0')$$,
 	$$WITH c AS (INSERT INTO saved SELECT * FROM xrange(@, '101')) SELECT purge()$$);
 
--- An append's trim that has to skip a job deletes single entries.
+-- An append's trim that has to skip a job deletes runs of entries.
 SELECT saves($$SELECT count(*) FROM xreadgroup(@, 'g', 'c')$$,
 	$$SELECT xack(@, 'g', id) FROM xrange(@, '2')$$,
 	$$WITH c AS (INSERT INTO saved SELECT * FROM xrange(@))
+	SELECT xadd(@, '{"n": 0}', maxlen => 10, refs => 'ACKED')$$);
+SELECT saves($$SELECT count(*) FROM xreadgroup(@, 'g', 'c', count => 1)$$,
+	$$SELECT xgroup_setid(@, 'g', '$')$$,
+	$$WITH c AS (INSERT INTO saved SELECT * FROM xrange(@, '40', '50'))
 	SELECT xadd(@, '{"n": 0}', maxlen => 10, refs => 'ACKED')$$);
 
 -- A read sees what its statement's DELETE has removed, as it would in a table.

@@ -41,7 +41,7 @@ ROLLBACK;
 BEGIN;
 SELECT xnack('r', 'g', 'FAIL', id, force => true) FROM xrange('r', count => 1);
 CALL fill('r', 50);
-SELECT xlen('r') - :before AS grown;
+SELECT count(*) AS revived FROM xpending('r', 'g') JOIN xrange('r') USING (id);
 ROLLBACK;
 -- a long backlog stays whole
 CALL fill('r', 3000);

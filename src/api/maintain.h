@@ -14,8 +14,11 @@
  */
 extern void api_keep_limits(void);
 
-/* The same for one stream, by its number in stream.catalog.  55P03 if it is held. */
-extern void api_expire(int64 stored_id);
+/*
+ * The same for one stream, by its number in stream.catalog.  Returns whether another transaction
+ * should go on with it.  55P03 if it is held.
+ */
+extern bool api_expire(int64 stored_id);
 
 /* Close one batch of that stream's empty gaps (command/gaps.h).  False: there were none.  55P03. */
 extern bool api_close_gaps(int64 stored_id);

@@ -66,6 +66,25 @@ cancelled_lapse(Arena *a, const Stream *s, StreamGroup *g, StreamId id)
 }
 
 void
+cancelled_lapse_run(Arena *a, const Stream *s, StreamGroup *g, StreamId first, StreamId last)
+{
+	StreamId	from = first;
+	StreamId	lo;
+	StreamId	hi;
+
+	cancelled_lapse(a, s, g, first);
+	cancelled_lapse(a, s, g, last);
+	while (idset_next(a, &g->cancelled, from, &lo, &hi) && sid_cmp(hi, last) <= 0)
+	{
+		if (idset_range(a, &g->cancelled, hi, &lo, &hi) && sid_cmp(lo, first) >= 0)
+			idset_drop(a, &g->cancelled, lo);
+		from = hi;
+		if (!sid_next(&from))
+			break;
+	}
+}
+
+void
 cancelled_drop_upto(Arena *a, StreamGroup *g, StreamId last)
 {
 	(void) idset_remove(a, &g->cancelled, STREAMID_MIN, last, ARENA_SHRINK);

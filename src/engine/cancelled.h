@@ -35,6 +35,10 @@ extern void cancelled_apply(Arena *a, const struct Stream *s, StreamGroup *g, co
 /* The entry has been deleted.  Drop its range if that is known to be empty now. */
 extern void cancelled_lapse(Arena *a, const struct Stream *s, StreamGroup *g, StreamId id);
 
+/* The same for all entries from first to last. */
+extern void cancelled_lapse_run(Arena *a, const struct Stream *s, StreamGroup *g, StreamId first,
+								StreamId last);
+
 /* The entries up to, or above, this id are gone.  Neither needs memory. */
 extern void cancelled_drop_upto(Arena *a, StreamGroup *g, StreamId last);
 extern void cancelled_drop_above(Arena *a, StreamGroup *g, StreamId last);

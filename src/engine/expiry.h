@@ -10,11 +10,13 @@
 #include "group.h"
 #include "stream.h"
 
-/* The lowest ids that a group has yet to deliver or has pending; STREAMID_MAX if there is none. */
+/* What a stream's groups need.  An id is STREAMID_MAX if there is none. */
 typedef struct FirstNeeded
 {
-	StreamId	any;
-	StreamId	unparked;
+	StreamId	any;			/* the lowest that a group has yet to deliver or has pending */
+	StreamId	undelivered;	/* the lowest that one has yet to deliver */
+	uint64_t	pending;		/* the records of all groups */
+	bool		parked;			/* the lowest of them is parked */
 } FirstNeeded;
 
 /*
@@ -24,12 +26,19 @@ typedef struct FirstNeeded
  */
 extern bool stream_is_unfinished_copy(const Arena *a, const Stream *s);
 
+/*
+ * Stores the lowest ids, at most `most`, that any group has pending in lo..hi, and returns their
+ * number.  `ids` has room for twice as many.
+ */
+extern uint32_t stream_pending_ids(const Arena *a, const Stream *s, StreamId lo, StreamId hi,
+								   StreamId *ids, uint32_t most);
+
 /* `own` is the caller's first uncommitted id, or STREAMID_MAX. */
 extern FirstNeeded stream_first_needed(const Arena *a, const Stream *s, StreamId own);
 
 /*
  * When maxage next has something to remove, from this entry on, in Unix milliseconds.  UINT64_MAX
- * if the stream has no maxage, or if a group holds it up.  A parked job counts like a finished one
+ * if the stream has no maxage, or if a group holds it up.  A pending job counts like a finished one
  * until a trim has looked at it.
  */
 extern uint64_t stream_entry_expires_at(const Arena *a, const Stream *s, StreamId id);

@@ -50,6 +50,24 @@ def behind_limit(entries: int) -> Instructions:
     return stream_add("$1::streamfields", (*stream(entries), limit))
 
 
+def trimming_add(groups: int, limit: str) -> Instructions:
+    """Appends whose trim has nothing to remove."""
+    return stream_add(f"$1::streamfields, {limit}", (
+        *stream(1000), f"SELECT xgroup_declare('q', 'g' || n) FROM generate_series(1, {groups}) n"))
+
+
+def behind_retries(jobs: int, limit: str = "") -> Instructions:
+    """Jobs pass through a queue at its limit, while this many older ones are retrying."""
+    policy = "" if limit else ', "maxlen": 1000'
+    return Instructions(
+        (*stream(jobs), f"SELECT xnack('q', 'g', 'FAIL', array_agg(id), delay => '1 day') "
+                        f"FROM {read(0)}",
+         stream(1000)[1], "SELECT count(*) FROM xconsume('q', 'g', 'c', count => 0)",
+         f"""SELECT xdeclare('q', '{{"refs": "ACKED"{policy}}}'), xtrim('q', 1000)"""),
+        (f"SELECT xadd('q', $1::streamfields{limit})", "SELECT count(*) FROM xconsume('q', 'g', 'c')"),
+        runs=1000, parameter=EVENT, progress=ADDED)
+
+
 def bulk_add(fields: str, setup: Script = stream(0)) -> Instructions:
     return Instructions(setup, (f"SELECT count(xadd('q', {fields})) FROM sample.event",),
                         runs=2, warmup=1, progress=ADDED)
@@ -517,6 +535,10 @@ def cliffs() -> Iterator[Cost]:
         "maxlen": (10_000, lambda n: bulk_add(
             "fields", (*stream(n), f"SELECT xdeclare('q', jsonb_build_object('maxlen', {n}))"))),
         "behind_limit": (10_000, behind_limit),
+        "behind_retries": (10_000, behind_retries),
+        "behind_retries_exact": (10_000, lambda n: behind_retries(n, ", maxlen => 1000")),
+        "trim_groups": (100, lambda n: trimming_add(n, "maxlen => 100000")),
+        "trim_groups_minid": (100, lambda n: trimming_add(n, "minid => '1'")),
         "parking": (3000, parking),
         "pending_limit": (5000, lambda n: Instructions(
             (*stream(n), f"SELECT count(*) FROM {read(0)}"),

@@ -124,13 +124,14 @@ def rewind() -> None:
 
 
 def park() -> None:
-    """Retention waits for a slow group, and then removes all but the parked jobs."""
+    """Retention waits for a slow group, and then removes all but a parked and a snoozed job."""
     rows("SELECT xadd('parking', fields('i', i)) FROM generate_series(1, 1000) i")
-    rows("""SELECT CASE WHEN fields->>'i' IN ('1', '500') THEN xnack(key, 'g', 'FATAL', id)
+    rows("""SELECT CASE WHEN fields->>'i' = '500' THEN xnack(key, 'g', 'FATAL', id)
+                WHEN fields->>'i' = '1' THEN xnack(key, 'g', 'SILENT', id, delay => '1 day')
                 ELSE xack(key, 'g', id) END FROM xreadgroup('parking', 'g', 'c', count => 0)""")
     assert len(rows("SELECT id FROM xconsume('parking', 'slow', 'c', count => 0)")) == 1000
     wait_for_no_rows("finished jobs are left", "SELECT WHERE xlen('parking') <> 2")
-    rows("SELECT xdiscard('parking', 'g', array_agg(id)) FROM xrange('parking')")
+    rows("SELECT xack('parking', 'g', array_agg(id)) FROM xrange('parking')")
 
 
 def exceed_memory():

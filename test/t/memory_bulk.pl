@@ -22,16 +22,71 @@ sub hint
 	return $error =~ /.*ERROR:  53200.*HINT:  (\N*)/s ? $1 : "no 53200: $error";
 }
 
-sql(q{SELECT xgroup_declare('orders', 'g'), xadd('orders', '{"n": 0}', '1-0');
-	SELECT FROM xreadgroup('orders', 'g', 'slow')});
-repeat(40, q{PERFORM xadd_many('orders', array_fill('{"n": 1}'::streamfields, '{5000}')); COMMIT;
-	PERFORM count(*) FROM xreadgroup('orders', 'g', 'c', count => 5000, noack => true)});
+# An unfinished job and 200,000 finished ones, which would not fit with a tombstone each.
+sub fill_orders
+{
+	sql(qq{SELECT xdrop('orders'); SELECT xdeclare('orders', '$_[0]'),
+			xgroup_declare('orders', 'g', '{"retry": "1h"}'), xadd('orders', '{"n": 0}', '1-0');
+		SELECT FROM xreadgroup('orders', 'g', 'slow')});
+	repeat(4, q{PERFORM xadd_many('orders', array_fill('{"n": 1}'::streamfields, '{50000}'))});
+	return sql(q{SELECT xgroup_setid('orders', 'g', '$')});
+}
+
+fill_orders('{}');
+is(sql(q{BEGIN; SELECT xtrim('orders', 1000); ROLLBACK}), 199_000,
+	'a trim behind an unfinished job');
 my $trim = q{SELECT xtrim('orders', minid => now() + '1 hour', refs => 'ACKED')};
-like(hint($trim), qr/^Call xtrim with approx => true/, 'a trim behind an unfinished job');
+is(sql($trim), 200_000, '... also with ACKED');
+$node->stop('immediate');
+$node->start;
+is(sql(q{SELECT id FROM xrange('orders')}), '1-0', '... is replayed after a crash');
+
+fill_orders('{"node_max_entries": 2}');
+like(hint($trim), qr/^Call xtrim with approx => true/, 'with tiny nodes, it does not fit');
 is(sql(q{SELECT xtrim('orders', 0, approx => true, refs => 'ACKED')}), 10_000, 'works in steps');
 sql(q{SELECT xack('orders', 'g', '1-0')});
 is(sql($trim), 190_001, 'a finished history is trimmed at once');
 is(sql(q{SELECT xlen(stream), missed FROM groups}), '0|0', 'and no job is missed');
+
+# --- state that fills the memory, and what health says meanwhile ---
+
+sub health
+{
+	return sql("SELECT concat_ws('|', status, reason, detail) FROM health WHERE stream = '$_[0]'");
+}
+
+sql(q{SELECT xdeclare('readings', '{"idmp_duration": "1 day", "maxlen": 1000}')});
+like(hint(q{DO $$ BEGIN FOR p IN 1 .. 500 LOOP
+		PERFORM xadd('readings', '{"n": 1}', producer => 'p' || p, iid => n::text)
+		FROM generate_series(1, 1000) n;
+		COMMIT;
+	END LOOP; END $$}), qr/^Lower idmp_maxsize or idmp_duration/, 'idempotency keys');
+like(health('readings'), qr/^(warning|critical)\|memory full\|.*idmp_maxsize/, '... show in health');
+sql(q{SELECT xdeclare('readings', '{"idmp_maxsize": 10}')});
+is(health('readings'), '', '... until the hint has been followed');
+
+sql(q{SELECT xdrop('readings'); SELECT xqueue('shared', 'g')});
+repeat(8, q{PERFORM xadd_many('shared', array(SELECT fields('n', n % 2)
+	FROM generate_series(1, 50000) n))});
+sql(q{SELECT xgroup_setid('shared', 'g', '$')});
+$node->safe_psql('postgres', 'GRANT EXECUTE ON PROCEDURE erase, compact TO app; CALL fold()');
+like(hint(q{CALL erase('shared', '{n}', '1')}), qr/^Delete fewer entries.*xcopy/, 'an erasure');
+is(health('shared'), 'ok', '... whose failure leaves room for appends');
+like(hint(q{DO $$ DECLARE ids streamid[] := array(SELECT id FROM xrange('shared')
+		WHERE fields->>'n' = '1');
+	BEGIN FOR i IN 0 .. 199 LOOP
+		PERFORM xdel('shared', ids[i * 1000 + 1 : i * 1000 + 1000]);
+		COMMIT;
+	END LOOP; END $$}), qr/tombstones.*xcopy/, 'deletions in slices');
+$node->safe_psql('postgres', 'CALL fold()');
+like(hint(q{SELECT xadd('shared', '{"n": 0}')}), qr/tombstones.*xcopy/, '... make appends fail');
+like(health('shared'), qr/^critical\|memory full\|Appends fail.*xcopy/, '... as health says');
+is(health('orders'), 'ok', '... but not those to a small stream');
+sql(q{SELECT xcopy('shared', 'shared-new'); SELECT xdrop('shared')});
+is(health('shared-new'), 'ok', 'a copy is healthy before its first append');
+sql(q{SELECT xdrop('shared-new')});
+
+# --- other large statements ---
 
 sql(q{SELECT xgroup_declare('mail', 'g', '{"max_deliveries": 5, "dead_letter": "dead"}')});
 repeat(45, q{PERFORM xadd_many('mail', array_fill('{"n": 1}'::streamfields, '{1000}')); COMMIT;

@@ -8,11 +8,11 @@
 #include "expiry.h"
 
 static uint64_t
-first_needed(const Model *m, bool parked)
+first_needed(const Model *m, bool pending)
 {
 	FirstNeeded first = stream_first_needed(A(m), &m->s, STREAMID_MAX);
 
-	return parked ? first.any.seq : first.unparked.seq;
+	return pending ? first.any.seq : first.undelivered.seq;
 }
 
 static void
@@ -85,10 +85,12 @@ test_pending(void)
 	add_record(&m, g, 150, 1, 1);
 	CHECK_EQ(first_needed(&m, false), 101);
 	add_record(&m, g, 90, 1, 1);
-	CHECK_EQ(first_needed(&m, false), 90);
+	CHECK_EQ(first_needed(&m, true), 90);
 	add_record(&m, g, 80, 0, PENDING_NEVER - 1);
 	add_record(&m, g, 70, 0, PENDING_NEVER);
-	CHECK_EQ(first_needed(&m, false), 80);
+	CHECK_EQ(first_needed(&m, false), 101);
+	CHECK_EQ(stream_first_needed(A(&m), &m.s, STREAMID_MAX).pending, 4);
+	CHECK(stream_first_needed(A(&m), &m.s, STREAMID_MAX).parked);
 	CHECK_EQ(first_needed(&m, true), 70);
 	add_record(&m, g, 60, 1, 1);
 	CHECK_EQ(first_needed(&m, true), 60);
@@ -97,6 +99,30 @@ test_pending(void)
 	add_record(&m, g, 5, 1, 1);
 	CHECK_EQ(pending_insert(A(&m), &g->pending, &gone, 1, ARENA_NORMAL), ENG_OK);
 	CHECK_EQ(first_needed(&m, true), 60);
+	model_close(&m);
+}
+
+static void
+test_pending_ids(void)
+{
+	Model		m;
+	StreamGroup *g;
+	StreamGroup *h;
+	StreamId	ids[8];
+
+	small_open(&m);
+	g = small_group(&m, "g", AT(100));
+	h = small_group(&m, "h", AT(100));
+	for (uint64_t seq = 10; seq <= 90; seq += 20)
+		add_record(&m, g, seq, 1, 1);
+	add_record(&m, h, 20, 1, 1);
+	add_record(&m, h, 30, 1, 1);
+	add_record(&m, h, 100, 1, 1);
+	CHECK_EQ(stream_pending_ids(A(&m), &m.s, AT(20), STREAMID_MAX, ids, 4), 4);
+	CHECK(ids[0].seq == 20 && ids[1].seq == 30 && ids[2].seq == 50 && ids[3].seq == 70);
+	CHECK_EQ(stream_pending_ids(A(&m), &m.s, AT(71), AT(100), ids, 4), 2);
+	CHECK(ids[0].seq == 90 && ids[1].seq == 100);
+	CHECK_EQ(stream_pending_ids(A(&m), &m.s, AT(31), AT(49), ids, 4), 0);
 	model_close(&m);
 }
 
@@ -120,12 +146,12 @@ test_entry_times(void)
 	CHECK_EQ(stream_expires_at(A(&m), &m.s), 101);
 	CHECK_EQ(stream_entry_expires_at(A(&m), &m.s, AT(20)), UINT64_MAX);
 
-	/* Parked jobs that a trim has passed are not due again until the stream changes. */
-	m.s.parked_run = (ParkedRun) {.end = AT(20), .applied = m.s.applied};
+	/* Pending jobs that a trim has passed are not due again until the stream changes. */
+	m.s.behind = (TrimProgress) {.frontier = AT(20), .applied = m.s.applied};
 	CHECK_EQ(stream_expires_at(A(&m), &m.s), UINT64_MAX);
 	g->cursor = STREAMID_MAX;
 	CHECK_EQ(stream_expires_at(A(&m), &m.s), 101);
-	m.s.parked_run.end = (StreamId) {1, 0};
+	m.s.behind.frontier = (StreamId) {1, 0};
 	CHECK_EQ(stream_expires_at(A(&m), &m.s), UINT64_MAX);
 	m.s.applied++;
 	CHECK_EQ(stream_expires_at(A(&m), &m.s), 101);
@@ -154,6 +180,7 @@ main(void)
 	test_gaps();
 	test_search_is_bounded();
 	test_pending();
+	test_pending_ids();
 	test_entry_times();
 	test_consumer_times();
 	return unit_end();

@@ -22,8 +22,8 @@ SCHEDULES = [
     {'fair_key': 'k'}, {'fair_key': 'k', 'max_active_per_key': 2},
     {'fair_key': 'k', 'order_key': 'k'}, {'priority_key': 'p'}, {'priority_key': 'p'}]
 PRIORITIES = [-3000, -1, 0, 0, 1, 2, 2047, 3000, '1', 1.5, 'high', None]
-RETENTION = [{}, {}, {'delete_acked': True}, {'maxlen': 300, 'refs': 'ACKED'},
-             {'maxlen': 300, 'refs': 'DELREF'}]
+# corrected: suspended retention for all later entries
+RETENTION = [{}, {}, {'delete_acked': True}, {'refs': 'ACKED'}, {'maxlen': 300, 'refs': 'DELREF'}]
 TEXTS = ['plain', 'José', 'a "quote"', 'two\nlines', "it's", '\\', '😀', '', '007']
 READ = 'SELECT id, deliveries FROM {}(%(s)s, %(g)s, %(c)s, count => %(n)s)'
 STATE = """
