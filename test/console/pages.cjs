@@ -47,6 +47,18 @@ scenario('a job that leaves its id is followed by the outcome and its queue', as
 	await outcome();
 });
 
+scenario('"Run now" on a stale page does not revive a cancelled job', async (tab) => {
+	await addJobs('withdrawn', 1, { backoff: ['1h'] });
+	await fail('withdrawn', { mode: 'FAIL' });
+	await tab.visit('/job', { stream: 'withdrawn', id: '1-0' });
+	await sql("SELECT stream.xcancel('withdrawn', 'g', '1-0')");
+	await tab.click('Run now');
+	await tab.shows(/has changed since you opened the page/);
+	await tab.visit('/job', { stream: 'withdrawn', id: '1-0' });
+	await tab.shows(/cancelled\s+Cancelled, discarded/);
+	await tab.lacks(/Run now/);
+});
+
 scenario('a badge says failing, paused or limited at once', async (tab) => {
 	const row = (name) => `tr:has(a[href*="badge-${name}&"])`;
 

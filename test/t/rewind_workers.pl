@@ -241,6 +241,17 @@ for my $way (@ways)
 		"@ordered", "$way: the replayed jobs precede the later ones of their keys");
 	is(sql("SELECT xredrive('bookings', '$way')"), 0, "$way: a redrive finds nothing to repeat");
 }
+
+# --- a rewind at the port leaves out a cancelled job ---
+
+book(3);
+sql(q{SELECT xcancel('bookings', 'port', id) FROM xrevrange('bookings', count => 1)});
+work_at_port();
+rebuild_at_port();
+work_at_port();
+is(sql(q{SELECT string_agg(n::text, ' ' ORDER BY n) FROM port}),
+	join(' ', 1 .. $jobs - 1), 'XGROUP SETID revives no cancelled job');
+
 is(sql('SELECT * FROM xcheck()'), '', 'xcheck finds nothing');
 end_program($_, 'KILL') for @workers;
 

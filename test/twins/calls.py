@@ -242,7 +242,8 @@ def xredrive(a: Arguments) -> str:
 @call('repair', 1)
 def xreplay(a: Arguments) -> str:
     lo, hi = a.bounds()
-    return f'SELECT xreplay({a.queue()}, {lo}, {hi})'
+    return a.pick(f'SELECT xreplay({a.queue()}, {lo}, {hi})',
+                  a.with_ids(f'xreplay({a.queue()}, ids)'))
 
 
 @call('repair', 1)

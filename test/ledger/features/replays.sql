@@ -1,5 +1,6 @@
--- A queue of which recent periods are replayed, while jobs run and fail.  Every success and
--- every replayed job is counted.  A replay acknowledges its jobs again, so there is no subscription.
+-- A queue of which recent periods are replayed, while jobs run, fail and are cancelled.  Every
+-- success, cancellation and replayed job is counted.  A replay acknowledges its jobs again, so there
+-- is no subscription.
 
 SELECT xgroup_declare('replayed', 'g', '{"order_key": "key", "backoff": ["5 ms"],
 	"retry": "300 ms", "max_deliveries": 1000}');
@@ -7,6 +8,7 @@ SELECT xgroup_declare('replayed', 'g', '{"order_key": "key", "backoff": ["5 ms"]
 -- Consumers that drain a queue go on for as long as they advance this sequence.
 CREATE TABLE rerun (seq bigint PRIMARY KEY DEFAULT nextval('outcome_seq_seq'), job bigint);
 CREATE TABLE replay (seq bigserial PRIMARY KEY, jobs bigint);
+CREATE TABLE not_rerun (seq bigint PRIMARY KEY DEFAULT nextval('outcome_seq_seq'), job bigint);
 
 CREATE PROCEDURE rerun_jobs() LANGUAGE plpgsql AS $$
 DECLARE
@@ -27,12 +29,21 @@ INSERT INTO action (client, weight, statement, mode) VALUES
 		FROM new_jobs('replayed', batch('replayed', 10, 100)) f$$, 'transaction'),
 	('consumer', 3, 'CALL rerun_jobs()', 'transaction'),
 	('admin', 1, $$INSERT INTO replay (jobs) SELECT xreplay('replayed', 'g', min(id), max(id))
-		FROM xrevrange('replayed', count => 80) HAVING count(*) > 0$$, 'transaction');
+		FROM xrevrange('replayed', count => 80) HAVING count(*) > 0$$, 'transaction'),
+	('admin', 1, $$INSERT INTO replay (jobs) SELECT xreplay('replayed', 'g', array_agg(id))
+		FROM xrevrange('replayed', count => 80) WHERE random() < 0.3$$, 'transaction'),
+	('admin', 1, $$INSERT INTO not_rerun (job) SELECT (fields->>'job')::bigint
+		FROM (SELECT * FROM xrevrange('replayed', count => 20) ORDER BY random() LIMIT 1) e
+		WHERE xcancel('replayed', 'g', id) = 1$$, 'transaction');
 
 CREATE VIEW covered.finished_jobs_are_replayed AS SELECT FROM replay WHERE jobs > 0;
 
 CREATE VIEW checks.each_replay_of_a_job_runs_it_once AS
 	SELECT * FROM (SELECT count(*) AS added FROM job WHERE queue = 'replayed') j,
 		(SELECT coalesce(sum(jobs), 0) AS replayed FROM replay) p,
-		(SELECT count(*) AS runs, count(DISTINCT job) AS jobs FROM rerun) r
-	WHERE runs <> added + replayed OR jobs <> added;
+		(SELECT count(*) AS outcomes, count(DISTINCT job) AS jobs
+		 FROM (TABLE rerun UNION ALL TABLE not_rerun) o) r
+	WHERE outcomes <> added + replayed OR jobs <> added;
+
+CREATE VIEW checks.no_replay_runs_a_cancelled_job AS
+	SELECT job FROM not_rerun c JOIN rerun r USING (job) WHERE r.seq > c.seq;

@@ -1,5 +1,6 @@
 -- A projection whose latest part is rebuilt again and again, beside running, failing and dead
--- consumers.  A replay acknowledges its jobs again, so this queue has no subscription.
+-- consumers, and cancellations.  A replay acknowledges its jobs again, so this queue has no
+-- subscription.
 
 SELECT xgroup_declare('projected', 'g',
 	'{"order_key": "key", "backoff": ["5 ms", "100 ms"], "retry": "300 ms"}');
@@ -9,6 +10,7 @@ CREATE TABLE projection (
 	seq bigint PRIMARY KEY DEFAULT nextval('outcome_seq_seq'), job bigint, entry streamid
 );
 CREATE TABLE rewind (seq bigserial PRIMARY KEY, redriven bigint);
+CREATE TABLE not_projected (job bigint PRIMARY KEY);
 
 CREATE PROCEDURE project() LANGUAGE plpgsql AS $$
 DECLARE
@@ -40,13 +42,17 @@ INSERT INTO action (client, weight, statement, mode) VALUES
 		FROM new_jobs('projected', batch('projected', 10, 100)) f$$, 'transaction'),
 	('consumer', 3, 'CALL project()', 'transaction'),
 	('admin', 1, $$SELECT FROM xreadgroup('projected', 'g', 'gone', count => 2)$$, 'transaction'),
+	('admin', 1, $$INSERT INTO not_projected SELECT (fields->>'job')::bigint
+		FROM (SELECT * FROM xrevrange('projected', count => 20) ORDER BY random() LIMIT 1) e
+		WHERE xcancel('projected', 'g', id) = 1$$, 'transaction'),
 	('admin', 1, 'CALL rebuild()', 'autocommit');
 
 CREATE VIEW covered.a_rewind_meets_pending_jobs AS SELECT FROM rewind WHERE redriven > 0;
 
 CREATE VIEW checks.a_rebuilt_projection_has_each_job_once AS
 	SELECT job, count(seq)
-	FROM (SELECT job FROM job WHERE queue = 'projected') j FULL JOIN projection USING (job)
+	FROM (SELECT job FROM job WHERE queue = 'projected' EXCEPT TABLE not_projected) j
+	FULL JOIN projection USING (job)
 	GROUP BY job HAVING count(seq) <> 1 OR count(j.job) <> 1;
 
 CREATE VIEW checks.a_replay_keeps_the_order_of_each_key AS

@@ -13,7 +13,8 @@ type Row = Record<'grp' | 'state' | 'total', string>
 	& Record<'deliveries' | 'consumer' | 'due' | 'error' | 'failed', string | null>;
 
 const MEANINGS: Record<string, string> = {
-	finished: 'Acknowledged, discarded or skipped',
+	finished: 'Acknowledged or skipped',
+	cancelled: 'Cancelled, discarded, replaced, or meant for another group',
 	gone: 'Not in the stream',
 	unknown: 'It may have a new id, or be a dead letter that you cannot read',
 };
@@ -41,7 +42,8 @@ export async function jobPage({ db, params, here }: Request): Promise<Page> {
 				SELECT extract(epoch FROM max(failed_at)) * 1000 FROM stream.xfailures($1, grp, $2))
 			END AS failed
 		FROM (SELECT *, count(*) OVER () AS total FROM stream.xjob($1, $2)
-			ORDER BY state <> 'dead', state = 'finished', grp LIMIT ${MAX_GROUPS}) job`,
+			ORDER BY state <> 'dead', state IN ('finished', 'cancelled'), grp
+			LIMIT ${MAX_GROUPS}) job`,
 	stream, id));
 	const from = (source: string) => loadPayload(db, `SELECT fields FROM ${source}`, stream, id);
 	const entry = await from('stream.xrange($1, $2, $2)');
