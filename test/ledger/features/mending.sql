@@ -11,18 +11,29 @@ SELECT xdeclare('mended', '{"maxlen": 100000000}');
 
 CREATE TABLE mending (kind text);
 
+-- xrun would revive a job that has been cancelled since it was listed.  So cancellations share a
+-- lock, which a transaction needs for itself before it runs jobs.
+CREATE FUNCTION may_cancel() RETURNS boolean RETURN pg_try_advisory_xact_lock_shared(hashtext('mend'));
+CREATE FUNCTION runnable(id streamid) RETURNS boolean RETURN CASE
+	WHEN pg_try_advisory_xact_lock(hashtext('mend'))
+	THEN (SELECT state <> 'cancelled' FROM xjob('mended', id) WHERE grp = 'g') END;
+
 CREATE PROCEDURE mend(state text) LANGUAGE plpgsql AS $$
 DECLARE
 	j record;
 	f streamfields;
-	kind text = ('{run,cancel,replace}'::text[])[upto(3)];
+	kind text = ('{run,cancel,undo,replace}'::text[])[upto(4)];
 BEGIN
 	SELECT * INTO j FROM xjobs('mended', 'g', state) WHERE fields IS NOT NULL
 	OFFSET upto(5) - 1 LIMIT 1;
-	IF NOT FOUND THEN
+	IF NOT FOUND OR NOT may_cancel() THEN
 		RETURN;
 	ELSIF kind = 'run' THEN
-		PERFORM xrun('mended', 'g', j.id);
+		PERFORM xrun('mended', 'g', j.id) WHERE runnable(j.id);
+	ELSIF kind = 'undo' THEN
+		IF xcancel('mended', 'g', j.id) = 1 THEN
+			ASSERT xrun('mended', 'g', j.id) = 1, 'xrun missed a cancelled job';
+		END IF;
 	ELSIF kind = 'cancel' THEN
 		IF xcancel('mended', 'g', j.id) = 0 THEN
 			RETURN;
@@ -43,7 +54,7 @@ DECLARE
 	added streamid;
 BEGIN
 	PERFORM xrun('mended', 'g', array_agg(id), all_groups => true)
-	FROM xrevrange('mended', count => upto(20));
+	FROM xrevrange('mended', count => upto(20)) WHERE runnable(id);
 	added = xadd('mended', f);
 	ASSERT xcancel('mended', 'g', added, all_groups => true) = 1, 'xcancel missed a new job';
 	PERFORM settle('mended', grp, 'cancelled', added, f) FROM unnest('{g,bystander}'::text[]) grp;
@@ -164,4 +175,4 @@ INSERT INTO action VALUES
 	('admin', 1, 'CALL check_throughput()', 'autocommit', '{}');
 
 CREATE VIEW covered.jobs_are_run_cancelled_and_corrected AS
-	SELECT FROM mending HAVING count(DISTINCT kind) = 7;
+	SELECT FROM mending HAVING count(DISTINCT kind) = 8;
