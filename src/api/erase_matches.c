@@ -165,7 +165,8 @@ add_default_queues(Db *db, Erasure *erasure)
 {
 	for (int i = 0; i < list_length(erasure->streams); i++)
 	{
-		char	   *queue = psprintf("%s" DEAD_SUFFIX, (const char *) list_nth(erasure->streams, i));
+		const char *name = list_nth(erasure->streams, i);
+		char	   *queue = psprintf("%s" DEAD_SUFFIX, name);
 		Target		t;
 
 		if (strlen(queue) <= STREAM_NAME_MAX &&

@@ -105,8 +105,9 @@ my @corrections = (
 	[
 		"`xqueue` gave a week's retention",
 		q{DO 'BEGIN PERFORM xdeclare(''log''), xqueue(''log'', ''g''); END';
-			SELECT count(maxage) FROM streams WHERE stream = 'log'},
-		1, 0
+			COMMIT AND CHAIN;
+			SELECT maxage IS NULL FROM streams WHERE stream = 'log'},
+		'f', 't'
 	],
 );
 
