@@ -91,7 +91,7 @@ BEGIN
 	RAISE NOTICE 'found: %', sound;
 END $$;
 
--- With priorities, with turns, and with a key of its own for each job.
+-- With priorities, and with turns.  With order_key, new jobs are not held back at all.
 CALL pg_temp.start('{"priority_key": "n"}');
 CALL pg_temp.add('down', 3000);
 CALL pg_temp.add('sound', 1);

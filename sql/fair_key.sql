@@ -19,7 +19,6 @@ CREATE TEMP VIEW stalls AS
 CALL pg_temp.start('{"fair_key": "customer.id", "max_active_per_key": 15}');
 SELECT options FROM options WHERE stream = 'ten' AND grp = 'g';
 SELECT xgroup_declare('ten', 'g', '{"order_key": "other"}');
-SELECT xgroup_declare('ten', 'g', '{"order_key": "other"}');
 SELECT xgroup_declare('ten', 'g', '{"priority_key": "p"}');
 SELECT xgroup_declare('ten', 'g', '{"fair_key": null}');
 SELECT xgroup_declare('ten', 'new', '{"max_active_per_key": 1}');

@@ -23,4 +23,7 @@ typedef struct BusyKeys
 /* None if the group has no key.  Needs SELECT; 42704. */
 extern BusyKeys api_busy_keys(GroupRef group, OptInt count);
 
+/* The value of an entry's key, as it is shown; NULL: it has none. */
+extern text *key_value_text(const NodeEntry *e, const OrderKey *field);
+
 #endif							/* STREAM_API_BUSY_KEYS_H */

@@ -42,6 +42,9 @@ extern uint64_t bucket_tokens(const Bucket *b, const RateLimit *limit, uint64_t 
 /* From this time on it holds a token, and before it holds none. */
 extern uint64_t bucket_ready_at(const Bucket *b, const RateLimit *limit);
 
+/* From this time on it is full; 0: it always was. */
+extern uint64_t bucket_full_at(const Bucket *b, const RateLimit *limit);
+
 /* Take at most as many as it holds. */
 extern void bucket_take(Bucket *b, const RateLimit *limit, uint64_t now, uint64_t n);
 

@@ -40,10 +40,6 @@ extern bool rax_remove(Arena *a, Rax *r, const void *key, size_t len, uint64_t *
 
 extern bool rax_find(const Arena *a, const Rax *r, const void *key, size_t len, uint64_t *value);
 
-/* Change a key in place, keeping its value.  False, and nothing has changed: there is no such key,
- * the two differ before the last run or edge of its path, or that edge would pass another. */
-extern bool rax_rekey(Arena *a, Rax *r, const void *key, const void *new_key, size_t len);
-
 /* Free all nodes; fn, if not NULL, gets every value. */
 extern void rax_clear(Arena *a, Rax *r, void (*fn) (void *arg, uint64_t value), void *arg);
 

@@ -1,6 +1,6 @@
 /*
  * rounds.h
- *	  The rounds of retries that are running in a group's buckets (sched/rule_rounds.c).
+ *	  The rounds of retries that are running in a group's tenants (sched/rule_rounds.c).
  *
  * Rounds only change the order of jobs, so any of them may be dropped at any time.  All functions
  * need the stream's exclusive lock.
@@ -10,7 +10,7 @@
 
 #include "store/key_health.h"
 
-typedef struct BucketRound
+typedef struct TenantRound
 {
 	RetryRound	round;
 
@@ -19,23 +19,21 @@ typedef struct BucketRound
 	 * suspects (store/due.h) cannot say that of them, so they have the second bookmark.
 	 */
 	StreamId	deferred_to[DUE_KINDS][2];
-} BucketRound;
+} TenantRound;
 
 static inline bool
-has_bucket_rounds(const GroupShare *g)
+has_tenant_rounds(const GroupShare *g)
 {
 	return g->health != 0 && key_health_of(g)->rounds.nkeys > 0;
 }
 
-/* NULL: the bucket has no round. */
-extern BucketRound *bucket_round(const GroupShare *g, uint32 bucket);
+/* NULL: the tenant has no round. */
+extern TenantRound *tenant_round(const GroupShare *g, uint64 tenant);
 
-/* Begin a round, in place of the bucket's current one.  Without memory it has none. */
-extern void bucket_round_begin(GroupShare *g, uint32 bucket, uint64 now);
-extern void bucket_round_end(GroupShare *g, uint32 bucket);
-
-/* End the rounds of all buckets that are not in `keep`, which may be NULL. */
-extern void bucket_rounds_end(GroupShare *g, const LaneSet *keep);
+/* Begin a round, in place of the tenant's current one.  Without memory it has none. */
+extern void tenant_round_begin(GroupShare *g, uint64 tenant, uint64 now);
+extern void tenant_round_end(GroupShare *g, uint64 tenant);
+extern void tenant_rounds_end(GroupShare *g);
 
 /* A transaction has left the group.  If no job can come back, end its rounds and halvings. */
 extern void rounds_settle(GroupShare *g);

@@ -4,12 +4,12 @@
  */
 #include "postgres.h"
 
-#include "engine/keyindex.h"
+#include "store/backlog.h"
 #include "store/memory.h"
 #include "store/row_cache.h"
 
 /* A row is stale once the groups have started this many jobs from other rows. */
-#define STALE_AFTER		(2 * (KEYLESS_LANE + 1))
+#define STALE_AFTER		8192
 
 /* So many rows are checked for each one that is added, which bounds the share of stale ones. */
 #define SWEEP_ROWS		4
@@ -71,7 +71,7 @@ row_cache_use(GroupShare *g, uint32 as_of, StreamId at)
 	CachedRow  *r = find_row(ss, as_of, at);
 
 	AssertLockedExclusive(ss);
-	StrmAssert(g->backlog != 0);
+	StrmAssert(has_backlog(g));
 	if (cache == NULL)
 		return false;
 	cache->user = g->self;
@@ -157,7 +157,7 @@ row_cache_add(GroupShare *g, const KeptRow *row)
 	SharedStream *ss = STRM_PTR(SharedStream, g->stream);
 
 	AssertLockedExclusive(ss);
-	StrmAssert(g->backlog != 0 && row->fits && row->lp != NULL);
+	StrmAssert(has_backlog(g) && row->fits && row->lp != NULL);
 	if (ss->row_cache != 0)
 		sweep(cache_of(ss));
 	if (strm_memory_free() < strm_spare_size() + strm_memory_size() / FREE_FRACTION + row->bytes)

@@ -2,11 +2,11 @@
  * row_cache.h
  *	  Evicted rows that are back in shared memory while a group works through them by key.
  *
- * With fair_key or priority_key, each key bucket is at its own place in the backlog.  So a group
- * needs up to a row for each bucket, takes one job from it in each round, and any consumer may get
+ * With fair_key or priority_key, each tenant is at its own place in the backlog.  So a group
+ * needs up to a row for each tenant, takes one job from it in each round, and any consumer may get
  * that job.  A backend's own cache (shelf/kept.h) is neither large enough for this nor shared.
  *
- * A row stays until it has not served a job for two rounds.  The whole cache goes with the group's
+ * A row stays until it has not served a job for a long time.  The whole cache goes with the group's
  * index (backlog.h), and whenever its stream is evicted (leave.c).
  *
  * All functions need the stream's lock, exclusive for changes.  None raises an error.

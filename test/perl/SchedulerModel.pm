@@ -1,4 +1,4 @@
-# Runs test/model/model_scheduler.py, and reports each of its lines as a test.
+# Runs a model of the scheduler, and reports each of its lines as a test.
 package SchedulerModel;
 
 use strict;
@@ -9,7 +9,7 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
-our @EXPORT = qw(model_node check_histories);
+our @EXPORT = qw(model_node check_histories check_model);
 
 sub model_node
 {
@@ -21,10 +21,17 @@ sub model_node
 
 sub check_histories
 {
-	my ($node, $name, $histories, @options) = @_;
+	my ($node, @rest) = @_;
+
+	return check_model($node, 'model_scheduler.py', @rest);
+}
+
+sub check_model
+{
+	my ($node, $script, $name, $histories, @options) = @_;
 	my $first = random_seed() % 1_000_000 * $histories;
 	my ($out, $err) = run_command([
-		'/usr/bin/python3', '-B', "$ENV{STREAM_TREE}/test/model/model_scheduler.py",
+		'/usr/bin/python3', '-B', "$ENV{STREAM_TREE}/test/model/$script",
 		'--dsn', $node->connstr('postgres'), '--role', 'app',
 		'--seed', $first, '--histories', $histories, @options ]);
 

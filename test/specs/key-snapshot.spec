@@ -46,6 +46,8 @@ permutation one_per_key snapshot consume read commit read
 permutation ordered snapshot begin take rollback read commit read
 permutation ordered snapshot consume begin take rollback read commit read
 permutation ordered snapshot consume new_policy read commit read
+
+# A change of the keys concerns all jobs.
 permutation ordered snapshot consume fair read commit read
 
 # While the keys of pending jobs are unknown, and with max_active 1, all jobs wait.

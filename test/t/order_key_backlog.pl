@@ -112,10 +112,33 @@ is(sql(q{SELECT parked FROM groups WHERE stream = 's'}), 998, 'but park them');
 backlog(40_000, 'CASE WHEN n % 2 = 1 THEN -1 END');
 sql(q{SELECT xreadgroup('s', 'g', 'stuck', count => 1); CALL work(size => 100)});
 is(shown('throttled'), 't', 'gaps are limited');
+sql(q{SELECT xnack('s', 'g', 'SILENT', '1-0', delay => '1h')});
+like(sql(q{SELECT status, reason, detail FROM health WHERE stream = 's'}),
+	qr/^critical\|throttled\|Too many jobs have been passed/, 'health says so');
 my $done = sql('SELECT count(*) FROM done');
 cmp_ok($done, '<', 17_000, 'to a part of the memory');
 sql(q{SELECT xack('s', 'g', '1-0'); CALL work(1000)});
 cmp_ok(sql('SELECT count(*) FROM done WHERE k IS NULL'), '>', $done, 'until the key moves again');
+
+# 8 MB allow all groups together 8,192 keys that wait for a retry, and a quarter more.
+backlog(12_000, 'n');
+sql(q{SELECT xgroup_declare('s', g, '{"order_key": "k"}') FROM unnest('{second,small}'::text[]) g;
+	CREATE PROCEDURE snooze(grp text, reads int) LANGUAGE plpgsql AS $$
+	BEGIN
+		FOR i IN 1 .. reads LOOP
+			PERFORM xnack('s', grp, 'SILENT', array_agg(id), delay => '1h')
+			FROM xreadgroup('s', grp, 'c', count => 100);
+			COMMIT;
+		END LOOP;
+	END $$;
+	CALL snooze('g', 120); CALL snooze('second', 120); CALL snooze('small', 2)});
+is( sql(q{SELECT string_agg(concat_ws(' ', pending, throttled, reason), ', ' ORDER BY grp)
+		FROM groups JOIN order_keys USING (stream, grp) JOIN health USING (stream, grp)
+		WHERE stream = 's'}),
+	'8200 t throttled, 1100 t throttled, 200 f falling behind',
+	'the groups with the most waiting keys start no new jobs');
+sql(q{SELECT xrun('s', 'g', array_agg(id)) FROM xpending('s', 'g'); CALL work(size => 500)});
+done_in_order(12_000, 'but they start their retries, and then go on');
 
 backlog(110_001, q{rpad((n > 110000)::text, 100)}, 'hot');
 is(sql('BEGIN;' . $read =~ s/'s'/'hot'/r . '; ROLLBACK'),

@@ -130,6 +130,8 @@ my %options = (
 	max_active => [ 100, 1, 4, 4 ],
 	fair_key => [ '"absent"', 3, 4, 4 ],
 	max_active_per_key => [ '100, "fair_key": "absent"', 3, 4, 4 ],
+	rate_per_key => [ '1000, "fair_key": "absent"', 3, 4, 4 ],
+	burst_per_key => [ '100, "rate_per_key": 1000, "fair_key": "absent"', 3, 4, 4 ],
 	priority_key => [ '"k"', 3, 4, 4 ]);
 for my $name (sort keys %options)
 {

@@ -349,12 +349,15 @@ def keyed_batch(a: Arguments) -> str:
 
 @call('manage', 1)
 def group_option(a: Arguments) -> str:
-    keys = dict.fromkeys(['order_key', 'fair_key', 'priority_key', 'max_active_per_key'])
+    keys = dict.fromkeys(['order_key', 'fair_key', 'priority_key', 'max_active_per_key',
+                          'rate_per_key'])
     fair = keys | {'fair_key': 'k'}
     chosen = a.pick(
         {'in_order': False}, {'in_order': False}, {'in_order': a.maybe()},
         keys | {'order_key': 'k'}, keys | {'priority_key': 'k'},
-        a.pick(fair, fair | {'order_key': 'k'}, fair | {'max_active_per_key': 1}),
+        a.pick(fair, fair | {'order_key': 'k'}, fair | {'max_active_per_key': 1},
+               fair | {'order_key': 'n'}, keys | {'order_key': 'k', 'fair_key': 'absent'},
+               fair | {'rate_per_key': a.count()}),
         {'max_deliveries': a.pick(1, 2, 3), 'dead_letter': '@-dead'},
         {'max_deliveries': a.pick(1, 2), 'dead_letter': '@-dead'},
         {'max_deliveries': 2}, {'retry': a.pick('2 s', '10 s')}, {'backoff': ['2 s', '7 s']},

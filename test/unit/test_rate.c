@@ -37,6 +37,7 @@ test_upper_bound(void)
 		uint64_t	ready = bucket_ready_at(&b, &limit);
 		uint64_t	sum = 0;
 
+		CHECK_EQ(bucket_tokens(&b, &limit, bucket_full_at(&b, &limit)), burst);
 		time[i] = time[i - 1] + unit_below(3 * period / limit.rate + 2);
 		if (ready > time[i - 1])
 		{

@@ -241,29 +241,6 @@ check_all(const Twin *t, const Rax *r, const Model *m)
 	CHECK_EQ(n, 0);
 }
 
-/* Returns whether the key was changed, to one that differs from some byte on. */
-static bool
-try_rekey(Twin *t, Rax *r, Model *m, const uint8_t *key, size_t len)
-{
-	uint8_t		other[RAX_KEY_MAX];
-	bool		there;
-	size_t		at = model_at(m, key, len, &there);
-	uint64_t	value;
-
-	memcpy(other, key, len);
-	for (size_t i = unit_below(len + 1); i < len; i++)
-		other[i] = (uint8_t) ('a' + unit_below(3));
-	if (!rax_rekey(&t->arena, r, key, other, len))
-		return false;
-	CHECK(there);
-	value = m->item[at]->value;
-	model_remove(m, at);
-	(void) model_at(m, other, len, &there);
-	CHECK(!there);
-	model_insert(m, other, len, value);
-	return true;
-}
-
 static void
 one_step(Twin *t, Rax *r, Model *m, KeyKind kind, bool grow, ArenaUse use)
 {
@@ -295,8 +272,6 @@ one_step(Twin *t, Rax *r, Model *m, KeyKind kind, bool grow, ArenaUse use)
 		if (there)
 			CHECK_EQ(found, m->item[at]->value);
 	}
-	if (unit_one_in(8) && try_rekey(t, r, m, key, len))
-		return;
 	if (grow ? !unit_one_in(4) : unit_one_in(4))
 	{
 		EngStatus	st = rax_insert(&t->arena, r, key, len, value, &old, use);
@@ -437,13 +412,6 @@ test_shapes(void)
 		put(&t, &r, "xabcz", 4);
 		CHECK_STR(shape(&t, &r), "[x]->([Aa]){\"BCD\"->() \"bc\"->[dz]{() ()}}");
 
-		/* an edge to a leaf changes in place, but does not pass its neighbour */
-		CHECK(!rax_rekey(&t.arena, &r, "xabcd", "xabcz", 5));
-		CHECK(!rax_rekey(&t.arena, &r, "xabcz", "xabca", 5));
-		CHECK(rax_rekey(&t.arena, &r, "xabcd", "xabcy", 5));
-		CHECK_STR(shape(&t, &r), "[x]->([Aa]){\"BCD\"->() \"bc\"->[yz]{() ()}}");
-		CHECK(rax_rekey(&t.arena, &r, "xabcy", "xabcd", 5));
-
 		/* joining stops at a key */
 		CHECK(rax_remove(&t.arena, &r, "xABCD", 5, NULL));
 		CHECK_STR(shape(&t, &r), "[x]->(\"abc\")->[dz]{() ()}");
@@ -451,9 +419,6 @@ test_shapes(void)
 		CHECK_STR(shape(&t, &r), "\"xabc\"->[dz]{() ()}");
 		CHECK(rax_remove(&t.arena, &r, "xabcd", 5, NULL));
 		CHECK_STR(shape(&t, &r), "\"xabcz\"->()");
-		CHECK(rax_rekey(&t.arena, &r, "xabcz", "xyzzy", 5));
-		CHECK_STR(shape(&t, &r), "\"xyzzy\"->()");
-		CHECK(rax_rekey(&t.arena, &r, "xyzzy", "xabcz", 5));
 		CHECK(!rax_remove(&t.arena, &r, "xabc", 4, NULL));
 		CHECK(!rax_remove(&t.arena, &r, "xabcza", 6, NULL));
 		CHECK(!rax_remove(&t.arena, &r, "", 0, NULL));

@@ -2,6 +2,7 @@
 
 const REASONS: Record<string, string> = {
 	rate: 'rate limit', max_active: 'concurrency limit', max_active_per_key: 'tenant limit',
+	rate_per_key: 'tenant rate limit',
 };
 
 const PHRASES: [RegExp, string][] = [

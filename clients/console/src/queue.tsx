@@ -49,7 +49,7 @@ const onlyFails = (queue: Details & { retrying?: string | null }): boolean =>
 const RANKS =
 	['outage', 'critical', 'unknown', 'only fails', 'held back', 'warning', 'dead jobs', 'ok'];
 
-const LIMITS = ['rate', 'max_active', 'max_active_per_key'];
+const LIMITS = ['rate', 'max_active', 'max_active_per_key', 'rate_per_key'];
 
 /** The reasons for being late that someone has asked for. */
 const INTENDED = ['paused', ...LIMITS];

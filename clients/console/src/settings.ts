@@ -31,6 +31,14 @@ export const LIMITS: Setting[] = [
 		name: 'max_active_per_key', label: 'Tenant limit', kind: 'integer', empty: 'no limit',
 		example: '10', needs: 'fair_key',
 	},
+	{
+		name: 'rate_per_key', label: 'Tenant rate limit', kind: 'integer', empty: 'no limit',
+		example: '10', needs: 'fair_key',
+	},
+	{
+		name: 'burst_per_key', label: 'Tenant burst', kind: 'integer', empty: 'the default',
+		example: '10', needs: 'fair_key',
+	},
 ];
 
 export const RETRIES: Setting[] = [

@@ -31,6 +31,8 @@ class Policy(TypedDict, total=False):
     max_active_per_key: int | None
     rate: int | None
     burst: int | None
+    rate_per_key: int | None
+    burst_per_key: int | None
     rate_period: str | timedelta | None
     in_order: bool | None
     paused: bool | None

@@ -1,17 +1,17 @@
 /*
- * lanes_turn.c
- *	  Which snapshots may start a released job, or the next job of a lane or with max_active 1.
+ * turns.c
+ *	  Which snapshots may start a released job, or the next job of a key or with max_active 1.
  *
- * A job that runs after another must see what that one wrote.  Shared memory says that a lane is
+ * A job that runs after another must see what that one wrote.  Shared memory says that a key is
  * free as soon as the commit is applied, which can be later than the reader's snapshot.  So:
  *
- *	1. A hold records its entry's lane, and reserves the lane's slot in GroupShare.turns.
- *	2. A commit that ends the entry's job leaves its xid in that slot.
- *	3. A read skips the lane unless its snapshot sees that xid.
+ *	1. A commit that ends a job leaves its xid in the keys that the job holds.
+ *	2. A read skips a key unless its snapshot sees that xid.
  *
- * One xid is enough.  The lane's next job started only under a snapshot that saw the previous
+ * One xid is enough.  The key's next job started only under a snapshot that saw the previous
  * commit, so a snapshot that sees the last commit sees all.  Between a startup or a new key and
- * the first read the lanes are unknown, and GroupShare.turn stands for all of them.
+ * the first read the holds are unknown, and GroupShare.turn stands for all keys.  KeyTable.floor
+ * stands for those that have been freed.
  *
  * A job that was released or redriven must likewise see what that commit wrote.  Its record has no
  * room for an xid, so the group keeps those of its latest such commits, each with a range of ids.
@@ -23,63 +23,13 @@
  */
 #include "postgres.h"
 
-#include "port/pg_bswap.h"
-
 #include "store/due.h"
-#include "store/lanes.h"
+#include "store/holds.h"
 
 #define ALL_IDS			((IdRange) {STREAMID_MIN, STREAMID_MAX})
 
 #define AssertShareLocked(g)			AssertLocked(STRM_PTR(SharedStream, (g)->stream))
 #define AssertShareLockedExclusive(g)	AssertLockedExclusive(STRM_PTR(SharedStream, (g)->stream))
-
-/* GroupShare.turns is a tree, because an idle group keeps it, and most use few of their lanes. */
-static Rax *
-turns_of(const GroupShare *g)
-{
-	return STRM_PTR(Rax, g->turns);
-}
-
-/* False: the lane has never been held. */
-static bool
-find_turn(const GroupShare *g, uint32 lane, uint64_t *xid)
-{
-	uint16		key = pg_hton16((uint16) lane);
-
-	StrmAssert(lane <= KEYLESS_LANE);
-	return g->turns != 0 && rax_find(&StrmArena, turns_of(g), &key, sizeof(key), xid);
-}
-
-/* This allocates only for a lane that has never been held. */
-static EngStatus
-set_turn(GroupShare *g, uint32 lane, uint64 xid)
-{
-	uint16		key = pg_hton16((uint16) lane);
-
-	return rax_insert(&StrmArena, turns_of(g), &key, sizeof(key), xid, NULL, ARENA_SHRINK);
-}
-
-bool
-strm_turn_track(GroupShare *g, uint32 lane, StreamId id)
-{
-	uint64_t	xid;
-
-	AssertShareLockedExclusive(g);
-	if (g->turns == 0 && (g->turns = arena_alloc(&StrmArena, sizeof(Rax), ARENA_SHRINK)) != 0)
-		*turns_of(g) = (Rax) {0};
-	return g->turns != 0 && (find_turn(g, lane, &xid) || set_turn(g, lane, 0) == ENG_OK) &&
-		idmap_set(&StrmArena, &g->lane_of, id, lane + 1, ARENA_SHRINK);
-}
-
-void
-strm_turns_free(GroupShare *g)
-{
-	if (g->turns == 0)
-		return;
-	rax_clear(&StrmArena, turns_of(g), NULL, NULL);
-	arena_free(&StrmArena, g->turns);
-	g->turns = 0;
-}
 
 /* --- commits --- */
 
@@ -93,27 +43,10 @@ is_owned(const StreamGroup *group, StreamId id)
 
 /* Is it unknown which key a job of this group has? */
 static bool
-lanes_are_unknown(const GroupShare *g, const StreamGroup *group)
+holds_are_unknown(const GroupShare *g, const StreamGroup *group)
 {
-	OrderKey	key;
-
-	if (group->options.order_key.len == 0 && group->options.max_active_per_key != 1)
-		return false;
-	key = policy_key(&group->options);
-	return !order_key_equal(&g->lanes_key, &key);
-}
-
-static void
-pass_turn(GroupShare *g, StreamId id, uint64 xid)
-{
-	uint64		lane = idmap_get(&StrmArena, &g->lane_of, id);
-
-	if (lane != 0)
-	{
-		EngStatus	status = set_turn(g, (uint32) lane - 1, xid);
-
-		StrmAssert(status == ENG_EXISTS);
-	}
+	return (group->options.order_key.len > 0 || group->options.max_active_per_key == 1) &&
+		keys_known(g, &group->options) == NULL;
 }
 
 void
@@ -129,15 +62,14 @@ strm_turns_applying(GroupShare *g, const StreamGroup *group, const Gop *op, Tran
 	/* A claim, which is also how a lease is extended, ends no job. */
 	if (op->kind == GOP_SET && op->has_consumer)
 		return;
-	if (lanes_are_unknown(g, group))
+	if (holds_are_unknown(g, group))
 		g->turn = full;
 	for (uint32 i = 0; i < op->nrecords; i++)
 	{
 		StreamId	id = gop_record(op, i).id;
 
-		pass_turn(g, id, full);
-		if (finishes)
-			idmap_remove(&StrmArena, &g->lane_of, id);
+		if (g->keys != 0)
+			holds_touch(keys_of(g), id, full, finishes);
 		if (group->options.max_active == 1 && (op->has_consumer || is_owned(group, id)))
 			g->turn = full;
 	}
@@ -156,10 +88,11 @@ strm_turns_deleting(SharedStream *ss, const StreamDel *dels, uint32 n, Transacti
 
 		for (uint32 i = 0; group != NULL && takes_turns(&group->options) && i < n; i++)
 		{
-			if (!strm_lane_is_out(g, group, dels[i].id))
+			if (!job_is_out(g, group, dels[i].id))
 				continue;
-			pass_turn(g, dels[i].id, full);
-			if (lanes_are_unknown(g, group) ||
+			if (g->keys != 0)
+				holds_touch(keys_of(g), dels[i].id, full, false);
+			if (holds_are_unknown(g, group) ||
 				(group->options.max_active == 1 && is_owned(group, dels[i].id)))
 				g->turn = full;
 		}
@@ -243,13 +176,18 @@ sees_commit(uint64 xid, Snapshot snap)
 }
 
 bool
-strm_turn_is_seen(const GroupShare *g, int lane, Snapshot snap)
+strm_group_turn_is_seen(const GroupShare *g, Snapshot snap)
 {
-	uint64_t	turn;
+	uint64		floor = g->keys != 0 ? keys_of(g)->floor : 0;
 
 	AssertShareLocked(g);
-	return sees_commit(g->turn, snap) &&
-		(lane < 0 || !find_turn(g, (uint32) lane, &turn) || sees_commit(turn, snap));
+	return sees_commit(g->turn, snap) && (floor == 0 || strm_full_xid(snap->xmax) > floor);
+}
+
+bool
+strm_key_turn_is_seen(const Key *k, Snapshot snap)
+{
+	return k == NULL || sees_commit(k->turn, snap);
 }
 
 bool

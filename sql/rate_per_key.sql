@@ -1,0 +1,111 @@
+-- rate_per_key and burst_per_key.  test/model/model_scheduler.py lets time pass.
+SET search_path = public, stream;
+SET synchronous_commit = off;
+\pset format unaligned
+\pset tuples_only on
+CREATE PROCEDURE pg_temp.start(options jsonb = '{}') LANGUAGE sql AS $$
+	SELECT xdrop('rk');
+	SELECT xgroup_declare('rk', 'g',
+		'{"fair_key": "t", "rate_per_key": 1, "rate_period": "1d", "burst_per_key": 2}' || options) $$;
+CREATE PROCEDURE pg_temp.add(t text, n int) LANGUAGE sql AS $$
+	SELECT xadd('rk', fields('t', t, 'k', xlen('rk')), (xlen('rk') + 1) || '-0')
+	FROM generate_series(1, n) $$;
+CREATE FUNCTION pg_temp.read(n int = 100) RETURNS text LANGUAGE sql AS $$
+	SELECT coalesce(string_agg(t || ':' || count, ' ' ORDER BY t), 'nothing') FROM (
+		SELECT coalesce(fields->>'t', 'none') t, count(*)
+		FROM xreadgroup('rk', 'g', 'c', count => n) GROUP BY 1) r $$;
+CREATE TEMP VIEW stalls AS
+	SELECT reason, detail, until > now() + '23h' AS tomorrow FROM stalled WHERE stream = 'rk';
+
+-- Options.
+CALL pg_temp.start();
+SELECT options FROM options WHERE stream = 'rk' AND grp = 'g';
+SELECT xgroup_declare('rk', 'g', '{"fair_key": null}');
+SELECT xgroup_declare('rk', 'new', '{"rate_per_key": 1}');
+SELECT xgroup_declare('rk', 'new', '{"order_key": "k", "burst_per_key": 1}');
+SELECT xgroup_declare('rk', 'g', '{"rate_per_key": -1}');
+SELECT xgroup_declare('rk', 'g', '{"burst_per_key": 1000000001}');
+SELECT xcopy('rk', 'rk-copy');
+SELECT options FROM options WHERE stream = 'rk-copy' AND grp = 'g';
+SELECT xdrop('rk-copy');
+
+-- Each tenant has its own burst, also one that comes later, and those without the field share one.
+CALL pg_temp.add('a', 5);
+CALL pg_temp.add('b', 1);
+CALL pg_temp.add(NULL, 5);
+SELECT pg_temp.read();
+CALL pg_temp.add('b', 5);
+CALL pg_temp.add('c', 5);
+SELECT pg_temp.read();
+CALL xwaitgroup('rk', 'g', '1ms');
+TABLE stalls;
+
+-- The limit can change while jobs run, and applies beside the group's rate.
+SELECT xgroup_declare('rk', 'g', '{"burst_per_key": 3, "rate": 1, "burst": 3}');
+SELECT count(*) FROM xreadgroup('rk', 'g', 'c', count => 100);
+SELECT xgroup_declare('rk', 'g', '{"rate": null, "burst": null}');
+SELECT count(*) FROM xreadgroup('rk', 'g', 'c', count => 100);
+SELECT xgroup_declare('rk', 'g', '{"rate_per_key": null}');
+SELECT pg_temp.read();
+
+-- The burst is one second's jobs by default, but at least 1.
+CALL pg_temp.start('{"burst_per_key": null}');
+CALL pg_temp.add('a', 5);
+SELECT pg_temp.read();
+
+-- Rollbacks, retries, claims and timeouts take a token, with order_key too.  A heartbeat takes none.
+CREATE PROCEDURE pg_temp.spend(options jsonb, INOUT got text[] = '{}') LANGUAGE plpgsql AS $$
+BEGIN
+	CALL pg_temp.start(options || '{"burst_per_key": 5, "retry": "1h"}');
+	CALL pg_temp.add('a', 1);
+	COMMIT;
+	got = got || pg_temp.read();
+	ROLLBACK;
+	got = got || pg_temp.read();
+	COMMIT;
+	PERFORM xnack('rk', 'g', 'FAIL', '1-0');
+	COMMIT;
+	got = got || pg_temp.read();
+	COMMIT;
+	got = got || (SELECT count(*)::text FROM xclaim('rk', 'g', 'other', '0', '1-0', idle => '2h'));
+	COMMIT;
+	got = got || pg_temp.read();
+	COMMIT;
+	got = got || (SELECT count(*)::text FROM xclaim('rk', 'g', 'other', '0', '1-0'));
+	got = got || (SELECT count(*)::text FROM xclaim('rk', 'g', 'c', '0', '1-0', idle => '2h',
+		justid => true));
+	COMMIT;
+	got = got || pg_temp.read();
+END $$;
+CALL pg_temp.spend('{}');
+CALL pg_temp.spend('{"order_key": "k"}');
+CALL pg_temp.spend('{"order_key": "t"}');
+
+-- A blocked read wakes for the next token.
+CALL pg_temp.start('{"rate_period": "50ms", "burst_per_key": 1}');
+CALL pg_temp.add('a', 3);
+SELECT count(*) FROM xconsume('rk', 'g', 'c', count => 10);
+SELECT count(*), clock_timestamp() - statement_timestamp() < '20s'
+FROM xconsume('rk', 'g', 'c', count => 10, block => '30s');
+
+-- Throttled tenants cost a ready one nothing.  One without jobs does not get its tokens back.
+CREATE PROCEDURE pg_temp.beside_throttled(options jsonb, OUT got text, OUT examined bigint)
+LANGUAGE plpgsql AS $$
+BEGIN
+	CALL pg_temp.start(options || '{"burst_per_key": 1}');
+	PERFORM xadd('rk', fields('t', n % 3000, 'k', n)) FROM generate_series(1, 5000) n;
+	COMMIT;
+	ASSERT count(*) = 3000 FROM xconsume('rk', 'g', 'c', count => 0);
+	FOR i IN 1..3 LOOP
+		COMMIT;
+		ASSERT pg_temp.read() = 'nothing';
+	END LOOP;
+	examined = o.examined FROM order_keys o WHERE stream = 'rk';
+	PERFORM xadd('rk', fields('t', t, 'k', t)) FROM unnest('{2001,2500,ready}'::text[]) t;
+	COMMIT;
+	got = pg_temp.read();
+	examined = o.examined - beside_throttled.examined FROM order_keys o WHERE stream = 'rk';
+END $$;
+CALL pg_temp.beside_throttled('{}', NULL, NULL);
+CALL pg_temp.beside_throttled('{"order_key": "k"}', NULL, NULL);
+SELECT xdrop('rk');
