@@ -1,6 +1,6 @@
 -- Limits and trims that name no refs would empty this queue, but must lose no job of
--- either group.  One parks or snoozes some of its jobs, which must
--- not keep the others in the stream.
+-- either group.  One parks or snoozes some of its jobs, which must not keep the others
+-- in the stream.
 
 INSERT INTO subscription VALUES ('spared', 'parks'), ('spared', 'fails');
 SELECT xgroup_declare('spared', 'parks'), xgroup_declare('spared', 'fails', '{"backoff": ["5ms"]}');
@@ -13,8 +13,8 @@ INSERT INTO action VALUES
 	('consumer', 1, $$CALL consume('spared', 'fails', 100, failure_rate => 0.5)$$),
 	('consumer', 1, $$SELECT CASE WHEN (fields->>'job')::bigint % 20 = 0
 		THEN xnack('spared', 'parks', 'FATAL', id)
-		WHEN (fields->>'job')::bigint % 20 = 7
-		THEN xnack('spared', 'parks', 'SILENT', id, delay => '30 days')
+		WHEN (fields->>'job')::bigint % 20 = 7 AND id::timestamptz > now() - interval '2 s'
+		THEN xnack('spared', 'parks', 'SILENT', id, delay => '2 s')
 		ELSE xack('spared', 'parks', settle('spared', 'parks', 'done', id, fields)) END
 		FROM xreadgroup('spared', 'parks', me(), count => 100)$$),
 	('admin', 1, $$SELECT xtrim('spared', upto(10))$$);
@@ -25,6 +25,6 @@ INSERT INTO audit VALUES ($$SELECT settle('spared', 'parks', 'dead', id, fields)
 CREATE VIEW covered.jobs_are_parked_beside_retention AS
 	SELECT FROM stream.groups WHERE stream = 'spared' AND parked > 0;
 
-CREATE VIEW drained.retention_leaves_only_pending_jobs AS
-	SELECT xlen('spared'), pending FROM stream.groups
-	WHERE stream = 'spared' AND grp = 'parks' AND xlen('spared') > pending;
+CREATE VIEW drained.retention_leaves_only_parked_jobs AS
+	SELECT xlen('spared'), parked FROM stream.groups
+	WHERE stream = 'spared' AND grp = 'parks' AND xlen('spared') > parked;
