@@ -184,6 +184,7 @@ sub plan_of
 for my $source (qw(ticks ranged_ticks))
 {
 	my $buckets = "SELECT date_bin('20 s', at, '1970-01-01') b, max(n) FROM $source GROUP BY 1";
+	my $later = $buckets =~ s/GROUP/WHERE at > to_timestamp(4000) GROUP/r;	# 101 of the 301
 
 	is(plan_of($_->[0]), $_->[1], "$_->[1]: $_->[0]")
 	  for (
@@ -193,6 +194,11 @@ for my $source (qw(ticks ranged_ticks))
 		[ "SELECT * FROM ($buckets ORDER BY 1) v LIMIT 150", 'stops' ],
 		[ "SELECT * FROM ($buckets) v ORDER BY b LIMIT 150", 'stops' ],
 		[ "$buckets ORDER BY 1", 'uses the node' ],
+		[ "$buckets ORDER BY 1 LIMIT 10000", 'uses the node' ],
+		[ "SELECT * FROM ($buckets) v ORDER BY b LIMIT 10000", 'uses the node' ],
+		[ "SELECT * FROM ($buckets ORDER BY 1 LIMIT 10000) v LIMIT 150", 'stops' ],
+		[ "$later ORDER BY 1 LIMIT 150", 'uses the node' ],
+		[ "$later, shop ORDER BY 1 LIMIT 150", 'stops' ],
 		[ "$buckets ORDER BY 1 DESC LIMIT 150", 'uses the node' ],
 		[ "$buckets ORDER BY 2 LIMIT 10", 'uses the node' ],
 		[ "SELECT * FROM ($buckets) v ORDER BY b DESC LIMIT 150", 'uses the node' ],
