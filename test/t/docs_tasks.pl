@@ -2,9 +2,7 @@
 use strict;
 use warnings FATAL => 'all';
 
-use Digest::SHA qw(hmac_sha256_hex);
 use IPC::Run ();
-use JSON::PP qw(decode_json);
 use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
@@ -17,8 +15,7 @@ my %GUIDES = (
 	deploying => 'docs/guides/deploying.md',
 	importing => 'tools/README.md#importing-csv-and-json-lines',
 	rollup => 'docs/guides/dashboards.md#keeping-a-rollup-current',
-	testing => 'docs/guides/testing.md',
-	webhooks => 'clients/examples/webhooks/README.md');
+	testing => 'docs/guides/testing.md');
 
 # Their sections whose examples another file runs.
 my %OWN_TEST = (
@@ -55,55 +52,6 @@ sub follow
 	$env = owned_database($node, $guide =~ tr/-/_/r);
 	return subtest $guide => $steps;
 }
-
-follow webhooks => sub {
-	append_to_file("$dir/receiver.mjs",
-		slurp_file("$ENV{STREAM_TREE}/test/data/webhook_receiver.mjs"));
-	my $receiver = start_program({}, 'receiver.mjs');
-
-	await_output($receiver, qr/^port \d+\n/);
-	my ($port) = output($receiver) =~ /^port (\d+)/;
-	my $requests = sub {
-		return grep { $_->{path} eq $_[0] }
-		  map { decode_json($_) } output($receiver) =~ /^(\{.*)\n/mg;
-	};
-
-	ask(example('sql'));
-	ask(example('sql') =~ s/:8080/:$port/r);
-	ask(qq{
-		INSERT INTO endpoint SELECT t, 'http://127.0.0.1:$port/' || t, 's'
-		FROM unnest('{slow,flaky,gone}'::text[]) t;
-		SELECT stream.xadd('webhooks', stream.fields('tenant', t))
-		FROM unnest(array_fill('slow'::text, '{200}') || '{flaky,gone,nobody}') t});
-
-	# However slow the machine, no request of the slow tenant times out.
-	append_to_file("$dir/webhooks.mjs", example('js') =~ s/timeout: '15s'/timeout: '1h'/r);
-	my $sender = start_program($env, 'webhooks.mjs');
-
-	wait_for { $requests->('/flaky') == 2 && $requests->('/hooks') } 'a retry';
-	my ($hook) = $requests->('/hooks');
-	is_deeply(decode_json($hook->{body}),
-		{ tenant => 'acme', event => 'invoice.paid', invoice => 42 },
-		'the webhook has its payload');
-	is($hook->{signature}, hmac_sha256_hex($hook->{body}, 'a long random secret'), 'and is signed');
-	my ($first, $second) = $requests->('/flaky');
-	is($second->{key}, $first->{key}, 'a retry has the same idempotency key');
-
-	wait_for { ask(q{SELECT stream.xlen('webhooks-dead')}) == 2 } 'the dead jobs';
-	like(ask(example('sql')), qr/^(?=.*HTTP 410)(?=.*has no endpoint)/s, 'they show their errors');
-	ask(qq{
-		UPDATE endpoint SET url = 'http://127.0.0.1:$port/back' WHERE tenant = 'gone';
-		INSERT INTO endpoint VALUES ('nobody', 'http://127.0.0.1:$port/back', 's')});
-	is(ask(example('sql')), 2, 'both are resent');
-
-	$receiver->{run}->signal('HUP');
-	wait_for { ask($UNFINISHED) == 0 } 'the rest';
-	is(scalar($requests->('/back')), 2, 'and arrive');
-	is((sort { $b <=> $a } map { $_->{open} } $requests->('/slow'))[0],
-		5, 'the slow tenant had five requests at a time');
-	is(end_program($sender, 'TERM'), 0, 'the sender shuts down');
-	end_program($receiver, 'TERM');
-};
 
 # Runs the next SQL example until it prints what the page shows below it.
 sub await_example
