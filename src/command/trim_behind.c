@@ -85,6 +85,7 @@ behind_trim_plan(Pend *p, BehindTrim *trim)
 	StreamId	last = trim->bound;
 
 	AssertLockedExclusive(p->ss);
+	trim->tombstones = s->shelf.removed.nkeys;
 	if (!is_append(p, trim))
 	{
 		trim->progress.applied = s->applied;
@@ -346,6 +347,12 @@ behind_trim_run(Target *t, BehindTrim *trim)
 	uint64		most = strm_memory_size() / MEMORY_PER_DELETION;
 	TrimProgress progress;
 
+	/*
+	 * Tombstones between pending jobs cannot be merged, and must not make appends fail.  So only
+	 * an XTRIM goes on once they take as much memory as is left.
+	 */
+	if (!trim->by_call && !strm_room_for(trim->tombstones * sizeof(IdNode)))
+		return 0;
 	if (!trim->by_call)
 		step.ndels = p->ndels + (is_append(p, trim) ? most : Min(most, BEHIND_DELETIONS_MAX));
 	progress = is_append(p, trim) ? search_for_append(&step) : search_from_start(&step);

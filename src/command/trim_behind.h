@@ -20,6 +20,7 @@ typedef struct BehindTrim
 	bool		approx;
 	FirstNeeded needed;
 	TrimProgress progress;		/* as the plan has found it */
+	uint64		tombstones;		/* likewise: the keys in Shelf.removed */
 	bool		spared;			/* result: an unfinished job is left below the bound */
 } BehindTrim;
 

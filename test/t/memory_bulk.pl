@@ -48,6 +48,22 @@ sql(q{SELECT xack('orders', 'g', '1-0')});
 is(sql($trim), 190_001, 'a finished history is trimmed at once');
 is(sql(q{SELECT xlen(stream), missed FROM groups}), '0|0', 'and no job is missed');
 
+# Every third job is snoozed, so the tombstones of the others cannot be merged.
+sql(q{SELECT xqueue('snoozed', 'g')});
+repeat(12, q{PERFORM xadd_many('snoozed', array(SELECT fields('n', n % 3)
+		FROM generate_series(1, 15000) n));
+	COMMIT;
+	PERFORM xack('snoozed', 'g', array_agg(id) FILTER (WHERE fields->>'n' <> '0')),
+		xnack('snoozed', 'g', 'SILENT', array_agg(id) FILTER (WHERE fields->>'n' = '0'),
+			delay => '1 day')
+	FROM xreadgroup('snoozed', 'g', 'c', count => 0)});
+$node->safe_psql('postgres', 'GRANT EXECUTE ON PROCEDURE upkeep TO app; CALL fold()');
+sql(q{SELECT xdeclare('snoozed', '{"maxage": "1ms"}')});
+repeat(60, 'CALL upkeep()');
+is(sql(q{SELECT xlen('snoozed') < 180000, xadd('snoozed', '{"n": 1}') IS NOT NULL}), 't|t',
+	'retention between pending jobs leaves room for appends');
+sql(q{SELECT xdrop('snoozed')});
+
 # --- state that fills the memory, and what health says meanwhile ---
 
 sub health
