@@ -97,11 +97,10 @@ behind_trim_plan(Pend *p, BehindTrim *trim)
 		s->behind.frontier = STREAMID_MIN;
 	trim->progress = s->behind;
 	(void) sid_prev(&last);
-	if (trim->approx && sid_cmp(trim->bound, s->behind.frontier) <= 0)
-		trim->bound = STREAMID_MIN;
-	else if (!trim->needed.parked && step_interval(trim) == 0 &&
-			 merged_count(p->ss, trim->needed.any, last) +
-			 pend_count(p, trim->needed.any, last) <= FEW_ENTRIES)
+	if ((trim->approx && sid_cmp(trim->bound, s->behind.frontier) <= 0) ||
+		(!trim->needed.parked && step_interval(trim) == 0 &&
+		 merged_count(p->ss, trim->needed.any, last) +
+		 pend_count(p, trim->needed.any, last) <= FEW_ENTRIES))
 		trim->bound = STREAMID_MIN;
 }
 

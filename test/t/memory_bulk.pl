@@ -77,7 +77,8 @@ like(hint(q{DO $$ BEGIN FOR p IN 1 .. 500 LOOP
 		FROM generate_series(1, 1000) n;
 		COMMIT;
 	END LOOP; END $$}), qr/^Lower idmp_maxsize or idmp_duration/, 'idempotency keys');
-like(health('readings'), qr/^(warning|critical)\|memory full\|.*idmp_maxsize/, '... show in health');
+like(health('readings'), qr/^(warning|critical)\|memory full\|.*idmp_maxsize/,
+	'... show in health');
 sql(q{SELECT xdeclare('readings', '{"idmp_maxsize": 10}')});
 is(health('readings'), '', '... until the hint has been followed');
 
