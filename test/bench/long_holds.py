@@ -33,6 +33,16 @@ def delete(key: str, entries: int, condition: str) -> tuple[str, ...]:
         entries, f"xdel('{key}', array_agg(streamid({at('n')})) FILTER (WHERE {condition}))"))
 
 
+def retrying(jobs: int, every: int) -> tuple[str, ...]:
+    """A queue far above its limit, in which one job of so many is retrying."""
+    settle = f"""(SELECT count(CASE (fields->>'amount')::int % {every}
+        WHEN 1 THEN xnack('held', 'g', 'FAIL', id, delay => '1 day') ELSE xack('held', 'g', id) END)
+        FROM xreadgroup('held', 'g', 'c', count => {STEP})), count(*)"""
+    return ("SELECT xdrop('held')", "SELECT xgroup_declare('held', 'g')", fill("held", jobs, 0),
+            in_steps(jobs, settle), "CALL fold()",
+            """SELECT xdeclare('held', '{"maxlen": 1000}')""")
+
+
 def rolled_back(statement: str) -> str:
     return f"BEGIN; {statement}; ROLLBACK"
 
@@ -60,6 +70,9 @@ CALLS = {
     "a new group": ("SELECT xgroup_destroy('sales', 'g')",
                     f"SELECT xgroup_create('sales', 'g', {at(1000)})"),
     "deciding an exact trim": (rolled_back(f"SELECT xtrim('sales', {2 * UNSAVED})"),),
+    "upkeep among 100,000 retrying jobs": (*retrying(200_000, 2), "CALL upkeep()"),
+    "an append behind them": (*retrying(200_000, 2), "SELECT xadd('held', fields('amount', 0))"),
+    "upkeep behind a few": (*retrying(200_000, STEP), "CALL upkeep()"),
     "ANALYZE": ("ANALYZE sales",),
     "a parallel scan": ("SELECT sum(amount) FROM sales",),
     "a checkpoint": ("SELECT xadd('sales', fields('amount', 0))", "CALL fold()"),

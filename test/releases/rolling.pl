@@ -46,7 +46,18 @@ sub check_quiet_streams
 	my ($phase) = @_;
 
 	change_streams($primary);
-	ask($primary, 'CALL fold()');
+
+	# Behind a pending job, a trim deletes runs, which the last release cannot read.
+	ask($primary, q{SELECT xdrop('behind'); SELECT xgroup_declare('behind', 'g');
+		SELECT xadd('behind', fields('n', n), n || '-0') FROM generate_series(1, 500) n;
+		SELECT xack('behind', 'g', id) FROM xreadgroup('behind', 'g', 'w', count => 0)
+		WHERE id > '1-0';
+		CALL fold()});
+	replay($primary, $standby);
+	is( ask($primary, q{BEGIN; SELECT xtrim('behind', 10, refs => 'ACKED');
+			SELECT deleting < 100 FROM activity WHERE stream = 'behind'; COMMIT}),
+		$phase eq 'updated' ? "490\nt" : "490\nf",
+		"$phase: only an updated primary deletes runs");
 	replay($primary, $standby);
 	is(logical_state($standby), logical_state($primary), "$phase: the standby has the streams");
 	return;
