@@ -14,7 +14,8 @@ CREATE FUNCTION pg_temp.read(n int = 100) RETURNS text LANGUAGE sql AS $$
 CREATE FUNCTION pg_temp.examined() RETURNS bigint LANGUAGE sql AS $$
 	SELECT examined FROM order_keys WHERE stream = 'ex' $$;
 CREATE TEMP VIEW stalls AS
-	SELECT reason, detail FROM stalled WHERE stream = 'ex' AND reason NOT IN ('no consumer', 'failing');
+	SELECT reason, detail FROM stalled
+	WHERE stream = 'ex' AND reason NOT IN ('no consumer', 'failing');
 
 -- 500 endpoints are down, with two jobs each.  All of 3,000 others get their delivery.
 CREATE PROCEDURE pg_temp.beside_failures(options jsonb, INOUT waiting bigint = NULL)
@@ -97,7 +98,8 @@ DECLARE
 	before bigint;
 BEGIN
 	CALL pg_temp.start('{}');
-	EXECUTE format($q$SELECT count(xadd('ex', fields('k', %s))) FROM generate_series(1, 6000) n$q$, key);
+	EXECUTE format($q$SELECT count(xadd('ex', fields('k', %s)))
+		FROM generate_series(1, 6000) n$q$, key);
 	PERFORM count(*) FROM xconsume('ex', 'g', 'c', count => 0);
 	COMMIT;
 	PERFORM xgroup_declare('ex', 'g', '{"order_key": "k"}');

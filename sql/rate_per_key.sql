@@ -6,7 +6,8 @@ SET synchronous_commit = off;
 CREATE PROCEDURE pg_temp.start(options jsonb = '{}') LANGUAGE sql AS $$
 	SELECT xdrop('rk');
 	SELECT xgroup_declare('rk', 'g',
-		'{"fair_key": "t", "rate_per_key": 1, "rate_period": "1d", "burst_per_key": 2}' || options) $$;
+		'{"fair_key": "t", "rate_per_key": 1, "rate_period": "1d", "burst_per_key": 2}' || options)
+$$;
 CREATE PROCEDURE pg_temp.add(t text, n int) LANGUAGE sql AS $$
 	SELECT xadd('rk', fields('t', t, 'k', xlen('rk')), (xlen('rk') + 1) || '-0')
 	FROM generate_series(1, n) $$;
@@ -53,7 +54,7 @@ CALL pg_temp.start('{"burst_per_key": null}');
 CALL pg_temp.add('a', 5);
 SELECT pg_temp.read();
 
--- Rollbacks, retries, claims and timeouts take a token, with order_key too.  A heartbeat takes none.
+-- Rollbacks, retries, claims and timeouts take a token, with order_key too.  Heartbeats do not.
 CREATE PROCEDURE pg_temp.spend(options jsonb, INOUT got text[] = '{}') LANGUAGE plpgsql AS $$
 BEGIN
 	CALL pg_temp.start(options || '{"burst_per_key": 5, "retry": "1h"}');

@@ -186,14 +186,15 @@ longest_lines(const Census *census, LineRest *rests)
 	while (more && strm_lock(gt->t.ss, gt->t.id, LW_SHARED))
 	{
 		const KeyTable *t = index_of(census);
-		const Key  *k;
+		const Key  *k = t != NULL ? key_after(t, after) : NULL;
 
-		for (int i = 0; i < KEYS_AT_ONCE && (more = t != NULL && (k = key_after(t, after)) != NULL); i++)
+		for (int i = 0; i < KEYS_AT_ONCE && k != NULL; i++, k = key_after(t, after))
 		{
 			after = k->hash;
 			if (k->line.nitems >= REST_MIN)
 				consider_line(census, k, rests, &n);
 		}
+		more = k != NULL;
 		strm_unlock(gt->t.ss);
 		strm_give_way(gt->t.ss);
 	}

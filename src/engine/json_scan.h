@@ -19,8 +19,8 @@ typedef struct JsonSpan
 extern bool json_is_number(const char *s, size_t len);
 
 /*
- * Rounds a number, which may have a plus sign or leading zeros, to an integer in -most..most.  Halves
- * round away from zero.  Returns false for any other text.
+ * Rounds a number, which may have a plus sign or leading zeros, to an integer in -most..most.
+ * Halves round away from zero.  Returns false for any other text.
  */
 extern bool json_round(JsonSpan number, int32_t most, int32_t *rounded);
 
@@ -29,8 +29,8 @@ extern JsonSpan json_unsigned_zero(JsonSpan scalar);
 
 /*
  * Narrows *json to the value at a path of names and array indexes, such as "items.0.sku".  A string
- * loses its quotes, but keeps its escapes.  Returns false if the value is missing or null.  The text
- * need not be valid; the result always lies within it.
+ * loses its quotes, but keeps its escapes.  Returns false if the value is missing or null.  The
+ * text need not be valid; the result always lies within it.
  */
 extern bool json_find_path(JsonSpan *json, const char *path, size_t len);
 
@@ -113,9 +113,9 @@ extern JsonSpan json_unescape(JsonSpan escaped, bool stays_json, char *out);
 #define JSON_CHAR_MAX	4		/* bytes of a decoded escape */
 
 /*
- * The same without stays_json, for any text and a piece at a time: advances *escaped until fewer than
- * JSON_CHAR_MAX bytes of `room` are left, and returns how many it has written.  An invalid escape
- * stands for itself.
+ * The same without stays_json, for any text and a piece at a time: advances *escaped until fewer
+ * than JSON_CHAR_MAX bytes of `room` are left, and returns how many it has written.  An invalid
+ * escape stands for itself.
  */
 extern size_t json_decode_some(JsonSpan *escaped, char *out, size_t room);
 

@@ -53,7 +53,9 @@ lacks_field(JobKeys keys)
 static inline uint64_t
 tenant_of(JobKeys keys)
 {
-	return keys.tenant == NO_PRIORITY ? PRIORITY_RANK(0) : keys.tenant != 0 ? keys.tenant : NO_TENANT;
+	if (keys.tenant == NO_PRIORITY)
+		return PRIORITY_RANK(0);
+	return keys.tenant != 0 ? keys.tenant : NO_TENANT;
 }
 
 /* In whose line it waits. */

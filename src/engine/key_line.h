@@ -2,9 +2,9 @@
  * key_line.h
  *	  The ids of the undelivered entries of one key, in ascending order, at about five bytes an id.
  *
- * A line is a cache that scans of the stream fill.  It may also have ids that have been delivered or
- * deleted since, which the reader removes as it meets them.  The first id needs no memory, and no
- * removal does.  The caller provides exclusive access.
+ * A line is a cache that scans of the stream fill.  It may also have ids that have been delivered
+ * or deleted since, which the reader removes as it meets them.  The first id needs no memory, and
+ * no removal does.  The caller provides exclusive access.
  */
 #ifndef STREAM_KEY_LINE_H
 #define STREAM_KEY_LINE_H

@@ -2,9 +2,9 @@
  * rule_retries.c
  *	  The circuit breaker of a group with order_key, which holds back retries instead of new jobs.
  *
- * A failed job keeps the later ones of its key back, so an outage costs each key one attempt.  Holding
- * back new jobs would stop the healthy keys too.  But the retries would use up their attempts, and
- * then the next job of each key would.  So while the breaker is open:
+ * A failed job keeps the later ones of its key back, so an outage costs each key one attempt.
+ * Holding back new jobs would stop the healthy keys too.  But the retries would use up their
+ * attempts, and then the next job of each key would.  So while the breaker is open:
  *
  *	1. The other sources leave out the jobs that have come due after a backoff or delay.
  *	2. RETRIES_PER_INTERVAL of them start in each first backoff interval, by id, from after the one

@@ -12,8 +12,8 @@
  * longer count are dropped when they are met.
  *
  * After a restart nothing is known.  The first read finds out, from the jobs that are out
- * (sched/key_holds.c).  A redriven job gets its hold in the same way, since a commit cannot read its
- * key.
+ * (sched/key_holds.c).  A redriven job gets its hold in the same way, since a commit cannot read
+ * its key.
  *
  * A key is free only for the snapshots that see the commit that freed it (turns.c).
  */
@@ -345,23 +345,27 @@ holds_add(GroupShare *g, const StreamGroup *group, Key *k, StreamId id, bool sta
 	return added;
 }
 
+static bool
+has_expired(const GroupShare *g, const StreamGroup *group, HoldRole role, StreamId id)
+{
+	Flight		f;
+
+	return role == HOLD_ORDER ? !job_is_out(g, group, id)
+		: !is_active(g, group, id, &f) && f.part == 0;
+}
+
 static void
 sweep_role(GroupShare *g, const StreamGroup *group, HoldRole role, uint64 needed)
 {
 	KeyTable   *t = keys_of(g);
 	StreamId   *id = &t->swept[role];
+	uint64_t	word;
 
 	for (int n = 0; n < 2 * BATCH && t->held[role].nkeys > needed; n++)
-	{
-		uint64_t	word;
-		Flight		f;
-
 		if (!sid_next(id) || !idmap_from(&StrmArena, &t->held[role], id, &word))
 			*id = STREAMID_MIN;
-		else if (role == HOLD_ORDER ? !job_is_out(g, group, *id)
-				 : !is_active(g, group, *id, &f) && f.part == 0)
+		else if (has_expired(g, group, role, *id))
 			drop_hold(g, group, key_at(word & ~FINISHED), *id);
-	}
 }
 
 void
@@ -403,18 +407,23 @@ holds_touch(KeyTable *t, StreamId id, uint64 turn, bool finishes)
 	}
 }
 
-void
-holds_removed(GroupShare *g, StreamId lo, StreamId hi)
+static const StreamGroup *
+group_of(const GroupShare *g)
+{
+	const SharedStream *ss = STRM_PTR(SharedStream, g->stream);
+
+	return group_find(&StrmArena, &ss->stream, g->name, g->name_len);
+}
+
+/* Every trim comes here with all ids below its bound, so it must not leave expired holds there. */
+static void
+touch_removed(GroupShare *g, const StreamGroup *group, StreamId lo, StreamId hi)
 {
 	KeyTable   *t = keys_of(g);
-	const Stream *s = &STRM_PTR(SharedStream, g->stream)->stream;
 	int			touched = 0;
 
-	if (t == NULL)
-		return;
 	if (sid_cmp(hi, t->removed_upto) > 0)
 		t->removed_upto = hi;
-	t->lost_heads = t->mixed;
 	for (HoldRole role = 0; role < HOLD_ROLES; role++)
 	{
 		StreamId	id = lo;
@@ -423,23 +432,39 @@ holds_removed(GroupShare *g, StreamId lo, StreamId hi)
 		for (bool more = t->held[role].nkeys > 0;
 			 more && idmap_from(&StrmArena, &t->held[role], &id, &word) && sid_cmp(id, hi) <= 0;
 			 more = ++touched < TOUCHED_MAX && sid_next(&id))
+		{
 			touch_key(t, key_at(word & ~FINISHED));
+			if (group != NULL && has_expired(g, group, role, id))
+				drop_hold(g, group, key_at(word & ~FINISHED), id);
+		}
 	}
 	if (touched >= TOUCHED_MAX)
 		keys_stir(t);
 	if (touched > 0)
-		backlog_account_retries(g, group_find(&StrmArena, s, g->name, g->name_len));
+		backlog_account_retries(g, group);
+	if (!t->mixed || group == NULL)
+		return;
+	t->lost_heads |= group->missed != t->missed || group->uncounted ||
+		group_owes(&StrmArena, group, hi);
+	t->missed = group->missed;
+}
+
+void
+holds_removed(GroupShare *g, StreamId lo, StreamId hi)
+{
+	if (g->keys != 0)
+		touch_removed(g, group_of(g), lo, hi);
 }
 
 void
 holds_deleted(GroupShare *g, const StreamDel *dels, uint32 n)
 {
-	KeyTable   *t = keys_of(g);
+	const StreamGroup *group = g->keys != 0 ? group_of(g) : NULL;
 
-	for (uint32 i = 0; t != NULL && i < n; i++)
+	for (uint32 i = 0; g->keys != 0 && i < n; i++)
 	{
-		t->holds_deleted |= (dels[i].flags & STREAM_DEL_KEEPREF) != 0;
-		holds_removed(g, dels[i].id, dels[i].id);
+		keys_of(g)->holds_deleted |= (dels[i].flags & STREAM_DEL_KEEPREF) != 0;
+		touch_removed(g, group, dels[i].id, dels[i].id);
 	}
 }
 
@@ -480,8 +505,11 @@ holds_applying(GroupShare *g, const StreamGroup *group, const Gop *op)
 		? group_consumer(&StrmArena, group, op->consumer, op->consumer_len) : NULL;
 	if (gop_moves(op) || (consumer != NULL && consumer->pending > 0))
 		keys_stir(t);
-	for (uint32 i = 0; t->count[KEY_ASLEEP] > 0 && !takes_turns(&group->options) && i < op->nrecords; i++)
-		holds_touch(t, gop_record(op, i).id, 0, false);
+
+	/* Otherwise strm_turns_applying has done this. */
+	if (t->count[KEY_ASLEEP] > 0 && !takes_turns(&group->options))
+		for (uint32 i = 0; i < op->nrecords; i++)
+			holds_touch(t, gop_record(op, i).id, 0, false);
 	if (op->kind != GOP_SET || op->has_consumer || group->options.order_key.len == 0)
 		return;
 	for (uint32 i = 0; i < op->nrecords; i++)

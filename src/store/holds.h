@@ -51,7 +51,7 @@ extern bool holds_any(GroupShare *g, const StreamGroup *group, Key *k);
 /* Drop some expired holds, if the group has many. */
 extern void holds_sweep(GroupShare *g, const StreamGroup *group);
 
-/* --- what happens to held jobs; none of these allocates, and the group need have no keys --- */
+/* --- what happens to held jobs; none of these can fail, and the group need have no keys --- */
 
 /* Wake the job's keys.  turn: the xid of the commit that ends the job, or 0. */
 extern void holds_touch(KeyTable *t, StreamId id, uint64 turn, bool finishes);

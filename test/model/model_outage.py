@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Random outages of a group with order_key, which take more keys than model_scheduler.py has.
 
-The seed chooses how the attempts fail, the group's fair_key, and the numbers of keys and jobs.  Each
-line of output is "passed" or "failed" and a name.
+The seed chooses how the attempts fail, the group's fair_key, and the numbers of keys and jobs.
+Each line of output is "passed" or "failed" and a name.
 """
 import argparse
 import collections
@@ -49,8 +49,8 @@ class Outage:
     def work(self, fails: range | None, block: str | None = None, most: int = 300) -> list[int]:
         """One batch, whose jobs in `fails` fail.  Returns those that have used an attempt."""
         self.call('BEGIN')
-        rows = self.call("SELECT id::text, (fields->>'n')::int, deliveries FROM xreadgroup(%s, 'g', "
-                         "'c', count => %s, block => %s::interval)",
+        rows = self.call("SELECT id::text, (fields->>'n')::int, deliveries "
+                         "FROM xreadgroup(%s, 'g', 'c', count => %s, block => %s::interval)",
                          self.random.choice([most // 3 + 1, most]), block)
         failed = [id for id, n, _ in rows if fails is not None and n in fails]
         if failed and self.way == 'rollback':

@@ -108,7 +108,8 @@ test_random_history(Model *m)
 		{
 			StreamId	middle = line_middle(&m->memory.arena, &m->line).id;
 
-			CHECK(sid_cmp(middle, m->items[1].id) > 0 && sid_cmp(middle, m->items[m->n - 1].id) < 0);
+			CHECK(sid_cmp(middle, m->items[1].id) > 0);
+			CHECK(sid_cmp(middle, m->items[m->n - 1].id) < 0);
 		}
 	}
 	cut(m, 0);
