@@ -380,6 +380,20 @@ holds_sweep(GroupShare *g, const StreamGroup *group)
 	sweep_role(g, group, HOLD_TENANT, active > 0 ? 2 * active + SPARE_HOLDS : 0);
 }
 
+void
+holds_sweep_all(GroupShare *g, const StreamGroup *group)
+{
+	KeyTable   *t = keys_of(g);
+
+	for (HoldRole role = 0; role < HOLD_ROLES; role++)
+	{
+		t->swept[role] = STREAMID_MIN;
+		sweep_role(g, group, role, 0);
+		if (t->held[role].nkeys == 0)
+			idmap_clear(&StrmArena, &t->held[role]);
+	}
+}
+
 /* --- what happens to held jobs --- */
 
 static inline void

@@ -51,6 +51,9 @@ extern bool holds_any(GroupShare *g, const StreamGroup *group, Key *k);
 /* Drop some expired holds, if the group has many. */
 extern void holds_sweep(GroupShare *g, const StreamGroup *group);
 
+/* The same for a group that has no unfinished job, and so needs none. */
+extern void holds_sweep_all(GroupShare *g, const StreamGroup *group);
+
 /* --- what happens to held jobs; none of these can fail, and the group need have no keys --- */
 
 /* Wake the job's keys.  turn: the xid of the commit that ends the job, or 0. */

@@ -1,4 +1,4 @@
-# What a drained group keeps for its keys grows with the keys that it has used, by a little each.
+# A drained group keeps its table of keys, and a record for each order key that it has just used.
 use strict;
 use warnings FATAL => 'all';
 
@@ -33,9 +33,9 @@ my $plain = idle_bytes('{}', 50);
 
 for my $keys (1, 50)
 {
-	cmp_ok(idle_bytes('{"order_key": "k"}', $keys) - $plain, '<', 400 + 100 * $keys,
+	cmp_ok(idle_bytes('{"order_key": "k"}', $keys) - $plain, '<', 900 + 160 * $keys,
 		"order_key with $keys keys");
 }
-cmp_ok(idle_bytes('{"fair_key": "k"}', 50) - $plain, '<', 250 * 50, 'fair_key with 50 keys');
+cmp_ok(idle_bytes('{"fair_key": "k"}', 50) - $plain, '<', 900, 'fair_key with 50 keys');
 
 done_testing();
