@@ -115,4 +115,22 @@ END $$;
 CALL pg_temp.replayed('n % 60');
 CALL pg_temp.replayed('n / 100');
 CALL pg_temp.replayed('CASE WHEN n <= 3000 THEN 0 ELSE n END');
+
+-- A trim of thousands of waiting jobs also frees the keys whose replayed jobs a read has skipped.
+CALL pg_temp.start('{}');
+SELECT count(xadd('ex', fields('k', CASE WHEN n <= 3000 THEN n ELSE -(n - 3001) / 20 END),
+	n || '-0'))
+FROM generate_series(1, 3100) n;
+SELECT xnack('ex', 'g', 'FAIL', array_agg(id), delay => '1h')
+FROM xreadgroup('ex', 'g', 'c', count => 3000);
+SELECT count(*) FROM xconsume('ex', 'g', 'c', count => 0);
+SELECT xgroup_declare('ex', 'g', '{"order_key": "k"}'), pg_temp.read();
+SELECT pg_temp.read();
+SELECT xreplay('ex', 'g', '3001-0', '+');
+SELECT pg_temp.read(2);
+SELECT xtrim('ex', 0, refs => 'DELREF');
+SELECT pg_temp.read();
+SELECT xadd('ex', '{"k": "new"}') IS NOT NULL;
+SELECT pg_temp.read();
+SELECT pg_temp.read();
 SELECT xdrop('ex');

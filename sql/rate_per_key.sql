@@ -109,4 +109,32 @@ BEGIN
 END $$;
 CALL pg_temp.beside_throttled('{}', NULL, NULL);
 CALL pg_temp.beside_throttled('{"order_key": "k"}', NULL, NULL);
+
+-- Nor do their due retries, which go on when they have tokens again.
+CREATE PROCEDURE pg_temp.beside_retries(options jsonb, OUT cheap boolean, OUT later bigint)
+LANGUAGE plpgsql AS $$
+DECLARE
+	before bigint;
+BEGIN
+	CALL pg_temp.start(options || '{"burst_per_key": 1}');
+	PERFORM xadd('rk', fields('t', n, 'k', n)) FROM generate_series(1, 2000) n;
+	COMMIT;
+	ASSERT xnack('rk', 'g', 'FAIL', array_agg(id)) = 2000
+	FROM xreadgroup('rk', 'g', 'c', count => 0);
+	FOR i IN 1..3 LOOP
+		COMMIT;
+		before = examined FROM order_keys WHERE stream = 'rk';
+		PERFORM xadd('rk', fields('t', -i, 'k', -i));
+		COMMIT;
+		ASSERT count(*) = 1 FROM xconsume('rk', 'g', 'c', count => 10);
+	END LOOP;
+	cheap = examined - before < 20 FROM order_keys WHERE stream = 'rk';
+	ASSERT NOT EXISTS (SELECT FROM xcheck('rk'));
+	PERFORM xgroup_declare('rk', 'g', '{"burst_per_key": 2}');
+	COMMIT;
+	later = count(*) FROM xconsume('rk', 'g', 'c', count => 0);
+END $$;
+CALL pg_temp.beside_retries('{}', NULL, NULL);
+CALL pg_temp.beside_retries('{"order_key": "k"}', NULL, NULL);
+CALL pg_temp.beside_retries('{"order_key": "t"}', NULL, NULL);
 SELECT xdrop('rk');

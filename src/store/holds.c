@@ -80,7 +80,8 @@ drop_hold(GroupShare *g, const StreamGroup *group, Key *k, StreamId id)
 	idmap_remove(&StrmArena, &t->held[role_of(t, k)], id);
 	if (k->hides)
 		due_renew(g, group, id);
-	if ((k->place == KEY_OUT || k->place == KEY_ASLEEP) && k->holds.nkeys == 0)
+	if (k->holds.nkeys == 0 && (k->place == KEY_OUT || k->place == KEY_ASLEEP ||
+								(k->place == KEY_IN_TURN && k->due != 0 && !line_exists(&k->line))))
 		key_wake(t, k);
 }
 

@@ -25,12 +25,24 @@ step extend { SELECT id FROM stream.xclaim('turns', 'g', 'w', '0', '1-0'); }
 step ack { SELECT stream.xack('turns', 'g', '1-0'); }
 step release { SELECT stream.xnack('turns', 'g', 'fail', '1-0'); }
 step del { SELECT stream.xdel('turns', '1-0'); }
+step unordered { SELECT FROM stream.xgroup_declare('turns', 'g', jsonb_build_object('in_order', false)); }
+step many_keys
+{
+	DO $$ BEGIN FOR round IN 1..4 LOOP
+		PERFORM stream.xadd('turns', stream.fields('key', round || '.' || n))
+		FROM generate_series(1, 1500) n;
+		COMMIT;
+		PERFORM count(*) FROM stream.xconsume('turns', 'g', 'w', count => 0);
+		COMMIT;
+	END LOOP; END $$;
+}
 step begin { BEGIN; }
 step rollback { ROLLBACK; }
 
 session late
 step snapshot { BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT; }
 step read { SELECT string_agg(fields->>'job', ' ') AS jobs FROM stream.xconsume('turns', 'g', 'l', count => 9); }
+step add { SELECT FROM stream.xadd('turns', stream.fields('key', 'a', 'job', 'a3')); }
 step claim { SELECT id FROM stream.xclaim('turns', 'g', 'w', '0', '1-0'); }
 step commit { COMMIT; }
 
@@ -41,6 +53,9 @@ permutation ordered take snapshot del read commit read
 permutation ordered take snapshot release read commit read
 permutation fair snapshot consume read commit read
 permutation one_per_key snapshot consume read commit read
+
+# That holds also once the key's record has made room for thousands of others.
+permutation ordered unordered snapshot consume many_keys add read commit read
 
 # A rollback writes nothing that the next job could miss, nor does it hide an earlier commit.
 permutation ordered snapshot begin take rollback read commit read

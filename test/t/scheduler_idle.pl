@@ -38,4 +38,18 @@ for my $keys (1, 50)
 }
 cmp_ok(idle_bytes('{"fair_key": "k"}', 50) - $plain, '<', 900, 'fair_key with 50 keys');
 
+# Tenants whose only job succeeds at its retry leave nothing behind either.
+my $state = q{SELECT bytes FROM memory_use WHERE kind = 'state'};
+$node->safe_psql('postgres', q{
+	SELECT xgroup_declare('retried', 'g', '{"fair_key": "k"}');
+	SELECT count(xadd('retried', fields('k', n))) FROM generate_series(1, 5000) n});
+my $before = $node->safe_psql('postgres', $state);
+$node->safe_psql('postgres', q{
+	SELECT xnack('retried', 'g', 'FAIL', array_agg(id))
+	FROM xreadgroup('retried', 'g', 'c', count => 0);
+	DO $$ BEGIN
+		WHILE count(*) > 0 FROM xconsume('retried', 'g', 'c', 100) LOOP COMMIT; END LOOP;
+	END $$});
+cmp_ok($node->safe_psql('postgres', $state) - $before, '<', 10_000, 'fair_key after retries');
+
 done_testing();
