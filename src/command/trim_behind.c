@@ -37,7 +37,7 @@
 #define FEW_ENTRIES		100
 
 /* With more than a few pending jobs, finding the bound takes long.  So only some appends do it. */
-#define APPENDS_MAX		1000
+#define APPENDS_MAX		(BEHIND_DELETIONS_MAX / 2)
 
 /* Except in an XTRIM, a step makes one deletion at most for this many bytes of stream.memory. */
 #define MEMORY_PER_DELETION	1024
@@ -209,7 +209,7 @@ find_finished(Step *step, Search *search)
 		search->from = id;
 		search->done = sid_cmp(id, search->bound) >= 0;
 		if (search->done || met == batch || found->entries == step->entries ||
-			search->passed >= search->most)
+			search->passed >= search->most || p->ndels + found->n >= step->ndels)
 			return;
 		finished = !strm_referenced(step->t, id);
 		search->met_finished |= finished;
@@ -353,7 +353,7 @@ behind_trim_run(Target *t, BehindTrim *trim)
 	if (!trim->by_call && !strm_room_for(trim->tombstones * sizeof(IdNode)))
 		return 0;
 	if (!trim->by_call)
-		step.ndels = p->ndels + (is_append(p, trim) ? most : Min(most, BEHIND_DELETIONS_MAX));
+		step.ndels = p->ndels + Min(most, BEHIND_DELETIONS_MAX + 2 * p->nentries);
 	progress = is_append(p, trim) ? search_for_append(&step) : search_from_start(&step);
 	if (strm_lock(p->ss, p->id, LW_EXCLUSIVE))
 	{

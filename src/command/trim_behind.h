@@ -9,8 +9,11 @@
 #include "view/view.h"
 #include "xact/pend.h"
 
-/* Outside appends, retention ends the step after so many deletions, to keep its commit short. */
-#define BEHIND_DELETIONS_MAX	2000
+/*
+ * Except in an XTRIM, the step ends after so many deletions, and two more for each entry that the
+ * transaction appends.  They are all applied in one hold of the lock.
+ */
+#define BEHIND_DELETIONS_MAX	750
 
 typedef struct BehindTrim
 {
