@@ -126,3 +126,11 @@ BEGIN
 	END LOOP;
 	ASSERT xack(source, grp, done) = cardinality(done), 'xack did not find every entry';
 END $$;
+
+-- xrun would revive a job that has been cancelled since it was listed.  So a queue's cancellations
+-- share a lock, which a transaction needs for itself before it runs jobs.
+CREATE FUNCTION may_cancel(queue text) RETURNS boolean
+	RETURN pg_try_advisory_xact_lock_shared(hashtext('cancel'), hashtext(queue));
+CREATE FUNCTION runnable(queue text, id streamid) RETURNS boolean
+	RETURN CASE WHEN pg_try_advisory_xact_lock(hashtext('cancel'), hashtext(queue))
+		THEN (SELECT state <> 'cancelled' FROM xjob(queue, id) WHERE grp = 'g') END;

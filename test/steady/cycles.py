@@ -123,6 +123,16 @@ def rewind() -> None:
     assert replayed == 300, replayed
 
 
+def cancel() -> None:
+    """A group forgets its cancelled jobs with their entries, whichever way those go."""
+    for queue in "cancelling", "cancelling-acked":
+        assert rows("""SELECT xcancel(%s, 'g', array_agg(id) FILTER (WHERE i %% 2 = 0))
+                       FROM generate_series(1, 1000) i, xadd(%s, fields('i', i)) id""",
+                    queue, queue) == [(500,)]
+        assert len(rows("SELECT id FROM xconsume(%s, 'g', 'c', count => 0)", queue)) == 500
+    rows("SELECT id FROM xconsume('cancelling-acked', 'slow', 'c', count => 0)")
+
+
 def park() -> None:
     """Retention waits for a slow group, and then removes all but a parked and a snoozed job."""
     rows("SELECT xadd('parking', fields('i', i)) FROM generate_series(1, 1000) i")
@@ -270,6 +280,7 @@ def load(cycle):
     overlap_often(cycle)
     come_and_go(cycle)
     rewind()
+    cancel()
     park()
     if cycle % 10 == 0:
         allow_attempts(1000000)

@@ -87,6 +87,11 @@ SELECT declare_queue('python-batch'), declare_queue('node-batch', '{"fair_key": 
 -- A queue that is rewound below its pending jobs.
 SELECT declare_queue('rewound', '{"order_key": "tenant"}');
 
+-- Queues that cancel scattered jobs.  The second has a group that keeps them for a while.
+SELECT declare_queue('cancelling');
+SELECT declare_queue('cancelling-acked', '{"maxage": null, "delete_acked": true}'),
+	stream.xgroup_declare('cancelling-acked', 'slow');
+
 -- A limited stream whose groups fall behind, and park jobs.
 SELECT stream.xdeclare('parking', '{"maxage": "100ms"}'), stream.xgroup_declare('parking', 'g'),
 	stream.xgroup_declare('parking', 'slow');

@@ -112,6 +112,10 @@ repeat(45, q{PERFORM xadd_many('mail', array_fill('{"n": 1}'::streamfields, '{10
 like(hint("SELECT xredrive('mail', 'g')"), qr/^Call xredrive with a count/, 'a redrive');
 is(sql("SELECT xredrive('mail', 'g', count => 1000)"), 1000, 'works in steps');
 
+repeat(45, q{PERFORM xreclaim('mail', 'g', count => 1000)});
+like(hint("SELECT xgroup_setid('mail', 'g', '0')"), qr/^Redrive or cancel the group's dead jobs/,
+	'a rewind over those dead letters');
+
 # These entries seem to fit until the commit reserves a node in each stream.
 my $import = q{SELECT count(xadd('tenant:' || n, '{"n": 1}')) FROM generate_series};
 like(hint("$import(1, 600) n"), qr/^Append to fewer streams/, 'an import over many streams');
@@ -123,5 +127,22 @@ my $streams = q{SELECT count(xdeclare('empty:' || n)) FROM generate_series(1, 45
 like(hint($keys), qr/^Append fewer entries with idempotency keys/, 'keyed appends');
 like(hint("$keys; $streams"), qr/^(Use smaller transactions|Acknowledge)/,
 	'which are not blamed for the next transaction');
+
+# The record of scattered cancellations can fill the memory, but not what consumers need.
+sql(q{SELECT xdrop(stream) FROM streams});
+sql(q{SELECT xgroup_declare('wide', g::text) FROM generate_series(1, 8) g});
+repeat(8, q{PERFORM xadd_many('wide', array_fill('{"n": 1}'::streamfields, '{5000}'))});
+sql(q{
+	SELECT FROM xreadgroup('wide', '1', 'c', count => 1);
+	CREATE TABLE scattered AS SELECT n / 1000 AS part, array_agg(id) AS ids
+	FROM (SELECT id, row_number() OVER () AS n FROM xrange('wide')) e WHERE n % 2 = 0 GROUP BY 1});
+like(
+	hint(q{
+		SELECT format($$SELECT xcancel('wide', '%s', ids) FROM scattered WHERE part = %s$$, g, part)
+		FROM generate_series(1, 8) g, scattered ORDER BY g, part \gexec}),
+	qr/stream\.memory/, 'cancellations are refused');
+is(sql(q{SELECT xack('wide', '1', id) FROM xpending('wide', '1')}), 1, 'a job can still finish');
+is(sql(q{SELECT xtrim('wide', 0)}), 40_000, 'a trim works');
+is(sql(q{SELECT xcancel('wide', '1', xadd('wide', '{"n": 1}'))}), 1, 'and makes room');
 
 done_testing();

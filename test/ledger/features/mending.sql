@@ -11,13 +11,6 @@ SELECT xdeclare('mended', '{"maxlen": 100000000}');
 
 CREATE TABLE mending (kind text);
 
--- xrun would revive a job that has been cancelled since it was listed.  So cancellations share a
--- lock, which a transaction needs for itself before it runs jobs.
-CREATE FUNCTION may_cancel() RETURNS boolean RETURN pg_try_advisory_xact_lock_shared(hashtext('mend'));
-CREATE FUNCTION runnable(id streamid) RETURNS boolean RETURN CASE
-	WHEN pg_try_advisory_xact_lock(hashtext('mend'))
-	THEN (SELECT state <> 'cancelled' FROM xjob('mended', id) WHERE grp = 'g') END;
-
 CREATE PROCEDURE mend(state text) LANGUAGE plpgsql AS $$
 DECLARE
 	j record;
@@ -26,10 +19,10 @@ DECLARE
 BEGIN
 	SELECT * INTO j FROM xjobs('mended', 'g', state) WHERE fields IS NOT NULL
 	OFFSET upto(5) - 1 LIMIT 1;
-	IF NOT FOUND OR NOT may_cancel() THEN
+	IF NOT FOUND OR NOT may_cancel('mended') THEN
 		RETURN;
 	ELSIF kind = 'run' THEN
-		PERFORM xrun('mended', 'g', j.id) WHERE runnable(j.id);
+		PERFORM xrun('mended', 'g', j.id) WHERE runnable('mended', j.id);
 	ELSIF kind = 'undo' THEN
 		IF xcancel('mended', 'g', j.id) = 1 THEN
 			ASSERT xrun('mended', 'g', j.id) = 1, 'xrun missed a cancelled job';
@@ -54,7 +47,7 @@ DECLARE
 	added streamid;
 BEGIN
 	PERFORM xrun('mended', 'g', array_agg(id), all_groups => true)
-	FROM xrevrange('mended', count => upto(20)) WHERE runnable(id);
+	FROM xrevrange('mended', count => upto(20)) WHERE runnable('mended', id);
 	added = xadd('mended', f);
 	ASSERT xcancel('mended', 'g', added, all_groups => true) = 1, 'xcancel missed a new job';
 	PERFORM settle('mended', grp, 'cancelled', added, f) FROM unnest('{g,bystander}'::text[]) grp;

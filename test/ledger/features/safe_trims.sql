@@ -33,10 +33,10 @@ DECLARE
 BEGIN
 	SELECT * INTO j FROM xjobs(queue, 'g', 'waiting') WHERE fields IS NOT NULL
 	ORDER BY id DESC OFFSET upto(3) - 1 LIMIT 1;
-	IF NOT FOUND THEN
+	IF NOT FOUND OR NOT may_cancel(queue) THEN
 		RETURN;
 	ELSIF kind = 'run' THEN
-		PERFORM xrun(queue, 'g', j.id);
+		PERFORM xrun(queue, 'g', j.id) WHERE runnable(queue, j.id);
 	ELSIF kind = 'replace' THEN
 		PERFORM xreplace(queue, 'g', j.id, f) FROM new_jobs(queue, 1) f;
 	ELSIF xcancel(queue, 'g', j.id) = 0 THEN

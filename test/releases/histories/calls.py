@@ -196,11 +196,9 @@ class History:
     def position(self, group):
         if group not in self.queues:
             return self.id()
-        # corrected: A rewind no longer resets the attempts
-        # corrected: A rewind deletes the group's dead letters
+        # corrected: A rewind redrives the dead letters
         return self.query("""
             SELECT greatest(%(id)s::streamid,
-                (SELECT max(id) FROM pending WHERE stream = %(s)s AND grp = %(g)s),
                 (SELECT max(id) FROM xjobs_range(%(s)s, %(g)s, 'dead')))""",
                           g=group, id=self.id())[0][0]
 
@@ -211,7 +209,9 @@ class History:
         self.sql(self.pick(
             'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
             'SELECT xcancel(%(s)s, %(g)s, %(ids)s::streamid[])',
-            'SELECT xrun(%(s)s, %(g)s, %(ids)s::streamid[])',
+            # corrected: `xrun` revives a cancelled job
+            '''SELECT xrun(%(s)s, %(g)s, array_agg(id)) FROM xjobs(%(s)s, %(g)s)
+               WHERE id = ANY (%(ids)s::streamid[])''',
             'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
             """SELECT xreplace(%(s)s, %(g)s, (%(ids)s::streamid[])[1], '{"k": "1"}')"""),
             g=group, ids=self.ids(group))
