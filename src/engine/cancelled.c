@@ -20,7 +20,8 @@ keep_highest(Arena *a, StreamGroup *g)
 	StreamId	lo;
 	StreamId	hi;
 
-	while (cancelled_count(g) > CANCELLED_MAX && idset_next(a, &g->cancelled, STREAMID_MIN, &lo, &hi))
+	while (cancelled_count(g) > CANCELLED_MAX &&
+		   idset_next(a, &g->cancelled, STREAMID_MIN, &lo, &hi))
 	{
 		idset_drop(a, &g->cancelled, lo);
 		forget_upto(g, hi);
