@@ -50,6 +50,17 @@ SELECT detail FROM stalled WHERE stream = 'ex' AND reason = 'blocked key';
 RESET ROLE;
 DROP ROLE regress_key_monitor;
 
+-- While the breaker is open, a new job goes before the retries, which might take all the time.
+CALL pg_temp.start('{"order_key": "k", "backoff": ["1ms"]}');
+SELECT count(xadd('ex', fields('k', n))) FROM generate_series(1, 1000) n;
+SELECT count(*) FROM xreadgroup('ex', 'g', 'c', count => 0);
+SELECT xnack('ex', 'g', 'FAIL', array_agg(id)) FROM xrange('ex');
+CALL xwaitgroup('ex', 'g', '30s');
+SELECT xadd('ex', '{"k": "healthy"}') IS NOT NULL;
+SELECT pg_temp.read();
+SELECT pg_temp.read(2);
+TABLE stalls;
+
 -- Each of 5,000 tenants has a limit of its own, and those that are at it cost a read nothing.
 CALL pg_temp.start('{"fair_key": "t", "max_active_per_key": 1}');
 SELECT count(xadd('ex', fields('t', n % 5000))) FROM generate_series(1, 10000) n;

@@ -9,6 +9,8 @@
  *	1. The other sources leave out the jobs that have come due after a backoff or delay.
  *	2. RETRIES_PER_INTERVAL of them start in each first backoff interval, by id, from after the one
  *	   that started last.  A first attempt that is also the last counts as one.
+ *	3. They go only to reads that find nothing else.  Slow ones could otherwise take all the time of
+ *	   the workers, and keep them from the healthy job whose success would close the breaker.
  *
  * A job that has timed out is not held back, since its timeout is a slow enough pace.
  */
@@ -130,8 +132,12 @@ void
 choose_held_retries(Collect *c)
 {
 	Call	   *call = c->call;
-	uint32		before = chosen(c);
 
+	if (chosen(c) > 0 || (call->given > 0 && call->sample_laps == 0))
+		return;
+
+	/* Runs without entries are recorded only beside others, which would have to follow them. */
+	c->nruns = c->nempty = 0;
 	if (call->sample_laps == 0)
 	{
 		call->sample_after = call->sample_end = c->g->retried_last;
@@ -146,11 +152,6 @@ choose_held_retries(Collect *c)
 		call->sample_after = STREAMID_MIN;
 	}
 	c->samples = false;
-
-	/* Runs must ascend, so these need a batch of their own. */
-	if (chosen(c) > before)
-	{
-		sort_batch(c);
-		c->again = call->scattered = true;
-	}
+	sort_batch(c);
+	call->scattered = true;
 }
