@@ -64,7 +64,8 @@ def behind_retries(jobs: int, limit: str = "") -> Instructions:
                         f"FROM {read(0)}",
          stream(1000)[1], "SELECT count(*) FROM xconsume('q', 'g', 'c', count => 0)",
          f"""SELECT xdeclare('q', '{{"refs": "ACKED"{policy}}}'), xtrim('q', 1000)"""),
-        (f"SELECT xadd('q', $1::streamfields{limit})", "SELECT count(*) FROM xconsume('q', 'g', 'c')"),
+        (f"SELECT xadd('q', $1::streamfields{limit})",
+         "SELECT count(*) FROM xconsume('q', 'g', 'c')"),
         runs=1000, parameter=EVENT, progress=ADDED)
 
 

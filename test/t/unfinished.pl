@@ -169,7 +169,8 @@ sql(q{
 			ELSE
 				CALL check_trim(coalesce(any_id(), '0'));
 			END CASE;
-			CASE floor(random() * 8) WHEN 0 THEN ROLLBACK; WHEN 1, 2 THEN NULL; ELSE COMMIT; END CASE;
+			CASE floor(random() * 8) WHEN 0 THEN ROLLBACK; WHEN 1, 2 THEN NULL;
+			ELSE COMMIT; END CASE;
 		END LOOP;
 	END $$;
 	SELECT xdeclare('m', '{"node_max_entries": 16}'), xgroup_declare('m', 'a', '{"retry": "1h"}'),
