@@ -95,6 +95,20 @@ SELECT xgroup_setid('s', 'g', '$');
 SELECT count(xadd('s', fields('n', n), n || '-0')) FROM generate_series(301, 750) n;
 SELECT left(drain(), 17), xlen('s-dead');
 
+-- A revived job keeps its place in its key, also where tenants take turns.  The second time, the
+-- index still lists the older jobs, which have been cancelled or deleted.
+CREATE FUNCTION next_job() RETURNS text
+	RETURN (SELECT string_agg(fields->>'n', ' ') FROM xconsume('s', 'g', 'c', count => 1));
+SELECT FROM xdrop('s');
+SELECT FROM xgroup_declare('s', 'g', '{"order_key": "k", "fair_key": "t"}');
+SELECT count(xadd('s', fields('n', n, 'k', 'a', 't', 'x'), n || '-0')) FROM generate_series(1, 9) n;
+SELECT xcancel('s', 'g', '{2-0,4-0}');
+SELECT xrun('s', 'g', '{2-0,4-0}');
+SELECT 'SELECT next_job()' FROM generate_series(1, 4) \gexec
+SELECT xcancel('s', 'g', '{5-0,7-0}'), xdel('s', '6-0');
+SELECT xrun('s', 'g', '7-0');
+SELECT 'SELECT next_job()' FROM generate_series(1, 3) \gexec
+
 -- A group keeps 100,000 ranges, and refuses to replay the jobs of those that it has forgotten.
 CALL fill(200006, '{}');
 SELECT xcancel('s', 'g', array_agg((n || '-0')::streamid)) FROM generate_series(2, 200004, 2) n;
