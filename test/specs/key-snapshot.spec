@@ -36,6 +36,13 @@ step many_keys
 		COMMIT;
 	END LOOP; END $$;
 }
+step many_tenants
+{
+	SELECT FROM stream.xgroup_declare('turns', 'g', jsonb_build_object('order_key', 'key', 'fair_key', 't'));
+	SELECT count(stream.xadd('turns', stream.fields('key', n % 1500, 't', n % 1500)))
+	FROM generate_series(1, 3000) n;
+}
+step consume_all { SELECT count(*) FROM stream.xconsume('turns', 'g', 'w', count => 0); }
 step begin { BEGIN; }
 step rollback { ROLLBACK; }
 
@@ -43,6 +50,7 @@ session late
 step snapshot { BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT; }
 step read { SELECT string_agg(fields->>'job', ' ') AS jobs FROM stream.xconsume('turns', 'g', 'l', count => 9); }
 step add { SELECT FROM stream.xadd('turns', stream.fields('key', 'a', 'job', 'a3')); }
+step count { SELECT count(*) FROM stream.xconsume('turns', 'g', 'l', count => 9); }
 step claim { SELECT id FROM stream.xclaim('turns', 'g', 'w', '0', '1-0'); }
 step commit { COMMIT; }
 
@@ -56,6 +64,9 @@ permutation one_per_key snapshot consume read commit read
 
 # That holds also once the key's record has made room for thousands of others.
 permutation ordered unordered snapshot consume many_keys add read commit read
+
+# A read that must pass the keys of over a thousand tenants ends all the same.
+permutation many_tenants snapshot consume_all count commit count
 
 # A rollback writes nothing that the next job could miss, nor does it hide an earlier commit.
 permutation ordered snapshot begin take rollback read commit read
