@@ -130,6 +130,7 @@ like(hint("$keys; $streams"), qr/^(Use smaller transactions|Acknowledge)/,
 
 # The record of scattered cancellations can fill the memory, but not what consumers need.
 sql(q{SELECT xdrop(stream) FROM streams});
+$node->restart;    # releases their slots, which would take more
 sql(q{SELECT xgroup_declare('wide', g::text) FROM generate_series(1, 8) g});
 repeat(8, q{PERFORM xadd_many('wide', array_fill('{"n": 1}'::streamfields, '{5000}'))});
 sql(q{
@@ -140,7 +141,7 @@ like(
 	hint(q{
 		SELECT format($$SELECT xcancel('wide', '%s', ids) FROM scattered WHERE part = %s$$, g, part)
 		FROM generate_series(1, 8) g, scattered ORDER BY g, part \gexec}),
-	qr/stream\.memory/, 'cancellations are refused');
+	qr/^Trim the streams that have the cancelled jobs/, 'cancellations are refused');
 is(sql(q{SELECT xack('wide', '1', id) FROM xpending('wide', '1')}), 1, 'a job can still finish');
 is(sql(q{SELECT xtrim('wide', 0)}), 40_000, 'a trim works');
 is(sql(q{SELECT xcancel('wide', '1', xadd('wide', '{"n": 1}'))}), 1, 'and makes room');
