@@ -60,10 +60,12 @@ CREATE VIEW answers.seven_schedules AS
     FROM unnest('{seven,seven-late}'::text[]) q, xrevrange(q || ':periodic:daily', count => 1);
 
 -- A service declares its queues at every start, which must change nothing.  A new queue gets the
--- defaults that it had.
+-- defaults that it had.  Before 0.16.0, stream.options showed its group only after the commit.
 CREATE FUNCTION start_service() RETURNS SETOF text LANGUAGE sql AS $$
     SELECT stream.xqueue('seven', 'g'), stream.xqueue('seven-new', 'g');
-    SELECT o::text FROM stream.options o WHERE stream IN ('seven', 'seven-new') $$;
+    SELECT o::text FROM stream.options o WHERE stream = 'seven' UNION ALL
+    SELECT (name, in_order, retry, max_deliveries, dead_letter)::text
+    FROM stream.xinfo_groups('seven-new') $$;
 CREATE VIEW answers.seven_start AS SELECT start_service();
 
 -- The same text gives the same bytes, so automatic idempotency ids still find their duplicates.

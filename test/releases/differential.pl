@@ -109,6 +109,12 @@ my @corrections = (
 			SELECT maxage IS NULL FROM streams WHERE stream = 'log'},
 		'f', 't'
 	],
+	[
+		'`stream.options` left out the groups',
+		q{DO 'BEGIN PERFORM xqueue(''new'', ''g''); END';
+			SELECT count(grp) FROM options WHERE stream = 'new'},
+		0, 1
+	],
 );
 
 for my $correction (@corrections)

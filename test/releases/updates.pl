@@ -23,7 +23,7 @@ sub from_release
 {
 	my ($release, $test) = @_;
 
-	return if $ENV{RELEASES} && " $ENV{RELEASES} $latest " !~ / \Q$release\E /;
+	return if $ENV{RELEASES} && !-d "$ENV{STREAM_RELEASES}/$release";
 	$copy->install($release);
 	$node = stream_node("from_${release}_" . $nodes++, install_path => $copy->install_path,
 		extension => 0, streaming => 1, conf => "search_path = 'public, stream'\n");

@@ -21,7 +21,8 @@ POLICIES = [
 SCHEDULES = [
     {'fair_key': 'k'}, {'fair_key': 'k', 'max_active_per_key': 2},
     {'fair_key': 'k', 'order_key': 'k'}, {'priority_key': 'p'}, {'priority_key': 'p'}]
-PRIORITIES = [-3000, -1, 0, 0, 1, 2, 2047, 3000, '1', 1.5, 'high', None]
+# corrected: A `priority_key` value with a fraction or an exponent is rounded
+PRIORITIES = [-3000, -1, 0, 0, 1, 2, 2047, 3000, '1', 0.25, 'high', None]
 # corrected: suspended retention for all later entries
 RETENTION = [{}, {}, {'delete_acked': True}, {'refs': 'ACKED'}, {'maxlen': 300, 'refs': 'DELREF'}]
 TEXTS = ['plain', 'José', 'a "quote"', 'two\nlines', "it's", '\\', '😀', '', '007']
@@ -49,7 +50,6 @@ class History:
         self.repairs = seed % 2 == 0
         self.schedules = seed % 4 >= 2
         self.added = 0
-        self.queues = set()
 
     def query(self, text, **values):
         values.update(s=self.stream, dead=self.dead)
@@ -102,11 +102,6 @@ class History:
             'more': self.pick(None, True, 1.5, [1, self.pick(*TEXTS)], {'b': 1, 'a': 'é'})
         }, ensure_ascii=self.pick(True, False))
 
-    def strings(self):
-        # corrected: is not a string is stored as typed JSON
-        return json.dumps({name: value if isinstance(value, str) else json.dumps(value)
-                           for name, value in json.loads(self.message()).items()})
-
     def begin(self):
         self.sql('SELECT xdeclare(%(s)s, %(o)s), xdeclare(%(dead)s)',
                  o=json.dumps(self.pick(*RETENTION)))
@@ -118,8 +113,6 @@ class History:
             if self.schedules:
                 policy.pop('order_key', None)
                 policy.update(self.pick(*SCHEDULES))
-            if policy.keys() - {'in_order'}:
-                self.queues.add(group)
             self.sql('SELECT xgroup_declare(%(s)s, %(g)s, %(o)s)', g=group, o=json.dumps(policy))
 
     def sql_add(self, _group, _consumer):
@@ -135,9 +128,9 @@ class History:
             self.sql('SELECT xadd_json(%(s)s, %(m)s)', m=self.message())
         elif kind == 'once':
             self.sql("SELECT xadd(%(s)s, %(m)s, producer => 'p', iid => %(i)s)",
-                     m=self.strings(), i=self.pick(*'xyz'))
+                     m=self.message(), i=self.pick(*'xyz'))
         elif kind == 'plain':
-            self.sql('SELECT xadd(%(s)s, %(m)s)', m=self.strings())
+            self.sql('SELECT xadd(%(s)s, %(m)s)', m=self.message())
         else:
             self.sql('SELECT xadd(%(s)s, pack_text(%(m)s))', m=self.message())
 
@@ -194,12 +187,9 @@ class History:
             n=200)
 
     def position(self, group):
-        if group not in self.queues:
-            return self.id()
-        # corrected: A rewind redrives the dead letters
+        # corrected: A rewind redrives the dead letters above its position
         return self.query("""
-            SELECT greatest(%(id)s::streamid,
-                (SELECT max(id) FROM xjobs_range(%(s)s, %(g)s, 'dead')))""",
+            SELECT greatest(%(id)s::streamid, max(id)) FROM xjobs_range(%(s)s, %(g)s, 'dead')""",
                           g=group, id=self.id())[0][0]
 
     def sql_repair(self, group, _consumer):
@@ -213,7 +203,7 @@ class History:
             '''SELECT xrun(%(s)s, %(g)s, array_agg(id)) FROM xjobs(%(s)s, %(g)s)
                WHERE id = ANY (%(ids)s::streamid[])''',
             'SELECT xdiscard(%(s)s, %(g)s, %(ids)s::streamid[])',
-            """SELECT xreplace(%(s)s, %(g)s, (%(ids)s::streamid[])[1], '{"k": "1"}')"""),
+            """SELECT xreplace(%(s)s, %(g)s, (%(ids)s::streamid[])[1], '{"k": 1}')"""),
             g=group, ids=self.ids(group))
 
     def transaction(self, _group, _consumer):
