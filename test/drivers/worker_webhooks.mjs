@@ -24,6 +24,7 @@ writeFileSync(program, read('clients/examples/webhooks/sender.mjs').replace("'15
 const answers = {
 	down: () => [503],
 	gone: () => [410],
+	busy: () => [429, { 'Retry-After': '1' }],
 	limited: (attempt) =>
 		[429, { 'Retry-After': attempt === 1 ? '2' : new Date(Date.now() + 3600_000).toUTCString() }],
 };
@@ -115,6 +116,24 @@ await test('410 disables an endpoint', async () => {
 
 	await until(async () => await jobs('dead') === 3);
 	assert.equal(received('gone').length, 1);
+});
+
+await test('a short Retry-After does not use up the attempts sooner', async () => {
+	const due = `SELECT array_agg(id)::text FROM stream.xjobs_range('webhooks', 'senders', 'retrying')
+		WHERE deliveries = $1 AND due > now() + $2::interval`;
+
+	await register('busy', 1);
+	await send('busy', 1, 1);
+	await using _senders = startSenders(1);
+
+	// Skip the waits of the first attempts.
+	await until(async () => {
+		await pool.query(`SELECT stream.xrun('webhooks', 'senders', array_agg(id))
+			FROM stream.xjobs_range('webhooks', 'senders', 'retrying') WHERE deliveries < 5`);
+		return received('busy').length > 5 || await value(due, 5, '45 min');
+	});
+	assert.equal(received('busy').length, 5);
+	await value("SELECT stream.xcancel('webhooks', 'senders', $1::text)", await value(due, 5, '0'));
 });
 
 await test('among 1,000 tenants, none delays another or exceeds its rate', async () => {

@@ -3,22 +3,24 @@ import { createHmac } from 'node:crypto';
 import pg from 'pg';
 import { Fatal, Retry, work } from 'pg-stream-worker';
 
-const MIN_DELAY_MS = 1000;
-const MAX_DELAY_MS = 6 * 3600_000;
+// The queue's backoff.  With shorter delays, a brief outage would use up all attempts.
+const BACKOFF_MS = [1000, 10_000, 60_000, 600_000, 3600_000, 6 * 3600_000];
+const MAX_DELAY_MS = BACKOFF_MS.at(-1);
 
 const pool = new pg.Pool();
 pool.on('error', console.error);	// an idle connection was lost; the pool replaces it
 
 /** Retry-After has seconds or a date.  Without a valid one, the queue's backoff applies. */
-function failure({ status, headers }) {
+function failure({ status, headers }, attempt) {
 	const after = headers.get('Retry-After') ?? '';
 	const ms = /^\d+$/.test(after) ? after * 1000 : Date.parse(after) - Date.now();
+	const backoff = BACKOFF_MS[attempt - 1] ?? MAX_DELAY_MS;
 
 	if (Number.isNaN(ms)) return new Error(`HTTP ${status}`);
-	return new Retry(Math.min(Math.max(ms, MIN_DELAY_MS), MAX_DELAY_MS), `HTTP ${status}`);
+	return new Retry(Math.min(Math.max(ms, backoff), MAX_DELAY_MS), `HTTP ${status}`);
 }
 
-async function send({ data, signal }) {
+async function send({ data, attempt, signal }) {
 	const { rows: [endpoint] } = await pool.query(
 		'SELECT url, secret FROM endpoint WHERE id = $1 AND enabled', [data.endpoint]);
 	if (!endpoint) throw new Fatal('the endpoint is disabled or deleted');
@@ -39,7 +41,7 @@ async function send({ data, signal }) {
 		await pool.query('UPDATE endpoint SET enabled = false WHERE id = $1', [data.endpoint]);
 		throw new Fatal('HTTP 410');
 	}
-	if (!response.ok) throw failure(response);
+	if (!response.ok) throw failure(response, attempt);
 }
 
 const worker = work(pool, 'webhooks', 'senders', { concurrency: 50, timeout: '15s' }, send);
