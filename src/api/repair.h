@@ -15,6 +15,9 @@
 extern int64 api_run(GroupRef group, const StreamIds *ids, bool all_groups);
 extern int64 api_cancel(GroupRef group, const StreamIds *ids, bool all_groups);
 
+/* Finish a waiting or retrying job.  Unlike a cancelled one, it keeps its job_key. */
+extern bool api_skip(GroupRef group, StreamId id);
+
 /*
  * Cancel a job and append an entry.  Only with all_groups do other groups get it, and they then
  * lose the original even if it is dead there.  A delayed job is changed in place.  Also needs

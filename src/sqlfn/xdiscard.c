@@ -1,6 +1,6 @@
 /*
  * xdiscard.c
- *	  xdiscard, xcancel, xrun and xreplace: repair jobs that no consumer holds.
+ *	  xdiscard, xcancel, xskip, xrun and xreplace: repair jobs that no consumer holds.
  */
 #include "postgres.h"
 
@@ -36,6 +36,20 @@ stream_xcancel(PG_FUNCTION_ARGS)
 	require_discard();
 	require_execute("xdiscard", "stream_xdiscard");
 	PG_RETURN_INT64(api_cancel(group, arg_ids(fcinfo, 2, false), arg_bool(fcinfo, 3, false)));
+}
+
+/* xskip(key, grp, id): false unless the job was waiting or retrying. */
+PG_FUNCTION_INFO_V1(stream_xskip);
+Datum
+stream_xskip(PG_FUNCTION_ARGS)
+{
+	GroupRef	group = arg_group(fcinfo);
+
+	require_discard();
+	require_execute("xdiscard", "stream_xdiscard");
+	require_execute("xcancel", "stream_xcancel");
+	arg_not_null(fcinfo, 2, "id");
+	PG_RETURN_BOOL(api_skip(group, PG_GETARG_STREAMID(2)));
 }
 
 /* xrun(key, grp, ids, all_groups): how many jobs were made due. */

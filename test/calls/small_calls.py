@@ -147,6 +147,8 @@ for state in "waiting", "retrying", "delayed", "dead":
         xrun('q', 'g', :{state}, all_groups => {state == "delayed"}) -- {state}
         xreplace('q', 'g', :{state}, payload(), all_groups => {state == "delayed"}) -- {state}""")
 CALLS |= select("""
+    xskip('q', 'g', :waiting) -- waiting
+    xskip('q', 'g', :retrying) -- retrying
     xreadgroup('q', 'g', 'c', count => 1, block => '1 hour')
     xreadgroup('q', 'g', 'c', '0', count => 1) -- history
     xreadgroup('q', 'g', 'c', count => 1, claim => '1 hour') -- claim

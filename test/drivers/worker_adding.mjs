@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import Knex from 'knex';
 import pg from 'pg';
-import { add, addMany, drain } from 'pg-stream-worker';
+import { add, addMany, drain, Fatal } from 'pg-stream-worker';
 import {
 	column, pool, start, stream, test, transaction, until, value, write, written,
 } from './worker_harness.mjs';
@@ -170,6 +170,31 @@ for (const [max_deliveries, expected] of [[2, [[1], [3]]], [1, [[1, 2], [3]]]]) 
 			await assert.rejects(drain(db, stream, 'g', () => assert.fail('bad'), { policy }), /bad/);
 			await drain(db, stream, 'g', (jobs) => calls.push(jobs.map(({ data }) => data.n)), { size: 9 });
 			assert.deepEqual(calls, expected);
+		}));
+}
+
+await test('a drained job is finished, and keeps its job key', () => transaction(async (db) => {
+	const run = () => drain(db, stream, 'g', () => {}, { policy: { order_key: 'c' } });
+	const id = await add(db, stream, 1, { key: 'once' });
+
+	assert.equal(await run(), 1);
+	assert.equal(await add(db, stream, 1, { key: 'once' }), id);
+	assert.equal(await run(), 0);
+	await db.query("SELECT stream.xreplay($1, 'g', $2::text)", [stream, id]);
+	assert.equal(await run(), 1);
+}));
+
+for (const options of [{}, { size: 9, splitOnError: true }]) {
+	await test(`in drain, Fatal frees its key: ${JSON.stringify(options)}`, () =>
+		transaction(async (db) => {
+			const policy = { order_key: 'c', backoff: ['1h'], max_deliveries: 5 };
+			const fail = () => Promise.reject(new Fatal('gone'));
+			const seen = [];
+
+			await addMany(db, stream, [0, 1, 2].map((n) => ({ c: 1, n })));
+			await assert.rejects(drain(db, stream, 'g', fail, { policy, ...options }), Fatal);
+			await drain(db, stream, 'g', ({ data }) => seen.push(data.n));
+			assert.deepEqual(seen, [1, 2]);
 		}));
 }
 

@@ -14,7 +14,7 @@ import django.conf
 import django.db.transaction
 import psycopg
 from asgiref.sync import async_to_sync
-from pg_stream_worker import add, add_async, add_many, drain, drain_async, job_engine
+from pg_stream_worker import Fatal, add, add_async, add_many, drain, drain_async, job_engine
 from worker_harness import db, declared, expect, main, rows, test, work_off, write, written
 
 DATABASE = {"ENGINE": "django.db.backends.postgresql", "NAME": db.info.dbname}
@@ -282,6 +282,32 @@ def a_failed_job_blocks_its_key_in_drain_until_it_is_dead(stream: str, attempts:
         drain(db, stream, "g", handler, size=size)
     expect.assertEqual(calls, [[1], [3]] if attempts > 1 else
                        [[1, 2], [3]] if size else [[1], [2], [3]])
+
+
+@test(policy=LIMITS)
+def a_drained_job_is_finished_and_keeps_its_job_key(stream: str, policy: Any) -> None:
+    declare(stream, **policy)
+    with db.transaction(force_rollback=True):
+        job = add(db, stream, 1, key="once")
+        expect.assertEqual(drain(db, stream, "g", id), 1)
+        expect.assertEqual(add(db, stream, 1, key="once"), job)
+        expect.assertEqual(drain(db, stream, "g", id), 0)
+        expect.assertEqual(rows("SELECT stream.xreplay(%s, 'g', %s::text)", stream, job), [1])
+        expect.assertEqual(drain(db, stream, "g", id), 1)
+
+
+@test(options=[{}, {"size": 9, "split_on_error": True}], attempts=[None, 5])
+def fatal_frees_its_key_in_drain(stream: str, options: Any, attempts: int | None) -> None:
+    def fail(job: Any) -> None:
+        raise Fatal("gone")
+
+    seen: list[int] = []
+    declare(stream, order_key="c", max_deliveries=attempts)
+    with db.transaction(force_rollback=True):
+        add_many(db, stream, [{"c": 1, "n": n} for n in range(3)])
+        expect.assertRaises(Fatal, drain, db, stream, "g", fail, **options)
+        drain(db, stream, "g", lambda job: seen.append(job.data["n"]))
+    expect.assertEqual(seen, [1, 2])
 
 
 @test(policy=[{}, {"order_key": "n"}])

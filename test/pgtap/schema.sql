@@ -46,7 +46,7 @@ WITH parallel_unsafe AS (SELECT unnest('{
 	xhandle, ximport, xjoin, xleave, xlisten, xnack, xnack_owned, xowner, xpause, xpersist,
 	xqueue, xread, xread_bounded, xread_many, xreadgroup, xreadgroup_bounded, xreadgroup_many,
 	xreclaim, xreclaim_all, xredrive, xrename, xreplace, xreplay, xrestore, xrevoke, xrevoke_default,
-	xrun, xschedule, xschedule_many, xsetid, xtake, xtake_text, xtrim, xunlisten, xwait,
+	xrun, xschedule, xschedule_many, xsetid, xskip, xtake, xtake_text, xtrim, xunlisten, xwait,
 	xwaitgroup, xwaitgroup_many, xwake}'::text[]))
 SELECT is(p.proparallel::text || p.provolatile::text,
 	CASE WHEN p.proname IN (TABLE parallel_unsafe) THEN 'uv' ELSE 'rv' END,

@@ -14,6 +14,7 @@ LEFT_OUT = {
     'is a step of history.py': 'compact xcheck xqueue',
     'changes only privileges': 'xgrant xgrant_default xowner xrevoke xrevoke_default',
     'needs other processes or a running clock; the ledger test has it': 'redis_serve work xhandle',
+    'is xcancel without its record, for the tests of applications': 'xskip',
     'is for followers': 'fence follow force_promote promote unfence',
 }
 

@@ -74,3 +74,8 @@ CREATE FUNCTION stream.retry(delay interval, reason text DEFAULT NULL) RETURNS v
 COMMENT ON FUNCTION stream.retry IS
     'Ends a handler with a failure, and retries its job after the delay.';
 GRANT EXECUTE ON FUNCTION stream.retry TO PUBLIC;
+
+CREATE FUNCTION stream.xskip(key stream.stream, grp text, id stream.streamid) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_xskip' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xskip IS 'Finishes a waiting or retrying job without delivering it.';
+GRANT EXECUTE ON FUNCTION stream.xskip TO PUBLIC;
