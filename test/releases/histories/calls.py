@@ -103,8 +103,8 @@ class History:
         }, ensure_ascii=self.pick(True, False))
 
     def begin(self):
-        self.sql('SELECT xdeclare(%(s)s, %(o)s), xdeclare(%(dead)s)',
-                 o=json.dumps(self.pick(*RETENTION)))
+        self.retention = self.pick(*RETENTION)
+        self.sql('SELECT xdeclare(%(s)s, %(o)s), xdeclare(%(dead)s)', o=json.dumps(self.retention))
         self.sql('SELECT xsetid(%(s)s, %(id)s), xsetid(%(dead)s, %(id)s)', id=f'{BASE}-0')
         for group in 'ab':
             policy = dict(self.pick(*POLICIES))
@@ -194,7 +194,10 @@ class History:
 
     def sql_repair(self, group, _consumer):
         if not self.repairs:
-            self.sql('SELECT xgroup_setid(%(s)s, %(g)s, %(id)s)', g=group, id=self.position(group))
+            position = self.position(group)
+            # corrected: While a rewind's transaction was open, retention removed
+            if not (self.in_transaction and 'maxlen' in self.retention):
+                self.sql('SELECT xgroup_setid(%(s)s, %(g)s, %(id)s)', g=group, id=position)
             return
         self.sql(self.pick(
             'SELECT xredrive(%(s)s, %(g)s::text, count => 100)',
