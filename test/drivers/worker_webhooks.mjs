@@ -58,23 +58,23 @@ const send = (kind, tenants, events) => pool.query(`
 const jobs = (state) => value(`SELECT ${state}::int FROM stream.queues WHERE stream = 'webhooks'`);
 const idle = () => until(async () => await jobs('(waiting + active + retrying)') === 0);
 
-function startSenders(count) {
-	const senders = Array.from({ length: count },
-		() => spawn(process.execPath, [program], { stdio: 'ignore' }));
+/** Runs a test, which gets a function that starts senders.  They stop when it ends. */
+const testSenders = (name, body) => test(name, async () => {
+	await using senders = new AsyncDisposableStack();
 
-	return {
-		[Symbol.asyncDispose]: () => Promise.all(senders.map(async (sender) => {
-			sender.kill();
-			await once(sender, 'exit');
-		})),
-	};
-}
+	await body((count) => {
+		while (count-- > 0) {
+			senders.adopt(spawn(process.execPath, [program], { stdio: 'ignore' }),
+				(sender) => sender.kill() && once(sender, 'exit'));
+		}
+	});
+});
 
 await pool.query(read('clients/examples/webhooks/schema.sql'));
 await pool.query(read('clients/examples/webhooks/schema.sql'));
 
-await test('an event is sent once and signed, and can be resent', async () => {
-	await using _senders = startSenders(1);
+await testSenders('an event is sent once and signed, and can be resent', async (start) => {
+	start(1);
 
 	await pool.query(announce.replace(':8080', `:${port}`));
 	await pool.query(announce.replace(/^INSERT.*?;/s, ''));
@@ -91,8 +91,8 @@ await test('an event is sent once and signed, and can be resent', async () => {
 	assert.deepEqual(received('hooks').map((request) => request.event), [event, event]);
 });
 
-await test('a dead endpoint is found, disabled and redriven in order', async () => {
-	await using _senders = startSenders(1);
+await testSenders('a dead endpoint is found, disabled and redriven in order', async (start) => {
+	start(1);
 
 	answers.hooks = answers.down;
 	await pool.query("SELECT send_event('acme', e::text, '{}') FROM generate_series(1, 3) e");
@@ -109,22 +109,22 @@ await test('a dead endpoint is found, disabled and redriven in order', async () 
 	assert.deepEqual(requests.map(({ event }) => event), ['1', '2', '3']);
 });
 
-await test('410 disables an endpoint', async () => {
+await testSenders('410 disables an endpoint', async (start) => {
 	await register('gone', 1);
 	await send('gone', 1, 3);
-	await using _senders = startSenders(1);
+	start(1);
 
 	await until(async () => await jobs('dead') === 3);
 	assert.equal(received('gone').length, 1);
 });
 
-await test('a short Retry-After does not use up the attempts sooner', async () => {
+await testSenders('a short Retry-After does not use up the attempts sooner', async (start) => {
 	const due = `SELECT array_agg(id)::text FROM stream.xjobs_range('webhooks', 'senders', 'retrying')
 		WHERE deliveries = $1 AND due > now() + $2::interval`;
 
 	await register('busy', 1);
 	await send('busy', 1, 1);
-	await using _senders = startSenders(1);
+	start(1);
 
 	// Skip the waits of the first attempts.
 	await until(async () => {
@@ -136,7 +136,7 @@ await test('a short Retry-After does not use up the attempts sooner', async () =
 	await value("SELECT stream.xcancel('webhooks', 'senders', $1::text)", await value(due, 5, '0'));
 });
 
-await test('among 1,000 tenants, none delays another or exceeds its rate', async () => {
+await testSenders('among 1,000 tenants, none delays another or exceeds its rate', async (start) => {
 	await register('flood', 1, 100);
 	await send('flood', 1, 50);
 	for (const [kind, tenants] of [['limited', 10], ['down', 10], ['healthy', HEALTHY]]) {
@@ -144,7 +144,7 @@ await test('among 1,000 tenants, none delays another or exceeds its rate', async
 		await send(kind, tenants, EVENTS);
 	}
 	requests.length = 0;
-	await using _senders = startSenders(2);
+	start(2);
 
 	await until(() => received('healthy').length >= HEALTHY * EVENTS &&
 		received('flood').length >= 3 * BURST &&
