@@ -52,4 +52,20 @@ $node->safe_psql('postgres', q{
 	END $$});
 cmp_ok($node->safe_psql('postgres', $state) - $before, '<', 10_000, 'fair_key after retries');
 
+# Nor does a backlog that is trimmed after it was indexed, once a worker has found it gone.
+for my $options ('"fair_key": "k"', '"order_key": "k", "fair_key": "t"')
+{
+	$node->safe_psql('postgres', qq{
+		SELECT xdrop('trimmed'), xgroup_declare('trimmed', 'g', '{$options}')});
+	$before = $node->safe_psql('postgres', $state);
+	$node->safe_psql('postgres', q{
+		SELECT count(xadd('trimmed', fields('k', n, 't', n / 2))) FROM generate_series(1, 8000) n;
+		SELECT count(*) FROM xconsume('trimmed', 'g', 'c', 1)});
+	cmp_ok($node->safe_psql('postgres', $state) - $before, '>', 1_000_000, "indexed: $options");
+	$node->safe_psql('postgres', q{
+		SELECT xtrim('trimmed', 0);
+		SELECT count(*) FROM xconsume('trimmed', 'g', 'c', 1)});
+	cmp_ok($node->safe_psql('postgres', $state) - $before, '<', 64_000, "trimmed: $options");
+}
+
 done_testing();
