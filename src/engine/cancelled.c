@@ -31,6 +31,8 @@ keep_highest(Arena *a, StreamGroup *g)
 void
 cancelled_apply(Arena *a, const Stream *s, StreamGroup *g, const Gop *op)
 {
+	AliveWalk	alive = {.a = a, .s = s};
+
 	for (uint32_t i = 0; i < op->nruns; i++)
 	{
 		GopRun		run = gop_run(op, i);
@@ -47,7 +49,8 @@ cancelled_apply(Arena *a, const Stream *s, StreamGroup *g, const Gop *op)
 		assert(st == ENG_OK);
 
 		/* delete_acked or a concurrent trim may have removed the entries. */
-		cancelled_lapse(a, s, g, first);
+		if (op->flags != 0 || !is_alive(&alive, run.last))
+			cancelled_lapse(a, s, g, first);
 	}
 	keep_highest(a, g);
 }
