@@ -60,6 +60,9 @@ extern uint64_t count_range(CountWalk *w, StreamId start, StreamId stop);
 /* Is there a live entry between that range and `upto`?  False: there is none, or it is not known. */
 extern bool count_finds_more(const CountWalk *w, StreamId upto);
 
+/* The same between `from` and that range, which began at `start`. */
+extern bool count_finds_earlier(const CountWalk *w, StreamId from, StreamId start);
+
 /* Put a node in its place, wherever that is.  ENG_CORRUPT: another is there, or
  * nothing of it is alive. */
 extern EngStatus stream_place_node(Arena *a, Stream *s, StreamId master, const uint8_t *lp, uint64_t before,
