@@ -95,6 +95,17 @@ typedef enum Standing
 	NOT_OUT
 } Standing;
 
+/* A job had its entry when it got its hold, so the costly search is rarely needed. */
+static bool
+has_entry(const GroupShare *g, StreamId id)
+{
+	const Stream *s = &STRM_PTR(SharedStream, g->stream)->stream;
+	const KeyTable *t = keys_of(g);
+
+	return (t != NULL && !t->holds_deleted && sid_cmp(id, s->shelf.trimmed) >= 0 &&
+			held_word(t, HOLD_ORDER, id) != 0) || stream_remains(&StrmArena, s, id);
+}
+
 /*
  * asks: the job is the reader's to take.  Then being in flight says only that its transaction has
  * changed the record.
@@ -124,9 +135,7 @@ standing(const GroupShare *g, const StreamGroup *group, StreamId id, bool asks)
 		return tried ? WAITS : NOT_OUT;
 
 	/* Nothing waits for the retry of an entry that was trimmed or deleted. */
-	return r.time != PENDING_NEVER &&
-		(asks || stream_remains(&StrmArena, &STRM_PTR(SharedStream, g->stream)->stream, id))
-		? WAITS : NOT_OUT;
+	return r.time != PENDING_NEVER && (asks || has_entry(g, id)) ? WAITS : NOT_OUT;
 }
 
 bool
