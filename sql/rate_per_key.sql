@@ -137,4 +137,30 @@ END $$;
 CALL pg_temp.beside_retries('{}', NULL, NULL);
 CALL pg_temp.beside_retries('{"order_key": "k"}', NULL, NULL);
 CALL pg_temp.beside_retries('{"order_key": "t"}', NULL, NULL);
+
+-- The same while the circuit breaker is open, when reads look for a few retries to start.
+CREATE PROCEDURE pg_temp.in_outage(options jsonb, OUT got bigint, OUT cheap boolean)
+LANGUAGE plpgsql AS $$
+DECLARE
+	before bigint;
+BEGIN
+	CALL pg_temp.start('{"order_key": "k", "backoff": ["1ms"], "burst_per_key": 2000}');
+	PERFORM xadd('rk', fields('t', n / 1500, 'k', n)) FROM generate_series(1, 1500) n;
+	COMMIT;
+	ASSERT xnack('rk', 'g', 'FAIL', array_agg(id)) = 1500
+	FROM xreadgroup('rk', 'g', 'c', count => 0);
+	COMMIT;
+	PERFORM xgroup_declare('rk', 'g', options);
+	got = 0;
+	FOR i IN 1..5 LOOP
+		COMMIT;
+		before = examined FROM order_keys WHERE stream = 'rk';
+		got = got + count(*) FROM xreadgroup('rk', 'g', 'c', count => 10);
+	END LOOP;
+	cheap = examined - before < 20 FROM order_keys WHERE stream = 'rk';
+	ASSERT EXISTS (SELECT FROM stalled WHERE stream = 'rk' AND reason = 'circuit breaker');
+	ASSERT NOT EXISTS (SELECT FROM xcheck('rk'));
+END $$;
+CALL pg_temp.in_outage('{"burst_per_key": 2}', NULL, NULL);
+CALL pg_temp.in_outage('{"max_active_per_key": 2}', NULL, NULL);
 SELECT xdrop('rk');

@@ -82,46 +82,47 @@ next_rolled_back(const Collect *c, StreamId *id, StreamId end)
 	return false;
 }
 
-/* False: the batch ends. */
+/* False: the batch ends.  This may move the walk past other records that must wait. */
 static bool
-offer_retry(Collect *c, StreamId id)
+offer_retry(Collect *c, SeenWalk *w, StreamId id)
 {
-	Job			job = {0};
+	Flight		f;
 	SeenRecord	r;
 
 	if (overlay_undelivered(c->gp, c->base, id))
 	{
-		(void) strm_flight_get(c->g, id, &job.flight);
-		return job.flight.due == 0 || job.flight.rewound || offer_id(c, id, true);
+		(void) strm_flight_get(c->g, id, &f);
+		return f.due == 0 || f.rewound || offer_id(c, id, true);
 	}
 	return !seen_record(c->gt, c->gp, c->base, c->g, id, &r) || r.owned || r.time > c->now ||
-		offer_record(c, &r, &job) != END_BATCH;
+		offer_and_skip(c, w, &r);
 }
 
 /* Offer the retries after *after and up to `end`.  False: it has stopped at *after. */
 static bool
 offer_retries(Collect *c, StreamId *after, StreamId end)
 {
-	const PendingFilter due = {.released = true, .released_upto = c->now};
 	bool		rollbacks = c->g->nfailed > strm_flight_waiting(c->g, c->now);
 	bool		has_record = true;
-	PendingRecord r = {.id = *after};
-	PendingWalk w;
+	SeenRecord	r = {.id = *after};
+	SeenWalk   *w = &c->call->free_walk;
 
-	pending_walk(&w, &StrmArena, &c->base->pending, &due, *after);
+	w->filter.fatal = false;
+	w->filter.base = (PendingFilter) {.released = true, .released_upto = c->now};
+	seen_walk_begin(w, *after);
 	while (wants_more(c) && retries_left(c) > 0)
 	{
 		StreamId	id = *after;
 
 		while (has_record && (sid_cmp(r.id, *after) <= 0 || r.time <= PENDING_FIRST))
-			has_record = pending_walk_next(&w, &r) && sid_cmp(r.id, end) <= 0;
+			has_record = seen_walk_next(w, &r) && sid_cmp(r.id, end) <= 0;
 		if (!rollbacks || !next_rolled_back(c, &id, has_record ? r.id : end))
 		{
 			if (!has_record)
 				return true;
 			id = r.id;
 		}
-		if (!offer_retry(c, id) || away_missing())
+		if (!offer_retry(c, w, id) || away_missing())
 			return false;
 		*after = id;
 	}
