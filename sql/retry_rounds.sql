@@ -258,6 +258,30 @@ SELECT id FROM xtake('rounds', 'g', 'c', 1, suspects => 0);
 SELECT id FROM xtake('rounds', 'g', 'c', 1, suspects => 0);
 SELECT id, suspect FROM xtake('rounds', 'g', 'c', 1);
 
+-- A tenant whose only job has come due during its round keeps its turn.  Job 2 stays active.
+CREATE PROCEDURE pg_temp.own_turns(INOUT turns int = 0) LANGUAGE plpgsql AS $$
+DECLARE
+	job streamid;
+BEGIN
+	CALL pg_temp.start('{"fair_key": "rest"}', 1);
+	PERFORM xadd('rounds', fields('rest', CASE WHEN n = 2 THEN 'slow' ELSE 'busy' END), n || '-0')
+	FROM generate_series(2, 20) n;
+	FOR i IN 1..13 LOOP
+		COMMIT;
+		job = id FROM xreadgroup('rounds', 'g', 'c', count => 1);
+		COMMIT;
+		IF job = '1-0' THEN
+			turns = turns + 1;
+			PERFORM xnack('rounds', 'g', 'SILENT', job, delay => '2ms');
+			COMMIT;
+			PERFORM pg_temp.work_for('5ms');
+		ELSIF job <> '2-0' THEN
+			PERFORM xack('rounds', 'g', job);
+		END IF;
+	END LOOP;
+END $$;
+CALL pg_temp.own_turns();
+
 SELECT xdrop('rounds');
 RESET ROLE;
 DROP OWNED BY regress_rounds;
