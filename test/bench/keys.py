@@ -45,7 +45,8 @@ def beside_failing(kind: str) -> Instructions:
     fail = f"SELECT xnack('q', 'g', 'FAIL', array_agg(id), delay => '1 day') FROM {read(0)}"
     setup = (stream(0)[0], *append(FAILING, f"n * {step}"), fail, *append(MILLION, "n"),
              declare(kind))
-    return Instructions(setup, take(100), runs=60, warmup=20)
+    # The first reads after the declaration look at each failing key once, 2,000 in a batch.
+    return Instructions(setup, take(100), runs=60, warmup=60)
 
 
 def keys() -> Iterator[Cost]:
