@@ -79,3 +79,6 @@ CREATE FUNCTION stream.xskip(key stream.stream, grp text, id stream.streamid) RE
     AS 'MODULE_PATHNAME', 'stream_xskip' LANGUAGE C VOLATILE PARALLEL UNSAFE;
 COMMENT ON FUNCTION stream.xskip IS 'Finishes a waiting or retrying job without delivering it.';
 GRANT EXECUTE ON FUNCTION stream.xskip TO PUBLIC;
+
+COMMENT ON COLUMN stream.order_keys.without_key IS
+    'deliveries of new entries that lacked the key, or whose priority was no number';
