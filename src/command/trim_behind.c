@@ -39,6 +39,9 @@
 /* With more than a few pending jobs, finding the bound takes long.  So only some appends do it. */
 #define APPENDS_MAX		(BEHIND_DELETIONS_MAX / 2)
 
+/* One append removes at least this many entries of a backlog. */
+#define APPEND_WORK		1000
+
 /* Except in an XTRIM, a step makes one deletion at most for this many bytes of stream.memory. */
 #define MEMORY_PER_DELETION	1024
 
@@ -304,7 +307,7 @@ search_for_append(Step *step)
 {
 	const BehindTrim *trim = step->trim;
 	TrimProgress progress = trim->progress;
-	uint64		work = BATCH + 2 * Max(step->t->pend->nentries, step_interval(trim));
+	uint64		work = APPEND_WORK + 2 * Max(step->t->pend->nentries, step_interval(trim));
 	Search		old = {
 		.from = progress.revisit, .most = FEW_JOBS + 1 + step_interval(trim) + 2 * progress.passed,
 		.bound = sid_cmp(trim->bound, progress.frontier) < 0 ? trim->bound : progress.frontier
