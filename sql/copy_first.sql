@@ -165,15 +165,13 @@ SELECT failure($$WITH a AS (UPDATE removed SET n = (SELECT count(*) FROM xrange(
 	SELECT xtrim('cf', 3)$$);
 SELECT xtrim('cf', 3);
 
--- The average of a capped stream needs two statements, also in a function that reads a foreign table.
+-- The average of a capped stream needs two statements.  A function's query is one of its own.
 SELECT failure($$WITH added AS (SELECT xadd('cf', '{"n": 1001}', maxlen => 3))
 	INSERT INTO removed SELECT (SELECT avg((fields->>'n')::int) FROM xrange('cf')) FROM added$$);
 SELECT xadd('cf', '{"n": 1001}', maxlen => 3) IS NOT NULL AS added;
 CREATE FOREIGN TABLE cf(n int) SERVER stream;
 CREATE FUNCTION average() RETURNS int LANGUAGE sql STABLE AS 'SELECT avg(n) FROM cf';
-SELECT failure($$SELECT xadd('cf', '{"n": 1002}', maxlen => 3), average()$$);
-SELECT xadd('cf', '{"n": 1002}', maxlen => 3) IS NOT NULL AS added;
-SELECT average();
+SELECT xadd('cf', '{"n": 1002}', maxlen => 3) IS NOT NULL AS added, average();
 
 -- A room's preview after its last message is deleted needs two statements.
 CREATE TABLE room AS SELECT 'cf-lobby' AS name, 'oops' AS preview;
