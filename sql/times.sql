@@ -120,6 +120,9 @@ SELECT xnack('bulky', 'g', 'FATAL', id) FROM xreadgroup('bulky', 'g', 'c', count
 SELECT count(*) FROM xconsume('bulky', 'g', 'c', count => 0);
 SELECT xtrim('bulky', 4000) > 5000 AS trimmed;
 CALL fold();
+-- A row in which a batch of tombstones ends is deleted by the next checkpoint.
+SELECT xadd('bulky', fields('n', 0)) IS NOT NULL AS added;
+CALL fold();
 TABLE disk;
 
 DROP VIEW disk;
