@@ -51,6 +51,9 @@ for my $delete (qw(false true))
 
 		# xtrim waits for an exact count.
 		next if $order->[1] eq 'trim' && $order->[0] eq 'delete';
+
+		# With delete_acked, a move and the consumers of other groups wait for each other.
+		next if $delete eq 'true' && join(' ', sort @$order) eq 'ack move_group';
 		push @setups, $setup =~ s/KEY/$key/gr =~ s/DELETE/$delete/r;
 		push @first, $operation{ $order->[0] } =~ s/KEY/$key/r;
 		push @second, $operation{ $order->[1] } =~ s/KEY/$key/r;
