@@ -13,11 +13,12 @@
  * in the state that the same transaction writes.  A row never grows, as bytes_before requires.
  *
  * Field names are contents too.  Those of the master entry stay only if a live entry shares them.
+ *
+ * A block is encoded anew if one of its nodes changes, so its dictionaries keep no removed value.
  */
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "utils/memutils.h"
 
 #include "fold/fold.h"
 
@@ -27,8 +28,6 @@ typedef struct Step
 {
 	SharedStream *ss;
 	Scrub	   *scrub;
-	List	   *replacements;	/* SavedNodes */
-	MemoryContext row_context;
 	uint64		bytes;
 	bool		stopped;		/* before the last row */
 	bool		any_deleted;
@@ -140,16 +139,13 @@ raise_corrupt_row(int64 stored_id)
 }
 
 /*
- * Erases the removed entries from one segment row.  Sets *gone if the row must be deleted, and
- * adds what remains of it to step->replacements, for the caller to insert.  Returns false to end
- * the scan, past the compaction's range or once the step has read enough.
+ * Erases the removed entries from one node.  Returns false to end the scan, past the compaction's
+ * range or once the step has read enough.
  */
 static bool
-scrub_row(void *arg, const SavedNode *row, bool *gone)
+scrub_row(void *arg, SavedNode *row, bool *gone)
 {
 	Step	   *step = arg;
-	MemoryContext caller;
-	SavedNode  *replacement;
 	uint8	   *lp;
 
 	CHECK_FOR_INTERRUPTS();
@@ -165,21 +161,12 @@ scrub_row(void *arg, const SavedNode *row, bool *gone)
 	}
 	step->bytes += node_bytes(row->lp);
 
-	caller = MemoryContextSwitchTo(step->row_context);
 	lp = scrubbed_row(step->ss, row);
-	*gone = lp == NULL || node_bytes(lp) != node_bytes(row->lp) ||
-		memcmp(lp, row->lp, node_bytes(lp)) != 0;
-	step->any_deleted |= lp == NULL;
-	MemoryContextSwitchTo(caller);
-	if (*gone && lp != NULL)
-	{
-		replacement = palloc(sizeof(SavedNode));
-		*replacement = *row;
-		replacement->lp = memcpy(palloc_extended(node_bytes(lp), MCXT_ALLOC_HUGE), lp,
-								 node_bytes(lp));
-		step->replacements = lappend(step->replacements, replacement);
-	}
-	MemoryContextReset(step->row_context);
+	*gone = lp == NULL;
+	step->any_deleted |= *gone;
+	if (lp != NULL &&
+		(node_bytes(lp) != node_bytes(row->lp) || memcmp(lp, row->lp, node_bytes(lp)) != 0))
+		row->lp = lp;
 	return true;
 }
 
@@ -209,7 +196,6 @@ fold_scrub(SharedStream *ss, Scrub *scrub)
 {
 	Step		step = {.ss = ss, .scrub = scrub};
 	StreamId	trimmed;
-	ShelfWriter *writer;
 
 	LWLockAcquire(&ss->lock, LW_SHARED);
 	trimmed = ss->stream.shelf.trimmed;
@@ -220,16 +206,7 @@ fold_scrub(SharedStream *ss, Scrub *scrub)
 
 	/* A corrupt row that was trimmed is no obstacle. */
 	save_trim(ss->stored_id, trimmed);
-	step.row_context = AllocSetContextCreate(CurrentMemoryContext, "stream scrub",
-											 ALLOCSET_DEFAULT_SIZES);
-	save_walk(ss->stored_id, scrub->from, scrub_row, &step);
-	MemoryContextDelete(step.row_context);
-
-	/* Only now, so that the walk does not meet them. */
-	writer = save_begin();
-	for (int i = 0; i < list_length(step.replacements); i++)
-		save_node(writer, ss->stored_id, list_nth(step.replacements, i));
-	save_end(writer);
+	save_walk(ss->stored_id, scrub->from, scrub->repack, scrub_row, &step);
 	scrub->finished = !step.stopped;
 	if (step.any_deleted)
 	{

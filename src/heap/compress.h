@@ -8,13 +8,15 @@
 #include "access/htup.h"
 #include "access/tupdesc.h"
 
+#define COMPRESS_FROM	1024	/* bytes */
+
 /* Defines stream.compression. */
 extern void compress_init(void);
 
 /* Compresses a plain value in place, if that is enabled and saves enough. */
 extern void compress_value(bytea *value);
 
-/* A row that is being restored into stream.shelf, compressed likewise. */
+/* A row that is being restored into stream.shelf, compressed likewise unless it is a block. */
 extern HeapTuple compress_shelf_row(HeapTuple row, TupleDesc desc);
 
 /* A plain copy of a stored value, or NULL if its compressed data is corrupt.  Hold no LWLock. */

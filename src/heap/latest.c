@@ -12,18 +12,26 @@
 #include "heap/latest.h"
 #include "store/shmem.h"
 
-LatestScan
-latest_begin(Relation rel, Oid index, int nkeys, ScanKey keys)
+Snapshot
+latest_snapshot(Relation rel)
 {
-	LatestScan	scan;
+	Snapshot	snapshot;
 
 	/* GetLatestSnapshot is not allowed in a parallel query. */
 	InvalidateCatalogSnapshot();
-	scan.snapshot = RegisterSnapshot(GetCatalogSnapshot(RelationGetRelid(rel)));
+	snapshot = RegisterSnapshot(GetCatalogSnapshot(RelationGetRelid(rel)));
 	InvalidateCatalogSnapshot();
 
 	/* Registering has made a copy.  It also sees the changes of the current command. */
-	scan.snapshot->curcid = InvalidCommandId;
+	snapshot->curcid = InvalidCommandId;
+	return snapshot;
+}
+
+LatestScan
+latest_begin(Relation rel, Oid index, int nkeys, ScanKey keys)
+{
+	LatestScan	scan = {.snapshot = latest_snapshot(rel)};
+
 	scan.versions = systable_beginscan(rel, index, OidIsValid(index), SnapshotAny, nkeys, keys);
 	return scan;
 }

@@ -25,4 +25,7 @@ extern LatestScan latest_begin(Relation rel, Oid index, int nkeys, ScanKey keys)
 extern HeapTuple latest_next(const LatestScan *scan);
 extern void latest_end(const LatestScan *scan);
 
+/* The registered snapshot of such a scan, for one that needs another order. */
+extern Snapshot latest_snapshot(Relation rel);
+
 #endif							/* STREAM_HEAP_LATEST_H */

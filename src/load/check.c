@@ -17,6 +17,7 @@
 #include "utils/snapmgr.h"
 
 #include "compat.h"
+#include "engine/block.h"
 #include "engine/state.h"
 #include "heap/compress.h"
 #include "heap/indexes.h"
@@ -126,6 +127,8 @@ check_state(SavedCheck *c)
 
 /* --- the shelf --- */
 
+#define BLOCK_MALFORMED	"the block is malformed"
+
 /* Does the row, sound by itself, fit the one before it, and the state? */
 static const char *
 check_place(SavedCheck *c, StreamId id, const uint8 *lp, uint64 before, uint64 bytes_before)
@@ -157,6 +160,51 @@ check_place(SavedCheck *c, StreamId id, const uint8 *lp, uint64 before, uint64 b
 	return NULL;
 }
 
+/* Counts its live entries, and returns what is wrong with its place. */
+static const char *
+check_node(SavedCheck *c, const SavedNode *node)
+{
+	const char *problem = check_place(c, node->id, node->lp, node->before, node->bytes_before);
+
+	if (c->state_sound)
+		shelf_drop_removed(&c->arena, &c->stream.shelf, node->lp, node->id, STREAMID_MIN);
+	c->met += node_live(node->lp);
+	return problem;
+}
+
+/* row->lp is the block.  Returns its first problem. */
+static const char *
+check_block(SavedCheck *c, const SavedNode *row, Size size)
+{
+	Block	   *b = palloc(sizeof(Block));
+	const char *problem = NULL;
+	Size		largest = 0;
+	uint8	   *lp;
+
+	if (!block_open(b, row->lp, size, row->id))
+		return BLOCK_MALFORMED;
+	for (int k = 0; k < b->nnodes; k++)
+		largest = Max(largest, b->nodes[k].bytes);
+	b->room = palloc(b->room_bytes);
+	lp = palloc(largest + BLOCK_SLACK);
+	if (!block_validate(b, lp))
+		return BLOCK_MALFORMED;
+	for (int k = 0; k < b->nnodes; k++)
+	{
+		const BlockNode *in = &b->nodes[k];
+		SavedNode	node = {
+			in->master, row->before + in->before, row->bytes_before + in->bytes_before, lp
+		};
+		const char *of_node;
+
+		if (!block_node(b, k, lp) || !node_validate(lp, in->bytes, in->master))
+			return BLOCK_MALFORMED;
+		of_node = check_node(c, &node);
+		problem = problem != NULL ? problem : of_node;
+	}
+	return problem;
+}
+
 static void
 shelf_row(SavedCheck *c, HeapTuple tuple, const Datum *values, void *arg)
 {
@@ -182,15 +230,15 @@ shelf_row(SavedCheck *c, HeapTuple tuple, const Datum *values, void *arg)
 	size = VARSIZE(bytes) - VARHDRSZ;
 	if (!EQ_CRC32C(journal_crc(lp, size), (pg_crc32c) DatumGetInt32(values[Anum_shelf_crc - 1])))
 		problem = NODE_CHECKSUM;
-	else if (!node_validate(lp, size, id))
-		problem = NODE_MALFORMED;
 	else
 	{
-		problem = check_place(c, id, lp, (uint64) DatumGetInt64(values[Anum_shelf_before - 1]),
-							  (uint64) DatumGetInt64(values[Anum_shelf_bytes_before - 1]));
-		if (c->state_sound)
-			shelf_drop_removed(&c->arena, &c->stream.shelf, lp, id, STREAMID_MIN);
-		c->met += node_live(lp);
+		SavedNode	row = {
+			id, (uint64) DatumGetInt64(values[Anum_shelf_before - 1]),
+			(uint64) DatumGetInt64(values[Anum_shelf_bytes_before - 1]), lp
+		};
+
+		problem = is_block(lp, size) ? check_block(c, &row, size)
+			: node_validate(lp, size, id) ? check_node(c, &row) : NODE_MALFORMED;
 	}
 	if (problem == NULL)
 		return;
