@@ -209,8 +209,8 @@ saved_skip(const SavedSkip *skip, StreamId *edge)
 	SegmentScan s;
 
 	segment_begin_at(&s, skip->stream_id, *edge, skip->back, AccessShareLock);
-	for (int i = 0; i < SKIP_ROWS_MAX && segment_next(&s) != NULL && skip_row(&at, &s.row); i++)
-		;
+	for (int n = 0; n < SKIP_ROWS_MAX && segment_next(&s) != NULL && skip_row(&at, &s.row);)
+		n += s.row.nnodes;
 	segment_end(&s);
 	*edge = at.edge.id;
 	return at.skipped;

@@ -28,13 +28,14 @@ import search
 import stall
 import standby
 import steady
+import storage
 import windows
 from meters import Meter
 from servers import RESULTS, pg_config, postgres, version
 
 PEERS = ("redis", "pgq", "pgmq", "release")
 SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliffs()),
-          "storage": list(costs.storage()), "finding": list(finding.finding()),
+          "storage": list(storage.storage()), "finding": list(finding.finding()),
           "repairs": list(repairs.repairs()), "handlers": list(handlers.instructions()),
           "dashboards": [*dashboards.dashboards(), *refreshes.refreshes()],
           "release": list(release.release()), "libraries": list(libraries.libraries()),

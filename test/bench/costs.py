@@ -21,6 +21,8 @@ EVENTS = "SELECT json_agg(payload)::text FROM sample.events(100)"
 LIBRARY_ADD = "SELECT stream.xadd_text('q',$1) id"
 LIBRARY_ADD_MANY = "SELECT stream.xadd_json_many('q',$1)::text AS id"
 INSERT_MANY = "INSERT INTO q(payload) SELECT * FROM {}_array_elements($1) RETURNING id"
+DISK = """SELECT sum(pg_total_relation_size(oid)) FROM pg_class
+    WHERE relkind = 'r' AND relnamespace::regnamespace::text IN ('public', 'stream')"""
 SKEWED = "CASE WHEN n % 3 = 0 THEN 0 ELSE n END"
 
 
@@ -391,14 +393,12 @@ def instructions() -> Iterator[Cost]:
 
 
 def storage() -> Iterator[Cost]:
-    disk = """SELECT sum(pg_total_relation_size(oid)) FROM pg_class
-        WHERE relkind = 'r' AND relnamespace::regnamespace::text IN ('public', 'stream')"""
     wal = "SELECT pg_current_wal_insert_lsn() - '0/0'"
     quakes = "(SELECT to_jsonb(q) AS payload FROM generate_series(1, 5) n, sample.quake q " \
         "ORDER BY n, time_ms) quakes"
     for name, source, meter, target in (
-            ("disk_quake", quakes, disk, 0.3), ("wal_quake", quakes, wal, 1.15),
-            ("disk_document", DOCUMENTS, disk, 1), ("wal_document", DOCUMENTS, wal, 2)):
+            ("disk_quake", quakes, DISK, 0.3), ("wal_quake", quakes, wal, 1.15),
+            ("disk_document", DOCUMENTS, DISK, 1), ("wal_document", DOCUMENTS, wal, 2)):
         ours = Bytes(stream(0), "PERFORM xadd('q', message)", source, meter)
         theirs = Bytes(table(0), "INSERT INTO q(payload) VALUES (message)", source, meter)
         yield Cost(name, ours, "table", theirs, target)

@@ -59,6 +59,7 @@ my %counts;
 my $conf = replication_conf() . q{
 stream.memory = '16MB'
 stream.fold_size = '64kB'
+stream.test_rows = mixed
 search_path = 'public, stream'
 work_mem = '64MB'
 max_wal_size = '128MB'
@@ -108,7 +109,8 @@ sub create_database
 {
 	my ($database, @chosen) = @_;
 	my %skip = map { ("$dir/features/$_.sql" => 1) } @{ $omitted{$database} };
-	my @files = ("$dir/schema.sql", "$dir/checks.sql", @chosen ? @chosen : @features);
+	my @files = ("$dir/../data/segments.sql", "$dir/schema.sql", "$dir/checks.sql",
+		@chosen ? @chosen : @features);
 
 	query('postgres', "CREATE DATABASE $database");
 	query($database, join('', map { "\\i '$_'\n" } grep { !$skip{$_} } @files));

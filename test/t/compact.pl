@@ -10,11 +10,13 @@ use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my $node = primary_node('main', conf => replication_conf() . "max_prepared_transactions = 2\n");
+my $node = primary_node('main',
+	conf => replication_conf() . "max_prepared_transactions = 2\nstream.test_rows = mixed\n");
 my $standby = standby_node($node, 'standby');
 my ($source, $follower) = ([ $node, 'postgres' ], [ $node, 'copy' ]);
 
-# What is to be erased contains the word "secret".  Returns how often a dump has it.
+# What is to be erased contains the word "secret".  Returns how often a dump has it.  A compressed
+# dictionary spells it out the first time.
 sub secrets
 {
 	my ($server, $dbname) = @_;
@@ -76,7 +78,8 @@ erases('segment rows and the state');
 add_people();
 evict($node);
 ask($node, $delete);
-my $shelf_bytes = 'SELECT sum(octet_length(bytes)) FROM stream.shelf';
+ask($node, slurp_file("$ENV{STREAM_TREE}/test/data/segments.sql"));
+my $shelf_bytes = 'SELECT sum(octet_length(contents(bytes))) FROM stream.shelf';
 my $bytes = ask($node, $shelf_bytes);
 erases('evicted entries');
 cmp_ok($bytes - ask($node, $shelf_bytes), '>', 30000 + 350 * 38, 'their space is free');

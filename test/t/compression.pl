@@ -1,4 +1,4 @@
-# Journal and segment rows are compressed, stay so through a dump, and may be corrupt.
+# Journal rows and plain segment rows are compressed, stay so through a dump, and may be corrupt.
 use strict;
 use warnings FATAL => 'all';
 
@@ -7,7 +7,8 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
-my $node = stream_node('main', conf => "stream.max_workers = 0\nignore_checksum_failure = on\n");
+my $node = stream_node('main',
+	conf => "stream.max_workers = 0\nignore_checksum_failure = on\nstream.test_rows = plain\n");
 
 sub sql
 {

@@ -66,7 +66,10 @@ is(logical_state($node), $state, 'and stays');
 
 # What is damaged of a saved stream concerns that stream alone.
 $node->safe_psql('postgres', q{
-	SELECT stream.xadd('s', stream.fields('n', repeat('n', 500), 'm', n)) FROM generate_series(1, 100) n;
+	SELECT stream.xadd('s', stream.fields('n', repeat('n', 500), 'm', n)) FROM generate_series(1, 44) n;
+	SET stream.test_rows = plain; CALL stream.fold(); RESET stream.test_rows;
+	SELECT stream.xadd('s', stream.fields('n', rpad(string_agg(md5(n || '/' || i), ''), 500), 'm', n))
+	FROM generate_series(45, 100) n, generate_series(1, 12) i GROUP BY n;
 	CALL stream.fold();
 	SELECT stream.xadd('s', '{"n":"after"}');
 	SELECT stream.xgroup_create(key, 'g'), stream.xgroup_declare(key, 'g', '{"retry": "1 day"}') FROM unnest('{other,s}'::text[]) key;
@@ -76,6 +79,8 @@ $state = logical_state($node);
 my $s = q{(SELECT id FROM stream.catalog WHERE name = 's')};
 is(check(), '', 'all is well');
 my $newest = "stream_id = $s AND id = (SELECT max(id) FROM stream.shelf WHERE stream_id = $s)";
+my ($plain, $block) = map { "stream_id = $s AND id = (SELECT id FROM stream.shelf WHERE stream_id = $s
+	AND substr(bytes, 1, 4) $_ '\\x01000cb1' ORDER BY id OFFSET 1 LIMIT 1)" } '<>', '=';
 my $flip = 'set_byte(bytes, length(bytes) / 2, get_byte(bytes, length(bytes) / 2) # 1)';
 my $restore = q{
 	DELETE FROM stream.shelf; INSERT INTO stream.shelf SELECT * FROM shelf;
@@ -113,6 +118,9 @@ for my $damage (
 # Damaged rows of the shelf concern those alone that read them.
 for my $damage (
 	[ 'a byte of a node', "UPDATE stream.shelf SET bytes = $flip WHERE $newest" ],
+	[ 'a byte of a plain row', "UPDATE stream.shelf SET bytes = $flip WHERE $plain" ],
+	[ 'a byte of a block', "UPDATE stream.shelf SET bytes = $flip WHERE $block" ],
+	[ 'a block is gone', "DELETE FROM stream.shelf WHERE $block" ],
 	[ 'the first node is gone', "DELETE FROM stream.shelf WHERE stream_id = $s AND id = (SELECT min(id) FROM stream.shelf WHERE stream_id = $s)" ],
 	[ 'a node is gone', "DELETE FROM stream.shelf WHERE stream_id = $s AND id = (SELECT id FROM stream.shelf WHERE stream_id = $s ORDER BY id OFFSET 3 LIMIT 1)" ],
 	[ 'the last node is gone', "DELETE FROM stream.shelf WHERE $newest" ],

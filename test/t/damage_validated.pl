@@ -1,5 +1,6 @@
-# A read validates a segment row once for all sessions.  Later corruption of that row must still be
-# reported, and rewrites and xcheck must not rely on the earlier validation.
+# A read validates a plain segment row once for all sessions.  Later corruption of that row must
+# still be reported, and rewrites and xcheck must not rely on the earlier validation.  Blocks are
+# checked by every read: see blocks.pl.
 use strict;
 use warnings FATAL => 'all';
 
@@ -8,7 +9,7 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
-my $node = primary_node('main');
+my $node = primary_node('main', conf => "stream.test_rows = plain\n");
 
 ask($node, slurp_file("$ENV{STREAM_TREE}/test/data/checksum.sql"));
 ask($node, <<'SQL');

@@ -196,6 +196,7 @@ is( sql(qq{SELECT count(fields->>'n') FROM xrange('ahead');
 	'xcheck compares memory with the rows, even if it has read them before');
 
 # Dead rows return, as after a rolled-back compaction that has merged tombstones across them.
+ask($node, 'ALTER DATABASE postgres SET stream.test_rows = plain');
 add('merged', 1, 3000);
 evict($node);
 ask($node, q{DROP TABLE old_rows; CREATE TABLE old_rows AS TABLE shelf;
@@ -207,7 +208,7 @@ evict($node);
 ask($node, q{SET stream.repair = on; INSERT INTO shelf TABLE old_rows ON CONFLICT DO NOTHING});
 is(sql(q{SELECT DISTINCT problem FROM xcheck('merged')}),
 	'it begins inside a merged tombstone', 'xcheck finds rows that a tombstone spans');
-ask($node, q{CALL compact('merged')});
+ask($node, q{SET stream.test_rows = auto; CALL compact('merged')});
 has_entries('merged', 1349, 'and a compaction repairs that');
 
 done_testing();

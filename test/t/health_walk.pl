@@ -98,8 +98,8 @@ ask($node, q{
 	SET stream.repair = on;
 	UPDATE shelf SET bytes = set_byte(bytes, 20, get_byte(bytes, 20) # 1)
 	WHERE ctid = (
-		SELECT shelf.ctid FROM shelf JOIN catalog c ON c.id = stream_id WHERE name = 'rolled back'
-		ORDER BY shelf.id OFFSET 2000 LIMIT 1)});
+		SELECT (array_agg(shelf.ctid ORDER BY shelf.id))[count(*) / 3]
+		FROM shelf JOIN catalog c ON c.id = stream_id WHERE name = 'rolled back')});
 is(ask($node, q{SELECT status, reason FROM health WHERE stream = 'rolled back'}),
 	'unknown|corrupt', 'jobs that cannot be read are not ok');
 

@@ -9,7 +9,8 @@ use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my $node = primary_node('main', conf => "stream.memory = '8MB'\njit = off");
+my $node =
+  primary_node('main', conf => "stream.memory = '8MB'\njit = off\nstream.test_rows = mixed");
 
 sub sql { return ask($node, "SET ROLE app; $_[0]"); }
 
@@ -53,21 +54,28 @@ my ($before, undef, $after) = split /\n/, sql(qq{BEGIN;
 
 cmp_ok($after - $before, '>', 50, 'skipped rows are not cached');
 
-my $middle = q{id = (SELECT min(id) FROM stream.shelf WHERE id > '6000-0')};
 my %damage = (
-	'a wrong byte' => 'UPDATE stream.shelf SET bytes = set_byte(bytes, 500, 0)',
+	'a wrong byte' => 'UPDATE stream.shelf SET bytes = set_byte(bytes, 50, 255 - get_byte(bytes, 50))',
 	'a wrong count' => 'UPDATE stream.shelf SET before = before + 1',
 	'a short row' => q{UPDATE stream.shelf SET bytes = '', crc = 0},
 	'a missing row' => 'DELETE FROM stream.shelf');
 
-ask($node, "CREATE TABLE intact AS SELECT * FROM stream.shelf WHERE $middle");
-for my $what (sort keys %damage)
+for my $kind ('block', 'plain row')
 {
-	ask($node, "SET stream.repair = on; $damage{$what} WHERE $middle");
-	is(sqlstate($node, qq{SELECT id FROM $_('s') WHERE fields @> '{"i": -1}'}), 'XX001',
-		"$_: $what") for qw(xrange xrevrange);
-	ask($node, 'SET stream.repair = on; DELETE FROM stream.shelf WHERE id = (SELECT id FROM intact);
-		INSERT INTO stream.shelf TABLE intact');
+	my $is = $kind eq 'block' ? '=' : '<>';
+
+	ask($node, "DROP TABLE IF EXISTS intact; CREATE TABLE intact AS SELECT * FROM stream.shelf
+		WHERE id > '6000-0' AND substr(bytes, 1, 4) $is '\\x01000cb1' ORDER BY id LIMIT 1");
+	for my $what (sort keys %damage)
+	{
+		my $middle = 'WHERE id = (SELECT id FROM intact)';
+
+		ask($node, "SET stream.repair = on; $damage{$what} $middle");
+		is(sqlstate($node, qq{SELECT id FROM $_('s') WHERE fields @> '{"i": -1}'}), 'XX001',
+			"$_, $kind: $what") for qw(xrange xrevrange);
+		ask($node, "SET stream.repair = on; DELETE FROM stream.shelf $middle;
+			INSERT INTO stream.shelf TABLE intact");
+	}
 }
 
 # Stops a search in each direction for a change.  Both must then find the entries that were there

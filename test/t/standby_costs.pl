@@ -10,7 +10,8 @@ use StreamTest;
 use Test::More;
 use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
 
-my $primary = primary_node('primary', conf => "stream.compression = off\nsynchronous_commit = off");
+my $primary = primary_node('primary',
+	conf => "stream.compression = off\nstream.test_rows = plain\nsynchronous_commit = off");
 
 ask($primary, q{
 	CREATE PROCEDURE commits(key text, count int, size int) LANGUAGE plpgsql AS $$

@@ -8,7 +8,7 @@ use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
-my $node = stream_node('main', conf => "stream.test_point = 'leave'\nsearch_path = 'public, stream'\nstream.fold_size = 0\n");
+my $node = stream_node('main', conf => "stream.test_point = 'leave'\nsearch_path = 'public, stream'\nstream.fold_size = 0\nstream.test_rows = plain\n");
 my $sql = sub { $node->safe_psql('postgres', $_[0]) };
 
 # An entry each second; a hundred make a row of the shelf.
@@ -41,6 +41,15 @@ answer(q{SELECT count(*) FROM log WHERE at BETWEEN to_timestamp(5000) AND to_tim
 answer(q{SELECT sum(l.n) FROM generate_series(1000, 19000, 6000) i JOIN log l ON l.id = (i * 1000 || '-0')::streamid}, 40000, 4, 8, 'a join by id');
 answer(q{SELECT count(fields) FROM xrange('log') WHERE id >= to_timestamp(5000) AND id < to_timestamp(5100)}, 100, 1, 10, 'a range of the function');
 answer(q{SELECT count(*), sum(n) FROM log}, '20050|201011275', $rows, $rows + 20, 'everything');
+
+# In blocks, the same entries are in a few rows.
+$sql->(q{ALTER DATABASE postgres SET stream.test_rows = auto});
+$sql->(q{CALL compact('log')});
+$rows = $sql->(q{SELECT count(*) FROM stream.shelf});
+cmp_ok($rows, '<=', 10, 'the shelf has few blocks');
+answer(q{SELECT min(n) FROM log WHERE id = '7000-0'}, 7, 1, 2, 'one entry of a block');
+answer(q{SELECT count(*) FROM log WHERE at BETWEEN to_timestamp(5000) AND to_timestamp(15299)}, 10300, 1, 10, 'a range of blocks is counted by its ends');
+answer(q{SELECT count(*), sum(n) FROM log}, '20050|201011275', $rows, $rows + 40, 'all blocks');
 
 # ANALYZE takes some of many entries.
 $sql->(q{SELECT count(xadd('log', fields('n', n, 'kind', 'k' || n % 10), (n * 1000 || '-0')::streamid)) FROM generate_series(20051, 60000) n; CALL fold()});

@@ -21,6 +21,7 @@ CONF = f"""
 shared_preload_libraries = 'stream'
 stream.fold_size = 0
 stream.fold_age = 0
+stream.test_rows = mixed
 stream.max_workers = 0
 lock_timeout = '1ms'
 autovacuum = off

@@ -27,8 +27,11 @@ CPU_SECONDS = 60
 
 # The tests of each file, quickest first.
 TESTS = {
+    "block_read.c": ["block"],
+    "block_write.c": ["block"],
     "expiry.c": ["expiry", "shelf"],
     "group.c": ["expiry", "stream_edges", "shelf"],
+    "lz.c": ["block"],
     "shelf.c": ["stream_edges", "shelf"],
     "stream_delete.c": ["stream_edges", "shelf", "stream"],
     "stream_read.c": ["stream_edges", "shelf"],

@@ -17,10 +17,12 @@ BEGIN
 	WHERE xdel('erased', entry) >= 0;
 	CALL stream.compact('erased');
 	ASSERT NOT EXISTS (
-		SELECT FROM unnest(jobs) job, stream.catalog c, LATERAL (
-			SELECT bytes FROM stream.shelf WHERE stream_id = c.id
-			UNION ALL SELECT bytes FROM stream.state WHERE stream_id = c.id) r
-		WHERE c.name = 'erased' AND position(payload(job, 20)::bytea IN r.bytes) > 0),
+		WITH stored AS MATERIALIZED (
+			SELECT bytes FROM stream.catalog c, LATERAL (
+				SELECT contents(bytes) AS bytes FROM stream.shelf WHERE stream_id = c.id
+				UNION ALL SELECT bytes FROM stream.state WHERE stream_id = c.id) r
+			WHERE c.name = 'erased')
+		SELECT FROM unnest(jobs) job, stored WHERE position(payload(job, 20)::bytea IN bytes) > 0),
 		'a deleted job is still stored';
 	INSERT INTO erasure SELECT unnest(jobs);
 END $$;
@@ -63,3 +65,5 @@ INSERT INTO action VALUES
 
 CREATE VIEW covered.jobs_are_erased AS SELECT FROM erasure;
 CREATE VIEW covered.erased_beside_deep_json AS SELECT FROM deep_erasure;
+CREATE VIEW covered.both_kinds_of_rows AS
+	SELECT FROM stream.shelf HAVING count(DISTINCT is_block(bytes)) = 2;
