@@ -149,9 +149,6 @@ extern const uint8_t *block_dictionary_bytes(Block *b, int field, size_t *size);
 #define BLOCK_DECIMAL_ROOM	32
 extern size_t block_decimal_element(uint8_t *p, int64_t digits, int scale, bool trimmed);
 
-/* Reads a listpack element as a decimal.  Returns false unless the above gives it back. */
-extern bool block_parse_decimal(const uint8_t *element, int64_t *digits, int *scale);
-
 /* False only if this field of decimals has no value that is that element. */
 extern bool block_may_have_decimal(const BlockField *field, const uint8_t *element);
 

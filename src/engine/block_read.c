@@ -2,7 +2,7 @@
  * block_read.c
  *	  Reading a block, which may be malformed.
  */
-#include "block.h"
+#include "block_decimal.h"
 
 /* --- opening --- */
 
@@ -409,64 +409,41 @@ put_int(uint8_t *p, int64_t v)
 	return put_num(p, (uint64_t) (v | 1 << 8), 2);
 }
 
-size_t
-block_decimal_element(uint8_t *p, int64_t digits, int scale, bool trimmed)
+static inline __attribute__((always_inline)) size_t
+put_decimal(uint8_t *p, int64_t digits, int scale, bool trimmed)
 {
-	uint8_t		text[48];
-	uint8_t    *t = text + 24;
+	static const uint64_t powers[] = {
+		1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000, 1000000000, 10000000000,
+		100000000000, 1000000000000, 10000000000000, 100000000000000, 1000000000000000,
+		10000000000000000, 100000000000000000, 1000000000000000000, UINT64_MAX
+	};
 	uint64_t	rest;
 	size_t		len;
+	uint8_t    *t;
 
 	for (; trimmed && scale > 0 && digits % 10 == 0; scale--)
 		digits /= 10;
 	if (scale == 0)
 		return (size_t) (put_int(p, digits) - p);
 	rest = digits < 0 ? 0 - (uint64_t) digits : (uint64_t) digits;
-	for (; scale > 0; scale--, rest /= 10)
-		*--t = (uint8_t) ('0' + rest % 10);
-	*--t = '.';
-	do
-		*--t = (uint8_t) ('0' + rest % 10);
-	while ((rest /= 10) != 0);
-	if (digits < 0)
-		*--t = '-';
-	len = (size_t) (text + 24 - t);
+	for (len = (size_t) scale + 1; rest >= powers[len];)
+		len++;
+	len += 1 + (digits < 0);
 	p[0] = (uint8_t) (0x80 + len);
-	memcpy(p + 1, t, 24);
+	p[1] = '-';
 	p[len + 1] = (uint8_t) (len + 1);
+	for (t = p + len; scale > 0; scale--, rest /= 10)
+		*t-- = (uint8_t) ('0' + rest % 10);
+	for (*t-- = '.'; rest >= 10; rest /= 10)
+		*t-- = (uint8_t) ('0' + rest % 10);
+	*t = (uint8_t) ('0' + rest);
 	return len + 2;
 }
 
-bool
-block_parse_decimal(const uint8_t *element, int64_t *digits, int *scale)
+size_t
+block_decimal_element(uint8_t *p, int64_t digits, int scale, bool trimmed)
 {
-	size_t		len = lp_short_len(element);
-	const uint8_t *p = element + 1;
-	const uint8_t *end;
-	const uint8_t *point = NULL;
-	bool		negative;
-	int64_t		v = 0;
-
-	*scale = 0;
-	if (len > LP_SHORT_MAX)
-		return lp_is_int(element, digits);
-	end = p + len;
-	negative = *p == '-';
-	p += negative;
-	if (end - p < 3 || end - p > BLOCK_SCALE_MAX + 1 || *p == '.' || (*p == '0' && p[1] != '.'))
-		return false;
-	for (; p < end; p++)
-		if (*p >= '0' && *p <= '9' && v < INT64_MAX / 10)
-			v = v * 10 + (*p - '0');
-		else if (*p == '.' && point == NULL)
-			point = p;
-		else
-			return false;
-	if (point == NULL || point + 1 == end || (negative && v == 0))
-		return false;
-	*digits = negative ? -v : v;
-	*scale = (int) (end - point - 1);
-	return true;
+	return put_decimal(p, digits, scale, trimmed);
 }
 
 bool
@@ -514,18 +491,19 @@ put_name(uint8_t *p, const uint8_t *end, const BlockField *field)
 }
 
 /* `ahead` is the number of values that the node may yet need. */
-static inline uint8_t *
+static inline __attribute__((always_inline)) uint8_t *
 put_value(uint8_t *p, const uint8_t *end, Block *b, BlockField *field, uint32_t ahead)
 {
 	uint64_t	v = field->next++;
 	const uint8_t *from;
 	size_t		n;
 
-	if (field->kind != BLOCK_LISTED)
+	if (field->kind == BLOCK_CODED)
 		v = block_number(&field->values, (uint32_t) v);
-	if (!block_has_dictionary(field))
-		return p > end ? NULL : field->scale == 0 ? put_int(p, (int64_t) v)
-			: p + block_decimal_element(p, (int64_t) v, field->scale, field->kind == BLOCK_TRIMMED);
+	else if (field->kind != BLOCK_LISTED)
+		return p > end ? NULL
+			: p + put_decimal(p, (int64_t) block_number(&field->values, (uint32_t) v), field->scale,
+							  field->kind == BLOCK_TRIMMED);
 	if (v >= field->checked &&
 		(v >= field->nvalues ||
 		 !reach_values(b, field, v + ahead < field->nvalues ? (uint32_t) v + ahead : field->nvalues)))

@@ -4,7 +4,7 @@
  *
  * One pass over the nodes sorts pointers to their values by field.  Then each field is written.
  */
-#include "block.h"
+#include "block_decimal.h"
 
 #define COMPRESS_FROM	64		/* bytes of a dictionary */
 #define SHAPE_SLOTS		1024
@@ -24,8 +24,21 @@ typedef struct Counts
 	int			fields;
 	int			shapes;
 	uint32_t	entries;
-	uint32_t	values[BLOCK_FIELDS];
+	const uint8_t **next_value[BLOCK_FIELDS];	/* in Encoder.values */
 } Counts;
+
+/* The first and last eight bytes of an element, or all of it and 0.  The first tell its size. */
+typedef struct Ends
+{
+	uint64_t	first;
+	uint64_t	last;
+} Ends;
+
+typedef struct Distinct
+{
+	Ends		ends;
+	const uint8_t *value;
+} Distinct;
 
 /* The start of the work area. */
 typedef struct Encoder
@@ -45,7 +58,7 @@ typedef struct Encoder
 	uint64_t   *seq;
 	uint64_t   *shape;
 	uint64_t   *numbers;		/* of one field */
-	uint32_t   *offsets;		/* of its distinct values in `text` */
+	Distinct   *distinct;		/* its values */
 	uint16_t   *slots;			/* a hash table of those, each plus 1 */
 	uint8_t    *scales;
 	uint8_t    *text;
@@ -93,7 +106,7 @@ measure(const BlockInput *nodes, int n)
 #define VALUES_ROOM(x)	((size_t) (x).entries * BLOCK_FIELDS * sizeof(uint8_t *) + \
 						 ((x).bytes + 7) / 8 * 8 + BLOCK_FIELDS * (LZ_SLACK + 8))
 #define OUT_ROOM(x)		(5 * (x).bytes + 4096)
-#define ENTRY_ROOM		(4 * sizeof(uint64_t) + sizeof(uint32_t) + 4 * sizeof(uint16_t) + 1)
+#define ENTRY_ROOM		(4 * sizeof(uint64_t) + sizeof(Distinct) + 4 * sizeof(uint16_t) + 1)
 
 size_t
 block_work_bytes(const BlockInput *nodes, int n)
@@ -117,8 +130,8 @@ begin(void *work, Extent x)
 	e->seq = e->ms + x.entries;
 	e->shape = e->seq + x.entries;
 	e->numbers = e->shape + x.entries;
-	e->offsets = (uint32_t *) (e->numbers + x.entries);
-	e->slots = (uint16_t *) (e->offsets + x.entries);
+	e->distinct = (Distinct *) (e->numbers + x.entries);
+	e->slots = (uint16_t *) (e->distinct + x.entries);
 	e->scales = (uint8_t *) (e->slots + 4 * (size_t) x.entries);
 	e->text = e->scales + x.entries;
 	e->out = e->text + TEXT_ROOM(x);
@@ -154,13 +167,14 @@ field_of(Encoder *e, const uint8_t *name, size_t bytes, int guess)
 	if (e->n.fields == BLOCK_FIELDS)
 		return -1;
 	e->names[e->n.fields] = name;
+	e->n.next_value[e->n.fields] = e->values + (size_t) e->n.fields * e->capacity;
 	return e->n.fields++;
 }
 
 static inline void
 add_value(Encoder *e, int f, const uint8_t *value)
 {
-	e->values[(size_t) f * e->capacity + e->n.values[f]++] = value;
+	*e->n.next_value[f]++ = value;
 }
 
 /* The shape of n names, or -1 if they do not suit.  If values follow them, those are collected. */
@@ -220,10 +234,11 @@ take_int(const uint8_t **p)
 	return *at < 0x80 ? *at : (uint64_t) lp_get_int(at);
 }
 
-static bool
+static __attribute__((noinline)) bool
 add_entries(Encoder *e, const NodeIter *it, int master)
 {
 	const uint8_t *shape = e->shapes[master];
+	const uint8_t *last_field = shape + shape[0];
 	int			k = e->n.nodes;
 	StreamId	last = it->master;
 
@@ -243,8 +258,8 @@ add_entries(Encoder *e, const NodeIter *it, int master)
 			note_step(&e->ms[step], &e->seq[step], last, id, 1);
 		last = id;
 		if (same)
-			for (int i = 1, n = shape[0]; i <= n; i++, p = lp_next(p))
-				add_value(e, shape[i], p);
+			for (const uint8_t *f = shape + 1; f <= last_field; f++, p = lp_next(p))
+				add_value(e, *f, p);
 		else
 		{
 			uint32_t	n = (uint32_t) take_int(&p);
@@ -252,8 +267,7 @@ add_entries(Encoder *e, const NodeIter *it, int master)
 			s = shape_of(e, p, n, true);
 			if (s < 0 || s == master)
 				return false;
-			p = lp_next(e->values[(size_t) e->shapes[s][n] * e->capacity +
-								  e->n.values[e->shapes[s][n]] - 1]);
+			p = lp_next(e->n.next_value[e->shapes[s][n]][-1]);
 		}
 		e->shape[e->n.entries++] = (uint64_t) s;
 	}
@@ -308,22 +322,21 @@ put_range(uint8_t *p, const uint64_t *v, uint32_t n, uint64_t base, uint64_t ran
 	uint64_t	word = 0;
 	uint32_t	filled = 0;
 
-	*p = (uint8_t) (bits > 56 ? 64 : bits);
+	bits = bits > 56 ? 64 : bits;
+	*p = (uint8_t) bits;
 	p = put_varint(p + 1, base);
-	if (bits > 56)
-		for (uint32_t i = 0; i < n; i++)
-			p = put_u64(p, v[i] - base);
-	else if (bits > 0)
-		for (uint32_t i = 0; i < n; i++)
-		{
-			word |= (v[i] - base) << filled;
-			filled += bits;
-			put_u64(p, word);
-			p += filled / 8;
-			word >>= filled & ~7u;
-			filled %= 8;
-		}
-	return p + (filled > 0);
+	for (const uint64_t *end = v + (bits > 0 ? n : 0); v < end; v++)
+	{
+		word |= (*v - base) << filled;
+		filled += bits;
+		if (filled < 64)
+			continue;
+		p = put_u64(p, word);
+		filled -= 64;
+		word = filled > 0 ? (*v - base) >> (bits - filled) : 0;
+	}
+	put_u64(p, word);
+	return p + (filled + 7) / 8;
 }
 
 static uint8_t *
@@ -341,7 +354,7 @@ put_numbers(uint8_t *p, const uint64_t *v, uint32_t n)
 }
 
 /* Returns NULL unless the text of each value follows from a number. */
-static uint8_t *
+static __attribute__((noinline)) uint8_t *
 put_decimals(uint8_t *p, Encoder *e, const uint8_t **values, uint32_t n)
 {
 	int64_t    *digits = (int64_t *) e->numbers;
@@ -378,57 +391,61 @@ put_decimals(uint8_t *p, Encoder *e, const uint8_t **values, uint32_t n)
 	return put_numbers(p, e->numbers, n);
 }
 
+static inline Ends
+ends_of(const uint8_t *p, size_t n)
+{
+	return n <= 8 ? (Ends) {get_u64(p) << (64 - 8 * n), 0} : (Ends) {get_u64(p), get_u64(p + n - 8)};
+}
+
 static inline uint64_t
-element_hash(const uint8_t *p, size_t n)
+element_hash(const uint8_t *p, size_t n, Ends ends)
 {
 	const uint64_t odd = UINT64_C(0x9E3779B97F4A7C15);
-	uint64_t	h = 0;
+	uint64_t	h = ends.first * odd;
 
-	if (n <= 8)
-		return (get_u64(p) << (64 - 8 * n) >> (64 - 8 * n)) * odd;
-	for (size_t at = 0; at < n - 8; at += 8)
-	{
-		h = (h ^ get_u64(p + at)) * odd;
-		h ^= h >> 29;
-	}
-	return (h ^ get_u64(p + n - 8)) * odd;
+	for (size_t at = 8; at + 8 < n; at += 8)
+		h = (h ^ h >> 32 ^ get_u64(p + at)) * odd;
+	return (h ^ h >> 32 ^ ends.last) * odd;
 }
 
 /* Copies each distinct value to e->text, and sets the codes.  Returns how many there are. */
-static uint32_t
+static __attribute__((noinline)) uint32_t
 find_distinct(Encoder *e, const uint8_t **values, uint32_t n, size_t *size)
 {
 	int			shift = __builtin_clzll(2 * (uint64_t) n - 1);
 	size_t		mask = UINT64_MAX >> shift;
 	uint16_t   *slots = memset(e->slots, 0, (mask + 1) * sizeof(uint16_t));
-	uint32_t   *offsets = e->offsets;
-	uint64_t   *codes = e->numbers;
+	Distinct   *known = e->distinct;
+	uint64_t   *code = e->numbers;
 	uint8_t    *text = e->text;
-	uint32_t	distinct = 0;
-	size_t		used = 0;
+	uint32_t	count = 0;
 
-	for (uint32_t i = 0; i < n; i++)
+	for (const uint8_t **end = values + n; values < end; values++)
 	{
-		const uint8_t *value = values[i];
+		const uint8_t *value = *values;
 		size_t		bytes = lp_elem_bytes(value);
-		size_t		at = element_hash(value, bytes) >> shift;
+		Ends		ends = ends_of(value, bytes);
+		size_t		at = element_hash(value, bytes, ends) >> shift;
+		size_t		k;
 
-		while (slots[at] != 0 && !same_element(value, text + offsets[slots[at] - 1], bytes))
+		while ((k = slots[at]) != 0 &&
+			   (known[k - 1].ends.first != ends.first || known[k - 1].ends.last != ends.last ||
+				(bytes > 16 && memcmp(known[k - 1].value, value, bytes) != 0)))
 			at = (at + 1) & mask;
-		if (slots[at] == 0)
+		if (k == 0)
 		{
-			offsets[distinct] = (uint32_t) used;
-			slots[at] = (uint16_t) ++distinct;
+			known[count] = (Distinct) {ends, value};
+			k = slots[at] = (uint16_t) ++count;
 			if (bytes <= 32)
-				memcpy(text + used, value, 32);
+				memcpy(text, value, 32);
 			else
-				memcpy(text + used, value, bytes);
-			used += bytes;
+				memcpy(text, value, bytes);
+			text += bytes;
 		}
-		codes[i] = slots[at] - 1u;
+		*code++ = k - 1;
 	}
-	*size = used;
-	return distinct;
+	*size = (size_t) (text - e->text);
+	return count;
 }
 
 static uint8_t *
@@ -481,9 +498,10 @@ put_block(uint8_t *p, Encoder *e)
 	for (int f = 0; f < e->n.fields; f++)
 	{
 		const uint8_t **values = e->values + (size_t) f * e->capacity;
-		uint8_t    *end = put_decimals(p, e, values, e->n.values[f]);
+		uint32_t	n = (uint32_t) (e->n.next_value[f] - values);
+		uint8_t    *end = put_decimals(p, e, values, n);
 
-		p = end != NULL ? end : put_dictionary(p, e, values, e->n.values[f]);
+		p = end != NULL ? end : put_dictionary(p, e, values, n);
 	}
 	return put_num(p, 0, BLOCK_PADDING);
 }

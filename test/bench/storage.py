@@ -31,17 +31,17 @@ PAYLOADS = {
     # These stay plain rows: one has too many names in a node, the other in an entry.
     "sparse": """jsonb_build_object('id', n, 'k' || a % 300, b % 1000, 'k' || b % 300, 'v' || c % 90,
         'k' || c % 300, true)""",
-    "wide": """(SELECT jsonb_object_agg('f' || i, (a / i + b) % 1000)
+    "wide": """(SELECT jsonb_object_agg('f' || i, (a / i % 1000 + b % 7))
         FROM generate_series(1, 100) i)"""}
 BYTES = {"order": 50, "reading": 15}
 
 
 def source(name: str, entries: int) -> str:
-    return f"(SELECT {PAYLOADS[name]} AS payload FROM {RANDOM.format(entries)} ORDER BY n) payloads"
+    return f"(SELECT n, {PAYLOADS[name]} AS payload FROM {RANDOM.format(entries)} ORDER BY n) p"
 
 
 def workloads(name: str, entries: int) -> dict[str, Instructions]:
-    filled = stream(entries, "pack_json(payload), (row_number() OVER () * 100 || '-0')::streamid",
+    filled = stream(entries, "pack_json(payload), (n * 100 || '-0')::streamid",
                     source(name, entries))
 
     # Each lookup is far from the previous ones, so it fetches a row.
