@@ -26,7 +26,7 @@
 #define BLOCK_SHAPES		255
 #define BLOCK_NODE_BYTES	(256 * 1024)	/* of all its nodes, and of all its dictionaries */
 #define BLOCK_SCALE_MAX		18
-#define BLOCK_GAP_MAX		(UINT64_C(1) << 48)	/* places differ by less, so no sum overflows */
+#define BLOCK_GAP_MAX		(UINT64_C(1) << 48) /* places differ by less, so no sum overflows */
 #define BLOCK_PADDING		8	/* zeros at the end, so that any number is read in one load */
 
 /* The bytes after a node that may be read while it is encoded, or written while it is rebuilt. */

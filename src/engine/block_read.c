@@ -3,6 +3,7 @@
  *	  Reading a block, which may be malformed.
  */
 #include "block_decimal.h"
+#include "listpack_walk.h"
 
 /* --- opening --- */
 
@@ -333,23 +334,24 @@ unpack_text(Block *b, BlockField *field, size_t want)
 static void
 check_values(BlockField *field, uint32_t n)
 {
-	const uint8_t *text = field->text;
-	const uint8_t *end = text + field->lz.done;
+	const uint8_t *start = field->text;
+	const uint8_t *end = start + field->lz.done;
 	uint32_t   *offsets = field->offsets;
 	uint32_t	i = field->checked;
 	size_t		at = offsets[i];
 
-	for (size_t bytes; i < n && (bytes = lp_check_elem(text + at, end, true)) != 0;)
+	for (size_t bytes; i < n && (bytes = lp_check_elem(start + at, end, true)) != 0;)
 		offsets[++i] = (uint32_t) (at += bytes);
 	field->checked = i;
 }
 
-/* Makes the first n values readable.  Their share of the bytes is a guess. */
+/* Makes the first n values readable, or all.  Their share of the bytes is a guess. */
 static bool
 reach_values(Block *b, BlockField *field, uint32_t n)
 {
 	size_t		size = field->lz.size;
 
+	n = n < field->nvalues ? n : field->nvalues;
 	if (!unpack_text(b, field, size * n / field->nvalues + size / 32))
 		return false;
 	check_values(field, n);
@@ -409,7 +411,7 @@ put_int(uint8_t *p, int64_t v)
 	return put_num(p, (uint64_t) (v | 1 << 8), 2);
 }
 
-static inline __attribute__((always_inline)) size_t
+static LP_ALWAYS_INLINE size_t
 put_decimal(uint8_t *p, int64_t digits, int scale, bool trimmed)
 {
 	static const uint64_t powers[] = {
@@ -491,7 +493,7 @@ put_name(uint8_t *p, const uint8_t *end, const BlockField *field)
 }
 
 /* `ahead` is the number of values that the node may yet need. */
-static inline __attribute__((always_inline)) uint8_t *
+static LP_ALWAYS_INLINE uint8_t *
 put_value(uint8_t *p, const uint8_t *end, Block *b, BlockField *field, uint32_t ahead)
 {
 	uint64_t	v = field->next++;
@@ -505,10 +507,9 @@ put_value(uint8_t *p, const uint8_t *end, Block *b, BlockField *field, uint32_t 
 			: p + put_decimal(p, (int64_t) block_number(&field->values, (uint32_t) v), field->scale,
 							  field->kind == BLOCK_TRIMMED);
 	if (v >= field->checked &&
-		(v >= field->nvalues ||
-		 !reach_values(b, field, v + ahead < field->nvalues ? (uint32_t) v + ahead : field->nvalues)))
+		(v >= field->nvalues || !reach_values(b, field, (uint32_t) v + ahead)))
 		return NULL;
-	from = field->text + field->offsets[v];
+	from = &field->text[field->offsets[v]];
 	n = field->offsets[v + 1] - field->offsets[v];
 	if ((ptrdiff_t) n > end - p)
 		return NULL;

@@ -9,6 +9,9 @@
 #define COMPRESS_FROM	64		/* bytes of a dictionary */
 #define SHAPE_SLOTS		1024
 
+/* Each of the inner loops needs all registers. */
+#define NOINLINE		__attribute__((noinline))
+
 /* The numbers of each node, in the order of the format. */
 enum
 {
@@ -61,7 +64,7 @@ typedef struct Encoder
 	Distinct   *distinct;		/* its values */
 	uint16_t   *slots;			/* a hash table of those, each plus 1 */
 	uint8_t    *scales;
-	uint8_t    *text;
+	uint8_t    *run;			/* its dictionary */
 	uint8_t    *out;
 } Encoder;
 
@@ -90,7 +93,8 @@ measure(const BlockInput *nodes, int n)
 	{
 		const uint8_t *lp = nodes[x.nodes].lp;
 
-		if (node_bytes(lp) > BLOCK_NODE_BYTES - x.bytes || node_live(lp) > BLOCK_ENTRIES - x.entries)
+		if (node_bytes(lp) > BLOCK_NODE_BYTES - x.bytes ||
+			node_live(lp) > BLOCK_ENTRIES - x.entries)
 			break;
 		x.entries += node_live(lp);
 		x.bytes += node_bytes(lp);
@@ -100,9 +104,9 @@ measure(const BlockInput *nodes, int n)
 
 /*
  * The sizes of the arrays after the Encoder.  A value of two bytes can become eight in the output.
- * block_verify needs offsets for those values too, and uses `text` and `values`.
+ * block_verify needs offsets for those values too, and uses `run` and `values`.
  */
-#define TEXT_ROOM(x)	((x).bytes + BLOCK_SLACK)
+#define RUN_ROOM(x)	((x).bytes + BLOCK_SLACK)
 #define VALUES_ROOM(x)	((size_t) (x).entries * BLOCK_FIELDS * sizeof(uint8_t *) + \
 						 ((x).bytes + 7) / 8 * 8 + BLOCK_FIELDS * (LZ_SLACK + 8))
 #define OUT_ROOM(x)		(5 * (x).bytes + 4096)
@@ -113,7 +117,7 @@ block_work_bytes(const BlockInput *nodes, int n)
 {
 	Extent		x = measure(nodes, n);
 
-	return sizeof(Encoder) + VALUES_ROOM(x) + x.entries * ENTRY_ROOM + TEXT_ROOM(x) + OUT_ROOM(x);
+	return sizeof(Encoder) + VALUES_ROOM(x) + x.entries * ENTRY_ROOM + RUN_ROOM(x) + OUT_ROOM(x);
 }
 
 static Encoder *
@@ -133,8 +137,8 @@ begin(void *work, Extent x)
 	e->distinct = (Distinct *) (e->numbers + x.entries);
 	e->slots = (uint16_t *) (e->distinct + x.entries);
 	e->scales = (uint8_t *) (e->slots + 4 * (size_t) x.entries);
-	e->text = e->scales + x.entries;
-	e->out = e->text + TEXT_ROOM(x);
+	e->run = e->scales + x.entries;
+	e->out = e->run + RUN_ROOM(x);
 	return e;
 }
 
@@ -234,7 +238,7 @@ take_int(const uint8_t **p)
 	return *at < 0x80 ? *at : (uint64_t) lp_get_int(at);
 }
 
-static __attribute__((noinline)) bool
+static NOINLINE bool
 add_entries(Encoder *e, const NodeIter *it, int master)
 {
 	const uint8_t *shape = e->shapes[master];
@@ -354,7 +358,7 @@ put_numbers(uint8_t *p, const uint64_t *v, uint32_t n)
 }
 
 /* Returns NULL unless the text of each value follows from a number. */
-static __attribute__((noinline)) uint8_t *
+static NOINLINE uint8_t *
 put_decimals(uint8_t *p, Encoder *e, const uint8_t **values, uint32_t n)
 {
 	int64_t    *digits = (int64_t *) e->numbers;
@@ -394,7 +398,9 @@ put_decimals(uint8_t *p, Encoder *e, const uint8_t **values, uint32_t n)
 static inline Ends
 ends_of(const uint8_t *p, size_t n)
 {
-	return n <= 8 ? (Ends) {get_u64(p) << (64 - 8 * n), 0} : (Ends) {get_u64(p), get_u64(p + n - 8)};
+	if (n <= 8)
+		return (Ends) {get_u64(p) << (64 - 8 * n), 0};
+	return (Ends) {get_u64(p), get_u64(p + n - 8)};
 }
 
 static inline uint64_t
@@ -408,8 +414,8 @@ element_hash(const uint8_t *p, size_t n, Ends ends)
 	return (h ^ h >> 32 ^ ends.last) * odd;
 }
 
-/* Copies each distinct value to e->text, and sets the codes.  Returns how many there are. */
-static __attribute__((noinline)) uint32_t
+/* Copies each distinct value to e->run, and sets the codes.  Returns how many there are. */
+static NOINLINE uint32_t
 find_distinct(Encoder *e, const uint8_t **values, uint32_t n, size_t *size)
 {
 	int			shift = __builtin_clzll(2 * (uint64_t) n - 1);
@@ -417,7 +423,7 @@ find_distinct(Encoder *e, const uint8_t **values, uint32_t n, size_t *size)
 	uint16_t   *slots = memset(e->slots, 0, (mask + 1) * sizeof(uint16_t));
 	Distinct   *known = e->distinct;
 	uint64_t   *code = e->numbers;
-	uint8_t    *text = e->text;
+	uint8_t    *run = e->run;
 	uint32_t	count = 0;
 
 	for (const uint8_t **end = values + n; values < end; values++)
@@ -437,14 +443,14 @@ find_distinct(Encoder *e, const uint8_t **values, uint32_t n, size_t *size)
 			known[count] = (Distinct) {ends, value};
 			k = slots[at] = (uint16_t) ++count;
 			if (bytes <= 32)
-				memcpy(text, value, 32);
+				memcpy(run, value, 32);
 			else
-				memcpy(text, value, bytes);
-			text += bytes;
+				memcpy(run, value, bytes);
+			run += bytes;
 		}
 		*code++ = k - 1;
 	}
-	*size = (size_t) (text - e->text);
+	*size = (size_t) (run - e->run);
 	return count;
 }
 
@@ -453,7 +459,7 @@ put_dictionary(uint8_t *p, Encoder *e, const uint8_t **values, uint32_t n)
 {
 	size_t		size;
 	uint32_t	distinct = find_distinct(e, values, n, &size);
-	const uint8_t *bytes = e->text;
+	const uint8_t *bytes = e->run;
 	size_t		stored = size;
 
 	*p++ = distinct < n ? BLOCK_CODED : BLOCK_LISTED;
@@ -463,7 +469,7 @@ put_dictionary(uint8_t *p, Encoder *e, const uint8_t **values, uint32_t n)
 	if (size >= COMPRESS_FROM)
 	{
 		/* It is packed behind the longest varint that can precede it. */
-		size_t		packed = lz_pack(e->text, size, p + 3, &e->lz);
+		size_t		packed = lz_pack(e->run, size, p + 3, &e->lz);
 
 		if (packed < size - size / 8)
 		{
@@ -547,7 +553,7 @@ block_verify(const BlockOutput *out, const BlockInput *nodes, void *work)
 		if (sid_cmp(node->master, nodes[k].master) != 0 || node->bytes != node_bytes(nodes[k].lp) ||
 			node->before != nodes[k].before - nodes->before ||
 			node->bytes_before != nodes[k].bytes_before - nodes->bytes_before ||
-			!block_node(b, k, e->text) || memcmp(e->text, nodes[k].lp, node->bytes) != 0)
+			!block_node(b, k, e->run) || memcmp(e->run, nodes[k].lp, node->bytes) != 0)
 			return false;
 	}
 	return true;

@@ -202,7 +202,7 @@ open_block(SegmentScan *s, const uint8 *bytes, Size size)
 	return &open->block;
 }
 
-/* A block is written inline and uncompressed, but a restore or a follower may store it otherwise. */
+/* A block is written inline and uncompressed, but an older follower compresses it. */
 static void
 read_bytes(SegmentScan *s, Datum stored)
 {

@@ -30,14 +30,14 @@ typedef struct SegmentRow
 {
 	ItemPointerData tid;
 	SavedNode	key;			/* its columns; lp is NULL */
-	bool		has_next;		/* backwards, the first row has none unless the caller has set it */
+	bool		has_next;		/* the first row backwards has none, unless the caller sets it */
 	SavedNode	next;			/* the key of the row above */
 	int			nnodes;			/* at least 1, also if it is corrupt */
 	bool		overlaps;		/* nodes were left out */
 
 	/* With neither of these, the row is corrupt. */
 	Block	   *block;			/* it has its room */
-	uint8	   *lp;				/* a plain row's copy; only its checksum and frame are checked */
+	uint8	   *lp;				/* a plain row; only its checksum and frame are checked */
 	pg_crc32c	crc;
 } SegmentRow;
 
@@ -64,7 +64,8 @@ typedef struct SegmentScan
 extern void segment_begin_snapshot(SegmentScan *s, int64 stream_id, StreamId id, bool back);
 
 /* The same without a snapshot, for a reader or the stream's saver. */
-extern void segment_begin_at(SegmentScan *s, int64 stream_id, StreamId id, bool back, LOCKMODE mode);
+extern void segment_begin_at(SegmentScan *s, int64 stream_id, StreamId id, bool back,
+							 LOCKMODE mode);
 
 /* The rows whose ids compare so with `id`. */
 extern void segment_begin(SegmentScan *s, int64 stream_id, StrategyNumber strategy, StreamId id,

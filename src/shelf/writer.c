@@ -3,10 +3,10 @@
  *	  Writing consecutive nodes to the segment table: as blocks of one page, or as plain rows.
  *
  *	1. Nodes wait until they should fill a page, to judge by the previous block.
- *	2. They are encoded.  If the block is too large, fewer are tried.  If it is far too small, more
- *	   may come first.
- *	3. The block is written if it is smaller than plain rows, and gives back its nodes.  Otherwise
- *	   they become plain rows, and so do more and more of the following ones without a try.
+ *	2. They are encoded.  If the block is too large, fewer are tried.  If it is far too small,
+ *	   more may come first.
+ *	3. The block is written if it saves enough, and gives back its nodes.  Otherwise they become
+ *	   plain rows, and so do more and more of the following ones without a try.
  */
 #include "postgres.h"
 
@@ -211,13 +211,18 @@ encode_page(ShelfWriter *w, int n)
 	return out;
 }
 
-/* Fields that repeat each other compress better in a plain row, so the first node is a sample. */
+/*
+ * Fields that repeat each other compress better in a plain row.  So unless the block has halved its
+ * nodes, the first of them is compressed as a sample.
+ */
 static bool
-is_smaller(ShelfWriter *w, const BlockOutput *out)
+is_worth_writing(ShelfWriter *w, const BlockOutput *out)
 {
 	const uint8 *lp = w->nodes[0].lp;
 	Size		size = node_bytes(lp);
 
+	if (out->size <= bytes_of(w, out->nnodes) / 2)
+		return true;
 	if (w->probe_in-- == 0)
 	{
 		w->probe_in = PROBE_EVERY;
@@ -249,7 +254,7 @@ is_verified(ShelfWriter *w, const BlockOutput *out)
 			(errcode(ERRCODE_DATA_EXCEPTION),
 			 errmsg("could not store entries of stream number %lld as a block",
 					(long long) w->stream_id),
-			 errdetail("The block did not give back its entries, so they are stored as plain rows."),
+			 errdetail("The block did not give back its entries, so they became plain rows."),
 			 errhint("No data is lost.  Please report this as a bug.")));
 	return false;
 }
@@ -283,7 +288,7 @@ write_some(ShelfWriter *w, Size coming)
 	if (coming > 0 && !w->extended && out.nnodes == w->n && w->n < BLOCK_NODES &&
 		out.size < BLOCK_SHORT && w->bytes + coming <= w->target)
 		w->extended = true;
-	else if ((test_rows == ROWS_MIXED || is_smaller(w, &out)) && is_verified(w, &out))
+	else if ((test_rows == ROWS_MIXED || is_worth_writing(w, &out)) && is_verified(w, &out))
 		write_block(w, &out);
 	else
 		give_up(w, out.nnodes);

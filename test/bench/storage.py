@@ -29,8 +29,8 @@ PAYLOADS = {
         'temperature', round(b % 400 / 10.0, 1), 'humidity', round(c % 1000 / 10.0, 1),
         'battery', b / 400 % 100, 'state', CASE WHEN c % 53 = 0 THEN 'alarm' ELSE 'ok' END)""",
     # These stay plain rows: one has too many names in a node, the other in an entry.
-    "sparse": """jsonb_build_object('id', n, 'k' || a % 300, b % 1000, 'k' || b % 300, 'v' || c % 90,
-        'k' || c % 300, true)""",
+    "sparse": """jsonb_build_object('id', n, 'k' || a % 300, b % 1000,
+        'k' || b % 300, 'v' || c % 90, 'k' || c % 300, true)""",
     "wide": """(SELECT jsonb_object_agg('f' || i, (a / i % 1000 + b % 7))
         FROM generate_series(1, 100) i)"""}
 BYTES = {"order": 50, "reading": 15}
@@ -46,8 +46,8 @@ def workloads(name: str, entries: int) -> dict[str, Instructions]:
 
     # Each lookup is far from the previous ones, so it fetches a row.
     step = entries // 41 * 100
-    lookup = f"""SELECT id, fields FROM (SELECT (nextval('lookups') * {step} || '-0')::streamid) w(at),
-        xrange('q', at, at)"""
+    lookup = f"""SELECT id, fields
+        FROM (SELECT (nextval('lookups') * {step} || '-0')::streamid) w(at), xrange('q', at, at)"""
     checkpoint = Instructions(
         ("CALL fold()", *filled), ("CALL fold()",), runs=1, warmup=0,
         progress=f"SELECT {entries} * (count(*) > 0)::int FROM stream.shelf")

@@ -46,14 +46,14 @@ next_fields(Input *in, uint8_t *fields)
 	{
 		uint8_t		kind = next_byte(in);
 		size_t		len = kind % 32u;
-		char		text[96] = {(char) ('a' + (names / 4 + i * (names / 32 + 1)) % 8)};
+		char		value[96] = {(char) ('a' + (names / 4 + i * (names / 32 + 1)) % 8)};
 
-		lp_append(fields, text, 1);
+		lp_append(fields, value, 1);
 		for (size_t k = 0; k < len; k++)
-			text[k] = kind & 64 ? "0123456789.-0000"[next_byte(in) % 16] : (char) next_byte(in);
+			value[k] = kind & 64 ? "0123456789.-0000"[next_byte(in) % 16] : (char) next_byte(in);
 		for (size_t k = len; kind & 128 && k < 3 * len; k++)
-			text[k] = text[k - len];
-		lp_append(fields, text, kind & 128 ? 3 * len : len);
+			value[k] = value[k - len];
+		lp_append(fields, value, kind & 128 ? 3 * len : len);
 	}
 }
 

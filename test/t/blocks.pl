@@ -80,7 +80,8 @@ intact('faulty', 'nothing is lost');
 
 ask($node, q{SET stream.test_rows = plain; CALL add('old', 1, 3000); CALL compact('old')});
 my $plain = versions('old');
-ask($node, q{CALL erase('old', '{n}', '1500'); DELETE FROM kept WHERE key = 'old' AND id = '1500-0'});
+ask($node, q{CALL erase('old', '{n}', '1500');
+	DELETE FROM kept WHERE key = 'old' AND id = '1500-0'});
 my %was = map { $_ => 1 } split / /, $plain;
 is(scalar(grep { !$was{$_} } split / /, versions('old')), 1, 'erase rewrites only its row');
 for my $key ('old', 'both', sort keys %unsuitable)
@@ -109,7 +110,8 @@ sub stored
 		WHERE position(v::bytea IN contents) > 0});
 }
 ask($node, q{
-	SELECT xtrim('orders', minid => '121-0'); DELETE FROM kept WHERE key = 'orders' AND id < '121-0';
+	SELECT xtrim('orders', minid => '121-0');
+	DELETE FROM kept WHERE key = 'orders' AND id < '121-0';
 	CALL remove('orders', '1234-0', '1234-0'); CALL fold()});
 is(stored(), 4, 'trimmed and deleted values are in dictionaries and decimals');
 ask($node, q{CALL erase('orders', '{n}', 'none')});
@@ -123,7 +125,8 @@ evict($node) for 1, 2;
 cmp_ok(of_rows('orders', 'count(*)'), '<=', $rows, 'nodes stay together across dead ones');
 intact('orders', 'with their places');
 is(ask($node, q{SELECT xcount('orders', '330', '2150')}),
-	ask($node, q{SELECT count(*) FROM kept WHERE key = 'orders' AND id BETWEEN '330-0' AND '2150-0'}),
+	ask($node, q{SELECT count(*) FROM kept
+		WHERE key = 'orders' AND id BETWEEN '330-0' AND '2150-0'}),
 	'by which they are counted');
 
 ask($node, q{

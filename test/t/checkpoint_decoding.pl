@@ -13,7 +13,8 @@ $node->safe_psql('postgres', q{
 	SELECT count(stream.xadd('events', stream.fields('n', n))) FROM generate_series(1, 10000) n;
 	CALL stream.fold()});
 is($node->safe_psql('postgres', q{
-	SELECT count(*) > 20, count(*) = count(DISTINCT lsn), count(*) = (SELECT count(*) FROM stream.shelf)
+	SELECT count(*) > 20, count(*) = count(DISTINCT lsn),
+		count(*) = (SELECT count(*) FROM stream.shelf)
 	FROM pg_logical_slot_peek_binary_changes('copy', NULL, NULL,
 		'proto_version', '1', 'publication_names', 'everything')
 	WHERE substr(data, 1, 5) = 'I'::bytea || oidsend('stream.shelf'::regclass)}),

@@ -55,7 +55,8 @@ my ($before, undef, $after) = split /\n/, sql(qq{BEGIN;
 cmp_ok($after - $before, '>', 50, 'skipped rows are not cached');
 
 my %damage = (
-	'a wrong byte' => 'UPDATE stream.shelf SET bytes = set_byte(bytes, 50, 255 - get_byte(bytes, 50))',
+	'a wrong byte' =>
+	  'UPDATE stream.shelf SET bytes = set_byte(bytes, 50, 255 - get_byte(bytes, 50))',
 	'a wrong count' => 'UPDATE stream.shelf SET before = before + 1',
 	'a short row' => q{UPDATE stream.shelf SET bytes = '', crc = 0},
 	'a missing row' => 'DELETE FROM stream.shelf');

@@ -52,20 +52,20 @@ is_next_value(Columns *c, Block *b, int f, const uint8_t *value)
 	uint32_t	i = c->used[f]++;
 	size_t		n = lp_elem_bytes(value);
 	bool		searches = i < 2 || i + 1 == field->count;
-	uint8_t		decimal[BLOCK_DECIMAL_ROOM];
+	uint8_t		number[BLOCK_DECIMAL_ROOM];
 	const uint8_t *all;
 	size_t		size;
 
 	if (i >= field->count)
 		return false;
 	if (!block_has_dictionary(field))
-		return block_decimal_element(decimal, (int64_t) block_number(&field->values, i), field->scale,
-									 field->kind == BLOCK_TRIMMED) == n &&
-			memcmp(decimal, value, n) == 0 && (!searches || block_may_have_decimal(field, value));
+		return block_decimal_element(number, (int64_t) block_number(&field->values, i),
+									 field->scale, field->kind == BLOCK_TRIMMED) == n &&
+			memcmp(number, value, n) == 0 && (!searches || block_may_have_decimal(field, value));
 	i = c->codes[f][i];
 	all = block_dictionary_bytes(b, f, &size);
 	return field->offsets[i + 1] - field->offsets[i] == n &&
-		memcmp(field->text + field->offsets[i], value, n) == 0 &&
+		memcmp(&field->text[field->offsets[i]], value, n) == 0 &&
 		(!searches || contains_bytes(all, size, value, n));
 }
 
@@ -87,11 +87,11 @@ compare_node(Columns *c, Block *b, int k, const uint8_t *lp)
 			return "the ids differ, or do not rise";
 		for (uint32_t i = 0; i < e.nfields; i++)
 		{
-			LpValue		text;
+			LpValue		spelled;
 			int			f;
 
-			lp_get(name, &text);
-			f = block_find_field(b, text.str, text.len);
+			lp_get(name, &spelled);
+			f = block_find_field(b, spelled.str, spelled.len);
 			if (f < 0 || !is_next_value(c, b, f, value))
 				return "a value differs";
 			has |= UINT64_C(1) << f;

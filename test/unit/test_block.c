@@ -537,7 +537,8 @@ corrupt_at_random(const Batch *b)
 
 	memcpy(bytes, b->out.bytes, b->out.size);
 	for (uint64_t n = unit_between(1, 3); n > 0; n--)
-		bytes[unit_below(b->out.size)] ^= (uint8_t) (unit_one_in(2) ? unit_rand() : 1u << unit_below(8));
+		bytes[unit_below(b->out.size)] ^=
+			(uint8_t) (unit_one_in(2) ? unit_rand() : 1u << unit_below(8));
 	CHECK_SOUND(block_misread(bytes, b->out.size, b->nodes[0].master, &valid));
 }
 
