@@ -92,7 +92,7 @@ add_row(Found *found, SegmentScan *s)
 		add_node(found, s, k);
 }
 
-/* The id lies below the next row of `ahead`.  Adds the row that has it, and earlier ones. */
+/* The id lies below the row at which `ahead` stands.  Adds the row that has it, and earlier ones. */
 static void
 add_behind(Found *found, SegmentScan *ahead)
 {
