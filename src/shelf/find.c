@@ -92,7 +92,7 @@ add_row(Found *found, SegmentScan *s)
 		add_node(found, s, k);
 }
 
-/* The id lies below the row at which `ahead` stands.  Adds the row that has it, and earlier ones. */
+/* The id lies below the row at which `ahead` stands.  Adds its row, and earlier ones. */
 static void
 add_behind(Found *found, SegmentScan *ahead)
 {
@@ -144,12 +144,12 @@ saved_at(const SavedLook *look, SavedPlace *places)
 
 /* The number of entries in a node that may be skipped, or 0 if it must be read. */
 static uint32
-unwanted_entries(SegmentRow *row, int k, const SavedSkip *skip, bool lacks)
+unwanted_entries(SegmentRow *row, int k, const SavedSkip *skip, const bool *rejected)
 {
 	uint8	   *lp;
 	uint32		entries = 0;
 
-	if (lacks)
+	if (rejected[k])
 		return row->block->nodes[k].entries;
 	lp = segment_take_node(row, k);
 	if (lp == NULL)
@@ -180,8 +180,12 @@ skip_row(Skipping *at, SegmentRow *row)
 	int			step = skip->back ? -1 : 1;
 	int			k = !at->begun ? segment_node_at(row, at->edge.id)
 		: skip->back ? row->nnodes - 1 : 0;
-	bool		lacks = row->block != NULL && skip->lacks(skip->arg, row->block);
+	bool		rejected[BLOCK_NODES] = {0};
 
+	if (row->block != NULL)
+		skip->reject(skip->arg, row->block, rejected);
+	else if (skip->only_blocks)
+		return false;
 	for (; k >= 0 && k < row->nnodes; k += step, at->begun = true)
 	{
 		SavedNode	node = segment_node_key(row, k);
@@ -189,14 +193,15 @@ skip_row(Skipping *at, SegmentRow *row)
 		if (!at->begun ? sid_cmp(node.id, at->edge.id) != 0
 			: sid_cmp(node.id, skip->limit) * step >= 0)
 			return false;
-		if (skip->back && at->begun && (at->entries = unwanted_entries(row, k, skip, lacks)) == 0)
+		if (skip->back && at->begun &&
+			(at->entries = unwanted_entries(row, k, skip, rejected)) == 0)
 			return false;
 		if (at->begun && at->entries != (skip->back ? at->edge.before - node.before
 										 : node.before - at->edge.before))
 			return false;
 		at->edge = node;
 		at->skipped += at->entries;
-		if (!skip->back && (at->entries = unwanted_entries(row, k, skip, lacks)) == 0)
+		if (!skip->back && (at->entries = unwanted_entries(row, k, skip, rejected)) == 0)
 			return false;
 	}
 	return true;

@@ -104,6 +104,24 @@ test_alternative(FieldScanKey *key)
 	free(other);
 }
 
+/* Does the key reject the node in a block of its own exactly if it does so outside? */
+static bool
+block_agrees(const FieldScanKey *key, const uint8_t *node)
+{
+	static Block block;
+	BlockInput	input = {MODEL_MASTER, 0, 0, node};
+	void	   *work = malloc(block_work_bytes(&input, 1));
+	BlockOutput out = block_encode(&input, 1, work);
+	bool		rejected[BLOCK_NODES] = {0};
+
+	CHECK(out.nnodes == 1 && block_open(&block, out.bytes, out.size, MODEL_MASTER));
+	block.room = malloc(block.room_bytes + 1);
+	scan_key_reject_nodes(key, &block, rejected);
+	free(block.room);
+	free(work);
+	return rejected[0] == scan_key_rejects(key, node);
+}
+
 int
 main(void)
 {
@@ -124,6 +142,7 @@ main(void)
 			unsigned	matching = model_node(node, c, unit_below);
 
 			CHECK(model_agrees(key, node, matching));
+			CHECK(block_agrees(key, node));
 		}
 		free(key);
 	}
