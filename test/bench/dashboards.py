@@ -128,7 +128,8 @@ class Panel:
 
 
 # Evicted web requests of nine fields, far more than a session caches.
-COUNTED_REQUESTS, TIMED_REQUESTS, ROUNDS = 300_000, 1_000_000, 3
+COUNTED_REQUESTS = int(os.environ.get("WEB_ENTRIES", 300_000))      # a multiple of 50,000
+TIMED_REQUESTS, ROUNDS = 1_000_000, 3
 REQUEST = """at timestamptz, method text, path text, status int, duration numeric, bytes int,
     user_id int, ip text, country text, agent text"""
 ADD_REQUESTS = f"""WITH added AS (INSERT INTO typed
@@ -141,15 +142,19 @@ ADD_REQUESTS = f"""WITH added AS (INSERT INTO typed
         abs(hashint4(4 * n + 1)) b, abs(hashint4(4 * n + 2)) c, abs(hashint4(4 * n + 3)) d
     ORDER BY n RETURNING *) INSERT INTO requests TABLE added"""
 
-# The query on the table, that on the stream if it differs by more than the source, and the target.
+# The query on the table, that on the stream if it differs by more than the source, and the target
+# for a first read.
 COUNT = "SELECT count(*) FROM typed WHERE "
 COUNT_XRANGE = "SELECT count(*) FROM xrange('requests') WHERE "
-WEB = {"range_f": (COUNT + "duration BETWEEN 900 AND 950", "", 1.1),        # 5 % of the entries
+WEB = {"range_f": (COUNT + "duration BETWEEN 900 AND 950", "", 0.5),        # 5 % of the entries
        "range_x": (COUNT + "duration BETWEEN 900 AND 950",
-                   COUNT_XRANGE + "(fields->>'duration')::numeric BETWEEN 900 AND 950", 1.2),
-       "two": (COUNT + "status >= 400 AND duration > 700", "", 1.3),        # 3 %
+                   COUNT_XRANGE + "(fields->>'duration')::numeric BETWEEN 900 AND 950", 0.5),
+       "two": (COUNT + "status >= 400 AND duration > 700", "", 0.5),        # 3 %
+       "or": (COUNT + "status >= 500 OR duration > 950", "", 0.6),
        "match": (COUNT + "status = 500", COUNT_XRANGE + """fields @> '{"status": 500}'""", 1.8),
-       "sums": ("SELECT country, sum(bytes), sum(duration) FROM typed GROUP BY 1", "", 1.55)}
+       "sums": ("SELECT country, sum(bytes), sum(duration) FROM typed GROUP BY 1", "", 0.5),
+       "product": ("SELECT sum(bytes::bigint * status) FROM typed", "", 0.5),
+       "bucket": ("SELECT date_trunc('minute', at), avg(duration) FROM typed GROUP BY 1", "", 0.5)}
 
 
 def web_queries(name: str) -> dict[str, str]:
@@ -172,7 +177,6 @@ def load_requests(entries: int) -> None:
 def scan_twice(db: Session, name: str, measure: Callable[[str], float]) -> dict[str, float]:
     """The costs of both sides' first and second scans.  `measure` runs the statement "query"."""
     figures = {}
-    db.run("SET stream.test_point = 'no-columns'")      # refreshes.py measures the cache
     for side, query in web_queries(name).items():
         db.run(f"EXPLAIN {query}")      # fills the catalog caches
         for label in f"{side}.first", side:
@@ -228,14 +232,14 @@ class WebPanel:
 
 
 def web_panels() -> Iterator[Cost]:
-    """A name ends in "first" for the first scan after a restart."""
+    """A name ends in "first" for the first scan after a restart.  The second meets the cache."""
     for prefix, figures in ("dash_web", web_instructions), ("dash_cpu", web_times):
         for name, (_, _, target) in WEB.items():
             for scan in "", ".first":
                 yield Cost(f"{prefix}_{name}{scan}".replace(".", "_"),
                            WebPanel(figures, name, scan),
                            "typed", WebPanel(figures, name, f".table{scan}"),
-                           target if prefix == "dash_web" and not scan else None)
+                           target if prefix == "dash_web" else None)
 
 
 def dashboards() -> Iterator[Cost]:

@@ -1,7 +1,7 @@
-"""Dashboards that are refreshed, in CPU time: the column cache beside a typed table.
+"""Dashboards, in CPU time: the first read and a refresh, beside a typed table or the last release.
 
 All entries are evicted at first.  Before each refresh the stream gains and loses a thousandth of
-its entries, and the window slides.  The last release has no cache, so its figure is for any read.
+its entries, and the window slides.
 """
 
 import os
@@ -20,7 +20,8 @@ from release import on_last_release
 from servers import Postgres, Session, connect, postgres
 
 ENTRIES = int(os.environ.get("REFRESH_ENTRIES", 1_000_000))
-STEP, REFRESHES, ONCE = ENTRIES // 1000, 3, 1.15
+LARGE = int(os.environ.get("LARGE_ENTRIES", 10_000_000))
+REFRESHES, ONCE, AGAIN = 3, 1.15, 1.1
 SETTINGS = (*NO_BACKGROUND_WORK, "shared_buffers=1GB", "jit=off")
 COLUMNS = {"kind": "text", "place": "text", "device": "int", "amount": "numeric", "total": "bigint"}
 TYPED = "at timestamptz, " + ", ".join(f"{name} {kind}" for name, kind in COLUMNS.items())
@@ -39,22 +40,30 @@ DATA = {
         WHEN 'refund' THEN jsonb_build_object('reason', 'damaged in transit', 'approved', true)
         ELSE jsonb_build_object('path', '/items/' || device, 'agent', 'Firefox') END)""",
     "readings": """fields('kind', kind, 'place', place, 'device', device, 'amount', amount,
-        'total', total, 'unit', 'C', 'ok', device % 7 > 0)"""}
+        'total', total, 'unit', 'C', 'ok', device % 7 > 0)""",
+    "sparse": """pack_json(to_jsonb(r) - 'at' || (SELECT jsonb_object_agg(
+        'tag' || (total / i + i) % 50, total % i) FROM generate_series(2, 3 + device % 4) i))""",
+    "wide": """pack_json(to_jsonb(r) - 'at' || (SELECT jsonb_object_agg(
+        'sensor' || i, total / i % 999) FROM generate_series(1, 95) i))"""}
 
 WINDOW = "FROM {source} WHERE {at} >= {since}"
-QUERIES: dict[str, tuple[float, str]] = {
-    "filter": (0.25, f"SELECT count(*) {WINDOW} AND {{amount}} BETWEEN 900 AND 950"),
-    "field": (0.25, f"SELECT {{place}}, count(*), sum({{amount}}) {WINDOW} GROUP BY 1"),
-    "bucket": (0.25, f"""SELECT date_trunc('minute', {{at}}), {{kind}}, sum({{amount}}) {WINDOW}
-        GROUP BY 1, 2"""),
-    "unique": (0.5, f"SELECT {{kind}}, sum({{total}}), max({{total}}) {WINDOW} GROUP BY 1"),
-    "many": (1, f"SELECT {{device}}, sum({{amount}}) {WINDOW} GROUP BY 1 ORDER BY 2, 1 LIMIT 10"),
-    "p95": (0.95, f"""SELECT {{kind}}, percentile_disc(0.95) WITHIN GROUP (ORDER BY {{device}})
+# The targets of a first read and of a refresh, and the query.
+QUERIES: dict[str, tuple[float, float, str]] = {
+    "filter": (0.5, 0.25, f"SELECT count(*) {WINDOW} AND {{amount}} BETWEEN 900 AND 950"),
+    "field": (0.5, 0.25, f"SELECT {{place}}, count(*), sum({{amount}}) {WINDOW} GROUP BY 1"),
+    "bucket": (0.5, 0.25, f"""SELECT date_trunc('minute', {{at}}), {{kind}}, sum({{amount}})
+        {WINDOW} GROUP BY 1, 2"""),
+    "product": (0.5, 0.5, f"SELECT sum({{total}} * {{device}}) {WINDOW}"),
+    "or": (0.6, 0.6, f"SELECT count(*) {WINDOW} AND ({{kind}} = 'refund' OR {{amount}} > 900)"),
+    "unique": (0.5, 0.5, f"SELECT {{kind}}, sum({{total}}), max({{total}}) {WINDOW} GROUP BY 1"),
+    "many": (1, 1, f"""SELECT {{device}}, sum({{amount}}) {WINDOW}
+        GROUP BY 1 ORDER BY 2, 1 LIMIT 10"""),
+    "p95": (1, 0.95, f"""SELECT {{kind}}, percentile_disc(0.95) WITHIN GROUP (ORDER BY {{device}})
         {WINDOW} GROUP BY 1"""),
-    "join": (0.95, """SELECT region, sum({amount}) FROM {source} JOIN regions ON name = {place}
+    "join": (1, 0.95, """SELECT region, sum({amount}) FROM {source} JOIN regions ON name = {place}
         WHERE {at} >= {since} GROUP BY 1""")}
 FOREIGN_ONLY = "p95", "join"
-PANELS = [text for _, text in QUERIES.values()] + [
+PANELS = [text for _, _, text in QUERIES.values()] + [
     f"SELECT count(*) {WINDOW} AND {{kind}} = 'refund'",
     f"SELECT date_bin('5 min', {{at}}, '2001-01-01'), count(*) {WINDOW} GROUP BY 1",
     f"SELECT {{kind}}, {{place}}, avg({{amount}}) {WINDOW} GROUP BY 1, 2"]
@@ -74,20 +83,29 @@ def append(db: Session, data: str, first: int, count: int) -> None:
         SELECT count(xadd('panel', at, {DATA[data]})) FROM r""")
 
 
-@cache
-def load(data: str, _cluster: str) -> None:
-    """Replaces the cluster's contents, so all rows of one data set must be measured in turn."""
+loaded: dict[str, tuple[str, int, bool]] = {}       # by the cluster's directory
+
+
+def load(board: "Dashboard") -> None:
+    """Replaces the cluster's contents, so all rows of one data set should be measured in turn."""
+    data, entries = board.data, board.entries
+    if loaded.get(postgres.directory) == (data, entries, board.holes):
+        return
+    loaded[postgres.directory] = data, entries, board.holes
     postgres.use(*SETTINGS)
     with connect() as db:
         db.reset()
         db.run(f"CREATE TABLE typed({TYPED})", f"CREATE FOREIGN TABLE panel({TYPED}) SERVER stream",
                """CREATE TABLE regions AS
                    SELECT 'P' || n AS name, n % 5 AS region FROM generate_series(0, 49) n""",
-               f"""SELECT xdeclare('panel', '{{"maxlen": {ENTRIES}}}')""")
-        for first in range(0, ENTRIES, 50_000):
-            append(db, data, first, min(50_000, ENTRIES - first))
+               f"""SELECT xdeclare('panel', '{{"maxlen": {entries}}}')""")
+        for first in range(0, entries, 50_000):
+            append(db, data, first, min(50_000, entries - first))
         db.run("VACUUM ANALYZE typed, regions", f"ANALYZE panel({', '.join(COLUMNS)})",
                "CALL fold()")
+        if board.holes:
+            db.run(*(f"DELETE FROM {table} WHERE device % 100 = 0" for table in ("typed", "panel")),
+                   "VACUUM typed", "CALL fold()")
 
 
 @dataclass(frozen=True)
@@ -96,6 +114,8 @@ class Dashboard:
     queries: tuple[str, ...]
     source: str = "panel"
     size: str = "64MB"
+    entries: int = ENTRIES
+    holes: bool = False     # tombstones for 1 % of the entries
 
 
 class Viewer:
@@ -103,7 +123,9 @@ class Viewer:
 
     def __init__(self, db: Session, board: Dashboard, source: str) -> None:
         self.db, self.board, self.source = db, board, source
-        self.first = int(db.value("SELECT count(*) FROM typed")) - ENTRIES + STEP
+        self.step = board.entries // 1000
+        seconds = db.value(f"SELECT extract(epoch FROM max(at) - {START}) FROM typed")
+        self.end = 1 + int(100 * seconds)
         self.results: list[list[tuple[object, ...]]] = []
         # Validates the entries and fills the buffers.  A volatile condition avoids the cache.
         db.run(f"SELECT count(*) FROM {source} WHERE random() < 0")
@@ -111,14 +133,15 @@ class Viewer:
 
     def draw(self) -> float:
         """Nanoseconds per entry."""
+        first = self.end - self.board.entries + self.step
         start = cpu_ms(self.db.info.backend_pid)
-        self.results = [sorted(self.db.execute(spell(query, self.source, self.first)))
+        self.results = [sorted(self.db.execute(spell(query, self.source, first)))
                         for query in self.board.queries]
-        return (cpu_ms(self.db.info.backend_pid) - start) * 1e6 / ENTRIES
+        return (cpu_ms(self.db.info.backend_pid) - start) * 1e6 / self.board.entries
 
     def refresh(self) -> float:
-        append(self.db, self.board.data, self.first - STEP + ENTRIES, STEP)
-        self.first += STEP
+        append(self.db, self.board.data, self.end, self.step)
+        self.end += self.step
         return self.draw()
 
 
@@ -142,9 +165,9 @@ def peer_viewer(board: Dashboard, peer: str) -> Iterator[Viewer]:
     last = Postgres("released/data")
     if peer == "release":
         with on_last_release():
-            load(board.data, postgres.directory)
+            load(board)
             last.bindir = postgres.bindir
-    load(board.data, postgres.directory)
+    load(board)
     postgres.stop()
     postgres.use(*SETTINGS, f"stream.column_cache={board.size}")
     try:
@@ -157,12 +180,20 @@ def peer_viewer(board: Dashboard, peer: str) -> Iterator[Viewer]:
 
 
 @cache
-def times(board: Dashboard, peer: str, refreshed: bool) -> dict[str, tuple[float, float]]:
+def times(board: Dashboard, peer: str) -> dict[str, tuple[float, float]]:
     with peer_viewer(board, peer) as other, connect() as db:
         viewer = Viewer(db, board, board.source)
-        figures = {"first": together(viewer.draw, other.draw)}
-        figures["second"] = together(viewer.draw, other.draw)
-        if refreshed:
+        if peer == "release":
+            # Its second read would fill the cache, so nothing can be repeated.
+            with ThreadPoolExecutor(2) as pool:
+                def both(work: Callable[[Viewer], float]) -> tuple[float, float]:
+                    ours, theirs = pool.map(work, (viewer, other))
+                    return ours, theirs
+
+                figures = {"first": both(Viewer.draw), "second": both(Viewer.draw)}
+                figures["again"] = both(lambda v: mean(v.refresh() for _ in range(5 * REFRESHES)))
+        else:
+            figures = {"first": together(viewer.draw, other.draw)}
             figures["again"] = together(lambda: mean(viewer.refresh() for _ in range(REFRESHES)),
                                         other.draw)
         table = Viewer(db, board, "typed")
@@ -180,8 +211,7 @@ class Drawing:
     side: int       # 0 is ours
 
     def measure(self, label: str) -> float:
-        refreshed = self.peer == "typed" or self.figure == "again"
-        return times(self.board, self.peer, refreshed)[self.figure][self.side]
+        return times(self.board, self.peer)[self.figure][self.side]
 
 
 def refreshes() -> Iterator[Cost]:
@@ -190,18 +220,28 @@ def refreshes() -> Iterator[Cost]:
         return Cost(f"refresh_{board.data}_{name}", Drawing(board, peer, figure, 0), peer,
                     Drawing(board, peer, figure, 1), target)
 
-    for data in DATA:
-        for query, (target, text) in QUERIES.items():
+    def rows(name: str, board: Dashboard, first: float | None, again: float | None) -> list[Cost]:
+        return [row(f"{name}_first", board, "first", "typed", first),
+                row(name, board, "again", "typed", again),
+                row(f"{name}_once", board, "first", "release", ONCE),
+                row(f"{name}_last", board, "again", "release", AGAIN)]
+
+    field, bucket = QUERIES["field"][2], QUERIES["bucket"][2]
+    for data in "events", "readings":
+        for query, (first, again, text) in QUERIES.items():
             for route, source in ("f", "panel"), ("x", "xrange('panel')"):
                 if route == "f" or query not in FOREIGN_ONLY:
-                    name, board = f"{query}_{route}", Dashboard(data, (text,), source)
-                    yield row(name, board, "again", "typed", target)
-                    yield row(f"{name}_first", board, "first", "typed", None)
-                    yield row(f"{name}_once", board, "first", "release", ONCE)
-                    yield row(f"{name}_second", board, "second", "release", None)
+                    board = Dashboard(data, (text,), source)
+                    yield from rows(f"{query}_{route}", board, first, again)
         board = Dashboard(data, tuple(PANELS))
-        yield row("ten", board, "again", "typed", None)
-        yield row("ten_first", board, "first", "typed", 1.4)
-        yield row("ten_once", board, "first", "release", ONCE)
+        yield from rows("ten", board, 1, None)
         yield row("ten_small", replace(board, size=f"{max(1, ENTRIES * 16 >> 20)}MB"), "again",
                   "release", ONCE)
+    yield from rows("holes", Dashboard("events", (field,), holes=True), 0.5, None)
+    yield from rows("field", Dashboard("sparse", (field,)), 0.5, 0.25)
+    # These stay plain rows, and the table has only five of their fields.
+    yield from rows("field", Dashboard("wide", (field,), entries=ENTRIES // 5), None, 0.25)
+    for rate in 3, 100:
+        hour = Dashboard("events", (bucket,), "xrange('panel')", entries=3600 * rate)
+        yield row(f"hour{rate}_last", hour, "again", "release", AGAIN)
+    yield from rows("large", Dashboard("readings", (field,), entries=LARGE), 0.5, 0.5)

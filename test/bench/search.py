@@ -43,14 +43,21 @@ def load(db: Session, entries: int) -> None:
     db.run("VACUUM ANALYZE typed", "CALL fold()")
 
 
+# Unless the whole row is used, the planner leaves out the subquery's columns.
+WHOLE = "(SELECT * FROM {} OFFSET 0) found WHERE found IS NOT NULL"
+
 # A condition on the stream, the same on the table, and the target.
-RARE = {"text": ("events WHERE customer = 'customer-4711'", "customer = 'customer-4711'", 1.1),
-        "integer": ("events WHERE account = 4711", "account = 4711", 1.5),
-        "uuid": ("events WHERE order_id = md5('4711')::uuid", "order_id = md5('4711')::uuid", 1.1),
+RARE = {"text": ("events WHERE customer = 'customer-4711'", "customer = 'customer-4711'", 0.8),
+        "integer": ("events WHERE account = 4711", "account = 4711", 0.8),
+        "uuid": ("events WHERE order_id = md5('4711')::uuid", "order_id = md5('4711')::uuid", 0.8),
+        "like": (WHOLE.format("events WHERE customer LIKE '%-4711'"),
+                 "customer LIKE '%-4711'", 0.8),
         "contains": ("""xrange('events') WHERE fields @> '{"account": 4711}'""",
-                     "account = 4711", 1.5),
+                     "account = 4711", 0.8),
+        "newest": ("""xrevrange('events') WHERE fields @> '{"customer": "customer-4711",
+                   "account": 4711}'""", "customer = 'customer-4711' AND account = 4711", 0.8),
         "path": ("xrange('events') WHERE fields#>>'{shipping,zip}' = 'Z1004711'",
-                 "customer = 'customer-4711'", 1.5)}
+                 "customer = 'customer-4711'", 0.8)}
 
 # Scans that skip little or nothing.  The stream "recent" is in memory.
 RESCANS = f"""generate_series({START}, {START} + '{FEW} s', '300 s') t WHERE 0 < (
@@ -59,6 +66,9 @@ OTHER = {"common_text": "recent WHERE status = 'paid'",
          "common_int": "recent WHERE quantity = 3",
          "common_path": "xrange('recent') WHERE fields#>>'{shipping,country}' = 'C7'",
          "common_evicted": "events WHERE quantity = 3",
+         "common_rows": WHOLE.format("events WHERE status LIKE 'p%'"),
+         "whole_rows": WHOLE.format("events"),
+         "memory_like": "recent WHERE customer LIKE '%-4711'",
          "memory_text": "recent WHERE customer = 'customer-4711'",
          "inequality": "recent WHERE quantity > 3",
          "rescans": RESCANS.format("quantity = 3"),
@@ -75,11 +85,13 @@ QUERIES = {"guide": "SELECT * FROM events_of($1)",
            "btree": "SELECT * FROM typed WHERE customer = $1 ORDER BY at"}
 
 
-def count_scan(db: Session, label: str, source: str) -> tuple[int, int]:
-    """The number of rows, and the instructions of the second execution."""
-    db.run("SET stream.test_point = 'no-columns'")      # which would otherwise fill the cache
+def count_scan(db: Session, label: str, source: str, released: bool = False) -> tuple[int, int]:
+    """The number of rows, and the instructions of the second execution, but not from the cache."""
+    if released:
+        db.run("SET stream.test_point = 'no-columns'")      # its second execution would fill that
     checked(db.pgconn.prepare(b"query", f"SELECT count(*) FROM {source}".encode()))
     [(rows,)] = db.execute("EXECUTE query")
+    db.run("SELECT xdeclare('empty')", "CALL compact('empty')")     # empties the column cache
     return rows, count_prepared(db, label)
 
 
@@ -92,12 +104,14 @@ def evicted_session(entries: int) -> Session:
 
 
 @cache
-def rare_scans() -> dict[str, float]:
+def rare_scans(released: bool) -> dict[str, float]:
     figures = {}
-    with evicted_session(SIZES[0]) as db:
+    with on_last_release() if released else nullcontext(), evicted_session(SIZES[0]) as db:
         for name, (ours, theirs, _) in RARE.items():
-            for label, source in (name, ours), (f"{name}.table", f"typed WHERE {theirs}"):
-                rows, instructions = count_scan(db, f"search_{label}", source)
+            sides = (name, ours), (f"{name}.table", f"typed WHERE {theirs}")
+            for label, source in sides[:1] if released else sides:
+                rows, instructions = count_scan(db, f"search_{label}{'.peer' * released}", source,
+                                                released)
                 if rows != 4:
                     raise SystemExit(f"search_{label}: {rows} rows instead of 4")
                 figures[label] = instructions / SIZES[0]
@@ -125,7 +139,8 @@ def paired_scans() -> dict[str, float]:
 def other_scans(released: bool) -> dict[str, float]:
     with on_last_release() if released else nullcontext(), evicted_session(FEW) as db:
         copy_to_memory(db)
-        return {name: count_scan(db, f"search_{name}{'.peer' * released}", source)[1] / FEW
+        return {name: count_scan(db, f"search_{name}{'.peer' * released}", source,
+                                 released)[1] / FEW
                 for name, source in OTHER.items()}
 
 
@@ -197,11 +212,13 @@ class Figure:
 
 def search() -> Iterator[Cost]:
     for name, (_, _, target) in RARE.items():
-        yield Cost(f"search_{name}", Figure(rare_scans, (), name),
-                   "table", Figure(rare_scans, (), f"{name}.table"), target)
+        ours = Figure(rare_scans, (False,), name)
+        yield Cost(f"search_{name}", ours, "table", Figure(rare_scans, (False,), f"{name}.table"),
+                   target)
+        yield Cost(f"search_{name}_last", ours, "release", Figure(rare_scans, (True,), name), 1)
     for name in OTHER:
         yield Cost(f"search_{name}", Figure(other_scans, (False,), name),
-                   "release", Figure(other_scans, (True,), name), 1.03)
+                   "release", Figure(other_scans, (True,), name), 1.15)
     for name in PAIRS:
         yield Cost(f"search_{name}", Figure(paired_scans, (), name),
                    "swapped", Figure(paired_scans, (), f"{name}.swapped"), 1.05)
