@@ -1,12 +1,16 @@
 /*
  * column.h
- *	  Scans that read cached columns, and aggregate them.  See the README.
+ *	  Scans that read entries field by field, and aggregate them.  See the README.
  */
 #ifndef STREAM_COLUMN_H
 #define STREAM_COLUMN_H
 
 #include "nodes/extensible.h"
 #include "nodes/pathnodes.h"
+
+/* The only member of a plan's custom_private is the number of keys, or else one of these. */
+#define MAKES_ROWS		(-1)
+#define SELECTS_ENTRIES	(-2)	/* of which the scan makes the rows */
 
 /* node.c */
 extern const CustomScanMethods column_plan_methods;

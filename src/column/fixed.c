@@ -58,11 +58,44 @@ fixed_compute(FixedPart *part, ExprContext *econtext)
 
 /* --- inside an expression --- */
 
+typedef struct Supplied
+{
+	NullableDatum (*supply) (void *arg);
+	void	   *arg;
+} Supplied;
+
+/* A function may assume that a bare parameter never changes, but these do. */
+static Node *
+make_param(const Node *like, int id)
+{
+	Param	   *param = makeNode(Param);
+
+	param->paramkind = PARAM_EXTERN;
+	param->paramid = id;
+	param->paramtype = exprType(like);
+	param->paramtypmod = exprTypmod(like);
+	param->paramcollid = exprCollation(like);
+	return (Node *) makeRelabelType((Expr *) param, param->paramtype, param->paramtypmod,
+									param->paramcollid, COERCE_IMPLICIT_CAST);
+}
+
+/* Their numbers are negative. */
+Node *
+fixed_placeholder(FixedParts *parts, const Node *like, NullableDatum (*supply) (void *), void *arg)
+{
+	Supplied   *supplied = palloc(sizeof(Supplied));
+
+	*supplied = (Supplied) {supply, arg};
+	parts->supplied = lappend(parts->supplied, supplied);
+	return make_param(like, -list_length(parts->supplied));
+}
+
 /* Does it read a column, or a value that an enclosing expression supplies? */
 static bool
 varies(Node *node, void *unused)
 {
 	return node != NULL && (IsA(node, Var) || IsA(node, CaseTestExpr) ||
+							(IsA(node, Param) && ((Param *) node)->paramid < 0) ||
 							expression_tree_walker(node, varies, NULL));
 }
 
@@ -79,22 +112,24 @@ replace_parts(Node *node, void *arg)
 {
 	FixedParts *parts = arg;
 	FixedPart  *part;
-	Param	   *param;
+	int			id = 0;
 
 	if (node == NULL || !is_worth_keeping(node) || varies(node, NULL))
 		return expression_tree_mutator(node, replace_parts, arg);
 	part = fixed_part(parts, node);
-	param = makeNode(Param);
-	param->paramkind = PARAM_EXTERN;
-	while (list_nth(parts->all, param->paramid) != part)
-		param->paramid++;
-	param->paramtype = exprType(node);
-	param->paramtypmod = exprTypmod(node);
-	param->paramcollid = exprCollation(node);
+	while (list_nth(parts->all, id) != part)
+		id++;
+	return make_param(node, id);
+}
 
-	/* A function may assume that a bare parameter never changes, but a rescan can change this. */
-	return (Node *) makeRelabelType((Expr *) param, param->paramtype, param->paramtypmod,
-									param->paramcollid, COERCE_IMPLICIT_CAST);
+static void
+evaluate_placeholder(ExprState *state, ExprEvalStep *step, ExprContext *econtext)
+{
+	const Supplied *supplied = step->d.cparam.paramarg;
+	NullableDatum value = supplied->supply(supplied->arg);
+
+	*step->resvalue = value.value;
+	*step->resnull = value.isnull;
 }
 
 static void
@@ -112,8 +147,9 @@ compile_param(ParamListInfo params, Param *param, ExprState *state, Datum *value
 	const FixedParts *parts = params->paramCompileArg;
 	ExprEvalStep step = {.opcode = EEOP_PARAM_CALLBACK, .resvalue = value, .resnull = isnull};
 
-	step.d.cparam.paramfunc = evaluate_param;
-	step.d.cparam.paramarg = list_nth(parts->all, param->paramid);
+	step.d.cparam.paramfunc = param->paramid < 0 ? evaluate_placeholder : evaluate_param;
+	step.d.cparam.paramarg = param->paramid < 0 ? list_nth(parts->supplied, -param->paramid - 1)
+		: list_nth(parts->all, param->paramid);
 	ExprEvalPushStep(state, &step);
 }
 

@@ -22,7 +22,12 @@ typedef struct FixedParts
 {
 	MemoryContext context;		/* of the values */
 	List	   *all;
+	List	   *supplied;		/* for the placeholders */
 } FixedParts;
+
+/* A placeholder of the same type, for fixed_init_expr.  Each use of it calls supply(arg). */
+extern Node *fixed_placeholder(FixedParts *parts, const Node *like,
+							   NullableDatum (*supply) (void *), void *arg);
 
 /* Like ExecInitExpr, for an expression without volatile functions, subplans and sets. */
 extern ExprState *fixed_init_expr(FixedParts *parts, Node *expr);

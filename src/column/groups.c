@@ -85,7 +85,7 @@ typedef struct Level
 {
 	Memo	   *key;
 	KeyGroup   *last;			/* of the previous row, or NULL */
-	KeyGroup  **hints;			/* by the code and the parent, in the current cached span */
+	KeyGroup  **hints;			/* by the code and the parent, in the current chunk */
 } Level;
 
 typedef struct Transition
@@ -254,6 +254,12 @@ divide_batch(Groups *g, Level *level, const uint16 *positions, int n)
 	const uint16 *codes = level->key->codes;
 	uint32		mask = g->nhints - 1;
 
+	if (level->key->combining != NULL)
+	{
+		for (int i = 0; i < n; i++)
+			g->batch[i] = find_group(g, level, g->batch[i], memo_value(level->key, positions[i]));
+		return;
+	}
 	for (int i = 0; i < n; i++)
 	{
 		KeyGroup   *parent = g->batch[i];
@@ -328,7 +334,7 @@ is_true(NullableDatum condition)
 }
 
 bool
-groups_add_cached(Groups *g, const uint16 *positions, int n)
+groups_add_chunk(Groups *g, const uint16 *positions, int n)
 {
 	MemoryContext before = MemoryContextSwitchTo(g->agg->tmpcontext->ecxt_per_tuple_memory);
 	NullableDatum none = {0};

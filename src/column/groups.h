@@ -7,7 +7,7 @@
 
 #include "column/memo.h"
 
-/* The entries that groups_add_cached takes at once. */
+/* The entries that groups_add_chunk takes at once. */
 #define GROUPS_BATCH	1024
 
 typedef struct Groups Groups;
@@ -18,11 +18,11 @@ extern Groups *groups_make(Memos *memos, int nkeys, List *aggregates, List *inpu
 /* Begins without entries. */
 extern void groups_start(Groups *g);
 
-/* Call this after memos_forget, with the number of entries that the cached span will add. */
+/* Call this after memos_forget, with the number of entries that the chunk will add. */
 extern void groups_begin_span(Groups *g, int entries);
 
 /* These return true if some groups must be taken out before more is added. */
-extern bool groups_add_cached(Groups *g, const uint16 *positions, int n);
+extern bool groups_add_chunk(Groups *g, const uint16 *positions, int n);
 extern bool groups_add_row(Groups *g, TupleTableSlot *keys);	/* the scan's current row */
 
 /* After this, all groups can be taken out. */

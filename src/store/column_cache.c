@@ -6,14 +6,14 @@
  *
  * A slot describes one chunk.  Each of its items is a chain of blocks, and so is the free space.
  *
- * A new item may only evict items that nobody has used since the new one was last missed.  So if
- * dashboards need more than there is room for, a part of them stays cached, and nothing is built
- * for the rest.
+ * Nothing is evicted that was used in the last minute.  So if dashboards need more than there is
+ * room for, a part of them stays cached.
  */
 #include "postgres.h"
 
-#include "common/hashfn.h"
+#include "access/xact.h"
 #include "miscadmin.h"
+#include "utils/timestamp.h"
 
 #include "store/column_cache.h"
 
@@ -21,7 +21,6 @@
 #define BLOCKS_PER_MB	(1024 * 1024 / BLOCK_BYTES)
 #define SLOTS_PER_MB	8
 #define SLOT_ITEMS		32
-#define MISSES			2048
 #define CHUNK_BYTES		(4 * 1024 * 1024)
 #define NO_BLOCK		PG_UINT32_MAX
 
@@ -30,6 +29,7 @@ typedef struct Item
 	pg_atomic_uint64 used_at;	/* also written under the shared lock */
 	uint32		bytes;			/* 0: there is no item */
 	uint32		first;			/* block */
+	IdRange		ids;			/* of the chunk's, those for which it is valid */
 	char		field[NAMEDATALEN];
 } Item;
 
@@ -39,21 +39,9 @@ typedef struct Slot
 	Oid			database;
 	int64		stream;
 	uint32		lowered;
-	uint32		lost;			/* see column_cache_note_loss */
-	uint64		lost_at;
 	int			nitems;
 	Item		items[SLOT_ITEMS];	/* the first has the ids */
 } Slot;
-
-typedef struct Miss
-{
-	int64		stream;
-	uint32		lowered;
-	IdRange		ids;
-	uint64		at;
-	int			nfields;
-	uint32		fields[COLUMN_FIELDS_MAX];	/* hashes; a collision only builds a field early */
-} Miss;
 
 typedef struct ColumnCache
 {
@@ -63,8 +51,6 @@ typedef struct ColumnCache
 	uint32		nblocks;		/* likewise */
 	uint32		taken;			/* blocks in items */
 	uint32		free;			/* the chain of the others below nblocks */
-	uint64		nmisses;
-	Miss		misses[MISSES]; /* a ring */
 	Slot		slots[FLEXIBLE_ARRAY_MEMBER];
 } ColumnCache;
 
@@ -95,15 +81,14 @@ column_cache_init(void *region, bool found, LWLock *lock)
 	blocks = (char *) (links + BLOCKS);
 	if (found)
 		return;
-	memset(cache, 0, offsetof(ColumnCache, misses));
+	memset(cache, 0, offsetof(ColumnCache, slots));
 	cache->free = NO_BLOCK;
 }
 
-/* What has been used or has changed within this time is left alone. */
-static uint64
-patience_us(void)
+Size
+column_cache_chunk_bytes(void)
 {
-	return strm_test_point_is("small-chunks") ? 0 : 60 * 1000 * 1000;
+	return column_cache_mb == 0 ? CHUNK_BYTES : Min(CHUNK_BYTES, BLOCKS * BLOCK_BYTES / 8);
 }
 
 /* --- reading --- */
@@ -134,10 +119,19 @@ find_item(Slot *slot, const char *field)
 	return NULL;
 }
 
-uint32
-column_cache_find(const ColumnKey *key, StreamId id, ColumnChunk *chunk)
+/* Is the item valid for those of the ids that lie in its chunk? */
+static bool
+serves(const Slot *slot, const Item *item, IdRange ids)
 {
-	uint32		lacking = (1 << key->nfields) - 1;
+	return item != NULL && sid_cmp(item->ids.lo, ids.lo) <= 0 &&
+		(sid_cmp(item->ids.hi, ids.hi) >= 0 || sid_cmp(item->ids.hi, slot->chunk.ids.hi) == 0);
+}
+
+bool
+column_cache_find(const ColumnKey *key, IdRange wanted, ColumnChunk *chunk)
+{
+	StreamId	id = wanted.lo;
+	bool		complete = false;
 
 	*chunk = (ColumnChunk) {{id, STREAMID_MAX}};
 	LWLockAcquire(cache_lock, LW_SHARED);
@@ -150,29 +144,34 @@ column_cache_find(const ColumnKey *key, StreamId id, ColumnChunk *chunk)
 		if (sid_cmp(ids->lo, id) <= 0)
 		{
 			*chunk = slot->chunk;
-			for (int i = 0; i < key->nfields; i++)
-				lacking ^= (uint32) (find_item(slot, key->fields[i]) != NULL) << i;
+			complete = true;
+			for (int i = 0; i < key->nfields && complete; i++)
+				complete = serves(slot, find_item(slot, key->fields[i]), wanted);
 			break;
 		}
 		chunk->ids.hi = ids->lo;
 		(void) sid_prev(&chunk->ids.hi);
 	}
 	LWLockRelease(cache_lock);
-	return lacking;
+	return complete;
 }
 
 static void
-copy_out(Item *item, char *to)
+copy_out(Item *item, char *to, IdRange *ids)
 {
 	uint32		block = item->first;
 
 	for (uint32 done = 0; done < item->bytes; done += BLOCK_BYTES, block = links[block])
 		memcpy(to + done, BLOCK(block), Min(item->bytes - done, BLOCK_BYTES));
 	pg_atomic_write_u64(&item->used_at, strm_monotonic_us());
+	if (sid_cmp(item->ids.lo, ids->lo) > 0)
+		ids->lo = item->ids.lo;
+	if (sid_cmp(item->ids.hi, ids->hi) < 0)
+		ids->hi = item->ids.hi;
 }
 
 bool
-column_cache_get(const ColumnChunk *chunk, const char *field, StringInfo out)
+column_cache_get(ColumnChunk *chunk, const char *field, StringInfo out)
 {
 	for (;;)
 	{
@@ -185,7 +184,7 @@ column_cache_get(const ColumnChunk *chunk, const char *field, StringInfo out)
 		item = slot != NULL ? find_item(slot, field) : NULL;
 		bytes = item != NULL ? (int) item->bytes : 0;
 		if (bytes > 0 && bytes < out->maxlen)
-			copy_out(item, out->data);
+			copy_out(item, out->data, &chunk->ids);
 		LWLockRelease(cache_lock);
 		if (bytes < out->maxlen)
 		{
@@ -197,67 +196,18 @@ column_cache_get(const ColumnChunk *chunk, const char *field, StringInfo out)
 	}
 }
 
-/* --- misses --- */
-
-static Miss
-make_miss(const ColumnKey *key, IdRange ids)
-{
-	Miss		miss = {key->stream, key->lowered, ids, strm_monotonic_us(), key->nfields};
-
-	for (int i = 0; i < key->nfields; i++)
-		miss.fields[i] = hash_bytes((const uint8 *) key->fields[i], (int) strlen(key->fields[i]));
-	return miss;
-}
-
-void
-column_cache_note_miss(const ColumnKey *key, IdRange ids)
-{
-	Miss		miss = make_miss(key, ids);
-
-	LWLockAcquire(cache_lock, LW_EXCLUSIVE);
-	cache->misses[cache->nmisses % MISSES] = miss;
-	cache->nmisses++;
-	LWLockRelease(cache_lock);
-}
-
-/* A bit for each of a's fields that b has too. */
-static uint32
-common_fields(const Miss *a, const Miss *b)
-{
-	uint32		common = 0;
-
-	for (int i = 0; i < a->nfields; i++)
-		for (int k = 0; k < b->nfields; k++)
-			common |= (uint32) (a->fields[i] == b->fields[k]) << i;
-	return common;
-}
-
-uint64
-column_cache_missed(const ColumnKey *key, uint32 lacking, StreamId id, StreamId *upto)
-{
-	Miss		wanted = make_miss(key, (IdRange) {id, id});
-	uint64		at = 0;
-
-	LWLockAcquire(cache_lock, LW_SHARED);
-	for (uint64 age = 1; age <= Min(cache->nmisses, MISSES) && at == 0; age++)
-	{
-		const Miss *miss = &cache->misses[(cache->nmisses - age) % MISSES];
-		uint32		left;
-
-		if (miss->stream != key->stream || miss->lowered != key->lowered ||
-			sid_cmp(miss->ids.lo, id) > 0 || sid_cmp(id, miss->ids.hi) > 0)
-			continue;
-		left = lacking & ~common_fields(&wanted, miss);
-		if ((left != lacking || left == 0) && sid_cmp(miss->ids.hi, *upto) < 0)
-			*upto = miss->ids.hi;
-		if ((lacking = left) == 0)
-			at = miss->at;
-	}
-	LWLockRelease(cache_lock);
-	return at;
-}
-
 /* --- evicting --- */
+
+/* What has not been used since this time is idle.  Tests cannot wait a minute. */
+static uint64
+idle_since(void)
+{
+	uint64		now = strm_monotonic_us();
+	uint64		patience = !strm_test_point_is("small-chunks") ? 60 * 1000 * 1000
+		: (uint64) Max(GetCurrentTimestamp() - GetCurrentStatementStartTimestamp(), 0);
+
+	return now - Min(now, patience);
+}
 
 /* A free block keeps no value, so that an erasure need only find the chunks. */
 static void
@@ -292,9 +242,9 @@ used_at(Item *item)
 
 /* Evicts the least recently used chunk or item, if it is idle.  It never takes from `spared`. */
 static bool
-evict(const ColumnRoom *room, bool whole_chunk, const Slot *spared)
+evict(uint64 idle, bool whole_chunk, const Slot *spared)
 {
-	uint64		oldest = room->idle_since;
+	uint64		oldest = idle;
 	Slot	   *owner = NULL;
 	int			victim = 0;
 
@@ -314,27 +264,23 @@ evict(const ColumnRoom *room, bool whole_chunk, const Slot *spared)
 }
 
 bool
-column_cache_room(uint64 since, ColumnRoom *room)
+column_cache_has_room(Size bytes, bool new_chunk)
 {
-	uint64		now = strm_monotonic_us();
+	uint64		idle = idle_since();
+	Size		needed = BLOCKS_FOR(bytes) + COLUMN_FIELDS_MAX;
 	bool		has_slot;
-	Size		needed;
 	Size		available;
 
-	room->bytes = Min(CHUNK_BYTES, BLOCKS * BLOCK_BYTES / 8);
-	room->idle_since = Min(since, now - Min(now, patience_us()));
-	needed = BLOCKS_FOR(room->bytes) + COLUMN_FIELDS_MAX;
 	LWLockAcquire(cache_lock, LW_SHARED);
-	room->erasures = cache->erasures;
-	has_slot = (Size) cache->nslots < SLOTS;
+	has_slot = !new_chunk || (Size) cache->nslots < SLOTS;
 	available = BLOCKS - cache->taken;
 	for (int n = 0; n < cache->nslots && !(has_slot && available >= needed); n++)
 	{
 		Slot	   *slot = &cache->slots[n];
 
-		has_slot |= slot->nitems == 0 || used_at(slot->items) < room->idle_since;
+		has_slot |= slot->nitems == 0 || used_at(slot->items) < idle;
 		for (int i = 0; i < slot->nitems; i++)
-			if (used_at(&slot->items[i]) < room->idle_since)
+			if (used_at(&slot->items[i]) < idle)
 				available += BLOCKS_FOR(slot->items[i].bytes);
 	}
 	LWLockRelease(cache_lock);
@@ -345,7 +291,7 @@ column_cache_room(uint64 since, ColumnRoom *room)
 
 /* Returns NULL if all slots are in use. */
 static Slot *
-add_chunk(const ColumnKey *key, const ColumnChunk *chunk, const ColumnRoom *room)
+add_chunk(const ColumnKey *key, const ColumnChunk *chunk, uint64 idle)
 {
 	Slot	   *slot;
 
@@ -357,7 +303,7 @@ add_chunk(const ColumnKey *key, const ColumnChunk *chunk, const ColumnRoom *room
 	{
 		for (slot = cache->slots; slot < cache->slots + cache->nslots && slot->nitems > 0;)
 			slot++;
-	} while (slot == cache->slots + SLOTS && evict(room, true, NULL));
+	} while (slot == cache->slots + SLOTS && evict(idle, true, NULL));
 	if (slot == cache->slots + SLOTS)
 		return NULL;
 	cache->nslots += slot == cache->slots + cache->nslots;
@@ -369,7 +315,7 @@ add_chunk(const ColumnKey *key, const ColumnChunk *chunk, const ColumnRoom *room
 
 /* If the slot is full, its least recently used field gives way, unless that is not idle. */
 static Item *
-free_item(Slot *slot, const ColumnRoom *room)
+free_item(Slot *slot, uint64 idle)
 {
 	Item	   *oldest = slot->items + 1;
 
@@ -380,25 +326,26 @@ free_item(Slot *slot, const ColumnRoom *room)
 			oldest = item;
 	if (slot->nitems < SLOT_ITEMS)
 		return &APPEND(slot->items, slot->nitems, SLOT_ITEMS);
-	if (used_at(oldest) >= room->idle_since)
+	if (used_at(oldest) >= idle)
 		return NULL;
 	drop_item(oldest);
 	return oldest;
 }
 
 static bool
-add_item(Slot *slot, const char *field, const StringInfoData *data, const ColumnRoom *room)
+add_item(Slot *slot, const char *field, IdRange ids, const StringInfoData *data, uint64 idle)
 {
 	Item	   *item;
 	uint32	   *link;
 
 	while (BLOCKS - cache->taken < (Size) BLOCKS_FOR(data->len))
-		if (!evict(room, false, slot))
+		if (!evict(idle, false, slot))
 			return false;
-	if ((item = free_item(slot, room)) == NULL)
+	if ((item = free_item(slot, idle)) == NULL)
 		return false;
 	pg_atomic_init_u64(&item->used_at, strm_monotonic_us());
 	item->bytes = (uint32) data->len;
+	item->ids = ids;
 	strlcpy(item->field, field, sizeof(item->field));
 	link = &item->first;
 	for (int done = 0; done < data->len; done += BLOCK_BYTES, link = &links[*link])
@@ -414,42 +361,50 @@ add_item(Slot *slot, const char *field, const StringInfoData *data, const Column
 	return true;
 }
 
-bool
-column_cache_put(const ColumnKey *key, const ColumnChunk *chunk, const ColumnRoom *room,
-				 const StringInfoData *ids, StringInfo *items)
+uint64
+column_cache_erasures(void)
 {
+	uint64		erasures;
+
+	LWLockAcquire(cache_lock, LW_SHARED);
+	erasures = cache->erasures;
+	LWLockRelease(cache_lock);
+	return erasures;
+}
+
+void
+column_cache_put(const ColumnKey *key, const ColumnChunk *chunk, uint64 erasures,
+				 const StringInfoData *ids, const StringInfoData *items)
+{
+	uint64		idle = idle_since();
 	Slot	   *slot = NULL;
 	bool		stored;
 
 	LWLockAcquire(cache_lock, LW_EXCLUSIVE);
-	if (room->erasures == cache->erasures)
-		slot = ids != NULL ? add_chunk(key, chunk, room) : slot_of(chunk);
-	stored = slot != NULL && (ids == NULL || add_item(slot, "", ids, room));
+	if (erasures == cache->erasures)
+		slot = ids != NULL ? add_chunk(key, chunk, idle) : slot_of(chunk);
+	stored = slot != NULL && (ids == NULL || add_item(slot, "", chunk->ids, ids, idle));
 	for (int i = 0; i < key->nfields && stored; i++)
-		if (items[i] != NULL && find_item(slot, key->fields[i]) == NULL)
-			stored = add_item(slot, key->fields[i], items[i], room);
+	{
+		Item	   *old = find_item(slot, key->fields[i]);
+
+		if (serves(slot, old, chunk->ids))
+			continue;
+		if (old != NULL)
+			drop_item(old);
+		stored = add_item(slot, key->fields[i], chunk->ids, &items[i], idle);
+	}
 	if (!stored && slot != NULL && ids != NULL)
 		drop_chunk(slot);
 	LWLockRelease(cache_lock);
-	return stored;
 }
 
-/* While entries keep being deleted from a chunk, a new one would be outdated before it has paid. */
 void
-column_cache_note_loss(const ColumnChunk *chunk, uint32 lost)
+column_cache_drop(const ColumnChunk *chunk)
 {
-	uint64		now = strm_monotonic_us();
-	Slot	   *slot;
-
 	LWLockAcquire(cache_lock, LW_EXCLUSIVE);
-	if ((slot = slot_of(chunk)) != NULL)
-	{
-		if (lost == chunk->entries || (lost == slot->lost && now >= slot->lost_at + patience_us()))
-			drop_chunk(slot);
-		else if (lost != slot->lost)
-			slot->lost_at = now;
-		slot->lost = lost;
-	}
+	if (slot_of(chunk) != NULL)
+		drop_chunk(slot_of(chunk));
 	LWLockRelease(cache_lock);
 }
 

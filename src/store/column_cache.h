@@ -37,51 +37,42 @@ typedef struct ColumnChunk
 	uint64		serial;			/* never used twice; 0: it is not in the cache */
 } ColumnChunk;
 
-/* The permission to store a chunk's items. */
-typedef struct ColumnRoom
-{
-	Size		bytes;			/* of all of them */
-	uint64		idle_since;		/* what has not been used since then may be evicted */
-	uint64		erasures;		/* their number before the entries were read */
-} ColumnRoom;
-
 extern int	column_cache_mb;
 
 extern Size column_cache_size(void);
 extern void column_cache_init(void *region, bool found, LWLock *lock);
 
-/*
- * Finds the chunk that contains the id, and returns a bit for each of the key's fields that it
- * lacks.  If there is none, it lacks all: chunk->serial is 0, and chunk->ids reaches from the id to
- * the next chunk.
- */
-extern uint32 column_cache_find(const ColumnKey *key, StreamId id, ColumnChunk *chunk);
-
-/* Copies a field, or the ids if that is NULL.  Returns false if it has been evicted. */
-extern bool column_cache_get(const ColumnChunk *chunk, const char *field, StringInfo out);
-
-/* Notes that a scan has read these ids without the cache. */
-extern void column_cache_note_miss(const ColumnKey *key, IdRange ids);
+/* A chunk should end once its items have this many bytes. */
+extern Size column_cache_chunk_bytes(void);
 
 /*
- * If the id has been missed with each of the lacking fields, by whatever scans, returns since when
- * that holds, and lowers *upto to the last id for which it does.  Otherwise 0.
+ * Finds the chunk that contains wanted.lo, and returns whether it has all of the key's fields for
+ * its part of those ids.  If there is none, chunk->serial is 0, and chunk->ids reaches from there
+ * to the next chunk.
  */
-extern uint64 column_cache_missed(const ColumnKey *key, uint32 lacking, StreamId id,
-								  StreamId *upto);
-
-/* Is there room for a chunk, without evicting what was used after that time? */
-extern bool column_cache_room(uint64 since, ColumnRoom *room);
+extern bool column_cache_find(const ColumnKey *key, IdRange wanted, ColumnChunk *chunk);
 
 /*
- * Stores the items that are not NULL, which are parallel to the key's fields.  With ids, they make
- * a new chunk, which replaces those that it overlaps.  Returns false unless all are stored.
+ * Copies a field, or the ids if that is NULL, and narrows chunk->ids to those for which it is
+ * valid.  Returns false if it has been evicted.
  */
-extern bool column_cache_put(const ColumnKey *key, const ColumnChunk *chunk, const ColumnRoom *room,
-							 const StringInfoData *ids, StringInfo *items);
+extern bool column_cache_get(ColumnChunk *chunk, const char *field, StringInfo out);
 
-/* A scan has found that the chunk has lost entries.  It is dropped once that number is steady. */
-extern void column_cache_note_loss(const ColumnChunk *chunk, uint32 lost);
+/* Would items of this total size fit, and perhaps a new chunk? */
+extern bool column_cache_has_room(Size bytes, bool new_chunk);
+
+/* Call this before reading the entries of a chunk, and pass the result to column_cache_put. */
+extern uint64 column_cache_erasures(void);
+
+/*
+ * Stores items that are parallel to the key's fields and valid for chunk->ids, as far as there is
+ * room.  With ids, they make a new chunk, which replaces those that it overlaps.  Without, they
+ * join the chunk that has this serial.
+ */
+extern void column_cache_put(const ColumnKey *key, const ColumnChunk *chunk, uint64 erasures,
+							 const StringInfoData *ids, const StringInfoData *items);
+
+extern void column_cache_drop(const ColumnChunk *chunk);
 
 /* Overwrites all of this database's chunks, and refuses those that are being built. */
 extern void column_cache_erase(void);

@@ -39,6 +39,9 @@ shortcut_scalar(Shortcut *s, const uint8 *elem)
 	return s->convert != NULL && s->convert(s, elem);
 }
 
+/* The same for the text of a decimal that has these digits, `scale` of them after the point. */
+extern bool shortcut_decimal(Shortcut *s, int64 digits, int scale);
+
 /* Converts a JSON object or array.  The column's type must be jsonb. */
 extern bool shortcut_jsonb(Shortcut *s, const LpValue *v);
 

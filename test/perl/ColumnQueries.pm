@@ -1,4 +1,4 @@
-# Random aggregates over the stream "sales", through xrange and a foreign table.
+# Random aggregates and searches over the stream "sales", through xrange and a foreign table.
 package ColumnQueries;
 
 use strict;
@@ -6,7 +6,7 @@ use warnings FATAL => 'all';
 
 use Exporter 'import';
 
-our @EXPORT = qw(column_query);
+our @EXPORT = qw(column_query column_search);
 
 sub pick { return $_[ rand @_ ] }
 
@@ -16,23 +16,27 @@ my %types = (shop => 'text', n => 'int', price => 'numeric', flag => 'boolean', 
 my @keys = (
 	'%shop%', 'upper(%shop%)', '%n%', '%n% % 3', '%flag%', '%odd%', q{coalesce(%shop%, '-')},
 	'round(%price%)', q{date_trunc('minute', %at%)}, q{date_bin('7 s', %at%, '1970-01-01')},
-	'floor(extract(epoch FROM %at%) / 30) * 30', 'extract(second FROM %at%)::int % 2');
+	'floor(extract(epoch FROM %at%) / 30) * 30', 'extract(second FROM %at%)::int % 2',
+	'%shop% || %odd%', '%n% > %price% / 10', 'CASE %n% WHEN length(%odd%) THEN %shop% END');
 my @conditions = (
 	q{%shop% = 'a'}, q{%shop% <> 'b'}, '%shop% IS NULL', '%n% > 4', '%n% IN (1, 2, 7)', '%flag%',
 	'%price% BETWEEN 10 AND 60', '%n% IS DISTINCT FROM 3', '%n% < (SELECT 6)', q{%odd% LIKE '1%'},
 	q{CASE WHEN %odd% ~ '^ ?\d{1,5}$' THEN %odd%::int > 3 END},
 	'extract(second FROM %at%) < 40', q{%shop% = left(current_user, 0) || 'c'},
-	q{%odd% = (SELECT '12')}, '%n% < length(current_user)');
+	q{%odd% = (SELECT '12')}, '%n% < length(current_user)', q{(%shop% = 'a' OR %n% > 8)},
+	'%n% < %price%', 'extract(second FROM %at%) > %n%', '%price% = 12.5', '%shop% IN (%odd%, $$b$$)',
+	q{CASE WHEN %odd% ~ '^\d+$' THEN %odd%::int > %n% END});
 my @aggregates = (
 	'count(*)', 'count(%n%)', 'sum(%n%)', 'avg(%n%)', 'sum(%price%)', 'avg(%price%)', 'max(%n%)',
 	'stddev(%price%)', 'min(%shop%)', 'max(%odd%)', 'bool_or(%flag%)', 'bit_xor(%n%)', 'max(%at%)',
 	'sum(%n%::float8)', 'avg(%n%::float8)', 'sum(%n%::bigint)', q{sum(%n% * interval '1 h')},
-	'max(ARRAY[%n%])', 'sum(1)');
+	'max(ARRAY[%n%])', 'sum(1)', 'sum(%n% * %price%)', 'max(%shop% || %price%)',
+	'max(%price%::float8)', 'sum(coalesce(%n%, %price%, length(current_user)))');
 
 # The node does not aggregate these, but returns a foreign table's rows for them.
 my @others = (
 	'count(DISTINCT %shop%)', 'percentile_disc(0.9) WITHIN GROUP (ORDER BY %price%)',
-	'sum(%n% * %price%)', q{string_agg(%odd%, ',' ORDER BY id)});
+	'corr(%n%, %n% % 2)::numeric(4, 2)', q{string_agg(%odd%, ',' ORDER BY id)});
 
 sub aggregate
 {
@@ -62,6 +66,26 @@ sub top
 	return ' ORDER BY ' . join(', ', @order) . ' LIMIT ' . pick(1, 3, 150);
 }
 
+sub spell
+{
+	my ($query, $foreign) = @_;
+
+	$query =~ s/%at%/$foreign ? 'at' : 'id::timestamptz'/ge;
+	return $query =~ s/%([a-z]+)%/$foreign ? $1 : "((fields->>'$1')::$types{$1})"/ger;
+}
+
+# Its rows are numbered, so that their order counts.
+sub column_search
+{
+	my $foreign = rand() < 0.5;
+	my $where = join ' AND ',
+	  pick(q{%odd% LIKE '1%'}, q{%price%::text LIKE '%7.7'}, '%n% < %price%'),
+	  map { pick(@conditions) } 1 .. rand 2.5;
+	my $from = $foreign ? 'sales' : q{xrange('sales')};
+
+	return spell("SELECT row_number() OVER (), id, %shop%, %odd% FROM $from WHERE $where", $foreign);
+}
+
 # Bounds are in seconds since 1970, up to $seconds.
 sub column_query
 {
@@ -84,9 +108,7 @@ sub column_query
 	$query .= ' GROUP BY ' . join(', ', 1 .. @by) if @by;
 	$query .= ' HAVING ' . pick(@having) if rand() < 0.2;
 	$query .= top(scalar @columns) if rand() < 0.2;
-	$query =~ s/%at%/$foreign ? 'at' : 'id::timestamptz'/ge;
-	$query =~ s/%([a-z]+)%/$foreign ? $1 : "((fields->>'$1')::$types{$1})"/ge;
-	return $query;
+	return spell($query, $foreign);
 }
 
 1;

@@ -1,5 +1,6 @@
-# Aggregates give the same result with and without the column cache, whatever has happened to the
-# stream since its chunks were built.  ROUNDS=n compares n times as many.
+# Aggregates and searches give the same result with and without chunks, whether those come from
+# blocks, plain rows, memory or the cache, and whatever has happened to the stream since they were
+# built.  ROUNDS=n compares n times as many.
 use strict;
 use warnings FATAL => 'all';
 
@@ -18,6 +19,10 @@ my $node = primary_node(
 		jit = off
 		max_parallel_workers_per_gather = 0
 		stream.node_max_entries = 20
+		stream.test_rows = mixed
+		parallel_setup_cost = 0
+		parallel_tuple_cost = 0
+		min_parallel_table_scan_size = 0
 		track_functions = pl
 		stream.test_point = 'small-chunks'});
 
@@ -51,10 +56,10 @@ EXCEPTION WHEN data_exception OR insufficient_privilege THEN
 	result = concat_ws(' ', SQLSTATE, SQLERRM, substring(context FROM '^field[^\n]*'));
 END $$;
 
--- The first runs meet the old chunks, and the last one new ones.
+-- The first run meets the old chunks, and the last one new ones.
 CREATE FUNCTION differs(query text) RETURNS boolean LANGUAGE sql RETURN
 	(SELECT count(DISTINCT coalesce(result(query, point), '')) > 1
-	 FROM unnest('{no-columns,small-chunks,small-chunks,small-chunks}'::text[]) point);
+	 FROM unnest('{no-columns,small-chunks,small-chunks}'::text[]) point);
 
 CREATE FUNCTION chunks(query text, kind text = 'Cached') RETURNS int LANGUAGE plpgsql AS $$
 DECLARE
@@ -63,8 +68,7 @@ BEGIN
 	PERFORM set_config('stream.test_point', 'small-chunks', true);
 	EXECUTE 'EXPLAIN (ANALYZE, TIMING OFF, FORMAT JSON) ' || query INTO plan;
 	plan = jsonb_path_query_first(plan, 'strict $.** ? (exists(@."Cached Chunks"))');
-	RETURN CASE kind WHEN 'Old' THEN (plan->'Cached Chunks')::int - (plan->'Built Chunks')::int
-		ELSE (plan->(kind || ' Chunks'))::int END;
+	RETURN (plan->(kind || ' Chunks'))::int;
 END $$;
 SELECT sell(1, 400);
 END
@@ -77,7 +81,7 @@ sub quoted { return "\$q\$$_[0]\$q\$" }
 # Half of the queries stay, so that they find their chunks.
 sub renew_queries
 {
-	my @queries = map { column_query(120) } 1 .. 8 * ($ENV{ROUNDS} // 1);
+	my @queries = map { $_ % 4 ? column_query(120) : column_search() } 1 .. 8 * ($ENV{ROUNDS} // 1);
 
 	ask($node,
 			'DELETE FROM query WHERE ctid IN (SELECT ctid FROM query ORDER BY md5(text) OFFSET '
@@ -109,15 +113,15 @@ sub agrees_after
 
 # --- what is cached when ---
 
-is(chunks($total, 'Built', 3), '0 7 0', 'the second run builds the chunks');
+is(chunks($total, 'Built', 2), '7 0', 'the first run builds the chunks');
 is(chunks(q{SELECT sum((fields->>'n')::int) FROM xrange('sales')}, 'Cached'),
 	7, 'xrange shares them');
 is(chunks('SELECT mode() WITHIN GROUP (ORDER BY n) FROM sales', 'Cached'), 7, 'and so do rows');
 is(chunks("SELECT sum(n) FROM sales WHERE id > '40000-0'", 'Cached'), 5, 'and a shorter window');
-is(chunks('SELECT bool_or(flag), sum(n) FROM sales', 'Built', 3), '0 7 0', 'a field is added');
+is(chunks('SELECT bool_or(flag), sum(n) FROM sales', 'Built', 2), '7 0', 'a field is added');
 is(chunks($total, 'Cached'), 7, 'which keeps the others');
-is(join(' ', map { chunks("SELECT count(fields->>'odd'), count(fields->>'$_') FROM xrange('sales')",
-	'Built') } qw(other none n)), '0 0 7', 'a field is built at its second use, by whatever query');
+is(join(' ', map { chunks("SELECT count(odd) FROM sales WHERE id > '$_-0'", 'Built') }
+		40000, 50000, 30000, 30000), '5 0 2 0', 'a field is added only for the ids that were read');
 
 # Windows of 1 entry and of 30.
 for ([ '0.1, 0.1', 0 ], [ '9, 9', 2 ])
@@ -136,7 +140,9 @@ for my $first (map { 401 + 3 * $_ } 0 .. 19)
 cmp_ok(chunks($total, 'Cached'), '<=', 15, 'the short chunks of a growing stream are merged');
 
 ask($node, q{SELECT xtrim('sales', 430)});
-is(chunks($total, 'Built', 3), '0 0 0', 'a trim outdates no chunk');
+is(chunks($total, 'Built'), 0, 'a trim outdates no chunk');
+ask($node, q{SELECT xdel('sales', '60000-2')});
+is(chunks($total, 'Built', 2), '1 0', 'a deletion outdates one');
 
 # --- plans ---
 
@@ -205,6 +211,8 @@ for my $source (qw(ticks ranged_ticks))
 		[ "SELECT * FROM ($buckets) v ORDER BY max LIMIT 10", 'uses the node' ],
 		[ "SELECT n / 4 * 4 FROM $source GROUP BY n / 4 HAVING n / 4 < sum(n)", 'uses the node' ]);
 }
+like(ask($node, "EXPLAIN SELECT date_bin('1 s', at, '1970-01-01'), sum(n) FROM $_ GROUP BY 1"),
+	qr/^GroupAggregate/, "$_: a bucket for each entry is not hashed") for qw(ticks ranged_ticks);
 ask($node, q{SELECT xdrop('ticks')});
 
 # --- searches ---
@@ -219,17 +227,28 @@ GRANT SELECT ON orders TO panel;
 END
 for my $condition (q{customer = md5('77')}, 'number IN (7, 2000)')
 {
-	is(chunks("SELECT sum(cents) FROM orders WHERE $condition", 'Built', 3),
-		'0 0 0', "a search that skips nearly all builds nothing: $condition");
+	is(chunks("SELECT sum(cents) FROM orders WHERE $condition", 'Built', 2),
+		'1 1', "a search that skips nearly all builds only a probe, and keeps none: $condition");
 }
-is(chunks(q{SELECT sum(cents) FROM orders WHERE kind = '3'}, 'Built', 2), '0 48',
-	'one for a common value does');
-is(chunks('SELECT count(*) FROM orders WHERE number > 2999', 'Built', 2), '0 48',
+is(chunks(q{SELECT sum(cents) FROM orders WHERE kind = '3'}, 'Built', 2), '49 0',
+	'one for a common value builds chunks');
+is(chunks('SELECT count(*) FROM orders WHERE number > 2999', 'Built', 2), '49 0',
 	'and so does a range');
-is(chunks('SELECT count(customer) FROM orders', 'Built', 2), '0 48', 'and another aggregate');
+is(chunks('SELECT count(customer) FROM orders', 'Built', 2), '49 0', 'and another aggregate');
 ask($node, q{INSERT INTO orders(kind) SELECT i % 4 FROM generate_series(1, 400) i});
-is(chunks(q{SELECT sum(cents) FROM orders WHERE kind = '3'}, 'Built', 2), '0 7',
+is(chunks(q{SELECT sum(cents) FROM orders WHERE kind = '3'}, 'Built', 2), '7 0',
 	'a common value also has new entries cached');
+
+for my $source ('orders WHERE customer', q{xrange('orders') WHERE fields->>'customer'})
+{
+	my $plan = ask($node, "EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF)
+		SELECT * FROM $source LIKE left(md5('77'), 8) || '%'");
+
+	like($plan, qr/^Custom Scan \(stream columns\) \(actual rows=1\b/, "$source LIKE");
+	unlike($plan, qr/Rows Removed by Filter: \d\d/, 'which gives the scan hardly another entry');
+	unlike(ask($node, "EXPLAIN SELECT * FROM $source $_"), qr/stream columns/, "but not for $_")
+	  for q{= 'x'}, q{LIKE 'x%' LIMIT 1};
+}
 
 # The planner's estimate and the scan's own search also call the function, but not 3,000 times.
 for my $case (
@@ -266,6 +285,43 @@ for my $value (
 }
 ask($node, q{SELECT xdrop('orders')});
 
+# --- decimals, which blocks store without their text ---
+
+# Each kind fills whole nodes.  All but the last two suit a block.
+ask($node, <<'END');
+CREATE TABLE spelled AS SELECT row_number() OVER (ORDER BY kind, i) AS n, v
+FROM generate_series(-49, 50) i, LATERAL (VALUES (1, i::text), (2, (i * 1.25)::text),
+	(3, trim_scale(i * 1.25)::text), (4, (i * 0.00000000000001)::text),
+	(5, (i + 999999999999999)::text), (6, (i * 0.1 + 99999999999999.9)::text),
+	(7, (i * 0.000000000000000001 + 0.123456789012345678)::text), (8, (i + 2147483647::int8)::text),
+	(9, (9223372036854775807 - abs(i))::text), (10, (abs(i) - 9223372036854775807 - 1)::text),
+	(11, CASE WHEN i % 3 = 0 THEN NULL ELSE (i * 0.125)::text END),
+	(12, '0' || abs(i) || '.50'), (13, '-0.0')) kinds(kind, v);
+SELECT count(xadd('decimals', fields('v', v, 'n', n), n || '-0')) FROM (TABLE spelled ORDER BY n) s;
+CREATE FOREIGN TABLE decimals(n int, v text, exact numeric OPTIONS (field 'v'),
+	cents numeric(30, 2) OPTIONS (field 'v'), double float8 OPTIONS (field 'v')) SERVER stream;
+SELECT xgrant('decimals', 'SELECT', 'panel');
+GRANT SELECT ON spelled, decimals TO panel;
+END
+evict($node);
+for my $type (qw(text numeric float8 real int8 int4 int2), 'numeric(30, 2)', 'varchar(3)')
+{
+	my $fits = $type =~ /^int/ ? "n <= 100 OR n BETWEEN 701 AND 800 AND '$type' = 'int8'" : 'true';
+	my $query = "SELECT n, max(v::$type) FROM @ WHERE $fits GROUP BY 1";
+	my ($table, $stream) = map { 'result(' . quoted($query =~ s/@/$_/r) . q{, 'small-chunks')} }
+	  'spelled', q{(SELECT (fields->>'n')::int AS n, fields->>'v' AS v FROM xrange('decimals')) x};
+
+	is(as_panel("SELECT $table LIKE '{%' AND $table = $stream"), 't', "decimals as $type");
+}
+for my $query (
+	'SELECT n, max(v), max(exact), max(cents), max(double) FROM decimals GROUP BY 1',
+	map { "SELECT max((fields->>'v')::int) FROM xrange('decimals', $_)" }
+	q{'101', '200'}, q{'701', '800'})
+{
+	is(as_panel('SELECT differs(' . quoted($query) . ')'), 'f', "the same outcome: $query");
+}
+ask($node, q{SELECT xdrop('decimals')});
+
 # --- changes ---
 
 renew_queries();
@@ -277,6 +333,42 @@ agrees_after('after a deletion', q{SELECT xdel('sales', '30000-1')});
 agrees_after('after deletions', 'DELETE FROM sales WHERE n = 3');
 evict($node);
 agrees_after('after eviction');
+
+# compact empties the cache, also for another stream.
+sub agrees_anew
+{
+	my ($name, $sql) = @_;
+
+	ask($node, "$sql; SELECT xdeclare('none'); CALL compact('none')");
+	is(chunks($total, 'Cached'), 0, "$name, nothing is cached");
+	is(as_panel("SELECT result('$total', 'small-chunks') = result('$total', 'no-columns')"), 't',
+		'the chunks are right');
+	unlike(ask($node, "CALL compact('none'); EXPLAIN ANALYZE $total"),
+		qr/Foreign Scan.*actual.*rows=[1-9]/, 'and the scan reads no entry itself');
+	return agrees_after($name);
+}
+
+agrees_anew('among tombstones',
+	q{DELETE FROM sales WHERE n = 7 OR id BETWEEN '9000-0' AND '19000-0'});
+agrees_anew('with entries that are both saved and in memory', q{
+	SELECT count(xadd('sales', fields, '150000-' || 10 + n)) FROM (SELECT fields,
+		row_number() OVER () AS n FROM xrange('sales', count => 150)) e;
+	CALL fold(); DELETE FROM sales WHERE n = 8});
+{
+	local $ENV{PGOPTIONS} = '-c max_parallel_workers_per_gather=2 -c cpu_tuple_cost=1';
+	my $plan = "EXPLAIN (ANALYZE, COSTS OFF) $total";
+
+	ask($node, q{CALL compact('none')});
+	like(ask($node, $plan), qr/Launched: 2\n *->  Custom Scan \(stream columns/,
+		'a first read has workers');
+	chunks($total, 'Built');
+	like(ask($node, $plan), qr/Workers Launched: 0/, 'and a refresh none');
+	is(as_panel(q{SET enable_material = off; SELECT differs($$SELECT * FROM (VALUES (1), (2)) v
+		LEFT JOIN (SELECT count(fields->>'other') FROM xrange('sales')) c ON count > column1$$)}),
+		'f', 'a rescan of Gather');
+	ask($node, q{CALL compact('none')});
+	agrees_after('with workers');
+}
 agrees_after('after a trim', q{SELECT xtrim('sales', 380)});
 agrees_after('after a trim and a deletion in one chunk', q{
 	SELECT xtrim('sales', 377);
@@ -333,7 +425,7 @@ sub beside_cursor
 	my ($sql) = @_;
 
 	ask($node, q{SELECT xdrop('sales'); SELECT sell(1, 900)});
-	chunks('SELECT count(DISTINCT n) FROM sales', 'Built', 2);
+	chunks('SELECT count(DISTINCT n) FROM sales', 'Built');
 	answer($two, q{BEGIN; SET LOCAL cursor_tuple_fraction = 1; DECLARE c CURSOR FOR
 		SELECT date_bin('1 s', at, '1970-01-01'), count(DISTINCT n) FROM sales
 		GROUP BY 1 ORDER BY 1; MOVE c});
@@ -350,6 +442,62 @@ is(beside_cursor(q{SELECT xdeclare('sales', '{"maxlen": 100}'), sell(901, 902)})
 	'40001', 'nor does retention');
 is(beside_cursor(q{SELECT xdrop('sales')}), '40001', 'nor a drop');
 is(beside_cursor(q{SELECT xtrim('sales', 890)}), 'finished', 'a trim behind it does no harm');
+
+# Runs a query with chunks of the usual size, and does something while it waits at a test point.
+sub during
+{
+	my ($point, $query, $meanwhile) = @_;
+
+	answer($one, 'SELECT pg_advisory_lock(0)');
+	my $reader = background($node, "SET stream.test_point = 'pause:$point'; $query");
+
+	wait_for { ask($node, q{SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted}) }
+	  $point;
+	ref $meanwhile ? $meanwhile->() : ask($node, $meanwhile);
+	answer($one, 'SELECT pg_advisory_unlock(0)');
+	return join '', $reader->();
+}
+
+ask($node, q{
+	CREATE FOREIGN TABLE long(id streamid, n int) SERVER stream;
+	SELECT count(xadd('long', fields('n', n), n || '-0')) FROM generate_series(1, 12000) n});
+evict($node);
+my $sum = 'SELECT count(*), sum(n) FROM long';
+my $unchunked = "SET stream.test_point = 'no-columns'; $sum";
+my $compact;
+
+for my $case (
+	[ 'chunk-built', 'DELETE FROM long WHERE n % 100 = 0' ],
+	[ 'chunk-built', q{SELECT xtrim('long', 11500)} ],
+	[ 'walk-rows', 'DELETE FROM long WHERE n % 100 = 1' ],
+	[
+		'walk-rows',
+		sub {
+			ask($node, 'DELETE FROM long WHERE n % 100 = 2');
+			my $rows = ask($node, 'SELECT count(*) FROM stream.shelf');
+
+			$compact = background($node, q{SET stream.test_rows = auto; CALL compact('long')});
+			wait_for { ask($node, 'SELECT count(*) FROM stream.shelf') < $rows - 50 } 'compact';
+		},
+		'compact'
+	])
+{
+	ask($node, q{CALL compact('none')});
+	is(during($case->[0], $sum, $case->[1]), ask($node, $unchunked), "at $case->[0]: $case->[-1]");
+}
+$compact->();
+ask($node, q{SELECT xdrop('long')});
+
+# Each transaction misses the other's append, although no entry has reached its scan.
+for my $query ($total, q{SELECT FROM sales WHERE odd LIKE 'none%'})
+{
+	answer($_, "BEGIN ISOLATION LEVEL SERIALIZABLE; $query") for $one, $two;
+	my @outcomes = map { answer($_, q{SELECT xadd('sales', fields('n', 1))}) } $one, $two;
+
+	push @outcomes, map { answer($_, 'COMMIT') } $one, $two;
+	like("@outcomes", qr/40001/, "write skew fails: $query");
+}
+ask($node, q{SELECT xdrop('sales'); SELECT sell(1, 900)});
 $_->quit for $one, $two;
 
 # --- errors and privileges ---
@@ -366,6 +514,12 @@ for my $case (
 	[ q{SELECT sum((fields->>'n')::int) FROM xrange('sales')}, qr/^22P02/ ],
 	[q{SELECT sum((fields->>'n')::int) FILTER (WHERE fields->>'shop' < 'z') FROM xrange('sales')}],
 	[q{SELECT sum(n) FROM sales WHERE shop <> 'z'}],
+	[q{SELECT sum(CASE WHEN fields->>'shop' < 'z' THEN (fields->>'n')::int END)
+		FROM xrange('sales')}],
+	[q{SELECT id FROM xrange('sales')
+		WHERE CASE WHEN fields->>'shop' < 'z' THEN (fields->>'n')::int END = 3}],
+	[ 'SELECT sum(n * price) FROM sales', qr/^22P02 .*"bad" field "n" of entry 300000-0/ ],
+	[ 'SELECT id FROM sales WHERE n + price = 3', qr/^22P02 .*"bad" .* entry 300000-0/ ],
 	[q{SELECT sum(n) FROM twice WHERE raw <> 'bad'}],
 	['SELECT count(*) FROM visible WHERE n > 1'],
 	[q{SELECT string_to_table(odd, 'e'), count(*) FROM sales GROUP BY 1}],
@@ -386,7 +540,7 @@ for my $case (
 {
 	my ($query, $expected) = (quoted($case->[0]), $case->[1] // qr/^\{/);
 
-	chunks('SELECT count(raw) FROM twice', 'Built', 2);
+	chunks('SELECT count(raw) FROM twice', 'Built');
 	is(as_panel("SELECT differs($query)"), 'f', "the same outcome: $case->[0]");
 	like(as_panel("SELECT result($query, 'small-chunks')"), $expected, 'which is the right one')
 	  if $case->[0] !~ /'none'/;
@@ -410,9 +564,9 @@ ask($node, q{SELECT xgrant('sales', 'SELECT', 'panel'); GRANT SELECT ON sales TO
 
 for my $call (q{erase('sales', '{shop}', 'b')}, q{compact('sales')})
 {
-	cmp_ok((split ' ', chunks($total, 'Old', 3))[-1], '>', 10, 'the stream is cached');
+	cmp_ok((split ' ', chunks($total, 'Cached', 3))[-1], '>', 10, 'the stream is cached');
 	ask($node, "CALL $call");
-	is(chunks($total, 'Old'), 0, "until $call");
+	is(chunks($total, 'Cached'), 0, "until $call");
 }
 
 # --- a cache of eight chunks, and a promotion ---
@@ -425,22 +579,21 @@ is(as_panel("SELECT chunks('$total') FROM generate_series(1, 3)", $standby) =~ s
 promote($standby);
 $node->stop;
 $node = $standby;
-is(chunks($total, 'Built', 5), '0 8 0 0 0', 'what does not fit is not built again and again');
-is(chunks($total, 'Cached'), 8, 'and what does is used');
+is(chunks($total, 'Cached', 3), '0 8 8', 'what fits stays cached, and the rest evicts none of it');
 agrees_after('after a promotion, while queries evict each other');
 
-# Here a chunk may take 128 kB.  That is twelve of these values, however often they repeat.
+# Here a chunk may take 128 kB.  That is about 32 of these values, however often they repeat.
 ask($node, q{
-	SELECT count(xadd(key, fields('v', repeat(md5((i % kinds)::text), 320))))
-	FROM (VALUES ('few', 5), ('many', 20)) s(key, kinds), generate_series(1, 60) i;
+	SELECT count(xadd(key, fields('v', repeat(md5((i % kinds)::text), 128))))
+	FROM (VALUES ('few', 5), ('many', 40)) s(key, kinds), generate_series(1, 60) i;
 	SELECT xgrant(key, 'SELECT', 'panel') FROM unnest('{few,many}'::text[]) key});
-for ([ few => 1 ], [ many => 5 ])
+for ([ few => 1 ], [ many => 2 ])
 {
 	my ($key, $chunks) = @$_;
 	my $query = "SELECT md5(fields->>'v'), count(*) FROM xrange('$key') GROUP BY 1";
 
-	is(as_panel('SELECT differs(' . quoted($query) . ')'), 'f', "$key long values");
-	is(chunks($query, 'Cached'), $chunks, "take $chunks chunks");
+	is(chunks($query, 'Built'), $chunks, "$key long values take $chunks chunks");
+	is(as_panel('SELECT differs(' . quoted($query) . ')'), 'f', 'which are right');
 }
 
 done_testing();

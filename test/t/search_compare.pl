@@ -10,11 +10,14 @@ use SearchTest;
 use StreamTest;
 use Test::More;
 
-my ($node, $port) = port_node('main', conf => "search_path = 'public, stream'\njit = off");
+my ($node, $port) = port_node('main', conf => "search_path = 'public, stream'\njit = off
+	stream.test_rows = mixed");
 my $seed = random_seed();
 my $dbname = 'postgres';
 
-sub sql { return $node->safe_psql($dbname, "SET ROLE app; $_[0]"); }
+my $settings = '';
+
+sub sql { return $node->safe_psql($dbname, "$settings SET ROLE app; $_[0]"); }
 
 $node->safe_psql('postgres',
 	'GRANT CREATE ON SCHEMA public TO app; GRANT USAGE ON FOREIGN SERVER stream TO app');
@@ -235,7 +238,11 @@ my $spellings = search_functions() . slurp_file("$ENV{STREAM_TREE}/test/data/spe
 sql($spellings);
 compare_spellings('in memory');
 evict($node);
+
+# Keys test the blocks, and the node of src/column selects the entries where there is no key.
+$settings = q{SET stream.test_point = 'small-chunks';};
 compare_spellings('evicted');
+$settings = '';
 
 for my $source ('odd', q{xrange('odd')})
 {

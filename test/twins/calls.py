@@ -435,21 +435,24 @@ def table(a: Arguments) -> str:
     where = a.pick('true', f'id >= {a.id()}', f'id < {a.id()}', column, search(a))
     return a.pick(f'SELECT count(*) FROM @ WHERE {where}',
                   f'SELECT min(id), max(id), sum(n) FROM @ WHERE {where}',
-                  f'SELECT id, n FROM @ WHERE {where} ORDER BY id DESC LIMIT {a.count()}')
+                  f'SELECT id, n FROM @ WHERE {where} ORDER BY id DESC LIMIT {a.count()}',
+                  f"SELECT id, n FROM @ WHERE k LIKE '1%' AND {where} ORDER BY id")
 
 
 @call('look', 2)
 def report(a: Arguments) -> str:
-    """An aggregate with more work above it.  It runs three times, to meet the column cache."""
+    """An aggregate with more work above it.  It runs twice, to meet the column cache."""
     source = a.pick('@', "(SELECT (fields->>'n')::int AS n, fields->>'k' AS k FROM xrange('@')) e")
     key = a.pick('k', 'n % 3', 'n / 4', 'n > 5', "k = '1'")
     label = a.pick(key, f"coalesce(({key})::text, '?')", f'NOT (({key}) IS NULL)',
                    f'({key})::text IN (SELECT v::text FROM generate_series(0, 1) v)')
     value = a.pick('sum(n)', 'count(DISTINCT k)', f'sum(sum(n)) OVER (ORDER BY {key})',
-                   '100 * count(*) / sum(count(*)) OVER ()', '(SELECT max(n) + 1)')
-    where = a.pick('true', 'true', "k = (SELECT '1')", "n > length(current_setting('jit'))")
+                   '100 * count(*) / sum(count(*)) OVER ()', '(SELECT max(n) + 1)',
+                   'sum(n * length(k))')
+    where = a.pick('true', 'true', "k = (SELECT '1')", "n > length(current_setting('jit'))",
+                   "(k = '1' OR n > 5)")
     having = a.pick('true', 'count(*) > 1', f'({key}) IS NULL OR min(n) > 2')
-    return '; '.join(3 * [
+    return '; '.join(2 * [
         f"SELECT {a.pick('', '', 'DISTINCT ')}{label} AS label, {value} AS value FROM {source} "
         f"WHERE {where} GROUP BY {key} HAVING {having} ORDER BY {a.pick('1, 2', '2 DESC, 1')} "
         f"LIMIT {a.pick('ALL', 'ALL', a.count())}"])

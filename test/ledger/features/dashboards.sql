@@ -19,7 +19,7 @@ BEGIN
 		WHERE job::text IS DISTINCT FROM fields->>'job'), 'a join misses an entry';
 END $$;
 
--- From its second call on, this reads cached columns.
+-- This builds chunks, and from its second call on also reads cached ones.
 CREATE PROCEDURE compare_cached() LANGUAGE plpgsql SET stream.test_point = 'small-chunks' AS $$
 BEGIN
 	ASSERT ARRAY(SELECT (count(*), sum((fields->>'job')::bigint))::text FROM xrange('charted')
