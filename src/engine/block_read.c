@@ -321,7 +321,7 @@ unpack_text(Block *b, BlockField *field, size_t want)
 {
 	if (field->text == NULL)
 	{
-		field->offsets = (uint32_t *) (void *) (b->room + field->room_at);
+		field->offsets = (uint32_t *) (b->room + field->room_at);
 		field->offsets[0] = 0;
 		field->text = field->lz.out = (uint8_t *) (field->offsets + field->nvalues + 1);
 		if (!field->compressed)

@@ -129,8 +129,8 @@ begin(void *work, Extent x)
 	e->capacity = x.entries;
 	memset(e->shape_slots, 0, sizeof(e->shape_slots));
 	memset(&e->lz, 0, sizeof(e->lz));
-	e->values = (const uint8_t **) (void *) (e + 1);
-	e->ms = (uint64_t *) (void *) ((uint8_t *) (e + 1) + VALUES_ROOM(x));
+	e->values = (const uint8_t **) (e + 1);
+	e->ms = (uint64_t *) ((uint8_t *) (e + 1) + VALUES_ROOM(x));
 	e->seq = e->ms + x.entries;
 	e->shape = e->seq + x.entries;
 	e->numbers = e->shape + x.entries;
@@ -271,7 +271,7 @@ add_entries(Encoder *e, const NodeIter *it, int master)
 			s = shape_of(e, p, n, true);
 			if (s < 0 || s == master)
 				return false;
-			p = lp_next(e->n.next_value[e->shapes[s][n]][-1]);
+			p = lp_next(*(e->n.next_value[e->shapes[s][n]] - 1));
 		}
 		e->shape[e->n.entries++] = (uint64_t) s;
 	}

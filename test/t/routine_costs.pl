@@ -141,7 +141,8 @@ ask($node, q{SELECT xdrop('holes')});
 
 ask($node, q{
 	SELECT xqueue('fair', 'g', '{"fair_key": "k"}');
-	SELECT count(xadd('fair', fields('k', n / 1000))) FROM generate_series(1, 10000) n});
+	SELECT count(xadd('fair', fields('k', n / 1000))) FROM generate_series(1, 10000) n;
+	SET stream.test_rows = plain; CALL fold()});    # so that a row is a node
 evict($node);
 my $read = q{PERFORM FROM xconsume('fair', 'g', 'w', 1)};
 cmp_ok(in_new_session($node, "$read; COMMIT; $read"), '>=', 100, 'reads index the backlog');

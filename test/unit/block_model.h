@@ -108,7 +108,7 @@ compare_node(Columns *c, Block *b, int k, const uint8_t *lp)
 static const char *
 compare_nodes(Columns *c, Block *b, Block *lazy, bool *valid)
 {
-	uint8_t    *nodes[BLOCK_NODES];
+	uint8_t    *nodes[BLOCK_NODES] = {0};
 	const char *problem = NULL;
 	bool		rebuilt = true;
 	uint32_t	largest = 0;
