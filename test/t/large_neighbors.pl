@@ -112,7 +112,8 @@ ask($node, 'DROP SUBSCRIPTION feed; CALL fold()');
 
 $node->append_conf('postgresql.conf', 'stream.fold_size = 64MB');
 $node->restart;
-ask($node, q{BEGIN; SELECT add('capped'); SELECT xtrim('capped', 10); COMMIT});
+ask($node, q{BEGIN; SET LOCAL stream.test_rows = mixed; SELECT add('capped');
+	SELECT xtrim('capped', 10); COMMIT});
 ok( $node->poll_query_until('postgres',
 		'SELECT count(*) < 10 FROM shelf WHERE stream_id = (SELECT max(stream_id) FROM shelf)'),
 	'a checkpoint deletes the rows that a large commit has trimmed');

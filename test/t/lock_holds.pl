@@ -9,7 +9,9 @@ use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my $node = primary_node('main', conf => "stream.memory = '256MB'\nhuge_pages = off\n");
+# Plain rows, so that counting the fetched rows counts nodes.
+my $node = primary_node('main',
+	conf => "stream.memory = '256MB'\nhuge_pages = off\nstream.test_rows = plain\n");
 
 # How much a counter rises during the first statements of a session.
 sub rise_of

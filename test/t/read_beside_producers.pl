@@ -49,6 +49,7 @@ is( tried($old, q{
 		SELECT sum(xack('prices', 'any', id)) FROM kept}),
 	"1\n22|\n20\n22\n22", 'own entries above the unseen ones are read, and delivered out of order');
 
+ask($node, 'SET stream.test_rows = plain; CALL fold()');    # so that each node is a row
 evict($node);
 for my $read (sort keys %reads)
 {

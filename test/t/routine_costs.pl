@@ -8,7 +8,8 @@ use NodeTest;
 use StandbyTest;
 use Test::More;
 
-my $node = primary_node('main', conf => "stream.memory = '256MB'\n");
+# Plain rows, so that counting the fetched rows counts nodes.
+my $node = primary_node('main', conf => "stream.memory = '256MB'\nstream.test_rows = plain\n");
 
 # The segment rows that the server has fetched, and those that a session has not yet reported.
 my $fetched = q{SELECT idx_tup_fetch + seq_tup_read
@@ -141,8 +142,7 @@ ask($node, q{SELECT xdrop('holes')});
 
 ask($node, q{
 	SELECT xqueue('fair', 'g', '{"fair_key": "k"}');
-	SELECT count(xadd('fair', fields('k', n / 1000))) FROM generate_series(1, 10000) n;
-	SET stream.test_rows = plain; CALL fold()});    # so that a row is a node
+	SELECT count(xadd('fair', fields('k', n / 1000))) FROM generate_series(1, 10000) n});
 evict($node);
 my $read = q{PERFORM FROM xconsume('fair', 'g', 'w', 1)};
 cmp_ok(in_new_session($node, "$read; COMMIT; $read"), '>=', 100, 'reads index the backlog');

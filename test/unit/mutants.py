@@ -88,7 +88,9 @@ def compile_mutants(file: str, mutants: dict[int, Mutant]) -> dict[int, Mutant]:
     original = (ENGINE / file).read_text()
     source.write_text("extern long mutant;\n" + FUNCTION.sub(with_switch, original))
     # The pattern makes a mutant that reads an uninitialized variable behave the same in each run.
+    # Inlining a switch into each body of another would take gigabytes.
     gcc = subprocess.run(["gcc", "-std=c23", "-w", "-ftrivial-auto-var-init=pattern", "-Og",
+                          "-Dalways_inline=unused",
                           "-DENGINE_TEST", f"-I{ENGINE}", "-c", "-o", BUILD / "mutated.o", source],
                          capture_output=True, text=True)
     if gcc.returncode == 0:
