@@ -104,7 +104,9 @@ def load(board: "Dashboard") -> None:
         db.run("VACUUM ANALYZE typed, regions", f"ANALYZE panel({', '.join(COLUMNS)})",
                "CALL fold()")
         if board.holes:
-            db.run(*(f"DELETE FROM {table} WHERE device % 100 = 0" for table in ("typed", "panel")),
+            db.run("DELETE FROM typed WHERE device % 100 = 0",
+                   """SELECT count(xdel('panel', id)) FROM xrange('panel')
+                       WHERE (fields->>'device')::int % 100 = 0""",
                    "VACUUM typed", "CALL fold()")
 
 

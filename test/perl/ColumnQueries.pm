@@ -24,7 +24,8 @@ my @conditions = (
 	q{CASE WHEN %odd% ~ '^ ?\d{1,5}$' THEN %odd%::int > 3 END},
 	'extract(second FROM %at%) < 40', q{%shop% = left(current_user, 0) || 'c'},
 	q{%odd% = (SELECT '12')}, '%n% < length(current_user)', q{(%shop% = 'a' OR %n% > 8)},
-	'%n% < %price%', 'extract(second FROM %at%) > %n%', '%price% = 12.5', '%shop% IN (%odd%, $$b$$)',
+	'%n% < %price%', 'extract(second FROM %at%) > %n%', '%price% = 12.5',
+	'%shop% IN (%odd%, $$b$$)',
 	q{CASE WHEN %odd% ~ '^\d+$' THEN %odd%::int > %n% END});
 my @aggregates = (
 	'count(*)', 'count(%n%)', 'sum(%n%)', 'avg(%n%)', 'sum(%price%)', 'avg(%price%)', 'max(%n%)',
@@ -83,7 +84,8 @@ sub column_search
 	  map { pick(@conditions) } 1 .. rand 2.5;
 	my $from = $foreign ? 'sales' : q{xrange('sales')};
 
-	return spell("SELECT row_number() OVER (), id, %shop%, %odd% FROM $from WHERE $where", $foreign);
+	return spell("SELECT row_number() OVER (), id, %shop%, %odd% FROM $from WHERE $where",
+		$foreign);
 }
 
 # Bounds are in seconds since 1970, up to $seconds.
