@@ -287,7 +287,7 @@ ask($node, q{SELECT xdrop('orders')});
 
 # --- decimals, which blocks store without their text ---
 
-# Each kind fills whole nodes.  All but the last two suit a block.
+# Each kind gets rows of its own.  A block stores all but the last two as numbers.
 ask($node, <<'END');
 CREATE TABLE spelled AS SELECT row_number() OVER (ORDER BY kind, i) AS n, v
 FROM generate_series(-49, 50) i, LATERAL (VALUES (1, i::text), (2, (i * 1.25)::text),
@@ -296,14 +296,17 @@ FROM generate_series(-49, 50) i, LATERAL (VALUES (1, i::text), (2, (i * 1.25)::t
 	(7, (i * 0.000000000000000001 + 0.123456789012345678)::text), (8, (i + 2147483647::int8)::text),
 	(9, (9223372036854775807 - abs(i))::text), (10, (abs(i) - 9223372036854775807 - 1)::text),
 	(11, CASE WHEN i % 3 = 0 THEN NULL ELSE (i * 0.125)::text END),
-	(12, '0' || abs(i) || '.50'), (13, '-0.0')) kinds(kind, v);
-SELECT count(xadd('decimals', fields('v', v, 'n', n), n || '-0')) FROM (TABLE spelled ORDER BY n) s;
+	(12, (i * 12345.7 + 98765432109876543.2)::text),
+	(13, '0' || abs(i) || '.50'), (14, '-0.0')) kinds(kind, v);
+SET stream.test_point = 'leave-all';
+SELECT format($$SELECT count(xadd('decimals', fields('v', v, 'n', n), n || '-0'))
+	FROM (SELECT * FROM spelled WHERE (n + 99) / 100 = %s ORDER BY n) s$$, kind), 'CALL fold()'
+FROM generate_series(1, 14) kind \gexec
 CREATE FOREIGN TABLE decimals(n int, v text, exact numeric OPTIONS (field 'v'),
 	cents numeric(30, 2) OPTIONS (field 'v'), double float8 OPTIONS (field 'v')) SERVER stream;
 SELECT xgrant('decimals', 'SELECT', 'panel');
 GRANT SELECT ON spelled, decimals TO panel;
 END
-evict($node);
 for my $type (qw(text numeric float8 real int8 int4 int2), 'numeric(30, 2)', 'varchar(3)')
 {
 	my $fits = $type =~ /^int/ ? "n <= 100 OR n BETWEEN 701 AND 800 AND '$type' = 'int8'" : 'true';
