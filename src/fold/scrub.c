@@ -23,6 +23,7 @@
 #include "fold/fold.h"
 
 #define STEP_BYTES	(32 * 1024 * 1024)	/* of rows read in one transaction */
+#define OWN_FIELD_BYTES	6		/* a count, an empty name and an empty value */
 
 typedef struct Step
 {
@@ -71,6 +72,16 @@ blank_fields(uint8 *fields, const NodeIter *names)
 	}
 }
 
+/*
+ * A placeholder has a field of its own if there is room.  One empty value under a real name would
+ * keep a block from storing that field as numbers.
+ */
+static bool
+needs_master_names(const NodeEntry *e)
+{
+	return e->same_fields && e->fields_end - e->values < OWN_FIELD_BYTES;
+}
+
 /* Build the new version of a row.  `rest` is a copy in which the removed entries are deleted. */
 static uint8 *
 blank_removed(const SavedNode *row, const uint8 *rest)
@@ -98,7 +109,7 @@ blank_removed(const SavedNode *row, const uint8 *rest)
 		if (was.deleted)
 			continue;
 		if (e.deleted)
-			blank_fields(fields, keep_names && e.same_fields ? &before : NULL);
+			blank_fields(fields, keep_names && needs_master_names(&e) ? &before : NULL);
 		else
 			node_fields_write(&e, fields);
 		node_append(node, row->id, e.id, fields);
