@@ -136,6 +136,41 @@ evict($node);
 $node->restart;
 intact('old', 'xsetid cuts a block');
 
+# --- an erasure that changes every block, and a repair from an earlier backup ---
+
+my $reading = q{'fields(''sensor'', n % 50, ''a'', round(n % 977 / 100.0, 2), ''b'', n * n % 9973)'};
+ask($node, qq{
+	CALL add('readings', 1, 6300, $reading); CALL compact('readings');
+	CREATE TABLE backup AS SELECT * FROM rows WHERE key = 'readings';
+	CALL add('readings', 6301, 9000, $reading); CALL compact('readings')});
+my $size = of_rows('readings', 'sum(length(bytes))');
+ask($node, q{CALL erase('readings', '{sensor}', '7');
+	DELETE FROM kept WHERE key = 'readings' AND fields->>'sensor' = '7'});
+cmp_ok(of_rows('readings', 'sum(length(bytes))'), '<', 1.2 * $size,
+	'decimals stay numbers among erased entries');
+ask($node, q{SET stream.test_rows = mixed; CALL erase('readings', '{sensor}', '8');
+	DELETE FROM kept WHERE key = 'readings' AND fields->>'sensor' = '8'});
+evict($node);
+
+my ($stream, $higher) = split /\|/, ask($node, q{
+	SELECT stream_id, max(id) FROM rows
+	WHERE key = 'readings' AND id <= '6300-0' AND id NOT IN (SELECT id FROM backup) GROUP BY 1});
+my $in_stream = "stream_id = $stream AND id";
+ask($node, qq{
+	SET stream.repair = on;
+	DELETE FROM shelf WHERE $in_stream < '$higher';
+	INSERT INTO shelf SELECT stream_id, id, before, bytes_before, crc, bytes FROM backup
+	WHERE id < '$higher';
+	UPDATE shelf SET before = before + 1 WHERE $in_stream = '$higher'});
+is(sqlstate($node, q{CALL compact('readings')}), 'XX001',
+	"a block keeps the nodes that overlap a row with another place");
+ask($node, "SET stream.repair = on;
+	UPDATE shelf SET before = before - 1 WHERE $in_stream = '$higher'");
+like(ask($node, q{SELECT problem FROM xcheck('readings')}), qr/^its ids overlap/,
+	"the backup's last block reaches into the next row");
+is(sqlstate($node, q{CALL compact('readings')}), '', 'a compaction ends it there');
+intact('readings', 'and all entries are back');
+
 # --- a dump ---
 
 my $dump = $node->basedir . '/dump.sql';
