@@ -138,7 +138,8 @@ intact('old', 'xsetid cuts a block');
 
 # --- an erasure that changes every block, and a repair from an earlier backup ---
 
-my $reading = q{'fields(''sensor'', n % 50, ''a'', round(n % 977 / 100.0, 2), ''b'', n * n % 9973)'};
+my $reading =
+  q{'fields(''sensor'', n % 50, ''a'', round(n % 977 / 100.0, 2), ''b'', n * n % 9973)'};
 ask($node, qq{
 	CALL add('readings', 1, 6300, $reading); CALL compact('readings');
 	CREATE TABLE backup AS SELECT * FROM rows WHERE key = 'readings';
