@@ -67,8 +67,7 @@ ACCEPTED = {"dash_trunc_x_typed": 1.03, "dash_p95_x_typed": 1.14, "dash_p95_f_ty
             "typed100_evicted_json": 0.702, "take100_delete": 0.463, "large_cpu_ms": 12.25,
             "take10": 0.64, "take100": 0.46, "consume1": 0.73, "consume10": 0.41, "order_few": 1.13,
             "library_add_json": 0.82, "typed10_json": 0.67, "typed100_json": 0.53,
-            "wal_document": 2.08, "redis10": 0.554,
-            "stored_reading_checkpoint": 1.28}      # a third of it is the proof of each block
+            "wal_document": 2.08, "redis10": 0.554}
 TOLERANCE = 1.01        # for the rounding of those ratios, and differences between runs
 measured: dict[Meter, float] = {}
 
