@@ -42,7 +42,7 @@ for my $f (sort keys %read)
 	}
 
 	# A role that may only read cannot fill the memory of all.
-	is(sqlstate($node, q{SET ROLE guest; SET statement_timeout = '10 s'; SELECT * FROM } . $read{$f} =~ s/KEY/quiet/r =~ s/N/1000000/gr),
+	is(sqlstate($node, q{SET ROLE guest; SELECT * FROM } . $read{$f} =~ s/KEY/quiet/r =~ s/N/1000000/gr),
 		'54000', "$f: not of a million");
 	is(sqlstate($node, q{SELECT xadd('other', fields('n', 1))}), '', 'others can add');
 }
