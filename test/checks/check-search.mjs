@@ -8,6 +8,7 @@ const subjects = {
 		['deploy', 'deployment', 'deploy console', 'tracing', 'OpenTelemetry', 'Sentry'],
 	'guides/frameworks': ['ORM', 'Django tasks', 'FastAPI', 'Rails', 'Active Job'],
 	'guides/testing': ['test', 'testing'],
+	'guides/webhooks': ['webhooks', 'delivering webhooks'],
 	clients: ['periodic jobs'],
 	migrating: ['migrate', 'migrate from Redis'],
 	patterns: ['index on a field'],
