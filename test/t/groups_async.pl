@@ -43,7 +43,8 @@ is(waits("$read; SELECT xadd('s', fields('n', 0))"), 'true', 'a delivery with an
 is(waits('SET LOCAL synchronous_commit = off; SELECT xadd(\'s\', fields(\'n\', 0))'), 'false', 'what asked not to wait');
 is(waits(q{SELECT xadd('s', fields('n', 0))}), 'true', 'the next waits again');
 
-# A crash right after such a commit.
+# A crash right after such a commit.  Filling a page of the log would wake the WAL writer.
+$node->safe_psql('postgres', 'SELECT pg_switch_wal()');
 my $before = $node->safe_psql('postgres', q{SELECT string_agg(id::text, ' ') FROM xpending('s', 'g')});
 $node->safe_psql('postgres', q{SELECT count(*) FROM xreadgroup('s', 'g', 'c', count => 3)});
 my $noack = q{SELECT string_agg(id::text, ' ') FROM xreadgroup('s', 'done', 'c', count => 3, noack => true)};
