@@ -15,7 +15,7 @@
 typedef struct FinalPiece
 {
 	IdRange		ids;			/* entries outside them must be left out */
-	Block	   *block;
+	NodeBlock  *block;
 	int			nnodes;			/* of the block; later ones must be left out too */
 	const uint8 *lp;
 	StreamId	master;

@@ -82,7 +82,7 @@ typedef struct BlockField
 	bool		compressed;
 	size_t		room_at;
 	uint32_t	checked;		/* this many values have their offsets */
-	uint32_t	next;			/* the first value of Block.next_node */
+	uint32_t	next;			/* the first value of NodeBlock.next_node */
 } BlockField;
 
 static inline bool
@@ -103,7 +103,7 @@ typedef struct BlockNode
 } BlockNode;
 
 /* An open block.  It points into the stored bytes. */
-typedef struct Block
+typedef struct NodeBlock
 {
 	uint32_t	entries;
 	int			nnodes;
@@ -125,25 +125,25 @@ typedef struct Block
 	BlockNumbers ms;
 	BlockNumbers seq;
 	int			next_node;		/* it can be rebuilt without a search */
-} Block;
+} NodeBlock;
 
 /* --- block_read.c --- */
 
 /* Checks all but the ids of entries, the codes and the dictionaries.  `id` is the row's. */
-extern bool block_open(Block *b, const uint8_t *bytes, size_t size, StreamId id);
+extern bool block_open(NodeBlock *b, const uint8_t *bytes, size_t size, StreamId id);
 
 /* The number of the field with this name, or -1. */
-extern int	block_find_field(const Block *b, const void *name, size_t len);
+extern int	block_find_field(const NodeBlock *b, const void *name, size_t len);
 
 /* Writes the ids of a node's entries.  They rise, and stay below the next node. */
-extern bool block_ids(const Block *b, int node, StreamId *ids);
+extern bool block_ids(const NodeBlock *b, int node, StreamId *ids);
 
 /* For a field with a dictionary: makes its values readable, and writes its `count` codes. */
-extern bool block_dictionary(Block *b, int field);
-extern bool block_codes(const Block *b, int field, uint16_t *codes);
+extern bool block_dictionary(NodeBlock *b, int field);
+extern bool block_codes(const NodeBlock *b, int field, uint16_t *codes);
 
 /* The elements of a dictionary in one run, unchecked, for a search.  NULL if it is malformed. */
-extern const uint8_t *block_dictionary_bytes(Block *b, int field, size_t *size);
+extern const uint8_t *block_dictionary_bytes(NodeBlock *b, int field, size_t *size);
 
 /* Writes a decimal of this field as a listpack element, and returns its size. */
 #define BLOCK_DECIMAL_ROOM	32
@@ -153,10 +153,10 @@ extern size_t block_decimal_element(uint8_t *p, int64_t digits, int scale, bool 
 extern bool block_may_have_decimal(const BlockField *field, const uint8_t *element);
 
 /* Rebuilds a node, in its bytes and BLOCK_SLACK.  Taking them in order is cheapest. */
-extern bool block_node(Block *b, int node, uint8_t *lp);
+extern bool block_node(NodeBlock *b, int node, uint8_t *lp);
 
 /* Checks all that block_open has not.  lp has room for any node, as above. */
-extern bool block_validate(Block *b, uint8_t *lp);
+extern bool block_validate(NodeBlock *b, uint8_t *lp);
 
 /* --- block_write.c --- */
 

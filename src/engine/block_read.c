@@ -88,7 +88,7 @@ step_id(StreamId *id, uint64_t ms, uint64_t seq, uint64_t least)
 }
 
 static void
-take_names(Cursor *c, Block *b)
+take_names(Cursor *c, NodeBlock *b)
 {
 	for (int f = 0; f < b->nfields; f++)
 	{
@@ -106,7 +106,7 @@ take_names(Cursor *c, Block *b)
 }
 
 static void
-take_shapes(Cursor *c, Block *b)
+take_shapes(Cursor *c, NodeBlock *b)
 {
 	for (int s = 0; s < b->nshapes; s++)
 	{
@@ -127,7 +127,7 @@ take_shapes(Cursor *c, Block *b)
 }
 
 static void
-take_nodes(Cursor *c, Block *b, StreamId id)
+take_nodes(Cursor *c, NodeBlock *b, StreamId id)
 {
 	uint32_t	n = (uint32_t) b->nnodes;
 	BlockNumbers shapes = take_numbers(c, n);
@@ -169,7 +169,7 @@ take_nodes(Cursor *c, Block *b, StreamId id)
 
 /* Sets each field's `next` to its number of values in the first n entries. */
 static bool
-count_values(Block *b, uint32_t n)
+count_values(NodeBlock *b, uint32_t n)
 {
 	uint32_t	counts[BLOCK_SHAPES];
 	BlockNumbers shapes = b->shape;
@@ -196,7 +196,7 @@ count_values(Block *b, uint32_t n)
 }
 
 static void
-take_dictionary(Cursor *c, Block *b, BlockField *field, uint32_t *all_bytes)
+take_dictionary(Cursor *c, NodeBlock *b, BlockField *field, uint32_t *all_bytes)
 {
 	uint32_t	size;
 	uint32_t	stored;
@@ -215,7 +215,7 @@ take_dictionary(Cursor *c, Block *b, BlockField *field, uint32_t *all_bytes)
 }
 
 static void
-take_fields(Cursor *c, Block *b)
+take_fields(Cursor *c, NodeBlock *b)
 {
 	uint32_t	all_bytes = 0;
 
@@ -240,7 +240,7 @@ take_fields(Cursor *c, Block *b)
 }
 
 bool
-block_open(Block *b, const uint8_t *bytes, size_t size, StreamId id)
+block_open(NodeBlock *b, const uint8_t *bytes, size_t size, StreamId id)
 {
 	Cursor		c;
 
@@ -271,7 +271,7 @@ block_open(Block *b, const uint8_t *bytes, size_t size, StreamId id)
 }
 
 int
-block_find_field(const Block *b, const void *name, size_t len)
+block_find_field(const NodeBlock *b, const void *name, size_t len)
 {
 	for (int f = 0; f < b->nfields; f++)
 		if (lp_equal(b->fields[f].name, name, len))
@@ -282,7 +282,7 @@ block_find_field(const Block *b, const void *name, size_t len)
 /* --- ids --- */
 
 static bool
-first_id(const Block *b, int k, StreamId *id)
+first_id(const NodeBlock *b, int k, StreamId *id)
 {
 	*id = b->nodes[k].master;
 	return step_id(id, block_number(&b->first_ms, (uint32_t) k),
@@ -290,14 +290,14 @@ first_id(const Block *b, int k, StreamId *id)
 }
 
 static bool
-is_last_id(const Block *b, int k, StreamId id)
+is_last_id(const NodeBlock *b, int k, StreamId id)
 {
 	return id.ms - b->nodes[k].master.ms <= INT64_MAX &&
 		(k + 1 == b->nnodes || sid_cmp(id, b->nodes[k + 1].master) < 0);
 }
 
 bool
-block_ids(const Block *b, int node, StreamId *ids)
+block_ids(const NodeBlock *b, int node, StreamId *ids)
 {
 	BlockNumbers ms = b->ms;
 	BlockNumbers seq = b->seq;
@@ -317,7 +317,7 @@ block_ids(const Block *b, int node, StreamId *ids)
 
 /* Makes at least this many bytes of the dictionary readable, or all. */
 static bool
-unpack_text(Block *b, BlockField *field, size_t want)
+unpack_text(NodeBlock *b, BlockField *field, size_t want)
 {
 	if (field->text == NULL)
 	{
@@ -347,7 +347,7 @@ check_values(BlockField *field, uint32_t n)
 
 /* Makes the first n values readable, or all.  Their share of the bytes is a guess. */
 static bool
-reach_values(Block *b, BlockField *field, uint32_t n)
+reach_values(NodeBlock *b, BlockField *field, uint32_t n)
 {
 	size_t		size = field->lz.size;
 
@@ -361,13 +361,13 @@ reach_values(Block *b, BlockField *field, uint32_t n)
 }
 
 bool
-block_dictionary(Block *b, int field)
+block_dictionary(NodeBlock *b, int field)
 {
 	return reach_values(b, &b->fields[field], b->fields[field].nvalues);
 }
 
 const uint8_t *
-block_dictionary_bytes(Block *b, int field, size_t *size)
+block_dictionary_bytes(NodeBlock *b, int field, size_t *size)
 {
 	BlockField *of = &b->fields[field];
 
@@ -376,7 +376,7 @@ block_dictionary_bytes(Block *b, int field, size_t *size)
 }
 
 bool
-block_codes(const Block *b, int field, uint16_t *restrict codes)
+block_codes(const NodeBlock *b, int field, uint16_t *restrict codes)
 {
 	const BlockField *of = &b->fields[field];
 	uint32_t	count = of->count;
@@ -494,7 +494,7 @@ put_name(uint8_t *p, const uint8_t *end, const BlockField *field)
 
 /* `ahead` is the number of values that the node may yet need. */
 static LP_ALWAYS_INLINE uint8_t *
-put_value(uint8_t *p, const uint8_t *end, Block *b, BlockField *field, uint32_t ahead)
+put_value(uint8_t *p, const uint8_t *end, NodeBlock *b, BlockField *field, uint32_t ahead)
 {
 	uint64_t	v = field->next++;
 	const uint8_t *from;
@@ -521,7 +521,7 @@ put_value(uint8_t *p, const uint8_t *end, Block *b, BlockField *field, uint32_t 
 }
 
 static uint8_t *
-put_master(uint8_t *p, const uint8_t *end, const Block *b, const BlockNode *node)
+put_master(uint8_t *p, const uint8_t *end, const NodeBlock *b, const BlockNode *node)
 {
 	const uint8_t *shape = b->shapes[node->shape];
 
@@ -534,7 +534,7 @@ put_master(uint8_t *p, const uint8_t *end, const Block *b, const BlockNode *node
 }
 
 bool
-block_node(Block *b, int k, uint8_t *lp)
+block_node(NodeBlock *b, int k, uint8_t *lp)
 {
 	const BlockNode node = b->nodes[k];
 	const uint8_t *end = lp + node.bytes;
@@ -583,7 +583,7 @@ block_node(Block *b, int k, uint8_t *lp)
 }
 
 bool
-block_validate(Block *b, uint8_t *lp)
+block_validate(NodeBlock *b, uint8_t *lp)
 {
 	for (int f = 0; f < b->nfields; f++)
 		if (block_has_dictionary(&b->fields[f]) && !block_dictionary(b, f))

@@ -53,7 +53,7 @@ typedef struct Encoder
 	uint8_t		shape_slots[SHAPE_SLOTS];	/* a hash table of shapes, each plus 1 */
 	uint64_t	by_node[NUM_BY][BLOCK_NODES];
 	LzTable		lz;
-	Block		block;			/* for block_verify */
+	NodeBlock	block;			/* for block_verify */
 
 	/* These point into the rest. */
 	const uint8_t **values;		/* `capacity` for each field */
@@ -537,7 +537,7 @@ bool
 block_verify(const BlockOutput *out, const BlockInput *nodes, void *work)
 {
 	Encoder    *e = work;
-	Block	   *b = &e->block;
+	NodeBlock  *b = &e->block;
 
 	if (!block_open(b, out->bytes, out->size, nodes->master) || b->nnodes != out->nnodes ||
 		b->room_bytes > (size_t) ((uint8_t *) e->ms - (uint8_t *) e->values))

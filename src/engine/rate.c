@@ -59,9 +59,10 @@ uint64_t
 bucket_full_at(const Bucket *b, const RateLimit *limit)
 {
 	double		wait = missing_at(b, limit, b->at) * time_per_token(limit);
+	double		most = (double) (UINT64_C(1) << 62);
 
 	/* The largest burst at the lowest rate takes longer than a uint64_t can say. */
-	return wait > 0 ? b->at + (uint64_t) (wait < 0x1p62 ? wait : 0x1p62) + 1 : 0;
+	return wait > 0 ? b->at + (uint64_t) (wait < most ? wait : most) + 1 : 0;
 }
 
 /* A reader that wakes at bucket_ready_at must find a token, whatever the rounding. */

@@ -176,7 +176,7 @@ check_node(SavedCheck *c, const SavedNode *node)
 static const char *
 check_block(SavedCheck *c, const SavedNode *row, Size size)
 {
-	Block	   *b = palloc(sizeof(Block));
+	NodeBlock  *b = palloc(sizeof(NodeBlock));
 	const char *problem = NULL;
 	Size		largest = 0;
 	uint8	   *lp;

@@ -149,7 +149,7 @@ unwanted_entries(SegmentRow *row, int k, const SavedSkip *skip, const bool *reje
 	uint8	   *lp;
 	uint32		entries = 0;
 
-	if (rejected[k])
+	if (row->block != NULL && rejected[k])
 		return row->block->nodes[k].entries;
 	lp = segment_take_node(row, k);
 	if (lp == NULL)

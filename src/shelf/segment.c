@@ -165,7 +165,7 @@ segment_pass(SegmentScan *s, ItemPointerData *tid)
 /* --- rows --- */
 
 /* NULL if it is corrupt. */
-static Block *
+static NodeBlock *
 open_block(SegmentScan *s, const uint8 *bytes, Size size)
 {
 	const SegmentRow *row = &s->row;

@@ -17,7 +17,7 @@
 /* A private copy of a block.  If the next row has the same bytes, it stays open.  At first zero. */
 typedef struct OpenBlock
 {
-	Block		block;
+	NodeBlock	block;
 	StreamId	id;
 	pg_crc32c	crc;
 	Size		size;			/* 0: none is open */
@@ -36,7 +36,7 @@ typedef struct SegmentRow
 	bool		overlaps;		/* nodes were left out */
 
 	/* With neither of these, the row is corrupt. */
-	Block	   *block;			/* it has its room */
+	NodeBlock  *block;			/* it has its room */
 	uint8	   *lp;				/* a plain row; only its checksum and frame are checked */
 	pg_crc32c	crc;
 } SegmentRow;

@@ -27,7 +27,7 @@ find_settled(Target t, Snapshot snap, StreamId *id)
 void
 read_lock_extend(ReadLock *lock, const Target *t, Snapshot snap, StreamId id)
 {
-	StreamId	settled;
+	StreamId	settled = STREAMID_MIN;
 	bool		within = !lock->taken && find_settled(*t, snap, &settled) &&
 		sid_cmp(id, settled) <= 0;
 

@@ -22,7 +22,7 @@ typedef struct Columns
 } Columns;
 
 static void
-columns_read(Columns *c, Block *b)
+columns_read(Columns *c, NodeBlock *b)
 {
 	*c = (Columns) {.ids = malloc(b->entries * sizeof(StreamId)), .sound = true};
 	for (int k = 0; k < b->nnodes; k++)
@@ -46,7 +46,7 @@ contains_bytes(const uint8_t *bytes, size_t size, const uint8_t *part, size_t n)
 
 /* Is the element the field's next value, and would a search find it? */
 static bool
-is_next_value(Columns *c, Block *b, int f, const uint8_t *value)
+is_next_value(Columns *c, NodeBlock *b, int f, const uint8_t *value)
 {
 	const BlockField *field = &b->fields[f];
 	uint32_t	i = c->used[f]++;
@@ -70,7 +70,7 @@ is_next_value(Columns *c, Block *b, int f, const uint8_t *value)
 }
 
 static const char *
-compare_node(Columns *c, Block *b, int k, const uint8_t *lp)
+compare_node(Columns *c, NodeBlock *b, int k, const uint8_t *lp)
 {
 	uint32_t	entry = b->nodes[k].first;
 	NodeIter	it;
@@ -106,7 +106,7 @@ compare_node(Columns *c, Block *b, int k, const uint8_t *lp)
 
 /* The nodes are taken from a second copy, newest first, which has unpacked nothing in advance. */
 static const char *
-compare_nodes(Columns *c, Block *b, Block *lazy, bool *valid)
+compare_nodes(Columns *c, NodeBlock *b, NodeBlock *lazy, bool *valid)
 {
 	uint8_t    *nodes[BLOCK_NODES] = {0};
 	const char *problem = NULL;
@@ -148,7 +148,7 @@ static const char *
 block_misread(const uint8_t *data, size_t size, StreamId id, bool *valid)
 {
 	uint8_t    *bytes = memcpy(malloc(size + (size == 0)), data, size);
-	Block	   *b = malloc(2 * sizeof(Block));
+	NodeBlock  *b = malloc(2 * sizeof(NodeBlock));
 	const char *problem = NULL;
 	Columns		c;
 

@@ -83,10 +83,10 @@ free_batch(Batch *b)
 }
 
 /* Opens the batch's block.  It is valid until the next call. */
-static Block *
+static NodeBlock *
 opened(const Batch *b)
 {
-	static Block block;
+	static NodeBlock block;
 	static uint32_t room[BLOCK_NODE_BYTES];
 
 	if (!CHECK(block_open(&block, b->out.bytes, b->out.size, b->nodes[0].master)))
@@ -100,7 +100,7 @@ static int
 encode(Batch *b)
 {
 	static uint8_t lp[NODE_ROOM];
-	Block	   *block;
+	NodeBlock  *block;
 	bool		valid;
 
 	close_node(b);

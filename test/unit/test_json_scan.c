@@ -29,7 +29,7 @@ check_string(size_t len, size_t at, int c, int filler)
 static void
 check_hash(const char *escaped, uint64_t expected)
 {
-	JsonSpan	text = {escaped, strlen(escaped)};
+	JsonSpan text = {escaped, strlen(escaped)};
 
 	CHECK(json_hash_string(text, &(SipSecret) {0}) == expected);
 	CHECK(json_hash_string(text, &(SipSecret) {{1, 0}}) != expected);

@@ -108,7 +108,7 @@ test_alternative(FieldScanKey *key)
 static bool
 block_agrees(const FieldScanKey *key, const uint8_t *node)
 {
-	static Block block;
+	static NodeBlock block;
 	BlockInput	input = {MODEL_MASTER, 0, 0, node};
 	void	   *work = malloc(block_work_bytes(&input, 1));
 	BlockOutput out = block_encode(&input, 1, work);
