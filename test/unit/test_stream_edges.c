@@ -230,7 +230,7 @@ test_trim_passes_first_id(void)
 	model_close(&m);
 }
 
-/* A node that a trim has thinned joins the next one only if that is checkpointed too. */
+/* A checkpointed node that a trim has thinned does not join the next one. */
 static void
 test_last_saved_node(bool next_is_saved, bool committed)
 {
@@ -250,7 +250,7 @@ test_last_saved_node(bool next_is_saved, bool committed)
 	small_add(&m, 220);
 	m.s.node_max_entries = 5;
 	model_trim(&m, AT(200));
-	CHECK_EQ(node_of(&m, 200).n->live, next_is_saved ? 2 : 1);
+	CHECK_EQ(node_of(&m, 200).n->live, 1);
 	check_header(&m);
 	model_close(&m);
 }
