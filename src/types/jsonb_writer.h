@@ -37,6 +37,9 @@ typedef struct JsonbMark
  */
 extern void jsonb_writer_init(JsonbWriter *w, Size keep, void (*too_large) (void));
 
+/* Abandons the value, and frees the buffers. */
+extern void jsonb_writer_free(JsonbWriter *w);
+
 /* Starts another value in the same buffers. */
 extern void jsonb_writer_reset(JsonbWriter *w);
 

@@ -313,6 +313,21 @@ def exact_json() -> Iterator[Cost]:
             yield Cost(f"json_{way}_{shape}", ours, "cast", cast, 1.25)
 
 
+def nested_jsonb() -> Iterator[Cost]:
+    """A jsonb table converts nothing here, so the targets are above 1."""
+    source = "(SELECT payload FROM nested) nested"
+    orders = ("""CREATE TABLE nested AS SELECT jsonb_build_object('id', n, 'type', 'order.created',
+        'customer', payload - '{order_id,amount,quantity,sku,status,gift,created_at}'::text[],
+        'items', (SELECT jsonb_agg(jsonb_build_object('sku', 'SKU-' || n * i, 'quantity', i,
+                      'price', payload->'amount', 'tags', '["new", "sale"]'::jsonb))
+                  FROM generate_series(1, 3) i)) AS payload FROM sample.event""",)
+    ours, theirs = (*orders, *stream(0, "payload", source)), (*orders, *table(0, source))
+    yield Cost("nested_out", Instructions(ours, ("SELECT id, fields::jsonb FROM xrange('q')",), 2, 1),
+               "table", Instructions(theirs, ("SELECT * FROM q ORDER BY id",), 2, 1), 1.9)
+    yield Cost("nested_in", Instructions(ours, ours[-1:], 2, 1, progress=ADDED),
+               "table", Instructions(theirs, theirs[2:3], 2, 1, progress=ROWS), 2.2)
+
+
 def in_batches(work: Instructions, statement: str) -> Instructions:
     return replace(work, script=(statement,), parameter=EVENTS, runs=20, prepared=False)
 
@@ -388,7 +403,7 @@ def typed_json() -> Iterator[Cost]:
 
 def instructions() -> Iterator[Cost]:
     for part in (producing, taking, consuming, lifecycle, health, acknowledging, working, scanning,
-                 ordering, scheduling, exact_json, typed_json, locking):
+                 ordering, scheduling, exact_json, nested_jsonb, typed_json, locking):
         yield from part()
 
 

@@ -1,7 +1,8 @@
 /*
  * fuzz_shortcut.c
  *	  The shortcuts for column types stay within their buffers, and agree with the C library and the
- *	  strict JSON reader.  sql/table_shortcuts.sql compares them with the server itself.
+ *	  server's JSON parser.  sql/table_shortcuts.sql and sql/jsonb_direct.sql compare them with the
+ *	  server itself.
  */
 #include "types/shortcut.h"
 
@@ -15,7 +16,7 @@
 
 #include "invariant.h"
 #include "types/decimal.h"
-#include "types/packed.h"
+#include "types/jsonb_direct.h"
 
 extern int	LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -40,6 +41,30 @@ Numeric
 int64_to_numeric(int64 val)
 {
 	return decimal_to_numeric(palloc(DECIMAL_NUMERIC_BYTES), val, 0);
+}
+
+Datum
+numeric_in(PG_FUNCTION_ARGS)
+{
+	abort();
+}
+
+/* It is called only for numeric_in.  Here a long number is its text. */
+Datum
+DirectFunctionCall3Coll(PGFunction function, Oid collation, Datum digits, Datum type, Datum typmod)
+{
+	size_t		len = strlen(DatumGetCString(digits));
+	char	   *number = palloc(VARHDRSZ + len);
+
+	SET_VARSIZE(number, VARHDRSZ + len);
+	memcpy(VARDATA(number), DatumGetCString(digits), len);
+	return PointerGetDatum(number);
+}
+
+int
+GetDatabaseEncoding(void)
+{
+	return PG_UTF8;
 }
 
 bool
@@ -129,26 +154,121 @@ check_scalar(Oid type, int32 typmod, const uint8 *elem, const char *s)
 	}
 }
 
-/* The text must be valid, and what earlier values left in the buffers must not matter. */
+/* What the server's parser makes of a text.  It allocates each token, which we free. */
+typedef struct Parsed
+{
+	JsonbWriter writer;
+	JsonbMark	open[SIMPLE_DEPTH];
+	int			depth;
+} Parsed;
+
+static JsonActionResult
+on_start(void *state)
+{
+	Parsed	   *p = state;
+
+	APPEND(p->open, p->depth, SIMPLE_DEPTH) = jsonb_open(&p->writer);
+	JSON_ACTION_DONE;
+}
+
+static JsonActionResult
+on_object_end(void *state)
+{
+	Parsed	   *p = state;
+	bool		distinct = jsonb_try_close_object(&p->writer, p->open[--p->depth]);
+
+	StrmAssert(distinct);
+	JSON_ACTION_DONE;
+}
+
+static JsonActionResult
+on_array_end(void *state)
+{
+	Parsed	   *p = state;
+
+	jsonb_close_array(&p->writer, p->open[--p->depth]);
+	JSON_ACTION_DONE;
+}
+
+static JsonActionResult
+on_name(void *state, char *name, bool isnull)
+{
+	jsonb_write_string(&((Parsed *) state)->writer, name, strlen(name));
+	pfree(name);
+	JSON_ACTION_DONE;
+}
+
+static JsonActionResult
+on_scalar(void *state, char *token, JsonTokenType type)
+{
+	JsonbWriter *w = &((Parsed *) state)->writer;
+
+	if (type == JSON_TOKEN_STRING)
+		jsonb_write_string(w, token, strlen(token));
+	else if (type == JSON_TOKEN_NULL)
+		jsonb_write_null(w);
+	else if (type != JSON_TOKEN_NUMBER)
+		jsonb_write_bool(w, type == JSON_TOKEN_TRUE);
+	else
+	{
+		int64		digits;
+		int			scale;
+		void	   *number = decimal_parse(token, strlen(token), &digits, &scale) ?
+			(void *) decimal_to_numeric(palloc(DECIMAL_NUMERIC_BYTES), digits, scale) :
+			DatumGetPointer(DirectFunctionCall3(numeric_in, CStringGetDatum(token), 0, 0));
+
+		jsonb_write_numeric(w, number);
+		pfree(number);
+	}
+	pfree(token);
+	JSON_ACTION_DONE;
+}
+
+static Jsonb *
+parse_as_server(const LpValue *v)
+{
+	Parsed		parsed = {0};
+	JsonSemAction actions = {
+		.semstate = &parsed, .object_start = on_start, .array_start = on_start,
+		.object_end = on_object_end, .array_end = on_array_end, .object_field_start = on_name,
+		.scalar = on_scalar
+	};
+	JsonLexContext *lex = JsonLexer(v->str, v->len);
+	JsonParseErrorType result;
+
+	jsonb_writer_init(&parsed.writer, JSONB_BYTES_MAX, NULL);
+	result = pg_parse_json(lex, &actions);
+	StrmAssert(result == JSON_SUCCESS);
+	pfree(lex->strval->data);
+	pfree(lex->strval);
+	pfree(lex);
+	return jsonb_writer_finish(&parsed.writer);
+}
+
+static void
+check_same(const void *a, const void *b)
+{
+	StrmAssert(VARSIZE(a) == VARSIZE(b) && memcmp(a, b, VARSIZE(a)) == 0);
+}
+
+/* The server must read the same value, and what earlier ones left in the buffers must not matter. */
 static void
 check_jsonb(const LpValue *v)
 {
 	static Shortcut used;
-	Shortcut	fresh;
-	JsonSpan	json = {v->str, v->len};
-	JsonSpan	whole;
-	char	   *bytes;
+	Jsonb	   *direct = jsonb_of_text((JsonSpan) {v->str, v->len});
+	Jsonb	   *expected;
 
 	if (used.typmod == 0)
 		shortcut_init(&used, JSONBOID, -1, false);
-	if (!shortcut_jsonb(&used, v))
+	if (shortcut_jsonb(&used, v))
+		check_same(DatumGetPointer(used.value), direct);
+	if (direct == NULL)
 		return;
-	StrmAssert(json_read_value(&json, &whole, SIMPLE_DEPTH + 1) && json_at_end(&json));
-	shortcut_init(&fresh, JSONBOID, -1, false);
-	StrmAssert(shortcut_jsonb(&fresh, v));
-	bytes = DatumGetPointer(fresh.value);
-	StrmAssert(memcmp(DatumGetPointer(used.value), bytes, VARSIZE(bytes)) == 0);
-	pfree(jsonb_writer_finish(&fresh.writer));
+	expected = parse_as_server(v);
+	check_same(direct, expected);
+	pfree(expected);
+	pfree(direct);
 }
 
 int

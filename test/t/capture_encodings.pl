@@ -2,6 +2,8 @@
 use strict;
 use warnings FATAL => 'all';
 
+use FindBin;
+use PostgreSQL::Test::Utils;
 use StreamTest;
 use Test::More;
 
@@ -44,6 +46,8 @@ SELECT string_agg(json_typeof(f::json->'body'), ' ' ORDER BY n),
 FROM unnest(ARRAY['["\u00e9"]', '["\u20ac"]', '["\ud83d\ude00"]', '["\u0041"]'])
 	WITH ORDINALITY doc(body, n), stream.fields('body', body, '$json', '{}') f;
 SQL
+	is($node->safe_psql($db, slurp_file("$FindBin::RealBin/../../sql/jsonb_direct.sql")) =~ s/^\s+//r,
+		"invalid|t\nvalid|t", "$encoding: random JSON converts as in the server");
 }
 
 done_testing();
