@@ -76,7 +76,10 @@ extern void replay_sort(JournalRows *j);
 
 extern void replay_read(JournalRows *j, const RowRef *ref, ReadyRow *row);
 
-/* The same for a payload that the caller has put into ld->payload. */
+/* The same, but if the row has a single change set, this only returns its stream.  Otherwise 0. */
+extern int64 replay_peek(JournalRows *j, const RowRef *ref, ReadyRow *row);
+
+/* Like replay_read, for a payload that the caller has put into ld->payload. */
 extern void replay_parse(Loader *ld, const RowRef *ref, Size bytes, ReadyRow *row);
 
 /*

@@ -31,6 +31,7 @@ extern void strm_lwlock_init(LWLock *lock);
 extern LWLock *strm_registry_lock(void);
 extern LWLock *strm_listen_lock(void);
 extern pg_atomic_uint64 *strm_backlog_bytes(void);	/* of all indexes in backlog.h */
+extern pg_atomic_uint64 *strm_rebuilt_bytes(void);	/* of all processes, in view/rebuilt.h */
 
 /* usage.c: 53200.  No lightweight lock may be held. */
 pg_noreturn extern void strm_raise_full(void);
