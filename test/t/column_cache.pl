@@ -250,6 +250,18 @@ for my $source ('orders WHERE customer', q{xrange('orders') WHERE fields->>'cust
 	  for q{= 'x'}, q{LIKE 'x%' LIMIT 1};
 }
 
+# Nearly all of a log's bytes are its distinct lines.
+ask($node, <<'END');
+CREATE FOREIGN TABLE log(level text, line text) SERVER stream;
+INSERT INTO log SELECT 'L' || i % 9, repeat(md5(i::text), 3) FROM generate_series(1, 400) i;
+SELECT xgrant('log', 'SELECT', 'panel');
+GRANT SELECT ON log TO panel;
+END
+is(chunks(q{SELECT * FROM log WHERE line LIKE '%abc%'}, 'Built', 2), '1 1',
+	'a search of bulky values builds only a probe, and keeps none');
+is(chunks(q{SELECT * FROM log WHERE level LIKE '%7'}, 'Built', 2), '7 0', 'unlike one beside them');
+ask($node, q{SELECT xdrop('log')});
+
 # The planner's estimate and the scan's own search also call the function, but not 3,000 times.
 for my $case (
 	[ q{SELECT sum(cents) FROM orders WHERE customer = label(md5('77'))}, 7 ],
@@ -284,6 +296,75 @@ for my $value (
 	is(as_panel('SELECT ' . join(' OR ', map { "differs($_)" } @queries)), 'f', "equal to $value");
 }
 ask($node, q{SELECT xdrop('orders')});
+
+# A chunk's ids are at most 35 years apart.
+for ([ 'early', 'CASE WHEN i < 3 THEN i ELSE 1800000000000 + i END', 4 ], [ 'apart', 'i << 41', 0 ])
+{
+	my ($key, $ms, $chunks) = @$_;
+	my $query = "SELECT sum((fields->>'n')::int) FROM xrange('$key')";
+
+	ask($node, "SELECT count(xadd('$key', fields('n', i), $ms || '-0'))
+		FROM generate_series(1::bigint, 200) i; SELECT xgrant('$key', 'SELECT', 'panel')");
+	is(chunks($query, 'Built'), $chunks, "$key ids give $chunks chunks");
+	is(as_panel($query), 20100, 'and the scan reads the other entries');
+	ask($node, "SELECT xdrop('$key')");
+}
+
+# --- operators on JSON, which also read the marker ---
+
+# Each value comes with each marker, before it and after it.
+ask($node, <<'END');
+SELECT count(xadd('typed', ('{n}'::text[] || (i % 5)::text || CASE WHEN i % 2 = 0 THEN v || m
+	ELSE m || v END)::streamfields))
+FROM generate_series(1, 4) i, (SELECT CASE WHEN v <> '-' THEN ARRAY['v', v] END AS v FROM unnest(
+	ARRAY['-', '', '7', '7.0', 'x', 'true', 'null', '[7]', '{"a": 7}', '{"a": "7"}']) v) v,
+	(SELECT CASE WHEN m <> '-' THEN ARRAY['$json', m] END AS m FROM unnest(
+	ARRAY['-', '{}', '{"v":"string"}', '{"v":"null"}', '{"n":"string"}', '[7]', '7']) m) m;
+SELECT count(xadd_json('nested', jsonb_build_object('k', i % 3, 'v', jsonb_build_object('a', i % 3,
+	'b', i)))) FROM generate_series(1, 200) i;
+CREATE FOREIGN TABLE typed(fields streamfields) SERVER stream;
+SELECT xgrant(key, 'SELECT', 'panel') FROM unnest('{typed,nested}'::text[]) key;
+GRANT SELECT ON typed TO panel;
+END
+my @patterns = map { qq{fields @> '{"v": $_}'} } 7, '"7"', qw(true null [7]), '{"a": 7}';
+my @lookups = (
+	q{(fields->'v')::text}, q{fields->'v'->>'a'}, q{fields#>>'{v,a}'}, q{fields#>>'{v,0}'},
+	q{(fields#>'{v}')::text}, q{fields#>>'{0}'}, q{concat(fields->'v', fields->>'v', fields->'n')});
+my @typed = (
+	(map { "SELECT $_, count(*), sum((fields->>'n')::int) FROM @ GROUP BY 1" } @patterns, @lookups),
+	map { "SELECT count(*), max(fields->>'v') FROM @ WHERE $_" } @patterns,
+	q{fields#>>'{v,a}' = '7'}, "$patterns[0] OR $patterns[1]", "NOT $patterns[3]");
+
+sub typed_queries
+{
+	return join ',', map { '(' . quoted(s/ @ / $_[0] /r) . ')' } @typed;
+}
+
+for my $source (q{xrange('typed')}, 'typed')
+{
+	is(as_panel('SELECT q FROM (VALUES ' . typed_queries($source) . ") v(q) WHERE differs(q)
+		OR result(q, 'small-chunks') NOT LIKE '{%' OR coalesce(chunks(q), 0) = 0"),
+		'', "operators on JSON use chunks, with the same results: $source");
+	ask($node, q{SELECT xdeclare('none'); CALL compact('none'); CALL fold()});
+}
+for ([ q{'{"k": 1}'}, 4 ], [ q{'{"v": {"a": 1}}'}, 1 ])
+{
+	is(chunks("SELECT count(*) FROM xrange('nested') WHERE fields @> $_->[0]", 'Built'),
+		$_->[1], "@> gets chunks only if its values repeat: $_->[0]");
+}
+
+# The scan's key skips the malformed entry, unless that might match.
+ask($node, q{SELECT xadd('nested', fields('k', 'x', 'bad', '[1', '$json', 'x'));
+	SELECT xadd('nested', fields('k', 1))});
+for my $query (
+	q{SELECT count(*) FROM xrange('nested') WHERE fields @> '{"k": 1}'},
+	q{SELECT count(*) FILTER (WHERE fields @> '{"k": 1}') FROM xrange('nested')},
+	q{SELECT count(CASE WHEN current_user = '' THEN fields @> '{"k": 1}' END) FROM xrange('nested')},
+	q{SELECT count(*) FROM xrange('nested') WHERE fields @> '{"bad": [1]}'})
+{
+	is(as_panel('SELECT differs(' . quoted($query) . ')'), 'f', "the same outcome: $query");
+}
+ask($node, q{SELECT xdrop('typed'), xdrop('nested')});
 
 # --- decimals, which blocks store without their text ---
 
