@@ -57,6 +57,15 @@ def updating(setup: Script, function: str, progress: str) -> Instructions:
     return Instructions((*ORDERS, *setup, trigger), (update,), progress=progress)
 
 
+def literal() -> Cost:
+    """The README's first statement, unprepared."""
+    fields = """'{"customer": "Ada", "amount": 12.5}'"""
+    add = f"SELECT stream.xadd('q', {fields})"
+    insert = f"INSERT INTO q(payload) VALUES ({fields}) RETURNING id"
+    return Cost("add_literal", Instructions(stream(1000), (add,), progress=ADDED, prepared=False),
+                "table", Instructions(table(1000), (insert,), progress=ROWS, prepared=False), 0.75)
+
+
 def trickling() -> Cost:
     """Five jobs are scheduled, become due and are consumed: 10 ms at 500 jobs a second."""
     five = "FROM (SELECT payload FROM sample.event LIMIT 5) e"
@@ -108,6 +117,7 @@ class DueCommits:
 def everyday() -> Iterator[Cost]:
     keyed = inserting((*RUN_AT, *JOB_KEY), "run_at, job_key", f"{LATER}, {KEY}", UNLESS_TAKEN)
     yield Cost("due_commits", DueCommits(1000), "budget", Budget(300), 1)
+    yield literal()
     yield Cost("delay_json", calling("xadd_json('q', $1, delay => '1 hour')"),
                "table", inserting(RUN_AT, "run_at", LATER), 0.8)
     yield Cost("delay_once", calling(f"xadd_once('q', $1, {KEY}, {LATER})"), "table", keyed, 0.95)

@@ -105,6 +105,7 @@ LISTS |= select("""
 LISTS |= select(f"""
     xadd_many('q', payloads())
     xadd_json_many('q', to_json(array_fill(1, ARRAY[n()]))::text)
+    xadd_text('q', to_json(array_fill(1, ARRAY[n()]))::text, 'in 1 day', NULL, 'many')
     xschedule_many('q', payloads(), {LATER})""")
 LISTS = large(LISTS | {
     "table.insert": Call("INSERT INTO q(k) SELECT 5 FROM generate_series(1, n())"),

@@ -4,6 +4,9 @@ The handler is empty, and one job runs at a time.  The peer is a table with a js
 worker makes the same round trips and prepares its read.  In library_node_job50_table, 50 jobs run
 at once, and the peer is the bare table of workers.js.
 
+A transactional handler has a timeout, as in the README.  The rows library_*_add_* add jobs, beside
+unprepared statements on a table that has an index for each option.
+
 The rows library_cpu_* are the Python worker's own CPU time, beside the last release's library.
 """
 
@@ -14,6 +17,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Iterator
 
+import everyday
 import port
 import queues
 from costs import Budget, Cost
@@ -24,6 +28,7 @@ from servers import HERE, LAST_COMMIT, RESULTS, RUN, Session, connect, output, p
 
 TARGETS = {"job": 220_000, "transactional": 250_000}
 TABLE_TARGETS = {"job": 1.0, "transactional": 1.5, "job50": 0.8}
+ADD_TARGETS = {"delay": 0.7, "key": 0.75, "many": 0.45, "first": 1.0, "both": 0.75}
 BATCHED_JOBS = 500, 2500
 CPU_ROUNDS = 7
 CPU_JOBS = {1: 1000, 100: 10_000}       # by concurrency
@@ -69,6 +74,28 @@ def table_worker(client: Client, jobs: int, _event: str) -> None:
             if not cursor.nextset() or cursor.rowcount != 1:
                 raise SystemExit("the table has run out of jobs")
             db.execute("COMMIT", prepare=False)
+
+
+def table_producer(client: Client, jobs: int, event: str) -> None:
+    """Does what release_client.mjs or release_client.py does in the same mode."""
+    due, unless_taken = "clock_timestamp() + %(delay)s", everyday.UNLESS_TAKEN
+    columns, source = {
+        "key": ("job_key", f"VALUES (%(event)s, %(key)s) {unless_taken}"),
+        "both": ("run_at, job_key", f"VALUES (%(event)s, {due}, %(key)s) {unless_taken}"),
+        "many": ("run_at", f"SELECT e, {due} FROM jsonb_array_elements(%(list)s) e"),
+    }.get(client.mode, ("run_at", f"VALUES (%(event)s, {due})"))
+    values = {"event": event, "list": f"[{','.join([event] * 50)}]", "delay": "1 hour"}
+    for statements in {"first": (1, jobs), "many": (jobs // 50,)}.get(client.mode, (jobs,)):
+        with Session.connect(f"host={RUN} dbname=postgres user=bench", autocommit=True) as db:
+            for n in range(statements):
+                db.execute(f"INSERT INTO q(payload, {columns}) {source} RETURNING id",
+                           {**values, "key": f"job-{n}"}, prepare=False)
+
+
+def indexed_table(mode: str, _jobs: int) -> Script:
+    indexes = {"key": everyday.JOB_KEY, "both": (*everyday.RUN_AT, *everyday.JOB_KEY)}
+    return (QUEUE, *queues.table(0), *indexes.get(mode, everyday.RUN_AT),
+            "GRANT USAGE ON SCHEMA public TO bench", "GRANT ALL ON q TO bench")
 
 
 def baseline_library() -> Path:
@@ -124,6 +151,26 @@ class InBatches:
         return (many - few) / (BATCHED_JOBS[1] - BATCHED_JOBS[0])
 
 
+@dataclass(frozen=True)
+class FirstAdd:
+    """What a new connection pays for one add, beyond connecting."""
+
+    client: Client
+
+    def measure(self, label: str) -> float:
+        none, one = (totals(self.client, jobs, label)[0] for jobs in (0, 1))
+        return one - none
+
+
+def adding() -> Iterator[Cost]:
+    for mode, target in ADD_TARGETS.items():
+        language, run = ("py", python) if mode == "both" else ("node", node)
+        ours, theirs = (FirstAdd(client) if mode == "first" else Served(client, trips=False)
+                        for client in (Client(run, mode, lambda _jobs: (QUEUE,)),
+                                       Client(table_producer, mode, partial(indexed_table, mode))))
+        yield Cost(f"library_{language}_add_{mode}", ours, "table", theirs, target)
+
+
 def libraries() -> Iterator[Cost]:
     for language, run in ("node", node), ("py", python):
         for suffix, mode in ("job", "job"), ("txn", "transactional"):
@@ -135,6 +182,7 @@ def libraries() -> Iterator[Cost]:
     yield Cost("library_node_job50_table", InBatches(Client(node, "job50", queue)), "table",
                InBatches(Client(table_worker, "job50", partial(table, columns=""))),
                TABLE_TARGETS["job50"])
+    yield from adding()
     for kind in "threads", "asyncio":
         for concurrency in CPU_JOBS:
             yield Cost(f"library_cpu_{kind}{concurrency}", ClientCpu(kind, concurrency), "release",

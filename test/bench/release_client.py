@@ -1,6 +1,6 @@
-"""Adds or handles jobs one at a time, for release.py.
+"""Adds or handles jobs one at a time, for release.py and libraries.py.
 
-Usage: release_client.py add|job|transactional JOBS PAYLOAD
+Usage: release_client.py add|both|job|transactional JOBS PAYLOAD
 """
 
 import itertools
@@ -17,10 +17,16 @@ def main(mode: str, jobs: int, payload: object) -> None:
             for _ in range(jobs):
                 add(connection, "q", payload)
         return
+    if mode == "both":
+        with psycopg.connect(autocommit=True, prepare_threshold=None) as connection:
+            for n in range(jobs):
+                add(connection, "q", payload, delay="1 hour", key=f"job-{n}")
+        return
     worker, handled = Worker(), itertools.count(1)
 
     @worker.handler("q", "g", policy={"retry": "1 minute"}, concurrency=1,
-                    transactional=mode == "transactional")
+                    transactional=mode == "transactional",
+                    timeout=30 if mode == "transactional" else None)
     def handle(_job: object) -> None:
         if next(handled) == jobs:
             worker.stop()

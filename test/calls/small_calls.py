@@ -77,6 +77,7 @@ CALLS = select(f"""
     xadd_json_many('q', '[1, 2]')
     xadd_once('q', payload(), :unique)
     xadd_text('q', '[1]')
+    xadd_text('q', '[1]', 'in 1 day', NULL, 'many') -- many
     xschedule('q', payload(), {LATER}, :unique)
     xschedule_many('q', ARRAY[payload()], {LATER})
     xcoalesce('q', payload(), 'key', {LATER})

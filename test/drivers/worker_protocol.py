@@ -180,7 +180,7 @@ def a_worker_says_at_startup_that_it_needs_xtake_text(stream, register):
         expect.assertRaisesRegex(StartupError, "permission denied for function xtake_text",
                                  run, db, stream, id, register)
         admin.execute("ALTER FUNCTION stream.xtake_text RENAME TO missing")
-        expect.assertRaisesRegex(StartupError, "needs version 0.15.0.*ALTER EXTENSION",
+        expect.assertRaisesRegex(StartupError, "needs version 0.16.0.*ALTER EXTENSION",
                                  run, db, stream, id, register)
         admin.execute("""ALTER FUNCTION stream.missing RENAME TO xtake_text;
             GRANT EXECUTE ON FUNCTION stream.xtake_text TO PUBLIC""")

@@ -325,6 +325,8 @@ my @on_others = (
 		%added },
 	{ sql => q{SELECT count(DISTINCT id) FROM xadd_json_many(:key,
 		(SELECT json_agg(json_build_object('n', n))::text FROM unnest(:names) n)) id}, %added },
+	{ sql => q{SELECT count(DISTINCT id) FROM string_to_table(xadd_text(:key,
+		to_json(:names)::text, NULL, NULL, 'many'), ' ') id}, %added },
 	{ sql => q{SELECT count(xadd(:key, e)) FROM unnest(entries(:n)) e}, %added },
 	{ sql => q{SELECT count(xadd_json(:key, to_jsonb(n))) FROM unnest(:names) n}, %added },
 	{ sql => q{SELECT count(xadd_once(:key, '{"a": "b"}', k)) FROM unnest(:names) k}, %added },
@@ -334,6 +336,8 @@ my @on_others = (
 		SELECT count(*) - 1 FROM xconsume(:key, 'g', 'new', 0); COMMIT}, %added },
 	{ sql => q{SELECT count(*) FROM xschedule_many(:key, entries(:n), now() + '1 day', :names)},
 		%scheduled },
+	{ sql => q{SELECT count(DISTINCT id) FROM string_to_table(xadd_text(:key,
+		to_json(:names)::text, 'in 1 day', NULL, 'many'), ' ') id}, %scheduled },
 	{ sql => q{SELECT count(xadd_json(:key, to_jsonb(n), '1 day')) FROM unnest(:names) n},
 		%scheduled },
 	{ sql => q{SELECT count(xcoalesce(:key, '{"a": "b"}', k, now() + '1 day'))

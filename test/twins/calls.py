@@ -73,8 +73,10 @@ def xadd_json(a: Arguments) -> str:
     one = f"{single}('@', '{message}'{cast})"
     if a.serial % 5 == 0:
         one = f"coalesce(xadd_text('@', '{message}')::streamid, {one})"
-    return recorded(a, a.pick(f"SELECT {one}",
-                              f"SELECT xadd_json_many('@', '[{message}]'{cast})"))
+    many = f"xadd_json_many('@', '[{message}]'{cast})"
+    if a.serial % 5 == 0:
+        many = f"coalesce(xadd_text('@', '[{message}]', NULL, NULL, 'many')::streamid, {one})"
+    return recorded(a, a.pick(f"SELECT {one}", f"SELECT {many}"))
 
 
 @call('append', 3)
@@ -98,11 +100,14 @@ def xadd_keyed(a: Arguments) -> str:
 @call('append', 1)
 def xschedule(a: Arguments) -> str:
     fields, at = a.fields(), f"now() + '{a.pick(0, 2, 8)} s'"
+    coalesced = f"xcoalesce('@', {fields}, 'd', {at})"
+    if a.serial % 2:
+        coalesced = f"xadd_text('@', {fields}::jsonb::text, ({at})::text, 'd', 'coalesce')"
     return 'SELECT id IS NULL FROM %s id' % a.pick(
         f"xschedule('@', {fields}, {at}{a.options(dedup_key=repr('d'))})",
         f"xschedule_many('@', ARRAY[{fields}, {a.fields()}], {at})",
         f"xadd_json('@', {fields}::jsonb, delay => {at} - now())",
-        f"xcoalesce('@', {fields}, 'd', {at})")
+        coalesced)
 
 
 @call('append', 1)

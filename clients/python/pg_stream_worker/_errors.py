@@ -12,7 +12,7 @@ FIRST_LINE_BYTES = 440
 MOST_CAUSES = 4
 FRAMES = 3
 
-NEEDS_VERSION = "0.15.0"
+NEEDS_VERSION = "0.16.0"
 TOO_OLD = (f'pg_stream_worker needs version {NEEDS_VERSION} or later of extension "stream"; run '
            "CREATE EXTENSION stream, or ALTER EXTENSION stream UPDATE")
 

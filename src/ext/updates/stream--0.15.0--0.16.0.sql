@@ -82,3 +82,16 @@ GRANT EXECUTE ON FUNCTION stream.xskip TO PUBLIC;
 
 COMMENT ON COLUMN stream.order_keys.without_key IS
     'deliveries of new entries that lacked the key, or whose priority was no number';
+
+CREATE FUNCTION stream.xadd(key stream.stream, fields text) RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_xadd_short' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd(stream.stream, text) IS
+    'Appends an entry to a stream and returns its id.';
+GRANT EXECUTE ON FUNCTION stream.xadd(stream.stream, text) TO PUBLIC;
+
+CREATE FUNCTION stream.xadd_text(key text, message text, due text, job_key text, mode text)
+    RETURNS text
+    AS 'MODULE_PATHNAME', 'stream_xadd_text_options' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xadd_text(text, text, text, text, text) IS
+    'Appends a JSON message to an existing stream and returns its id, for the worker libraries.';
+GRANT EXECUTE ON FUNCTION stream.xadd_text(text, text, text, text, text) TO PUBLIC;

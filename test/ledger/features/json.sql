@@ -39,6 +39,9 @@ INSERT INTO action VALUES
 	('producer', 1, $$SELECT xadd_json_many('json', (
 		SELECT coalesce(jsonb_agg(document((f->>'job')::bigint)), '[]')
 		FROM new_jobs('json', batch('json', 20)) f))$$),
+	('producer', 1, $$SELECT xadd_text('json', (
+		SELECT coalesce(jsonb_agg(document((f->>'job')::bigint)), '[]')::text
+		FROM new_jobs('json', batch('json', 20)) f), NULL, NULL, 'many')$$),
 	('consumer', 1, $$SELECT CASE WHEN random() < 0.05 THEN xnack('json', 'g', 'FATAL', id)
 			ELSE xack('json', 'g', settle_json('done', id, fields)) END
 		FROM xreadgroup('json', 'g', me())$$),
