@@ -21,6 +21,11 @@ my $seed = random_seed();
 my $bindir = dirname((split /\n/, `which postgres`)[0]);
 my @restarts = ('--pgdata', $node->data_dir, '--bindir', $bindir, '--log', $node->logfile);
 
+command_ok(
+	[ '/usr/bin/python3', '-B', "$ENV{STREAM_TREE}/test/model/model_cancelled.py",
+		'--seed', $seed % 1_000_000 * 10, '--histories', 10, '--dsn', $node->connstr('postgres') ],
+	'model_cancelled');
+
 for my $script (qw(model_single model_groups model_concurrent fuzz_calls))
 {
 	my $alone = $script =~ /single|groups/;
@@ -36,10 +41,6 @@ for my $script (qw(model_single model_groups model_concurrent fuzz_calls))
 	$node->safe_psql('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ~ '^(CALL stream.fold|SET stream.test_point)'});
 	$folder->();
 }
-command_ok(
-	[ '/usr/bin/python3', '-B', "$ENV{STREAM_TREE}/test/model/model_cancelled.py",
-		'--seed', $seed % 1_000_000 * 10, '--histories', 10, '--dsn', $node->connstr('postgres') ],
-	'model_cancelled');
 is($node->safe_psql('postgres', 'SELECT count(*) FROM stream.activity'), 0, 'nothing is left open');
 
 # The random calls can leave a fence, TTLs and delayed entries.  Nothing may change from here on.
