@@ -216,6 +216,7 @@ CHECKPOINTS = {
 LEFT_OUT = {
     "uses no stream": "fatal retry snooze undo_settings table_validator",
     "runs once, while nobody may write": "fence unfence follow promote force_promote",
+    "is xtake_text with consume, which needs the libraries' commit": "xtake_one",
     "only the Redis port can call it": "redis_serve",
 }
 

@@ -46,8 +46,8 @@ WITH parallel_unsafe AS (SELECT unnest('{
 	xhandle, ximport, xjoin, xleave, xlisten, xnack, xnack_owned, xowner, xpause, xpersist,
 	xqueue, xread, xread_bounded, xread_many, xreadgroup, xreadgroup_bounded, xreadgroup_many,
 	xreclaim, xreclaim_all, xredrive, xrename, xreplace, xreplay, xrestore, xrevoke, xrevoke_default,
-	xrun, xschedule, xschedule_many, xsetid, xskip, xtake, xtake_text, xtrim, xunlisten, xwait,
-	xwaitgroup, xwaitgroup_many, xwake}'::text[]))
+	xrun, xschedule, xschedule_many, xsetid, xskip, xtake, xtake_one, xtake_text, xtrim,
+	xunlisten, xwait, xwaitgroup, xwaitgroup_many, xwake}'::text[]))
 SELECT is(p.proparallel::text || p.provolatile::text,
 	CASE WHEN p.proname IN (TABLE parallel_unsafe) THEN 'uv' ELSE 'rv' END,
 	format('%s is marked right', p.proname))
@@ -57,8 +57,8 @@ FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x
 SELECT is(proparallel::text || provolatile::text, 'si', 'channel is marked right') FROM pg_proc WHERE pronamespace = 'stream'::regnamespace AND proname = 'channel';
 
 -- The key comes first everywhere, and is of type stream; defaults are of no stream.
--- The libraries prepare xadd_text and xtake_text, and a parameter of type text outlasts the extension's types.
-SELECT is(p.proargtypes[0], CASE WHEN p.proname IN ('xadd_text', 'xtake_text') THEN 'text' ELSE 'stream.stream' END::regtype::oid, format('first argument of %s', p.proname))
+-- The libraries prepare xadd_text, xtake_one and xtake_text, and a parameter of type text outlasts the extension's types.
+SELECT is(p.proargtypes[0], CASE WHEN p.proname IN ('xadd_text', 'xtake_one', 'xtake_text') THEN 'text' ELSE 'stream.stream' END::regtype::oid, format('first argument of %s', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|many|bounded|default|all)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;
 SELECT is(p.proargnames[1], 'key', format('its name in %s', p.proname))
 FROM pg_proc p WHERE p.pronamespace = 'stream'::regnamespace AND p.proname ~ '^x' AND p.proname !~ '_(support|default|all)$' AND p.proname !~ '^x(read|readgroup|waitgroup)_(many|bounded)$' AND p.prorettype <> 'trigger'::regtype ORDER BY p.oid;

@@ -44,7 +44,8 @@ $node->stop;
 $copy->install;
 $node->start;
 
-my @calls = (q{xadd('s', '{"n": 1}')}, q{xadd_text('s', '1', 'in 1 h', 'k', 'one')});
+my @calls = (q{xadd('s', '{"n": 1}')}, q{xadd_text('s', '1', 'in 1 h', 'k', 'one')},
+	q{xtake_one('s', 'g', 'c', NULL, NULL)});
 
 check_roles('postgres', 'before the update', $calls[0]);
 ask($node, 'ALTER EXTENSION stream UPDATE');

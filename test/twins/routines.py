@@ -15,6 +15,7 @@ LEFT_OUT = {
     'changes only privileges': 'xgrant xgrant_default xowner xrevoke xrevoke_default',
     'needs other processes or a running clock; the ledger test has it': 'redis_serve work xhandle',
     'is xcancel without its record, for the tests of applications': 'xskip',
+    'is xtake_text with consume, whose guard a history would have to lift': 'xtake_one',
     'is for followers': 'fence follow force_promote promote unfence',
 }
 

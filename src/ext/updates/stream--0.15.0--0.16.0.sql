@@ -95,3 +95,10 @@ CREATE FUNCTION stream.xadd_text(key text, message text, due text, job_key text,
 COMMENT ON FUNCTION stream.xadd_text(text, text, text, text, text) IS
     'Appends a JSON message to an existing stream and returns its id, for the worker libraries.';
 GRANT EXECUTE ON FUNCTION stream.xadd_text(text, text, text, text, text) TO PUBLIC;
+
+CREATE FUNCTION stream.xtake_one(key text, grp text, consumer text, suspects bigint, idle_ms text)
+    RETURNS text
+    AS 'MODULE_PATHNAME', 'stream_xtake_one' LANGUAGE C VOLATILE PARALLEL UNSAFE;
+COMMENT ON FUNCTION stream.xtake_one IS
+    'Delivers one job that the commit acknowledges, for the worker libraries.';
+GRANT EXECUTE ON FUNCTION stream.xtake_one TO PUBLIC;
