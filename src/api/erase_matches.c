@@ -34,11 +34,9 @@
 
 #include "api/common.h"
 #include "api/erase.h"
-#include "api/fetch.h"
 #include "api/letter.h"
 #include "api/queue.h"
 #include "heap/heap.h"
-#include "heap/rewrite.h"
 #include "types/fieldpath.h"
 
 #define MAX_PASSES			10
@@ -93,7 +91,6 @@ result_row(uint64 row)
 	return DatumGetInt64(SPI_getbinval(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 1, &isnull));
 }
 
-/* What others remove during the query needs no erasing, so its scans do not fail for that. */
 static void
 run_with(const char *query, int nargs, Oid *types, Datum *values)
 {
@@ -101,17 +98,8 @@ run_with(const char *query, int nargs, Oid *types, Datum *values)
 
 	(void) set_config_option("search_path", "pg_catalog, pg_temp", PGC_USERSET, PGC_S_SESSION,
 							 GUC_ACTION_SAVE, true, 0, false);
-	api_ranges_unwatched = true;
-	PG_TRY();
-	{
-		if (SPI_execute_with_args(query, nargs, types, values, NULL, false, 0) != SPI_OK_SELECT)
-			elog(ERROR, "could not run query: %s", query);
-	}
-	PG_FINALLY();
-	{
-		api_ranges_unwatched = false;
-	}
-	PG_END_TRY();
+	if (SPI_execute_with_args(query, nargs, types, values, NULL, false, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not run query: %s", query);
 	AtEOXact_GUC(true, level);
 }
 
@@ -322,12 +310,21 @@ wait_for_writers(const Erasure *erasure)
 	}
 }
 
+/* What others remove meanwhile needs no erasing, and would raise 40001 above READ COMMITTED. */
+static void
+begin_read_committed(void)
+{
+	SPI_commit();
+	StrmAssert(!FirstSnapshotSet);
+	XactIsoLevel = XACT_READ_COMMITTED;
+	PushActiveSnapshot(GetTransactionSnapshot());
+}
+
 static void
 restart_transaction(void)
 {
 	PopActiveSnapshot();
-	SPI_commit();
-	PushActiveSnapshot(GetTransactionSnapshot());
+	begin_read_committed();
 }
 
 static void
@@ -368,7 +365,7 @@ api_erase_matches(Erasure *erasure)
 	List	   *renamed;
 
 	erasure->named = list_copy(erasure->streams);
-	PushActiveSnapshot(GetTransactionSnapshot());
+	begin_read_committed();
 	renamed = find_streams(erasure);
 	for (int pass = 1;; pass++)
 	{
@@ -380,9 +377,6 @@ api_erase_matches(Erasure *erasure)
 		wait_for_writers(erasure);
 		restart_transaction();
 		renamed = find_streams(erasure);
-		/* Under READ COMMITTED, the query takes a new snapshot once it has its locks. */
-		if (IsolationUsesXactSnapshot())
-			rewrite_check(strm_table_oid(TABLE_DELAY));
 		if (run_count(COUNT_MATCHES, erasure) == 0)
 			break;
 		if (pass == MAX_PASSES)

@@ -4,8 +4,11 @@
  */
 #include "postgres.h"
 
+#include "access/xact.h"
+
 #include "api/common.h"
 #include "api/retention.h"
+#include "view/lost.h"
 #include "xact/explicit.h"
 
 bool
@@ -70,6 +73,29 @@ api_trim(KeyArg key, const TrimSpec *trim)
 	return (int64) strm_trim(&t, &spec, true);
 }
 
+/* For a removal that SQL has asked for.  40001. */
+static bool
+open_explicitly(Db *db, KeyArg key, Target *t)
+{
+	bool		found = strm_open_write(db, key.name, key.len, PRIV_DELETE, t);
+
+	lost_check_name(t, found, false);
+	return found;
+}
+
+static uint64
+trim_explicitly(Target *t, const TrimSpec *spec)
+{
+	StreamId	from = t->pend->trim_to;
+	uint64		n = trim_for(REMOVED_BY_CALL, t, spec);
+
+	if (t->ss != NULL && spec->by_id)
+		lost_after_trim_to(t, from, spec->minid);
+	else if (t->ss != NULL)
+		lost_after_trim_length(t, from, spec->maxlen);
+	return n;
+}
+
 /* If the name passes to another stream meanwhile, the snapshot needs a new look at that one. */
 int64
 api_trim_explicitly(KeyArg key, const TrimSpec *trim)
@@ -82,11 +108,11 @@ api_trim_explicitly(KeyArg key, const TrimSpec *trim)
 	View		v;
 
 	spec.seen = &v.cursor_hi;
-	while (n == 0 && strm_open_write(db, key.name, key.len, PRIV_DELETE, &t) && t.id != tried)
+	while (n == 0 && open_explicitly(db, key, &t) && t.id != tried)
 	{
 		tried = t.id;
 		if (view_take(&t, &v))
-			n = trim_for(REMOVED_BY_CALL, &t, &spec);
+			n = trim_explicitly(&t, &spec);
 	}
 	return (int64) n;
 }
@@ -111,6 +137,19 @@ delete_for(RemovalCause cause, Target *t, const StreamId *ids, int n, Refs refs,
 	return deleted;
 }
 
+static uint64
+delete_explicitly(Target *t, const StreamId *ids, int n, Refs refs, int32 *results)
+{
+	uint64		deleted;
+
+	if (results == NULL && IsolationUsesXactSnapshot())
+		results = no_results(n);
+	deleted = delete_for(REMOVED_BY_CALL, t, ids, n, refs, results);
+	if (IsolationUsesXactSnapshot())
+		lost_after_delete(t, ids, results, n);
+	return deleted;
+}
+
 int64
 api_delete(KeyArg key, const StreamIds *ids)
 {
@@ -118,25 +157,26 @@ api_delete(KeyArg key, const StreamIds *ids)
 	IdsArg		a = sorted_ids(ids);
 	Target		t;
 
-	if (a.n == 0 || !strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
+	if (a.n == 0 || !open_explicitly(db, key, &t))
 		return 0;
-	return (int64) delete_for(REMOVED_BY_CALL, &t, a.ids, a.n, REFS_DELETE, NULL);
+	return (int64) delete_explicitly(&t, a.ids, a.n, REFS_DELETE, NULL);
 }
 
 int32 *
 api_delete_each(KeyArg key, const StreamIds *ids, Refs refs, bool is_explicit)
 {
 	Db		   *db = strm_use("xdelex()", true);
-	RemovalCause cause = is_explicit ? REMOVED_BY_CALL : REMOVED_IMPLICITLY;
 	IdRounds	r = id_rounds(ids);
 	int32	   *results = no_results(r.ngiven);
 	int32	   *deleted = no_results(r.n);
 	Target		t;
 
-	if (r.n > 0 && strm_open_write(db, key.name, key.len, PRIV_DELETE, &t))
+	if (r.n > 0 && (is_explicit ? open_explicitly(db, key, &t)
+					: strm_open_write(db, key.name, key.len, PRIV_DELETE, &t)))
 		do
 		{
-			(void) delete_for(cause, &t, r.ids, r.n, refs, deleted);
+			(void) (is_explicit ? delete_explicitly(&t, r.ids, r.n, refs, deleted)
+					: delete_for(REMOVED_IMPLICITLY, &t, r.ids, r.n, refs, deleted));
 			for (int i = 0; i < r.n; i++)
 				results[r.place[i]] = deleted[i];
 		} while (next_round(&r));

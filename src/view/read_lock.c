@@ -8,11 +8,11 @@
 #include "view/unseen.h"
 #include "xact/predicate.h"
 
-/* Finds the greatest settled id.  Returns false if the stream is missing. */
+/* Finds the greatest settled id.  Returns false if the stream is missing, or that is forgotten. */
 static bool
 find_settled(Target t, Snapshot snap, StreamId *id)
 {
-	Unseen		unseen = {0};
+	Unseen		unseen = {.may_forget = true};
 
 	if (t.ss == NULL || !unseen_look(&t, &unseen, LW_SHARED, LOOK_ENTRIES, snap))
 		return false;

@@ -43,7 +43,12 @@ sub aggregate
 {
 	my $aggregate = rand() < 0.1 ? pick(@others) : pick(@aggregates);
 
-	return rand() < 0.2 ? "$aggregate FILTER (WHERE " . pick(@conditions) . ')' : $aggregate;
+	return $aggregate if rand() >= 0.2;
+
+	# The clause comes before a cast of the result.
+	my $filter = ' FILTER (WHERE ' . pick(@conditions) . ')';
+
+	return $aggregate =~ s/(::\w+(?:\([\d, ]+\))?)?$/$filter . ($1 \/\/ '')/er;
 }
 
 # Something that is computed from a key after the aggregation.

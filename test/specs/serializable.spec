@@ -44,6 +44,8 @@ step page
 	CALL run($$SELECT xcount('ledger', '-', '10-0'), (SELECT min(id) FROM xrange('ledger'))$$);
 }
 step follow		{ CALL run($$SELECT * FROM xread('ledger', '0')$$); }
+step forgetful	{ SET LOCAL stream.test_point = 'tiny-ring'; }
+step rebuilding	{ SET LOCAL stream.test_point = 'rebuild'; }
 step r_end		{ COMMIT; }
 
 session writer
@@ -56,6 +58,10 @@ step xtrim		{ CALL run($$SELECT xtrim('ledger', 5)$$); }
 step delete		{ DELETE FROM ledger WHERE id = '2-0'; }
 step xdrop		{ CALL run($$SELECT xdrop('ledger')$$); }
 step xrename	{ CALL run($$SELECT xrename('ledger', 'unborn')$$); }
+step bulky
+{
+	CALL run($$SELECT xdel('ledger', xadd('ledger', fields('pad', repeat('x', 3000))))$$);
+}
 step w_end		{ COMMIT; }
 step prepare	{ PREPARE TRANSACTION 'serializable'; }
 step finish		{ COMMIT PREPARED 'serializable'; }
@@ -86,16 +92,24 @@ permutation create w_end missing_n r_end
 permutation clear create w_end r_end
 permutation missing xrename w_end r_end
 
-# Removals conflict with any read.  A count must not show one that its snapshot lacks.
+# Removals conflict with any read.  So do those that have committed since its snapshot.
 permutation page xdel w_end r_end
 permutation page xtrim w_end r_end
 permutation page delete w_end r_end
 permutation page xdrop w_end r_end
 permutation page xrename w_end r_end
 permutation xtrim w_end xlen r_end
+permutation xdel w_end page r_end
+permutation delete w_end sum r_end
+permutation xdrop w_end page r_end
+permutation xrename w_end page r_end
+permutation xrename w_end missing r_end
+permutation xtrim prepare finish page r_end
+permutation bulky xdel w_end forgetful page r_end
 
 # Both commit: the reads end among the settled ids, take no lock, or are of another stream.
 permutation page append w_end r_end
 permutation append w_end page r_end
 permutation follow append w_end r_end
 permutation sum unrelated w_end r_end
+permutation unrelated w_end rebuilding sum r_end

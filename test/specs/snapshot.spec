@@ -38,5 +38,5 @@ permutation brr look b1 w1 c1 look cursor count rclook crr look
 permutation b1 w1 brr look c1 look cursor crr look cursor
 permutation brr look b1 w1 w2 look cursor c1 look cursor count rclook crr
 permutation brr look w2 own look cursor crr look
-# The entry is gone, so the old snapshot cannot be served.
+# The old snapshot still sees a deleted entry.
 permutation brr look del1 look crr

@@ -489,8 +489,15 @@ my ($one, $two) = map { session($node) } 1, 2;
 answer($one, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
 agrees_after('beside an old snapshot', 'SELECT sell(401, 450)');
 is(answer($one, $differences), '', 'in the old snapshot');
-ask($node, q{SELECT xtrim('sales', 445)});
-is(answer($one, $total), '40001', 'which fails after a removal that it does not see');
+
+my $old_total = answer($one, $total);
+
+for my $removal (q{SELECT xtrim('sales', 445)}, 'DELETE FROM sales WHERE n = 200')
+{
+	agrees_after("after $removal", $removal);
+	is(answer($one, $total), $old_total, 'which the old snapshot does not see');
+	is(answer($one, $differences), '', 'in any query');
+}
 answer($one, 'ROLLBACK; BEGIN; SELECT sell(451, 460); DELETE FROM sales WHERE n = 5');
 is(answer($one, $differences), '', 'with own changes');
 answer($one, 'ROLLBACK');
@@ -510,22 +517,21 @@ sub beside_cursor
 
 	ask($node, q{SELECT xdrop('sales'); SELECT sell(1, 900)});
 	chunks('SELECT count(DISTINCT n) FROM sales', 'Built');
-	answer($two, q{BEGIN; SET LOCAL cursor_tuple_fraction = 1; DECLARE c CURSOR FOR
-		SELECT date_bin('1 s', at, '1970-01-01'), count(DISTINCT n) FROM sales
-		GROUP BY 1 ORDER BY 1; MOVE c});
+
+	my $query = q{SELECT date_bin('1 s', at, '1970-01-01'), count(DISTINCT n) FROM sales
+		GROUP BY 1 ORDER BY 1};
+	my $expected = ask($node, "$query OFFSET 1");
+
+	answer($two, "BEGIN; SET LOCAL cursor_tuple_fraction = 1; DECLARE c CURSOR FOR $query; MOVE c");
 	ask($node, $sql);
-
-	my $outcome = answer($two, q{MOVE ALL c; SELECT 'finished'});
-
+	is(answer($two, 'FETCH ALL c'), $expected, "a cached scan keeps its entries beside $sql");
 	answer($two, 'ROLLBACK');
-	return $outcome;
+	return;
 }
 
-is(beside_cursor(q{SELECT xtrim('sales', 500)}), '40001', 'a trim does not tear a cached scan');
-is(beside_cursor(q{SELECT xdeclare('sales', '{"maxlen": 100}'), sell(901, 902)}),
-	'40001', 'nor does retention');
-is(beside_cursor(q{SELECT xdrop('sales')}), '40001', 'nor a drop');
-is(beside_cursor(q{SELECT xtrim('sales', 890)}), 'finished', 'a trim behind it does no harm');
+beside_cursor($_)
+  for q{SELECT xtrim('sales', 500)}, q{SELECT xtrim('sales', 890)}, q{SELECT xdrop('sales')},
+  q{SELECT xdeclare('sales', '{"maxlen": 100}'), sell(901, 902)};
 
 # Runs a query with chunks of the usual size, and does something while it waits at a test point.
 sub during
@@ -567,7 +573,10 @@ for my $case (
 	])
 {
 	ask($node, q{CALL compact('none')});
-	is(during($case->[0], $sum, $case->[1]), ask($node, $unchunked), "at $case->[0]: $case->[-1]");
+
+	my $before = ask($node, $unchunked);
+
+	is(during($case->[0], $sum, $case->[1]), $before, "at $case->[0]: $case->[-1]");
 }
 $compact->();
 ask($node, q{SELECT xdrop('long')});

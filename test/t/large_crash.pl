@@ -81,6 +81,7 @@ for my $step ([ 'large-rows', 0 ], [ 'xact-numbered', 0 ], [ 'large-state', 0 ],
 # --- a standby's snapshots and cursors ---
 
 my $old = session($standby, q{BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT xlen('s')});
+my $before = $length;
 my $large = session($node, q{BEGIN; SELECT add('s', 600, 10000)});
 my $tail = sql(q{SELECT xtail('s')});
 my $cursor = qq{SELECT count(*) FROM xread('s', '$tail', count => 5000)};
@@ -93,7 +94,7 @@ answer($large, 'COMMIT');
 $length += 1200;
 replay($node, $standby);
 is(ask($standby, $cursor), 1201, 'and then gets all of it');
-is(answer($old, q{SELECT count(fields) FROM xrange('s')}), '72000', 'an older snapshot is refused');
+is(answer($old, q{SELECT count(fields) FROM xrange('s')}), $before, 'an older snapshot lacks it');
 $_->quit for $old, $large;
 
 # --- every group gets every entry once ---

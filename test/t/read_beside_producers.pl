@@ -150,7 +150,8 @@ $app->query_safe(qq{CALL commits('wrapped', 300); $other_streams;
 	CALL commits('wrapped', 1000); CALL commits('mixed', 300)});
 sees($old, 'wrapped', 200, 'shortcuts lead to overwritten slots');
 sees($old, 'mixed', 1348, "a quiet stream's slots were all overwritten");
-is(tried($forgotten, q{SELECT xlen('wrapped')}), 72000, 'a snapshot that needs one is refused');
+is(tried($forgotten, q{SELECT xlen('wrapped')}), 100, 'a snapshot that needs one rebuilds');
+is(tried($forgotten, q{SELECT xtail('wrapped')}), 72000, 'unless it asks about the present');
 $_->quit for $old, $forgotten, $app;
 
 done_testing();

@@ -1,6 +1,5 @@
 # A long read goes on however much others commit meanwhile, in whatever database,
-# and shows what its snapshot sees.  It may be refused (72000) only if it began beside a
-# transaction that had added to the stream, and has fetched no batch since that ended.
+# and shows what its snapshot sees.
 use strict;
 use warnings FATAL => 'all';
 
@@ -68,7 +67,7 @@ $open->query_safe('COMMIT');
 is($readers[0]->(), '20003 late later above', 'what was reserved when the read began is left out');
 $_->(5000) for @readers[ 2, 3 ];
 $node->safe_psql('other', 'CALL fill()');
-like($readers[1]->(), qr/^(72000|20003 late later above)$/, 'or the read is refused');
+is($readers[1]->(), '20003 late later above', 'also once the server has forgotten that commit');
 is($readers[2]->(), '15003 late later above', 'a read that has outlasted the reservation finishes');
 is($readers[3]->(), '15003 ', 'and so does one in reverse');
 

@@ -1,6 +1,6 @@
 # A snapshot held while more transactions add entries than the engine remembers:
-# it slows nobody, its reads are right as long as they are answered, then they
-# are refused (72000); quiet streams stay readable, and a new snapshot sees all.
+# it slows nobody, its scans stay right, and a new snapshot sees all.  Other
+# reads are refused (72000), unless the stream is quiet.
 use strict;
 use warnings FATAL => 'all';
 
@@ -25,10 +25,17 @@ $node->safe_psql('postgres', q{
 	CALL work(1, 100);
 });
 
+my $late = $node->background_psql('postgres');
+$node->safe_psql('postgres', q{SELECT stream.xadd('holed', '{"n":1}', '1-0')});
+$late->query_safe(q{BEGIN; SELECT stream.xadd('holed', '{"n":2}', '2-0')});
+$node->safe_psql('postgres', q{SELECT stream.xadd('holed', '{"n":3}', '3-0')});
+
 my $old = $node->background_psql('postgres', on_error_stop => 0);
 $old->query_safe('BEGIN ISOLATION LEVEL REPEATABLE READ');
 my $held = sub { $old->query_safe(q{SELECT stream.xlen('busy'), (SELECT count(*) FROM made)}) };
 is($held->(), '100|100', 'the snapshot sees what was there');
+$late->query_safe('COMMIT');
+$late->quit;
 
 # Two serializable scans begin now, and miss an append of which the engine will have lost the record.
 my ($reporter, $onlooker) = map { $node->background_psql('postgres', on_error_stop => 0) } 1, 2;
@@ -47,10 +54,19 @@ $node->safe_psql('postgres', 'CALL work(20001, 90000)');
 my $new = q{SELECT stream.xlen('busy'), stream.xcount('busy'), (SELECT count(*) FROM made)};
 is($node->safe_psql('postgres', $new), '90000|90000|90000', 'a new snapshot sees everything');
 is($old->query_safe(q{SELECT count(fields) FROM stream.xrange('quiet')}), 1, 'a quiet stream is readable by the old one');
+is($held->(), '100|100', 'a busy one is rebuilt');
+is($old->query_safe(q{SELECT count(*) FROM stream.xread('busy', '0')}), 100, 'also for a cursor');
+is($old->query_safe(q{SELECT fields->>'n' FROM stream.xread('busy', '+')}), 100, 'at its end');
+
+# A later cursor would skip an entry that was committed after the snapshot, below one that it sees.
+is($old->query_safe(q{SELECT string_agg(id::text, ' ') FROM stream.xrange('holed')}), '1-0 3-0',
+	'a scan passes an unseen entry');
+is($old->query_safe(q{SELECT string_agg(id::text, ' ') FROM stream.xread('holed', '0')}), '1-0',
+	'a cursor stops before it');
 $old->query_safe('SAVEPOINT s');
 $old->query('\set VERBOSITY sqlstate');
-$old->query(q{SELECT stream.xlen('busy')});
-like($old->{stderr}, qr/72000/, 'a busy one is refused');
+$old->query(q{SELECT stream.xtail('busy')});
+like($old->{stderr}, qr/72000/, 'a read that shows the present is refused');
 $old->{stderr} = '';
 $old->query_safe('ROLLBACK');
 is($old->query_safe($new), '90000|90000|90000', 'in the next transaction it is readable again');

@@ -1,5 +1,5 @@
-# A scan sees each concurrent removal entirely or not at all, or fails with 40001.  A trim removes
-# only what its snapshot sees.
+# A scan returns exactly its snapshot, whatever is removed meanwhile: from the ring of recent
+# removals, or from a rebuilt stream.  A trim removes only what its snapshot sees.
 use strict;
 use warnings FATAL => 'all';
 
@@ -8,7 +8,8 @@ use StandbyTest;
 use StreamTest;
 use Test::More;
 
-my $node = primary_node('main', conf => "jit = off\nmax_prepared_transactions = 2\n");
+my $node = primary_node('main', conf => "jit = off\nmax_prepared_transactions = 2\n"
+	  . "stream.memory = 32MB\n");
 my $as_app = 'SET SESSION AUTHORIZATION app;';
 my $rr = 'BEGIN ISOLATION LEVEL REPEATABLE READ;';
 
@@ -16,6 +17,7 @@ sub sql { return ask($node, "$as_app $_[0]"); }
 
 ask($node, q{
 	CREATE ROLE app LOGIN;
+	GRANT SET ON PARAMETER stream.test_point TO app;
 	GRANT CREATE ON SCHEMA public TO app;
 	GRANT INSERT ON streams TO app});
 sql(q{
@@ -57,235 +59,239 @@ my $forward = q{SELECT count(*) FROM xrange('events') WHERE pause(id, '5-0');};
 my $backward = q{SELECT count(*) FROM xrevrange('events') WHERE pause(id, '4995-0');};
 my $table = q{SELECT count(*) FROM events WHERE pause(id, '5-0');};
 my $purge = q{SELECT xtrim('events', 0)};
+my $drop = q{SELECT xdrop('events')};
 my $cap = q{SELECT xdeclare('events', '{"maxlen": 5000}');};
 my $group = q{SELECT xgroup_declare('events', 'g');};
-my $jobs = q{ARRAY(SELECT id FROM xreadgroup('events', 'g', 'c', count => 5000))};
+my $queue = qq{$group SELECT xdeclare('events', '{"delete_acked": true}');};
+my $parallel = q{SET parallel_setup_cost = 0; SET parallel_tuple_cost = 0;
+	SET min_parallel_table_scan_size = 0; SET parallel_leader_participation = off;
+	SET max_parallel_workers = 1;};
 
-# --- READ COMMITTED
-
-for my $case (
-	[ 'a trim', $forward, $purge, 40001 ],
-	[ 'a trim, in reverse', $backward, $purge, 40001 ],
-	[ 'a drop', $forward, q{SELECT xdrop('events')}, 40001 ],
-	[ 'a DELETE of rows', $table, 'DELETE FROM events WHERE n % 2 = 0', 40001 ],
-	[ 'a DELETE of a range', $table, q{DELETE FROM events WHERE id > '2-0'}, 40001 ],
-	[ 'TRUNCATE', $forward, 'TRUNCATE events', 40001 ],
-	[ 'xdel of both ends', $forward, q{SELECT xdel('events', '1-0', '5000-0')}, 40001 ],
-	[ 'xdelex of both ends', $forward, q{SELECT xdelex('events', '{1-0,5000-0}')}, 40001 ],
-	[   'a trim that later removals have pushed out of the record',
-		$forward,
-		q{SELECT xtrim('events', 2000);}
-		  . join('', map { "SELECT xdel('events', '$_-0');" } 4001 .. 4006),
-		40001
-	],
-	[ 'retention that overtakes it', $forward, "$cap CALL add(5001, 9000)", 40001 ],
-	[ 'retention that overtakes it, in reverse', $backward, "$cap CALL add(5001, 11000)", 40001 ],
-	[ 'a trim of what it has read', $forward, q{SELECT xtrim('events', 4900)}, 5000 ],
-	[ 'a trim that lies ahead', $backward, q{SELECT xtrim('events', 2000)}, 2000 ],
-	[ 'a DELETE that lies ahead', $table, q{DELETE FROM events WHERE n > 3000}, 3000 ],
-	[   'single deletions', $forward,
-		q{SELECT xdel('events', '1-0'); SELECT xdel('events', '4000-0')}, 4999
-	],
-	[ 'a rename', $forward, q{SELECT xrename('events', 'old')}, 5000 ],
-	[ 'a trim that is rolled back', $forward, "BEGIN; $purge; ROLLBACK", 5000 ],
-	[   'a trim that is rolled back to a savepoint',
-		$forward, "BEGIN; SAVEPOINT s; $purge; ROLLBACK TO s; CALL add(5001, 5001); COMMIT", 5000
-	])
+sub jobs
 {
-	my ($name, $scan, $removal, $result) = @$case;
+	my ($count, $grp) = (@_, 'g');
 
-	refill();
-	is(beside($node, $scan, $removal), $result, "beside $name");
+	return "ARRAY(SELECT id FROM xreadgroup('events', '$grp', 'c', count => $count))";
 }
 
-# The record has room for four removals.  Making room must not turn harmless ones into an error.
-sub deletions { return join '', map { "SELECT xdel('events', $_);" } @_; }
+sub point { return "SET stream.test_point = '$_[0]';"; }
 
-my $earlier = deletions(q{'4000-0', '4001-0'});
-my $at_head = deletions(map { "'1$_-0', '2$_-0'" } 5, 4, 3, 2, 1, 6, 7, 8);
+# --- a removal in the middle of a scan, at READ COMMITTED
 
 for my $case (
-	[   'scattered single deletions', $forward,
-		deletions(map { "'$_-0'" } 1, 4900, 2, 3000, 3, 4),
-		4996
-	],
-	[   'small trims', $forward,
-		join('', map { "SELECT xtrim('events', minid => '$_');" } 2 .. 9), 4998
-	],
-	[ 'deletions of what it has read', $forward, $at_head, 4998 ],
-	[   'deletions outside an old snapshot\'s range',
-		"$rr SELECT count(*) FROM xrange('events', '1001') WHERE pause(id, '1005-0');",
-		$at_head, 3998
-	])
-{
-	my ($name, $scan, $removals, $result) = @$case;
-
-	refill($earlier);
-	is(beside($node, $scan, $removals), $result, "after a deletion ahead, beside $name");
-}
-refill();
-is( beside($node, $forward,
-		deletions(q{'1-0', '5000-0'}, map { "'$_-0'" } 2, 4999, 3, 4998, 4, 4997)),
-	40001, 'single deletions do not hide a larger one');
-
-my $kept = q{SELECT xcount('events', '-', '5000')};
-
-refill($cap);
-is(beside($node, $backward, 'CALL add(5001, 8000)'), sql($kept), 'retention that lies ahead');
-
-refill();
-evict($node);
-is(beside($node, $forward, $purge), 40001, 'evicted entries beside a trim');
-
-refill();
-evict($node);
-sql(q{DELETE FROM events WHERE id > '4000-0'; CALL add(5001, 5100)});
-is( beside($node,
-		"$rr SELECT pause('1-0', '1-0'); SELECT count(*) FROM xrange('events', '4500');",
-		q{SELECT xtrim('events', 100)}),
-	100, 'a range above the last evicted entry, beside a trim of them all');
-
-refill(q{INSERT INTO saved SELECT id FROM events});
-is( beside($node,
+	[ 'a trim', $forward, $purge ],
+	[ 'a drop', $forward, $drop ],
+	[ 'a drop, in reverse', $backward, $drop ],
+	[ 'a DELETE of rows', $table, 'DELETE FROM events WHERE n % 2 = 0' ],
+	[ 'retention, in reverse', $backward, "$cap CALL add(5001, 8000)" ],
+	[ 'retention, in workers', "$parallel $table", "$cap CALL add(5001, 9000)" ],
+	[ 'a drop, in workers', "$parallel $forward", $drop ],
+	[ 'a compaction', $forward, sub { sql($purge); ask($node, q{CALL compact('events')}); } ],
+	[   'lookups by id',
 		q{SET enable_hashjoin = off; SET enable_mergejoin = off; SET enable_material = off;
 		SELECT count(*) FROM saved s JOIN xrange('events') USING (id) WHERE pause(s.id, '5-0');},
-		$purge),
-	40001, 'lookups by id beside a trim');
-
-# The first batch has fewer than 600 entries, and retention may pass it by 300.
-refill($cap);
-like(beside($node, $forward, 'CALL add(5001, 5700)'), qr/^4[789]\d\d$/, 'retention slightly ahead');
-
-for my $case (
-	[ 'xackdel', "SELECT count(*) FROM xackdel('events', 'g', $jobs)" ],
-	[   'delete_acked',
-		qq{SELECT xdeclare('events', '{"delete_acked": true}'); SELECT xack('events', 'g', $jobs)}
-	],
-	[   'xdel with xack',
-		"SELECT xack('events', 'g', ids), xdel('events', ids) FROM (SELECT $jobs ids OFFSET 0) j"
+		$purge
 	])
 {
-	refill($group);
-	like(beside($node, "$rr $forward", $case->[1]), qr/^\d{3}$/, "no error beside $case->[0]");
+	my ($name, $scan, $removal) = @$case;
+
+	refill('TRUNCATE saved; INSERT INTO saved SELECT id FROM events');
+	is(beside($node, $scan, $removal), 5000, "beside $name");
 }
 
 refill();
+like(sql("$parallel EXPLAIN $_"), qr/Gather/, 'the scan has workers') for $forward, $table;
 is( beside($node,
 		q{WITH d AS (DELETE FROM events WHERE pause(id, '5-0') RETURNING id)
 		SELECT count(*) FROM d;},
 		q{SELECT xdel('events', ARRAY(SELECT id FROM events WHERE n BETWEEN 101 AND 4100))}),
 	1000, 'DELETE skips what another transaction has deleted');
 
-# --- parallel workers
+# --- every read says the same after a removal as before it, from each source
 
-my $parallel = q{SET parallel_setup_cost = 0; SET parallel_tuple_cost = 0;
-	SET min_parallel_table_scan_size = 0; SET parallel_leader_participation = off;
-	SET max_parallel_workers = 1;};
+my $digest = q{count(*), md5(string_agg(id || fields::text, ''))};
+my $reads = join("\n",
+	q{SELECT xlen('events'), xexists('events'), xcount('events', '95', '2050');},
+	"SELECT $digest FROM xrange('events');",
+	"SELECT $digest FROM xrevrange('events', '2500', '50');",
+	"SELECT $digest FROM xread('events', '90', count => 300);",
+	q{SELECT count(*), min(id), max(id) FROM xrange('events', '(7-0');},
+	q{SELECT count(*), sum(n) FROM events;},
+	q{SELECT n % 3, count(*) FROM events WHERE id > '60-0' GROUP BY 1 ORDER BY 1;},
+	q{SELECT id FROM events WHERE n = 150;},
+	q{SELECT id FROM xrevrange('events') WHERE fields ->> 'n' = '3';},
+	q{SELECT sum(n) FROM events WHERE id IN ('1-0', '2-0', '199-0', '3000-0', '5000-0');});
+my @sources = ('check-past', 'tiny-ring', 'rebuild');
+my %readers;
 
-refill();
-for my $scan ($forward, $table)
+sub readers_of
 {
-	like(sql("$parallel EXPLAIN $scan"), qr/Gather/, 'the scan has workers');
-	is(beside($node, "$parallel $scan", q{SELECT xdel('events', '4000-0')}), 4999, 'xdel ahead');
-	is(beside($node, "$parallel $scan", q{SELECT xtrim('events', 4800)}), 40001, 'a small trim');
-	refill();
-	is(beside($node, "$parallel $scan", "$cap CALL add(5001, 9000)"), 40001, 'retention');
-	refill();
+	my ($server) = @_;
+
+	return @{ $readers{ $server->name } //= [ map { session($server, $as_app) } 0 .. @sources ] };
 }
 
-# --- REPEATABLE READ
+# $rebuilds says whether a reader without a test point needs a rebuild.
+sub same_after
+{
+	my ($server, $name, $removal, $rebuilds, $expected) = @_;
+	my ($plain, @others) = readers_of($server);
 
-my $old = session($node, $as_app);
+	$_->query_safe("$rr SELECT") for @others;
+	$expected //= answer($plain, "$rr $reads");
+	ref $removal ? $removal->() : sql($removal);
+	subtest $name => sub {
+		like($expected, qr/^\d+\|t\|/, 'the reads work');
+		is(answer($plain, $reads), $expected, 'the same');
+		is( 0 + (answer($plain, q{EXPLAIN ANALYZE SELECT * FROM xrange('events');}) =~ /Rebuilds/),
+			$rebuilds, 'rebuilds');
+		is(answer($others[$_], point($sources[$_]) . $reads), $expected, $sources[$_])
+		  for 0 .. $#sources;
+	};
+	$_->query_safe('ROLLBACK') for $plain, @others;
+}
 
-# What a statement says under a snapshot that is older than the removal.
+my $some = q{SELECT xdel('events', ARRAY(SELECT id FROM events WHERE n % 50 = 0))};
+my $trim = q{SELECT xtrim('events', 4850);};
+my $pending = "$group SELECT xack('events', 'g', (${\ jobs(600)})[2:]);";
+my $large = q{SELECT xadd('events', '5001-0', 'n', '1', 'pad', repeat('y', 70000))};
+my $fold = sub { ask($node, 'CALL fold(); CALL fold()'); };
+
+# name, what comes before the snapshot, whether that is evicted, the removal, rebuilds
+my @removals = (
+	[ 'a trim', '', 0, $trim, 0 ],
+	[ 'a trim of evicted entries', '', 1, $trim, 0 ],
+	[ 'a trim of all evicted entries', 'CALL add(5001, 5001)', 1, $purge, 0 ],
+	[ 'deletions', '', 0, $some, 0 ],
+	[ 'deletions of evicted entries', '', 1, $some, 0 ],
+	[ 'retention', $cap, 0, 'CALL add(5001, 5400)', 0 ],
+	[ 'retention behind a pending job', $pending, 0, "$cap CALL add(5001, 5400)", 0 ],
+	[ 'the same, evicted', $pending, 1, "$cap CALL add(5001, 5400)", 0 ],
+	[ 'xackdel', $group, 0, "SELECT count(*) FROM xackdel('events', 'g', ${\ jobs(300)})", 0 ],
+	[ 'delete_acked', $queue, 0, "SELECT xack('events', 'g', (${\ jobs(300)})[3:])", 0 ],
+	[ 'delete_acked, evicted', $queue, 1, "SELECT xack('events', 'g', ${\ jobs(300)})", 0 ],
+	[ 'xconsume', $queue, 0, q{SELECT count(*) FROM xconsume('events', 'g', 'c', 300)}, 0 ],
+	[ 'a large entry', $large, 0, q{SELECT xdel('events', '5001-0')}, 0 ],
+	[ 'a rename', '', 0, qq{$trim SELECT xdrop('old'); SELECT xrename('events', 'old')}, 0 ],
+	[ 'a prepared trim', '', 0, "BEGIN; $trim PREPARE TRANSACTION 't'; COMMIT PREPARED 't'", 0 ],
+	[ 'more than a set may record', '', 0, $purge, 1 ],
+	[ 'a trim across tombstones', '', 1, qq{SELECT xdel('events', '9-0'); $trim}, 1 ],
+	[ 'a trim of later rows', '', 0, sub { evict($node); sql($trim); $fold->(); }, 1 ],
+	[ 'a compaction', '', 1, sub { sql($some); ask($node, q{CALL compact('events')}); }, 1 ],
+	[   'reused ids', '', 1,
+		q{DELETE FROM events WHERE n > 4900; SELECT xsetid('events', '4900-0', max_deleted_id => '1-0');
+		CALL add(4901, 4950)}, 1
+	],
+	[ 'a drop', '', 1, sub { sql($drop); $fold->(); }, 1 ],
+	[ 'a new stream of that name', '', 0, "$drop; CALL add(1, 10)", 1 ]);
+
+for my $case (@removals)
+{
+	my ($name, $before, $evicted, $removal, $rebuilds) = @$case;
+
+	refill($before);
+	evict($node) if $evicted;
+	same_after($node, $name, $removal, $rebuilds);
+}
+
+# --- a snapshot sees a commit, and misses one that was numbered before it
+
+my $two = qq{$queue SELECT xgroup_declare('events', 'h'); SELECT ${\ jobs(3)}, ${\ jobs(3, 'h')};};
+my $first_ids = q{SELECT xlen('events'), ARRAY(SELECT id FROM xrange('events', count => 3));};
+
+sub ack { return "SELECT xack('events', '$_[0]', '2-0')"; }
+
+for my $case (
+	[ 'two acknowledgements', $two, ack('g'), ack('h'), '5000|{1-0,2-0,3-0}' ],
+	[   'two jobs', "$queue SELECT ${\ jobs(3)}", ack('g'), q{SELECT xack('events', 'g', '3-0')},
+		'4999|{1-0,2-0,4-0}'
+	],
+	[ 'a deletion, then delete_acked', "$queue SELECT ${\ jobs(3)}",
+		q{SELECT xdel('events', '2-0')}, ack('g'), '4999|{1-0,3-0,4-0}' ],
+	[ 'delete_acked, then a deletion', "$queue SELECT ${\ jobs(3)}",
+		ack('g'), q{SELECT xtrim('events', minid => '4', refs => 'DELREF')}, '4997|{4-0,5-0,6-0}' ],
+	[   'a deleted consumer, then an acknowledgement', $two,
+		q{SELECT xgroup_delconsumer('events', 'g', 'c')}, ack('h'), undef
+	])
+{
+	my ($name, $before, $missed, $seen, $expected) = @$case;
+	my @readers = readers_of($node);
+
+	refill($before);
+
+	my $first = pause_at($node, 'xact-journaled', $missed);
+	my $second = background($node, $seen);
+
+	# One that waits for the first cannot pass it.
+	$second->();
+	$_->query_safe("$rr SELECT") for @readers;
+	$first->();
+	$expected //= '5000|{1-0,2-0,3-0}';
+	is(answer($readers[$_], point(('', @sources)[$_]) . $first_ids), $expected, "$name, source $_")
+	  for 0 .. $#readers;
+	$_->query_safe('ROLLBACK') for @readers;
+}
+
+# --- removing what others have removed, above READ COMMITTED
+
+my ($old) = readers_of($node);
+
+# What statements say under a snapshot that is older than the removal.
 sub after
 {
-	my ($removal, $statement) = @_;
+	my ($removal, $statements, $first) = @_;
 
-	$old->query_safe("$rr SELECT");
+	$old->query_safe("$rr " . ($first // 'SELECT'));
 	sql($removal);
 
-	my $answer = answer($old, "$statement;");
+	my $answer = answer($old, "$statements;");
 
 	$old->query_safe('ROLLBACK');
-	return $answer;
+	return (split /\n/, $answer)[-1] // '';
 }
 
-my $n = 0;
+my $scan = q{SELECT count(fields) FROM xrange('events')};
+my $length = q{SELECT xlen('events'), (SELECT count(n) FROM events)};
+my $xdel = q{SELECT xdel('events', '7-0', '300-0')};
 
-refill();
 for my $case (
-	[ q{SELECT count(*) FROM xrange('events')}, 40001 ],
-	[ q{SELECT count(fields) FROM xrange('events')}, 40001 ],
-	[ q{SELECT count(*) FROM xrevrange('events') WITH ORDINALITY}, 40001 ],
-	[ q{SELECT min(id) FROM xrange('events')}, 40001 ],
-	[ q{SELECT xcount('events')}, 40001 ],
-	[ q{SELECT count(*) FROM events}, 40001 ],
-	[ q{SELECT sum(n) FROM events}, 40001 ],
-	[ "$parallel SELECT sum(n) FROM events", 40001 ],
-	[ q{DELETE FROM events}, 40001 ],
-	[ q{DELETE FROM events WHERE n > 0}, 40001 ],
-	[ q{SELECT max(id) FROM xrange('events')}, '5000-0' ],
-	[ q{SELECT id FROM xrevrange('events', '101', count => 1)}, '101-0' ],
-	[ q{SELECT xcount('events', '1001')}, 4000 ],
-	[ q{SELECT n FROM events WHERE id = '100-0'}, 100 ],
-	[ q{DELETE FROM events WHERE id > '1000-0'}, '' ])
+	[ $trim, 'DELETE FROM events', undef, 40001 ],
+	[ $trim, 'DELETE FROM events WHERE n > 0', undef, 40001 ],
+	[ $drop, 'DELETE FROM events WHERE n > 0', undef, 40001 ],
+	[ $trim, "DELETE FROM events WHERE id > '1000-0'; $length", undef, '1000|1000' ],
+	[ $trim, "TRUNCATE events; $length", undef, '0|0' ],
+
+	# Two archivers must not both succeed.
+	[ $purge, $purge, $scan, 40001 ],
+	[ $trim, q{SELECT xtrim('events', minid => '100')}, $scan, 40001 ],
+	[ $trim, $xdel, $scan, 40001 ],
+	[ $trim, q{SELECT xdelex('events', '{7-0}')}, $scan, 40001 ],
+	[ $drop, $purge, $scan, 40001 ],
+	[ $trim, "SELECT xdel('events', '300-0', '9999-0'); $length", $scan, '4999|4999' ],
+	[   q{SELECT xdel('events', '900-0')}, "SELECT xtrim('events', minid => '11'); $length", $scan,
+		'4990|4990'
+	],
+
+	# Without a scan they succeed, and hide the entries.
+	[ $purge, "$purge; $length", undef, '0|0' ],
+	[ $trim, "SELECT xtrim('events', 4900); $length", undef, '4900|4900' ],
+	[ $trim, "SELECT xtrim('events', minid => '11'); $length", undef, '4990|4990' ],
+	[ $trim, "$xdel; $length", undef, '4998|4998' ],
+	[ $trim, point('rebuild') . "$xdel; CALL add(5001, 5005); $length", undef, '5003|5003' ],
+	[ $trim, "SAVEPOINT s; $xdel; ROLLBACK TO s; $length", undef, '5000|5000' ])
 {
-	my ($statement, $result) = @$case;
+	my ($removal, $statements, $first, $result) = @$case;
 
-	$n++;
-	is(after("SELECT xtrim('events', 5000 - $n)", $statement), $result, "after a trim: $statement");
+	refill();
+	is(after($removal, $statements, $first), $result, "after $removal: $statements");
 }
-is(after(q{SELECT xdel('events', '200-0')}, q{SELECT n FROM events WHERE id = '200-0'}),
-	40001, 'a lookup of a deleted entry');
-is(after(q{CALL add(5001, 5001); SELECT xdel('events', '5001-0')}, q{SELECT xcount('events')}),
-	4999 - $n, 'a deleted entry that the snapshot has never seen');
-refill($cap);
-is(after('CALL add(5001, 6000)', q{SELECT count(fields) FROM xrange('events')}),
-	sql($kept), 'retention is exempt');
 
-# A DELETE that waits for another transaction.
-for my $delete ('DELETE FROM events;', q{DELETE FROM events WHERE n = 7;})
+for my $delete ('DELETE FROM events;', q{DELETE FROM events WHERE n = 7;}, "$scan; $xdel;")
 {
 	refill();
 	$old->query_safe(q{BEGIN; SELECT xdel('events', '7-0')});
 	is(beside($node, "$rr $delete", sub { $old->query_safe('COMMIT') }), 40001, "waiting $delete");
 }
-
-# erase takes its snapshot, and then waits for a delayed entry.
-ask($node, 'GRANT EXECUTE ON PROCEDURE erase, compact TO app');
-refill(q{SELECT xschedule('events', '{"n": "4000"}', now() + interval '1 day')});
-$old->query_safe('BEGIN; DELETE FROM delayed');
-is( beside($node,
-		q{SET default_transaction_isolation = 'repeatable read';
-		CALL erase('events', '{n}', '4000'); SELECT xlen('events');},
-		sub { sql(q{SELECT xtrim('events', 2000)}); $old->query_safe('ROLLBACK'); }),
-	1999, 'erase passes a trim');
-
-# The record's oldest item stands for several transactions.  An older one that stays open is none.
-refill();
-$old->query_safe('BEGIN; SELECT pg_current_xact_id()');
-my @deleters = map { session($node, "$as_app BEGIN; SELECT xdel('events', '$_-0')") } 1 .. 6;
-
-$_->query_safe('COMMIT'), $_->quit for @deleters;
-is(sql("$rr SELECT xcount('events')"), 4994, 'a new snapshot succeeds beside an open transaction');
-$old->query_safe('ROLLBACK');
-
-# Nor is one that ends after the snapshot, if the removals have followed each other.  The first
-# three are far apart, so the last two share an item.
-my $scattered = deletions(map { "'${_}000-0'" } 2, 4, 3);
-my $later_count = "$rr SELECT pause('5-0', '5-0'); SELECT xcount('events');";
-
-refill();
-$old->query_safe('BEGIN; SELECT pg_current_xact_id()');
-sql($scattered . deletions(q{'1-0'}, q{'2-0'}));
-is(beside($node, $later_count, sub { $old->query_safe('COMMIT') }),
-	4995, 'a snapshot that sees all removals succeeds after an unrelated commit');
-refill();
-$old->query_safe(q{BEGIN; SELECT xdel('events', '2-0')});
-sql($scattered . deletions(q{'1-0'}));
-is(beside($node, $later_count, sub { $old->query_safe('COMMIT') }),
-	40001, 'a removal does not hide one that began before it');
 
 # --- a trim obeys its snapshot
 
@@ -304,34 +310,106 @@ for my $case (
 	is(beside($node, "$case->[0] $outcome", 'CALL add(5001, 5003)'), $case->[1], $case->[0]);
 }
 
-# --- a restart forgets which removals of a prepared transaction were explicit
+# --- names and privileges
 
-refill("BEGIN; $purge; PREPARE TRANSACTION 'purge'");
-$old->quit;
-$node->restart;
-sql(q{SELECT xlen('events')});		# or a wait for the load would pass for the pause
-is(beside($node, $forward, q{COMMIT PREPARED 'purge'}), 40001, 'beside a recovered trim');
+sql($drop);
+is(after('CALL add(1, 3)', q{SELECT xexists('events'), xlen('events')}), 'f|0', 'a later stream');
+
+my $guest = session($node, 'CREATE ROLE guest; SET SESSION AUTHORIZATION guest');
+my $grant = q{SELECT xgrant('events', 'SELECT', 'guest');};
+my $rename = q{SELECT xdrop('old'); SELECT xrename('events', 'old');};
+
+for my $case (
+	[ 'a dropped stream', $grant, $drop, 5000 ],
+	[ 'a dropped stream that was denied', '', "$grant $drop", 42501 ],
+	[ 'a renamed stream', $grant, $rename, 5000 ],
+	[ 'a revoked one', $grant, qq{$trim SELECT xrevoke('events', 'SELECT', 'guest')}, 42501 ],
+	[ 'a renamed and revoked one', $grant, "$rename SELECT xrevoke('old', 'SELECT', 'guest')", 42501 ],
+	[ 'a successor that is granted', '', "$drop; CALL add(1, 3); $grant", 42501 ])
+{
+	my ($name, $before, $change, $result) = @$case;
+
+	refill($before);
+	$guest->query_safe("$rr SELECT");
+	sql($change);
+	is(answer($guest, "$scan;"), $result, "privileges on $name");
+	$guest->query_safe('ROLLBACK');
+}
+$guest->quit;
+
+refill(q{SELECT xexpire('events', interval '1 hour')});
+is(after($drop, $length), '5000|5000', 'a dropped stream with a TTL');
+
+# --- erase
+
+# erase takes its snapshot, and then waits for a delayed entry.
+ask($node, 'GRANT EXECUTE ON PROCEDURE erase, compact TO app');
+refill(q{SELECT xschedule('events', '{"n": "4000"}', now() + interval '1 day')});
+$old->query_safe('BEGIN; DELETE FROM delayed');
+is( beside($node,
+		q{SET default_transaction_isolation = 'repeatable read';
+		CALL erase('events', '{n}', '4000'); SELECT xlen('events');},
+		sub { sql(q{SELECT xtrim('events', 2000)}); $old->query_safe('ROLLBACK'); }),
+	1999, 'erase passes a trim');
+
+# That the ring has no copy shows in the rebuild, without which it could not answer.
+refill();
+same_after($node, 'erase', sub { ask($node, q{CALL erase('events', '{n}', '150')}); }, 1);
+is(sql('SELECT count(*) FROM events WHERE n = 150'), 0, 'no new snapshot finds the value');
+
+# --- rebuilds share a budget
+
+# Each of these needs about a quarter of stream.memory.
+sql(qq{$drop;
+	SELECT count(xadd('events', fields('pad', repeat('x', 3000)))) FROM generate_series(1, 1400)});
+
+my @holders = map { session($node, "$as_app $rr SELECT") } 1 .. 8;
+my $private = q{SELECT coalesce(sum(total_bytes), 0) FROM pg_backend_memory_contexts
+	WHERE name = 'stream rebuilt';};
+
+sql($drop);
+
+my @answers = map { answer($_, "SAVEPOINT s; $scan;") } @holders;
+my $held = 0;
+
+like("@answers", qr/^(1400 )+(53200 ?)+$/, 'readers beyond the budget get 53200');
+for my $holder (@holders)
+{
+	$held += $holder->query_safe("ROLLBACK TO s; RESET SESSION AUTHORIZATION; $private");
+}
+cmp_ok($held, '>', 16 << 20, 'the others have used most of it');
+cmp_ok($held, '<', 32.5 * (1 << 20), 'and no more');
+$holders[$_]->query_safe('COMMIT') for 0, 1;
+is(answer($holders[-1], "$scan;"), 1400, 'the end of a transaction returns its share');
+$_->quit for @holders;
 
 # --- a standby applies changes when another session reads
 
-my $standby = standby_node($node, 'standby', 'hot_standby_feedback = on');
+my $standby = standby_node($node, 'standby', "hot_standby_feedback = on\nwal_receiver_status_interval = 1");
+my $follow = sub { replay($node, $standby); ask($standby, q{SELECT xlen('events')}); };
 
 for my $case (
-	[ 'a trim', $purge, qr/^40001$/ ],
-	[ 'a small trim', q{SELECT xtrim('events', 4900)}, qr/^5000$/ ],
-	[ 'a trim that comes with a state', "$purge; CALL fold(); CALL fold()", qr/^40001$/ ],
-	[ 'consumers', "SELECT count(*) FROM xackdel('events', 'g', $jobs)", qr/^\d{3}$/ ])
+	[ 'a trim', $trim, 0 ],
+	[ 'consumers', "SELECT xack('events', 'g', ${\ jobs(300)})", 0 ],
+	[ 'a rename', $rename, 0 ],
+	[ 'a drop', $drop, 1 ],
+	[ 'a trim that comes with a state', $trim, 1, 'CALL fold()' ])
 {
-	my ($name, $removal, $result) = @$case;
-	my $apply = sub {
-		ask($node, $removal);
-		replay($node, $standby);
-		ask($standby, q{SELECT xlen('events')});
-	};
+	my ($name, $removal, $rebuilds, $then) = @$case;
 
-	refill($group);
-	replay($node, $standby);
-	like(beside($standby, $forward, $apply), $result, "on a standby, beside $name");
+	refill($queue);
+	$follow->();
+	same_after($standby, "on a standby, $name", sub {
+			# The primary must know of the snapshots before it may truncate its journal.
+			my $xmin = ask($standby, 'SELECT min(backend_xmin::text::bigint) FROM pg_stat_activity');
+
+			wait_for { ask($node, "SELECT count(*) FROM pg_stat_replication
+					WHERE backend_xmin::text::bigint <= $xmin") } 'feedback' if $then;
+			sql($removal);
+			ask($node, $then) if $then;
+			$follow->();
+		}, $rebuilds);
 }
+$_->quit for map { @$_ } values %readers;
 
 done_testing();

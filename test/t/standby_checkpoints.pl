@@ -39,7 +39,7 @@ is(answer($old, $both), '1|1|1', 'the older snapshot stays exact');
 ask($primary, 'CALL make(4); CALL fold()');
 replay($primary, $standby);
 is(ask($standby, $both), '7|7|7', 'rows that were truncated unseen come with the state');
-is(answer($old, $both), '72000', 'a snapshot from before them is refused');
+is(answer($old, $both), '72000', 'a snapshot whose journal is gone is refused');
 is(answer($old, "ROLLBACK; $both"), '7|7|7', 'the next one works');
 
 answer($old, $repeatable);
@@ -68,7 +68,8 @@ replay($primary, $standby);
 ask($standby, $both);
 ask($primary, 'CALL fold()');
 replay($primary, $standby);
-is(answer($old, 'FETCH ALL FROM c'), '40001', 'a scan that has lost its segment rows is not torn');
+is(scalar(split /\n/, answer($old, 'FETCH ALL FROM c')),
+	10006, 'a scan still finds the segment rows that a checkpoint has deleted');
 answer($old, 'COMMIT');
 
 # Here the standby does not even know of the trim when it reads the segment table.
@@ -78,7 +79,7 @@ answer($old, "$repeatable; SELECT xlen('s')");
 ask($primary, q{SELECT xtrim('s', 1000)});
 my $resume = pause_at($primary, 'round-covered', 'CALL fold()');
 replay($primary, $standby);
-is(answer($old, q{SELECT count(*) FROM xrange('s')}), 1000, 'missing segment rows are no error');
+is(answer($old, q{SELECT count(*) FROM xrange('s')}), 9010, 'also before it knows of the trim');
 answer($old, 'COMMIT');
 $resume->();
 

@@ -78,7 +78,7 @@ my $before = snapshot($standby);
 as_app($node, q{SELECT add('s', 1200, 10000)});
 $old = overtaken_snapshot(5);
 sees($old, 's', 1835, "a large transaction's entries");
-is(tried($before, q{SELECT xlen('s')}), 72000, 'a snapshot from before it is refused');
+is(tried($before, q{SELECT xlen('s')}), 635, 'a snapshot from before it rebuilds');
 $before->quit;
 
 replayed(q{CALL commits('s', 300)});
