@@ -401,51 +401,110 @@ block_codes(const NodeBlock *b, int field, uint16_t *restrict codes)
 
 /* --- decimals --- */
 
-static inline uint8_t *
-put_int(uint8_t *p, int64_t v)
+/* Where the compiler knows some of the bytes, it would make several stores of put_u64. */
+static inline void
+put_word(uint8_t *p, uint64_t v)
 {
-	if ((uint64_t) v >= 4096)
-		return p + lp_int_write(p, v);
-	if (v >= 128)
-		return put_num(p, (uint64_t) (0xC0 | v >> 8 | (v & 255) << 8 | 2 << 16), 3);
-	return put_num(p, (uint64_t) (v | 1 << 8), 2);
+#ifdef ENG_LITTLE_ENDIAN
+	memcpy(p, &v, sizeof(v));
+#else
+	(void) put_u64(p, v);
+#endif
 }
 
-static LP_ALWAYS_INLINE size_t
-put_decimal(uint8_t *p, int64_t digits, int scale, bool trimmed)
+/* It may write eight bytes, however few it needs. */
+static LP_ALWAYS_INLINE uint8_t *
+put_int(uint8_t *p, int64_t v)
 {
-	static const uint64_t powers[] = {
-		1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000, 1000000000, 10000000000,
-		100000000000, 1000000000000, 10000000000000, 100000000000000, 1000000000000000,
-		10000000000000000, 100000000000000000, 1000000000000000000, UINT64_MAX
-	};
+	uint64_t	u = (uint64_t) v;
+	uint64_t	n;
+
+	if (u < 128)
+	{
+		put_word(p, u | 1 << 8);
+		return p + 2;
+	}
+	if (u < 4096)
+	{
+		put_word(p, 0xC0 | u >> 8 | (u & 255) << 8 | 2 << 16);
+		return p + 3;
+	}
+	if (u > INT32_MAX)
+		return p + lp_int_write(p, v);
+	n = 3u + (u > INT16_MAX) + (u >= 1 << 23);
+	put_word(p, (0xF1 + n - 3) | u << 8 | n << 8 * n);
+	return p + n + 1;
+}
+
+/* The eight digits of a number, one in each byte, with the last in the highest. */
+static inline uint64_t
+spread_digits(uint32_t n)
+{
+	uint64_t	v = n < 10000 ? (uint64_t) n << 32 : n / 10000 | (uint64_t) (n % 10000) << 32;
+	uint64_t	high = v * 10486 >> 20 & 0x0000007F0000007F;	/* each half by 100 */
+
+	v = high | (v - 100 * high) << 16;
+	high = v * 103 >> 10 & 0x000F000F000F000F;	/* each quarter by 10 */
+	return high | (v - 10 * high) << 8;
+}
+
+/* The next two write digits and a point, and return their end.  The scale is not 0. */
+static inline uint8_t *
+put_short_fraction(uint8_t *p, uint32_t digits, unsigned scale)
+{
+	uint64_t	v = spread_digits(digits);
+	unsigned	zeros = (unsigned) __builtin_ctzll(v | UINT64_C(1) << (56 - 8 * scale)) / 8;
+
+	v |= 0x3030303030303030;
+	put_word(p, v >> 8 * zeros);
+	p += 8 - zeros - scale;
+	*p++ = '.';
+	put_word(p, v >> (64 - 8 * scale));
+	return p + scale;
+}
+
+static __attribute__((noinline))
+uint8_t *
+put_long_fraction(uint8_t *p, uint64_t digits, unsigned scale)
+{
+	unsigned	n = 1;
+
+	for (uint64_t rest = digits; rest >= 10; rest /= 10)
+		n++;
+	n = n > scale ? n : scale + 1;
+	p[n - scale] = '.';
+	for (unsigned i = 0; i < n; i++, digits /= 10)
+		p[n - i - (i >= scale)] = (uint8_t) ('0' + digits % 10);
+	return p + n + 1;
+}
+
+static LP_ALWAYS_INLINE uint8_t *
+put_decimal(uint8_t *p, int64_t digits, unsigned scale, bool trimmed)
+{
 	uint64_t	rest;
-	size_t		len;
-	uint8_t    *t;
+	uint8_t    *t = p + 1;
 
 	for (; trimmed && scale > 0 && digits % 10 == 0; scale--)
 		digits /= 10;
 	if (scale == 0)
-		return (size_t) (put_int(p, digits) - p);
-	rest = digits < 0 ? 0 - (uint64_t) digits : (uint64_t) digits;
-	for (len = (size_t) scale + 1; rest >= powers[len];)
-		len++;
-	len += 1 + (digits < 0);
-	p[0] = (uint8_t) (0x80 + len);
-	p[1] = '-';
-	p[len + 1] = (uint8_t) (len + 1);
-	for (t = p + len; scale > 0; scale--, rest /= 10)
-		*t-- = (uint8_t) ('0' + rest % 10);
-	for (*t-- = '.'; rest >= 10; rest /= 10)
-		*t-- = (uint8_t) ('0' + rest % 10);
-	*t = (uint8_t) ('0' + rest);
-	return len + 2;
+		return put_int(p, digits);
+	rest = (uint64_t) digits;
+	if (digits < 0)
+	{
+		*t++ = '-';
+		rest = 0 - rest;
+	}
+	t = rest < 100000000 && scale < 8 ? put_short_fraction(t, (uint32_t) rest, scale)
+		: put_long_fraction(t, rest, scale);
+	*p = (uint8_t) (0x80 + (t - p - 1));
+	*t = (uint8_t) (t - p);
+	return t + 1;
 }
 
 size_t
 block_decimal_element(uint8_t *p, int64_t digits, int scale, bool trimmed)
 {
-	return put_decimal(p, digits, scale, trimmed);
+	return (size_t) (put_decimal(p, digits, (unsigned) scale, trimmed) - p);
 }
 
 bool
@@ -476,7 +535,7 @@ block_may_have_decimal(const BlockField *field, const uint8_t *element)
 
 /*
  * The next two return where the next element goes, or NULL.  They first check that they begin
- * within the node, so that only a few numbers can reach into the slack.
+ * within the node, so that only a short element and a few numbers can reach into the slack.
  */
 static inline uint8_t *
 put_name(uint8_t *p, const uint8_t *end, const BlockField *field)
@@ -492,7 +551,7 @@ put_name(uint8_t *p, const uint8_t *end, const BlockField *field)
 	return p + field->name_bytes;
 }
 
-/* `ahead` is the number of values that the node may yet need. */
+/* `ahead` is the number of values that the node may yet need.  No decimal is below `checked`. */
 static LP_ALWAYS_INLINE uint8_t *
 put_value(uint8_t *p, const uint8_t *end, NodeBlock *b, BlockField *field, uint32_t ahead)
 {
@@ -500,23 +559,29 @@ put_value(uint8_t *p, const uint8_t *end, NodeBlock *b, BlockField *field, uint3
 	const uint8_t *from;
 	size_t		n;
 
-	if (field->kind == BLOCK_CODED)
-		v = block_number(&field->values, (uint32_t) v);
-	else if (field->kind != BLOCK_LISTED)
-		return p > end ? NULL
-			: p + put_decimal(p, (int64_t) block_number(&field->values, (uint32_t) v), field->scale,
-							  field->kind == BLOCK_TRIMMED);
-	if (v >= field->checked &&
-		(v >= field->nvalues || !reach_values(b, field, (uint32_t) v + ahead)))
+	if (p > end)
 		return NULL;
+	if (field->kind != BLOCK_LISTED)
+		v = block_number(&field->values, (uint32_t) v);
+	if (v >= field->checked)
+	{
+		if (!block_has_dictionary(field))
+			return put_decimal(p, (int64_t) v, (unsigned) field->scale,
+							   field->kind == BLOCK_TRIMMED);
+		if (v >= field->nvalues || !reach_values(b, field, (uint32_t) v + ahead))
+			return NULL;
+	}
 	from = &field->text[field->offsets[v]];
 	n = field->offsets[v + 1] - field->offsets[v];
-	if ((ptrdiff_t) n > end - p)
-		return NULL;
-	if (n <= LZ_SLACK)
-		memcpy(p, from, LZ_SLACK);
-	else
+	memcpy(p, from, LZ_SLACK);
+	if (__builtin_expect(n <= LZ_SLACK, 1))
+		return p + n;
+	if (n <= 2 * LZ_SLACK)
+		memcpy(p + LZ_SLACK, from + LZ_SLACK, LZ_SLACK);
+	else if ((ptrdiff_t) n <= end - p)
 		memcpy(p, from, n);
+	else
+		return NULL;
 	return p + n;
 }
 
@@ -533,6 +598,21 @@ put_master(uint8_t *p, const uint8_t *end, const NodeBlock *b, const BlockNode *
 	return p != NULL ? put_int(p, 0) : NULL;
 }
 
+static __attribute__((noinline))
+uint8_t *
+put_own_fields(uint8_t *p, const uint8_t *end, NodeBlock *b, const uint8_t *shape, uint32_t ahead)
+{
+	p = put_int(p, shape[0]);
+	for (const uint8_t *last = shape + shape[0]; p != NULL && shape < last;)
+	{
+		BlockField *field = &b->fields[*++shape];
+
+		if ((p = put_name(p, end, field)) != NULL)
+			p = put_value(p, end, b, field, ahead);
+	}
+	return p;
+}
+
 bool
 block_node(NodeBlock *b, int k, uint8_t *lp)
 {
@@ -541,8 +621,12 @@ block_node(NodeBlock *b, int k, uint8_t *lp)
 	uint32_t	elements = 4u + b->shapes[node.shape][0];
 	uint8_t    *p = put_master(lp + LP_HDR_SIZE, end, b, &node);
 	uint32_t	step = node.first - (uint32_t) k;
+	BlockField *shared[BLOCK_FIELDS];
+	uint32_t	nshared = b->shapes[node.shape][0];
 	StreamId	id;
 
+	for (uint32_t i = 0; i < nshared; i++)
+		shared[i] = &b->fields[b->shapes[node.shape][i + 1]];
 	if (b->next_node != k)
 		(void) count_values(b, node.first);
 	b->next_node = -1;
@@ -550,21 +634,25 @@ block_node(NodeBlock *b, int k, uint8_t *lp)
 		return false;
 	for (uint32_t entry = node.first, left = node.entries;; entry++, step++)
 	{
-		uint64_t	s = block_number(&b->shape, entry);
-		const uint8_t *shape = b->shapes[s];
-		const uint8_t *last = shape + shape[0];
-		uint32_t	count = s == node.shape ? 3u + shape[0] : 4 + 2u * shape[0];
+		uint64_t	s = b->shape.bits == 0 ? b->shape.base : block_number(&b->shape, entry);
+		uint32_t	count = 3 + nshared;
 
 		p = put_int(p, s == node.shape ? NODE_SAME : 0);
 		p = put_int(p, (int64_t) (id.ms - node.master.ms));
 		p = put_int(p, (int64_t) (id.seq - node.master.seq));
 		if (s == node.shape)
-			while (p != NULL && shape < last)
-				p = put_value(p, end, b, &b->fields[*++shape], left);
+		{
+			BlockField **field = shared;
+
+			do
+				p = put_value(p, end, b, *field, left);
+			while (p != NULL && ++field < shared + nshared);
+		}
 		else
-			for (p = put_int(p, shape[0]); p != NULL && shape < last;)
-				if ((p = put_name(p, end, &b->fields[*++shape])) != NULL)
-					p = put_value(p, end, b, &b->fields[*shape], left);
+		{
+			p = put_own_fields(p, end, b, b->shapes[s], left);
+			count = 4 + 2u * b->shapes[s][0];
+		}
 		if (p == NULL)
 			return false;
 		p = put_int(p, count);

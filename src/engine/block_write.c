@@ -234,8 +234,13 @@ take_int(const uint8_t **p)
 {
 	const uint8_t *at = *p;
 
+	if (*at < 0x80)
+	{
+		*p = at + 2;
+		return *at;
+	}
 	*p = lp_next(at);
-	return *at < 0x80 ? *at : (uint64_t) lp_get_int(at);
+	return (uint64_t) lp_get_int(at);
 }
 
 static NOINLINE bool
@@ -414,51 +419,90 @@ element_hash(const uint8_t *p, size_t n, Ends ends)
 	return (h ^ h >> 32 ^ ends.last) * odd;
 }
 
-/* Copies each distinct value to e->run, and sets the codes.  Returns how many there are. */
+/* Compares the bytes between their Ends.  A call of memcmp would cost the loop its registers. */
+static inline bool
+same_middle(const uint8_t *a, const uint8_t *b, size_t n)
+{
+	for (size_t at = 8; at + 8 < n; at += 8)
+		if (get_u64(a + at) != get_u64(b + at))
+			return false;
+	return true;
+}
+
+/* Sets the codes, and lists the distinct values.  Returns how many there are. */
 static NOINLINE uint32_t
-find_distinct(Encoder *e, const uint8_t **values, uint32_t n, size_t *size)
+find_distinct(Encoder *e, const uint8_t **values, uint32_t n)
 {
 	int			shift = __builtin_clzll(2 * (uint64_t) n - 1);
 	size_t		mask = UINT64_MAX >> shift;
 	uint16_t   *slots = memset(e->slots, 0, (mask + 1) * sizeof(uint16_t));
 	Distinct   *known = e->distinct;
-	uint64_t   *code = e->numbers;
-	uint8_t    *run = e->run;
+	uint64_t   *codes = e->numbers;
 	uint32_t	count = 0;
 
-	for (const uint8_t **end = values + n; values < end; values++)
+	for (size_t i = 0; i < n; i++)
 	{
-		const uint8_t *value = *values;
-		size_t		bytes = lp_elem_bytes(value);
-		Ends		ends = ends_of(value, bytes);
-		size_t		at = element_hash(value, bytes, ends) >> shift;
+		const uint8_t *value = values[i];
+		size_t		bytes = lp_bytes_by_first[*value];
+		Ends		ends;
+		size_t		at;
 		size_t		k;
 
+		if (__builtin_expect(bytes == 0, 0))
+			bytes = lp_elem_bytes_long(value);
+		ends = ends_of(value, bytes);
+		at = element_hash(value, bytes, ends) >> shift;
 		while ((k = slots[at]) != 0 &&
 			   (known[k - 1].ends.first != ends.first || known[k - 1].ends.last != ends.last ||
-				(bytes > 16 && memcmp(known[k - 1].value, value, bytes) != 0)))
+				(bytes > 16 && !same_middle(known[k - 1].value, value, bytes))))
 			at = (at + 1) & mask;
 		if (k == 0)
 		{
 			known[count] = (Distinct) {ends, value};
 			k = slots[at] = (uint16_t) ++count;
-			if (bytes <= 32)
-				memcpy(run, value, 32);
-			else
-				memcpy(run, value, bytes);
-			run += bytes;
 		}
-		*code++ = k - 1;
+		codes[i] = k - 1;
 	}
-	*size = (size_t) (run - e->run);
 	return count;
+}
+
+/* Lists the field's value if it has only one, as the marker mostly does.  That needs no codes. */
+static bool
+is_constant(Encoder *e, const uint8_t **values, uint32_t n)
+{
+	size_t		bytes = lp_elem_bytes(values[0]);
+
+	for (uint32_t i = 1; i < n; i++)
+		if (!same_element(values[0], values[i], bytes))
+			return false;
+	e->distinct->value = values[0];
+	return true;
+}
+
+/* Copies the listed values to e->run, and returns its size. */
+static size_t
+join_distinct(Encoder *e, uint32_t n)
+{
+	uint8_t    *run = e->run;
+
+	for (const Distinct *known = e->distinct, *end = known + n; known < end; known++)
+	{
+		size_t		bytes = lp_elem_bytes(known->value);
+
+		if (bytes <= 32)
+			memcpy(run, known->value, 32);
+		else
+			memcpy(run, known->value, bytes);
+		run += bytes;
+	}
+	return (size_t) (run - e->run);
 }
 
 static uint8_t *
 put_dictionary(uint8_t *p, Encoder *e, const uint8_t **values, uint32_t n)
 {
-	size_t		size;
-	uint32_t	distinct = find_distinct(e, values, n, &size);
+	uint32_t	distinct = is_constant(e, values, n) ? 1 : find_distinct(e, values, n);
+	size_t		size = join_distinct(e, distinct);
 	const uint8_t *bytes = e->run;
 	size_t		stored = size;
 

@@ -111,8 +111,13 @@ copy_match(uint8_t *to, size_t distance, size_t n)
 {
 	const uint8_t *from = to - distance;
 
-	if (distance >= 16)
-		copy_roughly(to, from, n);
+	if (__builtin_expect(distance >= 16, 1))
+	{
+		memcpy(to, from, 16);
+		memcpy(to + 16, from + 16, 16);
+		if (__builtin_expect(n > 32, 0))
+			copy_roughly(to + 32, from + 32, n - 32);
+	}
 	else if (distance >= 8)
 		for (size_t i = 0; i < n; i += 8)
 			memcpy(to + i, from + i, 8);
@@ -142,11 +147,14 @@ lz_unpack(LzReader *r, size_t want)
 			return false;
 		literals = *in >> 4;
 		match = *in++ & NIBBLE_MAX;
-		if (literals == NIBBLE_MAX && (in = get_more(in, end, &literals)) == NULL)
+
+		/* If so few are too many, they end in the slack, and the match is refused. */
+		if (__builtin_expect(literals < NIBBLE_MAX && end - in >= 16, 1))
+			memcpy(out + done, in, 16);
+		else if ((literals == NIBBLE_MAX && (in = get_more(in, end, &literals)) == NULL) ||
+				 literals > size - done)
 			return false;
-		if (literals > size - done)
-			return false;
-		if (literals + 16 <= (size_t) (end - in))
+		else if (literals + 16 <= (size_t) (end - in))
 			copy_roughly(out + done, in, literals);
 		else if (literals + 2 <= (size_t) (end - in))
 			memcpy(out + done, in, literals);
@@ -166,7 +174,7 @@ lz_unpack(LzReader *r, size_t want)
 		match += MATCH_MIN;
 
 		/* The output ends with literals. */
-		if (distance - 1 >= done || match >= size - done)
+		if (distance - 1 >= done || done + match >= size)
 			return false;
 		copy_match(out + done, distance, match);
 		done += match;
