@@ -76,6 +76,16 @@ is(kinds('faulty'), 'plain', 'and not written');
 evict($node);
 intact('faulty', 'nothing is lost');
 
+ask($node, q{CALL add('two', 1, 300); CALL fold()});
+is(of_rows('two', 'count(*)'), 2, 'a stream of two blocks');
+for my $maxlen (300, 299)
+{
+	ask($node, "SELECT xtrim('two', $maxlen)");
+	is(of_rows('two', q{(SELECT disk_bytes FROM streams WHERE stream = 'two') /
+		sum(pg_column_size(bytes)) = 1}), 't', "has both in disk_bytes, with $maxlen entries");
+}
+ask($node, q{SELECT xdrop('two'); DELETE FROM kept WHERE key = 'two'});
+
 # --- repacking ---
 
 ask($node, q{SET stream.test_rows = plain; CALL add('old', 1, 3000); CALL compact('old')});

@@ -8,10 +8,11 @@ CREATE OR REPLACE VIEW stream.streams AS
     SELECT s.*,
         (SELECT COALESCE(pg_catalog.sum(pg_catalog.pg_column_size(t.bytes)), 0)
          FROM stream.state t WHERE t.stream_id = s.stream_id) +
-        (SELECT COALESCE(size, 0) + COALESCE(CASE WHEN ratio IS NOT NULL THEN
-                    (SELECT ((start - f.bytes_before)::float8 * ratio *
-                             LEAST(1, GREATEST(0, s.length - (newest - oldest))::float8 /
-                                      GREATEST(1, oldest - f.before)::float8))::bigint
+        (SELECT COALESCE(size, 0) + COALESCE(CASE WHEN size IS NOT NULL THEN
+                    (SELECT COALESCE(((start - f.bytes_before)::float8 * ratio *
+                                LEAST(1, GREATEST(0, s.length - (newest - oldest))::float8 /
+                                         GREATEST(1, oldest - f.before)::float8))::bigint,
+                            CASE WHEN f.id < s.first_id THEN pg_catalog.pg_column_size(f.bytes) END)
                      FROM stream.shelf f
                      WHERE f.stream_id = s.stream_id AND f.id <= s.first_id
                      ORDER BY f.id DESC LIMIT 1) END, 0)
