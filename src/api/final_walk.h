@@ -19,6 +19,7 @@ typedef struct FinalPiece
 	int			nnodes;			/* of the block; later ones must be left out too */
 	const uint8 *lp;
 	StreamId	master;
+	bool		evicted;
 } FinalPiece;
 
 typedef struct FinalWalk FinalWalk;

@@ -60,7 +60,7 @@ fixed_compute(FixedPart *part, ExprContext *econtext)
 
 typedef struct Supplied
 {
-	NullableDatum (*supply) (void *arg);
+	FixedSupplier supply;
 	void	   *arg;
 } Supplied;
 
@@ -81,7 +81,7 @@ make_param(const Node *like, int id)
 
 /* Their numbers are negative. */
 Node *
-fixed_placeholder(FixedParts *parts, const Node *like, NullableDatum (*supply) (void *), void *arg)
+fixed_placeholder(FixedParts *parts, const Node *like, FixedSupplier supply, void *arg)
 {
 	Supplied   *supplied = palloc(sizeof(Supplied));
 
@@ -126,10 +126,8 @@ static void
 evaluate_placeholder(ExprState *state, ExprEvalStep *step, ExprContext *econtext)
 {
 	const Supplied *supplied = step->d.cparam.paramarg;
-	NullableDatum value = supplied->supply(supplied->arg);
 
-	*step->resvalue = value.value;
-	*step->resnull = value.isnull;
+	supplied->supply(supplied->arg, step->resvalue, step->resnull);
 }
 
 static void

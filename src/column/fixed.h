@@ -25,9 +25,11 @@ typedef struct FixedParts
 	List	   *supplied;		/* for the placeholders */
 } FixedParts;
 
-/* A placeholder of the same type, for fixed_init_expr.  Each use of it calls supply(arg). */
-extern Node *fixed_placeholder(FixedParts *parts, const Node *like,
-							   NullableDatum (*supply) (void *), void *arg);
+typedef void (*FixedSupplier) (void *arg, Datum *value, bool *isnull);
+
+/* A placeholder of the same type, for fixed_init_expr.  Each use of it calls the supplier. */
+extern Node *fixed_placeholder(FixedParts *parts, const Node *like, FixedSupplier supply,
+							   void *arg);
 
 /* Like ExecInitExpr, for an expression without volatile functions, subplans and sets. */
 extern ExprState *fixed_init_expr(FixedParts *parts, Node *expr);

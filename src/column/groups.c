@@ -318,13 +318,17 @@ advance(Groups *g, KeyGroup *group, int number, NullableDatum argument)
 		return;
 	}
 	g->agg->curaggcontext = memory_of(g, group);
-	call->args[0] = (NullableDatum) {state->value, state->isnull};
-	call->args[1] = argument;
+	call->args[0].value = state->value;
+	call->args[0].isnull = state->isnull;
+	call->args[1].value = argument.value;
+	call->args[1].isnull = argument.isnull;
 	call->isnull = false;
 	value = FunctionCallInvoke(call);
 	if (!t->byval && value != state->value)
 		value = keep_state(t, memory_of(g, group), state, (NullableDatum) {value, call->isnull});
-	*state = (State) {value, call->isnull};
+	state->value = value;
+	state->isnull = call->isnull;
+	state->unset = false;
 }
 
 static inline bool
@@ -349,6 +353,8 @@ groups_add_chunk(Groups *g, const uint16 *positions, int n)
 		Memo	   *filter = g->transitions[k].filter;
 		Memo	   *argument = g->transitions[k].argument;
 
+		if (argument != NULL)
+			memo_prefetch_all(argument, positions, n);
 		for (int i = 0; i < n; i++)
 			if (filter == NULL || is_true(memo_value(filter, positions[i])))
 				advance(g, g->batch[i], k,

@@ -151,7 +151,7 @@ WEB = {"range_f": (COUNT + "duration BETWEEN 900 AND 950", "", 0.5),        # 5 
                    COUNT_XRANGE + "(fields->>'duration')::numeric BETWEEN 900 AND 950", 0.5),
        "two": (COUNT + "status >= 400 AND duration > 700", "", 0.5),        # 3 %
        "or": (COUNT + "status >= 500 OR duration > 950", "", 0.6),
-       "match": (COUNT + "status = 500", COUNT_XRANGE + """fields @> '{"status": 500}'""", 1.8),
+       "match": (COUNT + "status = 500", COUNT_XRANGE + """fields @> '{"status": 500}'""", 0.5),
        "sums": ("SELECT country, sum(bytes), sum(duration) FROM typed GROUP BY 1", "", 0.5),
        "product": ("SELECT sum(bytes::bigint * status) FROM typed", "", 0.5),
        "bucket": ("SELECT date_trunc('minute', at), avg(duration) FROM typed GROUP BY 1", "", 0.5)}
@@ -177,6 +177,7 @@ def load_requests(entries: int) -> None:
 def scan_twice(db: Session, name: str, measure: Callable[[str], float]) -> dict[str, float]:
     """The costs of both sides' first and second scans.  `measure` runs the statement "query"."""
     figures = {}
+    db.run("SELECT xlen('requests')")   # loads the database, as the background worker would have
     for side, query in web_queries(name).items():
         db.run(f"EXPLAIN {query}")      # fills the catalog caches
         for label in f"{side}.first", side:

@@ -26,7 +26,7 @@ COLUMNS = """at timestamptz, status text, quantity int, amount numeric, account 
 
 
 def load(db: Session, entries: int) -> None:
-    """Events in a table and a stream.  Each customer has four, far apart."""
+    """Events in a table and a stream.  Each customer has four, far apart.  Also a log."""
     db.reset()
     db.run(f"""CREATE TABLE typed({COLUMNS});
         CREATE FOREIGN TABLE events({COLUMNS}) SERVER stream;
@@ -40,7 +40,9 @@ def load(db: Session, entries: int) -> None:
             FROM generate_series({done}::bigint, {min(done + FEW, entries) - 1}) i
                 JOIN template ON n = i % 1000 + 1, mod(i * 7919, {entries // 4}) c
             ORDER BY i RETURNING *) INSERT INTO events TABLE added""")
-    db.run("VACUUM ANALYZE typed", "CALL fold()")
+    db.run("CREATE FOREIGN TABLE log(line text) SERVER stream",
+           f"INSERT INTO log SELECT 'seen ' || md5(i::text) FROM generate_series(1, {FEW}) i",
+           "VACUUM ANALYZE typed", "CALL fold()")
 
 
 # Unless the whole row is used, the planner leaves out the subquery's columns.
@@ -69,6 +71,9 @@ OTHER = {"common_text": "recent WHERE status = 'paid'",
          "common_contains": """xrange('events') WHERE fields @> '{"quantity": 3}'""",
          "common_nested": "xrange('events') WHERE fields#>>'{shipping,country}' = 'C7'",
          "common_rows": WHOLE.format("events WHERE status LIKE 'p%'"),
+         "contains_rows": WHOLE.format("""xrange('events') WHERE fields @> '{"quantity": 3}'"""),
+         "distinct_like": WHOLE.format("log WHERE line LIKE '%abcd%'"),
+         "no_field": "events WHERE random() < 0",
          "whole_rows": WHOLE.format("events"),
          "memory_like": "recent WHERE customer LIKE '%-4711'",
          "memory_text": "recent WHERE customer = 'customer-4711'",

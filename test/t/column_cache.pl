@@ -321,7 +321,7 @@ FROM generate_series(1, 4) i, (SELECT CASE WHEN v <> '-' THEN ARRAY['v', v] END 
 	(SELECT CASE WHEN m <> '-' THEN ARRAY['$json', m] END AS m FROM unnest(
 	ARRAY['-', '{}', '{"v":"string"}', '{"v":"null"}', '{"n":"string"}', '[7]', '7']) m) m;
 SELECT count(xadd_json('nested', jsonb_build_object('k', i % 3, 'v', jsonb_build_object('a', i % 3,
-	'b', i)))) FROM generate_series(1, 200) i;
+	'b', i)))) FROM generate_series(1, 400) i;
 CREATE FOREIGN TABLE typed(fields streamfields) SERVER stream;
 SELECT xgrant(key, 'SELECT', 'panel') FROM unnest('{typed,nested}'::text[]) key;
 GRANT SELECT ON typed TO panel;
@@ -333,7 +333,8 @@ my @lookups = (
 my @typed = (
 	(map { "SELECT $_, count(*), sum((fields->>'n')::int) FROM @ GROUP BY 1" } @patterns, @lookups),
 	map { "SELECT count(*), max(fields->>'v') FROM @ WHERE $_" } @patterns,
-	q{fields#>>'{v,a}' = '7'}, "$patterns[0] OR $patterns[1]", "NOT $patterns[3]");
+	q{fields#>>'{v,a}' = '7'}, q{fields#>>'{0}' = '7'}, "$patterns[0] OR $patterns[1]",
+	"NOT $patterns[3]");
 
 sub typed_queries
 {
@@ -347,11 +348,19 @@ for my $source (q{xrange('typed')}, 'typed')
 		'', "operators on JSON use chunks, with the same results: $source");
 	ask($node, q{SELECT xdeclare('none'); CALL compact('none'); CALL fold()});
 }
-for ([ q{'{"k": 1}'}, 4 ], [ q{'{"v": {"a": 1}}'}, 1 ])
-{
-	is(chunks("SELECT count(*) FROM xrange('nested') WHERE fields @> $_->[0]", 'Built'),
-		$_->[1], "@> gets chunks only if its values repeat: $_->[0]");
-}
+is(as_panel(qq{SELECT count(*) FROM xrange('nested') WHERE $_->[0]}), $_->[1], "keys and $_->[0]")
+  for [ q{fields @> '{"v": {"a": 1}}'}, 134 ], [ q{fields#>>'{v,b}' = '7'}, 1 ],
+  [ q{fields#>>'{v,a}' = '1' AND fields @> '{"k": 1}' AND fields->>'k' = '1'}, 134 ];
+
+# The scan has keys from its 256th entry on.
+my $distinct = q{SELECT count(*) FROM xrange('nested') WHERE fields#>>'{v,a}' = '1'};
+
+ask($node, q{SELECT count(xadd_json('nested', jsonb_build_object('v', jsonb_build_object('a', i % 3,
+	'b', i)))) FROM generate_series(401, 900) i; CALL compact('none')});
+cmp_ok(chunks($distinct, 'Built'), '<', 7, 'distinct values in memory are left to the scan');
+evict($node);
+ask($node, q{CALL compact('none')});
+is(chunks($distinct, 'Built'), 15, 'but not evicted ones');
 
 # The scan's key skips the malformed entry, unless that might match.
 ask($node, q{SELECT xadd('nested', fields('k', 'x', 'bad', '[1', '$json', 'x'));
