@@ -368,7 +368,8 @@ ask($node, q{SELECT xadd('nested', fields('k', 'x', 'bad', '[1', '$json', 'x'));
 for my $query (
 	q{SELECT count(*) FROM xrange('nested') WHERE fields @> '{"k": 1}'},
 	q{SELECT count(*) FILTER (WHERE fields @> '{"k": 1}') FROM xrange('nested')},
-	q{SELECT count(CASE WHEN current_user = '' THEN fields @> '{"k": 1}' END) FROM xrange('nested')},
+	q{SELECT count(CASE WHEN current_user = '' THEN fields @> '{"k": 1}' END)
+		FROM xrange('nested')},
 	q{SELECT count(*) FROM xrange('nested') WHERE fields @> '{"bad": [1]}'})
 {
 	is(as_panel('SELECT differs(' . quoted($query) . ')'), 'f', "the same outcome: $query");
