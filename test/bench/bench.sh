@@ -37,7 +37,7 @@ TABLE_WORKS="table_hour table_newest table_join"
 DEFAULT_WORKS="add size start async depth wake pending saved pause pauseoff $TABLE_WORKS"
 [ $# -gt 0 ] ||
 	set -- instructions cliffs repairs storage dashboards libraries windows release timed tenants \
-		search everyday keys $DEFAULT_WORKS
+		snapshots search everyday keys $DEFAULT_WORKS
 
 WORKS=
 compared=()

@@ -25,6 +25,7 @@ import refreshes
 import release
 import scale
 import search
+import snapshots
 import stall
 import standby
 import steady
@@ -41,7 +42,8 @@ SUITES = {"instructions": list(costs.instructions()), "cliffs": list(costs.cliff
           "release": list(release.release()), "libraries": list(libraries.libraries()),
           "scale": list(scale.scale()), "search": list(search.search()),
           "preload": list(preload.preload()), "windows": list(windows.windows()),
-          "everyday": list(everyday.everyday()), "keys": list(keys.keys())}
+          "everyday": list(everyday.everyday()), "keys": list(keys.keys()),
+          "snapshots": list(snapshots.snapshots())}
 # A workload that returns True has missed its target.
 TIMED: dict[str, Callable[[], bool | None]] = {
     "batches": rates.batches, "peers": rates.peers, "fanout": rates.fanout,

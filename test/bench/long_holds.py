@@ -73,6 +73,9 @@ CALLS = {
     "upkeep among 100,000 retrying jobs": (*retrying(200_000, 2), "CALL upkeep()"),
     "an append behind them": (*retrying(200_000, 2), "SELECT xadd('held', fields('amount', 0))"),
     "upkeep behind a few": (*retrying(200_000, STEP), "CALL upkeep()"),
+    "a purge that fills its part of the ring": (
+        "SELECT xdrop('purged')", fill("purged", UNSAVED, 90), "SELECT xtrim('purged', 0)"),
+    "clearing that ring": ("CALL compact('purged')",),
     "ANALYZE": ("ANALYZE sales",),
     "a parallel scan": ("SELECT sum(amount) FROM sales",),
     "a checkpoint": ("SELECT xadd('sales', fields('amount', 0))", "CALL fold()"),
