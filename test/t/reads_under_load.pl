@@ -1,8 +1,7 @@
-# The errors that protect scans do not keep the manual's recipes from working on busy streams.
+# The manual's recipes work on busy streams, and a snapshot always reads the same.
 #
 # In each round, four sessions run the recipes: at both isolation levels, on the primary and on a
-# standby.  None may fail beside retention or consumers.  All four first read a stream that one
-# of them trims in every third round, so the share of failures does not depend on the machine.
+# standby.  None may fail beside retention, consumers or trims, except a DELETE above READ COMMITTED.
 use strict;
 use warnings FATAL => 'all';
 
@@ -14,7 +13,7 @@ use StandbyTest;
 use StreamTest;
 use Test::More;
 
-use constant { LENGTH => 10000, RETRIES => 3 };
+use constant { LENGTH => 10000 };
 
 my $seconds = $ENV{LOAD_SECONDS} || 8;
 my @steady = qw(capped delete_acked xackdel);
@@ -123,6 +122,20 @@ sql(q{
 		FROM unnest('{capped,delete_acked,xackdel,trimmed}'::text[]) key,
 			(SELECT i, (random() * 500)::int AS amount FROM generate_series(1, n) i) entries
 	$$;
+	-- It has one snapshot.  Meanwhile entries are removed, and a standby replays that.
+	CREATE FUNCTION repeat_reads(key text, point text) RETURNS void LANGUAGE plpgsql STABLE AS $$
+	DECLARE
+		first text;
+		now text;
+	BEGIN
+		FOREACH point IN ARRAY ARRAY['', point, 'rebuild'] LOOP
+			PERFORM set_config('stream.test_point', point, true);
+			SELECT (xlen(key), count(*), sum(hashtext(id || fields::text))) INTO now FROM xrange(key);
+			first = coalesce(first, now);
+			ASSERT now = first, format('%s, then %s with "%s"', first, now, point);
+			PERFORM pg_sleep(0.03);		-- Not a wait: it lets removals pass.
+		END LOOP;
+	END $$;
 	SELECT xdeclare('capped', jsonb_build_object('maxlen', } . LENGTH . q{)),
 		xdeclare('delete_acked', '{"delete_acked": true}'),
 		xdeclare('xackdel'), xdeclare('trimmed');
@@ -170,8 +183,7 @@ sub start_clients
 	};
 }
 
-# Each stream gets up to 1,000 entries a second.  The consumers take more at once than retention may
-# take from a scan.
+# Each stream gets up to 1,000 entries a second.
 my @load = (
 	start_clients(2, q{
 		\set n random(1, 19)
@@ -188,15 +200,13 @@ my @load = (
 
 # --- the rounds
 
-# A script that prints the statement's name, the number of its attempt, and its SQLSTATE.
-sub attempts
+# A script that prints the statement's name and its SQLSTATE.
+sub attempt
 {
-	my ($name, $sql, $undo, $attempt) = @_;
+	my ($name, $sql, $undo) = @_;
 
-	return '' if $attempt > RETRIES;
-	return join("\n", $undo ? 'BEGIN;' : (), $sql, "\\set state :SQLSTATE", "\\set failed :ERROR",
-		$undo ? 'ROLLBACK;' : (), "\\echo $name|$attempt| :state",
-		'\if :failed', attempts($name, $sql, $undo, $attempt + 1), "\\endif\n");
+	return join("\n", $undo ? 'BEGIN;' : (), $sql, "\\set state :SQLSTATE",
+		$undo ? 'ROLLBACK;' : (), "\\echo $name| :state\n");
 }
 
 sub steps
@@ -206,15 +216,16 @@ sub steps
 	my $add = sub {
 		my ($name, $sql, $undo) = @_;
 
-		push @steps, attempts("$stream|$name, $level, " . $server->name, adapted($sql, $stream),
-			$undo, 0);
+		push @steps,
+		  attempt("$stream|$name, $level, " . $server->name, adapted($sql, $stream), $undo);
 	};
 
 	$add->($_, $reads{$_}) for sort keys %reads;
+	$add->("repeating with $_", "SELECT repeat_reads('sales', '$_');") for qw(check-past tiny-ring);
 	if ($server == $node)
 	{
 		$add->($_, $moves{$_}, 'undo') for sort keys %moves;
-		$add->('erasing', $_) for $stream eq 'trimmed' ? () : @erase;
+		$add->('erasing', $_) for @erase;
 	}
 	push @steps, "$parallel\n";
 	$add->("$_ in parallel", $reads{$_}) for sort keys %reads;
@@ -222,14 +233,13 @@ sub steps
 		RESET min_parallel_table_scan_size; RESET stream.test_point;\n";
 }
 
-# An erasure is an explicit removal, so the sessions of a server have different steady streams.
 sub start_session
 {
 	my ($server, $level, $turn, $trims) = @_;
 	my @steps = map { [ steps($server, $level, $_) ] } 'trimmed', $steady[ $turn % @steady ];
 
 	splice(@{ $steps[0] }, rand(@{ $steps[0] }), 0,
-		attempts('xtrim|a trim', "SELECT xtrim('trimmed', " . LENGTH . ');', 0, 0))
+		attempt('xtrim|a trim', "SELECT xtrim('trimmed', " . LENGTH . ');'))
 	  if $trims;
 	return background($server,
 		"\\o /dev/null\n\\set server " . $server->name . "\n$as_app
@@ -238,13 +248,13 @@ sub start_session
 		go_on => 1);
 }
 
-my (%runs, %failures, @given_up);
+my (%runs, %failures);
 my ($end, $round) = (time + $seconds, 0);
 
 while ($round % @steady || $round == 0 || time < $end)
 {
 	my @sessions = map {
-		(start_session($_, 'read committed', $round, $_ == $node && $round % @steady == 1),
+		(start_session($_, 'read committed', $round, $_ == $node),
 			start_session($_, 'repeatable read', $round + 1))
 	} $node, $standby;
 	my $dumped = $round++ % 2 ? $standby : $node;
@@ -259,12 +269,12 @@ while ($round % @steady || $round == 0 || time < $end)
 		note($err) if $err;
 		for (split /\n/, $out)
 		{
-			my ($stream, $name, $attempt, $state) = split /\| ?/;
+			my ($stream, $name, $state) = split /\| ?/;
 
-			$runs{$stream}++ if $attempt == 0;
+			$runs{$stream}++;
 			next if $state eq '00000';
-			push @{ $failures{$stream} }, "$name: $state" if $attempt == 0;
-			push @given_up, "$stream, $name: $state" if $attempt == RETRIES || $state ne '40001';
+			next if $state eq '40001' && $name =~ /^(moving once|archiving \w+), repeatable read/;
+			push @{ $failures{$stream} }, "$name: $state";
 		}
 	}
 }
@@ -272,16 +282,12 @@ while ($round % @steady || $round == 0 || time < $end)
 is($_->(), '', 'the load has run without an error') for @load;
 note(sql(q{SELECT stream, entries_added, length FROM streams ORDER BY 1}));
 
-for my $what (@steady, 'pg_dump', 'xtrim')
+for my $what (@steady, 'trimmed', 'pg_dump', 'xtrim')
 {
 	cmp_ok($runs{$what}, '>', 0, "$what has been used");
 	is(join("\n", @{ $failures{$what} // [] }), '', "$what: none of $runs{$what} runs has failed");
 }
 
-my $failed = @{ $failures{trimmed} // [] };
-
-cmp_ok($failed / $runs{trimmed}, '<', 0.01, "beside trims, $failed of $runs{trimmed} have failed");
-is(join("\n", @given_up), '', 'each failure is 40001, and a retry succeeds');
 is(sql(q{SELECT count(*) FROM streams WHERE length < entries_added - 200
 		AND stream IN ('capped', 'delete_acked', 'xackdel', 'trimmed')}),
 	4, 'each stream has lost entries meanwhile');

@@ -277,10 +277,12 @@ class Draft:
         a = self.a
         if 'o' not in self.open:
             self.open.add('o')
-            self.add('o', 'control', 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT; SAVEPOINT s')
+            self.add('o', 'control', 'BEGIN ISOLATION LEVEL REPEATABLE READ; '
+                     "SELECT FROM set_config('my.contents', contents('@'), true); SAVEPOINT s")
             return
         self.call('o', a.pick('xrange', 'xcount', 'table', self.choose(['look'], 'xrange')))
         self.add('o', 'wrong', MISCOUNTED)
+        self.add('o', 'wrong', "SELECT * FROM changed('@')")
         if a.maybe(0.15):
             self.commit('o')
 

@@ -60,6 +60,9 @@ GRANT EXECUTE ON ROUTINE keep_limits, erase, compact TO PUBLIC;
 CREATE ROLE s{i};
 CREATE FOREIGN TABLE s{i} (id streamid, n int, k text, p numeric(10,2), fields streamfields)
     SERVER stream;
+CREATE FOREIGN TABLE scanned_s{i} (id streamid, n int) SERVER stream
+    OPTIONS (stream 's{i}-scanned');
+ALTER FOREIGN TABLE scanned_s{i} OWNER TO s{i};
 CREATE TABLE captured_s{i} (id int, n int, k text, at timestamptz DEFAULT now());
 CREATE TRIGGER capture AFTER INSERT ON captured_s{i} FOR EACH ROW
     EXECUTE FUNCTION xcapture('s{i}', 'json');

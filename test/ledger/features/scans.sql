@@ -1,10 +1,10 @@
--- Scans beside explicit removals, and copies that trim what they have read.
+-- Scans beside removals, and copies that trim what they have read.
 
 -- A batch is added and removed as a whole, and is larger than what a scan reads at once.
 SELECT xdeclare('scanned');
 CREATE FOREIGN TABLE scanned (id streamid, batch bigint, pad text) SERVER stream;
 CREATE TABLE scanned_batch (batch bigserial);
-CREATE TABLE scan_outcome (outcome text);
+CREATE TABLE overtaken_scan ();
 
 CREATE PROCEDURE replace_batches() LANGUAGE plpgsql AS $$
 DECLARE
@@ -22,22 +22,23 @@ BEGIN
 	SELECT batch, repeat('x', 1000) FROM added, generate_series(1, 80);
 END $$;
 
--- The scan pauses at its first row.  Under an old snapshot, the stream must also agree with the table.
+-- The scan pauses at its first row, and must agree with the table all the same.
 CREATE PROCEDURE scan_batches() LANGUAGE plpgsql AS $$
 DECLARE
 	batches bigint[];
+	expected bigint[];
 	whole boolean;
 BEGIN
-	SELECT array_agg(batch ORDER BY batch), bool_and(entries = 80) INTO batches, whole FROM (
+	SELECT array_agg(batch ORDER BY batch), bool_and(entries = 80),
+		(SELECT array_agg(batch ORDER BY batch) FROM scanned_batch)
+	INTO batches, whole, expected FROM (
 		SELECT batch, count(*) AS entries FROM scanned
 		WHERE batch < 0 OR (SELECT pg_sleep(random() / 2)) IS NOT NULL GROUP BY 1) b;
 	ASSERT whole IS NOT FALSE, 'a scan has seen a part of a removal';
-	ASSERT current_setting('transaction_isolation') = 'read committed' OR
-		batches IS NOT DISTINCT FROM (SELECT array_agg(batch ORDER BY batch) FROM scanned_batch),
-		'an old snapshot has seen a newer removal';
-	INSERT INTO scan_outcome VALUES ('whole');
-EXCEPTION WHEN serialization_failure THEN
-	INSERT INTO scan_outcome VALUES ('refused');
+	ASSERT batches IS NOT DISTINCT FROM expected, 'a scan has seen a newer removal';
+	ASSERT (SELECT xlen('scanned') = 80 * count(*) FROM scanned_batch),
+		'a count has seen a newer removal';
+	INSERT INTO overtaken_scan SELECT FROM scanned HAVING min(batch) > batches[1];
 END $$;
 
 -- Jobs that arrive during the copy must outlast the purge.  One that lies above an unseen job is
@@ -70,5 +71,4 @@ INSERT INTO audit VALUES
 	($$SELECT settle('purged', 'copy', 'stored', id, fields) FROM (TABLE purged UNION ALL
 		SELECT * FROM xrange('purged') WHERE id NOT IN (SELECT id FROM purged)) e$$);
 
-CREATE VIEW covered.scans_pass_and_fail_beside_removals AS
-	SELECT FROM scan_outcome HAVING count(DISTINCT outcome) = 2;
+CREATE VIEW covered.scans_outlast_removals AS TABLE overtaken_scan;
