@@ -12,6 +12,7 @@
 
 #include "api/admin.h"
 #include "api/letter.h"
+#include "view/lost.h"
 #include "view/overlay.h"
 
 typedef struct Rename
@@ -125,6 +126,8 @@ api_rename(KeyArg from, KeyArg to)
 {
 	Rename		r = {.db = strm_use("xrename()", true), .from = from, .to = to};
 	Target		t;
+	Target		source;
+	bool		scanned = lost_open_scanned(r.db, from.name, from.len, &source);
 	bool		differs;
 
 	differs = names_cmp(r.from.name, r.from.len, r.to.name, r.to.len) != 0;
@@ -133,6 +136,8 @@ api_rename(KeyArg from, KeyArg to)
 	if (differs && strm_open_read(r.db, r.from.name, r.from.len, PRIV_OWNER, &t))
 		update_referring_groups(&r);
 	strm_rename(r.db, r.from.name, r.from.len, r.to.name, r.to.len);
+	if (scanned)
+		lost_check_moved(&source, false);
 	if (differs)
 		update_groups(&r, r.to, NULL, record_origin);
 }

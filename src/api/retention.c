@@ -87,8 +87,10 @@ static uint64
 trim_explicitly(Target *t, const TrimSpec *spec)
 {
 	StreamId	from = t->pend->trim_to;
+	Target		opened = *t;
 	uint64		n = trim_for(REMOVED_BY_CALL, t, spec);
 
+	lost_check_moved(&opened, false);
 	if (t->ss != NULL && spec->by_id)
 		lost_after_trim_to(t, from, spec->minid);
 	else if (t->ss != NULL)
@@ -113,6 +115,8 @@ api_trim_explicitly(KeyArg key, const TrimSpec *trim)
 		tried = t.id;
 		if (view_take(&t, &v))
 			n = trim_explicitly(&t, &spec);
+		else
+			lost_check_moved(&t, false);
 	}
 	return (int64) n;
 }
@@ -140,11 +144,13 @@ delete_for(RemovalCause cause, Target *t, const StreamId *ids, int n, Refs refs,
 static uint64
 delete_explicitly(Target *t, const StreamId *ids, int n, Refs refs, int32 *results)
 {
+	Target		opened = *t;
 	uint64		deleted;
 
 	if (results == NULL && IsolationUsesXactSnapshot())
 		results = no_results(n);
 	deleted = delete_for(REMOVED_BY_CALL, t, ids, n, refs, results);
+	lost_check_moved(&opened, false);
 	if (IsolationUsesXactSnapshot())
 		lost_after_delete(t, ids, results, n);
 	return deleted;

@@ -110,12 +110,51 @@ raise_lost(const Target *t, const char *detail)
 			 errhint("Retry the transaction.")));
 }
 
+pg_noreturn static void
+raise_moved(const Target *t)
+{
+	raise_lost(t, "Another transaction has dropped or renamed the stream.");
+}
+
+static bool
+refuses(const Target *t, bool is_delete)
+{
+	return IsolationUsesXactSnapshot() && (is_delete || was_scanned(t));
+}
+
 void
 lost_check_name(const Target *t, bool found, bool is_delete)
 {
-	if (IsolationUsesXactSnapshot() && (is_delete || was_scanned(t)) &&
-		past_name_is_lost(t, GetActiveSnapshot(), found))
-		raise_lost(t, "Another transaction has dropped or renamed the stream.");
+	if (refuses(t, is_delete) && past_name_is_lost(t, GetActiveSnapshot(), found))
+		raise_moved(t);
+}
+
+void
+lost_check_moved(const Target *opened, bool is_delete)
+{
+	bool		stays;
+
+	if (opened->ours || !refuses(opened, is_delete))
+		return;
+	if (!strm_lock(opened->ss, opened->id, LW_SHARED))
+		raise_moved(opened);
+	stays = opened->ss->state != SS_DROPPED &&
+		strm_bears_name(opened->ss, opened->name, opened->len);
+	strm_unlock(opened->ss);
+	if (!stays)
+		raise_moved(opened);
+}
+
+bool
+lost_open_scanned(Db *db, const char *name, uint32 len, Target *t)
+{
+	bool		found;
+
+	if (!refuses(&(Target) {db, name, len}, false))
+		return false;
+	found = strm_open_read(db, name, len, PRIV_DAMAGED, t);
+	lost_check_name(t, found, false);
+	return found && !t->corrupt;
 }
 
 void

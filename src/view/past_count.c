@@ -88,7 +88,10 @@ scan_count(Target *t, Snapshot snap, IdRange ids)
 	}
 	if (u.range != NULL)
 		pfree(u.range);
-	return known ? n + removed : count_rebuilt(t, snap, ids);
+	if (known)
+		return n + removed;
+	(void) rebuilt_stream(t, snap);
+	return count_rebuilt(t, snap, ids);
 }
 
 bool

@@ -267,6 +267,11 @@ for my $case (
 	[ $trim, $xdel, $scan, 40001 ],
 	[ $trim, q{SELECT xdelex('events', '{7-0}')}, $scan, 40001 ],
 	[ $drop, $purge, $scan, 40001 ],
+	[ $purge, $drop, $scan, 40001 ],
+	[ $drop, $drop, $scan, 40001 ],
+	[ "$drop; CALL add(1, 3)", $drop, $scan, 40001 ],
+	[ "$drop; CALL add(1, 3)", q{SELECT xrename('events', 'mine')}, $scan, 40001 ],
+	[ 'CALL add(5001, 5001)', "$drop; $length", $scan, '0|0' ],
 	[ $trim, "SELECT xdel('events', '300-0', '9999-0'); $length", $scan, '4999|4999' ],
 	[   q{SELECT xdel('events', '900-0')}, "SELECT xtrim('events', minid => '11'); $length", $scan,
 		'4990|4990'
@@ -291,6 +296,19 @@ for my $delete ('DELETE FROM events;', q{DELETE FROM events WHERE n = 7;}, "$sca
 	refill();
 	$old->query_safe(q{BEGIN; SELECT xdel('events', '7-0')});
 	is(beside($node, "$rr $delete", sub { $old->query_safe('COMMIT') }), 40001, "waiting $delete");
+}
+
+# The removal waits for a transaction that takes the name from the stream.
+for my $change ($drop, "$drop; CALL add(1, 9)", q{SELECT xdrop('old'), xrename('events', 'old')})
+{
+	for my $removal ('DELETE FROM events', 'DELETE FROM events WHERE n = 7', 'TRUNCATE events',
+		map { "$scan; $_" } $xdel, $purge, $drop)
+	{
+		sql("$drop; CALL add(1, 9)");
+		$old->query_safe("BEGIN; $change");
+		is(beside($node, "$rr $removal; SELECT 1;", sub { $old->query_safe('COMMIT') }),
+			40001, "$removal waits for $change");
+	}
 }
 
 # --- a trim obeys its snapshot
