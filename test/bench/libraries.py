@@ -27,7 +27,7 @@ from release import ROOT, TARGET, Client, Served, node, python, totals
 from servers import HERE, LAST_COMMIT, RESULTS, RUN, Session, connect, output, postgres
 
 TARGETS = {"job": 220_000, "transactional": 250_000}
-TABLE_TARGETS = {"job": 1.0, "transactional": 1.5, "job50": 0.8}
+TABLE_TARGETS = {"node_job": 1.0, "py_job": 1.0, "node_txn": 1.0, "py_txn": 1.05, "job50": 0.8}
 ADD_TARGETS = {"delay": 0.7, "key": 0.75, "many": 0.45, "first": 1.0, "both": 0.75}
 BATCHED_JOBS = 500, 2500
 CPU_ROUNDS = 7
@@ -178,7 +178,7 @@ def libraries() -> Iterator[Cost]:
             ours = Served(Client(run, mode, queue), trips=False)
             peer = Served(Client(table_worker, mode, table), trips=False)
             yield Cost(name, ours, "budget", Budget(TARGETS[mode]), 1.0)
-            yield Cost(f"{name}_table", ours, "table", peer, TABLE_TARGETS[mode])
+            yield Cost(f"{name}_table", ours, "table", peer, TABLE_TARGETS[f"{language}_{suffix}"])
     yield Cost("library_node_job50_table", InBatches(Client(node, "job50", queue)), "table",
                InBatches(Client(table_worker, "job50", partial(table, columns=""))),
                TABLE_TARGETS["job50"])

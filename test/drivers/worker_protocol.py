@@ -184,6 +184,11 @@ def a_worker_says_at_startup_that_it_needs_xtake_text(stream, register):
                                  run, db, stream, id, register)
         admin.execute("""ALTER FUNCTION stream.missing RENAME TO xtake_text;
             GRANT EXECUTE ON FUNCTION stream.xtake_text TO PUBLIC""")
+        if register == "handler":
+            admin.execute("ALTER FUNCTION stream.xtake_one RENAME TO missing")
+            expect.assertRaisesRegex(StartupError, "needs version 0.16.0",
+                                     run, db, stream, id, transactional=True)
+            admin.execute("ALTER FUNCTION stream.missing RENAME TO xtake_one")
 
 
 main()
