@@ -10,6 +10,7 @@
 #include "miscadmin.h"
 
 #include "load/as_of.h"
+#include "standby/standby.h"
 #include "store/deadline.h"
 #include "view/past.h"
 #include "view/rebuilt.h"
@@ -23,6 +24,14 @@ typedef enum NameFate
 	NAME_LOST					/* it has another */
 } NameFate;
 
+/* A standby's memory knows nothing of a stream that has come and gone between two passes. */
+static bool
+may_have_lost_name(const Target *t, Snapshot snap)
+{
+	return (snap->takenDuringRecovery && !standby_is_at(t->db, snap)) ||
+		strm_registry_has_changed(t->db, t->name, t->len, snap);
+}
+
 static NameFate
 fate_of(const Target *t, Snapshot snap, bool found, SeenStream *seen)
 {
@@ -34,8 +43,7 @@ fate_of(const Target *t, Snapshot snap, bool found, SeenStream *seen)
 	/* The catalog has no index on names, so its scan comes last. */
 	if ((found || t->expired) && as_of_find(snap, t->stored_id, t->name, t->len, seen))
 		return NAME_SAME;
-	if (strm_registry_has_changed(t->db, t->name, t->len, snap) &&
-		as_of_find(snap, 0, t->name, t->len, seen))
+	if (may_have_lost_name(t, snap) && as_of_find(snap, 0, t->name, t->len, seen))
 		return NAME_LOST;
 	return found ? NAME_UNUSED : NAME_SAME;
 }

@@ -54,6 +54,16 @@ is(ask($standby, $both), '1007|1007|1007', 'after a background checkpoint');
 is(answer($old, $both), '7|7|7', 'its rows are still there, so the older snapshot stays exact');
 answer($old, 'COMMIT');
 
+# No pass ever finds this stream.
+ask($primary, q{SELECT xadd('brief', fields('n', 1))});
+replay($primary, $standby);
+answer($old, $repeatable);
+ask($primary, q{SELECT xdrop('brief')});
+replay($primary, $standby);
+is(ask($standby, q{SELECT xexists('brief')}), 'f', 'a stream has come and gone');
+is(answer($old, q{SELECT xexists('brief'), xlen('brief')}), 't|1', 'a snapshot in between sees it');
+answer($old, 'COMMIT');
+
 # --- running scans ---
 
 # The scan's first batch is small; the segment rows behind it are deleted by a checkpoint.
