@@ -3,7 +3,7 @@
  *	  The long form of xadd_text, with which the libraries add lists and jobs with options.
  *
  * Their statements are not prepared, so casts, defaults and further calls would cost more than the
- * job.  All arguments are text instead.  Each mode needs EXECUTE on the function that it stands for.
+ * job.  All arguments are text instead.  Each mode needs EXECUTE on what it stands for.
  */
 #include "postgres.h"
 
@@ -103,9 +103,11 @@ add_once(Addition *a, bool replace)
 static bool
 add_list(Addition *a)
 {
+	AddBatch	batch = {.key = a->key, .no_create = true};
+
 	require_execute("xadd_json_many", "stream_xadd_json_many");
 	require_execute("xadd_many", "stream_xadd_many");
-	return add_messages(&(AddBatch) {.key = a->key, .no_create = true}, a->message, put_id, &a->ids);
+	return add_messages(&batch, a->message, put_id, &a->ids);
 }
 
 static bool

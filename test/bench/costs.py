@@ -322,7 +322,8 @@ def nested_jsonb() -> Iterator[Cost]:
                       'price', payload->'amount', 'tags', '["new", "sale"]'::jsonb))
                   FROM generate_series(1, 3) i)) AS payload FROM sample.event""",)
     ours, theirs = (*orders, *stream(0, "payload", source)), (*orders, *table(0, source))
-    yield Cost("nested_out", Instructions(ours, ("SELECT id, fields::jsonb FROM xrange('q')",), 2, 1),
+    read_all = "SELECT id, fields::jsonb FROM xrange('q')"
+    yield Cost("nested_out", Instructions(ours, (read_all,), 2, 1),
                "table", Instructions(theirs, ("SELECT * FROM q ORDER BY id",), 2, 1), 1.9)
     yield Cost("nested_in", Instructions(ours, ours[-1:], 2, 1, progress=ADDED),
                "table", Instructions(theirs, theirs[2:3], 2, 1, progress=ROWS), 2.2)

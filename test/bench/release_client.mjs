@@ -18,7 +18,9 @@ const adding = { add: () => ({}), delay: () => ({ delay }), key: () => ({ key: `
 if (mode in adding) {
 	while (left-- > 0) await add(pool, 'q', JSON.parse(payload), adding[mode]());
 } else if (mode === 'many') {
-	for (; left > 0; left -= 50) await addMany(pool, 'q', Array(50).fill(JSON.parse(payload)), { delay });
+	const list = Array(50).fill(JSON.parse(payload));
+
+	for (; left > 0; left -= list.length) await addMany(pool, 'q', list, { delay });
 } else if (mode === 'first') {
 	// The first connection loads the database.
 	for (let adds of [1, left]) {

@@ -71,7 +71,8 @@ await test('25 queues whose jobs run one by one need one session, and no round t
 	assert.deepEqual([used.size, errors], [1, []]);
 	assert((await pids()).length <= 5);
 	assert.deepEqual(statements().filter(({ text }) => text.includes(SHOW_MARK))
-		.map(({ text }) => text.endsWith(`COMMIT /* stream_job */; ${SHOW_MARK}`)), Array(25).fill(true));
+		.map(({ text }) => text.endsWith(`COMMIT /* stream_job */; ${SHOW_MARK}`)),
+	Array(25).fill(true));
 });
 
 await test('a single queue asks for no mark', async () => {

@@ -251,7 +251,7 @@ check_same(const void *a, const void *b)
 	StrmAssert(VARSIZE(a) == VARSIZE(b) && memcmp(a, b, VARSIZE(a)) == 0);
 }
 
-/* The server must read the same value, and what earlier ones left in the buffers must not matter. */
+/* The server must read the same value, whatever earlier ones have left in the buffers. */
 static void
 check_jsonb(const LpValue *v)
 {

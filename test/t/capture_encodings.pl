@@ -8,6 +8,7 @@ use StreamTest;
 use Test::More;
 
 my $node = stream_node('main', extension => 0);
+my $random_json = slurp_file("$FindBin::RealBin/../../sql/jsonb_direct.sql");
 
 # The types under which e with an acute accent, the euro sign, an emoji and "A" arrive.
 my %types = (
@@ -46,7 +47,7 @@ SELECT string_agg(json_typeof(f::json->'body'), ' ' ORDER BY n),
 FROM unnest(ARRAY['["\u00e9"]', '["\u20ac"]', '["\ud83d\ude00"]', '["\u0041"]'])
 	WITH ORDINALITY doc(body, n), stream.fields('body', body, '$json', '{}') f;
 SQL
-	is($node->safe_psql($db, slurp_file("$FindBin::RealBin/../../sql/jsonb_direct.sql")) =~ s/^\s+//r,
+	is($node->safe_psql($db, $random_json) =~ s/^\s+//r,
 		"invalid|t\nvalid|t", "$encoding: random JSON converts as in the server");
 }
 
