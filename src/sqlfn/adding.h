@@ -7,7 +7,7 @@
 
 #include "api/delay.h"
 #include "api/produce.h"
-#include "engine/json_scan.h"
+#include "types/packed.h"
 
 /* --- xadd.c --- */
 
