@@ -235,3 +235,23 @@ SELECT count(*) FROM health;
 RESET ROLE;
 DROP ROLE regress_health;
 CALL pg_temp.clear();
+
+-- A rate stays the reason between two reads, although a token is there by then.
+CALL pg_temp.queue('rate', '6 h', '{"rate": 1, "rate_period": "200ms"}');
+CALL pg_temp.queue('tenant rate', '6 h',
+	'{"fair_key": "k", "rate_per_key": 1, "rate_period": "200ms"}');
+SELECT count(xadd(key, now() - interval '5 h', '{"k": 1}'))
+FROM unnest('{h-rate,h-tenant rate}'::text[]) key, generate_series(1, 20);
+CREATE PROCEDURE pg_temp.use_rate(key text) LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM xconsume(key, 'g', 'c', block => '1min');
+	WHILE EXISTS (SELECT FROM xconsume(key, 'g', 'c')) LOOP
+	END LOOP;
+END $$;
+CALL pg_temp.use_rate('h-rate');
+CALL pg_temp.use_rate('h-tenant rate');
+CALL xwaitgroup('h-rate', 'g', '1min');
+CALL xwaitgroup('h-tenant rate', 'g', '1min');
+SELECT queue, reason FROM verdict;
+SELECT stream, reason, until FROM stalled WHERE stream LIKE 'h-%' ORDER BY 1;
+CALL pg_temp.clear();

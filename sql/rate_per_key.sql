@@ -82,6 +82,13 @@ CALL pg_temp.spend('{}');
 CALL pg_temp.spend('{"order_key": "k"}');
 CALL pg_temp.spend('{"order_key": "t"}');
 
+-- The console asks about each tenant.
+CALL pg_temp.start();
+CALL pg_temp.add('a', 3);
+SELECT pg_temp.read();
+CALL pg_temp.add('b', 1);
+SELECT id, lacks_token('rk', 'g', id) FROM unnest('{3-0,4-0,5-0}'::streamid[]) id;
+
 -- A blocked read wakes for the next token.
 CALL pg_temp.start('{"rate_period": "50ms", "burst_per_key": 1}');
 CALL pg_temp.add('a', 3);

@@ -26,4 +26,7 @@ extern void api_each_health(const StreamNames *only, HealthEmit emit, void *arg)
 /* As strm_held_for.  Needs SELECT; 42704. */
 extern int64 api_held_for(GroupRef group, StreamId id);
 
+/* As strm_lacks_token.  Needs SELECT; 42704. */
+extern bool api_lacks_token(GroupRef group, StreamId id);
+
 #endif							/* STREAM_API_HEALTH_H */

@@ -26,8 +26,8 @@ strm_pause_lasts(const PolicyOptions *options)
 
 /* --- rate --- */
 
-static Bucket
-bucket_of(const Limited *l)
+Bucket
+strm_rate_bucket(const Limited *l)
 {
 	AssertLocked(l->ss);
 	if (l->share != NULL && !l->share->bucket_lost)
@@ -35,10 +35,10 @@ bucket_of(const Limited *l)
 	return bucket_empty_at(STRM_PTR(Db, l->ss->db)->writable_since);
 }
 
-uint64
-strm_rate_tokens(const Limited *l)
+static uint64
+rate_tokens(const Limited *l)
 {
-	Bucket		bucket = bucket_of(l);
+	Bucket		bucket = strm_rate_bucket(l);
 
 	return bucket_tokens(&bucket, &l->options->rate, strm_monotonic_us());
 }
@@ -49,7 +49,7 @@ strm_allowance_spend(const Limited *l, uint64 deliveries)
 	if (l->options->rate.rate == 0 || deliveries == 0)
 		return;
 	StrmAssert(LWLockHeldByMeInMode((LWLock *) &l->ss->lock, LW_EXCLUSIVE));
-	l->share->bucket = bucket_of(l);
+	l->share->bucket = strm_rate_bucket(l);
 	l->share->bucket_lost = false;
 	bucket_take(&l->share->bucket, &l->options->rate, strm_monotonic_us(), deliveries);
 }
@@ -63,7 +63,7 @@ strm_allowance_due(const Limited *l)
 		due = l->options->paused_until + 1 + strm_clock_ahead() + CLOCK_SLACK_MS;
 	if (l->options->rate.rate != 0)
 	{
-		Bucket		bucket = bucket_of(l);
+		Bucket		bucket = strm_rate_bucket(l);
 		uint64		ready = bucket_ready_at(&bucket, &l->options->rate);
 
 		if (ready != 0)
@@ -176,7 +176,7 @@ strm_allowance(const Limited *l, uint64 want, uint64 idle)
 	if (strm_pause_lasts(l->options))
 		a.total = 0;
 	else if (l->options->rate.rate != 0)
-		a.total = strm_rate_tokens(l);
+		a.total = rate_tokens(l);
 	if (a.total == 0)
 		a.due = strm_allowance_due(l);
 	else if (l->options->max_active != 0)

@@ -46,7 +46,7 @@ extern uint64 strm_allowance_due(const Limited *l);
 
 /* The parts of an allowance, for views.  The last two need their option to be set. */
 extern bool strm_pause_lasts(const PolicyOptions *options);
-extern uint64 strm_rate_tokens(const Limited *l);
+extern Bucket strm_rate_bucket(const Limited *l);
 extern uint64 strm_active_count(const Limited *l);
 
 #endif							/* STREAM_ALLOWANCE_H */

@@ -161,6 +161,7 @@ CALLS |= select("""
     xclaim('q', 'g', 'c', '0', :active)
     xautoclaim('q', 'g', 'c', '1 hour', count => 1)
     xjobs_range('q', 'g', 'active', count => 1) -- active
+    lacks_token('q', 'g', :active)
     held_for('q', 'g', :active)""",
                 after="SELECT xack('q', 'g', id) FROM xpending('q', 'g', consumer => 'c')")
 CALLS |= select("""

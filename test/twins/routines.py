@@ -7,7 +7,8 @@ from server import Lab
 
 LEFT_OUT = {
     'changes no stream or group':
-        'fatal held_for last_change retry snooze table_validator undo_settings write_mark '
+        'fatal held_for lacks_token last_change retry snooze table_validator undo_settings '
+        'write_mark '
         'xexists xfailures xinfo_consumers xlisten xread_bounded xread_many xunlisten xwait '
         'xwaitgroup xwaitgroup_many xwake',
     'covers the whole database, so it runs in the pauses or in parts': 'add_due fold upkeep',

@@ -24,3 +24,8 @@ CREATE FUNCTION stream.held_for(key stream.stream, grp text, id stream.streamid)
     AS 'MODULE_PATHNAME', 'stream_held_for' LANGUAGE C VOLATILE STRICT PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.held_for IS 'internal: the time since a job was delivered';
 GRANT EXECUTE ON FUNCTION stream.held_for TO PUBLIC;
+
+CREATE FUNCTION stream.lacks_token(key stream.stream, grp text, id stream.streamid) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_lacks_token' LANGUAGE C VOLATILE STRICT PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.lacks_token IS 'internal: whether a job''s tenant has used its rate';
+GRANT EXECUTE ON FUNCTION stream.lacks_token TO PUBLIC;

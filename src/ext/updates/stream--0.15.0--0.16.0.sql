@@ -103,3 +103,8 @@ CREATE FUNCTION stream.xtake_one(key text, grp text, consumer text, suspects big
 COMMENT ON FUNCTION stream.xtake_one IS
     'Delivers one job that the commit acknowledges, for the worker libraries.';
 GRANT EXECUTE ON FUNCTION stream.xtake_one TO PUBLIC;
+
+CREATE FUNCTION stream.lacks_token(key stream.stream, grp text, id stream.streamid) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'stream_lacks_token' LANGUAGE C VOLATILE STRICT PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.lacks_token IS 'internal: whether a job''s tenant has used its rate';
+GRANT EXECUTE ON FUNCTION stream.lacks_token TO PUBLIC;
