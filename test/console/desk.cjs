@@ -33,6 +33,17 @@ class Tab {
 		await Promise.all([this.page.waitForEvent('load'), action()]);
 	}
 
+	// The page must come from the back/forward cache, with its old forms.
+	async back() {
+		const cdp = await context.newCDPSession(this.page);
+
+		await cdp.send('Page.enable');
+		const arrived = new Promise((resolve) => cdp.once('Page.frameNavigated', resolve));
+		await cdp.send('Runtime.evaluate', { expression: 'history.back()' });
+		assert.equal((await arrived).type, 'BackForwardCacheRestore');
+		await cdp.detach();
+	}
+
 	// The first link or button in the scope whose text matches.
 	control(text, scope = 'main') {
 		return this.page.locator(`${scope} :is(a, button)`).filter({
@@ -95,7 +106,8 @@ const scenario = (name, steps) => scenarios.push({ name, run: () => steps(first)
 async function run() {
 	let browser;
 
-	[site, browser] = await Promise.all([startConsole(['--shared']), startBrowser(), connect()]);
+	[site, browser] = await Promise.all([startConsole(['--shared']),
+		startBrowser({ backForwardCache: true }), connect()]);
 	context = await browser.newContext();
 	context.setDefaultTimeout(patience * 1000);
 	first = await Tab.open();

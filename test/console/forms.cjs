@@ -75,7 +75,7 @@ scenario('Back to an old editor does not undo a later change', async (tab) => {
 		{ stream: 'revisited', state: 'delayed', id: await coalesce('revisited', 1) });
 	await save(tab, { payload: '{"n": 2}' });
 	await coalesce('revisited', 3);
-	await tab.page.goBack();
+	await tab.back();
 	await tab.click('Save');
 	assert.equal(await scheduled('revisited'), '3');
 });
@@ -272,7 +272,7 @@ scenario('a double click acts once, and shows that result', async (tab) => {
 	await tab.shows(/Saved. Rate limit: 5/);
 });
 
-// Back can restore a page from the browser's cache, which is off here, with its used token.
+// Back can restore a page from the browser's cache, with its used token.
 scenario('a form that is sent again after its result was seen acts again', async (tab) => {
 	await addJobs('again', 1);
 	await tab.visit('/jobs', { stream: 'again' });

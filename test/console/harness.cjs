@@ -30,13 +30,14 @@ function startConsole(args = [], env = {}) {
 	});
 }
 
-function startBrowser() {
+function startBrowser({ backForwardCache = false } = {}) {
 	const executablePath = process.env.CHROMIUM || process.env.PATH.split(':')
 		.map((directory) => path.join(directory, 'chromium')).find(fs.existsSync);
 
 	return chromium.launch({
 		executablePath,
 		timeout: patience * 1000,
+		ignoreDefaultArgs: backForwardCache ? ['--disable-back-forward-cache'] : [],
 		args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-sync',
 			'--disable-background-networking', '--disable-component-update'],
 	});

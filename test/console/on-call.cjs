@@ -2,6 +2,7 @@
 const { run } = require('./desk.cjs');
 
 require('./forms.cjs');
+require('./buttons.cjs');
 require('./pages.cjs');
 require('./outage.cjs');
 

@@ -190,3 +190,95 @@ scenario('an action leaves the refresh on', async (tab) => {
 	}
 	await tab.visit('/');
 });
+
+scenario('a rate-limited queue stays limited between two reads', async (tab) => {
+	const read = () => sql("SELECT count(*) FROM stream.xconsume('metered', 'g', 'w')");
+
+	await addJobs('metered', 50, { rate: 1, rate_period: '500ms', target: '1 day' });
+	await sql("SELECT FROM stream.xconsume('metered', 'g', 'w', block => '1min')");
+	while (await read() !== '0');
+	await sql("CALL stream.xwaitgroup('metered', 'g', '1min')");
+	await tab.visit('/queue', { stream: 'metered' });
+	await tab.shows(/rate limit/, '.verdict');
+});
+
+scenario("a stream's search lists each dead job once, with its state", async (tab) => {
+	const seen = [];
+
+	await addJobs('twins', 60, { max_deliveries: 9, dead_letter: 'twins-dead' });
+	await fail('twins');
+	await sql("SELECT stream.xreclaim('twins', 'g', '0')");
+	await tab.visit('/stream', { stream: 'twins', field: 'n' });
+	for (;;) {
+		const ids = await tab.ids();
+
+		seen.push(...ids);
+		assert.equal(await tab.page.locator('td .badge.bad').count(), ids.length);
+		if (await tab.control('Continue searching').count() === 0) break;
+		await tab.click('Continue searching');
+	}
+	assert.deepEqual(seen.sort(), range(1, 60).sort());
+});
+
+scenario('Newer repeats no entry on the top page', async (tab) => {
+	await addJobs('top', 30);
+	await tab.visit('/stream', { stream: 'top' });
+	await tab.click('Oldest');
+	await tab.click('Newer');
+	assert.deepEqual(await tab.ids(), range(30, 26));
+	await tab.click('Older');
+	assert.deepEqual(await tab.ids(), range(25, 1));
+});
+
+scenario("a queue's search leads to a job that has succeeded", async (tab) => {
+	await addJobs('done', 1);
+	await sql("SELECT FROM stream.xconsume('done', 'g', 'w')");
+	await tab.visit('/jobs', { stream: 'done', field: 'n', value: '1' });
+	await tab.shows(/No match among the unfinished jobs/);
+	await tab.click('Search the stream');
+	assert.deepEqual(await tab.ids(), ['1-0']);
+});
+
+scenario('schedules are found by their name, show their times, and need attention', async (tab) => {
+	await sql(`SELECT stream.xadd('bills:periodic:monthly', stream.fields('definition',
+		'every 1000', 'last', '1700000000000', 'next', '1700000001000'))`);
+	await tab.visit('/schedules', { name: 'bills / month' });
+	await tab.shows(/bills \/ monthly[^]*2023-11-1\d \d\d:\d\d:20[^]*2023-11-1\d \d\d:\d\d:21/);
+	await tab.visit('/', { name: 'bills', show: 'attention' });
+	await tab.shows(/Need attention 1\b[^]*bills \/ monthly\s+overdue/);
+});
+
+// These are the jobs 1-0 and so on, with one letter each in the field k.
+const addKeyed = (stream, letters, options) => sql(`
+	SELECT stream.xgroup_declare('${stream}', 'g', '${JSON.stringify(options)}');
+	SELECT stream.xadd('${stream}', stream.pack_json(jsonb_build_object('to', jsonb_build_object(
+		'k', k))), n || '-0') FROM string_to_table('${letters}', NULL) WITH ORDINALITY t(k, n)`);
+
+const rowsOf = async (tab, title) =>
+	(await tab.page.locator(`section:has(h2:text("${title}")) tbody tr`).allInnerTexts())
+		.map((text) => text.replace(/\s+/g, ' ').trim());
+
+scenario('blocked keys are listed, the oldest first, with the job that holds each', async (tab) => {
+	await addKeyed('keyed', 'zaxaazff', { order_key: 'to.k', backoff: ['1h'] });
+	await fail('keyed', { mode: 'FAIL', count: 3 });
+	await tab.visit('/queue', { stream: 'keyed' });
+	assert.match((await rowsOf(tab, 'Blocked keys')).join('|'),
+		/^z 1-0 retrying [^|]* 1 boom\|a 2-0 retrying [^|]* 2 boom$/);
+	await tab.click('1-0');
+	await tab.shows(/Job 1-0[^]*Run now/);
+});
+
+scenario('throttled tenants are listed, and no others', async (tab) => {
+	for (const [stream, limit, rows] of [
+		['rated', { rate_per_key: 1, rate_period: '1d' },
+			/^z tenant rate limit 3-0 waiting [^|]* 2\|a tenant rate limit 4-0 waiting [^|]* 1$/],
+		['full', { max_active_per_key: 1 },
+			/^z tenant limit 1-0 active [^|]* 2\|a tenant limit 2-0 active [^|]* 1$/],
+	]) {
+		await addKeyed(stream, 'zazaz', { fair_key: 'to.k', ...limit });
+		await sql("SELECT count(*) FROM stream.xreadgroup($1, 'g', 'w', count => 9)", stream);
+		await sql(`SELECT stream.xadd_json($1, '{"to": {"k": "free"}}')`, stream);
+		await tab.visit('/queue', { stream });
+		assert.match((await rowsOf(tab, 'Throttled tenants')).join('|'), rows);
+	}
+});

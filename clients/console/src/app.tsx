@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { type Context, Hono } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { secureHeaders } from 'hono/secure-headers';
-import { type Action, discard, pause, resume, retry } from './actions.js';
+import { type Action, discard, pause, rerun, resume, retry } from './actions.js';
 import { transaction } from './database.js';
 import { correct } from './editor.js';
 import { forgetOutcome, runOnce } from './form.js';
@@ -13,22 +13,24 @@ import { addLogin } from './login.js';
 import { closedPage } from './pages/closed.js';
 import { confirmPage } from './pages/confirm.js';
 import { correctPage } from './pages/correct.js';
-import { draftPage } from './pages/draft.js';
+import { draftPage, lostDraftPage } from './pages/draft.js';
 import { jobPage } from './pages/job.js';
 import { jobsPage } from './pages/jobs.js';
 import { queuePage } from './pages/queue.js';
 import { queuesPage } from './pages/queues.js';
+import { rerunPage } from './pages/rerun.js';
 import { schedulesPage } from './pages/schedules.js';
 import { settingsPage } from './pages/settings.js';
 import { streamPage } from './pages/stream.js';
 import { streamsPage } from './pages/streams.js';
 import { MAX_EDIT_BYTES } from './payload.js';
-import { describe, Problem, Question } from './problem.js';
+import { Declined, describe, Problem, Question } from './problem.js';
 import {
 	amend, type Config, type Env, link, localPath, type Outcome, type Page, type Params, parse,
 	type Request,
 } from './request.js';
 import { saveSettings } from './save-settings.js';
+import { blankSearch } from './scan.js';
 
 type PageOf = (request: Request) => Page | Promise<Page>;
 
@@ -43,10 +45,11 @@ const PAGES: Record<string, PageOf> = {
 	'/job': jobPage,
 	'/confirm': confirmPage,
 	'/correct': correctPage,
+	'/rerun': rerunPage,
 };
 
 const ACTIONS: Record<string, Action> = {
-	pause, resume, retry, discard, correct, settings: saveSettings,
+	pause, resume, retry, rerun, discard, correct, settings: saveSettings,
 };
 
 /** The pages whose forms are posted to their own address, and hold text that must not be lost. */
@@ -110,13 +113,24 @@ async function show(c: Context<Env>, config: Config, page: PageOf, params: Param
 }
 
 /** Shows an editor again with the fields that were submitted, or at least keeps those. */
-function showEdits(c: Context<Env>, config: Config, fields: Params,
+async function showEdits(c: Context<Env>, config: Config, fields: Params,
 	problem: Problem): Promise<Response> {
 	const query = queryOf(c);
-	const frame = { session: c.get('session'), problem };
+	const session = c.get('session');
 
-	return show(c, config, PAGES[c.req.path]!, { ...fields, ...query }, { problem }).catch(() =>
-		c.html(render(draftPage(addressOf(c), query, fields), frame), problem.status));
+	try {
+		return await show(c, config, PAGES[c.req.path]!, { ...fields, ...query }, { problem });
+	} catch (error) {
+		const why = describe(error);
+		// Our own 409 says that the job has moved on.  The server's can pass, as a lock does.
+		const lost = why.status === 404 || (why === error && why.status === 409);
+
+		return lost
+			? c.html(render(lostDraftPage(query, fields, why.status !== 404),
+				{ session, problem: why }), why.status)
+			: c.html(render(draftPage(addressOf(c), query, fields), { session, problem }),
+				problem.status);
+	}
 }
 
 async function get(c: Context<Env>, config: Config, page: PageOf): Promise<Response> {
@@ -133,6 +147,12 @@ async function get(c: Context<Env>, config: Config, page: PageOf): Promise<Respo
 		return showEdits(c, config, draft.fields, new Problem(409, 'Nothing has been saved yet.',
 			'Your session had ended. Check your changes, and save them again.'));
 	}
+	const blank = blankSearch(params);
+
+	// A list shows the message above its search form.  A confirmation raises it.
+	if (blank && page !== confirmPage)
+		return show(c, config, page, { ...params, field: undefined, value: undefined },
+			{ problem: blank });
 	// The notice of an action lasts until the next refresh.
 	if (params.refresh) c.header('Refresh', done ? `10; url=${link('', params)}` : '10');
 	const outcome = await session.outcomes.get(done)?.catch(() => undefined);
@@ -161,7 +181,8 @@ async function perform(c: Context<Env>, config: Config, action: Action,
 		log({ result: outcome.notice });
 		return outcome;
 	} catch (error) {
-		if (!(error instanceof Question)) log({ failed: describe(error).status });
+		if (!(error instanceof Question || error instanceof Declined))
+			log({ failed: describe(error).status });
 		throw error;
 	}
 }

@@ -21,7 +21,7 @@ export interface Server {
 }
 
 // The oldest version of the extension that the console works with.
-const NEEDED = '0.15.0';
+const NEEDED = '0.16.0';
 
 // Anyone can attempt a login, so those have a limit of their own.
 const free = { login: 4, session: 16 };

@@ -4,7 +4,7 @@ import type { Child, FC, PropsWithChildren } from 'hono/jsx';
 import type { Server } from './database.js';
 import { Form } from './form.js';
 import { capitalize, number, relative, timestamp } from './format.js';
-import type { Problem } from './problem.js';
+import { Declined, type Problem } from './problem.js';
 import { link, type Page, type Params, type Session } from './request.js';
 
 interface Frame {
@@ -17,7 +17,8 @@ interface Frame {
 }
 
 export const Alert: FC<{ problem: Problem }> = ({ problem }) => (
-	<div role="alert" class="message bad">
+	<div {...problem instanceof Declined ? { role: 'status', class: 'message plain' }
+		: { role: 'alert', class: 'message bad' }}>
 		<strong>{capitalize(problem.message)}</strong>
 		{[problem.detail, problem.hint].map((text) => text && <p>{text}</p>)}
 	</div>

@@ -2,7 +2,7 @@
 import type { Child, FC } from 'hono/jsx';
 import { duration, number, plural } from './format.js';
 import { link, type Request } from './request.js';
-import { isOverdue, loadSchedules } from './schedules.js';
+import { isOverdue, loadSchedules, type Schedule } from './schedules.js';
 
 const MAX_NAMES = 5;
 
@@ -17,7 +17,12 @@ const Line: FC<{ title: string; tone: string; items: Child[]; total: number; all
 		</p>
 	);
 
-async function lines({ db, params: { name } }: Request): Promise<Child> {
+interface Notices {
+	lines: Child;
+	overdue: Schedule[];
+}
+
+async function load({ db, params: { name } }: Request): Promise<Notices> {
 	const { now } = db.server;
 	const schedules = await loadSchedules(db, name ?? '');
 	const overdue = schedules.filter((schedule) => isOverdue(schedule, now));
@@ -30,7 +35,7 @@ async function lines({ db, params: { name } }: Request): Promise<Child> {
 		ORDER BY stream_id DESC LIMIT ${MAX_NAMES}`,
 	name ?? '', schedules.map(({ state }) => state));
 
-	return <>
+	const lines = <>
 		<Line title="Overdue schedules" tone="warn" total={overdue.length}
 			all={link('/schedules', { name })} items={overdue.slice(0, MAX_NAMES).map((each) => <>
 				<a href={link('/schedules', { name: each.state })}>
@@ -43,15 +48,18 @@ async function lines({ db, params: { name } }: Request): Promise<Child> {
 				{' '}({plural(length, 'entry', 'entries')})
 			</>)} />
 	</>;
+
+	return { lines, overdue };
 }
 
 /** Invalid or corrupt data in a state stream must not cost the page its queues. */
-export async function notices(request: Request): Promise<Child> {
+export async function notices(request: Request): Promise<Notices> {
 	const { db } = request;
 
-	return await db.attempt(/^(22...|XX001)$/, () => db.optional(() => lines(request))) ?? (
-		<p class="message quiet warn">
+	return await db.attempt(/^(22...|XX001)$/, () => db.optional(() => load(request))) ?? {
+		lines: <p class="message quiet warn">
 			<a href="/schedules">Schedules</a> and streams without a group could not be checked.
-		</p>
-	);
+		</p>,
+		overdue: [],
+	};
 }

@@ -12,6 +12,14 @@ export interface Listing extends Scan {
 	isFirst: boolean;
 }
 
+/** Without the rows after a position, from which the user has just come back. */
+function endingAt(listing: Listing, last?: string): Listing {
+	const count = listing.rows.findIndex((row) => row.position === last) + 1;
+
+	return count === 0 || count === listing.rows.length ? listing
+		: { ...listing, rows: listing.rows.slice(0, count), examined: count, last };
+}
+
 /** The page that the request's after or before names.  A search only goes forwards. */
 export async function loadListing(request: Request, source: PagedSource): Promise<Listing> {
 	const { db, params: { after, before } } = request;
@@ -21,7 +29,12 @@ export async function loadListing(request: Request, source: PagedSource): Promis
 		from(await source.nthBefore(db, PAGE_ROWS + 1, position));
 
 	if (isSearch(request)) return from(after);
-	if (before !== undefined) return upTo(before === END ? undefined : before);
+	if (before === END) return upTo();
+	if (before !== undefined) {
+		const page = await upTo(before);
+
+		return page.isFirst ? endingAt(page, await source.nthBefore(db, 1, before)) : page;
+	}
 	const listing = await from(after);
 
 	// The rows of the last page may be gone.

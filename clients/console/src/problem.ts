@@ -22,6 +22,13 @@ export class InvalidField extends Problem {
 	}
 }
 
+/** The user has said no.  The form comes back, but nothing is wrong. */
+export class Declined extends Problem {
+	constructor() {
+		super(200, 'Nothing was saved.', 'Your changes are still in the form.');
+	}
+}
+
 export const isAbout = (problem: Problem | undefined, field: string): boolean =>
 	problem instanceof InvalidField && problem.field === field;
 

@@ -230,6 +230,9 @@ export function queueFrame({ db, here }: Request, queue: Queue, path: string,
 /** The states in which no worker holds a job, so that it can be changed. */
 export const REPAIRABLE = ['waiting', 'retrying', 'delayed', 'dead'];
 
+/** The states from which a job can run again. */
+export const ENDED = ['finished', 'cancelled'];
+
 /** The words for the two actions on jobs in a state, and for the first on several jobs. */
 export const verbs = (state?: string): Record<'retry' | 'discard' | 'retryMany', string> =>
 	state === 'dead' ? { retry: 'Retry', discard: 'Discard', retryMany: 'Retry' }
@@ -237,8 +240,14 @@ export const verbs = (state?: string): Record<'retry' | 'discard' | 'retryMany',
 			retry: 'Run now', discard: 'Cancel', retryMany: state === 'retrying' ? 'Retry' : 'Run',
 		};
 
-/** job has stream, grp, id, state, and back, the page to return to. */
-export const JobButtons: FC<{ job: Params; editable?: boolean }> = ({ job, editable }) => {
+interface ButtonsProps {
+	/** stream, grp, id, state, and back, the page to return to. */
+	job: Params;
+	version: string;
+	editable?: boolean;
+}
+
+export const JobButtons: FC<ButtonsProps> = ({ job, version, editable }) => {
 	const { retry, discard } = verbs(job.state);
 	const confirm = (action: string) => link('/confirm', { ...job, action });
 
@@ -246,7 +255,7 @@ export const JobButtons: FC<{ job: Params; editable?: boolean }> = ({ job, edita
 		<div class="buttons">
 			{job.state === 'delayed'
 				? <a class="button" href={confirm('retry')}>{retry}</a>
-				: <Post to={link('/retry', job)}>{retry}</Post>}
+				: <Post to={link('/retry', { ...job, version })}>{retry}</Post>}
 			{editable && <a class="button" href={link('/correct', job)}>
 				{job.state === 'dead' ? 'Correct and retry' : 'Correct'}
 			</a>}

@@ -6,12 +6,14 @@ import { ageMs, parseInteger, parseSize } from './units.js';
 
 export interface Loss {
 	entries: number;
+	/** The id below which the entries lie. */
+	below: string;
 	/** The jobs among them that some group has not finished.  Undefined if counting timed out. */
 	unfinished?: { jobs: number; groups: string[]; first: string[] };
 }
 
 /** The server deletes a job when it is acknowledged, which leaves those that already are. */
-export async function deleteFinished(db: Database, stream: string): Promise<number> {
+async function deleteFinished(db: Database, stream: string): Promise<number> {
 	return Number(await db.value("SELECT stream.xtrim($1, 0, refs => 'ACKED')", stream));
 }
 
@@ -60,17 +62,42 @@ async function unfinishedUpTo(db: Database, stream: string,
 	};
 }
 
+/** After a trim, the first entry that is not there just because it is pending. */
+async function trimmedTo(db: Database, stream: string, policy: Params): Promise<string> {
+	const kept = await db.value(`
+		SELECT id FROM stream.xrange($1) WHERE $2 OR id NOT IN (
+			SELECT id FROM stream.xinfo_groups($1), stream.xpending($1, name))
+		LIMIT 1`, stream, policy.refs === 'DELREF');
+	const last = kept ?? await db.value(
+		'SELECT last_id FROM stream.streams WHERE stream = $1::text', stream) ?? '0-0';
+
+	return kept ?? last.replace(/\d+$/, (sequence) => String(BigInt(sequence) + 1n));
+}
+
 /** policy has the text of the form's retention fields, which the server has accepted. */
 export async function lossUnder(db: Database, stream: string, policy: Params): Promise<Loss> {
-	const [entries, kept] = await db.rehearse(async () => [
-		await enforce(db, stream, policy),
-		await db.value('SELECT id FROM stream.xrange($1, count => 1)', stream),
-	] as const);
+	const { entries, below } = await db.rehearse(async () => ({
+		entries: await enforce(db, stream, policy),
+		below: await trimmedTo(db, stream, policy),
+	}));
 
 	if (entries === 0 || policy.refs !== 'DELREF')
-		return { entries, unfinished: { jobs: 0, groups: [], first: [] } };
+		return { entries, below, unfinished: { jobs: 0, groups: [], first: [] } };
 	return {
-		entries,
-		unfinished: await db.optional(() => unfinishedUpTo(db, stream, kept ? `(${kept}` : '+')),
+		entries, below,
+		unfinished: await db.optional(() => unfinishedUpTo(db, stream, `(${below}`)),
 	};
+}
+
+/**
+ * Deletes what lossUnder has counted, and returns how many entries that was.  The policy itself
+ * would wait for the next append, and then remove only whole nodes.
+ */
+export async function commitLoss(db: Database, stream: string, policy: Params,
+	{ entries, below }: Loss): Promise<number> {
+	if (entries === 0) return 0;
+	const trimmed = Number(await db.value('SELECT stream.xtrim($1, minid => $2, refs => $3)',
+		stream, below, policy.refs === 'DELREF' ? 'DELREF' : 'ACKED'));
+
+	return trimmed + (policy.delete_acked ? await deleteFinished(db, stream) : 0);
 }

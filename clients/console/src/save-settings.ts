@@ -3,9 +3,9 @@ import type { Action } from './actions.js';
 import { fingerprint, refuseIfChanged } from './form.js';
 import { plural } from './format.js';
 import { lossPage } from './pages/loss.js';
-import { Problem, Question } from './problem.js';
+import { Declined, Problem, Question } from './problem.js';
 import { link, type Params, type Request, required } from './request.js';
-import { deleteFinished, lossUnder } from './retention.js';
+import { commitLoss, type Loss, lossUnder } from './retention.js';
 import {
 	declare, editOf, loadSettings, RETENTION, type Setting, SETTINGS, valueText,
 } from './settings.js';
@@ -18,7 +18,22 @@ function refuseIfCreated(created?: string): void {
 const summary = (settings: Setting[], texts: Params): string =>
 	settings.map((each) => `${each.label}: ${valueText(each, texts[each.name]!)}.`).join(' ');
 
-/** Returns the number of finished jobs that it has deleted. */
+/** On a busy stream, finished entries pass a limit all the time, so their number may grow a bit. */
+const FINISHED_GROWTH = 1.1;
+
+/** What a question has named: the policy, the entries, and the unfinished jobs among them. */
+const consentTo = (texts: Params, { entries, unfinished }: Loss): string =>
+	`${fingerprint([texts, !unfinished])} ${entries} ${unfinished?.jobs ?? entries}`;
+
+function covers(given: string, needed: string): boolean {
+	const [policy, entries, jobs] = given.split(' ');
+	const [policyNow, entriesNow, jobsNow] = needed.split(' ');
+
+	return policy === policyNow && Number(jobsNow) <= Number(jobs)
+		&& Number(entriesNow) <= Number(entries) * FINISHED_GROWTH;
+}
+
+/** Returns the number of entries that it has deleted. */
 async function saveRetention(request: Request, edited: Setting[], texts: Params): Promise<number> {
 	const { db, params } = request;
 	const stream = required(params, 'stream');
@@ -29,12 +44,11 @@ async function saveRetention(request: Request, edited: Setting[], texts: Params)
 	refuseIfChanged(params, await loadSettings(db, stream, required(params, 'grp')),
 		'The settings have');
 	const loss = await lossUnder(db, stream, texts);
-	// The counts of a busy queue change all the time, so only the kind of loss must be the same.
-	const consent = fingerprint([texts, loss.unfinished?.jobs !== 0]);
+	const consent = consentTo(texts, loss);
 
-	if (loss.entries > 0 && params.confirmed !== consent)
+	if (loss.entries > 0 && !covers(params.confirmed ?? '', consent))
 		throw new Question(await lossPage(request, loss, summary(edited, texts), consent));
-	return texts.delete_acked ? deleteFinished(db, stream) : 0;
+	return commitLoss(db, stream, texts, loss);
 }
 
 export const saveSettings: Action = async (request) => {
@@ -44,8 +58,8 @@ export const saveSettings: Action = async (request) => {
 	const next = link('/settings', { stream, grp });
 	const texts = await loadSettings(db, stream, grp);
 
+	if (params.declined !== undefined) throw new Declined();
 	refuseIfChanged(params, texts, 'The settings have');
-	if (params.declined !== undefined) throw new Problem(409, 'Nothing was saved.');
 	const edited = SETTINGS.filter((each) => editOf(params, each) !== undefined);
 	const retention = edited.filter((each) => RETENTION.includes(each));
 	const own = edited.filter((each) => !RETENTION.includes(each));
@@ -60,7 +74,7 @@ export const saveSettings: Action = async (request) => {
 	await saveOwn();
 	return {
 		notice: `Saved. ${summary(edited, texts)}${
-			deleted > 0 ? ` Deleted ${plural(deleted, 'finished job')}.` : ''}`,
+			deleted > 0 ? ` Deleted ${plural(deleted, 'entry', 'entries')}.` : ''}`,
 		next,
 	};
 };

@@ -2,15 +2,17 @@
 // up its entries or its time.  It then says how far it came, so that the user can continue.
 import { type Origin, originOf } from './letter.js';
 import { previewOf, unpacking } from './payload.js';
-import { type Request, required } from './request.js';
+import { Problem } from './problem.js';
+import { type Params, type Request, required } from './request.js';
 import { jobsById, type Source } from './sources.js';
+import { loadVersions, VERSION, type Versioned, withDeaths } from './versions.js';
 
 export const PAGE_ROWS = 25;
 const FIRST_SLICE = 4;
 const MAX_SLICE = 100_000;
 
-export interface Row extends Origin {
-	id: string;
+/** An entry's version is its id. */
+export interface Row extends Origin, Versioned {
 	position: string;
 	preview: string | null;
 	size: string | null;
@@ -31,6 +33,12 @@ type SliceRow = Row & Record<'hit' | 'n' | 'total', string>;
 
 export const isSearch = ({ params }: Request): boolean =>
 	Boolean(params.field || params.value) || params.cause !== undefined;
+
+/** Such a search would match nearly every job. */
+export const blankSearch = ({ field = '', value = '' }: Params): Problem | undefined =>
+	/^\s+$/.test(field + value)
+		? new Problem(400, 'Enter a field or a value to search for.', 'Spaces alone do not count.')
+		: undefined;
 
 export const searchHint = ({ params }: Request): string | undefined => params.field && params.value
 	&& 'A field must equal the value. Leave the field empty to match any part of the payload.';
@@ -73,27 +81,22 @@ function matched(source: Source, json: string, raw: boolean): string {
 const terms = ({ params }: Request): (string | null)[] =>
 	[params.field?.trim() ?? '', params.value ?? '', params.cause ?? null];
 
-/** A job's id and, if it can be changed in place, a space and a hash of its payload. */
-export const VERSION = `CASE WHEN state = 'delayed' AND id < '1-0'
-	THEN concat(id, ' ', hashtextextended(fields::text, 0)) ELSE id::text END`;
-
-export type Match = Record<'id' | 'version', string>;
-
 /** The first jobs after an id that match the request's state, and its id or search. */
-export function matchingJobs(request: Request, limit: number, after?: string): Promise<Match[]> {
+export async function matchingJobs(request: Request, limit: number,
+	after?: string): Promise<Versioned[]> {
 	const { db, params } = request;
-	const source =
-		jobsById(required(params, 'stream'), required(params, 'grp'), params.state ?? 'dead');
-	const columns = `id, ${VERSION} AS version`;
+	const { state = 'dead' } = params;
+	const queue = [required(params, 'stream'), required(params, 'grp'), state] as const;
+	const source = jobsById(...queue);
+	const blank = blankSearch(params);
 
-	if (params.id !== undefined)
-		return db.rows(`SELECT ${columns} FROM stream.xjobs_range($1, $2, $3, $4, $4)`,
-			...source.values, params.id);
-	return unpacking(db, (json, raw) => db.rows<Match>(`
+	if (blank) throw blank;
+	if (params.id !== undefined) return loadVersions(db, ...queue, [params.id]);
+	return withDeaths(db, ...queue, await unpacking(db, (json, raw) => db.rows<Versioned>(`
 		WITH ${matched(source, json, raw)}
-		SELECT ${columns} FROM matched WHERE hit LIMIT ${limit}`,
+		SELECT id, ${VERSION} AS version FROM matched WHERE hit LIMIT ${limit}`,
 	after ? `(${after}` : source.start, isSearch(request) ? null : limit, ...terms(request),
-	...source.values));
+	...source.values)));
 }
 
 function readSlice(request: Request, source: Source, position: string, size: number,
@@ -104,7 +107,8 @@ function readSlice(request: Request, source: Source, position: string, size: num
 		WITH ${matched(source, json, raw)}, shortened AS (
 			SELECT id, hit, deliveries, consumer, error, extract(epoch FROM due) * 1000 AS due,
 				${source.position ?? 'id'} AS position, pg_column_size(fields) AS size,
-				CASE WHEN hit THEN ${previewOf(json)} END AS preview, ${originOf('hit')}
+				CASE WHEN hit THEN ${previewOf(json)} END AS preview, ${originOf('hit')},
+				CASE WHEN hit THEN ${source.version ?? 'id'} END AS version
 			FROM matched OFFSET 0
 		), numbered AS (
 			SELECT *, row_number() OVER () AS n, count(*) OVER () AS total FROM shortened

@@ -15,11 +15,13 @@ export interface Schedule extends Record<'state' | 'stream' | 'name', string> {
 export const isOverdue = ({ next }: Schedule, now: number): boolean =>
 	next !== null && now - Number(next) > OVERDUE_MS;
 
-/** The schedules whose state's name contains the filter, by their next slot. */
+/** The schedules whose name, or their state's, contains the filter, by their next slot. */
 export async function loadSchedules(db: Database, filter: string): Promise<Schedule[]> {
 	const states = (await db.rows<{ stream: string }>(`
 		SELECT stream FROM stream.streams
-		WHERE stream ~ ':periodic:[^:]+$' AND length = 1 AND strpos(lower(stream), lower($1)) > 0`,
+		WHERE stream ~ ':periodic:[^:]+$' AND length = 1 AND (strpos(lower(stream), lower($1)) > 0
+			OR strpos(lower(regexp_replace(stream, ':periodic:(?=[^:]+$)', ' / ')),
+				lower($1)) > 0)`,
 	filter)).map((row) => row.stream);
 
 	if (states.length === 0) return [];

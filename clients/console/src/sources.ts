@@ -1,5 +1,6 @@
 // The lists that the console pages through and searches, each in its own order.
 import type { Database } from './database.js';
+import { VERSION } from './versions.js';
 
 export interface Source {
 	/** $1 is the position to start from and $2 the number of rows; values follow from $6. */
@@ -8,6 +9,8 @@ export interface Source {
 	start: string;
 	/** An SQL expression for a row's position, if that is not its id. */
 	position?: string;
+	/** The same for its version. */
+	version?: string;
 	/** Every query reads the whole list, so small slices save nothing. */
 	sorts?: boolean;
 	/** A value is looked for only in the error, because the entries are searched elsewhere. */
@@ -38,6 +41,7 @@ export const jobsById = (stream: string, grp: string, state: string): PagedSourc
 	sql: `SELECT * FROM stream.xjobs_range($6, $7, $8, $1, '+', $2)`,
 	values: [stream, grp, state],
 	start: '-',
+	version: VERSION,
 	async nthBefore(db, n, id) {
 		const end = await db.value('SELECT coalesce($1::stream.streamid, stream.xtail($2))',
 			id, stream);

@@ -7,7 +7,8 @@ import { Card, Empty } from '../layout.js';
 import { verbs } from '../queue.js';
 import { link, localPath, type Page, type Params, type Request, required } from '../request.js';
 import { sampleOf } from '../sample.js';
-import { isSearch, type Match, matchingJobs } from '../scan.js';
+import { isSearch, matchingJobs } from '../scan.js';
+import type { Versioned } from '../versions.js';
 
 /** shared is the number of the jobs that other groups lose too. */
 function losers(jobs: number, shared: number): string {
@@ -29,7 +30,7 @@ const Search: FC<{ params: Params }> = ({ params: { field, value, cause } }) => 
 </>;
 
 /** Jobs that fail again keep their ids, so a repeated retry continues after the last one. */
-async function count(request: Request): Promise<[jobs: Match[], after?: string]> {
+async function count(request: Request): Promise<[jobs: Versioned[], after?: string]> {
 	const { params, session } = request;
 	const after = params.action === 'retry' && params.id === undefined && !params.oldest
 		? session.retriedUpTo.get(selectionOf(params)) : undefined;

@@ -4,12 +4,13 @@ import { bytes, idTime, number, timestamp } from '../format.js';
 import { Card, Empty, Note, State, Table, Time } from '../layout.js';
 import { LetterLink, type Origin, originOf } from '../letter.js';
 import { Json, loadPayload, MAX_EDIT_BYTES } from '../payload.js';
-import { attempts, JobButtons, REPAIRABLE } from '../queue.js';
+import { attempts, ENDED, JobButtons, REPAIRABLE } from '../queue.js';
 import { amend, link, type Page, type Request, required } from '../request.js';
+import { VERSION, withDeath } from '../versions.js';
 
 const MAX_GROUPS = 100;
 
-type Row = Record<'grp' | 'state' | 'total', string>
+type Row = Record<'grp' | 'id' | 'state' | 'version' | 'total', string>
 	& Record<'deliveries' | 'consumer' | 'due' | 'error' | 'failed', string | null>;
 
 const MEANINGS: Record<string, string> = {
@@ -38,10 +39,11 @@ export async function jobPage({ db, params, here }: Request): Promise<Page> {
 	const id = await db.value('SELECT $1::stream.streamid', required(params, 'id')) ?? '';
 	const rows = await db.optional(() => db.rows<Row>(`
 		SELECT grp, state, deliveries, consumer, extract(epoch FROM due) * 1000 AS due, error,
-			total, CASE WHEN state IN ('retrying', 'dead') THEN (
+			id, ${VERSION} AS version, total, CASE WHEN state IN ('retrying', 'dead') THEN (
 				SELECT extract(epoch FROM max(failed_at)) * 1000 FROM stream.xfailures($1, grp, $2))
 			END AS failed
-		FROM (SELECT *, count(*) OVER () AS total FROM stream.xjob($1, $2)
+		FROM (SELECT *, $2::stream.streamid AS id, count(*) OVER () AS total
+			FROM stream.xjob($1, $2)
 			ORDER BY state <> 'dead', state IN ('finished', 'cancelled'), grp
 			LIMIT ${MAX_GROUPS}) job`,
 	stream, id));
@@ -56,9 +58,18 @@ export async function jobPage({ db, params, here }: Request): Promise<Page> {
 	const dead = rows?.some((row) => row.state === 'dead');
 	const repairable = rows?.some((row) => REPAIRABLE.includes(row.state));
 	const may = async (privilege: 'UPDATE' | 'INSERT' | 'DELETE') =>
-		repairable && (await db.allowing(privilege, stream)).has(stream);
+		total > 0 && (await db.allowing(privilege, stream)).has(stream);
 	const writable = await may('UPDATE') && (rows?.[0]?.state !== 'delayed' || await may('DELETE'));
-	const editable = payload?.editable && await may('INSERT');
+	const editable = repairable && payload?.editable && await may('INSERT');
+	const buttons = ({ grp, state, version: known, failed }: Row): Child => {
+		const job = { stream, grp, id, state, back: amend(here, { acted: grp }) };
+		const version = state === 'dead' ? withDeath(known, failed) : known;
+
+		if (REPAIRABLE.includes(state))
+			return <JobButtons job={job} version={version} editable={editable} />;
+		return ENDED.includes(state) && entry &&
+			<a class="button" href={link('/rerun', job)}>Run again</a>;
+	};
 
 	const table = rows && <Table
 		columns={[['Group', 'wide'], ['State', 'wide'], ['Attempts', 'n'], ['Consumer'],
@@ -70,9 +81,7 @@ export async function jobPage({ db, params, here }: Request): Promise<Page> {
 			row.due && state !== 'dead' && <Time ms={Number(row.due)} now={now} />,
 			row.failed && <Time ms={Number(row.failed)} now={now} />,
 			row.error,
-			REPAIRABLE.includes(state) && writable &&
-				<JobButtons editable={editable}
-					job={{ stream, grp, id, state, back: amend(here, { acted: grp }) }} />,
+			writable && buttons({ grp, state, ...row }),
 		])} />;
 
 	const frame: Omit<Page, 'body'> = {

@@ -10,6 +10,7 @@ import {
 import { amend, link, type Page, type Request } from '../request.js';
 import { isSearch, type Row, scan, searchHint } from '../scan.js';
 import { jobs } from '../sources.js';
+import { withDeaths } from '../versions.js';
 
 /** The page's jobs in one state.  listing is undefined if the role cannot read them. */
 interface Section {
@@ -43,8 +44,8 @@ function jobsTable({ db, params }: Request, shown: string, rows: Job[], back: st
 			({ due }) => due && <Time ms={Number(due)} now={now} />],
 		['Last error', 'wide error', ['retrying', 'dead', ALL], (row) => row.error],
 		['', 'end', rows.some((row) => row.repairable) ? [shown] : [],
-			({ id, state, repairable }) =>
-				repairable && <JobButtons job={{ stream, grp, id, state, back }} />],
+			({ id, state, version, repairable }) => repairable &&
+				<JobButtons job={{ stream, grp, id, state, back }} version={version} />],
 	];
 	const columns = all.filter(([, , states]) => states.includes(shown));
 
@@ -80,12 +81,20 @@ function footer(request: Request, { state, listing, repairable }: Section, back:
 }
 
 function empty(request: Request, shown: string, sections: Section[], everywhere: string): Child {
+	const { stream, field, value } = request.params;
 	const unfinished = sections.some(({ listing }) => listing?.last);
 	const none = `No ${request.params.after ? 'further ' : ''}match${unfinished ? ' so far' : ''}`;
 
 	if (sections.every(({ listing }) => !listing)) return null;
 	if (!isSearch(request)) return <Empty title={`No ${shown} jobs`} />;
-	if (shown === ALL) return <Empty title={none}>{searchHint(request)}</Empty>;
+	if (shown === ALL)
+		return (
+			<Empty title={`${none} among the unfinished jobs`}>
+				A job that has succeeded or was cancelled is not listed here.{' '}
+				<a href={link('/stream', { stream, field, value })}>Search the stream</a>.{' '}
+				{searchHint(request)}
+			</Empty>
+		);
 	return (
 		<Empty title={`${none} among the ${shown} jobs`}>
 			<a href={everywhere}>Search all states</a>
@@ -101,14 +110,15 @@ async function loadSections(request: Request, { stream, grp }: Queue, shown: str
 
 	for (const state of shown === ALL ? STATES : [shown]) {
 		const source = jobs(stream, grp, state);
+		const listing = await db.attempt(/^42501$/, async () => shown === ALL
+			? { ...await scan(request, source, undefined, 1 / STATES.length), isFirst: true }
+			: loadListing(request, source));
+		const repairable =
+			REPAIRABLE.includes(state) && (state === 'delayed' ? mayDelete : writable);
 
-		sections.push({
-			state,
-			listing: await db.attempt(/^42501$/, async () => shown === ALL
-				? { ...await scan(request, source, undefined, 1 / STATES.length), isFirst: true }
-				: loadListing(request, source)),
-			repairable: REPAIRABLE.includes(state) && (state === 'delayed' ? mayDelete : writable),
-		});
+		if (listing && repairable)
+			listing.rows = await withDeaths(db, stream, grp, state, listing.rows);
+		sections.push({ state, listing, repairable });
 	}
 	return sections;
 }

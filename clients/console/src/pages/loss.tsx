@@ -20,6 +20,8 @@ export async function lossPage({ db, params, here }: Request, { entries, unfinis
 		body: (
 			<Form to={here} class="card padded">
 				<Carried fields={{ ...fields, confirmed: undefined }} />
+				{params.confirmed !== undefined &&
+					<p class="changed">The number has changed, so nothing was saved yet.</p>}
 				<p>{changes}</p>
 				<p>
 					This deletes {plural(entries, 'entry', 'entries')} that{' '}

@@ -4,6 +4,7 @@ import { errorsCard } from '../errors.js';
 import { compact, duration, latency, number, percent } from '../format.js';
 import { loadHistories, type Minute, ratesOf } from '../history.js';
 import { HistoryChart } from '../history-chart.js';
+import { heldKeysCards, keyText } from '../keys.js';
 import { Card, Note, Table, Tile } from '../layout.js';
 import { backlogOf, keyOf, loadQueue, type Queue, queueFrame } from '../queue.js';
 import type { Page, Request } from '../request.js';
@@ -82,7 +83,7 @@ async function tenantsCard({ db }: Request, { stream, grp }: Queue): Promise<Chi
 				columns={[[field ?? '', 'wide'], ['Waiting', 'n'], ['Active', 'n'],
 					['Retrying', 'n']]}
 				rows={rows.map(({ key, waiting, active, retrying, exact }) => [
-					key === null ? <span class="muted">without this field</span> : <bdi>{key}</bdi>,
+					keyText(key),
 					...[waiting, active, retrying].map((n) =>
 						`${exact === 't' ? '' : 'at least '}${number(n)}`),
 				])} />
@@ -100,6 +101,7 @@ export async function queuePage(request: Request): Promise<Page> {
 		<Tiles queue={queue} minutes={minutes} now={db.server.now} />
 		{minutes && <Charts minutes={minutes} />}
 		{await errorsCard(request, queue, writable)}
+		{await heldKeysCards(request, queue)}
 		{await workersCard(request, queue)}
 		{await tenantsCard(request, queue)}
 	</>);

@@ -4,7 +4,7 @@ import { bytes, compact, duration, number, percent } from '../format.js';
 import { loadHistories, type Minute, ratesOf } from '../history.js';
 import { Sparkline } from '../history-chart.js';
 import {
-	Card, Empty, NameFilter, Note, offsetOf, PAGE_ROWS, Pager, Table, Tabs, Tile,
+	Badge, Card, Empty, NameFilter, Note, offsetOf, PAGE_ROWS, Pager, Table, Tabs, Tile,
 } from '../layout.js';
 import { notices } from '../notices.js';
 import {
@@ -12,6 +12,7 @@ import {
 	type Unlisted, Verdict,
 } from '../queue.js';
 import { link, type Page, type Request } from '../request.js';
+import type { Schedule } from '../schedules.js';
 
 const NONE = <span class="muted">–</span>;
 
@@ -77,7 +78,9 @@ async function tiles({ db }: Request, queues: Counts[]): Promise<Child> {
 	);
 }
 
-const isQueue = (row: Queue | Unlisted): row is Queue => 'paused' in row;
+type Row = Queue | Unlisted | Schedule;
+
+const isQueue = (row: Row): row is Queue => 'paused' in row;
 
 const Name: FC<{ of: Unlisted }> = ({ of: { stream, grp } }) => <>
 	<bdi>{stream}</bdi>
@@ -92,7 +95,17 @@ const unlistedCells = (row: Unlisted): Child[] => [
 	NONE,
 ];
 
-async function queuesTable({ db, params }: Request, rows: (Queue | Unlisted)[]): Promise<Child> {
+const overdueCells = ({ state, stream, name, next }: Schedule, now: number): Child[] => [
+	<a class="name" href={link('/schedules', { name: state })}>
+		<Name of={{ stream, grp: name }} />
+	</a>,
+	<div class="verdict">
+		<Badge tone="warn">overdue</Badge>
+		<small class="detail">This schedule is {duration(now - Number(next))} late.</small>
+	</div>,
+];
+
+async function queuesTable({ db, params }: Request, rows: Row[]): Promise<Child> {
 	const { now } = db.server;
 	const queues = rows.filter(isQueue);
 	const histories = await loadHistories(db, queues);
@@ -103,6 +116,7 @@ async function queuesTable({ db, params }: Request, rows: (Queue | Unlisted)[]):
 			['Retrying', 'n'], ['Delayed', 'n'], ['Dead', 'n'], ['In / out per min', 'n'],
 			['Backlog', 'time'], ['', 'end']]}
 		rows={rows.map((queue) => {
+			if ('definition' in queue) return overdueCells(queue, now);
 			if (!isQueue(queue)) return unlistedCells(queue);
 			const { stream, grp, missed } = queue;
 			return [
@@ -128,7 +142,8 @@ export async function queuesPage(request: Request): Promise<Page> {
 	const hidden = unlisted.find((row) => row.reason === 'hidden');
 	const ranked = [...unlisted.filter((row) => row !== hidden), ...queues].sort((a, b) =>
 		severity(a) - severity(b) || Number(b.age ?? -1) - Number(a.age ?? -1));
-	const troubled = ranked.filter(needsAttention);
+	const { lines, overdue } = await notices(request);
+	const troubled = [...ranked.filter(needsAttention), ...overdue];
 	const listed = show === 'attention' ? troubled : ranked;
 	const rows = listed.slice(offsetOf(params), offsetOf(params) + PAGE_ROWS);
 
@@ -149,7 +164,7 @@ export async function queuesPage(request: Request): Promise<Page> {
 		title: 'Queues',
 		body: <>
 			{await tiles(request, [...queues, ...unlisted.map(unlistedCounts)])}
-			{await notices(request)}
+			{lines}
 			<Card tools={<>{tabs}<NameFilter name={name} keep={{ show, refresh }} /></>}>
 				{rows.length > 0 ? <div class="dense">{await queuesTable(request, rows)}</div>
 					: empty}

@@ -1,7 +1,7 @@
 // All schedules, the overdue ones first.
 import type { Child, FC } from 'hono/jsx';
 import pg from 'pg';
-import { number } from '../format.js';
+import { number, timestamp } from '../format.js';
 import {
 	Badge, Card, Empty, NameFilter, offsetOf, PAGE_ROWS, Pager, Table, Time,
 } from '../layout.js';
@@ -36,6 +36,9 @@ const Status: FC<{ schedule: Schedule; now: number }> = ({ schedule, now }) => {
 	</>;
 };
 
+const Slot: FC<{ ms: number; now: number }> = ({ ms, now }) =>
+	<><Time ms={ms} now={now} /><small class="detail">{timestamp(ms)}</small></>;
+
 function cells(schedule: Schedule, now: number): Child[] {
 	const { state, stream, name, definition, last, next } = schedule;
 
@@ -45,8 +48,8 @@ function cells(schedule: Schedule, now: number): Child[] {
 		</a>,
 		<div class="verdict"><Status schedule={schedule} now={now} /></div>,
 		definitionText(definition ?? '?'),
-		last ? <Time ms={Number(last)} now={now} /> : definition === null ? '?' : 'none yet',
-		next ? <Time ms={Number(next)} now={now} /> : '?',
+		last ? <Slot ms={Number(last)} now={now} /> : definition === null ? '?' : 'none yet',
+		next ? <Slot ms={Number(next)} now={now} /> : '?',
 	];
 }
 

@@ -10,6 +10,7 @@ import { Problem } from '../problem.js';
 import { link, type Page, type Request, required } from '../request.js';
 import { isSearch, type Row, scan, searchHint } from '../scan.js';
 import { delayedEntries, entries, jobs, type Source } from '../sources.js';
+import { failuresOf } from '../versions.js';
 
 const MAX_GROUPS = 8;
 
@@ -24,7 +25,7 @@ interface Place {
 	source: Source;
 }
 
-type Entry = Row & { places: Place[] };
+type Entry = Row & { places: Omit<Place, 'source'>[] };
 
 interface Results {
 	rows: Entry[];
@@ -123,21 +124,42 @@ async function searchElsewhere(request: Request, stream: string,
 	return results;
 }
 
-/** One list, in which a job that was found in several places has one row. */
+/** Says which of the entries are failed jobs, where the search itself has not found that. */
+async function addStates({ db }: Request, stream: string, groups: Group[],
+	rows: Map<string, Entry>): Promise<void> {
+	const ids = [...rows.keys()];
+
+	await db.optional(async () => {
+		for (const { grp } of groups)
+			for (const { id, state } of await failuresOf(db, stream, grp, ids)) {
+				const { places } = rows.get(id)!;
+
+				if (!places.some((place) => place.grp === grp)) places.push({ state, grp });
+			}
+	});
+}
+
+/** One list, in which a job that was found in several places has one row, on the first page. */
 async function entriesCard(request: Request, stream: string, listing: Listing,
 	groups: Group[]): Promise<Child> {
 	const { db, here } = request;
 	const searching = isSearch(request);
-	const { rows: others, notes } = searching && listing.isFirst
-		? await searchElsewhere(request, stream, groups) : { rows: [], notes: [] };
+	const elsewhere =
+		searching ? await searchElsewhere(request, stream, groups) : { rows: [], notes: [] };
+	const notes = listing.isFirst ? elsewhere.notes : [];
+	const own = listing.rows.map((each) => ({ ...each, places: [] }));
 	const rows = new Map<string, Entry>();
 
-	for (const row of [...others, ...listing.rows.map((each) => ({ ...each, places: [] }))]) {
+	for (const row of [...elsewhere.rows, ...own]) {
 		const known = rows.get(row.id);
 
 		if (known) known.places.push(...row.places);
 		else rows.set(row.id, row);
 	}
+	if (!listing.isFirst) for (const { id } of elsewhere.rows) rows.delete(id);
+	if (listing.rows.some(({ id }) => !rows.has(id)))
+		notes.push(<Note>Some failed jobs are left out here. They are on the first page.</Note>);
+	if (searching) await addStates(request, stream, groups, rows);
 	return (
 		<Card title={searching ? 'Matches' : listing.isFirst ? 'Newest entries' : 'Entries'}
 			tools={searching &&
