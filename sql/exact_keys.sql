@@ -94,6 +94,33 @@ SELECT pg_temp.read(1);
 SELECT xdel('ex', '4-0');
 SELECT pg_temp.read(1);
 
+-- A claim does not start a revived job before an older one of its key that was never delivered.
+CREATE PROCEDURE pg_temp.claim_revived(options jsonb, others int,
+	OUT named streamid[], OUT idle streamid[], OUT later streamid[]) LANGUAGE plpgsql AS $$
+BEGIN
+	CALL pg_temp.start('{"order_key": "k"}' || options);
+	PERFORM xadd('ex', fields('t', 'A', 'k', 0), '1-' || n) FROM generate_series(1, others) n;
+	PERFORM xadd('ex', fields('t', 'A', 'k', k), n + 1 || '-0')
+	FROM unnest('{1,1,2,3}'::int[]) WITH ORDINALITY u(k, n);
+	COMMIT;
+	PERFORM xcancel('ex', 'g', '{3-0,4-0,5-0}');
+	COMMIT;
+	PERFORM xrun('ex', 'g', '{3-0,4-0,5-0}');
+	COMMIT;
+	named = ARRAY(SELECT id FROM xclaim('ex', 'g', 'c', '1h', '{3-0,4-0}'));
+	COMMIT;
+	idle = ARRAY(SELECT id FROM xautoclaim('ex', 'g', 'c', '1h'));
+	COMMIT;
+	PERFORM xdel('ex', '2-0');
+	COMMIT;
+	later = ARRAY(SELECT id FROM xautoclaim('ex', 'g', 'c', '1h'));
+	ASSERT NOT EXISTS (SELECT FROM xcheck('ex'));
+END $$;
+CALL pg_temp.claim_revived('{}', 0, NULL, NULL, NULL);
+CALL pg_temp.claim_revived('{}', 2500, NULL, NULL, NULL);
+CALL pg_temp.claim_revived('{"fair_key": "k"}', 0, NULL, NULL, NULL);
+CALL pg_temp.claim_revived('{"fair_key": "t"}', 0, NULL, NULL, NULL);
+
 -- Keys whose hashes collide wait for each other, in order.
 SET stream.test_point = 'colliding-keys';
 CALL pg_temp.start('{"order_key": "k"}');
