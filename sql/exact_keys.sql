@@ -94,6 +94,38 @@ SELECT pg_temp.read(1);
 SELECT xdel('ex', '4-0');
 SELECT pg_temp.read(1);
 
+-- Nor while its own tenant has enough later jobs to fill every read.
+CREATE PROCEDURE pg_temp.lost_head(options jsonb, removal text, keys int, OUT overtaken bigint)
+LANGUAGE plpgsql AS $$
+BEGIN
+	CALL pg_temp.start('{"order_key": "k", "fair_key": "t"}' || options);
+	CALL pg_temp.add('A1', 'A2', 'B3', 'B2');
+	PERFORM xadd('ex', fields('t', 'B', 'k', n)) FROM generate_series(4, keys) n;
+	COMMIT;
+	ASSERT count(*) = 2 FROM xreadgroup('ex', 'g', 'c', count => 2);
+	COMMIT;
+	PERFORM xack('ex', 'g', '3-0');
+	EXECUTE 'SELECT ' || removal;
+	FOR i IN 0..7 LOOP
+		COMMIT;
+		overtaken = i;
+		EXIT WHEN id = '4-0' FROM xconsume('ex', 'g', 'c', count => 1);
+	END LOOP;
+END $$;
+SELECT format('CALL pg_temp.lost_head(%L, %L, 20, NULL)', options, removal)
+FROM unnest(ARRAY['{}', '{"max_active_per_key": 1}']) options,
+	unnest(ARRAY[$$xcancel('ex', 'g', '2-0')$$, $$xdel('ex', '2-0')$$]) removal \gexec
+
+-- Among many keys, each read searches a part.
+CREATE PROCEDURE pg_temp.among_many(OUT soon boolean) LANGUAGE plpgsql AS $$
+DECLARE
+	overtaken bigint;
+BEGIN
+	CALL pg_temp.lost_head('{"max_active_per_key": 1}', $q$xdel('ex', '2-0')$q$, 2500, overtaken);
+	soon = overtaken < 3;
+END $$;
+CALL pg_temp.among_many(NULL);
+
 -- A claim does not start a revived job before an older one of its key that was never delivered.
 CREATE PROCEDURE pg_temp.claim_revived(options jsonb, others int,
 	OUT named streamid[], OUT idle streamid[], OUT later streamid[]) LANGUAGE plpgsql AS $$

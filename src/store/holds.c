@@ -481,6 +481,22 @@ holds_removed(GroupShare *g, StreamId lo, StreamId hi)
 }
 
 void
+holds_deleting(GroupShare *g, const StreamGroup *group, const StreamDel *dels, uint32 n)
+{
+	KeyTable   *t = keys_of(g);
+
+	for (uint32 i = 0; t != NULL && t->mixed && !t->lost_heads && i < n; i++)
+	{
+		bool		begins_run = (dels[i].flags & STREAM_DEL_FIRST) != 0 && i + 1 < n;
+		StreamId	lo;
+		StreamId	hi;
+
+		t->lost_heads = group_owes_next(&StrmArena, group, dels[i].id, &lo, &hi) &&
+			sid_cmp(lo, dels[i + begins_run].id) <= 0;
+	}
+}
+
+void
 holds_deleted(GroupShare *g, const StreamDel *dels, uint32 n)
 {
 	const StreamGroup *group = g->keys != 0 ? group_of(g) : NULL;

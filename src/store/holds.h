@@ -65,6 +65,10 @@ extern void holds_applying(GroupShare *g, const StreamGroup *group, const Gop *o
 /* The cursor is about to pass the ids up to `pos`, so their records block their keys again. */
 extern void holds_passing(GroupShare *g, const StreamGroup *group, StreamId pos);
 
+/* These entries are about to be deleted.  Afterwards nothing says whether they were waiting. */
+extern void holds_deleting(GroupShare *g, const StreamGroup *group, const StreamDel *dels,
+						   uint32 n);
+
 /* The entries lo..hi no longer exist, although their pending records may. */
 extern void holds_removed(GroupShare *g, StreamId lo, StreamId hi);
 extern void holds_deleted(GroupShare *g, const StreamDel *dels, uint32 n);

@@ -86,6 +86,8 @@ strm_turns_deleting(SharedStream *ss, const StreamDel *dels, uint32 n, Transacti
 		GroupShare *g = STRM_PTR(GroupShare, h);
 		StreamGroup *group = group_find(&StrmArena, &ss->stream, g->name, g->name_len);
 
+		if (group != NULL)
+			holds_deleting(g, group, dels, n);
 		for (uint32 i = 0; group != NULL && takes_turns(&group->options) && i < n; i++)
 		{
 			if (!job_is_out(g, group, dels[i].id))
