@@ -127,7 +127,7 @@ api_rename(KeyArg from, KeyArg to)
 	Rename		r = {.db = strm_use("xrename()", true), .from = from, .to = to};
 	Target		t;
 	Target		source;
-	bool		scanned = lost_open_scanned(r.db, from.name, from.len, &source);
+	bool		checks = lost_open(r.db, from.name, from.len, &source);
 	bool		differs;
 
 	differs = names_cmp(r.from.name, r.from.len, r.to.name, r.to.len) != 0;
@@ -136,8 +136,8 @@ api_rename(KeyArg from, KeyArg to)
 	if (differs && strm_open_read(r.db, r.from.name, r.from.len, PRIV_OWNER, &t))
 		update_referring_groups(&r);
 	strm_rename(r.db, r.from.name, r.from.len, r.to.name, r.to.len);
-	if (scanned)
-		lost_check_moved(&source, false);
+	if (checks)
+		lost_check_moved(&source);
 	if (differs)
 		update_groups(&r, r.to, NULL, record_origin);
 }

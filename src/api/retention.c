@@ -79,7 +79,7 @@ open_explicitly(Db *db, KeyArg key, Target *t)
 {
 	bool		found = strm_open_write(db, key.name, key.len, PRIV_DELETE, t);
 
-	lost_check_name(t, found, false);
+	lost_check_name(t, found);
 	return found;
 }
 
@@ -90,10 +90,10 @@ trim_explicitly(Target *t, const TrimSpec *spec)
 	Target		opened = *t;
 	uint64		n = trim_for(REMOVED_BY_CALL, t, spec);
 
-	lost_check_moved(&opened, false);
-	if (t->ss != NULL && spec->by_id)
+	lost_check_moved(&opened);
+	if (spec->by_id)
 		lost_after_trim_to(t, from, spec->minid);
-	else if (t->ss != NULL)
+	else
 		lost_after_trim_length(t, from, spec->maxlen);
 	return n;
 }
@@ -116,7 +116,7 @@ api_trim_explicitly(KeyArg key, const TrimSpec *trim)
 		if (view_take(&t, &v))
 			n = trim_explicitly(&t, &spec);
 		else
-			lost_check_moved(&t, false);
+			lost_check_moved(&t);
 	}
 	return (int64) n;
 }
@@ -150,7 +150,7 @@ delete_explicitly(Target *t, const StreamId *ids, int n, Refs refs, int32 *resul
 	if (results == NULL && IsolationUsesXactSnapshot())
 		results = no_results(n);
 	deleted = delete_for(REMOVED_BY_CALL, t, ids, n, refs, results);
-	lost_check_moved(&opened, false);
+	lost_check_moved(&opened);
 	if (IsolationUsesXactSnapshot())
 		lost_after_delete(t, ids, results, n);
 	return deleted;

@@ -116,25 +116,19 @@ raise_moved(const Target *t)
 	raise_lost(t, "Another transaction has dropped or renamed the stream.");
 }
 
-static bool
-refuses(const Target *t, bool is_delete)
-{
-	return IsolationUsesXactSnapshot() && (is_delete || was_scanned(t));
-}
-
 void
-lost_check_name(const Target *t, bool found, bool is_delete)
+lost_check_name(const Target *t, bool found)
 {
-	if (refuses(t, is_delete) && past_name_is_lost(t, GetActiveSnapshot(), found))
+	if (IsolationUsesXactSnapshot() && past_name_is_lost(t, GetActiveSnapshot(), found))
 		raise_moved(t);
 }
 
 void
-lost_check_moved(const Target *opened, bool is_delete)
+lost_check_moved(const Target *opened)
 {
 	bool		stays;
 
-	if (opened->ours || !refuses(opened, is_delete))
+	if (opened->ours || !IsolationUsesXactSnapshot())
 		return;
 	if (!strm_lock(opened->ss, opened->id, LW_SHARED))
 		raise_moved(opened);
@@ -146,22 +140,30 @@ lost_check_moved(const Target *opened, bool is_delete)
 }
 
 bool
-lost_open_scanned(Db *db, const char *name, uint32 len, Target *t)
+lost_open(Db *db, const char *name, uint32 len, Target *t)
 {
 	bool		found;
 
-	if (!refuses(&(Target) {db, name, len}, false))
+	if (!IsolationUsesXactSnapshot())
 		return false;
 	found = strm_open_read(db, name, len, PRIV_DAMAGED, t);
-	lost_check_name(t, found, false);
+	lost_check_name(t, found);
 	return found && !t->corrupt;
 }
 
 void
 lost_refuse(const Target *t, Snapshot snap, IdRange ids)
 {
-	if (IsolationUsesXactSnapshot() && stream_lacks(t, snap, ids))
+	if (IsolationUsesXactSnapshot() && t->ss != NULL && stream_lacks(t, snap, ids))
 		raise_lost(t, "Another transaction has removed some of the same entries.");
+}
+
+void
+lost_after_drop(const Target *opened)
+{
+	lost_check_moved(opened);
+	if (was_scanned(opened))
+		lost_refuse(opened, GetActiveSnapshot(), (IdRange) {STREAMID_MIN, STREAMID_MAX});
 }
 
 /* --- hiding --- */
@@ -197,7 +199,8 @@ lost_drop_hidden(const Target *t, Snapshot snap, uint8 *lp, StreamId master)
 static bool
 may_have_lost(const Target *t, StreamId from)
 {
-	return IsolationUsesXactSnapshot() && stream_may_lack(t, GetActiveSnapshot(), from);
+	return IsolationUsesXactSnapshot() && t->ss != NULL &&
+		stream_may_lack(t, GetActiveSnapshot(), from);
 }
 
 void

@@ -3,9 +3,10 @@
  *	  Removing entries that the snapshot sees, but that others have removed first.
  *
  * This matters only above READ COMMITTED, and the functions do nothing below.  A DELETE raises
- * 40001 there, as on a table.  So do xtrim, xdel, xdrop and xrename once the transaction has scanned
- * the stream, or two archivers would copy the same entries.  Before that they succeed, and the first
- * two hide the entries from the transaction's later statements.
+ * 40001 there, as on a table.  So do xtrim, xdel and xdrop once the transaction has scanned the
+ * stream, or two archivers would copy the same entries.  Before that they succeed, and the entries
+ * are hidden from the transaction's later statements.  All of them, and xrename, raise 40001 if the
+ * stream itself has been dropped or renamed.
  *
  * No lock is held, and the snapshot is the active one.
  */
@@ -18,13 +19,14 @@
 extern void lost_note_scan(const Target *t);
 
 /* After opening a stream for a removal: 40001 if the snapshot's has been dropped or renamed. */
-extern void lost_check_name(const Target *t, bool found, bool is_delete);
+extern void lost_check_name(const Target *t, bool found);
 
 /* After the removal, which may have waited for that.  `opened` is the target from before it. */
-extern void lost_check_moved(const Target *opened, bool is_delete);
+extern void lost_check_moved(const Target *opened);
 
-/* Before xdrop or xrename: the same as lost_check_name.  True if *t needs the later checks too. */
-extern bool lost_open_scanned(Db *db, const char *name, uint32 len, Target *t);
+/* Before xdrop or xrename: opens *t for lost_check_name.  True if it needs the later checks too. */
+extern bool lost_open(Db *db, const char *name, uint32 len, Target *t);
+extern void lost_after_drop(const Target *opened);
 
 /* After a DELETE of these ids: 40001 if others have removed any. */
 extern void lost_refuse(const Target *t, Snapshot snap, IdRange ids);

@@ -204,12 +204,29 @@ compare_items(const void *a, const void *b)
 	return sid_cmp(((const Removed *) a)->ids.lo, ((const Removed *) b)->ids.lo);
 }
 
+/* Merges the sorted items from this one on with the earlier ones.  Returns the first that moved. */
+static int
+merge_new(RemovalIndex *index, int from)
+{
+	Removed    *items = index->items;
+	int			left = index->n - from;
+	Removed    *added;
+
+	if (from == 0 || left == 0 || compare_items(&items[from - 1], &items[from]) <= 0)
+		return from;
+	added = memcpy(palloc(left * sizeof(Removed)), items + from, left * sizeof(Removed));
+	for (int at = index->n - 1; left > 0; at--)
+		items[at] = from > 0 && compare_items(&items[from - 1], &added[left - 1]) > 0
+			? items[--from] : added[--left];
+	pfree(added);
+	return from;
+}
+
 /* Sorts in the items from this one on.  They come newest first, and so mostly in reverse. */
 static void
 sort_new(RemovalIndex *index, int from)
 {
 	Removed    *items = index->items;
-	StreamId	lowest = STREAMID_MAX;
 
 	for (int i = from, k = index->n - 1; i < k; i++, k--)
 	{
@@ -218,14 +235,9 @@ sort_new(RemovalIndex *index, int from)
 		items[i] = items[k];
 		items[k] = newer;
 	}
-	for (int i = from; i < index->n; i++)
-		if (sid_cmp(items[i].ids.lo, lowest) < 0)
-			lowest = items[i].ids.lo;
-	while (from > 0 && sid_cmp(items[from - 1].ids.lo, lowest) > 0)
-		from--;
 	if (index->n - from > 1)
 		qsort(items + from, index->n - from, sizeof(Removed), compare_items);
-	for (int i = from; i < index->n; i++)
+	for (int i = merge_new(index, from); i < index->n; i++)
 		items[i].reach = i > 0 && sid_cmp(items[i - 1].reach, items[i].ids.hi) > 0
 			? items[i - 1].reach : items[i].ids.hi;
 }

@@ -194,6 +194,15 @@ for my $case (@removals)
 	same_after($node, $name, $removal, $rebuilds);
 }
 
+refill();
+same_after($node, 'deletions between reads, in falling order', sub {
+		for my $ids (q{'4000-0', '150-0'}, q{'3000-0', '3-0'}, q{'199-0', '5000-0', '1-0'})
+		{
+			sql("SELECT xdel('events', $ids)");
+			answer((readers_of($node))[0], q{SELECT xlen('events');});
+		}
+	}, 0);
+
 # --- a snapshot sees a commit, and misses one that was numbered before it
 
 my $two = qq{$queue SELECT xgroup_declare('events', 'h'); SELECT ${\ jobs(3)}, ${\ jobs(3, 'h')};};
@@ -266,9 +275,9 @@ for my $case (
 	[ $trim, q{SELECT xtrim('events', minid => '100')}, $scan, 40001 ],
 	[ $trim, $xdel, $scan, 40001 ],
 	[ $trim, q{SELECT xdelex('events', '{7-0}')}, $scan, 40001 ],
-	[ $drop, $purge, $scan, 40001 ],
+	[ $drop, $purge, undef, 40001 ],
 	[ $purge, $drop, $scan, 40001 ],
-	[ $drop, $drop, $scan, 40001 ],
+	[ $drop, $drop, undef, 40001 ],
 	[ "$drop; CALL add(1, 3)", $drop, $scan, 40001 ],
 	[ "$drop; CALL add(1, 3)", q{SELECT xrename('events', 'mine')}, $scan, 40001 ],
 	[ 'CALL add(5001, 5001)', "$drop; $length", $scan, '0|0' ],
