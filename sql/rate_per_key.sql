@@ -89,6 +89,17 @@ SELECT pg_temp.read();
 CALL pg_temp.add('b', 1);
 SELECT id, lacks_token('rk', 'g', id) FROM unnest('{3-0,4-0,5-0}'::streamid[]) id;
 
+-- The owner's xclaim is a heartbeat even after the timeout: it neither needs a token nor takes one.
+CALL pg_temp.start();
+CALL pg_temp.add('a', 3);
+SELECT pg_temp.read(1);
+SELECT count(*) FROM xclaim('rk', 'g', 'c', '0', '1-0', idle => '2h');
+SELECT count(*) FROM xclaim('rk', 'g', 'c', '1h', '1-0', idle => '2h');
+SELECT pg_temp.read();
+SELECT count(*) FROM xclaim('rk', 'g', 'other', '1h', '1-0');
+SELECT count(*) FROM xautoclaim('rk', 'g', 'c', '1h');
+SELECT count(*) FROM xclaim('rk', 'g', 'c', '1h', '1-0');
+
 -- A blocked read wakes for the next token.
 CALL pg_temp.start('{"rate_period": "50ms", "burst_per_key": 1}');
 CALL pg_temp.add('a', 3);
