@@ -144,7 +144,7 @@ tls_configure(void)
 		{
 			log_message(strcmp(failed, "ssl_key_file") == 0 ?
 						"An encrypted key needs ssl_passphrase_command_supports_reload." : NULL,
-						"could not apply %s to the Redis port: %s", failed, last_error());
+						"could not apply %s to the Redis endpoint: %s", failed, last_error());
 			SSL_CTX_free(fresh);
 			return;
 		}

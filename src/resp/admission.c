@@ -279,7 +279,8 @@ warn_of_encoding(void)
 {
 	if (GetDatabaseEncoding() != PG_UTF8 && GetDatabaseEncoding() != PG_SQL_ASCII)
 		ereport(WARNING,
-				(errmsg("the Redis port does not convert text for database \"%s\" with encoding %s",
+				(errmsg("the Redis endpoint does not convert text for database \"%s\" "
+						"with encoding %s",
 						MyProcPort->database_name, GetDatabaseEncodingName()),
 				 errdetail("Redis clients use UTF-8, so they and SQL see each other's non-ASCII "
 						   "names and values garbled."),
@@ -305,7 +306,7 @@ admission_complete_login(Oid procedure, const char *password, TurnEnd *end)
 		return TURN_ADMITTED;
 	}
 	report_refusal(LOG_SERVER_ONLY, reason,
-				   "The Redis port admits roles with LOGIN and EXECUTE on stream.redis_serve, "
+				   "The Redis endpoint admits roles with LOGIN and EXECUTE on stream.redis_serve, "
 				   "except superusers. It verifies a password even under \"trust\".");
 	return TURN_REFUSED;
 }

@@ -84,7 +84,7 @@ strm_port_init(void)
 							&strm_redis_port, 0, 0, 65535,
 							PGC_POSTMASTER, 0, NULL, NULL, NULL);
 	DefineCustomStringVariable("stream.redis_address",
-							   "Host names or IP addresses on which the Redis port listens.",
+							   "Host names or IP addresses on which the Redis endpoint listens.",
 							   "A comma-separated list, as in listen_addresses.",
 							   &strm_redis_address, "localhost",
 							   PGC_POSTMASTER, GUC_LIST_INPUT, check_list, NULL, NULL);
@@ -99,7 +99,7 @@ strm_port_init(void)
 							   &strm_redis_user, "",
 							   PGC_POSTMASTER, 0, check_name, NULL, NULL);
 	DefineCustomIntVariable("stream.redis_backends",
-							"Maximum number of connections that the Redis port uses.",
+							"Maximum number of connections that the Redis endpoint uses.",
 							"0 means half of max_connections.",
 							&strm_redis_backends, 0, 0, 10000,
 							PGC_POSTMASTER, 0, NULL, NULL, NULL);
@@ -121,7 +121,7 @@ strm_port_init(void)
 #ifndef __linux__
 		ereport(FATAL,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("the Redis port is only supported on Linux"),
+				 errmsg("the Redis endpoint is only supported on Linux"),
 				 errhint("Set stream.redis_port to 0, or run the server in a Linux container.")));
 #endif
 		admission_init();

@@ -62,7 +62,7 @@ COMMAND("XINFO|STREAM", cmd_xinfo_stream, -3, B, 2, 2, ENTRIES_READ, "Describes 
 COMMAND("XINFO|HELP", cmd_help, 2, L, 0, 0, N, "Lists the subcommands.")
 
 COMMAND("DBSIZE", cmd_dbsize, 1, 0, 0, 0, N, "Counts the readable streams.")
-COMMAND("DEL", cmd_del, -2, W | B, 1, -1, ENTRIES_DROPPED, "Deletes streams and side keys.")
+COMMAND("DEL", cmd_del, -2, W | B, 1, -1, ENTRIES_DROPPED, "Deletes streams and non-stream keys.")
 COMMAND("EXISTS", cmd_exists, -2, B, 1, -1, N, "Counts the given keys that exist.")
 COMMAND("FLUSHDB", cmd_flushdb, -1, W, 0, 0, ENTRIES_DROPPED, "Deletes all that the role owns.")
 COMMAND("KEYS", cmd_keys, 2, 0, 0, 0, N, "Lists the readable streams that match a pattern.")

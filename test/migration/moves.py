@@ -264,7 +264,8 @@ class Moves(unittest.TestCase):
         self.assert_script(REDIS_URL, PORT_URL, self.key, status=1, says="target has a string")
         self.assertEqual(port("GETDEL", self.key), b"v")
         port("XADD", self.key, 1, "n", 1)
-        self.assert_script(PORT_URL, BACK_URL, "--match", self.key, says="side keys stay behind")
+        self.assert_script(PORT_URL, BACK_URL, "--match", self.key,
+                           says="non-stream keys stay behind")
 
     def test_script_keeps_settings(self):
         port("XADD", self.key, "IDMP", "p", 1, "*", "n", 1)
