@@ -139,6 +139,9 @@ FOLLOW = "DELETE FROM scanned WHERE name = '@' AND id NOT IN (SELECT id FROM xra
 def scan(rng: random.Random, filled: int) -> History:
     level = rng.choice(['READ COMMITTED', 'REPEATABLE READ', 'REPEATABLE READ'])
     call, order = rng.choice([('xrange', ''), ('xrevrange', 'DESC')])
+
+    # A snapshot keeps its index of the ring, so only its first source finds records overwritten.
+    first = rng.choice(['', "SELECT use_source('tiny-ring');"])
     compare = f"SELECT * FROM unlike_table('@', {', '.join(some_ids(rng, filled, 2))})"
 
     def remove() -> list[tuple[str, str, str]]:
@@ -147,7 +150,7 @@ def scan(rng: random.Random, filled: int) -> History:
 
     return [Step(filled + 1, *step) for step in [
         *(remove() if rng.random() < 0.3 else []),
-        ('k', 'scan', f"""BEGIN ISOLATION LEVEL {level};
+        ('k', 'scan', f"""BEGIN ISOLATION LEVEL {level}; {first}
             DECLARE on_table CURSOR FOR SELECT id FROM scanned WHERE name = '@' ORDER BY 1 {order};
             DECLARE on_stream CURSOR FOR SELECT id FROM {call}('@-scanned', count => 100);
             SELECT set_config('my.fetched',
