@@ -154,7 +154,7 @@ lost_open(Db *db, const char *name, uint32 len, Target *t)
 void
 lost_refuse(const Target *t, Snapshot snap, IdRange ids)
 {
-	if (IsolationUsesXactSnapshot() && t->ss != NULL && stream_lacks(t, snap, ids))
+	if (IsolationUsesXactSnapshot() && stream_lacks(t, snap, ids))
 		raise_lost(t, "Another transaction has removed some of the same entries.");
 }
 
@@ -199,8 +199,7 @@ lost_drop_hidden(const Target *t, Snapshot snap, uint8 *lp, StreamId master)
 static bool
 may_have_lost(const Target *t, StreamId from)
 {
-	return IsolationUsesXactSnapshot() && t->ss != NULL &&
-		stream_may_lack(t, GetActiveSnapshot(), from);
+	return IsolationUsesXactSnapshot() && stream_may_lack(t, GetActiveSnapshot(), from);
 }
 
 void

@@ -320,6 +320,15 @@ for my $change ($drop, "$drop; CALL add(1, 9)", q{SELECT xdrop('old'), xrename('
 	}
 }
 
+# The stream has expired when the wait ends.
+for my $removal ('DELETE FROM events', "$scan; $purge")
+{
+	sql("$drop; CALL add(1, 9)");
+	$old->query_safe(q{BEGIN; SELECT xtrim('events', 5), xexpire('events', '1 ms')});
+	is(beside($node, "$rr $removal; SELECT 1;", sub { $old->query_safe('COMMIT') }),
+		40001, "$removal waits for an expiry");
+}
+
 # --- a trim obeys its snapshot
 
 my $copy = q{INSERT INTO saved SELECT id FROM xrange('events') WHERE pause(id, '5-0')};
