@@ -70,27 +70,6 @@ def cancel_beside_producer(jobs: int) -> Instructions:
                           progress=alone.progress, commits=jobs // 10)
 
 
-@dataclass(frozen=True)
-class BesideLock(Instructions):
-    """Another session has locked the only account."""
-
-    def profile(self, db: Session) -> int:
-        with connect() as holder:
-            holder.run("BEGIN", "SELECT FROM account FOR UPDATE")
-            return super().profile(db)
-
-
-def release_skipped(jobs: int) -> Instructions:
-    """Each job has a call of its own, and is released after the last call."""
-    alone = once(jobs, f"""WITH j AS MATERIALIZED (
-            SELECT id, n FROM generate_series(1, {jobs}) n, xconsume('q', 'g', 'c', 1 + 0 * n)
-            ORDER BY id),
-        l AS (SELECT n FROM j, account a FOR UPDATE OF a SKIP LOCKED)
-        SELECT sum(xnack('q', 'g', 'SILENT', id)) FROM j WHERE n NOT IN (TABLE l)""",
-                 "CREATE TABLE account AS SELECT 1 AS balance")
-    return BesideLock(alone.setup, alone.script, runs=1, warmup=0, progress=alone.progress)
-
-
 def replays(jobs: int = 100_000) -> Iterator[Cost]:
     """A handler runs evicted jobs again.  The lock is compared for the call and its commit."""
     handler = """CREATE FUNCTION handle(job stream.job) RETURNS void LANGUAGE sql AS
@@ -115,7 +94,6 @@ def repairs() -> Iterator[Cost]:
         "redrive": lambda n: once(n, "SELECT xredrive('q', 'g')", *KILL, "SELECT xtrim('q', 0)"),
         "replay": lambda n: once(n, "SELECT xreplay('q', 'g', '-', '+')",
                                  "SELECT xgroup_setid('q', 'g', '$')"),
-        "release_skipped": release_skipped,
         "cancel_delayed": lambda n: once(
             1, """SELECT xcancel('q', 'g', array_agg(id), all_groups => true)
                 FROM xjobs_range('q', 'g', 'delayed')""", *drained_table(n)),

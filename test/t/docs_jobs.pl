@@ -39,6 +39,7 @@ check_page($node, 'docs/consumer-groups.md', 'postgres');
 is(sql(q{SELECT lag, pending, redelivered, acked FROM stream.groups WHERE grp = 'billing'}),
 	'0|0|2|3', 'the claim takes both entries, and all are acknowledged');
 is(sql('SELECT amount FROM billed'), 5, 'xconsume gets only the new order');
+is(sql('SELECT hits FROM counter'), 1, 'a loop may lock with SKIP LOCKED');
 is(sql(q{SELECT fields->>'customer' FROM stream.xjobs_range('bookings', 'audit', 'active')}),
 	"Ada\nBob\nCleo", 'a new subscriber gets the orders since its start');
 

@@ -1,5 +1,5 @@
--- Workers that lock their jobs' rows with SKIP LOCKED.  Those that hand the skipped jobs back must
--- never be refused, and those that only join must be refused before they lose one.
+-- Workers that lock their jobs' rows with SKIP LOCKED.  Those that do so in a second statement must
+-- never be refused, and those that join in one statement must be refused before they lose a job.
 
 CALL subscribe('tolls', 'g');
 SELECT xdeclare('tolls', '{"delete_acked": true}');
@@ -10,16 +10,16 @@ CREATE TABLE toll_handed_back (entry streamid);
 CREATE VIEW toll AS SELECT id, fields, (fields->>'job')::bigint % 5 AS booth
 	FROM xconsume('tolls', 'g', me(), count => 20);
 
-CREATE PROCEDURE collect_or_hand_back() LANGUAGE sql AS $$
-	WITH job AS (TABLE toll),
-	locked AS (
-		SELECT booth FROM booth WHERE booth IN (SELECT booth FROM job) FOR UPDATE SKIP LOCKED),
-	flagged AS (SELECT *, booth IN (TABLE locked) AS got FROM job),
-	back AS (
-		INSERT INTO toll_handed_back SELECT id FROM flagged WHERE NOT got
-		RETURNING xnack('tolls', 'g', 'SILENT', entry))
-	SELECT count(settle('tolls', 'g', 'done', id, fields)) FROM flagged WHERE got
-$$;
+CREATE PROCEDURE collect_or_hand_back() LANGUAGE plpgsql AS $$
+DECLARE
+	jobs toll[] = ARRAY(SELECT toll FROM toll);
+	locked bigint[] = ARRAY(SELECT booth FROM booth WHERE booth IN (SELECT booth FROM unnest(jobs))
+		FOR UPDATE SKIP LOCKED);
+BEGIN
+	PERFORM settle('tolls', 'g', 'done', id, fields) FROM unnest(jobs) WHERE booth = ANY (locked);
+	INSERT INTO toll_handed_back SELECT id FROM unnest(jobs) WHERE booth <> ALL (locked);
+	PERFORM xnack('tolls', 'g', 'SILENT', id) FROM unnest(jobs) WHERE booth <> ALL (locked);
+END $$;
 
 INSERT INTO client VALUES ('attendant', 'produce', 1, 60);
 INSERT INTO action (client, weight, statement, allowed_errors) VALUES
