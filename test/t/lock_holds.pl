@@ -123,7 +123,7 @@ my $parallel = q{
 	SET parallel_setup_cost = 0;
 	SET parallel_tuple_cost = 0;
 	SET min_parallel_table_scan_size = 0;
-	SELECT sum((fields#>>'{n}')::int) FROM xrange('log')};
+	SELECT sum((fields::jsonb->>'n')::int) FROM xrange('log')};
 
 fill_log(10, 'false');
 ok(yields($parallel), 'a parallel scan is split in steps');
