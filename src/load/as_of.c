@@ -104,17 +104,17 @@ read_whole(void *whole)
 
 /* It judges each row itself, for the reason in as_of_catalog.c. */
 static void
-add_table(Visit *v, int table)
+add_table(Visit *v, int table, Relation rel)
 {
 	JournalRows *rows = &v->index->rows;
-	TableScanDesc scan = BeginTableScan(rows->table[table], SnapshotAny);
-	TupleTableSlot *slot = table_slot_create(rows->table[table], NULL);
+	TableScanDesc scan = BeginTableScan(rel, SnapshotAny);
+	TupleTableSlot *slot = table_slot_create(rel, NULL);
 	MemoryContext work = MemoryContextSwitchTo(v->caller);
 
 	while (table_scan_getnextslot(scan, ForwardScanDirection, slot))
 	{
 		CHECK_FOR_INTERRUPTS();
-		if (table_tuple_satisfies_snapshot(rows->table[table], slot, v->snap))
+		if (table_tuple_satisfies_snapshot(rel, slot, v->snap))
 			replay_add_row(rows, table, ExecFetchSlotHeapTuple(slot, false, NULL));
 	}
 	MemoryContextSwitchTo(work);
@@ -165,7 +165,7 @@ as_of_index(Db *db, Snapshot snap)
 	{
 		index->files[i] = file_of(rows->table[i]);
 		if (rows->table[i] != NULL)
-			add_table(&v, i);
+			add_table(&v, i, rows->table[i]);
 	}
 	replay_sort(rows);
 	for (Size i = 0; i < rows->numbered.n; i++)

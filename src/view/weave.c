@@ -69,9 +69,9 @@ add_run(Weave *out, const Strand *first, const Strand *last)
 static void
 add_runs(Weave *out, const WeaveNode *first, const WeaveNode *end)
 {
-	Strand	   *all = NULL;
+	Size		cap = 64;
+	Strand	   *all = palloc(cap * sizeof(Strand));
 	Size		n = 0;
-	Size		cap = 0;
 
 	for (const WeaveNode *node = first; node < end; node++)
 	{

@@ -179,7 +179,8 @@ my @removals = (
 	[ 'a trim of later rows', '', 0, sub { evict($node); sql($trim); $fold->(); }, 1 ],
 	[ 'a compaction', '', 1, sub { sql($some); ask($node, q{CALL compact('events')}); }, 1 ],
 	[   'reused ids', '', 1,
-		q{DELETE FROM events WHERE n > 4900; SELECT xsetid('events', '4900-0', max_deleted_id => '1-0');
+		q{DELETE FROM events WHERE n > 4900;
+		SELECT xsetid('events', '4900-0', max_deleted_id => '1-0');
 		CALL add(4901, 4950)}, 1
 	],
 	[ 'a drop', '', 1, sub { sql($drop); $fold->(); }, 1 ],
@@ -360,7 +361,9 @@ for my $case (
 	[ 'a dropped stream that was denied', '', "$grant $drop", 42501 ],
 	[ 'a renamed stream', $grant, $rename, 5000 ],
 	[ 'a revoked one', $grant, qq{$trim SELECT xrevoke('events', 'SELECT', 'guest')}, 42501 ],
-	[ 'a renamed and revoked one', $grant, "$rename SELECT xrevoke('old', 'SELECT', 'guest')", 42501 ],
+	[   'a renamed and revoked one', $grant,
+		"$rename SELECT xrevoke('old', 'SELECT', 'guest')", 42501
+	],
 	[ 'a successor that is granted', '', "$drop; CALL add(1, 3); $grant", 42501 ])
 {
 	my ($name, $before, $change, $result) = @$case;
@@ -421,7 +424,8 @@ $_->quit for @holders;
 
 # --- a standby applies changes when another session reads
 
-my $standby = standby_node($node, 'standby', "hot_standby_feedback = on\nwal_receiver_status_interval = 1");
+my $standby = standby_node($node, 'standby',
+	"hot_standby_feedback = on\nwal_receiver_status_interval = 1");
 my $follow = sub { replay($node, $standby); ask($standby, q{SELECT xlen('events')}); };
 
 for my $case (
@@ -437,7 +441,8 @@ for my $case (
 	$follow->();
 	same_after($standby, "on a standby, $name", sub {
 			# The primary must know of the snapshots before it may truncate its journal.
-			my $xmin = ask($standby, 'SELECT min(backend_xmin::text::bigint) FROM pg_stat_activity');
+			my $xmin =
+			  ask($standby, 'SELECT min(backend_xmin::text::bigint) FROM pg_stat_activity');
 
 			wait_for { ask($node, "SELECT count(*) FROM pg_stat_replication
 					WHERE backend_xmin::text::bigint <= $xmin") } 'feedback' if $then;
