@@ -99,6 +99,7 @@ scenario('a slow double click on Retry misses the row that moves under the point
 	await addJobs('slow', 4);
 	await fail('slow');
 	// The pages' time stands still, so that the test does not depend on the machine's speed.
+	await tab.page.emulateMedia({ reducedMotion: 'reduce' });
 	await cdp.send('Animation.enable');
 	await cdp.send('Animation.setPlaybackRate', { playbackRate: 0 });
 	await tab.visit('/jobs', { stream: 'slow' });
@@ -156,8 +157,14 @@ scenario('a deletion that has grown is asked about again', async (tab) => {
 	await tab.click('Save and delete 2 unfinished jobs');
 	await tab.shows(/Delete 1,002 unfinished jobs\?[^]*has changed/);
 	assert.equal(await length('grown'), '1072');
+	assert.equal(await tab.control(/^Save and delete/)
+		.evaluate((button) => getComputedStyle(button).animationName), 'settle');
+
+	// A producer that goes on does not keep the form from being saved.
+	await sql("SELECT stream.xadd('grown', stream.fields('n', 0))");
 	await tab.click('Save and delete 1,002 unfinished jobs');
-	assert.equal(await length('grown'), '70');
+	await tab.shows(/Deleted 1,002 entries/);
+	assert.equal(await length('grown'), '71');
 });
 
 scenario('"Go back" from that question is no error, and keeps the edits', async (tab) => {

@@ -18,19 +18,26 @@ function refuseIfCreated(created?: string): void {
 const summary = (settings: Setting[], texts: Params): string =>
 	settings.map((each) => `${each.label}: ${valueText(each, texts[each.name]!)}.`).join(' ');
 
-/** On a busy stream, finished entries pass a limit all the time, so their number may grow a bit. */
-const FINISHED_GROWTH = 1.1;
+/** While producers run, the counts grow all the time, and a question must still come to an end. */
+const GROWTH = 1.1;
 
-/** What a question has named: the policy, the entries, and the unfinished jobs among them. */
-const consentTo = (texts: Params, { entries, unfinished }: Loss): string =>
-	`${fingerprint([texts, !unfinished])} ${entries} ${unfinished?.jobs ?? entries}`;
+/** What a question has named: the policy, the entries, the unfinished jobs, and where they end. */
+const consentTo = (texts: Params, { entries, unfinished, below }: Loss): string =>
+	`${fingerprint([texts, !unfinished])} ${entries} ${unfinished?.jobs ?? entries} ${below}`;
 
-function covers(given: string, needed: string): boolean {
-	const [policy, entries, jobs] = given.split(' ');
-	const [policyNow, entriesNow, jobsNow] = needed.split(' ');
+/** The part of a loss that the user has agreed to.  Undefined if that takes a new question. */
+async function agreedPart({ db, params }: Request, texts: Params,
+	loss: Loss): Promise<Loss | undefined> {
+	const [policy, entries, jobs, below] = (params.confirmed ?? '').split(' ');
+	const [policyNow, entriesNow, jobsNow] = consentTo(texts, loss).split(' ');
+	const covered = policy === policyNow && Number(jobsNow) <= Number(jobs) * GROWTH
+		&& Number(entriesNow) <= Number(entries) * GROWTH;
 
-	return policy === policyNow && Number(jobsNow) <= Number(jobs)
-		&& Number(entriesNow) <= Number(entries) * FINISHED_GROWTH;
+	if (!covered) return undefined;
+	const end = await db.value('SELECT least($1::stream.streamid, $2::stream.streamid)',
+		below, loss.below);
+
+	return { ...loss, below: end! };
 }
 
 /** Returns the number of entries that it has deleted. */
@@ -44,11 +51,12 @@ async function saveRetention(request: Request, edited: Setting[], texts: Params)
 	refuseIfChanged(params, await loadSettings(db, stream, required(params, 'grp')),
 		'The settings have');
 	const loss = await lossUnder(db, stream, texts);
-	const consent = consentTo(texts, loss);
+	const agreed = loss.entries === 0 ? loss : await agreedPart(request, texts, loss);
 
-	if (loss.entries > 0 && !covers(params.confirmed ?? '', consent))
-		throw new Question(await lossPage(request, loss, summary(edited, texts), consent));
-	return commitLoss(db, stream, texts, loss);
+	if (!agreed)
+		throw new Question(
+			await lossPage(request, loss, summary(edited, texts), consentTo(texts, loss)));
+	return commitLoss(db, stream, texts, agreed);
 }
 
 export const saveSettings: Action = async (request) => {
