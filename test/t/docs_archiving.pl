@@ -212,7 +212,7 @@ for my $case ([ 'off', '', '0|0' ], [ 'on', '', '0|1' ], [ 'on', 'standby', '1|0
 	$setting eq 'on' ? sql($archive x 3) : archive_all();
 	replay($node, $standby);
 	is(ask($standby, "$as_app $wrong"), 0, "feedback $setting, slot '$slot': a new query is exact");
-	is(answer($reader, $wrong), $setting eq 'on' ? 0 : 9, 'and an older one only with feedback');
+	is(answer($reader, $wrong), 0, 'and so is an older one');
 	$reader->quit;
 	archive_all();
 }
