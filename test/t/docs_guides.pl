@@ -63,4 +63,46 @@ is($node->safe_psql('handlers', 'TABLE price_copy'), '1|2', 'a copy is exact in 
 is($node->safe_psql('handlers', 'SELECT count(*) FROM welcome'),
 	2, 'the function of an owner without LOGIN runs');
 
+# The queries of the upgrade steps find one object of each kind, and none of the extension's own.
+my $affected = join '',
+  map { manual_text($_) =~ /^```pgsql\n(SELECT .*? AS finding, .*?)^```$/msg }
+  qw(CHANGELOG.md UPGRADING.md);
+
+$node->safe_psql('postgres', 'CREATE DATABASE upgrading');
+$node->safe_psql('upgrading', 'CREATE EXTENSION stream');
+is($node->safe_psql('upgrading', $affected), '', 'no upgrade step concerns a new database');
+$node->safe_psql('upgrading', q{
+	SET client_min_messages = error;
+	CREATE TABLE t(j jsonb);
+	CREATE INDEX i ON t((j::stream.streamfields->>'a'));
+	CREATE TRIGGER c AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION stream.xcapture('t');
+	CREATE PROCEDURE publish_with_history() LANGUAGE plpgsql AS $$
+		BEGIN PERFORM stream.xcreate('s'); END $$;
+	CREATE PROCEDURE bill() LANGUAGE plpgsql AS $$
+		BEGIN PERFORM FROM stream.xconsume('s', 'g', 'c'), t FOR UPDATE OF t SKIP LOCKED; END $$;
+	SELECT stream.xgroup_declare('s', 'g', '{"order_key": "k"}'), stream.xadd('s', '{"zip": "1"}');
+	SELECT count(*) FROM stream.xreadgroup('s', 'g', 'c');
+	IMPORT FOREIGN SCHEMA streams LIMIT TO (s) FROM SERVER stream INTO public;
+	SELECT stream.xdeclare('s-dead', '{"publish": true}'), stream.xqueue('healthy', 'g');
+	SET stream.repair = on;
+	INSERT INTO stream.redis_keys SELECT owner::stream.role, 0, NULL, NULL, 's', 'lock', '', '', ''
+	FROM unnest(ARRAY[current_user::text, 'pg_monitor']) owner;
+	REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA stream FROM PUBLIC});
+is($node->safe_psql('upgrading', $affected) . "\n", <<'END', 'the queries name what is affected');
+reaches no publication|s-dead
+is a key of several roles|lock
+may skip locked rows|bill()
+has a guessed type|s.zip
+may cast JSON to fields|public.i
+has order_key|s, g
+is a former dead-letter queue|s-dead
+has revoked EXECUTE|upgrading
+calls a removed function|publish_with_history()
+may consume without count|bill()
+may have the old cast|publish_with_history()
+has jobs without the order_key|s, g
+is captured|t
+has revoked EXECUTE|upgrading
+END
+
 done_testing();
