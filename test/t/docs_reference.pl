@@ -58,7 +58,8 @@ for (split /\n/, $columns)
 {
 	my ($view, $column, $comment, $about) = split /\|/;
 
-	is($about, ($section{"stream.$view"} || '') =~ s/\n\n.*//sr, "the page has the view $view") unless $views{$view}++;
+	is($about, ($section{"stream.$view"} || '') =~ s/\n\n.*//sr =~ tr/\n`/ /dr,
+		"the page has the view $view") unless $views{$view}++;
 	like(($section{"stream.$view"} || '') =~ s/`//gr, qr/^\| \Q$column\E \| \Q$comment\E \|$/m, "$view.$column");
 }
 is($node->safe_psql('postgres', q{
