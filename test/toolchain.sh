@@ -5,15 +5,35 @@ set -euo pipefail
 
 missing=
 
-check_gcc()
+gcc_is_new()
 {
-	local wanted='GCC 16 or later, as gcc (on macOS, a current Clang)'
-
-	gcc -std=gnu23 -E - &>/dev/null <<-'C' || missing+=$'\n    '$wanted
+	gcc -std=gnu23 -E - &>/dev/null <<-'C'
 		#if !defined(__clang__) && __GNUC__ < 16
 		#error
 		#endif
 	C
+}
+
+# Conda's GCC searches only its own sysroot, which lacks the server's libraries.  This reads the
+# search path, because the headers themselves may not be installed yet.
+gcc_sees_system()
+{
+	local folder
+
+	[[ $OSTYPE == linux* && -d /usr/include ]] || return 0
+	while read -r folder; do
+		[[ ! $folder -ef /usr/include ]] || return 0
+	done < <(gcc -E -v - </dev/null 2>&1)
+	return 1
+}
+
+check_gcc()
+{
+	if ! gcc_is_new; then
+		missing+=$'\n    GCC 16 or later, as gcc (on macOS, a current Clang)'
+	elif ! gcc_sees_system; then
+		missing+=$'\n    a GCC that searches /usr/include; test/conda-toolchain.sh sets one up'
+	fi
 }
 
 check_node()

@@ -58,7 +58,8 @@ create_base()
 # From a copy without object files, whose changes would invalidate the cached layers.
 build_images()
 {
-	local build=(buildah build --pull-never --layers -f "$cache/context/packaging/Dockerfile")
+	local build=(buildah build --pull-never --layers --build-arg "PG=$PG"
+		-f "$cache/context/packaging/Dockerfile")
 
 	rm -rf "$cache/context"
 	mkdir "$cache/context"
