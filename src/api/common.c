@@ -6,14 +6,41 @@
 
 #include "miscadmin.h"
 #include "storage/proc.h"
+#include "utils/timestamp.h"
 
 #include "api/common.h"
+#include "api/inspect.h"
 #include "heap/delay_table.h"
 #include "heap/version.h"
+#include "load/follower.h"
 #include "xact/pend.h"
 
 #define BRIEF_WAIT_MS	100
 #define MAX_RENAMES		100		/* that open_by_number follows */
+
+bool
+api_is_follower(void)
+{
+	return follower_state().following;
+}
+
+Db *
+api_use_for_view(const char *what)
+{
+	Db		   *db = strm_db_loaded();
+
+	/* A standby may have loaded the database before it became a follower. */
+	if ((db == NULL || pg_atomic_read_u32(&db->load) == LOAD_STANDBY) && strm_shmem_ready() &&
+		api_is_follower())
+		return NULL;
+	return strm_use(what, false);
+}
+
+TimestampTz
+view_deadline(void)
+{
+	return GetCurrentTimestamp() + VIEW_WAIT_MS * 1000;
+}
 
 void
 run_as(Oid role, void (*work) (void *arg), void *arg)

@@ -7,6 +7,12 @@
 
 #include "api/entries.h"
 
+extern bool api_is_follower(void);
+
+/* How long a view waits for commits, in all. */
+#define VIEW_WAIT_MS	100
+extern TimestampTz view_deadline(void);
+
 /* Run work(arg) with the privileges of a role, as a SECURITY DEFINER function does. */
 extern void run_as(Oid role, void (*work) (void *arg), void *arg);
 
@@ -67,10 +73,6 @@ extern bool add_entry(Db *db, KeyArg key, bool mkstream, const StreamPos *pos, c
  * `need` (PRIV_SELECT: or is a member of pg_monitor), by name; palloc'd.
  * until: as in strm_look. */
 extern int	streams_allowed(Db *db, uint32 need, TimestampTz until, KeyArg **keys);
-
-/* How long a view waits for commits, in all. */
-#define VIEW_WAIT_MS	100
-extern TimestampTz view_deadline(void);
 
 /* --- deadletter.c --- */
 

@@ -23,8 +23,6 @@ extern void api_promote(bool force);	/* force: do not ask the publisher */
  */
 extern bool api_following(Oid *subscription, XLogRecPtr *applied);
 
-extern bool api_is_follower(void);
-
 /* Raises 55000 if skipping a transaction of this subscription could lose changes of streams. */
 extern void api_check_skip(Oid subscription);
 

@@ -87,7 +87,7 @@ extern bool api_find(Db *db, KeyArg key, Target *t, bool *readable);
 /* Shared memory of the whole server. */
 extern void api_memory(ArenaStats *stats);
 
-/* As api_use, for a view.  NULL on a follower, whose views have no rows. */
+/* common.c: as api_use, for a view.  NULL on a follower, whose views have no rows. */
 extern Db  *api_use_for_view(const char *what);
 
 /* Do the views leave out a group for lack of privileges?  An unloaded stream may have one. */

@@ -20,9 +20,6 @@ typedef struct KeyedJob
 /* Returns the id of the new entry, or of the earlier one.  Needs INSERT, and DELETE to replace. */
 extern StreamId api_add_once(const KeyedJob *job);
 
-/* Does this dedup_key, which may be NULL, stand for a job's key? */
-extern bool is_job_key(const char *dedup_key);
-
 /* Append a delayed entry that has such a dedup_key.  False: the stream is missing. */
 extern bool add_due_job(Db *db, KeyArg stream, const uint8 *fields, const char *dedup_key);
 

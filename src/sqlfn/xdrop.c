@@ -1,5 +1,5 @@
 /*
- * xcreate.c
+ * xdrop.c
  *	  xdrop, xsetid, xrename.
  */
 #include "postgres.h"
