@@ -43,15 +43,15 @@ review_anonymous(Client *client)
 static void
 check_login(Client *client)
 {
-	Quota	   *pool = quota_of(QUOTA_POOL, client->identity.role, client->grant.database);
+	Quota	   *pool = quota_of(QUOTA_POOL, client->identity.role, client->permit.database);
 	int64_t		age = now - pool->confirmed_at;
 
-	if (client->grant.generation == login_generation() &&
-		login_same_grant(&client->grant, &pool->confirmed) &&
+	if (client->permit.generation == login_generation() &&
+		login_same_permit(&client->permit, &pool->confirmed) &&
 		(age < CHECK_ONE_MS || (age < CHECK_ALL_MS && pool->check_asked_at == now)))
 		return;
 	pool->check_asked_at = now;
-	login_request_turn(client);
+	login_request_exchange(client);
 	client->request.only_check = true;
 }
 

@@ -4,8 +4,8 @@
  *
  * The server authenticates the listener's connection, which comes from a local address where
  * pg_hba.conf often says "trust".  So the hook looks up the real client's line as well, and the
- * first turn verifies the password unless the server has done so.  The startup option that names
- * the client only adds checks, so nothing is gained by forging it.
+ * first exchange verifies the password unless the server has done so.  The startup option that
+ * names the client only adds checks, so nothing is gained by forging it.
  */
 #include "postgres.h"
 
@@ -33,7 +33,7 @@ static struct
 	char	   *address;		/* NULL in other sessions */
 	UserAuth	method;			/* of the client's line in pg_hba.conf */
 	bool		password_verified;
-	RoleStamp	stamp;
+	RoleVersion role_version;
 }			login;
 
 static ClientAuthentication_hook_type previous_hook;
@@ -45,23 +45,26 @@ is_password_method(UserAuth method)
 }
 
 static void
-compute_stamp(const char *state, RoleStamp *stamp)
+compute_version(const char *state, RoleVersion *role_version)
 {
 	pg_cryptohash_ctx *hash = pg_cryptohash_create(PG_SHA256);
 
 	if (pg_cryptohash_init(hash) < 0 ||
 		pg_cryptohash_update(hash, (const uint8 *) state, strlen(state)) < 0 ||
-		pg_cryptohash_final(hash, stamp->bytes, sizeof(stamp->bytes)) < 0)
+		pg_cryptohash_final(hash, role_version->bytes, sizeof(role_version->bytes)) < 0)
 		elog(ERROR, "could not compute a digest: %s", pg_cryptohash_error(hash));
 	pg_cryptohash_free(hash);
 }
 
-/* Every round needs the stamp, and the digest costs as much as a command, so the last is kept. */
+/*
+ * Every round needs the role version, and the digest costs as much as a command, so the last is
+ * kept.
+ */
 static void
-stamp_role(HeapTuple role, RoleStamp *stamp)
+get_role_version(HeapTuple role, RoleVersion *role_version)
 {
 	static char *last_state;
-	static RoleStamp last_stamp;
+	static RoleVersion last_version;
 	Oid			oid = ((Form_pg_authid) GETSTRUCT(role))->oid;
 	bool		isnull;
 	Datum		datum = SysCacheGetAttr(AUTHOID, role, Anum_pg_authid_rolpassword, &isnull);
@@ -71,13 +74,13 @@ stamp_role(HeapTuple role, RoleStamp *stamp)
 	{
 		char	   *outdated = last_state;
 
-		compute_stamp(state, stamp);
+		compute_version(state, role_version);
 		last_state = MemoryContextStrdup(TopMemoryContext, state);
-		last_stamp = *stamp;
+		last_version = *role_version;
 		if (outdated != NULL)
 			pfree(outdated);
 	}
-	*stamp = last_stamp;
+	*role_version = last_version;
 	pfree(state);
 }
 
@@ -86,7 +89,7 @@ report_refusal(int level, const char *reason, const char *hint)
 {
 	ereport(level,
 			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
-			 errmsg(TURN_REFUSAL_PREFIX "%s is refused as role \"%s\" in database \"%s\": %s",
+			 errmsg(EXCHANGE_REFUSAL_PREFIX "%s is refused as role \"%s\" in database \"%s\": %s",
 					login.address, MyProcPort->user_name, MyProcPort->database_name, reason),
 			 hint != NULL ? errhint("%s", hint) : 0,
 			 errhidestmt(true)));
@@ -123,7 +126,7 @@ client_hba_line(const Port *port, bool tls)
 static void
 check_client(const Port *port, const char *option)
 {
-	bool		tls = strncmp(option, TURN_LOGIN_TLS, strlen(TURN_LOGIN_TLS)) == 0;
+	bool		tls = strncmp(option, EXCHANGE_LOGIN_TLS, strlen(EXCHANGE_LOGIN_TLS)) == 0;
 	const char *address = strchr(option, '/') != NULL ? strchr(option, '/') + 1 : option;
 	HeapTuple	role;
 	HbaLine    *line;
@@ -136,7 +139,7 @@ check_client(const Port *port, const char *option)
 	role = SearchSysCache1(AUTHNAME, CStringGetDatum(port->user_name));
 	if (!HeapTupleIsValid(role))
 		refuse_login("the role does not exist", NULL);
-	stamp_role(role, &login.stamp);
+	get_role_version(role, &login.role_version);
 	is_superuser = ((Form_pg_authid) GETSTRUCT(role))->rolsuper;
 	ReleaseSysCache(role);
 	if (is_superuser)
@@ -163,8 +166,8 @@ authentication_hook(Port *port, int status)
 	const char *options = port->cmdline_options;
 
 	if (status == STATUS_OK && options != NULL &&
-		strncmp(options, TURN_LOGIN_OPTION, strlen(TURN_LOGIN_OPTION)) == 0)
-		check_client(port, options + strlen(TURN_LOGIN_OPTION));
+		strncmp(options, EXCHANGE_LOGIN_OPTION, strlen(EXCHANGE_LOGIN_OPTION)) == 0)
+		check_client(port, options + strlen(EXCHANGE_LOGIN_OPTION));
 	if (previous_hook != NULL)
 		previous_hook(port, status);
 }
@@ -201,7 +204,7 @@ check_role_row(HeapTuple role)
 }
 
 static const char *
-check_database(TurnEnd *end)
+check_database(ExchangeEnd *end)
 {
 	HeapTuple	database = SearchSysCache1(DATABASEOID, ObjectIdGetDatum(MyDatabaseId));
 	bool		open = false;
@@ -240,14 +243,14 @@ check_privileges(Oid procedure)
 }
 
 static const char *
-check_role(Oid procedure, TurnEnd *end)
+check_role(Oid procedure, ExchangeEnd *end)
 {
 	HeapTuple	role = SearchSysCache1(AUTHOID, ObjectIdGetDatum(GetSessionUserId()));
 	const char *reason;
 
 	if (!HeapTupleIsValid(role))
 		return "the role was dropped";
-	stamp_role(role, &end->stamp);
+	get_role_version(role, &end->role_version);
 	end->role_limit = ((Form_pg_authid) GETSTRUCT(role))->rolconnlimit;
 	reason = check_role_row(role);
 	ReleaseSysCache(role);
@@ -287,35 +290,36 @@ warn_of_encoding(void)
 				 errhint("Use a UTF8 database, or set the clients to this encoding.")));
 }
 
-TurnOutcome
-admission_complete_login(Oid procedure, const char *password, TurnEnd *end)
+ExchangeOutcome
+admission_complete_login(Oid procedure, const char *password, ExchangeEnd *end)
 {
 	const char *reason = check_role(procedure, end);
 
-	if (reason == NULL && memcmp(&login.stamp, &end->stamp, sizeof(RoleStamp)) != 0)
-		return TURN_STALE;
+	if (reason == NULL && memcmp(&login.role_version, &end->role_version, sizeof(RoleVersion)) != 0)
+		return EXCHANGE_STALE;
 
 	/* Many clients send a command before AUTH, so that is not worth logging. */
 	if (password == NULL && login.method != uaTrust)
-		return TURN_REFUSED;
+		return EXCHANGE_REFUSED;
 	if (reason == NULL && password != NULL)
 		reason = check_password(password);
 	if (reason == NULL)
 	{
 		warn_of_encoding();
-		return TURN_ADMITTED;
+		return EXCHANGE_ADMITTED;
 	}
 	report_refusal(LOG_SERVER_ONLY, reason,
 				   "The Redis endpoint admits roles with LOGIN and EXECUTE on stream.redis_serve, "
 				   "except superusers. It verifies a password even under \"trust\".");
-	return TURN_REFUSED;
+	return EXCHANGE_REFUSED;
 }
 
 /* A refusal is not logged here: the listener repeats the login, which logs it. */
-TurnOutcome
-admission_check(Oid procedure, const RoleStamp *stamp, TurnEnd *end)
+ExchangeOutcome
+admission_check(Oid procedure, const RoleVersion *role_version, ExchangeEnd *end)
 {
 	if (check_role(procedure, end) != NULL)
-		return TURN_REFUSED;
-	return memcmp(stamp, &end->stamp, sizeof(RoleStamp)) == 0 ? TURN_ADMITTED : TURN_STALE;
+		return EXCHANGE_REFUSED;
+	return memcmp(role_version, &end->role_version, sizeof(RoleVersion)) == 0 ?
+		EXCHANGE_ADMITTED : EXCHANGE_STALE;
 }

@@ -5,7 +5,7 @@
 #ifndef STREAM_RESP_ADMISSION_H
 #define STREAM_RESP_ADMISSION_H
 
-#include "wire/turn.h"
+#include "wire/exchange.h"
 
 /* Install the hook that applies pg_hba.conf to the real client. */
 extern void admission_init(void);
@@ -14,14 +14,17 @@ extern void admission_init(void);
 extern bool admission_claimed(void);
 
 /*
- * These two need a transaction, and fill in the stamp and limits of end.  They return
- * TURN_ADMITTED, TURN_REFUSED or TURN_STALE.  procedure is the OID of stream.redis_serve.
+ * These two need a transaction, and fill in the role version and limits of end.  They return
+ * EXCHANGE_ADMITTED, EXCHANGE_REFUSED or EXCHANGE_STALE.  procedure is the OID of
+ * stream.redis_serve.
  */
 
 /* Complete the login that started this session.  password is NULL if the client gave none. */
-extern TurnOutcome admission_complete_login(Oid procedure, const char *password, TurnEnd *end);
+extern ExchangeOutcome admission_complete_login(Oid procedure, const char *password,
+												ExchangeEnd *end);
 
-/* Is the role still admitted, and unchanged since the login that returned stamp? */
-extern TurnOutcome admission_check(Oid procedure, const RoleStamp *stamp, TurnEnd *end);
+/* Is the role still admitted, and unchanged since the login that returned role_version? */
+extern ExchangeOutcome admission_check(Oid procedure, const RoleVersion *role_version,
+									   ExchangeEnd *end);
 
 #endif							/* STREAM_RESP_ADMISSION_H */

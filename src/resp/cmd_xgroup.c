@@ -38,7 +38,7 @@ resolve_position(const RespCall *call)
 		return (StreamPos) {.id = call_id(call, 4), .kind = POS_ID};
 	if (seen != NULL && api_committed_above(call_key(call, 2), *seen))
 		return (StreamPos) {.id = *seen, .kind = POS_ID};
-	if (!call->in_exec && !call->hurried)
+	if (!call->in_exec && !call->wait_cancelled)
 		isolation_await_end(call_key(call, 2));
 	return (StreamPos) {.kind = POS_LAST};
 }

@@ -102,10 +102,10 @@ for ([ 'XDEL jobs 9-1', 19 ], [ 'XTRIM jobs MINID 3 KEEPREF', 17 ],
 	is((call('XINFO GROUPS jobs') =~ /^behind\r.*?^lag\r\n(\S+)/ms)[0], ":$lag", "12: $command");
 }
 
-# An entry takes a turn of its reader, and an empty one of the next in line, which is repeated if
-# the delivery's commit rings the doorbell meanwhile.  Time adds a turn each second, and one for
-# each reader every 20 seconds.
-sub turns { return scalar(() = slurp_file($node->logfile) =~ /DEBUG:  Redis turn/g) }
+# An entry takes an exchange of its reader, and an empty one of the next in line, which is repeated
+# if the delivery's commit rings the doorbell meanwhile.  Time adds an exchange each second, and one
+# for each reader every 20 seconds.
+sub exchanges { return scalar(() = slurp_file($node->logfile) =~ /DEBUG:  Redis exchange/g) }
 
 sql(q{SELECT xqueue('rare', 'g', '{"retry": "1h"}')});
 @workers = map { RedisPort->login($port) } 1 .. 20;
@@ -113,14 +113,14 @@ my $began = time;
 
 all_send('XREADGROUP GROUP g ME COUNT 1 BLOCK 0 STREAMS rare >');
 wait_for { $client->info('parked_clients') == @workers } 'the blocked readers';
-my $before = turns();
+my $before = exchanges();
 
 for my $n (1 .. @workers)
 {
 	$producer->query_safe("SELECT xadd('rare', '$n-1', 'a', 'b')");
 	wait_for { $n == grep { $_->readable } @workers } 'a reply', $StreamTest::reply_patience;
 }
-cmp_ok(turns() - $before, '<=', 3 * @workers + 2 * (time - $began + 1),
+cmp_ok(exchanges() - $before, '<=', 3 * @workers + 2 * (time - $began + 1),
 	'7: an entry does not wake all consumers of its group');
 is(ids(map { $_->reply } @workers), "@{[ 1 .. 20 ]}", '7: and each has reached one');
 

@@ -24,7 +24,7 @@ for my $role (@roles)
 }
 
 sub logged { return scalar(() = slurp_file($_[0]->logfile) =~ /$_[1]/g) }
-sub turns { return logged($_[0], qr/DEBUG:  Redis turn/) }
+sub exchanges { return logged($_[0], qr/DEBUG:  Redis exchange/) }
 sub logins { return logged($_[0], qr/connection authorized: user=tenant/) }
 
 # Parks a reader of each role, and watches the checks of their roles.
@@ -43,10 +43,10 @@ sub park_and_watch
 	}
 
 	# The watcher's backend may first have to make room.
-	my $turns = turns($node);
-	wait_for { turns($node) >= $turns + 2 } 'two checks';
+	my $exchanges = exchanges($node);
+	wait_for { exchanges($node) >= $exchanges + 2 } 'two checks';
 	my $logins = logins($node);
-	wait_for { turns($node) >= $turns + 6 } 'four more checks';
+	wait_for { exchanges($node) >= $exchanges + 6 } 'four more checks';
 	cmp_ok(logins($node) - $logins, '<=', 1, $node->name . ': checks take no backends from others');
 	return %readers;
 }

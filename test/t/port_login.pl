@@ -176,7 +176,7 @@ is(sqlstate($node, 'CALL stream.redis_serve()'), '55000', 'the procedure fails i
 	is(sqlstate($node, 'CALL stream.redis_serve()'), '55000', 'also with a forged startup option');
 }
 is((stat($node->data_dir . '/pg_stat_tmp/stream_redis.sock'))[2] & oct(777),
-	oct(600), 'the turn socket is private');
+	oct(600), 'the exchange socket is private');
 
 # --- several databases -----------------------------------------------------
 

@@ -18,7 +18,7 @@ my $sql = sub { $node->safe_psql('postgres', "SET ROLE app; $_[0]") };
 my $client = RedisPort->login($port);
 my $parked = 0;
 
-sub turns { return scalar(() = slurp_file($_[0]->logfile) =~ /DEBUG:  Redis turn/g); }
+sub exchanges { return scalar(() = slurp_file($_[0]->logfile) =~ /DEBUG:  Redis exchange/g); }
 
 sub park
 {
@@ -43,9 +43,10 @@ sub worker { return park("XREADGROUP GROUP g w COUNT 1 BLOCK 0 $_[0] STREAMS job
 
 # The check of the role repeats one read a second, so it reaches no later reader in time.
 my @idle = park(map { "XREAD BLOCK 0 STREAMS idle$_ \$" } 1 .. 200);
-my ($before, $began) = (turns($node), time);
-wait_for { turns($node) >= $before + 2 } 'two checks of the role';
-cmp_ok(turns($node) - $before, '<=', time - $began + 2, '200 idle readers take a turn a second');
+my ($before, $began) = (exchanges($node), time);
+wait_for { exchanges($node) >= $before + 2 } 'two checks of the role';
+cmp_ok(exchanges($node) - $before, '<=', time - $began + 2,
+	'200 idle readers take an exchange a second');
 
 my $reader = park('XREAD BLOCK 0 STREAMS ' . join(' ', (map { "s$_" } 1 .. 20), ('0') x 20));
 $sql->(q{SELECT xadd('s20', '1-1', 'a', 'b')});
@@ -129,12 +130,12 @@ $node->wait_for_catchup($standby);
 wait_port($port);
 ($client, $parked) = (RedisPort->login($port), 0);
 @idle = park(map { "XREAD BLOCK 0 STREAMS idle$_ 0" } 1 .. 50);
-($before, $began) = (turns($standby), time);
+($before, $began) = (exchanges($standby), time);
 $sql->(q{SELECT xadd('idle50', '1-1', 'a', 'b')});
 woken($idle[-1], qr/1-1/, 'a reader on a standby is woken');
-wait_for { turns($standby) >= $before + 5 } 'five turns';
-cmp_ok(turns($standby) - $before, '<=', 10 * (time - $began + 1) + 2,
-	'and all of them together take ten turns a second');
+wait_for { exchanges($standby) >= $before + 5 } 'five exchanges';
+cmp_ok(exchanges($standby) - $before, '<=', 10 * (time - $began + 1) + 2,
+	'and all of them together take ten exchanges a second');
 $standby->stop;
 
 ($node, $port) = port_node('locks', conf => q{
@@ -155,9 +156,9 @@ $client->call(qw(XADD q0 1-1 a b));
 woken($healthy, qr/1-1/, 'parked readers of locked queues hold up no other');
 push @workers, park(map { "$read q$_ >" } 21 .. 30);
 is($sql->('SELECT count(*) FROM pg_locks WHERE NOT granted'), 0, 'new ones are parked, too');
-($before, $began) = (turns($node), time);
-wait_for { turns($node) >= $before + 2 } 'two checks of the role';
-cmp_ok(turns($node) - $before, '<=', time - $began + 4, 'and they are not polled');
+($before, $began) = (exchanges($node), time);
+wait_for { exchanges($node) >= $before + 2 } 'two checks of the role';
+cmp_ok(exchanges($node) - $before, '<=', time - $began + 4, 'and they are not polled');
 is(RedisPort->login($port)->call(qw(XREADGROUP GROUP g w BLOCK 50 STREAMS q1 >)),
 	"*-1\r\n", 'such a read times out');
 $holders[0]->query_safe('COMMIT');

@@ -305,7 +305,7 @@ subtest 'between rounds' => sub {
 	$sql->("SELECT pg_terminate_backend(pid, 180000) FROM pg_stat_activity WHERE $idle");
 	is($add->(), 60, 'nor does the end of a backend');
 
-	# Turns within a second share a CALL, so most of these are sent in the middle of one.
+	# Exchanges within a second share a CALL, so most of these are sent in the middle of one.
 	port_role($node, 'lone');
 	my $lone = RedisPort->login($port, 'lone');
 

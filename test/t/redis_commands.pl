@@ -132,7 +132,7 @@ subtest 'MULTI' => sub {
 	  for 'SELECT 0', 'AUTH app secret', 'HELLO 2 AUTH app secret';
 	like(ask($client, 'WATCH multi'), qr/^-ERR WATCH is not supported/, 'WATCH is refused');
 	like(ask($client, 'SELECT 0', 'EXEC', 'MULTI', 'XADD multi 3 n 3', 'UNWATCH', 'EXEC'),
-		qr/\| -EXECABORT .* WATCH/, 'and so is the next transaction, also in a later turn');
+		qr/\| -EXECABORT .* WATCH/, 'and so is the next transaction, also in a later exchange');
 	like(ask($client, 'MULTI', 'XLEN multi', 'EXEC'), qr/\| :2$/, 'but only that one');
 	like(ask($client, 'WATCH multi', @$_, 'MULTI', 'XLEN multi', 'EXEC'),
 		qr/\| :2$/, "@$_ forgets the refusal")

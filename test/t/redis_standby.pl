@@ -44,8 +44,8 @@ my $offset = -s $standby->logfile;
 $client->write_bytes("XLEN s\r\nMULTI\r\nXLEN s\r\nEXEC\r\n" x 500);
 is(join('', map { $client->reply } 1 .. 2000), ":1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n" x 500,
 	'a pipeline is answered');
-my $turns = () = slurp_file($standby->logfile, $offset) =~ /Redis turn for client/g;
-ok($turns > 0 && $turns < 100, "in few turns ($turns)");
+my $exchanges = () = slurp_file($standby->logfile, $offset) =~ /Redis exchange for client/g;
+ok($exchanges > 0 && $exchanges < 100, "in few exchanges ($exchanges)");
 
 my $reader = RedisPort->login($port);
 

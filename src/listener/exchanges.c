@@ -1,9 +1,9 @@
 /*
- * turns.c
- *	  The listener's end of the turn sockets (wire/turn.h).
+ * exchanges.c
+ *	  The listener's end of the exchange sockets (wire/exchange.h).
  *
- * A backend connects during its first turn, and is recognised by its process ID.  A turn is
- * finished when TURN_END has arrived and the CALL has returned, unless that continues.
+ * A backend connects during its first exchange, and is recognised by its process ID.  An exchange
+ * is finished when EXCHANGE_END has arrived and the CALL has returned, unless that continues.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -18,9 +18,9 @@
 #define READS_PER_EVENT	16
 
 /* A commit that hangs reports nothing. */
-#define LONG_TURN_MS	500
+#define LONG_EXCHANGE_MS	500
 
-static Watch turn_socket;
+static Watch exchange_socket;
 
 /* A failure shows later, as the end of the socket. */
 static void
@@ -37,17 +37,17 @@ flush(Backend *backend)
 
 /* Begin a message, to which the caller appends so many more bytes. */
 static void
-put_start(Backend *backend, TurnMessage type, const TurnStart *start, size_t more)
+put_start(Backend *backend, ExchangeMessage type, const ExchangeStart *start, size_t more)
 {
-	TurnHeader	header = {type, (uint32_t) (sizeof(TurnStart) + more)};
+	ExchangeHeader header = {type, (uint32_t) (sizeof(ExchangeStart) + more)};
 
 	(void) buffer_reserve(&backend->output, sizeof(header) + header.length);
 	buffer_append(&backend->output, &header, sizeof(header));
-	buffer_append(&backend->output, start, sizeof(TurnStart));
+	buffer_append(&backend->output, start, sizeof(ExchangeStart));
 }
 
 void
-turn_set_blocked(Backend *backend, bool blocked)
+exchange_set_blocked(Backend *backend, bool blocked)
 {
 	quota_count(backend, 0, blocked - backend->blocked, 0);
 	backend->blocked = blocked;
@@ -56,10 +56,11 @@ turn_set_blocked(Backend *backend, bool blocked)
 }
 
 void
-turn_cancel_wait(Backend *backend)
+exchange_cancel_wait(Backend *backend)
 {
-	turn_set_blocked(backend, false);
-	buffer_append(&backend->output, &(TurnHeader) {TURN_CANCEL_WAIT, 0}, sizeof(TurnHeader));
+	exchange_set_blocked(backend, false);
+	buffer_append(&backend->output, &(ExchangeHeader) {EXCHANGE_CANCEL_WAIT, 0},
+				  sizeof(ExchangeHeader));
 	flush(backend);
 }
 
@@ -84,27 +85,27 @@ static void
 note_start(Backend *backend)
 {
 	backend->started = true;
-	backend->long_at = now + LONG_TURN_MS;
+	backend->long_at = now + LONG_EXCHANGE_MS;
 }
 
 /*
- * Puts the turn's commands into the backend's output: those of a whole round if the client leads
- * one, or else only its own.  The caller must flush the output.
+ * Puts the exchange's commands into the backend's output: those of a whole round if the client
+ * leads one, or else only its own.  The caller must flush the output.
  */
 static void
-start_serving(Backend *backend, TurnStart *start)
+start_serving(Backend *backend, ExchangeStart *start)
 {
 	Client	   *client = backend->client;
 	size_t		round_length;
 
 	start->started = !backend->returned;
-	client->grant = client->request.grant;
-	client->state.database_denied = client->grant.database != client->state.database;
+	client->permit = client->request.permit;
+	client->state.database_denied = client->permit.database != client->state.database;
 	start->client = client->state;
 	round_length = rounds_start(backend, start);
 	if (round_length > 0)
 	{
-		put_start(backend, TURN_ROUND, start, round_length);
+		put_start(backend, EXCHANGE_ROUND, start, round_length);
 		rounds_put_inputs(backend);
 		return;
 	}
@@ -115,7 +116,7 @@ start_serving(Backend *backend, TurnStart *start)
 	start->arrived = client->arrived;
 	start->arrived_us = client->arrived_us;
 	start->listener = listener_info();
-	put_start(backend, TURN_SERVE, start, unit_offer(client));
+	put_start(backend, EXCHANGE_SERVE, start, unit_offer(client));
 	unit_put(client, &backend->output);
 	if (backend->output.failed)
 		client_drop(client, REASON_MEMORY);
@@ -127,12 +128,12 @@ start_serving(Backend *backend, TurnStart *start)
  * sends the next one.
  */
 void
-turn_start(Backend *backend, Client *client)
+exchange_start(Backend *backend, Client *client)
 {
 	const Request *request = &client->request;
-	TurnStart	start;
+	ExchangeStart start;
 
-	pool_set_phase(backend, BACKEND_IN_TURN);
+	pool_set_phase(backend, BACKEND_IN_EXCHANGE);
 	backend->client = client;
 	backend->started = false;
 	backend->replying = NULL;
@@ -142,15 +143,15 @@ turn_start(Backend *backend, Client *client)
 
 	memset(&start, 0, sizeof(start));
 	start.new_login = request->needs_login;
-	start.stamp = request->grant.stamp;
+	start.role_version = request->permit.role_version;
 	memcpy(start.peer, client->peer, sizeof(start.peer));
-	if (request->purpose == PURPOSE_TURN && !request->only_check && !backend->new_login)
+	if (request->purpose == PURPOSE_EXCHANGE && !request->only_check && !backend->new_login)
 		start_serving(backend, &start);
 	else
 	{
 		size_t		length = request->needs_login ? request->credential->password.length : 0;
 
-		put_start(backend, TURN_CHECK, &start, length);
+		put_start(backend, EXCHANGE_CHECK, &start, length);
 		buffer_append(&backend->output, request->credential->password.data, length);
 	}
 	if (start.started && !backend->output.failed)
@@ -161,11 +162,11 @@ turn_start(Backend *backend, Client *client)
 }
 
 static bool
-peek_header(const Backend *backend, TurnHeader *header)
+peek_header(const Backend *backend, ExchangeHeader *header)
 {
-	if (backend->reply_left > 0 || backend->input.length < sizeof(TurnHeader))
+	if (backend->reply_left > 0 || backend->input.length < sizeof(ExchangeHeader))
 		return false;
-	memcpy(header, backend->input.data, sizeof(TurnHeader));
+	memcpy(header, backend->input.data, sizeof(ExchangeHeader));
 	return true;
 }
 
@@ -183,30 +184,30 @@ pass_reply(Backend *backend)
 	backend->reply_left -= length;
 }
 
-/* Handle the messages before TURN_END. */
+/* Handle the messages before EXCHANGE_END. */
 static void
 handle_messages(Backend *backend)
 {
-	TurnHeader	header;
+	ExchangeHeader header;
 
 	pass_reply(backend);
-	while (backend->client != NULL && peek_header(backend, &header) && header.type != TURN_END)
+	while (backend->client != NULL && peek_header(backend, &header) && header.type != EXCHANGE_END)
 	{
 		buffer_consume(&backend->input, sizeof(header));
-		if (header.type == TURN_STARTED)
+		if (header.type == EXCHANGE_STARTED)
 			note_start(backend);
-		else if (header.type == TURN_LEAVING)
+		else if (header.type == EXCHANGE_LEAVING)
 			backend->started = false;
-		else if (header.type == TURN_LOCK_WAIT)
+		else if (header.type == EXCHANGE_LOCK_WAIT)
 		{
-			turn_set_blocked(backend, true);
+			exchange_set_blocked(backend, true);
 			backend->waits_for_lock = true;
 			backend->client->may_wait = true;
 			parking_excuse(backend->client);
 		}
 		else
 		{
-			Assert(header.type == TURN_REPLY);
+			Assert(header.type == EXCHANGE_REPLY);
 			backend->replying = rounds_next_client(backend, backend->replying);
 			backend->reply_left = header.length;
 			unit_begin_reply(backend->replying, header.length);
@@ -216,64 +217,64 @@ handle_messages(Backend *backend)
 }
 
 /*
- * Separates the backend from its client, and passes the turn's outcome on to the round, the login
- * or the client.  Also records what the backend has reported of the role's admission and
+ * Separates the backend from its client, and passes the exchange's outcome on to the round, the
+ * login or the client.  Also records what the backend has reported of the role's admission and
  * connection limits.  `rest` is the part of the message that follows `end`.
  */
 static void
-end_turn(Backend *backend, const TurnEnd *end, const char *rest, size_t length)
+end_exchange(Backend *backend, const ExchangeEnd *end, const char *rest, size_t length)
 {
 	Client	   *client = backend->client;
 	Quota	   *pool = quota_of(QUOTA_POOL, backend->role, backend->database);
 	bool		new_login = backend->new_login;
-	Grant		grant = {
-		new_login ? backend->generation : client->request.grant.generation,
-		backend->database, end->stamp
+	Permit		permit = {
+		new_login ? backend->generation : client->request.permit.generation,
+		backend->database, end->role_version
 	};
 
-	turn_set_blocked(backend, false);
+	exchange_set_blocked(backend, false);
 	backend->client = NULL;
 	backend->new_login = false;
 	client->backend = NULL;
 	client_set_phase(client, CLIENT_IDLE);
-	if (end->outcome == TURN_REFUSED || (new_login && end->outcome == TURN_STALE))
+	if (end->outcome == EXCHANGE_REFUSED || (new_login && end->outcome == EXCHANGE_STALE))
 		backend->expires_at = now;
 	else
 	{
 		quota_of(QUOTA_ROLE, backend->role, backend->database)->limit = end->role_limit;
 		quota_of(QUOTA_DATABASE, backend->role, backend->database)->limit = end->database_limit;
 	}
-	if (end->outcome == TURN_REFUSED && !new_login)
+	if (end->outcome == EXCHANGE_REFUSED && !new_login)
 		pool_expire_role(backend->role, backend->database);
-	else if (end->outcome != TURN_REFUSED && end->outcome != TURN_STALE)
+	else if (end->outcome != EXCHANGE_REFUSED && end->outcome != EXCHANGE_STALE)
 	{
-		pool->confirmed = grant;
+		pool->confirmed = permit;
 		pool->confirmed_at = now;
 	}
 	rounds_possible = !end->on_standby;
 
-	if (end->outcome == TURN_ANSWERED)
+	if (end->outcome == EXCHANGE_ANSWERED)
 	{
 		rounds_finish(backend, client, end, rest);
 		return;
 	}
 	rounds_abort(backend, false);
-	if (end->outcome == TURN_ADMITTED)
-		login_admitted(client, &grant, new_login);
-	else if (end->outcome == TURN_REFUSED && new_login)
+	if (end->outcome == EXCHANGE_ADMITTED)
+		login_admitted(client, &permit, new_login);
+	else if (end->outcome == EXCHANGE_REFUSED && new_login)
 		login_refused(client);
-	else if (end->outcome == TURN_REFUSED || end->outcome == TURN_STALE)
+	else if (end->outcome == EXCHANGE_REFUSED || end->outcome == EXCHANGE_STALE)
 		login_stale(client);
 	else
-		client_end_turn(client, end, rest, length);
+		client_end_exchange(client, end, rest, length);
 }
 
-/* Finish the turn if it is complete. */
+/* Finish the exchange if it is complete. */
 void
-turn_finish(Backend *backend)
+exchange_finish(Backend *backend)
 {
-	TurnHeader	header;
-	TurnEnd		end;
+	ExchangeHeader header;
+	ExchangeEnd end;
 	const char *payload;
 
 	if (backend->client == NULL || !peek_header(backend, &header) ||
@@ -283,20 +284,20 @@ turn_finish(Backend *backend)
 	memcpy(&end, payload, sizeof(end));
 	if (!backend->returned && !end.call_continues)
 		return;
-	end_turn(backend, &end, payload + sizeof(end), header.length - sizeof(end));
+	end_exchange(backend, &end, payload + sizeof(end), header.length - sizeof(end));
 	buffer_consume(&backend->input, sizeof(header) + header.length);
 	pool_release(backend);
 }
 
 /* Handle all that a failed backend has sent, to learn whether commands may have run. */
 void
-turn_drain(Backend *backend)
+exchange_drain(Backend *backend)
 {
 	while (backend->channel.fd >= 0 && buffer_read(&backend->input, backend->channel.fd) == IO_DONE)
 		handle_messages(backend);
 	backend->returned = true;
 	backend->expires_at = now;
-	turn_finish(backend);
+	exchange_finish(backend);
 }
 
 static void
@@ -318,9 +319,9 @@ on_channel(Watch *watch)
 		handle_messages(backend);
 	}
 	flush(backend);
-	turn_finish(backend);
+	exchange_finish(backend);
 
-	/* Between turns, only TURN_LEAVING arrives. */
+	/* Between exchanges, only EXCHANGE_LEAVING arrives. */
 	if (backend->phase == BACKEND_IDLE && backend->input.length > 0)
 		backend_close(backend);
 }
@@ -337,7 +338,7 @@ on_backend_connection(Watch *watch)
 		return;
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0)
 		backend = pool_find(peer.pid);
-	if (backend == NULL || backend->phase != BACKEND_IN_TURN || backend->channel.fd >= 0)
+	if (backend == NULL || backend->phase != BACKEND_IN_EXCHANGE || backend->channel.fd >= 0)
 	{
 		close(fd);
 		return;
@@ -347,17 +348,17 @@ on_backend_connection(Watch *watch)
 }
 
 void
-turns_init(void)
+exchanges_init(void)
 {
-	struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = TURN_SOCKET_PATH};
+	struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = EXCHANGE_SOCKET_PATH};
 	int			fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
 
 	(void) umask(0177);
-	(void) unlink(TURN_SOCKET_PATH);
+	(void) unlink(EXCHANGE_SOCKET_PATH);
 	if (fd < 0 || bind(fd, (struct sockaddr *) &address, sizeof(address)) != 0 ||
 		listen(fd, SOMAXCONN) != 0)
 		log_fatal("Redis listener could not create socket \"%s\": %s",
-				  TURN_SOCKET_PATH, strerror(errno));
-	turn_socket = (Watch) {.fd = fd, .handler = on_backend_connection};
-	event_watch(&turn_socket, EPOLLIN);
+				  EXCHANGE_SOCKET_PATH, strerror(errno));
+	exchange_socket = (Watch) {.fd = fd, .handler = on_backend_connection};
+	event_watch(&exchange_socket, EPOLLIN);
 }

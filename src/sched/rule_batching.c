@@ -1,9 +1,9 @@
 /*
- * rule_company.c
+ * rule_batching.c
  *	  With which others a job may share a batch.
  *
  * A rollback does not say which job has caused it, so jobs that have failed together are retried in
- * ever smaller company:
+ * ever smaller batches:
  *
  *	1. With fair_key, tenant by tenant.  The first attempts of a mixed batch are not counted and
  *	   get no backoff.  Their tenants are quarantined instead: they share no batch with another,
@@ -117,7 +117,7 @@ failures(const Collect *c, const Job *job)
 }
 
 Admission
-company_admit(Collect *c, const Job *job)
+batching_admit(Collect *c, const Job *job)
 {
 	int64		earlier = c->spec->given + c->call->given;
 	int64		given = earlier + chosen(c);

@@ -9,7 +9,7 @@ use Test::More;
 
 my $OK = "+OK\r\n";
 my $PONG = "+PONG\r\n";
-my ($node, $port) = port_node('turns', conf => q{
+my ($node, $port) = port_node('exchanges', conf => q{
 	stream.redis_backends = 1
 	stream.redis_database = 'postgres, spare'
 	log_min_duration_statement = '900ms'});
@@ -46,7 +46,7 @@ my $command = encode_command('ECHO', 'x' x 100_000);
 $one->write_bytes("PING\r\n" . substr($command, 0, 50_000));
 is($one->reply . $two->call('PING'), "$PONG$PONG", 'half a command does not hold the backend');
 $one->write_bytes(substr($command, 50_000));
-is($one->reply, "\$100000\r\n" . 'x' x 100_000 . "\r\n", 'and is completed in a later turn');
+is($one->reply, "\$100000\r\n" . 'x' x 100_000 . "\r\n", 'and is completed in a later exchange');
 
 # Both directions exceed the sockets' buffers.
 my $large = 'y' x 100_000;
@@ -55,7 +55,7 @@ is((grep { $one->reply eq "\$100000\r\n$large\r\n" } 1 .. 300), 300,
 	'a client may send a long pipeline before it reads');
 is($one->reply . $one->reply, "$OK$PONG", 'with a command for the listener behind it');
 
-# --- a turn takes all complete commands ---
+# --- an exchange takes all complete commands ---
 
 port_role($node, 'counted');
 $sql->(q{ALTER ROLE counted SET log_min_messages = debug1});
@@ -67,8 +67,8 @@ $counted->write_bytes(join('', map { "$_\r\n" } (@job) x 500));
 is(join('', map { $counted->reply } (@job) x 500),
 	"\$-1\r\n:0\r\n$OK+QUEUED\r\n*1\r\n\$-1\r\n" x 500,
 	'commands that join no batch are answered in order');
-my $turns = () = slurp_file($node->logfile, $offset) =~ /Redis turn for client/g;
-ok($turns > 0 && $turns < 100, "and share turns ($turns)");
+my $exchanges = () = slurp_file($node->logfile, $offset) =~ /Redis exchange for client/g;
+ok($exchanges > 0 && $exchanges < 100, "and share exchanges ($exchanges)");
 
 $two->write_bytes("DBSIZE\r\nMULTI\r\nPING\r\nEX");
 is($two->reply . $two->reply . $two->reply, ":1\r\n$OK+QUEUED\r\n", 'half a block follows one');
@@ -135,12 +135,12 @@ stop_process($listener);
 $two->send('PING');
 $backends->('pg_terminate_backend(pid, 180000)');
 kill('CONT', $listener);
-is($two->reply, $PONG, 'a turn that has not begun is repeated in another backend');
+is($two->reply, $PONG, 'an exchange that has not begun is repeated in another backend');
 
 is($two->call(qw(SELECT 1)) . $two->call('DBSIZE'), "$OK:0\r\n", 'a client uses another database');
 wait_for { $backends->('count(*)') == 0 } 'idle backends have exited';
 is(sqlstate($node, 'DROP DATABASE spare'), '', 'an idle client does not prevent DROP DATABASE');
 unlike(slurp_file($node->logfile), qr/duration: .*CALL stream\.redis_serve/,
-	'a turn is no slow statement');
+	'an exchange is no slow statement');
 
 done_testing();
