@@ -8,7 +8,6 @@
 #include "postgres.h"
 
 #include "access/xact.h"
-#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
@@ -18,7 +17,7 @@
 #include "view/reader.h"
 #include "xact/pend.h"
 
-#define NAME_BUCKETS	256
+#define SCAN_BUCKETS	256
 
 /* Ids in which the stream has no entry that the transaction sees. */
 typedef struct Hidden
@@ -29,12 +28,11 @@ typedef struct Hidden
 	CommandId	command;
 } Hidden;
 
-typedef struct ScannedName
+typedef struct Scanned
 {
-	struct ScannedName *next;
-	uint32		len;
-	char		name[FLEXIBLE_ARRAY_MEMBER];
-} ScannedName;
+	struct Scanned *next;
+	int64		stored_id;
+} Scanned;
 
 typedef struct LostState
 {
@@ -42,7 +40,7 @@ typedef struct LostState
 	Hidden	   *hidden;
 	int			nhidden;
 	int			hidden_cap;
-	ScannedName *scanned[NAME_BUCKETS];
+	Scanned    *scanned[SCAN_BUCKETS];
 } LostState;
 
 static LostState *state;		/* in the transaction's context; or NULL */
@@ -65,16 +63,15 @@ get_state(void)
 	return state;
 }
 
-/* --- scanned names --- */
+/* --- scanned streams --- */
 
-/* The link that leads to the name, or the last of its bucket. */
-static ScannedName **
-find_name(const Target *t)
+/* The link that leads to the stream, or the last of its bucket. */
+static Scanned **
+find_scanned(const Target *t)
 {
-	uint32		hash = hash_bytes((const uint8 *) t->name, (int) t->len);
-	ScannedName **link = &get_state()->scanned[hash % NAME_BUCKETS];
+	Scanned   **link = &get_state()->scanned[(uint64) t->stored_id % SCAN_BUCKETS];
 
-	while (*link != NULL && names_cmp((*link)->name, (*link)->len, t->name, t->len) != 0)
+	while (*link != NULL && (*link)->stored_id != t->stored_id)
 		link = &(*link)->next;
 	return link;
 }
@@ -82,19 +79,18 @@ find_name(const Target *t)
 static bool
 was_scanned(const Target *t)
 {
-	return state != NULL && *find_name(t) != NULL;
+	return state != NULL && *find_scanned(t) != NULL;
 }
 
 void
 lost_note_scan(const Target *t)
 {
-	ScannedName **link;
+	Scanned   **link;
 
-	if (!IsolationUsesXactSnapshot() || *(link = find_name(t)) != NULL)
+	if (!IsolationUsesXactSnapshot() || t->ss == NULL || *(link = find_scanned(t)) != NULL)
 		return;
-	*link = MemoryContextAllocZero(TopTransactionContext, sizeof(ScannedName) + t->len);
-	(*link)->len = t->len;
-	memcpy((*link)->name, t->name, t->len);
+	*link = MemoryContextAllocZero(TopTransactionContext, sizeof(Scanned));
+	(*link)->stored_id = t->stored_id;
 }
 
 /* --- refusing --- */

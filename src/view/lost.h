@@ -15,7 +15,7 @@
 
 #include "view/view.h"
 
-/* The transaction reads entries under this name. */
+/* The transaction reads entries of this stream, if there is one. */
 extern void lost_note_scan(const Target *t);
 
 /* After opening a stream for a removal: 40001 if the snapshot's has been dropped or renamed. */
