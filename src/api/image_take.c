@@ -2,9 +2,12 @@
  * image_take.c
  *	  Reading a stream as a whole, while others go on using it.
  *
- * A group is read in the order in which entries move through it: cursor, gaps, pending list.  So
- * an entry that is delivered meanwhile may show twice, but is never missed.  The header comes
- * after the groups, and the entries up to its last id come last.
+ * The entries are those of the snapshot, and the groups those of the present.  A group is read in
+ * the order in which entries move through it: cursor, gaps, pending list.  So an entry that is
+ * delivered meanwhile may show twice, but is never missed.  The header comes after the groups.
+ *
+ * If the stream has lost entries of the snapshot by then, its groups no longer say what they owed
+ * of those.  So all is read again, as the snapshot sees it (image_past.c).
  */
 #include "postgres.h"
 
@@ -13,7 +16,12 @@
 #include "utils/snapmgr.h"
 
 #include "api/image.h"
+#include "command/repair.h"
+#include "view/lost.h"
 #include "view/overlay.h"
+#include "view/past.h"
+#include "view/reader.h"
+#include "view/rebuilt.h"
 
 static void *
 new_array(Size count, Size size)
@@ -21,14 +29,16 @@ new_array(Size count, Size size)
 	return palloc_extended(Max(count, 1) * size, MCXT_ALLOC_HUGE);
 }
 
-/* --- groups --- */
-
-typedef struct IdList
+static Reader *
+open_entries(Target *t, IdRange ids)
 {
-	StreamId   *ids;
-	Size		n;
-	Size		cap;
-} IdList;
+	OwnView		own;
+
+	own_view(t, &own);
+	return reader_open_scan(t, GetActiveSnapshot(), &own, ids, false, 0, true);
+}
+
+/* --- the present --- */
 
 /* The next range of ids from `from` on that may hold undelivered entries. */
 static bool
@@ -50,7 +60,75 @@ next_gap(GroupTarget *gt, const GroupPend *gp, StreamId from, IdRange *gap)
 	return found;
 }
 
-/* Has this transaction left an entry of such a range undelivered? */
+bool
+image_add_gap(GroupImage *state, IdRange gap, StreamId *from)
+{
+	CHECK_FOR_INTERRUPTS();
+	if (sid_cmp(gap.lo, state->cursor) > 0)
+		return false;
+	if (sid_cmp(gap.hi, state->cursor) > 0)
+		gap.hi = state->cursor;
+	GROW(state->gaps, state->ngaps, state->gaps_cap, 1);
+	APPEND(state->gaps, state->ngaps, state->gaps_cap) = gap;
+	*from = gap.hi;
+	return sid_next(from);
+}
+
+/* Returns false if the group is gone. */
+static bool
+read_group(Target *t, const GroupView *v, GroupImage *state)
+{
+	GroupTarget gt = {*t, v->name, v->len};
+	const GroupPend *gp = gpend_find(t->pend, v->name, v->len);
+	StreamId	from = STREAMID_MIN;
+	IdRange		gap;
+
+	*state = (GroupImage) {
+		{v->name, v->len}, v->cursor, v->last_delivered, v->entries_read,
+		{v->in_order, v->retry, v->max_deliveries, v->dead_letter, v->dead_letter_len, v->options}
+	};
+	for (bool more = true; more && next_gap(&gt, gp, from, &gap);)
+		more = image_add_gap(state, gap, &from);
+	state->npending = strm_pending_view(&gt, STREAMID_MIN, STREAMID_MAX, PG_INT32_MAX, NULL, 0,
+										false, 0, &state->pending);
+	if (state->npending < 0)
+		return false;
+	state->nconsumers = strm_consumers_view(&gt, &state->consumers);
+	state->npins = strm_group_pins(&gt, &state->pins);
+	state->cancelled = strm_cancelled_read(&gt, STREAMID_MIN);
+	return state->nconsumers >= 0;
+}
+
+/* Returns false if the stream is gone. */
+static bool
+read_present(Target *t, Image *image, View *v)
+{
+	GroupView  *views;
+	int			n = strm_groups_view(t, &views);
+
+	image->groups = new_array(n, sizeof(GroupImage));
+	for (int i = 0; i < n; i++)
+		image->ngroups += read_group(t, &views[i], &image->groups[image->ngroups]);
+	image->headroom = strm_headroom(t);
+	if (!view_take(t, v))
+		return false;
+	image->header = (StreamHeader) {
+		v->last_id, v->entries_added, v->max_deleted_id, v->node_max_bytes, v->node_max_entries,
+		v->idmp_duration, v->idmp_maxsize, v->limits
+	};
+	return true;
+}
+
+/* --- groups as a payload has them --- */
+
+typedef struct IdList
+{
+	StreamId   *ids;
+	Size		n;
+	Size		cap;
+} IdList;
+
+/* Has this transaction left an entry of a gap undelivered? */
 static bool
 left_undelivered(GroupTarget *gt, const GroupPend *gp, StreamId id)
 {
@@ -66,43 +144,37 @@ left_undelivered(GroupTarget *gt, const GroupPend *gp, StreamId id)
 
 /* The undelivered entries up to the cursor. */
 static IdList
-take_gaps(GroupTarget *gt, StreamId cursor)
+take_gaps(Target *t, const GroupImage *state)
 {
-	const GroupPend *gp = gpend_find(gt->t.pend, gt->name, gt->len);
+	GroupTarget gt = {*t, state->name.bytes, (uint32) state->name.len};
+	const GroupPend *gp = gpend_find(t->pend, gt.name, gt.len);
 	IdList		list = {new_array(1, sizeof(StreamId)), 0, 1};
-	StreamId	from = STREAMID_MIN;
-	IdRange		gap;
 
-	while (next_gap(gt, gp, from, &gap) && sid_cmp(gap.lo, cursor) <= 0)
+	for (Size i = 0; i < state->ngaps; i++)
 	{
-		Reader	   *reader;
+		Reader	   *reader = open_entries(t, state->gaps[i]);
 		NodeEntry	e;
 
-		from = sid_cmp(gap.hi, cursor) < 0 ? gap.hi : cursor;
-		reader = reader_open(&gt->t, gap.lo, from, false, 0);
 		while (reader_next(reader, &e))
 		{
 			GROW(list.ids, list.n, list.cap, 1);
-			if (left_undelivered(gt, gp, e.id))
+			if (left_undelivered(&gt, gp, e.id))
 				APPEND(list.ids, list.n, list.cap) = e.id;
 		}
 		reader_close(reader);
 		CHECK_FOR_INTERRUPTS();
-		if (!sid_next(&from))
-			break;
 	}
 	return list;
 }
 
 static void
-take_consumers(GroupTarget *gt, DumpGroup *g)
+take_consumers(const GroupImage *state, DumpGroup *g)
 {
-	ConsumerView *views;
-	int			n = strm_consumers_view(gt, &views);
+	const ConsumerView *views = state->consumers;
 
-	g->nconsumers = Max(n, 0);
+	g->nconsumers = state->nconsumers;
 	g->consumers = new_array(g->nconsumers, sizeof(DumpConsumer));
-	for (int i = 0; i < n; i++)
+	for (int i = 0; i < state->nconsumers; i++)
 		g->consumers[i] = (DumpConsumer) {
 			{views[i].name, views[i].len}, views[i].seen, views[i].active
 		};
@@ -130,21 +202,17 @@ record_of(const DumpGroup *g, const PendingView *v)
 }
 
 /* A payload has no gaps, so their entries become released ones that were never delivered. */
-static bool
-take_group(GroupTarget *gt, const GroupView *view, DumpGroup *g, List **waiting)
+static void
+take_group(Target *t, const GroupImage *state, DumpGroup *g, List **waiting)
 {
-	IdList		gaps = take_gaps(gt, view->cursor);
-	PendingView *pending;
-	int			n = strm_pending_view(gt, STREAMID_MIN, STREAMID_MAX, PG_INT32_MAX, NULL, 0,
-									  false, 0, &pending);
+	IdList		gaps = take_gaps(t, state);
+	const PendingView *pending = state->pending;
+	int			n = state->npending;
 	Size		gap = 0;
 	Size		nwaiting = 0;
 
-	if (n < 0)
-		return false;
-	*g = (DumpGroup) {{view->name, view->len}, view->cursor, view->entries_read};
-	g->entries_read = entries_read_add(g->entries_read, gaps.n);
-	take_consumers(gt, g);
+	*g = (DumpGroup) {state->name, state->cursor, entries_read_add(state->entries_read, gaps.n)};
+	take_consumers(state, g);
 	g->records = new_array(n + gaps.n, sizeof(DumpRecord));
 	for (int i = 0; i < n || gap < gaps.n;)
 	{
@@ -156,30 +224,12 @@ take_group(GroupTarget *gt, const GroupView *view, DumpGroup *g, List **waiting)
 			gaps.ids[nwaiting++] = gaps.ids[gap];
 		gap += cmp >= 0;
 	}
-	if (nwaiting > 0 || sid_cmp(view->last_delivered, view->cursor) < 0)
+	if (nwaiting > 0 || sid_cmp(state->last_delivered, state->cursor) < 0)
 	{
 		WaitingEntries *w = palloc(sizeof(WaitingEntries));
 
-		*w = (WaitingEntries) {g->name, view->last_delivered, gaps.ids, nwaiting};
+		*w = (WaitingEntries) {g->name, state->last_delivered, gaps.ids, nwaiting};
 		*waiting = lappend(*waiting, w);
-	}
-	if (pending != NULL)
-		pfree(pending);
-	return true;
-}
-
-static void
-take_groups(Target *t, DumpInfo *info, List **waiting)
-{
-	GroupView  *views;
-	int			n = strm_groups_view(t, &views);
-
-	info->groups = new_array(n, sizeof(DumpGroup));
-	for (int i = 0; i < n; i++)
-	{
-		GroupTarget gt = {*t, views[i].name, views[i].len};
-
-		info->ngroups += take_group(&gt, &views[i], &info->groups[info->ngroups], waiting);
 	}
 }
 
@@ -250,6 +300,7 @@ collect_pairs(Target *t, Size committed)
 	return list;
 }
 
+/* They are those of the present, since a rebuilt stream has none. */
 static void
 take_pairs(Target *t, const View *v, DumpInfo *info)
 {
@@ -258,12 +309,10 @@ take_pairs(Target *t, const View *v, DumpInfo *info)
 	qsort(list.pairs, list.n, sizeof(SetPair), compare_pairs);
 	info->pairs = new_array(list.n, sizeof(DumpPair));
 	for (const SetPair *pair = list.pairs; pair < list.pairs + list.n; pair++)
-		if (sid_cmp(pair->id, v->last_id) <= 0)
+		if (sid_cmp(pair->id, info->last_id) <= 0)
 			APPEND(info->pairs, info->npairs, list.n) = (DumpPair) {
 				digest_text(pair->key.producer), digest_text(pair->key.iid), pair->id
 			};
-	info->idmp_duration = v->idmp_duration;
-	info->idmp_maxsize = v->idmp_maxsize;
 	info->iids_added = v->iids_added;
 	info->iids_duplicates = v->iids_duplicates;
 }
@@ -286,28 +335,49 @@ image_next(EntrySource *source, StreamId *id, const uint8 **fields)
 void
 image_entries(Target *t, StreamId lo, StreamId hi, Image *image)
 {
-	OwnView		own;
-
-	own_view(t, &own);
 	image->entries.next = image_next;
 	image->fields = (FieldsBuf) {0};
-	image->reader = reader_open_at(t, GetActiveSnapshot(), &own, lo, hi, false, 0);
+	image->reader = open_entries(t, (IdRange) {lo, hi});
+}
+
+bool
+image_open(Db *db, KeyArg key, Target *t)
+{
+	bool		found = strm_open_read(db, key.name, key.len, PRIV_SELECT, t);
+
+	lost_check_name(t, found);
+	if (!found || !past_open(t, GetActiveSnapshot(), true))
+		return false;
+	lost_note_scan(t);
+	return true;
 }
 
 bool
 image_take(Target *t, Image *image)
 {
+	const IdRange all = {STREAMID_MIN, STREAMID_MAX};
+	const StreamHeader *header = &image->header;
 	DumpInfo   *info = &image->info;
+	View		view;
 
-	*info = (DumpInfo) {0};
-	image->waiting = NIL;
-	take_groups(t, info, &image->waiting);
-	if (!view_take(t, &image->view))
+	*image = (Image) {.id = t->id};
+	if (!read_present(t, image, &view))
 		return false;
-	info->last_id = image->view.last_id;
-	info->max_deleted_id = image->view.max_deleted_id;
-	info->entries_added = image->view.entries_added;
-	take_pairs(t, &image->view, info);
+
+	/* The transaction's changes can be laid only over the present groups. */
+	if (t->ours || (t->pend != NULL && !pend_is_empty(t->pend)))
+		lost_refuse(t, GetActiveSnapshot(), all);
+	else if (rebuild_is_forced() || stream_lacks(t, GetActiveSnapshot(), all))
+		image_read_past(t, image);
+	*info = (DumpInfo) {
+		.last_id = header->last_id, .max_deleted_id = header->max_deleted_id,
+		.entries_added = header->entries_added,
+		.idmp_duration = header->idmp_duration, .idmp_maxsize = header->idmp_maxsize,
+		.groups = new_array(image->ngroups, sizeof(DumpGroup)), .ngroups = image->ngroups
+	};
+	for (int i = 0; i < image->ngroups; i++)
+		take_group(t, &image->groups[i], &info->groups[i], &image->waiting);
+	take_pairs(t, &view, info);
 	image_entries(t, STREAMID_MIN, info->last_id, image);
 	return true;
 }

@@ -281,6 +281,10 @@ for my $case (
 	[ $drop, $drop, undef, 40001 ],
 	[ "$drop; CALL add(1, 3)", $drop, $scan, 40001 ],
 	[ "$drop; CALL add(1, 3)", q{SELECT xrename('events', 'mine')}, $scan, 40001 ],
+	[ $trim, q{SELECT xrename('events', 'mine'); SELECT xtrim('mine', 0)}, $scan, 40001 ],
+	[ $trim, q{SELECT xrename('events', 'mine'); SELECT xdel('mine', '7-0')}, $scan, 40001 ],
+	[ $trim, q{SELECT xrename('events', 'mine'); SELECT xdrop('mine')}, $scan, 40001 ],
+	[ $trim, $purge, q{SELECT length(xdump('events'))}, 40001 ],
 	[ 'CALL add(5001, 5001)', "$drop; $length", $scan, '0|0' ],
 	[ $trim, "SELECT xdel('events', '300-0', '9999-0'); $length", $scan, '4999|4999' ],
 	[   q{SELECT xdel('events', '900-0')}, "SELECT xtrim('events', minid => '11'); $length", $scan,
@@ -328,6 +332,61 @@ for my $removal ('DELETE FROM events', "$scan; $purge")
 	$old->query_safe(q{BEGIN; SELECT xtrim('events', 5), xexpire('events', '1 ms')});
 	is(beside($node, "$rr $removal; SELECT 1;", sub { $old->query_safe('COMMIT') }),
 		40001, "$removal waits for an expiry");
+}
+
+# --- a copy has the entries of the snapshot, and groups that fit them
+
+my $copies = q{SELECT xcopy('events', 'a'), ximport('b', xexport('events')),
+	xrestore('c', xdump('events'))};
+my $lengths = q{SELECT xlen('a'), xlen('b'), xlen('c')};
+
+# Jobs are running, failed, parked, cancelled, pinned, and waiting below the cursor.
+my $busy = qq{SELECT xgroup_declare('events', 'g', '{"backoff": ["1h"]}');
+	SELECT xgroup_declare('events', 'h', '{"order_key": "pad"}');
+	SELECT ${\ jobs(9)}, ${\ jobs(9, 'h')};
+	SELECT xnack('events', 'g', 'FAIL', '2-0'), xnack('events', 'g', 'FATAL', '3-0');
+	SELECT xcancel('events', 'g', '20-0'), xrun('events', 'g', '30-0');};
+my $whole = q{SELECT xcopy('events', 'a');
+	SELECT xlen('a'), md5(xexport('events')), md5(xdump('events')),
+		ARRAY(SELECT (name, pending, lag) FROM xinfo_groups('a'));};
+
+$old->query_safe('SET client_min_messages = error');
+for my $case (
+	[ 'a trim', 0, q{SELECT xtrim('events', 4850, refs => 'DELREF')} ],
+	[ 'a trim of all, evicted', 1, q{SELECT xtrim('events', 0, refs => 'DELREF')} ],
+	[ 'consumers', 0, q{SELECT xackdel('events', 'g', '{1-0,2-0,3-0,4-0}', refs => 'DELREF')} ],
+	[   'reused ids', 0, q{DELETE FROM events WHERE n > 4900;
+		SELECT xsetid('events', '4900-0', entries_added => 4900, max_deleted_id => '1-0')}
+	])
+{
+	my ($name, $evicted, $removal) = @$case;
+
+	refill($busy);
+	evict($node) if $evicted;
+
+	my $expected = after('SELECT', $whole);
+
+	like($expected, qr/^(5000|4999)\|/, 'the copies work');
+	is(after($removal, $whole), $expected, "copies after $name");
+}
+
+for my $case (
+	[ $trim, "$copies; $lengths", '5000|5000|5000' ],
+	[ $trim, "CALL add(5001, 5001); SELECT xcopy('events', 'a')", 40001 ],
+	[ $drop, q{SELECT xdump('events')}, 40001 ],
+	[ "$drop; CALL add(1, 3)", q{SELECT xcopy('events', 'a')}, 40001 ],
+	[ q{SELECT xadd('later', fields('n', 1))}, q{SELECT xcopy('later', 'a')}, 'f' ])
+{
+	refill();
+	is(after($case->[0], $case->[1]), $case->[2], "after $case->[0]: $case->[1]");
+}
+
+for my $own ('', q{xadd('events', fields('n', 1)),})
+{
+	refill();
+	is( beside($node, qq{BEGIN; SELECT pause('1-0', '1-0'), $own xcopy('events', 'a');
+			SELECT xcount('a', '-', '5000');}, $trim),
+		5000, "a copy at READ COMMITTED, after $own a trim");
 }
 
 # --- a trim obeys its snapshot
