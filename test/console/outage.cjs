@@ -34,6 +34,9 @@ scenario('open pages outlast a restart of the database, and keep their text', as
 	// This waits until the streams are loaded.
 	assert.equal(await sql("SELECT stream.xlen('restart')"), '2');
 	await tab.click('Try again');
+	// A restart forgets when a parked job died, so it may have died again.
+	await tab.shows(/The job has changed/);
+	await tab.click('Save and retry');
 	await tab.shows(/Replaced job 1-0[^]*my work/);
 	await settings.click('Try again');
 	await settings.shows(/Saved. Rate limit: 7/);
