@@ -72,6 +72,7 @@ sub console_search
 		'source.sql' => $text_after->('const entries'),
 		'source.onlyErrors ?? false' => 'false',
 		"source.position ?? 'id'" => 'id',
+		"source.version ?? 'id'" => 'id',
 		"originOf('hit')" => 'NULL AS origin',
 		'previewOf(json)' => 'fields::text',
 		NO_ATTEMPTS => $text_after->('const NO_ATTEMPTS'),
