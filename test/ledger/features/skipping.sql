@@ -21,14 +21,20 @@ BEGIN
 	PERFORM xnack('tolls', 'g', 'SILENT', id) FROM unnest(jobs) WHERE booth <> ALL (locked);
 END $$;
 
+CREATE PROCEDURE collect_in_one_statement() LANGUAGE plpgsql AS $$
+BEGIN
+	PERFORM FROM toll JOIN booth b USING (booth) FOR UPDATE OF b SKIP LOCKED;
+	ASSERT false, 'a statement has consumed jobs and skipped rows';
+EXCEPTION WHEN feature_not_supported THEN
+	NULL;
+END $$;
+
 INSERT INTO client VALUES ('attendant', 'produce', 1, 60);
 INSERT INTO action (client, weight, statement, allowed_errors) VALUES
 	('producer', 3, $$SELECT xadd('tolls', f) FROM new_jobs('tolls', 5) f$$, '{}'),
 	('attendant', 1, $$SELECT pg_sleep(0.1)
 		FROM (SELECT FROM booth ORDER BY random() LIMIT 1 FOR UPDATE SKIP LOCKED) b$$, '{}'),
 	('consumer', 3, 'CALL collect_or_hand_back()', '{}'),
-	('consumer', 1, $$SELECT settle('tolls', 'g', 'done', id, fields) FROM (
-		SELECT id, fields FROM toll JOIN booth b USING (booth) FOR UPDATE OF b SKIP LOCKED) j$$,
-		'{0A000}');
+	('consumer', 1, 'CALL collect_in_one_statement()', '{}');
 
 CREATE VIEW covered.jobs_of_skipped_rows_are_handed_back AS SELECT FROM toll_handed_back;
