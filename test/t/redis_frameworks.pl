@@ -109,7 +109,8 @@ PYTHON
 };
 
 subtest 'a database that is not UTF-8' => sub {
-	my $warning = qr/Redis endpoint does not convert text for database "latin" with encoding LATIN1/;
+	my $warning =
+	  qr/Redis endpoint does not convert text for database "latin" with encoding LATIN1/;
 
 	unlike(slurp_file($node->logfile), qr/does not convert/, 'no warning for UTF-8');
 	$node->safe_psql('postgres',
