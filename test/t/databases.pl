@@ -133,8 +133,9 @@ my $reader = $node->background_psql('mine', on_error_stop => 0);
 $reader->query_safe(q{BEGIN; DECLARE c CURSOR FOR SELECT id, fields FROM stream.xrange('s'); FETCH 2 FROM c});
 $node->safe_psql('mine', q{SELECT stream.xdrop('s')});
 $node->safe_psql('theirs', q{SELECT count(stream.xadd('x', stream.fields('v', 'secret'), n || '-1')) FROM generate_series(10000, 20000) n});
-unlike($reader->query('FETCH ALL FROM c'), qr/secret/, 'a stream is read by its own database alone');
-like($reader->{stderr}, qr/dropped during the scan/, 'and the scan does not end silently');
+my $rest = $reader->query('FETCH ALL FROM c');
+ok($rest !~ /secret/, 'a stream is read by its own database alone');
+is(scalar(() = $rest =~ /"a{200}"/g), 19998, 'and the scan returns all of its snapshot');
 $reader->quit;
 
 done_testing();
