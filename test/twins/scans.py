@@ -81,6 +81,27 @@ EXCEPTION WHEN OTHERS THEN
     RETURN NEXT SQLERRM;
 END $$;
 
+-- A copy must have the table's entries, and the groups that it had before any removal.
+CREATE FUNCTION copied(key text, way int) RETURNS text LANGUAGE plpgsql
+SET client_min_messages = error AS $$
+DECLARE
+    stream text = key || '-scanned';
+    copy text = key || '-scanned-copy';
+    found text;
+BEGIN
+    CASE way WHEN 0 THEN PERFORM xcopy(stream, copy);
+        WHEN 1 THEN PERFORM ximport(copy, xexport(stream));
+        ELSE PERFORM xrestore(copy, xdump(stream));
+    END CASE;
+    found = CASE WHEN ARRAY(SELECT id FROM xrange(copy))
+            = ARRAY(SELECT id FROM scanned WHERE name = key ORDER BY id)
+        THEN ARRAY(SELECT (name, pending, lag) FROM xinfo_groups(copy))::text
+        ELSE 'other entries' END;
+    RAISE SQLSTATE 'UNDO1';
+EXCEPTION WHEN SQLSTATE 'UNDO1' THEN
+    RETURN found;
+END $$;
+
 -- For the streams of the histories, which have no table: a snapshot must always read the same.
 CREATE FUNCTION contents(key text) RETURNS text LANGUAGE sql STABLE
     RETURN (SELECT xlen(key) || md5(coalesce(string_agg(id || fields::text, ''), ''))
@@ -114,7 +135,7 @@ def some_ids(rng: random.Random, filled: int, n: int) -> list[str]:
     return [f"'{filled + 1}-{n}'" for n in sorted(rng.sample(range(1, ENTRIES + 1), n))]
 
 
-def removal(rng: random.Random, filled: int) -> str:
+def removal(rng: random.Random, filled: int, keeps_name: bool = False) -> str:
     """Removes entries from the stream, and then the same ones from the table."""
     ids = some_ids(rng, filled, rng.choice([1, 2, 20]))
     jobs = "ARRAY(SELECT id FROM xreadgroup('@-scanned', 'g', 'c', count => 25))"
@@ -128,8 +149,8 @@ def removal(rng: random.Random, filled: int) -> str:
             SELECT xtrim('@-scanned', 40, refs => 'ACKED')""",
         f"""{group} SELECT xdeclare('@-scanned', '{{"delete_acked": true}}');
             SELECT xack('@-scanned', 'g', ({jobs})[{rng.randint(1, 2)}:])""",
-        "SELECT xdrop('@-scanned')",
-        "SELECT xrename('@-scanned', '@-moved') WHERE xexists('@-scanned')"])
+        *["SELECT xdrop('@-scanned')",
+          "SELECT xrename('@-scanned', '@-moved') WHERE xexists('@-scanned')"] * (not keeps_name)])
 
 
 # delete_acked removes entries only at the commit.
@@ -161,8 +182,25 @@ def scan(rng: random.Random, filled: int) -> History:
         ('k', 'scan', 'COMMIT')]]
 
 
+def copy(rng: random.Random, filled: int) -> History:
+    copied = f"copied('@', {rng.randrange(3)})"
+    return [Step(filled + 1, *step) for step in [
+        ('-', 'scan', """SELECT xgroup_declare('@-scanned', 'g');
+            SELECT count(*) FROM xreadgroup('@-scanned', 'g', 'c', count => 5)"""),
+        ('k', 'scan', f"""BEGIN ISOLATION LEVEL REPEATABLE READ;
+            SELECT set_config('my.copied', {copied}, true)"""),
+        ('-', 'scan', removal(rng, filled, keeps_name=True)),
+        ('-', 'scan', FOLLOW),
+        ('k', 'wrong', f"""SELECT * FROM {copied} c
+            WHERE c <> current_setting('my.copied') AND xlen('@-scanned')
+                > (SELECT length FROM stream.streams WHERE stream = '@-scanned')
+            OR c = 'other entries'"""),
+        ('k', 'scan', 'COMMIT')]]
+
+
 def scan_steps(seed: str, plan: Plan) -> History:
     """Each scan follows a pause, in which a twin has moved the entries."""
     rng = random.Random(f'scans {seed}')
     epochs = sorted(rng.sample(range(len(plan)), 2))
-    return [step for epoch in epochs for step in [fill(epoch), *scan(rng, epoch)]]
+    return [step for epoch, first in zip(epochs, [[], copy(rng, epochs[1])])
+            for step in [fill(epoch), *first, *scan(rng, epoch)]]
