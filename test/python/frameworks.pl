@@ -1,5 +1,5 @@
 # The Python library with Django 6, memcached, FastAPI, OpenTelemetry and Sentry, from its wheel.
-# STREAM_PYTHON comes from "test/conda-python.sh frameworks", so no test may be left out.
+# STREAM_PYTHON comes from "test/fetch/conda-python.sh frameworks", so no test may be left out.
 use strict;
 use warnings FATAL => 'all';
 

@@ -2,7 +2,7 @@
 # Prints a folder with Debian 13's Ruby and Rails, for chroot.  The packages are only unpacked, and
 # the result is cached in ~/.cache/stream-rails.
 set -euo pipefail
-. "$(dirname "$0")/../private-apt.sh"
+. "$(dirname "$0")/../fetch/private-apt.sh"
 
 # The libraries are those of psql and pg_dump, which run.sh takes from the server under test.
 PACKAGES="ruby ruby-railties ruby-activerecord ruby-activejob ruby-pg tzdata dash coreutils

@@ -77,7 +77,7 @@ make_root()
 	echo NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt >>"$root/etc/environment"
 	# Debian's own cluster is not started: it would listen to the network.
 	install -m 755 <(printf '#!/bin/sh\nexit 101\n') "$root/usr/sbin/policy-rc.d"
-	[[ $COMMANDS == *package* ]] || test/conda-toolchain.sh "$root"
+	[[ $COMMANDS == *package* ]] || test/fetch/conda-toolchain.sh "$root"
 	case $state in
 		libpq) add_packages postgresql libpq-dev ;;
 		[0-9]*) add_packages "postgresql-$state" "postgresql-server-dev-$state" ;;

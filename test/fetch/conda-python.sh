@@ -1,13 +1,13 @@
 #!/bin/bash
 # Prints a Python from conda-forge that has the newest psycopg, and:
 #
-#	test/conda-python.sh				Django, SQLAlchemy, asyncpg and gevent
-#	test/conda-python.sh frameworks		Django 6 and the other frameworks of test/python
+#	test/fetch/conda-python.sh				Django, SQLAlchemy, asyncpg and gevent
+#	test/fetch/conda-python.sh frameworks		Django 6 and the other frameworks of test/python
 #
 # They are separate, because asyncpg's builds may not include a Python that Django 6 supports.
 # Packages are cached outside the checkout.  The exit status is 77 without micromamba.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 
 name=${1:-env}
 case $name in

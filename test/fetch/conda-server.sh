@@ -1,11 +1,11 @@
 #!/bin/bash
 # Prints the pg_config of a private PostgreSQL server from conda-forge.
 #
-#	test/conda-server.sh MAJOR-VERSION
+#	test/fetch/conda-server.sh MAJOR-VERSION
 #
 # Packages are cached outside the checkout.  The exit status is 77 without micromamba.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 
 version=${1:?major version of PostgreSQL}
 command -v micromamba >/dev/null || { echo "micromamba is not installed" >&2; exit 77; }

@@ -1,13 +1,13 @@
 #!/bin/bash
 # Prints the pg_config of a private PostgreSQL server from Debian's experimental.
 #
-#	test/experimental-server.sh MAJOR-VERSION
+#	test/fetch/experimental-server.sh MAJOR-VERSION
 #
 # The server needs the libraries of sid, and its headers need sid's compiler.  All are unpacked into
 # one folder, and the programs are patched to load their libraries from there.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
-source "$ROOT/test/private-apt.sh"
+source "$(dirname "$0")/../lib.sh"
+source "$ROOT/test/fetch/private-apt.sh"
 
 version=${1:?major version of PostgreSQL}
 root=$(run_dir "pg$version")/server

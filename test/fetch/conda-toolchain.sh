@@ -1,7 +1,7 @@
 #!/bin/bash
 # Gives a machine for tests the GCC and Node.js that users have, from conda-forge.  It needs root.
 #
-#	test/conda-toolchain.sh [ROOT]		into /usr/local, or into that of a root for chroot
+#	test/fetch/conda-toolchain.sh [ROOT]		into /usr/local, or into that of a root for chroot
 set -euo pipefail
 
 root=${1:-}

@@ -7,12 +7,12 @@
 # minor version of Debian's server, or a change to this script, has it built again.
 # It can be copied and works in any folder, with the libpq of the system.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
+source "$(dirname "$0")/../lib.sh"
 
 version=$("$PG_CONFIG" --version | sed 's/[^0-9]*\([0-9.]*\).*/\1/')
 package=postgresql-${version%%.*}
 dir=${XDG_CACHE_HOME:-$HOME/.cache}/stream-$package
-made_by="$version $(cksum <"$ROOT/test/assert-server.sh")"
+made_by="$version $(cksum <"$ROOT/test/fetch/assert-server.sh")"
 
 build()
 {

@@ -4,8 +4,8 @@
 # Debian's packages are unpacked into one folder.  Each program is replaced by a script that runs it
 # under QEMU, so the kernel needs no handler for foreign programs.  PGXS gets a cross compiler.
 set -euo pipefail
-source "$(dirname "$0")/lib.sh"
-source "$ROOT/test/private-apt.sh"
+source "$(dirname "$0")/../lib.sh"
+source "$ROOT/test/fetch/private-apt.sh"
 
 version=$("$PG_CONFIG" --version | sed 's/[^0-9]*\([0-9]*\).*/\1/')
 root=$(run_dir arm64)/server
