@@ -69,7 +69,12 @@ wait_port($port);
 # Writers that wait for such a commit hold up no other key of their role.
 {
 	my @held = map { RedisPort->login($port) } 1 .. 8;
-	my $gated = q{SELECT count(*) FROM pg_locks WHERE locktype = 'object' AND NOT granted};
+
+	# A line's round waits without holding a gate.  The brief wait before that must not count: the
+	# next writer could then join the same round.
+	my $gated = q{SELECT count(*) FROM (
+		SELECT FROM pg_locks WHERE locktype = 'object' AND classid = 0
+		GROUP BY pid HAVING NOT bool_or(granted)) AS line};
 
 	$client = RedisPort->login($port, 'careful');
 	$held[0]->call(qw(XADD shared * a 0));
