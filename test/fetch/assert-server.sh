@@ -18,7 +18,7 @@ build()
 {
 	unset MAKEFLAGS MAKELEVEL		# its makefiles must not notice that `make test` calls them
 	cd source && ./configure --prefix="$dir" --enable-cassert --enable-debug --enable-tap-tests \
-		--disable-rpath --without-icu --without-readline --without-zlib CFLAGS=-O1 \
+		--disable-rpath --without-icu --without-readline --without-zlib CFLAGS='-O1 -g1' \
 		CPPFLAGS='-DCOPY_PARSE_PLAN_TREES -DWRITE_READ_PARSE_PLAN_TREES' &&
 		make -s -j"$(nproc)" install
 }
