@@ -82,7 +82,8 @@ $node->safe_psql('upgrading', q{
 		BEGIN PERFORM FROM stream.xconsume('s', 'g', 'c'), t FOR UPDATE OF t SKIP LOCKED; END $$;
 	SELECT stream.xgroup_declare('s', 'g', '{"order_key": "k"}'), stream.xadd('s', '{"zip": "1"}');
 	SELECT count(*) FROM stream.xreadgroup('s', 'g', 'c');
-	IMPORT FOREIGN SCHEMA streams LIMIT TO (s) FROM SERVER stream INTO public;
+	SELECT stream.xadd('typed', '{"n": 1}');
+	IMPORT FOREIGN SCHEMA streams LIMIT TO (s, typed) FROM SERVER stream INTO public;
 	SELECT stream.xdeclare('s-dead', '{"publish": true}'), stream.xqueue('healthy', 'g');
 	SET stream.repair = on;
 	INSERT INTO stream.redis_keys SELECT owner::stream.role, 0, NULL, NULL, 's', 'lock', '', '', ''
