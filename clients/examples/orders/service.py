@@ -13,11 +13,11 @@ def take_order(conn: psycopg.Connection[Any], customer: str, cents: int) -> None
                               (customer, cents))
         add(conn, 'purchases', {'id': id, 'customer': customer, 'cents': cents})
 
-@worker.handler('purchases', 'billing', timeout=60, transactional=True, concurrency=4)
+@worker.handler('purchases', 'billing', timeout='60s', transactional=True, concurrency=4)
 def bill(job: Job) -> None:
     job.db.execute('INSERT INTO invoice VALUES (%(id)s, %(cents)s)', job.data)
 
-@worker.handler('purchases', 'receipts', timeout=60, concurrency=8)
+@worker.handler('purchases', 'receipts', timeout='60s', concurrency=8)
 def receipt(job: Job) -> None:
     send_receipt(job.data)
 
