@@ -65,7 +65,7 @@ is($node->safe_psql('handlers', 'SELECT count(*) FROM welcome'),
 
 # The queries of the upgrade steps find one object of each kind, and none of the extension's own.
 my $affected = join '',
-  map { manual_text($_) =~ /^```pgsql\n(SELECT .*? AS finding, .*?)^```$/msg }
+  map { manual_text($_) =~ /^```pgsql\n([^`]* AS finding, .*?)^```$/msg }
   qw(CHANGELOG.md UPGRADING.md);
 
 $node->safe_psql('postgres', 'CREATE DATABASE upgrading');
@@ -73,7 +73,8 @@ $node->safe_psql('upgrading', 'CREATE EXTENSION stream');
 is($node->safe_psql('upgrading', $affected), '', 'no upgrade step concerns a new database');
 $node->safe_psql('upgrading', q{
 	SET client_min_messages = error;
-	CREATE TABLE t(j jsonb);
+	CREATE TABLE t(j jsonb, f stream.streamfields);
+	CREATE INDEX as_json ON t((f::jsonb->>'a'));
 	CREATE INDEX i ON t((j::stream.streamfields->>'a'));
 	CREATE TRIGGER c AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION stream.xcapture('t');
 	CREATE PROCEDURE publish_with_history() LANGUAGE plpgsql AS $$
@@ -99,6 +100,7 @@ has order_key|s, g
 is a former dead-letter queue|s-dead
 has revoked EXECUTE|upgrading
 calls a removed function|publish_with_history()
+may cast fields to JSON|as_json
 may consume without count|bill()
 may have the old cast|publish_with_history()
 has jobs without the order_key|s, g
