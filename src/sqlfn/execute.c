@@ -35,7 +35,7 @@ typedef struct CachedFunction
 static CachedFunction cache[CACHE_SIZE];
 static int	next_slot;
 
-/* A function whose defaults changed in 0.15.0 has its symbol with a suffix from the update on. */
+/* The symbol of a function whose defaults changed in 0.15.0 has a suffix, which callers omit. */
 static bool
 has_symbol(HeapTuple function, const char *symbol)
 {
@@ -96,18 +96,5 @@ void
 require_execute(const char *name, const char *symbol)
 {
 	if (!may_execute(name, symbol))
-		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, name);
-}
-
-bool
-may_execute_predecessor(const char *name, const char *symbol)
-{
-	return !OidIsValid(find_function(name, symbol)) || may_execute(name, symbol);
-}
-
-void
-require_predecessor(const char *name, const char *symbol)
-{
-	if (!may_execute_predecessor(name, symbol))
 		aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, name);
 }

@@ -14,11 +14,4 @@ extern void require_execute(const char *name, const char *symbol);
 /* The same test, without the error. */
 extern bool may_execute(const char *name, const char *symbol);
 
-/*
- * The same for a function that ALTER EXTENSION UPDATE drops.  Once it is gone, its privileges are
- * part of its successor's.
- */
-extern void require_predecessor(const char *name, const char *symbol);
-extern bool may_execute_predecessor(const char *name, const char *symbol);
-
 #endif							/* STREAM_EXECUTE_H */

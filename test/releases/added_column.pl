@@ -10,6 +10,7 @@ use StreamTest;
 use Test::More;
 
 my $copy = ServerCopy->new;
+my @databases = qw(keyed audited delayed indexed);
 
 $copy->install('0.13.0');
 my $node = primary_node('main', install_path => $copy->install_path, extension => 0);
@@ -22,7 +23,7 @@ ask($node, qq{
 	CALL fold();
 	$add; SELECT count(*) FROM xreadgroup('orders', 'g', 'c', count => 10);
 	SELECT xadd('orders', '{"n": 0}', delay => '1 day')}, 'template1');
-ask($node, "CREATE DATABASE $_") for qw(keyed audited delayed indexed);
+ask($node, "CREATE DATABASE $_") for @databases;
 
 my $state = logical_state($node, 'template1') . ask($node, $rest, 'template1');
 
@@ -42,6 +43,7 @@ $node->stop;
 $copy->install;
 $node->append_conf('postgresql.conf', 'stream.max_workers = 3');
 $node->start;
+$node->psql($_, 'ALTER EXTENSION stream UPDATE', on_error_die => 1) for @databases;
 
 sub error_of
 {

@@ -40,7 +40,8 @@ $copy->install;
 $node->start;
 
 my $casts = q{SELECT f::json->'n', f::jsonb->'n' FROM kept};
-is(query($casts), '"1"|"1"', 'until the update, the casts agree with their indexes');
+like(($node->psql('postgres', $casts))[2], qr/is too old/,
+	'until the update, no cast contradicts its index');
 
 my ($refused) = update() =~ /ERROR: .*\nDETAIL: .* which changes (.*)\.$/m;
 is( $refused,

@@ -1,5 +1,5 @@
 # A revocation on xcreate, xcfgset, xgroup_set or xgroup_set_consumer_ttl, made in 0.14.0, applies
-# to xdeclare or xgroup_declare: before the update, after it, and after a restore.
+# to xdeclare or xgroup_declare, after the update and after a restore.
 use strict;
 use warnings FATAL => 'all';
 
@@ -113,20 +113,8 @@ $node->stop;
 $copy->install;
 $node->start;
 
-for my $call (
-	[ q{xcreate('s')}, 'xdeclare' ],
-	[ q{xcfgset('s', maxlen => 5)}, 'xdeclare' ],
-	[ q{xcfgset('s', publish => true)}, 'xdeclare' ],
-	[ q{xgroup_set('s', 'g', paused => true)}, 'xgroup_declare' ],
-	[ q{xgroup_set_consumer_ttl('s', 'g', '1h')}, 'xgroup_declare' ])
-{
-	like(($node->psql('untouched', "SELECT stream.$call->[0]"))[2],
-		qr/was removed\nHINT:  Call stream\.$call->[1]\(\)/, "$call->[0] names its successor");
-}
-
 for my $db (@databases)
 {
-	check_roles($db, $db, 'before the update');
 	check_roles($db, restore($db, 'old', '--single-transaction'), 'from the old dump');
 	check_roles($db, restore($db, 'parallel', '--jobs=3'), 'from a parallel restore')
 	  if $db =~ /^(overload|disjoint)$/;

@@ -70,6 +70,7 @@ sub restore
 {
 	my ($db, $dump) = @_;
 
+	unlink "$dir/$db";
 	append_to_file("$dir/$db", "$dump\n");
 	ask($node, "CREATE DATABASE $db TEMPLATE template0");
 	command_ok(
@@ -131,6 +132,7 @@ from_release $latest => sub {
 from_release '0.14.0' => sub {
 	create('used', q{
 		SELECT xadd('s', '{"a": {"b": 1}}');
+		CREATE TABLE kept AS SELECT fields FROM xrange('s');
 		CREATE VIEW lags AS SELECT grp, lag FROM groups_rows();
 		CREATE FUNCTION enqueue() RETURNS streamid RETURN xadd_0_1('s', '{"a":1}')});
 	create('granted', q{
@@ -140,10 +142,13 @@ from_release '0.14.0' => sub {
 	my $dump = dump_of('granted');
 
 	upgrade();
-	like(messages('used', "SELECT $_"), qr/55000: function \w+ was removed/, "removed: $_")
-	  for q{whole(true)}, q{may_read('s')}, 'streams_rows()', q{job_rows('s', 'g', NULL, NULL)};
-	is(ask($node, q{SELECT 1 FROM xrange('s') WHERE fields #>> '{a,b}' = '1'}, 'used'),
-		1, '#>> works before the update');
+	like(messages('used', "SELECT $_"), $too_old, "a stub: $_")
+	  for q{whole(true)}, q{may_read('s')}, 'streams_rows()', q{job_rows('s', 'g', NULL, NULL)},
+	  q{xcreate('s')}, q{xcfgset('s', maxlen => 5)}, q{xcfgset('s', publish => true)},
+	  q{xgroup_set('s', 'g', paused => true)}, q{xgroup_set_consumer_ttl('s', 'g', '1h')},
+	  q{xredrive('s', 'g')}, q{xredrive('s', 'g', all_groups => true)};
+	is(ask($node, q{SELECT 1 FROM kept WHERE fields #>> '{a,b}' = '1'}, 'used'),
+		1, '#>> works on a table before the update');
 
 	my $objects = catalog($node, 'used');
 	my $refusal = messages('used', $update);
@@ -153,7 +158,6 @@ from_release '0.14.0' => sub {
 	  for 'view public.lags', 'function public.enqueue()';
 	unlike($refusal =~ s/^CONTEXT.*//msr, qr/CASCADE/, 'and does not advise CASCADE');
 	is_deeply(catalog($node, 'used'), $objects, 'nothing has changed');
-	is(ask($node, q{TABLE lags; SELECT enqueue() IS NOT NULL}, 'used'), 't', 'the objects work');
 	is(messages('used', qq{
 		CREATE OR REPLACE VIEW lags AS SELECT grp, lag FROM groups;
 		CREATE OR REPLACE FUNCTION enqueue() RETURNS streamid RETURN xadd('s', '{"a":1}');
@@ -209,9 +213,21 @@ from_release '0.14.0' => sub {
 	like(ask($node, $refs, 'caps'), qr/imported DELREF/, 'so does the limit in an export');
 };
 
+sub create_refused
+{
+	create('refused', q{
+		CREATE ROLE idle;
+		CREATE ROLE keeper;
+		SELECT xadd('s', '{"n": 1}'), xowner('s', 'keeper');
+		BEGIN;
+		SELECT xadd('s', '{"n": 2}');
+		PREPARE TRANSACTION 'across'});
+	return;
+}
+
 sub check_refusals
 {
-	my $standby = standby_node($node, 'standby', undef, install_path => $copy->install_path);
+	my $standby = standby_node($node, "standby_$nodes", undef, install_path => $copy->install_path);
 	my $length = q{SELECT xlen('s')};
 
 	like(messages('refused', $_), $too_old, "refused: $_")
@@ -227,7 +243,7 @@ sub check_refusals
 	restore('rescued', dump_of('refused'));
 	is(ask($node, $length, 'rescued'), 2, 'a dump has the entries');
 
-	# The script for 0.7.0 has loaded the streams when the view stops the update.
+	# From 0.5.0, the script for 0.7.0 has loaded the streams when the view stops the update.
 	ask($node, 'CREATE VIEW lags AS SELECT grp, lag FROM groups_rows()', 'refused');
 	like(messages('refused', $update), qr/2BP01: .*view public.lags/s, 'a view stops the update');
 	like(messages('refused', $length), $too_old, 'and the streams are still refused');
@@ -249,20 +265,52 @@ sub check_identities
 	return;
 }
 
+sub wait_for_retries
+{
+	my ($db) = @_;
+
+	return wait_for {
+		ask($node, "SELECT 1 FROM tasks WHERE database = '$db' AND failures >= 2", 'current') ne ''
+	} "$db: a background task to fail twice";
+}
+
 # The last release whose SQL objects the library refuses.
+from_release '0.14.0' => sub {
+	create_refused();
+	create($_, qq{
+		CREATE TABLE done(n text, attempt bigint);
+		CREATE FUNCTION handle(job job) RETURNS void LANGUAGE sql
+			AS \$\$ INSERT INTO public.done VALUES (job.fields->>'n', job.attempt) \$\$;
+		SELECT xhandle('jobs', 'g', 'handle');
+		BEGIN;
+		SELECT xadd('jobs', '{"n": 1}'), xadd('jobs', '{"n": 2}', delay => '1 ms');
+		PREPARE TRANSACTION '$_'}) for qw(waiting undone);
+	upgrade();
+	create('current', $update);
+	check_refusals();
+	ask($node, "COMMIT PREPARED '$_'", $_) for qw(waiting undone);
+
+	# This loads the streams, so the workers find their jobs.
+	like(messages('undone', qq{BEGIN; $update; SELECT xlen('jobs'); ROLLBACK; SELECT xlen('jobs')}),
+		$too_old, 'a session that rolls the update back is refused again');
+	for my $db (qw(waiting undone))
+	{
+		wait_for_retries($db);
+		ask($node, $update, $db);
+		wait_for { ask($node, 'SELECT count(*) FROM done', $db) == 2 } "$db: the handler";
+		is(ask($node, 'TABLE done ORDER BY n', $db),
+			"1|1\n2|1", "$db: handlers and delays resume by themselves, and have spent no attempt");
+	}
+};
+
+# The last release that lacks a table.
 from_release '0.5.0' => sub {
 	create('owned', q{GRANT SELECT ON delay_id TO dumper; SELECT xadd('s', '{"n": 1}')},
 		'OWNER app');
 	create('twin', '', 'TEMPLATE owned');
 	create('following', 'SET stream.repair = on; INSERT INTO follower VALUES (0)',
 		'TEMPLATE owned');
-	create('refused', q{
-		CREATE ROLE idle;
-		CREATE ROLE keeper;
-		SELECT xadd('s', '{"n": 1}'), xowner('s', 'keeper');
-		BEGIN;
-		SELECT xadd('s', '{"n": 2}');
-		PREPARE TRANSACTION 'across'});
+	create_refused();
 	upgrade();
 	check_refusals();
 	check_identities();

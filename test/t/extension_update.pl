@@ -23,7 +23,7 @@ query(q{
 	GRANT INSERT ON stream.streams TO maker;
 	CREATE VIEW mine AS SELECT stream, length FROM stream.streams WHERE stream = 'mixed'});
 
-append_to_file("$scripts/stream--$new--next.sql", q{
+append_to_file("$scripts/stream--$new--$new-next.sql", q{
 -- a column more in a view that has grants and a trigger
 CREATE OR REPLACE VIEW stream.streams AS
     SELECT *, 0::bigint AS disk_bytes, length > 0 AS filled FROM stream.stream_details();
@@ -34,7 +34,7 @@ CREATE FUNCTION stream.xfilled(key text) RETURNS boolean
 append_to_file("$scripts/stream--$new--99.0.0.sql", "SELECT 1;\n");
 is(sqlstate($node, q{ALTER EXTENSION stream UPDATE TO '99.0.0'}), '55000', 'no update beyond the loaded library');
 my $state = logical_state($node);
-query(q{ALTER EXTENSION stream UPDATE TO 'next'});
+query(qq{ALTER EXTENSION stream UPDATE TO '$new-next'});
 is(logical_state($node), $state, 'next version: the streams are as they were');
 is(query(q{SELECT filled, stream.xfilled('mixed') FROM stream.streams WHERE stream = 'mixed'}), 't|t', 'what is new is there');
 is(query('SELECT length > 0 FROM mine'), 't', 'views over ours work on');
