@@ -140,6 +140,16 @@ is( sql(q{SELECT string_agg(concat_ws(' ', pending, throttled, reason), ', ' ORD
 sql(q{SELECT xrun('s', 'g', array_agg(id)) FROM xpending('s', 'g'); CALL work(size => 500)});
 done_in_order(12_000, 'but they start their retries, and then go on');
 
+# A rewind makes them new jobs again.  An old snapshot keeps their keys from being freed.
+backlog(9000, 'n');
+my $old = $node->background_psql('postgres');
+$old->query_safe('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
+sql(q{CALL snooze('g', 90)});
+is(shown('throttled'), 't', 'a group has too many waiting keys');
+sql(q{SELECT xgroup_setid('s', 'g', '0'); CALL work(size => 500)});
+done_in_order(9000, 'a rewind runs all of its jobs');
+$old->quit;
+
 backlog(110_001, q{rpad((n > 110000)::text, 100)}, 'hot');
 is(sql('BEGIN;' . $read =~ s/'s'/'hot'/r . '; ROLLBACK'),
 	'1-0 110001-0', 'a key behind a backlog larger than stream.memory is delivered');
