@@ -84,6 +84,23 @@ await test('a connected client is reset only if it has missed an entry', async (
 	await client.expect(1, 'reset');
 });
 
+await test('an entry that a group keeps pending hides no gap behind it', async () => {
+	await trim(0);
+	await pool.query("SELECT stream.xgroup_create('events', 'audit', '$')");
+	const [pending, , last] = await add(1, 2, 3);
+
+	await pool.query(`SELECT FROM stream.xreadgroup('events', 'audit', 'gone', count => 1);
+		SELECT FROM stream.xconsume('events', 'audit', 'ada')`);
+	assert.equal(await value("SELECT stream.xtrim('events', 2, refs => 'ACKED')::int"), 1);
+	await add(4);
+	using passed = await connect(pending);
+	using current = await connect(last);
+
+	await passed.expect('reset');
+	await current.expect(4);
+	await pool.query("SELECT stream.xgroup_destroy('events', 'audit')");
+});
+
 await test('an entry that commits late is not skipped', async () => {
 	using client = await connect();
 

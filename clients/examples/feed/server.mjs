@@ -12,8 +12,10 @@ const KEEP_ALIVE_MS = 15_000;
 const READ = 'SELECT id::text, fields::jsonb::text AS data FROM stream.xread($1, $2, count => 100)';
 const TAIL = 'SELECT stream.xtail($1)::text AS id';
 const STATE = `SELECT entries_added AS added, entries_added - length AS removed,
-		first_id <= $2::stream.streamid AND length > 0 AS kept,
-		last_id <= $2::stream.streamid AS current
+		last_id <= $2::stream.streamid AS current,
+		stream.xcount($1::stream.stream, '-', $2::stream.streamid) AS older,
+		(SELECT coalesce(sum(pending), 0) FROM stream.groups
+		 WHERE stream = $1::stream.stream) AS pending
 	FROM stream.streams WHERE stream = $1::stream.stream`;
 
 const pool = new pg.Pool().on('error', console.error);
@@ -39,13 +41,15 @@ async function feed(response, position, closed) {
 		});
 		const entries = await query(READ, position);
 
-		// Retention removes the oldest entries first.  Check after the read, which it may overtake.
+		// Retention removes the oldest entries first, apart from those that a group has pending.
+		// Check after the read, which it may overtake.
 		const [state] = await query(STATE, position);
+		const [removed, older] = [Number(state?.removed), Number(state?.older)];
 
 		if (state?.current) behind = Number(state.added);
-		if (state && !state.kept && Number(state.removed) > behind) {
+		if (removed > 0 && older <= Number(state.pending) && removed + older > behind) {
 			position = (await query(TAIL))[0].id;
-			behind = Number(state.removed);
+			behind = removed + older;
 			await send(`event: reset\nid: ${position}\ndata:\n\n`);
 		} else if (entries.length > 0) {
 			await send(entries.map(({ id, data }) => `id: ${id}\ndata: ${data}\n\n`).join(''));
