@@ -84,6 +84,11 @@ for my $maxlen (300, 299)
 	is(of_rows('two', q{(SELECT disk_bytes FROM streams WHERE stream = 'two') /
 		sum(pg_column_size(bytes)) = 1}), 't', "has both in disk_bytes, with $maxlen entries");
 }
+my $second = of_rows('two', 'max(id)') =~ s/-0//r;
+ask($node, "SELECT xtrim('two', 300 - $second); CALL fold()");
+is(ask($node, q{SELECT disk_bytes - sum(pg_column_size(t.bytes))
+		FROM streams s JOIN state t USING (stream_id) WHERE stream = 'two' GROUP BY disk_bytes}),
+	of_rows('two', 'sum(pg_column_size(bytes))'), 'or the last, once a trim has reached it');
 ask($node, q{SELECT xdrop('two'); DELETE FROM kept WHERE key = 'two'});
 
 # --- repacking ---

@@ -3,12 +3,19 @@
 -- In 0.1.0, ordinary roles could have functions in schema stream.  Keep those out of the lookup.
 SET LOCAL search_path = pg_catalog, pg_temp;
 
--- disk_bytes no longer counts the rows that were deleted behind a parked job.
+CREATE FUNCTION stream.last_saved(key stream.stream) RETURNS stream.streamid
+    AS 'MODULE_PATHNAME', 'stream_last_saved' LANGUAGE C VOLATILE STRICT PARALLEL RESTRICTED;
+COMMENT ON FUNCTION stream.last_saved IS 'internal: the id up to which entries are checkpointed';
+GRANT EXECUTE ON FUNCTION stream.last_saved TO PUBLIC;
+
+-- disk_bytes no longer counts the rows that were deleted behind a parked job, and does count a last
+-- row that is partly trimmed.
 CREATE OR REPLACE VIEW stream.streams AS
     SELECT s.*,
         (SELECT COALESCE(pg_catalog.sum(pg_catalog.pg_column_size(t.bytes)), 0)
          FROM stream.state t WHERE t.stream_id = s.stream_id) +
-        (SELECT COALESCE(size, 0) + COALESCE(CASE WHEN size IS NOT NULL THEN
+        (SELECT COALESCE(size, 0) + COALESCE(CASE
+                WHEN size IS NOT NULL OR s.first_id <= stream.last_saved(s.stream) THEN
                     (SELECT COALESCE(((start - f.bytes_before)::float8 * ratio *
                                 LEAST(1, GREATEST(0, s.length - (newest - oldest))::float8 /
                                          GREATEST(1, oldest - f.before)::float8))::bigint,
