@@ -86,6 +86,7 @@ typedef struct Level
 	Memo	   *key;
 	KeyGroup   *last;			/* of the previous row, or NULL */
 	KeyGroup  **hints;			/* by the code and the parent, in the current chunk */
+	uint32		nhints;			/* a power of two */
 } Level;
 
 typedef struct Transition
@@ -108,7 +109,6 @@ struct Groups
 	AggState   *agg;			/* only so that transition functions find their memory */
 	int			nlevels;
 	Level	   *levels;
-	uint32		nhints;			/* of each level; a power of two */
 	int			ntransitions;
 	Transition *transitions;
 	List	   *results;		/* for each aggregate, the index of its transition */
@@ -241,10 +241,16 @@ find_group(Groups *g, const Level *level, KeyGroup *parent, NullableDatum key)
 void
 groups_begin_span(Groups *g, int entries)
 {
-	g->nhints = pg_nextpower2_32(Max(entries, 1));
 	for (int k = 0; k < g->nlevels; k++)
-		g->levels[k].hints = MemoryContextAllocZero(g->memos->context,
-													g->nhints * sizeof(KeyGroup *));
+	{
+		Level	   *level = &g->levels[k];
+
+		/* The first level has one parent, so its codes cannot collide. */
+		level->nhints = pg_nextpower2_32(Max(k == 0 ? Min(entries, (int) level->key->ncodes)
+											 : entries, 1));
+		level->hints = MemoryContextAllocZero(g->memos->context,
+											  level->nhints * sizeof(KeyGroup *));
+	}
 }
 
 /* Moves the batch down one level.  A hint saves evaluating and hashing the key. */
@@ -252,7 +258,7 @@ static void
 divide_batch(Groups *g, Level *level, const uint16 *positions, int n)
 {
 	const uint16 *codes = level->key->codes;
-	uint32		mask = g->nhints - 1;
+	uint32		mask = level->nhints - 1;
 
 	if (level->key->combining != NULL)
 	{

@@ -332,23 +332,55 @@ free_item(Slot *slot, uint64 idle)
 	return oldest;
 }
 
-static bool
-add_item(Slot *slot, const char *field, IdRange ids, const StringInfoData *data, uint64 idle)
+Size
+column_item_bytes(const ColumnItem *item)
 {
+	Size		bytes = 0;
+
+	for (size_t i = 0; i < lengthof(item->pieces); i++)
+		bytes += item->pieces[i].bytes;
+	return bytes;
+}
+
+static void
+copy_in(const ColumnItem *item, uint32 block)
+{
+	Size		used = 0;		/* of the block */
+
+	for (size_t i = 0; i < lengthof(item->pieces); i++)
+		for (Size done = 0, n; done < item->pieces[i].bytes; done += n, used += n)
+		{
+			if (used == BLOCK_BYTES)
+			{
+				block = links[block];
+				used = 0;
+			}
+			n = Min(item->pieces[i].bytes - done, BLOCK_BYTES - used);
+			if (item->pieces[i].data != NULL)
+				memcpy(BLOCK(block) + used, (const char *) item->pieces[i].data + done, n);
+			else
+				memset(BLOCK(block) + used, 0, n);
+		}
+}
+
+static bool
+add_item(Slot *slot, const char *field, IdRange ids, const ColumnItem *data, uint64 idle)
+{
+	Size		bytes = column_item_bytes(data);
 	Item	   *item;
 	uint32	   *link;
 
-	while (BLOCKS - cache->taken < (Size) BLOCKS_FOR(data->len))
+	while (BLOCKS - cache->taken < BLOCKS_FOR(bytes))
 		if (!evict(idle, false, slot))
 			return false;
 	if ((item = free_item(slot, idle)) == NULL)
 		return false;
 	pg_atomic_init_u64(&item->used_at, strm_monotonic_us());
-	item->bytes = (uint32) data->len;
+	item->bytes = (uint32) bytes;
 	item->ids = ids;
 	strlcpy(item->field, field, sizeof(item->field));
 	link = &item->first;
-	for (int done = 0; done < data->len; done += BLOCK_BYTES, link = &links[*link])
+	for (Size n = BLOCKS_FOR(bytes); n > 0; n--, link = &links[*link])
 	{
 		if ((*link = cache->free) == NO_BLOCK)
 			*link = cache->nblocks++;
@@ -356,8 +388,8 @@ add_item(Slot *slot, const char *field, IdRange ids, const StringInfoData *data,
 			cache->free = links[*link];
 		StrmAssert(*link < BLOCKS);
 		cache->taken++;
-		memcpy(BLOCK(*link), data->data + done, Min(data->len - done, BLOCK_BYTES));
 	}
+	copy_in(data, item->first);
 	return true;
 }
 
@@ -374,7 +406,7 @@ column_cache_erasures(void)
 
 void
 column_cache_put(const ColumnKey *key, const ColumnChunk *chunk, uint64 erasures,
-				 const StringInfoData *ids, const StringInfoData *items)
+				 const ColumnItem *ids, const ColumnItem *items)
 {
 	uint64		idle = idle_since();
 	Slot	   *slot = NULL;

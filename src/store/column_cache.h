@@ -64,13 +64,25 @@ extern bool column_cache_has_room(Size bytes, bool new_chunk);
 /* Call this before reading the entries of a chunk, and pass the result to column_cache_put. */
 extern uint64 column_cache_erasures(void);
 
+/* The bytes of an item, in pieces.  A piece without data stands for zeros. */
+typedef struct ColumnItem
+{
+	struct
+	{
+		const void *data;
+		Size		bytes;
+	}			pieces[6];
+} ColumnItem;
+
+extern Size column_item_bytes(const ColumnItem *item);
+
 /*
  * Stores items that are parallel to the key's fields and valid for chunk->ids, as far as there is
  * room.  With ids, they make a new chunk, which replaces those that it overlaps.  Without, they
  * join the chunk that has this serial.
  */
 extern void column_cache_put(const ColumnKey *key, const ColumnChunk *chunk, uint64 erasures,
-							 const StringInfoData *ids, const StringInfoData *items);
+							 const ColumnItem *ids, const ColumnItem *items);
 
 extern void column_cache_drop(const ColumnChunk *chunk);
 
