@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cache
+from pathlib import Path
 from statistics import mean
 from typing import Callable, Iterator
 
@@ -100,6 +101,8 @@ def load(board: "Dashboard") -> None:
                    SELECT 'P' || n AS name, n % 5 AS region FROM generate_series(0, 49) n""",
                f"""SELECT xdeclare('panel', '{{"maxlen": {entries}}}')""")
         for first in range(0, entries, 50_000):
+            if first % 1_000_000 == 0:      # ten million do not fit in memory
+                db.run("CALL fold()")
             append(db, data, first, min(50_000, entries - first))
         db.run("VACUUM ANALYZE typed, regions", f"ANALYZE panel({', '.join(COLUMNS)})",
                "CALL fold()")
@@ -118,6 +121,7 @@ class Dashboard:
     size: str = "64MB"
     entries: int = ENTRIES
     holes: bool = False     # tombstones for 1 % of the entries
+    workers: int = 0
 
 
 class Viewer:
@@ -181,6 +185,23 @@ def peer_viewer(board: Dashboard, peer: str) -> Iterator[Viewer]:
         last.stop()
 
 
+def ended_ms() -> float:
+    """The CPU time of the server's processes that have ended, in steps of 10 ms."""
+    assert postgres.process
+    fields = Path(f"/proc/{postgres.process.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[13]) + int(fields[14])) * 1000 / os.sysconf("SC_CLK_TCK")
+
+
+def with_workers(viewer: Viewer) -> float:
+    """The workers of two queries cannot be told apart, so no other may run."""
+    viewer.db.run(f"SET max_parallel_workers_per_gather = {viewer.board.workers}")
+    start = ended_ms()
+    leader = viewer.draw()
+    if ended_ms() == start:
+        raise SystemExit(f"no parallel worker has read {viewer.source}")
+    return leader + (ended_ms() - start) * 1e6 / viewer.board.entries
+
+
 @cache
 def times(board: Dashboard, peer: str) -> dict[str, tuple[float, float]]:
     with peer_viewer(board, peer) as other, connect() as db:
@@ -194,6 +215,9 @@ def times(board: Dashboard, peer: str) -> dict[str, tuple[float, float]]:
 
                 figures = {"first": both(Viewer.draw), "second": both(Viewer.draw)}
                 figures["again"] = both(lambda v: mean(v.refresh() for _ in range(5 * REFRESHES)))
+        elif board.workers:
+            before = with_workers(other)
+            figures = {"first": (with_workers(viewer), mean((before, with_workers(other))))}
         else:
             figures = {"first": together(viewer.draw, other.draw)}
             figures["again"] = together(lambda: mean(viewer.refresh() for _ in range(REFRESHES)),
@@ -246,4 +270,6 @@ def refreshes() -> Iterator[Cost]:
     for rate in 3, 100:
         hour = Dashboard("events", (bucket,), "xrange('panel')", entries=3600 * rate)
         yield row(f"hour{rate}_last", hour, "again", "release", AGAIN)
-    yield from rows("large", Dashboard("readings", (field,), entries=LARGE), 0.5, 0.5)
+    large = Dashboard("readings", (field,), entries=LARGE)
+    yield from rows("large", large, 0.5, 0.5)
+    yield row("large_workers", replace(large, workers=2), "first", "typed", 0.5)
