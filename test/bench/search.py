@@ -80,6 +80,8 @@ OTHER = {"common_text": "recent WHERE status = 'paid'",
          "inequality": "recent WHERE quantity > 3",
          "rescans": RESCANS.format("quantity = 3"),
          "long_list": RESCANS.format(f"account IN {tuple(range(0, 30_000, 3))}")}
+# These rebuild the nodes of blocks, which costs more than decompressing a plain row.
+REBUILDING = "common_rows", "contains_rows", "distinct_like", "no_field", "whole_rows"
 
 # A source, a common condition and a rare one.  Their order must not matter.
 TEXTS = "fields->>'status' = 'paid'", "fields->>'customer' = 'customer-4711'"
@@ -225,7 +227,8 @@ def search() -> Iterator[Cost]:
         yield Cost(f"search_{name}_last", ours, "release", Figure(rare_scans, (True,), name), 1)
     for name in OTHER:
         yield Cost(f"search_{name}", Figure(other_scans, (False,), name),
-                   "release", Figure(other_scans, (True,), name), 1.15)
+                   "release", Figure(other_scans, (True,), name),
+                   1.15 if name in REBUILDING else 1.03)
     for name in PAIRS:
         yield Cost(f"search_{name}", Figure(paired_scans, (), name),
                    "swapped", Figure(paired_scans, (), f"{name}.swapped"), 1.05)
