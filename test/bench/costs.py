@@ -356,6 +356,14 @@ def locking() -> Iterator[Cost]:
                        ("SELECT xadd_json('q', $1)", *queues.consume(1)),
                        parameter=EVENT, calls="lock_arena")
     yield Cost("locks_arena", job, "append", replace(one, calls="lock_arena"))
+    # The ring of removals has one lock for the server.  In each script, only one commit removes.
+    scripts = {"job": ("SELECT xadd_json('q', $1)", f"SELECT id, fields FROM {read(1)}",
+                       "SELECT xack('q', 'g', id) FROM xrange('q')"),
+               "batch": ("SELECT xadd_many('q', array_fill(pack_json($1), '{50}'))",
+                         *queues.consume(50))}
+    for name, script in scripts.items():
+        ring = replace(job, script=script, runs=20, per_run=True, calls="write_block")
+        yield Cost(f"locks_ring_{name}", ring, "budget", Budget(1), 1)
 
 
 def typed_json() -> Iterator[Cost]:

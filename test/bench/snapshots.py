@@ -1,13 +1,15 @@
-"""Reads whose snapshot misses removals, beside the last release's reads of a quiet stream."""
+"""Reads whose snapshot misses removals, and what such snapshots cost a queue's other users."""
 
-from dataclasses import dataclass
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
 from functools import cache
 from typing import Iterator
 
-from costs import Cost
-from meters import checked, count_prepared, start_counting
+import queues
+from costs import ADDED, EVENT, Budget, Cost
+from meters import NO_BACKGROUND_WORK, Instructions, checked, count_prepared, start_counting
 from release import Released
-from servers import connect, postgres
+from servers import Session, connect, postgres
 
 ENTRIES = 40_000
 
@@ -77,6 +79,84 @@ class Read:
         return run(self.scene, str(postgres.bindir))[self.query]
 
 
+SNAPSHOTS = 50
+BACKLOG = 3000
+BUSY = (*queues.stream(BACKLOG), queues.DELETE_ACKED)
+MEMORY_KB = 256 * 1024
+CONTENTS = "SELECT (count(*), sum(hashtext(id::text)))::text FROM xrange('q')"
+PRIVATE = """SELECT coalesce(sum(total_bytes), 0) / 1024 FROM pg_backend_memory_contexts
+    WHERE name = '{0}' OR parent = '{0}'"""
+
+
+def turn_over(db: Session, jobs: int) -> None:
+    db.run(f"""DO $$ DECLARE batch streamfields[] = ARRAY(SELECT fields FROM sample.events(10));
+        BEGIN FOR i IN 1..{jobs // 10} LOOP
+            PERFORM xadd_many('q', batch), count(*) FROM xconsume('q', 'g', 'c0', 10); COMMIT;
+        END LOOP; END $$""")
+
+
+@contextmanager
+def old_snapshots(db: Session, wanted: int) -> Iterator[dict[Session, str]]:
+    """Sessions with different snapshots, and what they read.  The queue moves on even for none."""
+    with ExitStack() as stack:
+        readers = {}
+        for i in range(SNAPSHOTS):
+            if i < wanted:
+                reader = stack.enter_context(connect())
+                reader.hold_snapshot()
+                readers[reader] = reader.value(CONTENTS)
+            turn_over(db, 10)
+        yield readers
+
+
+def read_again(readers: dict[Session, str]) -> None:
+    if any(reader.value(CONTENTS) != contents for reader, contents in readers.items()):
+        raise SystemExit("an old snapshot has read other entries than at first")
+
+
+@dataclass(frozen=True)
+class BesideSnapshots(Instructions):
+    """Half of the readers have used the ring, and the others have a rebuild."""
+
+    readers: int = 0
+
+    def profile(self, db: Session) -> int:
+        with old_snapshots(db, self.readers) as readers:
+            for reader in list(readers)[::2]:
+                reader.run("SET LOCAL stream.test_point = 'tiny-ring'")
+            read_again(readers)
+            return super().profile(db)
+
+
+@dataclass(frozen=True)
+class PrivateMemory:
+    """The most kB that all readers keep between reads, until the ring has wrapped for all."""
+
+    def measure(self, label: str) -> float:
+        postgres.use(*NO_BACKGROUND_WORK, f"stream.memory={MEMORY_KB}kB")
+        with connect() as db:
+            db.reset()
+            db.run(*BUSY)
+            with old_snapshots(db, SNAPSHOTS) as readers:
+                most = 0
+                for _ in range(20):
+                    turn_over(db, 20_000)
+                    read_again(readers)
+                    most = max(most, sum(r.value(PRIVATE.format("stream past")) for r in readers))
+                    if all(r.value(PRIVATE.format("stream rebuilt")) for r in readers):
+                        return float(most)
+        raise SystemExit(f"{label}: the ring has not wrapped")
+
+
+def fifty() -> Iterator[Cost]:
+    producer = BesideSnapshots(BUSY, ("SELECT xadd_json('q', $1)",), parameter=EVENT,
+                               progress=ADDED)
+    for name, alone in (("add", producer), ("consume1", BesideSnapshots(BUSY, queues.consume(1))),
+                        ("consume100", BesideSnapshots(BUSY, queues.consume(100), 20))):
+        yield Cost(f"snapshot_fifty_{name}", replace(alone, readers=SNAPSHOTS), "none", alone, 1.1)
+    yield Cost("snapshot_fifty_kb", PrivateMemory(), "budget", Budget(MEMORY_KB), 1)
+
+
 def snapshots() -> Iterator[Cost]:
     def cost(name: str, scene: Scene, query: str, target: float | None) -> Cost:
         return Cost(f"snapshot_{name}_{query}", Read(scene, query), "release",
@@ -89,3 +169,4 @@ def snapshots() -> Iterator[Cost]:
             yield cost(name, scene, "first", FIRST_SCAN)
     turned = SCENES["turned"][0]
     yield Cost("snapshot_turned_rows", Read(turned, "aggregate"), "scan", Read(turned, "scan"), 2)
+    yield from fifty()
