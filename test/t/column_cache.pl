@@ -154,7 +154,7 @@ CREATE FUNCTION label(text) RETURNS text LANGUAGE plpgsql STABLE AS 'BEGIN RETUR
 GRANT SELECT ON ranged, copied TO panel;
 END
 
-# Here the planner needs a key's columns above the aggregation.
+# Here the planner needs a key's columns above the aggregation.  The last two read each time.
 for my $query (
 	'SELECT at::date + 1, sum(sum(n)) OVER (ORDER BY at::date) FROM @ GROUP BY at::date',
 	'SELECT n / 4 * 4, sum(count(*)) OVER (ORDER BY n / 4) FROM @ GROUP BY n / 4',
@@ -162,7 +162,9 @@ for my $query (
 	'SELECT label(shop), sum(n) FROM @ GROUP BY shop ORDER BY 2 DESC, shop LIMIT 2',
 	'SELECT (SELECT c FROM lower($$A$$) c WHERE c = shop), sum(n) FROM @ GROUP BY shop',
 	'SELECT NOT (n > 4), count(*) FROM @ GROUP BY n > 4',
-	'SELECT count(*) FROM @ GROUP BY n > 4 HAVING NOT (n > 4) OR count(*) < 100')
+	'SELECT count(*) FROM @ GROUP BY n > 4 HAVING NOT (n > 4) OR count(*) < 100',
+	'SELECT n, array_agg(at ORDER BY at) FROM @ WHERE n > 1 GROUP BY n',
+	'SELECT n, min(at), max(at) FROM @ GROUP BY n')
 {
 	my ($table, @streams) =
 	  map { 'result(' . quoted($query =~ s/@/$_/r) . q{, 'small-chunks')} } qw(copied sales ranged);
