@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 root=$PWD
 # OpenTelemetry's SDK accepts its API only below 1.10.
-packages=(@sentry/node@11.31.0 @opentelemetry/api@1.9.1 @opentelemetry/sdk-trace-node@2.12.2)
+packages=(@sentry/node@11.32.0 @opentelemetry/api@1.9.1 @opentelemetry/sdk-trace-node@2.12.2)
 
 # producer LANGUAGE FILE: prints the file with the manual's statement in place of its marker.
 producer()

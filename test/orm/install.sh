@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 # @prisma/client.  The library treats Drizzle before 0.45 specially.
 packages=(pg@8.23.1 knex@3.3.0 kysely@0.29.10 drizzle-orm@0.45.4 postgres@4.4.0 sequelize@6.37.8
 	drizzle-orm-0.44@npm:drizzle-orm@0.44.7 typeorm@1.1.4 pg-cursor@2.22.1
-	{prisma,@prisma/client,@prisma/adapter-pg}@7.10.1 @prisma/orm-postgres@8.0.1)
+	{prisma,@prisma/client,@prisma/adapter-pg}@7.10.1 @prisma/orm-postgres@8.1.0)
 quiet=(--prefer-offline --no-audit --no-fund --loglevel=error)
 wanted=$(echo "${packages[*]}"; cat test/orm/schema.prisma)
 root=$PWD
