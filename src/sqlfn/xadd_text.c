@@ -115,6 +115,7 @@ add_list_later(Addition *a)
 {
 	MemoryContext each = AllocSetContextCreate(CurrentMemoryContext, "packed message",
 											   ALLOCSET_DEFAULT_SIZES);
+	DelayList	list = {.key = a->key, .options = {.due = a->due, .no_create = true}};
 	bool		exists = true;
 
 	require_execute("xschedule_many", "stream_xschedule_many");
@@ -123,11 +124,15 @@ add_list_later(Addition *a)
 	for (MessageArray messages = message_array_open(a->message); exists && !messages.at_end;)
 	{
 		MemoryContext old = MemoryContextSwitchTo(each);
+		StreamId	id;
 
-		exists = schedule(a, message_array_next(&messages), (DelayOptions) {.due = a->due});
+		exists = api_delay_list_add(&list, message_array_next(&messages), &id);
+		if (exists)
+			put_id(&a->ids, &id);
 		MemoryContextSwitchTo(old);
 		MemoryContextReset(each);
 	}
+	api_delay_list_end(&list);
 	MemoryContextDelete(each);
 	return exists;
 }
