@@ -185,6 +185,76 @@ for my $table (qw(sale offer))
 	}
 }
 
+# --- a library's transactional job, with this release's statements and with those of 0.15.0
+
+sql(q{
+	CREATE TABLE receipt(tenant int, job int, UNIQUE (tenant, job) DEFERRABLE INITIALLY DEFERRED);
+	SELECT create_distributed_table('receipt', 'tenant', colocate_with => 'none');
+	CREATE TABLE local_receipt(LIKE receipt INCLUDING ALL)});
+my %library = (
+	current => [ "xtake_one('JOB', 'g', 'w', 0, NULL)", 'COMMIT /* stream_job */' ],
+	'0.15.0' => [
+		"xtake_text('JOB', 'g', 'w', 1, 0, true, false, NULL)",
+		'SET CONSTRAINTS ALL IMMEDIATE \; SET LOCAL stream.allow_commit = on \; COMMIT'
+	]);
+my ($here, $there) = map { tenant_on($_, 'receipt') } qw(coordinator worker2);
+my %write = (
+	'a local table' => 'INSERT INTO local_receipt VALUES (0, JOB)',
+	'a local shard' => "INSERT INTO receipt VALUES ($here, JOB)",
+	'a remote shard' => "INSERT INTO receipt VALUES ($there, JOB)",
+	'two nodes' => "INSERT INTO receipt VALUES ($here, JOB), ($there, JOB)");
+
+# What the handler and the library send, and the errors that they get.  The library rolls back to
+# its savepoint after a failed ending.  A remote shard checks its constraints only at the commit,
+# for whose failure Citus has no code of its own.
+my $undo = 'ROLLBACK TO stream_job; ROLLBACK';
+my @failing = (
+	[ 'commits', 'WRITE; COMMIT; ENDING', '2D000 2D000' ],
+	[ 'commits and chains', 'WRITE; COMMIT AND CHAIN; ENDING', '2D000 2D000' ],
+	[ 'begins again', 'ROLLBACK AND CHAIN; WRITE; ENDING; ROLLBACK', '2D000' ],
+	[ 'swallows an error', "WRITE; SELECT 1 / 0; ENDING; $undo", '22012 25P02' ],
+	[ 'swallows a remote error',
+		"WRITE; SELECT 1 / (count(*) - count(*)) FROM receipt WHERE tenant = $there; ENDING; $undo",
+		'22012 25P02' ],
+	[ 'violates a deferred constraint', "WRITE; WRITE; ENDING; $undo", '23505', 'XX000 25P01' ]);
+my $job_number = 0;
+
+# Returns the errors, and whether the job has written and has finished.
+sub transactional_job
+{
+	my ($take, $ending, $write, $steps) = @_;
+	my $job = ++$job_number;
+	my $script = "BEGIN \\; SELECT stream.$take \\; SAVEPOINT stream_job; $steps";
+
+	sql("SELECT stream.xqueue('$job', 'g'); SELECT stream.xadd('$job', stream.fields('n', 1))");
+	$script = $script =~ s/WRITE/$write/gr =~ s/ENDING/$ending/r =~ s/JOB/$job/gr;
+	my (undef, undef, $errors) =
+	  $node{coordinator}->psql('postgres', "\\set VERBOSITY sqlstate\n$script", on_error_stop => 0);
+	my ($table) = $write =~ /INTO (\w+)/;
+
+	return join(' ', $errors =~ /ERROR:  (\w+)/g) . ': '
+	  . sql("SELECT count(*) > 0 FROM $table WHERE job = $job")
+	  . sql("SELECT count(*) = 0 FROM stream.xjobs('$job', 'g')");
+}
+
+for my $version (sort keys %library)
+{
+	for my $target (sort keys %write)
+	{
+		my @job = (@{ $library{$version} }, $write{$target});
+
+		is(transactional_job(@job, 'WRITE; ENDING'), ': tt', "$version, $target: a job commits");
+		for my $case (@failing)
+		{
+			my ($name, $steps, $errors, $remote_errors) = @$case;
+
+			$errors = $remote_errors if $remote_errors && $target eq 'a remote shard';
+			is(transactional_job(@job, $steps), "$errors: ff",
+				"$version, $target: a handler that $name leaves its job, and no row");
+		}
+	}
+}
+
 # --- the rule: a query with a Citus table consumes more than it returns
 
 sql(q{SELECT stream.xqueue('visits', 'g');
