@@ -48,6 +48,10 @@ def queue(jobs: int) -> Script:
     return QUEUE, f"SELECT count(xadd_json('q', payload::text)) FROM sample.events({jobs})"
 
 
+def keyed_queue(jobs: int) -> Script:
+    return """SELECT xqueue('q', 'g', '{"order_key": "sku"}')""", *queue(jobs)[1:]
+
+
 def table(jobs: int, columns: str = LEASE_COLUMNS) -> Script:
     """The meter needs a stream too."""
     script = queues.table(jobs, column=f"json{columns}")
@@ -183,6 +187,8 @@ def libraries() -> Iterator[Cost]:
                InBatches(Client(table_worker, "job50", partial(table, columns=""))),
                TABLE_TARGETS["job50"])
     yield from adding()
+    yield Cost("library_py_drain_keyed", Served(Client(python, "drain", keyed_queue), trips=False),
+               "no key", Served(Client(python, "drain", queue), trips=False), None)
     for kind in "threads", "asyncio":
         for concurrency in CPU_JOBS:
             yield Cost(f"library_cpu_{kind}{concurrency}", ClientCpu(kind, concurrency), "release",

@@ -1,6 +1,6 @@
 """Adds or handles jobs one at a time, for release.py and libraries.py.
 
-Usage: release_client.py add|both|job|transactional JOBS PAYLOAD
+Usage: release_client.py add|both|drain|job|transactional JOBS PAYLOAD
 """
 
 import itertools
@@ -8,7 +8,7 @@ import json
 import sys
 
 import psycopg
-from pg_stream_worker import Worker, add
+from pg_stream_worker import Worker, add, drain
 
 
 def main(mode: str, jobs: int, payload: object) -> None:
@@ -21,6 +21,11 @@ def main(mode: str, jobs: int, payload: object) -> None:
         with psycopg.connect(autocommit=True, prepare_threshold=None) as connection:
             for n in range(jobs):
                 add(connection, "q", payload, delay="1 hour", key=f"job-{n}")
+        return
+    if mode == "drain":
+        with psycopg.connect() as connection:
+            if drain(connection, "q", "g", id) != jobs:
+                raise SystemExit("drain has left jobs")
         return
     worker, handled = Worker(), itertools.count(1)
 

@@ -173,6 +173,23 @@ for (const [max_deliveries, expected] of [[2, [[1], [3]]], [1, [[1, 2], [3]]]]) 
 		}));
 }
 
+for (const size of [1, 3]) {
+	await test(`drain finds the oldest jobs far behind a blocked key: ${size}`, () =>
+		transaction(async (db) => {
+			const policy = { order_key: 'c', backoff: ['1h'] };
+			const others = { 5: 'a', 7: 'a', 40: 'b', 300: 'c', 301: 'b' };
+			const payloads = Array.from({ length: 320 }, (_, n) => ({ c: others[n] ?? 'x', n }));
+			const calls = [];
+			const note = (jobs) => calls.push(jobs.map(({ data }) => data.n));
+
+			await addMany(db, stream, payloads);
+			await assert.rejects(drain(db, stream, 'g', () => assert.fail('x'), { policy }), /x/);
+			await drain(db, stream, 'g', note, { size });
+			assert.deepEqual(calls,
+				size === 1 ? [[5], [7], [40], [300], [301]] : [[5, 40, 300], [7, 301]]);
+		}));
+}
+
 await test('a drained job is finished, and keeps its job key', () => transaction(async (db) => {
 	const run = () => drain(db, stream, 'g', () => {}, { policy: { order_key: 'c' } });
 	const id = await add(db, stream, 1, { key: 'once' });

@@ -284,6 +284,22 @@ def a_failed_job_blocks_its_key_in_drain_until_it_is_dead(stream: str, attempts:
                        [[1, 2], [3]] if size else [[1], [2], [3]])
 
 
+@test(size=[1, 3])
+def drain_finds_the_oldest_jobs_far_behind_a_blocked_key(stream: str, size: int) -> None:
+    def fail(job: Any) -> None:
+        raise Undo
+
+    calls: list[list[int]] = []
+    others = {5: "a", 7: "a", 40: "b", 300: "c", 301: "b"}
+    declare(stream, order_key="c", backoff=["1h"])
+    with db.transaction(force_rollback=True):
+        add_many(db, stream, [{"c": others.get(n, "x"), "n": n} for n in range(320)])
+        expect.assertRaises(Undo, drain, db, stream, "g", fail)
+        drain(db, stream, "g", lambda jobs: calls.append([j.data["n"] for j in jobs]), size=size)
+    expect.assertEqual(calls, [[5], [7], [40], [300], [301]] if size == 1 else
+                       [[5, 40, 300], [7, 301]])
+
+
 @test(policy=LIMITS)
 def a_drained_job_is_finished_and_keeps_its_job_key(stream: str, policy: Any) -> None:
     declare(stream, **policy)
