@@ -43,6 +43,21 @@ def retrying(jobs: int, every: int) -> tuple[str, ...]:
             """SELECT xdeclare('held', '{"maxlen": 1000}')""")
 
 
+def cancelled(ranges: int) -> tuple[str, ...]:
+    """Every other job is cancelled, and the others have finished."""
+    cancel = f"xcancel('cut', 'g', array_agg(streamid({at('n')})) FILTER (WHERE n % 2 = 0))"
+    finish = f"(SELECT count(*) FROM xconsume('cut', 'g', 'c', {STEP})), count(*)"
+    return ("SELECT xdrop('cut')", "SELECT xgroup_declare('cut', 'g')", fill("cut", 2 * ranges, 0),
+            in_steps(2 * ranges, cancel), in_steps(ranges, finish))
+
+
+def tenants(count: int) -> tuple[str, ...]:
+    """Each has a job waiting, and a read has indexed them."""
+    return ("SELECT xdrop('fair')", fill("fair", count, 0),
+            """SELECT xgroup_declare('fair', 'g', '{"fair_key": "amount"}')""",
+            "SELECT count(*) FROM xconsume('fair', 'g', 'c', 100)")
+
+
 def rolled_back(statement: str) -> str:
     return f"BEGIN; {statement}; ROLLBACK"
 
@@ -76,6 +91,12 @@ CALLS = {
     "a purge that fills its part of the ring": (
         "SELECT xdrop('purged')", fill("purged", UNSAVED, 90), "SELECT xtrim('purged', 0)"),
     "clearing that ring": ("CALL compact('purged')",),
+    "a replay among 100,000 cancelled ranges": (
+        *cancelled(100_000), f"SELECT xreplay('cut', 'g', {at(1000)}, {at(1100)})"),
+    "a checkpoint of them": (*cancelled(100_000), "CALL fold()"),
+    "a rewind past them": (*cancelled(100_000), "SELECT xgroup_setid('cut', 'g', '0')"),
+    "a rewind with 100,000 tenants": (*tenants(100_000), "SELECT xgroup_setid('fair', 'g', '0')"),
+    "destroying that group": (*tenants(100_000), "SELECT xgroup_destroy('fair', 'g')"),
     "ANALYZE": ("ANALYZE sales",),
     "a parallel scan": ("SELECT sum(amount) FROM sales",),
     "a checkpoint": ("SELECT xadd('sales', fields('amount', 0))", "CALL fold()"),
