@@ -2,6 +2,8 @@
  * block_read.c
  *	  Reading a block, which may be malformed.
  */
+#include <stdckdint.h>
+
 #include "block_decimal.h"
 #include "listpack_walk.h"
 
@@ -81,10 +83,9 @@ static inline bool
 step_id(StreamId *id, uint64_t ms, uint64_t seq, uint64_t least)
 {
 	if (ms == 0)
-		return !__builtin_add_overflow(id->seq, seq, &id->seq) &&
-			!__builtin_add_overflow(id->seq, least, &id->seq);
+		return !ckd_add(&id->seq, id->seq, seq) && !ckd_add(&id->seq, id->seq, least);
 	id->seq = seq;
-	return !__builtin_add_overflow(id->ms, ms, &id->ms);
+	return !ckd_add(&id->ms, id->ms, ms);
 }
 
 static void
@@ -521,7 +522,7 @@ block_may_have_decimal(const BlockField *field, const uint8_t *element)
 	if (field->kind == BLOCK_FIXED ? scale != field->scale : scale > field->scale)
 		return false;
 	for (; scale < field->scale; scale++)
-		if (__builtin_mul_overflow(digits, 10, &digits))
+		if (ckd_mul(&digits, digits, 10))
 			return false;
 	if ((uint64_t) digits - values.base > values.mask)
 		return false;

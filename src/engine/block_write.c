@@ -4,6 +4,8 @@
  *
  * One pass over the nodes sorts pointers to their values by field.  Then each field is written.
  */
+#include <stdckdint.h>
+
 #include "block_decimal.h"
 
 #define COMPRESS_FROM	64		/* bytes of a dictionary */
@@ -393,7 +395,7 @@ put_decimals(uint8_t *p, Encoder *e, const uint8_t **values, uint32_t n)
 		return NULL;
 	for (uint32_t i = 0; !fixed && i < n; i++)
 		for (int scale = scales[i]; scale < most; scale++)
-			if (__builtin_mul_overflow(digits[i], 10, &digits[i]))
+			if (ckd_mul(&digits[i], digits[i], 10))
 				return NULL;
 	*p++ = fixed ? BLOCK_FIXED : BLOCK_TRIMMED;
 	*p++ = (uint8_t) most;

@@ -58,6 +58,7 @@ extern void line_remove(Arena *a, KeyLine *l, LineCursor *at, int64_t *bytes);
 extern LineItem line_middle(const Arena *a, const KeyLine *l);
 
 /* Add an id above all others.  False: it has no room, and the line is partial. */
+[[nodiscard]]
 extern bool line_append(Arena *a, KeyLine *l, const LineItem *item, const LineBudget *budget);
 
 /* A partial line has no further entry up to this id.  complete: nor any after it. */

@@ -15,6 +15,7 @@ typedef struct Leader
 } Leader;
 
 /* False: out of memory.  starts: the job is about to be at work; else it may be already. */
+[[nodiscard]]
 extern bool holds_add(GroupShare *g, const StreamGroup *group, Key *k, StreamId id, bool starts);
 
 /* The key that the job holds, unless it has finished since; else NULL. */

@@ -12,6 +12,7 @@
  * that the snapshot does not see.  Returns false if the ring may have forgotten some.  No lock is
  * needed, and `visit` may raise an error.
  */
+[[nodiscard]]
 extern bool strm_recent_writers(uint64 link, Snapshot snap, void (*visit) (TransactionId, void *),
 								void *arg);
 
