@@ -89,6 +89,7 @@ ask($node, "SELECT xtrim('two', 300 - $second); CALL fold()");
 is(ask($node, q{SELECT disk_bytes - sum(pg_column_size(t.bytes))
 		FROM streams s JOIN state t USING (stream_id) WHERE stream = 'two' GROUP BY disk_bytes}),
 	of_rows('two', 'sum(pg_column_size(bytes))'), 'or the last, once a trim has reached it');
+unlike(ask($node, 'EXPLAIN SELECT length FROM streams'), qr/shelf/, 'other columns read no rows');
 ask($node, q{SELECT xdrop('two'); DELETE FROM kept WHERE key = 'two'});
 
 # --- repacking ---

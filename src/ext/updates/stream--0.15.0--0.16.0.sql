@@ -4,7 +4,7 @@
 SET LOCAL search_path = pg_catalog, pg_temp;
 
 CREATE FUNCTION stream.last_saved(key stream.stream) RETURNS stream.streamid
-    AS 'MODULE_PATHNAME', 'stream_last_saved' LANGUAGE C VOLATILE STRICT PARALLEL RESTRICTED;
+    AS 'MODULE_PATHNAME', 'stream_last_saved' LANGUAGE C STABLE STRICT PARALLEL RESTRICTED;
 COMMENT ON FUNCTION stream.last_saved IS 'internal: the id up to which entries are checkpointed';
 GRANT EXECUTE ON FUNCTION stream.last_saved TO PUBLIC;
 
