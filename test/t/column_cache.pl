@@ -252,6 +252,29 @@ for my $source ('orders WHERE customer', q{xrange('orders') WHERE fields->>'cust
 	  for q{= 'x'}, q{LIKE 'x%' LIMIT 1};
 }
 
+# A value without the pattern's longest literal is rejected before the match.
+ask($node, <<'END');
+CREATE TABLE word AS SELECT w AS t, w::varchar AS v FROM generate_series(1, 20),
+	unnest(ARRAY['abc', 'aXc', 'a%c', 'a_c', 'a\c', 'ABC', 'grün', '', '4711', '-4.50', NULL]) w;
+CREATE FOREIGN TABLE words(n int, t text, v varchar) SERVER stream;
+INSERT INTO words SELECT 1, * FROM word;
+SELECT xgrant('words', 'SELECT', 'panel');
+GRANT SELECT ON word, words TO panel;
+END
+my @likes = (qw(a_c %bc a%c a\%c a\\\\c gr_n %ün 47_1 %.5% % a\\), '');
+for my $condition (
+	(map { ("t LIKE '$_'", "v LIKE '$_'") } @likes),
+	q{t NOT LIKE 'ab%'}, q{t ILIKE 'ab%'}, q{lower(t) LIKE 'abc'}, q{t LIKE 'a#%c' ESCAPE '#'},
+	q{(t LIKE 'ab%') IS NULL}, q{'abc' LIKE t AND t <> 'a\c'})
+{
+	my $query = "SELECT count(*) FROM @ WHERE $condition";
+	my ($table, $stream) =
+	  map { 'result(' . quoted($query =~ s/@/$_/r) . q{, 'small-chunks')} } qw(word words);
+
+	is(as_panel("SELECT $stream"), as_panel("SELECT $table"), $condition);
+}
+ask($node, q{SELECT xdrop('words')});
+
 # Nearly all of a log's bytes are its distinct lines.
 ask($node, <<'END');
 CREATE FOREIGN TABLE log(level text, line text) SERVER stream;
