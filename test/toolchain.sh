@@ -32,7 +32,7 @@ check_gcc()
 	if ! gcc_is_new; then
 		missing+=$'\n    GCC 16 or later, as gcc (on macOS, a current Clang)'
 	elif ! gcc_sees_system; then
-		missing+=$'\n    a GCC that searches /usr/include; test/fetch/conda-toolchain.sh sets one up'
+		missing+=$'\n    a GCC that searches /usr/include; see test/fetch/conda-toolchain.sh'
 	fi
 }
 
