@@ -5,7 +5,7 @@
  */
 #include "small_stream.h"
 #include "scarce.h"
-#include "stream_int.h"
+#include "group_int.h"
 
 static NodePos
 node_of(const Model *m, uint64_t seq)
@@ -323,6 +323,7 @@ test_gap_ending_at_last_delivered(void)
 	small_open(&m);
 	g = group_with_gap(&m);
 	CHECK_EQ(pending_insert(A(&m), &g->pending, &released, 1, ARENA_NORMAL), ENG_OK);
+	g->owed_records_upto = group_last_owed_record(A(&m), g);
 	CHECK_EQ(group_pending_in_lag(A(&m), &m.s, g), 1);
 	model_del(&m, AT(20));
 	CHECK_EQ(g->entries_read, 1);
