@@ -181,4 +181,24 @@ BEGIN
 END $$;
 CALL pg_temp.in_outage('{"burst_per_key": 2}', NULL, NULL);
 CALL pg_temp.in_outage('{"max_active_per_key": 2}', NULL, NULL);
+
+-- The reason is found among the oldest 1,000 jobs, although the search lets go of the lock.
+CREATE PROCEDURE pg_temp.behind(others int, options jsonb, OUT reasons text[])
+LANGUAGE plpgsql AS $$
+BEGIN
+	CALL pg_temp.start(options);
+	CALL pg_temp.add('spent', 2);
+	COMMIT;
+	ASSERT pg_temp.read() = 'spent:2';
+	COMMIT;
+	FOR i IN 1..others LOOP
+		CALL pg_temp.add('other' || i, 1);
+	END LOOP;
+	CALL pg_temp.add('spent', 1);
+	COMMIT;
+	reasons = array_agg(reason ORDER BY reason) FROM stalls WHERE reason LIKE '%per_key';
+END $$;
+CALL pg_temp.behind(200, '{}', NULL);
+CALL pg_temp.behind(999, '{"max_active_per_key": 2}', NULL);
+CALL pg_temp.behind(1000, '{"max_active_per_key": 2}', NULL);
 SELECT xdrop('rk');

@@ -58,6 +58,14 @@ def tenants(count: int) -> tuple[str, ...]:
             "SELECT count(*) FROM xconsume('fair', 'g', 'c', 100)")
 
 
+def scattered(count: int) -> tuple[str, ...]:
+    """Half of the tenants wait for a retry.  They were served in an order of their own."""
+    fail = f"""(SELECT xnack('fair', 'g', 'FAIL', array_agg(id), delay => '1 day')
+        FROM xreadgroup('fair', 'g', 'c', count => {STEP})), count(*)"""
+    return (*tenants(count), """SELECT xgroup_declare('fair', 'g', '{"rate_per_key": 1000}')""",
+            in_steps(count // 2, fail))
+
+
 def rolled_back(statement: str) -> str:
     return f"BEGIN; {statement}; ROLLBACK"
 
@@ -95,6 +103,10 @@ CALLS = {
         *cancelled(100_000), f"SELECT xreplay('cut', 'g', {at(1000)}, {at(1100)})"),
     "a checkpoint of them": (*cancelled(100_000), "CALL fold()"),
     "a rewind past them": (*cancelled(100_000), "SELECT xgroup_setid('cut', 'g', '0')"),
+    "the first read with 100,000 tenants": tenants(100_000),
+    "health, when half of them are retrying": (
+        *scattered(100_000), "SELECT * FROM health WHERE stream = 'fair'"),
+    "the counts of that queue": ("SELECT * FROM queues WHERE stream = 'fair'",),
     "a rewind with 100,000 tenants": (*tenants(100_000), "SELECT xgroup_setid('fair', 'g', '0')"),
     "destroying that group": (*tenants(100_000), "SELECT xgroup_destroy('fair', 'g')"),
     "ANALYZE": ("ANALYZE sales",),
