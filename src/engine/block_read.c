@@ -41,7 +41,7 @@ take_byte(Cursor *c)
 }
 
 static uint64_t
-take_varint(Cursor *c)
+take_long_varint(Cursor *c)
 {
 	uint64_t	v = 0;
 
@@ -55,6 +55,12 @@ take_varint(Cursor *c)
 		if (byte < 128)
 			return v;
 	}
+}
+
+static inline uint64_t
+take_varint(Cursor *c)
+{
+	return c->p < c->end && *c->p < 128 ? *c->p++ : take_long_varint(c);
 }
 
 /* A varint from 1 to `most`. */
@@ -88,9 +94,18 @@ step_id(StreamId *id, uint64_t ms, uint64_t seq, uint64_t least)
 	return !ckd_add(&id->ms, id->ms, ms);
 }
 
+/* Names often differ only in a number at their end. */
+static uint8_t
+name_hash(const uint8_t *name, size_t n)
+{
+	return (uint8_t) (name[n - 2] + 10 * name[n > 2 ? n - 3 : 0] + 101 * name[1] + 37 * n);
+}
+
 static void
 take_names(Cursor *c, NodeBlock *b)
 {
+	bool		seen[256] = {0};
+
 	for (int f = 0; f < b->nfields; f++)
 	{
 		size_t		n = lp_check_elem(c->p, c->end, true);
@@ -98,9 +113,10 @@ take_names(Cursor *c, NodeBlock *b)
 
 		if (!require(c, n > 0))
 			return;
-		for (const BlockField *other = b->fields; other < b->fields + f; other++)
-			if (other->name_bytes == n && other->name[1] == name[1])
-				require(c, memcmp(other->name, name, n) != 0);
+		for (int other = 0; seen[name_hash(name, n)] && other < f; other++)
+			if (b->fields[other].name_bytes == n)
+				require(c, memcmp(b->fields[other].name, name, n) != 0);
+		seen[name_hash(name, n)] = true;
 		b->fields[f].name = name;
 		b->fields[f].name_bytes = (uint32_t) n;
 	}
@@ -109,21 +125,27 @@ take_names(Cursor *c, NodeBlock *b)
 static void
 take_shapes(Cursor *c, NodeBlock *b)
 {
+	int			nfields = b->nfields;
+
 	for (int s = 0; s < b->nshapes; s++)
 	{
 		uint32_t	n = take_byte(c);
 		const uint8_t *fields = take_bytes(c, n);
+		uint64_t	has = 0;
 
-		b->shapes[s] = fields - 1;
-		b->has[s] = 0;
 		if (!require(c, n > 0))
 			return;
-		for (uint32_t i = 0; i < n; i++)
+		for (const uint8_t *f = fields; f < fields + n; f++)
 		{
-			if (!require(c, fields[i] < b->nfields && (b->has[s] >> fields[i] & 1) == 0))
+			if (*f >= nfields || (has >> *f & 1) != 0)
+			{
+				(void) require(c, false);
 				return;
-			b->has[s] |= UINT64_C(1) << fields[i];
+			}
+			has |= UINT64_C(1) << *f;
 		}
+		b->shapes[s] = fields - 1;
+		b->has[s] = has;
 	}
 }
 
@@ -173,6 +195,7 @@ static bool
 count_values(NodeBlock *b, uint32_t n)
 {
 	uint32_t	counts[BLOCK_SHAPES];
+	uint32_t	values[BLOCK_FIELDS];
 	BlockNumbers shapes = b->shape;
 	uint64_t	nshapes = (uint64_t) b->nshapes;
 
@@ -188,11 +211,12 @@ count_values(NodeBlock *b, uint32_t n)
 				return false;
 			counts[shape]++;
 		}
-	for (int f = 0; f < b->nfields; f++)
-		b->fields[f].next = 0;
+	memset(values, 0, (size_t) b->nfields * sizeof(values[0]));
 	for (uint64_t s = 0; s < nshapes; s++)
-		for (int i = 1; i <= b->shapes[s][0]; i++)
-			b->fields[b->shapes[s][i]].next += counts[s];
+		for (const uint8_t *f = b->shapes[s] + *b->shapes[s]; f > b->shapes[s]; f--)
+			values[*f] += counts[s];
+	for (int f = 0; f < b->nfields; f++)
+		b->fields[f].next = values[f];
 	return true;
 }
 
@@ -430,9 +454,14 @@ put_int(uint8_t *p, int64_t v)
 		put_word(p, 0xC0 | u >> 8 | (u & 255) << 8 | 2 << 16);
 		return p + 3;
 	}
+	if (u <= INT16_MAX)
+	{
+		put_word(p, 0xF1 | u << 8 | 3 << 24);
+		return p + 4;
+	}
 	if (u > INT32_MAX)
 		return p + lp_int_write(p, v);
-	n = 3u + (u > INT16_MAX) + (u >= 1 << 23);
+	n = 4u + (u >= 1 << 23);
 	put_word(p, (0xF1 + n - 3) | u << 8 | n << 8 * n);
 	return p + n + 1;
 }

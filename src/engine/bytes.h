@@ -35,6 +35,12 @@ get_u64(const uint8_t *p)
 		(uint64_t) p[4] << 32 | (uint64_t) p[5] << 40 | (uint64_t) p[6] << 48 | (uint64_t) p[7] << 56;
 }
 
+static inline uint16_t
+get_u16(const uint8_t *p)
+{
+	return (uint16_t) (p[0] | p[1] << 8);
+}
+
 static inline uint8_t *
 put_u64(uint8_t *p, uint64_t v)
 {

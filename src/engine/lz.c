@@ -167,7 +167,7 @@ lz_unpack(LzReader *r, size_t want)
 			break;
 		}
 		done += literals;
-		distance = (size_t) get_num(in + literals, 2);
+		distance = get_u16(in + literals);
 		in += literals + 2;
 		if (match == NIBBLE_MAX && (in = get_more(in, end, &match)) == NULL)
 			return false;
