@@ -117,6 +117,7 @@ struct Groups
 	Table		overflow;
 	bool		finished;
 	KeyGroup   *batch[GROUPS_BATCH];
+	NullableDatum calculated[GROUPS_BATCH];
 };
 
 /* --- preparing --- */
@@ -361,10 +362,15 @@ groups_add_chunk(Groups *g, const uint16 *positions, int n)
 
 		if (argument != NULL)
 			memo_prefetch_all(argument, positions, n);
-		for (int i = 0; i < n; i++)
-			if (filter == NULL || is_true(memo_value(filter, positions[i])))
-				advance(g, g->batch[i], k,
-						argument != NULL ? memo_value(argument, positions[i]) : none);
+		if (argument != NULL && filter == NULL &&
+			memo_calculate(argument, positions, n, g->calculated))
+			for (int i = 0; i < n; i++)
+				advance(g, g->batch[i], k, g->calculated[i]);
+		else
+			for (int i = 0; i < n; i++)
+				if (filter == NULL || is_true(memo_value(filter, positions[i])))
+					advance(g, g->batch[i], k,
+							argument != NULL ? memo_value(argument, positions[i]) : none);
 	}
 	MemoryContextSwitchTo(before);
 	ResetExprContext(g->agg->tmpcontext);

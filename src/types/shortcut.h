@@ -19,6 +19,7 @@
 typedef struct Shortcut
 {
 	Datum		value;			/* the result, which is valid until the next conversion */
+	int64		most;			/* the largest int4 or int8; 0 for other types */
 
 	/* private */
 	bool		(*convert) (struct Shortcut *s, const uint8 *elem); /* NULL: no scalar shortcut */
@@ -41,6 +42,14 @@ shortcut_scalar(Shortcut *s, const uint8 *elem)
 
 /* The same for the text of a decimal that has these digits, `scale` of them after the point. */
 extern bool shortcut_decimal(Shortcut *s, int64 digits, int scale);
+
+/* Its case for a type that has `most`, which is all that it reads. */
+static inline bool
+shortcut_integer(Shortcut *s, int64 digits, int scale)
+{
+	s->value = Int64GetDatum(digits);
+	return scale == 0 && digits <= s->most && digits >= -s->most - 1;
+}
 
 /* Converts a JSON object or array.  The column's type must be jsonb. */
 extern bool shortcut_jsonb(Shortcut *s, const LpValue *v);
