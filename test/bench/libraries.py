@@ -12,7 +12,7 @@ The rows library_cpu_* are the Python worker's own CPU time, beside the last rel
 
 import re
 import statistics
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache, partial
 from pathlib import Path
 from typing import Iterator
@@ -23,7 +23,7 @@ import queues
 from costs import Budget, Cost
 from meters import NO_BACKGROUND_WORK
 from queues import Script
-from release import ROOT, TARGET, Client, Served, node, python, totals
+from release import ROOT, TARGET, Client, Released, Served, node, python, totals
 from servers import HERE, LAST_COMMIT, RESULTS, RUN, Session, connect, output, postgres
 
 TARGETS = {"job": 220_000, "transactional": 250_000}
@@ -173,6 +173,9 @@ def adding() -> Iterator[Cost]:
                         for client in (Client(run, mode, lambda _jobs: (QUEUE,)),
                                        Client(table_producer, mode, partial(indexed_table, mode))))
         yield Cost(f"library_{language}_add_{mode}", ours, "table", theirs, target)
+    many = Client(node, "many", lambda _jobs: (QUEUE,))
+    yield Cost("library_node_add_many_last", Served(many, trips=False), "release",
+               Released(Served(replace(many, released=True), trips=False)), ADD_TARGETS["many"])
 
 
 def libraries() -> Iterator[Cost]:

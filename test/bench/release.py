@@ -135,6 +135,12 @@ def redis_client(client: Client, entries: int, _event: str) -> None:
                     "XREADGROUP", "GROUP", "g", "c0", "COUNT", 1, "STREAMS", "q", ">")
                 redis.call("XACK", "q", "g", entry)
             return
+        if client.mode.startswith("range"):
+            start = "-"
+            for _ in range(entries):
+                page = redis.call("XRANGE", "q", start, "+", "COUNT", client.mode[len("range"):])
+                start = f"({page[-1][0]}"
+            return
         depth = port.PIPELINE if client.mode == "pipeline" else 1
         for _ in range(entries // depth):
             redis.send("\r\n".join(["XADD q * customer Ada amount 12.5"] * depth))
@@ -168,10 +174,17 @@ def clients() -> Iterator[tuple[str, Client]]:
         """Without the group, which the worker declares."""
         return stream(entries, "pack_json(payload)")[1:]
 
+    def keyed(option: str) -> Callable[[int], Script]:
+        declare = f"SELECT xgroup_declare('q', 'g', jsonb_build_object('{option}', 'sku'))"
+        return lambda entries: (*stream(entries, "pack_json(payload)"), declare)
+
     yield "port_add", Client(redis_client, "add", empty)
     yield "port_pipe", Client(redis_client, "pipeline", empty)
     yield "port_job", Client(redis_client, "job", stream)
+    yield "port_order", Client(redis_client, "job", keyed("order_key"))
+    yield "port_fair", Client(redis_client, "job", keyed("fair_key"))
     for name, run in ("node", node), ("py", python):
+        yield f"{name}_order", Client(run, "job", keyed("order_key"))
         yield f"{name}_add", Client(run, "add", empty)
         yield f"{name}_job", Client(run, "job", packed)
         yield f"{name}_txn", Client(run, "transactional", packed)

@@ -4,14 +4,15 @@ The costs are compared with the last release's.
 """
 
 from dataclasses import replace
+from functools import partial
 from typing import Iterator
 
 import costs
 import queues
 from costs import DISK, Budget, Cost
 from meters import Bytes, Instructions
-from queues import stream
-from release import Released
+from queues import Script, stream
+from release import Client, Released, Served, redis_client
 
 ENTRIES = 30_000
 TARGET = 1.2
@@ -59,6 +60,11 @@ def workloads(name: str, entries: int) -> dict[str, Instructions]:
                                    evicted=True)}
 
 
+def paged(count: int, pages: int) -> Script:
+    """The meter's restart evicts it."""
+    return *stream(0, "pack_json(payload)", source("order", count * pages)), "CALL fold()"
+
+
 def storage() -> Iterator[Cost]:
     yield from costs.storage()
     for name, allowed in BYTES.items():
@@ -69,3 +75,7 @@ def storage() -> Iterator[Cost]:
         for work, ours in workloads(name, entries).items():
             if name in BYTES or work in ("checkpoint", "lookup"):
                 yield Cost(f"stored_{name}_{work}", ours, "release", Released(ours), TARGET)
+    for count in 1, 100:
+        client = Client(redis_client, f"range{count}", partial(paged, count))
+        yield Cost(f"stored_port_range{count}", Served(client, trips=False), "release",
+                   Released(Served(replace(client, released=True), trips=False)), TARGET)
