@@ -231,20 +231,6 @@ note_step(uint64_t *ms, uint64_t *seq, StreamId from, StreamId to, uint64_t leas
 	*seq = to.ms == from.ms ? to.seq - from.seq - least : to.seq;
 }
 
-static inline uint64_t
-take_int(const uint8_t **p)
-{
-	const uint8_t *at = *p;
-
-	if (*at < 0x80)
-	{
-		*p = at + 2;
-		return *at;
-	}
-	*p = lp_next(at);
-	return (uint64_t) lp_get_int(at);
-}
-
 static NOINLINE bool
 add_entries(Encoder *e, const NodeIter *it, int master)
 {
@@ -256,13 +242,13 @@ add_entries(Encoder *e, const NodeIter *it, int master)
 	for (const uint8_t *p = it->begin; !lp_at_end(p); p = lp_next(p))
 	{
 		bool		first = p == it->begin;
-		bool		same = (take_int(&p) & NODE_SAME) != 0;
+		bool		same = (lp_take_int(&p) & NODE_SAME) != 0;
 		uint32_t	step = e->n.entries - (uint32_t) k - 1;
 		int			s = master;
 		StreamId	id;
 
-		id.ms = it->master.ms + take_int(&p);
-		id.seq = it->master.seq + take_int(&p);
+		id.ms = it->master.ms + (uint64_t) lp_take_int(&p);
+		id.seq = it->master.seq + (uint64_t) lp_take_int(&p);
 		if (first)
 			note_step(&e->by_node[BY_FIRST_MS][k], &e->by_node[BY_FIRST_SEQ][k], last, id, 0);
 		else
@@ -273,7 +259,7 @@ add_entries(Encoder *e, const NodeIter *it, int master)
 				add_value(e, *f, p);
 		else
 		{
-			uint32_t	n = (uint32_t) take_int(&p);
+			uint32_t	n = (uint32_t) lp_take_int(&p);
 
 			s = shape_of(e, p, n, true);
 			if (s < 0 || s == master)

@@ -15,13 +15,13 @@ import statistics
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from pathlib import Path
-from typing import Iterator
+from typing import Callable, Iterator
 
 import everyday
 import port
 import queues
 from costs import Budget, Cost
-from meters import NO_BACKGROUND_WORK
+from meters import NO_BACKGROUND_WORK, Meter
 from queues import Script
 from release import ROOT, TARGET, Client, Released, Served, node, python, totals
 from servers import HERE, LAST_COMMIT, RESULTS, RUN, Session, connect, output, postgres
@@ -140,7 +140,7 @@ class ClientCpu:
 
 @dataclass(frozen=True)
 class InBatches:
-    """Like Served, with enough jobs to get past the first plans of a prepared statement."""
+    """Like Served, with enough batches to get past the first plans and the noise of logins."""
 
     client: Client
 
@@ -167,15 +167,17 @@ class FirstAdd:
 
 
 def adding() -> Iterator[Cost]:
+    meters: dict[str, Callable[[Client], Meter]] = {"first": FirstAdd, "many": InBatches}
     for mode, target in ADD_TARGETS.items():
         language, run = ("py", python) if mode == "both" else ("node", node)
-        ours, theirs = (FirstAdd(client) if mode == "first" else Served(client, trips=False)
-                        for client in (Client(run, mode, lambda _jobs: (QUEUE,)),
-                                       Client(table_producer, mode, partial(indexed_table, mode))))
+        meter = meters.get(mode, partial(Served, trips=False))
+        client = Client(run, mode, lambda _jobs: (QUEUE,))
+        ours = meter(client)
+        theirs = meter(Client(table_producer, mode, partial(indexed_table, mode)))
         yield Cost(f"library_{language}_add_{mode}", ours, "table", theirs, target)
-    many = Client(node, "many", lambda _jobs: (QUEUE,))
-    yield Cost("library_node_add_many_last", Served(many, trips=False), "release",
-               Released(Served(replace(many, released=True), trips=False)), ADD_TARGETS["many"])
+        if mode == "many":
+            yield Cost(f"library_{language}_add_many_last", ours, "release",
+                       Released(meter(replace(client, released=True))), target)
 
 
 def libraries() -> Iterator[Cost]:

@@ -27,7 +27,7 @@ CPU_SECONDS = 60
 
 # The tests of each file, quickest first.
 TESTS = {
-    "block_read.c": ["block"],
+    "block_read.c": ["block_limits", "block"],
     "block_write.c": ["block"],
     "expiry.c": ["expiry", "shelf"],
     "group.c": ["expiry", "stream_edges", "shelf"],

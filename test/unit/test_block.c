@@ -205,6 +205,8 @@ test_kinds(void)
 	};
 
 	EXPECT_KIND(BLOCK_FIXED, 0, "0", "127", "128", "4095", "4096", "-1");
+	EXPECT_KIND(BLOCK_FIXED, 0, "32767", "32768", "8388607", "8388608", "2147483647", "2147483648");
+	EXPECT_KIND(BLOCK_FIXED, 2, "999999.99", "1000000.00");
 	EXPECT_KIND(BLOCK_FIXED, 0, "-9223372036854775808", "9223372036854775807");
 	EXPECT_KIND(BLOCK_FIXED, 2, "1.50", "-0.01", "0.00", "100.00", "9.99");
 	EXPECT_KIND(BLOCK_FIXED, 17, "0.00000000000000001", "-9.99999999999999999");
@@ -215,6 +217,54 @@ test_kinds(void)
 	EXPECT_KIND(BLOCK_CODED, 0, "a", "1", "a");
 	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
 		EXPECT_KIND(BLOCK_LISTED, 0, others[i]);
+}
+
+/* Texts of one length that differ only at one place.  Each comes twice, and is stored once. */
+static void
+expect_distinct(size_t len, size_t place, int distinct)
+{
+	Batch		b = {0};
+	char		text[128] = {0};
+
+	memset(text, 'x', len);
+	for (int i = 0; i < 2 * distinct; i++)
+	{
+		text[place] = (char) ('A' + i % distinct);
+		add_single(&b, GEN("v", text, "after", i % 3 == 0 ? "a" : "the other"));
+	}
+	CHECK_EQ(encode(&b), b.n);
+	CHECK_EQ(opened(&b)->fields[0].nvalues, distinct);
+	free_batch(&b);
+}
+
+/* The same for their names, of which each entry has the other one than its node. */
+static void
+expect_two_names(size_t len, size_t place)
+{
+	Batch		b = {0};
+	char		name[128] = {0};
+
+	add_single(&b, GEN(memset(name, 'x', len), "1"));
+	name[place] = 'y';
+	add(&b, (StreamId) {2, 0}, GEN(name, "1"));
+	add(&b, (StreamId) {3, 0}, GEN(name, "2"));
+	CHECK_EQ(encode(&b), 1);
+	CHECK_EQ(opened(&b)->nfields, 2);
+	free_batch(&b);
+}
+
+static void
+test_similar_texts(void)
+{
+	static const size_t lengths[] = {1, 6, 7, 8, 14, 15, 16, 22, 23, 30, 31, 62, 63, 64, 100};
+
+	for (size_t i = 0; i < sizeof(lengths) / sizeof(lengths[0]); i++)
+		for (size_t place = 0; place < lengths[i]; place += place < 32 ? 1 : 9)
+		{
+			expect_distinct(lengths[i], place, 1);
+			expect_distinct(lengths[i], place, 8);
+			expect_two_names(lengths[i], place);
+		}
 }
 
 static bool
@@ -623,6 +673,7 @@ main(void)
 	unit_begin("block");
 	test_example();
 	test_kinds();
+	test_similar_texts();
 	test_decimal_search();
 	test_unsuitable_nodes();
 	test_limits();

@@ -426,6 +426,7 @@ large_transaction(Model *m, Disk *d, bool commits)
 static void
 lower_last(Model *m, Disk *d)
 {
+	StreamId	before = m->last;
 	StreamHeader h;
 
 	end_trim(m, d, true);
@@ -442,6 +443,16 @@ lower_last(Model *m, Disk *d)
 	m->last = m->floor = h.last_id; /* new ids are above it */
 	m->max_deleted = h.max_deleted_id;
 	log_change(m, d, HEADER, h.last_id)->header = h;
+
+	/* As xsetid does, so that no id is used again below the cursor. */
+	if (sid_cmp(h.last_id, before) < 0 && the_group(m) != NULL &&
+		sid_cmp(the_group(m)->cursor, h.last_id) > 0)
+	{
+		Gop			back = {.kind = GOP_SETID, .flags = GOP_KEEP, .pos = h.last_id, .entries_read = -1};
+
+		count_lag(m);
+		group_op(m, d, &back, NULL, NULL);
+	}
 	check_header(m);
 }
 
