@@ -6,12 +6,13 @@
 
 #include "block.h"
 
-/* A block in which all numbers of a kind are equal.  Its entries have only the first field. */
+/* A block in which all numbers of a kind are equal.  Its entries have only one field. */
 typedef struct Spec
 {
 	int			nodes;
 	int			fields;
 	const char *last_name;		/* NULL: it is numbered, as the others are */
+	int			field;			/* the first in the entries' shape */
 	bool		empty_shape;	/* a second one, which nothing uses */
 	uint64_t	entries;		/* of each node */
 	uint64_t	bytes;			/* likewise */
@@ -90,7 +91,7 @@ opens(Spec s)
 	p = put_names(p, &s);
 	*p++ = (uint8_t) in_shape;
 	for (int f = 0; f < in_shape; f++)
-		*p++ = (uint8_t) f;
+		*p++ = (uint8_t) (s.field + f);
 	if (s.empty_shape)
 		*p++ = 0;
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
@@ -115,6 +116,7 @@ test_names_and_shapes(void)
 
 	/* An integer is stored as one. */
 	CHECK(OPENS(.last_name = "012") && !OPENS(.last_name = "12"));
+	CHECK(OPENS(.field = 1) && !OPENS(.field = 2));
 	CHECK(!OPENS(.empty_shape = true));
 	CHECK(!OPENS(.shape = 1));
 }
@@ -183,6 +185,21 @@ test_fields(void)
 	CHECK(block.room_bytes >= 4 * sizeof(uint32_t) + 7 + LZ_SLACK);
 }
 
+/* As in a node, a text that is an integer must be stored as one. */
+static void
+test_dictionary(void)
+{
+	for (const char *text = "a1"; *text != '\0'; text++)
+	{
+		uint32_t	room[64];
+
+		CHECK(OPENS(.fields = 1, .size = 3, .stored = 3, .values = 1));
+		memcpy(stored + stored_size - BLOCK_PADDING - 5, (char[]) {'\x81', *text, 2}, 3);
+		block.room = (uint8_t *) room;
+		CHECK_EQ(block_dictionary(&block, 0), *text == 'a');
+	}
+}
+
 static void
 test_size(void)
 {
@@ -221,6 +238,7 @@ main(void)
 	test_nodes();
 	test_ids();
 	test_fields();
+	test_dictionary();
 	test_size();
 	test_longest_decimal();
 	return unit_end();
