@@ -434,6 +434,12 @@ for my $type (qw(text numeric float8 real int8 int4 int2), 'numeric(30, 2)', 'va
 }
 for my $query (
 	'SELECT n, max(v), max(exact), max(cents), max(double) FROM decimals GROUP BY 1',
+	'SELECT n, sum(exact * n), min(n - exact), max(double / cents::float8) FROM decimals '
+	. 'WHERE cents IS DISTINCT FROM 0 GROUP BY 1',
+	'SELECT sum(n / exact) FROM decimals',
+	q{SELECT sum((fields->>'v')::int::bigint * (fields->>'n')::int)
+		FROM xrange('decimals', '1', '100')},
+	q{SELECT sum((fields->>'v')::int::bigint) FROM xrange('decimals', '701', '800')},
 	map { "SELECT max((fields->>'v')::int) FROM xrange('decimals', $_)" }
 	q{'101', '200'}, q{'701', '800'})
 {
