@@ -101,6 +101,20 @@ await test('an entry that a group keeps pending hides no gap behind it', async (
 	await pool.query("SELECT stream.xgroup_destroy('events', 'audit')");
 });
 
+await test('entries that are pending after its position do not reset a client', async () => {
+	await add(1);
+	await trim(0);
+	const [, position] = await add(2, 3);
+
+	await pool.query("SELECT stream.xgroup_create('events', 'audit', '$')");
+	await add(4, 5);
+	await pool.query("SELECT FROM stream.xreadgroup('events', 'audit', 'ada')");
+	using client = await connect(position);
+
+	await client.expect(4, 5);
+	await pool.query("SELECT stream.xgroup_destroy('events', 'audit')");
+});
+
 await test('an entry that commits late is not skipped', async () => {
 	using client = await connect();
 

@@ -14,8 +14,9 @@ const TAIL = 'SELECT stream.xtail($1)::text AS id';
 const STATE = `SELECT entries_added AS added, entries_added - length AS removed,
 		last_id <= $2::stream.streamid AS current,
 		stream.xcount($1::stream.stream, '-', $2::stream.streamid) AS older,
-		(SELECT coalesce(sum(pending), 0) FROM stream.groups
-		 WHERE stream = $1::stream.stream) AS pending
+		(SELECT count(*) FROM stream.groups g,
+			stream.xpending($1::stream.stream, grp, '-', $2::stream.streamid)
+		 WHERE g.stream = $1::stream.stream) AS pending
 	FROM stream.streams WHERE stream = $1::stream.stream`;
 
 const pool = new pg.Pool().on('error', console.error);
