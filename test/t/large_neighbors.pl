@@ -70,6 +70,30 @@ like(ask($node, qq{BEGIN; $take; SELECT pg_stat_get_xact_numscans('shelf_pkey'::
 	qr/^1\n\d$/, 'the first read after it fetches only its own rows');
 is(ask($node, q{SELECT lag FROM xinfo_groups('mails')}), 8999, 'and the lag is exact');
 
+# A trim deletes the finished jobs 11 to 15 as one run, which must stay in one row.  Their node also
+# has an entry that follows the import's first, and the node before it has room for four more.
+for my $trimmer (qw(importer other))
+{
+	my $key = "split by $trimmer";
+	my %sessions = map { $_ => $node->background_psql('postgres') } qw(importer other);
+
+	ask($node, qq{SELECT xdeclare('$key', '{"node_max_entries": 10}'), xgroup_create('$key', 'g');
+		SELECT add('$key', 1, 10) FROM generate_series(1, 15);
+		SELECT FROM xreadgroup('$key', 'g', 'stuck', count => 1);
+		SELECT FROM xconsume('$key', 'g', 'c', count => 14);
+		DELETE FROM kept WHERE key = '$key' AND id > (SELECT min(id) FROM xrange('$key'));
+		SELECT xdel('$key', ARRAY(SELECT id FROM xrange('$key') OFFSET 1 LIMIT 4))});
+	$sessions{importer}->query_safe(qq{BEGIN; SELECT add('$key', 1, 10)});
+	ask($node, qq{SELECT add('$key', 1, 10)});
+	$sessions{other}->query_safe('BEGIN');
+	is($sessions{$trimmer}->query_safe(qq{SELECT xtrim('$key', 0, refs => 'ACKED')}),
+		10, "the $trimmer trims behind a pending job");
+	$sessions{importer}->query_safe(qq{SELECT add('$key'); COMMIT});
+	$sessions{other}->query_safe('COMMIT');
+	$_->quit for values %sessions;
+	is_exact($node, $key, 12_003, 'and a large commit that splits the node keeps the run whole');
+}
+
 # No stream has half as many runs as the server remembers, but together they have more than all.
 my $old = $node->background_psql('other', on_error_stop => 0);
 my $each = q{SELECT xadd('runs' || n, fields('v', repeat('x', 20))) FROM generate_series(1, 34) n};
