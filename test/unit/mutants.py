@@ -30,7 +30,7 @@ TESTS = {
     "block_read.c": ["block_limits", "block"],
     "block_write.c": ["block"],
     "expiry.c": ["expiry", "shelf"],
-    "group.c": ["expiry", "stream_edges", "shelf"],
+    "group.c": ["expiry", "stream_edges", "cancelled", "shelf", "group"],
     "lz.c": ["block"],
     "shelf.c": ["stream_edges", "shelf"],
     "stream_delete.c": ["stream_edges", "shelf", "stream"],

@@ -12,7 +12,7 @@
 /* A change, as the journal has it. */
 typedef enum Change
 {
-	ADD, DEL, DEL_ACKED, TRIM, HEADER, GROUP_OP
+	ADD, DEL, DEL_RUN, DEL_ACKED, TRIM, HEADER, GROUP_OP
 } Change;
 
 typedef struct Logged
@@ -22,6 +22,7 @@ typedef struct Logged
 	uint8_t    *lp;				/* GROUP_OP: the bytes of the operation */
 	size_t		size;
 	StreamHeader header;
+	Mark		run;
 	int			flags;			/* DEL, TRIM: STREAM_DEL_ flags */
 } Logged;
 
@@ -133,6 +134,14 @@ delete_acked(Arena *a, Stream *s, const StreamId *ids, uint32_t n)
 }
 
 static void
+apply_run(Arena *a, Stream *s, const Mark *run)
+{
+	CHECK_EQ(stream_del_register(a, s, run->first, STREAM_DEL_FIRST, ARENA_NORMAL), ENG_OK);
+	CHECK_EQ(stream_del_register(a, s, run->last, STREAM_DEL_LAST, ARENA_NORMAL), ENG_OK);
+	CHECK_EQ(stream_del_run(a, s, run), ENG_OK);
+}
+
+static void
 replay(Arena *a, Stream *s, const Disk *d)
 {
 	for (size_t i = s->applied; i < d->nlog; i++)
@@ -151,6 +160,9 @@ replay(Arena *a, Stream *s, const Disk *d)
 			case DEL:
 				CHECK_EQ(stream_del_register(a, s, l->id, 0, ARENA_NORMAL), ENG_OK);
 				CHECK(stream_del(a, s, l->id, l->flags));
+				break;
+			case DEL_RUN:
+				apply_run(a, s, &l->run);
 				break;
 			case DEL_ACKED:
 				delete_acked(a, s, &l->id, 1);

@@ -619,11 +619,13 @@ unpacks(const char *in, size_t in_size, const char *want, size_t size)
 {
 	uint8_t    *copy = memcpy(malloc(in_size), in, in_size);
 	LzReader	r = {copy, copy + in_size, malloc(size + LZ_SLACK), size, 0};
-	bool		same = lz_unpack(&r, size) && r.done == size && memcmp(r.out, want, size) == 0;
+	bool		valid = lz_unpack(&r, size);
 
+	if (valid && CHECK_EQ(r.done, size))
+		CHECK_MEM(r.out, want, size);
 	free(r.out);
 	free(copy);
-	return same;
+	return valid;
 }
 
 #define UNPACKS(in, want)	unpacks(in, sizeof(in) - 1, want, sizeof(want) - 1)
@@ -631,6 +633,9 @@ unpacks(const char *in, size_t in_size, const char *want, size_t size)
 static void
 test_lz(void)
 {
+	char		lines[3200 + LZ_SLACK] = {0};
+	uint8_t		few[4000];
+
 	CHECK(UNPACKS("\x22xy\x02\x00\x10!", "xyxyxyxy!"));
 	CHECK(UNPACKS("\x1Fx\x01\x00\x01\x10!", "xxxxxxxxxxxxxxxxxxxxx!"));
 	CHECK(!UNPACKS("\x22xy\x03\x00\x10!", "xyxyxyxy!"));
@@ -641,6 +646,13 @@ test_lz(void)
 	CHECK(!UNPACKS("\x22xy\x02\x00", "xyxyxyxy!"));
 	CHECK(!UNPACKS("\x2Fxy\x02\x00\xFF", "xyxyxyxy!"));
 	CHECK(!UNPACKS("\xF0\xFF", "x"));
+	CHECK(!UNPACKS("\xF0\x05" "twenty literal bytes\x01\x00\x10!", "too short for them"));
+
+	/* Each line is a match that a few bytes describe. */
+	for (int i = 0; i < 100; i++)
+		sprintf(lines + 32 * i, "%03d is the number of this line.\n", i);
+	CHECK(lz_pack((uint8_t *) lines, 3200, few, &(LzTable) {0}) < 700);
+
 	for (int i = unit_scale(200); i > 0; i--)
 	{
 		size_t		size = unit_between(1, unit_one_in(50) ? 200000 : unit_one_in(4) ? 40 : 3000);

@@ -12,6 +12,7 @@
 #include "reload.h"
 #include "shelf_checks.h"
 #include "shelf_group.h"
+#include "shelf_witness.h"
 
 #define MEGABYTE	((size_t) 1024 * 1024)
 
@@ -113,6 +114,50 @@ nodes_beginning(const Model *m, StreamId after, StreamId upto)
 	return n;
 }
 
+/* Does it keep the rules of engine/stream.h? */
+static bool
+is_run(const Model *m, const Disk *d, const Mark *run)
+{
+	Mark		mark;
+
+	for (size_t i = 0; i < d->nrows; i++)
+		if (sid_cmp(d->row[i].master, run->first) > 0 && sid_cmp(d->row[i].master, run->last) <= 0)
+			return false;
+
+	/* large_write_rows divides the nodes anew, without the care that the server takes of runs. */
+	return nodes_beginning(m, run->first, run->last) == 0 &&
+		(m->s.shelf.incoming.entries == 0 || sid_cmp(run->last, m->s.shelf.saved) <= 0) &&
+		!shelf_mark_from(A(m), &m->s.shelf, run->first, run->last, &mark) &&
+		(sid_cmp(open_deletion, run->first) < 0 || sid_cmp(open_deletion, run->last) > 0) &&
+		(sid_cmp(open_trim.bound, run->first) <= 0 || sid_cmp(open_trim.bound, run->last) > 0) &&
+		(the_group(m) == NULL || !pending_any(A(m), &the_group(m)->pending, run->first, run->last));
+}
+
+/* Retention removes finished entries behind an unfinished one. */
+static void
+delete_run(Model *m, Disk *d)
+{
+	size_t		at = model_at(m, edge_id(m, d));
+	size_t		n = unit_between(2, 5);
+	Mark		run;
+	Mark		miscounted;
+
+	if (at + n > m->count)
+		return;
+	run = miscounted = (Mark) {m->item[at].id, m->item[at + n - 1].id, n};
+	if (!is_run(m, d, &run))
+		return;
+	miscounted.entries = shelf_is_away(&m->s.shelf, run.first) ? m->s.shelf.away_live + 1 : n + 1;
+	CHECK_EQ(stream_del_run(A(m), &m->s, &miscounted), ENG_CORRUPT);
+	count_lag(m);
+	apply_run(A(m), &m->s, &run);
+	model_remove(m, at, n);
+	model_raise_floor(m, run.last);
+	log_change(m, d, DEL_RUN, run.first)->run = run;
+	if (the_group(m) != NULL)
+		check_gap_needed(m, run.first);
+}
+
 /* The oldest nodes leave memory.  The rows still tell what was in them. */
 static void
 leave(Model *m, const Disk *d)
@@ -158,6 +203,8 @@ live_on(Model *m, Disk *d)
 			delete_at(m, d, model_at(m, edge_id(m, d)), unit_one_in(2) ? 1 : some_count(m, 10));
 		else if (unit_one_in(12))
 			leave(m, d);
+		else if (unit_one_in(6))
+			delete_run(m, d);
 		else if (unit_one_in(12))
 			delete_nothing(m, edge_id(m, d));
 		else if (!sid_is_zero(open_trim.bound) && unit_one_in(6))
@@ -179,6 +226,7 @@ live_on(Model *m, Disk *d)
 		else
 			add_chunk(m, d, some_count(m, 20));
 		check_header(m);
+		check_witness(m);
 		check_lag(m);
 		check_needed(m);
 	}
@@ -470,6 +518,7 @@ crash(Model *m, Disk *d)
 	if (d->state != NULL)
 		CHECK_EQ(state_read(A(m), &m->s, d->state, d->size, ARENA_NORMAL), ENG_OK);
 	CHECK_SOUND(stream_check(A(m), &m->s));
+	witness_from(m);
 	replay(A(m), &m->s, d);
 	/* Unlike the server's, this replay counts no lags, so it cannot tell what was missed. */
 	if (the_group(m) != NULL)
@@ -498,6 +547,7 @@ life(bool tiny)
 	m.schemas = tiny ? 1 : (unsigned) unit_between(1, 3);
 	m.most = !tiny && unit_one_in(10) ? 30000 : 20;
 	missed = 0;
+	witness_from(&m);
 	stream_get_header(&m.s, &d.limits);
 	for (int i = 0; i < 200; i++)
 	{
@@ -547,6 +597,7 @@ life(bool tiny)
 				break;
 		}
 		check_header(&m);
+		check_witness(&m);
 		check_lag(&m);
 		check_needed(&m);
 		check_reads(&m);
