@@ -227,7 +227,8 @@ SELECT xadd('orders', fields('customer', '\xff'::bytea, 'cents', 1)),
 SELECT xgrant('orders', 'SELECT', 'panel');
 GRANT SELECT ON orders TO panel;
 END
-for my $condition (q{customer = md5('77')}, 'number IN (7, 2000)')
+for my $condition (q{customer = md5('77')}, 'number IN (7, 2000)',
+	q{kind = '1' AND customer = md5('77')}, 'cents = 7 AND number = 77')
 {
 	is(chunks("SELECT sum(cents) FROM orders WHERE $condition", 'Built', 2),
 		'1 1', "a search that skips nearly all builds only a probe, and keeps none: $condition");
