@@ -69,7 +69,14 @@ ACCEPTED = {"dash_trunc_x_typed": 1.03, "dash_p95_x_typed": 1.14, "dash_p95_f_ty
             "typed100_evicted_json": 0.702, "take100_delete": 0.463, "large_cpu_ms": 12.25,
             "take10": 0.64, "take100": 0.46, "consume1": 0.73, "consume10": 0.41, "order_few": 1.13,
             "library_add_json": 0.82, "typed10_json": 0.67, "typed100_json": 0.53,
-            "wal_document": 2.08, "redis10": 0.554}
+            "wal_document": 2.08, "redis10": 0.554,
+            # Rebuilding whole nodes from a block costs more than decompressing a plain row.
+            "search_no_field": 1.19, "search_contains_rows": 1.19,
+            # One factor hardly repeats, so its values are converted and cached one by one.
+            "refresh_events_product_f_first": 0.71, "refresh_events_product_x_first": 0.70,
+            "refresh_readings_product_f_first": 0.57, "refresh_readings_product_x_first": 0.60,
+            # A delayed job's three index entries alone cost 0.38 of the table's job.
+            "library_node_add_many": 0.655, "library_node_add_many_last": 0.493}
 TOLERANCE = 1.01        # for the rounding of those ratios, and differences between runs
 measured: dict[Meter, float] = {}
 
