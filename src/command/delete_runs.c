@@ -65,6 +65,8 @@ find_barrier(const Pend *p, StreamId first)
 	const IdNode *removed = idtree_above(&StrmArena, &s->shelf.removed, first);
 	StreamId	barrier = p->nchunks > 0 ? p->chunks[0].first : STREAMID_MAX;
 
+	/* A deletion of only pending records is not registered. */
+	lower_id(&barrier, pend_next_deleted(p, first));
 	if (removed != NULL)
 		lower_id(&barrier, removed->key);
 	for (const StreamGroup *g = group_after(&StrmArena, s, NULL, 0); g != NULL;

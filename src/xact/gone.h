@@ -21,6 +21,12 @@ pend_run_at(const Pend *p, int i, Mark *run)
 
 extern bool pend_has_runs(const Pend *p);
 
+/*
+ * The first id from this one on that the transaction has deleted, if only for its pending records;
+ * or STREAMID_MAX.
+ */
+extern StreamId pend_next_deleted(const Pend *p, StreamId from);
+
 /* As pend_delete_merged, for a run of a trim.  It counts as two deletions. */
 extern bool pend_delete_run(Pend *p, const Mark *run);
 
