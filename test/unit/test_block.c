@@ -224,13 +224,13 @@ static void
 expect_distinct(size_t len, size_t place, int distinct)
 {
 	Batch		b = {0};
-	char		text[128] = {0};
+	char		value[128] = {0};
 
-	memset(text, 'x', len);
+	memset(value, 'x', len);
 	for (int i = 0; i < 2 * distinct; i++)
 	{
-		text[place] = (char) ('A' + i % distinct);
-		add_single(&b, GEN("v", text, "after", i % 3 == 0 ? "a" : "the other"));
+		value[place] = (char) ('A' + i % distinct);
+		add_single(&b, GEN("v", value, "after", i % 3 == 0 ? "a" : "the other"));
 	}
 	CHECK_EQ(encode(&b), b.n);
 	CHECK_EQ(opened(&b)->fields[0].nvalues, distinct);

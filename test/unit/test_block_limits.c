@@ -173,7 +173,8 @@ test_fields(void)
 	CHECK(OPENS(.size = 99, .stored = 9, .values = 8));
 	CHECK(!OPENS(.size = 99, .stored = 9, .values = 9));	/* more than there are entries */
 	CHECK(!OPENS(.size = 99, .stored = 9, .values = 0));
-	CHECK(OPENS(.size = 6, .stored = 6, .values = 3) && !OPENS(.size = 5, .stored = 5, .values = 3));
+	CHECK(OPENS(.size = 6, .stored = 6, .values = 3));
+	CHECK(!OPENS(.size = 5, .stored = 5, .values = 3));
 	CHECK(!OPENS(.size = 6, .stored = 7, .values = 3) && !OPENS(.size = 6, .values = 3));
 	CHECK(OPENS(.size = BLOCK_NODE_BYTES / 2, .stored = 9, .values = 1));
 	CHECK(!OPENS(.size = BLOCK_NODE_BYTES / 2 + 1, .stored = 9, .values = 1));
@@ -189,14 +190,15 @@ test_fields(void)
 static void
 test_dictionary(void)
 {
-	for (const char *text = "a1"; *text != '\0'; text++)
+	for (int is_digit = 0; is_digit < 2; is_digit++)
 	{
+		uint8_t		element[] = {0x81, is_digit ? '1' : 'a', 2};
 		uint32_t	room[64];
 
 		CHECK(OPENS(.fields = 1, .size = 3, .stored = 3, .values = 1));
-		memcpy(stored + stored_size - BLOCK_PADDING - 5, (char[]) {'\x81', *text, 2}, 3);
+		memcpy(stored + stored_size - BLOCK_PADDING - 5, element, sizeof(element));
 		block.room = (uint8_t *) room;
-		CHECK_EQ(block_dictionary(&block, 0), *text == 'a');
+		CHECK_EQ(block_dictionary(&block, 0), !is_digit);
 	}
 }
 
@@ -219,11 +221,11 @@ test_longest_decimal(void)
 		for (int sign = 0; sign < 2; sign++)
 		{
 			uint8_t		element[BLOCK_DECIMAL_ROOM];
-			char		text[BLOCK_DECIMAL_ROOM];
-			int			len = sprintf(text, "%s0.%0*d", sign ? "-" : "", digits, 1);
+			char		spelled[BLOCK_DECIMAL_ROOM];
+			int			len = sprintf(spelled, "%s0.%0*d", sign ? "-" : "", digits, 1);
 			int			scale = digits < BLOCK_SCALE_MAX ? digits : BLOCK_SCALE_MAX;
 
-			lp_str_write(element, text, (size_t) len);
+			lp_str_write(element, spelled, (size_t) len);
 			CHECK(OPENS(.scale = scale, .code = sign ? UINT64_MAX : 1));
 			CHECK_EQ(block_may_have_decimal(&block.fields[0], element), len <= BLOCK_SCALE_MAX + 3);
 			CHECK(OPENS(.code = 1) && !block_may_have_decimal(&block.fields[0], element));

@@ -496,7 +496,9 @@ lower_last(Model *m, Disk *d)
 	if (sid_cmp(h.last_id, before) < 0 && the_group(m) != NULL &&
 		sid_cmp(the_group(m)->cursor, h.last_id) > 0)
 	{
-		Gop			back = {.kind = GOP_SETID, .flags = GOP_KEEP, .pos = h.last_id, .entries_read = -1};
+		Gop			back = {
+			.kind = GOP_SETID, .flags = GOP_KEEP, .pos = h.last_id, .entries_read = -1
+		};
 
 		count_lag(m);
 		group_op(m, d, &back, NULL, NULL);
