@@ -6,6 +6,7 @@ It forwards to PGHOST and PGPORT, and listens on a free loopback port, without T
         proxy.silence("COMMIT", nth=2, after=True)
         ...
         proxy.statements                        # the texts so far, from all connections
+        proxy.answered                          # those to which the server has begun to answer
         proxy.silenced                          # the text at which it went silent, or None
 
 A test that runs from an installed copy finds this file in $STREAM_TREE/test/drivers.
@@ -107,11 +108,12 @@ class Link:
 
     def __init__(self, client):
         self.client, self.server, self.silent = client, None, False
+        self.unanswered = None      # the last statement
 
 
 class Proxy:
     def __init__(self):
-        self.statements = []
+        self.statements, self.answered = [], []
         self.silenced = None
         self._choice = None
         self._frozen = self._closed = False
@@ -168,6 +170,7 @@ class Proxy:
             if text is None:
                 return True
             self.statements.append(text)
+            link.unanswered = text
             if not self._choice or self._choice[0] not in text:
                 return True
             wanted, nth, after = self._choice
@@ -193,6 +196,9 @@ class Proxy:
     def _pass_answers(self, link):
         try:
             while data := link.server.recv(65536):
+                if text := link.unanswered:
+                    link.unanswered = None
+                    self.answered.append(text)
                 if not self._is_silent(link):
                     link.client.sendall(data)
         finally:
