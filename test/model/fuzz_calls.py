@@ -387,6 +387,8 @@ class Fuzzer:
             del self.recent[:-50]
             if sql == "DISCARD ALL" or sql == "RESET ALL" or self.calls % 50 == 0:
                 self.settle()
+        self.settle()
+        self.execute_plain("ROLLBACK PREPARED 'fuzz'")
 
     def settle(self):
         """Back to a session with limits, outside a transaction."""
