@@ -99,3 +99,20 @@ RESET ROLE;
 SET client_min_messages = warning;
 DROP OWNED BY regress_fetcher CASCADE;
 DROP ROLE regress_fetcher;
+
+-- A loop may leave early if a writing WITH has stored all its jobs.  It only gets a warning.
+SELECT stream.xgroup_create('logged', 'g', mkstream => true);
+SELECT count(stream.xadd('logged', stream.fields('n', n))) FROM generate_series(1, 3) n;
+CREATE TEMP TABLE logged(n int);
+DO $$
+DECLARE
+	shown record;
+BEGIN
+	FOR shown IN WITH job AS (SELECT * FROM stream.xconsume('logged', 'g', 'c', count => 3)),
+		stored AS (INSERT INTO logged SELECT (fields->>'n')::int FROM job) SELECT id FROM job
+	LOOP
+		EXIT;
+	END LOOP;
+END $$;
+SELECT count(*), (SELECT lag FROM stream.xinfo_groups('logged')) FROM logged;
+SELECT stream.xdrop('logged');
