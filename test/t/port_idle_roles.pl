@@ -27,6 +27,16 @@ sub logged { return scalar(() = slurp_file($_[0]->logfile) =~ /$_[1]/g) }
 sub exchanges { return logged($_[0], qr/DEBUG:  Redis exchange/) }
 sub logins { return logged($_[0], qr/connection authorized: user=tenant/) }
 
+# Waits for so many checks, and returns the number of logins meanwhile.
+sub watch_checks
+{
+	my ($node, $checks) = @_;
+	my ($exchanges, $logins) = (exchanges($node), logins($node));
+
+	wait_for { exchanges($node) >= $exchanges + $checks } "$checks checks";
+	return logins($node) - $logins;
+}
+
 # Parks a reader of each role, and watches the checks of their roles.
 sub park_and_watch
 {
@@ -43,15 +53,22 @@ sub park_and_watch
 	}
 
 	# The watcher's backend may first have to make room.
-	my $exchanges = exchanges($node);
-	wait_for { exchanges($node) >= $exchanges + 2 } 'two checks';
-	my $logins = logins($node);
-	wait_for { exchanges($node) >= $exchanges + 6 } 'four more checks';
-	cmp_ok(logins($node) - $logins, '<=', 1, $node->name . ': checks take no backends from others');
+	watch_checks($node, 2);
+	cmp_ok(watch_checks($node, 4), '<=', 1, $node->name . ': checks take no backends from others');
 	return %readers;
 }
 
 my %readers = park_and_watch($primary, $port);
+
+# A reload makes all checks fall due together.  The backend of another login then leaves room for
+# one of them, after it has been idle for a while.
+my $before = logins($primary);
+$primary->reload;
+wait_for { logins($primary) >= $before + @roles } 'new logins of all roles';
+wait_for { watch_checks($primary, 5) == 0 } 'checks without logins';
+RedisPort->login($port)->info('parked_clients');
+watch_checks($primary, 1);
+cmp_ok(watch_checks($primary, 7), '<=', 1, 'checks that are due together take only free backends');
 
 $primary->safe_psql('postgres', q{
 	ALTER ROLE tenant1 NOLOGIN;
