@@ -1,6 +1,6 @@
 # A trim deletes the finished jobs 2 to 30 as a run, and the same transaction deletes a pending
-# record at 5 before that.  Afterwards nobody can make one there.  Rolling back many deletions
-# sorts the transaction's list of them anew.
+# record at 5, before or after that.  Its own claim of the record outlasts another's deletion.
+# Rolling back many deletions sorts the transaction's list of them anew.
 
 setup
 {
@@ -20,6 +20,8 @@ teardown { SELECT stream.xdrop('runs'); }
 session trimmer
 setup { SET search_path = stream; BEGIN; }
 step t_delete	{ SELECT xdel('runs', '5-0'); }
+step t_claim	{ SELECT id FROM xclaim('runs', 'g', 'd', '0', '5-0'); }
+step t_nack		{ SELECT xnack('runs', 'g', 'SILENT', '5-0'); }
 step t_trim		{ SELECT xtrim('runs', 0, refs => 'ACKED'); }
 step t_sort
 {
@@ -32,6 +34,8 @@ step t_commit	{ COMMIT; }
 
 session other
 setup { SET search_path = stream; }
+step o_delete	{ BEGIN; SELECT xdel('runs', '5-0'); }
+step o_commit	{ COMMIT; }
 step o_remove	{ SELECT result FROM xdelex('runs', '5-0', 'KEEPREF'); }
 step o_ack		{ SELECT xack('runs', 'g', '5-0'); }
 step o_group	{ SELECT xgroup_create('runs', 'late', '4-0'); }
@@ -45,3 +49,5 @@ step o_check
 
 permutation o_remove t_delete o_ack t_trim t_sort t_look t_trim t_commit o_check
 permutation o_ack t_trim o_group o_read o_claim t_delete t_sort t_look t_trim t_commit o_check
+permutation o_delete t_claim o_commit t_trim t_delete t_sort t_look t_trim t_commit o_check
+permutation o_delete t_nack o_commit t_trim t_delete t_sort t_look t_trim t_commit o_check
