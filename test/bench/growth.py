@@ -29,7 +29,7 @@ RUNS = 3
 LONG_US = 25_000                # a longer call must obey a cancel
 HOLD_US = 2200                  # the target is 2 ms; this much is accepted, for 2 GHz cores
 CACHED_ROWS = 1000              # about the segment rows that a session keeps
-LARGE_READS = "xreadgroup*.large xconsume.large xtake*.large"
+LARGE_READS = "xreadgroup*.large xconsume.large xtake*.large xtrim*.large"
 SETTINGS = ("autovacuum=off", "max_parallel_workers_per_gather=0", "stream.max_handlers=0",
             "shared_buffers=128MB", "full_page_writes=off")
 # 0 turns background work off.  A short fold_age would also evict the streams of a slow build.
@@ -164,11 +164,12 @@ class Survey:
     ROLLBACK = "ROLLBACK"
 
     def __init__(self, state: State, factor: int, names: Collection[str],
-                 counting: bool = False) -> None:
+                 counting: bool = False, once: Collection[str] = ()) -> None:
         dimension, place = state
         self.label, self.counting = f"growth_{dimension}.{place}.{factor}x", counting
         self.state, self.factor, self.append = state, factor, APPENDS.get(dimension, APPEND)
         self.costs: dict[str, Cost] = {}
+        self.once = set(once)       # calls that are not repeated
         self.holds: dict[tuple[str, str], int] = {}     # the longest for each call and site
         postgres.use(*SETTINGS, wrapper=ON_REQUEST if counting and place != "evicted" else PROBED)
         build(dimension, factor)
@@ -215,8 +216,9 @@ class Survey:
         with self.prepared(name) as sql, self.probing(name):
             cost = self.caller.measure(sql, label)
         scans = cost.rows > CACHED_ROWS / 10    # another run would find its rows cached
-        once = scans or cost.work > 2 * LONG_US or name in growth_large.LISTS
-        for _ in range(0 if once else 1 if self.counting else RUNS - 1):
+        if scans or cost.work > 2 * LONG_US or name in growth_large.LISTS:
+            self.once.add(name)
+        for _ in range(0 if name in self.once else 1 if self.counting else RUNS - 1):
             with self.prepared(name) as sql, self.probing(name):
                 cost = cost._replace(work=min(cost.work, self.caller.work(sql, label)))
         if scans or cost.kB > NEGLIGIBLE.kB and not self.counting:
@@ -330,8 +332,12 @@ def survey_of(state: State) -> type[Survey]:
 def search(state: State) -> list[str]:
     """Returns the findings."""
     def compare(names: Collection[str], counting: bool) -> tuple[dict[str, Cost], Survey]:
-        small = survey(state, 1, names, counting).costs
-        large = survey(state, 10, names, counting)
+        if counting:    # a repeated call finds work done, so repeat it on both sides or on neither
+            large = survey(state, 10, names, True)
+            small = survey(state, 1, names, True, large.once).costs
+        else:           # the larger state must stay
+            small = survey(state, 1, names).costs
+            large = survey(state, 10, names)
         if "replay" in small:       # both sides are charged for loading the larger checkpoint
             small["replay"] = Cost(*(max(both - load, 0) + larger for both, load, larger in
                                      zip(small["replay"], small["load"], large.costs["load"])))

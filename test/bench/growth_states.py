@@ -28,7 +28,8 @@ DIMENSIONS = {
              "FROM generate_series(1, 40 * :n) i", FINISH),
     "pending": (4000, ADD, f"SELECT count(*) {READ}"),
     "retrying": (4000, ADD, FAIL),
-    "rolled_back": (20_000, ADD),       # growth.py rolls them back after the restart
+    # growth.py rolls them back after the restart.  The newest 16,384 cost less (engine/idmap.c).
+    "rolled_back": (50_000, ADD),
     "delayed": (2000, f"SELECT count(xadd('q', payload(), delay => '1 day')) {EACH}"),
     "dead": (2500, ADD, FAIL.replace("FAIL", "FATAL"), "SELECT xreclaim('q', 'g', count => :n)"),
     "tombstones": (2000, ADD, ADD, "CALL fold()", """SELECT xdel('q', array_agg(id))
@@ -72,7 +73,7 @@ LINEAR = {
     "view.handlers.q view.health.q view.stalled.q": "handlers",
     "xreclaim*": "retrying",
     "xjobs xjobs_range.delayed xdrop ximport view.delayed view.queues*": "delayed",
-    "*.dead xredrive xreplay xdiscard xfailures xjob.finished view.queues* view.health*": "dead",
+    "*.dead xredrive xreplay* xdiscard xfailures xjob.finished view.queues* view.health*": "dead",
     "xpending_summary xinfo_consumers xinfo_stream_full view.consumers* keep_limits": "consumers",
     "xpending_summary xjob xjob.* xinfo_groups xinfo_stream* xgroup_setid xreclaim_all "
     "xhandle view.* replay": "gaps",
@@ -83,7 +84,7 @@ LINEAR = {
     "xreclaim_all keep_limits xrename view.*[!q] view.activity.q": "groups streams handlers",
     "*.large": "*",
     SUMMARIES: "own_* changed rolled_back",
-    f"{GROUP_READS} xautoclaim xreclaim* xreplay xpending* xjobs* xgroup_delconsumer": "own_*",
+    f"{GROUP_READS} xautoclaim xreclaim* xreplay* xpending* xjobs* xgroup_delconsumer": "own_*",
     LENGTHS: "own_deleted",
 }
 
