@@ -21,7 +21,8 @@ TRANSACTIONS = {
     "snapshot_age": Transaction(
         "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT id FROM xrevrange('q', count => 1)",
         "DO $$ BEGIN FOR i IN 1..:n LOOP PERFORM xadd('q', payload()); COMMIT; END LOOP; END $$",
-        refused="xreplace.waiting xreplace.delayed"),
+        # Retention has removed the oldest entries of the snapshot, so removing them raises 40001.
+        refused="xreplace.waiting xreplace.delayed xtrim.* table.trim* xdrop"),
     "own_read": Transaction(f"BEGIN; SELECT min(id) {READ}"),
     "own_nacked": Transaction(
         f"BEGIN; SELECT min(id), xnack('q', 'g', 'FAIL', array_agg(id), reason => 'no') {READ}",
