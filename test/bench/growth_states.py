@@ -84,7 +84,7 @@ LINEAR = {
     "xreclaim_all keep_limits xrename view.*[!q] view.activity.q": "groups streams handlers",
     "*.large": "*",
     SUMMARIES: "own_* changed rolled_back",
-    f"{GROUP_READS} xautoclaim xreclaim* xreplay* xpending* xjobs* xgroup_delconsumer": "own_*",
+    f"{GROUP_READS} xautoclaim xreclaim* xreplay xpending* xjobs* xgroup_delconsumer": "own_*",
     LENGTHS: "own_deleted",
 }
 
