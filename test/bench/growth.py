@@ -29,6 +29,7 @@ RUNS = 3
 LONG_US = 25_000                # a longer call must obey a cancel
 HOLD_US = 2200                  # the target is 2 ms; this much is accepted, for 2 GHz cores
 CACHED_ROWS = 1000              # about the segment rows that a session keeps
+CACHED_KB = 4096                # their size
 LARGE_READS = "xreadgroup*.large xconsume.large xtake*.large xtrim*.large"
 SETTINGS = ("autovacuum=off", "max_parallel_workers_per_gather=0", "stream.max_handlers=0",
             "shared_buffers=128MB", "full_page_writes=off")
@@ -120,12 +121,17 @@ def background_work(on: bool) -> Iterator[None]:
 
 @cache
 def calls() -> dict[str, Call]:
-    """In the order in which they run.  Also prepares the cluster."""
+    """In the order in which they run."""
+    with connect() as admin:
+        growth_large.require_large_calls(admin.value)
+        return growth_large.RANGES | LOOP | all_calls(admin.value) | growth_large.LISTS
+
+
+@cache
+def prepare_cluster() -> None:
     with connect() as admin:
         admin.run(ROLE, "GRANT SET ON PARAMETER track_counts, stream.test_point TO app",
                   "CREATE DATABASE growth")
-        growth_large.require_large_calls(admin.value)
-        return growth_large.RANGES | LOOP | all_calls(admin.value) | growth_large.LISTS
 
 
 def is_large(name: str) -> bool:
@@ -347,6 +353,8 @@ def search(state: State) -> list[str]:
         bound, least = FLAT, NEGLIGIBLE
         if state.is_linear(name):     # a second pass is free while the rows are cached
             bound, least = LINEAR_MAX, least._replace(rows=CACHED_ROWS)
+        if name == "replay":          # hundreds of calls may fill the cache on the larger queue
+            least = least._replace(kB=(least.kB + CACHED_KB) // FLAT)
         floor, before, after = (getattr(c, unit) for c in (least, small[name], large.costs[name]))
         return float(after / max(before, floor) / bound)
 
@@ -413,8 +421,11 @@ def growth(states: list[State]) -> int:
     """Prints the findings, and returns their number."""
     missed = 0
     released = bool(os.environ.get("GROWTH_RELEASE"))
+    postgres.use(*SETTINGS)
+    calls()     # they are checked against this tree's routines, which the last release may lack
     with on_last_release() if released else nullcontext(), probe_installed(released):
         postgres.use(*SETTINGS, wrapper=PROBED)
+        prepare_cluster()
         with background_work(False):
             for state in states:
                 for finding in search(state):
