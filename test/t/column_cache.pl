@@ -482,7 +482,7 @@ agrees_anew('with entries that are both saved and in memory', q{
 	CALL fold(); DELETE FROM sales WHERE n = 8});
 {
 	local $ENV{PGOPTIONS} = '-c max_parallel_workers_per_gather=2 -c cpu_tuple_cost=1';
-	my $plan = "EXPLAIN (ANALYZE, COSTS OFF) $total";
+	my $plan = "EXPLAIN (ANALYZE, COSTS OFF, BUFFERS OFF) $total";
 
 	ask($node, q{CALL compact('none')});
 	like(ask($node, $plan), qr/Launched: 2\n *->  Custom Scan \(stream columns/,
