@@ -353,7 +353,7 @@ def search(state: State) -> list[str]:
         bound, least = FLAT, NEGLIGIBLE
         if state.is_linear(name):     # a second pass is free while the rows are cached
             bound, least = LINEAR_MAX, least._replace(rows=CACHED_ROWS)
-        if name == "replay":          # hundreds of calls may fill the cache on the larger queue
+        elif name == "replay":        # hundreds of calls may fill the cache on the larger queue
             least = least._replace(kB=(least.kB + CACHED_KB) // FLAT)
         floor, before, after = (getattr(c, unit) for c in (least, small[name], large.costs[name]))
         return float(after / max(before, floor) / bound)
