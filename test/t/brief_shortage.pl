@@ -48,17 +48,18 @@ for my $name (sort keys %cases)
 {
 	my ($entries, $script) = @{ $cases{$name} };
 
+	# The streams are empty, so no checkpoint can free memory until the others have committed.
 	$admin->query_safe(q{
 		SELECT xdrop(stream) FROM streams;
 		CALL fold();
-		SELECT xadd('video' || n, '{"n": 0}') FROM generate_series(0, 7) n;
+		SELECT xdeclare('video' || n) FROM generate_series(0, 7) n;
 		SELECT pg_advisory_lock(0)});
 	my @others = map { start($_, $pause . add($_, 1, 4600)) } 0 .. 6;
 	my $last = start(7, $script);
 
 	$admin->query_safe('SELECT pg_advisory_unlock(0)');
 	is(join('', map { ($_->())[1] } @others, $last), '', "$name: no error");
-	is($admin->query_safe(q{SELECT xlen('video7')}), 1 + $entries, "$name: all is there");
+	is($admin->query_safe(q{SELECT xlen('video7')}), $entries, "$name: all is there");
 }
 
 done_testing();
