@@ -16,10 +16,10 @@ CREATE FUNCTION use_source(point text) RETURNS text LANGUAGE sql SECURITY DEFINE
     RETURN set_config('stream.test_point', point, true);
 
 -- The first is the twin's own setting, with which it may read in chunks.  The spilled twin has
--- memory for only 16 rebuilds at once, so there they are not forced on every open snapshot.
+-- memory for only 24 rebuilds at once, so there they are not forced on every open snapshot.
 CREATE FUNCTION sources() RETURNS text[] LANGUAGE sql SECURITY DEFINER
     RETURN ARRAY[current_setting('stream.test_point')] ||
-        CASE WHEN pg_size_bytes(current_setting('stream.memory')) > pg_size_bytes('8MB')
+        CASE WHEN pg_size_bytes(current_setting('stream.memory')) > pg_size_bytes('12MB')
             THEN ARRAY['check-past', 'tiny-ring', 'rebuild'] END;
 
 CREATE FUNCTION fetch_ids(source refcursor, most int) RETURNS streamid[] LANGUAGE plpgsql AS $$

@@ -26,8 +26,8 @@ TWINS = {
 }
 
 # The ballast fills the spilled twin's memory, in a stream of its own.
-SPILLED_MEMORY = '8MB'
-BALLAST = """SELECT count(xadd('@-%s', f)) FROM generate_series(1, 125),
+SPILLED_MEMORY = '12MB'
+BALLAST = """SELECT count(xadd('@-%s', f)) FROM generate_series(1, 188),
     (SELECT fields('v', repeat(repeat('x', 600), 100)) AS f OFFSET 0) f; """
 
 
