@@ -68,9 +68,11 @@ strm_reasons_fit(uint32 n, uint32 len)
 		outdated = strm_monotonic_time() >= valid_until;
 	if (outdated || valid_until == 0)
 		recount(budget);
+
+	/* Refused reasons age the count too, because their jobs still take memory. */
+	pg_atomic_fetch_add_u64(&budget->requested, (int64) bytes);
 	if (!has_room(budget, uncommitted + bytes))
 		return false;
-	pg_atomic_fetch_add_u64(&budget->requested, (int64) bytes);
 	uncommitted += bytes;
 	return true;
 }

@@ -104,6 +104,16 @@ sub set_fold_size
 	is(($failure->())[0], 500, 'entries that are evicted during the count do not shorten a reason');
 	cmp_ok(($view->())[0], '<', 100_000, 'nor does stream.memory_use show them as state');
 	set_fold_size('32MB');
+
+	# The pause made that count slow, so it stays valid.  It found room for one reason, but not for
+	# these batches, whose jobs then take over a quarter of the memory.
+	ask($node, qq{
+		SELECT xadd('batch$_', '{"n": 1}') FROM generate_series(1, 500 * $mb);
+		SELECT xgroup_declare('batch$_', 'g', '{"backoff": ["6h"]}');
+		SELECT xnack('batch$_', 'g', 'FAIL', array_agg(id), reason => $long)
+		FROM xreadgroup('batch$_', 'g', 'w', count => 500 * $mb)}) for 1 .. 6;
+	is(ask($node, "SELECT FROM xnack('one', 'g', 'FAIL', take(1), reason => $long); $lengths"),
+		40, 'shortened reasons lead to a new count too');
 }
 
 for my $queues (1, 50)
