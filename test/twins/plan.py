@@ -10,6 +10,7 @@ from typing import NamedTuple
 START_MS = 1_900_000_000_000
 PAUSES = 18
 BATCH = 50
+SPILLED_MEMORY = '12MB'     # stream.memory of the twin that spills
 
 
 class Pause(NamedTuple):

@@ -5,11 +5,11 @@ an error.  It reads from each source: the ring of recent removals, a tiny ring, 
 """
 import random
 
-from plan import History, Plan, Step
+from plan import SPILLED_MEMORY, History, Plan, Step
 
 ENTRIES = 60    # of 600 bytes, so a read with a count needs several batches
 
-SCHEMA = """
+SCHEMA = f"""
 CREATE TABLE scanned (name text, id streamid, n int);
 
 CREATE FUNCTION use_source(point text) RETURNS text LANGUAGE sql SECURITY DEFINER
@@ -19,9 +19,9 @@ CREATE FUNCTION use_source(point text) RETURNS text LANGUAGE sql SECURITY DEFINE
 -- memory for only 24 rebuilds at once, so there they are not forced on every open snapshot.
 CREATE FUNCTION sources() RETURNS text[] LANGUAGE sql SECURITY DEFINER
     RETURN ARRAY[current_setting('stream.test_point')] ||
-        CASE WHEN pg_size_bytes(current_setting('stream.memory')) > pg_size_bytes('12MB')
+        CASE WHEN current_setting('stream.memory') <> '{SPILLED_MEMORY}'
             THEN ARRAY['check-past', 'tiny-ring', 'rebuild'] END;
-
+""" + """
 CREATE FUNCTION fetch_ids(source refcursor, most int) RETURNS streamid[] LANGUAGE plpgsql AS $$
 DECLARE
     ids streamid[] = '{}';

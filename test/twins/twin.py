@@ -2,7 +2,7 @@
 import re
 from typing import NamedTuple, Optional
 
-from plan import START_MS, History, Pause, Plan, Step
+from plan import SPILLED_MEMORY, START_MS, History, Pause, Plan, Step
 from server import Lab, Server
 from session import Answer, ServerError, Session
 
@@ -26,7 +26,6 @@ TWINS = {
 }
 
 # The ballast fills the spilled twin's memory, in a stream of its own.
-SPILLED_MEMORY = '12MB'
 BALLAST = """SELECT count(xadd('@-%s', f)) FROM generate_series(1, 188),
     (SELECT fields('v', repeat(repeat('x', 600), 100)) AS f OFFSET 0) f; """
 
